@@ -32,12 +32,14 @@ std::map<std::size_t, std::size_t> asked(std::size_t first,
 }
 
 TEST(Lookahead, AsksForEveryGroupOnceOfEachKind) {
-  for (const std::size_t count : {1u, 2u, 3u, 7u, 10u, 100u}) {
+  for (const std::size_t count : {2u, 3u, 7u, 10u, 100u}) {
     const auto times = asked(0, std::vector<std::size_t>(count, count));
     ASSERT_EQ(times.size(), count);
     for (const auto& [at, often] : times) EXPECT_EQ(often, kKinds) << at << " of " << count;
   }
 }
+
+TEST(Lookahead, AsksForNothingInAListOfOne) { EXPECT_TRUE(asked(0, {1}).empty()); }
 
 TEST(Lookahead, GoesOnInTheMiddleOfAFrame) {
   const auto times = asked(40, std::vector<std::size_t>(60, 100));
@@ -49,7 +51,8 @@ TEST(Lookahead, FollowsAListThatGrows) {
   std::vector<std::size_t> counts;
   for (std::size_t i = 0; i < 50; ++i) counts.push_back(std::min<std::size_t>(i + 1 + i / 10, 50));
   const auto times = asked(0, counts);
-  ASSERT_EQ(times.size(), 50u);
+  EXPECT_FALSE(times.contains(0)) << "it was alone in the list at its turn";
+  ASSERT_EQ(times.size(), 49u);
   for (const auto& [at, often] : times) EXPECT_EQ(often, kKinds) << at;
 }
 
