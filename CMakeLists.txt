@@ -36,8 +36,8 @@ set(CMAKE_UNITY_BUILD_BATCH_SIZE 16)
 # Also for who embeds the project: without cmake/compile_together the files do not compile as one.
 set(CMAKE_UNITY_BUILD OFF)
 # Without a sanitizer the engine is compiled file by file, as it is shipped. So each #include is checked,
-# and tests/guards counts the instructions of the real program.
-if(SLUICE_COLD_BUILD AND SLUICE_SANITIZE)
+# and tests/guards counts the instructions of the real program. SLUICE_COLD_BUILD=ALL gives that up.
+if(SLUICE_COLD_BUILD AND (SLUICE_SANITIZE OR SLUICE_COLD_BUILD STREQUAL "ALL"))
   set(CMAKE_UNITY_BUILD ON)
 endif()
 
