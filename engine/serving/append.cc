@@ -74,7 +74,7 @@ bool AppendRequests::verify(const wire::ClientAppend& request, std::span<const s
 
 Errc AppendRequests::problem_of(const ClientSession& from, const wire::AppendItem& item,
                                 BatchView batch) const {
-  if (!from.names_cluster) return Errc::kWrongCluster;
+  if (!from.may_write()) return Errc::kWrongCluster;
   if (batch.size_bytes() > options_.batch_bytes_max) return Errc::kTooLarge;
   if (batch.cluster() != options_.cluster) return Errc::kWrongCluster;
   const bool from_clients = batch.kind() == BatchKind::kData || batch.kind() == BatchKind::kEpoch;

@@ -2,6 +2,8 @@
 
 #include <utility>
 
+#include "wire/version_1.h"
+
 namespace sluice::serving {
 
 ClientRequests::ClientRequests(io::Io& io, Options options, group::Groups& groups,
@@ -26,6 +28,8 @@ net::Connection::Taken ClientRequests::on_frame(ClientSession& from, const Frame
     from.window.release();
     return Taken::kLater;
   }
+  // Nodes of commit 7d180d2 served version 2 to clients whose hello named no version.
+  if (from.version < 2 && needs_version_2(frame)) from.version = 2;
   if (frame.kind == FrameKind::kClientAppend) return appends_.on_frame(from, frame);
   if (!frame.batches.empty()) return Taken::kClose;
   switch (frame.kind) {

@@ -7,6 +7,7 @@
 #include "engine/net/connection.h"
 #include "engine/serving/client_ref.h"
 #include "engine/storage/read_window.h"
+#include "wire/frame.h"
 #include "wire/messages_generated.h"
 
 namespace sluice::serving {
@@ -14,9 +15,10 @@ namespace sluice::serving {
 struct ClientSession {
   ClientRef ref;
   net::Connection& connection;
-  /// Its hello named this cluster. Others may read, and change nothing: they may have taken this
-  /// node for one of another cluster.
+  /// Its hello named this cluster.
   bool names_cluster = false;
+  /// The version that its hello named, or 2 once it has sent a request of that version.
+  std::uint8_t version = kVersion;
 
   /// Results of appends. They gather while a send is in flight, and leave in one frame.
   std::vector<wire::AppendResult> append_results{};
@@ -24,6 +26,11 @@ struct ClientSession {
   std::uint64_t sending_ns = 0;  // the same of the results that are being sent
   /// The window that is filled for the read at hand.
   storage::ReadWindow::Hold window{};
+
+  /// A client that names no cluster may have taken this node for one of another cluster, so it
+  /// only reads. Version 1 has no such rule: its client compares the ids in the answers to its
+  /// hellos, and its batches carry the id.
+  [[nodiscard]] bool may_write() const { return names_cluster || version < 2; }
 
   [[nodiscard]] std::size_t queued_bytes() const {
     return connection.out().queued_bytes() + append_results.size() * sizeof(wire::AppendResult);

@@ -5,6 +5,7 @@
 #include <string>
 
 #include "engine/net/frames.h"
+#include "wire/version_1.h"
 
 namespace sluice::serving {
 namespace {
@@ -180,8 +181,36 @@ ReadRequests::Slice ReadRequests::slice_of(const group::Group& group,
 
 void ReadRequests::reply(ClientSession& to, const ReadRequest& request, const group::Group* group,
                          Errc code, std::span<const Slice> batches) {
+  if (to.version < 2 && !batches.empty()) return reply_in_version_1(to, request, group, batches);
   std::size_t batch_bytes = 0;
   for (const Slice& slice : batches) batch_bytes += slice.bytes.size();
+  begin_reply(to, request, group, code, batch_bytes);
+  for (const Slice& slice : batches) send(to, slice);
+}
+
+/// Only headers are copied, and they count as queued bytes like the ones that they replace.
+void ReadRequests::reply_in_version_1(ClientSession& to, const ReadRequest& request,
+                                      const group::Group* group, std::span<const Slice> batches) {
+  std::size_t count = 0;
+  std::size_t batch_bytes = 0;
+  for (; count < batches.size(); ++count) {
+    const BatchView batch = BatchView::trusted(batches[count].bytes);
+    if (batch.is_atomic()) break;
+    batch_bytes += BatchOfVersion1::size_for(batch);
+  }
+  // The client gets the batches before an atomic one, and then a code that it does not retry.
+  begin_reply(to, request, group, count == 0 ? Errc::kInvalidRequest : Errc::kOk, batch_bytes);
+  for (const Slice& slice : batches.first(count)) {
+    const BatchOfVersion1 batch(BatchView::trusted(slice.bytes));
+    if (const auto head = batch.head(); !head.empty()) {
+      std::ranges::copy(head, to.connection.out().stage(head.size()).begin());
+    }
+    if (!batch.rest().empty()) send(to, {batch.rest(), slice.tail_seq, slice.window});
+  }
+}
+
+void ReadRequests::begin_reply(ClientSession& to, const ReadRequest& request,
+                               const group::Group* group, Errc code, std::size_t batch_bytes) {
   envelope_.Clear();
   wire::ClientReadReplyBuilder builder(envelope_);
   builder.add_request_id(request.id);
@@ -193,14 +222,14 @@ void ReadRequests::reply(ClientSession& to, const ReadRequest& request, const gr
   }
   builder.add_batch_bytes(static_cast<std::uint32_t>(batch_bytes));
   envelope_.Finish(builder.Finish());
-  net::SendQueue& out = to.connection.out();
-  net::stage_frame(out, FrameKind::kClientReadReply, envelope_, batch_bytes);
-  for (const Slice& slice : batches) {
-    if (slice.window == nullptr) {
-      out.append_pinned(slice.bytes, commit_.tail(), slice.tail_seq);
-    } else {
-      out.append_counted(slice.bytes, slice.window->references);
-    }
+  net::stage_frame(to.connection.out(), FrameKind::kClientReadReply, envelope_, batch_bytes);
+}
+
+void ReadRequests::send(ClientSession& to, const Slice& slice) {
+  if (slice.window == nullptr) {
+    to.connection.out().append_pinned(slice.bytes, commit_.tail(), slice.tail_seq);
+  } else {
+    to.connection.out().append_counted(slice.bytes, slice.window->references);
   }
 }
 

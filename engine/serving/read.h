@@ -84,6 +84,11 @@ class ReadRequests : private storage::ReadWindow::Events {
                                storage::ReadWindow* window);
   void reply(ClientSession& to, const ReadRequest& request, const group::Group* group, Errc code,
              std::span<const Slice> batches = {});
+  void reply_in_version_1(ClientSession& to, const ReadRequest& request, const group::Group* group,
+                          std::span<const Slice> batches);
+  void begin_reply(ClientSession& to, const ReadRequest& request, const group::Group* group,
+                   Errc code, std::size_t batch_bytes);
+  void send(ClientSession& to, const Slice& slice);
   void on_read(storage::ReadWindow& window, int error) override;
 
   io::Io& io_;

@@ -14,8 +14,10 @@ Taken TrimRequests::on_frame(ClientSession& from, const FrameView& frame) {
   const std::uint64_t id = (*envelope)->request_id();
   const Index first((*envelope)->first_index());
   group::Group* group = groups_.find(GroupId((*envelope)->group()));
-  if (!from.names_cluster) {
+  if (!from.may_write()) {
     reply(from, id, Errc::kWrongCluster);
+  } else if (from.version < 2 && first == group::kWholeLog) {
+    reply(from, id, Errc::kInvalidRequest);  // in version 1 this is an index beyond the log
   } else if (group != nullptr && group->deleted && first == group::kWholeLog) {
     reply(from, id, Errc::kOk, group->index.first_index());  // asked again
   } else if (group == nullptr || group->deleted) {

@@ -31,7 +31,7 @@ Taken Hellos::on_frame(Connections& all, Inbound& from, const FrameView& frame) 
   from.version = hello.version();
   if (hello.role() == wire::Role::Peer) return take_peer(all, from, hello);
   from.session.emplace<serving::ClientSession>(from.ref, *from.connection,
-                                               HelloRules::names_cluster(hello));
+                                               HelloRules::names_cluster(hello), hello.version());
   return welcome(from);
 }
 

@@ -9,7 +9,7 @@ find_package(nlohmann_json REQUIRED)
 # The decoders are compiled again, with counters in each branch and without the project's checksums.
 set(decoders
   wire/address.cc wire/batch.cc wire/certificate_name.cc wire/frame.cc wire/pieces.cc wire/result.cc
-  wire/system_logs.cc
+  wire/system_logs.cc wire/version_1.cc
   segments/chunk_builder.cc segments/chunk_check.cc segments/manifest.cc
   segments/segment_header.cc segments/snapshot_file.cc segments/state_records.cc segments/summary.cc
   segments/version_3_headers.cc

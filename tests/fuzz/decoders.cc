@@ -44,6 +44,7 @@
 #include "wire/check.h"
 #include "wire/checksum.h"
 #include "wire/frame.h"
+#include "wire/version_1.h"
 
 namespace sluice {
 
@@ -123,6 +124,7 @@ void frame(std::span<const std::byte> bytes) {
   const auto frame = parse_frame(bytes, 1u << 20);
   if (!frame) return;
   envelopes(*frame);
+  (void)needs_version_2(*frame);
   batch(frame->batches);
 }
 

@@ -153,6 +153,39 @@ TEST_F(ReadTest, S55_ATrimOfAClientThatNamesNoClusterHasNoEffect) {
   EXPECT_GT(node_.group().index.last_index(), before);
 }
 
+TEST_F(ReadTest, AClientWithoutAVersionGetsAtomicBatchesOnceItHasUsedVersion2) {
+  std::vector<std::uint64_t> words(BatchBuilder::size_for(1) / 8);
+  const auto atomic = std::as_writable_bytes(std::span(words));
+  BatchBuilder builder(atomic, {.cluster = group::LoneNode::kCluster});
+  ASSERT_TRUE(builder.set_atomic(std::vector<std::byte>(1), 3));
+  (void)builder.finish();
+  ASSERT_EQ(node_.groups().propose(node_.group(), atomic).place.first_index, Index(3));
+  node_.commit_all();
+  ClientRequests::Options options;
+  options.batch_bytes_max = kBatchBytesMax;
+  options.send_queue_bytes_max = 1u << 20;
+  const LoneCluster cluster;
+  ClientRequests requests(node_.io(), options, node_.groups(), node_.commit(), cluster, events());
+  ClientSession& client = add_client().session;
+  client.version = 1;
+  const auto read_from = [&](Index from) {
+    EXPECT_EQ(ask(requests, 0, from), Taken::kYes);
+    return sent(0).value();
+  };
+  EXPECT_EQ(read_from(Index(2)).batch_bytes, BatchBuilder::size_for(100));
+  EXPECT_EQ(read_from(Index(3)).code, Errc::kInvalidRequest);
+  EXPECT_EQ(read_from(Index(5)).code, Errc::kInvalidRequest);
+  EXPECT_TRUE(client.may_write());
+
+  flatbuffers::FlatBufferBuilder envelope;
+  envelope.Finish(wire::CreateClientEnd(envelope, 1));
+  const auto bytes = std::as_bytes(std::span(envelope.GetBufferPointer(), envelope.GetSize()));
+  EXPECT_EQ(requests.on_frame(client, {FrameKind::kClientEnd, bytes, {}, 0}), Taken::kYes);
+  (void)take_sent(clients_[0]);
+  EXPECT_EQ(read_from(Index(3)).batch_bytes, atomic.size());
+  EXPECT_FALSE(client.may_write()) << "it named no cluster";
+}
+
 TEST_F(ReadTest, AConnectionThatClosesGivesItsWindowUp) {
   restart();
   open(kWindows + 1);
