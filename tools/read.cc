@@ -205,6 +205,7 @@ class Read : public Command, private client::Events {
     options.from = Index(from_);
     options.end = end;
     options.follow = follow_;
+    options.beyond_end = beyond_end_;
     options.node = NodeId(node_);
     options.count_max = static_cast<std::uint32_t>(std::min<std::uint64_t>(count_, 10'000));
     options.timeout_ms = cluster_.timeout_ms;

@@ -473,6 +473,10 @@ TEST_F(NodeCommandTest, APositionBeyondTheEndIsRefused) {
         << read.err;
   }
   EXPECT_EQ(run("read", {"--group", "1", "--from", beyond, "--beyond-end"}).status, 0);
+  EXPECT_EQ(
+      run("read", {"--group", "1", "--from", beyond, "--beyond-end", "--level", "linearizable"})
+          .status,
+      0);
 
   const std::string read = R"("op":"read","group":1,"wait_ms":100,"from":)";
   const auto answers = pipe(R"({"id":1,)" + read + beyond + "}\n" + R"({"id":2,)" + read + next +
