@@ -76,7 +76,7 @@ class Append : public Command, private client::Events {
 
   int run(const OptionSet& given) override {
     const InputFile file(file_);
-    name_cluster(cluster_);
+    try_to_name_cluster(cluster_);
     ClientLoop loop(cluster_, *this);
     LineAppender::Options options;
     if (given.given("if-last")) options.condition = find_condition(loop);
@@ -145,6 +145,7 @@ class Append : public Command, private client::Events {
       lines_->submit(loop.client());
       if (!more && lines_->idle()) return;
       loop.turn();
+      take_cluster_name(cluster_, loop.client());
       bar_.show("bytes acknowledged or under way", bytes_, size_bytes);
     }
   }

@@ -135,16 +135,19 @@ class MemberCommand : public Command {
 
   void say_done(const client::MembersOptions& change) const {
     const std::uint32_t node = change.node.value();
+    constexpr const char* kKeep = ". Keep it running until its log says that it may stop";
     const char* const how = no_wait_ ? "accepted: " : "";
     switch (change.change) {
       case Change::kPromote:
         fmt::print("{}node {} votes in all groups\n", how, node);
         break;
       case Change::kReplace:
-        fmt::print("{}node {} takes the place of node {}{}\n", how, by_, node, may_stop());
+        fmt::print("{}node {} took the place of node {}{}\n", how, by_, node,
+                   no_wait_ ? kKeep : ", which can be stopped and deleted");
         break;
       case Change::kRemove:
-        fmt::print("{}node {} leaves the cluster{}\n", how, node, may_stop());
+        fmt::print("{}node {} left the cluster{}\n", how, node,
+                   no_wait_ ? kKeep : ", and can be stopped and deleted");
         break;
       case Change::kMove:
         fmt::print("{}node {} is expected at {}\n", how, node, address_);
@@ -154,12 +157,6 @@ class MemberCommand : public Command {
       case Change::kNone:
         break;
     }
-  }
-
-  /// Of the node that left.
-  [[nodiscard]] const char* may_stop() const {
-    return no_wait_ ? ". Keep it running until its log says that it may stop"
-                    : ", which can be stopped and deleted";
   }
 
   ClusterOptions cluster_;

@@ -53,7 +53,7 @@ class Pipe : public Command, private client::Events {
   }
 
   int run(const OptionSet&) override {
-    (void)find_cluster_name(cluster_);  // without nodes each line gets its answer, too
+    try_to_name_cluster(cluster_);
     ClientLoop loop(cluster_, *this);
     OutputWriter output(STDOUT_FILENO, [&] { loop.wake(); });
     output_ = &output;
@@ -162,6 +162,7 @@ class Pipe : public Command, private client::Events {
 
   void finish(std::uint64_t tag, const Json& result) {
     Pending& request = requests_.at(tag);
+    take_cluster_name(cluster_, *client_);
     answer(request.id, result);
     --pending_;
     inflight_bytes_ -= request.size_bytes;

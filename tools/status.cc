@@ -33,7 +33,9 @@ class StatusCommand : public Command {
     cluster_.from_operator = true;
     cluster_.declare_timeout(options);
     options.flag("json", json_, "print a JSON array with an object for each node");
-    options.flag("space", space_, "also show what uses the disk space of each node");
+    options.flag(
+        "space", space_,
+        "also show what uses the disk space of each node (default: only if a disk is full)");
   }
 
   int run(const OptionSet&) override {
@@ -48,7 +50,8 @@ class StatusCommand : public Command {
       fmt::print("{}\n", list.dump());
     } else {
       print_people(nodes);
-      if (space_) print_space(nodes);
+      const auto is_full = [](const client::NodeStatus& node) { return node.space.disk_full; };
+      if (space_ || std::ranges::any_of(nodes, is_full)) print_space(nodes);
     }
     for (const Outsider& outsider : outsiders_of(nodes))
       fmt::print(stderr, "{}\n", outsider_text(outsider));
@@ -69,7 +72,7 @@ class StatusCommand : public Command {
   static void print_people(const std::vector<client::NodeStatus>& nodes) {
     std::vector<std::vector<std::string>> rows = {{"NODE", "ADDRESS", "FSYNC", "GROUP", "ROLE",
                                                    "TERM", "LEADER", "FIRST", "LAST", "DURABLE",
-                                                   "COMMIT", "DISK"}};
+                                                   "COMMIT"}};
     for (const client::NodeStatus& node : nodes) {
       const std::string id = node.node == kNoNode ? "?" : std::to_string(node.node.value());
       if (!node.reachable)
@@ -84,26 +87,22 @@ class StatusCommand : public Command {
                         std::to_string(group.first_index.value()),
                         std::to_string(group.last_index.value()),
                         std::to_string(group.durable_index.value()),
-                        std::to_string(group.commit_index.value()), disk_text(node.space)});
+                        std::to_string(group.commit_index.value())});
       }
     }
     fmt::print("{}", table_text(rows));
   }
 
-  static std::string disk_text(const client::SpaceUse& space) {
-    if (space.disk_full) return "FULL";
-    return space.disk_percent == 0 ? "ok" : fmt::format("{}%", space.disk_percent);
-  }
-
   static void print_space(const std::vector<client::NodeStatus>& nodes) {
     std::vector<std::vector<std::string>> rows = {
-        {"NODE", "RETAINED", "PREPARED", "RESERVE", "DISK"}};
+        {"NODE", "RETAINED", "PREPARED", "RESERVE", "DISK", ""}};
     for (const client::NodeStatus& node : nodes) {
       if (!node.reachable) continue;
       const client::SpaceUse& space = node.space;
       rows.push_back({std::to_string(node.node.value()), size_text(space.retained_bytes),
                       size_text(space.prepared_bytes), size_text(space.reserve_bytes),
-                      space.disk_full ? "FULL: trim logs, or free some space" : "ok"});
+                      space.disk_full ? "FULL: trim logs, or free some space" : "ok",
+                      space.disk_percent == 0 ? "" : fmt::format("{}% used", space.disk_percent)});
     }
     if (rows.size() > 1) fmt::print("\n{}", table_text(rows));
   }

@@ -70,6 +70,12 @@ def why_not(lines, patterns):
 
 class CommandLineTest(ProcessTest):
     def test_8933200(self):
+        self.run_lines_of("8933200")
+
+    def test_7d180d2(self):
+        self.run_lines_of("7d180d2")
+
+    def run_lines_of(self, release):
         cluster = self.cluster(name="orders", groups=16)
         cluster.wait_until_equal(range(16))
         events = os.path.join(self.directory, "events.txt")
@@ -77,7 +83,7 @@ class CommandLineTest(ProcessTest):
             file.write("placed\npaid\nsent\n")
         names = {"cluster": ",".join(cluster.addresses()), "events": events,
                  "directory": self.directory, "nobody": f"127.0.0.1:{free_port()}"}
-        for command in read_commands(os.path.join(HERE, "command_lines", "8933200.txt")):
+        for command in read_commands(os.path.join(HERE, "command_lines", f"{release}.txt")):
             with self.subTest(line=command.number, command=command.line):
                 self.run_command(command, names)
 

@@ -9,6 +9,7 @@ import time
 
 from harness.case import ProcessTest
 from harness.env import free_port, wait_until
+from harness.pipe import Pipe
 
 
 class AnswersTest(ProcessTest):
@@ -97,6 +98,15 @@ class AnswersTest(ProcessTest):
         cluster.wait_until_equal(range(5))
         time.sleep(2)  # each node has asked by now
         self.assertEqual({len(groups) for groups in cluster.statuses().values()}, {5})
+
+    def test_a_pipe_without_a_name_says_that_of_a_cluster_that_starts_later(self):
+        cluster = self.cluster(size=1, start=False)
+        pipe = Pipe(cluster.addresses(), os.path.join(cluster.directory, "pipe.log"))
+        cluster.pipes.append(pipe)
+        self.assertEqual(pipe.append("early", timeout_ms=100)["code"], "unreachable")
+        cluster.start()
+        self.append_ok(pipe, "late", timeout_ms=30_000)
+        self.assertEqual(cluster.report().count("this is cluster demo"), 1)
 
     def test_an_option_of_0_1_that_does_nothing_says_what_does(self):
         cluster = self.cluster(size=1, start=False, trust_new_directory_of=[2])

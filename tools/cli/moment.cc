@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
 #include <chrono>
 #include <cstdio>
 #include <limits>
@@ -31,6 +32,12 @@ class Scanner {
     if (number < min || number > max) return refuse();
     rest_.remove_prefix(digits);
     return number;
+  }
+  /// A part of a date or a time, as strptime(3) takes it: spaces, then up to `digits` digits.
+  std::int64_t part(std::size_t digits, std::int64_t min, std::int64_t max) {
+    rest_.remove_prefix(std::min(rest_.find_first_not_of(" \t"), rest_.size()));
+    return number(std::min({digits, rest_.find_first_not_of("0123456789"), rest_.size()}), min,
+                  max);
   }
   bool take_one_of(std::string_view characters) {
     if (!ok_ || rest_.empty() || characters.find(rest_.front()) == std::string_view::npos)
@@ -67,11 +74,11 @@ class Scanner {
 /// Days since 1970.
 std::int64_t days_of(Scanner& scan) {
   using std::chrono::year_month_day;
-  const auto year = static_cast<int>(scan.number(4, 1970, 9999));
+  const auto year = static_cast<int>(scan.part(4, 1970, 9999));
   scan.expect('-');
-  const auto month = static_cast<unsigned>(scan.number(2, 1, 12));
+  const auto month = static_cast<unsigned>(scan.part(2, 1, 12));
   scan.expect('-');
-  const auto day = static_cast<unsigned>(scan.number(2, 1, 31));
+  const auto day = static_cast<unsigned>(scan.part(2, 1, 31));
   const year_month_day date{std::chrono::year(year), std::chrono::month(month),
                             std::chrono::day(day)};
   if (!scan.ok() || !date.ok()) return -1;  // there is no 31 February
@@ -80,11 +87,11 @@ std::int64_t days_of(Scanner& scan) {
 
 /// The time of the day in ns.
 std::int64_t time_of_day_ns(Scanner& scan) {
-  std::int64_t seconds = scan.number(2, 0, 23) * 3600;
+  std::int64_t seconds = scan.part(2, 0, 23) * 3600;
   scan.expect(':');
-  seconds += scan.number(2, 0, 59) * 60;
+  seconds += scan.part(2, 0, 59) * 60;
   if (!scan.take_one_of(":")) return seconds * kSecondNs;
-  seconds += scan.number(2, 0, 59);
+  seconds += scan.part(2, 0, 59);
   return seconds * kSecondNs + (scan.take_one_of(".,") ? scan.fraction_ns() : 0);
 }
 
@@ -107,7 +114,7 @@ std::optional<Moment> parse_moment(std::string_view text, std::uint64_t now_ns) 
   if (days < 0) return {};
   std::int64_t day_ns = 0;
   std::optional<std::int64_t> offset;
-  if (scan.take_one_of("Tt ")) {
+  if (scan.take_one_of("Tt \t")) {
     day_ns = time_of_day_ns(scan);
     offset = offset_of(scan);
   }

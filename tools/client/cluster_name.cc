@@ -15,22 +15,22 @@ namespace {
 
 class Asker : private client::Events {
  public:
-  explicit Asker(const ClusterOptions& options) : options_(options), loop_(options, *this) {}
+  explicit Asker(ClusterOptions& options) : options_(options), loop_(options, *this) {}
 
-  /// Empty: no node answered in time.
-  std::string ask() {
+  /// Asks until a node answers or the time is over, and at least once.
+  void ask(std::uint32_t patience_ms) {
     constexpr std::uint32_t kAnswerMsMax = 1'000;  // a node that hangs does not hold the others up
     constexpr std::uint32_t kPauseMs = 100;
-    const std::uint64_t give_up_ns =
-        monotonic_ns() + std::uint64_t{options_.timeout_ms} * 1'000'000;
+    const std::uint64_t give_up_ns = monotonic_ns() + std::uint64_t{patience_ms} * 1'000'000;
     loop_.set_tick_ms(kPauseMs);
     for (;;) {
       const auto& nodes = board_.collect(loop_, options_.cluster.size(),
                                          std::min(options_.timeout_ms, kAnswerMsMax));
       check_one_cluster(nodes);
-      if (const std::string name(loop_.client().cluster_name()); !name.empty()) return name;
+      take_cluster_name(options_, loop_.client());
+      if (!options_.cluster_id.empty()) return;
       if (loop_.stopped()) throw Stopped();
-      if (monotonic_ns() >= give_up_ns) return {};
+      if (monotonic_ns() >= give_up_ns) return;
       loop_.turn();
     }
   }
@@ -39,10 +39,11 @@ class Asker : private client::Events {
   void check_one_cluster(const std::vector<client::NodeStatus>& nodes) {
     const auto foreign = std::ranges::find(nodes, Errc::kWrongCluster, &client::NodeStatus::code);
     if (foreign == nodes.end()) return;
+    // The client then refuses all addresses, so this one need not be the stranger.
     throw Failure(fmt::format(
-        "the nodes at --cluster belong to two clusters: {} is not of \"{}\". List nodes of one "
+        "the nodes at --cluster belong to two clusters, \"{}\" and another one. List nodes of one "
         "cluster, and name it with --cluster-id",
-        foreign->address, loop_.client().cluster_name()));
+        loop_.client().cluster_name()));
   }
 
   void on_append(std::uint64_t, const client::AppendOutcome&) override {}
@@ -50,7 +51,7 @@ class Asker : private client::Events {
     board_.on_status(tag, status);
   }
 
-  const ClusterOptions& options_;
+  ClusterOptions& options_;
   StatusBoard board_;
   ClientLoop loop_;  // last: it calls the handlers above until it ends
 };
@@ -58,17 +59,20 @@ class Asker : private client::Events {
 }  // namespace
 
 void name_cluster(ClusterOptions& options) {
-  if (!find_cluster_name(options))
+  if (options.cluster_id.empty()) Asker(options).ask(options.timeout_ms);
+  if (options.cluster_id.empty())
     throw Failure("no node can be reached: check --cluster, and that the nodes run");
 }
 
-bool find_cluster_name(ClusterOptions& options) {
-  if (!options.cluster_id.empty()) return true;
-  options.cluster_id = Asker(options).ask();
-  if (options.cluster_id.empty()) return false;
+void try_to_name_cluster(ClusterOptions& options) {
+  if (options.cluster_id.empty()) Asker(options).ask(/*patience_ms=*/0);
+}
+
+void take_cluster_name(ClusterOptions& options, const client::Client& client) {
+  if (!options.cluster_id.empty() || client.cluster_name().empty()) return;
+  options.cluster_id = client.cluster_name();
   fmt::print(stderr, "this is cluster {} (to be sure of it, give --cluster-id {})\n",
              options.cluster_id, options.cluster_id);
-  return true;
 }
 
 }  // namespace sluice::tools

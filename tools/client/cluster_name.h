@@ -11,8 +11,11 @@ namespace sluice::tools {
 /// two clusters: the command would change one of them by chance.
 void name_cluster(ClusterOptions& options);
 
-/// The same for a command that can wait for the nodes: returns false if none answers, and the name
-/// stays empty.
-[[nodiscard]] bool find_cluster_name(ClusterOptions& options);
+/// The same for a command that reports an outcome for each line, also without nodes. It asks once.
+/// If no node answers, the name stays empty, and the command's client learns it later.
+void try_to_name_cluster(ClusterOptions& options);
+
+/// Fills an empty ClusterOptions::cluster_id as soon as `client` knows the name, and says it.
+void take_cluster_name(ClusterOptions& options, const client::Client& client);
 
 }  // namespace sluice::tools

@@ -38,6 +38,12 @@ TEST(ParseMoment, TakesIso8601WithFractionsAndOffsets) {
   EXPECT_EQ(ns_of("2028-02-29"), 1'835'395'200 * kSecondNs);
 }
 
+TEST(ParseMoment, NeedsNoLeadingZeros) {
+  EXPECT_EQ(ns_of("2027-1-15 8:0:0"), kNow);
+  EXPECT_EQ(ns_of("2027-01-15  8:00"), kNow) << "date '+%F %k:%M'";
+  EXPECT_EQ(ns_of("2027-1-5"), kNow - (10 * 24 + 8) * 3600 * kSecondNs);
+}
+
 TEST(ParseMoment, RefusesWhatIsNoTimeAndDatesThatDoNotExist) {
   for (const char* wrong : {"",
                             " ",
@@ -53,7 +59,7 @@ TEST(ParseMoment, RefusesWhatIsNoTimeAndDatesThatDoNotExist) {
                             "2027-00-01",
                             "2027-01-00",
                             "27-01-15",
-                            "2027-1-15",
+                            "2027--15",
                             "2027-01-15T",
                             "2027-01-15 24:00",
                             "2027-01-15 08:60",
