@@ -25,3 +25,42 @@ add_test(NAME compatibility.CommandLineTest
 set_tests_properties(compatibility.CommandLineTest PROPERTIES LABELS process PROCESSORS 2 TIMEOUT 300)
 set_property(TEST compatibility.CommandLineTest PROPERTY ENVIRONMENT PYTHONDONTWRITEBYTECODE=1
              SLUICE_BIN=$<TARGET_FILE:sluice> SLUICE_TEST_DIR=${CMAKE_CURRENT_BINARY_DIR}/data)
+
+# The program of each release beside today's. A release never changes, so it is built once.
+set(releases_directory ${CMAKE_CURRENT_BINARY_DIR}/releases)
+set(programs)
+foreach(store ${stores})
+  get_filename_component(release ${store} NAME_WE)
+  execute_process(COMMAND git -C ${PROJECT_SOURCE_DIR} cat-file -e "${release}^{tree}"
+                  RESULT_VARIABLE absent OUTPUT_QUIET ERROR_QUIET)
+  if(absent)
+    message(STATUS "The history has no commit ${release}: tests with the programs of releases are skipped")
+    set(releases_directory "")
+    set(programs)
+    break()
+  endif()
+  add_custom_command(OUTPUT ${releases_directory}/${release}
+    COMMAND ${CMAKE_COMMAND} -E env CXX=${CMAKE_CXX_COMPILER}
+            ${CMAKE_CURRENT_SOURCE_DIR}/build_release ${release} ${releases_directory}/${release}
+    COMMENT "Building sluice of release ${release}" VERBATIM)
+  list(APPEND programs ${releases_directory}/${release})
+endforeach()
+add_custom_target(sluice_releases ALL DEPENDS ${programs})
+add_dependencies(sluice_tests sluice_releases)
+
+set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS test_releases.py)
+file(STRINGS test_releases.py lines REGEX "^(class [A-Za-z0-9]+Test\\(|    def test_)")
+foreach(line ${lines})
+  if(line MATCHES "^class ([A-Za-z0-9]+)")
+    set(class ${CMAKE_MATCH_1})
+  elseif(line MATCHES "def (test_[a-z0-9_]+)")
+    set(test ${class}.${CMAKE_MATCH_1})
+    add_test(NAME compatibility.${test} COMMAND Python3::Interpreter -m unittest -v test_releases.${test}
+             WORKING_DIRECTORY ${CMAKE_CURRENT_SOURCE_DIR})
+    set_tests_properties(compatibility.${test} PROPERTIES LABELS process PROCESSORS 2 TIMEOUT 300
+                         SKIP_REGULAR_EXPRESSION "no programs of releases")
+    set_property(TEST compatibility.${test} PROPERTY ENVIRONMENT PYTHONDONTWRITEBYTECODE=1
+                 SLUICE_BIN=$<TARGET_FILE:sluice> SLUICE_TEST_DIR=${CMAKE_CURRENT_BINARY_DIR}/data
+                 SLUICE_RELEASES=${releases_directory})
+  endif()
+endforeach()

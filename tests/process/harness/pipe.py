@@ -10,10 +10,10 @@ DEFAULT_TIMEOUT_MS = 5000
 
 
 class Pipe:
-    def __init__(self, addresses, log_path, *arguments):
+    def __init__(self, addresses, log_path, *arguments, binary=BINARY):
         self._log = open(log_path, "ab")
         self.process = subprocess.Popen(
-            [BINARY, "pipe", "--cluster", ",".join(addresses), *arguments],
+            [binary, "pipe", "--cluster", ",".join(addresses), *arguments],
             stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=self._log,
             preexec_fn=die_with_parent)
         self._lock = threading.Lock()

@@ -1,0 +1,76 @@
+"""The programs of the releases, and clusters in which they run beside today's program."""
+
+from __future__ import annotations
+
+import os
+import subprocess
+import sys
+from collections.abc import Iterable
+
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "process"))
+
+from harness.case import ProcessTest  # noqa: E402
+from harness.cluster import Cluster  # noqa: E402
+from harness.env import BINARY, die_with_parent, seconds, wait_until  # noqa: E402
+from harness.load import Load  # noqa: E402
+from harness.node import Node  # noqa: E402
+from harness.pipe import Pipe  # noqa: E402
+
+TODAY = BINARY
+
+
+class ReleaseCase(ProcessTest):
+    def release(self, commit: str) -> str:
+        """The program of this release. SLUICE_RELEASES names the folder that has them all."""
+        folder = os.environ.get("SLUICE_RELEASES")
+        if not folder:
+            self.skipTest("no programs of releases: they are built from the history (git fetch --unshallow)")
+        program = os.path.join(folder, commit)
+        self.assertTrue(os.access(program, os.X_OK), f"{program} is missing: build the target sluice_releases")
+        return program
+
+    def cluster_of(self, program: str, **options: object) -> Cluster:
+        """Three running nodes that this program founded."""
+        cluster = self.cluster(start=False, **options)
+        for node in cluster.nodes.values():
+            node.binary = program
+        return cluster.start()
+
+    def pipe_of(self, program: str, cluster: Cluster, *arguments: str) -> Pipe:
+        log_path = os.path.join(cluster.directory, "pipe.log")
+        cluster.pipes.append(Pipe(cluster.addresses(), log_path, *arguments, binary=program))
+        return cluster.pipes[-1]
+
+    def load_through(self, pipe: Pipe, group: int) -> None:
+        producer = len(self.loads) + 1
+        self.loads.append(Load(pipe, self.history, f"load{producer}", group, producer, window=8, rate=200))
+        self.loads[-1].start()
+
+    def command(self, program: str, cluster: Cluster, *arguments: object, stdin: str = "",
+                status: int = 0) -> subprocess.CompletedProcess[str]:
+        line = [program, *map(str, arguments), "--cluster", ",".join(cluster.addresses())]
+        done = subprocess.run(line, input=stdin, capture_output=True, text=True, timeout=seconds(90),
+                              preexec_fn=die_with_parent)
+        self.assertEqual(done.returncode, status, f"{line}: {done.stdout}{done.stderr}")
+        return done
+
+    def change_program(self, cluster: Cluster, node: Node, program: str, groups: Iterable[int]) -> None:
+        """The steps of "Upgrade" in tools/OPERATING.md for one node. The loads go on in each of them."""
+        self.assertEqual(node.stop(), 0)
+        self.wait_for_loads()
+        node.binary = program
+        node.start()
+        for group in groups:
+            self.wait_until_caught_up(cluster, node, group)
+        self.wait_for_loads()
+
+    def wait_for_loads(self) -> None:
+        goals = [load.acknowledged + 20 for load in self.loads]
+        for load, goal in zip(self.loads, goals):
+            load.wait_for(goal - load.acknowledged)
+
+    def wait_until_caught_up(self, cluster: Cluster, node: Node, group: int) -> None:
+        states = wait_until(lambda: cluster.group_status(group), "a node answers")
+        goal = max(state["commit_index"] for state in states.values())
+        wait_until(lambda: cluster.group_status(group).get(node.id, {}).get("commit_index", -1) >= goal,
+                   f"node {node.id} has index {goal} of group {group}")

@@ -1,0 +1,162 @@
+"""The program of each release beside today's: as a client, as a node, and in an upgrade."""
+
+import json
+import os
+import subprocess
+
+from releases import TODAY, ReleaseCase, die_with_parent, wait_until
+
+GROUPS = (0, 1)
+NAMED = ("--cluster-id", "demo")
+PATIENT = ("--timeout-ms", "30000")
+
+
+class ClientsTest(ReleaseCase):
+    def use(self, client, nodes, *name):
+        """The commands that every release has."""
+        cluster = self.cluster_of(nodes, groups=2, shards=2)
+        cluster.wait_until_equal(GROUPS)
+
+        def run(*arguments, **more):
+            return self.command(client, cluster, *arguments, **more).stdout
+
+        on = ("--group", 1, *name, *PATIENT)
+        self.assertIn("acknowledged 2 entries", run("append", *on, stdin="one\ntwo\n"))
+        self.command(nodes, cluster, "append", "--group", 1, *NAMED, *PATIENT, stdin="three\n")
+        last = self.append_ok(self.pipe_of(client, cluster, *name), "four", 1, timeout_ms=30_000)
+        self.assertEqual(run("read", *on), "one\ntwo\nthree\nfour\n")
+        self.assertEqual([node["reachable"] for node in json.loads(run("status", "--json", *PATIENT))], [True] * 3)
+        cluster.wait_until_equal(GROUPS)
+        run("trim", *on, "--first", last["index"])
+        cluster.wait_until_equal(GROUPS)
+        self.assertEqual(run("read", *on), "four\n")
+        return cluster
+
+    def bench(self, client, nodes, *name):
+        # With one node no election can take the outcome of an entry.
+        cluster = self.cluster_of(nodes, size=1)
+        cluster.wait_until_equal()
+        done = self.command(client, cluster, "bench", *name, "--seconds", 1, "--warmup-seconds", 0.1,
+                            "--outstanding", 8, "--json")
+        self.assertIn("entries_per_s", done.stdout)
+
+    def test_clients_of_8933200_at_todays_nodes(self):
+        old = self.release("8933200")
+        cluster = self.use(old, TODAY)
+        for name in ((), NAMED):  # in version 2 this index deletes the group
+            self.command(old, cluster, "trim", *name, "--group", 1, "--first", 2**64 - 1, status=1)
+        self.command(old, cluster, "append", "--cluster-id", "other", "--group", 1, stdin="five\n", status=1)
+        self.assertEqual(self.command(old, cluster, "read", "--group", 1, *PATIENT).stdout, "four\n")
+        self.bench(old, TODAY)
+
+    def test_clients_of_7d180d2_at_todays_nodes(self):
+        old = self.release("7d180d2")
+        self.operate(old, self.use(old, TODAY, *NAMED))
+        self.bench(old, TODAY, *NAMED)
+
+    def test_todays_clients_at_nodes_of_8933200(self):
+        self.use(TODAY, self.release("8933200"))
+        self.bench(TODAY, self.release("8933200"))
+
+    def test_todays_clients_at_nodes_of_7d180d2(self):
+        self.operate(TODAY, self.use(TODAY, self.release("7d180d2")))
+        self.bench(TODAY, self.release("7d180d2"))
+
+    def operate(self, client, cluster):
+        """The commands that came with version 2."""
+        def run(*arguments, **more):
+            return self.command(client, cluster, *arguments, *NAMED, *PATIENT, **more).stdout
+
+        self.assertEqual(run("read", "--group", 1, "--level", "linearizable"), "four\n")
+        run("group", "create")
+        run("group", "set", 2, "--retain-age", "7d")
+        run("append", "--group", 2, stdin="new\n")
+        run("group", "delete", 2)
+        run("append", "--group", 2, stdin="late\n", status=1)
+        run("member", "remove", 3)
+        self.assertEqual(run("read", "--group", 1), "four\n")
+
+    def test_8933200_reads_a_log_of_version_2(self):
+        old = self.release("8933200")
+        cluster = self.cluster(size=2)
+        cluster.wait_until_equal()
+        followed = self.follow(old, cluster)
+        lines = "".join(f"line {number}\n" for number in range(3000))
+        on = (*NAMED, *PATIENT)
+        self.command(TODAY, cluster, "group", "set", 0, "--retain-age", "7d", *on)
+        self.command(TODAY, cluster, "append", *on, stdin=lines)  # in an epoch
+        self.command(TODAY, cluster, "member", "remove", 2, *on)
+        cluster.forget(2)
+        self.command(TODAY, cluster, "append", *on, stdin="last\n")
+        lines += "last\n"
+        wait_until(lambda: followed() == lines, "the old client has followed the log")
+
+        writer, reader = cluster.pipe(*PATIENT), self.pipe_of(old, cluster, *PATIENT)
+        self.assertTrue(writer.ask({"op": "epoch", "producer": 7, "epoch": 1, "first": 0})["ok"])
+        atomic = writer.append("a,b,c", producer=7, epoch=1, sequence=0, records=3)["index"]
+        behind = writer.append("behind", producer=7, epoch=1, sequence=3)["index"]
+        for source in ("memory", "disk"):
+            if source == "disk":
+                self.change_program(cluster, cluster.nodes[1], TODAY, ())
+                cluster.wait_until_equal()
+            self.assertEqual(self.command(old, cluster, "read", status=1).stdout, lines, source)
+            self.assertEqual(reader.read(**{"from": atomic})["code"], "invalid_request", source)
+            self.assertEqual(self.command(old, cluster, "read", "--from", behind).stdout, "behind\n", source)
+
+    def follow(self, program, cluster):
+        """Returns a function that gives what `read --follow` has printed."""
+        path = os.path.join(self.directory, "followed")
+        with open(path, "wb") as output:
+            reader = subprocess.Popen([program, "read", "--follow", "--cluster", cluster.nodes[1].address],
+                                      stdout=output, stderr=subprocess.DEVNULL, preexec_fn=die_with_parent)
+        self.addCleanup(reader.wait)
+        self.addCleanup(reader.kill)
+
+        def printed():
+            with open(path, encoding="utf-8") as file:
+                return file.read()
+        return printed
+
+
+class RollingTest(ReleaseCase):
+    def begin(self, old, *name):
+        """A cluster of the old program. An old and a new client append to each group."""
+        cluster = self.cluster_of(old, groups=2, shards=2)
+        cluster.wait_until_equal(GROUPS)
+        for pipe in (self.pipe_of(old, cluster, *name), cluster.pipe()):
+            for group in GROUPS:
+                self.load_through(pipe, group)
+        self.wait_for_loads()
+        return cluster
+
+    def end(self, old, cluster):
+        """Nothing that was acknowledged is lost, and the old client reads it all."""
+        for group, logs in self.check(cluster, GROUPS).items():
+            self.assertEqual(self.command(old, cluster, "read", "--group", group, *PATIENT).stdout.splitlines(),
+                             [entry["data"] for entry in logs[1] if not entry.get("internal")])
+
+    def test_from_8933200(self):
+        old = self.release("8933200")
+        cluster = self.begin(old)
+        first = cluster.nodes[1]
+        self.change_program(cluster, first, TODAY, GROUPS)
+        # There is no way back to 0.1. It must refuse the directory, and do it no harm.
+        self.assertEqual(first.stop(), 0)
+        first.binary = old
+        first.spawn()
+        wait_until(lambda: not first.running(), "0.1 refuses the directory")
+        self.assertEqual(first.process.returncode, 1)
+        first.binary = TODAY
+        first.start()
+        for number in (2, 3):
+            self.change_program(cluster, cluster.nodes[number], TODAY, GROUPS)
+        epoch = {"op": "epoch", "producer": 99, "epoch": 1}
+        wait_until(lambda: cluster.control.ask(epoch)["ok"], "version 2 is active")
+        self.end(old, cluster)
+
+    def test_from_7d180d2_with_nodes_put_back(self):
+        old = self.release("7d180d2")
+        cluster = self.begin(old, *NAMED)
+        for number, program in ((1, TODAY), (2, TODAY), (1, old), (3, TODAY), (1, TODAY), (2, old), (2, TODAY)):
+            self.change_program(cluster, cluster.nodes[number], program, GROUPS)
+        self.end(old, cluster)
