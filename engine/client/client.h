@@ -177,6 +177,9 @@ struct NodeCounters {
   Reported<std::uint64_t> batches_appended = 0;  // as leader or follower
   Reported<std::uint64_t> entries_appended = 0;  // entries in these batches
   Reported<std::uint64_t> memory_bytes = 0;      // buffers in use now
+#ifdef SLUICE_FORMS_0_1
+  operator wire::ShardCounters() const;  // NOLINT(google-explicit-constructor)
+#endif
 };
 
 /// Measured steps of a group commit. Times are in nanoseconds.
@@ -196,6 +199,9 @@ struct StageBucket {
   Reported<Stage> stage{};             // a newer node may send stages that are not listed above
   Reported<std::uint16_t> bucket = 0;  // sluice::Distribution (wire/distribution.h) has its bounds
   Reported<std::uint64_t> count = 0;   // number of values in the bucket
+#ifdef SLUICE_FORMS_0_1
+  operator wire::StageBucket() const;  // NOLINT(google-explicit-constructor)
+#endif
 };
 
 /// The use of a node's disk space, summed over its shards.

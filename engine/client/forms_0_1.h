@@ -22,6 +22,12 @@ class Reported {
   constexpr Reported(T value = {}) : value_(value) {}     // NOLINT(google-explicit-constructor)
   constexpr operator T&() { return value_; }              // NOLINT(google-explicit-constructor)
   constexpr operator const T&() const { return value_; }  // NOLINT(google-explicit-constructor)
+  /// A cast does not go through two conversions, so that of a stage to a number needs its own.
+  template <class Number>
+    requires(std::is_enum_v<T> && std::is_arithmetic_v<Number>)
+  constexpr explicit operator Number() const {
+    return static_cast<Number>(value_);
+  }
   [[nodiscard]] constexpr auto operator()() const {
     if constexpr (std::is_enum_v<T>) {
       return static_cast<wire::Stage>(value_);
@@ -39,3 +45,13 @@ class Reported {
 // Every header of 0.1 reached these.
 #include "engine/client/client.h"
 #include "engine/io/io.h"
+
+namespace sluice::client {
+
+inline NodeCounters::operator wire::ShardCounters() const {
+  return {chunks_written, flushes, bytes_written, batches_appended, entries_appended, memory_bytes};
+}
+
+inline StageBucket::operator wire::StageBucket() const { return {count, bucket, stage(), 0, 0}; }
+
+}  // namespace sluice::client

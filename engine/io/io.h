@@ -127,9 +127,10 @@ class Io {
   [[nodiscard]] virtual std::uint64_t wall_ns() const = 0;
   /// Time since the boot of the machine, ns. It includes the time when the machine slept, which
   /// now_ns() leaves out.
-  [[nodiscard]] virtual std::uint64_t boot_ns() const = 0;
-  /// A number that changes with each boot of the machine (proc(5), boot_id).
-  [[nodiscard]] virtual std::uint64_t boot_id() const = 0;
+  [[nodiscard]] virtual std::uint64_t boot_ns() const { return now_ns(); }
+  /// A number that changes with each boot of the machine (proc(5), boot_id). By default it changes
+  /// all the time, which is safe: each crash then counts as a power failure.
+  [[nodiscard]] virtual std::uint64_t boot_id() const { return wall_ns(); }
   /// A random number from the system, or from the simulator's seed.
   [[nodiscard]] virtual std::uint64_t random() = 0;
 
