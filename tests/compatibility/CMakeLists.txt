@@ -29,6 +29,8 @@ set_property(TEST compatibility.CommandLineTest PROPERTY ENVIRONMENT PYTHONDONTW
 # The program of each release beside today's. A release never changes, so it is built once.
 set(releases_directory ${CMAKE_CURRENT_BINARY_DIR}/releases)
 set(programs)
+# Processor time for 7d180d2: 116 s with clang 19, 166 s with g++ 12.
+find_program(release_compiler NAMES clang++-19 ${CMAKE_CXX_COMPILER} NO_CACHE REQUIRED)
 foreach(store ${stores})
   get_filename_component(release ${store} NAME_WE)
   execute_process(COMMAND git -C ${PROJECT_SOURCE_DIR} cat-file -e "${release}^{tree}"
@@ -40,7 +42,7 @@ foreach(store ${stores})
     break()
   endif()
   add_custom_command(OUTPUT ${releases_directory}/${release}
-    COMMAND ${CMAKE_COMMAND} -E env CXX=${CMAKE_CXX_COMPILER}
+    COMMAND ${CMAKE_COMMAND} -E env CXX=${release_compiler}
             ${CMAKE_CURRENT_SOURCE_DIR}/build_release ${release} ${releases_directory}/${release}
     COMMENT "Building sluice of release ${release}" VERBATIM)
   list(APPEND programs ${releases_directory}/${release})
