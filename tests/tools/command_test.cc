@@ -278,7 +278,12 @@ TEST(Command, AWriterWithoutAClusterToNameChangesNothing) {
     if (line[0] != "bench") line.insert(line.end(), {"--timeout-ms", "300"});
     const Ran ran = run_sluice(line, "x\n");
     EXPECT_EQ(ran.status, 1);
-    expect_one_line(ran, "no node can be reached");
+    if (line[0] == "append") {
+      EXPECT_EQ(ran.out, "acknowledged 0 entries, last index 0\n");
+      EXPECT_TRUE(ran.err.starts_with("line 1: refused (unreachable)")) << ran.err;
+    } else {
+      expect_one_line(ran, "no node can be reached");
+    }
   }
 }
 
