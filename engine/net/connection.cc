@@ -113,7 +113,6 @@ void Connection::parse() {
       break;
     }
     begin_ += *size;
-    ++frames_received_;
     cursor = {};
   }
   parsing_ = false;
@@ -153,7 +152,6 @@ void Connection::on_sent(std::int32_t result) {
     return send_last_frame();
   }
   last_sent_ns_ = io_.now_ns();
-  sent_ = true;
   if (!out_.advance(static_cast<std::size_t>(result))) {
     io_.send(send_, socket_, out_.pending());
     return;

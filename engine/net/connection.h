@@ -116,10 +116,6 @@ class Connection {
   /// True if a part of a frame came since the last call of take_received(), and the rest is on its
   /// way.
   [[nodiscard]] bool is_receiving() const { return received_ && begin_ != end_ && !stalled_; }
-  /// Frames that were received whole.
-  [[nodiscard]] std::uint64_t frames_received() const { return frames_received_; }
-  /// True if the other side took bytes since the last call, and more are on their way.
-  [[nodiscard]] bool take_sent() { return std::exchange(sent_, false) && send_.pending(); }
   /// When bytes moved last, or the send in flight began.
   [[nodiscard]] std::uint64_t last_sent_ns() const { return last_sent_ns_; }
   /// Returns true if a send has taken long, even if bytes move.
@@ -154,13 +150,11 @@ class Connection {
   bool closing_ = false;
   bool stalled_ = false;
   bool received_ = false;  // since take_received()
-  bool sent_ = false;      // since take_sent()
   bool parsing_ = false;
   std::uint64_t opened_ns_ = 0;
   std::uint64_t send_began_ns_ = 0;
   std::uint64_t last_sent_ns_ = 0;
   std::uint64_t last_received_ns_ = 0;
-  std::uint64_t frames_received_ = 0;
   std::uint64_t finish_by_ns_ = 0;     // 0: it goes on
   std::vector<std::byte> last_frame_;  // until the send that was under way has ended
 };

@@ -90,7 +90,7 @@ void Raft::follow(NodeId leader, Term term) {
   votes_ = 0;
   election_elapsed_ = 0;
   ticks_since_leader_ = 0;
-  frames_awaited_ = 0;
+  patience_with_leader_.renew();
 }
 
 /// The consistency check (Raft §5.3): by the Log Matching property, equal term at prev_index means

@@ -22,8 +22,8 @@ void Raft::become_leader() {
   noop_due_ = true;
   majority_index_ = Index{};
   ticks_without_majority_ = 0;
+  patience_with_majority_.renew();
   calm_ticks_ = 0;
-  has_rested_ = false;
   transfer_to_ = kNoNode;
   full_node_ = find_full_node();
   configuration_due_.reset();
@@ -292,6 +292,7 @@ void Raft::advance_commit() {
   if (joint_) reached = std::min(reached, position_of_majority(kOutgoing));
   if (reached > majority_index_) {
     majority_index_ = reached;
+    patience_with_majority_.renew();
     ticks_without_majority_ = 0;
   }
   if (reached <= commit_index_) return;

@@ -36,7 +36,8 @@ void Progress::start_term(Index last_index) {
   commit_due_ = false;
   match_index_ = held_index_ = sent_index_ = commit_sent_ = Index{};
   next_index_ = last_index.next();
-  ticks_since_contact_ = heartbeats_since_contact_ = excused_ticks_ = 0;
+  ticks_since_contact_ = heartbeats_since_contact_ = 0;
+  patience_.renew();
 }
 
 void Progress::on_link_up(Index last_index) {

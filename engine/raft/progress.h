@@ -18,8 +18,8 @@
 #include <cstddef>
 #include <cstdint>
 #include <optional>
-#include <utility>
 
+#include "engine/raft/patience.h"
 #include "wire/ids.h"
 #include "wire/ring.h"
 
@@ -88,13 +88,13 @@ class Progress {
   }
   void mark_commit_due() { commit_due_ = true; }
   /// It cannot answer yet. That excuses its silence for `ticks_max` at most.
-  void on_bytes_taken(std::uint64_t ticks_max) {
-    if (excused_ticks_ + ticks_since_contact_ > ticks_max) return;
-    excused_ticks_ += std::exchange(ticks_since_contact_, 0);
+  void excuse_silence(std::uint64_t ticks_max) {
+    if (patience_.excuses(ticks_since_contact_, ticks_max)) ticks_since_contact_ = 0;
   }
   /// It answered, whatever it said.
   void on_contact(bool disk_full) {
-    ticks_since_contact_ = heartbeats_since_contact_ = excused_ticks_ = 0;
+    ticks_since_contact_ = heartbeats_since_contact_ = 0;
+    patience_.renew();
     disk_full_ = disk_full;
   }
   /// The leader's log ends at `last_index`.
@@ -151,7 +151,7 @@ class Progress {
   Index sent_index_;
   Index commit_sent_;
   std::uint64_t ticks_since_contact_ = 0;
-  std::uint64_t excused_ticks_ = 0;             // before these
+  Patience patience_;
   std::uint64_t heartbeats_since_contact_ = 0;  // that fell due
 
   Ring<Request> window_;  // in flight

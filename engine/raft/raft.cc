@@ -80,6 +80,7 @@ void Raft::step(NodeId from, const Control& control) {
   if (control.kind == Control::Kind::kRest && is_other(from)) return rest_under(from, control);
   if (control.kind == Control::Kind::kWake) {
     if (role_ != Role::kLeader && leader_ == from) resting_ = false;
+    on_backlog_lost(from);
     return;
   }
   Peer* peer = find_peer(from);

@@ -28,6 +28,7 @@
 #include "engine/raft/byte_ledger.h"
 #include "engine/raft/log_view.h"
 #include "engine/raft/messages.h"
+#include "engine/raft/patience.h"
 #include "engine/raft/progress.h"
 #include "engine/raft/random.h"
 #include "wire/ids.h"
@@ -222,17 +223,19 @@ class Raft {
   /// Nothing was heard from `node` for so long, or it closed the connection on which its requests
   /// come. A follower that rests listens for its leader again.
   void on_node_silent(NodeId node, std::uint64_t silent_ticks);
-  /// A frame from `node` is still arriving: the `frame`th on its connection. A large one takes
-  /// longer than an election time-out, and a heartbeat cannot pass it. So a follower waits for it,
-  /// and for the next one. Not for more: the node may send large frames for other groups, and not
-  /// lead this one any more.
-  void on_frame_arriving(NodeId node, std::uint64_t frame);
-  /// `node` takes the bytes of a large frame, and answers when it has all of them.
-  void on_bytes_taken(NodeId node);
   /// True: until the next fact tick() changes nothing, and need not be called.
   [[nodiscard]] bool at_rest() const {
     return resting_ && !round_under_way_ && reads_asked_ == reads_answered_;
   }
+
+  /// Messages that wait behind other bytes are awaited for so many election time-outs (backlog.cc).
+  static constexpr std::uint32_t kBacklogTimeoutsMax = 16;
+  /// A frame from `node` is still arriving here.
+  void on_arriving_from(NodeId node);
+  /// `node` says that a frame from this node is still arriving there.
+  void on_arriving_at(NodeId node);
+  /// No heartbeat of `node` is on its way any more: its connection ended or fell silent.
+  void on_backlog_lost(NodeId node);
 
   /// Leader only: hands the leadership over (dissertation §3.10). From now on nothing is proposed;
   /// when `to` holds the whole log, it is told to campaign at once. If it declines, or if this node
@@ -473,6 +476,9 @@ class Raft {
   void end_followers_rest(std::uint64_t silent_ticks);
   void tick_at_rest();
 
+  // backlog.cc
+  [[nodiscard]] std::uint64_t backlog_ticks_max() const;
+
   // read_index.cc
   void send_question();
   void confirm(NodeId leader, std::uint64_t round);
@@ -506,8 +512,8 @@ class Raft {
   std::uint64_t election_elapsed_ = 0;
   std::uint64_t election_timeout_ = 0;
   std::uint64_t ticks_since_leader_ = 0;
-  std::uint64_t awaited_frame_ = 0;   // as on_frame_arriving() named it last
-  std::uint32_t frames_awaited_ = 0;  // since the leader was heard
+  Patience patience_with_leader_;    // for ticks_since_leader_
+  Patience patience_with_majority_;  // for ticks_without_majority_
   std::uint64_t heartbeat_elapsed_ = 0;
   bool storage_blocked_ = false;
   bool disk_full_ = false;
@@ -533,7 +539,6 @@ class Raft {
   bool resting_ = false;
 
   // As a leader.
-  bool has_rested_ = false;  // in this term: followers may rest
   std::uint64_t calm_ticks_ = 0;
   NodeId full_node_;
   bool noop_due_ = false;

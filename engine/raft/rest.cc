@@ -9,8 +9,8 @@
 //   1. Every message about the group, but those of reads, ends the rest of its receiver.
 //   2. A follower that leaves the rest, and was not told so by its leader, tells the leader: that
 //      one sends heartbeats again, or learns that it is the leader of the past.
-//   3. A leader that leads no more tells those whom it had sent to rest. Nobody else might notice:
-//      they would take its node's life for that of their leader.
+//   3. A leader that leads no more tells its followers. Nobody else might notice: they would take
+//      its node's life for that of their leader.
 #include <utility>
 
 #include "engine/raft/raft.h"
@@ -24,7 +24,7 @@ void Raft::rest_if_calm() {
     return;
   }
   if (++calm_ticks_ < options_.election_timeout_ticks_min) return;
-  resting_ = has_rested_ = true;
+  resting_ = true;
   for (Peer& peer : peers_) {
     if (!peer.progress.link_up()) continue;
     say(peer.id,
@@ -69,7 +69,7 @@ void Raft::end_leaders_rest() {
 }
 
 void Raft::tell_end_of_leadership() {
-  if (!std::exchange(has_rested_, false)) return;
+  if (!may_rest_) return;
   for (const Peer& peer : peers_) {
     say(peer.id, {.kind = Control::Kind::kWake, .term = hard_state_.term});
   }
@@ -100,21 +100,6 @@ void Raft::end_followers_rest(std::uint64_t silent_ticks) {
 
 void Raft::on_node_silent(NodeId node, std::uint64_t silent_ticks) {
   if (leader_ == node) end_followers_rest(silent_ticks);
-}
-
-void Raft::on_frame_arriving(NodeId node, std::uint64_t frame) {
-  constexpr std::uint32_t kFramesMax = 2;
-  if (role_ == Role::kLeader || leader_ != node) return;
-  if (std::exchange(awaited_frame_, frame) != frame) ++frames_awaited_;
-  if (frames_awaited_ <= kFramesMax) ticks_since_leader_ = election_elapsed_ = 0;
-}
-
-void Raft::on_bytes_taken(NodeId node) {
-  constexpr std::uint64_t kTimeoutsMax = 8;
-  if (role_ != Role::kLeader) return;
-  Peer* const peer = find_peer(node);
-  if (peer == nullptr) return;
-  peer->progress.on_bytes_taken(kTimeoutsMax * options_.election_timeout_ticks_min);
 }
 
 /// Only what waits for an answer needs the time.

@@ -48,8 +48,9 @@ void PeerLink::tick() {
   heartbeats_may_be_due_ = true;
   if (connection_ && connection_->gone()) connection_.reset();
   if (!connection_) return dialer_.tick();
-  takes_bytes_ = connection_->take_sent();
-  if (takes_bytes_ && unanswered_since_ns_ != 0) unanswered_since_ns_ = io_.now_ns();
+  // A frame that has not left yet is unanswered, whatever the peer has said meanwhile.
+  if (unanswered_since_ns_ == 0 && up() && !connection_->can_gather())
+    unanswered_since_ns_ = io_.now_ns();
   const bool silent =
       unanswered_since_ns_ != 0 && io_.now_ns() - unanswered_since_ns_ > options_.silence_ns_max;
   if (silent) connection_->close();

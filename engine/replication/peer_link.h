@@ -99,8 +99,6 @@ class PeerLink : private PeerDialer::Events,
   [[nodiscard]] bool answers_within(std::uint64_t ns) const {
     return up() && (unanswered_since_ns_ == 0 || io_.now_ns() - unanswered_since_ns_ < ns);
   }
-  /// The peer took a part of a frame between the last two ticks, and the rest is on its way.
-  [[nodiscard]] bool takes_bytes() const { return up() && takes_bytes_; }
   /// nullptr: there is none. Its hello may still be under way.
   [[nodiscard]] net::Connection* connection() {
     return connection_ ? connection_.get() : dialer_.connection();
@@ -172,7 +170,6 @@ class PeerLink : private PeerDialer::Events,
   PeerDialer dialer_;
   std::unique_ptr<net::Connection> connection_;  // from dialer_: its hello was accepted
   std::string refusal_;
-  bool takes_bytes_ = false;               // it did between the last two ticks
   std::uint64_t unanswered_since_ns_ = 0;  // 0: nothing is
   std::uint64_t sent_ns_ = 0;              // when the last frame was made
   bool beat_due_ = false;

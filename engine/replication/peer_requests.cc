@@ -338,7 +338,8 @@ void PeerRequests::flush(PeerSession& to) {
     to.next_clock_ns = io_.now_ns() + kClockPauseNs;
     clock = io_.wall_ns();
   }
-  envelope_.Finish(wire::CreatePeerMessages(envelope_, 0, votes, 0, appends, 0, 0, 0, clock));
+  envelope_.Finish(wire::CreatePeerMessages(envelope_, 0, votes, 0, appends, 0, 0, 0, clock,
+                                            std::exchange(to.arriving, false)));
   net::stage_frame(to.connection.out(), FrameKind::kPeerMessages, envelope_, 0);
   to.vote_replies.erase(to.vote_replies.begin(),
                         to.vote_replies.begin() + static_cast<std::ptrdiff_t>(vote_count));

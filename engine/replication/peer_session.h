@@ -26,6 +26,8 @@ struct PeerSession {
   std::uint32_t unanswered_ticks = 0;  // since a frame came; 0: a reply left after it
   std::uint32_t silent_ticks = 0;      // since the last bytes came
   std::uint64_t next_clock_ns = 0;     // when an answer says the time again
+  bool arriving = false;               // the next answer says that a frame is still arriving
+  std::uint64_t next_arriving_ns = 0;  // when an answer may say that again
 
   [[nodiscard]] std::size_t queued_bytes() const {
     return connection.out().queued_bytes() + append_replies.size() * sizeof(wire::AppendReply) +

@@ -135,13 +135,14 @@ void Shard::on_tick(std::int32_t) {
     if (commit_.full() && options_.on_full_disk) options_.on_full_disk();
     connections_.close_lost();
   }
-  see_large_frames();
+  look_at_backlogs();
   bool unproven = false;
   groups_.tick_awake([&](group::Group& group) {
     const bool stays_awake = tick(group, passed, expires);
     unproven |= group.raft.unproven();
     return stays_awake;
   });
+  backlogs_.clear();
   if (!unproven) run_mark_->note_proven();
   if (!leadership_.hands_over()) leadership_.spread(now, commit_.blocked() || commit_.full());
   members_.tick();
@@ -171,9 +172,7 @@ bool Shard::tick(group::Group& group, std::uint64_t passed_ticks, bool expires) 
   raft::Raft& raft = group.raft;
   raft.on_storage_blocked(disk_blocked_ticks_ > 0);
   raft.on_disk_full(disk_was_full_);
-  for (const LargeFrame& frame : large_frames_) {
-    frame.sent ? raft.on_bytes_taken(frame.peer) : raft.on_frame_arriving(frame.peer, frame.number);
-  }
+  backlogs_.tell(raft);
   if (!stopping_ && takes_part()) {
     for (std::uint64_t i = 0; i < passed_ticks; ++i) raft.tick();
   }
@@ -189,15 +188,9 @@ bool Shard::tick(group::Group& group, std::uint64_t passed_ticks, bool expires) 
   return !raft.at_rest() || settles;
 }
 
-void Shard::see_large_frames() {
-  large_frames_.clear();
-  for (const auto& link : members_.links().all()) {
-    if (link->takes_bytes()) large_frames_.push_back({.peer = link->peer(), .sent = true});
-  }
+void Shard::look_at_backlogs() {
   for (const auto& inbound : connections_.all()) {
-    if (!inbound || inbound->peer() == nullptr || !inbound->connection->is_receiving()) continue;
-    large_frames_.push_back(
-        {.peer = inbound->peer()->peer, .number = inbound->connection->frames_received() + 1});
+    if (inbound && inbound->peer() != nullptr) backlogs_.look_at(*inbound->peer(), io_.now_ns());
   }
 }
 
@@ -276,6 +269,7 @@ void Shard::on_link_refused(NodeId peer, const std::string& why) {
 }
 
 bool Shard::on_replies(NodeId peer, const wire::PeerMessages& messages) {
+  if (messages.arriving()) backlogs_.hear(peer);
   return members_.hear(messages) && peer_requests_.on_replies(peer, messages);
 }
 
@@ -285,6 +279,7 @@ void Shard::on_peer_silent(NodeId peer, std::uint32_t silent_ticks) {
   for (const auto& group : groups_.all()) {
     if (group->raft.leader() != peer) continue;
     group->raft.on_node_silent(peer, silent_ticks);
+    group->raft.on_backlog_lost(peer);
     groups_.mark_dirty(*group);
   }
 }

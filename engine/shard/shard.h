@@ -21,6 +21,7 @@
 #include "engine/replication/peer_requests.h"
 #include "engine/serving/client_requests.h"
 #include "engine/serving/local_clients.h"
+#include "engine/shard/backlogs.h"
 #include "engine/shard/cleaner.h"
 #include "engine/shard/cluster_clock.h"
 #include "engine/shard/connections.h"
@@ -99,7 +100,7 @@ class Shard : private storage::GroupCommit::Events,
   void on_tick(std::int32_t result);
   void watch_disk(std::uint64_t passed_ticks);
   [[nodiscard]] bool tick(group::Group& group, std::uint64_t passed_ticks, bool expires);
-  void see_large_frames();
+  void look_at_backlogs();
   void look_at_clocks();
   void report_states(std::uint64_t now_ns);
   void wake_all();
@@ -158,16 +159,10 @@ class Shard : private storage::GroupCommit::Events,
   serving::LocalClients local_clients_;
   Hellos hellos_;
   Connections connections_;
+  Backlogs backlogs_;
 
   io::Completion tick_{io::Completion::bind<&Shard::on_tick>(this)};
   io::Completion wake_{io::Completion::bind<&Shard::on_wake>(this)};
-  /// On its way since the last tick, and not there yet.
-  struct LargeFrame {
-    NodeId peer;
-    bool sent = false;  // to the peer. Else from it
-    std::uint64_t number = 0;
-  };
-  std::vector<LargeFrame> large_frames_;
   std::uint64_t last_tick_ns_ = 0;
   std::uint64_t next_expiry_ns_ = 0;
   std::uint64_t tick_ns_ = 0;

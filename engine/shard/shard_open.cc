@@ -117,6 +117,7 @@ Shard::Shard(io::Io& io, Options options, const group::Recovered& recovered,
               [this](const std::string& why) { fail(why); }),
       connections_(io, options_, commit_, peer_requests_, client_requests_, hellos_, reporter_,
                    *this),
+      backlogs_(options_.config.heartbeat_ms * kNsPerMs),
       tick_ns_(options_.config.tick_ms * kNsPerMs) {}
 
 Shard::~Shard() = default;
@@ -187,7 +188,6 @@ void Shard::start() {
   groups_.set_active_version(peer_directories_.active_version());
   members_.start();
   for (const auto& group : groups_.all()) groups_.mark_dirty(*group);
-  large_frames_.reserve(64);  // two for each of the other nodes: no tick allocates
   last_tick_ns_ = io_.now_ns();
   io_.timer(tick_, last_tick_ns_ + tick_ns_);
   io_.wait_for_wake(wake_, mailbox_->waker());

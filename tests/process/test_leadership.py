@@ -171,5 +171,20 @@ class LeadershipTest(ProcessTest):
         self.assertLess(time.monotonic() - began, seconds(2))
 
 
+class SlowLinksTest(ProcessTest):
+    def test_s128_an_entry_that_takes_longer_than_an_election_moves_no_leadership(self):
+        """The time-out is long, for a busy machine, and the links are slow to match. The simulator
+        has the usual time-out with faster links (tests/sim/scenarios/s128_...)."""
+        cluster = self.cluster(start=False, election_timeout_ms=1500, heartbeat_ms=100,
+                               no_spread_leaders=None)
+        self.slow_links(cluster, bytes_per_s=300_000)
+        cluster.start()
+        pipe = cluster.pipe()
+        self.append_ok(pipe, "small", timeout_ms=30_000)
+        term = cluster.group_status()[cluster.wait_for_leader()]["term"]
+        self.append_ok(pipe, "x" * 1_000_000, timeout_ms=30_000)
+        self.assertEqual({one["term"] for one in cluster.group_status().values()}, {term})
+
+
 if __name__ == "__main__":
     unittest.main()

@@ -548,27 +548,53 @@ TEST(RaftLiveness, S54_APausedLeaderCommitsNothingAfterItWasReplaced) {
 
 // A frame of many MB on a slow link takes longer than an election time-out, and heartbeats wait
 // behind it.
-TEST(RaftLiveness, ALargeFrameThatIsStillArrivingReplacesNobody) {
-  Lab lab(3);
-  const std::uint32_t leader = lab.elect();
-  const Term term = lab.at(leader).term();
-  lab.isolate(leader);
-  const auto tick = [&](std::uint64_t frame) {
-    for (std::uint32_t id = 1; id <= 3; ++id) {
-      if (id == leader) continue;
-      lab.at(id).on_frame_arriving(NodeId(leader), frame);
-      lab.at(leader).on_bytes_taken(NodeId(id));
+class RaftBacklog : public testing::Test {
+ protected:
+  static constexpr std::uint32_t kPatienceTicks = Raft::kBacklogTimeoutsMax * kTicksMin;
+
+  /// Bytes of the leader's node arrive at the followers. said: the leader hears of that.
+  void arrive(std::uint32_t ticks, bool said) {
+    for (; ticks > 0; --ticks) {
+      for (std::uint32_t id = 1; id <= 3; ++id) {
+        if (id == leader_) continue;
+        lab_.at(id).on_arriving_from(NodeId(leader_));
+        if (said) lab_.at(leader_).on_arriving_at(NodeId(id));
+      }
+      lab_.tick();
     }
-    lab.tick();
-  };
-  for (std::uint32_t i = 0; i < 5 * kTicksMin; ++i) tick(7);
-  EXPECT_EQ(lab.at(leader).role(), Role::kLeader);
-  EXPECT_EQ(lab.leader(), leader);
-  EXPECT_EQ(lab.at(leader).term(), term);
-  // Large frames for other groups go on and on, and say nothing of this one.
-  for (std::uint64_t frame = 8; frame < 8 + kLong; ++frame) tick(frame);
-  EXPECT_NE(lab.leader(), leader);
-  EXPECT_NE(lab.at(leader).role(), Role::kLeader);
+  }
+  [[nodiscard]] bool was_replaced() {
+    return lab_.leader() != 0 && lab_.at(leader_).role() != Role::kLeader;
+  }
+
+  Lab lab_{3};
+  std::uint32_t leader_ = lab_.elect();
+};
+
+TEST_F(RaftBacklog, S128_AFrameThatIsStillArrivingIsAwaitedButNotForEver) {
+  lab_.isolate(leader_);
+  lab_.propose(leader_);
+  arrive(kPatienceTicks, /*said=*/true);
+  EXPECT_EQ(lab_.leader(), leader_);
+  arrive(6 * kTicksMin, /*said=*/true);
+  EXPECT_TRUE(was_replaced());
+}
+
+TEST_F(RaftBacklog, ALeaderThatHearsNothingStepsDownInTimeAndIsNotAwaited) {
+  lab_.at(leader_).allow_rest();
+  for (std::uint32_t id = 1; id <= 3; ++id) lab_.cut_one_way(id, leader_);
+  lab_.propose(leader_);
+  arrive(kTicksMin, /*said=*/false);
+  EXPECT_NE(lab_.at(leader_).role(), Role::kLeader);
+  arrive(6 * kTicksMin, /*said=*/false);
+  EXPECT_TRUE(was_replaced());
+}
+
+TEST_F(RaftBacklog, FramesOnANewConnectionSayNothingOfTheOldLeader) {
+  lab_.isolate(leader_);
+  for (std::uint32_t id = 1; id <= 3; ++id) lab_.at(id).on_backlog_lost(NodeId(leader_));
+  arrive(6 * kTicksMin, /*said=*/false);
+  EXPECT_TRUE(was_replaced());
 }
 
 }  // namespace

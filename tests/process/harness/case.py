@@ -12,9 +12,10 @@ import tempfile
 import unittest
 
 from .cluster import Cluster
-from .env import BINARY, DATA_ROOT, SEED, die_with_parent, seconds
+from .env import BINARY, DATA_ROOT, SEED, die_with_parent, free_port, seconds
 from .history import History
 from .load import Load
+from .slow_link import SlowLink
 
 
 class ProcessTest(unittest.TestCase):
@@ -59,6 +60,15 @@ class ProcessTest(unittest.TestCase):
         cluster = Cluster(directory, size, **options)
         self.clusters.append(cluster)
         return cluster.start() if start else cluster
+
+    def slow_links(self, cluster, bytes_per_s):
+        """Before the cluster starts: its nodes reach each other through proxies. {node: its proxy}"""
+        ports = {i: free_port() for i in cluster.nodes}
+        links = {i: SlowLink(ports[i], node.port, bytes_per_s) for i, node in cluster.nodes.items()}
+        for i, node in cluster.nodes.items():
+            self.addCleanup(links[i].close)
+            node.options["peer"] = [f"{other}=127.0.0.1:{port}" for other, port in ports.items()]
+        return links
 
     def load(self, cluster, name, **options):
         load = Load(cluster.pipe(), self.history, name, **options)

@@ -1,0 +1,55 @@
+// Finds the links on which frames are still arriving, and tells the groups and the sender
+// (engine/raft/backlog.cc has the reason).
+#pragma once
+
+#include <algorithm>
+#include <cstddef>
+#include <cstdint>
+#include <vector>
+
+#include "engine/raft/raft.h"
+#include "engine/replication/peer_session.h"
+#include "wire/ids.h"
+
+namespace sluice::shard {
+
+class Backlogs {
+ public:
+  /// A sender hears once in `heartbeat_ns` that its frame is arriving.
+  explicit Backlogs(std::uint64_t heartbeat_ns) : heartbeat_ns_(heartbeat_ns) {
+    from_.reserve(kLinksMax);
+    at_.reserve(kLinksMax);
+  }
+
+  /// Once per tick for each connection that another node dialled.
+  void look_at(replication::PeerSession& session, std::uint64_t now_ns) {
+    if (!session.connection.is_receiving()) return;
+    from_.push_back(session.peer);
+    if (now_ns < session.next_arriving_ns) return;
+    session.next_arriving_ns = now_ns + heartbeat_ns_;
+    session.arriving = session.answer_due = true;
+  }
+  /// `peer` says that a frame of this node is arriving.
+  void hear(NodeId peer) {
+    if (std::ranges::find(at_, peer) == at_.end()) at_.push_back(peer);
+  }
+
+  /// Before the tick of each group.
+  void tell(raft::Raft& raft) const {
+    for (const NodeId peer : from_) raft.on_arriving_from(peer);
+    for (const NodeId peer : at_) raft.on_arriving_at(peer);
+  }
+  /// All groups have had their tick.
+  void clear() {
+    from_.clear();
+    at_.clear();
+  }
+
+ private:
+  static constexpr std::size_t kLinksMax = 32;  // the bits of Group::links_wanted
+
+  std::uint64_t heartbeat_ns_;
+  std::vector<NodeId> from_, at_;
+};
+
+}  // namespace sluice::shard

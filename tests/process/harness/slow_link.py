@@ -1,0 +1,45 @@
+"""A proxy on loopback that passes a limited number of bytes a second, in each direction."""
+
+import contextlib
+import socket
+import threading
+import time
+
+PIECE_S = 0.005  # so much of the stream is passed at once
+
+
+class SlowLink:
+    def __init__(self, port: int, to_port: int, bytes_per_s: int) -> None:
+        self.to = ("127.0.0.1", to_port)
+        self.bytes_per_s = bytes_per_s
+        self.cut = False  # True: the bytes are dropped
+        self.listener = socket.create_server(("127.0.0.1", port))
+        threading.Thread(target=self._accept, daemon=True).start()
+
+    def close(self) -> None:
+        self.listener.shutdown(socket.SHUT_RDWR)
+        self.listener.close()
+
+    def _accept(self) -> None:
+        with contextlib.suppress(OSError):
+            while True:
+                near, _ = self.listener.accept()
+                threading.Thread(target=self._serve, args=(near,), daemon=True).start()
+
+    def _serve(self, near: socket.socket) -> None:
+        with near, contextlib.suppress(OSError), socket.create_connection(self.to) as far:
+            back = threading.Thread(target=self._pass, args=(far, near), daemon=True)
+            back.start()
+            self._pass(near, far)
+            back.join()
+
+    def _pass(self, source: socket.socket, sink: socket.socket) -> None:
+        with contextlib.suppress(OSError):
+            sink.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+            while data := source.recv(int(self.bytes_per_s * PIECE_S)):
+                if not self.cut:
+                    sink.sendall(data)
+                time.sleep(len(data) / self.bytes_per_s)
+        for end in source, sink:
+            with contextlib.suppress(OSError):
+                end.shutdown(socket.SHUT_RDWR)
