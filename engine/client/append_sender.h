@@ -52,7 +52,8 @@ class AppendSender {
   /// drained, and sends it if it may go on.
   void go_on(Lane& lane);
 
-  void on_lost(Connection& connection);
+  /// why: kShuttingDown if the node has said that it took none of the unanswered batches.
+  void on_lost(Connection& connection, Errc why);
   /// Reports the entries that timed out, and continues without nodes that do not answer. Adds
   /// connections that seem dead to `suspects`.
   void check_time(std::uint64_t now_ns, std::vector<Connection*>& suspects);

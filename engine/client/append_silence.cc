@@ -14,7 +14,7 @@ constexpr std::uint64_t kDrainNs = 100'000'000;
 
 }  // namespace
 
-void AppendSender::on_lost(Connection& connection) {
+void AppendSender::on_lost(Connection& connection, Errc why) {
   for (Lane* lane = active_.front(); lane;) {
     Lane* const next = ActiveLanes::after(*lane);
     if (lane->connection == &connection) {
@@ -23,7 +23,11 @@ void AppendSender::on_lost(Connection& connection) {
       for (AppendBatch* batch = lane->batches().front(); batch;) {
         AppendBatch* const following = Lane::Batches::after(*batch);
         if (batch->state == AppendBatch::State::kInFlight) {
-          lane->take_loss(*batch);
+          if (why == Errc::kShuttingDown) {
+            lane->take_dismissal(*batch);
+          } else {
+            lane->take_loss(*batch);
+          }
           end_request(*batch);
         }
         batch = following;

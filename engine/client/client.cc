@@ -199,7 +199,10 @@ class ClientImpl final : public Client, private Connection::Owner {
     const Handling handling(handlers_);
     if (frame.kind == FrameKind::kClosing) {
       const Result<const wire::Closing*> closing = envelope_as<wire::Closing>(frame);
-      if (closing) router_.note_refusal(connection, (*closing)->message());
+      if (!closing) return false;
+      router_.note_refusal(connection, (*closing)->message());
+      if (static_cast<Errc>((*closing)->code()) == Errc::kShuttingDown)
+        connection.lose(Errc::kShuttingDown);
       return false;  // nothing follows
     }
     if (frame.kind == FrameKind::kHelloReply) {
@@ -229,7 +232,7 @@ class ClientImpl final : public Client, private Connection::Owner {
 
   void on_lost(Connection& connection, Errc why) override {
     router_.on_lost(connection, why);
-    sender_.on_lost(connection);
+    sender_.on_lost(connection, why);
     requests_.on_lost(connection);
     ways_changed_ = true;
   }

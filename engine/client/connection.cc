@@ -74,6 +74,7 @@ void Connection::on_connect(std::int32_t result) {
 
 void Connection::greet() {
   state_ = State::kGreeting;
+  send_failed_ = false;
   if (!received_) {
     received_.reset(new std::byte[kReceiveBytes]);
     capacity_bytes_ = kReceiveBytes;
@@ -88,7 +89,7 @@ void Connection::greet() {
 }
 
 SendBuffer* Connection::next_send() {
-  if (state_ != State::kReady || send_.pending()) return nullptr;
+  if (state_ != State::kReady || send_.pending() || send_failed_) return nullptr;
   out_.clear();
   return &out_;
 }
@@ -105,7 +106,9 @@ void Connection::on_send(std::int32_t result) {
     finish_breaking();
   } else if (result <= 0) {
     owner_.on_send_over(*this);
-    lose(Errc::kConnectionLost);
+    // The node's last answers may be unread. on_recv() loses the connection behind them.
+    send_failed_ = true;
+    io_.shutdown(socket_);
   } else if (!out_.consume(static_cast<std::size_t>(result))) {
     quiet_since_ns_ = moved_ns_ = io_.now_ns();
     submit_send();

@@ -134,7 +134,8 @@ class Connection {
   State state_ = State::kDown;
   NodeId peer_;
   bool stopped_ = false;
-  bool again_ = false;    // dials as soon as it is down
+  bool again_ = false;  // dials as soon as it is down
+  bool send_failed_ = false;
   bool parsing_ = false;  // handlers may look at received_
   io::Handle socket_ = io::Handle::kNone;
   std::uint32_t failures_ = 0;

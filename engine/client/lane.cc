@@ -273,6 +273,12 @@ void Lane::take_loss(AppendBatch& batch) {
   }
 }
 
+void Lane::take_dismissal(AppendBatch& batch) {
+  const auto open = std::ranges::find_if(batch.entries, [](const auto& e) { return !e.answered; });
+  const auto first = static_cast<std::size_t>(open - batch.entries.begin());
+  (void)take_answer(batch, first, batch.entries.size() - first, {.code = Errc::kShuttingDown});
+}
+
 void Lane::take_silence(AppendBatch& batch) {
   for (PendingEntry& entry : batch.entries) entry.ever_unknown |= !entry.answered;
 }

@@ -170,6 +170,8 @@ class Lane {
   void take_landed(AppendBatch& batch, std::size_t first, std::size_t count, AppendOutcome answer);
   /// No answer to the batch will come: its connection is lost.
   void take_loss(AppendBatch& batch);
+  /// The node stops, and has not taken the entries that it did not answer.
+  void take_dismissal(AppendBatch& batch);
   /// The batch is not waited for any longer. Only a positive answer still counts.
   void take_silence(AppendBatch& batch);
 

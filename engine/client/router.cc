@@ -225,7 +225,8 @@ void Router::note_refusal(const Connection& connection, const flatbuffers::Strin
 void Router::on_lost(Connection& connection, Errc why) {
   Address& address = addresses_[connection.place().address];
   address.asked = true;
-  address.failed_code = why == Errc::kConnectionLost ? Errc::kUnreachable : why;
+  const bool is_gone = why == Errc::kConnectionLost || why == Errc::kShuttingDown;
+  address.failed_code = is_gone ? Errc::kUnreachable : why;
   address.failed_ns = io_.now_ns();
 }
 

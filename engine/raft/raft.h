@@ -336,6 +336,10 @@ class Raft {
   [[nodiscard]] bool between_leaders() const {
     return role_ == Role::kLeader ? transfer_to_ != kNoNode : handed_over_;
   }
+  /// True while this node campaigns because the leader asked it to.
+  [[nodiscard]] bool takes_over() const {
+    return poll_ticks_left_ != 0 || (transferred_ && role_ == Role::kCandidate);
+  }
   /// Bytes of batches in the log that are not committed yet (S52).
   [[nodiscard]] std::uint64_t uncommitted_bytes() const { return uncommitted_.total_bytes(); }
 

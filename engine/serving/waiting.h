@@ -5,6 +5,7 @@
 // beside the group (group::Lookahead).
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
 #include <utility>
 #include <vector>
@@ -119,6 +120,12 @@ class WaitingClients {
     if (group.position >= all_.size()) [[unlikely]]
       grow(group.position);
     return all_[group.position];
+  }
+
+  /// True if an append that is in a log has no answer yet.
+  [[nodiscard]] bool has_appends() const {
+    return std::ranges::any_of(
+        all_, [](const Waiting& one) { return !one.appends.empty() || !one.retries.empty(); });
   }
 
   // For group::Lookahead.

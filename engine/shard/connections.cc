@@ -333,6 +333,12 @@ void Connections::stop() {
   for (const auto& listener : listeners_) io_.cancel(listener->accepted);
 }
 
+void Connections::dismiss_clients() {
+  for (const auto& inbound : inbounds_) {
+    if (inbound && inbound->client() != nullptr) finish(*inbound, Errc::kShuttingDown, "");
+  }
+}
+
 void Connections::close_all() {
   for (const auto& listener : listeners_) io_.cancel(listener->accepted);
   for (const auto& inbound : inbounds_) {

@@ -120,6 +120,9 @@ class Connections : private net::Connection::Owner {
 
   /// Accepts nobody any more.
   void stop();
+  /// Tells the clients that their unanswered appends are in no log, and takes no more of them.
+  /// Precondition: each append that was taken has its answer, and all_sent().
+  void dismiss_clients();
   /// Closes all. Run the Io, and sweep(), until gone().
   void close_all();
   [[nodiscard]] bool gone() const {

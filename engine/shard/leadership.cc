@@ -6,7 +6,10 @@
 namespace sluice::shard {
 namespace {
 constexpr std::uint64_t kLookPauseNs = 1'000'000'000;
-}
+
+/// The leadership is on its way from this node, or to it.
+bool moves(const raft::Raft& raft) { return raft.between_leaders() || raft.takes_over(); }
+}  // namespace
 
 // --- before the node stops -------------------------------------------------------------------
 
@@ -15,7 +18,9 @@ void Leadership::begin_hand_over(std::uint64_t now_ns) {
   deadline_ns_ = now_ns + kHandOverNsMax;
   for (const auto& group : groups_.all()) {
     group->raft.decline_leadership();
-    if (group->raft.role() == raft::Role::kLeader) leaving_.push_back(group.get());
+    if (group->raft.role() == raft::Role::kLeader || moves(group->raft)) {
+      leaving_.push_back(group.get());
+    }
   }
 }
 
@@ -27,14 +32,15 @@ bool Leadership::hand_over(std::uint64_t now_ns, std::uint64_t redirected_ns) {
     return true;
   });
   if (!leaving_.empty()) return false;
-  if (handed_over_ns_ == 0) return true;
-  return now_ns >= std::max(handed_over_ns_, redirected_ns) + kFarewellNs;
+  // Clients may also be on their way because of a transfer just before the stop.
+  const std::uint64_t last_ns = std::max(handed_over_ns_, redirected_ns);
+  return last_ns == 0 || now_ns >= last_ns + kFarewellNs;
 }
 
 /// True if there is nothing more to do for this group.
 bool Leadership::settle(group::Group& group) {
   raft::Raft& raft = group.raft;
-  if (raft.between_leaders()) return false;
+  if (moves(raft)) return false;
   if (raft.role() != raft::Role::kLeader) return true;
   const Result<void> asked = group::hand_over(group, options_.members);
   if (asked) groups_.mark_dirty(group);

@@ -58,7 +58,7 @@ void Shard::settle() {
   commit_.pump();
   connections_.flush();
   connections_.sweep();
-  if (stopping_ && may_end()) stopped_ = true;
+  if (stopping_ && may_end()) take_leave();
 }
 
 /// Room comes in small portions: peers first, then everybody in turn. The clients of this process
@@ -344,6 +344,14 @@ void Shard::begin_stop() {
 bool Shard::may_end() const {
   const bool waits_for_readers = !connections_.all_sent() && io_.now_ns() < stop_deadline_ns_;
   return (failed_ || !waits_for_readers) && commit_.idle();
+}
+
+/// An append can always be on its way when the connection closes. Its client may send it to another
+/// node only if it hears that this one did not take it.
+void Shard::take_leave() {
+  const bool all_answered = connections_.all_sent() && !client_requests_.waiting().has_appends();
+  if (all_answered && !failed_) connections_.dismiss_clients();
+  stopped_ = may_end();
 }
 
 void Shard::end() {

@@ -110,6 +110,7 @@ class Shard : private storage::GroupCommit::Events,
   void read_port_mail(const Mailbox::Mail& mail);
   void begin_stop();
   [[nodiscard]] bool may_end() const;
+  void take_leave();
   void end();
   void fail(const std::string& why);
 

@@ -95,6 +95,20 @@ TEST_F(ClientCluster, WhyANodeClosedAConnectionIsKept) {
   EXPECT_EQ(events.outcome(1), "unknown connection_lost");
 }
 
+TEST_F(ClientCluster, AnAppendThatAStoppingNodeDidNotTakeGoesToAnother) {
+  start({.nodes = {"a:1", "b:1"}, .cluster_name = "test"});
+  append(1, "x");
+  flush();
+  flatbuffers::FlatBufferBuilder envelope;
+  envelope.Finish(wire::CreateClosing(envelope, static_cast<std::uint16_t>(Errc::kShuttingDown)));
+  a.send_frame(a.take().socket, FrameKind::kClosing, envelope);
+  io.run_ms(10);
+  ASSERT_EQ(events.outcome(1), "none");
+  b.ok(b.take(), 1);
+  io.run_ms(1);
+  EXPECT_EQ(events.outcome(1), "ok 1");
+}
+
 TEST_F(ClientCluster, S55_TheNodesOwnRefusalIsTheSame) {
   for (FakeNode* node : {&a, &b, &c}) node->hello_code = Errc::kWrongCluster;
   start();

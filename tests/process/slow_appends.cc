@@ -5,8 +5,8 @@
 //
 // PAUSE_MS passes between an answer and the next append to the same group. Runs until SIGTERM. Then
 // prints a line for each append that took SLOW_US or longer: when it began (CLOCK_MONOTONIC, in
-// us), its group, how long it took (us) and how it ended: "ok", the error's name, or "late": it
-// failed, and this process got no time meanwhile. Last comes "appends N".
+// us), its group, how long it took (us) and how it ended: "ok", or the error's name. Last comes
+// "appends N".
 #include <fmt/format.h>
 
 #include <array>
@@ -18,7 +18,6 @@
 #include <string>
 #include <vector>
 
-#include "engine/shard/leadership.h"
 #include "tools/cli/usage.h"
 #include "tools/client/loop.h"
 
@@ -42,8 +41,6 @@ class SlowAppends : private client::Events {
     loop.set_tick_ms(1);
     while (!loop.stopped()) {
       const std::uint64_t now = monotonic_ns();
-      if (now >= turned_ns_ + kLateNs) late_ns_ = now;
-      turned_ns_ = now;
       for (std::size_t g = 0; g < groups_.size(); ++g) {
         if (groups_[g].due_ns <= now) append(loop.client(), g, now);
       }
@@ -55,7 +52,6 @@ class SlowAppends : private client::Events {
 
  private:
   static constexpr std::uint64_t kNever = ~std::uint64_t{0};
-  static constexpr std::uint64_t kLateNs = shard::Leadership::kFarewellNs;
   struct Group {
     std::uint64_t due_ns = 0;  // kNever: an append is under way
     std::uint64_t began_ns = 0;
@@ -80,12 +76,11 @@ class SlowAppends : private client::Events {
     const std::uint64_t now = monotonic_ns();
     const std::uint64_t took_us = (now - group.began_ns) / 1'000;
     const bool ok = outcome.status == client::Status::kOk;
-    const bool late = late_ns_ >= group.began_ns || now >= turned_ns_ + kLateNs;
     if (took_us >= slow_us_ || !ok) {
       slow_.push_back(fmt::format("{} {} {} {}", group.began_ns / 1'000, tag, took_us,
-                                  ok     ? "ok"
-                                  : late ? "late"
-                                         : code_name(outcome.code)));
+                                  ok ? "ok"
+
+                                     : code_name(outcome.code)));
     }
     group.due_ns = now + pause_ns_;
     ++appends_;
@@ -96,8 +91,6 @@ class SlowAppends : private client::Events {
   std::vector<Group> groups_;
   std::vector<std::string> slow_;
   std::uint64_t pause_ns_ = 0, slow_us_ = 0, appends_ = 0;
-  std::uint64_t turned_ns_ = monotonic_ns();  // when the last turn of the loop began
-  std::uint64_t late_ns_ = 0;                 // when one began too late
   bool has_producer_ = false;
 };
 

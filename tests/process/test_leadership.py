@@ -98,7 +98,7 @@ class LeadershipTest(ProcessTest):
         slow, appends = load.finish()
         self.assertGreater(appends, 100 * rounds)
         for began, ended in moves:
-            failed = [one for one in slow if one[3] not in ("ok", "late")
+            failed = [one for one in slow if one[3] != "ok"
                       and one[0] < ended and one[0] + one[2] / 1e3 > began]
             self.assertFalse(failed, "no append fails, and none is unknown")
         for began, ended in moments:
@@ -117,6 +117,26 @@ class LeadershipTest(ProcessTest):
     def test_sigterm_of_the_leader_leaves_nothing_unknown(self):
         gaps = self.stop_leader_under_load(16, 4, "plain", 1)
         self.assertLess(min(one[-1] for one in gaps), seconds(250))
+
+    def test_sigterm_right_after_a_transfer_leaves_nothing_unknown(self):
+        """The client is stopped meanwhile, so its next appends go to the node that has ended."""
+        groups = 16
+        cluster = self.cluster(groups=groups, election_timeout_ms=1500, heartbeat_ms=100,
+                               no_spread_leaders=None)
+        self.leaders(cluster)
+        load = SlowAppends(cluster, groups, 20, 2000, "plain")
+        self.addCleanup(load.process.kill)
+        for node in cluster.nodes.values():
+            self.give_all_to(cluster, node.id, groups)
+            time.sleep(0.3)
+            load.process.send_signal(signal.SIGSTOP)
+            self.transfer(cluster, "--from", node.id)
+            self.assertEqual(node.stop(), 0)
+            load.process.send_signal(signal.SIGCONT)
+            node.start()
+        slow, appends = load.finish()
+        self.assertGreater(appends, groups)
+        self.assertEqual([one for one in slow if one[3] != "ok"], [])
 
     def test_a_node_is_emptied_before_maintenance(self):
         cluster = self.cluster(groups=8)

@@ -87,6 +87,28 @@ TEST_F(LeadershipTest, WhoTakesOverIsAwaitedAndThenClientsAreToldForAMoment) {
   EXPECT_TRUE(leadership.hand_over(end_ns + 1 + Leadership::kFarewellNs, end_ns + 1));
 }
 
+TEST_F(LeadershipTest, ATransferJustBeforeTheStopEndsFirst) {
+  raft::Raft& raft = add_group_of_three();
+  node_.win_votes();
+  node_.groups().propose_noop(node_.group());
+  node_.replicate_to(kOther);
+  ASSERT_TRUE(raft.transfer_leadership(kOther));
+  raft.step(kOther, raft::VoteRequest{.term = raft.term().next(), .transfer = true});
+  Leadership leadership = this->leadership({kSelf, kOther, NodeId(3)});
+  leadership.begin_hand_over(1);
+  EXPECT_FALSE(leadership.hand_over(1, 0)) << "clients wait for the name of the next leader";
+}
+
+TEST_F(LeadershipTest, ATransferToThisNodeEndsFirst) {
+  raft::Raft& raft = add_group_of_three();
+  follow(raft, 1);
+  raft.on_hard_state_durable(raft.hard_state());
+  raft.step(kOther, raft::Control{.kind = raft::Control::Kind::kTimeoutNow, .term = Term(1)});
+  Leadership leadership = this->leadership({kSelf, kOther, NodeId(3)});
+  leadership.begin_hand_over(1);
+  EXPECT_FALSE(leadership.hand_over(1, 0));
+}
+
 TEST_F(LeadershipTest, ASilentSuccessorDoesNotKeepTheNodeForEver) {
   add_group_of_three();
   node_.win_votes();
