@@ -339,7 +339,8 @@ void PeerRequests::flush(PeerSession& to) {
     clock = io_.wall_ns();
   }
   envelope_.Finish(wire::CreatePeerMessages(envelope_, 0, votes, 0, appends, 0, 0, 0, clock,
-                                            std::exchange(to.arriving, false)));
+                                            std::exchange(to.arriving, false),
+                                            std::exchange(to.write_us, 0)));
   net::stage_frame(to.connection.out(), FrameKind::kPeerMessages, envelope_, 0);
   to.vote_replies.erase(to.vote_replies.begin(),
                         to.vote_replies.begin() + static_cast<std::ptrdiff_t>(vote_count));

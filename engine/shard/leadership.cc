@@ -79,6 +79,26 @@ void Leadership::spread(std::uint64_t now_ns, bool disk_blocked) {
   }
 }
 
+void Leadership::relieve(const SlowDisk& disk) {
+  if (!disk.is_slow()) {
+    relief_wait_s_ = relief_pause_s_ = 0;
+    return;
+  }
+  if (relief_wait_s_ > 0 && --relief_wait_s_ > 0) return;
+  group::Members faster = options_.members;
+  std::erase_if(faster.voters, [&](NodeId node) { return !disk.is_outrun_by(node); });
+  if (faster.voters.empty()) return;
+  bool asked = false;
+  for (const auto& group : groups_.all()) {
+    if (group->raft.role() != raft::Role::kLeader || !group::hand_over(*group, faster)) continue;
+    groups_.mark_dirty(*group);
+    asked = true;
+  }
+  // Appends wait during a transfer, so one that fails is repeated less and less often.
+  relief_wait_s_ = relief_pause_s_ =
+      asked ? std::clamp(2 * relief_pause_s_, 2u, kCalmSecondsMax) : 0;
+}
+
 void Leadership::on_given_away(const group::Group& group) {
   watches_.resize(groups_.all().size());
   watches_[group.position].calm_s_min = kCalmSecondsMax;

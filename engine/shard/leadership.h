@@ -1,9 +1,9 @@
-// Moves the leaderships of a shard's groups on purpose: to the other nodes before this one stops,
-// and back to where they belong when a node was away.
+// Moves the leaderships of a shard's groups on purpose: to the other nodes before this one stops or
+// while its disk is slow, and back to where they belong when a node was away.
 //
 // Every group has a preferred node, and the preferred nodes are spread evenly. A node asks the
-// leader of a group for which it is preferred to hand over, and nobody else moves a leadership by
-// itself. So two nodes never pull at the same group.
+// leader of a group for which it is preferred to hand over, unless its disk is slow. Nobody else
+// asks, so two nodes never pull at the same group.
 #pragma once
 
 #include <cstddef>
@@ -12,6 +12,7 @@
 
 #include "engine/group/groups.h"
 #include "engine/group/successor.h"
+#include "engine/shard/slow_disk.h"
 #include "wire/ids.h"
 
 namespace sluice::shard {
@@ -43,8 +44,10 @@ class Leadership {
   [[nodiscard]] bool hand_over(std::uint64_t now_ns, std::uint64_t redirected_ns);
 
   /// Once per tick: asks for at most one leadership a second.
-  /// disk_blocked: this node's disk takes nothing at present.
+  /// disk_blocked: this node's disk takes nothing at present, or is slow.
   void spread(std::uint64_t now_ns, bool disk_blocked);
+  /// Once a second: while `disk` is slow, gives the leaderships to nodes with faster disks.
+  void relieve(const SlowDisk& disk);
   /// An operator takes the leadership of this group from this node.
   void on_given_away(const group::Group& group);
 
@@ -66,6 +69,8 @@ class Leadership {
   std::vector<Watch> watches_;  // by Group::position
   std::size_t next_ = 0;        // the group whose turn is first
   std::uint64_t next_look_ns_ = 0;
+  std::uint32_t relief_wait_s_ = 0;   // until relieve() tries again
+  std::uint32_t relief_pause_s_ = 0;  // the whole of that wait
 
   std::vector<group::Group*> leaving_;  // groups that are not handed over yet
   std::uint64_t deadline_ns_ = 0;       // 0: the node is not about to stop

@@ -215,6 +215,19 @@ void Reporter::tell_refusal(NodeId id, Peer& peer, std::uint64_t now_ns) {
 
 // --- resources -----------------------------------------------------------------------------------
 
+/// SlowDisk changes its mind seldom, so each change is told.
+void Reporter::see_slow_disk(bool slow) {
+  if (std::exchange(disk_is_slow_, slow) == slow) return;
+  if (slow) {
+    say({Level::kWarning, "disk_slow",
+         "the disk is much slower than those of most other nodes (sluice health has the figures); "
+         "this node gives its leaderships to them"});
+  } else {
+    say({Level::kInfo, "disk_keeps_up",
+         "the disk is no longer much slower than those of the other nodes"});
+  }
+}
+
 void Reporter::tell_disk(std::uint64_t now_ns) {
   const bool slow = disk_.now == Disk::kHung;
   if (!disk_.changed(now_ns, slow ? options_.patience_ns : 0)) return;

@@ -57,6 +57,7 @@ class Reporter {
   void see_peer(NodeId peer, bool up, const std::string& address);
   enum class Disk : std::uint8_t { kWell, kHung, kFull };
   void see_disk(Disk disk) { disk_.now = disk; }
+  void see_slow_disk(bool slow);
   /// A file or a connection could not be opened for want of descriptors or memory.
   void see_descriptors(bool missing) { descriptors_.now = missing; }
   /// How far the clock of this node is ahead of the others' (behind them: less than 0). 0: it is
@@ -132,6 +133,7 @@ class Reporter {
   std::map<NodeId, Peer> peers_;
   std::map<GroupId, Term> losses_told_;
   Watched<Disk> disk_;
+  bool disk_is_slow_ = false;
   Watched<bool> descriptors_;
   Watched<bool> clock_;
   std::int64_t clock_error_ns_ = 0;

@@ -132,6 +132,7 @@ void Shard::on_tick(std::int32_t) {
   if (expires) {
     next_expiry_ns_ = now + kExpiryPauseNs;
     look_at_clocks();
+    compare_disks();
     if (commit_.full() && options_.on_full_disk) options_.on_full_disk();
     connections_.close_lost();
   }
@@ -144,7 +145,8 @@ void Shard::on_tick(std::int32_t) {
   });
   backlogs_.clear();
   if (!unproven) run_mark_->note_proven();
-  if (!leadership_.hands_over()) leadership_.spread(now, commit_.blocked() || commit_.full());
+  const bool disk_ails = commit_.blocked() || commit_.full() || slow_disk_.is_slow();
+  if (!leadership_.hands_over()) leadership_.spread(now, disk_ails);
   members_.tick();
   if (expires) expiry_.look_at_resting();
   commit_.tick();
@@ -162,6 +164,7 @@ void Shard::watch_disk(std::uint64_t passed_ticks) {
   const std::uint32_t ticks_max = election_ticks(options_.config);
   const std::uint64_t blocked_before = std::exchange(
       disk_blocked_ticks_, commit_.blocked() ? disk_blocked_ticks_ + passed_ticks : 0);
+  disk_moved_ |= disk_blocked_ticks_ == 0;
   const bool lasted = blocked_before >= ticks_max;
   if (lasted != (disk_blocked_ticks_ >= ticks_max)) wake_all();
   if (std::exchange(disk_was_full_, commit_.full()) != commit_.full()) wake_all();
@@ -194,6 +197,14 @@ void Shard::look_at_backlogs() {
   }
 }
 
+void Shard::compare_disks() {
+  slow_disk_.look(commit_.counters(), members_.voters().voters);
+  for (const auto& inbound : connections_.all()) {
+    if (inbound && inbound->peer() != nullptr) inbound->peer()->write_us = slow_disk_.write_us();
+  }
+  leadership_.relieve(slow_disk_);
+}
+
 void Shard::look_at_clocks() {
   clock_.look(members_.voters().voters, io_.wall_ns(), io_.boot_ns());
   groups_.set_stamp_offset(clock_.stamp_offset_ns());
@@ -220,9 +231,12 @@ void Shard::report_states(std::uint64_t now_ns) {
     const catalogue::Member* const member = members_.catalogue()->find(link->peer());
     reporter_.see_peer(link->peer(), link->up(), member != nullptr ? member->address : kUnknown);
   }
-  reporter_.see_disk(disk_was_full_      ? Reporter::Disk::kFull
-                     : commit_.blocked() ? Reporter::Disk::kHung
-                                         : Reporter::Disk::kWell);
+  // A slow disk is blocked at nearly every look, and yet completes writes between them.
+  const bool hangs = !std::exchange(disk_moved_, false) && commit_.blocked();
+  reporter_.see_disk(disk_was_full_ ? Reporter::Disk::kFull
+                     : hangs        ? Reporter::Disk::kHung
+                                    : Reporter::Disk::kWell);
+  reporter_.see_slow_disk(slow_disk_.is_slow());
   reporter_.see_descriptors(connections_.accept_failed() || commit_.files().open_refused());
   reporter_.tell(now_ns);
 }
@@ -248,6 +262,7 @@ void Shard::on_clock(NodeId peer, std::uint64_t wall_ns) {
 }
 
 void Shard::on_link_up(NodeId peer) {
+  slow_disk_.hear(peer, 0);  // its place is made here, and not among the answers
   for (const auto& group : groups_.all()) {
     group->raft.on_link_up(peer);
     groups_.mark_dirty(*group);
@@ -258,6 +273,7 @@ void Shard::on_link_down(NodeId peer) {
   // Before the cluster begins, connections are closed to say hello anew.
   if (!stopping_ && takes_part()) reporter_.on_link_down(peer);
   clock_.forget(peer);
+  slow_disk_.hear(peer, 0);
   for (const auto& group : groups_.all()) {
     group->raft.on_link_down(peer);
     if (group->raft.role() == raft::Role::kLeader) groups_.mark_dirty(*group);
@@ -270,6 +286,7 @@ void Shard::on_link_refused(NodeId peer, const std::string& why) {
 
 bool Shard::on_replies(NodeId peer, const wire::PeerMessages& messages) {
   if (messages.arriving()) backlogs_.hear(peer);
+  if (messages.write_us() != 0) slow_disk_.hear(peer, messages.write_us());
   return members_.hear(messages) && peer_requests_.on_replies(peer, messages);
 }
 

@@ -34,6 +34,7 @@
 #include "engine/shard/release.h"
 #include "engine/shard/reporter.h"
 #include "engine/shard/shard_options.h"
+#include "engine/shard/slow_disk.h"
 #include "engine/storage/run_mark.h"
 
 namespace sluice::shard {
@@ -102,6 +103,7 @@ class Shard : private storage::GroupCommit::Events,
   [[nodiscard]] bool tick(group::Group& group, std::uint64_t passed_ticks, bool expires);
   void look_at_backlogs();
   void look_at_clocks();
+  void compare_disks();
   void report_states(std::uint64_t now_ns);
   void wake_all();
 
@@ -161,6 +163,7 @@ class Shard : private storage::GroupCommit::Events,
   Hellos hellos_;
   Connections connections_;
   Backlogs backlogs_;
+  SlowDisk slow_disk_;
 
   io::Completion tick_{io::Completion::bind<&Shard::on_tick>(this)};
   io::Completion wake_{io::Completion::bind<&Shard::on_wake>(this)};
@@ -168,6 +171,7 @@ class Shard : private storage::GroupCommit::Events,
   std::uint64_t next_expiry_ns_ = 0;
   std::uint64_t tick_ns_ = 0;
   std::uint64_t disk_blocked_ticks_ = 0;  // so long the disk takes nothing
+  bool disk_moved_ = false;               // it was not blocked at some tick since report_states()
   bool disk_was_full_ = false;            // at the last tick
   std::uint64_t groups_seen_ns_ = 0;      // when report_states() looked at all groups
   bool local_first_ = false;              // local_clients_ goes before the sockets' clients

@@ -226,6 +226,7 @@ void GroupCommit::on_chunk_written(Write& write) {
   const std::uint64_t taken_ns = now_ns - write.submitted_ns;
   write_ns_ =
       write_ns_ == 0 ? taken_ns : (write_ns_ * (kWritesOfMean - 1) + taken_ns) / kWritesOfMean;
+  counters_.write_ns += taken_ns;
   counters_.bytes_written += write.chunk.bytes.size();
   files_.on_chunk_written(write.chunk.bytes.size(), write.submitted_ns, now_ns);
   ++counters_.chunks_written;

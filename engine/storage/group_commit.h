@@ -40,6 +40,7 @@ struct CommitCounters {
   std::uint64_t chunks_written = 0;
   std::uint64_t flushes = 0;  // durable writes, and syncs of a segment
   std::uint64_t bytes_written = 0;
+  std::uint64_t write_ns = 0;  // sum over the chunks
 };
 
 class GroupCommit : private SegmentPreparer::Events {
