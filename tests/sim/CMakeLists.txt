@@ -9,7 +9,8 @@ endif()
 add_library(sluice_sim_world STATIC
   world.cc fiber.cc disk.cc network.cc process.cc sim_io.cc node.cc shadow_log.cc checks.cc member_checks.cc
   local_producer.cc
-  workload.cc writer.cc scenario.cc scenario_words.cc run_scenario.cc run_faults.cc run_endings.cc)
+  workload.cc writer.cc scenario.cc scenario_words.cc run_scenario.cc run_faults.cc run_endings.cc
+  run_bottlenecks.cc)
 target_link_libraries(sluice_sim_world PUBLIC sluice_shard sluice_client sluice_config
                       PRIVATE Boost::context)
 add_executable(sluice_sim main.cc child.cc shrink.cc)
@@ -42,6 +43,9 @@ add_test(NAME sim.SafetySeeds
          COMMAND sluice_sim --seeds 1..${seeds} --directory ${CMAKE_CURRENT_BINARY_DIR})
 add_test(NAME sim.LivenessSeeds
          COMMAND sluice_sim --seeds 1..${seeds} --liveness --directory ${CMAKE_CURRENT_BINARY_DIR})
+math(EXPR seeds "2 + ${seeds} / 10")
+add_test(NAME sim.BottleneckSeeds
+         COMMAND sluice_sim --seeds 1..${seeds} --bottlenecks --directory ${CMAKE_CURRENT_BINARY_DIR})
 
 # Scenarios that once broke a rule, as small as they could be made.
 file(GLOB scenarios CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/scenarios/*.scenario)

@@ -24,6 +24,7 @@ struct Options {
   double minutes = 0;
   unsigned shrink_tries = 300;
   bool liveness = false, trace = false, calm = false, stop_on_failure = false, hashes = false;
+  bool bottlenecks = false;
 };
 
 struct Totals {
@@ -103,7 +104,8 @@ class Runner {
           if (!again) {
             const bool over = options_.minutes > 0 && seconds() >= options_.minutes * 60;
             if (over || (options_.minutes <= 0 && seed > last)) return false;
-            scenario = draw_scenario(seed++, {options_.liveness, options_.calm});
+            scenario =
+                draw_scenario(seed++, {options_.liveness, options_.calm, options_.bottlenecks});
           }
           run_begun = seconds();
           return true;
@@ -141,7 +143,9 @@ class Runner {
     std::printf("FAILED seed=%llu %s\n", ull(scenario.seed), outcome.violation.c_str());
     std::printf("  commit %s, again by: tests/sim/run --seeds %llu..%llu%s --trace\n",
                 options_.commit.c_str(), ull(scenario.seed), ull(scenario.seed),
-                scenario.liveness ? " --liveness" : "");
+                options_.bottlenecks ? " --bottlenecks"
+                : scenario.liveness  ? " --liveness"
+                                     : "");
     std::fflush(stdout);
     if (options_.shrink_tries > 0) shrink_and_write(scenario, outcome.violation);
     return !options_.stop_on_failure;
@@ -235,6 +239,7 @@ int main(int argc, char** argv) {
   app.add_option("--steps", options.steps_max, "events of one run before it counts as stuck");
   app.add_option("--minutes", options.minutes, "run seeds until so many minutes are over");
   app.add_flag("--liveness", options.liveness, "faults stop for a quorum, which must then go on");
+  app.add_flag("--bottlenecks", options.bottlenecks, "no faults, but slow links or a slow disk");
   app.add_flag("--trace", options.trace, "print what happens");
   app.add_option("--scenario", options.scenario_file, "replay this file instead of seeds");
   app.add_flag("--stop-on-failure", options.stop_on_failure, "end with the first seed that fails");

@@ -165,6 +165,15 @@ void Network::push(const SocketRef& socket, Socket::Segment segment) {
 }
 
 void Network::send(const SocketRef& socket, std::vector<std::byte> bytes) {
+  // On a narrow link the bytes arrive little by little: those of 10 ms, or one packet.
+  constexpr std::size_t kPacketBytes = 1460;
+  const std::size_t rate = link(socket->machine, socket->to_machine).bytes_per_ms;
+  const auto piece = static_cast<std::ptrdiff_t>(std::max(kPacketBytes, 10 * rate));
+  auto rest = bytes.begin();
+  for (; rate > 0 && bytes.end() - rest > piece; rest += piece) {
+    push(socket, {.bytes = std::vector<std::byte>(rest, rest + piece)});
+  }
+  bytes.erase(bytes.begin(), rest);
   Socket::Segment segment;
   segment.bytes = std::move(bytes);
   push(socket, std::move(segment));

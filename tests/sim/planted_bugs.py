@@ -1513,7 +1513,78 @@ SPACE = (
     ),
 )
 
+BOTTLENECKS = (
+    PlantedBug(
+        "arriving-frame-not-reported",
+        ("S128",),
+        "A follower does not say that a large frame is arriving: its leader hears no majority, and "
+        "steps down.",
+        (
+            Edit(
+                "engine/shard/backlogs.h",
+                "session.arriving = session.answer_due = true;",
+                "session.answer_due = true;",
+            ),
+        ),
+        ("--bottlenecks",),
+    ),
+    PlantedBug(
+        "arriving-frame-not-awaited",
+        ("S128",),
+        "Followers elect another leader while a large frame of their leader is still arriving.",
+        (
+            Edit(
+                "engine/raft/backlog.cc",
+                "ticks_since_leader_ = election_elapsed_ = 0;",
+                "ticks_since_leader_ = 0;",
+            ),
+        ),
+        ("--bottlenecks",),
+    ),
+    PlantedBug(
+        "commit-behind-a-large-frame-not-awaited",
+        ("S128",),
+        "A leader whose entry is still on its way takes the disks of its followers for hung, and "
+        "steps down.",
+        (
+            Edit(
+                "engine/raft/backlog.cc",
+                "    ticks_without_majority_ = 0;\n",
+                "",
+            ),
+        ),
+        ("--bottlenecks",),
+    ),
+    PlantedBug(
+        "slow-disk-keeps-its-leaderships",
+        ("S23",),
+        "A node whose disk is far slower than the others goes on leading.",
+        (
+            Edit(
+                "engine/shard/shard.cc",
+                "  leadership_.relieve(slow_disk_);\n",
+                "",
+            ),
+        ),
+        ("--bottlenecks",),
+    ),
+    PlantedBug(
+        "slow-disk-asks-for-leaderships",
+        ("S23",),
+        "A node with a slow disk asks for the leaderships that it gave away, and they move to and "
+        "fro.",
+        (
+            Edit(
+                "engine/shard/shard.cc",
+                "commit_.blocked() || commit_.full() || slow_disk_.is_slow();",
+                "commit_.full();",
+            ),
+        ),
+        ("--bottlenecks",),
+    ),
+)
+
 BUGS: tuple[PlantedBug, ...] = (
     CONSENSUS + PROGRESS + STORAGE + CLIENTS + READS + WRITERS + TRANSFERS + MEMBERS + REST + STARTS + RESOURCES
-    + RETENTION + FILES + SPACE
+    + RETENTION + FILES + SPACE + BOTTLENECKS
 )

@@ -1,6 +1,6 @@
 // One run of the simulator: builds the cluster of a scenario, lets its faults happen, and checks
 // the end. run_scenario.cc has the cluster, run_faults.cc the faults, run_endings.cc what must hold
-// when they are over.
+// when they are over. run_bottlenecks.cc has the runs without faults.
 #pragma once
 
 #include <cstdint>
@@ -40,6 +40,7 @@ class Run {
 
   // --- driving --------------------------------------------------------------------------------
 
+  void run_with_faults();
   [[nodiscard]] bool going_on();
 
   /// False: a violation ended the run.
@@ -143,6 +144,15 @@ class Run {
 
   /// Nothing fails on this machine from now on.
   void mend(Node& node);
+
+  // --- bottlenecks ----------------------------------------------------------------------------
+
+  /// The load begins when every group has a leader. Slow links must move no leadership (S128).
+  void check_slow_links();
+  /// A node whose disk becomes slow must soon lead nothing, and get nothing back.
+  void check_slow_disk();
+  /// False: a violation.
+  bool start_clients_of_settled_cluster();
 
   // --- safety ---------------------------------------------------------------------------------
 

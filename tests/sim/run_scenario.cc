@@ -39,8 +39,7 @@ Run::Run(const Scenario& scenario, const RunOptions& options)
   make_clients();
 }
 
-Outcome Run::run() {
-  for (const auto& node : nodes_) node->start();
+void Run::run_with_faults() {
   for (const auto& client : clients_) client->start();
   for (std::size_t i = 0; i < scenario_.faults.size(); ++i) {
     Fault& fault = scenario_.faults[i];
@@ -53,6 +52,17 @@ Outcome Run::run() {
     } else {
       check_safety();
     }
+  }
+}
+
+Outcome Run::run() {
+  for (const auto& node : nodes_) node->start();
+  if (scenario_.link_bytes_per_ms > 0) {
+    check_slow_links();
+  } else if (scenario_.slow_disk_ms > 0) {
+    check_slow_disk();
+  } else {
+    run_with_faults();
   }
   Outcome outcome;
   outcome.violation = world_.violation();

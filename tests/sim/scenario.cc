@@ -67,7 +67,11 @@ class Drawer {
   Scenario draw() {
     draw_cluster();
     draw_workload();
-    if (!options_.calm) draw_faults();
+    if (options_.bottlenecks) {
+      draw_bottleneck();
+    } else if (!options_.calm) {
+      draw_faults();
+    }
     return std::move(scenario_);
   }
 
@@ -145,6 +149,33 @@ class Drawer {
     if (random.coin()) return;
     s.wrong_clock = static_cast<std::uint32_t>(random.between(1, s.nodes));
     s.clock_error_s = random.pick(kErrors);
+  }
+
+  void draw_bottleneck() {
+    Scenario& s = scenario_;
+    s.transfers = s.full_disks = s.locals = s.brief = false;
+    s.plain = true;
+    s.fsync = "always";
+    s.disk_us = 150;
+    s.disk_us_per_kib = 0;
+    s.interval_us = 50'000;
+    if (s.seed % 2 == 0) {
+      // The disk never counts as one that hangs.
+      s.slow_disk_ms = static_cast<std::uint32_t>(random_.between(100, s.election_ms / 2));
+      s.entry_bytes_max = 16;
+      s.segment_bytes = 2u << 20;
+      return;
+    }
+    // The window of a connection, and a frame behind it, take 2 to 10 election time-outs.
+    s.spread = false;
+    s.batch_bytes_max = 256u << 10;
+    s.segment_bytes = 2u << 20;
+    s.entry_bytes_max = 250'000;
+    s.inflight_bytes_max = s.uncommitted_bytes_max = 1u << 20;
+    s.groups = std::min(s.groups, 2 * s.shards);
+    s.operations_max = 20;
+    s.link_bytes_per_ms = static_cast<std::uint32_t>(2 * s.batch_bytes_max /
+                                                     (random_.between(2, 10) * s.election_ms));
   }
 
   void draw_faults() {
@@ -492,6 +523,8 @@ void for_settings(S& s, F&& field) {
   field("retain_kib", s.retain_kib);
   field("wrong_clock", s.wrong_clock);
   field("clock_error_s", s.clock_error_s);
+  field("link_bytes_per_ms", s.link_bytes_per_ms);
+  field("slow_disk_ms", s.slow_disk_ms);
   field("faults_end", s.faults_end);
   field("events_max", s.events_max);
   field("liars", s.liars);

@@ -89,6 +89,10 @@ struct Scenario {
   std::uint32_t wrong_clock = 0;                // the node whose clock is wrong, from 1; 0: none
   std::int64_t clock_error_s = 0;               // by so much
 
+  // Bottlenecks, in runs without faults (run_bottlenecks.cc). 0: none.
+  std::uint32_t link_bytes_per_ms = 0;  // between all nodes
+  std::uint32_t slow_disk_ms = 0;       // a write on the node that leads group 0
+
   Time faults_end = 5 * kSecond;
   std::vector<Fault> faults;
 
@@ -101,7 +105,8 @@ struct Scenario {
 
 struct DrawOptions {
   bool liveness = false;
-  bool calm = false;  // no faults: for measuring
+  bool calm = false;         // no faults: for measuring
+  bool bottlenecks = false;  // no faults, but slow links or one slow disk
 };
 
 /// The scenario that is `seed`.

@@ -49,7 +49,9 @@ void WorkloadClient::start() {
 
 void WorkloadClient::main(SimIo& io) {
   std::string what;
-  auto made = client::Client::make({.nodes = addresses_, .cluster_name = "sim"}, io, *this, what);
+  client::Options options{.nodes = addresses_, .cluster_name = "sim"};
+  options.batch_bytes_max = std::max(options.batch_bytes_max, 2 * options_.entry_bytes_max);
+  auto made = client::Client::make(options, io, *this, what);
   if (!made) {
     world_.report(machine_.name + ": " + what);
     return;
