@@ -246,6 +246,12 @@ void Raft::step_down() {
   }
 }
 
+void Raft::retire() {
+  resting_ = handed_over_ = transferred_ = false;
+  poll_ticks_left_ = 0;
+  if (role_ == Role::kLeader) step_down();
+}
+
 /// Raft §5.2: drawn anew for each attempt, so that split votes are rare and resolve.
 void Raft::reset_election_timer() {
   const std::uint64_t ticks_min = options_.election_timeout_ticks_min;

@@ -248,6 +248,10 @@ class Raft {
   /// and still campaigns when it hears no leader.
   void decline_leadership() { declines_ = true; }
 
+  /// This node was removed, and gets no more ticks. It gives up a leadership that it still believes
+  /// to have, and waits for no successor.
+  void retire();
+
   /// Campaigns after half of the shortest time-out if no leader is heard until then: the node that
   /// should lead a new group comes before the others.
   void campaign_first() {

@@ -151,8 +151,13 @@ bool Members::forgot_cluster(const wire::Hello& hello) const {
 }
 
 void Members::leave() {
-  left_ = true;
+  if (std::exchange(left_, true)) return;
   groups_.set_open(false);
+  // A leader that was paused during its removal has not noticed it, and clients wait for it.
+  for (const auto& group : groups_.all()) {
+    group->raft.retire();
+    groups_.mark_dirty(*group);
+  }
 }
 
 void Members::found() {

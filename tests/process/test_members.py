@@ -303,6 +303,26 @@ class MembersTest(ProcessTest):
         cluster._control = None
         self.check(cluster, range(GROUPS))
 
+    def test_a_leader_that_was_paused_during_its_removal_leads_no_more(self):
+        cluster = self.cluster(start=False, election_timeout_ms=1000, heartbeat_ms=100)
+        links = self.slow_links(cluster, bytes_per_s=10_000_000)
+        cluster.start()
+        self.append_ok(cluster.pipe(), "before", timeout_ms=15_000)
+        removed = cluster.nodes.pop(cluster.wait_for_leader())
+        self.addCleanup(removed.kill)
+        removed.pause()
+        links[removed.id].cut = True  # it never hears of the next term
+        cluster._control = None
+        self.member(cluster, "remove", removed.id)
+        removed.resume()
+        wait_until(lambda: "no group needs it any more" in removed.log(), "it may stop")
+
+        def roles():
+            nodes = json.loads(self.sluice("status", "--json", "--cluster", removed.address).stdout)
+            return [group["role"] for node in nodes if node.get("node_id") == removed.id
+                    for group in node.get("groups", [])]
+        self.assertNotIn("leader", wait_until(roles, "it answers"))
+
     def test_a_leader_that_is_removed_hands_over_first(self):
         """Without a producer, an append that is in the log when its leader goes is never answered."""
         cluster = self.cluster()
