@@ -88,6 +88,7 @@ class Shard : private storage::GroupCommit::Events,
   void make_groups(group::Recovered recovered);
   [[nodiscard]] std::string write_first_chunk();
   [[nodiscard]] std::string run_start();
+  [[nodiscard]] std::string open_again();
   [[nodiscard]] std::string rewrite_tail(Epoch from);
   void start();
 
@@ -177,6 +178,7 @@ class Shard : private storage::GroupCommit::Events,
   bool local_first_ = false;              // local_clients_ goes before the sockets' clients
   bool resume_ = false;                   // something changed that stalled connections wait for
   bool leader_known_ = false;             // likewise: who leads a group that was handed over
+  std::uint32_t opens_refused_ = 0;       // during the start
   bool started_ = false;
   bool stopping_ = false;
   bool stopped_ = false;

@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "engine/group/rewrite.h"
+#include "engine/io/blocking.h"
 #include "engine/shard/shard.h"
 #include "engine/storage/last_writes.h"
 #include "wire/checksum.h"
@@ -145,9 +146,27 @@ std::string Shard::run_start() {
            storage::shard_directory(options_.config.data_dir, options_.shard) +
            "; free some space on that disk, or name a smaller --segment-bytes";
   }
+  if (commit_.files().open_refused()) {
+    if (auto why = open_again(); !why.empty()) return why;
+  }
   io_.run_once();
   // Whatever the policy: where the old stream ended must be decided for good.
   commit_.sync_now();
+  return {};
+}
+
+/// No tick runs yet that would try again. Other shards may close the files of their recovery soon.
+std::string Shard::open_again() {
+  constexpr std::uint32_t kTriesMax = 20;
+  constexpr std::uint64_t kPauseNs = 50 * kNsPerMs;
+  if (++opens_refused_ > kTriesMax) {
+    return "cannot open a first segment in " +
+           storage::shard_directory(options_.config.data_dir, options_.shard) +
+           ": too many open files, or too little memory; raise the limit (ulimit -n, LimitNOFILE=)";
+  }
+  (void)io::run_blocking(
+      io_, [this](io::Completion& pause) { io_.timer(pause, io_.now_ns() + kPauseNs); });
+  commit_.files().tick(/*idle=*/false);
   return {};
 }
 

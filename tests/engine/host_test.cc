@@ -1,11 +1,13 @@
 // What the program around a node may do: fork, end things in any order, block in its own functions.
 #include <gtest/gtest.h>
+#include <sys/resource.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
 #include <algorithm>
 #include <atomic>
 #include <chrono>
+#include <filesystem>
 #include <stdexcept>
 
 #include "engine/notice_thread.h"
@@ -46,6 +48,40 @@ TEST(HostOfANode, AClientMayOutliveItsNode) {
   EXPECT_EQ(client->append(3, {.group = GroupId(9)}, bytes_of("entry")), Errc::kUnknownGroup);
   client->close();
   EXPECT_EQ(heard.status(1), client::Status::kRefused);
+}
+
+/// Starts a node. While it makes its first segment, the process can open no file for `rounds`
+/// rounds of the start. Returns why the start failed.
+std::string start_without_descriptors(int rounds) {
+  std::string directory = "./engine-test-XXXXXX";
+  EXPECT_NE(::mkdtemp(directory.data()), nullptr);
+  rlimit usual{};
+  EXPECT_EQ(::getrlimit(RLIMIT_NOFILE, &usual), 0);
+  const rlimit none{0, usual.rlim_max};
+  Config config;
+  config.node_id = NodeId(1);
+  config.cluster_name = "host";
+  config.data_dir = directory;
+  config.listen = "127.0.0.1:0";
+  config.peers = {{NodeId(1), config.listen}};
+  config.shards = 1;
+  config.segment_bytes = 8u << 20;
+  config.raise_open_files = false;
+  // A new directory has no log to read, so only the rounds of the first chunk ask.
+  config.start_stopped = [&] {
+    return ::setrlimit(RLIMIT_NOFILE, rounds-- > 0 ? &none : &usual) != 0;
+  };
+  auto engine = Engine::start(config);
+  EXPECT_EQ(::setrlimit(RLIMIT_NOFILE, &usual), 0);
+  if (engine) engine->reset();
+  std::filesystem::remove_all(directory);
+  return engine ? "" : engine.error();
+}
+
+TEST(HostOfANode, S51_AStartWaitsForDescriptorsButNotForEver) {
+  EXPECT_EQ(start_without_descriptors(3), "");
+  const std::string why = start_without_descriptors(1'000'000);
+  EXPECT_TRUE(why.starts_with("cannot open a first segment")) << why;
 }
 
 std::string text_of(int number) { return "notice " + std::to_string(number); }
