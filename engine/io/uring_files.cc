@@ -36,7 +36,7 @@ void UringIo::open(Completion& completion, const char* path, OpenFlags flags) {
   const Kind kind = flags.directory ? Kind::kOpenDirectory
                     : flags.in_use  ? Kind::kOpenInUse
                                     : Kind::kPlain;
-  io_uring_sqe& sqe = begin(completion, kind);
+  io_uring_sqe& sqe = begin(completion, kind, fork_count());
   io_uring_prep_openat(&sqe, AT_FDCWD, path, system_flags(flags), kFileMode);
   name(sqe, completion);
 }
@@ -44,8 +44,7 @@ void UringIo::open(Completion& completion, const char* path, OpenFlags flags) {
 void UringIo::close(Handle handle) {
   SLUICE_CHECK(handle != Handle::kNone);
   std::erase(directories_, descriptor(handle));
-  forget_in_children(descriptor(handle));
-  ::close(descriptor(handle));
+  close_guarded(descriptor(handle));
 }
 
 void UringIo::read(Completion& completion, Handle file, std::span<std::byte> buffer,

@@ -98,8 +98,7 @@ std::int32_t UringIo::settle(Completion& completion, std::int32_t result) {
       if (result >= 0) directories_.push_back(result);
       return result;
     case Kind::kOpenInUse:
-      if (result >= 0) mark_in_use(result);
-      return result;
+      return result < 0 ? result : mark_in_use(result, detail);
     case Kind::kSendMessage:
       free_slots_.push_back(static_cast<std::uint32_t>(detail));
       return result;

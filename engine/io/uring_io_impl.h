@@ -29,8 +29,9 @@ inline constexpr unsigned kFileMode = 0640;
 
 /// On btrfs: for files that are created in this directory from now on. Elsewhere it does nothing.
 void overwrite_in_place(const char* directory);
-/// For UringIo::in_use().
-void mark_in_use(int fd);
+/// For UringIo::in_use(). forks: fork_count() before `fd` was opened.
+/// Returns the descriptor that takes the place of `fd`.
+[[nodiscard]] int mark_in_use(int fd, std::uint64_t forks);
 
 /// An eventfd that the ring reads. Between two completions only the first wake() costs a system
 /// call; the flag also carries the memory order that a write and a read of the kernel do not show.

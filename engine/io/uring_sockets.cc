@@ -71,6 +71,7 @@ bool is_same(const Endpoint& a, const Endpoint& b) {
 }
 
 Result<Handle> UringIo::bind(const Endpoint& endpoint, int& error) {
+  const ForkGuard guard;
   const int fd = make_socket(endpoint);
   const int result = fd < 0 ? fd : bind_socket(fd, endpoint);
   if (result < 0) {
@@ -78,7 +79,7 @@ Result<Handle> UringIo::bind(const Endpoint& endpoint, int& error) {
     error = -result;
     return fail(Errc::kIo);
   }
-  close_in_children(fd);
+  guard.close_in_children(fd);
   return Handle{fd};
 }
 

@@ -181,6 +181,7 @@ Result<void> UringIo::make_directory(const char* path, int& error) {
 }
 
 Result<Handle> UringIo::lock_file(const char* path, int& error) {
+  const ForkGuard guard;
   const int fd = ::open(path, O_RDWR | O_CREAT | O_CLOEXEC, kFileMode);
   if (fd < 0) return io_failure(error);
   if (::flock(fd, LOCK_EX | LOCK_NB) != 0) {
@@ -190,7 +191,7 @@ Result<Handle> UringIo::lock_file(const char* path, int& error) {
     ::close(fd);
     return fail(in_use ? Errc::kInUse : Errc::kIo);
   }
-  close_in_children(fd);
+  guard.close_in_children(fd);
   return Handle{fd};
 }
 

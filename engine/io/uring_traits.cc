@@ -15,6 +15,8 @@
 #include <cerrno>
 #include <cstddef>
 #include <new>
+#include <string>
+#include <utility>
 
 #include "engine/io/fork_guard.h"
 #include "engine/io/uring_io_impl.h"
@@ -103,14 +105,23 @@ void overwrite_in_place(const char* directory) {
   (void)::ioctl(file.fd(), FS_IOC_SETFLAGS, &flags);  // file_traits() says if it helped
 }
 
-void mark_in_use(int fd) {
+int mark_in_use(int fd, std::uint64_t forks) {
+  const ForkGuard guard;
+  if (fork_count() != forks) {
+    // A child may share this open file, and would keep its lock. So the file is opened once more.
+    const std::string path = "/proc/self/fd/" + std::to_string(fd);
+    const int own = ::open(path.c_str(), ::fcntl(fd, F_GETFL) | O_CLOEXEC);
+    if (own >= 0) ::close(std::exchange(fd, own));
+  }
   // A lock belongs to the open file, which lasts until the last operation on it is done. Where the
   // filesystem has no locks, in_use() says false.
   (void)::flock(fd, LOCK_SH | LOCK_NB);
-  close_in_children(fd);
+  guard.close_in_children(fd);
+  return fd;
 }
 
 bool UringIo::in_use(const char* path) {
+  const ForkGuard guard;
   const OpenFile file(path, O_RDONLY | O_NONBLOCK);
   return file && ::flock(file.fd(), LOCK_EX | LOCK_NB) != 0 && errno == EWOULDBLOCK;
 }

@@ -4,6 +4,7 @@
 #include <unistd.h>
 
 #include <cerrno>
+#include <chrono>
 
 #include "tests/io/fixture.h"
 
@@ -75,6 +76,35 @@ TEST_F(LockTest, AForkedChildKeepsNoLock) {
   ASSERT_EQ(::kill(child, SIGKILL), 0);
   ASSERT_EQ(::waitpid(child, nullptr, 0), child);
   for (const int fd : ready) ::close(fd);
+}
+
+// The kernel has opened the file, and the handler of the open has not run yet.
+TEST_F(LockTest, AChildThatIsForkedDuringAnOpenKeepsNoFileInUse) {
+  const std::string name = path("segment");
+  io_->close(open(name));
+  pid_t child = 0;
+  // The open of a known file ends at once. So does the first one, whose handler forks.
+  Completion first(&child, [](void* pid, std::int32_t fd) {
+    ::close(fd);
+    *static_cast<pid_t*>(pid) = ::fork();
+    while (*static_cast<pid_t*>(pid) == 0) ::pause();
+  });
+  Op second;
+  io_->open(first, name.c_str(), {});
+  io_->open(second.completion, name.c_str(), {.in_use = true});
+  while (io_->pending() > 0) io_->run_once();
+  ASSERT_GT(child, 0);
+  EXPECT_TRUE(io_->in_use(name.c_str()));
+  // The file is closed as by the end of a killed process.
+  const Handle other = open(path("other"));
+  EXPECT_EQ(::dup2(static_cast<int>(other), second.result), second.result);
+  io_->close(other);
+  const auto deadline = std::chrono::steady_clock::now() + std::chrono::seconds(10);
+  while (io_->in_use(name.c_str()) && std::chrono::steady_clock::now() < deadline) ::usleep(1000);
+  EXPECT_FALSE(io_->in_use(name.c_str())) << "the child holds it";
+  io_->close(Handle{second.result});
+  ASSERT_EQ(::kill(child, SIGKILL), 0);
+  ASSERT_EQ(::waitpid(child, nullptr, 0), child);
 }
 
 TEST_F(LockTest, FailureToOpenIsNotInUse) {
