@@ -58,10 +58,18 @@ int make_socket(const Endpoint& endpoint) {
 }
 
 /// 0 or -errno.
+int set_reuse(int fd, bool reuse) {
+  const Option option{SOL_SOCKET, SO_REUSEADDR, reuse ? 1 : 0};
+  return set_options(fd, {&option, 1});
+}
+
+/// 0 or -errno. Sockets with SO_REUSEADDR can share an address until one of them listens
+/// (socket(7)). So the option is on only to get past the connections of an earlier process.
 int bind_socket(int fd, const Endpoint& endpoint) {
-  constexpr Option kReuse{SOL_SOCKET, SO_REUSEADDR, 1};
-  if (const int result = set_options(fd, {&kReuse, 1}); result < 0) return result;
-  return ::bind(fd, system_address(endpoint), endpoint.size_bytes) == 0 ? 0 : -errno;
+  if (::bind(fd, system_address(endpoint), endpoint.size_bytes) == 0) return 0;
+  if (const int result = set_reuse(fd, true); result < 0) return result;
+  if (::bind(fd, system_address(endpoint), endpoint.size_bytes) != 0) return -errno;
+  return set_reuse(fd, false);
 }
 
 }  // namespace
@@ -84,7 +92,9 @@ Result<Handle> UringIo::bind(const Endpoint& endpoint, int& error) {
 }
 
 Result<void> UringIo::begin_listening(Handle socket, int& error) {
-  if (::listen(descriptor(socket), kListenBacklog) == 0) return {};
+  // The connections inherit the option, so that the next process gets past them.
+  const int fd = descriptor(socket);
+  if (set_reuse(fd, true) == 0 && ::listen(fd, kListenBacklog) == 0) return {};
   error = errno;
   return fail(Errc::kIo);
 }

@@ -297,6 +297,20 @@ TEST_F(SocketTest, ABoundAddressRefusesConnectionsUntilItListens) {
   io_->close(*bound);
 }
 
+TEST_F(SocketTest, AnAddressIsTakenBeforeAnybodyListens) {
+  close(listener_);  // its connection stays at the address
+  for (const Endpoint& wanted : {endpoint_, *io_->resolve("127.0.0.1:0")}) {
+    int error = 0;
+    const auto bound = io_->bind(wanted, error);
+    ASSERT_TRUE(bound);
+    const Endpoint there = *io_->resolve("127.0.0.1:" + std::to_string(io_->local_port(*bound)));
+    EXPECT_FALSE(io_->bind(there, error));
+    EXPECT_EQ(error, EADDRINUSE);
+    EXPECT_TRUE(io_->begin_listening(*bound, error));
+    io_->close(*bound);
+  }
+}
+
 TEST_F(SocketTest, AnAcceptedConnectionIsKeptAlive) {
   int value = 0;
   socklen_t size = sizeof value;
