@@ -47,6 +47,7 @@ class ClientImpl final : public Client, private Connection::Owner {
   static void operator delete(ClientImpl* client, std::destroying_delete_t) {
     if (client->handlers_ > 0) {
       client->abandoned_ = true;
+      client->io_.add_orphan();
       client->end_quietly();
     } else {
       client->~ClientImpl();
@@ -55,7 +56,7 @@ class ClientImpl final : public Client, private Connection::Owner {
   }
 
   ~ClientImpl() override {
-    abandoned_ = false;
+    if (std::exchange(abandoned_, false)) io_.remove_orphan();
     end_quietly();
     // While the Io has an operation of the client, it would call an object that is gone. Without
     // any operation nothing is to be waited for: the process that owned the Io ended (simulator).

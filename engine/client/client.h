@@ -343,8 +343,8 @@ class Client {
   /// Pending requests get no outcome. Other handlers on the same Io run meanwhile; their exceptions
   /// are lost.
   ///
-  /// Inside a handler of Events it only begins to close the connections. Run the Io until
-  /// Io::pending() does not count them any more, and destroy the Io after that.
+  /// Inside a handler of Events it only begins to close the connections. The Io does the rest,
+  /// when it runs or when it is destroyed.
   ///
   /// Thread    Not inside a handler of anybody else on this Io.
   virtual ~Client() = default;

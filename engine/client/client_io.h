@@ -60,6 +60,8 @@ class ClientIo {
   }
   void shutdown(io::Handle socket) { io_.shutdown(socket); }
   void close(io::Handle socket) { io_.close(socket); }
+  void add_orphan() { io_.add_orphan(); }
+  void remove_orphan() { io_.remove_orphan(); }
 
  private:
   /// A tick that is later than this was not late because of load alone. What is above it is a rest.

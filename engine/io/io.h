@@ -222,6 +222,13 @@ class Io {
   [[nodiscard]] virtual bool in_use(const char*) { return false; }
   /// Of a regular file.
   [[nodiscard]] virtual FileTraits file_traits(const char*) { return {}; }
+
+  // --- the end -------------------------------------------------------------------------------
+
+  /// An orphan is an object that nobody owns: it has cancelled its operations, and deletes itself
+  /// in their last handler. The destructor of the Io runs the loop until each orphan is removed.
+  virtual void add_orphan() {}
+  virtual void remove_orphan() {}
 };
 
 }  // namespace sluice::io

@@ -54,7 +54,13 @@ std::string explain_uring_error(int error) {
 UringIo::UringIo(std::unique_ptr<Ring> ring)
     : ring_(std::move(ring)), now_ns_(clock_ns(CLOCK_MONOTONIC)) {}
 
-UringIo::~UringIo() { SLUICE_CHECK(pending_ == 0); }
+UringIo::~UringIo() {
+  // A look-up that an orphan cancelled may end after it.
+  const bool had_orphans = orphans_ > 0;
+  while (had_orphans && pending_ > 0 && (orphans_ > 0 || names_found_.pending()))
+    UringIo::run_once();
+  SLUICE_CHECK(pending_ == 0);
+}
 
 // --- the books of an operation -------------------------------------------------------------------
 

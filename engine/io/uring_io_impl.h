@@ -97,6 +97,8 @@ class UringIo : public Io {
   [[nodiscard]] Result<std::uint64_t> file_size(const char* path, int& error) override;
   [[nodiscard]] bool in_use(const char* path) override;
   [[nodiscard]] FileTraits file_traits(const char* path) override;
+  void add_orphan() override { ++orphans_; }
+  void remove_orphan() override { --orphans_; }
 
  private:
   // Completion::io_state: what the operation is, and what its end has to take care of.
@@ -152,6 +154,7 @@ class UringIo : public Io {
   std::unique_ptr<Ring> ring_;
   std::uint64_t now_ns_ = 0;
   std::size_t pending_ = 0;
+  std::size_t orphans_ = 0;
   TimerHeap timers_;
 
   struct Ready {

@@ -10,6 +10,7 @@
 #include <filesystem>
 #include <stdexcept>
 
+#include "engine/io/uring_io.h"
 #include "engine/notice_thread.h"
 #include "tests/engine/nodes.h"
 
@@ -48,6 +49,24 @@ TEST(HostOfANode, AClientMayOutliveItsNode) {
   EXPECT_EQ(client->append(3, {.group = GroupId(9)}, bytes_of("entry")), Errc::kUnknownGroup);
   client->close();
   EXPECT_EQ(heard.status(1), client::Status::kRefused);
+}
+
+TEST(HostOfANode, AnIoMayEndRightAfterItsClientWasDestroyedInAHandler) {
+  struct Owner : client::Events {
+    void on_append(std::uint64_t, const client::AppendOutcome&) override { client.reset(); }
+    std::unique_ptr<client::Client> client;
+  } owner;
+  Nodes nodes({});
+  int error = 0;
+  auto io = *io::make_uring_io({}, error);
+  std::string what;
+  const std::string address = "127.0.0.1:" + std::to_string(nodes.node(0)->port());
+  owner.client =
+      *client::Client::make({.nodes = {address}, .cluster_name = "engine-test"}, *io, owner, what);
+  owner.client->append(1, {}, bytes_of("entry"));
+  owner.client->flush();
+  while (owner.client) io->run_once();
+  io.reset();  // it checks that no operation is left, and the address sanitizer that no memory is
 }
 
 /// Starts a node. While it makes its first segment, the process can open no file for `rounds`
