@@ -9,6 +9,7 @@
 #include <chrono>
 #include <filesystem>
 #include <stdexcept>
+#include <thread>
 
 #include "engine/io/uring_io.h"
 #include "engine/notice_thread.h"
@@ -149,6 +150,23 @@ TEST(HostOfANode, ItsNoticesMayThrow) {
   await_leadership(*nodes.node(0));
   nodes.stop(0);
   EXPECT_EQ(notices, 1);
+}
+
+TEST(HostOfANode, ASlowNoticeMayCallAnEngineThatIsBeingDestroyed) {
+  std::atomic<Engine*> ending{nullptr};
+  std::uint32_t shards = 0;
+  Nodes nodes({.trusted_again = {NodeId(2)}, .on_notice = [&](const Notice&) {
+                 if (shards != 0) return;
+                 ending.wait(nullptr);
+                 // Engine::wait() waits a second for notices, and the destructor another one.
+                 std::this_thread::sleep_for(std::chrono::milliseconds(2500));
+                 ending.load()->request_stop();
+                 shards = ending.load()->shards();
+               }});
+  ending = nodes.node(0);
+  ending.notify_all();
+  nodes.stop(0);
+  EXPECT_EQ(shards, 1u);
 }
 
 }  // namespace

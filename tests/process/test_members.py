@@ -303,6 +303,12 @@ class MembersTest(ProcessTest):
         cluster._control = None
         self.check(cluster, range(GROUPS))
 
+    def test_s122_a_node_with_more_threads_than_groups_hears_it_too(self):
+        cluster = self.cluster(groups=1, shards=2)
+        self.append_ok(cluster.pipe(), "before", timeout_ms=15_000)
+        self.member(cluster, "remove", 3)
+        wait_until(lambda: "no group needs it any more" in cluster.nodes[3].log(), "it may stop")
+
     def test_a_leader_that_was_paused_during_its_removal_leads_no_more(self):
         cluster = self.cluster(start=False, election_timeout_ms=1000, heartbeat_ms=100)
         links = self.slow_links(cluster, bytes_per_s=10_000_000)

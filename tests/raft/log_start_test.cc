@@ -106,6 +106,22 @@ TEST(RaftLogStart, OnlyWhereEveryFollowerUnderstandsIt) {
   EXPECT_EQ(send_all(raft, 3)->next_index, Index(4));
 }
 
+TEST(RaftLogStart, AFollowerThatEndsWithAnOlderTermWhereTheLogBeginsGetsItAtOnce) {
+  Raft raft = make_follower(3, 2, {1, 2, 2, 2, 2, 2});
+  make_leader(raft, 3);
+  raft.allow_log_starts();
+  log_durable(raft);
+  send_all(raft, 2);
+  accept(raft, 2, Index(7));
+  raft.trim_to(Index(4));
+  // Node 3 has three entries of term 1.
+  send_all(raft, 3);
+  reject(raft, 3, 6, 3, 1);
+  const auto plan = raft.plan_append(node(3));
+  ASSERT_TRUE(plan);
+  EXPECT_TRUE(plan->log_start);
+}
+
 TEST(RaftLogStart, AFollowerWithoutRoomForItIsAskedWithHeartbeatsOnly) {
   Raft raft = make_follower(3, 1, {1, 1, 1});
   make_leader(raft, 3);

@@ -10,6 +10,7 @@
 #include <span>
 #include <vector>
 
+#include "engine/net/frames.h"
 #include "engine/replication/peer_requests.h"
 #include "tests/client/fake_io.h"
 #include "tests/group/lone_node.h"
@@ -154,6 +155,7 @@ class Receiver : private PeerRequests::Events {
     EXPECT_EQ(requests_->on_requests(session_, frame), net::Connection::Taken::kYes);
   }
   [[nodiscard]] group::Group& group() { return node_.group(); }
+  [[nodiscard]] const LogStartParts& parts() const { return session_.log_start_parts; }
 
  private:
   void on_truncated(group::Group&, Index) override {}
@@ -238,6 +240,24 @@ TEST_F(PeerLinkTest, S95_ALogStartBringsEveryFenceInParts) {
     ASSERT_EQ(from_parts.check_epoch(old, false).answer, Answer::kFenced) << id;
     ASSERT_EQ(receiver.group().producers.check_epoch(old, false).answer, Answer::kFenced) << id;
   }
+}
+
+TEST_F(PeerLinkTest, PartsOfALogStartStayUntilItsEndAlsoForAnUnknownGroup) {
+  constexpr GroupId kUnknown{9};
+  Receiver receiver(io_, *link_->connection(), 16);
+  const auto take = [&](std::uint64_t prev_index) {
+    flatbuffers::FlatBufferBuilder envelope;
+    const auto producers = envelope.CreateVector(std::vector<std::uint8_t>(100));
+    const auto start =
+        wire::CreateLogStart(envelope, kUnknown.value(), 1, prev_index, 1, 0, producers);
+    envelope.Finish(wire::CreatePeerMessages(envelope, 0, 0, 0, 0, 0, start));
+    const auto frame = net::make_frame(FrameKind::kPeerMessages, envelope);
+    receiver.take(*parse_frame(frame, frame.size()));
+    return receiver.parts().of(kUnknown, Term(1)).size();
+  };
+  EXPECT_EQ(take(0), 1u);
+  EXPECT_EQ(take(0), 2u);
+  EXPECT_EQ(take(5), 0u) << "the leader sends all of them again";
 }
 
 }  // namespace
