@@ -25,7 +25,15 @@ bool MemberChanges::settle(group::Group& group, const catalogue::Catalogue& want
   }
   if (change.standing.revision >= wanted.revision) return false;
   if (groups_.active_version() >= 2) take_step(group, wanted, voters, change);
-  return change.standing.revision < wanted.revision;
+  const NodeId awaited = change.standing.waits_for;
+  if (awaited == kNoNode || answers_(awaited)) return change.standing.revision < wanted.revision;
+  if (!contains(silent_, awaited)) silent_.push_back(awaited);
+  return false;
+}
+
+void MemberChanges::wake_waiting() {
+  if (std::erase_if(silent_, [this](NodeId node) { return answers_(node); }) == 0) return;
+  for (const auto& group : groups_.all()) groups_.note_awake(*group);
 }
 
 void MemberChanges::take_step(group::Group& group, const catalogue::Catalogue& wanted,

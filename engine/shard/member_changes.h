@@ -35,10 +35,13 @@ class MemberChanges {
   };
   [[nodiscard]] const Standing& standing_of(const group::Group& group) const;
 
-  /// Once per tick for a group that this node leads. True if the group needs more steps.
+  /// Once per tick for a group that this node leads. True if the group needs the next tick.
   ///   voters  those of `wanted`, and this node
   bool settle(group::Group& group, const catalogue::Catalogue& wanted,
               const group::Members& voters);
+  /// Once per tick. Groups that wait for a silent node need no ticks: this wakes them when the node
+  /// answers again.
+  void wake_waiting();
 
  private:
   /// What a learner has to reach, and since when.
@@ -71,6 +74,7 @@ class MemberChanges {
   group::Groups& groups_;
   std::function<bool(NodeId)> answers_;
   std::vector<Change> changes_;  // by Group::position
+  std::vector<NodeId> silent_;   // groups wait for them, and they do not answer
 };
 
 }  // namespace sluice::shard

@@ -77,6 +77,7 @@ void Members::start() {
 void Members::tick() {
   found();
   count_configured();
+  changes_.wake_waiting();
   const bool has_groups = options_.config.groups >= catalogue_->groups;
   if (groups_known_ns_ != 0 && io_.now_ns() >= groups_known_ns_ && has_groups) {
     groups_known_ns_ = 0;

@@ -128,6 +128,18 @@ TEST_F(DeadLearnerTest, S121_TakesNobodysVoteWhileItsConnectionSeemsToLive) {
   EXPECT_EQ(waits_for(), kNew);
 }
 
+TEST_F(DeadLearnerTest, GroupsThatWaitForItNeedNoTicksUntilItAnswers) {
+  new_node_answers_ = false;
+  replace();
+  EXPECT_FALSE(needs_more_);
+  node_.groups().tick_awake([](group::Group&) { return false; });
+  changes_.wake_waiting();
+  EXPECT_FALSE(node_.group().awake);
+  new_node_answers_ = true;
+  changes_.wake_waiting();
+  EXPECT_TRUE(node_.group().awake);
+}
+
 /// Node 1 leads, and is to be removed.
 class LeavingLeaderTest : public MemberChangesTest {
  protected:
