@@ -1584,7 +1584,23 @@ BOTTLENECKS = (
     ),
 )
 
+STOPS = (
+    PlantedBug(
+        "clients-dismissed-before-their-answers",
+        ("own",),
+        "A node that stops says that it took no unanswered append, though some wait for their commit: "
+        "the client sends them again, and they land twice.",
+        (
+            Edit(
+                "engine/shard/shard.cc",
+                " && !client_requests_.waiting().has_appends()",
+                "",
+            ),
+        ),
+    ),
+)
+
 BUGS: tuple[PlantedBug, ...] = (
     CONSENSUS + PROGRESS + STORAGE + CLIENTS + READS + WRITERS + TRANSFERS + MEMBERS + REST + STARTS + RESOURCES
-    + RETENTION + FILES + SPACE + BOTTLENECKS
+    + RETENTION + FILES + SPACE + BOTTLENECKS + STOPS
 )
