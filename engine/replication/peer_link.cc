@@ -13,6 +13,9 @@ namespace {
 constexpr std::size_t kRequestsPerFrameMax = 8192;
 constexpr std::size_t kControlsPerFrameMax = 8192;
 constexpr std::size_t kProbesMax = 64;
+/// Followers wait behind a large frame only for a leader that they have heard on this connection
+/// (engine/raft/backlog.cc). So the first frame has heartbeats in the place of large batches.
+constexpr std::size_t kFirstFrameBytesMax = 16u << 10;
 /// An answer that takes longer is not timed: the batch was lost with its frame and sent again.
 constexpr std::uint64_t kProbeNsMax = 10'000'000'000;
 
@@ -62,6 +65,7 @@ void PeerLink::on_dialled(std::unique_ptr<net::Connection> connection) {
   connection_ = std::move(connection);
   connection_->hand_to(*this);
   refusal_.clear();
+  is_new_ = true;
   events_.on_link_up(options_.peer);
 }
 
@@ -243,6 +247,7 @@ PeerLink::Gathered PeerLink::gather_batches(group::Group& group, const raft::App
     const auto& entry = group.index.batch(i);
     const std::size_t size = entry.location.size_bytes;
     if (bytes > 0 && bytes + size > plan.bytes_max) break;
+    if (is_new_ && frame_.batch_bytes + size > kFirstFrameBytesMax) break;
     full = frame_.batch_bytes > 0 && frame_.batch_bytes + size > options_.batch_bytes_max;
     if (full) break;
     const Slice slice = slice_of(group, i);
@@ -358,7 +363,10 @@ void PeerLink::stage_messages() {
   flatbuffers::Offset<flatbuffers::Vector<const wire::AppendRequest*>> appends = 0;
   flatbuffers::Offset<flatbuffers::Vector<const wire::Control*>> controls = 0;
   if (!vote_requests_.empty()) votes = envelope_.CreateVectorOfStructs(vote_requests_);
-  if (!frame_.requests.empty()) appends = envelope_.CreateVectorOfStructs(frame_.requests);
+  if (!frame_.requests.empty()) {
+    appends = envelope_.CreateVectorOfStructs(frame_.requests);
+    is_new_ = false;
+  }
   const std::size_t control_count = std::min(controls_.size(), kControlsPerFrameMax);
   if (control_count > 0) {
     controls = envelope_.CreateVectorOfStructs(controls_.data(), control_count);

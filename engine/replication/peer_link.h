@@ -173,6 +173,7 @@ class PeerLink : private PeerDialer::Events,
   std::uint64_t unanswered_since_ns_ = 0;  // 0: nothing is
   std::uint64_t sent_ns_ = 0;              // when the last frame was made
   bool beat_due_ = false;
+  bool is_new_ = false;  // the connection has carried no AppendRequest yet
   bool stopping_ = false;
 
   Ring<group::Group*> wanted_;           // the queue

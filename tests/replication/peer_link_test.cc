@@ -139,6 +139,24 @@ TEST_F(PeerLinkTest, S88_APeerThatNamesAPlaceWithinABatchIsCutOff) {
   EXPECT_TRUE(up_) << "a new connection owes nothing to what was said on the old one";
 }
 
+TEST_F(PeerLinkTest, S128_ANewConnectionBeginsWithASmallFrame) {
+  constexpr std::size_t kLargeBytes = 30'000;
+  ASSERT_EQ(node_.propose(kLargeBytes).answer, group::Proposed::Answer::kPlaced);
+  node_.write();
+  // The peer has all but the large batch, and the connection breaks.
+  raft().on_append_sent(kPeer, Index(4), 0);
+  raft().step(kPeer, raft::AppendReply{.term = raft().term(), .match_index = Index(4)});
+  link_->dial_anew();
+  connect();
+  sent_.clear();
+  send_what_is_due();
+  EXPECT_GT(sent_.size(), 0u);
+  EXPECT_LT(sent_.size(), kLargeBytes);
+  raft().step(kPeer, raft::AppendReply{.term = raft().term(), .match_index = Index(4)});
+  send_what_is_due();
+  EXPECT_GT(sent_.size(), kLargeBytes);
+}
+
 /// The node that gets what PeerLink sends.
 class Receiver : private PeerRequests::Events {
  public:
