@@ -5,7 +5,7 @@
 # omission that a comment in the code warns of, and tests/sim/planted builds the engine once with
 # each of them and counts how many seeds of `sluice_sim` it takes until an invariant breaks:
 #
-#   tests/sim/planted                            all of them, up to 10,000 seeds each
+#   tests/sim/planted                            all that seeds find, up to 10,000 seeds each
 #   tests/sim/planted --random 5 --seed 7        five that a seed draws
 #   tests/sim/planted --bugs NAME,NAME           those
 #   tests/sim/planted --check                    only: does each still fit the sources?
@@ -57,6 +57,7 @@ class PlantedBug:
     edits: tuple[Edit, ...]
     arguments: tuple[str, ...] = ()
     rare: bool = False  # takes 300 seeds or more on average: not drawn by --random
+    unit_test: str = ""  # fails with it, and no seed is known that does: planted only by --bugs
 
 
 # For promises that only hold once faults have ended: progress, repair, convergence.
@@ -473,7 +474,7 @@ PROGRESS = (
                 "    clear();\n",
             ),
         ),
-        rare=True,
+        unit_test="S95_ALogStartBringsEveryFenceInParts",
     ),
     PlantedBug(
         "vote-of-a-forgetful-node-counts",
@@ -833,7 +834,6 @@ CLIENTS = (
                 "    if (!oldest.with_epochs && life.ranges.empty()) {\n",
             ),
         ),
-        rare=True,
     ),
     PlantedBug(
         "ends-of-producers-left-out-of-snapshots",
@@ -847,7 +847,7 @@ CLIENTS = (
                 "  selection.ends = ends_.newest_below(first, 0);\n",
             ),
         ),
-        rare=True,
+        unit_test="S72_ASnapshotHasTheEndsOfThoseWithoutAPlace",
     ),
     PlantedBug(
         "producers-not-truncated-with-the-log",
@@ -1436,7 +1436,6 @@ FILES = (
                 "kIdleMax = 0;",
             ),
         ),
-        rare=True,
     ),
     PlantedBug(
         "last-writes-not-waited-for",
@@ -1450,7 +1449,7 @@ FILES = (
                 "    while (io.in_use(path.c_str()) && path.empty()) {\n",
             ),
         ),
-        rare=True,
+        unit_test="AStartWaitsWhileAFileIsInUse",
     ),
 )
 
@@ -1467,7 +1466,7 @@ SPACE = (
                 "",
             ),
         ),
-        rare=True,
+        unit_test="ASegmentThatDoesNotCountLosesItsNameBeforeAnotherOneIsPrepared",
     ),
     PlantedBug(
         "reserve-used-for-appends",
