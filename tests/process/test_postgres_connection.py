@@ -1,6 +1,7 @@
 """Connections of `sluice postgres`: to servers that are gone, frozen, or not supported."""
 
 import os
+import re
 import shutil
 import signal
 import socket
@@ -77,6 +78,22 @@ class ConnectionTest(PostgresCase):
                        "a connection with a short keepalive", 30, 0.01)
         finally:
             backup.wait()
+
+    @unittest.skipIf(shutil.which("ss") is None, "ss is not installed (iproute2)")
+    def test_a_service_file_keeps_its_options_and_gets_keepalives(self):
+        server = self.tcp_server()
+        services = os.path.join(self.place, "services")
+        with open(services, "w") as file:
+            file.write("\n".join(["[orders]", *server.tcp.split(), "options=-c log_replication_commands=on\n"]))
+        os.environ["PGSERVICEFILE"] = services
+        self.addCleanup(os.environ.pop, "PGSERVICEFILE")
+        service = postgres.Connection()
+        service.dbname = "service=orders"
+        self.receive(service)
+        wait_until(lambda: "START_REPLICATION" in server.log(), "the server logs the commands")
+        sockets = ["ss", "-Htno", "dst", f"127.0.0.1:{server.port}"]
+        wait_until(lambda: re.search(r"keepalive,[\d.]+(sec|ms)", subprocess.check_output(sockets, text=True)),
+                   "a keepalive within seconds")
 
     def test_a_password_for_the_database_replication(self):
         server = self.tcp_server()

@@ -5,7 +5,6 @@
 #include <algorithm>
 #include <array>
 #include <charconv>
-#include <cstdlib>
 #include <vector>
 
 #include "tools/cli/errors.h"
@@ -30,10 +29,10 @@ bool is_passing(std::string_view code) {
          });
 }
 
-/// An option that the connection string sets. Empty: it does not.
-std::string option_of(const std::string& dbname, std::string_view name) {
+/// An option of a connection, from the user's string, service file or environment. Empty: not set.
+std::string option_of(PGconn& connection, std::string_view name) {
   const std::unique_ptr<PQconninfoOption, decltype(&PQconninfoFree)> options(
-      PQconninfoParse(dbname.c_str(), nullptr), &PQconninfoFree);
+      PQconninfo(&connection), &PQconninfoFree);
   for (const PQconninfoOption* one = options.get(); one != nullptr && one->keyword != nullptr;
        ++one) {
     if (one->keyword == name && one->val != nullptr) return one->val;
@@ -41,10 +40,15 @@ std::string option_of(const std::string& dbname, std::string_view name) {
   return {};
 }
 
-std::string environment(const char* name) {
-  const char* const value = std::getenv(name);
-  return value == nullptr ? "" : value;
-}
+/// They hold unless the user sets them. A machine that is gone closes no connection: without
+/// keepalives, libpq waits for two hours.
+constexpr std::array<std::pair<const char*, const char*>, 5> kDefaults = {{
+    {"connect_timeout", "10"},
+    {"keepalives_idle", "10"},
+    {"keepalives_interval", "5"},
+    {"keepalives_count", "3"},
+    {"tcp_user_timeout", "30000"},
+}};
 
 /// Names and values for PQconnectdbParams. A later one is stronger.
 class Parameters {
@@ -71,21 +75,19 @@ class Parameters {
 
 Parameters parameters_of(const std::string& dbname, const ConnectOptions& options) {
   Parameters parameters;
-  // What stands before `dbname` is weaker than it, but stronger than a service's file.
-  if (option_of(dbname, "service").empty() && environment("PGSERVICE").empty()) {
-    if (environment("PGCONNECT_TIMEOUT").empty()) parameters.add("connect_timeout", "10");
-    // A machine that is gone closes no connection. Without these, libpq waits for two hours.
-    parameters.add("keepalives_idle", "10");
-    parameters.add("keepalives_interval", "5");
-    parameters.add("keepalives_count", "3");
-    parameters.add("tcp_user_timeout", "30000");
-  }
   parameters.add("dbname", dbname);
+  // libpq reads a service file only for a connection. This one has an invalid option, so it ends
+  // before it opens a socket.
+  Parameters invalid = parameters;
+  invalid.add("sslmode", "invalid");
+  const PqConnection of_user = invalid.connect();
+  for (const auto& [name, value] : kDefaults) {
+    if (option_of(*of_user, name).empty()) parameters.add(name, value);
+  }
   parameters.add("fallback_application_name", "sluice");
   parameters.add("application_name", options.name);
   if (options.replication) parameters.add("replication", "true");
-  std::string users = option_of(dbname, "options");
-  if (users.empty()) users = environment("PGOPTIONS");
+  const std::string users = option_of(*of_user, "options");
   // A blank is a value: an empty one would leave the user's in force.
   if (options.plain || !options.settings.empty())
     parameters.add("options", options.settings + " " + (options.plain ? "" : users));

@@ -16,11 +16,11 @@ std::string lower(std::string_view text) {
 
 /// Names, numbers, and the signs between them.
 std::vector<std::string> words_of(std::string_view text) {
-  constexpr std::string_view kBlank = " \t\n\r\f\v";
+  constexpr std::string_view kSpaces = " \t\n\r\f\v";
   constexpr std::string_view kSigns = ",()";
   std::vector<std::string> words;
   while (true) {
-    text.remove_prefix(std::min(text.find_first_not_of(kBlank), text.size()));
+    text.remove_prefix(std::min(text.find_first_not_of(kSpaces), text.size()));
     if (text.empty()) return words;
     std::string word;
     if (text.front() == '"') {
