@@ -209,6 +209,9 @@ class CheckTest(PostgresCase):
         wait_until(lambda: server.value("select state from pg_stat_replication") == "streaming",
                    "the receiver streams", 30)
         self.check_says(server, 1, "there is no backup")
+        wait_until(lambda: server.value("select application_name from pg_stat_replication where state = "
+                                        "'streaming'") == "sluice_without_backup", "the receiver sees the gap")
+        self.check_says(server, 1, "the receiver waits for a new backup")
         self.command("restore", os.path.join(self.place, "copy"), as_postgres=True, check=1)
         self.assertIsNone(waiting.poll())  # nothing would bring this commit back
         self.command("backup", "--dbname", server.dbname)

@@ -2,8 +2,10 @@
 
 import os
 import unittest
+from pathlib import Path
 
 from harness.env import wait_until
+from harness.postgres import Postgres
 from harness.postgres_case import PostgresCase
 
 FAILED = 1
@@ -96,6 +98,24 @@ class ArchiveTest(PostgresCase):
         os.remove(os.path.join(self.archive, names[1]))
         self.assertNotIn("kept from", self.expire("--needed-from", names[2]).stdout)
         self.expire("--needed-from", "yesterday", check=2)
+
+    def test_a_backup_whose_log_was_deleted_is_no_protection(self):
+        server = self.archiving_server()
+        self.protect(server)
+        self.command("backup", "--dbname", server.dbname)
+        self.wait_for_archive(self.write_segments(server, 1))
+        server.run("insert into rows values (9, 1, '')")
+        self.expire()
+        wait_until(lambda: all(one["first_index"] > 1 for one in self.log.group_status(0).values()),
+                   "all nodes have trimmed the log")
+        self.check_says(server, FAILED, "behind the last backup")
+        self.command("check", "--other-backups", "--dbname", server.dbname)
+        copy = Postgres(self.place, "copy")
+        self.servers.append(copy)
+        self.assertIn("add --else", self.command("restore", copy.data, as_postgres=True).stderr)
+        conf = Path(copy.data, "postgresql.auto.conf")
+        conf.write_text(conf.read_text().replace("wal-get", f"wal-get --else ''{self.get}''"))
+        self.assertEqual(copy.start().value("select count(*) from rows"), "2")
 
 
 if __name__ == "__main__":

@@ -68,6 +68,10 @@ std::vector<LogRecord> usable_backups(Log& backups, WalReader& log) {
   return usable;
 }
 
+bool needs_archive(const LogRecord& backup, const WalReader& log) {
+  return log.first() && log.first()->begin() > backup.begin();
+}
+
 void read_backup(Log& log, const LogRecord& backup, const BackupReceiver& to) {
   const stored::BackupEnd& end = *backup.record().body_as_BackupEnd();
   if (end.directory() != nullptr && end.directory()->size() > 0)

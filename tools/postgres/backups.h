@@ -16,6 +16,10 @@ namespace sluice::postgres {
 /// which another server took over. The oldest first.
 [[nodiscard]] std::vector<LogRecord> usable_backups(Log& backups, WalReader& log);
 
+/// True if the log begins behind this usable backup, as after `expire --archived`. A recovery then
+/// needs WAL from another archive.
+[[nodiscard]] bool needs_archive(const LogRecord& backup, const WalReader& log);
+
 /// Hands out the files of a backup, one after the other: `begin(name)`, then `data(bytes)`.
 struct BackupReceiver {
   std::function<void(const std::string& file)> begin;

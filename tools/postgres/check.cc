@@ -11,6 +11,7 @@
 #include "tools/postgres/cluster_log.h"
 #include "tools/postgres/commands.h"
 #include "tools/postgres/commit_settings.h"
+#include "tools/postgres/pq_server.h"
 #include "tools/postgres/wal_reader.h"
 
 namespace sluice::postgres {
@@ -28,6 +29,9 @@ class Check : public tools::Command {
     declare_group_of_backups(options, backup_group_);
     declare_server(options, dbname_);
     options.text("slot", slot_, "NAME", "replication slot of the receiver");
+    options.flag("other-backups", other_backups_,
+                 "another tool takes the backups, or archives their write-ahead log: do not look "
+                 "for a backup");
   }
   int run(const tools::OptionSet&) override {
     check_groups(group_, backup_group_);
@@ -39,8 +43,7 @@ class Check : public tools::Command {
     look_at_backups();
     for (const std::string& reason : reasons_) fmt::print("unprotected: {}\n", reason);
     if (!reasons_.empty()) return tools::kExitFailure;
-    fmt::print("protected: commits are on a majority of the log's nodes; last backup {}\n",
-               backup_);
+    fmt::print("protected: commits are on a majority of the log's nodes; {}\n", backup_);
     return tools::kExitOk;
   }
 
@@ -55,6 +58,14 @@ class Check : public tools::Command {
                             slot_));
     if (PQntuples(found.get()) == 0) {
       reasons_.emplace_back("no receiver is connected (sluice postgres receive)");
+      return;
+    }
+    if (PQgetisnull(found.get(), 0, 0) != 0) {
+      reasons_.emplace_back("this role may not see the receiver's state: grant pg_monitor to it");
+      return;
+    }
+    if (value(*found, 0, 3) == kObserverName) {
+      reasons_.emplace_back("the log has a gap, and the receiver waits for a new backup");
       return;
     }
     confirmed_ = parse_lsn(value(*found, 0, 4));
@@ -90,6 +101,7 @@ class Check : public tools::Command {
       return;
     }
     look_at_log(*reader.last());
+    if (other_backups_) return;
     ClusterLog backups(cluster_, GroupId(backup_group_), Content::kBackups);
     const std::vector<LogRecord> usable = usable_backups(backups, reader);
     if (usable.empty()) {
@@ -99,20 +111,27 @@ class Check : public tools::Command {
           to_string(reader.whole_since())));
       return;
     }
+    if (needs_archive(usable.back(), reader))
+      reasons_.push_back(
+          fmt::format("the log begins at {}, behind the last backup: take a new one, or pass "
+                      "--other-backups if "
+                      "another archive has the rest",
+                      to_string(reader.first()->begin())));
     const stored::BackupEnd& newest = *usable.back().record().body_as_BackupEnd();
     const auto age_s = static_cast<std::uint64_t>(std::time(nullptr)) - newest.time_s();
-    backup_ = fmt::format("{}, {} h old", newest.label()->string_view(), age_s / 3600);
+    backup_ = fmt::format("last backup {}, {} h old", newest.label()->string_view(), age_s / 3600);
   }
 
   tools::ClusterOptions cluster_;
   std::uint32_t group_ = 0, backup_group_ = 1;
+  bool other_backups_ = false;
   std::string dbname_;
   std::string slot_ = "sluice";
   std::string system_;            // identifier of the server's database
   std::optional<Lsn> confirmed_;  // by the receiver
   ConnectedStandbys standbys_;    // without a receiver: empty
   std::vector<std::string> reasons_;
-  std::string backup_;
+  std::string backup_ = "backups were not checked";
 };
 
 }  // namespace

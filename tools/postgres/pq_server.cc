@@ -36,9 +36,6 @@ constexpr const char* kSessionSettings = "-c wal_sender_timeout=10s";
 /// The only size of the WAL's pages that wal_record.h knows.
 constexpr const char* kWalPageBytes = "8192";
 
-/// Of a receiver whose log cannot be restored yet.
-constexpr const char* kObserverName = "sluice_without_backup";
-
 /// Of WAL that an observer received, before the server may remove it.
 constexpr std::uint64_t kSlotStepBytes = 16u << 20;
 

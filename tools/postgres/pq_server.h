@@ -11,6 +11,9 @@
 
 namespace sluice::postgres {
 
+/// The application_name of a receiver whose log cannot be restored yet.
+inline constexpr const char* kObserverName = "sluice_without_backup";
+
 class PqServer final : public Server {
  public:
   /// `io` outlives it: its run_once() ends when the server sends something.

@@ -87,13 +87,15 @@ std::string to_string_utc(TimeUs time_us) {
                      time_us % kSecondUs);
 }
 
-bool is_reached(WalReader& log, const RecoveryTarget& target, Lsn from,
-                std::optional<TimeUs>& last_us) {
+namespace {
+
+/// As is_reached(), for the WAL before `end`.
+bool is_reached_before(WalReader& log, const RecoveryTarget& target, Lsn from, Lsn end,
+                       std::optional<TimeUs>& last_us) {
   const std::optional<LogRecord> mark = log.any_mark();
   if (!mark) return false;
   const std::uint32_t segment_bytes = mark->mark()->segment_bytes();
   const std::uint32_t step = mark_interval(segment_bytes);
-  const Lsn end = log.last()->end().lsn;
   // From the end on: most targets are before the last commits.
   for (Lsn part = segment_begin(end.prev(), step);; part = Lsn(part.value() - step)) {
     bool found = false;
@@ -110,6 +112,25 @@ bool is_reached(WalReader& log, const RecoveryTarget& target, Lsn from,
     if (target.time_us && last_us) return false;
     if (part <= from || (target.lsn && part <= *target.lsn)) return false;
   }
+}
+
+}  // namespace
+
+bool is_reached(WalReader& log, const RecoveryTarget& target, Lsn from,
+                std::optional<TimeUs>& last_us) {
+  return log.last() && is_reached_before(log, target, from, log.last()->end().lsn, last_us);
+}
+
+bool ends_before(WalReader& log, const LogRecord& backup, const RecoveryTarget& target) {
+  const stored::BackupEnd& end = *backup.record().body_as_BackupEnd();
+  if (target.lsn) return Lsn(end.end_lsn()) <= *target.lsn;
+  if (!target.time_us) return true;
+  if (static_cast<TimeUs>(end.time_s()) * kSecondUs > *target.time_us) return false;
+  // That time has whole seconds, and may be of another machine's clock. So the commits decide. A
+  // backup begins a new segment: its last commit can be in the one before.
+  const Lsn from = segment_begin(backup.begin().lsn, log.any_mark()->mark()->segment_bytes());
+  std::optional<TimeUs> last_us;
+  return !is_reached_before(log, target, from.prev(), Lsn(end.end_lsn()), last_us);
 }
 
 }  // namespace sluice::postgres

@@ -29,4 +29,9 @@ struct RecoveryTarget {
 [[nodiscard]] bool is_reached(WalReader& log, const RecoveryTarget& target, Lsn from,
                               std::optional<TimeUs>& last_us);
 
+/// True if a recovery from this backup can stop at the target: the backup has nothing from behind
+/// it. Precondition: it is one of usable_backups().
+[[nodiscard]] bool ends_before(WalReader& log, const LogRecord& backup,
+                               const RecoveryTarget& target);
+
 }  // namespace sluice::postgres

@@ -157,13 +157,20 @@ class Restore : public tools::Command {
     std::vector<LogRecord> usable = usable_backups(backups, reader);
     std::erase_if(usable, [&](const LogRecord& backup) {
       const stored::BackupEnd& end = *backup.record().body_as_BackupEnd();
-      return (!label_.empty() && end.label()->string_view() != label_) ||
-             (target_.lsn && Lsn(end.end_lsn()) > *target_.lsn) ||
-             (target_.time_us && static_cast<TimeUs>(end.time_s()) * 1'000'000 > *target_.time_us);
+      return !label_.empty() && end.label()->string_view() != label_;
     });
+    while (!usable.empty() && !ends_before(reader, usable.back(), target_)) usable.pop_back();
     if (usable.empty())
       throw Failure("no backup fits: there is none that can be restored, or the target is older");
-    check_target(reader, usable.back().begin().lsn);
+    if (needs_archive(usable.back(), reader)) {
+      fmt::print(stderr,
+                 "sluice postgres restore: the log begins at {}, behind this backup. Before the "
+                 "start, add --else with the command of your archive to restore_command in "
+                 "postgresql.auto.conf\n",
+                 to_string(reader.first()->begin()));
+    } else {
+      check_target(reader, usable.back().begin().lsn);
+    }
     return std::move(usable.back());
   }
 
