@@ -131,6 +131,16 @@ class WaysAroundTest(PostgresCase):
         self.check_says(server, 1, "another group or cluster")
         self.check_says(other, 1, "the log of another database")
 
+    def test_a_role_that_is_no_superuser(self):
+        server = self.server("server")
+        self.protect(server)
+        server.run("create role keeper login replication in role pg_read_all_settings")
+        dbname = server.dbname + " user=keeper"
+        self.command("backup", "--dbname", dbname)
+        self.assertIn("grant pg_monitor", self.command("check", "--dbname", dbname, check=FAILED).stdout)
+        server.run("grant pg_monitor to keeper")
+        self.command("check", "--dbname", dbname)
+
 
 if __name__ == "__main__":
     unittest.main()

@@ -5,8 +5,10 @@ import os
 import shutil
 import time
 import unittest
+from pathlib import Path
 
 from harness import postgres
+from harness.env import wait_until
 from harness.postgres_case import PostgresCase
 
 FAILED = 1
@@ -47,6 +49,31 @@ class TargetTest(PostgresCase):
         self.assertIsNone(receiver.poll())
         self.assertEqual(self.restore("lsn", "--target-lsn", end).value("select number from rows"), "1")
         self.assertEqual(self.restore("time", "--target-time", before).value("select count(*) from rows"), "0")
+
+    def test_a_target_just_before_the_end_of_a_backup(self):
+        server = self.server("server")
+        self.protect(server)
+        self.command("backup", "--dbname", server.dbname, "--label", "older")
+        # The next backup has commits from behind the target, and most likely ends in the target's second.
+        time.sleep(1 - time.time() % 1)
+        target = server.run("insert into rows values (0, 1, '')", "select now()",
+                            "insert into rows values (0, 2, '')").stdout.strip()
+        self.command("backup", "--dbname", server.dbname, "--label", "newer")
+        server.run("insert into rows values (0, 3, '')")
+        self.assertEqual(self.restore("copy", "--target-time", target).value("select number from rows"), "1")
+
+    def test_a_standby_of_a_restored_server_has_no_target(self):
+        server = self.server("server")
+        self.protect(server)
+        self.command("backup", "--dbname", server.dbname)
+        target = server.value("select now()")
+        server.run("insert into rows values (0, 1, '')")
+        new = self.restore("new", "--take-over", "--target-time", target)
+        new.run("checkpoint")  # or the standby's backup waits for a slow one
+        standby = self.standby(new)
+        self.assertEqual(standby.value("show recovery_target_time"), "")
+        new.run("set synchronous_commit = local", "insert into rows values (0, 2, '')")
+        wait_until(lambda: standby.value("select number from rows") == "2", "the standby follows")
 
 
 class OldSettingsTest(PostgresCase):
@@ -97,6 +124,64 @@ class OldSettingsTest(PostgresCase):
         new = self.restore("new", "--take-over")
         self.assertEqual(new.value("show work_mem"), "7MB")
         self.assertEqual(new.value("show hba_file"), os.path.join(new.data, "pg_hba.conf"))
+
+    def stopped_server(self, settings):
+        """Returns it with an empty folder outside of its data directory."""
+        server = postgres.Postgres(self.place, "server")
+        self.servers.append(server)
+        etc = Path(self.place, "etc")
+        etc.mkdir()
+        return server.init(**settings), Path(server.data), etc
+
+    def test_places_in_included_files_and_from_alter_system(self):
+        server, data, etc = self.stopped_server({"include_dir": "conf.d"})
+        (data / "conf.d").mkdir()
+        (data / "conf.d/places.conf").write_text(f"data_directory = '{data}'\nwork_mem = 7MB\n")
+        (data / "pg_hba.conf").rename(etc / "pg_hba.conf")
+        (data / "postgresql.auto.conf").write_text(f"hba_file = '{etc}/pg_hba.conf'\n")
+        self.protect(server.start())
+        server.run("alter system set synchronous_standby_names = 'other'")
+        self.command("backup", "--dbname", server.dbname)
+        shutil.rmtree(etc)
+        new = postgres.Postgres(self.place, "new")
+        self.servers.append(new)
+        said = self.command("restore", "--take-over", new.data, as_postgres=True).stderr
+        self.assertEqual(new.start().value("show data_directory"), new.data)
+        self.assertEqual(new.value("select sourcefile from pg_settings where name = 'work_mem'"),
+                         new.data + "/conf.d/places.conf")
+        self.assertIn("synchronous_standby_names = 'other'", said)
+
+    def test_rules_of_access_under_another_name_without_a_superuser(self):
+        server, data, _ = self.stopped_server({"hba_file": f"{self.place}/server/strict.conf"})
+        (data / "strict.conf").write_text("local postgres all trust\nlocal replication all trust\n")
+        self.protect(server.start())
+        server.run("create role keeper login replication in role pg_read_all_settings")
+        self.command("backup", "--dbname", server.dbname + " user=keeper")
+        copy = self.restore("copy")
+        self.assertEqual(copy.value("show hba_file"), copy.data + "/strict.conf")
+
+    def test_links_folders_and_a_setting_that_waits_for_a_restart(self):
+        server, data, etc = self.stopped_server({"include_dir": f"{self.place}/etc/empty", "work_mem": "5MB",
+                                                 "Work_Mem": "7MB", "max_connections": "150"})
+        (etc / "empty").mkdir()
+        rules = b"local all all trust  # caf\xe9\nlocal replication all trust\n"
+        if int((data / "PG_VERSION").read_text()) >= 16:
+            (etc / "rules").mkdir()
+            (etc / "rules/all.conf").write_bytes(rules)
+            for name in "rules", "empty":
+                (data / name).symlink_to(etc / name)
+            rules = b"include_dir rules\ninclude_dir empty\ninclude_if_exists none.conf\n"
+        (etc / "pg_hba.conf").write_bytes(rules)
+        (data / "pg_hba.conf").unlink()
+        (data / "pg_hba.conf").symlink_to(etc / "pg_hba.conf")
+        self.protect(server.start())
+        conf = data / "postgresql.conf"
+        conf.write_text(conf.read_text().replace("'150'", "'50'"))
+        self.assertNotIn("not in the backup", self.command("backup", "--dbname", server.dbname).stderr)
+        server.kill()
+        shutil.rmtree(etc)
+        new = self.restore("new", "--take-over")
+        self.assertEqual(new.run("show work_mem", "show max_connections").stdout.split(), ["7MB", "150"])
 
 
 if __name__ == "__main__":

@@ -17,8 +17,8 @@ if(NOT PQ_FOUND)
   return()
 endif()
 add_executable(sluice-postgres
-  archive_command.cc backup.cc backup_config.cc check.cc claim.cc commit_settings.cc connection.cc expire.cc main.cc
-  pq_server.cc receive.cc restore.cc server_config.cc standby.cc)
+  archive_command.cc backup.cc backup_config.cc check.cc claim.cc commit_settings.cc config_files.cc connection.cc
+  expire.cc main.cc pq_server.cc receive.cc restore.cc server_config.cc standby.cc)
 target_compile_definitions(sluice-postgres PRIVATE SLUICE_VERSION="${PROJECT_VERSION}")
 target_link_libraries(sluice-postgres PRIVATE sluice_wal_get PkgConfig::PQ CLI11::CLI11)
 set_target_properties(sluice-postgres PROPERTIES RUNTIME_OUTPUT_DIRECTORY

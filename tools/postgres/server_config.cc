@@ -13,6 +13,8 @@
 #include "tools/postgres/child.h"
 #include "tools/postgres/claim_file.h"
 #include "tools/postgres/commands.h"
+#include "tools/postgres/config_files.h"
+#include "tools/postgres/standby_names.h"
 
 namespace sluice::postgres {
 namespace {
@@ -23,8 +25,15 @@ namespace fs = std::filesystem;
 constexpr std::array<std::string_view, 5> kPlaces = {"data_directory", "config_file", "hba_file",
                                                      "ident_file", "external_pid_file"};
 
+/// A standby that is made of the restored server would inherit the target, and promote itself. The
+/// server runs this command in its data directory, when the recovery cannot begin again.
+constexpr const char* kForgetTarget =
+    "sed -i -E \"s/^(recovery_target_time|recovery_target_lsn|recovery_end_command) .*/\\1 = ''/\" "
+    "postgresql.auto.conf && sync postgresql.auto.conf";
+
 void write_text(const fs::path& path, const std::string& text) {
   fs::create_directories(path.parent_path());
+  if (fs::exists(path)) fs::permissions(path, fs::perms::owner_write, fs::perm_options::add);
   std::ofstream file(path, std::ios::trunc);
   file << text;
   file.close();
@@ -36,20 +45,6 @@ std::string read_text(const fs::path& path) {
   return {std::istreambuf_iterator<char>(file), {}};
 }
 
-/// The setting that a line of a configuration file has, in small letters. Empty: none.
-std::string name_in(const std::string& line) {
-  const auto is_part = [](char c) {
-    return (c >= 'a' && c <= 'z') || (c >= '0' && c <= '9') || c == '_' || c == '.';
-  };
-  std::string name;
-  for (char c : line.substr(std::min(line.find_first_not_of(" \t"), line.size()))) {
-    if (c >= 'A' && c <= 'Z') c = static_cast<char>(c - 'A' + 'a');
-    if (!is_part(c)) break;
-    name += c;
-  }
-  return name;
-}
-
 /// Lines, each with its setting.
 using Settings = std::vector<std::pair<std::string, std::string>>;
 
@@ -58,7 +53,7 @@ Settings settings_of_recovery(const RestoredServer& server) {
   Settings settings = {
       {"restore_command", server.restore_command},
       {"archive_cleanup_command", ""},  // it would delete from the archive of the original
-      {"recovery_end_command", ""},
+      {"recovery_end_command", server.target.lsn || server.target.time_us ? kForgetTarget : ""},
       {"recovery_min_apply_delay", "0"},
       {"recovery_target_action", "promote"},
       {"recovery_target_inclusive", "on"},
@@ -94,13 +89,51 @@ std::string without(const std::string& text, const IsGone& is_gone) {
 }
 
 /// The server itself reads its files. If it cannot, it says why, as it will when it is started.
-bool waits_for_standbys(const fs::path& directory, std::uint32_t version) {
+std::string standby_names_of(const fs::path& directory, std::uint32_t version) {
   try {
     const std::string names = output_of({server_program(version, "postgres"), "-C",
                                          "synchronous_standby_names", "-D", directory.string()});
-    return names.find_first_not_of(" \n") != std::string::npos;
+    return names.substr(0, names.find_last_not_of(" \n") + 1);
   } catch (const tools::Failure&) {
-    return false;
+    return {};
+  }
+}
+
+/// Replaces a line that sets one of kPlaces, mostly by nothing. But if the backup did not store the
+/// rules of access separately, they were in the data directory, perhaps under another name. The
+/// server must not fall back to an unused pg_hba.conf then.
+std::string moved_place(const std::string& line, const fs::path& directory,
+                        const stored::BackupEnd& backup) {
+  const std::string setting = name_in(line);
+  if (setting != "hba_file" && setting != "ident_file") return {};
+  const std::string usual = setting == "hba_file" ? "pg_hba.conf" : "pg_ident.conf";
+  for (const stored::ConfigFile* file : *backup.config()) {
+    if (file->name()->string_view() == usual) return {};
+  }
+  for (std::string rest = "/" + path_in(line); rest.contains('/');) {
+    rest.erase(0, rest.find('/') + 1);
+    const std::string path = directory.string() + "/" + rest;
+    if (fs::is_regular_file(path)) return rest == usual ? "" : setting_line(setting, path);
+  }
+  return {};
+}
+
+/// Afterwards the configuration does not lead the server out of its data directory.
+void detach_from_old_machine(const fs::path& directory, const stored::BackupEnd& backup) {
+  const fs::path all_settings = directory / kAllSettingsFile;
+  if (!find_config_files(directory).is_complete && fs::exists(all_settings))
+    fs::rename(all_settings, directory / "postgresql.conf");
+  fs::remove(all_settings);
+  std::vector<fs::path> files = find_config_files(directory).inside;
+  files.push_back(directory / "postgresql.auto.conf");
+  for (const fs::path& file : files) {
+    std::string text;
+    std::istringstream lines(read_text(file));
+    for (std::string line; std::getline(lines, line);) {
+      const bool is_place = std::ranges::find(kPlaces, name_in(line)) != kPlaces.end();
+      text += is_place ? moved_place(line, directory, backup) : line + "\n";
+    }
+    write_text(file, text);
   }
 }
 
@@ -115,10 +148,8 @@ void configure(const RestoredServer& server, const stored::BackupEnd& backup) {
   const fs::path& directory = server.directory;
   for (const stored::ConfigFile* file : *backup.config())
     write_text(directory / file->name()->str(), file->content()->str());
-  const fs::path main = directory / "postgresql.conf";
-  write_text(main, without(read_text(main), [](const std::string& name) {
-               return std::ranges::find(kPlaces, name) != kPlaces.end();
-             }));
+  detach_from_old_machine(directory, backup);
+  if (!fs::exists(directory / "postgresql.conf")) write_text(directory / "postgresql.conf", "");
 
   const fs::path own = directory / "postgresql.auto.conf";
   const Settings settings = settings_of_recovery(server);
@@ -130,9 +161,17 @@ void configure(const RestoredServer& server, const stored::BackupEnd& backup) {
   fs::remove(directory / "standby.signal");
   remove_claim_files(directory);
   write_text(directory / "recovery.signal", "");
+  if (!server.takes_over) return;
   // The backup can be older than this setting.
-  if (server.takes_over && !waits_for_standbys(directory, backup.version()))
+  const std::string names = standby_names_of(directory, backup.version());
+  if (names.empty()) {
     write_text(own, text + setting_line("synchronous_standby_names", "sluice"));
+  } else if (!StandbyNames::parse(names).need("sluice", {})) {
+    fmt::print(stderr,
+               "sluice postgres restore: the backup has synchronous_standby_names = '{}', so "
+               "commits can return without a receiver named sluice: set it in {}\n",
+               names, own.string());
+  }
 }
 
 }  // namespace sluice::postgres
