@@ -6,7 +6,7 @@ add_library(sluice_postgres_log STATIC
 target_link_libraries(sluice_postgres_log PUBLIC sluice_options sluice_postgres_fbs fmt::fmt)
 
 # Also part of `sluice`.
-add_library(sluice_wal_get STATIC child.cc claim_file.cc cluster_log.cc options.cc wal_get.cc)
+add_library(sluice_wal_get STATIC child.cc claim_file.cc cluster_log.cc options.cc target_file.cc wal_get.cc)
 target_compile_definitions(sluice_wal_get PRIVATE SLUICE_VERSION="${PROJECT_VERSION}")
 target_link_libraries(sluice_wal_get PUBLIC sluice_postgres_log sluice_tools)
 

@@ -6,12 +6,15 @@
 
 namespace sluice::postgres {
 
+std::uint32_t SegmentSource::segment_bytes() {
+  if (!any_mark_) any_mark_ = reader_.any_mark();
+  if (!any_mark_) throw tools::Failure("the log is empty: check --group");
+  return any_mark_->mark()->segment_bytes();
+}
+
 std::optional<SegmentSource::File> SegmentSource::find(std::string_view name, bool unfinished,
                                                        const WalReader::Sink& sink) {
-  const std::optional<LogRecord> any_mark = reader_.any_mark();
-  if (!any_mark) throw tools::Failure("the log is empty: check --group");
-  const std::uint32_t segment_bytes = any_mark->mark()->segment_bytes();
-  const WalFile file = parse_wal_file(name, segment_bytes);
+  const WalFile file = parse_wal_file(name, segment_bytes());
   switch (file.kind) {
     case WalFile::Kind::kHistory: {
       const std::optional<std::string> text = reader_.history_text(file.timeline);
@@ -20,7 +23,7 @@ std::optional<SegmentSource::File> SegmentSource::find(std::string_view name, bo
       return File{text->size(), text->size()};
     }
     case WalFile::Kind::kSegment:
-      return segment(file, segment_bytes, unfinished, sink);
+      return segment(file, segment_bytes(), unfinished, sink);
     case WalFile::Kind::kOther:
       return {};
   }

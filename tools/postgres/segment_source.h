@@ -20,6 +20,9 @@ class SegmentSource {
     return reader_.last()->timeline();
   }
 
+  /// Throws Failure if the log is empty.
+  [[nodiscard]] std::uint32_t segment_bytes();
+
   struct File {
     std::size_t size = 0;       // of what the log has
     std::size_t full_size = 0;  // up to here the file needs zeros: a recovery ends there
@@ -41,6 +44,7 @@ class SegmentSource {
                                             bool unfinished, const WalReader::Sink& sink);
   [[nodiscard]] bool goes_on_behind(const WalPosition& missing, const History& history);
   WalReader reader_;
+  std::optional<LogRecord> any_mark_;
 };
 
 }  // namespace sluice::postgres

@@ -1,17 +1,11 @@
 // sluice postgres wal-get: what PostgreSQL calls as restore_command.
-#include <fcntl.h>
 #include <fmt/format.h>
-#include <unistd.h>
 
-#include <algorithm>
-#include <cerrno>
 #include <cstdlib>
-#include <cstring>
 #include <filesystem>
 #include <fstream>
 #include <optional>
 #include <string_view>
-#include <vector>
 
 #include "tools/cli/errors.h"
 #include "tools/cli/program.h"
@@ -20,6 +14,7 @@
 #include "tools/postgres/cluster_log.h"
 #include "tools/postgres/commands.h"
 #include "tools/postgres/segment_source.h"
+#include "tools/postgres/target_file.h"
 
 namespace sluice::postgres {
 namespace {
@@ -27,44 +22,6 @@ namespace {
 namespace fs = std::filesystem;
 
 constexpr int kNoSuchFile = 1;
-
-/// The file that the server gets, from the first write on. It is removed unless keep() is called.
-class Target {
- public:
-  explicit Target(std::string path) : path_(std::move(path)) {}
-  ~Target() {
-    if (file_.is_open()) ::unlink(path_.c_str());
-  }
-  Target(const Target&) = delete;
-  Target& operator=(const Target&) = delete;
-
-  void write(std::span<const std::byte> bytes) {
-    if (!file_.is_open()) file_.open(path_, std::ios::binary | std::ios::trunc);
-    file_.write(reinterpret_cast<const char*>(bytes.data()),
-                static_cast<std::streamsize>(bytes.size()));
-    check();
-  }
-  /// The first `size` bytes are those of another file.
-  [[nodiscard]] bool begins_as(const fs::path& other, std::size_t size) {
-    file_.flush();
-    std::ifstream ours(path_, std::ios::binary), theirs(other, std::ios::binary);
-    std::vector<char> a(size), b(size);
-    const auto count = static_cast<std::streamsize>(size);
-    return ours.read(a.data(), count) && theirs.read(b.data(), count) && a == b;
-  }
-  void keep() {
-    file_.close();
-    check();
-  }
-
- private:
-  void check() const {
-    if (!file_)
-      throw tools::Failure(fmt::format("writing {} failed: {}", path_, std::strerror(errno)));
-  }
-  const std::string path_;
-  std::ofstream file_;
-};
 
 /// In the data directory, for the next wal-get.
 constexpr const char* kBookmarkFile = "sluice.bookmark";
@@ -78,11 +35,13 @@ WalReader::Bookmark read_bookmark() {
   return {{Timeline(timeline), Lsn(lsn)}, Index(index)};
 }
 
-/// If it fails, the next wal-get takes longer.
+/// If it fails, the next wal-get takes longer. It overwrites the first line and does not truncate
+/// the file: ext4 writes a truncated file to disk when it is closed.
 void write_bookmark(const WalReader::Bookmark& bookmark) {
-  std::ofstream(kBookmarkFile) << bookmark.place.timeline.value() << ' '
-                               << bookmark.place.lsn.value() << ' ' << bookmark.index.value()
-                               << '\n';
+  std::ofstream file(kBookmarkFile, std::ios::in);
+  if (!file.is_open()) file.open(kBookmarkFile);
+  file << bookmark.place.timeline.value() << ' ' << bookmark.place.lsn.value() << ' '
+       << bookmark.index.value() << '\n';
 }
 
 class WalGet : public tools::Command {
@@ -134,7 +93,8 @@ class WalGet : public tools::Command {
     ClusterLog log(cluster_, GroupId(group_), Content::kWal);
     SegmentSource source(log);
     source.use(read_bookmark());
-    Target target(path_);
+    const WalFile asked = parse_wal_file(file_, 1u << 24);
+    TargetFile target(path_, asked.kind == WalFile::Kind::kSegment ? source.segment_bytes() : 0);
     // Before the claim more may come: a standby gets whole segments, and asks again.
     const std::optional<SegmentSource::File> file = source.find(
         file_, /*unfinished=*/!fs::exists("standby.signal") || source.claimed().has_value(),
@@ -143,11 +103,10 @@ class WalGet : public tools::Command {
                           : server_has(*file, target) ? Result::kServerHasMore
                                                       : Result::kWritten;
     if (result == Result::kWritten) {
-      target.write(std::vector<std::byte>(file->full_size - file->size));
+      target.write_zeros(file->full_size - file->size);
       target.keep();
     }
     write_bookmark(source.bookmark());
-    const WalFile asked = parse_wal_file(file_, 1u << 24);
     if (asked.kind == WalFile::Kind::kSegment && source.claimed() == asked.timeline)
       note_answer(fs::current_path());
     return result;
@@ -155,7 +114,7 @@ class WalGet : public tools::Command {
 
   /// PostgreSQL puts an unfinished segment over its own. A standby may have received more than the
   /// log has, and has replayed it: then it must keep its file.
-  [[nodiscard]] bool server_has(const SegmentSource::File& file, Target& target) const {
+  [[nodiscard]] bool server_has(const SegmentSource::File& file, TargetFile& target) const {
     return file.size < file.full_size && target.begins_as(fs::path("pg_wal") / file_, file.size);
   }
 
