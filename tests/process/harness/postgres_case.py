@@ -52,8 +52,9 @@ class PostgresCase(ProcessTest):
         line = [self.binary, "postgres", name, *self.where(), *map(str, arguments)]
         if as_postgres:
             line = postgres.as_user(*line)
+        path = postgres.PROGRAMS + os.pathsep + os.environ["PATH"]  # restore runs some of them
         done = subprocess.run(line, capture_output=True, text=True, timeout=seconds(timeout_s),
-                              cwd=self.place, env={**os.environ, **(env or {})})
+                              cwd=self.place, env={**os.environ, "PATH": path, **(env or {})})
         if check is not None:
             self.assertEqual(done.returncode, check, f"{name}: {done.stdout}{done.stderr}")
         return done
