@@ -100,6 +100,7 @@ class Connection {
     std::size_t item_offset = 0;  // of those, within the item
     Index prev_index;
     Term prev_term;
+    std::uint64_t seen_ns = 0;  // when the owner first saw a part of the frame
   } cursor;
 
   /// The owner's own mark.

@@ -16,7 +16,8 @@ namespace sluice::shard {
 class Backlogs {
  public:
   /// A sender hears once in `heartbeat_ns` that its frame is arriving.
-  explicit Backlogs(std::uint64_t heartbeat_ns) : heartbeat_ns_(heartbeat_ns) {
+  Backlogs(std::uint64_t heartbeat_ns, std::uint64_t election_ns)
+      : heartbeat_ns_(heartbeat_ns), frame_ns_max_(raft::Raft::kBacklogTimeoutsMax * election_ns) {
     from_.reserve(kLinksMax);
     at_.reserve(kLinksMax);
   }
@@ -24,6 +25,11 @@ class Backlogs {
   /// Once per tick for each connection that another node dialled.
   void look_at(replication::PeerSession& session, std::uint64_t now_ns) {
     if (!session.connection.is_receiving()) return;
+    // A frame with a damaged size swallows the heartbeats behind it, and seems to arrive for ever.
+    // Without answers, the sender makes a new connection.
+    std::uint64_t& seen_ns = session.connection.cursor.seen_ns;
+    if (seen_ns == 0) seen_ns = now_ns;
+    if (now_ns - seen_ns > frame_ns_max_) return;
     from_.push_back(session.peer);
     if (now_ns < session.next_arriving_ns) return;
     session.next_arriving_ns = now_ns + heartbeat_ns_;
@@ -49,6 +55,7 @@ class Backlogs {
   static constexpr std::size_t kLinksMax = 32;  // the bits of Group::links_wanted
 
   std::uint64_t heartbeat_ns_;
+  std::uint64_t frame_ns_max_;
   std::vector<NodeId> from_, at_;
 };
 

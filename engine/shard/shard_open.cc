@@ -118,7 +118,8 @@ Shard::Shard(io::Io& io, Options options, const group::Recovered& recovered,
               [this](const std::string& why) { fail(why); }),
       connections_(io, options_, commit_, peer_requests_, client_requests_, hellos_, reporter_,
                    *this),
-      backlogs_(options_.config.heartbeat_ms * kNsPerMs),
+      backlogs_(options_.config.heartbeat_ms * kNsPerMs,
+                options_.config.election_timeout_ms * kNsPerMs),
       tick_ns_(options_.config.tick_ms * kNsPerMs) {}
 
 Shard::~Shard() = default;
