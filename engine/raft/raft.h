@@ -332,6 +332,8 @@ class Raft {
   [[nodiscard]] NodeId transfer_to() const {
     return role_ == Role::kLeader ? transfer_to_ : kNoNode;
   }
+  /// The age of that transfer.
+  [[nodiscard]] std::uint32_t transfer_ticks() const { return transfer_ticks_; }
   /// Leader only: the follower that would take over soonest. kNoNode: none follows closely.
   [[nodiscard]] NodeId successor() const;
   /// True while nobody can say who leads next: a transfer is under way, or this node has handed

@@ -359,13 +359,10 @@ void Checks::check_leader(Node& node, shard::Shard& shard, const group::Group& g
 void Checks::check_transfer(Node& node, const group::Group& group, Seen& was,
                             Index log_end_before) {
   const NodeId to = group.raft.transfer_to();
-  if (to != was.transfer_to) {
-    was.transfer_to = to;
-    was.transfer_since = world_.now();
-    return;
-  }
-  // Later, the first transfer may have ended and another one begun since the last look.
-  const bool same = world_.now() - was.transfer_since < node.config().election_timeout_ms * kMs / 2;
+  // One transfer may have ended and another one to the same node begun since the last look.
+  const bool same = to == was.transfer_to && group.raft.transfer_ticks() >= was.transfer_ticks;
+  was.transfer_to = to;
+  was.transfer_ticks = group.raft.transfer_ticks();
   if (to != kNoNode && same && group.index.last_index() > log_end_before) {
     violated(node, group.id,
              "takes entries up to " + number(group.index.last_index()) +

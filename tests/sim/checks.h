@@ -83,7 +83,7 @@ class Checks final : public Node::Watcher {
     std::uint64_t uncommitted_when_elected = 0;
     // Whom its leadership moves to, and since when.
     NodeId transfer_to;
-    Time transfer_since = 0;
+    std::uint32_t transfer_ticks = 0;
     // The term and vote on disk, and the chunk that they were first written in (records move).
     raft::HardState state;
     ChunkSeq state_seq;
