@@ -107,14 +107,19 @@ TEST(HostOfANode, S51_AStartWaitsForDescriptorsButNotForEver) {
 std::string text_of(int number) { return "notice " + std::to_string(number); }
 
 TEST(NoticeThread, AReceiverThatBlocksStopsNobody) {
-  std::atomic<bool> blocks{true};
+  std::atomic<bool> blocks{true}, called{false};
   std::vector<std::string> heard;
   {
     NoticeThread notices([&](const Notice& notice) {
+      called = true;
+      called.notify_all();
       blocks.wait(true);
       heard.push_back(notice.text);
     });
-    for (int i = 0; i < 3000; ++i) notices.add(text_of(i));
+    // If the thread took its first notice out of a full queue, there would be two gaps to report.
+    notices.add(text_of(0));
+    called.wait(false);
+    for (int i = 1; i < 3000; ++i) notices.add(text_of(i));
     notices.drain(std::chrono::milliseconds(1));
     blocks = false;
     blocks.notify_all();
