@@ -21,7 +21,7 @@ SummaryHeader header_of(std::span<const std::byte> file) {
 
 /// Precondition: `bytes` has so many.
 template <class Stored>
-std::vector<Stored> take(std::span<const std::byte>& bytes, std::size_t count) {
+std::vector<Stored> take_structs(std::span<const std::byte>& bytes, std::size_t count) {
   std::vector<Stored> all(count);
   if (count > 0) std::memcpy(all.data(), bytes.data(), count * sizeof(Stored));
   bytes = bytes.subspan(count * sizeof(Stored));
@@ -133,8 +133,8 @@ Result<Summary> read_summary(std::span<const std::byte> file, const Options& opt
                   .last_seq = ChunkSeq(header.last_seq()),
                   .previous_checksum = header.previous_checksum(),
                   .last_checksum = header.last_checksum()};
-  summary.groups = take<SummaryGroup>(at, header.group_count());
-  summary.runs = take<SummaryRun>(at, header.run_count());
+  summary.groups = take_structs<SummaryGroup>(at, header.group_count());
+  summary.runs = take_structs<SummaryRun>(at, header.run_count());
   if (!is_sound(summary, header.batch_count())) return fail(Errc::kBadContent);
   return summary;
 }
@@ -147,7 +147,7 @@ Result<std::vector<SummaryBatch>> read_summary_batches(std::span<const std::byte
     return fail(Errc::kBadSize);
   }
   if (checksum(at) != header.batches_checksum()) return fail(Errc::kBadChecksum);
-  auto batches = take<SummaryBatch>(at, header.batch_count());
+  auto batches = take_structs<SummaryBatch>(at, header.batch_count());
   if (!are_sound(summary, batches)) return fail(Errc::kBadContent);
   return batches;
 }

@@ -137,7 +137,7 @@ class Append : public Command, private client::Events {
     for (bool more = true;;) {
       if (more && !loop.stopped() && !lines_->ended()) {
         more = input.take_lines([this] { return lines_->has_room(); },
-                                [this](const LineSplitter::Line& line) { take(line); });
+                                [this](const LineSplitter::Line& line) { take_line(line); });
         all_read_ = !more;
       } else {
         more = false;
@@ -150,7 +150,7 @@ class Append : public Command, private client::Events {
     }
   }
 
-  void take(const LineSplitter::Line& line) {
+  void take_line(const LineSplitter::Line& line) {
     ++line_;
     bytes_ += line.text.size() + 1;
     if (line.too_long) {

@@ -83,7 +83,7 @@ class Pipe : public Command, private client::Events {
     for (bool more = true;;) {
       more = more && !loop.stopped() &&
              input.take_lines([this] { return has_room(); },
-                              [this](const LineSplitter::Line& line) { take(line); });
+                              [this](const LineSplitter::Line& line) { take_line(line); });
       output_->flush();
       if ((!more && pending_ == 0) || output_->error() != 0) return;
       loop.turn();
@@ -96,7 +96,7 @@ class Pipe : public Command, private client::Events {
            output_->pending_bytes() < kOutputBytesMax;
   }
 
-  void take(const LineSplitter::Line& line) {
+  void take_line(const LineSplitter::Line& line) {
     if (line.too_long) {
       answer("null", invalid_json("the line is too long"));
     } else if (line.text.find_first_not_of(" \t\r") != std::string_view::npos) {

@@ -253,7 +253,7 @@ class Read : public Command, private client::Events {
     }
     const Index next_before = cursor_->next();
     if (end_ == Index{}) end_ = outcome.commit_index;
-    take(outcome);
+    take_outcome(outcome);
     if (cursor_->next() != next_before) waiting_since_ns_ = 0;
     if (!follow_ && problem_.empty() && !complete()) check_progress();
   }
@@ -269,7 +269,7 @@ class Read : public Command, private client::Events {
         cursor_->next().value(), cluster_.timeout_ms, end_.value());
   }
 
-  void take(const client::ReadOutcome& outcome) {
+  void take_outcome(const client::ReadOutcome& outcome) {
     const std::span<const client::Entry> entries = cursor_->take(outcome);
     if (cursor_->state() == Cursor::State::kTrimmed) {
       problem_ = fmt::format("index {} was trimmed: the group begins at {} (--from {})",

@@ -22,49 +22,50 @@ class BatchSplit {
   static constexpr std::size_t kSmallestBytes = 64u << 10;
 
   /// The state around the lane.
-  struct Place {
+  struct Surroundings {
     std::size_t batch_bytes_max;  // the largest batch that the node accepts
     std::size_t others;           // batches of other lanes in flight on the connection
   };
 
   /// Returns true if the load needs more than one batch. `load_bytes` counts all entries of the
   /// lane, sent and unsent.
-  static constexpr bool is_split(std::size_t load_bytes, const Place& place) {
-    return (load_bytes >= 2 * kSmallestBytes && place.others < kBatchesMax) ||
-           load_bytes > usable_bytes(place);
+  static constexpr bool is_split(std::size_t load_bytes, const Surroundings& around) {
+    return (load_bytes >= 2 * kSmallestBytes && around.others < kBatchesMax) ||
+           load_bytes > usable_bytes(around);
   }
 
   /// Returns the number of equal batches for the load. A load of a moment ago also counts.
-  [[nodiscard]] std::size_t batches(std::size_t load_bytes, const Place& place) const {
+  [[nodiscard]] std::size_t batches(std::size_t load_bytes, const Surroundings& around) const {
     const std::size_t load = std::max(load_bytes, recent_load_bytes_);
     // Enough batches of other lanes keep all nodes busy.
-    const bool wanted = load >= 2 * kSmallestBytes && place.others < kBatchesMax;
-    const std::size_t least = divide_up(load, usable_bytes(place));
+    const bool wanted = load >= 2 * kSmallestBytes && around.others < kBatchesMax;
+    const std::size_t least = divide_up(load, usable_bytes(around));
     if (!wanted) return least;
     return std::max(least, std::clamp(divide_up(load, kShareBytes), kBatchesMin, kBatchesMax));
   }
 
   /// Returns the size of a full batch.
-  [[nodiscard]] std::size_t full_bytes(std::size_t load_bytes, const Place& place) const {
+  [[nodiscard]] std::size_t full_bytes(std::size_t load_bytes, const Surroundings& around) const {
     const std::size_t load = std::max(load_bytes, recent_load_bytes_);
-    return divide_up(load, std::max<std::size_t>(batches(load_bytes, place), 1));
+    return divide_up(load, std::max<std::size_t>(batches(load_bytes, around), 1));
   }
 
   /// Returns true if a batch is the small rest behind full batches. It then joins the batch before
   /// it or waits for more entries. Alone, it would cost every node as much as a full batch.
   [[nodiscard]] bool is_rest(std::size_t batch_bytes, std::size_t load_bytes,
-                             const Place& place) const {
-    return is_split(load_bytes, place) && batch_bytes < full_bytes(load_bytes, place) / 8;
+                             const Surroundings& around) const {
+    return is_split(load_bytes, around) && batch_bytes < full_bytes(load_bytes, around) / 8;
   }
 
   /// Returns true if a batch waits for entries that the caller appends on the next answer.
   /// `inflight` counts the lane's batches in flight. So the batches become equal: the first ones
   /// are not, because the load is not known yet.
   [[nodiscard]] bool waits(std::size_t batch_bytes, std::size_t load_bytes, std::size_t inflight,
-                           const Place& place) const {
-    if (!is_split(load_bytes, place)) return false;
-    const std::size_t full = full_bytes(load_bytes, place);
-    return batch_bytes < full / 8 || (inflight >= batches(load_bytes, place) && batch_bytes < full);
+                           const Surroundings& around) const {
+    if (!is_split(load_bytes, around)) return false;
+    const std::size_t full = full_bytes(load_bytes, around);
+    return batch_bytes < full / 8 ||
+           (inflight >= batches(load_bytes, around) && batch_bytes < full);
   }
 
   /// Records the load. Call it for each batch that is sent. The load is lower for a moment between
@@ -87,8 +88,8 @@ class BatchSplit {
     return (bytes + parts - 1) / parts;
   }
   /// Returns the bytes for entries in the largest batch.
-  static constexpr std::size_t usable_bytes(const Place& place) {
-    return std::max(place.batch_bytes_max, kBatchHeaderBytes + 8) - kBatchHeaderBytes;
+  static constexpr std::size_t usable_bytes(const Surroundings& around) {
+    return std::max(around.batch_bytes_max, kBatchHeaderBytes + 8) - kBatchHeaderBytes;
   }
 
   std::size_t recent_load_bytes_ = 0;

@@ -28,7 +28,7 @@ constexpr std::uint64_t kGiveUpNs = 2000 * kMillisecond;
 }  // namespace
 
 Connection::Connection(ClientIo& io, Owner& owner, std::string address,
-                       const io::Endpoint& endpoint, Place place)
+                       const io::Endpoint& endpoint, Destination place)
     : io_(io), owner_(owner), address_(std::move(address)), endpoint_(endpoint), place_(place) {}
 
 void Connection::want() {

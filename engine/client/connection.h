@@ -28,7 +28,7 @@ class Connection {
   enum class State : std::uint8_t { kDown, kConnecting, kGreeting, kReady, kBreaking };
 
   /// The address and shard at the other end. `number` counts the client's connections.
-  struct Place {
+  struct Destination {
     std::size_t address = 0;
     ShardId shard;
     std::size_t number = 0;
@@ -60,7 +60,7 @@ class Connection {
   /// `endpoint` is what `address` stands for; empty: not known. After a failure the address is
   /// looked up anew, for it may stand for another host by then (S64).
   Connection(ClientIo& io, Owner& owner, std::string address, const io::Endpoint& endpoint,
-             Place place);
+             Destination place);
 
   /// Dials if it is down and the pause is over.
   void want();
@@ -93,7 +93,7 @@ class Connection {
   [[nodiscard]] bool idle() const { return state_ == State::kDown; }
   /// The last dial that ended found a node of another cluster. The next one judges anew.
   [[nodiscard]] bool foreign() const { return failed_code_ == Errc::kWrongCluster; }
-  [[nodiscard]] const Place& place() const { return place_; }
+  [[nodiscard]] const Destination& place() const { return place_; }
   /// The node at the other end, by its own word (its last hello).
   [[nodiscard]] NodeId peer() const { return peer_; }
   /// When the present dial began.
@@ -129,7 +129,7 @@ class Connection {
   const std::string address_;
   io::Endpoint endpoint_;  // the last that was found
   io::Endpoint looked_up_;
-  const Place place_;
+  const Destination place_;
 
   State state_ = State::kDown;
   NodeId peer_;

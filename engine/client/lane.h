@@ -121,7 +121,7 @@ class Lane {
   /// Ends a batch. Precondition: AppendSender counts it as sent no longer.
   void drop(AppendBatch& batch);
 
-  [[nodiscard]] BatchSplit::Place split_place(std::size_t batch_bytes_max) const {
+  [[nodiscard]] BatchSplit::Surroundings split_place(std::size_t batch_bytes_max) const {
     const std::uint32_t inflight = port ? port->inflight_batches : 0;
     return {.batch_bytes_max = batch_bytes_max, .others = inflight - inflight_batches_};
   }

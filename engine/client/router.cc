@@ -51,7 +51,7 @@ Connection& Router::connection(std::size_t address, ShardId shard) {
   if (connections.size() <= shard.value()) connections.resize(shard.value() + 1);
   auto& slot = connections[shard.value()];
   if (!slot) {
-    const Connection::Place place{address, shard, connections_.size()};
+    const Connection::Destination place{address, shard, connections_.size()};
     slot = std::make_unique<Connection>(io_, owner_, addresses_[address].text,
                                         addresses_[address].endpoint, place);
     connections_.push_back(slot.get());

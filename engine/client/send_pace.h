@@ -34,7 +34,7 @@ class SendPace {
 
   /// True if a batch gets no further entries. `load_bytes` is the size of all that the lane holds.
   [[nodiscard]] bool is_full(std::size_t batch_bytes, std::size_t load_bytes,
-                             const BatchSplit::Place& place) const {
+                             const BatchSplit::Surroundings& place) const {
     if (batch_bytes < std::min(BatchSplit::kSmallestBytes, place.batch_bytes_max / 2)) return false;
     return BatchSplit::is_split(load_bytes, place) &&
            batch_bytes >= split.full_bytes(load_bytes, place);
@@ -43,7 +43,7 @@ class SendPace {
   /// True if the open batch leaves although `inflight` batches of its lane wait for their answers.
   /// `port` is the load of their connection.
   [[nodiscard]] bool may_leave(const OpenBatch& batch, std::size_t load_bytes, std::size_t inflight,
-                               const BatchSplit::Place& place, const PortLoad& port,
+                               const BatchSplit::Surroundings& place, const PortLoad& port,
                                std::uint64_t now_ns) const {
     const bool large = batch.size_bytes >= std::min(kLargeBatchBytes, place.batch_bytes_max / 2);
     if (inflight >= kSmallBatchesInflightMax && !large) return false;
@@ -90,7 +90,7 @@ class SendPace {
   /// True if the open batch waits for entries that the caller appends on an answer. In a closed
   /// loop they come with the next answer. Entries that come one by one should not wait for it.
   [[nodiscard]] bool may_grow(const OpenBatch& batch, std::size_t load_bytes, std::size_t inflight,
-                              const BatchSplit::Place& place, const PortLoad& port,
+                              const BatchSplit::Surroundings& place, const PortLoad& port,
                               std::uint64_t now_ns) const {
     if (!split.waits(batch.load_bytes, load_bytes, inflight, place)) return false;
     const std::uint64_t between_answers_ns = port.answer_ns / split.batches(load_bytes, place);

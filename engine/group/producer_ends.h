@@ -44,7 +44,7 @@ class ProducerEnds {
   }
 
   /// The producer has a place in the table again.
-  std::optional<ProducerEnd> take(ProducerId id) {
+  std::optional<ProducerEnd> take_end(ProducerId id) {
     const ProducerEnd* const found = find(id);
     if (found == nullptr) return std::nullopt;
     const ProducerEnd end = *found;

@@ -54,7 +54,7 @@ void put(std::vector<std::byte>& out, const T& value) {
 }
 
 template <class T>
-bool take(std::span<const std::byte>& from, T& value) {
+bool take_value(std::span<const std::byte>& from, T& value) {
   if (from.size() < sizeof value) return false;
   std::memcpy(&value, from.data(), sizeof value);
   from = from.subspan(sizeof value);
@@ -185,7 +185,7 @@ Result<std::optional<DataEnd>> ProducerTable::restore(std::span<const std::byte>
   if (snapshot.empty()) return std::nullopt;
   SnapshotHeader header;
   auto bytes = snapshot;
-  if (!take(bytes, header)) return fail(Errc::kBadSize);
+  if (!take_value(bytes, header)) return fail(Errc::kBadSize);
   if (header.zero != 0) {
     const Result<void> runs = restore_version_1(snapshot);
     if (!runs) return fail(runs.error());
@@ -202,7 +202,7 @@ Result<std::optional<DataEnd>> ProducerTable::restore(std::span<const std::byte>
 
 bool ProducerTable::restore_member(std::span<const std::byte>& bytes) {
   EncodedMember encoded;
-  if (!take(bytes, encoded) || encoded.id == 0 || encoded.begun_at == 0) return false;
+  if (!take_value(bytes, encoded) || encoded.id == 0 || encoded.begun_at == 0) return false;
   const Name name{ProducerId(encoded.id), encoded.epoch != 0};
   if (members_.contains(name) || (!name.with_epochs && ends_.find(name.id))) return false;
   Life life{.epoch = ProducerEpoch(encoded.epoch),
@@ -214,7 +214,7 @@ bool ProducerTable::restore_member(std::span<const std::byte>& bytes) {
             .forgotten_to = Index(encoded.forgotten_to)};
   for (std::uint32_t i = 0; i < encoded.range_count; ++i) {
     EncodedRange range;
-    if (!take(bytes, range) || range.count == 0 || range.first_index == 0 ||
+    if (!take_value(bytes, range) || range.count == 0 || range.first_index == 0 ||
         !fits(range.first, range.first_index, range.count)) {
       return false;
     }
@@ -238,7 +238,7 @@ Result<void> ProducerTable::restore_version_1(std::span<const std::byte> snapsho
   Index last_index;
   while (!snapshot.empty()) {
     EncodedRun run;
-    (void)take(snapshot, run);
+    (void)take_value(snapshot, run);
     const bool sound =
         run.producer != 0 && run.count != 0 && run.first_index != 0 &&
         run.count <= std::numeric_limits<std::uint32_t>::max() &&

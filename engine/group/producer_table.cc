@@ -246,7 +246,7 @@ ProducerTable::Member& ProducerTable::touch(const Producer& producer, Index comm
   Member& member = members_[name];
   member.age = others_.insert(others_.end(), name);
   if (!name.with_epochs) {
-    if (const auto end = ends_.take(name.id)) member.lives.push_back(life_of(*end));
+    if (const auto end = ends_.take_end(name.id)) member.lives.push_back(life_of(*end));
   }
   return member;
 }

@@ -58,7 +58,7 @@ void NameLookup::give_up(std::uint64_t id) {
   std::erase_if(shared_->asked, [id](const auto& job) { return job.first == id; });
 }
 
-std::vector<NameLookup::Found> NameLookup::take() {
+std::vector<NameLookup::Found> NameLookup::take_found() {
   const std::lock_guard lock(shared_->mutex);
   return std::exchange(shared_->found, {});
 }

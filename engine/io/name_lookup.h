@@ -20,7 +20,7 @@ class NameLookup {
     Endpoint endpoint;  // empty: the name does not resolve
   };
 
-  /// `waker` is woken when take() has something. Starts the thread.
+  /// `waker` is woken when take_found() has something. Starts the thread.
   NameLookup(Resolve resolve, std::shared_ptr<Waker> waker);
   /// Does not wait for a lookup that is under way: the thread ends behind it.
   ~NameLookup();
@@ -28,9 +28,9 @@ class NameLookup {
   NameLookup& operator=(const NameLookup&) = delete;
 
   void begin(std::uint64_t id, std::string address);
-  /// Its result is not wanted any more. It may be in take() all the same.
+  /// Its result is not wanted any more. It may be in take_found() all the same.
   void give_up(std::uint64_t id);
-  [[nodiscard]] std::vector<Found> take();
+  [[nodiscard]] std::vector<Found> take_found();
 
  private:
   struct Shared;

@@ -161,7 +161,7 @@ void UringIo::expire_timers() {
 
 void UringIo::run_completions() {
   for (unsigned left = ring_->ready(); left > 0; --left) {
-    const Ring::Done done = ring_->take();
+    const Ring::Done done = ring_->take_completion();
     if (done.user_data == Ring::kNobody) continue;
     Completion& completion = *reinterpret_cast<Completion*>(done.user_data);
     if (kind(completion) == Kind::kConnect && connects_on(completion, done.result)) continue;

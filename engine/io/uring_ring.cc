@@ -176,7 +176,7 @@ void Ring::look_until(std::uint64_t deadline_ns) {
   }
 }
 
-Ring::Done Ring::take() {
+Ring::Done Ring::take_completion() {
   io_uring_cqe* cqe = nullptr;
   SLUICE_CHECK(io_uring_peek_cqe(&ring_, &cqe) == 0 && cqe != nullptr);
   Done done{io_uring_cqe_get_data64(cqe), cqe->res};

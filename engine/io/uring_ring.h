@@ -50,7 +50,7 @@ class Ring {
   };
   static constexpr std::uint64_t kNobody = 0;
   /// Takes one. Requires ready() > 0.
-  [[nodiscard]] Done take();
+  [[nodiscard]] Done take_completion();
 
  private:
   explicit Ring(std::uint64_t busy_poll_ns) : busy_poll_(busy_poll_ns) {}

@@ -140,7 +140,7 @@ void UringIo::look_up(Completion& completion, const char* address, Endpoint& end
 }
 
 void UringIo::on_names_found(std::int32_t) {
-  for (const NameLookup::Found& found : names_->take()) {
+  for (const NameLookup::Found& found : names_->take_found()) {
     const auto lookup = std::ranges::find(lookups_, found.id, &Lookup::id);
     if (lookup == lookups_.end()) continue;
     *lookup->endpoint = found.endpoint;

@@ -38,7 +38,7 @@ AppendDecision Raft::step(NodeId from, const AppendRequest& request,
     answer_rejected(request.prev_index, request.prev_term);
     return {};
   }
-  return take(request, batches);
+  return take_batches(request, batches);
 }
 
 bool Raft::step(NodeId from, const LogStart& start) {
@@ -57,10 +57,10 @@ bool Raft::step(NodeId from, const LogStart& start) {
   follow(from, start.term);
   if (matches(request)) {
     // Everything up to there is committed, here too now; what stands behind it stays.
-    (void)take(request, {});
+    (void)take_batches(request, {});
     return false;
   }
-  if (unsettled_from_) return false;  // as in take()
+  if (unsettled_from_) return false;  // as in take_batches()
   begin_log_behind(start.prev_index, start.prev_term);
   configurations_ = {{start.prev_index, start.configuration != nullptr
                                             ? *start.configuration
@@ -111,7 +111,8 @@ bool Raft::has(const BatchInfo& batch) const {
   return true;
 }
 
-AppendDecision Raft::take(const AppendRequest& request, std::span<const BatchInfo> batches) {
+AppendDecision Raft::take_batches(const AppendRequest& request,
+                                  std::span<const BatchInfo> batches) {
   AppendDecision decision{.accepted = true};
   while (decision.first_new < batches.size() && has(batches[decision.first_new])) {
     ++decision.first_new;

@@ -444,8 +444,8 @@ class Raft {
   // follower.cc
   void follow(NodeId leader, Term term);
   [[nodiscard]] bool matches(const AppendRequest& request) const;
-  [[nodiscard]] AppendDecision take(const AppendRequest& request,
-                                    std::span<const BatchInfo> batches);
+  [[nodiscard]] AppendDecision take_batches(const AppendRequest& request,
+                                            std::span<const BatchInfo> batches);
   [[nodiscard]] bool has(const BatchInfo& batch) const;
   void truncate_from(Index from);
   [[nodiscard]] Index acknowledged_index() const;

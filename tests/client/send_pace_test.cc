@@ -11,7 +11,7 @@ namespace {
 
 constexpr std::size_t kKiB = 1024;
 constexpr std::uint64_t kMs = 1'000'000;
-constexpr BatchSplit::Place kAlone{.batch_bytes_max = 1024 * kKiB, .others = 0};
+constexpr BatchSplit::Surroundings kAlone{.batch_bytes_max = 1024 * kKiB, .others = 0};
 
 /// A batch of `size_bytes` that got its first entry at 0.
 constexpr SendPace::OpenBatch batch_of(std::size_t size_bytes) {
@@ -33,7 +33,7 @@ TEST(SendPace, ABatchOfASmallLoadIsNeverFull) {
 
 TEST(SendPace, WhereNodesTakeSmallBatchesTheyAreFullEarlier) {
   const SendPace pace;
-  constexpr BatchSplit::Place kSmall{.batch_bytes_max = 16 * kKiB, .others = 0};
+  constexpr BatchSplit::Surroundings kSmall{.batch_bytes_max = 16 * kKiB, .others = 0};
   EXPECT_FALSE(pace.is_full(8 * kKiB - 1, 18 * kKiB, kSmall));
   EXPECT_TRUE(pace.is_full(9 * kKiB, 18 * kKiB, kSmall));
 }

@@ -16,7 +16,7 @@ namespace {
 constexpr std::size_t kKiB = 1024;
 constexpr std::size_t kMax = 1024 * kKiB;
 
-constexpr BatchSplit::Place kAlone{.batch_bytes_max = kMax, .others = 0};
+constexpr BatchSplit::Surroundings kAlone{.batch_bytes_max = kMax, .others = 0};
 
 TEST(BatchSplit, ASmallLoadIsOneBatchAndALargerOneTwoToEight) {
   const BatchSplit split;
@@ -32,7 +32,7 @@ TEST(BatchSplit, ASmallLoadIsOneBatchAndALargerOneTwoToEight) {
 
 TEST(BatchSplit, NoBatchIsLargerThanANodeTakes) {
   for (const std::size_t max : {256 * std::size_t{1}, 16 * kKiB, kMax}) {
-    const BatchSplit::Place place{.batch_bytes_max = max, .others = 0};
+    const BatchSplit::Surroundings place{.batch_bytes_max = max, .others = 0};
     for (std::size_t load = 1; load < 20 * max; load += max / 7) {
       EXPECT_LE(BatchSplit().full_bytes(load, place) + kBatchHeaderBytes, max);
     }

@@ -18,7 +18,7 @@ class Scanner {
   explicit Scanner(std::string_view text) : text_(text) {}
 
   /// Skips spaces, then takes `wanted` if it is next.
-  bool take(char wanted) {
+  bool take_char(char wanted) {
     at_ = std::min(text_.find_first_not_of(kSpace, at_), text_.size());
     if (at_ == text_.size() || text_[at_] != wanted) return false;
     ++at_;
@@ -90,14 +90,14 @@ bool is_string(std::string_view text) {
 
 std::string raw_id_of(std::string_view line) {
   Scanner scanner(line);
-  if (!scanner.take('{')) return "null";
+  if (!scanner.take_char('{')) return "null";
   do {
-    if (!scanner.take('"')) break;
+    if (!scanner.take_char('"')) break;
     const std::string_view key = scanner.rest_of_string();
-    if (!scanner.take(':')) break;
+    if (!scanner.take_char(':')) break;
     const std::string_view value = scanner.value();
     if (key == "id\"") return is_string(value) || Json::accept(value) ? std::string(value) : "null";
-  } while (scanner.take(','));
+  } while (scanner.take_char(','));
   return "null";
 }
 

@@ -203,7 +203,7 @@ void Receiver::receive(const ServerState& state, const WalPosition& from, Start 
     while (inflight_bytes_ < kInflightBytesMax) {
       const std::optional<ServerMessage> message = server_.next();
       if (!message) break;
-      take(*message);
+      take_message(*message);
     }
     if (inflight_bytes_ >= kInflightBytesMax) server_.keep_connection();
     log_.turn();
@@ -292,7 +292,7 @@ void Receiver::mark() {
                                    .server_timeline = server_timeline_}));
 }
 
-void Receiver::take(const ServerMessage& message) {
+void Receiver::take_message(const ServerMessage& message) {
   switch (message.kind) {
     case ServerMessage::Kind::kWal:
       if (message.at.lsn != at_.lsn)

@@ -66,7 +66,7 @@ class Receiver {
   [[nodiscard]] std::vector<std::byte> compare_known(const WalPosition& end);
   [[nodiscard]] bool is_unbridged();
   void mark();
-  void take(const ServerMessage& message);
+  void take_message(const ServerMessage& message);
   void take_wal(std::span<const std::byte> data);
   void confirm();
 
