@@ -96,6 +96,9 @@ class ArchiveTest(PostgresCase):
         self.assertIn(f"kept from {names[1]} on: the archive has other bytes", self.expire().stdout)
         self.assertTrue(self.is_in_log(names[1]))
         os.remove(os.path.join(self.archive, names[1]))
+        for foreign in ("000000010000000900000000", "00000002" + names[2][8:]):
+            self.assertIn("not in the history", self.expire("--needed-from", foreign, check=FAILED).stderr)
+        self.assertTrue(self.is_in_log(names[1]))
         self.assertNotIn("kept from", self.expire("--needed-from", names[2]).stdout)
         self.expire("--needed-from", "yesterday", check=2)
 
@@ -112,6 +115,9 @@ class ArchiveTest(PostgresCase):
         self.command("check", "--other-backups", "--dbname", server.dbname)
         copy = Postgres(self.place, "copy")
         self.servers.append(copy)
+        late = self.command("restore", "--target-time", "2099-01-01 00:00:00+00", copy.data,
+                            as_postgres=True, check=FAILED)
+        self.assertIn("nothing in the log is behind the target", late.stderr)
         self.assertIn("add --else", self.command("restore", copy.data, as_postgres=True).stderr)
         conf = Path(copy.data, "postgresql.auto.conf")
         conf.write_text(conf.read_text().replace("wal-get", f"wal-get --else ''{self.get}''"))

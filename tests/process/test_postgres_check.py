@@ -139,7 +139,19 @@ class WaysAroundTest(PostgresCase):
         self.command("backup", "--dbname", dbname)
         self.assertIn("grant pg_monitor", self.command("check", "--dbname", dbname, check=FAILED).stdout)
         server.run("grant pg_monitor to keeper")
-        self.command("check", "--dbname", dbname)
+        self.assertIn("are not checked", self.command("check", "--dbname", dbname).stderr)
+        server.run("grant execute on function pg_show_all_file_settings() to keeper")
+        self.assertNotIn("are not checked", self.command("check", "--dbname", dbname).stderr)
+
+    def test_a_subscription_has_a_setting_of_its_own(self):
+        server = self.server("server")
+        self.protect(server)
+        server.run(f"create subscription feed connection 'host={self.place}/nobody' publication rows "
+                   "with (connect = false)", "alter subscription feed enable")
+        check = ("check", "--other-backups", "--dbname", server.dbname)
+        self.assertIn("subscription feed has synchronous_commit = off", self.command(*check, check=FAILED).stdout)
+        server.run("alter subscription feed set (synchronous_commit = on)")
+        self.command(*check)
 
 
 if __name__ == "__main__":

@@ -42,16 +42,19 @@ std::optional<std::string> servers_commit(PGconn& server, const std::string& dbn
   }
 }
 
+/// Few roles may; the others see what is in force.
+bool may_read_files(PGconn& server) {
+  return ask(server, "SELECT has_function_privilege('pg_show_all_file_settings()', 'execute')") ==
+         "t";
+}
+
 /// SQL for what a setting becomes when the server reads its files again. Null: it stays.
 std::string after_reload(PGconn& server, const char* name) {
-  // Few roles may read the files; others see what is in force.
-  if (ask(server, "SELECT has_function_privilege('pg_show_all_file_settings()', 'execute')") != "t")
-    return "NULL::text";
+  if (!may_read_files(server)) return "NULL::text";
   return fmt::format(
       "(SELECT CASE WHEN source = 'command line' THEN NULL ELSE coalesce((SELECT f.setting FROM "
-      "pg_file_settings f WHERE lower(f.name) = '{0}' AND f.error IS NULL ORDER BY seqno DESC "
-      "LIMIT "
-      "1), boot_val) END FROM pg_settings WHERE name = '{0}')",
+      "pg_show_all_file_settings() f WHERE lower(f.name) = '{0}' AND f.error IS NULL "
+      "ORDER BY seqno DESC LIMIT 1), boot_val) END FROM pg_settings WHERE name = '{0}')",
       name);
 }
 
@@ -81,6 +84,19 @@ void look_at_commit(PGconn& server, const std::string& dbname, std::vector<std::
   for (int row = 0; row < PQntuples(lowered.get()); ++row)
     found.push_back(
         fmt::format("{} has {} = {}", value(*lowered, row, 0), kCommit, value(*lowered, row, 1)));
+}
+
+/// A subscription has a setting of its own, which is off by default. Its publisher does not send
+/// again what this server has confirmed.
+void look_at_subscriptions(PGconn& server, std::vector<std::string>& found) {
+  const PqResult lowered = query(server, R"(
+    SELECT * FROM (
+      SELECT subname, set_config('synchronous_commit', subsynccommit, true) AS value
+      FROM pg_subscription WHERE subenabled OFFSET 0) found
+    WHERE value IN ('off', 'local'))");
+  for (int row = 0; row < PQntuples(lowered.get()); ++row)
+    found.push_back(fmt::format("subscription {} has {} = {}", value(*lowered, row, 0), kCommit,
+                                value(*lowered, row, 1)));
 }
 
 void look_at_names(PGconn& server, const ConnectedStandbys& standbys,
@@ -113,6 +129,11 @@ std::vector<std::string> weak_settings(PGconn& server, const std::string& dbname
   std::vector<std::string> found;
   if (standbys != nullptr) look_at_names(server, *standbys, found);
   look_at_commit(server, dbname, found);
+  look_at_subscriptions(server, found);
+  if (!may_read_files(server))
+    fmt::print(stderr,
+               "the settings after the next reload are not checked: grant execute on function "
+               "pg_show_all_file_settings() to this role\n");
   return found;
 }
 

@@ -84,6 +84,11 @@ class Expire : public tools::Command {
         parse_wal_file(needed_from_, mark ? mark->mark()->segment_bytes() : 1u << 24);
     if (!needed_from_.empty() && oldest.kind != WalFile::Kind::kSegment)
       throw tools::UsageError("--needed-from: the name of a WAL segment has 24 digits");
+    // Behind a take-over, the same numbers belong to other segments.
+    if (!needed_from_.empty() && !reader.includes({oldest.timeline, oldest.begin}))
+      throw tools::Failure(fmt::format(
+          "--needed-from: {} is not in the history of the log, which ends at {}: nothing expires",
+          needed_from_, to_string(reader.last()->end())));
     const Unarchived found =
         find_unarchived(log, reader, oldest.begin, ask_archive_by(archive_get_));
     if (!found.missing.empty())

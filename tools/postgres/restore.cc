@@ -168,9 +168,8 @@ class Restore : public tools::Command {
                  "start, add --else with the command of your archive to restore_command in "
                  "postgresql.auto.conf\n",
                  to_string(reader.first()->begin()));
-    } else {
-      check_target(reader, usable.back().begin().lsn);
     }
+    check_target(reader, usable.back());
     return std::move(usable.back());
   }
 
@@ -182,9 +181,17 @@ class Restore : public tools::Command {
   }
 
   /// A server that does not meet its target replays the whole log, and then does not start.
-  void check_target(WalReader& log, Lsn begin) const {
+  void check_target(WalReader& log, const LogRecord& backup) const {
+    const Lsn begin = std::max(backup.begin().lsn, log.first()->begin().lsn);
     std::optional<TimeUs> last_us;
     if ((!target_.time_us && !target_.lsn) || is_reached(log, target_, begin, last_us)) return;
+    const bool archive_decides = target_.lsn ? *target_.lsn < begin : !last_us;
+    if (archive_decides && needs_archive(backup, log)) {
+      fmt::print(stderr,
+                 "sluice postgres restore: only the archive can have something behind the target. "
+                 "If it does not, the server will not start\n");
+      return;
+    }
     throw Failure(fmt::format(
         "nothing in the log is behind the target: it ends at {}{}. To restore all of it, leave the "
         "target out",

@@ -160,18 +160,20 @@ void configure(const RestoredServer& server, const stored::BackupEnd& backup) {
   write_text(own, text);
   fs::remove(directory / "standby.signal");
   remove_claim_files(directory);
-  write_text(directory / "recovery.signal", "");
-  if (!server.takes_over) return;
-  // The backup can be older than this setting.
-  const std::string names = standby_names_of(directory, backup.version());
-  if (names.empty()) {
-    write_text(own, text + setting_line("synchronous_standby_names", "sluice"));
-  } else if (!StandbyNames::parse(names).need("sluice", {})) {
-    fmt::print(stderr,
-               "sluice postgres restore: the backup has synchronous_standby_names = '{}', so "
-               "commits can return without a receiver named sluice: set it in {}\n",
-               names, own.string());
+  if (server.takes_over) {
+    // The backup can be older than this setting.
+    const std::string names = standby_names_of(directory, backup.version());
+    if (names.empty()) {
+      write_text(own, text + setting_line("synchronous_standby_names", "sluice"));
+    } else if (!StandbyNames::parse(names).need("sluice", {})) {
+      fmt::print(stderr,
+                 "sluice postgres restore: the backup has synchronous_standby_names = '{}', so "
+                 "commits can return without a receiver named sluice: set it in {}\n",
+                 names, own.string());
+    }
   }
+  // Last: without it, no server starts on the directory.
+  write_text(directory / "recovery.signal", "");
 }
 
 }  // namespace sluice::postgres

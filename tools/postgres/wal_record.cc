@@ -94,7 +94,7 @@ void for_each_record(Lsn begin, std::span<const std::byte> wal, std::uint32_t se
     std::vector<std::byte> head;
     while (rest > 0) {
       if (at.value() % kPageBytes == 0) {
-        if (at + kFirstPageHeaderBytes > end) return;
+        if (at + header_bytes(at, segment_bytes) > end) return;
         // The server stopped here, and began a new record when it had started again.
         if (!is_continued(at)) break;
         at = at + header_bytes(at, segment_bytes);
