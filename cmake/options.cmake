@@ -20,3 +20,21 @@ elseif(SLUICE_SANITIZE STREQUAL "thread")
 elseif(SLUICE_SANITIZE)
   message(FATAL_ERROR "SLUICE_SANITIZE must be empty, 'address' or 'thread'")
 endif()
+
+# One compilation serves the programs, libsluice.a and libsluice.so. Symbols are hidden, except between
+# the visibility pragmas of the public headers. No symbol can be interposed, so the compiler inlines and
+# calls as it does in a program.
+macro(sluice_library_flags)
+  if(NOT DEFINED CMAKE_POSITION_INDEPENDENT_CODE)
+    set(CMAKE_POSITION_INDEPENDENT_CODE ON)
+  endif()
+  set(CMAKE_CXX_VISIBILITY_PRESET hidden)
+  set(CMAKE_VISIBILITY_INLINES_HIDDEN ON)
+  if(CMAKE_POSITION_INDEPENDENT_CODE)
+    string(APPEND CMAKE_CXX_FLAGS " -fno-semantic-interposition")
+  endif()
+  # A host without a build type gets an optimised engine. Its own -O comes later, and wins.
+  if(NOT CMAKE_BUILD_TYPE AND NOT CMAKE_CONFIGURATION_TYPES)
+    string(PREPEND CMAKE_CXX_FLAGS "-O2 -DNDEBUG ")
+  endif()
+endmacro()

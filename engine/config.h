@@ -13,6 +13,7 @@
 #include "wire/ids.h"
 #include "wire/result.h"
 
+#pragma GCC visibility push(default)
 namespace sluice {
 
 /// Decides when an append is acknowledged, and so how many entries a power failure can take. If
@@ -159,3 +160,4 @@ struct Config {
 };
 
 }  // namespace sluice
+#pragma GCC visibility pop

@@ -12,6 +12,7 @@
 #include "engine/config.h"
 #include "engine/local/local_client.h"
 
+#pragma GCC visibility push(default)
 namespace sluice {
 
 class Engine {
@@ -79,3 +80,4 @@ class Engine {
 };
 
 }  // namespace sluice
+#pragma GCC visibility pop

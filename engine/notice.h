@@ -10,6 +10,7 @@
 
 #include "wire/ids.h"
 
+#pragma GCC visibility push(default)
 namespace sluice {
 
 struct Notice {
@@ -50,3 +51,4 @@ struct Notice {
 [[nodiscard]] std::string ranges_of(const std::vector<GroupId>& groups, std::uint32_t step = 1);
 
 }  // namespace sluice
+#pragma GCC visibility pop

@@ -6,6 +6,7 @@
 #include <cstdint>
 #include <functional>
 
+#pragma GCC visibility push(default)
 namespace sluice {
 
 /// An identifier: can be compared and hashed, but not computed with.
@@ -90,3 +91,4 @@ struct std::hash<sluice::Id<Tag, Rep>> {
     return std::hash<Rep>{}(id.value());
   }
 };
+#pragma GCC visibility pop

@@ -6,6 +6,7 @@
 #include <expected>
 #include <string_view>
 
+#pragma GCC visibility push(default)
 namespace sluice {
 
 /// The reason why a request failed. Frames contain the numbers, so never change them.
@@ -77,3 +78,4 @@ using Result = std::expected<T, Errc>;
 }
 
 }  // namespace sluice
+#pragma GCC visibility pop

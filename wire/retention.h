@@ -3,6 +3,7 @@
 
 #include <cstdint>
 
+#pragma GCC visibility push(default)
 namespace sluice {
 
 /// An entry is deleted when the group has `bytes` of newer entries, or when the entry is older than
@@ -21,3 +22,4 @@ struct Retention {
 };
 
 }  // namespace sluice
+#pragma GCC visibility pop

@@ -50,6 +50,7 @@
 #include "wire/result.h"
 #include "wire/retention.h"
 
+#pragma GCC visibility push(default)
 namespace sluice::io {
 class Io;
 }  // namespace sluice::io
@@ -456,3 +457,4 @@ class Client {
 };
 
 }  // namespace sluice::client
+#pragma GCC visibility pop

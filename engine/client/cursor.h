@@ -24,6 +24,7 @@
 
 #include "engine/client/client.h"
 
+#pragma GCC visibility push(default)
 namespace sluice::client {
 
 struct CursorOptions {
@@ -106,3 +107,4 @@ class Cursor {
 };
 
 }  // namespace sluice::client
+#pragma GCC visibility pop

@@ -8,6 +8,7 @@
 #include "wire/ids.h"
 #include "wire/result.h"
 
+#pragma GCC visibility push(default)
 namespace sluice::client {
 
 enum class Status : std::uint8_t {
@@ -71,3 +72,4 @@ struct LogEndOutcome {
 };
 
 }  // namespace sluice::client
+#pragma GCC visibility pop

@@ -27,6 +27,7 @@
 
 #include "engine/client/client.h"
 
+#pragma GCC visibility push(default)
 namespace sluice::client {
 
 struct ProducerOptions {
@@ -92,3 +93,4 @@ class Producer {
 };
 
 }  // namespace sluice::client
+#pragma GCC visibility pop

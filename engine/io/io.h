@@ -28,6 +28,7 @@
 #include "wire/check.h"
 #include "wire/result.h"
 
+#pragma GCC visibility push(default)
 namespace sluice::io {
 
 /// An open file or socket.
@@ -232,3 +233,4 @@ class Io {
 };
 
 }  // namespace sluice::io
+#pragma GCC visibility pop

@@ -9,6 +9,7 @@
 
 #include "engine/io/io.h"
 
+#pragma GCC visibility push(default)
 namespace sluice::io {
 
 struct UringOptions {
@@ -25,3 +26,4 @@ struct UringOptions {
 [[nodiscard]] std::string explain_uring_error(int error);
 
 }  // namespace sluice::io
+#pragma GCC visibility pop

@@ -53,6 +53,7 @@
 #include "wire/ids.h"
 #include "wire/result.h"
 
+#pragma GCC visibility push(default)
 namespace sluice {
 
 class LocalClient;
@@ -244,3 +245,4 @@ class LocalClient {
 };
 
 }  // namespace sluice
+#pragma GCC visibility pop
