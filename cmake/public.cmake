@@ -3,6 +3,7 @@
 set(SLUICE_PUBLIC_HEADERS
   engine/engine.h engine/local/local_client.h engine/config.h engine/notice.h
   engine/client/client.h engine/client/cursor.h engine/client/outcome.h engine/client/producer.h
+  engine/client/future.h
   engine/io/io.h engine/io/uring_io.h
   wire/check.h wire/ids.h wire/result.h wire/retention.h)
 
