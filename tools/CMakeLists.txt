@@ -26,7 +26,7 @@ add_library(sluice_tools STATIC
   tune/disk_facts.cc tune/disk_probe.cc tune/disk_report.cc tune/report.cc tune/result.cc
   tune/run.cc tune/search.cc
   append.cc bench.cc group.cc health.cc inspect.cc join.cc leader.cc member.cc more_groups.cc pipe.cc read.cc recover.cc
-  serve.cc status.cc trim.cc tune.cc)
+  serve.cc status.cc trim.cc tune.cc upgrade.cc client/formats.cc)
 set_source_files_properties(cli/version.cc PROPERTIES COMPILE_DEFINITIONS
                                                       SLUICE_VERSION="${PROJECT_VERSION}")
 # Looked up by each build: results name the commit that measured them.

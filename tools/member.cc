@@ -154,6 +154,7 @@ class MemberCommand : public Command {
         break;
       case Change::kJoin:
       case Change::kAddGroups:  // sluice group create
+      case Change::kUpgrade:    // sluice upgrade
       case Change::kNone:
         break;
     }

@@ -14,6 +14,7 @@
 #include "tools/cli/sizes.h"
 #include "tools/cli/table.h"
 #include "tools/client/answers.h"
+#include "tools/client/formats.h"
 #include "tools/client/members.h"
 #include "tools/client/participation.h"
 #include "tools/commands.h"
@@ -52,6 +53,7 @@ class StatusCommand : public Command {
       print_people(nodes);
       const auto is_full = [](const client::NodeStatus& node) { return node.space.disk_full; };
       if (space_ || std::ranges::any_of(nodes, is_full)) print_space(nodes);
+      print_formats(all);
     }
     for (const Outsider& outsider : outsiders_of(nodes))
       fmt::print(stderr, "{}\n", outsider_text(outsider));
@@ -91,6 +93,16 @@ class StatusCommand : public Command {
       }
     }
     fmt::print("{}", table_text(rows));
+  }
+
+  static void print_formats(const AllNodes& all) {
+    const Formats formats = formats_of(all);
+    if (formats.missing() == 0 || !formats.obstacle.empty()) return;
+    if (std::ranges::any_of(
+            all.nodes, [&](const auto& node) { return node.raised_features == formats.offered; }))
+      return;  // under way
+    fmt::print(stderr, "formats: 'sluice upgrade' can activate {} (active: {})\n",
+               features_text(formats.missing()), features_text(formats.active));
   }
 
   static void print_space(const std::vector<client::NodeStatus>& nodes) {

@@ -236,6 +236,9 @@ struct NodeStatus {
   std::string program;              // version and commit: "0.2.0 1a2b3c4d5e6f"; empty: older
   bool takes_part = true;           // false: it neither votes nor answers reads
   std::vector<PeerState> peers;     // empty: an older node
+  /// Features of version 3, one bit each (wire/README.md, "Versions"): those of the program, those
+  /// that its data directory needs, and those that are in use.
+  std::uint64_t features = 0, raised_features = 0, active_features = 0;
 };
 
 struct TrimOutcome {
@@ -287,6 +290,7 @@ struct MembersOptions {
     kReplace = 4,    // learner `by` takes the place of `node`, which leaves for good
     kMove = 5,       // `node` listens at `address`
     kAddGroups = 6,  // creates `groups` more groups
+    kUpgrade = 7,    // begins to activate the features of the nodes' program: see NodeStatus
   };
   Change change = Change::kNone;
   NodeId node{};

@@ -265,6 +265,9 @@ bool Requests::on_status_reply(Connection& connection, const FrameView& frame) {
     }
   }
   if (reply.program()) job.status.program = reply.program()->str();
+  job.status.features = reply.features();
+  job.status.raised_features |= reply.raised_features();
+  job.status.active_features |= reply.active_features();
   if (reply.apart()) job.status.takes_part = false;
   if (reply.peers()) {
     for (const wire::PeerStatus* peer : *reply.peers()) {

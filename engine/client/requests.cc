@@ -8,6 +8,7 @@
 #include "engine/client/append_rules.h"
 #include "wire/batch.h"
 #include "wire/check.h"
+#include "wire/feature_set.h"
 
 namespace sluice::client {
 namespace {
@@ -305,7 +306,8 @@ void Requests::encode(Request& request, SendBuffer& out) {
       const auto address = envelope.CreateString(members.address);
       envelope.Finish(wire::CreateClientMembers(
           envelope, request.id, static_cast<wire::MemberChange>(members.change),
-          members.node.value(), members.by.value(), address, members.token, members.groups));
+          members.node.value(), members.by.value(), address, members.token, members.groups,
+          members.change == MembersOptions::Change::kJoin ? kFeatures : 0));
       out.add_frame(FrameKind::kClientMembers);
       return;
     }

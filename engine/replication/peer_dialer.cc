@@ -96,7 +96,7 @@ void PeerDialer::say_hello() {
   envelope.Finish(wire::CreateHello(
       envelope, wire::Role::Peer, name, cluster_id_of(self.cluster_name).value(), self.node.value(),
       options_.peer.value(), &directory, self.shard.value(), self.shards, self.groups, kVersion,
-      /*from_operator=*/false, founder_list, &founding));
+      /*from_operator=*/false, founder_list, &founding, kFeatures));
   net::stage_frame(connection_->out(), FrameKind::kHello, envelope, 0);
 }
 
@@ -114,12 +114,12 @@ Taken PeerDialer::on_frame(net::Connection&, const FrameView& frame) {
   const wire::DirectoryIdBytes* const id = (*reply)->directory_id();
   if (id == nullptr) return Taken::kClose;
   const DirectoryId directory{id->high(), id->low()};
-  switch (directories_.meet(options_.peer, directory, (*reply)->version())) {
+  switch (directories_.meet(options_.peer, directory, (*reply)->version(), (*reply)->features())) {
     case PeerDirectories::Answer::kOther:
       return refuse(directories_.refusal(options_.self.node, options_.peer, directory,
                                          PeerDirectories::Reader::kOperator));
     case PeerDirectories::Answer::kOlder:
-      return refuse(PeerDirectories::refusal_of_version(options_.peer, (*reply)->version()));
+      return refuse(directories_.refusal_of_version(options_.peer, (*reply)->version()));
     case PeerDirectories::Answer::kLater:
       return Taken::kLater;  // until tick() finds that the handshake took too long
     case PeerDirectories::Answer::kSame:

@@ -28,13 +28,15 @@ void PeerDirectories::set_members(std::vector<NodeId> founders, std::vector<Node
 }
 
 PeerDirectories::Answer PeerDirectories::meet(NodeId node, DirectoryId directory,
-                                              std::uint8_t version) {
+                                              std::uint8_t version, Features features) {
+  if (!has_all(features, required_)) return Answer::kOlder;
   Peer& peer = peers_[node];
   if (!peer.directory) {
     peer.directory = directory;
     peer.write_due = true;
   }
   if (peer.directory != directory) return Answer::kOther;
+  peer.features = features;
   if (version < peer.version) {
     // Until all had offered it, nobody wrote in it: an upgrade may be taken back.
     if (active_version() > version) return Answer::kOlder;
@@ -140,7 +142,12 @@ std::string PeerDirectories::rewrite(
   return {};
 }
 
-std::string PeerDirectories::refusal_of_version(NodeId peer, std::uint8_t version) {
+std::string PeerDirectories::refusal_of_version(NodeId peer, std::uint8_t version) const {
+  if (required_ != 0) {
+    return "node " + std::to_string(peer.value()) +
+           " runs a program that does not know all formats of this cluster: start it with the "
+           "newer Sluice";
+  }
   return "node " + std::to_string(peer.value()) + " speaks version " + std::to_string(version) +
          " now and offered a later one before, in which the cluster may have written since: start "
          "it with the newer Sluice again";

@@ -29,6 +29,7 @@
 
 #include "engine/storage/group_commit.h"
 #include "segments/replay.h"
+#include "wire/feature_set.h"
 #include "wire/frame.h"
 #include "wire/ids.h"
 
@@ -51,8 +52,17 @@ class PeerDirectories {
   void set_members(std::vector<NodeId> founders, std::vector<NodeId> joined);
 
   /// The peer says hello, or answers ours, and names its directory and the highest version that it
-  /// speaks. Writes down what is new.
-  [[nodiscard]] Answer meet(NodeId peer, DirectoryId directory, std::uint8_t version);
+  /// speaks, and the features of its program. Writes down what is new.
+  [[nodiscard]] Answer meet(NodeId peer, DirectoryId directory, std::uint8_t version,
+                            Features features = 0);
+
+  /// From now on a peer without these features is kOlder.
+  void require(Features features) { required_ = features; }
+  /// Of the program with which the peer was met last, since this node started.
+  [[nodiscard]] Features features_of(NodeId peer) const {
+    const auto found = peers_.find(peer);
+    return found == peers_.end() ? 0 : found->second.features;
+  }
 
   /// The highest version that this node may write: every other member has offered it, and this node
   /// has that on stable storage.
@@ -83,7 +93,7 @@ class PeerDirectories {
   [[nodiscard]] std::string refusal(NodeId self, NodeId peer, DirectoryId directory,
                                     Reader reader) const;
   /// Why a peer is refused that speaks `version` only.
-  [[nodiscard]] static std::string refusal_of_version(NodeId peer, std::uint8_t version);
+  [[nodiscard]] std::string refusal_of_version(NodeId peer, std::uint8_t version) const;
 
  private:
   struct Peer {
@@ -94,12 +104,14 @@ class PeerDirectories {
     ChunkSeq counts_from;      // `directory` is remembered for good when this chunk is durable
     bool write_due = false;    // the record at `at` does not name `directory`
     bool version_due = false;  // nor `version`
+    Features features = 0;
   };
   [[nodiscard]] bool write(NodeId node, Peer& peer);
 
   storage::GroupCommit& commit_;
   std::vector<NodeId> founders_, joined_;  // that are members now
   std::map<NodeId, Peer> peers_;
+  Features required_ = 0;
   bool version_waits_ = false;  // one of them offered a version, and there was no room for it
 };
 

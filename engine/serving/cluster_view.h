@@ -7,6 +7,7 @@
 
 #include "engine/catalogue/catalogue.h"
 #include "engine/group/successor.h"
+#include "wire/feature_set.h"
 #include "wire/ids.h"
 
 namespace sluice::serving {
@@ -39,6 +40,7 @@ class ClusterView {
   [[nodiscard]] virtual std::vector<PeerView> peers() const = 0;
   /// All groups below this number have a committed configuration in their logs.
   [[nodiscard]] virtual std::uint32_t groups_configured() const = 0;
+  [[nodiscard]] virtual FeatureState features() const { return {}; }
   [[nodiscard]] virtual MembersStanding standing_of(const group::Group& group) const = 0;
 };
 

@@ -39,6 +39,16 @@ Taken MemberRequests::on_frame(ClientSession& from, const FrameView& frame) {
     reply(from, id,
           {.code = Errc::kBadVersion,
            .message = "a member runs Sluice 0.1: upgrade all of them first"});
+  } else if (request.change() == wire::MemberChange::Upgrade) {
+    // A node may be on its way: the client asks again until its time-out.
+    const std::string why = events_.on_upgrade_asked();
+    reply(from, id, {.code = why.empty() ? Errc::kOk : Errc::kOverloaded, .message = why});
+  } else if (request.change() == wire::MemberChange::Join &&
+             !has_all(request.features(), cluster_.features().raised)) {
+    reply(from, id,
+          {.code = Errc::kBadVersion,
+           .message = "the cluster has formats that this program does not know: join with the "
+                      "program of the other nodes"});
   } else {
     return change(from, id, *group, change_of(request));
   }

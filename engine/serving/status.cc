@@ -101,10 +101,11 @@ net::Connection::Taken ClientRequests::on_status(ClientSession& from, const Fram
   flatbuffers::Offset<flatbuffers::Vector<flatbuffers::Offset<wire::PeerStatus>>> peers = 0;
   if (options_.shard == ShardId(0)) peers = peers_of(reply, cluster_);
   const auto program = reply.CreateString(options_.program);
+  const FeatureState features = cluster_.features();
   reply.Finish(wire::CreateClientStatusReply(
       reply, (*envelope)->request_id(), options_.node.value(), options_.shard.value(), policy, list,
       &counters, stages, revision, &space, sizes, rules, rule_of, !cluster_.takes_part(), peers,
-      program));
+      program, kFeatures, features.raised, features.active));
   net::stage_frame(from.connection.out(), FrameKind::kClientStatusReply, reply, 0);
   return Taken::kYes;
 }

@@ -143,7 +143,7 @@ void HelloRules::reply(net::SendQueue& out, const HelloVerdict& verdict, Reply o
       cluster_id_of(identity_.cluster_name).value(), identity_.node.value(),
       options.to_peer ? &directory : nullptr, shard_.value(), identity_.shards, config_.groups,
       config_.batch_bytes_max, policy, kVersion, options.active_version, node_list, address_list,
-      members_->revision, options.to_peer ? &founding : nullptr, released, program));
+      members_->revision, options.to_peer ? &founding : nullptr, released, program, kFeatures));
   net::stage_frame(out, FrameKind::kHelloReply, envelope, 0);
 }
 

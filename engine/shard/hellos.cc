@@ -39,14 +39,14 @@ Taken Hellos::take_peer(Connections& all, Inbound& from, const wire::Hello& hell
   if (all.stopping()) return Taken::kClose;
   const NodeId peer(hello.node_id());
   const DirectoryId directory{hello.directory_id()->high(), hello.directory_id()->low()};
-  switch (directories_.meet(peer, directory, hello.version())) {
+  switch (directories_.meet(peer, directory, hello.version(), hello.features())) {
     case PeerDirectories::Answer::kOther:
       return refuse(
           from, {Errc::kWrongIdentity, directories_.refusal(options_.identity.node, peer, directory,
                                                             PeerDirectories::Reader::kPeer)});
     case PeerDirectories::Answer::kOlder:
-      return refuse(
-          from, {Errc::kBadVersion, PeerDirectories::refusal_of_version(peer, hello.version())});
+      return refuse(from,
+                    {Errc::kBadVersion, directories_.refusal_of_version(peer, hello.version())});
     case PeerDirectories::Answer::kLater:
       // Looked at again when something became durable, and with each tick. Bounded by the time for
       // a hello: on a full disk the peer gives up, and dials again.

@@ -68,6 +68,8 @@ class Members : public serving::ClusterView {
 
   /// This shard votes and answers.
   [[nodiscard]] bool takes_part() const override { return founding_.takes_part() && !left_; }
+  /// This process saw the cluster begin.
+  [[nodiscard]] bool began_here() const { return founding_.began_here(); }
   /// This node was removed, and no group of this shard needs it any more.
   void leave();
   [[nodiscard]] replication::FoundingWord founding_word() const;
@@ -97,6 +99,10 @@ class Members : public serving::ClusterView {
   [[nodiscard]] const group::Members& voters() const override { return voters_; }
   [[nodiscard]] std::vector<serving::PeerView> peers() const override;
   [[nodiscard]] std::uint32_t groups_configured() const override;
+  [[nodiscard]] FeatureState features() const override {
+    const Features active = options_.node->active_features;
+    return {.raised = options_.node->raised_features, .active = active};
+  }
   [[nodiscard]] serving::MembersStanding standing_of(const group::Group& group) const override;
 
  private:

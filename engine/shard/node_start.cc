@@ -41,6 +41,9 @@ std::string NodeStart::open_data(std::uint32_t shards_default) {
   identity_ = opened->identity;
   config_.shards = identity_.shards;
   facts_ = std::make_shared<NodeFacts>(identity_.shards);
+  facts_->raised_features = opened->features.raised;
+  facts_->active_features = opened->features.active;
+  identity_counter_ = opened->counter;
   config_.node_id = identity_.node;
   return {};
 }
@@ -171,6 +174,7 @@ Shard::Options NodeStart::shard_options(ShardId shard) const {
   Shard::Options options;
   options.config = config_;
   options.identity = identity_;
+  options.identity_counter = identity_counter_;
   options.shard = shard;
   options.members = members_;
   options.members_are_new = members_are_new_;

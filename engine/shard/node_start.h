@@ -54,6 +54,7 @@ class NodeStart {
   io::Io& io_;
   Config config_;
   storage::DirectoryIdentity identity_;
+  std::uint64_t identity_counter_ = 0;
   std::shared_ptr<const catalogue::Catalogue> members_;
   bool members_are_new_ = false;  // the directory has others, or none
   std::shared_ptr<NodeFacts> facts_;

@@ -148,6 +148,7 @@ void Shard::on_tick(std::int32_t) {
   const bool disk_ails = commit_.blocked() || commit_.full() || slow_disk_.is_slow();
   if (!leadership_.hands_over()) leadership_.spread(now, disk_ails);
   members_.tick();
+  upgrade_.tick();
   if (expires) expiry_.look_at_resting();
   commit_.tick();
   cleaner_.tick();
@@ -287,6 +288,7 @@ void Shard::on_link_refused(NodeId peer, const std::string& why) {
 bool Shard::on_replies(NodeId peer, const wire::PeerMessages& messages) {
   if (messages.arriving()) backlogs_.hear(peer);
   if (messages.write_us() != 0) slow_disk_.hear(peer, messages.write_us());
+  if (messages.features() != nullptr) upgrade_.hear(peer, *messages.features());
   return members_.hear(messages) && peer_requests_.on_replies(peer, messages);
 }
 
@@ -356,6 +358,7 @@ void Shard::begin_stop() {
   // What is committed already is answered; the connections close behind it.
   connections_.stop();
   members_.stop();
+  upgrade_.stop();
 }
 
 bool Shard::may_end() const {
@@ -387,7 +390,7 @@ void Shard::end() {
   members_.stop();
   while (tick_.pending() || wake_.pending() || !connections_.gone() || !members_.gone() ||
          !client_requests_.gone() || !local_clients_.gone() || !cleaner_.gone() ||
-         !commit_.quiet()) {
+         !upgrade_.gone() || !commit_.quiet()) {
     io_.run_once();
     connections_.sweep();
   }

@@ -35,6 +35,7 @@
 #include "engine/shard/reporter.h"
 #include "engine/shard/shard_options.h"
 #include "engine/shard/slow_disk.h"
+#include "engine/shard/upgrade.h"
 #include "engine/storage/run_mark.h"
 
 namespace sluice::shard {
@@ -76,6 +77,8 @@ class Shard : private storage::GroupCommit::Events,
 
   /// It votes, or may (Founding).
   [[nodiscard]] bool takes_part() const { return members_.takes_part(); }
+
+  [[nodiscard]] FeatureState features() const { return members_.features(); }
 
   /// Its logs may lack entries that it acknowledged (storage::RunMark).
   [[nodiscard]] bool unproven() const { return run_mark_->unproven(); }
@@ -136,6 +139,7 @@ class Shard : private storage::GroupCommit::Events,
   void on_local_log_end(const serving::ClientRef& client, std::uint64_t request_id,
                         const serving::LogEnd& end) override;
   void on_given_away(const group::Group& group) override { leadership_.on_given_away(group); }
+  std::string on_upgrade_asked() override { return upgrade_.begin(); }
   void on_window_read() override { resume_ = true; }
   void on_founded() override { resume_ = true; }
   void on_members() override { hellos_.tell_members(connections_.all()); }
@@ -154,6 +158,7 @@ class Shard : private storage::GroupCommit::Events,
   replication::PeerDirectories peer_directories_;
   Members members_;
   Release release_{options_, members_, reporter_};
+  Upgrade upgrade_{io_, options_, members_, peer_directories_, *this, reporter_};
   Leadership leadership_;
   ClusterClock clock_;
   Expiry expiry_;

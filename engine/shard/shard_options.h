@@ -27,6 +27,8 @@ struct NodeFacts {
   std::atomic<std::uint32_t> shards_needed;
   /// By shard: its groups below this number have a committed configuration in their logs.
   std::vector<std::atomic<std::uint32_t>> configured_below;
+  /// As both copies of the identity have them. Shard 0 changes them, `raised_features` first.
+  std::atomic<Features> raised_features{0}, active_features{0};
 };
 
 struct ShardOptions {
@@ -50,6 +52,9 @@ struct ShardOptions {
   std::shared_ptr<NodeFacts> node;
   /// Something that the operator should know.
   std::function<void(const Notice&)> on_notice;
+  std::uint64_t identity_counter = 0;  // storage::NodeRecord::counter, at the start
+  /// False: a new cluster waits for `sluice upgrade`, as one that an older program founded.
+  bool founds_with_features = true;
 };
 
 [[nodiscard]] segments::Options segment_options(const ShardOptions& options);

@@ -10,6 +10,7 @@
 
 #include "engine/io/blocking.h"
 #include "engine/storage/identity_generated.h"
+#include "engine/storage/identity_version_3.h"
 #include "engine/storage/manifest_file.h"
 #include "engine/storage/small_file.h"
 #include "wire/checksum.h"
@@ -27,8 +28,7 @@ std::string errno_text(int error) { return std::strerror(error < 0 ? -error : er
 
 /// Reads a whole identity file. Errors kIo when it is missing, those of decode_identity().
 /// Sets `old_layout` if it is one of a store without manifests.
-Result<DirectoryIdentity> read_copy(io::Io& io, const std::string& path, int& error,
-                                    bool& old_layout) {
+Result<NodeRecord> read_copy(io::Io& io, const std::string& path, int& error, bool& old_layout) {
   const auto handle = io::run_blocking(
       io, [&](io::Completion& c) { io.open(c, path.c_str(), {.read_only = true}); });
   if (handle < 0) {
@@ -44,15 +44,19 @@ Result<DirectoryIdentity> read_copy(io::Io& io, const std::string& path, int& er
     return fail(Errc::kIo);
   }
   error = 0;
-  const auto identity = decode_identity(std::span(block).first(static_cast<std::size_t>(got)));
+  const auto identity = decode_node_record(std::span(block).first(static_cast<std::size_t>(got)));
   constexpr std::size_t kVersionOffset = 4;
   if (identity && block[kVersionOffset] == std::byte{kLayoutWithoutManifests}) old_layout = true;
   return identity;
 }
 
-std::int32_t write_copy(io::Io& io, const std::string& path, const DirectoryIdentity& identity) {
+std::int32_t write_copy(io::Io& io, const std::string& path, const NodeRecord& record) {
   std::array<std::byte, kIdentityBytes> block{};
-  encode_identity(identity, block);
+  if (record.counter == 0) {
+    encode_identity(record.identity, block);
+  } else {
+    encode_node_record(record, block);
+  }
   return replace_file(io, path, block);
 }
 
@@ -71,7 +75,7 @@ struct Paths {
 };
 
 struct Copies {
-  Result<DirectoryIdentity> first, second;
+  Result<NodeRecord> first, second;
   bool first_missing = false, second_missing = false;
   bool old_layout = false;  // one of them has it
 };
@@ -100,21 +104,30 @@ std::expected<io::Handle, std::string> lock(io::Io& io, const std::string& data_
                          "; name a directory that this user may write");
 }
 
-/// Returns the identity that both copies hold, or the only readable one. Errors: a line for people.
-std::expected<DirectoryIdentity, std::string> agree(const std::string& data_dir,
-                                                    const Copies& copies) {
-  if (copies.first && copies.second && !(*copies.first == *copies.second)) {
-    return std::unexpected("data directory " + data_dir +
-                           " has two identity files that contradict each other; restore one of "
-                           "them from where it came");
-  }
-  if (copies.first) return *copies.first;
-  if (copies.second) return *copies.second;
-  // Not damaged, and nothing in it may be repaired, cut or removed by this program.
-  if (copies.first.error() == Errc::kBadVersion && copies.second.error() == Errc::kBadVersion) {
+/// Such a directory is not damaged, and this program may not repair, cut or remove anything in it.
+bool is_of_newer_program(const Copies& copies) {
+  const auto needs_more = [](const Result<NodeRecord>& copy) {
+    return copy && !has_all(kFeatures, copy->features.raised);
+  };
+  const auto is_unknown = [](const Result<NodeRecord>& copy) {
+    return !copy && copy.error() == Errc::kBadVersion;
+  };
+  return needs_more(copies.first) || needs_more(copies.second) ||
+         (is_unknown(copies.first) && is_unknown(copies.second));
+}
+
+/// Returns the newer copy, or the only readable one. Errors: a line for people.
+std::expected<NodeRecord, std::string> agree(const std::string& data_dir, const Copies& copies) {
+  if (is_of_newer_program(copies)) {
     return std::unexpected("data directory " + data_dir +
                            " was used by a newer Sluice, whose format this one does not know; "
                            "start the newer one");
+  }
+  if (auto newer = newer_node_record(copies.first, copies.second)) return std::move(*newer);
+  if (copies.first && copies.second) {
+    return std::unexpected("data directory " + data_dir +
+                           " has two identity files that contradict each other; restore one of "
+                           "them from where it came");
   }
   return std::unexpected("data directory " + data_dir +
                          " has no readable identity (identity.a and identity.b are damaged or "
@@ -195,11 +208,11 @@ std::string adopt_shards(io::Io& io, const std::string& data_dir,
 
 /// Writes both copies. One of them is whole at any time.
 std::int32_t write_copies(io::Io& io, const std::string& data_dir, const Paths& paths,
-                          const DirectoryIdentity& identity) {
+                          const NodeRecord& record) {
   auto result = remove_temporaries(io, data_dir);
   if (result >= 0) result = sync_names(io, data_dir);
-  if (result >= 0) result = write_copy(io, paths.first, identity);
-  if (result >= 0) result = write_copy(io, paths.second, identity);
+  if (result >= 0) result = write_copy(io, paths.first, record);
+  if (result >= 0) result = write_copy(io, paths.second, record);
   return result >= 0 ? sync_directory(io, data_dir) : result;
 }
 
@@ -217,7 +230,7 @@ std::int32_t create(io::Io& io, const std::string& data_dir, const Paths& paths,
         make_manifest(io, directory, options_of(identity, ShardId(i)), {.counter = 1});
     if (result < 0) return result;
   }
-  return write_copies(io, data_dir, paths, identity);
+  return write_copies(io, data_dir, paths, {.identity = identity});
 }
 
 }  // namespace
@@ -306,18 +319,24 @@ std::expected<OpenDirectory, std::string> open_directory(io::Io& io, const std::
 
   auto found = agree(data_dir, copies);
   if (!found) return give_up(found.error());
-  if (auto why = mismatch(data_dir, *found, wanted); !why.empty()) return give_up(std::move(why));
+  if (auto why = mismatch(data_dir, found->identity, wanted); !why.empty())
+    return give_up(std::move(why));
   // Whoever made the files may have ended before their names were durable. Other nodes are about to
   // remember this directory (S33).
   if (const auto result = sync_directory(io, data_dir); result < 0) {
     return give_up("cannot sync " + data_dir + ": " + errno_text(result));
   }
   if (copies.old_layout) {
-    if (auto why = adopt_shards(io, data_dir, *found); !why.empty()) return give_up(std::move(why));
+    if (auto why = adopt_shards(io, data_dir, found->identity); !why.empty())
+      return give_up(std::move(why));
   }
-  if (!copies.first || !copies.second || copies.old_layout) {
+  const bool differ = copies.first && copies.second && !(*copies.first == *copies.second);
+  if (!copies.first || !copies.second || copies.old_layout || differ) {
     const auto result = write_copies(io, data_dir, paths, *found);
-    if (result < 0) {
+    if (differ && (result == -ENOSPC || result == -EDQUOT)) {
+      // A full disk must not stop a start. Nothing depends on what only one copy has.
+      found->features = (*copies.first == *found ? copies.second : copies.first)->features;
+    } else if (result < 0) {
       return give_up("cannot repair the identity of " + data_dir + ": " + errno_text(result));
     }
   }
@@ -326,7 +345,7 @@ std::expected<OpenDirectory, std::string> open_directory(io::Io& io, const std::
   if (const auto result = sync_directory(io, data_dir); result < 0) {
     return give_up("cannot sync " + data_dir + ": " + errno_text(result));
   }
-  return OpenDirectory{*found, *held};
+  return OpenDirectory{found->identity, *held, true, found->features, found->counter};
 }
 
 std::expected<OpenDirectory, std::string> open_directory_read_only(io::Io& io,
@@ -347,7 +366,8 @@ std::expected<OpenDirectory, std::string> open_directory_read_only(io::Io& io,
     if (held) io.close(handle);
     return std::unexpected(found.error());
   }
-  return OpenDirectory{*found, handle, !copies.old_layout};
+  return OpenDirectory{found->identity, handle, !copies.old_layout, found->features,
+                       found->counter};
 }
 
 }  // namespace sluice::storage

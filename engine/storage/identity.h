@@ -18,6 +18,7 @@
 #include <string>
 
 #include "engine/io/io.h"
+#include "wire/feature_set.h"
 #include "wire/ids.h"
 #include "wire/result.h"
 
@@ -49,6 +50,8 @@ struct OpenDirectory {
   DirectoryIdentity identity;
   io::Handle lock = io::Handle::kNone;  // kNone: on a filesystem that is mounted read-only
   bool has_manifests = true;            // false: no Sluice with manifests has opened it yet
+  FeatureState features = {};
+  std::uint64_t counter = 0;  // of the identity (NodeRecord)
 };
 
 /// Locks the directory, reads its identity and compares it with what is wanted, or makes a new one

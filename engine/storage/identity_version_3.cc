@@ -14,7 +14,7 @@ namespace {
 constexpr std::byte kOldVersion{2}, kNewVersion{3};
 constexpr std::uint32_t kIdentityMagic = 0x49554C53;  // "SLUI"
 constexpr std::size_t kHeaderBytes = sizeof(Identity) + sizeof(IdentityTail);
-static_assert(sizeof(Identity) == 112 && kHeaderBytes == 144);
+static_assert(sizeof(Identity) == 112 && kHeaderBytes == 160);
 
 bool is_new(std::span<const std::byte> bytes) {
   return bytes.size() >= kHeaderBytes &&
@@ -28,7 +28,8 @@ void encode_node_record(const NodeRecord& record, std::span<std::byte> out) {
   SLUICE_CHECK(record.counter > 0 && record.oldest_stream <= record.first_stream);
   encode_identity(record.identity, out);
   const IdentityTail tail(record.counter, record.origin, record.term_ceiling.value(),
-                          record.first_stream, record.oldest_stream);
+                          record.first_stream, record.oldest_stream, record.features.raised,
+                          record.features.active);
   std::memcpy(out.data() + sizeof(Identity), &tail, sizeof tail);
   out[segments::kHeaderVersionOffset] = kNewVersion;
   segments::sign_header(out, kHeaderBytes);
@@ -49,7 +50,8 @@ Result<NodeRecord> decode_node_record(std::span<const std::byte> bytes) {
   if (!identity) return fail(identity.error());
   IdentityTail tail;
   std::memcpy(&tail, bytes.data() + sizeof(Identity), sizeof tail);
-  if (tail.counter() == 0 || tail.oldest_stream() > tail.first_stream()) {
+  if (tail.counter() == 0 || tail.oldest_stream() > tail.first_stream() ||
+      !has_all(tail.raised(), tail.active())) {
     return fail(Errc::kBadContent);
   }
   return NodeRecord{.identity = std::move(*identity),
@@ -57,7 +59,8 @@ Result<NodeRecord> decode_node_record(std::span<const std::byte> bytes) {
                     .origin = tail.origin(),
                     .term_ceiling = Term(tail.term_ceiling()),
                     .first_stream = tail.first_stream(),
-                    .oldest_stream = tail.oldest_stream()};
+                    .oldest_stream = tail.oldest_stream(),
+                    .features = {tail.raised(), tail.active()}};
 }
 
 Result<NodeRecord> newer_node_record(const Result<NodeRecord>& a, const Result<NodeRecord>& b) {

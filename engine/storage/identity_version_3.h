@@ -1,5 +1,5 @@
 // The identity of a directory in which version 3 may write (segments/README.md, "Version 3"). It is
-// one of version 2 with more behind it, and older programs refuse it. No node writes one yet.
+// one of version 2 with more behind it, and older programs refuse it.
 #pragma once
 
 #include <cstddef>
@@ -7,6 +7,7 @@
 #include <span>
 
 #include "engine/storage/identity.h"
+#include "wire/feature_set.h"
 #include "wire/ids.h"
 #include "wire/result.h"
 
@@ -15,12 +16,13 @@ namespace sluice::storage {
 struct NodeRecord {
   DirectoryIdentity identity;  // `shards`: how many streams take records
   std::uint64_t counter = 0;   // grows with each change; 0: an identity of an older version
-  std::uint64_t origin = 0;    // random id of the cluster; 0: it works in version 2
+  std::uint64_t origin = 0;    // random id of the cluster; 0: none
   /// No hard state of this node was ever above it. So a start that finds a vote missing begins one
   /// term higher, and votes twice in none.
   Term term_ceiling = {};
   std::uint32_t first_stream = 0;   // of those that take records
   std::uint32_t oldest_stream = 0;  // of those that may have batches
+  FeatureState features = {};
   bool operator==(const NodeRecord&) const = default;
 };
 

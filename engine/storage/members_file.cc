@@ -6,7 +6,6 @@
 
 #include "engine/io/blocking.h"
 #include "engine/storage/identity_generated.h"
-#include "engine/storage/small_file.h"
 #include "wire/checksum.h"
 
 namespace sluice::storage {
@@ -16,8 +15,7 @@ constexpr std::uint32_t kMagic = 0x4D554C53;  // "SLUM"
 constexpr std::uint8_t kVersion = 1;
 constexpr std::size_t kChecksumOffset = 8;
 constexpr std::size_t kBytesMax = 64u << 10;
-
-std::string path_in(const std::string& data_dir) { return data_dir + "/members"; }
+constexpr const char* kName = "members";
 
 }  // namespace
 
@@ -36,7 +34,7 @@ std::optional<MembersFile> decode_members(std::span<const std::byte> bytes) {
 
 std::expected<std::optional<MembersFile>, std::string> read_members(io::Io& io,
                                                                     const std::string& data_dir) {
-  const std::string path = path_in(data_dir);
+  const std::string path = data_dir + "/" + kName;
   const auto handle = io::run_blocking(
       io, [&](io::Completion& c) { io.open(c, path.c_str(), {.read_only = true}); });
   if (handle == -ENOENT) return std::nullopt;
@@ -66,51 +64,9 @@ void MembersWriter::write(std::uint32_t groups, std::span<const std::byte> catal
   Members header(kMagic, kVersion, 0, 0, 0, static_cast<std::uint32_t>(catalogue.size()), groups);
   const auto raw = std::as_bytes(std::span(&header, 1));
   header.mutate_checksum(header_checksum(raw, kChecksumOffset, catalogue));
-  bytes_.assign(raw.begin(), raw.end());
-  bytes_.insert(bytes_.end(), catalogue.begin(), catalogue.end());
-  path_ = path_in(data_dir_);
-  temporary_ = temporary_name(io_, path_);
-  step_ = Step::kOpen;
-  io_.open(step_done_, temporary_.c_str(), {.create = true, .exclusive = true});
-}
-
-void MembersWriter::on_step(std::int32_t result) {
-  const bool is_short =
-      step_ == Step::kWrite && result >= 0 && result != static_cast<std::int32_t>(bytes_.size());
-  if (step_ == Step::kRemove) return on_done_(error_);
-  if (result < 0 || is_short) return end(is_short ? -EIO : result);
-  switch (step_) {
-    case Step::kOpen:
-      file_ = static_cast<io::Handle>(result);
-      step_ = Step::kWrite;
-      return io_.write(step_done_, file_, bytes_, 0, /*durable=*/false);
-    case Step::kWrite:
-      step_ = Step::kSync;
-      return io_.sync(step_done_, file_);
-    case Step::kSync:
-      io_.close(std::exchange(file_, io::Handle::kNone));
-      step_ = Step::kRename;
-      return io_.rename(step_done_, temporary_.c_str(), path_.c_str());
-    case Step::kRename:
-      step_ = Step::kOpenDirectory;
-      return io_.open(step_done_, data_dir_.c_str(), {.read_only = true, .directory = true});
-    case Step::kOpenDirectory:
-      file_ = static_cast<io::Handle>(result);
-      step_ = Step::kSyncDirectory;
-      return io_.sync(step_done_, file_);
-    case Step::kSyncDirectory:
-      return end(0);
-    case Step::kRemove:
-      return;
-  }
-}
-
-void MembersWriter::end(std::int32_t result) {
-  if (file_ != io::Handle::kNone) io_.close(std::exchange(file_, io::Handle::kNone));
-  if (result >= 0 || step_ == Step::kOpen || step_ > Step::kRename) return on_done_(result);
-  error_ = result;
-  step_ = Step::kRemove;
-  io_.unlink(step_done_, temporary_.c_str());
+  std::vector<std::byte> bytes(raw.begin(), raw.end());
+  bytes.insert(bytes.end(), catalogue.begin(), catalogue.end());
+  file_.write(kName, std::move(bytes));
 }
 
 }  // namespace sluice::storage

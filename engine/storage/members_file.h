@@ -14,6 +14,7 @@
 #include <vector>
 
 #include "engine/io/io.h"
+#include "engine/storage/file_replacer.h"
 
 namespace sluice::storage {
 
@@ -30,39 +31,19 @@ struct MembersFile {
 [[nodiscard]] std::expected<std::optional<MembersFile>, std::string> read_members(
     io::Io& io, const std::string& data_dir);
 
-/// Writes it durably, in the background: under a temporary name, which takes the place of the old
-/// file when it is synced. So a crash leaves the old content or the new one.
+/// Writes it durably, in the background.
 class MembersWriter {
  public:
   /// `on_done` hears 0 or -errno of each write().
   MembersWriter(io::Io& io, std::string data_dir, std::function<void(std::int32_t)> on_done)
-      : io_(io), data_dir_(std::move(data_dir)), on_done_(std::move(on_done)) {}
+      : file_(io, std::move(data_dir), std::move(on_done)) {}
 
   /// Precondition: !busy().
   void write(std::uint32_t groups, std::span<const std::byte> catalogue);
-  [[nodiscard]] bool busy() const { return step_done_.pending(); }
+  [[nodiscard]] bool busy() const { return file_.busy(); }
 
  private:
-  enum class Step : std::uint8_t {
-    kOpen,
-    kWrite,
-    kSync,
-    kRename,
-    kOpenDirectory,
-    kSyncDirectory,
-    kRemove
-  };
-  void on_step(std::int32_t result);
-  void end(std::int32_t result);
-
-  io::Io& io_;
-  std::string data_dir_, path_, temporary_;
-  std::function<void(std::int32_t)> on_done_;
-  std::vector<std::byte> bytes_;
-  Step step_ = Step::kOpen;
-  std::int32_t error_ = 0;               // why the temporary file is removed
-  io::Handle file_ = io::Handle::kNone;  // or the directory
-  io::Completion step_done_{io::Completion::bind<&MembersWriter::on_step>(this)};
+  FileReplacer file_;
 };
 
 }  // namespace sluice::storage

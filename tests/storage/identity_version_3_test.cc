@@ -1,4 +1,4 @@
-// The identity of version 3: its bytes, two copies that differ, and that nothing of today takes it.
+// The identity of version 3: its bytes, two copies that differ, and features that are not known.
 #include "engine/storage/identity_version_3.h"
 
 #include <gtest/gtest.h>
@@ -25,7 +25,8 @@ NodeRecord sample(std::uint64_t counter = 7) {
           .origin = 0xD1,
           .term_ceiling = Term(1000),
           .first_stream = 9,
-          .oldest_stream = 2};
+          .oldest_stream = 2,
+          .features = {.raised = 5, .active = 1}};
 }
 Bytes encoded(const NodeRecord& record) {
   Bytes block(kIdentityBytes);
@@ -35,9 +36,9 @@ Bytes encoded(const NodeRecord& record) {
 
 TEST(NodeRecord, RoundTripAndGoldenBytes) {
   EXPECT_EQ(decode_node_record(encoded(sample())), sample());
-  EXPECT_EQ(sluice::test::to_hex(first(encoded(sample()), 144)),
+  EXPECT_EQ(sluice::test::to_hex(first(encoded(sample()), 160)),
             sluice::test::to_hex(sluice::test::from_hex(R"(
-53 4c 55 49 03 00 00 00  d8 76 1d 0f c2 23 f0 57
+53 4c 55 49 03 00 00 00  3e 4e a9 c4 77 45 f1 46
 88 77 66 55 44 33 22 11  00 ff ee dd cc bb aa 99
 fb 74 49 fa c9 cd 8c a8  03 00 00 00 04 00 00 00
 6f 72 64 65 72 73 00 00  00 00 00 00 00 00 00 00
@@ -46,12 +47,13 @@ fb 74 49 fa c9 cd 8c a8  03 00 00 00 04 00 00 00
 00 00 00 00 00 00 00 00  00 00 00 00 00 00 00 00
 07 00 00 00 00 00 00 00  d1 00 00 00 00 00 00 00
 e8 03 00 00 00 00 00 00  09 00 00 00 02 00 00 00
+05 00 00 00 00 00 00 00  01 00 00 00 00 00 00 00
 )")));
 }
 
 TEST(NodeRecord, EachByteAndLengthIsGuarded) {
   const Bytes good = encoded(sample());
-  for (std::size_t at = 0; at < 144; ++at) {
+  for (std::size_t at = 0; at < 160; ++at) {
     Bytes bad = good;
     bad[at] ^= std::byte{0x10};
     EXPECT_FALSE(decode_node_record(bad)) << at;
@@ -116,8 +118,9 @@ class NewerDirectory : public ::testing::Test {
     if (opened) io_->close(opened->lock);
     return opened;
   }
-  void raise(const char* copy) {
-    const Bytes block = encoded({.identity = identity_, .counter = 1});
+  void raise(const char* copy, Features features, std::uint64_t counter = 1) {
+    const Bytes block =
+        encoded({.identity = identity_, .counter = counter, .features = {features, 0}});
     std::ofstream(dir_ + copy, std::ios::binary)
         .write(reinterpret_cast<const char*>(block.data()), std::ssize(block));
   }
@@ -137,8 +140,7 @@ class NewerDirectory : public ::testing::Test {
 };
 
 TEST_F(NewerDirectory, IsRefusedByNameAndNotTouched) {
-  raise("/identity.a");
-  raise("/identity.b");
+  raise("/identity.a", Features{1} << 63);
   const auto before = files();
   const auto opened = open();
   ASSERT_FALSE(opened);
@@ -147,19 +149,25 @@ TEST_F(NewerDirectory, IsRefusedByNameAndNotTouched) {
   EXPECT_EQ(files(), before);
 }
 
-// Nothing else of version 3 is written before both copies have it: it is taken back.
-TEST_F(NewerDirectory, WithOneCopyRaisedGoesOnInVersion2) {
+TEST_F(NewerDirectory, S34_AStartCompletesARaiseOfOneCopy) {
+  std::uint64_t counter = 0;
   for (const char* copy : {"/identity.a", "/identity.b"}) {
-    raise(copy);
+    raise(copy, kFeatures, ++counter);
     const auto opened = open();
     ASSERT_TRUE(opened) << opened.error();
     EXPECT_EQ(opened->identity, identity_);
-    for (const auto& [path, bytes] : files()) {
-      if (path.find("identity.") != std::string::npos) {
-        EXPECT_EQ(bytes[4], 2) << path;
-      }
-    }
+    EXPECT_EQ(opened->counter, counter);
+    EXPECT_EQ(opened->features, (FeatureState{.raised = kFeatures, .active = 0}));
+    EXPECT_EQ(files().at(dir_ + "/identity.a"), files().at(dir_ + "/identity.b"));
   }
+}
+
+TEST_F(NewerDirectory, S39_ALostCopyComesBackRaised) {
+  raise("/identity.b", kFeatures);
+  const std::string raised = files().at(dir_ + "/identity.b");
+  fs::remove(dir_ + "/identity.a");
+  ASSERT_TRUE(open());
+  EXPECT_EQ(files().at(dir_ + "/identity.a"), raised);
 }
 
 }  // namespace

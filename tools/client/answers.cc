@@ -7,6 +7,7 @@
 #include "tools/cli/json.h"
 #include "tools/cli/sizes.h"
 #include "tools/cli/text.h"
+#include "tools/client/formats.h"
 #include "tools/client/stage_report.h"
 
 namespace sluice::tools {
@@ -237,6 +238,9 @@ Json status_json(const client::NodeStatus& status) {
   json["fsync"] = status.fsync_policy;
   if (!status.program.empty()) json["version"] = status.program;
   json["takes_part"] = status.takes_part;
+  json["formats"] = {{"possible", feature_names(status.features)},
+                     {"raised", feature_names(status.raised_features)},
+                     {"active", feature_names(status.active_features)}};
   Json& groups = json["groups"] = Json::array();
   for (const client::GroupState& group : status.groups) {
     Json& one = groups.emplace_back();

@@ -1,0 +1,26 @@
+// The features of version 3, in words.
+#pragma once
+
+#include <string>
+#include <vector>
+
+#include "tools/client/members.h"
+#include "wire/feature_set.h"
+
+namespace sluice::tools {
+
+/// A feature of a newer program gets the number of its bit.
+[[nodiscard]] std::vector<std::string> feature_names(Features features);
+/// "deleted_groups, access", or "none".
+[[nodiscard]] std::string features_text(Features features);
+
+struct Formats {
+  Features offered = 0;  // by the program of any member
+  Features active = 0;   // on all members that answer
+  std::string obstacle;  // why `offered` cannot become active now; empty if it can
+
+  [[nodiscard]] Features missing() const { return offered & ~active; }
+};
+[[nodiscard]] Formats formats_of(const AllNodes& all);
+
+}  // namespace sluice::tools

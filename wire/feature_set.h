@@ -1,0 +1,39 @@
+// Version 3 of the formats consists of features (README.md, "Versions"). A program offers those
+// that it has, so no node claims to read what it cannot.
+#pragma once
+
+#include <array>
+#include <cstdint>
+#include <string_view>
+
+namespace sluice {
+
+/// One bit for each feature. A bit never gets another meaning.
+using Features = std::uint64_t;
+
+/// One bit in the stream replaces a deleted group.
+inline constexpr Features kForgetsGroups = 1;
+/// Groups have snapshots of state machines, which limit their trims.
+inline constexpr Features kSnapshots = 2;
+/// The cluster has users, rights, and a mode of TLS.
+inline constexpr Features kAccess = 4;
+
+/// The names that people and scripts read, by the position of the bit.
+inline constexpr std::array<std::string_view, 3> kFeatureNames = {"deleted_groups", "snapshots",
+                                                                  "access"};
+
+/// The features of this program.
+inline constexpr Features kFeatures = 0;
+
+[[nodiscard]] constexpr bool has_all(Features set, Features wanted) {
+  return (set & wanted) == wanted;
+}
+
+/// How far a node has come with its features. Both sets only grow, and `raised` includes `active`.
+struct FeatureState {
+  Features raised = 0;  // programs without these refuse the data directory
+  Features active = 0;  // all members have raised these, so they are in use
+  bool operator==(const FeatureState&) const = default;
+};
+
+}  // namespace sluice
