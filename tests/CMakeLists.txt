@@ -24,6 +24,10 @@ function(sluice_test name)
   gtest_discover_tests(${name} DISCOVERY_MODE PRE_TEST PROPERTIES TIMEOUT 300)
 endfunction()
 
+# For SKIP_REGULAR_EXPRESSION: Python's unittest ends with status 0 if it skips. It prints this only if
+# nothing failed. (Python 3.12 says NO TESTS RAN if it skipped all.)
+set(SLUICE_PYTHON_SKIPPED "\n(OK|NO TESTS RAN) [(]skipped=[0-9]+[)]\n")
+
 # Templates of GoogleTest cost the compiler more than the tests cost the processor. At -O1 g++ 12 sees
 # overflows in std::fill that are not there.
 add_compile_options(-O1 -g1 $<$<CXX_COMPILER_ID:GNU>:-Wno-stringop-overflow>)

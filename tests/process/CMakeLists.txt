@@ -23,7 +23,7 @@ function(process_test name test)
   endif()
   # A cluster and its clients are seven processes: two tests at once would only wait for each other.
   set_tests_properties(process.${name} PROPERTIES ENVIRONMENT "${environment}" LABELS process
-                       TIMEOUT ${test_timeout_s} PROCESSORS 2)
+                       TIMEOUT ${test_timeout_s} PROCESSORS 2 SKIP_REGULAR_EXPRESSION "${SLUICE_PYTHON_SKIPPED}")
 endfunction()
 
 process_test(HistoryTest test_history)  # starts no node: one run for all of it
