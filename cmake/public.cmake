@@ -4,7 +4,7 @@ set(SLUICE_PUBLIC_HEADERS
   engine/engine.h engine/local/local_client.h engine/config.h engine/notice.h
   engine/client/client.h engine/client/cursor.h engine/client/outcome.h engine/client/producer.h
   engine/client/future.h
-  engine/io/io.h engine/io/uring_io.h
+  engine/io/io.h engine/io/make_io.h engine/io/uring_io.h
   wire/check.h wire/ids.h wire/result.h wire/retention.h)
 
 # Copies with public names in their #include lines: engine/client/client.h is <sluice/client.h>.

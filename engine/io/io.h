@@ -1,5 +1,5 @@
-// The interface to the kernel: submissions and completions. uring_io implements it with io_uring.
-// The simulator implements it for a whole cluster in one thread.
+// The interface to the kernel: submissions and completions. make_io() makes one with io_uring or
+// epoll. The simulator implements it for a whole cluster in one thread.
 //
 // Contract:
 //   - One Io belongs to one thread. Only Waker::wake() may be called from others.
@@ -10,8 +10,8 @@
 //   - A Completion has one operation at a time. pending() is true until its handler runs.
 //   - result >= 0 is success (bytes moved; the new handle for open, accept, connect), < 0 is
 //     -errno. Reads, writes, sends and receives may be short. Completions come in any order.
-//   - Nothing is submitted to the kernel before run_once(): one system call per loop, beside those
-//     that wait.
+//   - Nothing is submitted to the kernel before run_once(): a ring takes one system call per loop,
+//     beside those that wait.
 //   - An exception of a handler leaves run_once(). The remaining handlers run in the next call.
 #pragma once
 
@@ -108,6 +108,16 @@ class Waker {
   virtual void wake() = 0;
 };
 
+/// An object that may outlive the Io that it uses.
+class Tenant {
+ public:
+  /// The Io is being destroyed. The tenant ends its operations, and may call run_once() for that.
+  virtual void on_io_end() = 0;
+
+ protected:
+  ~Tenant() = default;
+};
+
 class Io {
  public:
   virtual ~Io() = default;
@@ -187,6 +197,8 @@ class Io {
   [[nodiscard]] virtual Result<void> begin_listening(Handle, int&) { return {}; }
   /// Returns the port of a listening socket (useful after port 0).
   [[nodiscard]] virtual std::uint16_t local_port(Handle socket) const = 0;
+  /// Returns the other side of a connection: "10.0.0.1:4711" or "[::1]:4711". Empty: not known.
+  [[nodiscard]] virtual std::string peer_address(Handle) const { return {}; }
   virtual void accept(Completion& completion, Handle listener) = 0;
   /// Makes a socket (TCP_NODELAY) and connects it to the first address of `endpoint` that accepts.
   /// An address that did not answer before is tried last. The socket's handle is the result.
@@ -230,6 +242,10 @@ class Io {
   /// in their last handler. The destructor of the Io runs the loop until each orphan is removed.
   virtual void add_orphan() {}
   virtual void remove_orphan() {}
+  /// The destructor of the Io first removes each tenant and calls its on_io_end(). Returns false if
+  /// this Io does not do that.
+  virtual bool add_tenant(Tenant&) { return false; }
+  virtual void remove_tenant(Tenant&) {}
 };
 
 }  // namespace sluice::io

@@ -11,40 +11,16 @@
 namespace sluice::io {
 namespace {
 
-// The kernel moves at most 2 GiB less a page at a time; a multiple of 4,096 keeps the rest aligned.
-constexpr std::size_t kTransferBytesMax = std::size_t{1} << 30;
-
 unsigned transfer_size(std::size_t size) {
   return static_cast<unsigned>(std::min(size, kTransferBytesMax));
-}
-
-int descriptor(Handle handle) { return static_cast<int>(handle); }
-
-int system_flags(OpenFlags flags) {
-  int result = O_CLOEXEC;
-  if (flags.directory) return result | O_RDONLY | O_DIRECTORY;
-  result |= flags.read_only ? O_RDONLY : O_RDWR;
-  if (flags.create) result |= O_CREAT;
-  if (flags.exclusive) result |= O_EXCL;
-  if (flags.direct) result |= O_DIRECT;
-  return result;
 }
 
 }  // namespace
 
 void UringIo::open(Completion& completion, const char* path, OpenFlags flags) {
-  const Kind kind = flags.directory ? Kind::kOpenDirectory
-                    : flags.in_use  ? Kind::kOpenInUse
-                                    : Kind::kPlain;
-  io_uring_sqe& sqe = begin(completion, kind, fork_count());
+  io_uring_sqe& sqe = begin(completion, kind_of_open(flags), fork_count());
   io_uring_prep_openat(&sqe, AT_FDCWD, path, system_flags(flags), kFileMode);
   name(sqe, completion);
-}
-
-void UringIo::close(Handle handle) {
-  SLUICE_CHECK(handle != Handle::kNone);
-  std::erase(directories_, descriptor(handle));
-  close_guarded(descriptor(handle));
 }
 
 void UringIo::read(Completion& completion, Handle file, std::span<std::byte> buffer,
@@ -72,11 +48,8 @@ void UringIo::allocate(Completion& completion, Handle file, std::uint64_t size_b
 }
 
 void UringIo::sync(Completion& completion, Handle file) {
-  // fdatasync of a directory may leave a new name behind where its size did not change.
-  const bool directory =
-      std::find(directories_.begin(), directories_.end(), descriptor(file)) != directories_.end();
   io_uring_sqe& sqe = begin(completion, Kind::kPlain);
-  io_uring_prep_fsync(&sqe, descriptor(file), directory ? 0 : IORING_FSYNC_DATASYNC);
+  io_uring_prep_fsync(&sqe, descriptor(file), is_open_directory(file) ? 0 : IORING_FSYNC_DATASYNC);
   name(sqe, completion);
 }
 

@@ -1,4 +1,4 @@
-// Files of uring_io: what reaches the disk, what comes back, and how failures look.
+// Files of an Io: what reaches the disk, what comes back, and how failures look.
 #include <sys/stat.h>
 
 #include <algorithm>
@@ -59,6 +59,22 @@ TEST_F(FilesTest, AFileIsInUseUntilTheLastOperationOnItIsDone) {
   }
   EXPECT_FALSE(io_->in_use(pipe.c_str()));
   io_->close(writer);
+}
+
+TEST_F(FilesTest, ReadsThatHangDelayNoWrite) {
+  ASSERT_EQ(::mkfifo(path("pipe").c_str(), 0600), 0);
+  const Handle pipe = open(path("pipe"), {});
+  std::array<Op, 64> reads;
+  std::array<std::byte, 64> got{};
+  for (std::size_t i = 0; i < reads.size(); ++i)
+    io_->read(reads[i].completion, pipe, {&got[i], 1}, 0);
+  const Handle file = open(path("file"));
+  EXPECT_EQ(write(file, bytes_of("entry"), 0, /*durable=*/true), 5);
+  EXPECT_EQ(io_->pending(), reads.size());
+  EXPECT_EQ(write(pipe, bytes_of(std::string(64, 'x')), 0), 64);
+  for (Op& op : reads) EXPECT_EQ(await(op), 1);
+  io_->close(file);
+  io_->close(pipe);
 }
 
 TEST_F(FilesTest, TheTraitsOfAFileAreThoseThatItsWritesHave) {

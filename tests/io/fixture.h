@@ -15,7 +15,7 @@
 #include <string_view>
 #include <vector>
 
-#include "engine/io/uring_io.h"
+#include "engine/io/make_io.h"
 
 namespace sluice::io {
 
@@ -59,9 +59,10 @@ class IoTest : public ::testing::Test {
     std::filesystem::remove_all(directory_);
   }
 
-  static std::unique_ptr<Io> make(const UringOptions& options) {
+  static std::unique_ptr<Io> make(IoOptions options) {
+    if (std::getenv("SLUICE_IO") == nullptr) options.backend = Backend::kUring;  // never by chance
     int error = 0;
-    auto made = make_uring_io(options, error);
+    auto made = make_io(options, error);
     EXPECT_TRUE(made.has_value()) << std::strerror(error);
     return made ? std::move(*made) : nullptr;
   }

@@ -16,7 +16,7 @@ int lock_in_another_process(const std::string& path) {
   const pid_t child = ::fork();
   if (child == 0) {
     int error = 0;
-    auto io = make_uring_io({}, error);
+    auto io = make_io({}, error);
     if (!io) ::_exit(2);
     const auto lock = (*io)->lock_file(path.c_str(), error);
     if (lock) ::_exit(0);

@@ -1,4 +1,4 @@
-// The loop of uring_io: timers, wakers, many operations at once, handlers that submit and destroy.
+// The loop of an Io: timers, wakers, many operations at once, handlers that submit and destroy.
 #include <sys/time.h>
 
 #include <cerrno>
@@ -356,6 +356,23 @@ TEST_F(LoopTest, DestroyingAnIoWithOperationsPendingIsCaught) {
         io.reset();
       },
       "pending_ == 0");
+}
+
+TEST_F(LoopTest, ATenantEndsItsOperationsWhenTheIoEnds) {
+  struct Waiter final : Tenant {
+    void on_io_end() override {
+      io->cancel(op.completion);
+      while (op.completion.pending()) io->run_once();
+    }
+    Io* io = nullptr;
+    Op op;
+  } waiter, removed;
+  waiter.io = io_.get();
+  io_->timer(waiter.op.completion, io_->now_ns() + 3'600'000 * kMs);
+  EXPECT_TRUE(io_->add_tenant(waiter) && io_->add_tenant(removed));
+  io_->remove_tenant(removed);
+  io_.reset();
+  EXPECT_EQ(waiter.op.result, -ECANCELED);
 }
 
 TEST_F(LoopTest, RandomAndWallClockComeFromTheSystem) {

@@ -1,4 +1,4 @@
-// Sockets of uring_io: bytes there and back, and each way in which a connection ends.
+// Sockets of an Io: bytes there and back, and each way in which a connection ends.
 #include <fcntl.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
@@ -151,6 +151,48 @@ TEST_F(SocketTest, RefusedConnectionIsReportedAndItsSocketClosed) {
   io_->connect(op.completion, endpoint_);
   EXPECT_EQ(await(op), -ECONNREFUSED);
   EXPECT_EQ(open_descriptors(), before);
+}
+
+TEST_F(SocketTest, ARecvWithoutABufferWaitsAndTakesNothing) {
+  Op op, idle;
+  io_->recv(op.completion, server_, {});
+  io_->timer(idle.completion, 0);
+  await(idle);
+  EXPECT_EQ(op.fired, 0);
+  EXPECT_EQ(::send(static_cast<int>(client_), "xy", 2, 0), 2);
+  EXPECT_EQ(await(op), 0);
+  std::array<std::byte, 8> buffer{};
+  EXPECT_EQ(recv(server_, buffer), 2);
+}
+
+// A connection goes to another shard, which closes it. Then its number comes back.
+TEST_F(SocketTest, ASocketMovesToAnotherIoAndItsNumberIsUsedAgain) {
+  std::array<std::byte, 8> buffer{};
+  Op op, idle;
+  io_->recv(op.completion, server_, buffer);
+  io_->timer(idle.completion, 0);
+  await(idle);
+  io_->cancel(op.completion);
+  ASSERT_EQ(await(op), -ECANCELED);
+
+  const auto other = make({});
+  const iovec slice = slice_of("x");
+  ASSERT_EQ(send(client_, {&slice, 1}), 1);
+  other->recv(op.completion, server_, buffer);
+  while (other->pending() > 0) other->run_once();
+  EXPECT_EQ(op.result, 1);
+
+  int pair[2];
+  ASSERT_EQ(::socketpair(AF_UNIX, SOCK_STREAM, 0, pair), 0);
+  ASSERT_GE(::dup2(pair[0], static_cast<int>(server_)), 0);
+  ASSERT_EQ(::send(pair[1], "new", 3, 0), 3);
+  EXPECT_EQ(recv(server_, buffer), 3);
+  for (const int fd : pair) ::close(fd);
+}
+
+TEST_F(SocketTest, TheOtherSideIsNamed) {
+  EXPECT_EQ(io_->peer_address(server_), "127.0.0.1:" + std::to_string(io_->local_port(client_)));
+  EXPECT_EQ(io_->peer_address(listener_), "");
 }
 
 TEST_F(SocketTest, PortInUseIsReported) {

@@ -1,4 +1,4 @@
-// Functions of UringIo with normal system calls, for the start: names, directories, locks.
+// Functions of SystemIo with normal system calls, for the start: names, directories, locks.
 #include <dirent.h>
 #include <fcntl.h>
 #include <netdb.h>
@@ -17,7 +17,7 @@
 #include <string>
 
 #include "engine/io/fork_guard.h"
-#include "engine/io/uring_io_impl.h"
+#include "engine/io/system_io.h"
 
 namespace sluice::io {
 namespace {
@@ -65,7 +65,13 @@ bool is_directory(const char* path) {
   return ::stat(path, &about) == 0 && S_ISDIR(about.st_mode);
 }
 
-/// The process that holds the lock of this file (proc(5), /proc/locks); 0: not known.
+std::unexpected<Errc> io_failure(int& error) {
+  error = errno;
+  return fail(Errc::kIo);
+}
+
+}  // namespace
+
 int lock_holder(int fd) {
   struct stat file{};
   if (::fstat(fd, &file) != 0) return 0;
@@ -81,13 +87,6 @@ int lock_holder(int fd) {
   }
   return 0;
 }
-
-std::unexpected<Errc> io_failure(int& error) {
-  error = errno;
-  return fail(Errc::kIo);
-}
-
-}  // namespace
 
 namespace {
 
@@ -116,9 +115,9 @@ Result<Endpoint> resolve_address(std::string_view address, int flags) {
 
 }  // namespace
 
-Result<Endpoint> UringIo::resolve(std::string_view address) { return resolve_address(address, 0); }
+Result<Endpoint> SystemIo::resolve(std::string_view address) { return resolve_address(address, 0); }
 
-void UringIo::look_up(Completion& completion, const char* address, Endpoint& endpoint) {
+void SystemIo::look_up(Completion& completion, const char* address, Endpoint& endpoint) {
   const Result<Endpoint> numeric = resolve_address(address, AI_NUMERICHOST);
   const bool is_known = numeric || numeric.error() == Errc::kInvalidRequest;
   if (is_known) {
@@ -139,7 +138,7 @@ void UringIo::look_up(Completion& completion, const char* address, Endpoint& end
   if (!names_found_.pending()) wait_for_wake(names_found_, *names_waker_);
 }
 
-void UringIo::on_names_found(std::int32_t) {
+void SystemIo::on_names_found(std::int32_t) {
   for (const NameLookup::Found& found : names_->take_found()) {
     const auto lookup = std::ranges::find(lookups_, found.id, &Lookup::id);
     if (lookup == lookups_.end()) continue;
@@ -150,14 +149,14 @@ void UringIo::on_names_found(std::int32_t) {
   if (!lookups_.empty()) wait_for_wake(names_found_, *names_waker_);
 }
 
-void UringIo::cancel_lookup(Completion& completion) {
+void SystemIo::cancel_lookup(Completion& completion) {
   names_->give_up(completion.io_state[kDetail]);
   std::erase_if(lookups_, [&](const Lookup& lookup) { return lookup.completion == &completion; });
   make_ready(completion, -ECANCELED);
   if (lookups_.empty()) cancel(names_found_);
 }
 
-Result<std::vector<std::string>> UringIo::list_directory(const char* path, int& error) {
+Result<std::vector<std::string>> SystemIo::list_directory(const char* path, int& error) {
   const std::unique_ptr<DIR, int (*)(DIR*)> directory(::opendir(path), &::closedir);
   if (!directory) return io_failure(error);
   std::vector<std::string> names;
@@ -172,7 +171,7 @@ Result<std::vector<std::string>> UringIo::list_directory(const char* path, int& 
   return names;
 }
 
-Result<void> UringIo::make_directory(const char* path, int& error) {
+Result<void> SystemIo::make_directory(const char* path, int& error) {
   error = ::mkdir(path, kDirectoryMode) == 0 ? 0 : errno;
   if (error == EEXIST && is_directory(path)) error = 0;
   if (error != 0) return fail(Errc::kIo);
@@ -180,7 +179,7 @@ Result<void> UringIo::make_directory(const char* path, int& error) {
   return {};
 }
 
-Result<Handle> UringIo::lock_file(const char* path, int& error) {
+Result<Handle> SystemIo::lock_file(const char* path, int& error) {
   const ForkGuard guard;
   const int fd = ::open(path, O_RDWR | O_CREAT | O_CLOEXEC, kFileMode);
   if (fd < 0) return io_failure(error);
@@ -195,7 +194,7 @@ Result<Handle> UringIo::lock_file(const char* path, int& error) {
   return Handle{fd};
 }
 
-Result<std::uint64_t> UringIo::file_size(const char* path, int& error) {
+Result<std::uint64_t> SystemIo::file_size(const char* path, int& error) {
   struct stat about{};
   if (::stat(path, &about) != 0) return io_failure(error);
   if (!S_ISREG(about.st_mode)) {

@@ -1,4 +1,4 @@
-// Functions of UringIo about what a filesystem does with a file. With normal system calls, for the
+// Functions of SystemIo about what a filesystem does with a file. With normal system calls, for the
 // start.
 #include <fcntl.h>
 #include <linux/fiemap.h>
@@ -19,7 +19,7 @@
 #include <utility>
 
 #include "engine/io/fork_guard.h"
-#include "engine/io/uring_io_impl.h"
+#include "engine/io/system_io.h"
 
 namespace sluice::io {
 namespace {
@@ -120,13 +120,13 @@ int mark_in_use(int fd, std::uint64_t forks) {
   return fd;
 }
 
-bool UringIo::in_use(const char* path) {
+bool SystemIo::in_use(const char* path) {
   const ForkGuard guard;
   const OpenFile file(path, O_RDONLY | O_NONBLOCK);
   return file && ::flock(file.fd(), LOCK_EX | LOCK_NB) != 0 && errno == EWOULDBLOCK;
 }
 
-FileTraits UringIo::file_traits(const char* path) {
+FileTraits SystemIo::file_traits(const char* path) {
   FileTraits traits{.direct_bytes = direct_bytes(path)};
   const OpenFile file(path, O_RDONLY);
   traits.copies_on_write = file && copies_on_write(file.fd());
