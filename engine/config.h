@@ -40,6 +40,13 @@ struct FsyncPolicy {
   [[nodiscard]] std::string to_string() const;
 };
 
+/// How a node reaches its sockets and files. The nodes of a cluster may differ in this.
+enum class IoBackend : std::uint8_t {
+  kAuto,   // as the environment variable SLUICE_IO says; else io_uring, or epoll if that is refused
+  kUring,  // the node does not start without io_uring
+  kEpoll,  // with threads for the files: it needs more processor time
+};
+
 struct PeerAddress {
   static constexpr std::size_t kBytesMax = 260;  // the list of members has a limit of size
 
@@ -151,6 +158,9 @@ struct Config {
   /// Version of the program, for `sluice status` and the nodes' hellos. Empty: the version of
   /// Sluice.
   std::string program;
+
+  /// A node that uses epoll says so in a notice.
+  IoBackend io_backend = IoBackend::kAuto;
 
   /// Returns an empty string if the configuration is valid, otherwise one line that says what to
   /// change.

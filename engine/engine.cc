@@ -14,7 +14,8 @@
 #include <utility>
 #include <vector>
 
-#include "engine/io/uring_io.h"
+#include "engine/io/make_io.h"
+#include "engine/io_choice.h"
 #include "engine/local/local_host.h"
 #include "engine/notice_thread.h"
 #include "engine/resources.h"
@@ -117,16 +118,16 @@ class EngineImpl final : public Engine {
     const auto shards_default =
         std::clamp<std::uint32_t>(static_cast<std::uint32_t>(cores.size()), 1, 64);
     if (auto why = problem_before_open(shards_default); !why.empty()) return why;
-    int error = 0;
-    auto made = io::make_uring_io({.submission_entries = 8, .completion_entries = 16}, error);
-    if (!made) return io::explain_uring_error(error);
-    io_ = std::move(*made);
+    auto made = choose_io(config_);
+    if (!made) return made.error();
+    io_ = std::move(made->io);
     auto node = shard::NodeStart::open(*io_, config_, shards_default);
     if (!node) return node.error();
     node_ = std::move(*node);
     groups_ = node_->groups();
     port_ = node_->port();
     if (auto why = check_resources(); !why.empty()) return why;
+    if (made->notice && config_.on_notice) config_.on_notice(*made->notice);
     auto why = start_threads(cores);
     if (notices_) notices_->drain(kNoticesOfStart);
     return why;
@@ -162,6 +163,14 @@ class EngineImpl final : public Engine {
     return failure_;
   }
 
+  [[nodiscard]] bool ping() override {
+    if (is_copy()) return false;
+    const std::lock_guard lock(mutex_);
+    bool have_answered = true;
+    for (Shard* shard : running_) have_answered &= shard == nullptr || shard->mailbox().ping();
+    return have_answered;
+  }
+
  private:
   /// What the program writes next comes behind the notices, unless on_notice is slow.
   static constexpr std::chrono::milliseconds kNoticesOfStart{100}, kNoticesOfEnd{1000};
@@ -194,7 +203,8 @@ class EngineImpl final : public Engine {
 
   /// Empty, or the limit that is too low. Keeps descriptors for segments and other nodes.
   std::string check_resources() {
-    const ProcessLimits limits = process_limits();
+    ProcessLimits limits = process_limits();
+    limits.descriptors_used += node_->shards() * descriptors_beyond_a_ring(*io_);
     if (auto why = memory_problem(config_, node_->shards(), limits); !why.empty()) return why;
     const auto connections =
         connections_within(config_, node_->shards(), node_->other_members(), limits);
@@ -243,8 +253,8 @@ class EngineImpl final : public Engine {
     pthread_setname_np(pthread_self(), ("shard-" + std::to_string(id.value())).c_str());
     int error = 0;
     const std::uint64_t busy_poll_ns = std::uint64_t{config_.busy_poll_us} * 1'000;
-    auto made = io::make_uring_io({.busy_poll_ns = busy_poll_ns}, error);
-    if (!made) return not_opened(io::explain_uring_error(error));
+    auto made = io::make_io({.busy_poll_ns = busy_poll_ns, .backend = io::backend_of(*io_)}, error);
+    if (!made) return not_opened(io::explain_io_error(error));
     auto io = std::move(*made);
     auto opened = Shard::open(*io, shard_options(id));
     if (!opened) return not_opened(opened.error());

@@ -77,6 +77,12 @@ class Engine {
   ///           contradicts itself.
   /// Thread    One thread at a time.
   [[nodiscard]] virtual std::string wait() = 0;
+
+  /// For a watchdog: asks each thread for a sign of life, and returns at once. Returns false if a
+  /// thread has not answered since the call before. Other nodes and leaders do not matter.
+  ///
+  /// Thread    One thread at a time.
+  [[nodiscard]] virtual bool ping() { return true; }
 };
 
 }  // namespace sluice

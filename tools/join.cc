@@ -9,7 +9,7 @@
 #include <string_view>
 #include <thread>
 
-#include "engine/io/uring_io.h"
+#include "engine/io/make_io.h"
 #include "tools/cli/errors.h"
 #include "tools/client/members.h"
 #include "tools/node/directory.h"
@@ -35,8 +35,8 @@ void check_address(const std::string& address) {
 /// A node that could not start would have taken the place of one that runs.
 void check_listen(const std::string& listen) {
   int error = 0;
-  auto io = io::make_uring_io({.submission_entries = 8, .completion_entries = 16}, error);
-  if (!io) throw Failure(io::explain_uring_error(error));
+  auto io = io::make_io({.submission_entries = 8, .completion_entries = 16}, error);
+  if (!io) throw Failure(io::explain_io_error(error));
   const auto endpoint = (*io)->resolve(listen);
   if (!endpoint) return;  // the start says what is wrong with it
   auto listener = (*io)->listen(*endpoint, error);

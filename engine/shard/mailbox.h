@@ -52,6 +52,13 @@ class Mailbox {
     waker_->wake();
   }
 
+  /// Any thread. Returns false if the shard has not taken its mail since the call before.
+  [[nodiscard]] bool ping() {
+    const bool has_answered = !pinged_.exchange(true);
+    waker_->wake();
+    return has_answered;
+  }
+
   struct News {
     std::shared_ptr<const catalogue::Catalogue> members;  // nullptr: no news
     std::uint32_t groups = 0;  // that a restart of this node will know of, so that they may begin
@@ -93,6 +100,7 @@ class Mailbox {
   };
   /// The owner's thread.
   [[nodiscard]] Mail take_mail() {
+    pinged_.store(false, std::memory_order_relaxed);
     const std::lock_guard lock(mutex_);
     return {std::exchange(moved_, {}), std::exchange(ports_, {}), std::exchange(news_, {}), stop_,
             std::exchange(space_wanted_, false)};
@@ -118,6 +126,7 @@ class Mailbox {
 
   std::unique_ptr<io::Waker> waker_;
   std::atomic<bool> dozing_{false};
+  std::atomic<bool> pinged_{false};
   std::mutex mutex_;
   std::vector<PortMail> ports_;
   bool refuses_ = false;

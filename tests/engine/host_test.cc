@@ -11,7 +11,7 @@
 #include <stdexcept>
 #include <thread>
 
-#include "engine/io/uring_io.h"
+#include "engine/io/make_io.h"
 #include "engine/notice_thread.h"
 #include "tests/engine/nodes.h"
 
@@ -59,7 +59,7 @@ TEST(HostOfANode, AnIoMayEndRightAfterItsClientWasDestroyedInAHandler) {
   } owner;
   Nodes nodes({});
   int error = 0;
-  auto io = *io::make_uring_io({}, error);
+  auto io = *io::make_io({}, error);
   std::string what;
   const std::string address = "127.0.0.1:" + std::to_string(nodes.node(0)->port());
   owner.client =

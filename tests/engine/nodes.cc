@@ -12,7 +12,7 @@
 #include <random>
 #include <utility>
 
-#include "engine/io/uring_io.h"
+#include "engine/io/make_io.h"
 
 namespace sluice {
 namespace {
@@ -116,7 +116,7 @@ void Nodes::stop(std::size_t position) {
 
 std::map<std::uint64_t, std::string> Nodes::read_all(std::uint32_t group) {
   int error = 0;
-  auto io = io::make_uring_io({}, error);
+  auto io = io::make_io({}, error);
   SLUICE_CHECK(io.has_value());
   Reader reader;
   std::string what;
@@ -147,7 +147,7 @@ void Nodes::create_groups(std::uint32_t count) {
     std::optional<Errc> code;
   } answer;
   int error = 0;
-  auto io = io::make_uring_io({}, error);
+  auto io = io::make_io({}, error);
   SLUICE_CHECK(io.has_value());
   std::string what;
   client::Options options;

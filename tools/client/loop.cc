@@ -3,7 +3,7 @@
 #include <fmt/format.h>
 #include <time.h>
 
-#include "engine/io/uring_io.h"
+#include "engine/io/make_io.h"
 #include "tools/cli/errors.h"
 #include "wire/check.h"
 
@@ -12,9 +12,9 @@ namespace {
 
 std::unique_ptr<io::Io> open_ring(std::uint64_t busy_poll_ns) {
   int error = 0;
-  Result<std::unique_ptr<io::Io>> ring = io::make_uring_io({.busy_poll_ns = busy_poll_ns}, error);
+  Result<std::unique_ptr<io::Io>> ring = io::make_io({.busy_poll_ns = busy_poll_ns}, error);
   if (ring) return std::move(*ring);
-  throw Failure(io::explain_uring_error(error));
+  throw Failure(io::explain_io_error(error));
 }
 
 }  // namespace

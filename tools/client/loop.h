@@ -49,7 +49,7 @@ void declare_group(OptionSet& options, std::uint32_t& group);
 
 class ClientLoop : private client::Events {
  public:
-  /// `events` outlives the loop. Throws Failure (no io_uring) or UsageError (bad address).
+  /// `events` outlives the loop. Throws Failure (no descriptors) or UsageError (bad address).
   ClientLoop(const ClusterOptions& options, client::Events& events);
   /// Closes the client and waits for it. `events` hears nothing from then on.
   ~ClientLoop() override;

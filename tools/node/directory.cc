@@ -4,7 +4,7 @@
 #include <filesystem>
 
 #include "engine/catalogue/catalogue.h"
-#include "engine/io/uring_io.h"
+#include "engine/io/make_io.h"
 #include "engine/storage/identity.h"
 #include "engine/storage/members_file.h"
 #include "tools/cli/errors.h"
@@ -15,8 +15,8 @@ DirectoryState look_into_directory(const std::string& data_dir) {
   std::error_code unknown;
   if (!std::filesystem::exists(data_dir + "/identity.a", unknown)) return {};
   int error = 0;
-  auto io = io::make_uring_io({.submission_entries = 8, .completion_entries = 16}, error);
-  if (!io) throw Failure(io::explain_uring_error(error));
+  auto io = io::make_io({.submission_entries = 8, .completion_entries = 16}, error);
+  if (!io) throw Failure(io::explain_io_error(error));
   const auto opened = storage::open_directory_read_only(**io, data_dir);
   if (!opened) throw Failure(opened.error());
   if (opened->lock != io::Handle::kNone) (*io)->close(opened->lock);

@@ -14,7 +14,7 @@
 #include <optional>
 #include <vector>
 
-#include "engine/io/uring_io.h"
+#include "engine/io/make_io.h"
 #include "engine/storage/identity.h"
 #include "engine/storage/manifest_file.h"
 #include "segments/names.h"
@@ -183,8 +183,8 @@ ShardFacts inspect_shard(io::Io& io, const std::string& data_dir,
 
 DirectoryFacts inspect_directory(const std::string& path) {
   int error = 0;
-  Result<std::unique_ptr<io::Io>> ring = io::make_uring_io({}, error);
-  if (!ring) throw Failure(io::explain_uring_error(error));
+  Result<std::unique_ptr<io::Io>> ring = io::make_io({}, error);
+  if (!ring) throw Failure(io::explain_io_error(error));
   // The lock is held until everything was read: a node that starts meanwhile is refused.
   const auto opened = storage::open_directory_read_only(**ring, path);
   if (!opened) throw Failure(opened.error());

@@ -96,6 +96,10 @@ void NodeOptions::declare_identity(OptionSet& options) {
                "for this start: use the logs of this node as they are, although a power failure "
                "under --fsync interval or never may have taken acknowledged entries. Only when a "
                "member is lost for good and the others wait for it");
+  options.choice(
+      "io", io_, {"auto", "uring", "epoll"},
+      "interface to the kernel. auto: as the environment variable SLUICE_IO says; else "
+      "io_uring where it is allowed, and epoll elsewhere. epoll needs more processor time");
   options.flag("no-pin", no_pin_, "do not bind each thread to a core");
   options.number("first-core", config_.first_core, {0, 4095},
                  "core of the first thread; the other threads use the next cores");
@@ -160,6 +164,7 @@ void NodeOptions::declare_times(OptionSet& options) {
 Config NodeOptions::config() const {
   Config config = config_;
   config.node_id = NodeId(node_id_);
+  if (io_ != "auto") config.io_backend = io_ == "uring" ? IoBackend::kUring : IoBackend::kEpoll;
   config.pin = !no_pin_;
   config.spread_leaders = !no_spread_leaders_;
   config.fsync = fsync_policy(fsync_);

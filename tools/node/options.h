@@ -37,6 +37,7 @@ class NodeOptions {
   std::string address_;
   std::vector<std::string> trusted_;
   std::string fsync_ = "always";
+  std::string io_ = "auto";
   std::string retain_age_;
   bool no_pin_ = false;
   bool no_spread_leaders_ = false;

@@ -12,7 +12,7 @@
 #include <span>
 
 #include "engine/io/buffer.h"
-#include "engine/io/uring_io.h"
+#include "engine/io/make_io.h"
 #include "tools/cli/errors.h"
 #include "tools/cli/usage.h"
 
@@ -83,8 +83,8 @@ class Lane {
 
 std::unique_ptr<io::Io> make_io() {
   int error = 0;
-  auto made = io::make_uring_io({.submission_entries = 16, .completion_entries = 32}, error);
-  if (!made) throw Failure(io::explain_uring_error(error));
+  auto made = io::make_io({.submission_entries = 16, .completion_entries = 32}, error);
+  if (!made) throw Failure(io::explain_io_error(error));
   return std::move(*made);
 }
 

@@ -44,7 +44,7 @@ struct ProbeResult {
 /// Writes to a file of its own in `directory`, which is removed at the end.
 class DiskProbe {
  public:
-  /// Throws Failure (cannot write there, no io_uring).
+  /// Throws Failure (cannot write there).
   explicit DiskProbe(const std::string& directory);
   ~DiskProbe();
   DiskProbe(const DiskProbe&) = delete;
