@@ -64,6 +64,7 @@ include(cmake/flatbuffers.cmake)
 
 find_package(Threads REQUIRED)
 find_package(PkgConfig REQUIRED)
+find_package(OpenSSL 3 REQUIRED)
 pkg_check_modules(URING REQUIRED IMPORTED_TARGET liburing)
 pkg_check_modules(XXHASH REQUIRED IMPORTED_TARGET libxxhash)
 if(NOT TARGET fmt::fmt)  # a project that embeds Sluice may build its own

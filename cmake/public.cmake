@@ -5,7 +5,7 @@ set(SLUICE_PUBLIC_HEADERS
   engine/client/client.h engine/client/cursor.h engine/client/outcome.h engine/client/producer.h
   engine/client/future.h
   engine/io/io.h engine/io/make_io.h engine/io/uring_io.h
-  wire/check.h wire/ids.h wire/result.h wire/retention.h)
+  wire/access.h wire/check.h wire/ids.h wire/result.h wire/retention.h)
 
 # Copies with public names in their #include lines: engine/client/client.h is <sluice/client.h>.
 set(public_directory ${PROJECT_BINARY_DIR}/public)
@@ -39,7 +39,7 @@ endif()
 
 # One archive, so that the inner libraries have no names outside.
 set(objects)
-foreach(library wire segments raft catalogue io storage group net replication serving shard client
+foreach(library wire segments raft catalogue io tls storage group net replication serving shard client
                 local config engine)
   list(APPEND objects $<TARGET_OBJECTS:sluice_${library}>)
 endforeach()

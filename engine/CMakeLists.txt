@@ -1,4 +1,4 @@
-foreach(folder raft catalogue io storage group net replication serving shard client local)
+foreach(folder raft catalogue io tls storage group net replication serving shard client local)
   add_subdirectory(${folder})
 endforeach()
 

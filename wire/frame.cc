@@ -19,8 +19,10 @@ wire::FrameHeader load_header(std::span<const std::byte> bytes) {
 }
 
 bool is_known(std::uint8_t kind) {
-  return kind >= static_cast<std::uint8_t>(FrameKind::kHello) &&
-         kind <= static_cast<std::uint8_t>(FrameKind::kClientMembersReply);
+  const FrameKind named{kind};
+  return (named >= FrameKind::kHello && named <= FrameKind::kClientMembersReply) ||
+         (named >= FrameKind::kClientAccess && named <= FrameKind::kClientLoginReply) ||
+         named == FrameKind::kAccessCopy;
 }
 
 std::uint64_t checksum_of(std::span<const std::byte> frame, std::size_t envelope_bytes) {

@@ -50,6 +50,12 @@ enum class FrameKind : std::uint8_t {
   kClientTransferReply = 16,
   kClientMembers = 17,
   kClientMembersReply = 18,
+  // Of access.fbs.
+  kClientAccess = 21,
+  kClientAccessReply = 22,
+  kClientLogin = 23,
+  kClientLoginReply = 24,
+  kAccessCopy = 40,
 };
 
 /// A frame that lies whole in somebody else's buffer.

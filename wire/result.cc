@@ -38,6 +38,8 @@ std::string_view code_name(Errc code) {
       return "too_many_fences";
     case Errc::kVersionInactive:
       return "version_inactive";
+    case Errc::kForbidden:
+      return "forbidden";
     case Errc::kNotLeader:
       return "not_leader";
     case Errc::kTimeout:

@@ -29,6 +29,7 @@ enum class Errc : std::uint16_t {
   kConflict = 14,         // the log does not end as the append's condition says
   kTooManyFences = 15,    // too many producers with a fence: begin an epoch without it for some
   kVersionInactive = 16,  // a member of the cluster cannot read such a batch yet
+  kForbidden = 17,        // the login failed, or the user does not have the right
 
   // Not the leader: the append certainly did not enter this node's log. The answer can name the
   // leader.
@@ -70,7 +71,7 @@ using Result = std::expected<T, Errc>;
 
 /// The append certainly did not enter any log.
 [[nodiscard]] constexpr bool is_refused(Errc code) {
-  return code >= Errc::kTooLarge && code <= Errc::kVersionInactive && code != Errc::kSequenceTooOld;
+  return code >= Errc::kTooLarge && code <= Errc::kForbidden && code != Errc::kSequenceTooOld;
 }
 /// The append may or may not have entered the log.
 [[nodiscard]] constexpr bool is_unknown(Errc code) {

@@ -15,14 +15,10 @@ constexpr std::size_t kBytesMax = 1u << 30;
 constexpr std::uint8_t kFirstVersion = 3;  // that has these logs
 constexpr std::size_t kVotersMax = 7;
 constexpr std::size_t kTextBytesMax = 255, kAddressesBytesMax = 1024;
-constexpr std::size_t kKeyBytes = 32;  // of SHA-256
-constexpr std::uint32_t kIterationsLeast = 4096, kIterationsMax = 10'000'000;
-constexpr std::uint8_t kAdmin = 16, kPermissions = 31;
 
 template <class T>
 using Tables = flatbuffers::Vector<flatbuffers::Offset<T>>;
 using Numbers = flatbuffers::Vector<std::uint32_t>;
-using Blob = flatbuffers::Vector<std::uint8_t>;
 
 /// Each offset to a table takes 4 bytes, so many offsets to one table cost no more than others.
 template <class T>
@@ -93,35 +89,6 @@ bool are_sound(const auto& table) {
          all_rise(table.groups(), number, is_group);
 }
 
-// --- the access log ------------------------------------------------------------------------------
-
-bool is_user(const wire::User& user) {
-  const std::size_t salt = size(user.salt()), stored = size(user.stored_key()),
-                    server = size(user.server_key());
-  const bool without_password = salt + stored + server == 0 && user.iterations() == 0;
-  const bool with_password = salt > 0 && salt <= kTextBytesMax && stored == kKeyBytes &&
-                             server == kKeyBytes && user.iterations() >= kIterationsLeast &&
-                             user.iterations() <= kIterationsMax;
-  return is_plain_name(text(user.name())) && (without_password || with_password);
-}
-
-bool is_right(const wire::Right& right) {
-  const bool is_admin = (right.what() & kAdmin) != 0;
-  return is_plain_name(text(right.user())) && right.what() <= kPermissions &&
-         right.first() <= right.last() && text(right.name()).size() <= kTextBytesMax &&
-         !(is_admin && text(right.user()) == kAnonymous);
-}
-
-bool are_sound_access(const auto& table) {
-  const auto name = [](const wire::User& user) { return text(user.name()); };
-  const auto are_rights = [](const Tables<wire::Right>* rights) {
-    return rights == nullptr ||
-           std::ranges::all_of(*rights, [](const wire::Right* right) { return is_right(*right); });
-  };
-  return table.mode() >= wire::AccessMode::Open && table.mode() <= wire::AccessMode::Secure &&
-         all_rise(table.users(), name, is_user) && are_rights(table.rights());
-}
-
 }  // namespace
 
 Result<const wire::ClusterState*> read_cluster_state(std::span<const std::byte> bytes) {
@@ -141,20 +108,6 @@ Result<const wire::ClusterChange*> read_cluster_change(std::span<const std::byte
   const auto change = root_of<wire::ClusterChange>(bytes);
   if (!change) return change;
   if ((*change)->revision() == 0 || !are_sound(**change)) return fail(Errc::kBadContent);
-  return change;
-}
-
-Result<const wire::AccessState*> read_access_state(std::span<const std::byte> bytes) {
-  const auto state = root_of<wire::AccessState>(bytes);
-  if (!state) return state;
-  if (!are_sound_access(**state)) return fail(Errc::kBadContent);
-  return state;
-}
-
-Result<const wire::AccessChange*> read_access_change(std::span<const std::byte> bytes) {
-  const auto change = root_of<wire::AccessChange>(bytes);
-  if (!change) return change;
-  if ((*change)->revision() == 0 || !are_sound_access(**change)) return fail(Errc::kBadContent);
   return change;
 }
 

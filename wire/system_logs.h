@@ -1,6 +1,6 @@
-// The two logs that a cluster of version 3 keeps for itself (version_3.fbs). They are groups like
-// others, with numbers that no client can make, and state machines: a snapshot is a state, and an
-// entry is a change.
+// The log that a cluster of version 3 keeps for itself (version_3.fbs). It is a group like others,
+// with a number that no client can make, and a state machine: a snapshot is a state, and an entry
+// is a change.
 //
 // The bytes come from disks, from nodes and, as requests, from strangers. What these functions
 // return was verified: everything lies in `bytes`, numbers rise, and names and sizes are in bounds.
@@ -9,7 +9,6 @@
 
 #include <cstddef>
 #include <span>
-#include <string_view>
 
 #include "wire/ids.h"
 #include "wire/result.h"
@@ -19,20 +18,12 @@ namespace sluice {
 
 /// Nodes and groups. Clients may read it.
 inline constexpr GroupId kClusterLog{0xFFFFFFFE};
-/// Users and rights. Only nodes may read it.
-inline constexpr GroupId kAccessLog{0xFFFFFFFF};
-
-/// Of a user who comes without a login. Never an admin.
-inline constexpr std::string_view kAnonymous = "anonymous";
 
 /// Precondition for all: `bytes` are aligned to 8, and live as long as what is returned.
 /// Errors  kTooLarge, kBadContent.
 [[nodiscard]] Result<const wire::ClusterState*> read_cluster_state(
     std::span<const std::byte> bytes);
 [[nodiscard]] Result<const wire::ClusterChange*> read_cluster_change(
-    std::span<const std::byte> bytes);
-[[nodiscard]] Result<const wire::AccessState*> read_access_state(std::span<const std::byte> bytes);
-[[nodiscard]] Result<const wire::AccessChange*> read_access_change(
     std::span<const std::byte> bytes);
 
 }  // namespace sluice

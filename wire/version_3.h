@@ -8,15 +8,13 @@
 namespace sluice {
 
 inline constexpr FrameKind kClientCluster{19}, kClientClusterReply{20};
-inline constexpr FrameKind kClientAccess{21}, kClientAccessReply{22};
-inline constexpr FrameKind kClientLogin{23}, kClientLoginReply{24};
 inline constexpr FrameKind kClientFetch{25}, kClientFetchReply{26};
 inline constexpr FrameKind kClientReadMany{27}, kClientReadManyReply{28};
 inline constexpr FrameKind kClientCancel{29};
 
 // What joins the lists of messages.fbs and result.h when nodes send it (README.md, "Version 3").
 inline constexpr wire::ControlKind kRaise{11}, kRaised{12}, kSnapshot{13};
-inline constexpr Errc kForbidden{17}, kMissing{41};
+inline constexpr Errc kMissing{41};
 
 static_assert(sizeof(wire::ReadFrom) == 16 && sizeof(wire::ReadResult) == 32);
 

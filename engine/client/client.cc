@@ -8,6 +8,7 @@
 #include "engine/client/append_sender.h"
 #include "engine/client/client_io.h"
 #include "engine/client/connection.h"
+#include "engine/client/login.h"
 #include "engine/client/outbox.h"
 #include "engine/client/requests.h"
 #include "engine/client/router.h"
@@ -34,10 +35,10 @@ struct Nobody final : Events {
 class ClientImpl final : public Client, private Connection::Owner {
  public:
   ClientImpl(const Options& options, std::vector<io::Endpoint> endpoints, io::Io& io,
-             Events& events)
+             Events& events, std::shared_ptr<Login> login)
       : io_(io),
         events_(&events),
-        router_(options, std::move(endpoints), io_, *this),
+        router_(options, std::move(endpoints), io_, *this, std::move(login)),
         batches_(options.inflight_bytes_max),
         sender_(io_, router_, batches_, to_pump_),
         appends_(options, io_, router_, batches_, sender_, outbox_),
@@ -132,6 +133,11 @@ class ClientImpl final : public Client, private Connection::Owner {
     keep_ticking();
   }
 
+  void access(std::uint64_t tag, const AccessOptions& options) override {
+    requests_.access(tag, options);
+    keep_ticking();
+  }
+
   void flush() override {
     sender_.flush();
     pump_all();
@@ -201,7 +207,7 @@ class ClientImpl final : public Client, private Connection::Owner {
     if (frame.kind == FrameKind::kClosing) {
       const Result<const wire::Closing*> closing = envelope_as<wire::Closing>(frame);
       if (!closing) return false;
-      router_.note_refusal(connection, (*closing)->message());
+      router_.note_refusal(connection, flatbuffers::GetStringView((*closing)->message()));
       if (static_cast<Errc>((*closing)->code()) == Errc::kShuttingDown)
         connection.lose(Errc::kShuttingDown);
       return false;  // nothing follows
@@ -368,11 +374,19 @@ void Client::transfer_leadership(std::uint64_t, const TransferOptions&) {
 void Client::members(std::uint64_t, const MembersOptions&) {
   SLUICE_CHECK(!"this class has no members()");
 }
+void Client::access(std::uint64_t, const AccessOptions&) {
+  SLUICE_CHECK(!"this class has no access()");
+}
 
 Result<std::unique_ptr<Client>> Client::make(Options options, io::Io& io, Events& events,
                                              std::string& what) {
   if (options.nodes.empty()) {
     what = "no address of a node given";
+    return fail(Errc::kInvalidRequest);
+  }
+  auto login = Login::open(options.credentials);
+  if (!login) {
+    what = login.error();
     return fail(Errc::kInvalidRequest);
   }
   std::vector<io::Endpoint> endpoints;
@@ -391,7 +405,7 @@ Result<std::unique_ptr<Client>> Client::make(Options options, io::Io& io, Events
       std::clamp(options.batch_bytes_max, kBatchBytesLeast, kBatchBytesMost) & ~7u;
   options.inflight_bytes_max = std::max(options.inflight_bytes_max, kInflightBytesLeast);
   return std::unique_ptr<Client>(
-      std::make_unique<ClientImpl>(options, std::move(endpoints), io, events));
+      std::make_unique<ClientImpl>(options, std::move(endpoints), io, events, std::move(*login)));
 }
 
 }  // namespace sluice::client

@@ -46,6 +46,7 @@
 #include <vector>
 
 #include "engine/client/outcome.h"
+#include "wire/access.h"
 #include "wire/ids.h"
 #include "wire/result.h"
 #include "wire/retention.h"
@@ -56,6 +57,15 @@ class Io;
 }  // namespace sluice::io
 
 namespace sluice::client {
+
+/// How a client proves who it is (SECURITY.md). All empty: it comes without TLS.
+struct Credentials {
+  /// A directory with the cluster's `ca.crt`, and with the user's `tls.crt` and `tls.key` unless it
+  /// has a password. Each new connection uses the files as they are then.
+  std::string tls_dir{};
+  std::string user{};  // for a login by password; empty: the certificate names the user
+  std::string password{};
+};
 
 struct Options {
   /// "host:port" of nodes of the cluster. Name several, so that one of them can be reached.
@@ -69,6 +79,8 @@ struct Options {
   bool from_operator = false;
   std::uint32_t batch_bytes_max = 1u << 20;       // 128 bytes to 16 MiB; the cluster may allow less
   std::uint64_t inflight_bytes_max = 256u << 20;  // sent or waiting; above it: kOverloaded
+  /// If the nodes refuse them, requests end with kForbidden, and last_refusal() says why.
+  Credentials credentials{};
 };
 
 struct AppendOptions {
@@ -239,6 +251,7 @@ struct NodeStatus {
   /// Features of version 3, one bit each (wire/README.md, "Versions"): those of the program, those
   /// that its data directory needs, and those that are in use.
   std::uint64_t features = 0, raised_features = 0, active_features = 0;
+  AccessStatus access{};
 };
 
 struct TrimOutcome {
@@ -312,6 +325,32 @@ struct MembersOutcome {
   std::uint32_t groups = 0;
 };
 
+/// A change of the users, of their rights, or of the mode.
+struct AccessOptions {
+  AccessChangeKind change = AccessChangeKind::kNone;
+  AccessMode mode = AccessMode::kSecure;  // kMode
+  std::string user{};                     // all other changes
+  std::string password{};                 // kAdd, kPassword; empty: none. It stays in this process
+  std::vector<Grant> grants{};            // kAdd, kGrant, kRevoke
+  UserLimits limits{UserLimits::kAsBefore, UserLimits::kAsBefore,
+                    UserLimits::kAsBefore};  // kAdd, kLimits
+  std::uint32_t timeout_ms = 5000;
+};
+
+struct AccessOutcome {
+  struct User {
+    std::string name;
+    bool has_password = false;
+    std::vector<Grant> grants;
+    UserLimits limits;
+  };
+  Errc code = Errc::kOk;
+  std::string message;         // the reason of a refusal; may be empty
+  std::uint64_t revision = 0;  // rises with each change
+  AccessMode mode = AccessMode::kOpen;
+  std::vector<User> users;
+};
+
 /// Receives the outcomes, each with the tag of its request.
 ///
 /// Errors    A handler may throw (see "Exceptions" above).
@@ -327,6 +366,7 @@ class Events {
   virtual void on_log_end(std::uint64_t, const LogEndOutcome&) {}
   virtual void on_transfer(std::uint64_t, const TransferOutcome&) {}
   virtual void on_members(std::uint64_t, const MembersOutcome&) {}
+  virtual void on_access(std::uint64_t, const AccessOutcome&) {}
 };
 
 /// Call all functions on the thread that runs the Io.
@@ -338,7 +378,8 @@ class Client {
   /// Creates a client and resolves the addresses of Options::nodes. If an address does not resolve,
   /// `what` names it, and the client uses the others and looks this one up again later.
   ///
-  /// Errors    kInvalidRequest: no address resolves. The reason is in `what`.
+  /// Errors    kInvalidRequest: no address resolves, or the credentials cannot be used.
+  ///           The reason is in `what`.
   /// Thread    The thread that runs the Io. Blocks while it resolves.
   /// Lifetime  `io` and `events` must outlive the client.
   [[nodiscard]] static Result<std::unique_ptr<Client>> make(Options options, io::Io& io,
@@ -458,6 +499,13 @@ class Client {
   ///
   /// Lifetime  Valid until the Io runs again.
   [[nodiscard]] virtual std::string_view cluster_name() const { return {}; }
+
+  /// Changes the users, their rights or the mode, or asks for them. Only an admin of all groups
+  /// may. With kOk, each connected node applies the change.
+  ///
+  /// Errors    In AccessOutcome::code. kInvalidRequest, kForbidden: `message` says why. After
+  ///           another code, the change may have been made.
+  virtual void access(std::uint64_t tag, const AccessOptions& options);
 };
 
 }  // namespace sluice::client

@@ -37,6 +37,7 @@ class ClientIo {
     return rest_ns > 0;
   }
 
+  [[nodiscard]] io::Io& inner() { return io_; }
   void run_once() { io_.run_once(); }
   [[nodiscard]] std::size_t pending() const { return io_.pending(); }
 

@@ -4,6 +4,8 @@
 #include <cstring>
 #include <utility>
 
+#include "engine/tls/scram.h"
+#include "engine/tls/stream.h"
 #include "wire/check.h"
 
 namespace sluice::client {
@@ -28,8 +30,15 @@ constexpr std::uint64_t kGiveUpNs = 2000 * kMillisecond;
 }  // namespace
 
 Connection::Connection(ClientIo& io, Owner& owner, std::string address,
-                       const io::Endpoint& endpoint, Destination place)
-    : io_(io), owner_(owner), address_(std::move(address)), endpoint_(endpoint), place_(place) {}
+                       const io::Endpoint& endpoint, Destination place, Login* login)
+    : io_(io),
+      owner_(owner),
+      address_(std::move(address)),
+      endpoint_(endpoint),
+      place_(place),
+      login_(login) {}
+
+Connection::~Connection() = default;
 
 void Connection::want() {
   if (state_ != State::kDown || stopped_ || io_.now_ns() < retry_at_ns_) return;
@@ -81,11 +90,9 @@ void Connection::greet() {
   }
   begin_ = end_ = 0;
   frame_bytes_max_ = kFrameHeaderBytes + kEnvelopeBytesMax;
+  if (login_ != nullptr) begin_tls();
   submit_recv();
-  out_.clear();
-  owner_.write_hello(*this, out_);
-  out_.add_frame(FrameKind::kHello);
-  submit_send();
+  send_greeting();
 }
 
 SendBuffer* Connection::next_send() {
@@ -98,7 +105,10 @@ void Connection::send() {
   if (!out_.empty()) submit_send();
 }
 
-void Connection::submit_send() { io_.send(send_, socket_, out_.slices(kSlicesMax)); }
+void Connection::submit_send() {
+  if (tls_) return tls_->send(send_, out_.slices(kSlicesMax));
+  io_.send(send_, socket_, out_.slices(kSlicesMax));
+}
 
 void Connection::on_send(std::int32_t result) {
   if (state_ == State::kBreaking) {
@@ -112,6 +122,8 @@ void Connection::on_send(std::int32_t result) {
   } else if (!out_.consume(static_cast<std::size_t>(result))) {
     quiet_since_ns_ = moved_ns_ = io_.now_ns();
     submit_send();
+  } else if (greeting_due_) {
+    send_greeting();
   } else {
     owner_.on_send_over(*this);
     owner_.pump(*this);
@@ -120,14 +132,16 @@ void Connection::on_send(std::int32_t result) {
 }
 
 void Connection::submit_recv() {
-  io_.recv(recv_, socket_, {received_.get() + end_, capacity_bytes_ - end_});
+  const std::span room(received_.get() + end_, capacity_bytes_ - end_);
+  if (tls_) return tls_->recv(recv_, room);
+  io_.recv(recv_, socket_, room);
 }
 
 void Connection::on_recv(std::int32_t result) {
   if (state_ == State::kBreaking) {
     finish_breaking();
   } else if (result <= 0) {
-    lose(state_ == State::kReady ? Errc::kConnectionLost : Errc::kUnreachable);
+    lose(state_ == State::kReady ? Errc::kConnectionLost : why_not_greeted());
   } else {
     end_ += static_cast<std::size_t>(result);
     quiet_since_ns_ = io_.now_ns();
@@ -175,6 +189,7 @@ void Connection::parse_frames() {
 /// False: the frame makes no sense here.
 bool Connection::on_parsed(const FrameView& frame) {
   if (ready()) return owner_.on_frame(*this, frame);
+  if (scram_) return on_login_reply(frame);
   if (frame.kind != FrameKind::kHelloReply) return false;
   const Result<const wire::HelloReply*> reply = envelope_as<wire::HelloReply>(frame);
   if (!reply) return false;
@@ -239,6 +254,9 @@ void Connection::finish_breaking() {
   if (found_.pending() || connect_.pending() || recv_.pending() || send_.pending()) return;
   if (socket_ != io::Handle::kNone) io_.close(socket_);
   socket_ = io::Handle::kNone;
+  tls_.reset();
+  scram_.reset();
+  problem_.clear();
   received_.reset();
   capacity_bytes_ = 0;
   state_ = State::kDown;
@@ -263,7 +281,8 @@ void Connection::check_time(std::uint64_t now_ns) {
   const bool slow_names = found_.pending() && endpoint_.size_bytes != 0 && coming() &&
                           now_ns >= dialled_ns_ + kLookupNs;
   if (slow_names) return io_.cancel(found_);
-  if (coming() && now_ns >= dialled_ns_ + kDialTimeoutNs) {
+  // TLS and a login take up to three more round trips.
+  if (coming() && now_ns >= dialled_ns_ + (tls_ ? 3 : 1) * kDialTimeoutNs) {
     lose(Errc::kUnreachable);
   } else if (silent(now_ns) && answers_due_ == 0 && now_ns >= quiet_since_ns_ + kGiveUpNs) {
     lose(Errc::kConnectionLost);

@@ -21,7 +21,14 @@
 #include "wire/ids.h"
 #include "wire/result.h"
 
+namespace sluice::tls {
+class ScramClient;
+class Stream;
+}  // namespace sluice::tls
+
 namespace sluice::client {
+
+struct Login;
 
 class Connection {
  public:
@@ -58,9 +65,11 @@ class Connection {
   };
 
   /// `endpoint` is what `address` stands for; empty: not known. After a failure the address is
-  /// looked up anew, for it may stand for another host by then (S64).
+  /// looked up anew, for it may stand for another host by then (S64). `login` outlives it;
+  /// nullptr: no TLS.
   Connection(ClientIo& io, Owner& owner, std::string address, const io::Endpoint& endpoint,
-             Destination place);
+             Destination place, Login* login = nullptr);
+  ~Connection();
 
   /// Dials if it is down and the pause is over.
   void want();
@@ -91,8 +100,12 @@ class Connection {
     return state_ == State::kConnecting || state_ == State::kGreeting;
   }
   [[nodiscard]] bool idle() const { return state_ == State::kDown; }
-  /// The last dial that ended found a node of another cluster. The next one judges anew.
-  [[nodiscard]] bool foreign() const { return failed_code_ == Errc::kWrongCluster; }
+  /// The last dial that ended found a node of another cluster, or one that does not let this
+  /// client in. The next one judges anew.
+  [[nodiscard]] bool foreign() const { return failed_code_ == Errc::kWrongCluster || forbidden(); }
+  [[nodiscard]] bool forbidden() const { return failed_code_ == Errc::kForbidden; }
+  /// In Owner::on_lost(): why TLS or the login failed, for people. Empty: they did not.
+  [[nodiscard]] const std::string& problem() const { return problem_; }
   [[nodiscard]] const Destination& place() const { return place_; }
   /// The node at the other end, by its own word (its last hello).
   [[nodiscard]] NodeId peer() const { return peer_; }
@@ -116,6 +129,10 @@ class Connection {
   void on_recv(std::int32_t result);
   void on_send(std::int32_t result);
   void greet();
+  void begin_tls();
+  void send_greeting();
+  [[nodiscard]] bool on_login_reply(const FrameView& frame);
+  [[nodiscard]] Errc why_not_greeted();
   void submit_recv();
   void submit_send();
   void parse_frames();
@@ -153,6 +170,13 @@ class Connection {
   std::size_t begin_ = 0;  // of what is not parsed yet; a multiple of 8
   std::size_t end_ = 0;
   SendBuffer out_;
+
+  Login* const login_;
+  std::unique_ptr<tls::Stream> tls_;
+  std::unique_ptr<tls::ScramClient> scram_;  // while the login is under way
+  std::string login_message_;                // its next one
+  bool greeting_due_ = false;                // when the send under way ends
+  std::string problem_;
 
   io::Completion found_{io::Completion::bind<&Connection::on_found>(this)};
   io::Completion connect_{io::Completion::bind<&Connection::on_connect>(this)};

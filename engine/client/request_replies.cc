@@ -25,6 +25,7 @@ bool is_passing(Errc code) {
     case Errc::kFenced:
     case Errc::kTooManyFences:
     case Errc::kVersionInactive:
+    case Errc::kForbidden:
       return false;
     default:
       return true;
@@ -103,6 +104,8 @@ bool Requests::on_frame(Connection& connection, const FrameView& frame) {
       return on_transfer_reply(connection, frame);
     case FrameKind::kClientMembersReply:
       return on_members_reply(connection, frame);
+    case FrameKind::kClientAccessReply:
+      return on_access_reply(connection, frame);
     default:
       return false;
   }
@@ -249,6 +252,10 @@ bool Requests::on_status_reply(Connection& connection, const FrameView& frame) {
   Request* const request = find(connection, reply.request_id(), Request::Kind::kStatusPart);
   if (!request) return true;
 
+  if (reply.code() != 0) {
+    end(*request, static_cast<Errc>(reply.code()));
+    return true;
+  }
   StatusJob& job = *request->job;
   const NodeId node(reply.node_id());  // as in on_read_reply()
   if (job.node != kNoNode && job.node != node) {
@@ -268,6 +275,7 @@ bool Requests::on_status_reply(Connection& connection, const FrameView& frame) {
   job.status.features = reply.features();
   job.status.raised_features |= reply.raised_features();
   job.status.active_features |= reply.active_features();
+  if (reply.access()) job.status.access = access_status_of(*reply.access());
   if (reply.apart()) job.status.takes_part = false;
   if (reply.peers()) {
     for (const wire::PeerStatus* peer : *reply.peers()) {

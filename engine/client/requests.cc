@@ -173,6 +173,7 @@ bool Requests::needs_version_2(const Request& request) {
     case Request::Kind::kEpoch:
     case Request::Kind::kTransfer:
     case Request::Kind::kMembers:
+    case Request::Kind::kAccess:
       return true;
     case Request::Kind::kRead:  // an older node would take it for a plain one
       return request.read.level == ReadLevel::kLinearizable;
@@ -193,6 +194,7 @@ Route Requests::route(Request& request) {
     case Request::Kind::kEpoch:
     case Request::Kind::kTransfer:
     case Request::Kind::kMembers:
+    case Request::Kind::kAccess:
       return router_.to_leader(*request.group);
     case Request::Kind::kStatusPart:
       return route_status(request);
@@ -311,6 +313,8 @@ void Requests::encode(Request& request, SendBuffer& out) {
       out.add_frame(FrameKind::kClientMembers);
       return;
     }
+    case Request::Kind::kAccess:
+      return encode_access(request, out);
     case Request::Kind::kStatusPart:
       envelope.Finish(wire::CreateClientStatus(envelope, request.id));
       out.add_frame(FrameKind::kClientStatus);
@@ -546,6 +550,12 @@ void Requests::hand_out(const Ended& call) {
       MembersOutcome outcome = call.members;
       outcome.code = call.code;
       return events_->on_members(call.tag, outcome);
+    }
+    case Request::Kind::kAccess: {
+      AccessOutcome outcome = call.access;
+      outcome.code = call.code;
+      outcome.message = call.members.message;
+      return events_->on_access(call.tag, outcome);
     }
     case Request::Kind::kStatusPart:
       return deliver_status(*call.job, call.code);

@@ -39,7 +39,8 @@ struct Request {
     kLogEnd,
     kEpoch,
     kTransfer,
-    kMembers
+    kMembers,
+    kAccess
   };
 
   Link<Request> link;  // waiting, ready or in flight
@@ -58,6 +59,7 @@ struct Request {
   TransferOptions transfer;            // kTransfer
   MembersOptions members;              // kMembers
   std::string message;                 // likewise: the last reason of a refusal that may pass
+  std::vector<std::byte> change;       // kAccess, encoded
   StatusJob* job = nullptr;            // kStatusPart
   ShardId shard;                       // kStatusPart
   Connection* connection = nullptr;
@@ -68,6 +70,8 @@ struct Request {
   std::uint32_t asked = 0;         // how often it was asked again at once
   Errc code = Errc::kUnreachable;  // how it ends if nothing better happens
 };
+
+[[nodiscard]] AccessStatus access_status_of(const wire::NodeAccess& from);
 
 class Requests {
  public:
@@ -85,6 +89,7 @@ class Requests {
   void begin_epoch(std::uint64_t tag, const EpochOptions& options);
   void transfer(std::uint64_t tag, const TransferOptions& options);
   void members(std::uint64_t tag, const MembersOptions& options);
+  void access(std::uint64_t tag, const AccessOptions& options);
 
   void retry_waiting();
   void fill(Connection& connection, SendBuffer& out);
@@ -116,7 +121,8 @@ class Requests {
     LogEndOutcome log_end{};           // kLogEnd
     AppendOutcome epoch{};             // kEpoch
     NodeId leader{};                   // kTransfer
-    MembersOutcome members{};          // kMembers
+    MembersOutcome members{};          // kMembers; its message also kAccess
+    AccessOutcome access{};            // kAccess
   };
 
   Request& begin(Request::Kind kind, std::uint64_t tag, std::uint32_t timeout_ms);
@@ -130,6 +136,7 @@ class Requests {
   void encode(Request& request, SendBuffer& out);
   void encode_read(Request& request, SendBuffer& out);
   void encode_epoch(const Request& request, SendBuffer& out);
+  static void encode_access(const Request& request, SendBuffer& out);
   void ask_again(Request& request, std::uint64_t pause_ns);
   void leave_silent(std::uint64_t now_ns);
   [[nodiscard]] bool is_in_vain(const Request& request, std::uint64_t now_ns) const;
@@ -148,6 +155,7 @@ class Requests {
   bool on_log_end_reply(Connection& connection, const FrameView& frame);
   bool on_transfer_reply(Connection& connection, const FrameView& frame);
   bool on_members_reply(Connection& connection, const FrameView& frame);
+  bool on_access_reply(Connection& connection, const FrameView& frame);
   void ask_leader_again(Request& request, Connection& connection, Errc code, NodeId leader);
   [[nodiscard]] bool collect_entries(const ReadOptions& read, std::span<const std::byte> batches,
                                      ReadOutcome& outcome) const;

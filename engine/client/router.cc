@@ -20,11 +20,12 @@ constexpr std::uint32_t kBatchBytesLeast = 128;
 }  // namespace
 
 Router::Router(const Options& options, std::vector<io::Endpoint> endpoints, ClientIo& io,
-               Connection::Owner& owner)
+               Connection::Owner& owner, std::shared_ptr<Login> login)
     : cluster_name_(options.cluster_name),
       from_operator_(options.from_operator),
       io_(io),
       owner_(owner),
+      login_(std::move(login)),
       cluster_(cluster_name_.empty() ? ClusterId() : cluster_id_of(cluster_name_)),
       pinned_(!cluster_name_.empty()),
       batch_bytes_max_(options.batch_bytes_max) {
@@ -53,7 +54,7 @@ Connection& Router::connection(std::size_t address, ShardId shard) {
   if (!slot) {
     const Connection::Destination place{address, shard, connections_.size()};
     slot = std::make_unique<Connection>(io_, owner_, addresses_[address].text,
-                                        addresses_[address].endpoint, place);
+                                        addresses_[address].endpoint, place, login_.get());
     connections_.push_back(slot.get());
   }
   return *slot;
@@ -154,6 +155,7 @@ void Router::write_hello(Connection& connection, SendBuffer& out) {
   hello.add_shard(connection.place().shard.value());
   hello.add_version(kVersion);
   hello.add_from_operator(from_operator_);
+  hello.add_knows_forbidden(true);
   envelope.Finish(hello.Finish());
   connection.names_cluster = !cluster_name_.empty();
 }
@@ -173,7 +175,7 @@ Errc Router::refuse_cluster() {
 Errc Router::on_hello(Connection& connection, const wire::HelloReply& reply) {
   Address& address = addresses_[connection.place().address];
   const auto code = static_cast<Errc>(reply.code());
-  if (code != Errc::kOk) note_refusal(connection, reply.message());
+  if (code != Errc::kOk) note_refusal(connection, flatbuffers::GetStringView(reply.message()));
   if (code == Errc::kWrongCluster) return refuse_cluster();
   if (code != Errc::kOk) return code;
   const bool makes_sense = reply.node_id() != 0 && reply.shards() > 0 &&
@@ -214,10 +216,11 @@ void Router::learn_members(const wire::HelloReply& reply) {
   }
 }
 
-void Router::note_refusal(const Connection& connection, const flatbuffers::String* message) {
-  if (message == nullptr || message->size() == 0) return;
+void Router::note_refusal(const Connection& connection, std::string_view message) {
+  if (message.empty()) return;
   constexpr std::size_t kTextMax = 500;
-  last_refusal_ = text_of(connection.place().address) + ": " + message->str().substr(0, kTextMax);
+  last_refusal_ =
+      text_of(connection.place().address) + ": " + std::string(message.substr(0, kTextMax));
   // One line for people, whatever the node sent.
   std::ranges::replace_if(last_refusal_, [](char c) { return c >= 0 && c < ' '; }, ' ');
 }
@@ -225,6 +228,7 @@ void Router::note_refusal(const Connection& connection, const flatbuffers::Strin
 void Router::on_lost(Connection& connection, Errc why) {
   Address& address = addresses_[connection.place().address];
   address.asked = true;
+  note_refusal(connection, connection.problem());
   const bool is_gone = why == Errc::kConnectionLost || why == Errc::kShuttingDown;
   address.failed_code = is_gone ? Errc::kUnreachable : why;
   address.failed_ns = io_.now_ns();
@@ -245,17 +249,25 @@ bool Router::is_usable(const Connection& connection) const {
 Route Router::pick(std::size_t start, GroupId group, std::size_t* picked) {
   add_learned();
   bool all_refused = true;  // by the cluster's name, and no dial may change that soon
+  std::size_t forbidding = 0;
+  bool may_change = false;  // a dial may yet be accepted
   for (std::size_t k = 0; k < addresses_.size(); ++k) {
     const std::size_t at = (start + k) % addresses_.size();
     Connection& candidate = connection_for(at, group);
     candidate.want();
     all_refused &= candidate.foreign() && !candidate.coming();
+    may_change |= candidate.coming() || candidate.ready();
+    if (candidate.forbidden()) ++forbidding;
     if (candidate.foreign()) continue;
     const bool usable = is_usable(candidate);
     if (!usable && (!candidate.coming() || is_late(candidate))) continue;
     *picked = at;
     if (usable) return {Route::Kind::kGo, &candidate, Errc::kOk};
     return {};
+  }
+  // One node alone may have a wrong certificate, or old users, while the others restart.
+  if (2 * forbidding > addresses_.size() && !may_change) {
+    return {Route::Kind::kNever, nullptr, Errc::kForbidden};
   }
   if (all_refused) return {Route::Kind::kNever, nullptr, Errc::kWrongCluster};
   return {};
@@ -299,7 +311,8 @@ Route Router::to_node(NodeId node, GroupId group) {
   Connection& target = connection_for(at, group);
   target.want();
   if (target.foreign() && !target.coming()) {
-    return {Route::Kind::kNever, nullptr, Errc::kWrongCluster};
+    return {Route::Kind::kNever, nullptr,
+            target.forbidden() ? Errc::kForbidden : Errc::kWrongCluster};
   }
   if (!target.ready()) return {};
   return {Route::Kind::kGo, &target, Errc::kOk};

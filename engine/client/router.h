@@ -12,6 +12,7 @@
 #include <map>
 #include <memory>
 #include <string>
+#include <string_view>
 #include <unordered_map>
 #include <vector>
 
@@ -50,7 +51,9 @@ class Router {
 
   /// `endpoints` are those of `options.nodes`, in order.
   Router(const Options& options, std::vector<io::Endpoint> endpoints, ClientIo& io,
-         Connection::Owner& owner);
+         Connection::Owner& owner, std::shared_ptr<Login> login = nullptr);
+
+  [[nodiscard]] bool uses_tls() const { return login_ != nullptr; }
 
   [[nodiscard]] GroupRoute& group(GroupId id);
 
@@ -95,7 +98,7 @@ class Router {
   void learn_members(const wire::HelloReply& reply);
   void on_lost(Connection& connection, Errc why);
   /// The node at the other end said why it closes or refuses this connection.
-  void note_refusal(const Connection& connection, const flatbuffers::String* message);
+  void note_refusal(const Connection& connection, std::string_view message);
   [[nodiscard]] const std::string& last_refusal() const { return last_refusal_; }
   /// The node at the other end of `connection` does not lead the group. True: it named somebody
   /// else, who can be asked at once.
@@ -137,6 +140,7 @@ class Router {
   const bool from_operator_;
   ClientIo& io_;
   Connection::Owner& owner_;
+  std::shared_ptr<Login> login_;
   std::vector<Address> addresses_;
   std::vector<Connection*> connections_;  // all of them, by number
   std::unordered_map<GroupId, GroupRoute> groups_;

@@ -176,8 +176,6 @@ void system_log(std::span<const std::byte> bytes) {
 void system_logs(std::span<const std::byte> bytes) {
   system_log<test::ClusterStateSample>(bytes);
   system_log<test::ClusterChangeSample>(bytes);
-  system_log<test::AccessStateSample>(bytes);
-  system_log<test::AccessChangeSample>(bytes);
 }
 
 void certificate_name(std::span<const std::byte> bytes) {
@@ -411,8 +409,7 @@ std::vector<Bytes> snapshot_header_seeds() {
 }
 
 std::vector<Bytes> system_logs_seeds() {
-  return {test::ClusterStateSample::build(), test::ClusterChangeSample::build(),
-          test::AccessStateSample::build(), test::AccessChangeSample::build()};
+  return {test::ClusterStateSample::build(), test::ClusterChangeSample::build()};
 }
 
 std::vector<Bytes> certificate_name_seeds() {

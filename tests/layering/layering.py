@@ -37,12 +37,13 @@ ALLOWED = {
     # config.h is a struct of values (see FILES below): storage takes its fsync policy from it, the
     # shard all of its options.
     "engine/storage": [*BELOW_STORAGE, "engine/config.h"],
+    "engine/tls": ["engine/io/", "wire/"],
     "engine/group": BELOW_GROUP,
     "engine/net": ["engine/storage/tail.h", "engine/io/", "wire/"],
     "engine/replication": BELOW_REQUESTS,
     "engine/serving": BELOW_REQUESTS,
     "engine/shard": [*BELOW_SHARD, "engine/config.h", "engine/notice.h"],
-    "engine/client": ["wire/", "engine/io/"],
+    "engine/client": ["wire/", "engine/tls/", "engine/io/"],
     # Both clients have the same outcomes and rules.
     "engine/local": ["engine/shard/", *BELOW_SHARD, "engine/client/outcome.h",
                      "engine/client/append_rules.h"],
@@ -77,6 +78,7 @@ LIBRARIES = {
     "xxhash": {"wire"},
     "flatbuffers/": {"wire", "segments", "engine/catalogue", "engine/storage", "engine/net", "engine/replication",
                      "engine/serving", "engine/shard", "engine/client"},
+    "openssl/": {"engine/tls"},
     "liburing": {"engine/io"},
     "fmt/": {"engine/client", "engine"},
     "spdlog/": {"engine"},

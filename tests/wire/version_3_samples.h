@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "tests/wire/messages_samples.h"
+#include "wire/access_generated.h"
 #include "wire/system_logs.h"
 #include "wire/version_3.h"
 
@@ -458,141 +459,6 @@ struct ClusterChangeSample {
       for (flatbuffers::uoffset_t i = 0; removed != nullptr && i < removed->size(); ++i) {
         touch(removed->Get(i));
       }
-    }
-  }
-};
-
-inline auto sample_users(flatbuffers::FlatBufferBuilder& fbb) {
-  const std::vector<std::uint8_t> salt(16, 1), stored(32, 2), server(32, 3);
-  return std::vector{
-      wire::CreateUserDirect(fbb, "anna", &salt, 4096, &stored, &server, 4, 5, 6),
-      wire::CreateUserDirect(fbb, "bert"),  // has a certificate
-  };
-}
-inline auto sample_rights(flatbuffers::FlatBufferBuilder& fbb) {
-  return std::vector{wire::CreateRightDirect(fbb, "anna", 31, 0, 7, "mail", true)};
-}
-inline void expect_access(const auto& t) {
-  EXPECT_EQ(t.revision(), 12u);
-  EXPECT_EQ(t.mode(), wire::AccessMode::Both);
-  ASSERT_EQ(t.users()->size(), 2u);
-  const wire::User& user = *t.users()->Get(0);
-  EXPECT_EQ(user.name()->str(), "anna");
-  EXPECT_EQ(user.salt()->size(), 16u);
-  EXPECT_EQ(user.iterations(), 4096u);
-  EXPECT_EQ(user.stored_key()->Get(31), 2u);
-  EXPECT_EQ(user.server_key()->Get(31), 3u);
-  EXPECT_EQ(user.bytes_per_s(), 4u);
-  EXPECT_EQ(user.requests_per_s(), 5u);
-  EXPECT_EQ(user.connections(), 6u);
-  ASSERT_EQ(t.rights()->size(), 1u);
-  const wire::Right& right = *t.rights()->Get(0);
-  EXPECT_EQ(right.user()->str(), "anna");
-  EXPECT_EQ(right.what(), 31u);
-  EXPECT_EQ(right.first(), 0u);
-  EXPECT_EQ(right.last(), 7u);
-  EXPECT_EQ(right.name()->str(), "mail");
-  EXPECT_TRUE(right.begins());
-}
-inline void touch_access(const auto& t, Touch& touch) {
-  touch(t.revision());
-  for (flatbuffers::uoffset_t i = 0; t.users() != nullptr && i < t.users()->size(); ++i) {
-    const wire::User& user = *t.users()->Get(i);
-    touch(user.iterations() + user.bytes_per_s() + user.requests_per_s() + user.connections());
-    touch(user.name());
-    for (const auto* blob : {user.salt(), user.stored_key(), user.server_key()}) {
-      touch_blob(blob, touch);
-    }
-  }
-  for (flatbuffers::uoffset_t i = 0; t.rights() != nullptr && i < t.rights()->size(); ++i) {
-    const wire::Right& right = *t.rights()->Get(i);
-    touch(right.what() + right.first() + right.last() + right.begins());
-    touch(right.user());
-    touch(right.name());
-  }
-}
-
-struct AccessStateSample {
-  using Table = wire::AccessState;
-  static constexpr auto kRead = read_access_state;
-  static constexpr std::string_view kGolden = R"(
-10 00 00 00 0c 00 1c 00  10 00 07 00 08 00 0c 00
-0c 00 00 00 00 00 00 02  1c 00 00 00 10 00 00 00
-0c 00 00 00 00 00 00 00  00 00 00 00 01 00 00 00
-20 00 00 00 02 00 00 00  70 00 00 00 44 00 00 00
-10 00 14 00 08 00 06 00  00 00 0c 00 10 00 07 00
-10 00 00 00 00 00 1f 01  18 00 00 00 07 00 00 00
-04 00 00 00 04 00 00 00  6d 61 69 6c 00 00 00 00
-04 00 00 00 61 6e 6e 61  00 00 06 00 08 00 04 00
-06 00 00 00 04 00 00 00  04 00 00 00 62 65 72 74
-00 00 00 00 14 00 28 00  04 00 08 00 0c 00 10 00
-14 00 20 00 18 00 1c 00  14 00 00 00 80 00 00 00
-68 00 00 00 00 10 00 00  3c 00 00 00 14 00 00 00
-05 00 00 00 06 00 00 00  04 00 00 00 00 00 00 00
-20 00 00 00 03 03 03 03  03 03 03 03 03 03 03 03
-03 03 03 03 03 03 03 03  03 03 03 03 03 03 03 03
-03 03 03 03 20 00 00 00  02 02 02 02 02 02 02 02
-02 02 02 02 02 02 02 02  02 02 02 02 02 02 02 02
-02 02 02 02 02 02 02 02  10 00 00 00 01 01 01 01
-01 01 01 01 01 01 01 01  01 01 01 01 04 00 00 00
-61 6e 6e 61 00 00 00 00
-)";
-  static Bytes build() {
-    return envelope_of([](auto& fbb) {
-      const auto users = sample_users(fbb);
-      const auto rights = sample_rights(fbb);
-      fbb.Finish(wire::CreateAccessStateDirect(fbb, 12, wire::AccessMode::Both, &users, &rights));
-    });
-  }
-  static void expect(const Table& t) { expect_access(t); }
-  static void touch(const Table& t, Touch& touch) { touch_access(t, touch); }
-};
-
-struct AccessChangeSample {
-  using Table = wire::AccessChange;
-  static constexpr auto kRead = read_access_change;
-  static constexpr std::string_view kGolden = R"(
-14 00 00 00 00 00 0e 00  1c 00 14 00 07 00 08 00
-0c 00 10 00 0e 00 00 00  00 00 00 02 24 00 00 00
-18 00 00 00 0c 00 00 00  0c 00 00 00 00 00 00 00
-01 00 00 00 18 00 00 00  01 00 00 00 2c 00 00 00
-02 00 00 00 7c 00 00 00  50 00 00 00 04 00 00 00
-63 61 72 6c 00 00 00 00  10 00 14 00 08 00 06 00
-00 00 0c 00 10 00 07 00  10 00 00 00 00 00 1f 01
-18 00 00 00 07 00 00 00  04 00 00 00 04 00 00 00
-6d 61 69 6c 00 00 00 00  04 00 00 00 61 6e 6e 61
-00 00 06 00 08 00 04 00  06 00 00 00 04 00 00 00
-04 00 00 00 62 65 72 74  00 00 00 00 14 00 28 00
-04 00 08 00 0c 00 10 00  14 00 20 00 18 00 1c 00
-14 00 00 00 80 00 00 00  68 00 00 00 00 10 00 00
-3c 00 00 00 14 00 00 00  05 00 00 00 06 00 00 00
-04 00 00 00 00 00 00 00  20 00 00 00 03 03 03 03
-03 03 03 03 03 03 03 03  03 03 03 03 03 03 03 03
-03 03 03 03 03 03 03 03  03 03 03 03 20 00 00 00
-02 02 02 02 02 02 02 02  02 02 02 02 02 02 02 02
-02 02 02 02 02 02 02 02  02 02 02 02 02 02 02 02
-10 00 00 00 01 01 01 01  01 01 01 01 01 01 01 01
-01 01 01 01 04 00 00 00  61 6e 6e 61 00 00 00 00
-)";
-  static Bytes build() {
-    return envelope_of([](auto& fbb) {
-      const auto users = sample_users(fbb);
-      const auto rights = sample_rights(fbb);
-      const std::vector removed{fbb.CreateString("carl")};
-      fbb.Finish(wire::CreateAccessChangeDirect(fbb, 12, wire::AccessMode::Both, &users, &rights,
-                                                &removed));
-    });
-  }
-  static void expect(const Table& t) {
-    expect_access(t);
-    ASSERT_EQ(t.removed_users()->size(), 1u);
-    EXPECT_EQ(t.removed_users()->Get(0)->str(), "carl");
-  }
-  static void touch(const Table& t, Touch& touch) {
-    touch_access(t, touch);
-    const auto* removed = t.removed_users();
-    for (flatbuffers::uoffset_t i = 0; removed != nullptr && i < removed->size(); ++i) {
-      touch(removed->Get(i));
     }
   }
 };

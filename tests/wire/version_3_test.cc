@@ -22,8 +22,7 @@ class SystemLog : public ::testing::Test {
     return true;
   }
 };
-using Samples = ::testing::Types<ClusterStateSample, ClusterChangeSample, AccessStateSample,
-                                 AccessChangeSample>;
+using Samples = ::testing::Types<ClusterStateSample, ClusterChangeSample>;
 TYPED_TEST_SUITE(SystemLog, Samples);
 
 TYPED_TEST(SystemLog, GoldenBytes) {
@@ -126,7 +125,7 @@ TEST(ClusterChange, GroupsAreSound) {
   EXPECT_TRUE(takes_groups({{}}));
   EXPECT_TRUE(takes_groups({{.number = 0}, {.number = 0xFFFFFFFD}}));
   EXPECT_FALSE(takes_groups({{.number = kClusterLog.value()}}));
-  EXPECT_FALSE(takes_groups({{.number = kAccessLog.value()}}));
+  EXPECT_FALSE(takes_groups({{.number = 0xFFFFFFFF}}));
   EXPECT_FALSE(takes_groups({{.voters = {}}}));
   EXPECT_FALSE(takes_groups({{.voters = {0, 1}}}));
   EXPECT_FALSE(takes_groups({{.voters = {1, 1}}}));
@@ -134,28 +133,6 @@ TEST(ClusterChange, GroupsAreSound) {
   EXPECT_FALSE(takes_groups({{.voters = {1, 2, 3, 4, 5, 6, 7, 8}}}));
   EXPECT_FALSE(takes_groups({{.copies = 0}}));
   EXPECT_FALSE(takes_groups({{.copies = 8}}));
-}
-
-bool takes_right(const char* user, std::uint8_t what, std::uint32_t from, std::uint32_t to) {
-  return read_access_change(envelope_of([&](auto& fbb) {
-           const std::vector rights{wire::CreateRightDirect(fbb, user, what, from, to)};
-           fbb.Finish(
-               wire::CreateAccessChangeDirect(fbb, 1, wire::AccessMode::Both, nullptr, &rights));
-         }))
-      .has_value();
-}
-
-TEST(AccessChange, RightsAreSound) {
-  EXPECT_TRUE(takes_right("anna", 31, 0, 0));
-  EXPECT_TRUE(takes_right("anna", 0, 0, 0xFFFFFFFF));
-  EXPECT_FALSE(takes_right("anna", 32, 0, 0));
-  EXPECT_FALSE(takes_right("anna", 1, 2, 1));
-  EXPECT_FALSE(takes_right("", 1, 0, 0));
-}
-
-TEST(AccessChange, S140_WhoComesWithoutALoginIsNeverAnAdmin) {
-  EXPECT_TRUE(takes_right("anonymous", 15, 0, 9));
-  EXPECT_FALSE(takes_right("anonymous", 16, 0, 9));
 }
 
 // --- large contents ------------------------------------------------------------------------------
@@ -212,6 +189,7 @@ TEST(CertificateNames, EachOtherTextIsRefused) {
 TEST(Version3, NoNodeTakesItsFrames) {
   const Bytes envelope = ClientCancelSample::build();
   for (int kind = static_cast<int>(kClientCluster); kind < 256; ++kind) {
+    if ((kind >= 21 && kind <= 24) || kind == 40) continue;  // of access.fbs
     Bytes bytes(frame_prefix_bytes(envelope.size()));
     write_frame_prefix(bytes, static_cast<FrameKind>(kind), envelope, 0);
     EXPECT_EQ(parse_frame(bytes, bytes.size()).error(), Errc::kBadContent);

@@ -54,6 +54,9 @@ std::string explain(Errc code) {
       return "a node of the cluster may not support this yet: upgrade all nodes, and let all of "
              "them "
              "run at the same time once";
+    case Errc::kForbidden:
+      return "the login failed, or the user does not have this right: check --tls-dir and --user, "
+             "or ask an admin for 'sluice user grant'";
     case Errc::kNotLeader:
       return "the node does not lead this group";
     case Errc::kTimeout:

@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 #include <time.h>
 
+#include "engine/client/login.h"
 #include "engine/io/make_io.h"
 #include "tools/cli/errors.h"
 #include "wire/check.h"
@@ -23,6 +24,7 @@ void ClusterOptions::declare_nodes(OptionSet& options) {
   options.list("cluster", cluster, "HOST:PORT,...",
                "addresses of the nodes; if one of them can be reached, it names the others");
   options.require("cluster");
+  login.declare(options);
 }
 
 void ClusterOptions::declare(OptionSet& options) {
@@ -72,6 +74,9 @@ ClientLoop::ClientLoop(const ClusterOptions& options, client::Events& events)
   wanted.from_operator = options.from_operator;
   wanted.batch_bytes_max = options.batch_bytes_max;
   wanted.inflight_bytes_max = options.inflight_bytes_max;
+  wanted.credentials = options.login.credentials();
+  if (const auto login = client::Login::open(wanted.credentials); !login)
+    throw UsageError(login.error());
   std::string what;
   Result<std::unique_ptr<client::Client>> made =
       client::Client::make(std::move(wanted), *io_, *this, what);

@@ -12,6 +12,7 @@
 #include "engine/io/io.h"
 #include "tools/cli/option_set.h"
 #include "tools/cli/stop_signal.h"
+#include "tools/client/login.h"
 
 namespace sluice::tools {
 
@@ -26,6 +27,7 @@ struct ClusterOptions {
   bool from_operator = false;      // as in client::Options; likewise
   /// How long a command waits for a change that does not move. set_patience() sets it.
   std::uint32_t patience_ms = 60'000;
+  LoginOptions login{};  // declared with --cluster
 
   /// --cluster (required) and --cluster-id.
   void declare(OptionSet& options);
@@ -101,6 +103,9 @@ class ClientLoop : private client::Events {
     if (!closing_) events_.on_members(tag, outcome);
   }
 
+  void on_access(std::uint64_t tag, const client::AccessOutcome& outcome) override {
+    if (!closing_) events_.on_access(tag, outcome);
+  }
   void on_transfer(std::uint64_t tag, const client::TransferOutcome& outcome) override {
     if (!closing_) events_.on_transfer(tag, outcome);
   }

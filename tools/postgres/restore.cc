@@ -235,9 +235,11 @@ class Restore : public tools::Command {
   [[nodiscard]] std::string restore_command() const {
     std::string nodes;
     for (const std::string& node : cluster_.cluster) nodes += (nodes.empty() ? "" : ",") + node;
-    return fmt::format("{} wal-get --cluster {} --cluster-id {} --group {} %f \"%p\"",
+    std::string login;
+    for (const std::string& word : cluster_.login.arguments()) login += " " + shell_word(word);
+    return fmt::format("{} wal-get --cluster {} --cluster-id {} --group {}{} %f \"%p\"",
                        program_of_wal_get(), shell_word(nodes), shell_word(cluster_.cluster_id),
-                       group_);
+                       group_, login);
   }
 
   tools::ClusterOptions cluster_;

@@ -1,0 +1,165 @@
+#include "engine/tls/scram.h"
+
+#include <openssl/crypto.h>
+#include <openssl/evp.h>
+#include <openssl/hmac.h>
+#include <openssl/rand.h>
+#include <openssl/sha.h>
+
+#include <algorithm>
+#include <array>
+#include <charconv>
+#include <functional>
+
+#include "wire/certificate_name.h"
+#include "wire/check.h"
+
+namespace sluice::tls {
+namespace {
+
+using access::Key;
+constexpr std::size_t kMessageBytesMax = 512;
+
+const std::uint8_t* bytes_of(std::string_view text) {
+  return reinterpret_cast<const std::uint8_t*>(text.data());
+}
+
+Key hmac(const Key& key, std::string_view text) {
+  Key result{};
+  SLUICE_CHECK(HMAC(EVP_sha256(), key.data(), sizeof key, bytes_of(text), text.size(),
+                    result.data(), nullptr) != nullptr);
+  return result;
+}
+
+Key sha256(const Key& key) {
+  Key result{};
+  SLUICE_CHECK(SHA256(key.data(), key.size(), result.data()) != nullptr);
+  return result;
+}
+
+Key exclusive_or(Key one, const Key& other) {
+  std::ranges::transform(one, other, one.begin(), std::bit_xor<std::uint8_t>());
+  return one;
+}
+
+std::string base64(std::span<const std::uint8_t> bytes) {
+  std::string text((bytes.size() + 2) / 3 * 4, '\0');
+  EVP_EncodeBlock(reinterpret_cast<std::uint8_t*>(text.data()), bytes.data(),
+                  static_cast<int>(bytes.size()));
+  return text;
+}
+
+/// False unless the text is exactly that of N bytes.
+template <std::size_t N>
+bool from_base64(std::string_view text, std::array<std::uint8_t, N>& bytes) {
+  std::array<std::uint8_t, (N + 2) / 3 * 3> padded{};
+  if (text.size() != padded.size() / 3 * 4) return false;
+  EVP_DecodeBlock(padded.data(), bytes_of(text), static_cast<int>(text.size()));
+  std::copy_n(padded.begin(), N, bytes.begin());
+  return base64(bytes) == text;
+}
+
+/// Takes "NAME=VALUE," from the front, and returns the value. Empty: something else is there.
+std::string_view take_attribute(std::string_view& rest, char name) {
+  if (rest.size() < 2 || rest[0] != name || rest[1] != '=') return {};
+  const std::size_t end = std::min(rest.find(','), rest.size());
+  const std::string_view value = rest.substr(2, end - 2);
+  rest.remove_prefix(std::min(end + 1, rest.size()));
+  return value;
+}
+
+/// No proof fits the keys of a made-up verifier.
+access::Verifier verifier_of(const std::string& name, const access::State& users) {
+  access::Verifier made_up{.iterations = kIterations};
+  std::copy_n(hmac(users.secret, name).begin(), made_up.salt.size(), made_up.salt.begin());
+  const access::User* const user = users.find(name);
+  return user != nullptr && user->verifier.iterations != 0 ? user->verifier : made_up;
+}
+
+}  // namespace
+
+void fill_random(std::span<std::uint8_t> bytes) {
+  SLUICE_CHECK(RAND_bytes(bytes.data(), static_cast<int>(bytes.size())) == 1);
+}
+
+std::string make_nonce() {
+  std::array<std::uint8_t, 18> bytes{};
+  fill_random(bytes);
+  return base64(bytes);
+}
+
+const access::Verifier& Password::verifier(const access::Salt& salt, std::uint32_t iterations) {
+  if (verifier_.salt == salt && verifier_.iterations == iterations) return verifier_;
+  Key salted{};
+  SLUICE_CHECK(PKCS5_PBKDF2_HMAC(text_.data(), static_cast<int>(text_.size()), salt.data(),
+                                 sizeof salt, static_cast<int>(iterations), EVP_sha256(),
+                                 sizeof salted, salted.data()) == 1);
+  client_key_ = hmac(salted, "Client Key");
+  verifier_ = {iterations, salt, sha256(client_key_), hmac(salted, "Server Key")};
+  return verifier_;
+}
+
+access::Verifier Password::new_verifier() {
+  access::Salt salt{};
+  fill_random(salt);
+  return verifier(salt, kIterations);
+}
+
+ScramClient::ScramClient(const std::string& user, std::string nonce)
+    : nonce_(std::move(nonce)), first_bare_("n=" + user + ",r=" + nonce_) {}
+
+std::optional<std::string> ScramClient::last(std::string_view message, Password& password) {
+  if (message.size() > 2 * kMessageBytesMax) return std::nullopt;
+  std::string_view rest = message;
+  const std::string nonce(take_attribute(rest, 'r'));
+  if (!nonce.starts_with(nonce_) || nonce == nonce_) return std::nullopt;
+  access::Salt salt{};
+  if (!from_base64(take_attribute(rest, 's'), salt)) return std::nullopt;
+  const std::string_view count = take_attribute(rest, 'i');
+  std::uint32_t iterations = 0;
+  if (std::from_chars(count.begin(), count.end(), iterations).ptr != count.end() ||
+      iterations < access::kIterationsLeast || iterations > access::kIterationsMax) {
+    return std::nullopt;
+  }
+  const access::Verifier& keys = password.verifier(salt, iterations);
+  const std::string bare = "c=biws,r=" + nonce;
+  const std::string all = first_bare_ + "," + std::string(message) + "," + bare;
+  expected_ = "v=" + base64(hmac(keys.server_key, all));
+  return bare + ",p=" + base64(exclusive_or(password.client_key(), hmac(keys.stored_key, all)));
+}
+
+std::optional<std::string> ScramServer::first(std::string_view message, const access::State& users,
+                                              std::string_view nonce) {
+  // "y": the client could bind the channel, and sees that the server does not.
+  const bool has_header = message.starts_with("n,,") || message.starts_with("y,,");
+  if (!has_header || message.size() > kMessageBytesMax) return std::nullopt;
+  std::string_view rest = message.substr(3);
+  const std::string_view name = take_attribute(rest, 'n');
+  const std::string_view theirs = take_attribute(rest, 'r');
+  const bool is_text = std::ranges::all_of(theirs, [](char c) { return c > ' ' && c <= '~'; });
+  if (!is_plain_name(name) || theirs.empty() || !is_text) return std::nullopt;
+  user_ = name;
+  const access::Verifier keys = verifier_of(user_, users);
+  const std::string nonces = std::string("r=").append(theirs).append(nonce);
+  std::string answer = nonces + ",s=" + base64(keys.salt) + ",i=" + std::to_string(keys.iterations);
+  messages_ = std::string(message.substr(3)) + "," + answer;
+  expected_ = "c=" + base64({bytes_of(message), 3}) + "," + nonces;
+  return answer;
+}
+
+std::optional<std::string> ScramServer::last(std::string_view message,
+                                             const access::State& users) const {
+  const std::string front = expected_ + ",p=";
+  Key proof{};
+  if (!sent_first() || !message.starts_with(front) ||
+      !from_base64(message.substr(front.size()), proof)) {
+    return std::nullopt;
+  }
+  const access::Verifier keys = verifier_of(user_, users);
+  const std::string all = messages_ + "," + expected_;
+  const Key stored = sha256(exclusive_or(proof, hmac(keys.stored_key, all)));
+  if (CRYPTO_memcmp(stored.data(), keys.stored_key.data(), stored.size()) != 0) return std::nullopt;
+  return "v=" + base64(hmac(keys.server_key, all));
+}
+
+}  // namespace sluice::tls

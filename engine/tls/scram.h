@@ -1,0 +1,78 @@
+// A login by password: SCRAM-SHA-256 (RFC 5802, RFC 7677). The password never leaves the client.
+// It runs inside TLS, without channel binding. A password is taken byte by byte, without SASLprep.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <span>
+#include <string>
+#include <string_view>
+#include <utility>
+
+#include "wire/access_state.h"
+
+namespace sluice::tls {
+
+/// A client pays for them once, and a node never.
+inline constexpr std::uint32_t kIterations = 100'000;
+
+/// From the generator of OpenSSL.
+void fill_random(std::span<std::uint8_t> bytes);
+[[nodiscard]] std::string make_nonce();
+
+/// A password, and its keys for the salt that was used last.
+class Password {
+ public:
+  explicit Password(std::string text) : text_(std::move(text)) {}
+  [[nodiscard]] const access::Verifier& verifier(const access::Salt& salt,
+                                                 std::uint32_t iterations);
+  /// With a random salt.
+  [[nodiscard]] access::Verifier new_verifier();
+  /// Belongs to the last verifier.
+  [[nodiscard]] const access::Key& client_key() const { return client_key_; }
+
+ private:
+  std::string text_;
+  access::Verifier verifier_;
+  access::Key client_key_{};
+};
+
+class ScramClient {
+ public:
+  /// Precondition: is_plain_name(user).
+  ScramClient(const std::string& user, std::string nonce);
+  [[nodiscard]] std::string first() const { return "n,," + first_bare_; }
+  /// The answer to the server's first message. Nothing: that breaks the protocol.
+  [[nodiscard]] std::optional<std::string> last(std::string_view message, Password& password);
+  [[nodiscard]] bool sent_last() const { return !expected_.empty(); }
+  /// True if the server's last message proves that it has the verifier.
+  [[nodiscard]] bool accepts(std::string_view message) const {
+    return sent_last() && message == expected_;
+  }
+
+ private:
+  std::string nonce_, first_bare_, expected_;
+};
+
+class ScramServer {
+ public:
+  /// The answer to the client's first message. Nothing: that breaks the protocol. A name without a
+  /// password gets an answer too, always with the same salt: strangers learn no names.
+  [[nodiscard]] std::optional<std::string> first(std::string_view message,
+                                                 const access::State& users,
+                                                 std::string_view nonce);
+  [[nodiscard]] bool sent_first() const { return !messages_.empty(); }
+  /// The answer to the client's last message. Nothing: it does not prove the password that the user
+  /// has now.
+  [[nodiscard]] std::optional<std::string> last(std::string_view message,
+                                                const access::State& users) const;
+  /// As the client claims it.
+  [[nodiscard]] const std::string& user() const { return user_; }
+
+ private:
+  std::string user_;
+  std::string messages_;  // the first two, as they are signed
+  std::string expected_;  // the client's last one, without its proof
+};
+
+}  // namespace sluice::tls

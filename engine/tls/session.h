@@ -1,0 +1,76 @@
+// One side of a TLS 1.3 connection, without IO: bytes in, bytes out.
+//
+// When it is established, the other side's certificate has a chain to ca.crt and names the same
+// cluster as the own one. A server has shown a node's certificate. A client may have shown none.
+#pragma once
+
+#include <sys/uio.h>
+
+#include <cstddef>
+#include <cstdint>
+#include <memory>
+#include <optional>
+#include <span>
+#include <string>
+#include <vector>
+
+#include "engine/tls/context.h"
+
+struct ssl_st;
+
+namespace sluice::tls {
+
+enum class Side : std::uint8_t { kClient, kServer };
+
+/// The first byte of a TLS connection. No frame begins with it.
+inline constexpr std::byte kFirstByte{0x16};
+
+class Session {
+ public:
+  Session(const Context& context, Side side);
+  ~Session();
+  Session(const Session&) = delete;
+  Session& operator=(const Session&) = delete;
+
+  /// Received bytes. They stay where they are while has_input(). Precondition: !has_input().
+  void feed(std::span<const std::byte> bytes) { input_ = bytes; }
+  /// True if the session can go on without more bytes.
+  [[nodiscard]] bool has_input() const;
+
+  /// Goes on with the handshake as far as the input allows.
+  void shake_hands();
+  /// Decrypts as much as there is, and returns its size. Precondition: established().
+  [[nodiscard]] std::size_t read(std::span<std::byte> buffer);
+  /// Encrypts the front of the slices, and returns its size. Precondition: established().
+  [[nodiscard]] std::size_t write(std::span<const iovec> slices, std::size_t bytes_max);
+  /// Moves the bytes to send into `bytes`, and keeps the memory that was there.
+  void take_output(std::vector<std::byte>& bytes);
+
+  [[nodiscard]] bool established() const { return established_; }
+  /// Nothing more can be read or written.
+  [[nodiscard]] bool ended() const { return ended_; }
+  /// Why it ended, for people. Empty: the other side closed it.
+  [[nodiscard]] const std::string& problem() const { return problem_; }
+  /// Precondition: established().
+  [[nodiscard]] const std::optional<Name>& peer() const { return peer_; }
+  [[nodiscard]] std::size_t memory_bytes() const { return output_.capacity(); }
+
+ private:
+  struct Callbacks;
+
+  void write_record(std::span<const std::byte> bytes);
+  void note_failure(int result);
+
+  std::shared_ptr<const Context::Loaded> loaded_;
+  Side side_;
+  ssl_st* ssl_;
+  std::span<const std::byte> input_;
+  std::vector<std::byte> output_;
+  std::optional<Name> peer_;
+  std::string problem_;
+  std::uint64_t records_ = 0;  // that were written
+  bool established_ = false;
+  bool ended_ = false;
+};
+
+}  // namespace sluice::tls

@@ -1,0 +1,128 @@
+#include "engine/tls/stream.h"
+
+#include <algorithm>
+#include <cerrno>
+#include <utility>
+
+namespace sluice::tls {
+namespace {
+constexpr std::size_t kInBytesLeast = 4u << 10;
+/// Of one receive and of one send.
+constexpr std::size_t kBytesMax = 512u << 10;
+}  // namespace
+
+Stream::Stream(io::Io& io, io::Handle socket, const Context& context, Side side,
+               std::span<const std::byte> received)
+    : io_(&io),
+      socket_(socket),
+      session_(context, side),
+      in_(std::max(received.size(), kInBytesLeast)) {
+  std::ranges::copy(received, in_.begin());
+  session_.feed(std::span(in_).first(received.size()));
+}
+
+// --- receiving, and the handshake ----------------------------------------------------------------
+
+void Stream::recv(io::Completion& done, std::span<std::byte> buffer) {
+  done.begin();
+  receiver_ = &done;
+  buffer_ = buffer;
+  if (open_ && !session_.ended() && !session_.has_input()) return receive();
+  io_->timer(turn_, io_->now_ns());
+}
+
+void Stream::receive() {
+  // The buffer grows with the traffic, but not beyond the user's: that is small for a stranger.
+  if (in_was_full_ && 2 * in_.size() <= std::min(kBytesMax, buffer_.size())) {
+    in_.resize(2 * in_.size());
+  }
+  io_->recv(received_, socket_, in_);
+}
+
+void Stream::on_received(std::int32_t result) {
+  if (result <= 0) return end_recv(result);
+  const auto size = static_cast<std::size_t>(result);
+  in_was_full_ = size == in_.size();
+  session_.feed(std::span(in_).first(size));
+  advance();
+}
+
+void Stream::advance() {
+  if (!open_) {
+    session_.shake_hands();
+    session_.take_output(out_);  // after a failure: the alert that says why
+    out_sent_ = 0;
+    if (!out_.empty()) return send_out(flight_sent_);
+    open_ = session_.established();
+    if (open_ && sender_ != nullptr) start_send();
+  }
+  const std::size_t size = open_ ? session_.read(buffer_) : 0;
+  if (size > 0) return end_recv(static_cast<std::int32_t>(size));
+  if (session_.ended()) return end_recv(session_.problem().empty() ? 0 : -EPROTO);
+  if (session_.has_input()) return io_->timer(turn_, io_->now_ns());
+  receive();
+}
+
+void Stream::on_flight_sent(std::int32_t result) {
+  if (result <= 0) return end_recv(result);
+  out_sent_ += static_cast<std::size_t>(result);
+  if (out_sent_ < out_.size()) return send_out(flight_sent_);
+  advance();
+}
+
+void Stream::end_recv(std::int32_t result) {
+  if (result <= 0) {
+    broken_ = true;
+    if (sender_ != nullptr && !sent_.pending()) start_send();
+  }
+  std::exchange(receiver_, nullptr)->complete(result);
+}
+
+// --- sending -------------------------------------------------------------------------------------
+
+void Stream::send(io::Completion& done, std::span<const iovec> slices) {
+  done.begin();
+  sender_ = &done;
+  slices_ = slices;
+  if (open_ || broken_) start_send();
+}
+
+void Stream::start_send() {
+  if (!broken_ && out_sent_ == out_.size()) {
+    unreported_bytes_ = session_.write(slices_, kBytesMax);
+    session_.take_output(out_);
+    out_sent_ = 0;
+  }
+  // The timer's result of 0 is a failed send.
+  if (broken_ || session_.ended()) return io_->timer(sent_, io_->now_ns());
+  send_out(sent_);
+}
+
+void Stream::send_out(io::Completion& completion) {
+  out_slice_ = {out_.data() + out_sent_, out_.size() - out_sent_};
+  io_->send(completion, socket_, {&out_slice_, 1});
+}
+
+void Stream::cancel_send() {
+  cancelled_ = true;
+  io_->cancel(sent_);
+}
+
+void Stream::on_sent(std::int32_t result) {
+  const bool cancelled = std::exchange(cancelled_, false);
+  if (result <= 0 && result != -ECANCELED) return end_send(result == 0 ? -EPIPE : result);
+  const auto size = static_cast<std::size_t>(std::max(result, 0));
+  out_sent_ += size;
+  // The user sees a slow link move. Its last byte is held back until all is sent: it calls again.
+  std::size_t reported = unreported_bytes_;
+  if (out_sent_ < out_.size() && !cancelled && reported > 0)
+    reported = std::min(size, reported - 1);
+  unreported_bytes_ -= reported;
+  if (reported > 0) return end_send(static_cast<std::int32_t>(reported));
+  if (cancelled) return end_send(-ECANCELED);
+  start_send();
+}
+
+void Stream::end_send(std::int32_t result) { std::exchange(sender_, nullptr)->complete(result); }
+
+}  // namespace sluice::tls

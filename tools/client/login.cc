@@ -1,0 +1,81 @@
+#include "tools/client/login.h"
+
+#include <fmt/format.h>
+
+#include <array>
+#include <cstdlib>
+#include <filesystem>
+#include <fstream>
+#include <map>
+#include <mutex>
+
+#include "tools/cli/errors.h"
+
+namespace sluice::tools {
+
+void LoginOptions::declare(OptionSet& options, const std::string& prefix) {
+  reads_environment_ = prefix.empty();
+  const auto help = [&](const char* text, const char* variable) {
+    return reads_environment_ ? fmt::format("{} (default: ${})", text, variable) : text;
+  };
+  options.text(prefix + "tls-dir", tls_dir, "DIR",
+               help("use TLS: a directory with the cluster's ca.crt, and with the user's tls.crt "
+                    "and tls.key unless it has a password",
+                    "SLUICE_TLS_DIR"));
+  options.text(prefix + "user", user, "NAME",
+               help("log in with a password, as this user", "SLUICE_USER"));
+  options.text(prefix + "password-file", password_file, "FILE",
+               help("its first line is the password", "SLUICE_PASSWORD_FILE"));
+}
+
+LoginOptions LoginOptions::with_defaults() const {
+  LoginOptions all = *this;
+  const auto fill = [&](std::string& value, const char* variable) {
+    const char* const found = reads_environment_ ? std::getenv(variable) : nullptr;
+    if (value.empty() && found != nullptr) value = found;
+  };
+  fill(all.tls_dir, "SLUICE_TLS_DIR");
+  fill(all.user, "SLUICE_USER");
+  fill(all.password_file, "SLUICE_PASSWORD_FILE");
+  return all;
+}
+
+client::Credentials LoginOptions::credentials() const {
+  const LoginOptions all = with_defaults();
+  return {all.tls_dir, all.user, all.password_file.empty() ? "" : read_password(all.password_file)};
+}
+
+std::vector<std::string> LoginOptions::arguments() const {
+  const LoginOptions all = with_defaults();
+  const auto absolute = [](const std::string& path) {
+    return std::filesystem::absolute(path).string();
+  };
+  std::vector<std::string> words;
+  if (!all.tls_dir.empty()) words.push_back("--tls-dir=" + absolute(all.tls_dir));
+  if (!all.user.empty()) words.push_back("--user=" + all.user);
+  if (!all.password_file.empty()) words.push_back("--password-file=" + absolute(all.password_file));
+  return words;
+}
+
+std::string read_password(const std::string& path) {
+  constexpr std::size_t kBytesMax = 1024;
+  static std::mutex mutex;
+  static std::map<std::string, std::string> known;
+  const std::lock_guard lock(mutex);
+  std::string& password = known[path];
+  if (!password.empty()) return password;
+  std::ifstream file(path);
+  if (!file) throw UsageError(fmt::format("cannot read {}: {}", path, std::strerror(errno)));
+  std::array<char, kBytesMax + 1> line{};
+  if (file.getline(line.data(), line.size())) {
+    password.assign(line.data(), static_cast<std::size_t>(file.gcount()) - (file.eof() ? 0 : 1));
+  }
+  if (password.ends_with('\r')) password.pop_back();
+  if (password.empty()) {
+    throw UsageError(
+        fmt::format("the first line of {} must be a password of 1 to {} bytes", path, kBytesMax));
+  }
+  return password;
+}
+
+}  // namespace sluice::tools

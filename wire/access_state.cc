@@ -1,0 +1,183 @@
+#include "wire/access_state.h"
+
+#include <flatbuffers/flatbuffers.h>
+
+#include <algorithm>
+#include <cstring>
+#include <functional>
+
+#include "wire/access_generated.h"
+#include "wire/certificate_name.h"
+
+namespace sluice::access {
+namespace {
+
+using Builder = flatbuffers::FlatBufferBuilder;
+constexpr std::size_t kVerifierBytes = sizeof(Salt) + 2 * sizeof(Key);
+
+auto put(Builder& out, const User& user, bool with_secrets) {
+  std::vector<wire::AccessGrant> grants;
+  for (const Grant& grant : user.grants) grants.emplace_back(grant.first, grant.last, grant.rights);
+  const Verifier& from = user.verifier;
+  std::array<std::uint8_t, kVerifierBytes> keys{};
+  auto* next = std::ranges::copy(from.salt, keys.data()).out;
+  next = std::ranges::copy(from.stored_key, next).out;
+  std::ranges::copy(from.server_key, next);
+  const auto name = out.CreateString(user.name);
+  const auto list = grants.empty() ? 0 : out.CreateVectorOfStructs(grants);
+  const auto verifier =
+      with_secrets && from.iterations != 0 ? out.CreateVector(keys.data(), keys.size()) : 0;
+  return wire::CreateAccessUser(out, name, list, user.limits.bytes_per_s,
+                                user.limits.requests_per_s, user.limits.connections,
+                                from.iterations, verifier);
+}
+
+auto put(Builder& out, const State& state, bool with_secrets) {
+  std::vector<flatbuffers::Offset<wire::AccessUser>> users;
+  for (const User& user : state.users) users.push_back(put(out, user, with_secrets));
+  const auto list = out.CreateVector(users);
+  const auto tokens = with_secrets && !state.tokens.empty() ? out.CreateVector(state.tokens) : 0;
+  const auto secret = with_secrets ? out.CreateVector(state.secret.data(), sizeof(Key)) : 0;
+  const AccessMark& mark = state.mark;
+  return wire::CreateAccessState(out, mark.revision, mark.term, mark.attempt, mark.origin,
+                                 static_cast<std::uint8_t>(mark.mode), list, tokens, secret);
+}
+
+std::vector<std::byte> finish(Builder& out, auto root) {
+  out.Finish(root);
+  const auto bytes = std::as_bytes(std::span(out.GetBufferPointer(), out.GetSize()));
+  return {bytes.begin(), bytes.end()};
+}
+
+bool take(const wire::AccessUser& from, Verifier& verifier) {
+  verifier.iterations = from.iterations();
+  if (from.iterations() == 0) return from.keys() == nullptr;
+  if (from.iterations() < kIterationsLeast || from.iterations() > kIterationsMax) return false;
+  if (from.keys() == nullptr) return true;
+  if (from.keys()->size() != kVerifierBytes) return false;
+  const std::uint8_t* const bytes = from.keys()->data();
+  std::memcpy(verifier.salt.data(), bytes, sizeof(Salt));
+  std::memcpy(verifier.stored_key.data(), bytes + sizeof(Salt), sizeof(Key));
+  std::memcpy(verifier.server_key.data(), bytes + sizeof(Salt) + sizeof(Key), sizeof(Key));
+  return true;
+}
+
+bool take(const wire::AccessUser& from, User& user) {
+  if (from.name() == nullptr || !is_plain_name(from.name()->string_view())) return false;
+  user.name = from.name()->str();
+  user.limits = {from.bytes_per_s(), from.requests_per_s(), from.connections()};
+  if (from.grants() != nullptr) {
+    if (from.grants()->size() > kGrantsMax) return false;
+    for (const wire::AccessGrant* grant : *from.grants()) {
+      const bool has_rights = grant->rights() != 0 && grant->rights() <= Grant::kAnyRight;
+      if (!has_rights || grant->first() > grant->last()) return false;
+      user.grants.push_back({grant->rights(), grant->first(), grant->last()});
+    }
+  }
+  return take(from, user.verifier);
+}
+
+bool take_users(const wire::AccessState& from, std::vector<User>& users) {
+  if (from.users() == nullptr) return true;
+  if (from.users()->size() > kUsersMax) return false;
+  const auto overlap = [](const Grant& one, const Grant& next) { return one.last >= next.first; };
+  std::size_t grants = 0;
+  for (const wire::AccessUser* each : *from.users()) {
+    User& user = users.emplace_back();
+    if (!take(*each, user)) return false;
+    grants += user.grants.size();
+    if (grants > kGrantsMax) return false;
+    if (std::ranges::adjacent_find(user.grants, overlap) != user.grants.end()) return false;
+  }
+  return std::ranges::adjacent_find(users, std::greater_equal(), &User::name) == users.end();
+}
+
+bool take(const wire::AccessState& from, State& state) {
+  state.mark = {from.revision(), from.term(), from.attempt(), from.origin(),
+                static_cast<AccessMode>(from.mode())};
+  if (const auto* tokens = from.tokens(); tokens != nullptr && tokens->size() > 0) {
+    if (tokens->size() > kTokensMax) return false;
+    state.tokens.resize(tokens->size());
+    // The verifier does not check that they are aligned to 8.
+    std::memcpy(state.tokens.data(), tokens->Data(), tokens->size() * sizeof(std::uint64_t));
+  }
+  if (from.secret() != nullptr) {
+    if (from.secret()->size() != sizeof(Key)) return false;
+    std::memcpy(state.secret.data(), from.secret()->data(), sizeof(Key));
+  }
+  return state.mark.makes_sense() && take_users(from, state.users);
+}
+
+bool take(const wire::AccessChange& from, Change& change) {
+  change.kind = static_cast<AccessChangeKind>(from.kind());
+  change.token = from.token();
+  if (change.token == 0) return false;
+  if (change.kind == AccessChangeKind::kMode) {
+    change.mode = static_cast<AccessMode>(from.mode());
+    return change.mode >= AccessMode::kOpen && change.mode <= AccessMode::kSecure;
+  }
+  return change.kind > AccessChangeKind::kMode && change.kind <= AccessChangeKind::kPassword &&
+         from.user() != nullptr && take(*from.user(), change.user) &&
+         (from.user()->iterations() == 0 || from.user()->keys() != nullptr);
+}
+
+bool take(const wire::AccessCopy& from, Copy& copy) {
+  copy.marks_only = from.marks_only();
+  return from.current() != nullptr && take(*from.current(), copy.current) &&
+         (from.offer() == nullptr || take(*from.offer(), copy.offer));
+}
+
+template <class Table, class Value>
+Result<Value> decode(std::span<const std::byte> bytes) {
+  std::vector<std::uint64_t> aligned(bytes.size() / 8 + 1);
+  if (!bytes.empty()) std::memcpy(aligned.data(), bytes.data(), bytes.size());
+  const auto* const begin = reinterpret_cast<const std::uint8_t*>(aligned.data());
+  flatbuffers::Verifier verifier(begin, bytes.size(), /*max_depth=*/8, 4 * kUsersMax);
+  Value value;
+  if (!verifier.VerifyBuffer<Table>(nullptr) || !take(*flatbuffers::GetRoot<Table>(begin), value)) {
+    return fail(Errc::kBadContent);
+  }
+  return value;
+}
+
+}  // namespace
+
+const User* State::find(std::string_view name) const {
+  const auto at = std::ranges::lower_bound(users, name, std::less(), &User::name);
+  return at != users.end() && at->name == name ? &*at : nullptr;
+}
+
+std::vector<std::byte> encode(const Change& change) {
+  Builder out;
+  const auto user =
+      change.kind == AccessChangeKind::kMode ? 0 : put(out, change.user, /*with_secrets=*/true);
+  return finish(out,
+                wire::CreateAccessChange(out, static_cast<std::uint8_t>(change.kind), change.token,
+                                         static_cast<std::uint8_t>(change.mode), user));
+}
+
+std::vector<std::byte> encode(const Copy& copy) {
+  Builder out;
+  const auto current = put(out, copy.current, !copy.marks_only);
+  const auto offer = copy.offer.mark.revision == 0 ? 0 : put(out, copy.offer, !copy.marks_only);
+  return finish(out, wire::CreateAccessCopy(out, current, offer, copy.marks_only));
+}
+
+std::vector<std::byte> encode_for_client(const State& state) {
+  Builder out;
+  return finish(out, put(out, state, /*with_secrets=*/false));
+}
+
+Result<Change> decode_change(std::span<const std::byte> bytes) {
+  return decode<wire::AccessChange, Change>(bytes);
+}
+
+Result<Copy> decode_copy(std::span<const std::byte> bytes) {
+  return decode<wire::AccessCopy, Copy>(bytes);
+}
+
+Result<State> decode_state(std::span<const std::byte> bytes) {
+  return decode<wire::AccessState, State>(bytes);
+}
+
+}  // namespace sluice::access
