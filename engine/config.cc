@@ -85,7 +85,8 @@ std::string problem_of_peers(const Config& config) {
 std::string problem_of_sizes(const Config& config) {
   const std::uint64_t batch = config.batch_bytes_max;
   for (const std::string& line : {
-           outside("groups", config.groups, 0, 65'536),
+           outside("groups", config.groups, 0,
+                   config.catalogue.empty() ? kGroupsMax : kGroupNumbersMax),
            outside("shards", config.shards, 0, 64),
            outside("batch_bytes_max", batch, 4096, 16u << 20),
            outside("segment_bytes", config.segment_bytes, 1u << 20, 2ull << 30),
@@ -104,7 +105,8 @@ std::string problem_of_sizes(const Config& config) {
            outside("busy_poll_us", config.busy_poll_us, 0, 1'000),
        })
     if (!line.empty()) return line;
-  if (config.shards != 0) {
+  // For a node that joins, `groups` includes the deleted ones.
+  if (config.shards != 0 && config.catalogue.empty()) {
     if (std::string line = groups_problem(config.groups, config.shards); !line.empty()) return line;
   }
   if (batch % 8 != 0) return "batch_bytes_max must be a multiple of 8";

@@ -57,6 +57,8 @@ struct PeerAddress {
 /// Largest number of groups on one thread. The status reply must have room for all of them
 /// (wire::kEnvelopeBytesMax).
 inline constexpr std::uint32_t kGroupsPerShardMax = 16'384;
+/// Groups of a cluster, without the deleted ones.
+inline constexpr std::uint32_t kGroupsMax = 65'536;
 
 /// Returns an empty string if `shards` threads can have this number of groups, otherwise one line
 /// with the numbers that fit.

@@ -3,6 +3,7 @@
 #include <cstring>
 
 #include "segments/chunk_builder.h"
+#include "segments/deleted_page.h"
 #include "wire/batch.h"
 #include "wire/checksum.h"
 
@@ -67,6 +68,10 @@ bool record_is_right(const Options& options, const RecordDescriptor& descriptor,
       return own_record_is_right(descriptor, bytes);
     case RecordKind::kPeer:
       return bytes.size() == sizeof(PeerRecord) && descriptor.group() == 0 &&
+             own_record_is_right(descriptor, bytes);
+    case RecordKind::kDeleted:
+      return bytes.size() == DeletedPage::kBytes &&
+             descriptor.group() % DeletedPage::kGroups == 0 &&
              own_record_is_right(descriptor, bytes);
     case RecordKind::kStub:
       return bytes.size() == sizeof(StubRecord) && descriptor.group() == 0 &&

@@ -1,6 +1,7 @@
 #include "segments/replay.h"
 
 #include <algorithm>
+#include <cstring>
 #include <string>
 #include <utility>
 
@@ -239,6 +240,7 @@ void Replay::apply(const Fact& fact, const Location& at, std::uint64_t stamp_ns,
       break;
     case RecordKind::kPeer:
     case RecordKind::kStub:
+    case RecordKind::kDeleted:
       SLUICE_CHECK(false);  // of no group
       break;
   }
@@ -285,6 +287,10 @@ void Replay::replay(const Verdict::Live& live, Segment segment,
     if (fact.kind == RecordKind::kPeer) {
       const auto peer = peer_directory_of({fact.kind, fact.group, at, bytes});
       peers_[peer.node] = {peer.directory, peer.version, at};
+    } else if (fact.kind == RecordKind::kDeleted) {
+      DeletedPage& page = deleted_[fact.group];
+      std::memcpy(page.bits.data(), bytes.data(), DeletedPage::kBytes);
+      page.at = at;
     } else {
       const std::uint64_t stamp_ns = stamp != segment.stamps.end() ? stamp->ns : 0;
       apply(fact, at, stamp_ns, std::move(bytes), building[fact.group]);
@@ -333,6 +339,9 @@ std::expected<std::map<GroupId, GroupState>, std::vector<Damage>> Replay::finish
   std::map<GroupId, GroupState> groups;
   std::vector<Damage> damage;
   for (auto& [id, group] : building) {
+    // Any part of its records may be gone.
+    const auto page = deleted_.find(DeletedPage::first_of(id));
+    if (page != deleted_.end() && page->second.has(id)) continue;
     if (!group.finish()) {
       damage.push_back({"group " + std::to_string(id.value()) +
                         ": its batches do not form one chain from index " +
@@ -349,6 +358,7 @@ std::expected<std::map<GroupId, GroupState>, std::vector<Damage>> Replay::finish
   }
   if (!damage.empty()) return std::unexpected(std::move(damage));
   for (const auto& [node, peer] : peers_) count_in(verdict, peer.at, RecordKind::kPeer);
+  for (const auto& [first, page] : deleted_) count_in(verdict, page.at, RecordKind::kDeleted);
   return groups;
 }
 

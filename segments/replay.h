@@ -15,6 +15,7 @@
 #include <optional>
 #include <vector>
 
+#include "segments/deleted_page.h"
 #include "segments/group_index.h"
 #include "segments/record.h"
 #include "segments/recovery.h"
@@ -80,6 +81,8 @@ class Replay {
   /// After finish(): the newest record of each peer. Its directory may be read from a chunk that is
   /// not durable yet, like all that finish() returns.
   [[nodiscard]] const std::map<NodeId, PeerState>& peers() const { return peers_; }
+  /// After finish(), which leaves these groups out. By the first group of each page.
+  [[nodiscard]] const std::map<GroupId, DeletedPage>& deleted() const { return deleted_; }
 
  private:
   /// One record. The fields below `chunk` are of batches alone.
@@ -130,6 +133,7 @@ class Replay {
   std::map<Epoch, Segment> segments_;
   Epoch adding_;  // to the segment of this epoch
   std::map<NodeId, PeerState> peers_;
+  std::map<GroupId, DeletedPage> deleted_;
 };
 
 }  // namespace sluice::segments

@@ -186,6 +186,10 @@ Result<Location> SegmentLog::append_peer(const PeerDirectory& peer) {
   return location;
 }
 
+Result<Location> SegmentLog::append_deleted(GroupId first, const DeletedPage& page) {
+  return append_own(first, RecordKind::kDeleted, std::as_bytes(std::span(page.bits)));
+}
+
 ChunkWrite SegmentLog::close_chunk() {
   SLUICE_CHECK(chunk_open_);
   chunk_open_ = false;

@@ -27,6 +27,7 @@
 #include <vector>
 
 #include "segments/chunk_builder.h"
+#include "segments/deleted_page.h"
 #include "segments/group_index.h"
 #include "segments/manifest.h"
 #include "segments/record.h"
@@ -164,6 +165,7 @@ class SegmentLog {
   [[nodiscard]] Result<Location> append_log_start(GroupId group, const TrimPoint& point);
   [[nodiscard]] Result<Location> append_producers(GroupId group, std::span<const std::byte> bytes);
   [[nodiscard]] Result<Location> append_peer(const PeerDirectory& peer);
+  [[nodiscard]] Result<Location> append_deleted(GroupId first, const DeletedPage& page);
 
   [[nodiscard]] bool chunk_empty() const;         // of the open chunk: no record yet
   [[nodiscard]] std::size_t chunk_bytes() const;  // of the open chunk, as it would be written now

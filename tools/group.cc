@@ -58,7 +58,7 @@ class GroupCommand : public Command, private client::Events {
  private:
   [[nodiscard]] GroupId group(std::string_view example) const {
     const auto number = parse_number(group_);
-    if (!number || *number > 65'535)
+    if (!number || *number >= kGroupNumbersMax)
       throw UsageError(fmt::format("which group? For example: sluice group {}", example));
     return GroupId(static_cast<std::uint32_t>(*number));
   }

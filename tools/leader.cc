@@ -35,7 +35,7 @@ class Leader : public Command, private client::Events {
     cluster_.declare_for_changes(options);
     cluster_.from_operator = true;
     cluster_.declare_timeout(options);
-    options.number("group", group_, {0, 65'535},
+    options.number("group", group_, {0, kGroupNumbersMax - 1},
                    "hand over this group only (default: give --from instead)");
     options.number(
         "from", from_, {1, 0xFFFF'FFFF},
@@ -72,7 +72,7 @@ class Leader : public Command, private client::Events {
       throw Failure(fmt::format("node {} cannot be reached{}", from_, all.refusal));
     std::vector<GroupId> groups;
     for (const client::GroupState& group : node->groups)
-      if (is_leader(group)) groups.push_back(group.group);
+      if (is_leader(group) && !group.deleted) groups.push_back(group.group);
     return groups;
   }
 

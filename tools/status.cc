@@ -97,10 +97,8 @@ class StatusCommand : public Command {
 
   static void print_formats(const AllNodes& all) {
     const Formats formats = formats_of(all);
+    if (!formats.begun.empty()) return fmt::print(stderr, "formats: {}\n", formats.begun);
     if (formats.missing() == 0 || !formats.obstacle.empty()) return;
-    if (std::ranges::any_of(
-            all.nodes, [&](const auto& node) { return node.raised_features == formats.offered; }))
-      return;  // under way
     fmt::print(stderr, "formats: 'sluice upgrade' can activate {} (active: {})\n",
                features_text(formats.missing()), features_text(formats.active));
   }

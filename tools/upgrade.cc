@@ -41,6 +41,7 @@ class UpgradeCommand : public Command {
       fmt::print("nothing to do. Active: {}\n", features_text(formats.active));
       return kExitOk;
     }
+    if (!formats.begun.empty()) fmt::print("{}\n", formats.begun);
     if (!formats.obstacle.empty()) throw Failure(formats.obstacle);
     if (check_) {
       fmt::print("active: {}\npossible: {}\n", features_text(formats.active),

@@ -83,6 +83,9 @@ struct DirectoryId {
   constexpr auto operator<=>(const DirectoryId&) const = default;
 };
 
+/// Groups that a cluster can create in its life. A number is never used again.
+inline constexpr std::uint32_t kGroupNumbersMax = 1u << 22;
+
 }  // namespace sluice
 
 template <class Tag, class Rep>

@@ -56,6 +56,15 @@ class Ring {
     back() = T{};
     if (--count_ == 0) head_ = 0;
   }
+  /// The others keep their order.
+  template <class F>
+  void erase_if(F&& goes) {
+    std::size_t kept = 0;
+    for (std::size_t i = 0; i < count_; ++i) {
+      if (!goes((*this)[i])) std::swap((*this)[kept++], (*this)[i]);
+    }
+    while (count_ > kept) pop_back();
+  }
   void clear() {
     while (count_ > 0) pop_back();
     head_ = 0;

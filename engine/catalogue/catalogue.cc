@@ -146,18 +146,41 @@ void forget_first_voters(Catalogue& catalogue, std::uint32_t configured) {
   ranges.erase(same.begin(), same.end());
 }
 
+/// Why a cluster that has used the numbers below `used` cannot create the groups; empty if it can.
+std::string too_many_groups(std::uint32_t used, const Change& change) {
+  const std::uint64_t end = std::uint64_t{used} + change.groups;
+  std::uint64_t all = 0, most = 0;
+  for (std::uint32_t shard = 0; shard < change.shards; ++shard) {
+    std::uint64_t here = (end + change.shards - 1 - shard) / change.shards;
+    if (shard < change.groups_forgotten.size())
+      here -= std::min<std::uint64_t>(here, change.groups_forgotten[shard]);
+    all += here;
+    most = std::max(most, here);
+  }
+  const std::uint32_t groups_max = std::min(kGroupsMax, change.shards * kGroupsPerShardMax);
+  if (all > groups_max) {
+    return "the cluster has " + std::to_string(all - change.groups) + " groups, and takes " +
+           std::to_string(groups_max) + " with so many shards" +
+           (change.groups_forgotten.empty() ? ". Deleted groups count until 'sluice upgrade'" : "");
+  }
+  if (most > kGroupsPerShardMax) {
+    return "one shard would have " + std::to_string(most) + " groups, and takes " +
+           std::to_string(kGroupsPerShardMax) + ": group g is on shard g mod " +
+           std::to_string(change.shards);
+  }
+  if (end <= kGroupNumbersMax) return {};
+  return "the cluster has created " + std::to_string(used) + " groups, and has numbers for " +
+         std::to_string(kGroupNumbersMax);
+}
+
 std::expected<Changed, std::string> add_groups(const Catalogue& now, const Change& change) {
   constexpr std::size_t kRangesMax = 16;
-  const std::uint32_t groups_max = std::min(65'536u, change.shards * kGroupsPerShardMax);
   Changed changed{now, kNoNode};
   if (change.token != 0 && change.token == now.groups_token) return changed;
   Catalogue& next = changed.catalogue;
   const std::uint32_t first = now.groups != 0 ? now.groups : change.groups_now;
   if (change.groups == 0) return refuse("say how many groups to add");
-  if (first > groups_max || change.groups > groups_max - first) {
-    return refuse("the cluster has " + std::to_string(first) + " groups, and takes " +
-                  std::to_string(groups_max) + " with so many shards");
-  }
+  if (auto why = too_many_groups(first, change); !why.empty()) return refuse(std::move(why));
   if (next.ranges.size() >= kRangesMax) forget_first_voters(next, change.groups_configured);
   next.groups = first + change.groups;
   next.groups_token = change.token;

@@ -91,8 +91,9 @@ struct Change {
   std::uint32_t groups = 0;  // kAddGroups: how many
   std::uint32_t shards = 1;  // kAddGroups: of each node
   // kAddGroups, of the node that applies it:
-  std::uint32_t groups_now = 0;         // if the catalogue has none
-  std::uint32_t groups_configured = 0;  // the groups below have a committed configuration
+  std::uint32_t groups_now = 0;                   // if the catalogue has none
+  std::uint32_t groups_configured = 0;            // the groups below have a committed configuration
+  std::vector<std::uint32_t> groups_forgotten{};  // by shard; empty: none
 };
 
 struct Changed {

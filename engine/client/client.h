@@ -177,7 +177,7 @@ struct GroupState {
   bool members_settled = false;
   NodeId waits_for{};    // the node that must first copy the log for this change; kNoNode: none
   bool at_rest = false;  // the group has no traffic, and the node sends no heartbeats for it
-  bool deleted = false;
+  bool deleted = false;  // the other fields then mean nothing
   std::uint64_t size_bytes = 0;  // of the log on this node, rounded up to KiB
   Retention retention{};
 };
@@ -252,6 +252,7 @@ struct NodeStatus {
   /// that its data directory needs, and those that are in use.
   std::uint64_t features = 0, raised_features = 0, active_features = 0;
   AccessStatus access{};
+  std::uint32_t listed_below = 0;  // a group below this number that is not in `groups` is deleted
 };
 
 struct TrimOutcome {

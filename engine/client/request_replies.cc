@@ -283,8 +283,11 @@ bool Requests::on_status_reply(Connection& connection, const FrameView& frame) {
                                   peer->refusal() ? peer->refusal()->str() : std::string()});
     }
   }
+  const bool is_first = !std::exchange(job.answered, true);  // shards answer in any order
+  if (is_first) job.status.listed_below = reply.listed_below();
+  job.status.listed_below = std::min(job.status.listed_below, reply.listed_below());
   const std::uint64_t revision = reply.members_revision();
-  if (request->shard == ShardId(0)) job.status.members_revision = revision;
+  if (is_first) job.status.members_revision = revision;
   job.status.members_revision = std::min(job.status.members_revision, revision);
   if (reply.groups()) {
     for (flatbuffers::uoffset_t i = 0; i < reply.groups()->size(); ++i) {

@@ -306,10 +306,10 @@ void Requests::encode(Request& request, SendBuffer& out) {
     case Request::Kind::kMembers: {
       const MembersOptions& members = request.members;
       const auto address = envelope.CreateString(members.address);
-      envelope.Finish(wire::CreateClientMembers(
-          envelope, request.id, static_cast<wire::MemberChange>(members.change),
-          members.node.value(), members.by.value(), address, members.token, members.groups,
-          members.change == MembersOptions::Change::kJoin ? kFeatures : 0));
+      envelope.Finish(wire::CreateClientMembers(envelope, request.id,
+                                                static_cast<wire::MemberChange>(members.change),
+                                                members.node.value(), members.by.value(), address,
+                                                members.token, members.groups, kFeatures));
       out.add_frame(FrameKind::kClientMembers);
       return;
     }

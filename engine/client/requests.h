@@ -27,6 +27,7 @@ struct StatusJob {
   NodeId node;
   bool split = false;            // a question to each shard was made
   std::uint32_t parts_open = 0;  // questions without an answer
+  bool answered = false;         // by any shard
   NodeStatus status;
 };
 inline constexpr std::size_t kAnyAddress = ~std::size_t{0};

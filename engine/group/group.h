@@ -70,6 +70,7 @@ struct Group {
   bool hard_state_due = false;     // changed, not yet in a chunk
   bool leader_awaited = false;     // requests stay in their sockets until it is known who leads
   bool deleted = false;            // for good: clients find no such group
+  bool leaves = false;             // the object is about to be destroyed (Groups::mark_leaving())
   bool due = false;                // in Groups::due_
   std::uint32_t links_wanted = 0;  // bit per peer: something may have to be sent
 

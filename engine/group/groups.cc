@@ -31,10 +31,14 @@ void Groups::add(std::unique_ptr<Group> group) {
   if (active_version_ >= 2) allow_version_2(*group);
   note_awake(*group);
   group->position = static_cast<std::uint32_t>(groups_.size());
+  has_gaps_ |= group->id.value() / shards_ != group->position;
+  made_below_ = group->id.value() + shards_;
+  ids_.push_back(group->id);
   groups_.push_back(std::move(group));
 }
 
 Group* Groups::find(GroupId id) {
+  if (has_gaps_) return find_between_gaps(id);
   if (id.value() % shards_ != shard_.value()) return nullptr;
   const std::size_t position = id.value() / shards_;
   return position < groups_.size() ? groups_[position].get() : nullptr;
@@ -211,7 +215,7 @@ bool Groups::move_states(const std::function<bool(const segments::Location&)>& m
     const bool trim_moves = moves(group.trim_at) || std::ranges::any_of(group.producers_at, moves);
     if (trim_moves && !rewrite_trim(group)) return false;
   }
-  return true;
+  return deleted_.move_records(moves);
 }
 
 void Groups::on_chunks_stable(ChunkSeq stable, ChunkSeq durable) {

@@ -10,6 +10,7 @@
 #include <utility>
 #include <vector>
 
+#include "engine/group/deleted_groups.h"
 #include "engine/group/group.h"
 #include "engine/group/remembered.h"
 #include "engine/io/io.h"
@@ -63,10 +64,36 @@ class Groups {
   void set_active_version(std::uint8_t version);
   [[nodiscard]] std::uint8_t active_version() const { return active_version_; }
 
-  /// In ascending order of id, without gaps.
+  /// The group that add() takes next: the next number of this shard without a written bit.
+  [[nodiscard]] GroupId next_id();
   void add(std::unique_ptr<Group> group);
+  /// The numbers of this shard below it are in all(), or deleted.
+  [[nodiscard]] std::uint32_t made_below() const { return made_below_; }
+  /// The cluster has the numbers below `count`. Clients of those that are not made yet are sent to
+  /// other nodes.
+  void expect(std::uint32_t count) { expected_below_ = count; }
 
-  /// nullptr: not a group of this shard.
+  [[nodiscard]] DeletedGroups& deleted() { return deleted_; }
+  [[nodiscard]] const DeletedGroups& deleted() const { return deleted_; }
+  [[nodiscard]] bool is_deleted(GroupId id) const { return deleted_.has(id); }
+  /// Writes the new bits of deleted(), and sets Group::leaves. If true, everybody gives up the
+  /// pointers to such groups at once, and then erase_leaving() destroys them.
+  [[nodiscard]] bool mark_leaving();
+  /// Before erase_leaving(), for an array by Group::position.
+  template <class T>
+  void erase_leaving_of(std::vector<T>& by_position) const {
+    std::size_t kept = 0;
+    for (std::size_t i = 0; i < by_position.size(); ++i) {
+      if (groups_[i]->leaves) continue;
+      if (kept != i) by_position[kept] = std::move(by_position[i]);
+      ++kept;
+    }
+    by_position.resize(kept);
+    if (kept < by_position.capacity() / 4) by_position.shrink_to_fit();
+  }
+  void erase_leaving();
+
+  /// nullptr: not a group of this shard, or a deleted one that is forgotten.
   [[nodiscard]] Group* find(GroupId id);
   /// For clients. nullptr: not a group of this shard, or a deleted one, or nobody is served.
   [[nodiscard]] Group* find_log(GroupId id) {
@@ -78,8 +105,9 @@ class Groups {
   /// missed new groups: until it has heard of the others, it sends clients to them.
   [[nodiscard]] Errc why_missing(GroupId id) {
     if (!open_) return Errc::kNotLeader;
-    const bool perhaps_new =
-        !all_known_ && find(id) == nullptr && id.value() % shards_ == shard_.value();
+    const bool perhaps_new = (!all_known_ || id.value() < expected_below_) &&
+                             id.value() >= made_below_ && !is_deleted(id) &&
+                             id.value() % shards_ == shard_.value();
     return perhaps_new ? Errc::kNotLeader : Errc::kUnknownGroup;
   }
   void set_all_known(bool all_known) { all_known_ = all_known; }
@@ -205,6 +233,8 @@ class Groups {
   [[nodiscard]] Proposed propose_entry(Group& group, BatchKind kind,
                                        std::span<const std::byte> entry);
   void set_due(Group& group);
+  [[nodiscard]] Group* find_between_gaps(GroupId id);
+  void release_records(const Group& group);
 
   /// Trims the log to `first` or a little before, since batches go whole. Writes down where it
   /// begins, with a snapshot of the producers below, and releases the batches. Without room now the
@@ -238,6 +268,12 @@ class Groups {
   std::uint32_t shards_;
   storage::GroupCommit& commit_;
   std::vector<std::unique_ptr<Group>> groups_;
+  std::vector<GroupId> ids_;  // of groups_: a search touches no group
+  bool has_gaps_ = false;     // the position of a group does not follow from its number
+  std::uint32_t made_below_ = shard_.value();
+  std::uint32_t expected_below_ = 0;
+  DeletedGroups deleted_{commit_};
+  std::uint32_t forgotten_ = 0;  // deleted_.count() at the last mark_leaving()
   std::vector<Group*> dirty_;
   std::vector<Group*> awake_;
   Ring<Group*> due_;                                    // groups that wait for room

@@ -266,6 +266,7 @@ std::expected<Recovered, std::string> recover(io::Io& io, const std::string& dir
     state.batches = {};  // their memory goes before the next group needs some
   }
   recovered.peers = replay.peers();
+  recovered.deleted = replay.deleted();
   recovered.end = std::move(verdict->end);
   recovered.torn_tail = verdict->torn_tail;
   return recovered;

@@ -55,6 +55,7 @@ struct Recovered {
   segments::StreamEnd end;
   std::map<GroupId, RecoveredGroup> groups;     // those that the log speaks of
   std::map<NodeId, segments::PeerState> peers;  // those that were met
+  std::map<GroupId, segments::DeletedPage> deleted;
   bool torn_tail = false;
   std::uint32_t batch_bytes_max = 0;  // of the largest batch in a log
   bool direct = true;                 // storage::DiskTraits::direct

@@ -187,6 +187,17 @@ std::string rewrite_trim(Group& group, Epoch from, RecordReader& reader,
   return {};
 }
 
+std::string rewrite_deleted(DeletedGroups& deleted, Epoch from, storage::GroupCommit& commit,
+                            const RunLoop& run) {
+  for (const auto& entry : deleted.pages()) {
+    const Location& own = entry.second.at;
+    if (own.epoch < from) continue;
+    if (auto why = wait_for_room(commit, own.size_bytes, run); !why.empty()) return why;
+    SLUICE_CHECK(deleted.move_records([&](const Location& at) { return &at == &own; }));
+  }
+  return {};
+}
+
 }  // namespace
 
 std::string wait_for_room(storage::GroupCommit& commit, std::size_t size_bytes,
@@ -220,6 +231,7 @@ std::string rewrite_groups(io::Io& io, const std::string& directory, bool direct
       if (!why.empty()) return why;
     }
   }
+  if (auto why = rewrite_deleted(groups.deleted(), from, commit, run); !why.empty()) return why;
   std::vector<Move> batches = batches_from(groups, from);
   if (auto why = read_ahead(batches, reader); !why.empty()) return why;
   // Those of a log that cut stay in its order. As a rule that is the order of their places.

@@ -65,6 +65,7 @@ void Groups::apply_trims(Group& group) {
 /// Also what leaders append for themselves later. A member that lacks it is told where the log
 /// begins.
 void Groups::give_up(Group& group) {
+  deleted_.add(group.id);
   const Index committed = group.raft.commit_index();
   if (group.index.first_index() > committed) return;
   group.producers = group.producers.empty_copy();

@@ -154,6 +154,7 @@ void CatchUpReader::on_read(storage::ReadWindow&, int error) {
   // Out of descriptors or memory (S51): the next tick queues the group again.
   if (storage::is_passing(error)) return;
   // The segment was retired, so the group was trimmed meanwhile.
+  if (error == ENOENT && group_ == nullptr) return events_.on_catch_up_due();  // or deleted
   if (error == ENOENT) return events_.on_trimmed(*group_);
   if (error != 0) return fail("reading a segment failed with error " + std::to_string(error));
   state_ = State::kReady;

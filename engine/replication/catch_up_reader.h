@@ -86,6 +86,11 @@ class CatchUpReader : private storage::ReadWindow::Events {
     return group_;
   }
 
+  /// See Groups::mark_leaving().
+  void let_groups_go() {
+    if (group_ != nullptr && group_->leaves) group_ = nullptr;
+  }
+
   /// Begins no further read. Run the Io until gone().
   void stop();
   [[nodiscard]] bool gone() const { return state_ != State::kReading && !due_.pending(); }

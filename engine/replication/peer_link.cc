@@ -129,6 +129,13 @@ void PeerLink::want(group::Group& group) {
   wanted_.push_back(&group);
 }
 
+void PeerLink::let_groups_go() {
+  wanted_.erase_if([](const group::Group* group) { return group->leaves; });
+  probes_.erase_if([](const Probe& probe) { return probe.group->leaves; });
+  if (passed_over_ != nullptr && passed_over_->leaves) passed_over_ = nullptr;
+  reader_.let_groups_go();
+}
+
 void PeerLink::on_trimmed(group::Group& group) {
   want(group);
   pump();

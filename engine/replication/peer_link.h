@@ -74,6 +74,9 @@ class PeerLink : private PeerDialer::Events,
   void queue_vote_request(GroupId group, const raft::VoteRequest& request);
   void queue_control(GroupId group, const raft::Control& control);
 
+  /// See Groups::mark_leaving().
+  void let_groups_go();
+
   /// Sends what is due, if the socket takes it.
   void pump();
 

@@ -285,7 +285,10 @@ bool PeerRequests::take_vote_replies(NodeId from, const wire::PeerMessages& mess
   if (messages.vote_replies() == nullptr) return true;
   for (const wire::VoteReply* reply : *messages.vote_replies()) {
     group::Group* group = groups_.find(GroupId(reply->group()));
-    if (group == nullptr) return false;
+    if (group == nullptr) {
+      if (groups_.is_deleted(GroupId(reply->group()))) continue;
+      return false;
+    }
     group->raft.step(from, raft::VoteReply{Term(reply->term()), reply->granted() != 0,
                                            reply->pre_vote() != 0, reply->unproven() != 0});
     groups_.mark_dirty(*group);
@@ -304,7 +307,10 @@ bool PeerRequests::take_append_replies(NodeId from, const wire::PeerMessages& me
     lookahead.at(i, replies.size(), group_of);
     const wire::AppendReply* const reply = replies.Get(i);
     group::Group* group = group_of(i);
-    if (group == nullptr) return false;
+    if (group == nullptr) {
+      if (groups_.is_deleted(GroupId(reply->group()))) continue;
+      return false;
+    }
     group->raft.step(
         from,
         raft::AppendReply{Term(reply->term()), reply->rejected() != 0, Index(reply->match_index()),

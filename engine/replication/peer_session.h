@@ -30,6 +30,7 @@ struct PeerSession {
   std::uint64_t next_arriving_ns = 0;  // when an answer may say that again
   std::uint32_t write_us = 0;          // of this node's disk, for the next answer; 0: no news
   std::uint32_t features_told = 0;     // the number of the last news of shard::Upgrade on it
+  std::uint32_t deletions_told = 0;    // group::DeletedGroups::count() at the last news of them
 
   [[nodiscard]] std::size_t queued_bytes() const {
     return connection.out().queued_bytes() + append_replies.size() * sizeof(wire::AppendReply) +

@@ -17,7 +17,7 @@ ClientRequests::ClientRequests(io::Io& io, Options options, group::Groups& group
                groups, waiting_, commit.stages(), events),
       reads_(io, options_.batch_bytes_max, groups, waiting_, commit, events),
       trims_(groups, waiting_, events),
-      members_({.shards = options_.shards, .groups = options_.groups}, groups, cluster, events),
+      members_(io, {.shards = options_.shards, .groups = options_.groups}, groups, cluster, events),
       log_ends_(io, groups, waiting_, events),
       transfers_(cluster, groups, waiting_, events) {}
 
@@ -73,6 +73,19 @@ void ClientRequests::on_progress(group::Group& group) {
     appends_.on_stepped_down(group);
     log_ends_.on_stepped_down(group);
   }
+}
+
+void ClientRequests::let_groups_go() {
+  for (const auto& group : groups_.all()) {
+    if (!group->leaves) continue;
+    reads_.on_forgotten(*group);
+    log_ends_.on_forgotten(*group);
+    transfers_.on_forgotten(*group);
+    appends_.on_committed(*group);
+    // Other nodes may have committed the rest before the deletion.
+    on_truncated(*group, Index{});
+  }
+  waiting_.let_groups_go(groups_);
 }
 
 void ClientRequests::on_truncated(group::Group& group, Index from) {

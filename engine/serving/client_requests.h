@@ -48,6 +48,8 @@ class ClientRequests {
   void on_progress(group::Group& group);
   /// The entries from `from` on left the group's log.
   void on_truncated(group::Group& group, Index from);
+  /// Answers all who wait for a group that leaves (Groups::mark_leaving()).
+  void let_groups_go();
   /// A connection is closing: its reads are given up.
   void on_closing(ClientSession& client) { reads_.on_closing(client); }
 

@@ -26,6 +26,8 @@ struct ClientSession {
   std::uint64_t sending_ns = 0;  // the same of the results that are being sent
   /// The window that is filled for the read at hand.
   storage::ReadWindow::Hold window{};
+  std::uint64_t refusal_ns =
+      0;  // when the request at hand is refused (MemberRequests); 0: none waits
 
   /// A client that names no cluster may have taken this node for one of another cluster, so it
   /// only reads. Version 1 has no such rule: its client compares the ids in the answers to its

@@ -41,6 +41,8 @@ class ClusterView {
   /// All groups below this number have a committed configuration in their logs.
   [[nodiscard]] virtual std::uint32_t groups_configured() const = 0;
   [[nodiscard]] virtual FeatureState features() const { return {}; }
+  /// Deleted groups that cost nothing any more, by shard. Empty: the feature is not active.
+  [[nodiscard]] virtual std::vector<std::uint32_t> groups_forgotten() const { return {}; }
   [[nodiscard]] virtual MembersStanding standing_of(const group::Group& group) const = 0;
 };
 

@@ -73,6 +73,13 @@ void LogEndRequests::on_stepped_down(group::Group& group) {
   });
 }
 
+void LogEndRequests::on_forgotten(group::Group& group) {
+  waiter_count_ -= std::erase_if(waiting_.of(group).ends, [&](const EndWaiter& waiter) {
+    reply(waiter.client, waiter.request_id, {.code = Errc::kUnknownGroup});
+    return true;
+  });
+}
+
 void LogEndRequests::tick() {
   if (waiter_count_ == 0) return;
   const std::uint64_t now_ns = io_.now_ns();

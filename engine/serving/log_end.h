@@ -41,6 +41,8 @@ class LogEndRequests {
   void on_read_index(group::Group& group);
   /// This node led the group and does so no more, or its entries were replaced.
   void on_stepped_down(group::Group& group);
+  /// The group was deleted, and leaves.
+  void on_forgotten(group::Group& group);
   /// Once per tick: answers the questions whose time is over.
   void tick();
 

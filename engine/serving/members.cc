@@ -46,9 +46,14 @@ Taken MemberRequests::on_frame(ClientSession& from, const FrameView& frame) {
   } else if (request.change() == wire::MemberChange::Join &&
              !has_all(request.features(), cluster_.features().raised)) {
     reply(from, id,
-          {.code = Errc::kBadVersion,
+          {.code = Errc::kInvalidRequest,
            .message = "the cluster has formats that this program does not know: join with the "
                       "program of the other nodes"});
+  } else if (is_too_old_for(request)) {
+    reply(from, id,
+          {.code = Errc::kInvalidRequest,
+           .message = "this client takes " + std::to_string(options_.shards * kGroupsPerShardMax) +
+                      " groups with so many shards, deleted ones included: use a newer one"});
   } else {
     return change(from, id, *group, change_of(request));
   }
@@ -73,11 +78,15 @@ Taken MemberRequests::change(ClientSession& from, std::uint64_t request_id, grou
   change.groups_now = options_.groups;
   change.groups_configured = cluster_.groups_configured();
   change.shards = options_.shards;
+  change.groups_forgotten = cluster_.groups_forgotten();
   const auto changed = catalogue::apply(*now, change);
   if (!changed) {
+    if (change.kind == catalogue::Change::Kind::kAddGroups && waits_for_deletions(from))
+      return Taken::kLater;
     reply(from, request_id, {.code = Errc::kInvalidRequest, .message = changed.error()});
     return Taken::kYes;
   }
+  from.refusal_ns = 0;
   if (changed->catalogue.revision == now->revision) {
     reply(from, request_id, {.node = changed->node});
     return Taken::kYes;
@@ -101,6 +110,28 @@ Taken MemberRequests::change(ClientSession& from, std::uint64_t request_id, grou
   }
   reply(from, request_id, {.code = proposed.refusal, .leader = group.raft.leader()});
   return Taken::kYes;
+}
+
+/// A client may create a group as soon as another leader has deleted one. This node hears of the
+/// deletion a few ticks later, so a refusal waits for a moment.
+bool MemberRequests::waits_for_deletions(ClientSession& from) const {
+  constexpr std::uint64_t kWaitNs = 500'000'000;
+  if (from.refusal_ns == 0) from.refusal_ns = io_.now_ns() + kWaitNs;
+  if (io_.now_ns() < from.refusal_ns) return true;
+  from.refusal_ns = 0;
+  return false;
+}
+
+/// After a change, commands of 7d180d2 wait until the status has a row for each number. Beyond the
+/// numbers that their own nodes allowed, they would wait for ever.
+bool MemberRequests::is_too_old_for(const wire::ClientMembers& request) const {
+  const auto members = cluster_.members();
+  const bool adds =
+      request.change() == wire::MemberChange::AddGroups && request.token() != members->groups_token;
+  const std::uint64_t numbers =
+      std::uint64_t{std::max(options_.groups, members->groups)} + (adds ? request.groups() : 0);
+  return !has_all(request.features(), kForgetsGroups) &&
+         numbers > options_.shards * kGroupsPerShardMax;
 }
 
 /// The learner that runs at the address of a new node, for people; empty if there is none. A join

@@ -23,9 +23,9 @@ class MemberRequests {
     std::uint32_t shards = 0;
     std::uint32_t groups = 0;
   };
-  MemberRequests(Options options, group::Groups& groups, const ClusterView& cluster,
+  MemberRequests(io::Io& io, Options options, group::Groups& groups, const ClusterView& cluster,
                  RequestEvents& events)
-      : options_(options), groups_(groups), cluster_(cluster), events_(events) {}
+      : io_(io), options_(options), groups_(groups), cluster_(cluster), events_(events) {}
 
   net::Connection::Taken on_frame(ClientSession& from, const FrameView& frame);
   /// The group's commit index rose.
@@ -53,8 +53,11 @@ class MemberRequests {
                                      const catalogue::Change& join) const;
   [[nodiscard]] std::string unreachable(const catalogue::Catalogue& now,
                                         const catalogue::Catalogue& next) const;
+  [[nodiscard]] bool waits_for_deletions(ClientSession& from) const;
+  [[nodiscard]] bool is_too_old_for(const wire::ClientMembers& request) const;
   void reply(ClientSession& to, std::uint64_t request_id, const Answer& answer);
 
+  io::Io& io_;
   Options options_;
   group::Groups& groups_;
   const ClusterView& cluster_;

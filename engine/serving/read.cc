@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <cerrno>
 #include <string>
+#include <utility>
 
 #include "engine/net/frames.h"
 #include "wire/version_1.h"
@@ -343,6 +344,17 @@ void ReadRequests::tick() {
       return true;
     });
   }
+}
+
+void ReadRequests::on_forgotten(group::Group& group) {
+  const auto refuse = [&](const auto& waiter) {
+    if (waiter.request.group != group.id) return false;
+    if (ClientSession* to = events_.find(waiter.client))
+      reply(*to, waiter.request, nullptr, Errc::kUnknownGroup);
+    return true;
+  };
+  take_out(group, refuse);
+  if (std::exchange(waiting_.of(group).parked_reads, 0) != 0) std::erase_if(parked_, refuse);
 }
 
 void ReadRequests::on_closing(ClientSession& client) {

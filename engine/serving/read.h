@@ -38,6 +38,8 @@ class ReadRequests : private storage::ReadWindow::Events {
   void on_committed(group::Group& group);
   /// The read index that the group's readers wait for is known, or was reached.
   void on_read_index(group::Group& group);
+  /// The group was deleted, and leaves.
+  void on_forgotten(group::Group& group);
   /// Once per tick: answers the reads whose time is over.
   void tick();
   /// Gives up the reads of a connection that closes.

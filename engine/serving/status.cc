@@ -41,6 +41,15 @@ auto peers_of(flatbuffers::FlatBufferBuilder& out, const ClusterView& cluster) {
   return out.CreateVector(peers);
 }
 
+/// Released commands read up to the commit index. With 0 they would print an empty log; with this
+/// one they ask, and hear that there is no such group.
+wire::GroupStatus forgotten_group(std::uint32_t id, NodeId self) {
+  constexpr std::uint64_t kEnd = std::uint64_t{1} << 52;
+  constexpr auto kRole = static_cast<std::uint8_t>(raft::Role::kLeader);
+  return wire::GroupStatus(/*term=*/0, kEnd + 1, kEnd, kEnd, kEnd, id, self.value(), kRole,
+                           /*settled=*/1, /*at_rest=*/1, /*deleted=*/1, 0);
+}
+
 std::uint32_t kib_of(std::uint64_t bytes) {
   return static_cast<std::uint32_t>(
       std::min<std::uint64_t>((bytes + 1023) / 1024, std::numeric_limits<std::uint32_t>::max()));
@@ -62,7 +71,20 @@ net::Connection::Taken ClientRequests::on_status(ClientSession& from, const Fram
   RetentionList retentions;
   groups.reserve(groups_.all().size());
   log_kib.reserve(groups_.all().size());
+  // Commands of 7d180d2 wait until each number has a leader with the right members.
+  std::size_t rows_left =
+      kGroupsPerShardMax - std::min<std::size_t>(groups_.all().size(), kGroupsPerShardMax);
+  std::uint32_t next = options_.shard.value();
+  const auto add_forgotten_below = [&](std::uint32_t end) {
+    for (; next < end && rows_left > 0; next += options_.shards, --rows_left) {
+      groups.push_back(forgotten_group(next, options_.node));
+      log_kib.push_back(0);
+      retentions.add({});
+    }
+    next = end + options_.shards;
+  };
   for (const auto& group : groups_.all()) {
+    add_forgotten_below(group->id.value());
     const auto& raft = group->raft;
     const MembersStanding members = cluster_.standing_of(*group);
     groups.emplace_back(raft.term().value(), group->index.first_index().value(),
@@ -74,6 +96,7 @@ net::Connection::Taken ClientRequests::on_status(ClientSession& from, const Fram
     log_kib.push_back(kib_of(group->index.size_bytes()));
     retentions.add(group->retention);
   }
+  add_forgotten_below(groups_.made_below());
   const auto& commit = commit_.counters();
   const wire::ShardCounters counters(commit.chunks_written, commit.flushes, commit.bytes_written,
                                      groups_.counters().batches_appended,
@@ -105,7 +128,8 @@ net::Connection::Taken ClientRequests::on_status(ClientSession& from, const Fram
   reply.Finish(wire::CreateClientStatusReply(
       reply, (*envelope)->request_id(), options_.node.value(), options_.shard.value(), policy, list,
       &counters, stages, revision, &space, sizes, rules, rule_of, !cluster_.takes_part(), peers,
-      program, kFeatures, features.raised, features.active));
+      program, kFeatures, features.raised, features.active, /*code=*/0, /*access=*/0,
+      groups_.made_below()));
   net::stage_frame(from.connection.out(), FrameKind::kClientStatusReply, reply, 0);
   return Taken::kYes;
 }

@@ -19,7 +19,9 @@ Taken TransferRequests::on_frame(ClientSession& from, const FrameView& frame) {
     return Taken::kYes;
   }
   if (group == nullptr) {
-    reply(from, id, Errc::kUnknownGroup, kNoNode);
+    // Whoever moves all leaderships away from a node is done with a deleted group.
+    const bool is_done = old_leader != kNoNode && groups_.is_deleted(GroupId((*envelope)->group()));
+    reply(from, id, is_done ? Errc::kOk : Errc::kUnknownGroup, kNoNode);
     return Taken::kYes;
   }
   // Another transfer is under way: its end decides what is left to do.
@@ -60,6 +62,13 @@ void TransferRequests::on_progress(group::Group& group) {
     ClientSession* const to = events_.find(waiter.client);
     if (to == nullptr) continue;
     reply(*to, waiter.request_id, moved ? Errc::kOk : Errc::kTimeout, leader);
+  }
+}
+
+void TransferRequests::on_forgotten(group::Group& group) {
+  for (const TransferWaiter& waiter : std::exchange(waiting_.of(group).transfers, {})) {
+    if (ClientSession* to = events_.find(waiter.client))
+      reply(*to, waiter.request_id, Errc::kUnknownGroup, kNoNode);
   }
 }
 

@@ -24,6 +24,8 @@ class TransferRequests {
   net::Connection::Taken on_frame(ClientSession& from, const FrameView& frame);
   /// The group was visited: answers if its leader is known again.
   void on_progress(group::Group& group);
+  /// The group was deleted, and leaves.
+  void on_forgotten(group::Group& group);
 
  private:
   [[nodiscard]] Errc begin(group::Group& group, NodeId to);

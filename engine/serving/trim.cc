@@ -18,8 +18,11 @@ Taken TrimRequests::on_frame(ClientSession& from, const FrameView& frame) {
     reply(from, id, Errc::kWrongCluster);
   } else if (from.version < 2 && first == group::kWholeLog) {
     reply(from, id, Errc::kInvalidRequest);  // in version 1 this is an index beyond the log
-  } else if (group != nullptr && group->deleted && first == group::kWholeLog) {
-    reply(from, id, Errc::kOk, group->index.first_index());  // asked again
+  } else if (first == group::kWholeLog &&
+             (group != nullptr ? group->deleted
+                               : groups_.is_deleted(GroupId((*envelope)->group())))) {
+    reply(from, id, Errc::kOk,
+          group != nullptr ? group->index.first_index() : Index(1));  // asked again
   } else if (group == nullptr || group->deleted) {
     reply(from, id, groups_.why_missing(GroupId((*envelope)->group())));
   } else if (groups_.awaits_leader(*group)) {

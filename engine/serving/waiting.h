@@ -10,7 +10,7 @@
 #include <utility>
 #include <vector>
 
-#include "engine/group/group.h"
+#include "engine/group/groups.h"
 #include "engine/serving/client_ref.h"
 #include "wire/ids.h"
 #include "wire/prefetch.h"
@@ -121,6 +121,8 @@ class WaitingClients {
       grow(group.position);
     return all_[group.position];
   }
+
+  void let_groups_go(const group::Groups& groups) { groups.erase_leaving_of(all_); }
 
   /// True if an append that is in a log has no answer yet.
   [[nodiscard]] bool has_appends() const {

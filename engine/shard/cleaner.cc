@@ -4,8 +4,6 @@
 #include <cstring>
 #include <utility>
 
-#include "wire/check.h"
-
 namespace sluice::shard {
 namespace {
 
@@ -52,6 +50,13 @@ void Cleaner::tick() {
     case State::kMove:
       return append();
   }
+}
+
+void Cleaner::let_groups_go() {
+  const auto groups = groups_.all();
+  if (group_ < groups.size() && groups[group_]->leaves) from_ = Index{};
+  group_ -= static_cast<std::size_t>(
+      std::ranges::count_if(groups.first(group_), [](const auto& group) { return group->leaves; }));
 }
 
 void Cleaner::renew_budget() {
@@ -152,7 +157,7 @@ void Cleaner::on_read(storage::ReadWindow&, int error) {
 /// False: there is no room now.
 bool Cleaner::append(const Move& move) {
   group::Group* const group = groups_.find(move.group);
-  SLUICE_CHECK(group != nullptr);
+  if (group == nullptr) return true;  // deleted
   const auto position = group->index.position_of(move.first);
   if (!position) return true;  // trimmed
   const segments::GroupIndex::Entry& entry = group->index.batch(*position);

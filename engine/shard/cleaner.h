@@ -41,6 +41,8 @@ class Cleaner : private storage::ReadWindow::Events {
 
   /// Once per tick.
   void tick();
+  /// See Groups::mark_leaving().
+  void let_groups_go();
   /// Begins nothing more. Run the Io until gone().
   void stop() { stopping_ = true; }
   [[nodiscard]] bool gone() const { return !window_.reading(); }

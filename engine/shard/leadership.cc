@@ -104,6 +104,11 @@ void Leadership::on_given_away(const group::Group& group) {
   watches_[group.position].calm_s_min = kCalmSecondsMax;
 }
 
+void Leadership::let_groups_go() {
+  groups_.erase_leaving_of(watches_);
+  std::erase_if(leaving_, [](const group::Group* group) { return group->leaves; });
+}
+
 /// Counts one more second. A node that keeps losing a leadership waits longer each time.
 bool Leadership::wants(const group::Group& group, Watch& watch, bool disk_blocked) const {
   const raft::Raft& raft = group.raft;

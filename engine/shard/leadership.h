@@ -50,6 +50,8 @@ class Leadership {
   void relieve(const SlowDisk& disk);
   /// An operator takes the leadership of this group from this node.
   void on_given_away(const group::Group& group);
+  /// See Groups::mark_leaving().
+  void let_groups_go();
 
  private:
   /// What is known of a group for which this node is preferred. Looked at once a second.

@@ -69,6 +69,11 @@ bool Links::sweep_leaving() {
   return !leaving_.empty();
 }
 
+void Links::let_groups_go() {
+  for (const auto& link : links_) link->let_groups_go();
+  for (const auto& link : leaving_) link->let_groups_go();
+}
+
 void Links::stop() {
   for (const auto& link : links_) link->stop();
 }

@@ -55,6 +55,9 @@ class Links {
   /// Forgets links that were given up and have nothing in flight. True if some are left.
   bool sweep() { return !leaving_.empty() && sweep_leaving(); }
 
+  /// See Groups::mark_leaving().
+  void let_groups_go();
+
   /// Run the Io until gone().
   void stop();
   [[nodiscard]] bool gone() const;

@@ -42,6 +42,8 @@ class MemberChanges {
   /// Once per tick. Groups that wait for a silent node need no ticks: this wakes them when the node
   /// answers again.
   void wake_waiting();
+  /// See Groups::mark_leaving().
+  void let_groups_go() { groups_.erase_leaving_of(changes_); }
 
  private:
   /// What a learner has to reach, and since when.

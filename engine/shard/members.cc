@@ -116,8 +116,20 @@ void Members::count_configured() {
     return at != Index{} && at <= raft.commit_index();
   };
   while (configured_ < groups.size() && has_one(groups[configured_]->raft)) ++configured_;
-  const std::size_t next = configured_ * options_.identity.shards + options_.shard.value();
-  options_.node->configured_below[options_.shard.value()] = static_cast<std::uint32_t>(next);
+  options_.node->configured_below[options_.shard.value()] =
+      configured_ < groups.size() ? groups[configured_]->id.value() : groups_.made_below();
+}
+
+void Members::let_groups_go() {
+  links_.let_groups_go();
+  changes_.let_groups_go();
+  configured_ = 0;
+  links_due_ = true;
+}
+
+std::vector<std::uint32_t> Members::groups_forgotten() const {
+  if (!has_all(features().active, kForgetsGroups)) return {};
+  return {options_.node->forgotten.begin(), options_.node->forgotten.end()};
 }
 
 std::uint32_t Members::groups_configured() const {
@@ -127,10 +139,13 @@ std::uint32_t Members::groups_configured() const {
 }
 
 std::vector<std::uint8_t> Members::settled_groups() const {
-  std::vector<std::uint8_t> settled((groups_.all().size() + 7) / 8);
+  const std::uint32_t shards = options_.identity.shards, numbers = groups_.made_below() / shards;
+  std::vector<std::uint8_t> settled(numbers / 8, 0xFF);
+  if (numbers % 8 != 0) settled.push_back(static_cast<std::uint8_t>((1u << (numbers % 8)) - 1));
   for (const auto& group : groups_.all()) {
-    if (group->raft.role() != raft::Role::kLeader || !standing_of(*group).settled) continue;
-    settled[group->position / 8] |= static_cast<std::uint8_t>(1u << (group->position % 8));
+    if (group->raft.role() == raft::Role::kLeader && standing_of(*group).settled) continue;
+    const std::uint32_t bit = group->id.value() / shards;
+    settled[bit / 8] &= static_cast<std::uint8_t>(~(1u << (bit % 8)));
   }
   return settled;
 }
@@ -295,10 +310,9 @@ void Members::on_file(std::int32_t result) {
 
 /// Those that the catalogue has and this shard does not.
 void Members::add_new_groups() {
-  const std::uint32_t shards = options_.identity.shards;
-  auto next = static_cast<std::uint32_t>(groups_.all().size()) * shards + options_.shard.value();
-  for (; next < options_.config.groups; next += shards) {
-    groups_.add(maker_.make(GroupId(next), *catalogue_));
+  groups_.expect(options_.config.groups);
+  while (may_add_group()) {
+    groups_.add(maker_.make(groups_.next_id(), *catalogue_));
     group::Group& group = *groups_.all().back();
     for (const auto& link : links_.all()) {
       if (link->up()) group.raft.on_link_up(link->peer());

@@ -61,6 +61,16 @@ class Members : public serving::ClusterView {
   /// Other nodes take part in a group now (raft::Outbox::members_changed).
   void on_configuration(raft::Raft& raft);
 
+  /// See Groups::mark_leaving().
+  void let_groups_go();
+  /// True if the cluster has a group that this shard has not made yet, and there is room for it. A
+  /// node that was away may first have to hear which groups are deleted.
+  [[nodiscard]] bool may_add_group() {
+    const GroupId next = groups_.next_id();
+    return next.value() < options_.config.groups && !groups_.is_deleted(next) &&
+           groups_.all().size() < kGroupsPerShardMax;
+  }
+
   /// From shard 0.
   void hear_news(const Mailbox::News& news);
   /// From a peer. False: it makes no sense.
@@ -76,8 +86,8 @@ class Members : public serving::ClusterView {
   /// This node began a cluster anew, and a founder goes on with the one that it has forgotten.
   [[nodiscard]] bool forgot_cluster(const wire::Hello& hello) const;
 
-  /// The groups that this node leads and that have the members of the catalogue, committed: one bit
-  /// for each, by Group::position. Removed nodes may forget them.
+  /// The groups that this node leads and that have the members of the catalogue, committed, and the
+  /// forgotten ones: one bit for each number of this shard. Removed nodes may forget them.
   [[nodiscard]] std::vector<std::uint8_t> settled_groups() const;
 
   [[nodiscard]] const Links& links() const { return links_; }
@@ -99,6 +109,7 @@ class Members : public serving::ClusterView {
   [[nodiscard]] const group::Members& voters() const override { return voters_; }
   [[nodiscard]] std::vector<serving::PeerView> peers() const override;
   [[nodiscard]] std::uint32_t groups_configured() const override;
+  [[nodiscard]] std::vector<std::uint32_t> groups_forgotten() const override;
   [[nodiscard]] FeatureState features() const override {
     const Features active = options_.node->active_features;
     return {.raised = options_.node->raised_features, .active = active};

@@ -107,7 +107,10 @@ std::string NodeStart::open_members() {
   }
   config_.groups = std::max({config_.groups, groups, members.groups});
   config_.groups = std::max(config_.groups, 1u);
-  if (auto why = groups_problem(config_.groups, config_.shards); !why.empty()) return why;
+  // The groups of a catalogue were counted when they were created, without the deleted ones.
+  if (config_.groups > members.groups) {
+    if (auto why = groups_problem(config_.groups, config_.shards); !why.empty()) return why;
+  }
   members_are_new_ = !*stored || groups != config_.groups || config_.recover_alone;
   members_ = std::make_shared<const catalogue::Catalogue>(std::move(members));
   return {};

@@ -31,8 +31,8 @@ class Release {
 
   /// A node refused this one, because it was removed. True if no group of this shard needs this
   /// node any more.
-  ///   released  one bit for each group of this shard, by Group::position
-  ///   groups    that this shard has
+  ///   released  one bit for each number of this shard
+  ///   groups    that this shard has, with the deleted ones
   [[nodiscard]] bool hear(NodeId from, std::span<const std::uint8_t> released, std::size_t groups);
 
  private:

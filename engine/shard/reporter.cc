@@ -76,6 +76,11 @@ void Reporter::see_group(GroupId group, NodeId leader, Term term) {
 
 void Reporter::skip_group(GroupId group) { next_group(group).gone = true; }
 
+void Reporter::forget_groups(const std::function<bool(GroupId)>& is_gone) {
+  std::erase_if(groups_, [&](const Led& led) { return is_gone(led.group); });
+  std::erase_if(losses_told_, [&](const auto& loss) { return is_gone(loss.first); });
+}
+
 void Reporter::see_peer(NodeId peer, bool up, const std::string& address) {
   Peer& state = peers_[peer];
   state.seen = true;

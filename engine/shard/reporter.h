@@ -54,6 +54,8 @@ class Reporter {
   void see_group(GroupId group, NodeId leader, Term term);
   /// The same for a group of which there is nothing to tell any more.
   void skip_group(GroupId group);
+  /// These groups are left out from the next round on.
+  void forget_groups(const std::function<bool(GroupId)>& is_gone);
   void see_peer(NodeId peer, bool up, const std::string& address);
   enum class Disk : std::uint8_t { kWell, kHung, kFull };
   void see_disk(Disk disk) { disk_.now = disk; }

@@ -149,6 +149,7 @@ void Shard::on_tick(std::int32_t) {
   if (!leadership_.hands_over()) leadership_.spread(now, disk_ails);
   members_.tick();
   upgrade_.tick();
+  if (!stopping_ && deletions_.tick()) forget_groups();
   if (expires) expiry_.look_at_resting();
   commit_.tick();
   cleaner_.tick();
@@ -242,6 +243,16 @@ void Shard::report_states(std::uint64_t now_ns) {
   reporter_.tell(now_ns);
 }
 
+/// Every part that keeps a pointer to a group, or its position, is named here.
+void Shard::forget_groups() {
+  client_requests_.let_groups_go();
+  members_.let_groups_go();
+  leadership_.let_groups_go();
+  cleaner_.let_groups_go();
+  reporter_.forget_groups([this](GroupId id) { return groups_.is_deleted(id); });
+  groups_.erase_leaving();
+}
+
 void Shard::wake_all() {
   for (const auto& group : groups_.all()) groups_.note_awake(*group);
 }
@@ -289,6 +300,7 @@ bool Shard::on_replies(NodeId peer, const wire::PeerMessages& messages) {
   if (messages.arriving()) backlogs_.hear(peer);
   if (messages.write_us() != 0) slow_disk_.hear(peer, messages.write_us());
   if (messages.features() != nullptr) upgrade_.hear(peer, *messages.features());
+  if (messages.deleted() != nullptr && !deletions_.hear(messages)) return false;
   return members_.hear(messages) && peer_requests_.on_replies(peer, messages);
 }
 

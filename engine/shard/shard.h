@@ -25,6 +25,7 @@
 #include "engine/shard/cleaner.h"
 #include "engine/shard/cluster_clock.h"
 #include "engine/shard/connections.h"
+#include "engine/shard/deletions.h"
 #include "engine/shard/expiry.h"
 #include "engine/shard/group_maker.h"
 #include "engine/shard/hellos.h"
@@ -110,6 +111,7 @@ class Shard : private storage::GroupCommit::Events,
   void compare_disks();
   void report_states(std::uint64_t now_ns);
   void wake_all();
+  void forget_groups();
 
   // The end.
   void on_wake(std::int32_t result);
@@ -128,7 +130,8 @@ class Shard : private storage::GroupCommit::Events,
   bool on_replies(NodeId peer, const wire::PeerMessages& messages) override;
   void on_link_refused(NodeId peer, const std::string& why) override;
   void on_released(NodeId peer, std::span<const std::uint8_t> groups) override {
-    if (release_.hear(peer, groups, groups_.all().size())) members_.leave();
+    if (release_.hear(peer, groups, groups_.made_below() / options_.identity.shards))
+      members_.leave();
   }
   void on_log_damaged(const std::string& what) override { fail(what); }
   void on_truncated(group::Group& group, Index from) override;
@@ -159,6 +162,7 @@ class Shard : private storage::GroupCommit::Events,
   Members members_;
   Release release_{options_, members_, reporter_};
   Upgrade upgrade_{io_, options_, members_, peer_directories_, *this, reporter_};
+  Deletions deletions_{options_, members_, groups_, *this};
   Leadership leadership_;
   ClusterClock clock_;
   Expiry expiry_;

@@ -90,8 +90,8 @@ Shard::Shard(io::Io& io, Options options, const group::Recovered& recovered,
                                 kNsPerMs,
                  .tell = options_.on_notice}),
       peer_directories_(commit_, recovered.peers),
-      members_(io, options_, /*has_log=*/!recovered.groups.empty(), group_maker_, commit_, groups_,
-               peer_directories_, reporter_, *this, *this),
+      members_(io, options_, /*has_log=*/!recovered.groups.empty() || !recovered.deleted.empty(),
+               group_maker_, commit_, groups_, peer_directories_, reporter_, *this, *this),
       leadership_({.members = members_.voters(), .spread = options_.config.spread_leaders},
                   groups_),
       clock_(options_.identity.node),
@@ -125,13 +125,17 @@ Shard::Shard(io::Io& io, Options options, const group::Recovered& recovered,
 Shard::~Shard() = default;
 
 void Shard::make_groups(group::Recovered recovered) {
-  for (std::uint32_t id = options_.shard.value(); id < options_.config.groups;
-       id += options_.identity.shards) {
-    const auto found = recovered.groups.find(GroupId(id));
+  groups_.deleted().restore(recovered.deleted);
+  const auto has_more_logs = [&] {
+    return recovered.groups.lower_bound(groups_.next_id()) != recovered.groups.end();
+  };
+  while (members_.may_add_group() || has_more_logs()) {
+    const GroupId id = groups_.next_id();
+    const auto found = recovered.groups.find(id);
     const catalogue::Catalogue& members = *members_.catalogue();
     groups_.add(found == recovered.groups.end()
-                    ? group_maker_.make(GroupId(id), members)
-                    : group_maker_.make(GroupId(id), members, std::move(found->second)));
+                    ? group_maker_.make(id, members)
+                    : group_maker_.make(id, members, std::move(found->second)));
   }
 }
 

@@ -21,12 +21,15 @@ namespace sluice::shard {
 
 /// What the shards of a node know together.
 struct NodeFacts {
-  explicit NodeFacts(std::uint32_t shards) : shards_needed(shards), configured_below(shards) {}
+  explicit NodeFacts(std::uint32_t shards)
+      : shards_needed(shards), configured_below(shards), forgotten(shards) {}
 
   /// Shards that a group may still need after the node was removed (Release).
   std::atomic<std::uint32_t> shards_needed;
   /// By shard: its groups below this number have a committed configuration in their logs.
   std::vector<std::atomic<std::uint32_t>> configured_below;
+  /// By shard: deleted groups that do not count against the limits.
+  std::vector<std::atomic<std::uint32_t>> forgotten;
   /// As both copies of the identity have them. Shard 0 changes them, `raised_features` first.
   std::atomic<Features> raised_features{0}, active_features{0};
 };

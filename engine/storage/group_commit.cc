@@ -135,6 +135,10 @@ segments::Location GroupCommit::append_producers(GroupId group, std::span<const 
   return appended(log_.append_producers(group, bytes));
 }
 
+segments::Location GroupCommit::append_deleted(GroupId first, const segments::DeletedPage& page) {
+  return appended(log_.append_deleted(first, page));
+}
+
 segments::Location GroupCommit::append_peer(const segments::PeerDirectory& peer) {
   return appended(log_.append_peer(peer));
 }

@@ -99,6 +99,7 @@ class GroupCommit : private SegmentPreparer::Events {
   segments::Location append_log_start(GroupId group, const segments::TrimPoint& point);
   segments::Location append_producers(GroupId group, std::span<const std::byte> bytes);
   segments::Location append_peer(const segments::PeerDirectory& peer);
+  segments::Location append_deleted(GroupId first, const segments::DeletedPage& page);
 
   /// How long the latest writes took, on average, in microseconds; 0: there was none. A disk that
   /// hangs shows as well: the oldest write under way counts once it takes longer.

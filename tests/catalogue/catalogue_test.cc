@@ -133,6 +133,18 @@ TEST_F(CatalogueTest, LaterGroupsBeginWithTheVotersOfTheirTime) {
   EXPECT_EQ(refusal({.kind = Kind::kAddGroups, .groups = 16'384, .shards = 2}), "");
   EXPECT_NE(refusal({.kind = Kind::kAddGroups, .groups = 0}), "");
   EXPECT_NE(refusal({.kind = Kind::kAddGroups, .groups = 65'536}), "");
+
+  const auto refusal_of = [&](std::uint32_t groups, std::vector<std::uint32_t> forgotten) {
+    return refusal(
+        {.kind = Kind::kAddGroups, .groups = groups, .shards = 2, .groups_forgotten = forgotten});
+  };
+  now_.groups = 2 * kGroupsPerShardMax;
+  EXPECT_EQ(refusal_of(5, {3, 2}), "") << "deleted groups do not count";
+  EXPECT_NE(refusal_of(6, {3, 2}), "");
+  EXPECT_NE(refusal_of(1, {0, 9}).find("one shard"), std::string::npos);
+  now_.groups = kGroupNumbersMax - 1;
+  EXPECT_EQ(refusal_of(1, {now_.groups / 2, now_.groups / 2}), "");
+  EXPECT_NE(refusal_of(2, {now_.groups / 2, now_.groups / 2}).find("numbers"), std::string::npos);
 }
 
 TEST_F(CatalogueTest, GroupsAreCreatedHoweverOftenTheVotersChanged) {

@@ -160,3 +160,46 @@ class RollingTest(ReleaseCase):
         for number, program in ((1, TODAY), (2, TODAY), (1, old), (3, TODAY), (1, TODAY), (2, old), (2, TODAY)):
             self.change_program(cluster, cluster.nodes[number], program, GROUPS)
         self.end(old, cluster)
+
+    def test_sluice_upgrade_ends_the_way_back_to_7d180d2(self):
+        old = self.release("7d180d2")
+        cluster = self.begin(old, *NAMED)
+
+        def run(program, *arguments, **more):
+            return self.command(program, cluster, *arguments, *NAMED, *PATIENT, **more)
+
+        def formats():
+            return [node["formats"] for node in json.loads(run(TODAY, "status", "--json").stdout)]
+
+        run(old, "group", "create", "--count", 2)
+        run(old, "group", "delete", 2)
+        for number in (1, 2):
+            self.change_program(cluster, cluster.nodes[number], TODAY, GROUPS)
+        self.assertIn("node 3 runs an older program", run(TODAY, "upgrade", status=1).stderr)
+        self.change_program(cluster, cluster.nodes[3], TODAY, GROUPS)
+        self.assertIn("possible: deleted_groups", run(TODAY, "upgrade", "--check").stdout)
+        self.assertIn("'sluice upgrade' can activate", run(TODAY, "status").stderr)
+        self.assertEqual([node["raised"] for node in formats()], [[]] * 3)
+
+        self.assertIn("upgraded", run(TODAY, "upgrade").stdout)
+        self.assertEqual([node["active"] for node in formats()], [node["possible"] for node in formats()])
+        self.assertIn("nothing to do", run(TODAY, "upgrade").stdout)
+        run(old, "group", "delete", 3)
+        run(old, "group", "create")  # waits for a leader of each number
+        run(old, "append", "--group", 2, stdin="late\n", status=1)
+        run(old, "read", "--group", 2, status=1)
+        self.assertIn("use a newer one", run(old, "group", "create", "--count", 40_000, status=1).stderr)
+
+        first = cluster.nodes[1]
+        self.assertEqual(first.stop(), 0)
+        first.binary = old
+        first.spawn()
+        wait_until(lambda: not first.running(), "7d180d2 refuses the directory")
+        self.assertEqual(first.process.returncode, 1)
+        joined = subprocess.run([old, "serve", *NAMED, "--join", cluster.nodes[2].address, "--listen", first.address,
+                                 "--data-dir", os.path.join(self.directory, "joined")],
+                                capture_output=True, text=True, timeout=90, preexec_fn=die_with_parent)
+        self.assertIn("join with the program of the other nodes", joined.stderr)
+        first.binary = TODAY
+        first.start()
+        self.end(old, cluster)

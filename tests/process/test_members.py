@@ -177,7 +177,7 @@ class MembersTest(ProcessTest):
             node.kill()
         for node in cluster.nodes.values():
             node.start()
-        cluster.wait_for_leader(1)
+        cluster.wait_for_leader(2)
         wait_until(is_gone, "a restart brings nothing back")
         self.assertTrue(pipe.ask({"op": "append", "group": 2, "data": "z"})["ok"])
 

@@ -6,6 +6,7 @@
 
 #include "segments/chunk_builder.h"
 #include "segments/chunk_check.h"
+#include "segments/deleted_page.h"
 #include "tests/segments/samples.h"
 #include "tests/wire/bytes.h"
 #include "wire/checksum.h"
@@ -278,6 +279,22 @@ class PeerOfAGroupTest : public PeerChunkTest {
 };
 
 TEST_F(PeerOfAGroupTest, S56_APeerBelongsToNoGroup) { EXPECT_FALSE(valid()); }
+
+TEST_F(ChunkTest, APageOfDeletedGroupsHasItsBitsItsSizeAndItsPlace) {
+  DeletedPage page;
+  page.add(GroupId(4096 + 10));
+  EXPECT_EQ(page.bits, (std::array<std::uint8_t, 512>{0, 0x04}));
+  const auto is_valid = [&](std::uint32_t first, std::size_t size) {
+    builder_.open(file_.span().subspan(kBlockBytes, kBlockBytes));
+    builder_.add({.kind = RecordKind{12}, .group = GroupId(first)},
+                 std::as_bytes(std::span(page.bits).first(size)));
+    (void)builder_.close(kStamp);
+    return static_cast<bool>(valid());
+  };
+  EXPECT_TRUE(is_valid(4096, 512));
+  EXPECT_FALSE(is_valid(4097, 512));
+  EXPECT_FALSE(is_valid(4096, 504));
+}
 
 TEST_F(ChunkTest, S56_APeerOfAnotherSizeIsRefused) {
   builder_.open(file_.span().subspan(kBlockBytes, kBlockBytes));

@@ -347,6 +347,24 @@ TEST_F(ReplayTest, S56_APeerInADeadChunkWasNeverMet) {
   EXPECT_EQ(verdict_.end.segments[0].live_others, 1u);
 }
 
+TEST_F(ReplayTest, NothingOfADeletedGroupLivesButTheNewestPage) {
+  batch(1, 7, 1, 99);  // the batches before it went with their segment
+  hard_state(2, 1, 2);
+  DeletedPage page;
+  for (const std::uint64_t epoch : {3u, 4u}) {
+    page.add(epoch == 3 ? GroupId(4095) : kGroup);
+    replay_.add(
+        {RecordKind::kDeleted, GroupId(0), next_place(epoch), std::as_bytes(std::span(page.bits))});
+  }
+  const auto groups = replay_.finish(verdict_);
+  ASSERT_TRUE(groups);
+  EXPECT_TRUE(groups->empty());
+  EXPECT_EQ(replay_.deleted().at(GroupId(0)).bits, page.bits);
+  for (const SegmentInfo& segment : verdict_.end.segments) {
+    EXPECT_EQ(segment.live_batches + segment.live_others, segment.epoch == Epoch(4) ? 1u : 0u);
+  }
+}
+
 TEST_F(ReplayTest, AStreamWithoutPeersKnowsNone) {
   hard_state(1, 1, 2);
   ASSERT_TRUE(finish());

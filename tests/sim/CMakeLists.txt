@@ -10,7 +10,7 @@ add_library(sluice_sim_world STATIC
   world.cc fiber.cc disk.cc network.cc process.cc sim_io.cc node.cc shadow_log.cc checks.cc member_checks.cc
   local_producer.cc
   workload.cc writer.cc scenario.cc scenario_words.cc run_scenario.cc run_faults.cc run_endings.cc
-  run_bottlenecks.cc)
+  run_bottlenecks.cc feature_checks.cc passing_groups.cc)
 target_link_libraries(sluice_sim_world PUBLIC sluice_shard sluice_client sluice_config
                       PRIVATE Boost::context)
 add_executable(sluice_sim main.cc child.cc shrink.cc)

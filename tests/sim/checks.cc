@@ -46,6 +46,7 @@ std::string Checks::file_of(const Node& node, ShardId shard, Epoch epoch) const 
 
 void Checks::on_recovered(Node& node, shard::Shard& shard) {
   for (const auto& group : shard.groups().all()) {
+    if (is_passing(group->id)) continue;
     Seen& was = seen(node, group->id);
     const Term term = group->raft.term();
     const auto vote = was.votes.find(term.value());
@@ -123,6 +124,8 @@ void Checks::on_recovered(Node& node, shard::Shard& shard) {
 
 void Checks::on_step(Node& node, shard::Shard& shard) {
   check_durable(node, shard);
+  if (auto why = features_.on_step(node, shard, nodes_); !why.empty())
+    world_.report(node.name() + " " + why);
   for (const auto& group : shard.groups().all()) check_group(node, shard, *group);
   const ShardId id(shard.groups().all().empty()
                        ? 0
@@ -158,6 +161,7 @@ bool Checks::is_known_to_all(const Node& node, std::uint32_t shards) const {
 
 void Checks::check_group(Node& node, shard::Shard& shard, const group::Group& group) {
   Seen& was = seen(node, group.id);
+  if (is_passing(group.id)) return;
   check_terms(node, group, was);
   const Index log_end_before = was.last_index;
   const auto& state = group.raft.hard_state();

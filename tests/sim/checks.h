@@ -15,6 +15,7 @@
 #include <unordered_map>
 #include <vector>
 
+#include "tests/sim/feature_checks.h"
 #include "tests/sim/frame_tap.h"
 #include "tests/sim/member_checks.h"
 #include "tests/sim/node.h"
@@ -73,6 +74,9 @@ class Checks final : public Node::Watcher {
   }
 
  private:
+  /// PassingGroups checks its own groups.
+  [[nodiscard]] bool is_passing(GroupId group) const { return group.value() >= options_.groups; }
+
   /// What a node's log of a group said last, and what the node has promised about it.
   struct Seen {
     Term term;
@@ -163,6 +167,7 @@ class Checks final : public Node::Watcher {
   std::set<std::tuple<std::uint32_t, std::uint64_t, std::size_t>> asked_to_campaign_;
   std::map<std::pair<std::uint32_t, std::uint64_t>, Time> gave_away_;  // group, term: last asked
   MemberChecks members_;
+  FeatureChecks features_;
   std::vector<Leadership> newest_;
   std::uint64_t elections_ = 0;
 };

@@ -94,6 +94,7 @@ void Node::run_shard(SimIo& io, ShardId id) {
   Running& running = *running_;
   const auto count = static_cast<std::uint32_t>(shards_.size());
   shard::Shard::Options options = running.start->shard_options(id);
+  options.founds_with_features = founds_with_features;
   options.hand_over = [this](ShardId to, net::Connection::Moved moved) {
     shard::Shard* const shard = shards_[to.value()];
     if (shard == nullptr || !shard->mailbox().hand_over(moved)) {

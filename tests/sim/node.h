@@ -67,6 +67,8 @@ class Node {
 
   /// Each shard has a client in the process that appends to it; nullptr: none.
   LocalWorkload* local = nullptr;
+  /// See ShardOptions::founds_with_features.
+  bool founds_with_features = true;
   /// For good: not started again (its disk lied where nobody could tell).
   bool final = false;
   /// Its disk was exchanged for an empty one: whatever it says, the others refuse it (S56).

@@ -1599,7 +1599,70 @@ STOPS = (
     ),
 )
 
+FEATURES = (
+    PlantedBug(
+        "one-copy-of-the-identity-raised",
+        ("own",),
+        "An older program would start with the other copy, and cut the records that it does not know.",
+        (
+            Edit(
+                "engine/shard/upgrade.cc",
+                'std::exchange(writes_first_copy_, false)',
+                'false',
+            ),
+        ),
+    ),
+    PlantedBug(
+        "features-active-before-all-have-raised",
+        ("own",),
+        "A member can still go back to a program that cannot follow the others.",
+        (
+            Edit(
+                "engine/shard/upgrade.cc",
+                'next.raised & all_raised',
+                'next.raised',
+            ),
+        ),
+    ),
+    PlantedBug(
+        "groups-forgotten-before-the-upgrade",
+        ("own",),
+        "The stream gets a record that the program before cannot read.",
+        (
+            Edit(
+                "engine/shard/deletions.cc",
+                'features.active, kForgetsGroups)',
+                'features.active, 0)',
+            ),
+        ),
+    ),
+    PlantedBug(
+        "deletions-told-only-once-a-connection",
+        ("own",),
+        "A node that missed the commit keeps the group for ever, without a leader.",
+        (
+            Edit(
+                "engine/shard/deletions.cc",
+                'page.news <= told',
+                'told != 0',
+            ),
+        ),
+    ),
+    PlantedBug(
+        "groups-forgotten-without-their-bits",
+        ("own",),
+        "A start finds a part of the records of a group, or brings the group back.",
+        (
+            Edit(
+                "engine/group/forget.cc",
+                ' || !deleted_.write_due()',
+                '',
+            ),
+        ),
+    ),
+)
+
 BUGS: tuple[PlantedBug, ...] = (
     CONSENSUS + PROGRESS + STORAGE + CLIENTS + READS + WRITERS + TRANSFERS + MEMBERS + REST + STARTS + RESOURCES
-    + RETENTION + FILES + SPACE + BOTTLENECKS + STOPS
+    + RETENTION + FILES + SPACE + BOTTLENECKS + STOPS + FEATURES
 )

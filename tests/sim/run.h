@@ -13,6 +13,7 @@
 
 #include "tests/sim/checks.h"
 #include "tests/sim/node.h"
+#include "tests/sim/passing_groups.h"
 #include "tests/sim/run_scenario.h"
 #include "tests/sim/workload.h"
 
@@ -167,6 +168,8 @@ class Run {
   /// is nothing to check but that nobody serves.
   [[nodiscard]] bool is_stillborn() const;
   void check_safety();
+  /// An upgrade that has begun is complete if all nodes run, and deleted groups are forgotten.
+  [[nodiscard]] bool features_settled() const;
 
   /// Every disk stays as full as it is, and some nodes start again meanwhile. Then trims alone
   /// bring service back (S36). False: a violation.
@@ -226,6 +229,7 @@ class Run {
   std::vector<std::unique_ptr<Machine>> machines_;
   std::vector<std::unique_ptr<Node>> nodes_;
   std::vector<std::unique_ptr<WorkloadClient>> clients_;
+  std::unique_ptr<PassingGroups> passing_;  // nullptr: the scenario has none
   std::map<const Fault*, Backup> backups_;
   std::map<const Node*, unsigned> failed_starts_;
   std::string quorum_names_;

@@ -45,6 +45,21 @@ bool Run::is_stillborn() const {
          });
 }
 
+bool Run::features_settled() const {
+  if (passing_ && !passing_->done()) return false;
+  Features raised = 0, active = kFeatures;
+  bool all_run = true;
+  for (const auto& node : nodes_) {
+    const shard::Shard* const shard = sound(*node) ? node->shards().front() : nullptr;
+    all_run &= shard != nullptr;
+    if (shard == nullptr) continue;
+    if (passing_ && !passing_->are_forgotten_by(*node)) return false;
+    raised |= shard->features().raised;
+    active &= shard->features().active;
+  }
+  return !all_run || active == raised;
+}
+
 void Run::check_safety() {
   faults_over_ = true;
   mend_everything();
@@ -52,9 +67,10 @@ void Run::check_safety() {
   if (!until(world_.now() + kSecond)) return;
   for (const auto& client : clients_) client->drain();
   local_.draining = true;
+  if (passing_) passing_->drain();
   const bool rested = wait_for(kRestMax, "the cluster did not come to rest", [&] {
     return is_stillborn() ||
-           (replacements_ == 0 &&
+           (replacements_ == 0 && features_settled() &&
             std::ranges::all_of(clients_, [](const auto& c) { return c->drained(); }) &&
             converged());
   });

@@ -219,6 +219,8 @@ bool Run::is_settled() const {
   std::vector<NodeId> now;
   for (const auto& node : nodes_) now.push_back(node->id());
   std::ranges::sort(now);
+  // A passing group may still count on the node that was lost before.
+  if (passing_ && now.back().value() > nodes_.size()) return false;
   for (std::uint32_t g = 0; g < scenario_.groups; ++g) {
     const Node* const leader = checks_.newest_leader(GroupId(g)).node;
     const group::Group* const group = leader != nullptr ? group_of(*leader, GroupId(g)) : nullptr;
@@ -292,6 +294,7 @@ void Run::power_off_between_files(Node& node) {
 }
 
 void Run::back_up(const Fault& fault) {
+  if (passing_) return;  // others_hold_all() does not know these groups
   Node& node = this->node(fault.a);
   if (node.state() != Node::State::kUp) return;
   Backup backup;

@@ -41,6 +41,11 @@ Run::Run(const Scenario& scenario, const RunOptions& options)
 
 void Run::run_with_faults() {
   for (const auto& client : clients_) client->start();
+  if (scenario_.passing) {
+    std::vector<std::string> addresses;
+    for (const auto& node : nodes_) addresses.push_back(node->config().listen);
+    passing_ = std::make_unique<PassingGroups>(world_, network_, *machines_.back(), addresses);
+  }
   for (std::size_t i = 0; i < scenario_.faults.size(); ++i) {
     Fault& fault = scenario_.faults[i];
     world_.at(fault.at, [this, &fault] { find_target(fault); });
@@ -154,6 +159,7 @@ void Run::make_nodes() {
     nodes_.push_back(
         std::make_unique<Node>(world_, network_, *machines_[i], std::move(config), checks_));
     if (scenario_.locals) nodes_.back()->local = &local_;
+    nodes_.back()->founds_with_features = scenario_.upgrades;
     checks_.add(*nodes_.back());
   }
 }

@@ -130,6 +130,8 @@ class Drawer {
     s.transfers = Random(s.seed, "transfers").coin();
     s.spread = Random(s.seed, "spread").coin();
     s.full_disks = !s.liveness && Random(s.seed, "full disks").below(3) == 0;
+    s.passing = !s.liveness && Random(s.seed, "passing").below(4) == 0;
+    s.upgrades = Random(s.seed, "upgrades").coin();
     // So few that they push each other out.
     Random places(s.seed, "producers_max");
     if (places.below(3) == 0) s.producers_max = static_cast<std::uint32_t>(places.between(2, 6));
@@ -518,6 +520,8 @@ void for_settings(S& s, F&& field) {
   field("brief", s.brief);
   field("transfers", s.transfers);
   field("spread", s.spread);
+  field("passing", s.passing);
+  field("upgrades", s.upgrades);
   field("full_disks", s.full_disks);
   field("retain_ms", s.retain_ms);
   field("retain_kib", s.retain_kib);

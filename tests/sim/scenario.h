@@ -85,6 +85,8 @@ struct Scenario {
   bool transfers = false;              // clients move leaderships
   bool spread = false;      // nodes ask for the leaderships of the groups that prefer them
   bool full_disks = false;  // in the end every disk is full, until logs are trimmed
+  bool passing = false;     // groups are created and deleted (passing_groups.h)
+  bool upgrades = true;     // the new cluster activates the features by itself
   std::uint32_t retain_ms = 0, retain_kib = 0;  // how much of a log stays; 0: no bound
   std::uint32_t wrong_clock = 0;                // the node whose clock is wrong, from 1; 0: none
   std::int64_t clock_error_s = 0;               // by so much

@@ -245,10 +245,16 @@ Json status_json(const client::NodeStatus& status) {
                      {"raised", feature_names(status.raised_features)},
                      {"active", feature_names(status.active_features)}};
   Json& groups = json["groups"] = Json::array();
-  for (const client::GroupState& group : status.groups) {
+  for (client::GroupState group : status.groups) {
+    if (group.deleted) {
+      group.term = {};
+      group.leader = kNoNode;
+      group.first_index = Index(1);
+      group.last_index = group.durable_index = group.commit_index = {};
+    }
     Json& one = groups.emplace_back();
     one["group"] = group.group.value();
-    one["role"] = role_name(group.role);
+    one["role"] = group.deleted ? "deleted" : role_name(group.role);
     one["term"] = group.term.value();
     one["leader_id"] = group.leader.value();
     one["first_index"] = group.first_index.value();

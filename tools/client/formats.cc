@@ -30,7 +30,7 @@ Formats formats_of(const AllNodes& all) {
         member != all.members.end() && member->state != client::Member::State::kRemoved;
     if (belongs || all.members.empty()) members.push_back(&node);
   }
-  Formats formats{.active = ~Features{0}, .obstacle = {}};
+  Formats formats{.active = ~Features{0}, .obstacle = {}, .begun = {}};
   for (const client::NodeStatus* node : members) {
     formats.offered |= node->features;
     if (node->reachable) formats.active &= node->active_features;
@@ -44,6 +44,16 @@ Formats formats_of(const AllNodes& all) {
       formats.obstacle =
           fmt::format("node {} runs an older program: replace it first", node->node.value());
     }
+  }
+  std::vector<std::uint32_t> raised;
+  for (const client::NodeStatus* node : members) {
+    if ((node->raised_features & formats.missing()) != 0) raised.push_back(node->node.value());
+  }
+  if (!raised.empty()) {
+    formats.begun = fmt::format(
+        "an upgrade has begun: node {} cannot go back. It ends when all nodes run the new program "
+        "and have disk space",
+        fmt::join(raised, ", "));
   }
   return formats;
 }

@@ -18,6 +18,7 @@ struct Formats {
   Features offered = 0;  // by the program of any member
   Features active = 0;   // on all members that answer
   std::string obstacle;  // why `offered` cannot become active now; empty if it can
+  std::string begun;     // a line about an upgrade that is under way; empty: none is
 
   [[nodiscard]] Features missing() const { return offered & ~active; }
 };

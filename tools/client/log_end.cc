@@ -13,7 +13,7 @@ bool LogEnd::look(const std::vector<client::NodeStatus>& nodes) {
   for (const client::NodeStatus& node : nodes) {
     reachable_ |= node.reachable;
     for (const client::GroupState& group : node.groups) {
-      if (group.group != group_) continue;
+      if (group.group != group_ || group.deleted) continue;
       group_found_ = true;
       newest = std::max(newest, group.term);
       end_ = std::max(end_, group.commit_index);

@@ -60,7 +60,7 @@ void ClusterOptions::declare_batch_bytes(OptionSet& options) {
 }
 
 void declare_group(OptionSet& options, std::uint32_t& group) {
-  options.number("group", group, {0, 65'535}, "number of the log, from 0");
+  options.number("group", group, {0, kGroupNumbersMax - 1}, "number of the log, from 0");
 }
 
 ClientLoop::ClientLoop(const ClusterOptions& options, client::Events& events)
