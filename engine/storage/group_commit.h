@@ -126,6 +126,10 @@ class GroupCommit : private SegmentPreparer::Events {
 
   /// Begins a sync whatever the policy, if no write is in flight. For the start and the end.
   void sync_now();
+  /// The same for the chunks that are written, also while others are in flight.
+  void sync_written() {
+    if (!failed_ && sync_.may_begin()) begin_sync();
+  }
 
   /// The newest chunk that is stable, and all before it.
   [[nodiscard]] ChunkSeq stable_seq() const;

@@ -89,6 +89,13 @@ class ReadWindow {
   /// The record's bytes, if they are in the window.
   [[nodiscard]] std::span<const std::byte> find(const segments::Location& location) const;
 
+  /// Takes the memory with the records out of the window. Precondition: idle().
+  [[nodiscard]] io::AlignedBuffer exchange_buffer(io::AlignedBuffer next) {
+    stretch_count_ = 0;
+    searched_ = false;
+    return std::exchange(buffer_, std::move(next));
+  }
+
   /// The number of slices in sends that point into the window.
   std::uint32_t references = 0;
 

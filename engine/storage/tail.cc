@@ -1,6 +1,7 @@
 #include "engine/storage/tail.h"
 
 #include <algorithm>
+#include <utility>
 
 #include "segments/chunk_builder.h"
 #include "wire/check.h"
@@ -8,7 +9,9 @@
 namespace sluice::storage {
 
 Tail::Tail(std::size_t bytes, std::size_t chunk_bytes_max)
-    : memory_(bytes), chunk_bytes_max_(chunk_bytes_max) {
+    : ring_(std::make_shared<io::AlignedBuffer>(bytes)),
+      memory_(ring_->span()),
+      chunk_bytes_max_(chunk_bytes_max) {
   SLUICE_CHECK(bytes >= 4 * chunk_bytes_max);
   // Enough if each chunk has only one block. For a large tail that is unlikely, so the bound is
   // lower there, and the slots grow if needed.
@@ -25,6 +28,8 @@ Tail::Slot* Tail::slot(ChunkSeq seq) {
 }
 
 void Tail::drop_oldest() {
+  if (slots_.front().loans > 0) [[unlikely]]
+    leave_ring();
   used_ -= slots_.front().reserved;
   slots_.pop_front();
   first_seq_ = first_seq_.next();
@@ -46,12 +51,12 @@ std::span<std::byte> Tail::open(ChunkSeq seq) {
   if (slots_.empty()) first_seq_ = seq;
   SLUICE_CHECK(first_seq_ + slots_.size() == seq);
   Slot opened;
-  opened.begin = skipped > 0 ? 0 : head_;
+  opened.begin = memory_.data() + (skipped > 0 ? 0 : head_);
   opened.reserved = wanted;
   slots_.push_back(opened);
   used_ += wanted;
   open_ = true;
-  return memory_.span().subspan(opened.begin, chunk_bytes_max_);
+  return {opened.begin, chunk_bytes_max_};
 }
 
 void Tail::abandon() {
@@ -62,12 +67,11 @@ void Tail::abandon() {
 }
 
 void Tail::placed(const segments::Location& location, std::span<const std::byte> bytes) {
-  SLUICE_CHECK(open_ && slots_.back().begin < memory_.size_bytes());
+  SLUICE_CHECK(open_);
   Slot& opened = slots_.back();
-  const auto within =
-      static_cast<std::uint64_t>(bytes.data() - (memory_.span().data() + opened.begin));
+  const auto within = static_cast<std::uint64_t>(bytes.data() - opened.begin);
   opened.segment_offset = location.offset - within;
-  opened.size_bytes = chunk_bytes_max_;
+  opened.size_bytes = static_cast<std::uint32_t>(chunk_bytes_max_);
 }
 
 void Tail::close(std::size_t size_bytes) {
@@ -76,8 +80,8 @@ void Tail::close(std::size_t size_bytes) {
   const std::size_t unused = chunk_bytes_max_ - size_bytes;
   closed.reserved -= unused;
   used_ -= unused;
-  closed.size_bytes = size_bytes;
-  head_ = closed.begin + size_bytes;
+  closed.size_bytes = static_cast<std::uint32_t>(size_bytes);
+  head_ = static_cast<std::size_t>(closed.begin - memory_.data()) + size_bytes;
   if (head_ == memory_.size_bytes()) head_ = 0;
   open_ = false;
 }
@@ -93,7 +97,7 @@ std::span<const std::byte> Tail::find(const segments::Location& location) const 
   if (found == nullptr || found->size_bytes == 0) return {};
   const std::uint64_t offset = location.offset - found->segment_offset;
   SLUICE_CHECK(offset + location.size_bytes <= found->size_bytes);
-  return memory_.span().subspan(found->begin + offset, location.size_bytes);
+  return {found->begin + offset, location.size_bytes};
 }
 
 void Tail::pin(ChunkSeq seq) {
@@ -106,6 +110,29 @@ void Tail::unpin(ChunkSeq seq) {
   Slot* pinned = slot(seq);
   SLUICE_CHECK(pinned != nullptr && pinned->pins > 0);
   --pinned->pins;
+}
+
+std::shared_ptr<const io::AlignedBuffer> Tail::lend(ChunkSeq seq) {
+  Slot* lent = slot(seq);
+  SLUICE_CHECK(lent != nullptr);
+  ++lent->loans;
+  return seq >= ring_from_ ? ring_ : left_ring_;
+}
+
+void Tail::give_back(ChunkSeq seq) {
+  if (Slot* lent = slot(seq)) --lent->loans;
+}
+
+/// The oldest chunk is about to be dropped. If it lies in the current ring, all others do.
+void Tail::leave_ring() {
+  if (first_seq_ < ring_from_) return;
+  left_ring_ = std::exchange(ring_, std::make_shared<io::AlignedBuffer>(memory_.size()));
+  memory_ = ring_->span();
+  ring_from_ = first_seq_ + slots_.size();
+}
+
+void Tail::forget_left_ring() {
+  if (first_seq_ >= ring_from_) left_ring_.reset();
 }
 
 bool Tail::oldest_is_pinned() const { return !slots_.empty() && slots_.front().pins > 0; }

@@ -4,10 +4,14 @@
 // The chunks lie one behind the other in a ring. When a new chunk needs room, the oldest ones are
 // dropped. That is possible only if they are written and no send refers to them. A reader that does
 // not take its bytes can therefore block all appends. The owner then closes its connection (S43).
+//
+// A reader in this process cannot be cut off, so it gets a loan and no pin. If a lent chunk must be
+// dropped, new chunks go to a new ring, and the borrower keeps the old one.
 #pragma once
 
 #include <cstddef>
 #include <cstdint>
+#include <memory>
 #include <span>
 
 #include "engine/io/buffer.h"
@@ -42,6 +46,19 @@ class Tail {
   void pin(ChunkSeq seq);
   void unpin(ChunkSeq seq);
 
+  /// Returns the ring of this chunk. Until give_back(), the chunks for which loan_covers() is true
+  /// stay as they are. Precondition: find() found a record of it.
+  [[nodiscard]] std::shared_ptr<const io::AlignedBuffer> lend(ChunkSeq seq);
+  void give_back(ChunkSeq seq);
+  [[nodiscard]] bool loan_covers(ChunkSeq lent, ChunkSeq other) const {
+    return other >= lent && (lent >= ring_from_ || other < ring_from_);
+  }
+  /// Lets go of the ring before the current one, if its chunks are dropped.
+  void forget_left_ring();
+  [[nodiscard]] bool uses(const io::AlignedBuffer& ring) const {
+    return &ring == ring_.get() || &ring == left_ring_.get();
+  }
+
   /// True if a send refers to the oldest chunk. Its reader may have to be cut off.
   [[nodiscard]] bool oldest_is_pinned() const;
   /// True if the last open() found no room.
@@ -52,18 +69,22 @@ class Tail {
 
  private:
   struct Slot {
-    std::size_t begin = 0;     // in the ring
+    std::byte* begin = nullptr;
     std::size_t reserved = 0;  // bytes, with those skipped at the ring's end
     std::uint64_t segment_offset = 0;
-    std::size_t size_bytes = 0;
+    std::uint32_t size_bytes = 0;
     std::uint32_t pins = 0;
+    std::uint32_t loans = 0;
     bool written = false;
   };
   [[nodiscard]] Slot* slot(ChunkSeq seq);
   [[nodiscard]] const Slot* slot(ChunkSeq seq) const;
   void drop_oldest();
+  void leave_ring();
 
-  io::AlignedBuffer memory_;
+  std::shared_ptr<io::AlignedBuffer> ring_, left_ring_;
+  ChunkSeq ring_from_;           // the chunks before it lie in left_ring_
+  std::span<std::byte> memory_;  // of ring_
   std::size_t chunk_bytes_max_;
   Ring<Slot> slots_;
   ChunkSeq first_seq_;    // of slots_.front()
