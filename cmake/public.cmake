@@ -5,6 +5,8 @@ set(SLUICE_PUBLIC_HEADERS
   engine/client/client.h engine/client/cursor.h engine/client/outcome.h engine/client/producer.h
   engine/client/future.h
   engine/io/io.h engine/io/make_io.h engine/io/uring_io.h
+  engine/replica/log_entry.h engine/replica/replica.h engine/replica/state_machine.h
+  engine/replica/subscription.h tests/sim/states/simulate.h
   wire/access.h wire/check.h wire/ids.h wire/result.h wire/retention.h)
 
 # Copies with public names in their #include lines: engine/client/client.h is <sluice/client.h>.
@@ -40,7 +42,7 @@ endif()
 # One archive, so that the inner libraries have no names outside.
 set(objects)
 foreach(library wire segments raft catalogue io tls storage group net replication serving shard client
-                local config engine)
+                local state replica config engine)
   list(APPEND objects $<TARGET_OBJECTS:sluice_${library}>)
 endforeach()
 if(CMAKE_INTERPROCEDURAL_OPTIMIZATION AND CMAKE_CXX_COMPILER_ID STREQUAL "GNU")

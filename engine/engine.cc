@@ -10,6 +10,7 @@
 #include <condition_variable>
 #include <filesystem>
 #include <mutex>
+#include <new>
 #include <thread>
 #include <utility>
 #include <vector>
@@ -18,6 +19,7 @@
 #include "engine/io_choice.h"
 #include "engine/local/local_host.h"
 #include "engine/notice_thread.h"
+#include "engine/replica/state_host.h"
 #include "engine/resources.h"
 #include "engine/shard/node_start.h"
 #include "engine/shard/shard.h"
@@ -82,7 +84,7 @@ struct Shards final : LocalHost {
   std::vector<Shard*> running;  // by id; nullptr while it does not run
 };
 
-class EngineImpl final : public Engine {
+class EngineImpl final : public Engine, public StateHost {
  public:
   explicit EngineImpl(Config config) : config_(std::move(config)) {
     if (config_.program.empty()) config_.program = SLUICE_VERSION;
@@ -99,6 +101,16 @@ class EngineImpl final : public Engine {
       (void)wait();
       notices_.reset();  // its thread may still call functions of this engine
     }
+  }
+
+  /// Replicas share the node with its owner. So `delete` only gives up the owner's share.
+  static void operator delete(EngineImpl* engine, std::destroying_delete_t) {
+    const auto share = std::move(engine->owners_share_);
+  }
+  static std::unique_ptr<EngineImpl> make(const Config& config) {
+    const auto engine = std::make_shared<EngineImpl>(config);
+    engine->owners_share_ = engine;
+    return std::unique_ptr<EngineImpl>(engine.get());
   }
 
   /// Empty, or why it cannot start.
@@ -174,6 +186,15 @@ class EngineImpl final : public Engine {
  private:
   /// What the program writes next comes behind the notices, unless on_notice is slow.
   static constexpr std::chrono::milliseconds kNoticesOfStart{100}, kNoticesOfEnd{1000};
+
+  std::shared_ptr<StateHost> state_host() override { return is_copy() ? nullptr : owners_share_; }
+  io::Backend io_backend() const override { return io::backend_of(*io_); }
+  const Config& config() const override { return config_; }
+  std::shared_ptr<shard::Mailbox> mailbox_of(GroupId group) override {
+    const std::lock_guard lock(mutex_);
+    Shard* const shard = running_[group.value() % running_.size()];
+    return shard != nullptr ? shard->share_mailbox() : nullptr;
+  }
 
   /// True in a child process: it has a copy of this object, but none of the threads.
   [[nodiscard]] bool is_copy() const { return ::getpid() != process_; }
@@ -315,6 +336,7 @@ class EngineImpl final : public Engine {
     return options;
   }
 
+  std::shared_ptr<EngineImpl> owners_share_;
   const pid_t process_ = ::getpid();
   Config config_;
   std::unique_ptr<NoticeThread> notices_;  // nullptr: nobody wants them
@@ -339,7 +361,7 @@ class EngineImpl final : public Engine {
 
 std::expected<std::unique_ptr<Engine>, std::string> Engine::start(const Config& config) {
   if (auto why = config.problem(); !why.empty()) return std::unexpected(std::move(why));
-  auto engine = std::make_unique<EngineImpl>(config);
+  auto engine = EngineImpl::make(config);
   if (auto why = engine->start(); !why.empty()) return std::unexpected(std::move(why));
   return engine;
 }

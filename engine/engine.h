@@ -15,6 +15,11 @@
 #pragma GCC visibility push(default)
 namespace sluice {
 
+class StateHost;
+class Subscription;
+struct ReplicaOptions;
+struct SubscribeOptions;
+
 class Engine {
  public:
   /// Starts a node: opens or creates the data directory, recovers the log, listens on its port and
@@ -34,7 +39,9 @@ class Engine {
   /// Stops the node and waits for its threads.
   ///
   /// Thread    Any, except the node's own threads.
-  /// Lifetime  Local clients may live on. In a child process (fork) it leaves the node alone.
+  /// Lifetime  Local clients and subscriptions may live on. While replicas exist, the node runs on,
+  /// and
+  ///           stops with the last of them. In a child process (fork) it leaves the node alone.
   virtual ~Engine() = default;
 
   /// Returns the TCP port that the node listens on.
@@ -66,6 +73,27 @@ class Engine {
   [[nodiscard]] virtual std::expected<std::unique_ptr<LocalClient>, std::string> local_client(
       const LocalOptions& options, LocalEvents& events) = 0;
 
+  /// Makes a group a replicated object: constructs a `Machine` from `arguments`, and runs it on
+  /// this node. Returns a std::expected with a std::unique_ptr<Replica<Machine>>. Include
+  /// replica.h.
+  ///
+  /// Errors    One line of text, as for AnyReplica::start().
+  /// Thread    Any.
+  template <class Machine, class... Arguments>
+  [[nodiscard]] auto replicate(GroupId group, const ReplicaOptions& options,
+                               Arguments&&... arguments);
+  template <class Machine>
+  [[nodiscard]] auto replicate(GroupId group);
+
+  /// Follows the committed entries of a group. Include subscription.h.
+  ///
+  /// Errors    One line of text: an option is wrong, the group does not exist, the node has
+  /// stopped,
+  ///           or no file descriptor is free.
+  /// Thread    Any.
+  [[nodiscard]] std::expected<std::unique_ptr<Subscription>, std::string> subscribe(
+      GroupId group, const SubscribeOptions& options);
+
   /// Asks the threads to stop, and returns at once. wait() returns when they have stopped.
   ///
   /// Thread    Any. Do not call it in a signal handler, because it takes a lock.
@@ -83,6 +111,10 @@ class Engine {
   ///
   /// Thread    One thread at a time.
   [[nodiscard]] virtual bool ping() { return true; }
+
+ private:
+  friend class StateHost;
+  [[nodiscard]] virtual std::shared_ptr<StateHost> state_host() { return nullptr; }
 };
 
 }  // namespace sluice

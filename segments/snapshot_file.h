@@ -1,10 +1,9 @@
 // A snapshot of a group's state, as a file in DIR/snapshots. Its name is written, synced and
-// renamed last, so a file with this name is whole. No node writes one yet.
+// renamed last, so a file with this name is whole.
 //
 //   header, zeros up to 4,096 | content, zeros up to a multiple of 8 | checksum of each piece
 //
-// With the checksums of its pieces (wire/pieces.h) a node notices which piece rotted, and gets that
-// one from another node.
+// With the checksums of its pieces (wire/pieces.h) a node verifies each piece when it reads it.
 #pragma once
 
 #include <cstddef>

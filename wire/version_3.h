@@ -1,5 +1,5 @@
-// The frames of version 3 (version_3.fbs). parse_frame() refuses them until nodes can do all of it:
-// what a released node takes is taken for ever.
+// The frames of version 3 (version_3.fbs). parse_frame() takes only those of features that are
+// built: what a released node takes is taken for ever.
 #pragma once
 
 #include "wire/frame.h"
@@ -13,7 +13,7 @@ inline constexpr FrameKind kClientReadMany{27}, kClientReadManyReply{28};
 inline constexpr FrameKind kClientCancel{29};
 
 // What joins the lists of messages.fbs and result.h when nodes send it (README.md, "Version 3").
-inline constexpr wire::ControlKind kRaise{11}, kRaised{12}, kSnapshot{13};
+inline constexpr wire::ControlKind kRaise{11}, kRaised{12};
 inline constexpr Errc kMissing{41};
 
 static_assert(sizeof(wire::ReadFrom) == 16 && sizeof(wire::ReadResult) == 32);

@@ -37,7 +37,7 @@ void Groups::release_records(const Group& group) {
   release(group.hard_state_at, RecordKind::kHardState);
 }
 
-void Groups::erase_leaving() {
+std::vector<std::unique_ptr<Group>> Groups::erase_leaving() {
   const auto leaves = [](const auto& group) { return group->leaves; };
   const auto is_of_leaving = [](const auto& pending) { return pending.group->leaves; };
   std::erase_if(dirty_, leaves);
@@ -49,10 +49,15 @@ void Groups::erase_leaving() {
     if (group->leaves) release_records(*group);
   }
   erase_leaving_of(ids_);
-  has_gaps_ |= std::erase_if(groups_, leaves) > 0;
+  std::vector<std::unique_ptr<Group>> left;
+  for (auto& group : groups_) {
+    if (group->leaves) left.push_back(std::move(group));
+  }
+  has_gaps_ |= std::erase(groups_, nullptr) > 0;
   std::uint32_t position = 0;
   for (const auto& group : groups_) group->position = position++;
   woken_ = true;
+  return left;
 }
 
 }  // namespace sluice::group

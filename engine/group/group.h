@@ -13,6 +13,7 @@
 #include "engine/group/data_end.h"
 #include "engine/group/producer_table.h"
 #include "engine/group/retention.h"
+#include "engine/group/state_rules.h"
 #include "engine/raft/raft.h"
 #include "segments/group_index.h"
 #include "wire/ids.h"
@@ -29,6 +30,7 @@ struct PendingTrim {
   Index index;
   Index first;                         // of the log, when the batch is committed
   std::optional<Retention> retention;  // in force then; nothing: it is a trim
+  bool is_mark = false;                // it trims nothing (state_rules.h)
 };
 
 /// A catalogue in the log of group 0.
@@ -64,6 +66,7 @@ struct Group {
   /// The newest that is committed, and those behind it (Groups::settle_catalogues()).
   std::vector<CatalogueAt> catalogues;
   Index trim_due;  // the first index of a trim that waits for room in a chunk; 0: none
+  std::unique_ptr<StateFacts> state;  // nullptr: no sign of a state machine
 
   bool dirty = false;              // in Groups::dirty_
   bool awake = false;              // in Groups::awake_

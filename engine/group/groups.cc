@@ -141,7 +141,8 @@ void Groups::append(Group& group, BatchView batch) {
   pending_.back().last_index = batch.last_index();
   pending_.back().term = batch.term();
   if (batch.kind() == BatchKind::kTrim) {
-    group.pending_trims.push_back({batch.last_index(), trim_target(batch), retention_of(batch)});
+    group.pending_trims.push_back(
+        {batch.last_index(), trim_target(batch), retention_of(batch), is_mark(batch)});
   }
   if (batch.kind() == BatchKind::kCatalogue) {
     auto catalogue = catalogue::decode(*batch.begin());

@@ -91,7 +91,8 @@ class Groups {
     by_position.resize(kept);
     if (kept < by_position.capacity() / 4) by_position.shrink_to_fit();
   }
-  void erase_leaving();
+  /// Returns their objects, to which work in flight may still refer.
+  std::vector<std::unique_ptr<Group>> erase_leaving();
 
   /// nullptr: not a group of this shard, or a deleted one that is forgotten.
   [[nodiscard]] Group* find(GroupId id);
@@ -148,7 +149,7 @@ class Groups {
   void truncate(Group& group, Index from);
 
   /// Why a leader's log cannot be trimmed to `first` now, asked while the client can still be told:
-  /// kInvalidRequest  not everything below is committed
+  /// kInvalidRequest  not everything below is committed, or in the snapshots of a majority
   /// kOverloaded      a member of Sluice 0.1 still needs entries below
   /// kOk              nothing speaks against it
   [[nodiscard]] Errc trim_problem(const Group& group, Index first) const;
@@ -159,6 +160,9 @@ class Groups {
   [[nodiscard]] Proposed propose_retention(Group& group, const Retention& retention);
   /// Applies the trims of this log that are committed. Cheap if there is none.
   void apply_trims(Group& group);
+  /// For a group with a state machine (state_rules.h).
+  [[nodiscard]] Proposed propose_mark(Group& group);
+  void resume_trim(Group& group) { trim(group, group.state->trim_wanted); }
 
   /// Writes the hard state if it changed and there is room. Until it is durable Raft holds back
   /// what depends on it.

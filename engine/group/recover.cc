@@ -121,6 +121,7 @@ bool restore_remembered(const segments::GroupState& state, RecoveredGroup& group
   }
   group.deleted = found->members.deleted;
   group.retention = found->members.retention;
+  group.has_state = found->members.has_state;
   if (found->members.catalogue != nullptr) {
     group.catalogues.push_back({start.prev_index, std::move(found->members.catalogue)});
   }
@@ -166,7 +167,8 @@ void replay_batches(const segments::GroupState& state, std::uint64_t uncommitted
     const segments::BatchFacts& batch = state.batches[i];
     if (batch.kind == BatchKind::kTrim) {
       const BatchView trim = BatchView::trusted(bytes_of(state, group, i));
-      group.pending_trims.push_back({entry.last_index(), trim_target(trim), retention_of(trim)});
+      group.pending_trims.push_back(
+          {entry.last_index(), trim_target(trim), retention_of(trim), is_mark(trim)});
     }
     if (batch.producer != kNoProducer) {
       group.producers.add({.producer = {batch.producer, batch.epoch},

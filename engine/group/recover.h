@@ -27,6 +27,7 @@ struct RecoveredGroup {
   DataEnds data_ends;
   std::vector<PendingTrim> pending_trims;
   Retention retention;
+  bool has_state = false;
   bool deleted = false;
   std::vector<raft::ConfigurationAt> configurations;  // as raft::Options has them
   std::vector<CatalogueAt> catalogues;

@@ -24,6 +24,8 @@ struct MembersHeader {
 };
 static_assert(sizeof(MembersHeader) == 48);
 constexpr std::uint64_t kMembersVersion = 4;
+/// The same bytes, for a group with a state machine.
+constexpr std::uint64_t kWithStateVersion = 5;
 constexpr std::size_t kVersion3Bytes = 32;
 
 constexpr std::size_t padded(std::size_t bytes) { return (bytes + 7) & ~std::size_t{7}; }
@@ -39,7 +41,7 @@ std::vector<std::byte> encode_members(const Membership& members) {
   if (members.configuration) configuration = encode(*members.configuration);
   if (members.catalogue != nullptr) catalogue = catalogue::encode(*members.catalogue);
   const MembersHeader header{0,
-                             kMembersVersion,
+                             members.has_state ? kWithStateVersion : kMembersVersion,
                              static_cast<std::uint32_t>(configuration.size()),
                              static_cast<std::uint32_t>(catalogue.size()),
                              members.deleted,
@@ -58,14 +60,15 @@ Result<Membership> take_members(std::span<const std::byte>& bytes) {
   MembersHeader header{};
   if (bytes.size() < kVersion3Bytes) return members;
   std::memcpy(&header, bytes.data(), kVersion3Bytes);
-  if (header.zero != 0 || (header.version != 3 && header.version != kMembersVersion)) {
+  if (header.zero != 0 || header.version < 3 || header.version > kWithStateVersion) {
     return members;
   }
   const std::size_t header_bytes = header.version == 3 ? kVersion3Bytes : sizeof header;
   if (bytes.size() < header_bytes) return fail(Errc::kBadSize);
   std::memcpy(&header, bytes.data(), header_bytes);
   members.deleted = header.deleted != 0;
-  if (header.version == kMembersVersion) {
+  members.has_state = header.version == kWithStateVersion;
+  if (header.version >= kMembersVersion) {
     members.retention = {header.retain_bytes, header.retain_age_ns};
   }
   std::span<const std::byte> rest = bytes.subspan(header_bytes);

@@ -31,9 +31,11 @@ struct Membership {
   std::optional<raft::Configuration> configuration{};       // nothing: the founders'
   std::shared_ptr<const catalogue::Catalogue> catalogue{};  // nullptr: not in this log
   Retention retention{};
-  bool deleted = false;  // for good: the group takes no entries any more
+  bool deleted = false;    // for good: the group takes no entries any more
+  bool has_state = false;  // snapshots limit its trims (state_rules.h)
   [[nodiscard]] bool empty() const {
-    return !configuration && catalogue == nullptr && retention == Retention{} && !deleted;
+    return !configuration && catalogue == nullptr && retention == Retention{} && !deleted &&
+           !has_state;
   }
 };
 

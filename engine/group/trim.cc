@@ -29,6 +29,7 @@ Errc Groups::trim_problem(const Group& group, Index first) const {
     return active_version_ < 2 ? Errc::kOverloaded : Errc::kOk;
   }
   if (first > group.raft.commit_index().next()) return Errc::kInvalidRequest;
+  if (first > trim_limit(group)) return Errc::kInvalidRequest;
   // A member that lacks these entries is told where the log begins. Sluice 0.1 does not understand
   // that: wait until every member holds them.
   if (active_version_ < 2 && first > group.raft.match_index_min().next()) return Errc::kOverloaded;
@@ -47,11 +48,19 @@ Proposed Groups::propose_retention(Group& group, const Retention& retention) {
   return propose_entry(group, BatchKind::kTrim, entry);
 }
 
+Proposed Groups::propose_mark(Group& group) {
+  return propose_entry(group, BatchKind::kTrim, std::as_bytes(std::span(kMarkEntry)));
+}
+
 void Groups::apply_trims(Group& group) {
   while (!group.pending_trims.empty() &&
          group.pending_trims.front().index <= group.raft.commit_index()) {
     const PendingTrim next = group.pending_trims.front();
     group.pending_trims.erase(group.pending_trims.begin());
+    if (next.is_mark) {
+      state_of(group).marked = true;
+      group.state->mark = next.index;
+    }
     group.retention = next.retention.value_or(group.retention);
     group.deleted |= next.first == kWholeLog;
     if (!group.deleted) trim(group, next.first);
@@ -74,6 +83,7 @@ void Groups::give_up(Group& group) {
 
 void Groups::trim(Group& group, Index first) {
   first = std::max(first, std::exchange(group.trim_due, Index{}));
+  first = delay_trim(group, first);
   if (const auto* entry = group.index.find(first)) first = entry->first_index;
   if (first <= group.index.first_index()) return;
   group.producers.forget_committed(group.raft.commit_index());
@@ -112,6 +122,7 @@ std::vector<std::byte> Groups::snapshot_below(const Group& group, Index first) c
 
 Membership committed_members(const Group& group) {
   Membership members{.retention = group.retention, .deleted = group.deleted};
+  members.has_state = group.state != nullptr && group.state->marked;
   const raft::ConfigurationAt& configuration = group.raft.committed_configuration();
   const Index committed = group.raft.commit_index();
   const bool changed = configuration.index != Index{} && configuration.index <= committed;
@@ -183,6 +194,7 @@ void Groups::begin_log(Group& group, LogStart start) {
   group.data_ends = DataEnds(start.data_end);
   group.deleted |= start.members.deleted;
   group.retention = start.members.retention;
+  if (start.members.has_state) state_of(group).marked = true;
   group.pending_trims.clear();
   group.catalogues.clear();
   if (start.members.catalogue != nullptr) {

@@ -12,6 +12,7 @@ namespace {
 
 constexpr std::size_t kRequestsPerFrameMax = 8192;
 constexpr std::size_t kControlsPerFrameMax = 8192;
+constexpr std::size_t kQueuedBytesMax = 1u << 20;
 constexpr std::size_t kProbesMax = 64;
 /// Followers wait behind a large frame only for a leader that they have heard on this connection
 /// (engine/raft/backlog.cc). So the first frame has heartbeats in the place of large batches.
@@ -79,6 +80,7 @@ void PeerLink::on_closing(net::Connection&) {
   probes_.clear();
   vote_requests_.clear();
   controls_.clear();
+  queued_frames_.clear();
   if (group::Group* group = std::exchange(passed_over_, nullptr)) {
     group->links_wanted &= ~options_.bit;
   }
@@ -156,6 +158,26 @@ void PeerLink::queue_control(GroupId group, const raft::Control& control) {
   controls_.emplace_back(control.term.value(), control.number, control.index.value(), group.value(),
                          static_cast<wire::ControlKind>(control.kind), std::uint8_t{0},
                          std::uint16_t{0});
+}
+
+bool PeerLink::queue_frame(FrameKind kind, const flatbuffers::FlatBufferBuilder& envelope,
+                           std::span<const std::byte> rest) {
+  // Short frames still find room when long ones have filled the queue.
+  const std::size_t begin = queued_frames_.size();
+  const std::size_t more = rest.empty() ? net::frame_bytes_max(options_.batch_bytes_max) : 0;
+  if (!up() || begin >= kQueuedBytesMax + more) return false;
+  const auto table = std::as_bytes(std::span(envelope.GetBufferPointer(), envelope.GetSize()));
+  const std::size_t padded = (rest.size() + 7) / 8 * 8;
+  queued_frames_.resize(begin + frame_prefix_bytes(table.size()) + padded);
+  const auto frame = std::span(queued_frames_).subspan(begin);
+  std::ranges::copy(rest, frame.subspan(write_frame_prefix(frame, kind, table, padded)).begin());
+  return true;
+}
+
+/// They leave with Raft's frame, so neither kind can keep the other from the socket.
+void PeerLink::stage_queued() {
+  std::ranges::copy(queued_frames_, connection_->out().stage(queued_frames_.size()).begin());
+  queued_frames_.clear();
 }
 
 void PeerLink::pump() {
@@ -353,8 +375,9 @@ void PeerLink::send_frame() {
   const bool has_messages =
       !frame_.requests.empty() || !vote_requests_.empty() || !controls_.empty();
   const bool beats = std::exchange(beat_due_, false);
-  if (!has_messages && frame_.log_start_bytes == 0 && !beats) return;
+  if (!has_messages && frame_.log_start_bytes == 0 && !beats && queued_frames_.empty()) return;
   if (has_messages || beats) stage_messages();
+  if (!queued_frames_.empty()) stage_queued();
   sent_ns_ = io_.now_ns();
   if (unanswered_since_ns_ == 0) unanswered_since_ns_ = sent_ns_;
   if (frame_.last.group != nullptr && probes_.size() < kProbesMax) {

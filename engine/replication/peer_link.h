@@ -73,6 +73,10 @@ class PeerLink : private PeerDialer::Events,
   void want(group::Group& group);
   void queue_vote_request(GroupId group, const raft::VoteRequest& request);
   void queue_control(GroupId group, const raft::Control& control);
+  /// Queues a frame of another kind than Raft's. `rest` follows the envelope, and is padded. False:
+  /// the link is down, or too many bytes wait.
+  bool queue_frame(FrameKind kind, const flatbuffers::FlatBufferBuilder& envelope,
+                   std::span<const std::byte> rest);
 
   /// See Groups::mark_leaving().
   void let_groups_go();
@@ -158,6 +162,7 @@ class PeerLink : private PeerDialer::Events,
   void add_request(group::Group& group, const raft::AppendRequest& request, Index last,
                    std::size_t batch_bytes);
   void send_frame();
+  void stage_queued();
   void stage_messages();
   /// In frames of its own. Returns their size in bytes.
   std::size_t stage_log_start(const group::Group& group);
@@ -183,6 +188,7 @@ class PeerLink : private PeerDialer::Events,
   group::Group* passed_over_ = nullptr;  // its batch did not fit into the last frame
   std::vector<wire::VoteRequest> vote_requests_;
   std::vector<wire::Control> controls_;
+  std::vector<std::byte> queued_frames_;
   bool heartbeats_may_be_due_ = false;
 
   /// The frame that is being made.

@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "wire/version_1.h"
+#include "wire/version_3.h"
 
 namespace sluice::serving {
 
@@ -13,6 +14,7 @@ ClientRequests::ClientRequests(io::Io& io, Options options, group::Groups& group
       groups_(groups),
       commit_(commit),
       cluster_(cluster),
+      events_(events),
       appends_(io, {.cluster = options_.cluster, .batch_bytes_max = options_.batch_bytes_max},
                groups, waiting_, commit.stages(), events),
       reads_(io, options_.batch_bytes_max, groups, waiting_, commit, events),
@@ -32,6 +34,7 @@ net::Connection::Taken ClientRequests::on_frame(ClientSession& from, const Frame
   if (from.version < 2 && needs_version_2(frame)) from.version = 2;
   if (frame.kind == FrameKind::kClientAppend) return appends_.on_frame(from, frame);
   if (!frame.batches.empty()) return Taken::kClose;
+  if (frame.kind == kClientFetch) return events_.on_fetch(from, frame);
   switch (frame.kind) {
     case FrameKind::kClientRead:
       return reads_.on_frame(from, frame);

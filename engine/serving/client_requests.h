@@ -89,6 +89,7 @@ class ClientRequests {
   group::Groups& groups_;
   storage::GroupCommit& commit_;
   const ClusterView& cluster_;
+  RequestEvents& events_;
   WaitingClients waiting_;
   AppendRequests appends_;
   ReadRequests reads_;

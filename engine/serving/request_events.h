@@ -32,6 +32,10 @@ class RequestEvents {
   virtual void on_given_away(const group::Group& group) = 0;
   /// A read from disk ended: connections that wait for one may go on.
   virtual void on_window_read() = 0;
+  /// A client asks for a piece of a snapshot.
+  virtual net::Connection::Taken on_fetch(ClientSession&, const FrameView&) {
+    return net::Connection::Taken::kClose;
+  }
   /// An operator wants the features of this program. Returns why not; empty: the upgrade has begun.
   virtual std::string on_upgrade_asked() { return {}; }
 };

@@ -150,8 +150,9 @@ Taken Connections::on_frame(net::Connection& connection, const FrameView& frame)
   if (from.is_new()) return hellos_.on_frame(*this, from, frame);
   if (replication::PeerSession* peer = from.peer()) {
     if (peer->unanswered_ticks == 0) peer->unanswered_ticks = 1;
-    if (stopping_ || frame.kind != FrameKind::kPeerMessages) return Taken::kClose;
+    if (stopping_) return Taken::kClose;
     if (!hellos_.takes_part()) return Taken::kLater;
+    if (frame.kind != FrameKind::kPeerMessages) return events_.on_other_frame(*peer, frame);
     return peer_requests_.on_requests(*peer, frame);
   }
   const Taken taken = client_requests_.on_frame(*from.client(), frame);

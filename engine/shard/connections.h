@@ -72,6 +72,9 @@ class Connections : private net::Connection::Owner {
     virtual void on_peer_silent(NodeId peer, std::uint32_t silent_ticks) = 0;
     /// Requests that stay in their sockets may find room now.
     virtual void on_room() = 0;
+    /// A node has sent a frame that is not one of Raft.
+    virtual net::Connection::Taken on_other_frame(replication::PeerSession& from,
+                                                  const FrameView& frame) = 0;
   };
 
   /// All outlive this.

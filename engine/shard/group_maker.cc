@@ -50,6 +50,7 @@ std::unique_ptr<group::Group> GroupMaker::make(GroupId id, const catalogue::Cata
   group->pending_trims = std::move(recovered.pending_trims);
   group->deleted = recovered.deleted;
   group->retention = recovered.retention;
+  if (recovered.has_state) group::state_of(*group).marked = true;
   return group;
 }
 

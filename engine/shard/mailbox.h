@@ -17,6 +17,10 @@ namespace sluice::serving {
 class LocalPort;
 }
 
+namespace sluice::state {
+struct Port;
+}
+
 namespace sluice::shard {
 
 class Mailbox {
@@ -78,6 +82,17 @@ class Mailbox {
   /// Any thread: it wants to go. If the shard has ended meanwhile it has closed all ports.
   void detach(serving::LocalPort& port) { (void)post({&port, false}); }
 
+  /// Any thread: a subscription or a replica comes. False: the shard has ended, or is about to.
+  [[nodiscard]] bool attach(std::shared_ptr<state::Port> port) {
+    {
+      const std::lock_guard lock(mutex_);
+      if (refuses_) return false;
+      state_ports_.push_back(std::move(port));
+    }
+    waker_->wake();
+    return true;
+  }
+
   /// Any thread: something was put into a queue that the shard looks at in each loop. Wakes it if
   /// it sleeps or is about to: it says so, then looks, then sleeps.
   void ring() {
@@ -97,13 +112,18 @@ class Mailbox {
     News news;
     bool stop = false;
     bool space_wanted = false;
+    std::vector<std::shared_ptr<state::Port>> state_ports;
   };
   /// The owner's thread.
   [[nodiscard]] Mail take_mail() {
     pinged_.store(false, std::memory_order_relaxed);
     const std::lock_guard lock(mutex_);
-    return {std::exchange(moved_, {}), std::exchange(ports_, {}), std::exchange(news_, {}), stop_,
-            std::exchange(space_wanted_, false)};
+    return {std::exchange(moved_, {}),
+            std::exchange(ports_, {}),
+            std::exchange(news_, {}),
+            stop_,
+            std::exchange(space_wanted_, false),
+            std::exchange(state_ports_, {})};
   }
   /// The owner's thread, at its end: attach() and hand_over() say no from now on. What came before
   /// is in the mail.
@@ -129,6 +149,7 @@ class Mailbox {
   std::atomic<bool> pinged_{false};
   std::mutex mutex_;
   std::vector<PortMail> ports_;
+  std::vector<std::shared_ptr<state::Port>> state_ports_;
   bool refuses_ = false;
   std::vector<net::Connection::Moved> moved_;
   bool space_wanted_ = false;

@@ -53,6 +53,9 @@ void MemberChanges::take_step(group::Group& group, const catalogue::Catalogue& w
       change.catch_ups = {};
       break;
     case catalogue::Step::Kind::kChange:
+      if (!std::ranges::is_permutation(step.voters, now.configuration.voters) &&
+          !group::hold_trimmed_part(group, step.voters))
+        break;
       if (!contains(step.voters, voters.self) && hands_over(group, voters, change)) break;
       // Refused while another change, or the leader's first entry, is under way: again with the
       // next tick.
@@ -107,6 +110,7 @@ bool MemberChanges::write_recovered(group::Group& group, const catalogue::Catalo
 bool MemberChanges::has_caught_up(const group::Group& group, Change& change, NodeId node) {
   const raft::Progress* const progress = group.raft.progress(node);
   if (progress == nullptr) return false;
+  if (!group::hold_trimmed_part(group, std::span(&node, 1))) return false;
   auto round = std::ranges::find(change.catch_ups, node, &CatchUp::node);
   if (round == change.catch_ups.end())
     round = change.catch_ups.insert(round, {.node = node, .target = {}});

@@ -23,10 +23,10 @@ void Shard::run() {
 }
 
 void Shard::step() {
-  if (local_clients_.has_ports()) {
+  if (local_clients_.has_ports() || states_.has_ports()) {
     mailbox_->doze();
     // What came before we said so rang for nobody.
-    if (local_clients_.has_work()) mailbox_->ring();
+    if (local_clients_.has_work() || (states_.has_ports() && states_.is_called())) mailbox_->ring();
   }
   io_.run_once();
   mailbox_->rouse();
@@ -51,6 +51,10 @@ void Shard::settle() {
   // for a client that answers each refusal with another append would keep us here.
   if (local_clients_.turn()) {
     local_clients_.take_batches();
+    visit_groups();
+  }
+  if (states_.has_ports()) {
+    states_.turn();
     visit_groups();
   }
   for (const auto& link : members_.links().all()) link->pump();
@@ -155,6 +159,7 @@ void Shard::on_tick(std::int32_t) {
   cleaner_.tick();
   groups_.set_active_version(peer_directories_.active_version());
   client_requests_.tick();
+  states_.tick();
   for (const auto& link : members_.links().all()) link->tick();
   connections_.cut_off_slow_readers(members_.links().all());
   connections_.tick(static_cast<std::uint32_t>(passed));
@@ -250,7 +255,7 @@ void Shard::forget_groups() {
   leadership_.let_groups_go();
   cleaner_.let_groups_go();
   reporter_.forget_groups([this](GroupId id) { return groups_.is_deleted(id); });
-  groups_.erase_leaving();
+  states_.let_groups_go(groups_.erase_leaving());
 }
 
 void Shard::wake_all() {
@@ -353,6 +358,7 @@ void Shard::on_wake(std::int32_t) {
 }
 
 void Shard::read_port_mail(const Mailbox::Mail& mail) {
+  for (const auto& port : mail.state_ports) states_.attach(port);
   for (const Mailbox::PortMail& port : mail.ports) {
     if (port.attach) {
       local_clients_.attach(*port.port);
@@ -366,6 +372,7 @@ void Shard::begin_stop() {
   if (std::exchange(stopping_, true)) return;
   stop_deadline_ns_ = io_.now_ns() + kStopNsMax;
   client_requests_.stop();
+  states_.stop();
   cleaner_.stop();
   // What is committed already is answered; the connections close behind it.
   connections_.stop();
@@ -392,6 +399,7 @@ void Shard::end() {
   read_port_mail(mail);
   local_clients_.close_all();
   local_clients_.stop();
+  states_.end();
   for (const auto& moved : mail.moved) io_.close(moved.socket);
   cleaner_.stop();
   // Nothing may be in flight when its owner goes: everything is cancelled and awaited.
@@ -402,7 +410,7 @@ void Shard::end() {
   members_.stop();
   while (tick_.pending() || wake_.pending() || !connections_.gone() || !members_.gone() ||
          !client_requests_.gone() || !local_clients_.gone() || !cleaner_.gone() ||
-         !upgrade_.gone() || !commit_.quiet()) {
+         !upgrade_.gone() || !states_.gone() || !commit_.quiet()) {
     io_.run_once();
     connections_.sweep();
   }

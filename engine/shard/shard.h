@@ -37,6 +37,7 @@
 #include "engine/shard/shard_options.h"
 #include "engine/shard/slow_disk.h"
 #include "engine/shard/upgrade.h"
+#include "engine/state/states.h"
 #include "engine/storage/run_mark.h"
 
 namespace sluice::shard {
@@ -89,6 +90,7 @@ class Shard : private storage::GroupCommit::Events,
         std::unique_ptr<storage::RunMark> run_mark);
 
   // The start (shard_open.cc).
+  [[nodiscard]] state::Context state_context();
   void make_groups(group::Recovered recovered);
   [[nodiscard]] std::string write_first_chunk();
   [[nodiscard]] std::string run_start();
@@ -149,6 +151,13 @@ class Shard : private storage::GroupCommit::Events,
   void on_left(NodeId node) override;
   void on_peer_silent(NodeId peer, std::uint32_t silent_ticks) override;
   void on_room() override { resume_ = true; }
+  net::Connection::Taken on_other_frame(replication::PeerSession& from,
+                                        const FrameView& frame) override {
+    return states_.on_frame(from, frame);
+  }
+  net::Connection::Taken on_fetch(serving::ClientSession& from, const FrameView& frame) override {
+    return states_.on_fetch(from, frame);
+  }
 
   io::Io& io_;
   Options options_;
@@ -174,6 +183,7 @@ class Shard : private storage::GroupCommit::Events,
   Connections connections_;
   Backlogs backlogs_;
   SlowDisk slow_disk_;
+  state::States states_{state_context()};
 
   io::Completion tick_{io::Completion::bind<&Shard::on_tick>(this)};
   io::Completion wake_{io::Completion::bind<&Shard::on_wake>(this)};

@@ -124,6 +124,19 @@ Shard::Shard(io::Io& io, Options options, const group::Recovered& recovered,
 
 Shard::~Shard() = default;
 
+state::Context Shard::state_context() {
+  return {.io = io_,
+          .config = options_.config,
+          .self = options_.identity.node,
+          .shards = options_.identity.shards,
+          .groups = groups_,
+          .commit = commit_,
+          .events = *this,
+          .links = [this] { return members_.links().all(); },
+          .feature_active = [this] { return upgrade_.is_active(kSnapshots); },
+          .on_notice = options_.on_notice};
+}
+
 void Shard::make_groups(group::Recovered recovered) {
   groups_.deleted().restore(recovered.deleted);
   const auto has_more_logs = [&] {
@@ -216,6 +229,7 @@ void Shard::start() {
   io_.timer(tick_, last_tick_ns_ + tick_ns_);
   io_.wait_for_wake(wake_, mailbox_->waker());
   connections_.start();
+  states_.start();
 }
 
 }  // namespace sluice::shard

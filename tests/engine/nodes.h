@@ -49,6 +49,10 @@ class Nodes {
   [[nodiscard]] std::size_t size() const { return engines_.size(); }
   /// As its owner does: stops it and lets it go.
   void stop(std::size_t position);
+  [[nodiscard]] std::unique_ptr<Engine> release(std::size_t position) {
+    return std::move(engines_[position]);
+  }
+  [[nodiscard]] const std::string& directory() const { return directory_; }
 
   /// Creates groups while the nodes serve.
   void create_groups(std::uint32_t count);

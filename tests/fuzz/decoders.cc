@@ -106,6 +106,7 @@ void envelopes(const FrameView& frame) {
                                 envelope<ClientLoginReplySample>,
                                 envelope<ClientFetchSample>,
                                 envelope<ClientFetchReplySample>,
+                                envelope<PeerStatesSample>,
                                 envelope<ClientReadManySample>,
                                 envelope<ClientReadManyReplySample>,
                                 envelope<ClientCancelSample>};
@@ -322,6 +323,7 @@ std::vector<Bytes> envelope_seeds() {
           ClientLoginReplySample::build(),
           ClientFetchSample::build(),
           ClientFetchReplySample::build(),
+          PeerStatesSample::build(),
           ClientReadManySample::build(),
           ClientReadManyReplySample::build(),
           ClientCancelSample::build()};

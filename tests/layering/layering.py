@@ -25,7 +25,8 @@ SOURCE_SUFFIXES = {".h", ".cc", ".cpp", ".hpp", ".c"}
 BELOW_STORAGE = ["engine/io/", "segments/", "wire/"]
 BELOW_GROUP = ["engine/storage/", "engine/catalogue/", "engine/raft/", *BELOW_STORAGE]
 BELOW_REQUESTS = ["engine/group/", "engine/net/", *BELOW_GROUP]
-BELOW_SHARD = ["engine/replication/", "engine/serving/", *BELOW_REQUESTS]
+BELOW_STATE = ["engine/replication/", "engine/serving/", *BELOW_REQUESTS]
+BELOW_SHARD = ["engine/state/", *BELOW_STATE]
 
 # What a folder may include: whole folders ("wire/") or single headers. Its own is always allowed.
 ALLOWED = {
@@ -42,12 +43,16 @@ ALLOWED = {
     "engine/net": ["engine/storage/tail.h", "engine/io/", "wire/"],
     "engine/replication": BELOW_REQUESTS,
     "engine/serving": BELOW_REQUESTS,
+    "engine/state": [*BELOW_STATE, "engine/config.h"],
     "engine/shard": [*BELOW_SHARD, "engine/config.h", "engine/notice.h"],
     "engine/client": ["wire/", "engine/tls/", "engine/io/"],
     # Both clients have the same outcomes and rules.
     "engine/local": ["engine/shard/", *BELOW_SHARD, "engine/client/outcome.h",
                      "engine/client/append_rules.h"],
-    "engine": ["engine/local/", "engine/shard/", *BELOW_SHARD],
+    # It implements Engine::replicate() and Engine::subscribe().
+    "engine/replica": ["engine/state/", "engine/shard/mailbox.h", "engine/client/future.h", "engine/engine.h",
+                       "engine/config.h", *BELOW_STORAGE],
+    "engine": ["engine/replica/", "engine/local/", "engine/shard/", *BELOW_SHARD],
 }
 
 # Files that are held to less than their folder, because more may include them.
@@ -55,7 +60,8 @@ FILES = {"engine/config.h": ["engine/notice.h", "wire/"], "engine/notice.h": ["w
          "engine/client/outcome.h": ["wire/ids.h", "wire/result.h"]}
 
 # What a program includes that embeds a node or uses the client library.
-PUBLIC = ["engine/engine.h", "engine/local_client.h", "engine/local/local_client.h", "engine/config.h", "engine/notice.h",
+PUBLIC = ["engine/replica/replica.h", "engine/replica/subscription.h",
+          "engine/engine.h", "engine/local_client.h", "engine/local/local_client.h", "engine/config.h", "engine/notice.h",
           "engine/client/client.h", "engine/client/cursor.h", "engine/client/producer.h"]
 GENERATED = re.compile(r"flatbuffers/.*|.*_generated\.h")
 
@@ -77,7 +83,7 @@ TOOLS = {
 LIBRARIES = {
     "xxhash": {"wire"},
     "flatbuffers/": {"wire", "segments", "engine/catalogue", "engine/storage", "engine/net", "engine/replication",
-                     "engine/serving", "engine/shard", "engine/client"},
+                     "engine/serving", "engine/state", "engine/shard", "engine/client"},
     "openssl/": {"engine/tls"},
     "liburing": {"engine/io"},
     "fmt/": {"engine/client", "engine"},

@@ -59,6 +59,8 @@ class Node {
   [[nodiscard]] std::size_t number() const { return machine_.number; }
   [[nodiscard]] NodeId id() const { return config_.node_id; }
   [[nodiscard]] const std::string& name() const { return machine_.name; }
+  /// Precondition: has_process().
+  [[nodiscard]] Process& process() { return *process_; }
   [[nodiscard]] Machine& machine() { return machine_; }
   [[nodiscard]] const Config& config() const { return config_; }
   [[nodiscard]] std::uint64_t starts() const { return starts_; }

@@ -73,7 +73,9 @@ void Process::run(Task& task) {
 
 void Process::park(SimIo& io) {
   for (const auto& task : tasks_) {
-    if (task->io.get() == &io) task->fiber->yield();
+    if (task->io.get() != &io) continue;
+    task->fiber->yield();
+    break;  // tasks_ may have grown meanwhile
   }
   if (!alive_) throw ProcessGone{};
 }

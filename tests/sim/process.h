@@ -16,6 +16,7 @@
 #include <variant>
 #include <vector>
 
+#include "engine/replica/user_code.h"
 #include "tests/sim/disk.h"
 #include "tests/sim/fiber.h"
 #include "tests/sim/network.h"
@@ -60,7 +61,7 @@ struct Machine {
 };
 
 /// Ends a fiber whose process is gone. Only Process catches it.
-struct ProcessGone {};
+struct ProcessGone : replica::ThreadKilled {};
 
 class Process {
  public:

@@ -40,7 +40,7 @@ using Samples = ::testing::Types<
     ClientStatusSample, ClientStatusReplySample, ClientTransferSample, ClientTransferReplySample,
     ClientClusterSample, ClientClusterReplySample, ClientAccessSample, ClientAccessReplySample,
     ClientLoginSample, ClientLoginReplySample, ClientFetchSample, ClientFetchReplySample,
-    ClientReadManySample, ClientReadManyReplySample, ClientCancelSample>;
+    PeerStatesSample, ClientReadManySample, ClientReadManyReplySample, ClientCancelSample>;
 TYPED_TEST_SUITE(Envelope, Samples);
 
 TYPED_TEST(Envelope, RoundTripThroughAFrame) {

@@ -6,6 +6,7 @@
 
 #include "tests/wire/messages_samples.h"
 #include "wire/access_generated.h"
+#include "wire/states.h"
 #include "wire/system_logs.h"
 #include "wire/version_3.h"
 
@@ -226,6 +227,37 @@ struct ClientFetchReplySample {
   static void touch(const Table& t, Touch& touch) {
     touch(t.request_id() + t.code() + t.index() + t.term() + t.batch_checksum() + t.size_bytes() +
           t.checksum() + t.piece_bytes() + t.piece_checksum());
+  }
+};
+
+struct PeerStatesSample {
+  using Table = wire::PeerStates;
+  static constexpr std::string_view kGolden = R"(
+10 00 00 00 00 00 00 00  08 00 1c 00 04 00 08 00
+08 00 00 00 18 00 00 00  07 00 00 00 00 00 00 00
+08 00 00 00 02 00 00 00  00 00 00 00 01 00 00 00
+01 00 00 00 00 00 00 00  02 00 00 00 00 00 00 00
+03 00 00 00 00 00 00 00  04 00 00 00 00 00 00 00
+05 00 00 00 00 00 00 00  06 00 00 00 00 00 00 00
+)";
+  static Bytes build() {
+    return envelope_of([](auto& fbb) {
+      const std::vector<wire::SnapshotNews> snapshots{{1, 2, 3, 4, 5, 6, 0}};
+      const wire::Wish wish(7, 8, wire::WishKind::Trim, 0, 0);
+      fbb.Finish(wire::CreatePeerStatesDirect(fbb, &snapshots, &wish));
+    });
+  }
+  static void expect(const Table& t) {
+    ASSERT_EQ(t.snapshots()->size(), 1u);
+    EXPECT_EQ(t.snapshots()->Get(0)->index(), 1u);
+    EXPECT_EQ(t.snapshots()->Get(0)->checksum(), 5u);
+    EXPECT_EQ(t.snapshots()->Get(0)->group(), 6u);
+    EXPECT_EQ(t.wish()->index(), 7u);
+    EXPECT_EQ(t.wish()->kind(), wire::WishKind::Trim);
+  }
+  static void touch(const Table& t, Touch& touch) {
+    touch.each(t.snapshots(), [&](const auto& s) { touch(s.index() + s.group()); });
+    if (t.wish() != nullptr) touch(t.wish()->index() + t.wish()->group());
   }
 };
 

@@ -77,7 +77,7 @@ std::string explain_trim(Errc code, Index first) {
     case Errc::kInvalidRequest:
       return fmt::format(
           "index {} lies beyond the committed entries: choose the index behind the last one, or a "
-          "lower one",
+          "lower one (with a state machine: behind its newest snapshot)",
           first.value());
     case Errc::kOverloaded:
       return fmt::format(
@@ -107,6 +107,11 @@ std::string explain_trim(Errc code, Index first, GroupId group,
     }
     if (!node.reachable && behind == nullptr) behind = &node;
   }
+  if (code == Errc::kInvalidRequest && first <= committed.next())
+    return fmt::format(
+        "no snapshot of a majority has the entries of group {} before index {}: its state machine "
+        "must take one first",
+        group.value(), first.value());
   if (code == Errc::kInvalidRequest && committed != Index{})
     return fmt::format(
         "the last committed entry of group {} has index {}: choose --first {} or less",

@@ -1,0 +1,34 @@
+# sluice::simulator: <sluice/simulate.h> puts a user's state machine into simulated clusters. Its sources are
+# those of tests/sim. It needs Boost.Context; without that, there is no such target.
+find_package(Boost QUIET CONFIG COMPONENTS context)
+if(NOT TARGET Boost::context)
+  message(STATUS "Boost.Context is missing, so sluice::simulator is not built")
+  return()
+endif()
+
+set(machines world.cc fiber.cc disk.cc network.cc process.cc sim_io.cc node.cc shadow_log.cc local_producer.cc)
+list(TRANSFORM machines PREPEND ${PROJECT_SOURCE_DIR}/tests/sim/)
+add_library(sluice_sim_machines STATIC EXCLUDE_FROM_ALL ${machines})
+target_link_libraries(sluice_sim_machines PUBLIC sluice_shard sluice_client sluice_config PRIVATE Boost::context)
+
+set(states application.cc checked_machine.cc cluster.cc cluster_faults.cc history.cc operator.cc simulate.cc)
+list(TRANSFORM states PREPEND ${PROJECT_SOURCE_DIR}/tests/sim/states/)
+add_library(sluice_sim_states STATIC EXCLUDE_FROM_ALL ${states})
+target_link_libraries(sluice_sim_states PUBLIC sluice_sim_machines sluice_replica)
+set_target_properties(sluice_sim_states PROPERTIES UNITY_BUILD ON)
+if(NOT SLUICE_SANITIZE)
+  target_compile_options(sluice_sim_machines PRIVATE -O2 -g1)  # it is to run many seeds
+  target_compile_options(sluice_sim_states PRIVATE -O1 -g1)
+  set_target_properties(sluice_sim_machines PROPERTIES UNITY_BUILD OFF)  # tests/guards measures with it
+endif()
+
+add_library(sluice_public_simulator INTERFACE)
+target_link_libraries(sluice_public_simulator INTERFACE sluice_public $<LINK_ONLY:sluice_sim_states>)
+add_library(sluice::simulator ALIAS sluice_public_simulator)
+
+if(PROJECT_IS_TOP_LEVEL)
+  add_library(sluice_simulator STATIC $<TARGET_OBJECTS:sluice_sim_machines> $<TARGET_OBJECTS:sluice_sim_states>)
+  set_target_properties(sluice_sim_machines sluice_sim_states sluice_simulator PROPERTIES
+                        INTERPROCEDURAL_OPTIMIZATION OFF LINKER_LANGUAGE CXX)
+  install(TARGETS sluice_simulator ARCHIVE DESTINATION ${CMAKE_INSTALL_LIBDIR})
+endif()

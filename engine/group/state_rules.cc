@@ -1,0 +1,74 @@
+#include "engine/group/state_rules.h"
+
+#include <algorithm>
+#include <memory>
+
+#include "engine/group/group.h"
+
+namespace sluice::group {
+namespace {
+
+Index held_by_majority(const Group& group, std::span<const NodeId> nodes) {
+  Index best;
+  if (group.state == nullptr) return best;
+  for (const StateFacts::Held& candidate : group.state->held) {
+    const auto holders = std::ranges::count_if(group.state->held, [&](const auto& held) {
+      return held.index >= candidate.index && std::ranges::find(nodes, held.node) != nodes.end();
+    });
+    if (2 * holders > std::ssize(nodes)) best = std::max(best, candidate.index);
+  }
+  return best;
+}
+
+}  // namespace
+
+bool is_mark(BatchView batch) {
+  return std::ranges::equal(*batch.begin(), std::as_bytes(std::span(kMarkEntry)));
+}
+
+StateFacts& state_of(Group& group) {
+  if (group.state == nullptr) group.state = std::make_unique<StateFacts>();
+  return *group.state;
+}
+
+bool has_state(const Group& group) {
+  return (group.state != nullptr && group.state->marked) || newest_mark(group) != Index{};
+}
+
+Index newest_mark(const Group& group) {
+  Index newest = group.state != nullptr ? group.state->mark : Index{};
+  for (const PendingTrim& trim : group.pending_trims) {
+    if (trim.is_mark) newest = trim.index;
+  }
+  return newest;
+}
+
+Index first_after_trims(const Group& group) {
+  Index first = group.index.first_index();
+  if (group.state != nullptr) first = std::max(first, group.state->trim_wanted);
+  for (const PendingTrim& trim : group.pending_trims) first = std::max(first, trim.first);
+  return first;
+}
+
+Index snapshot_floor(const Group& group) {
+  const raft::Configuration& members = group.raft.configuration().configuration;
+  const Index floor = held_by_majority(group, members.voters);
+  return members.joint() ? std::min(floor, held_by_majority(group, members.outgoing)) : floor;
+}
+
+Index trim_limit(const Group& group) {
+  return has_state(group) ? snapshot_floor(group).next() : kWholeLog;
+}
+
+Index delay_trim(Group& group, Index first) {
+  if (group.state == nullptr || !group.state->marked || group.deleted) return first;
+  group.state->trim_wanted = std::max(group.state->trim_wanted, first);
+  return std::min(first, group.state->keep_from);
+}
+
+bool hold_trimmed_part(const Group& group, std::span<const NodeId> nodes) {
+  if (!has_state(group) || group.deleted) return true;
+  return held_by_majority(group, nodes).next() >= first_after_trims(group);
+}
+
+}  // namespace sluice::group

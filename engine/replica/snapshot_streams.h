@@ -1,0 +1,61 @@
+// SnapshotReader and SnapshotWriter over files. They block, and hold one piece in memory. After an
+// error they stay failed, whatever the user does with the exception.
+#pragma once
+
+#include <atomic>
+#include <cstddef>
+#include <cstdint>
+#include <span>
+#include <vector>
+
+#include "engine/replica/state_machine.h"
+#include "engine/state/snapshot_files.h"
+
+namespace sluice::replica {
+
+class FileReader final : public SnapshotReader {
+ public:
+  FileReader(io::Io& io, const state::SnapshotPaths& paths, const segments::Snapshot& snapshot,
+             const std::atomic<bool>& stopping)
+      : io_(io), input_(io, paths, snapshot), stopping_(stopping) {}
+
+  std::size_t read(std::span<std::byte> buffer) override;
+  std::uint64_t remaining_bytes() const override { return input_.snapshot().size_bytes - offset_; }
+  LogPosition position() const override;
+
+  /// Reads all pieces, before the first read(), and sets error().
+  void verify();
+  /// Returns 0 or an errno.
+  [[nodiscard]] int error() const { return error_; }
+
+ private:
+  void load(std::uint64_t offset);
+
+  io::Io& io_;
+  state::SnapshotInput input_;
+  const std::atomic<bool>& stopping_;
+  std::uint64_t offset_ = 0;
+  int error_ = 0;
+};
+
+class FileWriter final : public SnapshotWriter {
+ public:
+  FileWriter(io::Io& io, state::SnapshotOutput& output, const std::atomic<bool>& stopping)
+      : io_(io), output_(output), stopping_(stopping), error_(output.create().wait(io)) {}
+
+  void write(std::span<const std::byte> bytes) override;
+  /// Sets the size and the checksum of `snapshot`, and makes it durable. Throws SnapshotError.
+  void finish(segments::Snapshot& snapshot);
+
+ private:
+  void flush();
+  void check();
+
+  io::Io& io_;
+  state::SnapshotOutput& output_;
+  const std::atomic<bool>& stopping_;
+  std::vector<std::byte> piece_;
+  int error_;
+};
+
+}  // namespace sluice::replica

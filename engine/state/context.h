@@ -1,0 +1,54 @@
+// What the classes of this folder use of their shard.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <span>
+#include <string>
+#include <string_view>
+#include <utility>
+
+#include "engine/config.h"
+#include "engine/group/groups.h"
+#include "engine/replication/peer_link.h"
+#include "engine/serving/request_events.h"
+
+namespace sluice::state {
+
+inline constexpr std::uint64_t kNsPerMs = 1'000'000;
+
+struct Context {
+  io::Io& io;
+  const Config& config;
+  NodeId self;
+  std::uint32_t shards = 0;
+  group::Groups& groups;
+  storage::GroupCommit& commit;
+  serving::RequestEvents& events;
+  std::function<std::span<const std::unique_ptr<replication::PeerLink>>()> links;
+  /// True once all members know marks, snapshots and their frames.
+  std::function<bool()> feature_active;
+  std::function<void(const Notice&)> on_notice;
+  bool stopping = false;
+
+  [[nodiscard]] ClusterId cluster() const { return commit.log().options().cluster; }
+  [[nodiscard]] std::uint64_t election_ns() const { return config.election_timeout_ms * kNsPerMs; }
+
+  void tell(Notice::Level level, std::string_view event, GroupId group, std::string text) const {
+    Notice notice(level, event, std::move(text));
+    notice.groups = std::to_string(group.value());
+    if (on_notice) on_notice(notice);
+  }
+
+  /// Queues a frame for another node. It can get lost. False: the link is down or has no room.
+  bool send(NodeId to, FrameKind kind, const flatbuffers::FlatBufferBuilder& envelope,
+            std::span<const std::byte> rest = {}) const {
+    for (const auto& link : links()) {
+      if (link->peer() == to) return link->queue_frame(kind, envelope, rest);
+    }
+    return false;
+  }
+};
+
+}  // namespace sluice::state

@@ -1,0 +1,133 @@
+#include "engine/state/download.h"
+
+#include <algorithm>
+#include <cstring>
+#include <string>
+
+#include "wire/checksum.h"
+#include "wire/version_3.h"
+
+namespace sluice::state {
+namespace {
+constexpr std::uint64_t kTriesMax = 4;
+/// The errno for a download that can go on later.
+constexpr int kInterrupted = ECANCELED;
+}  // namespace
+
+bool Download::is_due(const GroupSnapshots& snapshots) const {
+  return !context_.stopping && !snapshots.busy && snapshots.temporaries.empty() &&
+         context_.io.now_ns() >= snapshots.fetch_after_ns && snapshots.source() != kNoNode;
+}
+
+void Download::tick() {
+  const auto due = [this](const auto& each) { return is_due(each.second); };
+  if (task_.done() && std::ranges::any_of(all_, due)) task_ = fetch_all();
+}
+
+Task Download::fetch_all() {
+  for (auto& each : all_) {
+    GroupSnapshots& snapshots = each.second;
+    if (!is_due(snapshots)) continue;
+    source_ = snapshots.source();
+    wanted_ = snapshots.offers[source_].snapshot;
+    const std::string what = "the snapshot at index " + std::to_string(index_of(wanted_).value()) +
+                             " from node " + std::to_string(source_.value());
+    snapshots.busy = true;
+    const int error = co_await fetch(snapshots);
+    if (error == 0) {
+      snapshots.add(wanted_);
+      context_.tell(Notice::Level::kInfo, "snapshot_fetched", each.first, "fetched " + what);
+    } else if (error == kInterrupted) {
+      snapshots.offers.erase(source_);  // so another node gets its turn
+    } else {
+      co_await remove_file(context_.io, snapshots.part);
+      snapshots.fetch_after_ns = context_.io.now_ns() + 10 * context_.election_ns();
+      context_.tell(Notice::Level::kWarning, "snapshot_failed", each.first,
+                    "fetching " + what + " failed: " + std::strerror(error));
+    }
+    if (error != kInterrupted) snapshots.part.clear();
+    snapshots.busy = false;
+  }
+  co_return 0;
+}
+
+Task Download::fetch(GroupSnapshots& snapshots) {
+  const std::uint64_t bytes_per_s =
+      std::max<std::uint64_t>(context_.config.catch_up_bytes_per_s_min / context_.shards, 1);
+  SnapshotOutput output(context_.io, snapshots.paths,
+                        snapshots.paths.part(index_of(wanted_), wanted_.content_checksum));
+  int error = co_await begin(snapshots, output);
+  std::uint64_t next_ns = 0;
+  while (error == 0 && output.size_bytes() < wanted_.size_bytes) {
+    if (!snapshots.needs.fetches || snapshots.group.deleted) co_return kInterrupted;
+    co_await pause_until(next_ns);
+    next_ns = context_.io.now_ns() + kPieceBytes * 1000 * kNsPerMs / bytes_per_s;
+    error = co_await ask(output.size_bytes());
+    if (error == 0) error = co_await output.add(piece_);
+    if (error == 0) error = co_await output.note_piece(wanted_);
+  }
+  if (error == 0 && output.content_checksum() != wanted_.content_checksum) error = kDamaged;
+  if (error == 0) error = co_await output.finish(wanted_);
+  co_return error;
+}
+
+Task Download::begin(GroupSnapshots& snapshots, SnapshotOutput& output) {
+  if (snapshots.part == output.path()) {
+    const int error = co_await output.resume(wanted_, context_.stopping);
+    if (output.size_bytes() > 0) {
+      context_.tell(Notice::Level::kInfo, "snapshot_resumed", wanted_.group,
+                    "the download of a snapshot goes on at byte " +
+                        std::to_string(output.size_bytes()) + " of " +
+                        std::to_string(wanted_.size_bytes));
+    }
+    co_return error;
+  }
+  if (!snapshots.part.empty()) co_await remove_file(context_.io, snapshots.part);
+  snapshots.part = output.path();
+  snapshots.part_index = index_of(wanted_);
+  snapshots.spare_bytes.reset();
+  const int error = co_await output.create();
+  co_return error;
+}
+
+Task Download::pause_until(std::uint64_t deadline_ns) {
+  if (context_.stopping || deadline_ns <= context_.io.now_ns()) co_return 0;
+  context_.io.timer(answer_.completion, deadline_ns);
+  co_await answer_.done();
+  co_return 0;
+}
+
+Task Download::ask(std::uint64_t offset) {
+  // An answer to an earlier process of this node can still come.
+  request_id_ = context_.io.random();
+  code_.reset();
+  piece_.resize(piece_bytes_at(wanted_.size_bytes, offset));
+  flatbuffers::FlatBufferBuilder envelope;
+  envelope.Finish(wire::CreateClientFetch(envelope, request_id_, wire::Content::Snapshot,
+                                          wanted_.group.value(), index_of(wanted_).value(),
+                                          wanted_.content_checksum, offset));
+  for (std::uint64_t tries = 1; tries <= kTriesMax && !code_ && !context_.stopping; ++tries) {
+    const bool sent = context_.send(source_, kClientFetch, envelope);
+    co_await pause_until(context_.io.now_ns() + (sent ? tries : 1) * context_.election_ns());
+  }
+  code_ = code_.value_or(Errc::kTimeout);
+  co_return code_ == Errc::kOk ? 0 : kInterrupted;
+}
+
+bool Download::on_reply(const FrameView& frame) {
+  const auto envelope = envelope_as<wire::ClientFetchReply>(frame);
+  if (!envelope || (*envelope)->piece_bytes() > frame.batches.size()) return false;
+  const wire::ClientFetchReply& reply = **envelope;
+  const auto code = static_cast<Errc>(reply.code());
+  if (code_ || reply.request_id() != request_id_ || code == Errc::kOverloaded) return true;
+  if (code == Errc::kOk) {
+    const auto piece = frame.batches.first(reply.piece_bytes());
+    if (piece.size() != piece_.size() || checksum(piece) != reply.piece_checksum()) return false;
+    std::ranges::copy(piece, piece_.begin());
+  }
+  code_ = code;
+  context_.io.cancel(answer_.completion);
+  return true;
+}
+
+}  // namespace sluice::state

@@ -1,0 +1,78 @@
+#include "engine/state/file.h"
+
+namespace sluice::state {
+
+File::~File() {
+  if (handle_ != io::Handle::kNone) io_.close(handle_);
+}
+
+Task File::open(const std::string& path, Mode mode) {
+  Operation operation;
+  io_.open(operation.completion, path.c_str(),
+           {.create = mode == Mode::kCreate,
+            .read_only = mode != Mode::kCreate,
+            .directory = mode == Mode::kDirectory});
+  const std::int32_t result = co_await operation.done();
+  if (result < 0) co_return -result;
+  handle_ = static_cast<io::Handle>(result);
+  co_return 0;
+}
+
+Task File::read(std::span<std::byte> buffer, std::uint64_t offset) {
+  Operation operation;
+  for (std::size_t done = 0; done < buffer.size();) {
+    io_.read(operation.completion, handle_, buffer.subspan(done), offset + done);
+    const std::int32_t result = co_await operation.done();
+    if (result <= 0) co_return result == 0 ? kDamaged : -result;
+    done += static_cast<std::size_t>(result);
+  }
+  co_return 0;
+}
+
+Task File::write(std::span<const std::byte> bytes, std::uint64_t offset) {
+  Operation operation;
+  for (std::size_t done = 0; done < bytes.size();) {
+    io_.write(operation.completion, handle_, bytes.subspan(done), offset + done, /*durable=*/false);
+    const std::int32_t result = co_await operation.done();
+    if (result <= 0) co_return result == 0 ? EIO : -result;
+    done += static_cast<std::size_t>(result);
+  }
+  co_return 0;
+}
+
+Task File::allocate(std::uint64_t size_bytes) {
+  Operation operation;
+  io_.allocate(operation.completion, handle_, size_bytes);
+  const std::int32_t result = co_await operation.done();
+  co_return -result;
+}
+
+Task File::sync() {
+  Operation operation;
+  io_.sync(operation.completion, handle_);
+  const std::int32_t result = co_await operation.done();
+  co_return -result;
+}
+
+Task rename_file(io::Io& io, const std::string& from, const std::string& to) {
+  Operation operation;
+  io.rename(operation.completion, from.c_str(), to.c_str());
+  const std::int32_t result = co_await operation.done();
+  co_return -result;
+}
+
+Task remove_file(io::Io& io, const std::string& path) {
+  Operation operation;
+  io.unlink(operation.completion, path.c_str());
+  const std::int32_t result = co_await operation.done();
+  co_return result == -ENOENT ? 0 : -result;
+}
+
+Task sync_names(io::Io& io, const std::string& directory) {
+  File file(io);
+  int error = co_await file.open(directory, File::Mode::kDirectory);
+  if (error == 0) error = co_await file.sync();
+  co_return error;
+}
+
+}  // namespace sluice::state

@@ -1,0 +1,141 @@
+#include "engine/state/group_snapshots.h"
+
+#include <algorithm>
+
+namespace sluice::state {
+namespace {
+
+using State = GroupSnapshots::Stored::State;
+
+/// Nodes repeat their news in each election time-out.
+constexpr std::uint64_t kOfferTimeouts = 3;
+
+/// Returns the end of the batch with this index. Precondition: the log has it, or begins behind it.
+segments::TrimPoint end_at(const segments::GroupIndex& log, Index index) {
+  const auto* const batch = log.find(index);
+  if (batch == nullptr) return log.start();
+  return {batch->last_index(), batch->term, batch->header_checksum};
+}
+
+}  // namespace
+
+Place place_of(const segments::TrimPoint& position, const group::Group& group) {
+  if (position.prev_index < group.index.start().prev_index) return Place::kTrimmed;
+  const Index commit = group.raft.commit_index();
+  if (position.prev_index <= commit) {
+    return end_at(group.index, position.prev_index) == position ? Place::kInLog : Place::kForeign;
+  }
+  // Terms never fall along a log.
+  return end_at(group.index, commit).prev_term > position.prev_term ? Place::kForeign
+                                                                    : Place::kAhead;
+}
+
+GroupSnapshots::GroupSnapshots(Context& context, group::Group& of)
+    : group(of), paths{context.config.data_dir, of.id}, context_(context) {
+  group::state_of(group);
+}
+
+void GroupSnapshots::review() {
+  if (group.deleted) return;
+  for (auto& [index, file] : stored) {
+    if (file.state == State::kWhole) confirm(file);
+  }
+  std::erase_if(offers, [&](const auto& offer) {
+    return context_.io.now_ns() - offer.second.heard_ns > kOfferTimeouts * context_.election_ns() ||
+           place_of(offer.second.snapshot.position, group) == Place::kForeign;
+  });
+  group::StateFacts& facts = *group.state;
+  facts.held.clear();
+  for (const auto& [node, offer] : offers) facts.held.push_back({node, index_of(offer.snapshot)});
+  const segments::Snapshot* const own = held();
+  if (own != nullptr) facts.held.push_back({context_.self, index_of(*own)});
+
+  // Without the delay, a snapshot that takes long to fetch would be too old when it is here.
+  facts.keep_from = std::min(own != nullptr ? index_of(*own).next() : Index{}, needs.log_from);
+  if (context_.commit.full() || group.index.size_bytes() > needs.lag_bytes_max) {
+    facts.keep_from = group::kWholeLog;
+  }
+  context_.groups.resume_trim(group);
+}
+
+/// Under a weak fsync policy, a snapshot can be durable before its entries are. If a power failure
+/// took them on all nodes, no log would continue it, so it must not replace an older one yet.
+void GroupSnapshots::confirm(Stored& file) {
+  const Index index = index_of(file.snapshot);
+  const Place place = place_of(file.snapshot.position, group);
+  if (place == Place::kForeign) reject(index, "the log has another history");
+  if (place != Place::kInLog) return;
+  const auto* const batch = group.index.find(index);
+  const ChunkSeq chunk = batch != nullptr ? batch->location.seq : group.trim_at.seq;
+  if (chunk > context_.commit.log().durable_seq()) return context_.commit.sync_written();
+  file.state = State::kConfirmed;
+}
+
+void GroupSnapshots::add(const segments::Snapshot& snapshot) {
+  stored[index_of(snapshot)] = {.snapshot = snapshot, .state = State::kWhole};
+}
+
+void GroupSnapshots::reject(Index index, const std::string& why) {
+  const auto file = stored.find(index);
+  if (file == stored.end() || file->second.state == State::kRejected) return;
+  file->second.state = State::kRejected;
+  context_.tell(Notice::Level::kWarning, "snapshot_rejected", group.id,
+                paths.whole(index) + " is set aside: " + why);
+}
+
+bool GroupSnapshots::is_known() const {
+  return std::ranges::none_of(stored,
+                              [](const auto& file) { return file.second.state == State::kUnread; });
+}
+
+const segments::Snapshot* GroupSnapshots::newest(State least) const {
+  const segments::Snapshot* found = nullptr;
+  for (const auto& [index, file] : stored) {
+    if (file.state < least || file.state == State::kRejected || group.deleted) continue;
+    if (place_of(file.snapshot.position, group) == Place::kInLog) found = &file.snapshot;
+  }
+  return found;
+}
+
+const segments::Snapshot* GroupSnapshots::usable() const { return newest(State::kWhole); }
+const segments::Snapshot* GroupSnapshots::held() const { return newest(State::kConfirmed); }
+
+/// The oldest snapshot that the log continues stays until a majority has reached a newer one. Only
+/// then can no power failure take the history of the newer one.
+std::optional<Index> GroupSnapshots::obsolete() const {
+  const segments::Snapshot* const own = held();
+  const Index floor = group::snapshot_floor(group);
+  Index base;
+  for (const auto& [index, file] : stored) {
+    if (file.state != State::kConfirmed || index < group.index.start().prev_index) continue;
+    if (base == Index{} || index <= floor) base = index;
+  }
+  for (const auto& [index, file] : stored) {
+    if (file.state == State::kRejected || group.deleted) return index;
+    if (context_.io.now_ns() < file.wanted_until_ns) continue;
+    if (own != nullptr && index < index_of(*own) && index != base) return index;
+  }
+  return std::nullopt;
+}
+
+NodeId GroupSnapshots::source() const {
+  if (!needs.fetches || group.deleted || !is_known()) return kNoNode;
+  Index least = group.index.start().prev_index;
+  for (const auto& [index, file] : stored) {
+    // One that the log has not reached is enough for now.
+    if (file.state == State::kRejected || index > group.raft.commit_index()) return kNoNode;
+    least = std::max(least, index.next());
+  }
+  NodeId best;
+  for (const auto& [node, offer] : offers) {
+    const Index index = index_of(offer.snapshot);
+    if (index < least) continue;
+    if (part == paths.part(index, offer.snapshot.content_checksum)) return node;
+    // The leader has the most other work.
+    if (best == kNoNode || index > least || best == group.raft.leader()) best = node;
+    least = index;
+  }
+  return best;
+}
+
+}  // namespace sluice::state

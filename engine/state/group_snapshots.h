@@ -1,0 +1,103 @@
+// The snapshots of one group: those on this node, and those that other nodes offer. It decides
+// which of them count. It does no IO.
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "engine/state/context.h"
+#include "engine/state/snapshot_files.h"
+
+namespace sluice::state {
+
+/// Where a position stands to the committed log.
+enum class Place : std::uint8_t {
+  kInLog,    // the log continues it
+  kTrimmed,  // entries behind it are gone
+  kAhead,    // the log may still reach it
+  kForeign,  // the log has another history
+};
+[[nodiscard]] Place place_of(const segments::TrimPoint& position, const group::Group& group);
+
+[[nodiscard]] inline Index index_of(const segments::Snapshot& snapshot) {
+  return snapshot.position.prev_index;
+}
+
+class GroupSnapshots {
+ public:
+  struct Stored {
+    enum class State : std::uint8_t {
+      kUnread,     // only its name is known
+      kWhole,      // the file is durable
+      kConfirmed,  // the log is committed and durable up to it, too
+      kRejected,   // it is damaged, or of another history
+    };
+    segments::Snapshot snapshot{};
+    State state = State::kUnread;
+    std::uint64_t wanted_until_ns = 0;  // somebody fetches it
+  };
+  struct Offer {
+    segments::Snapshot snapshot{};
+    std::uint64_t heard_ns = 0;
+  };
+
+  GroupSnapshots(Context& context, group::Group& of);
+
+  /// Compares the snapshots with the log, and gives the rules of the group their facts.
+  void review();
+  void add(const segments::Snapshot& snapshot);
+  void reject(Index index, const std::string& why);
+
+  /// True if the headers of all files are read.
+  [[nodiscard]] bool is_known() const;
+  [[nodiscard]] bool has_files() const {
+    return !stored.empty() || !temporaries.empty() || !part.empty() || spare_bytes || has_rejected;
+  }
+  /// Returns the newest snapshot that the log continues; nullptr: there is none.
+  [[nodiscard]] const segments::Snapshot* usable() const;
+  /// The same among the confirmed ones. Other nodes hear of this one.
+  [[nodiscard]] const segments::Snapshot* held() const;
+  /// Returns the index of a file that is not needed any more.
+  [[nodiscard]] std::optional<Index> obsolete() const;
+  /// Returns a node whose offer this one should fetch; kNoNode: none.
+  [[nodiscard]] NodeId source() const;
+
+  group::Group& group;
+  const SnapshotPaths paths;
+  std::map<Index, Stored> stored;
+  std::map<NodeId, Offer> offers;
+  Index announced;
+
+  // The other files.
+  std::vector<std::string> temporaries;  // of an earlier process
+  std::string part;                      // of an unfinished download; empty: none
+  Index part_index;
+  std::optional<std::uint64_t> spare_bytes;  // nothing: there is no spare file
+  bool has_rejected = false;
+
+  /// One at a time changes the files: the replica, the download or the housekeeper.
+  bool busy = false;
+  std::uint64_t tidy_after_ns = 0, fetch_after_ns = 0;  // after a failure
+  bool tidy_failed = false;
+
+  /// What the replica on this node needs. The defaults are for a node without one.
+  struct Needs {
+    bool fetches = true;  // false: it takes its own snapshots
+    Index log_from = group::kWholeLog;
+    std::uint64_t lag_bytes_max = std::uint64_t{4} << 30;
+  } needs;
+
+ private:
+  [[nodiscard]] const segments::Snapshot* newest(Stored::State least) const;
+  void confirm(Stored& file);
+
+  Context& context_;
+};
+
+/// Of all groups of a shard that have a replica, a file or an offer. One that is busy stays.
+using AllSnapshots = std::map<GroupId, GroupSnapshots>;
+
+}  // namespace sluice::state

@@ -1,0 +1,200 @@
+#include "engine/state/housekeeper.h"
+
+#include <algorithm>
+#include <cstring>
+#include <string>
+#include <utility>
+#include <vector>
+
+namespace sluice::state {
+namespace {
+
+using State = GroupSnapshots::Stored::State;
+
+/// The state may grow by a quarter until its next snapshot.
+std::uint64_t room_wanted(const GroupSnapshots& snapshots) {
+  const segments::Snapshot* const own = snapshots.held();
+  if (own == nullptr || !snapshots.part.empty()) return 0;
+  const std::uint64_t bytes = segments::snapshot_file_bytes(own->size_bytes);
+  return piece_count(bytes + bytes / 4) * kPieceBytes;
+}
+
+/// An older snapshot becomes the spare file soon.
+bool lacks_spare(const GroupSnapshots& snapshots) {
+  return snapshots.stored.size() == 1 && snapshots.spare_bytes.value_or(0) < room_wanted(snapshots);
+}
+
+/// Adds the files that have lost their use to the temporary ones.
+void find_leftovers(GroupSnapshots& snapshots) {
+  const bool deleted = snapshots.group.deleted;
+  const segments::Snapshot* const own = snapshots.held();
+  if (!deleted && own == nullptr) return;
+  if (!snapshots.part.empty() && (deleted || index_of(*own) >= snapshots.part_index)) {
+    snapshots.temporaries.push_back(std::exchange(snapshots.part, {}));
+  }
+  if (std::exchange(snapshots.has_rejected, false)) {
+    snapshots.temporaries.push_back(snapshots.paths.rejected());
+  }
+  if (deleted && std::exchange(snapshots.spare_bytes, std::nullopt)) {
+    snapshots.temporaries.push_back(snapshots.paths.spare());
+  }
+}
+
+}  // namespace
+
+void Housekeeper::list() {
+  const std::string directory = SnapshotPaths{context_.config.data_dir, {}}.directory();
+  int error = 0;
+  const auto names = context_.io.list_directory(directory.c_str(), error);
+  if (!names && error != ENOENT) {
+    context_.events.on_log_damaged("listing " + directory + " failed: " + std::strerror(error));
+  }
+  if (!names) return;
+  std::vector<std::string> orphans;
+  const std::size_t stem_size = segments::snapshot_name({}, {}).size();
+  for (const std::string& name : *names) {
+    const auto stem = segments::parse_snapshot_name(name.substr(0, stem_size));
+    group::Group* const group = stem ? context_.groups.find(stem->group) : nullptr;
+    const std::string path = directory + "/" + name;
+    if (stem && group == nullptr && context_.groups.is_deleted(stem->group))
+      orphans.push_back(path);
+    if (group == nullptr) continue;
+    GroupSnapshots& snapshots = all_.try_emplace(group->id, context_, *group).first->second;
+    if (name.size() == stem_size) {
+      snapshots.stored[stem->index] = {};
+    } else if (path == snapshots.paths.spare()) {
+      snapshots.spare_bytes = context_.io.file_size(path.c_str(), error).value_or(0);
+    } else if (path == snapshots.paths.rejected()) {
+      snapshots.has_rejected = true;
+    } else if (name.ends_with(".part") && snapshots.part.empty()) {
+      snapshots.part = path;
+      snapshots.part_index = stem->index;
+    } else if (name.ends_with(".part") || name.ends_with(".tmp")) {
+      snapshots.temporaries.push_back(path);
+    }
+  }
+  task_ = remove_orphans(std::move(orphans));
+}
+
+/// These are files of groups that an earlier process has forgotten.
+Task Housekeeper::remove_orphans(std::vector<std::string> paths) {
+  for (const std::string& path : paths) co_await remove_file(context_.io, path);
+  co_return 0;
+}
+
+void Housekeeper::tick() {
+  if (!task_.done()) return;
+  bool any = false;
+  for (auto& [id, snapshots] : all_) {
+    if (!snapshots.busy) find_leftovers(snapshots);
+    any |= has_work(snapshots);
+  }
+  if (any) task_ = tidy_all();
+}
+
+bool Housekeeper::has_work(const GroupSnapshots& snapshots) const {
+  if (snapshots.busy || context_.stopping) return false;
+  return context_.io.now_ns() >= snapshots.tidy_after_ns &&
+         (!snapshots.is_known() || !snapshots.temporaries.empty() || snapshots.obsolete() ||
+          lacks_spare(snapshots));
+}
+
+Task Housekeeper::tidy_all() {
+  for (auto& each : all_) {
+    GroupSnapshots& snapshots = each.second;
+    if (!has_work(snapshots)) continue;
+    snapshots.busy = true;
+    int error = co_await read_headers(snapshots);
+    if (error == 0) error = co_await remove_leftovers(snapshots);
+    if (error == 0) error = co_await retire(snapshots);
+    if (error == 0 && lacks_spare(snapshots)) error = co_await reserve(snapshots);
+    snapshots.busy = false;
+    if (error != 0) snapshots.tidy_after_ns = context_.io.now_ns() + 2 * context_.election_ns();
+    if (!std::exchange(snapshots.tidy_failed, error != 0) && error != 0) {
+      context_.tell(Notice::Level::kWarning, "snapshot_failed", each.first,
+                    "preparing " + snapshots.paths.directory() +
+                        " for the next snapshot failed: " + std::strerror(error));
+    }
+  }
+  co_return 0;
+}
+
+Task Housekeeper::read_headers(GroupSnapshots& snapshots) {
+  if (snapshots.is_known()) co_return 0;
+  // A killed process may have given a file its name, and not have synced the directories.
+  const std::string directory = snapshots.paths.directory();
+  int error = co_await sync_names(context_.io, directory);
+  if (error == 0) error = co_await sync_names(context_.io, snapshots.paths.data_dir);
+  if (error != 0) co_return error;
+  for (auto& each : snapshots.stored) {
+    if (each.second.state != State::kUnread) continue;
+    const std::string path = snapshots.paths.whole(each.first);
+    segments::Snapshot found;
+    error = co_await read_header(context_.io, path, found);
+    if (is_damage(error)) error = co_await read_header(context_.io, path, found);
+    if (error != 0 && !is_damage(error)) co_return error;
+    if (error == 0 && found.group == snapshots.group.id && index_of(found) == each.first) {
+      snapshots.add(found);
+    } else {
+      snapshots.reject(each.first, "it is damaged");
+    }
+  }
+  co_return 0;
+}
+
+Task Housekeeper::remove_leftovers(GroupSnapshots& snapshots) {
+  while (!snapshots.temporaries.empty()) {
+    const int error = co_await remove_file(context_.io, snapshots.temporaries.back());
+    if (error != 0) co_return error;
+    snapshots.temporaries.pop_back();
+  }
+  co_return 0;
+}
+
+/// Recycles a file if it can, because the log would take free blocks at once on a full disk.
+Task Housekeeper::retire(GroupSnapshots& snapshots) {
+  for (auto index = snapshots.obsolete(); index; index = snapshots.obsolete()) {
+    const bool rejected = snapshots.stored[*index].state == State::kRejected;
+    snapshots.stored.erase(*index);
+    const std::string path = snapshots.paths.whole(*index);
+    const std::string to = rejected ? snapshots.paths.rejected() : snapshots.paths.spare();
+    const std::string directory = snapshots.paths.directory();
+    int error = 0;
+    const std::uint64_t size = context_.io.file_size(path.c_str(), error).value_or(0);
+    const bool recycles = !rejected && !snapshots.spare_bytes && size <= 2 * room_wanted(snapshots);
+    if (rejected || recycles) {
+      error = co_await rename_file(context_.io, path, to);
+    } else {
+      error = co_await remove_file(context_.io, path);
+    }
+    if (error == ENOENT) continue;
+    if (error != 0) co_return error;
+    snapshots.has_rejected |= rejected;
+    if (recycles) snapshots.spare_bytes = size;
+    // The old name must not return after a power failure, with other bytes behind it.
+    error = co_await sync_names(context_.io, directory);
+    if (error != 0) co_return error;
+  }
+  co_return 0;
+}
+
+Task Housekeeper::reserve(GroupSnapshots& snapshots) {
+  const std::uint64_t wanted = room_wanted(snapshots);
+  const std::string path = snapshots.paths.spare();
+  File file(context_.io);
+  int error = co_await file.open(path, File::Mode::kCreate);
+  if (error != 0) co_return error;
+  snapshots.spare_bytes = snapshots.spare_bytes.value_or(0);
+  error = co_await file.allocate(wanted);
+  if (error == 0) snapshots.spare_bytes = wanted;
+  if (error != EOPNOTSUPP) co_return error;
+  const std::vector<std::byte> zeros(kPieceBytes);
+  while (*snapshots.spare_bytes < wanted && !context_.stopping) {
+    error = co_await file.write(zeros, *snapshots.spare_bytes);
+    if (error != 0) co_return error;
+    *snapshots.spare_bytes += zeros.size();
+  }
+  co_return 0;
+}
+
+}  // namespace sluice::state

@@ -1,0 +1,193 @@
+#include "engine/state/replica_driver.h"
+
+#include <mutex>
+#include <string>
+#include <utility>
+
+namespace sluice::state {
+
+ReplicaDriver::ReplicaDriver(Context& context, Deliveries& deliveries, ToLeader& to_leader,
+                             GroupSnapshots& snapshots, const std::shared_ptr<ReplicaPort>& port)
+    : Driver(context, deliveries, snapshots.group, port),
+      context_(context),
+      snapshots_(snapshots),
+      replica_(*port),
+      proposer_(context, to_leader, group_, port->timeout_ns),
+      plan_(context, to_leader, snapshots, *port) {
+  snapshots_.needs = {.fetches = false, .log_from = {}, .lag_bytes_max = port->lag_bytes_max};
+  start_.question = group_.raft.ask_read_index();
+  context_.groups.mark_dirty(group_);
+}
+
+void ReplicaDriver::turn(bool called) {
+  if (called) take_reports();
+  if (ended_) return;
+  if (group_.deleted) return end(Errc::kUnknownGroup);
+  if (phase_ == Phase::kPlacing) place();
+  if (phase_ == Phase::kFollowing) follow();
+  // Before the first mark, a trim could take a command that no snapshot has.
+  proposer_.pump(phase_ == Phase::kFollowing && group_.state->marked && context_.feature_active(),
+                 verdicts_);
+  ask_read_index();
+  publish();
+}
+
+void ReplicaDriver::tick() {
+  Driver::tick();
+  if (phase_ == Phase::kFollowing && !group_.deleted) {
+    plan_.tick(snapshots_asked_, facts_);
+    snapshot_due_ = plan_.due();
+  }
+  const std::lock_guard lock(replica_.mutex);
+  note_status();
+  const segments::Snapshot* const own = snapshots_.usable();
+  replica_.status.snapshot_index = own != nullptr ? index_of(*own) : Index{};
+}
+
+void ReplicaDriver::close() {
+  take_reports();
+  use_files(false);
+  snapshots_.needs = {};
+  snapshots_.spare_bytes = 0;  // a write that was interrupted leaves its file as the spare one
+  const std::lock_guard lock(replica_.mutex);
+  replica_.deliveries.clear();
+}
+
+void ReplicaDriver::use_files(bool uses) {
+  if (std::exchange(uses_files_, uses) != uses) snapshots_.busy = uses;
+}
+
+void ReplicaDriver::take_reports() {
+  std::unique_lock lock(replica_.mutex);
+  std::swap(commands_, replica_.commands);
+  Reports& reports = replica_.reports;
+  const auto standing = std::exchange(reports.standing, std::nullopt);
+  const auto written = std::exchange(reports.written, std::nullopt);
+  const std::string problem = std::exchange(reports.problem, {});
+  reads_asked_ = reports.reads_asked;
+  snapshots_asked_ = reports.snapshots_asked;
+  lock.unlock();
+
+  proposer_.add(commands_);
+  if (written) {
+    use_files(false);
+    plan_.on_written(*written, facts_);
+    snapshot_due_ = {};
+  }
+  if (standing) on_standing(*standing);
+  if (!problem.empty()) {
+    context_.tell(Notice::Level::kError, "replica_stopped", group_.id,
+                  "the replica has stopped: " + problem);
+  }
+}
+
+void ReplicaDriver::on_standing(const Reports::Standing& standing) {
+  use_files(false);
+  position_ = standing.position;
+  phase_ = Phase::kPlacing;
+  if (is_damage(standing.error)) {
+    snapshots_.reject(restores_from_, "it is damaged");
+  } else if (standing.error != 0) {
+    place_after_ns_ = context_.io.now_ns() + context_.election_ns();
+  }
+}
+
+void ReplicaDriver::place() {
+  // After the read index, a position above the commit index is one that the log has lost.
+  if (!start_.is_over(group_.raft) || !snapshots_.is_known()) return;
+  if (context_.io.now_ns() < place_after_ns_) return;
+  const segments::Snapshot* const snapshot = snapshots_.usable();
+  const bool in_log = position_ && place_of(*position_, group_) == Place::kInLog;
+  // An empty state is filled sooner from a snapshot than from the whole log.
+  const bool has_shortcut = in_log && position_->prev_index == Index{} && snapshot != nullptr &&
+                            index_of(*snapshot) != Index{};
+  const bool lacks_snapshot =
+      !in_log && snapshot == nullptr && group_.index.first_index() > Index(1);
+  const bool lacked = std::exchange(snapshots_.needs.fetches, lacks_snapshot);
+  restores_ = !in_log || has_shortcut;
+  if (!restores_) {
+    feed_.seek(position_->prev_index.next());
+    orders_.follow = true;
+    phase_ = Phase::kFollowing;
+    snapshot_due_ = plan_.due();
+  } else if (!lacks_snapshot) {
+    if (!snapshots_.busy) restore(snapshot);
+  } else if (!group::has_state(group_)) {
+    end(Errc::kTrimmed);
+  } else if (!lacked) {
+    context_.tell(Notice::Level::kInfo, "snapshot_needed", group_.id,
+                  "the replica waits for a snapshot from another node: the log begins at index " +
+                      std::to_string(group_.index.first_index().value()));
+  }
+}
+
+void ReplicaDriver::restore(const segments::Snapshot* from) {
+  // If the whole log is there, a damaged snapshot must leave an empty state empty.
+  orders_.restore = Orders::Restore{.verify_first = group_.index.first_index() == Index(1)};
+  if (from != nullptr) {
+    orders_.restore->from = *from;
+    restores_from_ = index_of(*from);
+  }
+  use_files(true);
+  phase_ = Phase::kAsking;
+}
+
+void ReplicaDriver::follow() {
+  if (!feed_.pump()) {
+    position_.reset();
+    phase_ = Phase::kPlacing;
+    return;
+  }
+  snapshots_.needs.log_from = feed_.next();
+  if (std::exchange(mark_seen_, group_.state->mark) != group_.state->mark) {
+    snapshot_due_ = plan_.due();
+  }
+  if (snapshot_due_ == Index{} || snapshot_due_ >= feed_.next() || snapshots_.busy) return;
+  use_files(true);
+  snapshots_.spare_bytes.reset();
+  orders_.snapshot_at = snapshot_due_;
+}
+
+void ReplicaDriver::ask_read_index() {
+  raft::Raft& raft = group_.raft;
+  while (facts_.reads_answered != reads_asked_) {
+    if (question_ == 0) {
+      question_ = raft.ask_read_index();
+      question_reads_ = reads_asked_;
+      context_.groups.mark_dirty(group_);
+    }
+    if (raft.reads_answered() < question_) return;
+    question_ = 0;
+    facts_.reads_answered = question_reads_;
+    facts_.read_index = raft.read_index();
+  }
+}
+
+void ReplicaDriver::publish() {
+  facts_.leads = group_.raft.role() == raft::Role::kLeader;
+  facts_.term = group_.raft.term();
+  facts_.producer = proposer_.id();
+  const bool has_orders = orders_.follow || orders_.snapshot_at != Index{} || orders_.restore;
+  if (!has_orders && !feed_.has_deliveries() && verdicts_.empty() && facts_ == published_) return;
+  replica_.tell([this] {
+    feed_.hand_over();
+    replica_.facts = published_ = facts_;
+    replica_.verdicts.insert(replica_.verdicts.end(), verdicts_.begin(), verdicts_.end());
+    replica_.orders.follow |= orders_.follow;
+    if (orders_.snapshot_at != Index{}) replica_.orders.snapshot_at = orders_.snapshot_at;
+    if (orders_.restore) replica_.orders.restore = orders_.restore;
+    note_status();
+  });
+  verdicts_.clear();
+  orders_ = {};
+}
+
+/// Call it under the port's lock.
+void ReplicaDriver::note_status() {
+  replica_.status.restores = restores_;
+  replica_.status.leader = group_.raft.leader();
+  replica_.status.commit_index = group_.raft.commit_index();
+  replica_.status.first_index = group_.index.first_index();
+}
+
+}  // namespace sluice::state

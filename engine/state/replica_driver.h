@@ -1,0 +1,70 @@
+// The shard's side of a replica: it compares the replica's position with the log, and then feeds it
+// or has it restored.
+//
+//   kAsking --- a position ---> kPlacing --- the log has it ---> kFollowing
+//      ^                         |   ^                               |
+//      +--- restore or clear ----+   +------ the next entry is gone -+
+#pragma once
+
+#include <cstdint>
+#include <memory>
+#include <optional>
+#include <vector>
+
+#include "engine/serving/waiting.h"
+#include "engine/state/driver.h"
+#include "engine/state/proposer.h"
+#include "engine/state/snapshot_plan.h"
+
+namespace sluice::state {
+
+class ReplicaDriver final : public Driver {
+ public:
+  ReplicaDriver(Context& context, Deliveries& deliveries, ToLeader& to_leader,
+                GroupSnapshots& snapshots, const std::shared_ptr<ReplicaPort>& port);
+
+  void turn(bool called) override;
+  void tick() override;
+  /// The threads of the replica use the files until they have ended.
+  [[nodiscard]] bool is_over() const override { return port_->closed; }
+  void close() override;
+
+ private:
+  enum class Phase : std::uint8_t { kAsking, kPlacing, kFollowing };
+
+  void take_reports();
+  void on_standing(const Reports::Standing& standing);
+  void place();
+  void restore(const segments::Snapshot* from);
+  void follow();
+  void ask_read_index();
+  void publish();
+  void note_status();
+  void use_files(bool uses);
+
+  Context& context_;
+  GroupSnapshots& snapshots_;
+  ReplicaPort& replica_;
+  Proposer proposer_;
+  SnapshotPlan plan_;
+
+  Phase phase_ = Phase::kAsking;
+  serving::ReadIndexWait start_;
+  std::optional<segments::TrimPoint> position_;  // while kPlacing; nothing: unusable
+  std::uint64_t place_after_ns_ = 0;
+  Index restores_from_;
+  bool restores_ = false;
+  bool uses_files_ = false;  // GroupSnapshots::busy is this driver's
+  Index mark_seen_, snapshot_due_;
+
+  std::uint64_t reads_asked_ = 0, snapshots_asked_ = 0;
+  std::uint64_t question_ = 0;        // to Raft; 0: none is open
+  std::uint64_t question_reads_ = 0;  // the reads that came before it
+
+  Commands commands_;
+  Orders orders_;
+  Facts facts_, published_;
+  std::vector<Verdict> verdicts_;
+};
+
+}  // namespace sluice::state

@@ -1,0 +1,127 @@
+#include "engine/state/snapshot_files.h"
+
+#include <array>
+
+#include "wire/checksum.h"
+
+namespace sluice::state {
+namespace {
+
+using segments::kSnapshotContentOffset;
+
+/// One sync of gigabytes would delay the writes of the log for seconds.
+constexpr std::size_t kPiecesPerSync = 32;
+
+std::uint64_t offset_of_sum(const segments::Snapshot& snapshot, std::size_t piece) {
+  return segments::snapshot_sums_offset(snapshot.size_bytes) + sizeof(std::uint64_t) * piece;
+}
+
+/// A recycled file can have the pieces and checksums of an older snapshot at the same places.
+std::uint64_t note_of(const segments::Snapshot& snapshot, std::uint64_t piece_checksum) {
+  return piece_checksum ^ snapshot.content_checksum;
+}
+
+}  // namespace
+
+Task read_header(io::Io& io, const std::string& path, segments::Snapshot& snapshot) {
+  File file(io);
+  std::array<std::byte, sizeof(segments::SnapshotHeader)> bytes{};
+  int error = co_await file.open(path, File::Mode::kRead);
+  if (error == 0) error = co_await file.read(bytes, 0);
+  if (error != 0) co_return error;
+  const auto found = segments::read_snapshot_header(bytes);
+  if (!found) co_return kDamaged;
+  snapshot = *found;
+  // The size decides how much memory a reader takes, so the file must reach that far.
+  error = co_await file.read(std::span(bytes).first(1),
+                             segments::snapshot_file_bytes(snapshot.size_bytes) - 1);
+  co_return error;
+}
+
+Task SnapshotInput::read(std::uint64_t offset) {
+  int error = co_await read_once(offset);
+  // One bad read is no reason to give up what may be the last copy.
+  if (is_damage(error)) error = co_await read_once(offset);
+  co_return error;
+}
+
+Task SnapshotInput::read_once(std::uint64_t offset) {
+  piece_.resize(piece_bytes_at(snapshot_.size_bytes, offset));
+  if (piece_.empty()) co_return 0;
+  File file(io_);
+  int error = co_await file.open(path_, File::Mode::kRead);
+  if (error == 0 && sums_.empty()) {
+    sums_.resize(piece_count(snapshot_.size_bytes));
+    error =
+        co_await file.read(std::as_writable_bytes(std::span(sums_)), offset_of_sum(snapshot_, 0));
+    if (error == 0 && content_checksum(sums_) != snapshot_.content_checksum) error = kDamaged;
+    if (error != 0) sums_.clear();
+  }
+  if (error == 0) error = co_await file.read(piece_, kSnapshotContentOffset + offset);
+  if (error == 0 && checksum(piece_) != sums_[offset / kPieceBytes]) error = kDamaged;
+  co_return error;
+}
+
+Task SnapshotOutput::create() {
+  int error = 0;
+  if (!io_.make_directory(paths_.directory().c_str(), error)) co_return error;
+  const std::string spare = paths_.spare();
+  co_await rename_file(io_, spare, path_);
+  error = co_await file_.open(path_, File::Mode::kCreate);
+  co_return error;
+}
+
+Task SnapshotOutput::add(std::span<const std::byte> piece) {
+  int error = co_await file_.write(piece, kSnapshotContentOffset + size_bytes_);
+  sums_.push_back(checksum(piece));
+  size_bytes_ += piece.size();
+  if (error == 0 && sums_.size() % kPiecesPerSync == 0) error = co_await file_.sync();
+  co_return error;
+}
+
+Task SnapshotOutput::finish(const segments::Snapshot& snapshot) {
+  std::vector<std::byte> end(offset_of_sum(snapshot, 0) - kSnapshotContentOffset - size_bytes_);
+  for (const std::byte byte : std::as_bytes(std::span(sums_))) end.push_back(byte);
+  std::vector<std::byte> header(kSnapshotContentOffset);
+  segments::write_snapshot_header(header, snapshot);
+  const std::string whole = paths_.whole(snapshot.position.prev_index);
+  const std::string directory = paths_.directory();
+
+  int error = co_await file_.write(end, kSnapshotContentOffset + size_bytes_);
+  if (error == 0) error = co_await file_.write(header, 0);
+  if (error == 0) error = co_await file_.sync();
+  // A crash before this line leaves an unfinished file, and one behind it a whole snapshot.
+  if (error == 0) error = co_await rename_file(io_, path_, whole);
+  if (error != 0) co_return error;
+  error = co_await sync_names(io_, directory);
+  if (error == 0) error = co_await sync_names(io_, paths_.data_dir);
+  if (error != 0) co_await remove_file(io_, whole);
+  co_return error;
+}
+
+Task SnapshotOutput::note_piece(const segments::Snapshot& snapshot) {
+  const std::uint64_t note = note_of(snapshot, sums_.back());
+  const int error = co_await file_.write(std::as_bytes(std::span(&note, 1)),
+                                         offset_of_sum(snapshot, sums_.size() - 1));
+  co_return error;
+}
+
+Task SnapshotOutput::resume(const segments::Snapshot& snapshot, const bool& stopping) {
+  int error = co_await file_.open(path_, File::Mode::kCreate);
+  if (error != 0) co_return error;
+  std::vector<std::byte> piece;
+  while (size_bytes_ < snapshot.size_bytes && !stopping) {
+    piece.resize(piece_bytes_at(snapshot.size_bytes, size_bytes_));
+    std::uint64_t note = 0;
+    error = co_await file_.read(std::as_writable_bytes(std::span(&note, 1)),
+                                offset_of_sum(snapshot, sums_.size()));
+    if (error == 0) error = co_await file_.read(piece, kSnapshotContentOffset + size_bytes_);
+    const std::uint64_t sum = checksum(piece);
+    if (error != 0 || note != note_of(snapshot, sum)) break;
+    sums_.push_back(sum);
+    size_bytes_ += piece.size();
+  }
+  co_return 0;
+}
+
+}  // namespace sluice::state

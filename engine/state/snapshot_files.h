@@ -1,0 +1,94 @@
+// Writes and reads the files of snapshots (segments/snapshot_file.h), piece by piece. The shard
+// uses this for transfers, and the threads of a replica for its machine.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <span>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "engine/state/file.h"
+#include "segments/snapshot_file.h"
+
+namespace sluice::state {
+
+/// The files of one group. segments/README.md says what each is for.
+struct SnapshotPaths {
+  std::string data_dir;
+  GroupId group;
+
+  [[nodiscard]] std::string directory() const { return data_dir + "/snapshots"; }
+  [[nodiscard]] std::string whole(Index index) const {
+    return directory() + "/" + segments::snapshot_name(group, index);
+  }
+  [[nodiscard]] std::string temporary(Index index, std::uint64_t random) const {
+    return whole(index) + "." + std::to_string(random) + ".tmp";
+  }
+  [[nodiscard]] std::string part(Index index, std::uint64_t checksum) const {
+    return whole(index) + "." + std::to_string(checksum) + ".part";
+  }
+  [[nodiscard]] std::string spare() const { return whole(Index{}) + ".spare"; }
+  [[nodiscard]] std::string rejected() const { return whole(Index{}) + ".rejected"; }
+};
+
+/// True if the error of a read means that the file is of no use.
+[[nodiscard]] inline bool is_damage(int error) {
+  return error == kDamaged || error == EIO || error == ENOENT || error == EISDIR;
+}
+
+Task read_header(io::Io& io, const std::string& path, segments::Snapshot& snapshot);
+
+class SnapshotInput {
+ public:
+  SnapshotInput(io::Io& io, const SnapshotPaths& paths, const segments::Snapshot& snapshot)
+      : io_(io), path_(paths.whole(snapshot.position.prev_index)), snapshot_(snapshot) {}
+
+  /// Reads and verifies the piece at `offset`. It is empty if no piece begins there.
+  Task read(std::uint64_t offset);
+  [[nodiscard]] std::span<const std::byte> piece() const { return piece_; }
+  [[nodiscard]] const segments::Snapshot& snapshot() const { return snapshot_; }
+
+ private:
+  Task read_once(std::uint64_t offset);
+
+  io::Io& io_;
+  std::string path_;
+  segments::Snapshot snapshot_;
+  std::vector<std::uint64_t> sums_;  // verified, or empty
+  std::vector<std::byte> piece_;
+};
+
+/// A snapshot that is being written to `path`. After an error, remove that file.
+class SnapshotOutput {
+ public:
+  SnapshotOutput(io::Io& io, SnapshotPaths paths, std::string path)
+      : io_(io), paths_(std::move(paths)), path_(std::move(path)), file_(io) {}
+
+  /// Begins the file, in the blocks of the group's spare file if there is one.
+  Task create();
+  /// Every piece but the last has kPieceBytes.
+  Task add(std::span<const std::byte> piece);
+  /// Makes the file durable under the name of a whole snapshot.
+  Task finish(const segments::Snapshot& snapshot);
+
+  /// For a content that is known beforehand: notes in the file that it has the last added piece.
+  Task note_piece(const segments::Snapshot& snapshot);
+  /// Instead of create(): opens the file, and goes on behind the noted pieces that are intact.
+  Task resume(const segments::Snapshot& snapshot, const bool& stopping);
+
+  [[nodiscard]] const std::string& path() const { return path_; }
+  [[nodiscard]] std::uint64_t size_bytes() const { return size_bytes_; }
+  [[nodiscard]] std::uint64_t content_checksum() const { return sluice::content_checksum(sums_); }
+
+ private:
+  io::Io& io_;
+  SnapshotPaths paths_;
+  std::string path_;
+  File file_;
+  std::vector<std::uint64_t> sums_;
+  std::uint64_t size_bytes_ = 0;
+};
+
+}  // namespace sluice::state

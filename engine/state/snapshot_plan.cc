@@ -1,0 +1,114 @@
+#include "engine/state/snapshot_plan.h"
+
+#include <algorithm>
+#include <limits>
+#include <string>
+
+namespace sluice::state {
+namespace {
+constexpr std::uint32_t kFailuresMax = 6;  // the pause doubles with each of them
+}
+
+Index SnapshotPlan::last_point() const {
+  return std::max(group_.state->mark, group_.index.start().prev_index);
+}
+
+Index SnapshotPlan::own_index() const {
+  const segments::Snapshot* const own = snapshots_.usable();
+  return own != nullptr ? index_of(*own) : Index{};
+}
+
+bool SnapshotPlan::is_full() const {
+  return context_.commit.full() || group_.raft.full_node() != kNoNode;
+}
+
+void SnapshotPlan::tick(std::uint64_t asked, Facts& facts) {
+  if (asked_ == facts.snapshots_answered) {
+    asked_ = asked;
+    asked_at_ = group_.raft.commit_index();
+  }
+  const bool is_asked = asked_ != facts.snapshots_answered;
+  const Index held = std::min(own_index(), group::snapshot_floor(group_));
+  if (is_asked && held > asked_at_) {
+    facts.snapshots_answered = asked_;
+    facts.snapshot_index = held;
+  }
+  count_bytes();
+  if (context_.io.now_ns() < wish_after_ns_ || !context_.feature_active()) return;
+  const auto wish = [this](wire::WishKind kind, Index index) {
+    to_leader_.send(group_, kind, index);
+    wish_after_ns_ = context_.io.now_ns() + context_.config.heartbeat_ms * kNsPerMs;
+  };
+  const bool grown = counted_bytes_ >= (is_full() ? 1 : port_.snapshot_every);
+  if (!group_.state->marked || (grown && own_index() >= last_point())) {
+    wish(wire::WishKind::Mark, last_point());
+  } else if (is_asked && last_point() <= asked_at_) {
+    wish(wire::WishKind::Mark, asked_at_);
+  }
+  const Index first = trim_target();
+  if (first > group::first_after_trims(group_)) wish(wire::WishKind::Trim, first);
+}
+
+void SnapshotPlan::count_bytes() {
+  if (counted_from_ != last_point()) {
+    counted_from_ = counted_to_ = last_point();
+    counted_bytes_ = 0;
+  }
+  const segments::GroupIndex& log = group_.index;
+  for (std::size_t i = log.position_of(counted_to_.next()).value_or(log.batch_count());
+       i < log.batch_count() && log.batch(i).last_index() <= group_.raft.commit_index(); ++i) {
+    if (log.batch(i).kind == BatchKind::kData) counted_bytes_ += log.batch(i).location.size_bytes;
+    counted_to_ = log.batch(i).last_index();
+  }
+}
+
+/// A trim ends with a batch of data: a state on disk knows no position behind its last one.
+Index SnapshotPlan::trim_target() {
+  if (port_.keep_bytes == std::numeric_limits<std::uint64_t>::max()) return {};
+  const Index floor = group::snapshot_floor(group_);
+  const std::uint64_t keep_bytes = is_full() ? 0 : port_.keep_bytes;
+  if (floor == floor_ && keep_bytes == keep_bytes_) return target_;
+  const auto last = group_.index.position_of(floor);
+  if (!last || floor > group_.raft.commit_index()) return {};
+  floor_ = floor;
+  keep_bytes_ = keep_bytes;
+  target_ = {};
+  std::uint64_t kept_bytes = 0;
+  for (std::size_t i = *last + 1; i > 0 && target_ == Index{}; --i) {
+    const auto& batch = group_.index.batch(i - 1);
+    if (kept_bytes >= keep_bytes && batch.kind == BatchKind::kData) {
+      target_ = batch.last_index().next();
+    }
+    kept_bytes += batch.location.size_bytes;
+  }
+  return target_;
+}
+
+/// The index stays until it is reached. A replica that lags would never reach the newest mark.
+Index SnapshotPlan::due() {
+  if (!group_.state->marked || context_.io.now_ns() < write_after_ns_) return {};
+  const Index own = own_index();
+  if (due_ <= own || due_ < group_.index.start().prev_index) due_ = last_point();
+  return due_ > own && context_.feature_active() ? due_ : Index{};
+}
+
+void SnapshotPlan::on_written(const Reports::Written& written, Facts& facts) {
+  if (written.problem.empty()) {
+    failures_ = 0;
+    snapshots_.add(written.snapshot);
+    context_.tell(Notice::Level::kDebug, "snapshot_taken", group_.id,
+                  "took a snapshot of " + std::to_string(written.snapshot.size_bytes) +
+                      " bytes at index " + std::to_string(index_of(written.snapshot).value()));
+    return;
+  }
+  snapshots_.spare_bytes = 0;  // the unfinished file
+  write_after_ns_ = context_.io.now_ns() + (context_.election_ns() << failures_);
+  failures_ = std::min(failures_ + 1, kFailuresMax);
+  context_.tell(Notice::Level::kWarning, "snapshot_failed", group_.id,
+                "taking a snapshot failed: " + written.problem);
+  if (asked_ == facts.snapshots_answered) return;
+  facts.snapshots_answered = asked_;
+  facts.snapshot_index = {};
+}
+
+}  // namespace sluice::state

@@ -1,0 +1,57 @@
+// Decides for a replica when the group needs a mark, when the replica takes a snapshot, and how far
+// the log can be trimmed. Every replica asks; the leader takes the first wish of a kind.
+#pragma once
+
+#include <cstdint>
+
+#include "engine/state/group_snapshots.h"
+#include "engine/state/port.h"
+#include "engine/state/to_leader.h"
+
+namespace sluice::state {
+
+class SnapshotPlan {
+ public:
+  SnapshotPlan(Context& context, ToLeader& to_leader, GroupSnapshots& snapshots,
+               const ReplicaPort& port)
+      : context_(context),
+        to_leader_(to_leader),
+        snapshots_(snapshots),
+        group_(snapshots.group),
+        port_(port) {}
+
+  /// Sends the wishes, and answers Replica::snapshot() in `facts`. `asked` counts its calls.
+  void tick(std::uint64_t asked, Facts& facts);
+  /// Returns the index at which the replica must take a snapshot; 0: none.
+  [[nodiscard]] Index due();
+  /// The snapshot that was due is written, or has failed.
+  void on_written(const Reports::Written& written, Facts& facts);
+
+ private:
+  /// Returns the newest mark, or the start of the log if that is newer.
+  [[nodiscard]] Index last_point() const;
+  [[nodiscard]] Index own_index() const;
+  [[nodiscard]] bool is_full() const;
+  void count_bytes();
+  [[nodiscard]] Index trim_target();
+
+  Context& context_;
+  ToLeader& to_leader_;
+  GroupSnapshots& snapshots_;
+  group::Group& group_;
+  const ReplicaPort& port_;
+
+  Index counted_from_, counted_to_;
+  std::uint64_t counted_bytes_ = 0;  // of data behind last_point()
+  Index due_;
+  std::uint64_t write_after_ns_ = 0, wish_after_ns_ = 0;
+  std::uint32_t failures_ = 0;
+  std::uint64_t asked_ = 0;  // these calls wait for a snapshot above asked_at_
+  Index asked_at_;
+  // trim_target() walks the log only if one of the first two has changed.
+  Index floor_;
+  std::uint64_t keep_bytes_ = 0;
+  Index target_;
+};
+
+}  // namespace sluice::state

@@ -1,0 +1,209 @@
+#include "engine/state/states.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "engine/state/download.h"
+#include "engine/state/housekeeper.h"
+#include "engine/state/replica_driver.h"
+#include "engine/state/upload.h"
+#include "wire/version_3.h"
+
+namespace sluice::state {
+namespace {
+
+static_assert(kGroupsPerShardMax * sizeof(wire::SnapshotNews) < kEnvelopeBytesMax - 1024);
+constexpr std::uint64_t kSnapshotBytesMax = std::uint64_t{1} << 60;
+
+wire::SnapshotNews news_of(GroupId group, const segments::Snapshot& snapshot) {
+  const segments::TrimPoint& at = snapshot.position;
+  return {at.prev_index.value(),
+          at.prev_term.value(),
+          at.prev_checksum,
+          snapshot.size_bytes,
+          snapshot.content_checksum,
+          group.value(),
+          0};
+}
+
+}  // namespace
+
+struct States::Parts {
+  explicit Parts(Context& of) : context(of) {}
+
+  GroupSnapshots& snapshots_of(group::Group& group) {
+    return snapshots.try_emplace(group.id, context, group).first->second;
+  }
+
+  void hear(NodeId from, const wire::SnapshotNews& news) {
+    group::Group* const group = context.groups.find(GroupId(news.group()));
+    if (group == nullptr || group->deleted) return;
+    auto& offers = snapshots_of(*group).offers;
+    if (news.index() == 0 || news.term() == 0 || news.size_bytes() > kSnapshotBytesMax) {
+      offers.erase(from);
+      return;
+    }
+    offers[from] = {
+        .snapshot = {.origin = context.cluster().value(),
+                     .group = group->id,
+                     .position = {Index(news.index()), Term(news.term()), news.batch_checksum()},
+                     .size_bytes = news.size_bytes(),
+                     .content_checksum = news.checksum()},
+        .heard_ns = context.io.now_ns()};
+  }
+
+  Context& context;
+  AllSnapshots snapshots;
+  Housekeeper housekeeper{context, snapshots};
+  Download download{context, snapshots};
+  Upload upload{context, snapshots};
+  ToLeader to_leader{context};
+  Deliveries deliveries{context.commit.tail()};
+  std::vector<std::unique_ptr<Driver>> drivers;
+  std::vector<std::unique_ptr<Driver>> leaving;  // until their reads have ended
+};
+
+States::States(Context context)
+    : context_(std::move(context)), parts_(std::make_unique<Parts>(context_)) {}
+
+States::~States() = default;
+
+void States::start() { parts_->housekeeper.list(); }
+
+void States::attach(std::shared_ptr<Port> port) {
+  arriving_.push_back(std::move(port));
+  has_ports_ = had_ports_ = true;
+}
+
+bool States::is_called() const {
+  return std::ranges::any_of(parts_->drivers,
+                             [](const auto& driver) { return driver->port().called.load(); });
+}
+
+void States::turn() {
+  // The old replica of a group leaves before a new one comes.
+  for (auto& driver : parts_->drivers) {
+    if (!driver->is_over()) continue;
+    driver->close();
+    parts_->leaving.push_back(std::move(driver));
+  }
+  std::erase(parts_->drivers, nullptr);
+  if (!arriving_.empty()) admit();
+  for (const auto& driver : parts_->drivers) {
+    std::atomic<bool>& called = driver->port().called;
+    driver->turn(called.load() && called.exchange(false));
+  }
+  has_ports_ = !parts_->drivers.empty() || !arriving_.empty();
+}
+
+void States::admit() {
+  std::erase_if(arriving_, [this](const std::shared_ptr<Port>& port) {
+    group::Group* const group = context_.groups.find(port->group);
+    if (port->closed) return true;
+    if (context_.groups.is_deleted(port->group)) {
+      port->end_with(Errc::kUnknownGroup);
+      return true;
+    }
+    if (group == nullptr) return false;
+    if (const auto replica = std::dynamic_pointer_cast<ReplicaPort>(port)) {
+      parts_->drivers.push_back(std::make_unique<ReplicaDriver>(
+          context_, parts_->deliveries, parts_->to_leader, parts_->snapshots_of(*group), replica));
+    } else {
+      parts_->drivers.push_back(
+          std::make_unique<Driver>(context_, parts_->deliveries, *group, port));
+    }
+    return true;
+  });
+}
+
+void States::tick() {
+  if (context_.stopping || (!had_ports_ && parts_->snapshots.empty())) return;
+  for (auto& [id, snapshots] : parts_->snapshots) snapshots.review();
+  announce();
+  parts_->housekeeper.tick();
+  parts_->download.tick();
+  for (const auto& driver : parts_->drivers) driver->tick();
+  std::erase_if(parts_->leaving, [](const auto& driver) { return driver->gone(); });
+  parts_->deliveries.tick();
+  std::erase_if(forgotten_, [this](const auto& group) { return let_go(*group); });
+}
+
+/// Tells all nodes what has changed, and everything once in each election time-out.
+void States::announce() {
+  if (!context_.feature_active()) return;
+  const bool repeats = context_.io.now_ns() >= next_news_ns_;
+  if (repeats) next_news_ns_ = context_.io.now_ns() + context_.election_ns();
+  std::vector<wire::SnapshotNews> news;
+  for (auto& [id, snapshots] : parts_->snapshots) {
+    const segments::Snapshot* const own = snapshots.held();
+    const segments::Snapshot held = own != nullptr ? *own : segments::Snapshot{};
+    const bool changed = std::exchange(snapshots.announced, index_of(held)) != index_of(held);
+    if (changed || (repeats && own != nullptr)) news.push_back(news_of(id, held));
+  }
+  if (news.empty()) return;
+  flatbuffers::FlatBufferBuilder envelope;
+  envelope.Finish(wire::CreatePeerStates(envelope, envelope.CreateVectorOfStructs(news)));
+  for (const auto& link : context_.links()) {
+    context_.send(link->peer(), kPeerStates, envelope);
+  }
+}
+
+States::Taken States::on_frame(replication::PeerSession& from, const FrameView& frame) {
+  if (frame.kind == kClientFetch) {
+    return parts_->upload.on_request({.node = from.peer}, frame) ? Taken::kYes : Taken::kClose;
+  }
+  if (frame.kind == kClientFetchReply) {
+    return parts_->download.on_reply(frame) ? Taken::kYes : Taken::kClose;
+  }
+  if (frame.kind != kPeerStates) return Taken::kClose;
+  const auto envelope = envelope_as<wire::PeerStates>(frame);
+  if (!envelope) return Taken::kClose;
+  // The sender may have heard of the upgrade before this node. It repeats everything.
+  if (!context_.feature_active()) return Taken::kYes;
+  if (const auto* const all = (*envelope)->snapshots()) {
+    for (const wire::SnapshotNews* news : *all) parts_->hear(from.peer, *news);
+  }
+  if (const wire::Wish* const wish = (*envelope)->wish()) parts_->to_leader.take(*wish);
+  if (frame.batches.empty()) return Taken::kYes;
+  return parts_->to_leader.take(from.connection.writable(frame.batches));
+}
+
+States::Taken States::on_fetch(serving::ClientSession& from, const FrameView& frame) {
+  return parts_->upload.on_request({.client = from.ref}, frame) ? Taken::kYes : Taken::kClose;
+}
+
+void States::let_groups_go(std::vector<std::unique_ptr<group::Group>> groups) {
+  for (auto& group : groups) {
+    group->deleted = true;
+    if (!let_go(*group)) forgotten_.push_back(std::move(group));
+  }
+}
+
+bool States::let_go(const group::Group& group) {
+  const auto serves = [&](const auto& driver) { return driver->port().group == group.id; };
+  if (std::ranges::any_of(parts_->drivers, serves)) return false;
+  const auto found = parts_->snapshots.find(group.id);
+  if (found == parts_->snapshots.end()) return true;
+  if (found->second.busy || found->second.has_files()) return false;
+  parts_->snapshots.erase(found);
+  return true;
+}
+
+void States::stop() {
+  context_.stopping = true;
+  parts_->download.stop();
+}
+
+void States::end() {
+  stop();
+  for (const auto& port : arriving_) port->end_with(Errc::kShuttingDown);
+  for (const auto& driver : parts_->drivers) driver->port().end_with(Errc::kShuttingDown);
+}
+
+bool States::gone() const {
+  return parts_->housekeeper.gone() && parts_->download.gone() && parts_->upload.gone() &&
+         std::ranges::all_of(parts_->drivers, &Driver::gone) &&
+         std::ranges::all_of(parts_->leaving, &Driver::gone);
+}
+
+}  // namespace sluice::state

@@ -1,0 +1,76 @@
+#include "engine/state/to_leader.h"
+
+namespace sluice::state {
+namespace {
+
+using Taken = net::Connection::Taken;
+using Answer = group::Proposed::Answer;
+
+/// False for a repetition, and for a batch behind one that got lost. A replica never cuts its
+/// batches anew, so none is known in part.
+bool is_next(const group::Group& group, BatchView batch) {
+  const group::Producer producer{batch.producer(), batch.producer_epoch()};
+  const auto check =
+      batch.kind() == BatchKind::kEpoch
+          ? group.producers.check_epoch(producer, batch.is_fence())
+          : group.producers.check(producer, batch.first_sequence(), batch.entry_count());
+  return check.answer == group::ProducerTable::Answer::kNew;
+}
+
+}  // namespace
+
+/// A frame must not wait for the end of a hand-over: the messages that end it may be behind it.
+group::Group* ToLeader::led(GroupId id) {
+  group::Group* const group = context_.groups.find_log(id);
+  if (group == nullptr || context_.stopping || !context_.feature_active()) return nullptr;
+  const bool leads = group->raft.role() == raft::Role::kLeader && !group->raft.between_leaders();
+  return leads && !group->is_being_deleted() ? group : nullptr;
+}
+
+bool ToLeader::send(group::Group& group, std::span<std::byte> batch) {
+  if (group.raft.leader() == context_.self) {
+    if (led(group.id) == nullptr) return false;
+    return !is_next(group, BatchView::trusted(batch)) ||
+           context_.groups.propose(group, batch).answer == Answer::kPlaced;
+  }
+  envelope_.Clear();
+  envelope_.Finish(wire::CreatePeerStates(envelope_));
+  return context_.send(group.raft.leader(), kPeerStates, envelope_, batch);
+}
+
+void ToLeader::send(group::Group& group, wire::WishKind kind, Index index) {
+  const wire::Wish wish(index.value(), group.id.value(), kind, 0, 0);
+  if (group.raft.leader() == context_.self) return take(wish);
+  envelope_.Clear();
+  envelope_.Finish(wire::CreatePeerStates(envelope_, 0, &wish));
+  context_.send(group.raft.leader(), kPeerStates, envelope_);
+}
+
+Taken ToLeader::take(std::span<std::byte> bytes) {
+  const auto batch = BatchView::parse(bytes, context_.config.batch_bytes_max);
+  const bool valid = batch && batch->size_bytes() == bytes.size() &&
+                     batch->cluster() == context_.cluster() &&
+                     batch->producer_epoch() != kNoEpoch &&
+                     (batch->kind() == BatchKind::kData || batch->kind() == BatchKind::kEpoch);
+  if (!valid) return Taken::kClose;
+  group::Group* const group = led(batch->group());
+  if (group == nullptr || !is_next(*group, *batch)) return Taken::kYes;
+  const bool waits = context_.groups.propose(*group, bytes).answer == Answer::kLater;
+  return waits ? Taken::kLater : Taken::kYes;
+}
+
+void ToLeader::take(const wire::Wish& wish) {
+  group::Group* const group = led(GroupId(wish.group()));
+  if (group == nullptr) return;
+  const Index index(wish.index());
+  if (wish.kind() == wire::WishKind::Mark && group::newest_mark(*group) <= index) {
+    (void)context_.groups.propose_mark(*group);
+  }
+  if (wish.kind() == wire::WishKind::Trim && group::has_state(*group) &&
+      index > group::first_after_trims(*group) && index != group::kWholeLog &&
+      context_.groups.trim_problem(*group, index) == Errc::kOk) {
+    (void)context_.groups.propose_trim(*group, index);
+  }
+}
+
+}  // namespace sluice::state

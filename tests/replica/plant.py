@@ -1,0 +1,107 @@
+#!/usr/bin/env python3
+"""Mistakes that somebody could make in state machines, and that the simulator must find.
+
+Each one replaces an expression by `(PLANTED(NAME) ? wrong : right)` in a copy of its file. So one
+program has all of them, and the environment variable SLUICE_BUG turns one on.
+
+usage: plant.py files                prints the files that have bugs, for CMake
+       plant.py copy FILE TO         writes the copy of one
+       plant.py hunt PROGRAM [NAME]  counts the seeds until each bug is found
+"""
+
+import os
+import re
+import subprocess
+import sys
+from pathlib import Path
+from typing import NamedTuple
+
+ROOT = Path(__file__).resolve().parents[2]
+SEEDS_MAX = 1000
+PRELUDE = """#include <cstdlib>
+#include <cstring>
+#define PLANTED(name) (std::getenv("SLUICE_BUG") && std::strcmp(std::getenv("SLUICE_BUG"), name) == 0)
+"""
+RULES = "engine/group/state_rules.cc"
+DRIVER = "engine/state/replica_driver.cc"
+PROPOSER = "engine/state/proposer.cc"
+FILES = "engine/state/snapshot_files.cc"
+REQUESTS = "engine/replica/requests.cc"
+RUNNER = "engine/replica/runner.cc"
+
+
+class Bug(NamedTuple):
+    name: str
+    file: str
+    right: str
+    wrong: str
+    machine: str = "memory"
+    first_seed: int = 1  # saves time while the engine's events stay as they are
+
+
+BUGS = [
+    Bug("one-snapshot-allows-a-trim", RULES, "2 * holders > std::ssize(nodes)", "holders > 0"),
+    Bug("operators-trim-past-snapshots", RULES, "snapshot_floor(group).next()", "kWholeLog"),
+    Bug("vote-without-a-snapshot", RULES, "!has_state(group) || group.deleted", "true"),
+    Bug("position-is-only-an-index", DRIVER, "place_of(*position_, group_) == Place::kInLog",
+        "position_->prev_index.next() >= group_.index.first_index()", "disk", first_seed=17),
+    Bug("read-without-a-round-trip", DRIVER, "raft.reads_answered() < question_", "false"),
+    Bug("later-reads-share-an-old-question", DRIVER, "facts_.reads_answered = question_reads_",
+        "facts_.reads_answered = reads_asked_"),
+    Bug("sent-command-is-refused", PROPOSER, "batch.has_left ? Errc::kTimeout : refusal", "refusal"),
+    Bug("sent-command-goes-into-the-next-epoch", PROPOSER, "batches_.front().has_left || is_late()",
+        "is_late()"),
+    Bug("snapshot-name-is-not-synced", FILES, "paths_.directory();", "paths_.data_dir"),
+    Bug("piece-is-not-verified", FILES, "checksum(piece_) != sums_[offset / kPieceBytes]", "false",
+        first_seed=8),
+    Bug("reserved-room-is-not-used", FILES, "paths_.spare()", "paths_.rejected()"),
+    Bug("reply-by-sequence-alone", REQUESTS, "entry.producer == facts_.producer", "true"),
+    Bug("read-before-its-index-is-applied", REQUESTS, "applied >= *first.index", "true"),
+    Bug("leader-before-older-entries", RUNNER, "position_.term == facts_.term", "true"),
+    Bug("lent-memory-is-overwritten", "engine/storage/tail.cc", "slots_.front().loans > 0", "false",
+        first_seed=8),
+]
+
+
+def copy(file: str, to: str) -> None:
+    text = (ROOT / file).read_text()
+    for bug in (bug for bug in BUGS if bug.file == file):
+        if text.count(bug.right) != 1:
+            sys.exit(f"{bug.name}: {file} must have this once: {bug.right}")
+        right = bug.right.removesuffix(";")
+        both = f'(PLANTED("{bug.name}") ? ({bug.wrong}) : ({right}))'
+        text = text.replace(bug.right, bug.right.replace(right, both))
+    Path(to).write_text(PRELUDE + text)
+
+
+def run(program: str, machine: str, seeds: str, bug: str) -> subprocess.CompletedProcess[str]:
+    return subprocess.run([program, machine, "--seeds", seeds], capture_output=True, text=True,
+                          env={**os.environ, "SLUICE_BUG": bug})
+
+
+def is_found(program: str, bug: Bug) -> bool:
+    """A seed fails with the bug, and passes without it."""
+    seeds = f"{bug.first_seed}..{bug.first_seed + SEEDS_MAX}"
+    failure = re.match(r"seed (\d+) fails: .*", run(program, bug.machine, seeds, bug.name).stdout)
+    print(f"{bug.name}: {failure[0] if failure else 'not found'}", flush=True)
+    return failure is not None and run(program, bug.machine, failure[1], "").returncode == 0
+
+
+def main(arguments: list[str]) -> int:
+    match arguments:
+        case ["files"]:
+            print(";".join(sorted({bug.file for bug in BUGS})), end="")
+        case ["copy", file, to]:
+            copy(file, to)
+        case ["hunt", program, *names] if set(names) <= {bug.name for bug in BUGS}:
+            found = [is_found(program, bug) for bug in BUGS if not names or bug.name in names]
+            print(f"{sum(found)} of {len(found)} bugs are found")
+            return 0 if all(found) else 1
+        case _:
+            print(__doc__, file=sys.stderr)
+            return 2
+    return 0
+
+
+if __name__ == "__main__":
+    sys.exit(main(sys.argv[1:]))

@@ -1,0 +1,216 @@
+// Replicas with real threads, files and sockets. The simulator has the faults (simulated.cc).
+#include "engine/replica/replica.h"
+
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include <filesystem>
+#include <latch>
+#include <set>
+#include <thread>
+
+#include "tests/replica/helpers.h"
+
+namespace sluice {
+namespace {
+
+using Phase = ReplicaStatus::Phase;
+constexpr GroupId kGroup{1};
+constexpr ReplicaOptions kPatient{.keep_bytes = 0, .timeout_ms = kPatienceMs};
+
+struct Counter : StateMachine {
+  explicit Counter(std::function<void(std::string_view)> hook = [](auto) {})
+      : on(std::move(hook)) {}
+  void apply(std::span<const Entry> batch, Replies& replies) override {
+    for (const Entry& entry : batch) {
+      on(entry.text());
+      replies.set(entry, std::to_string(++count));
+    }
+  }
+  std::unique_ptr<Snapshot> freeze() override {
+    return Snapshot::of([this, copy = count](SnapshotWriter& out) {
+      out.put(std::to_string(copy));
+      on("write()");
+    });
+  }
+  void restore(SnapshotReader& in) override { restored = count = std::stoi(in.get().value()); }
+  void on_role(Role role, Term) override { leads = role == Role::kLeader; }
+
+  std::function<void(std::string_view)> on;
+  int count = 0, restored = 0;
+  bool leads = false;
+};
+
+int count_of(const Counter& counter) { return counter.count; }
+
+struct ReplicaTest : ::testing::Test {
+  template <class... Hook>
+  auto start(const ReplicaOptions& options = kPatient, Hook... hook) {
+    return engine().replicate<Counter>(kGroup, options, hook...).value();
+  }
+  Engine& engine() { return *nodes.node(0); }
+  Nodes nodes{{.groups = 2, .shards = 2}};
+};
+
+TEST(Replicas, CommandsOfAllNodesAreAppliedOnceAndInOrderWhileTheLeaderStops) {
+  Nodes nodes({.nodes = 3, .groups = 2});
+  std::vector<std::unique_ptr<Replica<Counter>>> replicas;
+  for (std::size_t i = 0; i < 3; ++i) {
+    replicas.push_back(nodes.node(i)->replicate<Counter>(kGroup, kPatient).value());
+  }
+  std::size_t leader = 0;
+  wait_until([&] {
+    leader = (leader + 1) % 3;
+    return replicas[leader]->read([](const Counter& c) { return c.leads; }).get().value();
+  });
+  constexpr int kEach = 2000;
+  std::vector<Future<Result<Reply>>> futures[2];
+  for (int i = 0; i < kEach; ++i) {
+    for (std::size_t j : {0u, 1u})
+      futures[j].push_back(replicas[(leader + 1 + j) % 3]->propose("x"));
+    if (i != kEach / 2) continue;
+    ASSERT_TRUE(futures[0][0].wait_for(kPatienceMs));
+    nodes.node(leader)->request_stop();
+  }
+  std::set<int> counts;
+  for (auto& of_one : futures) {
+    int last = 0;
+    for (auto& future : of_one) {
+      const int count = std::stoi(future.get().value().data);
+      ASSERT_GT(count, std::exchange(last, count));
+      counts.insert(count);
+    }
+  }
+  EXPECT_EQ(std::ssize(counts), 2 * kEach);
+  EXPECT_EQ(replicas[(leader + 1) % 3]->read(count_of).get(), 2 * kEach);
+  wait_until([&] { return replicas[leader]->status().phase == Phase::kStopped; });
+  EXPECT_EQ(replicas[leader]->propose("x").get().error(), Errc::kShuttingDown);
+}
+
+TEST(Replicas, WithoutAMajorityRequestsEnd) {
+  Nodes nodes({.nodes = 2});
+  nodes.stop(1);
+  const auto replica = nodes.node(0)->replicate<Counter>(GroupId(0), {.timeout_ms = 50}).value();
+  EXPECT_TRUE(is_refused(replica->propose("x").get().error()));
+  EXPECT_EQ(replica->read(count_of).get().error(), Errc::kTimeout);
+}
+
+TEST_F(ReplicaTest, ANewReplicaBeginsWithTheSnapshot) {
+  auto replica = start();
+  const Index index = replica->propose("x").get().value().index;
+  EXPECT_GT(replica->snapshot().get().value(), index);
+  wait_until([&] { return replica->status().first_index > index; });
+  ASSERT_TRUE(replica->propose("").get());
+  replica.reset();
+  replica = start();
+  EXPECT_EQ(replica->read([](auto& c) { return std::pair(c.restored, c.count); }).get(),
+            std::pair(1, 2));
+}
+
+TEST_F(ReplicaTest, NoTrimPassesTheSnapshotAlsoWithoutAReplica) {
+  auto replica = start({.keep_bytes = ReplicaOptions::kKeepAll, .timeout_ms = kPatienceMs});
+  ASSERT_TRUE(replica->propose("x").get());
+  const Index snapshot = replica->snapshot().get().value();
+  const Index later = replica->propose("x").get().value().index;
+  replica.reset();
+  EXPECT_EQ(trim(engine(), kGroup, later.next()), Errc::kInvalidRequest);
+  EXPECT_EQ(trim(engine(), kGroup, snapshot.next()), Errc::kOk);
+  EXPECT_EQ(start()->read(count_of).get(), 2);
+}
+
+TEST_F(ReplicaTest, ATrimmedPartIsNotSkipped) {
+  ASSERT_EQ(trim(engine(), kGroup, append(engine(), kGroup, 3, 10).next()), Errc::kOk);
+  const auto replica = start();
+  EXPECT_EQ(replica->read(count_of).get().error(), Errc::kShuttingDown);
+  wait_until([&] { return replica->status().problem.contains("trimmed"); });
+}
+
+TEST_F(ReplicaTest, ABlockedMachineFillsItsQueueAndStopsNoAppend) {
+  std::latch blocked(1), released(1);
+  const auto replica = start({.inflight_max = 4096, .timeout_ms = kPatienceMs}, [&](auto command) {
+    if (command != "block") return;
+    blocked.count_down();
+    released.wait();
+    EXPECT_EQ(command, "block");
+  });
+  auto first = replica->propose("block");
+  blocked.wait();
+  EXPECT_EQ(replica->propose(std::string(4000, 'x')).get().error(), Errc::kOverloaded);
+  EXPECT_EQ(replica->propose(std::string(1u << 20, 'x')).get().error(), Errc::kTooLarge);
+  append(engine(), kGroup, 800, 50'000);  // more than the node keeps in memory
+  released.count_down();
+  EXPECT_EQ(first.get().value().data, "1");
+  EXPECT_EQ(replica->propose(std::string((1u << 20) - 100, 'x')).get().value().data, "802");
+}
+
+TEST_F(ReplicaTest, ExceptionsEndOnlyWhatThrew) {
+  std::atomic<bool> writes = false;
+  const auto replica = start(kPatient, [&](auto what) {
+    if (what == "throw" || (what == "write()" && !writes)) throw std::runtime_error("on purpose");
+  });
+  EXPECT_EQ(replica->read([](auto&) { throw 1; }).get().error(), Errc::kInvalidRequest);
+  EXPECT_EQ(replica->snapshot().get().error(), Errc::kIo);
+  writes = true;
+  wait_until([&] { return replica->status().snapshot_index != Index{}; });
+  EXPECT_TRUE(is_unknown(replica->propose("throw").get().error()));
+  EXPECT_EQ(replica->status().problem, "on purpose");
+  append(engine(), kGroup, 1, 10);
+}
+
+TEST_F(ReplicaTest, ItKeepsItsNodeAlive) {
+  const auto replica = start();
+  nodes.release(0).reset();
+  EXPECT_EQ(replica->propose("x").get().value().data, "1");
+}
+
+TEST_F(ReplicaTest, ItCanEndOnItsOwnThread) {
+  std::latch asked(1);
+  auto replica = start();
+  auto ended = replica->read([&](auto&) { asked.wait(), replica.reset(); });
+  asked.count_down();
+  EXPECT_TRUE(ended.get());
+  wait_until([&] { return engine().replicate<Counter>(kGroup).has_value(); });
+}
+
+TEST_F(ReplicaTest, AChildProcessLeavesItAlone) {
+  auto replica = start();
+  ASSERT_TRUE(replica->propose("x").get());
+  const pid_t child = ::fork();
+  if (child == 0) {
+    replica.reset();
+    nodes.release(0).reset();
+    ::_exit(0);
+  }
+  int status = -1;
+  ASSERT_EQ(::waitpid(child, &status, 0), child);
+  EXPECT_EQ(status, 0);
+  EXPECT_TRUE(replica->propose("x").get());
+}
+
+TEST_F(ReplicaTest, ADeletedGroupStopsItAndLeavesNoFile) {
+  const auto replica = start();
+  ASSERT_TRUE(replica->snapshot().get());
+  ASSERT_EQ(trim(engine(), kGroup, std::nullopt), Errc::kOk);
+  wait_until([&] { return replica->status().problem.contains("deleted"); });
+  wait_until([&] { return std::filesystem::is_empty(nodes.directory() + "/node-1/snapshots"); });
+  wait_until([&] {
+    const auto again = engine().replicate<Counter>(kGroup);
+    return again && (*again)->read(count_of).get().error() == Errc::kShuttingDown;
+  });
+}
+
+TEST_F(ReplicaTest, AWrongStartSaysWhy) {
+  const auto problem = [&](GroupId group, const ReplicaOptions& options) {
+    return engine().replicate<Counter>(group, options).error();
+  };
+  EXPECT_TRUE(problem(GroupId(2), {}).contains("no group 2"));
+  EXPECT_TRUE(problem(kGroup, {.snapshot_every = 0}).contains("snapshot_every"));
+  const auto replica = start();
+  EXPECT_TRUE(problem(kGroup, {}).contains("already"));
+  engine().request_stop();
+  ASSERT_EQ(engine().wait(), "");
+  EXPECT_TRUE(problem(GroupId(0), {}).contains("stopped"));
+}
+
+}  // namespace
+}  // namespace sluice

@@ -1,0 +1,163 @@
+"""Replicas in real processes, killed under load: ledger.cc and the example engine/examples/map.cc.
+
+SLUICE_STATE_BYTES=1000000000 runs the lost disk with a state of that size.
+"""
+
+import os
+import signal
+import subprocess
+from pathlib import Path
+
+from harness.case import ProcessTest
+from harness.cluster import Cluster
+from harness.env import TIME_FACTOR, die_with_parent, free_port, seconds, wait_until
+from harness.node import Node
+
+LEDGER = os.environ["SLUICE_LEDGER"]
+MAP = os.environ["SLUICE_MAP"]
+STATE_BYTES = int(os.environ.get("SLUICE_STATE_BYTES", 4_000_000))
+PATIENCE_S = 60 + STATE_BYTES / 2_000_000
+
+
+def journal(node: Node, kind: str) -> list[list[str]]:
+    path = Path(node.directory + ".journal")
+    lines = path.read_text().split("\n")[:-1] if path.exists() else []
+    return [line.split()[1:] for line in lines if line.startswith(kind + " ")]
+
+
+def files(node: Node, pattern: str) -> list[Path]:
+    return list(Path(node.directory, "snapshots").glob(pattern))
+
+
+def await_more(node: Node, kind: str, count: int = 1) -> None:
+    wanted = len(journal(node, kind)) + count
+    wait_until(lambda: len(journal(node, kind)) >= wanted, f"{kind} on node {node.id}", PATIENCE_S, 0.1)
+
+
+class LedgerTest(ProcessTest):
+    def ledgers(self, size: int = 3, plain: tuple[int, ...] = (), **options: int) -> Cluster:
+        cluster = self.cluster(size, start=False)
+        self.nodes = list(cluster.nodes.values())
+        for node in (node for node in self.nodes if node.id not in plain):
+            node.binary = LEDGER
+            node.options.update({name.replace("_", "-"): value for name, value in options.items()})
+        return cluster.start()
+
+    def check_journals(self) -> None:
+        """A reply counts the commands and hashes them. A lost command would give its count away."""
+        counts = [count for node in self.nodes for count, _ in journal(node, "reply")]
+        self.assertGreater(len(counts), 0)
+        self.assertEqual(len(counts), len(set(counts)))
+        hashes: dict[str, str] = {}
+        for node in self.nodes:
+            for count, value in journal(node, "reply") + journal(node, "state") + journal(node, "restored"):
+                self.assertEqual(hashes.setdefault(count, value), value, f"node {node.id} at {count}")
+
+    def test_kills_lose_nothing_in_memory_or_on_disk(self) -> None:
+        cluster = self.ledgers(ballast_bytes=300_000)
+        self.nodes[0].options["stores"] = 1
+        for victims in ([1], None, [1, 2, 3]):
+            await_more(self.nodes[2], "snapshot_taken", 2)
+            killed = [cluster.nodes[i] for i in victims or [cluster.wait_for_leader()]]
+            for step in (Node.kill, Node.start):
+                for node in killed:
+                    step(node)
+            for node in self.nodes:
+                await_more(node, "reply", 16)
+        self.check_journals()
+
+    def test_a_kill_at_each_step_of_a_snapshot(self) -> None:
+        self.ledgers(1, ballast_bytes=300_000, snapshot_every=4096)
+        node = self.nodes[0]
+        await_more(node, "snapshot_taken", 2)
+        node.kill()
+        for step in range(1, 9):
+            node.options["die-at-step"] = step
+            node.spawn()
+            self.assertEqual(node.process.wait(seconds(PATIENCE_S)), -signal.SIGKILL)
+        del node.options["die-at-step"]
+        node.start()
+        await_more(node, "snapshot_taken", 2)
+        self.assertEqual({call for call, in journal(node, "dies")}, {"rename", "fsync", "fdatasync"})
+        self.assertEqual(journal(node, "snapshot_rejected"), [])
+        wait_until(lambda: len(files(node, "*")) == 2, "a snapshot and the room for the next one")
+        self.check_journals()
+
+    def test_a_damaged_snapshot_comes_back_from_a_plain_node(self) -> None:
+        cluster = self.ledgers(plain=(2, 3), ballast_bytes=600_000, snapshot_every=4096)
+        node = self.nodes[0]
+        wait_until(lambda: cluster.group_status().get(1, {}).get("first_index", 0) > 100, "a trim", PATIENCE_S)
+        node.kill()
+        for path in files(node, "*.snapshot"):
+            with path.open("r+b") as file:
+                file.seek(400_000)
+                file.write(b"rot")
+        node.start()
+        await_more(node, "reply")
+        self.assertTrue(journal(node, "snapshot_rejected") and journal(node, "snapshot_fetched"))
+        self.check_journals()
+
+    def test_a_replica_without_its_disk_returns_while_writes_go_on(self) -> None:
+        cluster = self.ledgers(ballast_bytes=STATE_BYTES, snapshot_every=1 << 30)
+        await_more(self.nodes[0], "reply")
+        self.nodes[0].kill()
+        self.nodes[0].options["snapshot-after"] = 128
+        self.nodes[0].start()
+        wait_until(lambda: min((s["first_index"] for s in cluster.group_status().values()), default=0) > 100,
+                   "a trim", PATIENCE_S)
+        lost = cluster.nodes[3]
+        cluster.forget(3)
+        options = {name: value for name, value in lost.options.items() if name not in ("node-id", "peer")}
+        directory = lost.directory + "-new"
+        new = cluster.nodes[4] = Node(4, lost.port, directory, directory + ".log", {
+            **options, "data-dir": directory, "join": self.nodes[0].address,
+            "catch-up-bytes-per-s-min": max(STATE_BYTES // 4, 1 << 20)})
+        new.binary = LEDGER
+        self.nodes.append(new)
+        new.start()
+        # The checksums at the end of the file come with the first piece.
+        wait_until(lambda: any(path.stat().st_size > STATE_BYTES for path in files(new, "*.part")),
+                   "a part of the snapshot", PATIENCE_S)
+        new.kill()
+        new.options["catch-up-bytes-per-s-min"] = 128 << 20
+        await_more(self.nodes[0], "reply")
+        new.start()
+        self.sluice("member", "replace", 3, "--by", 4, "--cluster", self.nodes[0].address,
+                    "--cluster-id", cluster.name, check=0, timeout_s=PATIENCE_S)
+        self.nodes[0].kill()
+        await_more(new, "reply", 64)
+        self.assertTrue(journal(new, "restored") and journal(new, "snapshot_resumed"))
+        for node in (self.nodes[1], new):
+            peak_kib = Path(f"/proc/{node.process.pid}/status").read_text().split("VmHWM:")[1].split()[0]
+            print(f"node {node.id}: at most {peak_kib} KiB of memory")
+            if TIME_FACTOR == 1:  # a sanitizer keeps freed memory
+                self.assertLess(int(peak_kib), 100 << 10)
+        self.check_journals()
+
+    def test_the_map_example_keeps_what_it_acknowledged(self) -> None:
+        addresses = [f"127.0.0.1:{free_port()}" for _ in range(3)]
+
+        def start(i: int) -> subprocess.Popen[str]:
+            process = self.enterContext(subprocess.Popen(
+                [MAP, str(i + 1), f"{self.directory}/{i}", *addresses], text=True, bufsize=1,
+                stdin=subprocess.PIPE, stdout=subprocess.PIPE, preexec_fn=die_with_parent))
+            self.addCleanup(process.kill)
+            return process
+
+        def ask(i: int, line: str) -> str:
+            print(line, file=maps[i].stdin)
+            return maps[i].stdout.readline().strip()
+
+        maps = [start(i) for i in range(3)]
+        wait_until(lambda: ask(0, "first=1").startswith("was"), "a cluster", PATIENCE_S)
+        for victim in range(3):
+            writer = maps[victim - 1]
+            keys = [f"{victim}.{number}" for number in range(15)]
+            print("\n".join(f"{key}=v{key}" for key in keys), file=writer.stdin)
+            answers = [writer.stdout.readline()]
+            maps[victim].kill()
+            answers += [writer.stdout.readline() for _ in keys[1:]]
+            self.assertEqual(set(answers), {"was \n"})
+            maps[victim].wait()
+            maps[victim] = start(victim)
+            self.assertEqual([ask(victim, key) for key in keys], [f"is v{key}" for key in keys])
