@@ -50,3 +50,7 @@ if(SLUICE_BENCH)
   sluice_peer(nats)
   sluice_peer(rabbitmq librabbitmq)
 endif()
+
+# The figures of state machines and subscriptions. Not built by default.
+add_executable(sluice_replica_bench EXCLUDE_FROM_ALL replica_bench.cc)
+target_link_libraries(sluice_replica_bench PRIVATE sluice_options sluice_engine)
