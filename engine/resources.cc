@@ -75,9 +75,13 @@ void raise_open_files() {
   (void)::setrlimit(RLIMIT_NOFILE, &limit);
 }
 
+std::uint64_t memory_needed(const Config& config, std::uint32_t shards) {
+  return shards * (config.tail_bytes + kShardBytes);
+}
+
 std::string memory_problem(const Config& config, std::uint32_t shards,
                            const ProcessLimits& limits) {
-  const std::uint64_t needed = shards * (config.tail_bytes + kShardBytes);
+  const std::uint64_t needed = memory_needed(config, shards);
   const std::string need = fmt::format(
       "the node needs {} of memory: {} for the newest entries on {} "
       "(--tail-bytes)",

@@ -24,6 +24,9 @@ struct ProcessLimits {
 /// Raises the limit of open files as far as this process may.
 void raise_open_files();
 
+/// Returns the bytes of memory that a node with this number of threads needs under load.
+[[nodiscard]] std::uint64_t memory_needed(const Config& config, std::uint32_t shards);
+
 /// Empty, or one line that says which limit is too low for this node. `shards`: of its directory.
 [[nodiscard]] std::string memory_problem(const Config& config, std::uint32_t shards,
                                          const ProcessLimits& limits);

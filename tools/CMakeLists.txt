@@ -19,10 +19,11 @@ add_library(sluice_tools STATIC
   client/pipe_request.cc client/placed_read.cc client/stage_report.cc client/status_board.cc
   client/login.cc client/time_search.cc
   node/descriptors.cc node/directory.cc node/disk_watch.cc node/inspect_directory.cc node/inspect_report.cc
-  node/notices.cc node/options.cc
+  node/notices.cc node/options.cc node/service_manager.cc
   bench/cluster.cc bench/compare.cc bench/driver.cc bench/load.cc bench/local.cc bench/loop.cc
   bench/measure.cc bench/nodes.cc bench/report.cc bench/run.cc bench/segment_watch.cc
   bench/settings.cc bench/verify.cc bench/warm_up.cc
+  doctor.cc doctor/cgroup.cc doctor/directory_facts.cc doctor/disk_findings.cc doctor/facts.cc doctor/findings.cc
   tune/disk_facts.cc tune/disk_probe.cc tune/disk_report.cc tune/report.cc tune/result.cc
   tune/run.cc tune/search.cc
   append.cc bench.cc group.cc health.cc inspect.cc join.cc leader.cc member.cc more_groups.cc pipe.cc read.cc recover.cc

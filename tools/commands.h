@@ -15,6 +15,7 @@ namespace sluice::tools {
 [[nodiscard]] std::unique_ptr<Command> make_pipe_command();
 [[nodiscard]] std::unique_ptr<Command> make_bench_command();
 [[nodiscard]] std::unique_ptr<Command> make_tune_command();
+[[nodiscard]] std::unique_ptr<Command> make_doctor_command();
 [[nodiscard]] std::unique_ptr<Command> make_trim_command();
 [[nodiscard]] std::unique_ptr<Command> make_leader_command();
 [[nodiscard]] std::unique_ptr<Command> make_member_command();

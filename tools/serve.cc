@@ -32,6 +32,7 @@
 #include "tools/node/disk_watch.h"
 #include "tools/node/notices.h"
 #include "tools/node/options.h"
+#include "tools/node/service_manager.h"
 
 namespace sluice::tools {
 namespace {
@@ -130,6 +131,7 @@ class Serve : public Command {
     std::uint32_t more_groups = groups_to_ask_for(config);
     if (!node_.seeds().empty()) {
       const std::uint32_t asked = std::max(config.groups, more_groups);
+      notify_service_manager("STATUS=joins its cluster");
       join(config, node_.seeds(), node_.address());
       more_groups = asked > config.groups && config.groups != 0 ? asked : more_groups;
     }
@@ -146,9 +148,11 @@ class Serve : public Command {
                         ? "stops on a signal: hands its leaderships to other nodes first"
                         : "stops on a signal, while it starts"});
       if (node != nullptr) node->request_stop();
+      notify_service_manager("STOPPING=1\nSTATUS=stops");
     };
     // A service has no terminal, and SIGHUP often means "read your configuration again" there.
     StopSignal stop(on_stop, has_terminal() ? Hangup::kStops : Hangup::kIgnored);
+    notify_service_manager("STATUS=reads its log");
     config.start_stopped = [&stop] { return stop.stopped(); };
     std::expected<std::unique_ptr<Engine>, std::string> started = Engine::start(config);
     if (!started && stop.stopped()) return;
@@ -157,6 +161,9 @@ class Serve : public Command {
     running = engine.get();
     if (stop.stopped()) engine->request_stop();
     announce(config, *engine, notices);
+    notify_service_manager(fmt::format("READY=1\nSTATUS=node {} listens on port {}",
+                                       engine->node().value(), engine->port()));
+    const auto watchdog = feed_watchdog([&engine] { return engine->ping(); });
     const DiskWatch watch(config.data_dir, config.on_notice);
     std::optional<MoreGroups> asking;
     if (more_groups > engine->groups()) {

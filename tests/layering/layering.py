@@ -75,6 +75,7 @@ TOOLS = {
     "tools/client": ["tools/cli/", "engine/client/", "engine/io/", "engine/notice.h", "wire/"],
     "tools/node": ["tools/cli/", "engine/", "segments/", "wire/"],
     "tools/bench": ["tools/cli/", "tools/client/", "tools/node/", "engine/", "wire/"],
+    "tools/doctor": ["tools/cli/", "tools/node/", "tools/tune/disk_facts.h", "engine/", "wire/"],
     "tools/postgres": ["tools/cli/", "tools/client/", "engine/client/", "engine/io/", "wire/"],
     "tools/tune": ["tools/cli/", "tools/client/", "tools/node/", "tools/bench/", "engine/", "wire/"],
 }

@@ -198,6 +198,8 @@ void OptionSet::hide(std::string_view name) {
   item->option->group("");
 }
 
+void OptionSet::also_read(std::string command) { also_read_ = std::move(command); }
+
 bool OptionSet::given(std::string_view name) const { return find(name)->given; }
 bool OptionSet::given_here(std::string_view name) const {
   return find(name)->given && !find(name)->is_shared;
@@ -208,6 +210,8 @@ void OptionSet::merge_file(const std::string& path) {
   // Options in a command's own table override options before all tables.
   for (const ConfigValue& value : values)
     if (value.is_table && value.key == app_.get_name()) merge(value.table, path, /*common=*/false);
+  for (const ConfigValue& value : values)
+    if (!also_read_.empty() && value.key == also_read_) merge(value.table, path, /*common=*/true);
   std::vector<ConfigValue> common;
   for (const ConfigValue& value : values)
     if (!value.is_table || !is_command(value.key)) common.push_back(value);

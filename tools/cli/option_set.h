@@ -69,6 +69,8 @@ class OptionSet {
   void allow_empty(std::string_view name);
   /// Not in --help and not in the file: for the program's own use.
   void hide(std::string_view name);
+  /// The table of that command in the file counts for this one too.
+  void also_read(std::string command);
 
   /// Once the command line is parsed: merges the file, checks everything, fills the values.
   /// Throws UsageError.
@@ -106,6 +108,7 @@ class OptionSet {
   CLI::App& app_;
   std::vector<std::unique_ptr<Item>> items_;
   std::string config_path_;
+  std::string also_read_;
 };
 
 }  // namespace sluice::tools

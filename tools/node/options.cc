@@ -50,10 +50,12 @@ void fit_to_batch(Config& config) {
   fit(config.uncommitted_bytes_max, defaults.uncommitted_bytes_max, batch);
 }
 
-void NodeOptions::declare(OptionSet& options) {
+void NodeOptions::declare(OptionSet& options, bool is_to_start) {
   declare_identity(options);
   declare_bounds(options);
   declare_times(options);
+  if (!is_to_start) return;
+  for (const char* name : {"cluster-id", "data-dir", "listen"}) options.require(name);
 }
 
 void NodeOptions::declare_identity(OptionSet& options) {
@@ -82,7 +84,6 @@ void NodeOptions::declare_identity(OptionSet& options) {
   options.list("trust-new-directory-of", trusted_, "NODE",
                "does nothing any more: 'sluice member replace' gives the place of a node that lost "
                "its disk to a new one");
-  for (const char* name : {"cluster-id", "data-dir", "listen"}) options.require(name);
   config_.groups = 0;
   options.number("groups", config_.groups, {0, 65'536},
                  "independent logs, numbered 0 to N-1; the same on all nodes. 0: the number in the "
@@ -161,7 +162,7 @@ void NodeOptions::declare_times(OptionSet& options) {
                "an equal share of the groups again some time after a restart");
 }
 
-Config NodeOptions::config() const {
+Config NodeOptions::unchecked_config() const {
   Config config = config_;
   config.node_id = NodeId(node_id_);
   if (io_ != "auto") config.io_backend = io_ == "uring" ? IoBackend::kUring : IoBackend::kEpoll;
@@ -177,6 +178,11 @@ Config NodeOptions::config() const {
   for (const std::string& peer : peers_) config.peers.push_back(parse_peer(peer));
   if (!seeds_.empty() && !peers_.empty()) throw UsageError("--join and --peer exclude each other");
   fit_to_batch(config);
+  return config;
+}
+
+Config NodeOptions::config() const {
+  Config config = unchecked_config();
   if (const std::string problem = config.problem(); !problem.empty()) throw UsageError(problem);
   return config;
 }

@@ -12,10 +12,12 @@ namespace sluice::tools {
 
 class NodeOptions {
  public:
-  /// Lives as long as `options`.
-  void declare(OptionSet& options);
+  /// Lives as long as `options`. If no node is to start, no option is required.
+  void declare(OptionSet& options, bool is_to_start = true);
   /// Throws UsageError: what Config::problem() says.
   [[nodiscard]] Config config() const;
+  /// The same without Config::problem(), so that values may be missing.
+  [[nodiscard]] Config unchecked_config() const;
   /// Of --join: nodes of a cluster that runs. Empty: without that option.
   [[nodiscard]] const std::vector<std::string>& seeds() const { return seeds_; }
   /// Where the other nodes reach this one, for --join.

@@ -1,0 +1,66 @@
+"""What a node tells its service manager. The test takes the manager's place."""
+
+import ctypes
+import os
+import socket
+import unittest
+from pathlib import Path
+from unittest import mock
+
+from harness.case import ProcessTest
+from harness.env import seconds
+from harness.node import Node
+
+PTRACE_DETACH, PTRACE_SEIZE, PTRACE_INTERRUPT, WAIT_FOR_THREADS = 17, 0x4206, 0x4207, 0x4000_0000
+
+
+class ServiceTest(ProcessTest):
+    def spawn(self, node: Node, **environment: str) -> socket.socket:
+        manager = self.enterContext(socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM))
+        manager.bind("")  # the kernel chooses an abstract name
+        manager.settimeout(seconds(30))
+        with mock.patch.dict(os.environ, NOTIFY_SOCKET="@" + manager.getsockname()[1:].decode(), **environment):
+            node.spawn()
+        self.assertRegex(manager.recv(999), b"^STATUS=")
+        return manager
+
+    def test_a_node_is_ready_when_its_log_is_open_and_needs_no_other_node_for_it(self) -> None:
+        node = self.cluster(start=False).nodes[1]
+        manager = self.spawn(node)
+        self.assertRegex(manager.recv(999), b"^READY=1\nSTATUS=node 1")
+        socket.create_connection(("127.0.0.1", node.port)).close()
+        self.assertEqual(node.stop(), 0)
+        self.assertRegex(manager.recv(999), b"^STOPPING=1")
+
+        for path in Path(node.directory).glob("identity.*"):
+            path.write_text("damaged")
+        manager = self.spawn(node)
+        self.assertEqual(node.process.wait(seconds(30)), 1)
+        manager.setblocking(False)
+        self.assertRaises(BlockingIOError, manager.recv, 999)
+
+    def test_the_watchdog_hears_nothing_while_one_thread_hangs(self) -> None:
+        node = self.cluster(start=False, shards=2).nodes[1]
+        manager = self.spawn(node, WATCHDOG_USEC="80000")
+        self.assertRegex(manager.recv(999), b"^READY=1")
+        self.assertEqual({manager.recv(999) for _ in range(5)}, {b"WATCHDOG=1"})
+        thread = next(int(task.name) for task in Path(f"/proc/{node.process.pid}/task").iterdir()
+                      if (task / "comm").read_text() == "shard-1\n")
+        ptrace = ctypes.CDLL(None).ptrace
+        if ptrace(PTRACE_SEIZE, thread, None, None) != 0:
+            self.skipTest("this process may not trace its child")
+        try:
+            ptrace(PTRACE_INTERRUPT, thread, None, None)
+            os.waitpid(thread, WAIT_FOR_THREADS)
+            manager.settimeout(1)  # fifty signs of life
+            with self.assertRaises(TimeoutError):
+                for _ in range(1000):  # more than the socket holds from before
+                    manager.recv(999)
+        finally:
+            ptrace(PTRACE_DETACH, thread, None, None)
+        manager.settimeout(seconds(30))
+        self.assertEqual(manager.recv(999), b"WATCHDOG=1")
+
+
+if __name__ == "__main__":
+    unittest.main()

@@ -1,0 +1,66 @@
+// The facts that `sluice doctor` collects. findings.h judges them. An `error` is an errno, or 0.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "engine/config.h"
+#include "engine/io/io.h"
+#include "engine/resources.h"
+#include "tools/doctor/cgroup.h"
+#include "tools/tune/disk_facts.h"
+
+namespace sluice::tools {
+
+struct DataDirFacts {
+  std::string path;          // the data directory, or the nearest one above it that exists
+  int error = 0;             // why this user cannot write there
+  std::uint32_t shards = 0;  // 0: it has no log yet
+  int node_process = 0;      // of the node that runs there; 0: none
+  std::uint64_t used_bytes = 0, available_bytes = 0;  // of the filesystem
+  DiskFacts disk;
+  std::optional<io::FileTraits> traits;
+  std::optional<std::uint64_t> write_ns;  // the median of a few small durable writes
+};
+
+/// They are those of the running node, or else those of a node that would start in this shell.
+struct ProcessFacts {
+  bool has_ring = false;
+  int ring_error = 0;  // 0 without a ring: the running node has none
+  std::uint32_t cores = 1;
+  ProcessLimits limits;
+  CgroupLimits cgroup;
+};
+
+struct ClockFacts {
+  std::optional<bool> is_synchronised;
+  std::string source;  // "tsc"; empty: not known
+};
+
+struct AddressFacts {
+  std::string address;
+  Errc problem = Errc::kOk;  // of Io::resolve()
+  bool is_loopback = false;
+  std::uint64_t lookup_ns = 0;
+  // Only of the node's own address:
+  int bind_error = 0;
+  bool is_ephemeral = false;  // outgoing connections may take this port
+};
+
+struct MachineFacts {
+  ProcessFacts process;
+  ClockFacts clock;
+  std::optional<DataDirFacts> directory;
+  std::optional<AddressFacts> listen;
+  std::vector<AddressFacts> peers;
+};
+
+/// Takes no lock, and writes only to a file without a name.
+[[nodiscard]] DataDirFacts directory_facts(io::Io& io, const std::string& data_dir);
+
+/// Leaves out the directory and the port if `config` has none. Connects to nobody. Throws Failure.
+[[nodiscard]] MachineFacts machine_facts(const Config& config);
+
+}  // namespace sluice::tools
