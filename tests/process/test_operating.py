@@ -1,4 +1,4 @@
-"""The procedures of tools/OPERATING.md that no other test follows."""
+"""Variants of the procedures that test_operating_page.py follows."""
 
 import shutil
 import time

@@ -1,0 +1,23 @@
+"""The commands of the manual, as its pages print them."""
+
+import re
+from pathlib import Path
+
+ROOT = Path(__file__).resolve().parents[3]
+
+
+def sections(page: str) -> dict[str, str]:
+    """{title: text}. `page` is a path in the repository."""
+    parts = re.split(r"^## (.*)\n", (ROOT / page).read_text(encoding="utf-8"), flags=re.MULTILINE)
+    return dict(zip(parts[1::2], parts[2::2]))
+
+
+def script(text: str) -> str:
+    """The blocks of a text, and its numbered steps that are one command."""
+    found = re.findall(r"^```\n(.*?)\n```$|^\d\. `([^`]*)`$", text, re.MULTILINE | re.DOTALL)
+    return "".join(f"{block or step}\n" for block, step in found)
+
+
+def commands(text: str) -> list[str]:
+    """The lines of script(), without the examples of a log, which begin with a date."""
+    return [line for line in script(text).replace("\\\n", " ").splitlines() if line and not line[0].isdigit()]

@@ -1,0 +1,128 @@
+"""The procedures of tools/OPERATING.md, run from the text of the page."""
+
+import json
+import re
+import shutil
+import unittest
+from pathlib import Path
+
+from harness import page
+from harness.env import wait_until
+from harness.page_case import SECTIONS, PageCase
+
+
+class OperatingPageTest(PageCase):
+    def test_each_section_with_commands_has_a_test(self) -> None:
+        texts = [path.read_text(encoding="utf-8") for path in page.ROOT.glob("tests/*/test_*.py")]
+        tests = "".join(text for text in texts if "OPERATING.md" in text)
+        self.assertEqual([title for title, text in SECTIONS.items()
+                          if page.commands(text) and f'"{title}"' not in tests and f"## {title}" not in tests], [])
+
+    def test_the_first_day(self) -> None:
+        with self.section("Check a machine"):
+            self.assertRegex(self.type(self.take("doctor"), statuses=(0, 3)), "ok +port .* is free")
+        Path(self.directory, "events.txt").write_text("".join(f"{i}\n" for i in range(100_000)))
+        with self.section("Start a cluster"):
+            self.found(self.take("serve"))
+            self.variables = self.take("N=")
+            self.assertIn("leader", self.step("status"))
+            self.step("append")
+            reader = self.shell(self.take("read"))
+            self.assertIn("9", (json.loads(line).get("data") for line in reader.stdout))
+            reader.kill()
+            self.orders.wait_until_equal([3])
+            self.step("trim")
+            wait_until(lambda: self.orders.group_status(3)[1]["first_index"] > 1, "node 1 has trimmed")
+            self.assertEqual(self.orders.nodes[1].stop(), 0)
+            self.step("inspect")
+        with self.section("Watch a cluster"):
+            health = self.take("health") + " --disk-percent-max 101 --timeout-ms 1000"  # this machine's disk may be full
+        wait_until(lambda: self.shell(health).wait() == 3, "health misses a node")
+        self.serve(re.sub(r"--(peer|groups) \S+", "", self.first_start))  # "later starts need neither"
+        wait_until(lambda: self.shell(health).wait() == 0, "the cluster is healthy")
+        self.orders.close()
+        self.type(health, statuses=(1,))
+
+    def test_nodes_come_move_and_go(self) -> None:
+        self.found()
+        with self.section("Stop a node for maintenance"):
+            self.step("leader transfer")
+            self.assertNotIn("leader", [group["role"] for group in self.orders.statuses()[2].values()])
+            self.take("systemctl stop sluice")  # tests/package/bare_machine has a systemd
+            self.assertEqual(self.orders.nodes[2].stop(), 0)
+            self.assert_serves()
+            self.orders.nodes[2].start()
+        with self.section("Add or remove nodes"):
+            new = self.serve(self.take("serve --join"))
+            self.assertIn(new.address, self.step("member list"))
+            self.step("member promote")
+            self.step("member remove")
+            self.orders.forget(2)
+        with self.section("Move a node"):
+            self.assertEqual(self.orders.nodes[3].stop(), 0)
+            shutil.copytree(self.orders.nodes[3].directory, f"{self.directory}/machine9")
+            shutil.rmtree(self.orders.nodes[3].directory)
+            self.serve("sluice serve --cluster-id orders --data-dir /srv/sluice --listen 10.0.0.9:7000")
+            self.step("member move")
+        self.orders.wait_until_equal()
+        self.orders.forget(1)  # the new node and the moved one are the majority
+        self.assert_serves()
+        self.check(self.orders)
+
+    def test_files_a_disk_and_the_majority_are_lost(self) -> None:
+        self.found()
+        node = self.orders.nodes[3]
+        node.kill()
+        inspect = re.search("`(sluice inspect) DIR`", SECTIONS["Files are missing or damaged"])[1]
+        shard = next(path for path in Path(node.directory).glob("shard*") if path.is_dir())
+        away = shard.rename(f"{self.directory}/away")
+        self.assertIn(shard.name, self.sluice(*node.arguments()[1:], check=1).stderr.decode())
+        self.assertIn(shard.name, self.type(f"{inspect} /srv/sluice", machine=3, statuses=(1,)))
+        away.rename(shard)
+        node.start()
+
+        shutil.rmtree(self.orders.forget(3).directory)
+        with self.section("A disk is lost"):
+            self.serve(self.take("serve --join"))
+            self.step("member replace")
+        self.assert_serves()
+        self.check(self.orders)
+
+        for lost in (2, 4):
+            self.orders.forget(lost)
+        with self.section("The majority is lost"):
+            self.assertEqual(self.orders.nodes[1].stop(), 0)
+            self.step("recover")
+            self.orders.nodes[1].start()
+        self.assert_serves()
+        self.check(self.orders)
+
+    def test_groups_and_their_limits(self) -> None:
+        with self.section("Delete old entries"):
+            self.found(self.take("serve").replace("...", self.first_start.removeprefix("sluice serve")))
+            self.append_ok(self.orders.pipe(), "too young to go", group=3, timeout_ms=30_000)
+            self.step("group set")
+            self.assertRegex(self.step("group list"), r"(?m)^3 .*30d")
+            self.step("trim")
+        with self.section("Add and delete groups"):
+            self.step("group create")
+            self.assertRegex(self.step("group list"), r"(?m)^19 ")
+            self.step("group delete")
+        self.append_ok(self.orders.pipe(), "in a new group", group=19, timeout_ms=30_000)
+        self.assertFalse(self.orders.pipe().append("in a deleted group", group=5)["ok"])
+        self.check(self.orders, groups=(0, 3, 19))
+
+    def test_measurements(self) -> None:
+        """They are shorter than on the page, and a busy machine may miss the targets."""
+        with self.section("Find the settings for a machine"):
+            for _ in range(2):
+                self.type("rm -f sluice.toml sluice.svg")  # a user chooses one of the lines
+                said = self.type(self.take("tune") + " --seconds 1", statuses=(0, 1))
+                self.assertTrue(Path(self.directory, "sluice.toml").exists(), said)
+        with self.section("Measure"):
+            line = self.take("bench").replace("--seconds 10", "--seconds 0.3 --warmup-seconds 0.1")
+            self.assertIn("leader disk", self.type(line))
+
+
+if __name__ == "__main__":
+    unittest.main()
