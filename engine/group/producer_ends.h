@@ -27,6 +27,11 @@ struct ProducerEnd {
   Sequence last{};     // the newest one
   Index last_index{};  // where that is, committed
   Term term{};
+  Index begun_at{};  // its first batch
+  /// From a snapshot, and the log behind it has more of this producer. `last` is not known yet.
+  bool goes_on = false;
+
+  [[nodiscard]] bool ends_below(Index first) const { return !goes_on && last_index < first; }
 };
 
 class ProducerEnds {
@@ -60,12 +65,12 @@ class ProducerEnds {
     }
   }
 
-  /// Those that ended below `first`, the newest `count_max`, by age.
+  /// Those that began below `first`, the newest `count_max`, by age.
   [[nodiscard]] std::vector<ProducerEnd> newest_below(Index first, std::size_t count_max) const {
     std::vector<ProducerEnd> ends;
     for (const Half* half : {&older_, &newer_}) {
       for (const auto& [id, end] : *half) {
-        if (end.last_index < first && (half == &newer_ || !newer_.contains(id))) {
+        if (end.begun_at < first && (half == &newer_ || !newer_.contains(id))) {
           ends.push_back(end);
         }
       }

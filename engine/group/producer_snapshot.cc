@@ -148,7 +148,9 @@ std::vector<std::vector<std::byte>> ProducerTable::encode_parts_below(Index firs
                             std::min(range.count, first - range.first_index)});
     }
   };
-  for (const ProducerEnd& end : selection.ends) put_life(end.id, life_of(end), 0, 1);
+  for (const ProducerEnd& end : selection.ends) {
+    put_life(end.id, life_of(end), 0, end.ends_below(first) ? 1 : 0);
+  }
   for (const Kept& kept : selection.members) {
     put_life(kept.id, *kept.life, kept.ranges_begin, kept.ranges_end);
   }
@@ -161,6 +163,7 @@ std::vector<std::byte> ProducerTable::encode_version_1_below(Index first,
   std::vector<std::byte> snapshot;
   const Selection selection = select_below(first, 0, sizeof(EncodedRun), bytes_max);
   for (const ProducerEnd& end : selection.ends) {
+    if (!end.ends_below(first)) continue;
     put(snapshot,
         EncodedRun{end.id.value(), end.last.value(), end.last_index.value(), end.term.value(), 1});
   }

@@ -13,9 +13,9 @@ const ProducerTable::Life* ProducerTable::newest_life(ProducerId id, bool with_e
 
 /// Of a producer that was pushed out of the table: all but its newest entry is forgotten.
 ProducerTable::Life ProducerTable::life_of(const ProducerEnd& end) {
-  Life life{.begun_at = end.last_index, .start = end.start};
-  if (end.start < end.last) life.forgotten_to = end.last_index;
-  life.ranges.push_back({end.last, end.last_index, end.term, 1});
+  Life life{.begun_at = end.begun_at, .start = end.start};
+  if (end.goes_on || end.start < end.last) life.forgotten_to = end.last_index;
+  if (!end.goes_on) life.ranges.push_back({end.last, end.last_index, end.term, 1});
   return life;
 }
 
@@ -113,7 +113,7 @@ std::optional<ProducerTable::Standing> ProducerTable::standing(ProducerId id, bo
   const auto found = members_.find({id, with_epochs});
   if (found == members_.end()) {
     const ProducerEnd* const end = with_epochs ? nullptr : ends_.find(id);
-    if (end == nullptr || end->last_index > commit_index) return std::nullopt;
+    if (end == nullptr || end->goes_on || end->last_index > commit_index) return std::nullopt;
     return Standing{.next = end->last.next(), .last_index = end->last_index};
   }
   const auto& lives = found->second.lives;
@@ -264,7 +264,14 @@ void ProducerTable::make_room(std::size_t count, Index commit_index) {
                  .start = life.start,
                  .last = newest.first + (newest.count - 1),
                  .last_index = newest.last_index(),
-                 .term = newest.term});
+                 .term = newest.term,
+                 .begun_at = life.begun_at});
+    } else if (!oldest.with_epochs) {
+      ends_.add({.id = oldest.id,
+                 .start = life.start,
+                 .last_index = life.forgotten_to,
+                 .begun_at = life.begun_at,
+                 .goes_on = true});
     }
     erase(oldest);
   }

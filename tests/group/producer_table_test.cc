@@ -335,6 +335,25 @@ TEST(ProducerTable, ASnapshotWithoutRoomForEachHasThoseThatAppendedLastAndAllFen
   EXPECT_FALSE(after.knows(producer(2)));
 }
 
+TEST(ProducerTable, S47_ATrimInTheMiddleOfAProducerWithoutAPlaceForgetsNoSequence) {
+  constexpr std::uint64_t kProducers = 9;
+  const auto add_round = [](ProducerTable& table, std::uint64_t sequence) {
+    for (std::uint64_t id = 1; id <= kProducers; ++id) {
+      const std::uint64_t index = kProducers * (sequence - 1) + id;
+      table.add(data(producer(id), sequence, 1, index), Index(index - 1));
+    }
+  };
+  ProducerTable before(2);
+  for (const std::uint64_t sequence : {1u, 2u, 3u}) add_round(before, sequence);
+  ProducerTable after =
+      restored(restored(before, kProducers + 1, kAllBytes, 2), kProducers + 1, kAllBytes, 2);
+  for (const std::uint64_t sequence : {2u, 3u}) add_round(after, sequence);
+  for (std::uint64_t id = 1; id <= kProducers; ++id) {
+    EXPECT_EQ(answer(after, producer(id), 1, 3), Answer::kKnown) << id;
+    EXPECT_EQ(answer(after, producer(id), 4), Answer::kNew) << id;
+  }
+}
+
 TEST(ProducerTable, S72_ASnapshotHasTheEndsOfThoseWithoutAPlace) {
   ProducerTable before(4);
   for (std::uint64_t id = 1; id <= 50; ++id) {
