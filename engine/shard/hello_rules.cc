@@ -102,11 +102,11 @@ HelloVerdict HelloRules::judge_peer(const wire::Hello& hello, bool takes_part) c
   if (peer == identity_.node || peer == kNoNode || !is_known) {
     return {Errc::kInvalidRequest, peer_name + " is not among the peers of " + name()};
   }
-  // Groups may be created while this node or the other is away. A cluster that is founded has the
-  // same everywhere.
+  // Groups may be created while this node or the other is away, even before a founder has heard
+  // that the cluster began. Until then all have the same.
   const bool begins = hello.founding() != nullptr && hello.founding()->takes_part() == 0;
-  const bool fits = begins ? hello.groups() == config_.groups
-                           : hello.groups() >= config_.groups || members_->groups != 0;
+  const bool fits = members_->groups != 0 ||
+                    (begins ? hello.groups() == config_.groups : hello.groups() >= config_.groups);
   if (hello.shards() != identity_.shards || !fits) {
     return {Errc::kInvalidRequest, name() + " has " + std::to_string(identity_.shards) +
                                        " shards and " + std::to_string(config_.groups) +
