@@ -2,6 +2,7 @@
 #include "engine/replica/replica.h"
 
 #include <pthread.h>
+#include <sys/eventfd.h>
 #include <unistd.h>
 
 #include <system_error>
@@ -83,6 +84,14 @@ class ThreadedReplica final : public AnyReplica {
   const pid_t process_ = ::getpid();
 };
 
+/// Io::make_waker() cannot report that it finds no descriptor.
+bool has_descriptors_for_wakers() {
+  const int first = ::eventfd(0, EFD_CLOEXEC), second = ::eventfd(0, EFD_CLOEXEC);
+  if (first >= 0) ::close(first);
+  if (second >= 0) ::close(second);
+  return first >= 0 && second >= 0;
+}
+
 std::string options_problem(const ReplicaOptions& options) {
   constexpr std::uint64_t kBytesLeast = 4096;
   if (options.snapshot_every < kBytesLeast) return "snapshot_every must be at least 4096 bytes";
@@ -114,6 +123,9 @@ std::expected<std::unique_ptr<AnyReplica>, std::string> AnyReplica::start(
                             error);
     if (!made) return std::unexpected(io::explain_io_error(error));
     *io = std::move(*made);
+  }
+  if (!has_descriptors_for_wakers()) {
+    return std::unexpected("too many open files for a replica: raise the limit (ulimit -n)");
   }
   running->runner = std::make_unique<replica::Runner>(*running->machine_io, *running->writer_io,
                                                       config, group, options, std::move(machine));

@@ -111,9 +111,10 @@ class AnyReplica {
   virtual void visit(bool linearizable, Visitor visitor) = 0;
 
   /// Makes all replicas take a snapshot now. The future has its index when this node and a majority
-  /// hold it. It has no time-out.
+  /// hold it. The time-out counts only until they begin.
   ///
-  /// Errors    kIo: this node could not write it. kOverloaded, kShuttingDown.
+  /// Errors    kIo: this node could not write it.
+  ///           kTimeout, kVersionInactive, kOverloaded, kShuttingDown.
   virtual Future<Result<Index>> snapshot() = 0;
 
   [[nodiscard]] virtual ReplicaStatus status() const = 0;

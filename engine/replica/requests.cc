@@ -161,8 +161,8 @@ void Requests::settle(const StateMachine* machine, Index applied, std::uint64_t 
   }
 
   while (snapshots_finished_ < facts_.snapshots_answered) {
-    const Index index = facts_.snapshot_index;
-    finish_first_snapshot(index != Index{} ? Result<Index>(index) : fail(Errc::kIo));
+    const Errc code = facts_.snapshot_code;
+    finish_first_snapshot(code == Errc::kOk ? Result<Index>(facts_.snapshot_index) : fail(code));
   }
 }
 

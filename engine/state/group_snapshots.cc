@@ -39,6 +39,8 @@ void GroupSnapshots::review() {
   if (group.deleted) return;
   for (auto& [index, file] : stored) {
     if (file.state == State::kWhole) confirm(file);
+    std::erase_if(file.wanted_until_ns,
+                  [this](const auto& until) { return until.second < context_.io.now_ns(); });
   }
   std::erase_if(offers, [&](const auto& offer) {
     return context_.io.now_ns() - offer.second.heard_ns > kOfferTimeouts * context_.election_ns() ||
@@ -112,7 +114,7 @@ std::optional<Index> GroupSnapshots::obsolete() const {
   }
   for (const auto& [index, file] : stored) {
     if (file.state == State::kRejected || group.deleted) return index;
-    if (context_.io.now_ns() < file.wanted_until_ns) continue;
+    if (!file.wanted_until_ns.empty()) continue;
     if (own != nullptr && index < index_of(*own) && index != base) return index;
   }
   return std::nullopt;

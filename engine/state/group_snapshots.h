@@ -6,6 +6,7 @@
 #include <map>
 #include <optional>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "engine/state/context.h"
@@ -37,7 +38,8 @@ class GroupSnapshots {
     };
     segments::Snapshot snapshot{};
     State state = State::kUnread;
-    std::uint64_t wanted_until_ns = 0;  // somebody fetches it
+    /// Until when it stays for each node or client that fetches it.
+    std::map<std::pair<NodeId, std::uint64_t>, std::uint64_t> wanted_until_ns{};
   };
   struct Offer {
     segments::Snapshot snapshot{};

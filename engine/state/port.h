@@ -115,7 +115,8 @@ struct Facts {
   std::uint64_t reads_answered = 0;
   Index read_index;
   std::uint64_t snapshots_answered = 0;
-  Index snapshot_index;  // 0: it failed
+  Errc snapshot_code = Errc::kOk;
+  Index snapshot_index;
   bool operator==(const Facts&) const = default;
 };
 

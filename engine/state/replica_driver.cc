@@ -34,8 +34,9 @@ void ReplicaDriver::turn(bool called) {
 
 void ReplicaDriver::tick() {
   Driver::tick();
+  plan_.answer(snapshots_asked_, phase_ == Phase::kFollowing, facts_);
   if (phase_ == Phase::kFollowing && !group_.deleted) {
-    plan_.tick(snapshots_asked_, facts_);
+    plan_.send_wishes(facts_);
     snapshot_due_ = plan_.due();
   }
   const std::lock_guard lock(replica_.mutex);

@@ -22,17 +22,30 @@ bool SnapshotPlan::is_full() const {
   return context_.commit.full() || group_.raft.full_node() != kNoNode;
 }
 
-void SnapshotPlan::tick(std::uint64_t asked, Facts& facts) {
+void SnapshotPlan::answer(std::uint64_t asked, bool follows, Facts& facts) {
+  if (asked == facts.snapshots_answered) return;
   if (asked_ == facts.snapshots_answered) {
     asked_ = asked;
-    asked_at_ = group_.raft.commit_index();
+    asked_at_.reset();
+    asked_ns_ = context_.io.now_ns();
   }
-  const bool is_asked = asked_ != facts.snapshots_answered;
+  if (follows && !asked_at_) asked_at_ = group_.raft.commit_index();
   const Index held = std::min(own_index(), group::snapshot_floor(group_));
-  if (is_asked && held > asked_at_) {
-    facts.snapshots_answered = asked_;
-    facts.snapshot_index = held;
+  const bool has_begun = asked_at_ && last_point() > *asked_at_;
+  if (asked_at_ && held > *asked_at_) {
+    facts.snapshot_code = Errc::kOk;
+  } else if (!has_begun && context_.io.now_ns() - asked_ns_ > port_.timeout_ns) {
+    const bool inactive = group_.raft.leader() != kNoNode && !context_.feature_active();
+    facts.snapshot_code = inactive ? Errc::kVersionInactive : Errc::kTimeout;
+  } else {
+    return;
   }
+  facts.snapshots_answered = asked_;
+  facts.snapshot_index = held;
+}
+
+void SnapshotPlan::send_wishes(const Facts& facts) {
+  const bool is_asked = asked_ != facts.snapshots_answered && asked_at_;
   count_bytes();
   if (context_.io.now_ns() < wish_after_ns_ || !context_.feature_active()) return;
   const auto wish = [this](wire::WishKind kind, Index index) {
@@ -42,8 +55,8 @@ void SnapshotPlan::tick(std::uint64_t asked, Facts& facts) {
   const bool grown = counted_bytes_ >= (is_full() ? 1 : port_.snapshot_every);
   if (!group_.state->marked || (grown && own_index() >= last_point())) {
     wish(wire::WishKind::Mark, last_point());
-  } else if (is_asked && last_point() <= asked_at_) {
-    wish(wire::WishKind::Mark, asked_at_);
+  } else if (is_asked && last_point() <= *asked_at_) {
+    wish(wire::WishKind::Mark, *asked_at_);
   }
   const Index first = trim_target();
   if (first > group::first_after_trims(group_)) wish(wire::WishKind::Trim, first);
@@ -108,7 +121,7 @@ void SnapshotPlan::on_written(const Reports::Written& written, Facts& facts) {
                 "taking a snapshot failed: " + written.problem);
   if (asked_ == facts.snapshots_answered) return;
   facts.snapshots_answered = asked_;
-  facts.snapshot_index = {};
+  facts.snapshot_code = Errc::kIo;
 }
 
 }  // namespace sluice::state

@@ -3,6 +3,7 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 
 #include "engine/state/group_snapshots.h"
 #include "engine/state/port.h"
@@ -20,8 +21,10 @@ class SnapshotPlan {
         group_(snapshots.group),
         port_(port) {}
 
-  /// Sends the wishes, and answers Replica::snapshot() in `facts`. `asked` counts its calls.
-  void tick(std::uint64_t asked, Facts& facts);
+  /// Answers Replica::snapshot() in `facts`. `asked` counts its calls.
+  void answer(std::uint64_t asked, bool follows, Facts& facts);
+  /// Only while the replica follows the log.
+  void send_wishes(const Facts& facts);
   /// Returns the index at which the replica must take a snapshot; 0: none.
   [[nodiscard]] Index due();
   /// The snapshot that was due is written, or has failed.
@@ -46,8 +49,9 @@ class SnapshotPlan {
   Index due_;
   std::uint64_t write_after_ns_ = 0, wish_after_ns_ = 0;
   std::uint32_t failures_ = 0;
-  std::uint64_t asked_ = 0;  // these calls wait for a snapshot above asked_at_
-  Index asked_at_;
+  std::uint64_t asked_ = 0;        // these calls wait for a snapshot above asked_at_
+  std::optional<Index> asked_at_;  // nothing: the replica has not followed the log since
+  std::uint64_t asked_ns_ = 0;
   // trim_target() walks the log only if one of the first two has changed.
   Index floor_;
   std::uint64_t keep_bytes_ = 0;

@@ -30,15 +30,18 @@ bool Upload::on_request(const Asker& from, const FrameView& frame) {
   } else if (requests_.size() >= (from.node != kNoNode ? kRequestsMax : kRequestsMax / 2)) {
     reply(request, Errc::kOverloaded);
   } else {
-    if (found->size_bytes - request.offset > kPieceBytes) {
-      all_.at(found->group).stored.at(index_of(*found)).wanted_until_ns =
-          context_.io.now_ns() + kKeepNs;
-    }
+    keep(*found, from,
+         found->size_bytes - request.offset > kPieceBytes ? kKeepNs : context_.election_ns());
     request.snapshot = *found;
     requests_.push_back(request);
     if (task_.done()) task_ = answer_all();
   }
   return true;
+}
+
+void Upload::keep(const segments::Snapshot& snapshot, const Asker& asker, std::uint64_t ns) {
+  auto& file = all_.at(snapshot.group).stored.at(index_of(snapshot));
+  file.wanted_until_ns[{asker.node, asker.client.generation}] = context_.io.now_ns() + ns;
 }
 
 Result<segments::Snapshot> Upload::find(GroupId id, Index index, std::uint64_t checksum) {

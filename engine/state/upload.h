@@ -33,6 +33,7 @@ class Upload {
   };
 
   [[nodiscard]] Result<segments::Snapshot> find(GroupId id, Index index, std::uint64_t checksum);
+  void keep(const segments::Snapshot& snapshot, const Asker& asker, std::uint64_t ns);
   Task answer_all();
   void reply(const Request& request, Errc code);
 

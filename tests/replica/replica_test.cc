@@ -1,15 +1,23 @@
 // Replicas with real threads, files and sockets. The simulator has the faults (simulated.cc).
 #include "engine/replica/replica.h"
 
+#include <netinet/in.h>
+#include <sys/resource.h>
+#include <sys/socket.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include <atomic>
 #include <filesystem>
 #include <latch>
 #include <set>
 #include <thread>
 
+#include "engine/net/frames.h"
 #include "tests/replica/helpers.h"
+#include "wire/checksum.h"
+#include "wire/pieces.h"
+#include "wire/version_3.h"
 
 namespace sluice {
 namespace {
@@ -93,6 +101,7 @@ TEST(Replicas, WithoutAMajorityRequestsEnd) {
   const auto replica = nodes.node(0)->replicate<Counter>(GroupId(0), {.timeout_ms = 50}).value();
   EXPECT_TRUE(is_refused(replica->propose("x").get().error()));
   EXPECT_EQ(replica->read(count_of).get().error(), Errc::kTimeout);
+  EXPECT_EQ(replica->snapshot().get().error(), Errc::kTimeout);
 }
 
 TEST_F(ReplicaTest, ANewReplicaBeginsWithTheSnapshot) {
@@ -197,6 +206,61 @@ TEST_F(ReplicaTest, ADeletedGroupStopsItAndLeavesNoFile) {
     const auto again = engine().replicate<Counter>(kGroup);
     return again && (*again)->read(count_of).get().error() == Errc::kShuttingDown;
   });
+}
+
+TEST_F(ReplicaTest, WithoutDescriptorsAStartFails) {
+  await_leadership(engine(), 2);
+  rlimit before{};
+  ASSERT_EQ(::getrlimit(RLIMIT_NOFILE, &before), 0);
+  rlimit few = before;
+  for (few.rlim_cur = 3; few.rlim_cur < 1000; ++few.rlim_cur) {
+    ASSERT_EQ(::setrlimit(RLIMIT_NOFILE, &few), 0);
+    const auto replica = engine().replicate<Counter>(kGroup);
+    ASSERT_EQ(::setrlimit(RLIMIT_NOFILE, &before), 0);
+    if (replica) break;
+  }
+  EXPECT_GT(few.rlim_cur, 3u);
+  EXPECT_LT(few.rlim_cur, 1000u);
+}
+
+TEST_F(ReplicaTest, AClientFetchesTheSnapshotByTheRulesOfTheWire) {
+  const int socket = ::socket(AF_INET, SOCK_STREAM, 0);
+  const sockaddr_in address{AF_INET, htons(engine().port()), {htonl(INADDR_LOOPBACK)}, {}};
+  ASSERT_EQ(::connect(socket, reinterpret_cast<const sockaddr*>(&address), sizeof address), 0);
+  std::vector<std::byte> bytes(4096);
+  flatbuffers::FlatBufferBuilder envelope;
+  FrameView frame;
+  const auto ask = [&](FrameKind kind, auto table) {
+    envelope.Finish(table);
+    const auto request = net::make_frame(kind, envelope);
+    envelope.Clear();
+    ASSERT_GT(::send(socket, request.data(), request.size(), 0), 0);
+    ASSERT_GT(::recv(socket, bytes.data(), kFrameHeaderBytes, MSG_PEEK | MSG_WAITALL), 0);
+    ASSERT_GT(::recv(socket, bytes.data(), frame_size(bytes, bytes.size()).value(), MSG_WAITALL),
+              0);
+    frame = parse_frame(bytes, bytes.size()).value();
+  };
+  const auto fetch = [&](std::uint32_t group, std::uint64_t sum, std::uint64_t offset) {
+    ask(kClientFetch,
+        wire::CreateClientFetch(envelope, 1, wire::Content::Snapshot, group, 0, sum, offset));
+    return envelope_as<wire::ClientFetchReply>(frame).value();
+  };
+  await_leadership(engine(), 2);
+  ask(FrameKind::kHello, wire::CreateHello(envelope, wire::Role::Client));
+  EXPECT_EQ(Errc{fetch(0, 0, 0)->code()}, Errc::kInvalidRequest);
+
+  const Index index =
+      engine().replicate<Counter>(GroupId(0), kPatient).value()->snapshot().get().value();
+  EXPECT_EQ(Errc{fetch(99, 0, 0)->code()}, Errc::kUnknownGroup);
+  EXPECT_EQ(Errc{fetch(0, 5, 0)->code()}, kMissing);
+  EXPECT_EQ(Errc{fetch(0, 0, ~std::uint64_t{0})->code()}, Errc::kInvalidRequest);
+  const wire::ClientFetchReply* const reply = fetch(0, 0, 0);
+  EXPECT_EQ(reply->index(), index.value());
+  ASSERT_EQ(reply->piece_bytes(), 9u);
+  EXPECT_EQ(frame.batches[8], std::byte{'1'});
+  const std::uint64_t sum = checksum(frame.batches.first(9));
+  EXPECT_EQ(reply->checksum(), content_checksum(std::span(&sum, 1)));
+  ::close(socket);
 }
 
 TEST_F(ReplicaTest, AWrongStartSaysWhy) {

@@ -8,6 +8,7 @@ namespace {
 
 constexpr Time kFaultsTime = 4 * kSecond;
 constexpr Time kPatience = 30 * kSecond;
+constexpr std::uint64_t kSeldomBytes = 1u << 30;
 constexpr const char* kSnapshotDirectory = "/data/snapshots";
 
 }  // namespace
@@ -73,6 +74,7 @@ Config Cluster::draw_config() {
   setting_.padding_bytes = random_.pick({0u, 5'000u, 600'000u});
   ReplicaOptions& options = setting_.options;
   options.snapshot_every = random_.pick({4096u, 8192u});
+  if (world_.random_for("seldom").below(12) == 0) options.snapshot_every = kSeldomBytes;
   options.inflight_max = random_.pick({4096u, 1u << 20});
   options.keep_bytes = random_.pick<std::uint64_t>({0, 0, 2048, ReplicaOptions::kKeepAll});
   options.lag_bytes_max = random_.pick({8192u, 1u << 30});
@@ -162,15 +164,40 @@ void Cluster::check_ending() {
   }
   for (const Member& member : members_) member.application.check_refusals();
   if (!await_snapshot("a snapshot")) return;
-  for (Member& member : members_) fill_disk(member, 2 * kPatience);
-  (void)await_snapshot("a snapshot on full disks");
+  for (Member& member : members_) fill_disk(member, 1000 * kPatience);
+  if (await_snapshot("a snapshot on full disks")) check_full_log();
+}
+
+/// The log fills the disks long before `snapshot_every`. Each command takes a block.
+void Cluster::check_full_log() {
+  constexpr std::uint64_t kCommands = 1000;
+  constexpr std::size_t kStateBytesMax = 64u << 10;  // a larger one may outgrow its reserved room
+  const ReplicaOptions& options = setting_.options;
+  if (options.snapshot_every != kSeldomBytes || options.keep_bytes == options.kKeepAll) return;
+  Application& application = members_.front().application;
+  for (application.replies = 0; application.replies < kCommands;) {
+    const bool goes_on = await("a command on full disks", [&, before = application.replies] {
+      if (application.waiting() == 0) application.propose();
+      return application.replies > before || history_.state_bytes() > kStateBytesMax;
+    });
+    if (!goes_on || history_.state_bytes() > kStateBytesMax) return;
+  }
+  ++setting_.counts["full logs"];
 }
 
 /// Then each node must have this snapshot, the room for the next one, and no other file.
 bool Cluster::await_snapshot(const std::string& what) {
-  auto future = members_.front().application.runner()->requests().snapshot();
-  if (!await(what, [&] { return future.ready(); })) return false;
-  const Result<Index> index = future.get();
+  replica::Requests& requests = members_.front().application.runner()->requests();
+  auto future = requests.snapshot();
+  Result<Index> index = fail(Errc::kTimeout);
+  const bool answered = await(what, [&] {
+    if (!future.ready()) return false;
+    index = future.get();
+    if (index || index.error() != Errc::kTimeout) return true;
+    future = requests.snapshot();
+    return false;
+  });
+  if (!answered) return false;
   if (!index) world_.report(what + " fails");
   Time tidy_since = world_.now();
   return await("the files of " + what, [&] {

@@ -40,6 +40,7 @@ class History : private Replies {
   void commit(std::uint64_t checksum);
 
   [[nodiscard]] const std::map<Index, Command>& commands() const { return commands_; }
+  [[nodiscard]] std::size_t state_bytes() const { return states_.at(end_.checksum).size(); }
   /// Reports a violation unless `machine` has the state of this committed position.
   void compare(const std::string& who, const StateMachine& machine, const LogPosition& position);
 
