@@ -102,15 +102,15 @@ const segments::Snapshot* GroupSnapshots::newest(State least) const {
 const segments::Snapshot* GroupSnapshots::usable() const { return newest(State::kWhole); }
 const segments::Snapshot* GroupSnapshots::held() const { return newest(State::kConfirmed); }
 
-/// The oldest snapshot that the log continues stays until a majority has reached a newer one. Only
-/// then can no power failure take the history of the newer one.
+/// The oldest snapshot that the log continues stays until a majority has newer ones. Only
+/// then is there a newer one whose history no power failure can take.
 std::optional<Index> GroupSnapshots::obsolete() const {
   const segments::Snapshot* const own = held();
   const Index floor = group::snapshot_floor(group);
   Index base;
   for (const auto& [index, file] : stored) {
     if (file.state != State::kConfirmed || index < group.index.start().prev_index) continue;
-    if (base == Index{} || index <= floor) base = index;
+    if (base == Index{} && index >= floor) base = index;
   }
   for (const auto& [index, file] : stored) {
     if (file.state == State::kRejected || group.deleted) return index;

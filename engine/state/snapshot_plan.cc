@@ -6,8 +6,10 @@
 
 namespace sluice::state {
 namespace {
+constexpr std::uint64_t kKeepAll = std::numeric_limits<std::uint64_t>::max();
+constexpr std::uint64_t kEarlyPauseTimeouts = 10;
 constexpr std::uint32_t kFailuresMax = 6;  // the pause doubles with each of them
-}
+}  // namespace
 
 Index SnapshotPlan::last_point() const {
   return std::max(group_.state->mark, group_.index.start().prev_index);
@@ -52,7 +54,10 @@ void SnapshotPlan::send_wishes(const Facts& facts) {
     to_leader_.send(group_, kind, index);
     wish_after_ns_ = context_.io.now_ns() + context_.config.heartbeat_ms * kNsPerMs;
   };
-  const bool grown = counted_bytes_ >= (is_full() ? 1 : port_.snapshot_every);
+  // A disk can stay full for other reasons, and must not cause one snapshot after the other.
+  const bool needs_room =
+      is_full() && port_.keep_bytes != kKeepAll && context_.io.now_ns() >= early_after_ns_;
+  const bool grown = counted_bytes_ >= (needs_room ? 1 : port_.snapshot_every);
   if (!group_.state->marked || (grown && own_index() >= last_point())) {
     wish(wire::WishKind::Mark, last_point());
   } else if (is_asked && last_point() <= *asked_at_) {
@@ -77,7 +82,7 @@ void SnapshotPlan::count_bytes() {
 
 /// A trim ends with a batch of data: a state on disk knows no position behind its last one.
 Index SnapshotPlan::trim_target() {
-  if (port_.keep_bytes == std::numeric_limits<std::uint64_t>::max()) return {};
+  if (port_.keep_bytes == kKeepAll) return {};
   const Index floor = group::snapshot_floor(group_);
   const std::uint64_t keep_bytes = is_full() ? 0 : port_.keep_bytes;
   if (floor == floor_ && keep_bytes == keep_bytes_) return target_;
@@ -108,6 +113,7 @@ Index SnapshotPlan::due() {
 void SnapshotPlan::on_written(const Reports::Written& written, Facts& facts) {
   if (written.problem.empty()) {
     failures_ = 0;
+    early_after_ns_ = context_.io.now_ns() + kEarlyPauseTimeouts * context_.election_ns();
     snapshots_.add(written.snapshot);
     context_.tell(Notice::Level::kDebug, "snapshot_taken", group_.id,
                   "took a snapshot of " + std::to_string(written.snapshot.size_bytes) +

@@ -47,7 +47,7 @@ class SnapshotPlan {
   Index counted_from_, counted_to_;
   std::uint64_t counted_bytes_ = 0;  // of data behind last_point()
   Index due_;
-  std::uint64_t write_after_ns_ = 0, wish_after_ns_ = 0;
+  std::uint64_t write_after_ns_ = 0, wish_after_ns_ = 0, early_after_ns_ = 0;
   std::uint32_t failures_ = 0;
   std::uint64_t asked_ = 0;        // these calls wait for a snapshot above asked_at_
   std::optional<Index> asked_at_;  // nothing: the replica has not followed the log since

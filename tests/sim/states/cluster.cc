@@ -175,12 +175,17 @@ void Cluster::check_full_log() {
   const ReplicaOptions& options = setting_.options;
   if (options.snapshot_every != kSeldomBytes || options.keep_bytes == options.kKeepAll) return;
   Application& application = members_.front().application;
+  const Time began = world_.now();
+  const std::uint64_t snapshots = setting_.counts["snapshots"];
   for (application.replies = 0; application.replies < kCommands;) {
     const bool goes_on = await("a command on full disks", [&, before = application.replies] {
       if (application.waiting() == 0) application.propose();
       return application.replies > before || history_.state_bytes() > kStateBytesMax;
     });
     if (!goes_on || history_.state_bytes() > kStateBytesMax) return;
+  }
+  if (setting_.counts["snapshots"] - snapshots > 2 * size_ * ((world_.now() - began) / kSecond)) {
+    world_.report("full disks cause one snapshot after the other");
   }
   ++setting_.counts["full logs"];
 }
