@@ -69,6 +69,8 @@ Taken MemberRequests::change(ClientSession& from, std::uint64_t request_id, grou
   auto now = groups_.settle_catalogues(group);
   const auto known = cluster_.members();  // newer behind `sluice recover`
   if (now == nullptr || now->revision < known->revision) now = known;
+  // The answer has the catalogue that the node follows, which takes a new one in the next visit.
+  if (now->revision > known->revision) return Taken::kLater;
   if (auto why = change.kind == catalogue::Change::Kind::kJoin ? taken_by(*now, change) : "";
       !why.empty()) {
     // The old process may be ending: the client asks again until its time-out.
