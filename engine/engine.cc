@@ -52,6 +52,14 @@ std::uint32_t used_percent(const std::string& directory) {
                                     (used + space.available));
 }
 
+void add_disk_figures(const std::string& directory, Figures& figures) {
+  std::error_code error;
+  const auto space = std::filesystem::space(directory, error);
+  if (error) return;
+  figures.add(Figure::kDiskFreeBytes, space.available);
+  figures.add(Figure::kDiskBytes, space.capacity - space.free + space.available);
+}
+
 void pin_this_thread(int core) {
   cpu_set_t set;
   CPU_ZERO(&set);
@@ -153,6 +161,16 @@ class EngineImpl final : public Engine, public StateHost {
   [[nodiscard]] std::expected<std::unique_ptr<LocalClient>, std::string> local_client(
       const LocalOptions& options, LocalEvents& events) override {
     return make_local_client(options, shards_, events);
+  }
+
+  [[nodiscard]] Result<Figures> figures(std::uint32_t timeout_ms) override {
+    if (is_copy()) return fail(Errc::kShuttingDown);
+    std::vector<std::shared_ptr<shard::Mailbox>> mailboxes;
+    for (const std::lock_guard lock(mutex_); Shard * shard : running_) {
+      if (shard == nullptr) return fail(Errc::kShuttingDown);
+      mailboxes.push_back(shard->share_mailbox());
+    }
+    return shard::gather_figures(mailboxes, timeout_ms);
   }
 
   void request_stop() override {
@@ -326,6 +344,10 @@ class EngineImpl final : public Engine, public StateHost {
       }
     };
     options.disk_percent = [this] { return used_percent(config_.data_dir); };
+    options.node_figures = [this, start_ns = io_->wall_ns()](Figures& figures) {
+      figures.add(Figure::kStartNs, start_ns);
+      add_disk_figures(config_.data_dir, figures);
+    };
     options.on_failure = [this](const std::string& why) {
       {
         const std::lock_guard lock(mutex_);

@@ -11,6 +11,7 @@
 
 #include "engine/config.h"
 #include "engine/local/local_client.h"
+#include "wire/figures.h"
 
 #pragma GCC visibility push(default)
 namespace sluice {
@@ -111,6 +112,15 @@ class Engine {
   ///
   /// Thread    One thread at a time.
   [[nodiscard]] virtual bool ping() { return true; }
+
+  /// Returns the counters and states of the node. prometheus_text() in metrics.h prints them.
+  ///
+  /// Units     `timeout_ms`: milliseconds.
+  /// Errors    kShuttingDown: the node has stopped. kTimeout: one of its threads does not answer.
+  /// Thread    Any, except the node's own threads. Blocks until each of them has answered.
+  [[nodiscard]] virtual Result<Figures> figures(std::uint32_t /*timeout_ms*/) {
+    return fail(Errc::kShuttingDown);
+  }
 
  private:
   friend class StateHost;

@@ -50,4 +50,10 @@ Index TimeIndex::end_of_older(std::uint64_t before_ns, std::uint64_t now_ns) con
   return end;
 }
 
+std::uint64_t TimeIndex::latest_stamp_of(Index index, std::uint64_t now_ns) const {
+  const auto next = std::ranges::upper_bound(samples_, index, {}, &Sample::end);
+  const Sample& sample = next == samples_.end() ? newest_ : *next;
+  return sample.end > index ? std::min(sample.stamp_ns, now_ns) : now_ns;
+}
+
 }  // namespace sluice::segments

@@ -36,6 +36,8 @@ class TimeIndex {
   /// so old.
   ///   now_ns  the right time; a stamp beyond it is wrong
   [[nodiscard]] Index end_of_older(std::uint64_t before_ns, std::uint64_t now_ns) const;
+  /// The entry at `index` was appended at the returned time or before. At most `now_ns`.
+  [[nodiscard]] std::uint64_t latest_stamp_of(Index index, std::uint64_t now_ns) const;
 
  private:
   /// What stands before `end` was appended at stamp_ns at the latest.

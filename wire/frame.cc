@@ -100,7 +100,7 @@ bool vectors_aligned(const wire::ClientAppend& table) {
 bool vectors_aligned(const wire::ClientAppendReply& table) { return is_aligned(table.results()); }
 
 bool vectors_aligned(const wire::ClientStatusReply& table) {
-  return is_aligned(table.groups()) && is_aligned(table.stages());
+  return is_aligned(table.groups()) && is_aligned(table.stages()) && is_aligned(table.figures());
 }
 
 }  // namespace sluice

@@ -103,6 +103,22 @@ class ClientImpl final : public Client, private Connection::Owner {
     keep_ticking();
   }
 
+  void figures(std::uint64_t tag, NodeId node, std::uint32_t timeout_ms) override {
+    requests_.status(tag, node, kAnyAddress, timeout_ms, /*figures=*/true);
+    keep_ticking();
+  }
+
+  void append_copies(std::uint64_t tag, GroupId group, std::span<const std::byte> batches,
+                     std::uint32_t timeout_ms) override {
+    requests_.append_copies(tag, group, batches, timeout_ms);
+    keep_ticking();
+  }
+
+  void read_snapshot(std::uint64_t tag, const SnapshotOptions& options) override {
+    requests_.read_snapshot(tag, options);
+    keep_ticking();
+  }
+
   void status_at(std::uint64_t tag, std::size_t address, std::uint32_t timeout_ms) override {
     requests_.status(tag, kNoNode, address, timeout_ms);
     keep_ticking();
@@ -355,6 +371,12 @@ class ClientImpl final : public Client, private Connection::Owner {
 void Client::append_atomic(std::uint64_t, const AppendOptions&, std::span<const std::byte>,
                            std::uint32_t, Codec) {
   SLUICE_CHECK(!"this class has no append_atomic()");
+}
+void Client::append_copies(std::uint64_t, GroupId, std::span<const std::byte>, std::uint32_t) {
+  SLUICE_CHECK(!"this class has no append_copies()");
+}
+void Client::read_snapshot(std::uint64_t, const SnapshotOptions&) {
+  SLUICE_CHECK(!"this class has no read_snapshot()");
 }
 void Client::begin_epoch(std::uint64_t, const EpochOptions&) {
   SLUICE_CHECK(!"this class has no begin_epoch()");

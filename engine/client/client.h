@@ -40,6 +40,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <span>
 #include <string>
 #include <string_view>
@@ -47,6 +48,7 @@
 
 #include "engine/client/outcome.h"
 #include "wire/access.h"
+#include "wire/figures.h"
 #include "wire/ids.h"
 #include "wire/result.h"
 #include "wire/retention.h"
@@ -137,6 +139,8 @@ struct ReadOptions {
   std::uint32_t wait_ms = 0;  // longest wait until the entry at `from` is committed
   NodeId node{};              // kNoNode: any node that is not behind the earlier answers
   ReadLevel level{};
+  /// For backups and copies: the outcome has `batches` or `start`, and no `entries`.
+  bool whole_batches = false;
 };
 
 struct Entry {
@@ -152,12 +156,27 @@ struct Entry {
   [[nodiscard]] Index next() const { return index + (records == 0 ? 1 : records); }
 };
 
+/// The last batch that was deleted from a log.
+struct LogStart {
+  Index prev_index{};
+  Term prev_term{};
+  std::uint64_t prev_checksum = 0;
+  std::vector<std::byte> remembered{};  // producers and retention, in the encoding of a node
+};
+
+/// Largest size of several batches in Client::append_copies().
+inline constexpr std::size_t kCopiesBytesMax = 512u << 10;
+
 struct ReadOutcome {
   Errc code = Errc::kOk;  // kTrimmed, kUnreachable, kUnknownGroup, kTimeout, ...
   Index commit_index{};
   Index first_index{};
   std::vector<Entry> entries;
   NodeId node{};  // the node that answered
+  /// With ReadOptions::whole_batches: verified batches (wire/README.md), valid only during the
+  /// call. The first one can begin before ReadOptions::from, the last can end behind commit_index.
+  std::span<const std::byte> batches{};
+  std::optional<LogStart> start{};  // likewise, with kTrimmed; empty: an older node
 };
 
 #ifndef SLUICE_FORMS_0_1
@@ -253,6 +272,7 @@ struct NodeStatus {
   std::uint64_t features = 0, raised_features = 0, active_features = 0;
   AccessStatus access{};
   std::uint32_t listed_below = 0;  // a group below this number that is not in `groups` is deleted
+  Figures figures{};               // only from Client::figures(); empty: an older node
 };
 
 struct TrimOutcome {
@@ -352,6 +372,27 @@ struct AccessOutcome {
   std::vector<User> users;
 };
 
+/// Begin with zeros: the first piece of the node's newest snapshot. It names the values for the
+/// rest.
+struct SnapshotOptions {
+  GroupId group{};
+  NodeId node{};
+  Index index{};
+  std::uint64_t checksum = 0;
+  std::uint64_t offset = 0;  // the size of the pieces before
+  std::uint32_t timeout_ms = 5000;
+};
+
+struct SnapshotPiece {
+  /// kTrimmed: this node has no such snapshot. kInvalidRequest: the group has no state machine.
+  Errc code = Errc::kOk;
+  Index index{};  // of the last entry that the snapshot has
+  Term term{};
+  std::uint64_t batch_checksum = 0;
+  std::uint64_t size_bytes = 0, checksum = 0;  // of the whole snapshot
+  std::vector<std::byte> bytes{};
+};
+
 /// Receives the outcomes, each with the tag of its request.
 ///
 /// Errors    A handler may throw (see "Exceptions" above).
@@ -368,6 +409,7 @@ class Events {
   virtual void on_transfer(std::uint64_t, const TransferOutcome&) {}
   virtual void on_members(std::uint64_t, const MembersOutcome&) {}
   virtual void on_access(std::uint64_t, const AccessOutcome&) {}
+  virtual void on_snapshot(std::uint64_t, const SnapshotPiece&) {}
 };
 
 /// Call all functions on the thread that runs the Io.
@@ -507,6 +549,30 @@ class Client {
   /// Errors    In AccessOutcome::code. kInvalidRequest, kForbidden: `message` says why. After
   ///           another code, the change may have been made.
   virtual void access(std::uint64_t tag, const AccessOptions& options);
+
+  /// Asks one node for NodeStatus::figures and NodeStatus::program. Unlike that of status(), the
+  /// answer is small with any number of groups. It comes to Events::on_status().
+  ///
+  /// Units     `timeout_ms`: milliseconds.
+  /// Errors    In NodeStatus::code.
+  virtual void figures(std::uint64_t tag, NodeId node, std::uint32_t timeout_ms) {
+    status(tag, node, timeout_ms);
+  }
+
+  /// Reads a piece of a state machine's snapshot. The feature "snapshots" must be active.
+  ///
+  /// Errors    In SnapshotPiece::code.
+  virtual void read_snapshot(std::uint64_t tag, const SnapshotOptions& options);
+
+  /// Appends batches of another log with their producers and times. The caller has sealed them for
+  /// the end of this log (wire/README.md, "Copies").
+  ///
+  /// Units     `batches`: one batch, or several of at most kCopiesBytesMax.
+  /// Errors    One outcome in Events::on_append(). Unless it is ok, it is unknown: the first
+  ///           batches may be in the log. kConflict: the log ends elsewhere.
+  /// Lifetime  `batches` can be released on return.
+  virtual void append_copies(std::uint64_t tag, GroupId group, std::span<const std::byte> batches,
+                             std::uint32_t timeout_ms);
 };
 
 }  // namespace sluice::client

@@ -65,6 +65,16 @@ void Producer::take_begin(const AppendOutcome& outcome) {
 
 void Producer::append(Client& client, std::uint64_t tag, std::span<const std::byte> data,
                       const Condition& condition) {
+  client.append(tag, number(1, condition), data);
+}
+
+void Producer::append_atomic(Client& client, std::uint64_t tag, std::span<const std::byte> payload,
+                             std::uint32_t records, Codec codec, const Condition& condition) {
+  client.append_atomic(tag, number(records, condition), payload, records, codec);
+}
+
+/// Takes the next sequences for one append.
+AppendOptions Producer::number(std::uint32_t count, const Condition& condition) {
   SLUICE_CHECK(state_ == State::kOpen);
   AppendOptions append;
   append.group = options_.group;
@@ -73,9 +83,9 @@ void Producer::append(Client& client, std::uint64_t tag, std::span<const std::by
   append.timeout_ms = options_.timeout_ms;
   append.epoch = has_epochs_ ? epoch_ : kNoEpoch;
   append.condition = condition;
-  client.append(tag, append, data);
   ++outstanding_;
-  next_ = next_.next();
+  next_ = next_ + count;
+  return append;
 }
 
 void Producer::take(const AppendOutcome& outcome) {

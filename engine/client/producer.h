@@ -75,10 +75,14 @@ class Producer {
   /// Lifetime  `data` can be released on return.
   void append(Client& client, std::uint64_t tag, std::span<const std::byte> data,
               const Condition& condition = {});
+  /// The same for an atomic batch (Client::append_atomic()). Each record takes a sequence.
+  void append_atomic(Client& client, std::uint64_t tag, std::span<const std::byte> payload,
+                     std::uint32_t records, Codec codec, const Condition& condition = {});
   void take(const AppendOutcome& outcome);
 
  private:
   void draw_id();
+  [[nodiscard]] AppendOptions number(std::uint32_t count, const Condition& condition);
 
   const ProducerOptions options_;
   const RandomId random_;

@@ -88,6 +88,15 @@ StageBucket to_bucket(const wire::StageBucket& bucket) {
           .count = bucket.count()};
 }
 
+LogStart to_start(const wire::LogStart& told) {
+  LogStart start{Index(told.prev_index()), Term(told.prev_term()), told.prev_checksum()};
+  if (told.producers() != nullptr) {
+    const auto bytes = std::as_bytes(std::span(told.producers()->data(), told.producers()->size()));
+    start.remembered.assign(bytes.begin(), bytes.end());
+  }
+  return start;
+}
+
 }  // namespace
 
 bool Requests::on_frame(Connection& connection, const FrameView& frame) {
@@ -107,7 +116,7 @@ bool Requests::on_frame(Connection& connection, const FrameView& frame) {
     case FrameKind::kClientAccessReply:
       return on_access_reply(connection, frame);
     default:
-      return false;
+      return on_snapshot_reply(connection, frame);
   }
 }
 
@@ -144,6 +153,9 @@ bool Requests::on_read_reply(Connection& connection, const FrameView& frame) {
   outcome.first_index = Index(reply.first_index());
   outcome.node = connection.peer();
   outcome.entries.clear();
+  outcome.batches = request->read.whole_batches ? frame.batches : std::span<const std::byte>();
+  outcome.start.reset();
+  if (reply.start() != nullptr) outcome.start = to_start(*reply.start());
   if (!collect_entries(request->read, frame.batches, outcome)) return false;
 
   const bool untold = outcome.code == Errc::kOk && frame.batches.empty() &&
@@ -212,6 +224,7 @@ bool Requests::collect_entries(const ReadOptions& read, std::span<const std::byt
     if (!follows) return false;
     expected = batch->last_index().next();
     batches = batches.subspan(batch->size_bytes());
+    if (read.whole_batches) continue;
 
     if (batch->is_atomic()) {
       const bool enough = read.count_max != 0 && outcome.entries.size() >= read.count_max;
@@ -269,6 +282,11 @@ bool Requests::on_status_reply(Connection& connection, const FrameView& frame) {
   if (reply.stages()) {
     for (const wire::StageBucket* bucket : *reply.stages()) {
       job.status.stages.push_back(to_bucket(*bucket));
+    }
+  }
+  if (reply.figures()) {
+    for (const wire::FigureValue* one : *reply.figures()) {
+      job.status.figures.add(Figure{one->figure()}, one->value(), one->label());
     }
   }
   if (reply.program()) job.status.program = reply.program()->str();
@@ -432,6 +450,10 @@ bool Requests::on_members_reply(Connection& connection, const FrameView& frame) 
 void Requests::on_append_reply(Connection& connection, const wire::ClientAppendReply& reply) {
   if (epochs_open_ == 0 || reply.results() == nullptr) return;
   for (const wire::AppendResult* result : *reply.results()) {
+    if (Request* const copies = find(connection, result->request_id(), Request::Kind::kCopies)) {
+      on_copy_result(*copies, connection, *result);
+      continue;
+    }
     Request* const request = find(connection, result->request_id(), Request::Kind::kEpoch);
     if (!request) continue;
     const AppendOutcome outcome = outcome_of(*result);

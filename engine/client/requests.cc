@@ -120,8 +120,8 @@ void Requests::members(std::uint64_t tag, const MembersOptions& options) {
   dispatch(request);
 }
 
-void Requests::status(std::uint64_t tag, NodeId node, std::size_t address,
-                      std::uint32_t timeout_ms) {
+void Requests::status(std::uint64_t tag, NodeId node, std::size_t address, std::uint32_t timeout_ms,
+                      bool figures) {
   ++calls_open_;
   Request& request = begin(Request::Kind::kStatusPart, tag, timeout_ms);
   jobs_.push_back(std::make_unique<StatusJob>());
@@ -131,6 +131,7 @@ void Requests::status(std::uint64_t tag, NodeId node, std::size_t address,
   job.node = node;
   job.address = address;
   job.parts_open = 1;
+  job.figures = figures;
   request.job = &job;
   dispatch(request);
 }
@@ -170,6 +171,8 @@ void Requests::want_proof(Request& request, bool wanted) {
 bool Requests::needs_version_2(const Request& request) {
   switch (request.kind) {
     case Request::Kind::kLogEnd:
+    case Request::Kind::kCopies:
+    case Request::Kind::kSnapshot:
     case Request::Kind::kEpoch:
     case Request::Kind::kTransfer:
     case Request::Kind::kMembers:
@@ -191,6 +194,7 @@ Route Requests::route(Request& request) {
       return router_.to_node(request.read.node, request.group->group);
     case Request::Kind::kTrim:
     case Request::Kind::kLogEnd:
+    case Request::Kind::kCopies:
     case Request::Kind::kEpoch:
     case Request::Kind::kTransfer:
     case Request::Kind::kMembers:
@@ -198,6 +202,8 @@ Route Requests::route(Request& request) {
       return router_.to_leader(*request.group);
     case Request::Kind::kStatusPart:
       return route_status(request);
+    case Request::Kind::kSnapshot:
+      return router_.to_node(request.snapshot.node, request.group->group);
   }
   return {};
 }
@@ -297,6 +303,10 @@ void Requests::encode(Request& request, SendBuffer& out) {
       return;
     case Request::Kind::kEpoch:
       return encode_epoch(request, out);
+    case Request::Kind::kCopies:
+      return encode_copies(request, out);
+    case Request::Kind::kSnapshot:
+      return encode_snapshot(request, out);
     case Request::Kind::kTransfer:
       envelope.Finish(wire::CreateClientTransfer(envelope, request.id, request.group->group.value(),
                                                  request.transfer.from.value(),
@@ -316,7 +326,7 @@ void Requests::encode(Request& request, SendBuffer& out) {
     case Request::Kind::kAccess:
       return encode_access(request, out);
     case Request::Kind::kStatusPart:
-      envelope.Finish(wire::CreateClientStatus(envelope, request.id));
+      envelope.Finish(wire::CreateClientStatus(envelope, request.id, request.job->figures));
       out.add_frame(FrameKind::kClientStatus);
       return;
   }
@@ -341,7 +351,7 @@ void Requests::encode_read(Request& request, SendBuffer& out) {
       envelope, request.id, read.group.value(), read.from.value(), read.count_max, read.bytes_max,
       static_cast<std::uint32_t>(wait_ms),
       linearizable ? wire::ReadLevel::Linearizable : wire::ReadLevel::Committed,
-      static_cast<std::uint32_t>(confirm_ms)));
+      static_cast<std::uint32_t>(confirm_ms), read.whole_batches));
   out.add_frame(FrameKind::kClientRead);
 }
 
@@ -390,6 +400,9 @@ void Requests::ask_again(Request& request, std::uint64_t pause_ns) {
 
 void Requests::end(Request& request, Errc code) {
   if (request.kind == Request::Kind::kStatusPart) return end_job(*request.job, code);
+  if (request.kind == Request::Kind::kCopies) {
+    return end_epoch(request, {.status = Status::kUnknown, .code = code});
+  }
   if (request.kind == Request::Kind::kEpoch) {
     // Without an answer to what was sent nobody knows.
     const bool sent = inflight_.contains(request);
@@ -492,6 +505,7 @@ void Requests::leave_silent(std::uint64_t now_ns) {
 
 bool Requests::is_in_vain(const Request& request, std::uint64_t now_ns) const {
   if (request.kind == Request::Kind::kStatusPart) return false;
+  if (request.kind == Request::Kind::kSnapshot) return false;
   if (request.kind == Request::Kind::kRead && request.read.node != kNoNode) return false;
   const Connection& connection = *request.connection;
   if (request.link.list != &inflight_ || request.waits_ns == 0) return connection.silent(now_ns);
@@ -542,6 +556,7 @@ void Requests::hand_out(const Ended& call) {
       return;
     }
     case Request::Kind::kEpoch:
+    case Request::Kind::kCopies:
       events_->on_append(call.tag, call.epoch);
       return;
     case Request::Kind::kTransfer:
@@ -550,6 +565,11 @@ void Requests::hand_out(const Ended& call) {
       MembersOutcome outcome = call.members;
       outcome.code = call.code;
       return events_->on_members(call.tag, outcome);
+    }
+    case Request::Kind::kSnapshot: {
+      SnapshotPiece piece = call.snapshot;
+      piece.code = call.code;
+      return events_->on_snapshot(call.tag, piece);
     }
     case Request::Kind::kAccess: {
       AccessOutcome outcome = call.access;

@@ -28,6 +28,7 @@ struct StatusJob {
   bool split = false;            // a question to each shard was made
   std::uint32_t parts_open = 0;  // questions without an answer
   bool answered = false;         // by any shard
+  bool figures = false;          // instead of the groups
   NodeStatus status;
 };
 inline constexpr std::size_t kAnyAddress = ~std::size_t{0};
@@ -39,6 +40,8 @@ struct Request {
     kTrim,
     kLogEnd,
     kEpoch,
+    kCopies,
+    kSnapshot,
     kTransfer,
     kMembers,
     kAccess
@@ -49,12 +52,14 @@ struct Request {
   std::uint64_t tag = 0;
   std::uint64_t deadline_ns = 0;
   std::uint64_t retry_at_ns = 0;
-  GroupRoute* group = nullptr;  // not of kStatusPart
-  ReadOptions read;             // kRead
-  bool wants_proof = false;     // kRead: its level was raised, see want_proof()
-  Index read_end;               // kRead: what a linearizable answer without entries said; 0: none
-  Index first;                  // kTrim
+  GroupRoute* group = nullptr;    // not of kStatusPart
+  ReadOptions read;               // kRead
+  bool wants_proof = false;       // kRead: its level was raised, see want_proof()
+  Index read_end;                 // kRead: what a linearizable answer without entries said; 0: none
+  Index first;                    // kTrim; kCopies: of the last batch
+  std::vector<std::byte> copies;  // kCopies
   std::optional<Retention> retention;  // kTrim: instead of `first`
+  SnapshotOptions snapshot;            // kSnapshot
   LogEndOptions log_end;               // kLogEnd
   EpochOptions epoch;                  // kEpoch
   TransferOptions transfer;            // kTransfer
@@ -81,13 +86,17 @@ class Requests {
 
   void read(std::uint64_t tag, const ReadOptions& options);
   /// `address` may be kAnyAddress: that of `node`.
-  void status(std::uint64_t tag, NodeId node, std::size_t address, std::uint32_t timeout_ms);
+  void status(std::uint64_t tag, NodeId node, std::size_t address, std::uint32_t timeout_ms,
+              bool figures = false);
   void trim(std::uint64_t tag, GroupId group, Index first, std::uint32_t timeout_ms);
   void delete_group(std::uint64_t tag, GroupId group, std::uint32_t timeout_ms);
   void set_retention(std::uint64_t tag, const RetentionOptions& options);
 
   void log_end(std::uint64_t tag, const LogEndOptions& options);
   void begin_epoch(std::uint64_t tag, const EpochOptions& options);
+  void append_copies(std::uint64_t tag, GroupId group, std::span<const std::byte> batches,
+                     std::uint32_t timeout_ms);
+  void read_snapshot(std::uint64_t tag, const SnapshotOptions& options);
   void transfer(std::uint64_t tag, const TransferOptions& options);
   void members(std::uint64_t tag, const MembersOptions& options);
   void access(std::uint64_t tag, const AccessOptions& options);
@@ -121,6 +130,7 @@ class Requests {
     std::unique_ptr<StatusJob> job{};  // kStatusPart
     LogEndOutcome log_end{};           // kLogEnd
     AppendOutcome epoch{};             // kEpoch
+    SnapshotPiece snapshot{};          // kSnapshot
     NodeId leader{};                   // kTransfer
     MembersOutcome members{};          // kMembers; its message also kAccess
     AccessOutcome access{};            // kAccess
@@ -138,6 +148,10 @@ class Requests {
   void encode_read(Request& request, SendBuffer& out);
   void encode_epoch(const Request& request, SendBuffer& out);
   static void encode_access(const Request& request, SendBuffer& out);
+  static void encode_copies(const Request& request, SendBuffer& out);
+  void on_copy_result(Request& request, Connection& connection, const wire::AppendResult& result);
+  static void encode_snapshot(const Request& request, SendBuffer& out);
+  bool on_snapshot_reply(Connection& connection, const FrameView& frame);
   void ask_again(Request& request, std::uint64_t pause_ns);
   void leave_silent(std::uint64_t now_ns);
   [[nodiscard]] bool is_in_vain(const Request& request, std::uint64_t now_ns) const;
@@ -178,7 +192,7 @@ class Requests {
   ReadOutcome read_outcome_;               // its vector is kept
   std::exception_ptr thrown_;              // by the caller's on_read(), for deliver()
   std::size_t calls_open_ = 0;
-  std::size_t epochs_open_ = 0;
+  std::size_t epochs_open_ = 0;  // and copies: their answers are those of appends
   bool closed_ = false;
 };
 

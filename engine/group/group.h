@@ -67,6 +67,7 @@ struct Group {
   std::vector<CatalogueAt> catalogues;
   Index trim_due;  // the first index of a trim that waits for room in a chunk; 0: none
   std::unique_ptr<StateFacts> state;  // nullptr: no sign of a state machine
+  Index leader_commit;                // as the last request of a leader named it; for monitors
 
   bool dirty = false;              // in Groups::dirty_
   bool awake = false;              // in Groups::awake_

@@ -51,7 +51,7 @@ bool Groups::awaits_leader(Group& group) {
   return true;
 }
 
-Proposed Groups::propose(Group& group, std::span<std::byte> batch_bytes) {
+Proposed Groups::propose(Group& group, std::span<std::byte> batch_bytes, std::uint64_t stamp_ns) {
   using Answer = Proposed::Answer;
   if (awaits_leader(group)) return {.answer = Answer::kLater};
   const BatchView batch = BatchView::trusted(batch_bytes);
@@ -73,6 +73,7 @@ Proposed Groups::propose(Group& group, std::span<std::byte> batch_bytes) {
   }
   const Result<raft::Proposal> place = [&]() -> Result<raft::Proposal> {
     if (batch.kind() == BatchKind::kNoop && group.raft.noop_due()) {
+      ++counters_.elections_won;
       return group.raft.propose_noop(batch_bytes.size());
     }
     if (batch.kind() == BatchKind::kConfiguration) {
@@ -81,7 +82,7 @@ Proposed Groups::propose(Group& group, std::span<std::byte> batch_bytes) {
     return group.raft.propose(batch.entry_count(), batch_bytes.size());
   }();
   if (!place) return {.answer = Answer::kRefused, .refusal = place.error()};
-  const std::uint64_t stamp_ns = io_.boot_ns() + stamp_offset_ns_;
+  if (stamp_ns == 0) stamp_ns = io_.boot_ns() + stamp_offset_ns_;
   seal_batch(batch_bytes, {place->term, place->first_index, group.index.last_checksum(), stamp_ns});
   append(group, batch);
   return {.answer = Answer::kPlaced, .place = *place};

@@ -12,6 +12,7 @@
 
 #include "engine/group/deleted_groups.h"
 #include "engine/group/group.h"
+#include "engine/group/refusals.h"
 #include "engine/group/remembered.h"
 #include "engine/io/io.h"
 #include "engine/storage/group_commit.h"
@@ -25,6 +26,7 @@ namespace sluice::group {
 struct LogCounters {
   std::uint64_t batches_appended = 0;
   std::uint64_t entries_appended = 0;
+  std::uint64_t elections_won = 0;
 };
 
 /// What a kTrim batch asks for: the new first index (its one entry, eight bytes). 0 if malformed.
@@ -122,8 +124,10 @@ class Groups {
   /// place, seals it there and puts it into the stream.
   ///
   /// batch_bytes  an unsealed batch of this group, of any kind. It is sealed in place and copied.
+  /// stamp_ns     the time of a copied batch; 0: now.
   /// Refusals     kNoSpace; kNotLeader and kOverloaded as Raft::propose() has them.
-  [[nodiscard]] Proposed propose(Group& group, std::span<std::byte> batch_bytes);
+  [[nodiscard]] Proposed propose(Group& group, std::span<std::byte> batch_bytes,
+                                 std::uint64_t stamp_ns = 0);
   /// True while the leadership is being handed over. Whoever asks leaves its request where it is:
   /// in a few milliseconds the group is visited, and the next leader can be named.
   [[nodiscard]] bool awaits_leader(Group& group);
@@ -231,6 +235,7 @@ class Groups {
   }
 
   [[nodiscard]] const LogCounters& counters() const { return counters_; }
+  [[nodiscard]] Refusals& refusals() { return refusals_; }
 
  private:
   static void allow_version_2(Group& group);
@@ -290,6 +295,7 @@ class Groups {
   bool all_known_ = true;
   bool open_ = true;
   bool woken_ = true;
+  Refusals refusals_;
 };
 
 }  // namespace sluice::group

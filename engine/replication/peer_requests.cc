@@ -165,6 +165,7 @@ Taken PeerRequests::take_append(PeerSession& from, const wire::AppendRequest& re
     rest.prev_index = cursor.prev_index;
     rest.prev_term = cursor.prev_term;
   }
+  group->leader_commit = rest.commit_index;
   if (batches.empty()) hear_without_entries(from.peer, *group, rest);
 
   while (cursor.item_offset < batches.size()) {

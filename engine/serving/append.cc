@@ -62,7 +62,7 @@ bool AppendRequests::verify(const wire::ClientAppend& request, std::span<const s
     std::uint64_t next = 0;
     for (const wire::AppendCondition* condition : *request.conditions()) {
       const auto kind = condition->condition();
-      const bool known = kind == wire::Condition::LastIs || kind == wire::Condition::LastIsMine;
+      const bool known = kind >= wire::Condition::LastIs && kind <= wire::Condition::Copy;
       if (!known || condition->item() < next || condition->item() >= request.items()->size()) {
         return false;
       }
@@ -101,6 +101,8 @@ Taken AppendRequests::append(const ClientRef& from, std::uint64_t request_id,
     refuse(from, request_id, 0, count, Errc::kShuttingDown);
   } else if (group->is_being_deleted()) {
     refuse(from, request_id, 0, count, Errc::kOverloaded);
+  } else if (terms.condition != nullptr && terms.condition->condition() == wire::Condition::Copy) {
+    return append_copy(from, *group, request_id, batch_bytes);
   } else if (batch.kind() == BatchKind::kEpoch && terms.condition == nullptr) {
     return begin_epoch(from, *group, request_id, batch_bytes);
   } else if (batch.producer() != kNoProducer && batch.kind() != BatchKind::kEpoch) {
@@ -116,9 +118,9 @@ Taken AppendRequests::append(const ClientRef& from, std::uint64_t request_id,
 
 Taken AppendRequests::append_new(const ClientRef& from, group::Group& group,
                                  std::uint64_t request_id, std::uint32_t offset,
-                                 std::span<std::byte> batch_bytes) {
+                                 std::span<std::byte> batch_bytes, std::uint64_t stamp_ns) {
   const BatchView batch = BatchView::trusted(batch_bytes);
-  const group::Proposed proposed = groups_.propose(group, batch_bytes);
+  const group::Proposed proposed = groups_.propose(group, batch_bytes, stamp_ns);
   switch (proposed.answer) {
     case group::Proposed::Answer::kPlaced:
       break;
@@ -253,6 +255,7 @@ void AppendRequests::refuse_conflict(const ClientRef& from, group::Group& group,
                                      std::uint64_t request_id, std::uint32_t offset,
                                      std::uint32_t count) {
   const group::DataEnd end = group.data_ends.committed(group.index, group.raft.commit_index());
+  groups_.refusals().count(Errc::kConflict);
   reply(from, {request_id, end.last_index.value(), end.term.value(), 0u, offset, count, 0u,
                static_cast<std::uint16_t>(Errc::kConflict), std::uint16_t{0}});
 }

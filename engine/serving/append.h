@@ -81,7 +81,8 @@ class AppendRequests {
   [[nodiscard]] Errc problem_of(const ClientSession& from, const wire::AppendItem& item,
                                 BatchView batch) const;
   Taken append_new(const ClientRef& from, group::Group& group, std::uint64_t request_id,
-                   std::uint32_t offset, std::span<std::byte> batch_bytes);
+                   std::uint32_t offset, std::span<std::byte> batch_bytes,
+                   std::uint64_t stamp_ns = 0);
   Taken append_numbered(const ClientRef& from, group::Group& group, std::uint64_t request_id,
                         std::span<std::byte> batch_bytes, const Terms& terms);
   Taken begin_epoch(const ClientRef& from, group::Group& group, std::uint64_t request_id,
@@ -95,6 +96,10 @@ class AppendRequests {
   Taken append_rest(const ClientRef& from, group::Group& group, std::uint64_t request_id,
                     BatchView batch, std::uint32_t known);
   void answer_known(const ClientRef& from, group::Group& group, std::uint64_t request_id);
+
+  // append_copy.cc
+  Taken append_copy(const ClientRef& from, group::Group& group, std::uint64_t request_id,
+                    std::span<std::byte> batch_bytes);
 
   // append_results.cc: from a place in the log to the client's answer
   void refuse(const ClientRef& from, std::uint64_t request_id, std::uint32_t offset,

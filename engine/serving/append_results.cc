@@ -62,6 +62,7 @@ void AppendRequests::on_stepped_down(group::Group& group) {
 
 void AppendRequests::refuse(const ClientRef& from, std::uint64_t request_id, std::uint32_t offset,
                             std::uint32_t count, Errc code, NodeId leader, std::uint64_t expected) {
+  groups_.refusals().count(code);
   reply(from, {request_id, 0u, 0u, expected, offset, count, leader.value(),
                static_cast<std::uint16_t>(code), std::uint16_t{0}});
 }

@@ -17,6 +17,7 @@
 #include "engine/serving/transfer.h"
 #include "engine/serving/trim.h"
 #include "engine/serving/waiting.h"
+#include "wire/figures.h"
 #include "wire/frame.h"
 
 namespace sluice::serving {
@@ -34,6 +35,7 @@ class ClientRequests {
     std::string fsync_policy;
     std::string program;                          // Config::program
     std::function<std::uint32_t()> disk_percent;  // used part of the disk; may be empty
+    std::function<Figures()> figures{};           // of this shard; may be empty
   };
 
   ClientRequests(io::Io& io, Options options, group::Groups& groups, storage::GroupCommit& commit,
@@ -82,6 +84,7 @@ class ClientRequests {
   using Taken = net::Connection::Taken;
 
   Taken on_status(ClientSession& from, const FrameView& frame);
+  Taken tell_figures(ClientSession& to, std::uint64_t request_id);
   [[nodiscard]] std::uint8_t disk_percent() const;
   static Taken refuse_appends(ClientSession& from, const FrameView& frame);
 

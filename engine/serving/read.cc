@@ -18,6 +18,23 @@ constexpr std::uint32_t kWaitMsMax = 60'000;
 constexpr std::uint32_t kTimeoutMs = 1000;  // of a linearizable read that names none
 constexpr std::uint64_t kNsPerMs = 1'000'000;
 
+/// What a log remembers of its deleted entries. A backup does not need the members.
+flatbuffers::Offset<wire::LogStart> log_start_of(flatbuffers::FlatBufferBuilder& out,
+                                                 const group::Group& group) {
+  constexpr std::size_t kBesideBytes = 4096;
+  const segments::TrimPoint& start = group.index.start();
+  const Index first = start.prev_index.next();
+  const auto remembered = group::encode_remembered(
+      {.retention = group.retention, .has_state = group::committed_members(group).has_state},
+      group.producers, first, group.data_ends.below(group.index, first),
+      kEnvelopeBytesMax - kBesideBytes);
+  const auto bytes =
+      out.CreateVector(reinterpret_cast<const std::uint8_t*>(remembered.data()), remembered.size());
+  return wire::CreateLogStart(out, group.id.value(), group.raft.term().value(),
+                              start.prev_index.value(), start.prev_term.value(),
+                              start.prev_checksum, bytes);
+}
+
 }  // namespace
 
 using Taken = net::Connection::Taken;
@@ -63,7 +80,8 @@ ReadRequest ReadRequests::parse(const wire::ClientRead& request) const {
           .from = Index(request.from_index()),
           .count_max = request.count_max(),
           .bytes_max = std::min(bytes_max, batch_bytes_max_),
-          .wait_ms = std::min(request.wait_ms(), kWaitMsMax)};
+          .wait_ms = std::min(request.wait_ms(), kWaitMsMax),
+          .with_start = request.with_start()};
 }
 
 Taken ReadRequests::take_read(ClientSession& from, const ReadRequest& request) {
@@ -213,7 +231,21 @@ void ReadRequests::reply_in_version_1(ClientSession& to, const ReadRequest& requ
 void ReadRequests::begin_reply(ClientSession& to, const ReadRequest& request,
                                const group::Group* group, Errc code, std::size_t batch_bytes) {
   envelope_.Clear();
+  ++answered_;
+  answered_bytes_ += batch_bytes;
+  flatbuffers::Offset<wire::LogStart> start = 0;
+  if (code == Errc::kTrimmed && request.with_start) {
+    // Answers that waited leave whatever the queue holds, and this one can be large.
+    if (to.queued_bytes() > batch_bytes_max_) {
+      code = Errc::kOverloaded;
+    } else {
+      start = log_start_of(envelope_, *group);
+    }
+  } else if (code != Errc::kOk) {
+    groups_.refusals().count(code);
+  }
   wire::ClientReadReplyBuilder builder(envelope_);
+  builder.add_start(start);
   builder.add_request_id(request.id);
   builder.add_code(static_cast<std::uint16_t>(code));
   if (group != nullptr) {

@@ -52,6 +52,10 @@ class ReadRequests : private storage::ReadWindow::Events {
   /// True if no read from disk is under way.
   [[nodiscard]] bool gone() const;
 
+  /// Since the start, for monitors.
+  [[nodiscard]] std::uint64_t answered() const { return answered_; }
+  [[nodiscard]] std::uint64_t answered_bytes() const { return answered_bytes_; }
+
  private:
   using Taken = net::Connection::Taken;
 
@@ -105,6 +109,7 @@ class ReadRequests : private storage::ReadWindow::Events {
   bool stopping_ = false;
   std::vector<Slice> slices_;  // of the reply at hand
   bool windows_short_ = false;
+  std::uint64_t answered_ = 0, answered_bytes_ = 0;
   flatbuffers::FlatBufferBuilder envelope_;
 };
 

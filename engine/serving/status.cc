@@ -62,9 +62,34 @@ std::uint8_t ClientRequests::disk_percent() const {
   return static_cast<std::uint8_t>(std::min(options_.disk_percent(), 100u));
 }
 
+net::Connection::Taken ClientRequests::tell_figures(ClientSession& to, std::uint64_t request_id) {
+  const Figures figures = options_.figures();
+  std::vector<wire::FigureValue> all;
+  for (const auto& [figure, values] : figures.all()) {
+    for (const auto& [label, value] : values) {
+      all.emplace_back(value, label, static_cast<std::uint16_t>(figure), std::uint16_t{0});
+    }
+  }
+  flatbuffers::FlatBufferBuilder envelope;
+  const auto list = envelope.CreateVectorOfStructs(all);
+  const auto program = envelope.CreateString(options_.program);
+  wire::ClientStatusReplyBuilder reply(envelope);
+  reply.add_request_id(request_id);
+  reply.add_node_id(options_.node.value());
+  reply.add_shard(options_.shard.value());
+  reply.add_program(program);
+  reply.add_figures(list);
+  envelope.Finish(reply.Finish());
+  net::stage_frame(to.connection.out(), FrameKind::kClientStatusReply, envelope, 0);
+  return Taken::kYes;
+}
+
 net::Connection::Taken ClientRequests::on_status(ClientSession& from, const FrameView& frame) {
   const auto envelope = envelope_as<wire::ClientStatus>(frame);
   if (!envelope) return Taken::kClose;
+  if ((*envelope)->figures() && options_.figures) {
+    return tell_figures(from, (*envelope)->request_id());
+  }
   const std::uint64_t revision = cluster_.members()->revision;
   std::vector<wire::GroupStatus> groups;
   std::vector<std::uint32_t> log_kib;

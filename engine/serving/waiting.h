@@ -59,6 +59,7 @@ struct ReadRequest {
   std::uint32_t count_max = 0;  // of entries; 0: no bound
   std::uint32_t bytes_max = 0;  // of batches; a first batch that is larger passes
   std::uint32_t wait_ms = 0;    // for something to commit at `from`; 0: the answer leaves at once
+  bool with_start = false;      // kTrimmed comes with the start of the log
 };
 
 /// A linearizable read.

@@ -83,6 +83,7 @@ Taken Hellos::welcome(Inbound& from) {
 
 Taken Hellos::refuse(Inbound& from, const HelloVerdict& verdict,
                      std::vector<std::uint8_t> released) {
+  groups_.refusals().count(verdict.code);
   reporter_.on_refused(verdict.why);
   rules_.reply(from.connection->out(), verdict,
                {.active_version = groups_.active_version(), .released = std::move(released)});

@@ -21,7 +21,7 @@ namespace sluice::shard {
 class Hellos {
  public:
   /// All outlive this. on_forgotten: this node must stop, and why.
-  Hellos(const ShardOptions& options, const Members& members, const group::Groups& groups,
+  Hellos(const ShardOptions& options, const Members& members, group::Groups& groups,
          replication::PeerDirectories& directories, Reporter& reporter,
          std::function<void(const std::string&)> on_forgotten)
       : options_(options),
@@ -51,7 +51,7 @@ class Hellos {
 
   const ShardOptions& options_;
   const Members& members_;
-  const group::Groups& groups_;
+  group::Groups& groups_;
   replication::PeerDirectories& directories_;
   Reporter& reporter_;
   std::function<void(const std::string&)> on_forgotten_;

@@ -4,6 +4,7 @@
 #pragma once
 
 #include <atomic>
+#include <functional>
 #include <memory>
 #include <mutex>
 #include <utility>
@@ -12,6 +13,7 @@
 #include "engine/catalogue/catalogue.h"
 #include "engine/io/io.h"
 #include "engine/net/connection.h"
+#include "wire/figures.h"
 
 namespace sluice::serving {
 class LocalPort;
@@ -61,6 +63,18 @@ class Mailbox {
     const bool has_answered = !pinged_.exchange(true);
     waker_->wake();
     return has_answered;
+  }
+
+  using OnFigures = std::function<void(const Figures&)>;
+  /// Any thread: the shard calls `answer` on its own thread, unless too many questions wait.
+  void ask_figures(OnFigures answer) {
+    constexpr std::size_t kQuestionsMax = 64;
+    {
+      const std::lock_guard lock(mutex_);
+      if (refuses_ || monitors_.size() == kQuestionsMax) return;
+      monitors_.push_back(std::move(answer));
+    }
+    waker_->wake();
   }
 
   struct News {
@@ -113,6 +127,7 @@ class Mailbox {
     bool stop = false;
     bool space_wanted = false;
     std::vector<std::shared_ptr<state::Port>> state_ports;
+    std::vector<OnFigures> monitors;
   };
   /// The owner's thread.
   [[nodiscard]] Mail take_mail() {
@@ -123,7 +138,8 @@ class Mailbox {
             std::exchange(news_, {}),
             stop_,
             std::exchange(space_wanted_, false),
-            std::exchange(state_ports_, {})};
+            std::exchange(state_ports_, {}),
+            std::exchange(monitors_, {})};
   }
   /// The owner's thread, at its end: attach() and hand_over() say no from now on. What came before
   /// is in the mail.
@@ -154,6 +170,7 @@ class Mailbox {
   std::vector<net::Connection::Moved> moved_;
   bool space_wanted_ = false;
   News news_;
+  std::vector<OnFigures> monitors_;
   bool stop_ = false;
 };
 

@@ -25,10 +25,10 @@ std::string list(const std::vector<NodeId>& nodes) {
   return text.empty() ? "none" : text;
 }
 
-/// Who joined founds nothing: it copies first. Who has a log has taken part.
+/// Who joined founds nothing: it copies first. Who has a log has taken part, unless it is restored.
 bool takes_part_at_start(const ShardOptions& options, bool has_log) {
   const bool is_founder = contains(options.members->founders, options.identity.node);
-  return !is_founder || has_log || options.members->revision > 0;
+  return !is_founder || (has_log && options.restored_digest == 0) || options.members->revision > 0;
 }
 
 }  // namespace
@@ -152,10 +152,15 @@ std::vector<std::uint8_t> Members::settled_groups() const {
 
 // --- the beginning of a cluster ------------------------------------------------------------------
 
-replication::FoundingWord Members::founding_word() const {
+/// Founders must also have restored the same logs, or none.
+std::uint64_t Members::founders_checksum(bool founded) const {
   const auto& [directory, node, name, shards] = options_.identity;
-  return {.directories = directories_.checksum_of(catalogue_->founders, node, directory),
-          .takes_part = takes_part()};
+  const std::uint64_t sum = directories_.checksum_of(catalogue_->founders, node, directory);
+  return sum == 0 || founded ? sum : sum ^ options_.restored_digest;
+}
+
+replication::FoundingWord Members::founding_word() const {
+  return {.directories = founders_checksum(founding_.takes_part()), .takes_part = takes_part()};
 }
 
 bool Members::forgot_cluster(const wire::Hello& hello) const {
@@ -181,7 +186,8 @@ void Members::found() {
   const std::uint64_t own = founding_word().directories;
   for (const auto& link : links_.all()) {
     if (!link->up() || !contains(catalogue_->founders, link->peer())) continue;
-    founding_.hear(link->peer(), own, link->heard());
+    const bool founded = link->heard() && link->heard()->takes_part;
+    founding_.hear(link->peer(), founders_checksum(founded), link->heard());
   }
   if (!founding_.begin_if_all_know(own, catalogue_->founders)) return ask_founders_again();
   file_due_ = options_.members_are_new && is_first_shard();
@@ -212,7 +218,8 @@ void Members::ask_founders_again() {
   // The other shards wait for the same nodes.
   reporter_.tell_now(
       {is_first_shard() ? Notice::Level::kWarning : Notice::Level::kDebug, "founding",
-       "waits for " + names + ": a new cluster begins when all nodes of the --peer list have met"});
+       "waits for " + names + ": a new cluster begins when all nodes of the --peer list have met" +
+           (options_.restored_digest != 0 ? ", and were restored with the same digest" : "")});
 }
 
 // --- a newer catalogue ---------------------------------------------------------------------------

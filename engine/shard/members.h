@@ -117,6 +117,7 @@ class Members : public serving::ClusterView {
   [[nodiscard]] serving::MembersStanding standing_of(const group::Group& group) const override;
 
  private:
+  [[nodiscard]] std::uint64_t founders_checksum(bool founded) const;
   void found();
   void ask_founders_again();
   void use(std::shared_ptr<const catalogue::Catalogue> catalogue);

@@ -7,6 +7,7 @@
 
 #include "engine/io/blocking.h"
 #include "engine/storage/members_file.h"
+#include "engine/storage/restore_mark.h"
 
 namespace sluice::shard {
 namespace {
@@ -88,12 +89,17 @@ std::string NodeStart::open_members() {
     groups = (*stored)->groups;
     if (auto why = list_problem(members); !why.empty()) return why;
   } else {
+    const auto restored = storage::read_restore_mark(io_, config_.data_dir);
+    if (!restored) return restored.error();
+    restored_digest_ = restored->digest;
+    groups = restored->groups;
     if (!config_.catalogue.empty()) {
       auto decoded = catalogue::decode(config_.catalogue);
       if (!decoded) return "what the cluster said of its members makes no sense";
       members = std::move(*decoded);
     } else if (!config_.peers.empty()) {
       members = catalogue::founded_by(config_.peers);
+      members.groups = groups;
     } else {
       return "data directory " + config_.data_dir +
              " does not name the members of its cluster: name them with --peer once";
@@ -101,7 +107,7 @@ std::string NodeStart::open_members() {
   }
   if (config_.recover_alone) members = catalogue::left_alone(std::move(members), identity_.node);
   // Each node would give them the voters that it knows.
-  if (*stored && config_.groups > std::max(groups, members.groups)) {
+  if (groups != 0 && config_.groups > std::max(groups, members.groups)) {
     return "the cluster has " + std::to_string(std::max(groups, members.groups)) + " groups, not " +
            std::to_string(config_.groups) + "; more are created with 'sluice group create'";
   }
@@ -180,6 +186,7 @@ Shard::Options NodeStart::shard_options(ShardId shard) const {
   options.identity_counter = identity_counter_;
   options.shard = shard;
   options.members = members_;
+  options.restored_digest = restored_digest_;
   options.members_are_new = members_are_new_;
   if (shard == ShardId(0)) options.listeners = listeners_;
   options.on_notice = config_.on_notice;

@@ -57,6 +57,7 @@ class NodeStart {
   std::uint64_t identity_counter_ = 0;
   std::shared_ptr<const catalogue::Catalogue> members_;
   bool members_are_new_ = false;  // the directory has others, or none
+  std::uint64_t restored_digest_ = 0;
   std::shared_ptr<NodeFacts> facts_;
   io::Handle lock_ = io::Handle::kNone;
   std::vector<io::Handle> listeners_;

@@ -353,6 +353,7 @@ void Shard::on_wake(std::int32_t) {
   if (mail.news.members != nullptr) members_.hear_news(mail.news);
   if (mail.space_wanted) commit_.give_back_spares();
   for (auto& moved : mail.moved) connections_.take_over(moved);
+  for (const auto& answer : mail.monitors) answer(meter_.read());
   if (mail.stop) leadership_.begin_hand_over(io_.now_ns());
   io_.wait_for_wake(wake_, mailbox_->waker());
 }

@@ -32,6 +32,7 @@
 #include "engine/shard/leadership.h"
 #include "engine/shard/mailbox.h"
 #include "engine/shard/members.h"
+#include "engine/shard/meter.h"
 #include "engine/shard/release.h"
 #include "engine/shard/reporter.h"
 #include "engine/shard/shard_options.h"
@@ -184,6 +185,8 @@ class Shard : private storage::GroupCommit::Events,
   Backlogs backlogs_;
   SlowDisk slow_disk_;
   state::States states_{state_context()};
+  Meter meter_{
+      {io_, options_, commit_, groups_, members_, leadership_, client_requests_, connections_}};
 
   io::Completion tick_{io::Completion::bind<&Shard::on_tick>(this)};
   io::Completion wake_{io::Completion::bind<&Shard::on_wake>(this)};

@@ -40,6 +40,7 @@ struct ShardOptions {
   ShardId shard;
   std::shared_ptr<const catalogue::Catalogue> members;  // of the cluster, at the start
   bool members_are_new = false;                         // the data directory has others, or none
+  std::uint64_t restored_digest = 0;  // of logs from a backup, until the cluster is founded
   /// Shard 0 takes the connections and hands them over by their hello.
   std::vector<io::Handle> listeners = {};
   std::function<void(ShardId, net::Connection::Moved)> hand_over;
@@ -50,6 +51,8 @@ struct ShardOptions {
   std::function<void()> on_full_disk;
   /// Used part of the disk in percent, for the status. May be empty.
   std::function<std::uint32_t()> disk_percent;
+  /// Adds the figures that no shard knows. May be empty.
+  std::function<void(Figures&)> node_figures;
   /// The node must stop; called at most once, from the shard's thread.
   std::function<void(const std::string&)> on_failure;
   std::shared_ptr<NodeFacts> node;

@@ -1,6 +1,6 @@
 sluice_flatbuffers(sluice_identity_fbs identity.fbs)
 add_library(sluice_storage STATIC disk_traits.cc group_commit.cc identity.cc identity_version_3.cc last_writes.cc
-                                  manifest_file.cc members_file.cc read_window.cc run_mark.cc segment_files.cc
+                                  manifest_file.cc members_file.cc read_window.cc restore_mark.cc run_mark.cc segment_files.cc
                                   segment_preparer.cc segment_sync.cc small_file.cc tail.cc file_replacer.cc)
 target_link_libraries(sluice_storage PUBLIC sluice_io sluice_segments sluice_wire
                                             sluice_identity_fbs)

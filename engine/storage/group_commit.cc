@@ -311,6 +311,7 @@ void GroupCommit::sync_next_segment() {
   while (sync_.syncing()) {
     synced_file_ = files_.files().use(sync_.segment());
     if (synced_file_) {
+      sync_began_ns_ = io_.now_ns();
       io_.sync(sync_done_, synced_file_.handle());
       return;
     }
@@ -330,6 +331,7 @@ void GroupCommit::on_synced(std::int32_t result) {
     fail("sync of a segment", -result);
     return;
   }
+  counters_.sync_ns += io_.now_ns() - sync_began_ns_;
   ++counters_.flushes;
   sync_.on_segment_synced();
   if (!stopping_) sync_next_segment();

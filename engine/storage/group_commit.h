@@ -41,6 +41,7 @@ struct CommitCounters {
   std::uint64_t flushes = 0;  // durable writes, and syncs of a segment
   std::uint64_t bytes_written = 0;
   std::uint64_t write_ns = 0;  // sum over the chunks
+  std::uint64_t sync_ns = 0;   // sum over the syncs
 };
 
 class GroupCommit : private SegmentPreparer::Events {
@@ -210,6 +211,7 @@ class GroupCommit : private SegmentPreparer::Events {
   bool stopping_ = false;       // may hold together with failed_
 
   SegmentSync sync_;
+  std::uint64_t sync_began_ns_ = 0;
   SegmentFiles::Use synced_file_;  // while sync_done_ is pending
   io::Completion sync_done_{io::Completion::bind<&GroupCommit::on_synced>(this)};
   io::Completion sync_timer_{io::Completion::bind<&GroupCommit::on_interval_over>(this)};

@@ -321,6 +321,65 @@ TEST_F(AppendTest, S94_AConditionHoldsAcrossATrimOfAllData) {
             Errc::kOk);
 }
 
+class CopiesTest : public AppendTest {
+ protected:
+  /// The place behind the end of the log.
+  Seal next_place() {
+    return {node_.group().raft.term(), last_index().next(), node_.group().index.last_checksum(),
+            42};
+  }
+  /// Sends the items as a chain from `seal` on. Returns the first refusal.
+  Errc send_copies(std::vector<Item> items, Seal seal) {
+    for (Item& item : items) item = behind(item, wire::Condition::Copy);
+    const Taken taken = send(items, [&](auto&, std::span<std::byte> rest) {
+      while (!rest.empty()) {
+        seal_batch(rest, seal);
+        const BatchView batch = BatchView::trusted(rest);
+        seal.first_index = batch.last_index().next();
+        seal.previous_checksum = sent_checksum_ = batch.header_checksum();
+        rest = rest.subspan(batch.size_bytes());
+      }
+    });
+    EXPECT_EQ(taken, Taken::kYes);
+    const auto& results = client_.session.append_results;
+    return results.empty() ? Errc::kOk : code(results.front());
+  }
+
+  std::uint64_t sent_checksum_ = 0;
+};
+
+TEST_F(CopiesTest, TheyLandOnceWithTheirBytes) {
+  const Seal place = next_place();
+  for (const Errc answer : {Errc::kOk, Errc::kConflict}) {
+    EXPECT_EQ(send_copies({{}, data(kWriter, 5)}, place), answer);
+    EXPECT_EQ(node_.group().index.last_checksum(), sent_checksum_);
+  }
+}
+
+TEST_F(CopiesTest, NoneLandsBehindARefusedOneAlthoughItsIndexFits) {
+  const Seal place = next_place();
+  ASSERT_EQ(code(append({})), Errc::kOk);
+  EXPECT_EQ(send_copies({{}, {}}, place), Errc::kConflict);
+  EXPECT_EQ(last_index(), place.first_index);
+}
+
+TEST_F(CopiesTest, TheyNeedTheTermOfTheLeaderAndATime) {
+  Seal later = next_place(), timeless = next_place();
+  later.term = later.term.next();
+  timeless.timestamp_ns = 0;
+  EXPECT_EQ(send_copies({Item{}}, later), Errc::kConflict);
+  EXPECT_EQ(send_copies({Item{}}, timeless), Errc::kInvalidRequest);
+}
+
+TEST_F(CopiesTest, TheyPassNoFenceAndAddNotTooMany) {
+  ASSERT_EQ(code(append(epoch(kWriter, 2, /*fence=*/true))), Errc::kOk);
+  EXPECT_EQ(send_copies({data(kWriter, 0, 1)}, next_place()), Errc::kFenced);
+  EXPECT_EQ(send_copies({epoch(kWriter, 2)}, next_place()), Errc::kFenced);
+  std::vector<Item> fences;
+  for (std::uint64_t id = 100; id < 116; ++id) fences.push_back(epoch(ProducerId(id), 1, true));
+  EXPECT_EQ(send_copies(fences, next_place()), Errc::kTooManyFences);
+}
+
 TEST_F(AppendTest, AConditionNeedsAProducer) {
   EXPECT_EQ(code(append(behind({}, wire::Condition::LastIs))), Errc::kInvalidRequest);
 }

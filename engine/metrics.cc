@@ -1,0 +1,160 @@
+#include "engine/metrics.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <cstdint>
+#include <functional>
+#include <span>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include "wire/distribution.h"
+#include "wire/result.h"
+
+namespace sluice {
+namespace {
+
+/// The name says the rest: "_total" is a counter, and "_seconds" comes from nanoseconds.
+struct Metric {
+  Figure figure;
+  std::string_view name;
+  std::string_view help;
+  std::string_view label{};
+};
+
+constexpr Metric kMetrics[] = {
+    {Figure::kNode, "node_id", "Number of this node."},
+    {Figure::kStartNs, "start_time_seconds", "When the node started, since 1970."},
+    {Figure::kShards, "shards", "Threads of this node."},
+    {Figure::kEntriesAppended, "appended_entries_total", "Entries, as leader or follower."},
+    {Figure::kBatchesAppended, "appended_batches_total", "Batches, as leader or follower."},
+    {Figure::kReads, "reads_total", "Reads of clients that were answered."},
+    {Figure::kBytesRead, "read_bytes_total", "Batches that were sent to readers."},
+    {Figure::kElectionsWon, "leader_changes_total", "Leaderships that this node began."},
+    {Figure::kGroups, "groups", "Groups, without the deleted ones."},
+    {Figure::kGroupsLed, "groups_led", "Groups that this node leads."},
+    {Figure::kGroupsLeaderless, "groups_leaderless", "Groups whose leader it does not know."},
+    {Figure::kGroupsBehind, "groups_behind", "Groups in which it lacks committed entries."},
+    {Figure::kGroupsAtRest, "groups_at_rest", "Groups without traffic and heartbeats."},
+    {Figure::kPeerMissing, "peer_missing", "1 if there is no connection to the node.", "peer"},
+    {Figure::kMajorityMissing, "majority_missing", "1 if it reaches no majority of the voters."},
+    {Figure::kFounding, "founding", "1 while a new cluster waits for its nodes."},
+    {Figure::kLagEntries, "peer_lag_entries", "Committed here as leader, missing there.", "peer"},
+    {Figure::kLagBytes, "peer_lag_bytes", "Estimated size of the missing entries.", "peer"},
+    {Figure::kLagNs, "peer_lag_seconds", "Least age of the oldest missing entry.", "peer"},
+    {Figure::kUncommittedBytes, "uncommitted_bytes", "Batches that wait for a majority."},
+    {Figure::kChunksWritten, "disk_writes_total", "Group commits."},
+    {Figure::kBytesWritten, "disk_written_bytes_total", "Size of the group commits."},
+    {Figure::kFlushes, "disk_flushes_total", "Durable writes, and syncs."},
+    {Figure::kFlushNs, "disk_flush_seconds_total", "Time of the flushes."},
+    {Figure::kWriteNs, "disk_write_seconds", "Mean of the latest writes, or age of a hung one."},
+    {Figure::kDiskFull, "disk_full", "1 if the node has no room for entries."},
+    {Figure::kDiskFreeBytes, "disk_free_bytes", "Free space in the filesystem of the data."},
+    {Figure::kDiskBytes, "disk_size_bytes", "Used and free space in this filesystem."},
+    {Figure::kSegmentBytes, "segment_bytes", "Segment files, with the reserve."},
+    {Figure::kLogBytes, "log_bytes", "Batches of all groups."},
+    {Figure::kMemoryBytes, "buffer_bytes", "Memory for the newest entries and for connections."},
+    {Figure::kClients, "client_connections", "Connections of clients."},
+    {Figure::kConnectionsMax, "connections_limit", "Connections that all threads take together."},
+};
+
+constexpr std::string_view kTimedStages[] = {"queue", "disk", "follower", "commit", "reply"};
+constexpr std::uint32_t kChunkEntriesStage = 5, kChunkBytesStage = 6;
+constexpr double kSecondsBounds[] = {0.000025, 0.00005, 0.0001, 0.00025, 0.0005, 0.001,
+                                     0.0025,   0.005,   0.01,   0.025,   0.05,   0.1,
+                                     0.25,     0.5,     1,      2.5,     5,      10};
+constexpr double kEntriesBounds[] = {1, 4, 16, 64, 256, 1024, 4096, 16384};
+constexpr double kBytesBounds[] = {4096, 16384, 65536, 262144, 1048576, 4194304};
+constexpr double kNsInSecond = 1e9;
+
+std::string metric_head(std::string_view name, std::string_view type, std::string_view help) {
+  return fmt::format("# HELP sluice_{0} {1}\n# TYPE sluice_{0} {2}\n", name, help, type);
+}
+
+std::string metric_text(const Metric& metric, const Figures::Values& values) {
+  std::string text =
+      metric_head(metric.name, metric.name.ends_with("_total") ? "counter" : "gauge", metric.help);
+  for (const auto& [label, value] : values) {
+    text += fmt::format("sluice_{}", metric.name);
+    if (!metric.label.empty()) text += fmt::format("{{{}=\"{}\"}}", metric.label, label);
+    text += metric.name.contains("_seconds")
+                ? fmt::format(" {}\n", static_cast<double>(value) / kNsInSecond)
+                : fmt::format(" {}\n", value);
+  }
+  return text;
+}
+
+/// Each code is there from the start, because rate() misses the first value of a new series.
+std::string refusals_text(const Figures& figures) {
+  std::string text =
+      metric_head("refusals_total", "counter", "Batches, reads and connections that were refused.");
+  Figures::Values counts = figures.values(Figure::kRefusals);
+  const std::string_view no_name = code_name(Errc{0xFFFF});
+  for (std::uint16_t code = 1; code < static_cast<std::uint16_t>(Errc::kBadMagic); ++code) {
+    if (code_name(Errc{code}) != no_name) counts.try_emplace(code, 0);
+  }
+  for (const auto& [code, count] : counts) {
+    text += fmt::format("sluice_refusals_total{{code=\"{}\"}} {}\n",
+                        code_name(static_cast<Errc>(code)), count);
+  }
+  return text;
+}
+
+Figures::Values largest_groups(const Figures& figures) {
+  using Size = std::pair<std::uint32_t, std::uint64_t>;
+  const Figures::Values& all = figures.values(Figure::kGroupBytes);
+  std::vector<Size> sizes(all.begin(), all.end());
+  std::ranges::sort(sizes, std::greater<>(), &Size::second);
+  sizes.resize(std::min<std::size_t>(sizes.size(), kLargestGroups));
+  return {sizes.begin(), sizes.end()};
+}
+
+/// The node counts in finer buckets (Distribution), so bounds and sum are right to a sixteenth.
+std::string histogram_text(const Figures& figures, std::uint32_t stage, std::string_view name,
+                           const std::string& label, std::span<const double> bounds, double unit) {
+  std::vector<std::uint64_t> within(bounds.size());
+  std::uint64_t total = 0;
+  double sum = 0;
+  for (const auto& [key, count] : figures.values(Figure::kStageCounts)) {
+    const std::uint32_t bucket = key & 0xFFFF;
+    if (key >> 16 != stage || bucket >= Distribution::kBuckets) continue;
+    const double lowest = static_cast<double>(Distribution::lowest_in(bucket)) / unit;
+    const double highest = static_cast<double>(Distribution::highest_in(bucket)) / unit;
+    for (std::size_t i = 0; i < bounds.size(); ++i) within[i] += lowest <= bounds[i] ? count : 0;
+    total += count;
+    sum += (lowest + highest) / 2 * static_cast<double>(count);
+  }
+  const std::string bucket =
+      fmt::format("sluice_{}_bucket{{{}{}le=", name, label, label.empty() ? "" : ",");
+  std::string text;
+  for (std::size_t i = 0; i < bounds.size(); ++i) {
+    text += fmt::format("{}\"{}\"}} {}\n", bucket, bounds[i], within[i]);
+  }
+  return text + fmt::format("{0}\"+Inf\"}} {1}\nsluice_{2}_sum{3} {4}\nsluice_{2}_count{3} {1}\n",
+                            bucket, total, name, label.empty() ? "" : "{" + label + "}", sum);
+}
+
+}  // namespace
+
+std::string prometheus_text(const Figures& figures) {
+  std::string text;
+  for (const Metric& metric : kMetrics) text += metric_text(metric, figures.values(metric.figure));
+  text += metric_text({Figure::kGroupBytes, "group_log_bytes", "The largest logs.", "group"},
+                      largest_groups(figures));
+  text += refusals_text(figures);
+  text += metric_head("stage_duration_seconds", "histogram", "Time of each stage of a commit.");
+  for (std::uint32_t stage = 0; stage < std::size(kTimedStages); ++stage) {
+    text += histogram_text(figures, stage, "stage_duration_seconds",
+                           fmt::format("stage=\"{}\"", kTimedStages[stage]), kSecondsBounds,
+                           kNsInSecond);
+  }
+  text += metric_head("chunk_entries", "histogram", "Entries in a group commit.");
+  text += histogram_text(figures, kChunkEntriesStage, "chunk_entries", "", kEntriesBounds, 1);
+  text += metric_head("chunk_size_bytes", "histogram", "Size of a group commit.");
+  text += histogram_text(figures, kChunkBytesStage, "chunk_size_bytes", "", kBytesBounds, 1);
+  return text;
+}
+
+}  // namespace sluice

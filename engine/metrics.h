@@ -1,0 +1,20 @@
+// The figures of a node in the text format of Prometheus. tools/monitor/README.md lists the names.
+#pragma once
+
+#include <string>
+
+#include "wire/figures.h"
+
+#pragma GCC visibility push(default)
+
+namespace sluice {
+
+/// Returns the metrics of Engine::figures(), for a program that embeds a node and has a page
+/// /metrics of its own. All names begin with "sluice_".
+///
+/// Thread    Any.
+[[nodiscard]] std::string prometheus_text(const Figures& figures);
+
+}  // namespace sluice
+
+#pragma GCC visibility pop

@@ -1,0 +1,192 @@
+#include "engine/shard/meter.h"
+
+#include <algorithm>
+#include <chrono>
+#include <condition_variable>
+#include <cstddef>
+#include <functional>
+#include <mutex>
+#include <vector>
+
+namespace sluice::shard {
+namespace {
+
+/// Size of the batches behind `held` up to `last`. A sample stands for them if they are many.
+std::uint64_t log_bytes_between(const segments::GroupIndex& log, Index held, Index last) {
+  constexpr std::size_t kSamplesMax = 32;
+  const auto to = log.position_of(last);
+  if (!to) return 0;
+  const std::size_t from = log.position_of(held.next()).value_or(0);
+  const std::size_t count = *to - from + 1;
+  const std::size_t samples = std::min(count, kSamplesMax);
+  std::uint64_t bytes = 0;
+  for (std::size_t i = 0; i < samples; ++i) {
+    bytes += log.batch(from + i * count / samples).location.size_bytes;
+  }
+  return bytes * count / samples;
+}
+
+/// Until an entry of its own term is committed, a leader does not know the commit index itself.
+bool lacks_committed(const group::Group& group) {
+  const raft::Raft& raft = group.raft;
+  if (!raft.log().has(raft.commit_index(), raft.term())) return true;
+  return raft.role() != raft::Role::kLeader && raft.commit_index() < group.leader_commit;
+}
+
+}  // namespace
+
+Figures Meter::read() {
+  Figures figures;
+  figures.add(Figure::kShards, 1);
+  figures.add(Figure::kNode, parts_.options.identity.node.value());
+  figures.add(Figure::kUptimeNs, parts_.io.now_ns() - start_ns_);
+  figures.add(Figure::kStopping, parts_.leadership.hands_over());
+  if (parts_.options.node_figures) parts_.options.node_figures(figures);
+  read_storage(figures);
+  read_clients(figures);
+  read_members(figures);
+  read_groups(figures);
+  read_ns_ = parts_.io.now_ns();
+  return figures;
+}
+
+void Meter::read_storage(Figures& figures) const {
+  storage::GroupCommit& commit = parts_.commit;
+  const storage::CommitCounters& counters = commit.counters();
+  const bool writes_flush = parts_.options.config.fsync.kind == FsyncPolicy::Kind::kAlways;
+  const segments::SpaceUse use = commit.log().space_use();
+  figures.add(Figure::kChunksWritten, counters.chunks_written);
+  figures.add(Figure::kBytesWritten, counters.bytes_written);
+  figures.add(Figure::kFlushes, counters.flushes);
+  figures.add(Figure::kFlushNs, counters.sync_ns + (writes_flush ? counters.write_ns : 0));
+  figures.add(Figure::kWriteNs, std::uint64_t{1'000} * commit.write_us());
+  figures.add(Figure::kDiskFull, commit.full());
+  figures.add(Figure::kSegmentBytes, use.retained_bytes + use.prepared_bytes + use.reserve_bytes);
+  figures.add(Figure::kMemoryBytes, commit.tail().bytes_used());
+  for (const wire::StageBucket& bucket : commit.stages().buckets()) {
+    figures.add(Figure::kStageCounts, bucket.count(),
+                static_cast<std::uint32_t>(bucket.stage()) << 16 | bucket.bucket());
+  }
+}
+
+void Meter::read_clients(Figures& figures) const {
+  figures.add(Figure::kClients, parts_.connections.client_count());
+  figures.add(Figure::kConnectionsMax, parts_.options.config.connections_max);
+  figures.add(Figure::kMemoryBytes, parts_.requests.connections_memory_bytes);
+  figures.add(Figure::kReads, parts_.requests.reads().answered());
+  figures.add(Figure::kBytesRead, parts_.requests.reads().answered_bytes());
+  const auto refusals = parts_.groups.refusals().by_code();
+  for (std::uint32_t code = 1; code < refusals.size(); ++code) {
+    if (refusals[code] != 0) figures.add(Figure::kRefusals, refusals[code], code);
+  }
+}
+
+void Meter::read_members(Figures& figures) const {
+  const Members& members = parts_.members;
+  for (const auto& link : members.links().all()) {
+    const std::uint32_t peer = link->peer().value();
+    figures.add(Figure::kPeerMissing, !link->up(), peer);
+    figures.add(Figure::kPeersRefused, !link->up() && !link->refusal().empty());
+    for (const Figure lag : {Figure::kLagEntries, Figure::kLagBytes, Figure::kLagNs}) {
+      figures.add(lag, 0, peer);
+    }
+  }
+  const std::vector<NodeId>& voters = members.voters().voters;
+  const auto reached = std::ranges::count_if(voters, [&](NodeId n) { return members.reaches(n); });
+  const bool removed = members.catalogue()->was_removed(parts_.options.identity.node);
+  figures.add(Figure::kMajorityMissing, 2 * reached <= std::ssize(voters));
+  figures.add(Figure::kRemoved, removed);
+  figures.add(Figure::kFounding, !members.takes_part() && !removed);
+}
+
+void Meter::read_groups(Figures& figures) {
+  const Lags before = std::exchange(lags_, {});
+  std::uint64_t led = 0, leaderless = 0, at_rest = 0, behind = 0, uncommitted = 0, bytes = 0;
+  std::vector<std::pair<std::uint64_t, GroupId>> sizes;
+  sizes.reserve(parts_.groups.all().size());
+  for (const auto& group : parts_.groups.all()) {
+    if (group->deleted) continue;
+    const raft::Raft& raft = group->raft;
+    sizes.emplace_back(group->index.size_bytes(), group->id);
+    bytes += group->index.size_bytes();
+    at_rest += raft.at_rest();
+    leaderless += raft.leader() == kNoNode;
+    behind += raft.leader() != kNoNode && lacks_committed(*group);
+    if (raft.role() != raft::Role::kLeader) continue;
+    ++led;
+    uncommitted += raft.uncommitted_bytes();
+    for (const auto& link : parts_.members.links().all()) {
+      read_lag(*group, link->peer(), before, figures);
+    }
+  }
+  figures.add(Figure::kGroups, sizes.size());
+  figures.add(Figure::kGroupsLed, led);
+  figures.add(Figure::kGroupsLeaderless, leaderless);
+  figures.add(Figure::kGroupsAtRest, at_rest);
+  figures.add(Figure::kGroupsBehind, behind);
+  figures.add(Figure::kUncommittedBytes, uncommitted);
+  figures.add(Figure::kLogBytes, bytes);
+  const group::LogCounters& counters = parts_.groups.counters();
+  figures.add(Figure::kEntriesAppended, counters.entries_appended);
+  figures.add(Figure::kBatchesAppended, counters.batches_appended);
+  figures.add(Figure::kElectionsWon, counters.elections_won);
+  if (sizes.size() > kLargestGroups) {
+    std::ranges::nth_element(sizes, sizes.begin() + kLargestGroups, std::greater<>());
+    sizes.resize(kLargestGroups);
+  }
+  for (const auto& [size, id] : sizes) figures.add(Figure::kGroupBytes, size, id.value());
+}
+
+/// The log knows the times of few entries, and a copied entry has the time of its source. So the
+/// earlier readings bound the age from both sides.
+void Meter::read_lag(const group::Group& group, NodeId peer, const Lags& before, Figures& figures) {
+  const raft::Progress* const progress = group.raft.progress(peer);
+  if (progress == nullptr) return;
+  const Index commit = group.raft.commit_index();
+  Index held = progress->held_index();
+  // Of a node that has not answered this leader, only the entries of its term are known to lack.
+  if (held == Index{}) {
+    held = group.raft.log().last_index_with_term_at_most(commit, group.raft.term().prev());
+  }
+  held = std::max(held, group.index.start().prev_index);
+  if (held >= commit) return;
+  const std::uint64_t now_ns = parts_.io.now_ns();
+  const auto known = before.find({group.id, peer});
+  Lag lag = known != before.end() ? known->second : Lag{commit, now_ns, read_ns_};
+  if (lag.lacked <= held) lag = {commit, now_ns, lag.lacked_ns};
+  lags_.emplace_hint(lags_.end(), std::pair(group.id, peer), lag);
+
+  const std::uint64_t wall_ns = parts_.io.wall_ns();
+  const std::uint64_t stamp_ns = group.index.times().latest_stamp_of(held.next(), wall_ns);
+  const std::uint64_t age_ns =
+      std::clamp(wall_ns - stamp_ns, now_ns - lag.lacked_ns, now_ns - lag.abreast_ns);
+  figures.add(Figure::kLagEntries, commit - held, peer.value());
+  figures.add(Figure::kLagBytes, log_bytes_between(group.index, held, commit), peer.value());
+  figures.add(Figure::kLagNs, age_ns, peer.value());
+}
+
+Result<Figures> gather_figures(std::span<const std::shared_ptr<Mailbox>> shards,
+                               std::uint32_t timeout_ms) {
+  // A shard may answer after the time-out.
+  struct Sum {
+    std::mutex mutex;
+    std::condition_variable changed;
+    Figures figures;
+  };
+  const auto sum = std::make_shared<Sum>();
+  for (const auto& shard : shards) {
+    shard->ask_figures([sum](const Figures& figures) {
+      const std::lock_guard lock(sum->mutex);
+      sum->figures.add(figures);
+      sum->changed.notify_one();
+    });
+  }
+  std::unique_lock lock(sum->mutex);
+  const auto complete = [&] { return sum->figures.of(Figure::kShards) == shards.size(); };
+  if (!sum->changed.wait_for(lock, std::chrono::milliseconds(timeout_ms), complete)) {
+    return fail(Errc::kTimeout);
+  }
+  return std::move(sum->figures);
+}
+
+}  // namespace sluice::shard

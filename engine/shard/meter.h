@@ -1,0 +1,61 @@
+// Reads the figures of a shard (wire/figures.h) from its parts. It works only when somebody asks.
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <memory>
+#include <span>
+#include <utility>
+
+#include "engine/shard/connections.h"
+#include "engine/shard/leadership.h"
+#include "engine/shard/members.h"
+#include "wire/figures.h"
+
+namespace sluice::shard {
+
+class Meter {
+ public:
+  /// All outlive the meter.
+  struct Parts {
+    io::Io& io;
+    const ShardOptions& options;
+    storage::GroupCommit& commit;
+    group::Groups& groups;
+    const Members& members;
+    const Leadership& leadership;
+    serving::ClientRequests& requests;
+    const Connections& connections;
+  };
+  explicit Meter(const Parts& parts) : parts_(parts), start_ns_(parts.io.now_ns()) {}
+
+  /// Visits each group once.
+  [[nodiscard]] Figures read();
+
+ private:
+  /// What earlier readings saw of a follower that is behind in a group.
+  struct Lag {
+    Index lacked;  // it lacked this entry at lacked_ns
+    std::uint64_t lacked_ns = 0;
+    std::uint64_t abreast_ns = 0;  // it lacked nothing then; 0: never seen so
+  };
+  using Lags = std::map<std::pair<GroupId, NodeId>, Lag>;
+
+  void read_storage(Figures& figures) const;
+  void read_clients(Figures& figures) const;
+  void read_members(Figures& figures) const;
+  void read_groups(Figures& figures);
+  void read_lag(const group::Group& group, NodeId peer, const Lags& before, Figures& figures);
+
+  Parts parts_;
+  std::uint64_t start_ns_;
+  std::uint64_t read_ns_ = 0;  // of the reading before
+  Lags lags_;
+};
+
+/// Asks running shards for their figures, from another thread, and adds them up.
+/// Errors  kTimeout.
+[[nodiscard]] Result<Figures> gather_figures(std::span<const std::shared_ptr<Mailbox>> shards,
+                                             std::uint32_t timeout_ms);
+
+}  // namespace sluice::shard

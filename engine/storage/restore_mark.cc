@@ -1,0 +1,71 @@
+#include "engine/storage/restore_mark.h"
+
+#include <algorithm>
+#include <cerrno>
+#include <cstring>
+
+#include "engine/io/blocking.h"
+#include "engine/storage/small_file.h"
+#include "wire/checksum.h"
+
+namespace sluice::storage {
+namespace {
+
+struct RestoreHeader {
+  static constexpr std::uint32_t kMagic = 0x4F554C53;  // "SLUO"
+  static constexpr std::size_t kChecksumOffset = 8;
+
+  std::uint32_t magic;
+  std::uint32_t groups;
+  std::uint64_t checksum;  // of the file, with this field zero
+  std::uint64_t digest;
+};
+static_assert(sizeof(RestoreHeader) == 24);
+
+}  // namespace
+
+std::vector<std::byte> encode_restore_mark(const RestoreMark& mark) {
+  RestoreHeader header{RestoreHeader::kMagic, mark.groups, 0, mark.digest};
+  const auto head = std::as_bytes(std::span(&header, 1));
+  header.checksum = header_checksum(head, RestoreHeader::kChecksumOffset);
+  return {head.begin(), head.end()};
+}
+
+std::optional<RestoreMark> decode_restore_mark(std::span<const std::byte> bytes) {
+  RestoreHeader header{};
+  if (bytes.size() != sizeof header) return std::nullopt;
+  std::memcpy(&header, bytes.data(), sizeof header);
+  if (header.magic != RestoreHeader::kMagic ||
+      header.checksum != header_checksum(bytes, RestoreHeader::kChecksumOffset)) {
+    return std::nullopt;
+  }
+  return RestoreMark{header.digest, header.groups};
+}
+
+std::int32_t write_restore_mark(io::Io& io, const std::string& data_dir, const RestoreMark& mark) {
+  const auto result = replace_file(io, data_dir + "/restored", encode_restore_mark(mark));
+  return result < 0 ? result : io::sync_directory(io, data_dir);
+}
+
+std::expected<RestoreMark, std::string> read_restore_mark(io::Io& io, const std::string& data_dir) {
+  constexpr std::uint64_t kFileBytesMax = 1u << 20;
+  const std::string path = data_dir + "/restored";
+  int error = 0;
+  const auto size = io.file_size(path.c_str(), error);
+  if (!size && error == ENOENT) return RestoreMark{};
+  const auto handle = io::run_blocking(
+      io, [&](io::Completion& c) { io.open(c, path.c_str(), {.read_only = true}); });
+  if (handle < 0) return std::unexpected("cannot open " + path + ": " + std::strerror(-handle));
+  const auto file = static_cast<io::Handle>(handle);
+  std::vector<std::byte> bytes(std::min(size.value_or(0), kFileBytesMax));
+  const auto got = io::run_blocking(io, [&](io::Completion& c) { io.read(c, file, bytes, 0); });
+  io.close(file);
+  if (got < 0) return std::unexpected("cannot read " + path + ": " + std::strerror(-got));
+  const auto mark = decode_restore_mark(bytes);
+  if (mark && mark->digest != 0) return *mark;
+  return std::unexpected(
+      (mark ? "the restore into " + data_dir + " has not ended" : path + " is damaged") +
+      ": empty the directory, and run 'sluice restore' again");
+}
+
+}  // namespace sluice::storage

@@ -1,0 +1,35 @@
+// The file `restored`, which `sluice restore` leaves in a data directory. Such a node has logs, but
+// has yet to found its cluster. The file counts until the file `members` exists.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <expected>
+#include <optional>
+#include <span>
+#include <string>
+#include <vector>
+
+#include "engine/io/io.h"
+#include "wire/ids.h"
+
+namespace sluice::storage {
+
+struct RestoreMark {
+  std::uint64_t digest = 0;  // of the logs; founders must agree. 0: the restore has not ended
+  std::uint32_t groups = 0;  // numbers that were given
+};
+
+[[nodiscard]] std::vector<std::byte> encode_restore_mark(const RestoreMark& mark);
+/// nullopt: it is damaged.
+[[nodiscard]] std::optional<RestoreMark> decode_restore_mark(std::span<const std::byte> bytes);
+
+/// Blocks until it is durable. Returns 0 or -errno.
+[[nodiscard]] std::int32_t write_restore_mark(io::Io& io, const std::string& data_dir,
+                                              const RestoreMark& mark);
+/// Blocks. Zeros: the directory was not restored.
+/// Errors  one line for people, also if the restore has not ended.
+[[nodiscard]] std::expected<RestoreMark, std::string> read_restore_mark(
+    io::Io& io, const std::string& data_dir);
+
+}  // namespace sluice::storage

@@ -1,0 +1,100 @@
+// The numbers that a node tells its monitors. Their amount does not grow with its groups.
+#pragma once
+
+#include <algorithm>
+#include <cstdint>
+#include <map>
+#include <utility>
+
+#pragma GCC visibility push(default)
+
+namespace sluice {
+
+/// Frames contain the numbers, so never change them. "By" names the label of a figure.
+enum class Figure : std::uint16_t {
+  // Counters since the start of the node. The node has the sum of its shards.
+  kEntriesAppended = 1,  // as leader or follower
+  kBatchesAppended = 2,
+  kChunksWritten = 3,
+  kBytesWritten = 4,
+  kFlushes = 5,
+  kFlushNs = 6,
+  kReads = 7,
+  kBytesRead = 8,
+  kElectionsWon = 9,
+  kRefusals = 10,     // by Errc: batches, reads and hellos
+  kStageCounts = 11,  // by 65,536 * stage + bucket (wire/README.md, StageBucket)
+
+  // States. The node has the sum of its shards.
+  kShards = 100,
+  kGroups = 101,
+  kGroupsLed = 102,
+  kGroupsLeaderless = 103,
+  kGroupsAtRest = 104,
+  kGroupsBehind = 105,  // they have a leader, and this node lacks committed entries
+  kLagEntries = 106,    // by node: committed entries of the groups led here that it lacks
+  kLagBytes = 107,      // by node: likewise, estimated from a sample of the batches
+  kUncommittedBytes = 108,
+  kLogBytes = 109,
+  kGroupBytes = 110,  // by group: the kLargestGroups largest logs of each shard
+  kSegmentBytes = 111,
+  kMemoryBytes = 112,
+  kClients = 113,
+  kConnectionsMax = 114,
+
+  // States. From here on the node has the maximum of its shards.
+  kNode = 1000,
+  kStartNs = 1001,  // since 1970
+  kUptimeNs = 1002,
+  kLagNs = 1003,        // by node: the oldest entry that it lacks has at least this age
+  kPeerMissing = 1004,  // by node: 1 if there is no connection to it
+  kMajorityMissing = 1005,
+  kFounding = 1006,  // 1: a new cluster waits for its nodes
+  kRemoved = 1007,
+  kStopping = 1008,
+  kDiskFull = 1009,
+  kDiskFreeBytes = 1010,
+  kDiskBytes = 1011,
+  kWriteNs = 1012,       // mean of the latest writes, or the age of one that hangs
+  kPeersRefused = 1013,  // 1: this node and another one refuse each other
+};
+
+inline constexpr std::uint32_t kLargestGroups = 20;
+
+class Figures {
+ public:
+  using Values = std::map<std::uint32_t, std::uint64_t>;  // by label; without a label at 0
+
+  /// Adds the value to the figure, or raises the figure to it.
+  void add(Figure figure, std::uint64_t value, std::uint32_t label = 0) {
+    std::uint64_t& own = all_[figure][label];
+    own = figure < Figure::kNode ? own + value : std::max(own, value);
+  }
+  /// Adds those of another shard.
+  void add(const Figures& other) {
+    for (const auto& [figure, values] : other.all_) {
+      for (const auto& [label, value] : values) add(figure, value, label);
+    }
+  }
+
+  [[nodiscard]] const Values& values(Figure figure) const {
+    static const Values kNone;
+    const auto found = all_.find(figure);
+    return found == all_.end() ? kNone : found->second;
+  }
+  /// Returns 0 for a figure that is missing.
+  [[nodiscard]] std::uint64_t of(Figure figure, std::uint32_t label = 0) const {
+    const Values& labelled = values(figure);
+    const auto found = labelled.find(label);
+    return found == labelled.end() ? 0 : found->second;
+  }
+  [[nodiscard]] const std::map<Figure, Values>& all() const { return all_; }
+  [[nodiscard]] bool empty() const { return all_.empty(); }
+
+ private:
+  std::map<Figure, Values> all_;
+};
+
+}  // namespace sluice
+
+#pragma GCC visibility pop
