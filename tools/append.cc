@@ -19,6 +19,7 @@
 #include "tools/client/failed_lines.h"
 #include "tools/client/line_appender.h"
 #include "tools/client/loop.h"
+#include "tools/client/pipe_request.h"
 #include "tools/commands.h"
 
 namespace sluice::tools {
@@ -26,6 +27,8 @@ namespace {
 
 /// Lines above this are not even held: no cluster takes them (Config::batch_bytes_max).
 constexpr std::size_t kLineBytesMax = 16u << 20;
+/// JSON takes up to six characters for a byte.
+constexpr std::size_t kJsonLineBytesMax = 6 * kLineBytesMax;
 
 class InputFile {
  public:
@@ -71,10 +74,16 @@ class Append : public Command, private client::Events {
                    "append only if the last entry of the group has this index (0: the group is "
                    "empty). If another writer appends at the same time, the command stops "
                    "(default: no condition)");
+    options.choice(
+        "format", format_, {"raw", "json"},
+        "raw: the line is the entry. json: lines as 'sluice read --format json' prints them, for "
+        "entries with any bytes. In a file of options it counts only under [append]");
     options.positional("FILE", file_, "file to append; standard input if it is missing or -");
   }
 
   int run(const OptionSet& given) override {
+    // At the top of a file of options, `format` is meant for read.
+    json_ = format_ == "json" && given.given_here("format");
     const InputFile file(file_);
     try_to_name_cluster(cluster_);
     ClientLoop loop(cluster_, *this);
@@ -87,7 +96,7 @@ class Append : public Command, private client::Events {
         [&](std::uint64_t line, const client::AppendOutcome& outcome) {
           failed_.add(line, outcome);
         });
-    LineInput input(file.fd(), [&] { loop.wake(); }, kLineBytesMax);
+    LineInput input(file.fd(), [&] { loop.wake(); }, json_ ? kJsonLineBytesMax : kLineBytesMax);
     pump(loop, input, file.size_bytes());
     bar_.clear();
     failed_.finish();
@@ -102,6 +111,7 @@ class Append : public Command, private client::Events {
                  loop.refusal());
     fmt::print("acknowledged {} {}, last index {}\n", lines_->acknowledged(),
                lines_->acknowledged() == 1 ? "entry" : "entries", lines_->last_index().value());
+    if (!mistake_.empty()) throw Failure(mistake_);
     return failed_.count() == 0 && input.error() == 0 && !loop.stopped() ? kExitOk : kExitFailure;
   }
 
@@ -135,7 +145,7 @@ class Append : public Command, private client::Events {
 
   void pump(ClientLoop& loop, LineInput& input, std::uint64_t size_bytes) {
     for (bool more = true;;) {
-      if (more && !loop.stopped() && !lines_->ended()) {
+      if (more && !loop.stopped() && !lines_->ended() && mistake_.empty()) {
         more = input.take_lines([this] { return lines_->has_room(); },
                                 [this](const LineSplitter::Line& line) { take_line(line); });
         all_read_ = !more;
@@ -143,7 +153,7 @@ class Append : public Command, private client::Events {
         more = false;
       }
       lines_->submit(loop.client());
-      if (!more && lines_->idle()) return;
+      if ((!more || !mistake_.empty()) && lines_->idle()) return;
       loop.turn();
       take_cluster_name(cluster_, loop.client());
       bar_.show("bytes acknowledged or under way", bytes_, size_bytes);
@@ -151,12 +161,17 @@ class Append : public Command, private client::Events {
   }
 
   void take_line(const LineSplitter::Line& line) {
+    if (!mistake_.empty()) return;
     ++line_;
     bytes_ += line.text.size() + 1;
     if (line.too_long) {
       lines_->refuse(line_, Errc::kTooLarge);
-    } else {
+    } else if (!json_) {
       lines_->add(line_, line.text);
+    } else if (const auto entry = parse_entry_line(line.text)) {
+      lines_->add(line_, entry->data, entry->records, entry->codec);
+    } else {
+      mistake_ = fmt::format("stopped before line {}: {}", line_, entry.error());
     }
   }
 
@@ -173,6 +188,9 @@ class Append : public Command, private client::Events {
   std::uint64_t if_last_ = 0;
   std::optional<client::LogEndOutcome> log_end_;
   std::string file_;
+  std::string format_ = "raw";
+  bool json_ = false;
+  std::string mistake_;  // in a line of JSON: no later line is appended
   std::unique_ptr<LineAppender> lines_;
   ProgressBar bar_;
   std::uint64_t line_ = 0;   // lines taken from the input

@@ -45,6 +45,8 @@ class Pipe : public Command, private client::Events {
     cluster_.declare_for_writers(options);
     cluster_.declare_timeout(options);
     cluster_.declare_batch_bytes(options);
+    options.number("to-group", to_group_, {0, 0xFFFF'FFFF},
+                   "the group that takes lines of 'sluice read --format json'");
     options.size("inflight-bytes-max", inflight_bytes_max_, {1u << 16, 128u << 20},
                  "bytes of unanswered requests; above it the command reads no more input. A read "
                  "counts as a whole batch");
@@ -105,7 +107,8 @@ class Pipe : public Command, private client::Events {
   }
 
   void ask(std::string_view line) {
-    std::expected<PipeRequest, PipeMistake> request = parse_pipe_request(line, cluster_.timeout_ms);
+    std::expected<PipeRequest, PipeMistake> request =
+        parse_pipe_request(line, cluster_.timeout_ms, GroupId(to_group_));
     if (!request) {
       answer(request.error().id, invalid_json(request.error().message));
       return;
@@ -214,6 +217,7 @@ class Pipe : public Command, private client::Events {
   }
 
   ClusterOptions cluster_;
+  std::uint32_t to_group_ = 0;
   std::uint64_t inflight_bytes_max_ = 64u << 20;
   std::uint32_t inflight_max_ = 100'000;
   client::Client* client_ = nullptr;

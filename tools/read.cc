@@ -58,7 +58,8 @@ class Read : public Command, private client::Events {
     options.choice(
         "format", format_, {"raw", "json"},
         "raw: the bytes of each entry and a newline. json: one object on each line, with "
-        "index, term and data (data_base64 if the data is not UTF-8)");
+        "index, term and data (data_base64 if the data is not UTF-8), which 'sluice append "
+        "--format json' takes");
     options.number("node", node_, {0, 0xFFFF'FFFF}, "read only from this node; 0: from any node");
     options.choice(
         "level", level_, {"committed", "linearizable"},

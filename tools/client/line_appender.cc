@@ -42,9 +42,10 @@ bool LineAppender::has_room() const {
   return outstanding_ + waiting_.size() < options_.lines_max && bytes_ < options_.bytes_max;
 }
 
-void LineAppender::add(std::uint64_t line, std::string_view text) {
+void LineAppender::add(std::uint64_t line, std::string_view text, std::uint32_t records,
+                       Codec codec) {
   bytes_ += text.size();
-  waiting_.push_back({line, std::string(text)});
+  waiting_.push_back({line, std::string(text), records, codec});
 }
 
 void LineAppender::refuse(std::uint64_t line, Errc code) {
@@ -79,7 +80,12 @@ void LineAppender::submit(client::Client& client) {
     client::Condition condition = options_.condition;
     if (is_conditional() && any_sent_) condition = {client::Condition::Kind::kLastIsMine, {}, {}};
     any_sent_ = true;
-    producer_.append(client, tag, as_bytes(slots_[tag].text), condition);
+    if (const Line& line = slots_[tag]; line.records == 0) {
+      producer_.append(client, tag, as_bytes(line.text), condition);
+    } else {
+      producer_.append_atomic(client, tag, as_bytes(line.text), line.records, line.codec,
+                              condition);
+    }
   }
 }
 
@@ -91,7 +97,7 @@ void LineAppender::on_append(std::uint64_t tag, const client::AppendOutcome& out
   producer_.take(outcome);
   if (outcome.status == client::Status::kOk) {
     ++acknowledged_;
-    last_index_ = std::max(last_index_, outcome.index);
+    last_index_ = std::max(last_index_, outcome.index + (std::max(line.records, 1u) - 1));
     bytes_ -= line.text.size();
     return;
   }

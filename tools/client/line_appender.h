@@ -44,8 +44,8 @@ class LineAppender {
 
   /// Returns true if another line can be added now.
   [[nodiscard]] bool has_room() const;
-  /// Precondition: has_room().
-  void add(std::uint64_t line, std::string_view text);
+  /// Precondition: has_room(). With `records`, the text is the payload of an atomic batch.
+  void add(std::uint64_t line, std::string_view text, std::uint32_t records = 0, Codec codec = {});
   /// Reports a line that cannot be appended. Under a condition no line behind it is appended.
   void refuse(std::uint64_t line, Errc code);
   /// Hands what may go to the client. Call once per loop.
@@ -67,6 +67,8 @@ class LineAppender {
   struct Line {
     std::uint64_t number = 0;
     std::string text;
+    std::uint32_t records = 0;
+    Codec codec{};
   };
   static constexpr std::uint64_t kBeginTag = ~std::uint64_t{0};
 

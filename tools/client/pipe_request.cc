@@ -123,6 +123,17 @@ PipeAppend parse_append(const Fields& fields, const Json& object, std::uint32_t 
   return append;
 }
 
+/// An entry as entry_json() prints it. Its new log gives it another index and term.
+PipeAppend parse_entry(const Fields& fields) {
+  fields.only({"index", "term", "data", "data_base64", "records", "codec"});
+  PipeAppend entry;
+  entry.records = fields.number32("records", 0, 1, kAtomicEntriesMax);
+  entry.codec = codec_of(fields);
+  entry.data = data_of(fields);
+  if (entry.records == 0 && fields.has("codec")) throw UsageError("\"codec\" needs \"records\"");
+  return entry;
+}
+
 PipeEpoch parse_epoch(const Fields& fields, std::uint32_t timeout_ms) {
   fields.only({"id", "op", "group", "producer", "epoch", "first", "fence", "timeout_ms"});
   if (!fields.has("producer") || !fields.has("epoch"))
@@ -193,7 +204,8 @@ PipeStatus parse_status(const Fields& fields, std::uint32_t timeout_ms) {
 }  // namespace
 
 std::expected<PipeRequest, PipeMistake> parse_pipe_request(std::string_view line,
-                                                           std::uint32_t timeout_ms_default) {
+                                                           std::uint32_t timeout_ms_default,
+                                                           GroupId entries_to) {
   PipeRequest request;
   request.id = raw_id_of(line);
   const Json object = Json::parse(line, nullptr, /*allow_exceptions=*/false);
@@ -205,6 +217,14 @@ std::expected<PipeRequest, PipeMistake> parse_pipe_request(std::string_view line
   }
   try {
     const Fields fields(object);
+    if (!fields.has("op") && fields.has("index")) {
+      PipeAppend entry = parse_entry(fields);
+      if (entry.records != 0)
+        throw UsageError("an atomic batch needs an epoch: use 'sluice append --format json'");
+      entry.options = {.group = entries_to, .timeout_ms = timeout_ms_default};
+      request.what = std::move(entry);
+      return request;
+    }
     const std::string& op = fields.text("op");
     if (op == "append") {
       request.what = parse_append(fields, object, timeout_ms_default);
@@ -226,6 +246,16 @@ std::expected<PipeRequest, PipeMistake> parse_pipe_request(std::string_view line
     return std::unexpected(PipeMistake{std::move(request.id), mistake.what()});
   }
   return request;
+}
+
+std::expected<PipeAppend, std::string> parse_entry_line(std::string_view line) {
+  const Json object = Json::parse(line, nullptr, /*allow_exceptions=*/false);
+  if (!object.is_object()) return std::unexpected("the line is not a JSON object");
+  try {
+    return parse_entry(Fields(object));
+  } catch (const UsageError& mistake) {
+    return std::unexpected(mistake.what());
+  }
 }
 
 }  // namespace sluice::tools

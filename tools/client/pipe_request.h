@@ -52,6 +52,10 @@ struct PipeMistake {
 /// Strict: an unknown field, a wrong type or a number out of range is a mistake, so that a typing
 /// error never changes what a request means.
 [[nodiscard]] std::expected<PipeRequest, PipeMistake> parse_pipe_request(
-    std::string_view line, std::uint32_t timeout_ms_default);
+    std::string_view line, std::uint32_t timeout_ms_default, GroupId entries_to = {});
+
+/// Reads a line of `sluice read --format json`. parse_pipe_request() takes such a line as an append
+/// to the group `entries_to`.
+[[nodiscard]] std::expected<PipeAppend, std::string> parse_entry_line(std::string_view line);
 
 }  // namespace sluice::tools
