@@ -24,6 +24,11 @@ add_library(sluice_tools STATIC
   bench/measure.cc bench/nodes.cc bench/report.cc bench/run.cc bench/segment_watch.cc
   bench/settings.cc bench/verify.cc bench/warm_up.cc
   doctor.cc doctor/cgroup.cc doctor/directory_facts.cc doctor/disk_findings.cc doctor/facts.cc doctor/findings.cc
+  backup/copier.cc backup/copy_place.cc backup/file.cc backup/format.cc backup/log_restorer.cc
+  backup/new_node.cc backup/plan.cc backup/remote.cc backup/store.cc backup/stream.cc backup/taker.cc
+  backup/snapshots.cc backup.cc copy.cc restore.cc
+  monitor/cluster_watch.cc monitor/http_server.cc monitor/node_monitor.cc monitor/overview.cc
+  monitor/page_feed.cc monitor/process_metrics.cc
   tune/disk_facts.cc tune/disk_probe.cc tune/disk_report.cc tune/report.cc tune/result.cc
   tune/run.cc tune/search.cc
   append.cc bench.cc group.cc health.cc inspect.cc join.cc leader.cc member.cc more_groups.cc pipe.cc read.cc recover.cc
@@ -41,6 +46,16 @@ add_dependencies(sluice_tools sluice_commit)
 target_link_libraries(sluice_tools
   PUBLIC sluice_options sluice_engine sluice_client fmt::fmt nlohmann_json::nlohmann_json
   PRIVATE CLI11::CLI11 tomlplusplus::tomlplusplus spdlog::spdlog)
+
+# The status page is part of the program. So is libevent where it has archives: most commands never use it.
+set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS monitor/page.html)
+file(READ monitor/page.html page)
+file(CONFIGURE OUTPUT ${PROJECT_BINARY_DIR}/generated/tools/monitor/page_generated.h
+     CONTENT "inline constexpr const char* kStatusPage = R\"page(@page@)page\";\n" @ONLY)
+foreach(part extra core)
+  find_library(SLUICE_EVENT_${part} NAMES libevent_${part}.a event_${part} REQUIRED)
+  target_link_libraries(sluice_tools PRIVATE ${SLUICE_EVENT_${part}})
+endforeach()
 
 add_executable(sluice sluice.cc)
 target_compile_definitions(sluice PRIVATE SLUICE_VERSION="${PROJECT_VERSION}")

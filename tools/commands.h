@@ -23,5 +23,8 @@ namespace sluice::tools {
 [[nodiscard]] std::unique_ptr<Command> make_upgrade_command();
 [[nodiscard]] std::unique_ptr<Command> make_recover_command();
 [[nodiscard]] std::unique_ptr<Command> make_inspect_command();
+[[nodiscard]] std::unique_ptr<Command> make_backup_command();
+[[nodiscard]] std::unique_ptr<Command> make_restore_command();
+[[nodiscard]] std::unique_ptr<Command> make_copy_command();
 
 }  // namespace sluice::tools

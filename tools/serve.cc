@@ -26,6 +26,7 @@
 #include "tools/cli/version.h"
 #include "tools/commands.h"
 #include "tools/join.h"
+#include "tools/monitor/node_monitor.h"
 #include "tools/more_groups.h"
 #include "tools/node/descriptors.h"
 #include "tools/node/directory.h"
@@ -69,6 +70,9 @@ class Serve : public Command {
   void declare(OptionSet& options) override {
     node_.declare(options);
     log_.declare(options);
+    options.text("metrics", metrics_, "HOST:PORT",
+                 "address of an HTTP port without a login: a status page, /metrics for Prometheus, "
+                 "/livez and /readyz (default: no such port)");
     options.number("die-with-parent", parent_, {}, "");
     options.hide("die-with-parent");
   }
@@ -154,11 +158,14 @@ class Serve : public Command {
     StopSignal stop(on_stop, has_terminal() ? Hangup::kStops : Hangup::kIgnored);
     notify_service_manager("STATUS=reads its log");
     config.start_stopped = [&stop] { return stop.stopped(); };
+    std::optional<NodeMonitor> monitor;
+    if (!metrics_.empty()) monitor.emplace(metrics_, config);
     std::expected<std::unique_ptr<Engine>, std::string> started = Engine::start(config);
     if (!started && stop.stopped()) return;
     if (!started) throw Failure(started.error());
     engine = std::move(*started);
     running = engine.get();
+    if (monitor) monitor->watch(*engine);
     if (stop.stopped()) engine->request_stop();
     announce(config, *engine, notices);
     notify_service_manager(fmt::format("READY=1\nSTATUS=node {} listens on port {}",
@@ -195,6 +202,7 @@ class Serve : public Command {
 
   NodeOptions node_;
   LogOptions log_;
+  std::string metrics_;
   std::uint32_t parent_ = 0;
 };
 

@@ -18,6 +18,7 @@
 #include "tools/client/members.h"
 #include "tools/client/participation.h"
 #include "tools/commands.h"
+#include "tools/monitor/cluster_watch.h"
 
 namespace sluice::tools {
 namespace {
@@ -37,9 +38,19 @@ class StatusCommand : public Command {
     options.flag(
         "space", space_,
         "also show what uses the disk space of each node (default: only if a disk is full)");
+    options.flag("watch", watch_,
+                 "show nodes, leaders, rates, latencies, lag and disks until a signal stops it; "
+                 "with --json as one object on each line");
+    options.number("interval-ms", interval_ms_, {100, 3'600'000},
+                   "time between two views of --watch, in milliseconds");
   }
 
-  int run(const OptionSet&) override {
+  int run(const OptionSet& options) override {
+    if (watch_) {
+      if (!options.given("timeout-ms")) cluster_.timeout_ms = 1000;
+      watch_cluster(cluster_, interval_ms_, json_);
+      return kExitOk;
+    }
     const AllNodes all = ask_all_nodes(cluster_);
     const std::vector<client::NodeStatus>& nodes = all.nodes;
     if (json_) {
@@ -120,6 +131,8 @@ class StatusCommand : public Command {
   ClusterOptions cluster_;
   bool json_ = false;
   bool space_ = false;
+  bool watch_ = false;
+  std::uint32_t interval_ms_ = 1000;
 };
 
 }  // namespace

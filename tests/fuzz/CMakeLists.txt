@@ -17,6 +17,7 @@ set(decoders
   engine/group/remembered.cc engine/storage/identity.cc engine/storage/identity_version_3.cc
   engine/storage/manifest_file.cc
   engine/storage/members_file.cc engine/storage/small_file.cc engine/storage/file_replacer.cc
+  engine/storage/restore_mark.cc tools/backup/format.cc
   tools/cli/config_file.cc tools/cli/files.cc tools/cli/text.cc
   tools/client/pipe_id.cc tools/client/pipe_request.cc
   tools/postgres/history.cc tools/postgres/record.cc tools/postgres/wal_position.cc

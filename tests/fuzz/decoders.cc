@@ -22,6 +22,7 @@
 #include "engine/storage/identity_generated.h"
 #include "engine/storage/identity_version_3.h"
 #include "engine/storage/members_file.h"
+#include "engine/storage/restore_mark.h"
 #include "segments/chunk_builder.h"
 #include "segments/chunk_check.h"
 #include "segments/manifest.h"
@@ -33,8 +34,10 @@
 #include "tests/segments/samples.h"
 #include "tests/wire/messages_samples.h"
 #include "tests/wire/version_3_samples.h"
+#include "tools/backup/format.h"
 #include "tools/cli/config_file.h"
 #include "tools/cli/errors.h"
+#include "tools/cli/text.h"
 #include "tools/client/pipe_request.h"
 #include "tools/postgres/history.h"
 #include "tools/postgres/record.h"
@@ -208,6 +211,17 @@ void configuration(std::span<const std::byte> bytes) {
   const auto decoded = group::decode_configuration(bytes);
   if (decoded) SLUICE_CHECK(group::decode_configuration(group::encode(*decoded)) == *decoded);
 }
+
+void backup_manifest(std::span<const std::byte> bytes) {
+  (void)tools::backup::decode_manifest(tools::as_text(bytes));
+}
+
+void backup_record(std::span<const std::byte> bytes) {
+  const auto record = tools::backup::decode_record(bytes);
+  if (record) SLUICE_CHECK(std::ranges::equal(tools::backup::encode_record(*record), bytes));
+}
+
+void restore_mark(std::span<const std::byte> bytes) { (void)storage::decode_restore_mark(bytes); }
 
 void members_file(std::span<const std::byte> bytes) { (void)storage::decode_members(bytes); }
 
@@ -429,6 +443,24 @@ raft::Configuration sample_configuration() {
 
 std::vector<Bytes> configuration_seeds() { return {copy(group::encode(sample_configuration()))}; }
 
+std::vector<Bytes> backup_manifest_seeds() {
+  const tools::backup::Manifest manifest{"demo", 1, {GroupId(3)}, {{64, 2}}, {{GroupId(3), {}}}};
+  return {copy(tools::as_bytes(tools::backup::encode_manifest(manifest)))};
+}
+
+std::vector<Bytes> backup_record_seeds() {
+  std::vector<Bytes> seeds;
+  for (const Bytes& batch : batch_seeds()) {
+    seeds.push_back(
+        copy(tools::backup::encode_record({.kind = tools::backup::Record::Kind::kBatches,
+                                           .group = BatchView::trusted(batch).group(),
+                                           .bytes = batch})));
+  }
+  return seeds;
+}
+
+std::vector<Bytes> restore_mark_seeds() { return {copy(storage::encode_restore_mark({1, 16}))}; }
+
 std::vector<Bytes> members_file_seeds() {
   const Bytes catalogue = catalogue_seeds().front();
   const storage::Members header(0x4D554C53, 1, 0, 0, 0,
@@ -517,6 +549,8 @@ struct Decoder {
 };
 
 constexpr std::array kDecoders = {
+    Decoder{"backup_manifest", backup_manifest, backup_manifest_seeds},
+    Decoder{"backup_record", backup_record, backup_record_seeds},
     Decoder{"batch", batch, batch_seeds},
     Decoder{"catalogue", catalogue, catalogue_seeds},
     Decoder{"certificate_name", certificate_name, certificate_name_seeds},
@@ -533,6 +567,7 @@ constexpr std::array kDecoders = {
     Decoder{"postgres_record", postgres_record, postgres_record_seeds},
     Decoder{"postgres_wal", postgres_wal, postgres_wal_seeds},
     Decoder{"remembered", remembered, remembered_seeds},
+    Decoder{"restore_mark", restore_mark, restore_mark_seeds},
     Decoder{"segment_header", segment_header, segment_header_seeds},
     Decoder{"snapshot_header", snapshot_header, snapshot_header_seeds},
     Decoder{"state_records", state_records, state_records_seeds},

@@ -76,6 +76,8 @@ TOOLS = {
     "tools/node": ["tools/cli/", "engine/", "segments/", "wire/"],
     "tools/bench": ["tools/cli/", "tools/client/", "tools/node/", "engine/", "wire/"],
     "tools/doctor": ["tools/cli/", "tools/node/", "tools/tune/disk_facts.h", "engine/", "wire/"],
+    "tools/monitor": ["tools/cli/", "tools/client/", "engine/", "wire/"],
+    "tools/backup": ["tools/cli/", "tools/client/", "engine/", "segments/", "wire/"],
     "tools/postgres": ["tools/cli/", "tools/client/", "engine/client/", "engine/io/", "wire/"],
     "tools/tune": ["tools/cli/", "tools/client/", "tools/node/", "tools/bench/", "engine/", "wire/"],
 }

@@ -13,6 +13,7 @@ function(process_test name test)
                   SLUICE_TEST_DIR=${CMAKE_CURRENT_BINARY_DIR}/data)
   if(TARGET sluice)
     list(APPEND environment SLUICE_BIN=$<TARGET_FILE:sluice>
+                            SLUICE_LEDGER=$<$<TARGET_EXISTS:replica_ledger>:$<TARGET_FILE:replica_ledger>>
                             SLUICE_SLOW_APPENDS=$<TARGET_FILE:sluice_slow_appends>)
   endif()
   add_test(NAME process.${name} COMMAND Python3::Interpreter -m unittest -v ${test}

@@ -98,6 +98,14 @@ std::string size_text(std::uint64_t bytes) {
   return std::to_string(bytes);
 }
 
+std::string rounded_size(std::uint64_t bytes) {
+  if (bytes < 1024) return fmt::format("{} B", bytes);
+  double value = static_cast<double>(bytes) / 1024;
+  std::size_t unit = 0;
+  for (; value >= 1024; ++unit) value /= 1024;
+  return fmt::format("{:.1f} {}iB", value, "KMGTPE"[unit]);
+}
+
 std::string with_commas(double number) {
   const std::string digits = fmt::format("{:.0f}", number);
   std::string text;

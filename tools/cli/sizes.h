@@ -28,6 +28,9 @@ namespace sluice::tools {
 /// The shortest exact way to write a size: "64KiB", "1MiB", "1000".
 [[nodiscard]] std::string size_text(std::uint64_t bytes);
 
+/// A size for people: "512 B", "1.5 GiB".
+[[nodiscard]] std::string rounded_size(std::uint64_t bytes);
+
 /// "1,234,567".
 [[nodiscard]] std::string with_commas(double number);
 

@@ -106,6 +106,9 @@ class ClientLoop : private client::Events {
   void on_access(std::uint64_t tag, const client::AccessOutcome& outcome) override {
     if (!closing_) events_.on_access(tag, outcome);
   }
+  void on_snapshot(std::uint64_t tag, const client::SnapshotPiece& piece) override {
+    if (!closing_) events_.on_snapshot(tag, piece);
+  }
   void on_transfer(std::uint64_t tag, const client::TransferOutcome& outcome) override {
     if (!closing_) events_.on_transfer(tag, outcome);
   }

@@ -1,0 +1,183 @@
+"""`sluice backup` and `sluice restore`."""
+
+import datetime
+import json
+import os
+import shutil
+import time
+import unittest
+from pathlib import Path
+
+from harness.copies import CopiesCase, at, to, wire
+from harness.env import wait_until
+
+
+def now() -> str:
+    return datetime.datetime.now(datetime.timezone.utc).isoformat()
+
+
+class BackupTest(CopiesCase):
+    def test_the_commands_of_the_page(self) -> None:
+        source = self.cluster(1, name="orders", groups=3)
+        standby = self.cluster(1, name="standby")
+        new = self.cluster(1, name="orders-2", start=False, shards=2)
+        self.fill(source, 1)
+        places = {"$N": source.addresses()[0], "$STANDBY": standby.addresses()[0],
+                  "/srv/sluice": new.nodes[1].directory + " --segment-bytes 8MiB"}
+        for title in ("Entries in a file", "Take a backup", "Restore", "Copy into another cluster"):
+            self.run_section(title, places)
+        self.assert_same(self.entries(new.start(), 1), self.entries(source, 1))
+        self.assert_copied(source, standby, range(3))
+        self.assert_same(*([(entry.flags, entry.data) for entry in self.entries(source, group) if entry.kind == 1]
+                           for group in (1, 2)))
+
+    def test_other_nodes_and_threads_keep_all_but_the_members(self) -> None:
+        source = self.cluster(1, groups=3)
+        self.fill(source, 1)
+        self.sluice("group", "set", 1, "--retain-age", "30d", *at(source), check=0)
+        self.trim(source, 1, self.lines(source, 1, "behind a trim that no backup saw"))
+        for group in (0, 2):
+            self.fill(source, group)
+        self.sluice("group", "create", "--count", 2, *at(source), check=0)
+        self.lines(source, 3, "deleted")
+        self.backup(source)
+        self.sluice("group", "delete", 3, *at(source), check=0)
+        self.trim(source, 2, self.lines(source, 2, "behind a trim in the backup"))
+        self.lines(source, 4, "behind a gap in the numbers")
+        self.assertIn("added 2 entries", self.backup(source))
+        self.assertIn("added 0 entries", self.backup(source))
+
+        new = self.restored(size=3, shards=2)
+        for group in (0, 1, 2):
+            self.assert_knows_producers(new, group)
+        self.assertIn(b"30d", self.sluice("group", "list", *at(new), check=0).stdout)
+        self.assertEqual(new.control.append("x", group=3)["code"], "unknown_group")
+        new.nodes[1].kill()
+        new.nodes[1].start()
+        new.join().options["shards"] = 2
+        for group in (0, 1, 2, 4):
+            self.assert_same(self.entries(new, group), self.entries(source, group))
+        self.lines(new, 4, "it serves")
+        standby = self.cluster(1, name="standby")
+        self.sluice("copy", *at(source), *to(standby), "--all", check=0)
+        self.assert_copied(source, standby, (0, 1, 2, 4))
+        self.assertEqual(standby.control.append("x", group=3)["code"], "unknown_group")
+
+    def test_a_time_or_an_index_undoes_trims_and_deletions(self) -> None:
+        source = self.cluster(1, groups=3)
+        ends = [self.lines(source, group, "a", "b", "c", "d") for group in range(3)]
+        before = now()
+        self.lines(source, 1, "mistake")
+        self.backup(source)
+        self.lines(source, 0, "in no backup")
+        in_gap = now()
+        self.trim(source, 0, self.lines(source, 0, "kept"))
+        self.sluice("group", "delete", 2, *at(source), check=0)
+        self.assertIn("trimmed before a backup had them", self.backup(source))
+        new = self.restored("--to-time", before)
+        self.assertEqual([self.data(new, group) for group in range(3)], [list("abcd")] * 3)
+        new = self.restored("--to-index", f"1=0,2={ends[2] - 1}")
+        self.assertEqual([self.data(new, group) for group in range(3)], [["kept"], [], list("abc")])
+        for words, *goal in [("were trimmed", "--to-time", in_gap), ("ends at", "--to-time", "2400-01-01"),
+                             ("were trimmed", "--to-index", f"0={ends[0] + 1}"),
+                             ("ends at index", "--to-index", "1=999"), ("no group 9", "--to-index", "9=1")]:
+            self.refused(words, "restore", self.store, "--check", *goal)
+
+    def test_a_throttled_run_is_killed_and_the_next_one_goes_on(self) -> None:
+        source = self.cluster(1, batch_bytes_max=4096)
+        self.lines(source, 0, "first")
+        self.backup(source)
+        self.lines(source, 0, *["x" * 1024] * 2048)
+        began = time.monotonic()
+        run = self.spawn("backup", self.store, *at(source), "--bytes-per-s=64KiB", "--part-bytes=16KiB")
+        wait_until((self.store / "00000005.part").exists, "48 KiB are written")
+        self.assertGreater(time.monotonic() - began, 0.6)
+        self.refused("another backup", "backup", self.store, *at(source))
+        run.kill()
+        run.wait()
+        self.assertEqual(self.data(self.restored(), 0), ["first"])
+        self.assertLess(int(self.backup(source).split()[1]), 2048)
+        self.assert_same(self.entries(self.restored(), 0), self.entries(source, 0))
+
+    def test_large_batches_of_one_group_fill_several_segments(self) -> None:
+        large = {"batch_bytes_max": "2MiB", "segment_bytes": "9MiB"}
+        source = self.cluster(1, groups=3, **large)
+        self.sluice("append", *at(source), "--group=2", "--batch-bytes-max=2MiB", "--timeout-ms=30000",
+                    stdin=(b"x" * 1_500_000 + b"\n") * 14, check=0)
+        self.backup(source, "--only=2")
+        self.refused("has groups 2", "backup", self.store, *at(source), "--only=1", status=2)
+        self.assert_same(self.entries(self.restored(**large), 2), self.entries(source, 2))
+
+    def test_more_numbers_than_a_thread_has_groups(self) -> None:
+        source = self.cluster(1)
+        self.backup(source)
+        # As if the cluster had created and deleted so many.
+        manifest = json.loads((self.store / "manifest").read_text().splitlines()[0])
+        line = json.dumps({**manifest, "numbers": 70_000}) + "\n"
+        (self.store / "manifest").write_text(f"{line}{wire.checksum(line.encode()):016x}\n")
+        old = self.restored()
+        self.lines(old, 0, "it serves")
+        self.assertEqual(old.nodes[1].stop(), 0)
+        self.sluice("group", "create", *at(old.start()), check=0)
+        self.lines(old, 70_000, "far")
+        shutil.rmtree(self.store)
+        self.assertIn("has 2 groups", self.backup(old))
+        self.assertEqual(self.data(self.restored(name="again", shards=3), 70_000), ["far"])
+
+    @unittest.skipUnless(os.environ.get("SLUICE_LEDGER"), "needs the program of tests/replica/ledger.cc")
+    def test_a_state_machine_goes_on_from_its_snapshot(self) -> None:
+        source, new = (self.cluster(1, name=name, start=False, ballast_bytes=600_000, snapshot_every=16_384)
+                       for name in ("demo", "new"))
+        old, node = source.nodes[1], new.nodes[1]
+        old.binary = node.binary = os.environ["SLUICE_LEDGER"]
+
+        def journal(directory: str, kind: str) -> dict[int, str]:
+            """{number of commands: their hash}"""
+            lines = Path(directory + ".journal").read_text().split("\n")[:-1]
+            return {int(line.split()[1]): line.split()[2] for line in lines if line.startswith(kind + " ")}
+        source.start()
+        for _ in range(2):
+            last = source.group_status()[source.wait_for_leader()]["last_index"]
+            wait_until(lambda: source.group_status()[1]["first_index"] > last + 10, "a trim", 60, 0.1)
+            acknowledged = max(journal(old.directory, "reply"))
+            self.backup(source)
+        self.restore_node(node)
+        new.start()
+        self.assertGreater(min(wait_until(lambda: journal(node.directory, "reply"), "it serves", 60)), acknowledged)
+        (count, state), = journal(node.directory, "restored").items()
+        self.assertEqual(state, journal(old.directory, "reply")[count])
+
+    def test_damage_and_other_clusters_are_refused(self) -> None:
+        source, namesake = self.cluster(1), self.cluster(1)
+        self.lines(source, 0, "entry")
+        self.backup(source)
+        for _ in ("shorter", "as long", "longer"):
+            self.refused("does not continue", "backup", self.store, *at(namesake))
+            self.lines(namesake, 0, "entry")
+        self.refused("neither empty nor a backup", "backup", source.directory, *at(source))
+        into = ("restore", self.store, "--data-dir", source.nodes[1].directory, "--cluster-id")
+        self.refused("another name", *into, source.name, status=2)
+        self.refused("is not empty", *into, "new")
+        for file in (self.store / "manifest", self.store / "00000001.part"):
+            good = file.read_bytes()
+            flips = [good[:i] + bytes([good[i] ^ 1]) + good[i + 1:] for i in self.random.sample(range(len(good)), 8)]
+            for bad in (*flips, good[:-1], b""):
+                file.write_bytes(bad)
+                self.refused(f"{file} is damaged", "restore", self.store, "--check")
+            file.write_bytes(good)
+
+    def test_nodes_with_different_logs_found_no_cluster(self) -> None:
+        source = self.cluster(1)
+        last = self.lines(source, 0, "a", "b")
+        self.backup(source)
+        new = self.cluster(3, name="new", start=False)
+        for number, node in new.nodes.items():
+            self.restore_node(node, f"--to-index=0={last - (number == 3)}")
+        new.start()
+        wait_until(lambda: "with the same digest" in new.nodes[1].log(), "node 1 says why it waits")
+        self.assertIsNone(new.leader())
+        for node in new.nodes.values():
+            node.kill()
+            shutil.rmtree(node.directory)
+            self.restore_node(node)
+        self.assertEqual(self.data(new.start(), 0), ["a", "b"])

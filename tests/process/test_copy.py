@@ -1,0 +1,80 @@
+"""`sluice copy`, and the output of `read` as input."""
+
+import datetime
+
+from harness.copies import CopiesCase, at, to
+from harness.env import free_port, seconds, wait_until
+from harness.metrics import scrape
+
+
+class CopyTest(CopiesCase):
+    def setUp(self) -> None:
+        super().setUp()
+        self.source, self.target = self.cluster(1, groups=2), self.cluster(1, name="standby")
+        self.copy = ("copy", *at(self.source), *to(self.target))
+
+    def test_it_goes_on_behind_each_kind_of_batch(self) -> None:
+        self.fill(self.source, 0)
+        for request in [{"data": "twin"}, {"data": "twin"}, {"op": "epoch", "producer": 9, "epoch": 1}, {"data": "z"}]:
+            self.sluice(*self.copy, check=0)
+            self.assertTrue(self.source.control.ask({"op": "append", **request})["ok"])
+        self.assertIn(b"copied 1, lag 0 entries", self.sluice(*self.copy, check=0).stdout)
+        self.assert_copied(self.source, self.target, [0])
+        self.assert_knows_producers(self.target, 0)
+
+    def test_since_ignores_the_newer_entries_of_the_target_itself(self) -> None:
+        self.lines(self.source, 0, "old")
+        between = datetime.datetime.now(datetime.timezone.utc).isoformat()
+        self.lines(self.source, 0, "new")
+        for days in range(1, 8):
+            self.sluice("group", "set", 0, f"--retain-age={days}d", *at(self.target), check=0)
+        self.sluice(*self.copy, check=0)
+        self.assertEqual(self.sluice("read", *at(self.target), "--since", between, check=0).stdout, b"new\n")
+
+    def test_gaps_and_other_writers_stop_it(self) -> None:
+        copy = (*self.copy, "--group=1", "--to-group=0")
+        self.trim(self.source, 1, self.lines(self.source, 1, "before its time") + 1)
+        for line in "ab":  # the source is trimmed just behind the copy
+            last = self.lines(self.source, 1, line)
+            self.sluice(*copy, check=0)
+            self.trim(self.source, 1, last + 1)
+        last = self.lines(self.source, 1, "lost")
+        self.trim(self.source, 1, last + 1)
+        self.lines(self.source, 1, "c")
+        self.refused(f"--from {last + 1}", *copy)
+        for _ in range(2):
+            self.sluice(*copy, "--from", last + 1, check=0)
+        self.lines(self.target, 0, "stranger")
+        self.refused("somebody else appends", *copy)
+        self.refused("before --from", *copy, "--from=999")
+        self.refused("--to, group 1", *self.copy, "--group=1")
+        self.refused("into itself", "copy", *at(self.source), *to(self.source), status=2)
+        self.assertEqual(self.data(self.target, 0), ["a", "b", "c", "stranger"])
+
+    def test_two_followers_wait_for_the_target_and_double_nothing(self) -> None:
+        port = f"127.0.0.1:{free_port()}"
+        follow = (*self.copy, "--follow", "--timeout-ms=500")
+        followers = [self.spawn(*follow, "--metrics", port)]
+        load = self.load(self.source, "without-producer", rate=300)
+        wait_until(lambda: scrape(port).get("copy_entries_total"), "it copies")
+        followers.append(self.spawn(*follow, "--all"))
+        self.target.nodes[1].kill()
+        wait_until(lambda: scrape(port)["copy_lag_entries"] > 20 and scrape(port)["copy_lag_seconds"] > 0.5, "it lags")
+        self.target.nodes[1].start()
+        load.wait_for(300)
+        load.finish()
+        self.lines(self.source, 0, "last")
+        wait_until(lambda: self.data(self.target, 0)[-1] == "last", "all is copied", pause_s=0.2)
+        wait_until(lambda: scrape(port)["copy_lag_entries"] == 0, "it says so")
+        for follower in followers:
+            follower.terminate()
+            self.assertEqual(follower.wait(seconds(20)), 0)
+        self.assert_copied(self.source, self.target, [0])
+
+    def test_lines_of_read_go_into_pipe_and_a_wrong_one_stops_append(self) -> None:
+        done = self.sluice("append", *at(self.target), "--format=json", check=1,
+                           stdin=b'{"data":"a\\nb"}\n{"date":"c"}\n{"data":"d"}\n')
+        self.assertIn(b'stopped before line 2: "date"', done.stderr)
+        printed = self.sluice("read", *at(self.target), "--format=json", check=0).stdout
+        self.sluice("pipe", *at(self.source), "--to-group=1", stdin=printed, check=0)
+        self.assertEqual(self.data(self.source, 1), ["a\nb"])

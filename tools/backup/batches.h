@@ -1,0 +1,63 @@
+// Batches on their way from one log into another.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <span>
+#include <vector>
+
+#include "segments/record.h"
+#include "wire/batch.h"
+
+namespace sluice::tools::backup {
+
+using Bytes = std::vector<std::byte>;
+/// The end of a batch, which the next batch of its log names.
+using Point = segments::TrimPoint;
+
+[[nodiscard]] inline Point end_of(BatchView batch) {
+  return {batch.last_index(), batch.term(), batch.header_checksum()};
+}
+[[nodiscard]] inline bool follows(BatchView batch, const Point& before) {
+  return batch.first_index() == before.prev_index.next() && batch.term() >= before.prev_term &&
+         batch.previous_checksum() == before.prev_checksum;
+}
+[[nodiscard]] inline std::uint64_t time_of(BatchView batch) {
+  return batch.header().timestamp_ns();
+}
+[[nodiscard]] inline bool is_of_clients(BatchView batch) {
+  return batch.kind() == BatchKind::kData || batch.kind() == BatchKind::kEpoch;
+}
+
+/// Precondition: `bytes` are whole batches that were verified.
+[[nodiscard]] inline std::vector<BatchView> batches_in(std::span<const std::byte> bytes) {
+  std::vector<BatchView> all;
+  for (; !bytes.empty(); bytes = bytes.subspan(all.back().size_bytes()))
+    all.push_back(BatchView::trusted(bytes));
+  return all;
+}
+
+/// The place of a batch in another log.
+struct NewPlace {
+  ClusterId cluster;
+  GroupId group;
+  Term term;
+  Point behind;
+  Sequence first_sequence;
+  std::uint64_t time_ns = 0;
+};
+
+/// Appends the batch to `out`, sealed for its new place. The view is valid until `out` changes.
+inline BatchView reseal(BatchView batch, const NewPlace& place, Bytes& out) {
+  out.insert(out.end(), batch.bytes().begin(), batch.bytes().end());
+  const std::span<std::byte> bytes = std::span(out).last(batch.size_bytes());
+  auto& header = *reinterpret_cast<wire::BatchHeader*>(bytes.data());
+  header.mutate_cluster(place.cluster.value());
+  header.mutate_group(place.group.value());
+  header.mutate_first_sequence(place.first_sequence.value());
+  seal_batch(bytes, {place.term, place.behind.prev_index.next(), place.behind.prev_checksum,
+                     place.time_ns});
+  return BatchView::trusted(bytes);
+}
+
+}  // namespace sluice::tools::backup

@@ -1,0 +1,75 @@
+#include "tools/backup/copier.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+
+namespace sluice::tools::backup {
+
+std::uint64_t Copier::step(Index end) {
+  if (!sure_) find_place();
+  if (!sure_ || next_ > end) return 0;
+  const Remote::Piece piece = source_.cluster.read(source_.group, next_);
+  if (piece.batches.empty()) skip_trimmed(piece);
+  Bytes copies;
+  Point tip = tip_;
+  Index next = next_;
+  std::uint64_t entries = 0;
+  for (const BatchView batch : batches_in(piece.batches)) {
+    if (batch.first_index() != next)
+      throw Failure(fmt::format(
+          "index {} lies inside a batch of group {}: give --from {} or --from {}", next.value(),
+          source_.group.value(), batch.first_index().value(), batch.last_index().value() + 1));
+    if (copies.empty()) time_ns_ = time_of(batch);
+    next = batch.last_index().next();
+    if (!is_of_clients(batch)) continue;
+    tip = end_of(reseal(batch,
+                        {target_cluster_, target_.group, tip.prev_term, tip,
+                         sequence_of_copy(batch), time_of(batch)},
+                        copies));
+    if (batch.kind() == BatchKind::kData) entries += batch.entry_count();
+  }
+  if (!copies.empty()) {
+    sure_ = fresh_ = false;
+    if (!target_.cluster.append_copies(target_.group, copies)) return 0;
+    sure_ = true;
+  }
+  tip_ = tip;
+  next_ = next;
+  return entries;
+}
+
+void Copier::skip_trimmed(const Remote::Piece& trimmed) {
+  if (!fresh_ && last_trimmed_data(trimmed) >= next_)
+    throw Failure(
+        fmt::format("entries {1} to {2} of group {0} were trimmed before they were copied. To go "
+                    "on without them: --group {0} --from {3}",
+                    source_.group.value(), next_.value(), trimmed.first_index.value() - 1,
+                    trimmed.first_index.value()));
+  next_ = trimmed.first_index;
+}
+
+/// The last committed batch of a leader has its term. A request that is still under way may land
+/// later; then the next one is refused, and this is done again.
+void Copier::find_place() {
+  const client::LogEndOutcome end = target_.cluster.end(target_.group);
+  const Bytes last = target_.cluster.read(target_.group, end.commit_index, 1).batches;
+  if (last.empty()) return;
+  const bool begins = next_ == Index{};
+  const std::optional<Index> found = find_next_to_copy(source_, target_, end);
+  const bool known = begins ? from_ != Index{} : end.data_index <= tip_.prev_index;
+  if (!found && !known)
+    throw Failure(fmt::format(
+        "group {} of --to does not end with a copy from group {}: somebody else appends to it, or "
+        "the last copied entry was trimmed. Name the next entry with --group and --from",
+        target_.group.value(), source_.group.value()));
+  if (!begins && end.commit_index < tip_.prev_index)
+    throw Failure(fmt::format("group {} of --to has lost entries: start the copy again",
+                              target_.group.value()));
+  if (begins) fresh_ = found == Index{} && from_ == Index{};
+  next_ = std::max({found.value_or(next_), next_, from_, Index(1)});
+  tip_ = end_of(BatchView::trusted(last));
+  sure_ = true;
+}
+
+}  // namespace sluice::tools::backup

@@ -1,0 +1,163 @@
+#include "tools/backup/format.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <cstring>
+
+#include "tools/cli/json.h"
+#include "tools/cli/text.h"
+#include "wire/checksum.h"
+#include "wire/pieces.h"
+
+namespace sluice::tools::backup {
+namespace {
+
+constexpr std::uint32_t kRecordMagic = 0x4B554C53;  // "SLUK"
+constexpr std::size_t kRecordChecksumOffset = 8;
+constexpr std::uint32_t kContentBytesMax = 32u << 20;
+constexpr std::uint32_t kFormat = 1;
+
+struct RecordHeader {
+  std::uint32_t magic;
+  Record::Kind kind;
+  std::uint64_t checksum;  // of the whole record, with this field zero
+  std::uint32_t group, content_bytes;
+  std::uint64_t index, term, batch_checksum, number, size_bytes;
+};
+static_assert(sizeof(RecordHeader) == kRecordHeaderBytes);
+
+RecordHeader header_at(std::span<const std::byte> bytes) {
+  RecordHeader header{};
+  std::memcpy(&header, bytes.data(), sizeof header);
+  return header;
+}
+
+bool makes_sense(const Record& record) {
+  if (record.kind < Record::Kind::kStart || record.kind > Record::Kind::kEnd) return false;
+  if (record.point.prev_index == Index{} ? record.point != Point{}
+                                         : record.point.prev_term == Term{})
+    return false;
+  if (record.kind == Record::Kind::kPiece)
+    return record.bytes.size() == piece_bytes_at(record.size_bytes, record.number);
+  for (auto rest = record.bytes; record.kind == Record::Kind::kBatches && !rest.empty();) {
+    const auto batch = BatchView::parse_sealed(rest, rest.size());
+    if (!batch || batch->group() != record.group) return false;
+    rest = rest.subspan(batch->size_bytes());
+  }
+  return true;
+}
+
+std::string checksum_line(std::string_view text) {
+  return fmt::format("{:016x}\n", checksum(as_bytes(text)));
+}
+
+/// Throws Json::exception for every other type.
+std::uint64_t whole(const Json& value) { return value.get_ref<const Json::number_unsigned_t&>(); }
+GroupId group_in(const Json& value) { return GroupId(static_cast<std::uint32_t>(whole(value))); }
+
+}  // namespace
+
+Bytes encode_record(const Record& record) {
+  RecordHeader header{kRecordMagic,
+                      record.kind,
+                      0,
+                      record.group.value(),
+                      static_cast<std::uint32_t>(record.bytes.size()),
+                      record.point.prev_index.value(),
+                      record.point.prev_term.value(),
+                      record.point.prev_checksum,
+                      record.number,
+                      record.size_bytes};
+  header.checksum =
+      header_checksum(std::as_bytes(std::span(&header, 1)), kRecordChecksumOffset, record.bytes);
+  Bytes out(sizeof header + record.bytes.size());
+  std::memcpy(out.data(), &header, sizeof header);
+  std::ranges::copy(record.bytes, out.data() + sizeof header);
+  return out;
+}
+
+Result<std::size_t> record_size(std::span<const std::byte> header) {
+  if (header.size() < kRecordHeaderBytes) return fail(Errc::kTruncated);
+  const RecordHeader fields = header_at(header);
+  if (fields.magic != kRecordMagic) return fail(Errc::kBadMagic);
+  if (fields.content_bytes > kContentBytesMax) return fail(Errc::kTooLarge);
+  return kRecordHeaderBytes + fields.content_bytes;
+}
+
+Result<Record> decode_record(std::span<const std::byte> bytes) {
+  const auto size = record_size(bytes);
+  if (!size) return fail(size.error());
+  if (*size != bytes.size()) return fail(Errc::kBadSize);
+  const RecordHeader header = header_at(bytes);
+  const Record record{header.kind,
+                      GroupId(header.group),
+                      {Index(header.index), Term(header.term), header.batch_checksum},
+                      header.number,
+                      header.size_bytes,
+                      bytes.subspan(sizeof header)};
+  if (header.checksum !=
+      header_checksum(bytes.first(sizeof header), kRecordChecksumOffset, record.bytes))
+    return fail(Errc::kBadChecksum);
+  if (!makes_sense(record)) return fail(Errc::kBadContent);
+  return record;
+}
+
+std::uint64_t chained(std::uint64_t before, std::span<const std::byte> record) {
+  const std::uint64_t both[] = {before, header_at(record).checksum};
+  return content_checksum(both);
+}
+
+std::string encode_manifest(const Manifest& manifest) {
+  Json json = {{"format", kFormat},           {"cluster_base64", base64_encode(manifest.cluster)},
+               {"origin", manifest.origin},   {"time_ns", manifest.time_ns},
+               {"numbers", manifest.numbers}, {"whole_parts", manifest.whole_parts},
+               {"only", Json::array()},       {"parts", Json::array()},
+               {"logs", Json::array()}};
+  for (const GroupId group : manifest.only) json["only"].push_back(group.value());
+  for (const Manifest::Part& part : manifest.parts)
+    json["parts"].push_back({{"bytes", part.size_bytes}, {"checksum", part.checksum}});
+  for (const auto& [group, log] : manifest.logs) {
+    json["logs"].push_back({{"group", group.value()},
+                            {"first", log.first.value()},
+                            {"last", log.end.prev_index.value()},
+                            {"term", log.end.prev_term.value()},
+                            {"checksum", log.end.prev_checksum},
+                            {"time_ns", log.time_ns},
+                            {"snapshot_next", log.snapshot_next},
+                            {"start_has_state", log.start_has_state}});
+  }
+  const std::string line = json.dump() + "\n";
+  return line + checksum_line(line);
+}
+
+Result<Manifest> decode_manifest(std::string_view text) try {
+  const std::string_view line = text.substr(0, text.find('\n') + 1);
+  if (text.substr(line.size()) != checksum_line(line)) return fail(Errc::kBadChecksum);
+  const Json json = Json::parse(line);
+  if (whole(json.at("format")) != kFormat) return fail(Errc::kBadVersion);
+  Manifest manifest;
+  manifest.cluster = base64_decode(json.at("cluster_base64").get<std::string>()).value_or("");
+  manifest.origin = whole(json.at("origin"));
+  manifest.time_ns = whole(json.at("time_ns"));
+  manifest.numbers = group_in(json.at("numbers")).value();
+  manifest.whole_parts = whole(json.at("whole_parts"));
+  for (const Json& group : json.at("only")) manifest.only.push_back(group_in(group));
+  for (const Json& part : json.at("parts"))
+    manifest.parts.push_back({whole(part.at("bytes")), whole(part.at("checksum"))});
+  for (const Json& log : json.at("logs")) {
+    manifest.logs[group_in(log.at("group"))] = {
+        Index(whole(log.at("first"))),
+        {Index(whole(log.at("last"))), Term(whole(log.at("term"))), whole(log.at("checksum"))},
+        whole(log.at("time_ns")),
+        whole(log.at("snapshot_next")),
+        log.at("start_has_state").get<bool>()};
+  }
+  if (manifest.cluster.empty() || manifest.whole_parts > manifest.parts.size())
+    return fail(Errc::kBadContent);
+  return manifest;
+} catch (const Json::exception&) {
+  return fail(Errc::kBadContent);
+}
+
+}  // namespace sluice::tools::backup

@@ -1,0 +1,75 @@
+// The bytes of a backup: its manifest, and the records of its parts (README.md, "Files"). No IO.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <map>
+#include <span>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "tools/backup/batches.h"
+#include "wire/result.h"
+
+namespace sluice::tools::backup {
+
+struct Record {
+  enum class Kind : std::uint32_t {
+    kStart = 1,    // the log begins anew behind `point`; `bytes`: what it remembers
+    kBatches = 2,  // they continue the log
+    kPiece = 3,    // of the snapshot at `point`, which has `size_bytes`; `number`: its offset
+    kDeleted = 4,  // the group was gone at the time `number`
+    kEnd = 5,      // of a run, which has all entries up to the time `number`
+  };
+  Kind kind{};
+  GroupId group{};
+  Point point{};
+  std::uint64_t number = 0;
+  std::uint64_t size_bytes = 0;
+  std::span<const std::byte> bytes{};
+};
+inline constexpr std::size_t kRecordHeaderBytes = 64;
+
+[[nodiscard]] Bytes encode_record(const Record& record);
+/// The size of the whole record with this header. Errors: kTruncated, kBadMagic, kTooLarge.
+[[nodiscard]] Result<std::size_t> record_size(std::span<const std::byte> header);
+/// Verifies one record, and the batches in it. `bytes` is aligned to 8.
+[[nodiscard]] Result<Record> decode_record(std::span<const std::byte> bytes);
+/// Returns the checksum of a part after one more record.
+[[nodiscard]] std::uint64_t chained(std::uint64_t before, std::span<const std::byte> record);
+
+struct Manifest {
+  struct Part {
+    std::uint64_t size_bytes = 0, checksum = 0;
+    bool operator==(const Part&) const = default;
+  };
+  /// Where the next run goes on.
+  struct Log {
+    Index first{};  // since the last gap
+    Point end{};
+    std::uint64_t time_ns = 0;        // the latest of its batches
+    std::uint64_t snapshot_next = 0;  // the index behind its newest snapshot; 0: none
+    bool start_has_state = false;     // the entries before `first` were those of a state machine
+
+    [[nodiscard]] bool lacks_snapshot() const {
+      return start_has_state && snapshot_next < first.value();
+    }
+  };
+
+  std::string cluster;
+  std::uint64_t origin = 0;   // the random id of the cluster; 0: it has none
+  std::vector<GroupId> only;  // empty: all groups
+  std::vector<Part> parts;
+  std::map<GroupId, Log> logs;
+  // Of the last run that ended:
+  std::size_t whole_parts = 0;
+  std::uint64_t time_ns = 0;
+  std::uint32_t numbers = 0;  // of groups that were ever created
+};
+
+[[nodiscard]] std::string encode_manifest(const Manifest& manifest);
+/// Errors  kBadChecksum, kBadVersion, kBadContent.
+[[nodiscard]] Result<Manifest> decode_manifest(std::string_view text);
+
+}  // namespace sluice::tools::backup

@@ -1,0 +1,151 @@
+#include "tools/backup/log_restorer.h"
+
+#include <fcntl.h>
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <utility>
+
+#include "engine/group/groups.h"
+#include "tools/backup/file.h"
+#include "tools/cli/errors.h"
+#include "wire/check.h"
+#include "wire/checksum.h"
+
+namespace sluice::tools::backup {
+namespace {
+
+/// The first `count` entries of a batch, unsealed.
+BatchView first_entries(BatchView batch, std::uint64_t count, Bytes& buffer) {
+  buffer.resize(batch.size_bytes());
+  BatchBuilder builder(buffer, {.producer = batch.producer(), .epoch = batch.producer_epoch()});
+  for (auto entry = batch.begin(); builder.entry_count() < count; ++entry)
+    SLUICE_CHECK(builder.append(*entry));
+  return builder.finish();
+}
+
+BatchView no_op(Bytes& buffer) {
+  buffer.resize(BatchBuilder::size_for(0));
+  BatchBuilder builder(buffer, {.kind = BatchKind::kNoop});
+  SLUICE_CHECK(builder.append({}));
+  return builder.finish();
+}
+
+/// The plan has applied the trims. Other batches of their kind are rules of the group.
+bool matters_to_new_cluster(BatchView batch) {
+  return is_of_clients(batch) ||
+         (batch.kind() == BatchKind::kTrim && group::trim_target(batch) == Index{});
+}
+
+}  // namespace
+
+LogRestorer::LogRestorer(GroupId group, const LogPlan& plan, Stream& stream,
+                         const std::string& data_dir)
+    : group_(group),
+      plan_(plan),
+      stream_(stream),
+      data_dir_(data_dir),
+      producers_(group::snapshot_producers_max(group::snapshot_bytes_max(stream.options()) -
+                                               group::kMembersBytesMax)) {}
+
+void LogRestorer::take(std::uint64_t number, const Record& record) {
+  takes_pieces_ |= number == plan_.snapshot_record;
+  if (takes_pieces_) return take_piece(record);
+  if (number == plan_.start_record) return take_start(record);
+  if (number < plan_.start_record || record.kind != Record::Kind::kBatches) return;
+  for (const BatchView batch : batches_in(record.bytes)) {
+    if (batch.first_index() > plan_.last) return;
+    if (batch.last_index() < plan_.first) {
+      remember(batch);
+    } else {
+      write(batch);
+    }
+  }
+}
+
+void LogRestorer::take_start(const Record& record) {
+  const auto found = group::decode_remembered(record.bytes, producers_);
+  if (!found)
+    throw Failure(
+        fmt::format("the start of group {} needs a newer version of Sluice", group_.value()));
+  end_ = record.point;
+  members_.retention = found->members.retention;
+  members_.has_state = found->members.has_state || plan_.snapshot_record != 0;
+  data_end_ = found->data_end.value_or(group::DataEnd{end_.prev_index, end_.prev_term});
+}
+
+void LogRestorer::remember(BatchView batch) {
+  end_ = end_of(batch);
+  producers_.add(batch, batch.last_index());
+  if (batch.kind() == BatchKind::kData) data_end_ = {batch.last_index(), batch.term()};
+  if (batch.kind() != BatchKind::kTrim) return;
+  members_.retention = group::retention_of(batch).value_or(members_.retention);
+}
+
+void LogRestorer::begin() {
+  if (std::exchange(begun_, true) || end_.prev_index == Index{}) return;
+  stream_.begin_log(
+      group_, end_,
+      group::encode_remembered(members_, producers_, end_.prev_index.next(), data_end_,
+                               group::snapshot_bytes_max(stream_.options())));
+  producers_ = producers_.empty_copy();
+  if (end_.prev_index == plan_.snapshot_index) snapshot_.position = end_;
+}
+
+void LogRestorer::write(BatchView batch) {
+  begin();
+  Bytes other, sealed;
+  BatchView content = batch;
+  if (!matters_to_new_cluster(batch)) {
+    content = no_op(other);
+  } else if (batch.last_index() > plan_.last) {
+    content = first_entries(batch, plan_.last - end_.prev_index, other);
+  }
+  content = reseal(content,
+                   {stream_.options().cluster, group_, batch.term(), end_, batch.first_sequence(),
+                    time_of(batch)},
+                   sealed);
+  stream_.append(content);
+  end_ = end_of(content);
+  if (end_.prev_index == plan_.snapshot_index) snapshot_.position = end_;
+}
+
+Point LogRestorer::finish() {
+  if (end_.prev_index != plan_.last) throw Failure("the backup changed while it was restored");
+  begin();
+  if (end_.prev_term != Term{}) stream_.set_term(group_, end_.prev_term);
+  if (plan_.snapshot_record != 0) finish_snapshot();
+  return end_;
+}
+
+std::string LogRestorer::snapshot_path() const {
+  return data_dir_ + "/snapshots/" + segments::snapshot_name(group_, plan_.snapshot_index);
+}
+
+void LogRestorer::take_piece(const Record& record) {
+  if (record.number == 0) make_directory(data_dir_ + "/snapshots");
+  File(snapshot_path(), O_WRONLY | O_CREAT)
+      .write(record.bytes, segments::kSnapshotContentOffset + record.number);
+  if (!record.bytes.empty()) piece_checksums_.push_back(checksum(record.bytes));
+  snapshot_.size_bytes = record.size_bytes;
+  takes_pieces_ = piece_checksums_.size() < piece_count(record.size_bytes);
+}
+
+/// The header comes last: it names a batch of the new log by its checksum.
+void LogRestorer::finish_snapshot() {
+  if (takes_pieces_ || snapshot_.position.prev_index != plan_.snapshot_index)
+    throw Failure(fmt::format("the snapshot of group {} does not fit its log", group_.value()));
+  snapshot_.origin = std::max<std::uint64_t>(stream_.options().cluster.value(), 1);
+  snapshot_.group = group_;
+  snapshot_.content_checksum = content_checksum(piece_checksums_);
+  Bytes header(segments::kSnapshotContentOffset);
+  segments::write_snapshot_header(header, snapshot_);
+  const File file(snapshot_path(), O_WRONLY);
+  file.write(std::as_bytes(std::span(piece_checksums_)),
+             segments::snapshot_sums_offset(snapshot_.size_bytes));
+  file.write(header, 0);
+  file.sync();
+  File(data_dir_ + "/snapshots", O_RDONLY).sync();
+}
+
+}  // namespace sluice::tools::backup

@@ -1,0 +1,53 @@
+// Writes one group of a backup for a new cluster. Entries keep their indexes, terms, producers and
+// times. What the old cluster appended about its members and trims becomes no-ops.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "engine/group/remembered.h"
+#include "segments/snapshot_file.h"
+#include "tools/backup/plan.h"
+#include "tools/backup/stream.h"
+
+namespace sluice::tools::backup {
+
+class LogRestorer {
+ public:
+  /// `plan`, `stream` and `data_dir` outlive it.
+  LogRestorer(GroupId group, const LogPlan& plan, Stream& stream, const std::string& data_dir);
+
+  /// Takes each record of the group, in order.
+  void take(std::uint64_t number, const Record& record);
+  /// Returns the end of the new log.
+  Point finish();
+
+ private:
+  void take_start(const Record& record);
+  void remember(BatchView batch);
+  void begin();
+  void write(BatchView batch);
+  void take_piece(const Record& record);
+  void finish_snapshot();
+  [[nodiscard]] std::string snapshot_path() const;
+
+  GroupId group_;
+  const LogPlan& plan_;
+  Stream& stream_;
+  const std::string& data_dir_;
+  Point end_;
+  bool begun_ = false;
+
+  // What the trimmed entries leave behind.
+  group::Membership members_;
+  group::ProducerTable producers_;
+  group::DataEnd data_end_;
+
+  segments::Snapshot snapshot_;
+  std::vector<std::uint64_t> piece_checksums_;
+  bool takes_pieces_ = false;
+};
+
+}  // namespace sluice::tools::backup

@@ -1,0 +1,118 @@
+#include "tools/backup/new_node.h"
+
+#include <fmt/format.h>
+
+#include <cstring>
+#include <deque>
+#include <map>
+#include <vector>
+
+#include "engine/io/make_io.h"
+#include "engine/shard/shard_options.h"
+#include "engine/storage/identity_version_3.h"
+#include "engine/storage/restore_mark.h"
+#include "engine/storage/small_file.h"
+#include "tools/backup/log_restorer.h"
+#include "tools/backup/store.h"
+#include "tools/cli/errors.h"
+
+namespace sluice::tools::backup {
+namespace {
+
+void mark_directory(io::Io& io, const std::string& data_dir, const storage::RestoreMark& mark) {
+  if (const auto result = storage::write_restore_mark(io, data_dir, mark); result < 0)
+    throw Failure(fmt::format("cannot write into {}: {}", data_dir, std::strerror(-result)));
+}
+
+/// The logs may have marks and deleted groups, which older programs would misread.
+void require_features(io::Io& io, const std::string& data_dir,
+                      const storage::DirectoryIdentity& identity) {
+  constexpr Features kUsed = kForgetsGroups | kSnapshots;
+  Bytes block(storage::kIdentityBytes);
+  storage::encode_node_record({.identity = identity, .counter = 1, .features = {kUsed, kUsed}},
+                              block);
+  for (const char* name : {"/identity.a", "/identity.b"}) {
+    if (const auto result = storage::replace_file(io, data_dir + name, block); result < 0)
+      throw Failure(fmt::format("cannot write {}{}: {}", data_dir, name, std::strerror(-result)));
+  }
+}
+
+void check_shards(const Plan& plan, std::uint32_t shards) {
+  std::vector<std::uint32_t> groups(shards);
+  for (const auto& [id, log] : plan.logs) {
+    if (++groups[id.value() % shards] > kGroupsPerShardMax)
+      throw UsageError(
+          fmt::format("--shards: a thread would have more than {} groups: give more threads",
+                      kGroupsPerShardMax));
+  }
+}
+
+/// Their numbers stay taken, so that no client finds another log under them.
+void write_deleted(const Plan& plan, std::deque<Stream>& streams) {
+  for (std::size_t shard = 0; shard < streams.size(); ++shard) {
+    std::map<GroupId, segments::DeletedPage> pages;
+    for (std::size_t number = shard; number < plan.numbers; number += streams.size()) {
+      const GroupId id(static_cast<std::uint32_t>(number));
+      if (number != 0 && !plan.logs.contains(id))
+        pages[segments::DeletedPage::first_of(id)].add(id);
+    }
+    for (const auto& [first, page] : pages) streams[shard].set_deleted(first, page);
+  }
+}
+
+/// Returns the digest.
+std::uint64_t write_logs(const std::string& directory, const Manifest& manifest, const Plan& plan,
+                         const std::string& data_dir, std::deque<Stream>& streams) {
+  const auto stream_of = [&](GroupId id) -> Stream& {
+    return streams[id.value() % streams.size()];
+  };
+  std::map<GroupId, LogRestorer> logs;
+  for (const auto& [id, log] : plan.logs) logs.try_emplace(id, id, log, stream_of(id), data_dir);
+  read_records(directory, manifest, [&](std::uint64_t number, const Record& record) {
+    if (const auto log = logs.find(record.group); log != logs.end())
+      log->second.take(number, record);
+    return number < plan.records;
+  });
+  std::vector<std::uint64_t> ends{plan.numbers};
+  for (auto& [id, log] : logs) ends.insert(ends.end(), {id.value(), log.finish().prev_checksum});
+  write_deleted(plan, streams);
+  for (Stream& stream : streams) stream.finish();
+  return content_checksum(ends) | 1;
+}
+
+}  // namespace
+
+std::uint64_t restore_node(const std::string& directory, const Manifest& manifest, const Plan& plan,
+                           const Config& config) {
+  check_shards(plan, config.shards);
+  int error = 0;
+  const auto made = io::make_io({}, error);
+  if (!made) throw Failure(io::explain_io_error(error));
+  io::Io& io = **made;
+  const auto opened = storage::open_directory(io, config.data_dir,
+                                              {.directory = {},
+                                               .node = config.node_id,
+                                               .cluster_name = config.cluster_name,
+                                               .shards = config.shards},
+                                              config.shards);
+  if (!opened) throw Failure(opened.error());
+  mark_directory(io, config.data_dir, {});
+  require_features(io, config.data_dir, opened->identity);
+
+  shard::ShardOptions options;
+  options.config = config;
+  options.identity = opened->identity;
+  std::deque<Stream> streams;
+  for (std::uint32_t shard = 0; shard < config.shards; ++shard) {
+    options.shard = ShardId(shard);
+    streams.emplace_back(io, storage::shard_directory(config.data_dir, options.shard),
+                         shard::segment_options(options));
+  }
+  const std::uint64_t digest = write_logs(directory, manifest, plan, config.data_dir, streams);
+  streams.clear();
+  mark_directory(io, config.data_dir, {digest, plan.numbers});
+  io.close(opened->lock);
+  return digest;
+}
+
+}  // namespace sluice::tools::backup

@@ -1,0 +1,227 @@
+#include "tools/backup/remote.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <utility>
+
+#include "tools/cli/usage.h"
+#include "tools/client/answers.h"
+#include "tools/client/members.h"
+
+namespace sluice::tools::backup {
+namespace {
+constexpr std::uint32_t kCommitWaitMs = 500;
+constexpr std::uint32_t kStatusMsMax = 2000;  // then the next node is asked
+constexpr std::size_t kQuestionsMax = 256;    // at once
+constexpr std::uint64_t kAgainNs = 20'000'000;
+}  // namespace
+
+Remote::Remote(const ClusterOptions& cluster, std::string option, std::uint64_t bytes_per_s)
+    : option_(std::move(option)),
+      timeout_ms_(cluster.timeout_ms),
+      bytes_per_s_(bytes_per_s),
+      loop_(cluster, *this) {}
+
+Remote::Survey Remote::survey() {
+  const std::uint64_t give_up_ns = monotonic_ns() + std::uint64_t{timeout_ms_} * 1'000'000;
+  for (;; pause(kAgainNs)) {
+    // This finds the leader of group 0. Another node may not know the newest groups.
+    code_ = Errc::kOk;
+    loop_.client().log_end(0, {.timeout_ms = timeout_ms_});
+    await();
+    if (code_ != Errc::kForbidden) check(code_);
+    loop_.client().members(0, {.timeout_ms = timeout_ms_});
+    await();
+    check(members_.code);
+    for (const client::Member& member : members_.members) {
+      if (member.state != client::Member::State::kVoter) continue;
+      loop_.client().status(0, member.node, std::min(timeout_ms_, kStatusMsMax));
+      await();
+      if (status_.code != Errc::kWrongCluster && status_.code != Errc::kUnreachable &&
+          is_refused(status_.code))
+        check(status_.code);
+      if (!status_.reachable || !status_.takes_part || status_.members_revision < members_.revision)
+        continue;
+      Survey found{
+          std::string(loop_.client().cluster_name()), members_.groups, {}, status_, {member.node}};
+      for (const client::Member& other : members_.members) {
+        if (other.state == member.state && other.node != member.node)
+          found.voters.push_back(other.node);
+      }
+      for (const client::GroupState& group : status_.groups) {
+        if (!group.deleted && group.group.value() < found.numbers)
+          found.groups.push_back(group.group);
+      }
+      // A node makes new groups a moment after it has heard of them.
+      if (std::max<std::size_t>(status_.groups.size(), status_.listed_below) >= found.numbers)
+        return found;
+    }
+    if (monotonic_ns() >= give_up_ns) check(Errc::kUnreachable);
+  }
+}
+
+bool Remote::takes_copies() {
+  return std::ranges::none_of(members_.members, [this](const client::Member& member) {
+    if (member.state == client::Member::State::kRemoved) return false;
+    loop_.client().figures(0, member.node, std::min(timeout_ms_, kStatusMsMax));
+    await();
+    return status_.reachable && status_.figures.empty();
+  });
+}
+
+void Remote::require_all_groups(const Survey& survey) {
+  loop_.client().figures(0, survey.node.node, timeout_ms_);
+  await();
+  if (status_.code == Errc::kForbidden)
+    throw Failure(option_ +
+                  ": this needs the rights status and read on all groups; or name the groups");
+  if (survey.node.access.origin != 0) check(status_.code);
+}
+
+/// In portions: the model may have used more numbers than a cluster has room for at once.
+void Remote::add_groups(std::uint32_t first, const Survey& model) {
+  constexpr std::uint32_t kPortion = 1024;
+  while (first < model.numbers) {
+    const std::uint32_t count = std::min(kPortion, model.numbers - first);
+    loop_.client().members(0, {.change = client::MembersOptions::Change::kAddGroups,
+                               .token = random_token(),
+                               .groups = count,
+                               .timeout_ms = timeout_ms_});
+    await();
+    if (members_.code == Errc::kInvalidRequest) throw Failure(option_ + ": " + members_.message);
+    check(members_.code);
+    // If somebody else creates groups too, none of theirs may be deleted.
+    if (survey().numbers != first + count) return;
+    for (const std::uint32_t last = first + count; first < last; ++first) {
+      if (std::ranges::binary_search(model.groups, GroupId(first))) continue;
+      loop_.client().delete_group(0, GroupId(first), timeout_ms_);
+      await(kQuestionsMax);
+    }
+    await();
+  }
+}
+
+std::map<GroupId, client::LogEndOutcome> Remote::ends(std::span<const GroupId> groups) {
+  ends_.clear();
+  code_ = Errc::kOk;
+  for (const GroupId group : groups) {
+    if (code_ != Errc::kOk) break;
+    loop_.client().log_end(group.value(), {.group = group, .timeout_ms = timeout_ms_});
+    await(kQuestionsMax);
+  }
+  await();
+  for (const auto& [group, answer] : ends_) check(answer.code, group);
+  return std::exchange(ends_, {});
+}
+
+void Remote::on_log_end(std::uint64_t tag, const client::LogEndOutcome& outcome) {
+  if (outcome.code == Errc::kUnknownGroup) return;
+  if (outcome.code != Errc::kOk) code_ = outcome.code;
+  ends_[GroupId(static_cast<std::uint32_t>(tag))] = outcome;
+}
+
+client::LogEndOutcome Remote::end(GroupId group) {
+  const auto all = ends({&group, 1});
+  if (all.empty()) check(Errc::kUnknownGroup, group);
+  return all.at(group);
+}
+
+Remote::Piece Remote::read(GroupId group, Index from, std::uint32_t count_max) {
+  client::ReadOptions options{.group = group,
+                              .from = from,
+                              .count_max = count_max,
+                              .bytes_max = client::kCopiesBytesMax,
+                              .timeout_ms = timeout_ms_,
+                              .whole_batches = true};
+  if (bytes_per_s_ != 0)
+    options.bytes_max =
+        static_cast<std::uint32_t>(std::min<std::uint64_t>(options.bytes_max, bytes_per_s_ / 4));
+  // The first node may be behind.
+  for (const auto level : {client::ReadLevel::kCommitted, client::ReadLevel::kLinearizable}) {
+    options.level = level;
+    loop_.client().read(0, options);
+    await();
+    if (code_ == Errc::kTrimmed) return std::move(piece_);
+    check(code_, group);
+    throttle(piece_.batches.size());
+    if (!piece_.batches.empty()) return std::move(piece_);
+  }
+  throw Failure(
+      fmt::format("{}: group {} has lost index {}", option_, group.value(), from.value()));
+}
+
+void Remote::on_read(std::uint64_t, const client::ReadOutcome& outcome) {
+  code_ = outcome.code;
+  piece_ = {{}, outcome.first_index, outcome.start};
+  for (const BatchView batch : batches_in(outcome.batches)) {
+    if (batch.last_index() > outcome.commit_index) break;
+    piece_.batches.insert(piece_.batches.end(), batch.bytes().begin(), batch.bytes().end());
+  }
+}
+
+client::SnapshotPiece Remote::read_snapshot(client::SnapshotOptions options) {
+  constexpr std::uint32_t kPieceMsMax = 10'000;  // so long a node keeps the snapshot
+  options.timeout_ms = std::min(timeout_ms_, kPieceMsMax);
+  loop_.client().read_snapshot(0, options);
+  await();
+  if (snapshot_.code == Errc::kForbidden) check(snapshot_.code, options.group);
+  throttle(snapshot_.bytes.size());
+  return std::move(snapshot_);
+}
+
+void Remote::wait_for(GroupId group, Index index) {
+  loop_.client().read(0, {.group = group,
+                          .from = index,
+                          .count_max = 1,
+                          .timeout_ms = timeout_ms_,
+                          .wait_ms = kCommitWaitMs});
+  await();
+}
+
+bool Remote::append_copies(GroupId group, std::span<const std::byte> batches) {
+  loop_.client().append_copies(0, group, batches, timeout_ms_);
+  await();
+  if (code_ == Errc::kConflict || code_ == Errc::kLeadershipLost) return false;
+  check(code_, group);
+  return true;
+}
+
+void Remote::throttle(std::size_t bytes) {
+  if (bytes_per_s_ == 0) return;
+  constexpr std::uint64_t kCreditNsMax = 100'000'000;
+  const std::uint64_t now_ns = monotonic_ns();
+  paid_ns_ = std::max(paid_ns_, now_ns - kCreditNsMax) + bytes * 1'000'000'000 / bytes_per_s_;
+  if (paid_ns_ > now_ns) pause(paid_ns_ - now_ns);
+}
+
+void Remote::pause(std::uint64_t ns) {
+  for (const std::uint64_t until_ns = monotonic_ns() + ns; monotonic_ns() < until_ns;) {
+    if (loop_.stopped()) throw Stopped();
+    loop_.wake_at(until_ns);
+    loop_.turn();
+  }
+}
+
+void Remote::await(std::size_t pending_max) {
+  while (loop_.client().pending() > pending_max) {
+    if (loop_.stopped()) throw Stopped();
+    loop_.turn();
+  }
+}
+
+void Remote::check(Errc code, std::optional<GroupId> group) const {
+  if (code == Errc::kOk) return;
+  const std::string text =
+      fmt::format("{}{}: {}{}", option_, group ? fmt::format(", group {}", group->value()) : "",
+                  is_unknown(code) ? "no answer in time: check that a majority of the nodes runs"
+                                   : explain(code),
+                  loop_.refusal());
+  if (code == Errc::kUnknownGroup) throw NoSuchGroup(text);
+  constexpr Errc kPassing[] = {Errc::kUnreachable, Errc::kNoSpace, Errc::kOverloaded,
+                               Errc::kShuttingDown, Errc::kVersionInactive};
+  if (!is_refused(code) || std::ranges::count(kPassing, code) > 0) throw Unavailable(text);
+  throw Failure(text);
+}
+
+}  // namespace sluice::tools::backup

@@ -1,0 +1,100 @@
+// A cluster as backup and copy use it: each call waits for its answer.
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <span>
+#include <string>
+#include <vector>
+
+#include "tools/backup/batches.h"
+#include "tools/cli/errors.h"
+#include "tools/client/loop.h"
+
+namespace sluice::tools::backup {
+
+/// The same request may succeed later.
+struct Unavailable : Failure {
+  using Failure::Failure;
+};
+struct NoSuchGroup : Failure {
+  using Failure::Failure;
+};
+
+/// All calls throw Unavailable, NoSuchGroup, Stopped, or another Failure.
+class Remote : private client::Events {
+ public:
+  /// `option` names the cluster in messages. Reads take at most `bytes_per_s`; 0: no limit.
+  Remote(const ClusterOptions& cluster, std::string option, std::uint64_t bytes_per_s = 0);
+
+  struct Survey {
+    std::string name;
+    std::uint32_t numbers = 0;    // of groups that were ever created
+    std::vector<GroupId> groups;  // those that exist
+    client::NodeStatus node;      // the one that told it
+    std::vector<NodeId> voters;   // this node first
+  };
+  [[nodiscard]] Survey survey();
+  /// False if a member that answers is too old for append_copies().
+  [[nodiscard]] bool takes_copies();
+  /// Throws if the user may see only some groups: the survey would lack the others.
+  void require_all_groups(const Survey& survey);
+  /// Creates the groups from number `first` on as `model` has them: living or deleted.
+  void add_groups(std::uint32_t first, const Survey& model);
+
+  /// Every entry that was acknowledged before the call lies at or below these ends. Deleted groups
+  /// are left out.
+  [[nodiscard]] std::map<GroupId, client::LogEndOutcome> ends(std::span<const GroupId> groups);
+  [[nodiscard]] client::LogEndOutcome end(GroupId group);
+
+  struct Piece {
+    Bytes batches;  // whole and committed; the first one has the wanted index. Empty: trimmed
+    Index first_index;
+    std::optional<client::LogStart> start;  // if trimmed, and the node is new enough
+  };
+  /// Precondition: `from` is committed. `count_max` 0: what one answer takes.
+  [[nodiscard]] Piece read(GroupId group, Index from, std::uint32_t count_max = 0);
+  /// The code says if this node cannot give it.
+  [[nodiscard]] client::SnapshotPiece read_snapshot(client::SnapshotOptions options);
+  /// Returns when `index` is committed, or after half a second.
+  void wait_for(GroupId group, Index index);
+  /// Returns false if the log does not end where the batches expect it.
+  [[nodiscard]] bool append_copies(GroupId group, std::span<const std::byte> batches);
+
+  void pause(std::uint64_t ns);
+  [[nodiscard]] std::uint64_t wall_ns() { return loop_.io().wall_ns(); }
+
+ private:
+  void await(std::size_t pending_max = 0);
+  void check(Errc code, std::optional<GroupId> group = {}) const;
+  void throttle(std::size_t bytes);
+  void on_append(std::uint64_t, const client::AppendOutcome& outcome) override {
+    code_ = outcome.code;
+  }
+  void on_read(std::uint64_t tag, const client::ReadOutcome& outcome) override;
+  void on_status(std::uint64_t, const client::NodeStatus& status) override { status_ = status; }
+  void on_members(std::uint64_t, const client::MembersOutcome& outcome) override {
+    members_ = outcome;
+  }
+  void on_snapshot(std::uint64_t, const client::SnapshotPiece& piece) override {
+    snapshot_ = piece;
+  }
+  void on_log_end(std::uint64_t tag, const client::LogEndOutcome& outcome) override;
+
+  const std::string option_;
+  const std::uint32_t timeout_ms_;
+  const std::uint64_t bytes_per_s_;
+  std::uint64_t paid_ns_ = 0;  // the bytes that were read take until then
+  ClientLoop loop_;
+
+  // The latest answers.
+  Errc code_ = Errc::kOk;
+  Piece piece_;
+  client::SnapshotPiece snapshot_;
+  client::NodeStatus status_;
+  client::MembersOutcome members_;
+  std::map<GroupId, client::LogEndOutcome> ends_;
+};
+
+}  // namespace sluice::tools::backup

@@ -1,0 +1,51 @@
+// Taker: the snapshots of state machines.
+#include <fmt/format.h>
+
+#include <vector>
+
+#include "tools/backup/taker.h"
+#include "wire/checksum.h"
+#include "wire/feature_set.h"
+#include "wire/pieces.h"
+
+namespace sluice::tools::backup {
+
+/// Takes the newest snapshot of the first node whose snapshot the log of the backup continues.
+void Taker::take_snapshot(GroupId group) {
+  if (!has_all(survey_.node.active_features, kSnapshots)) return;
+  const Manifest::Log& log = manifest_.logs.at(group);
+  for (const NodeId node : survey_.voters) {
+    client::SnapshotPiece first = source_.read_snapshot({.group = group, .node = node});
+    if (first.code == Errc::kInvalidRequest && !log.lacks_snapshot()) return;  // no state machine
+    if (first.code != Errc::kOk || first.index.next() < log.first) continue;
+    if (first.index.value() < log.snapshot_next || take_pieces(group, node, first)) return;
+  }
+  if (log.lacks_snapshot())
+    throw Unavailable(fmt::format("no node gives a snapshot of group {} that reaches index {}",
+                                  group.value(), log.first.value() - 1));
+}
+
+bool Taker::take_pieces(GroupId group, NodeId node, const client::SnapshotPiece& first) {
+  std::vector<std::uint64_t> checksums;
+  client::SnapshotPiece piece = first;
+  for (std::uint64_t offset = 0; piece.code == Errc::kOk;) {
+    bar_.show(fmt::format("bytes of the snapshot of group {}", group.value()), offset,
+              first.size_bytes);
+    if (!piece.bytes.empty()) checksums.push_back(checksum(piece.bytes));
+    const bool is_last = offset + piece.bytes.size() >= first.size_bytes;
+    if (is_last && content_checksum(checksums) != first.checksum) return false;
+    if (is_last) manifest_.logs.at(group).snapshot_next = first.index.next().value();
+    store_.add({Record::Kind::kPiece,
+                group,
+                {first.index, first.term, first.batch_checksum},
+                offset,
+                first.size_bytes,
+                piece.bytes});
+    if (is_last) return true;
+    offset += kPieceBytes;
+    piece = source_.read_snapshot({group, node, first.index, first.checksum, offset});
+  }
+  return false;
+}
+
+}  // namespace sluice::tools::backup

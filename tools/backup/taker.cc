@@ -1,0 +1,159 @@
+#include "tools/backup/taker.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <cstdio>
+#include <set>
+
+#include "engine/group/remembered.h"
+#include "engine/notice.h"
+
+namespace sluice::tools::backup {
+namespace {
+
+constexpr std::uint64_t kNoCut = ~std::uint64_t{0};
+
+[[noreturn]] void refuse_other_history(GroupId group, const Point& end) {
+  throw Failure(
+      fmt::format("group {} does not continue the backup at index {}: this is another cluster, or "
+                  "it has lost entries. Begin a new directory",
+                  group.value(), end.prev_index.value()));
+}
+
+}  // namespace
+
+std::uint64_t Taker::run(const std::vector<GroupId>& only) {
+  const std::uint64_t began_ns = source_.wall_ns();
+  survey_ = source_.survey();
+  match_cluster(only);
+  take_groups(kNoCut);
+  std::uint64_t cut_ns = began_ns;
+  for (const auto& [group, log] : manifest_.logs) cut_ns = std::max(cut_ns, log.time_ns);
+  survey_ = source_.survey();
+  take_groups(cut_ns);
+  manifest_.time_ns = cut_ns;
+  manifest_.numbers = survey_.numbers;
+  store_.add({.kind = Record::Kind::kEnd, .number = cut_ns});
+  return entries_;
+}
+
+void Taker::match_cluster(const std::vector<GroupId>& only) {
+  if (only.empty() && manifest_.only.empty()) source_.require_all_groups(survey_);
+  const std::uint64_t origin = survey_.node.access.origin;
+  if (manifest_.origin == 0) manifest_.origin = origin;
+  if (manifest_.cluster.empty()) {
+    for (const GroupId group : only) (void)source_.end(group);
+    manifest_.cluster = survey_.name;
+    manifest_.only = only;
+    store_.write_manifest();
+  }
+  if (manifest_.cluster != survey_.name || (origin != 0 && origin != manifest_.origin) ||
+      manifest_.numbers > survey_.numbers)
+    throw Failure(fmt::format("the backup is of another cluster, named {}: begin a new directory",
+                              manifest_.cluster));
+  if (!only.empty() && only != manifest_.only)
+    throw UsageError(
+        fmt::format("--only: this backup has {}; begin a new directory for others",
+                    manifest_.only.empty() ? "all groups" : "groups " + ranges_of(manifest_.only)));
+}
+
+void Taker::take_groups(std::uint64_t cut_ns) {
+  const auto ends = source_.ends(manifest_.only.empty() ? survey_.groups : manifest_.only);
+  std::set<GroupId> gone;
+  for (const auto& [group, log] : manifest_.logs) {
+    if (!ends.contains(group)) gone.insert(group);
+  }
+  for (const auto& [group, end] : ends) {
+    try {
+      if (cut_ns == kNoCut) compare_ends(group, end.commit_index);
+      take_group(group, end.commit_index, cut_ns);
+    } catch (const NoSuchGroup&) {
+      // A follower says so too, if it has not heard of a new group.
+      if (!source_.ends({&group, 1}).empty()) throw;
+      gone.insert(group);
+    }
+  }
+  for (const GroupId group : gone) {
+    manifest_.logs.erase(group);
+    store_.add({.kind = Record::Kind::kDeleted, .group = group, .number = source_.wall_ns()});
+  }
+}
+
+/// New batches name the one before them. A log without new batches must end as the backup does.
+void Taker::compare_ends(GroupId group, Index end) {
+  const auto known = manifest_.logs.find(group);
+  if (known == manifest_.logs.end()) return;
+  const Point& own = known->second.end;
+  if (end < own.prev_index) refuse_other_history(group, own);
+  if (end > own.prev_index) return;
+  const Bytes last = source_.read(group, end, 1).batches;
+  if (!last.empty() && end_of(BatchView::trusted(last)) != own) refuse_other_history(group, own);
+}
+
+void Taker::take_group(GroupId group, Index end, std::uint64_t cut_ns) {
+  const auto [at, is_new] = manifest_.logs.try_emplace(group, Manifest::Log{.first = Index(1)});
+  if (is_new) store_.add({.kind = Record::Kind::kStart, .group = group});
+  const Manifest::Log& log = at->second;
+  if (cut_ns == kNoCut && (log.end.prev_index < end || log.start_has_state)) take_snapshot(group);
+  // The log must reach its snapshot, whatever the end and the cut are.
+  while (log.end.prev_index < end || log.end.prev_index.next() < Index(log.snapshot_next)) {
+    bar_.show(fmt::format("entries of group {}", group.value()), log.end.prev_index.value(),
+              end.value());
+    const Remote::Piece piece = source_.read(group, log.end.prev_index.next());
+    if (piece.batches.empty()) {
+      begin_anew(group, piece);
+      if (log.lacks_snapshot()) take_snapshot(group);
+    } else if (!take_batches(group, piece.batches, end, cut_ns)) {
+      break;
+    }
+  }
+}
+
+bool Taker::take_batches(GroupId group, const Bytes& batches, Index end, std::uint64_t cut_ns) {
+  Manifest::Log& log = manifest_.logs.at(group);
+  std::size_t size = 0;
+  for (const BatchView batch : batches_in(batches)) {
+    if (!follows(batch, log.end)) refuse_other_history(group, log.end);
+    const bool in_snapshot = batch.first_index() < Index(log.snapshot_next);
+    if (!in_snapshot && (batch.first_index() > end || time_of(batch) > cut_ns)) break;
+    size += batch.size_bytes();
+    log.end = end_of(batch);
+    log.time_ns = std::max(log.time_ns, time_of(batch));
+    if (batch.kind() == BatchKind::kData) entries_ += batch.entry_count();
+  }
+  if (size > 0)
+    store_.add(
+        {.kind = Record::Kind::kBatches, .group = group, .bytes = std::span(batches).first(size)});
+  return size == batches.size();
+}
+
+void Taker::begin_anew(GroupId group, const Remote::Piece& trimmed) {
+  client::LogStart start = trimmed.start.value_or(client::LogStart{});
+  bar_.clear();
+  if (!trimmed.start) {
+    const Bytes first = source_.read(group, trimmed.first_index, 1).batches;
+    if (first.empty()) return;
+    const BatchView batch = BatchView::trusted(first);
+    start = {batch.first_index().prev(), batch.term(), batch.previous_checksum()};
+    fmt::print(stderr,
+               "group {}: this node is too old to tell the producers and the retention of its "
+               "trimmed entries\n",
+               group.value());
+  }
+  Manifest::Log& log = manifest_.logs.at(group);
+  if (start.prev_term < log.end.prev_term) refuse_other_history(group, log.end);
+  if (log.end.prev_index != Index{})
+    fmt::print(stderr, "group {}: entries {} to {} were trimmed before a backup had them\n",
+               group.value(), log.end.prev_index.value() + 1, start.prev_index.value());
+  group::ProducerTable producers(1);
+  const auto remembered = group::decode_remembered(start.remembered, producers);
+  if (!remembered) throw Failure("the cluster is newer than this program: use that of its nodes");
+  log.start_has_state = remembered->members.has_state;
+  log.first = start.prev_index.next();
+  log.end = {start.prev_index, start.prev_term, start.prev_checksum};
+  store_.add(
+      {.kind = Record::Kind::kStart, .group = group, .point = log.end, .bytes = start.remembered});
+}
+
+}  // namespace sluice::tools::backup

@@ -1,0 +1,94 @@
+# Alert rules for Prometheus. They expect one job for each cluster.
+groups:
+  - name: sluice
+    rules:
+      - alert: SluiceNodeDown
+        expr: up == 0 and on (job, instance) last_over_time(sluice_build_info[1d])
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} does not answer. Start it, or replace the node."
+
+      - alert: SluiceNotReady
+        expr: sluice_ready == 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} is not ready. Its /readyz says why."
+
+      - alert: SluiceNoLeader
+        expr: sluice_groups_leaderless > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} knows no leader of {{ $value }} groups. Run sluice health."
+
+      - alert: SluicePeerMissing
+        expr: sluice_peer_missing == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has no connection to node {{ $labels.peer }}."
+
+      - alert: SluiceLeadersChangeOften
+        expr: sum by (job) (increase(sluice_leader_changes_total[15m])) / max by (job) (sluice_groups) > 8
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "Leaders change often. Look for a slow disk or network, or raise --election-timeout-ms."
+
+      - alert: SluiceFollowerLags
+        expr: max by (job, peer) (sluice_peer_lag_seconds) > 60
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "Node {{ $labels.peer }} is {{ $value | humanizeDuration }} behind."
+
+      - alert: SluiceDiskFull
+        expr: sluice_disk_full == 1
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} takes no entries. Trim logs, or free some space."
+
+      - alert: SluiceDiskFills
+        expr: sluice_disk_free_bytes / sluice_disk_size_bytes < 0.15 or predict_linear(sluice_disk_free_bytes[1h], 4 * 3600) < 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "The disk of {{ $labels.instance }} is 85 % full, or will be full within four hours."
+
+      - alert: SluiceDiskSlow
+        expr: rate(sluice_disk_flush_seconds_total[5m]) / rate(sluice_disk_flushes_total[5m]) > 0.1 or sluice_disk_write_seconds > 30
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "A flush on {{ $labels.instance }} takes {{ $value | humanizeDuration }}."
+
+      - alert: SluiceCommitsSlow
+        expr: histogram_quantile(0.99, rate(sluice_stage_duration_seconds_bucket{stage="commit"}[5m])) > 0.5
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "The p99 of commits on {{ $labels.instance }} is {{ $value | humanizeDuration }}."
+
+      - alert: SluiceRefuses
+        expr: rate(sluice_refusals_total{code=~"overloaded|no_space"}[5m]) > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} keeps refusing requests as {{ $labels.code }}."
+
+      - alert: SluiceConnectionsRunOut
+        expr: sluice_client_connections / sluice_connections_limit > 0.9
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has few free connections. Raise --connections-max."
+
+      - alert: SluiceCopyLags
+        expr: sluice_copy_lag_seconds > 300
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The copy at {{ $labels.instance }} is {{ $value | humanizeDuration }} behind."

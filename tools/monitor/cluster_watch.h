@@ -1,0 +1,37 @@
+// Asks all nodes of a cluster for their figures, again and again. It needs no leader: each node
+// names its peers.
+#pragma once
+
+#include <cstdint>
+#include <set>
+
+#include "tools/client/loop.h"
+#include "tools/monitor/overview.h"
+
+namespace sluice::tools {
+
+class ClusterWatch : private client::Events {
+ public:
+  /// Throws as ClientLoop does.
+  explicit ClusterWatch(const ClusterOptions& cluster) : cluster_(cluster), loop_(cluster, *this) {}
+
+  /// Rates and latencies are those since the last call. No nodes: none has ever answered.
+  [[nodiscard]] Overview look();
+  [[nodiscard]] ClientLoop& loop() { return loop_; }
+
+ private:
+  void find_nodes();
+  void ask(NodeId node);
+  void on_append(std::uint64_t, const client::AppendOutcome&) override {}
+  void on_status(std::uint64_t tag, const client::NodeStatus& status) override;
+
+  ClusterOptions cluster_;
+  ClientLoop loop_;
+  Readings readings_;
+  std::set<NodeId> named_;  // by the answers of the last look that had any
+};
+
+/// `sluice status --watch`: prints an overview each `interval_ms`, until a signal comes.
+void watch_cluster(const ClusterOptions& cluster, std::uint32_t interval_ms, bool json);
+
+}  // namespace sluice::tools

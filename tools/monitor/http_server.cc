@@ -1,0 +1,169 @@
+#include "tools/monitor/http_server.h"
+
+#include <event2/buffer.h>
+#include <event2/bufferevent.h>
+#include <event2/event.h>
+#include <event2/http.h>
+#include <event2/listener.h>
+#include <fmt/format.h>
+#include <netdb.h>
+#include <poll.h>
+#include <sys/eventfd.h>
+#include <sys/socket.h>
+#include <unistd.h>
+
+#include <array>
+#include <cerrno>
+#include <cstring>
+#include <deque>
+#include <exception>
+#include <thread>
+#include <utility>
+
+#include "tools/cli/errors.h"
+#include "wire/address.h"
+#include "wire/check.h"
+
+namespace sluice::tools {
+
+class HttpServer::Loop {
+ public:
+  explicit Loop(Handler handler) : handler_(std::move(handler)) {}
+  Loop(const Loop&) = delete;
+  Loop& operator=(const Loop&) = delete;
+
+  ~Loop() {
+    if (thread_.joinable()) {
+      SLUICE_CHECK(::eventfd_write(quit_, 1) == 0);
+      thread_.join();
+    }
+    for (bufferevent* connection : connections_) bufferevent_decref(connection);
+    if (http_ != nullptr) evhttp_free(http_);
+    if (base_ != nullptr) event_base_free(base_);
+    if (quit_ >= 0) ::close(quit_);
+  }
+
+  /// Returns the port. Empty: errno says why it cannot listen.
+  std::string start(const addrinfo& address) {
+    quit_ = ::eventfd(0, EFD_CLOEXEC);
+    if (quit_ >= 0) base_ = event_base_new();
+    if (base_ != nullptr) http_ = evhttp_new(base_);
+    if (http_ == nullptr) return {};
+    listener_ = evconnlistener_new_bind(
+        base_, nullptr, nullptr, LEV_OPT_CLOSE_ON_FREE | LEV_OPT_CLOSE_ON_EXEC | LEV_OPT_REUSEABLE,
+        -1, address.ai_addr, static_cast<int>(address.ai_addrlen));
+    if (listener_ == nullptr || evhttp_bind_listener(http_, listener_) == nullptr) return {};
+    // Without a free descriptor the loop would spin.
+    evconnlistener_set_error_cb(listener_, [](evconnlistener*, void*) { ::poll(nullptr, 0, 100); });
+    evhttp_set_allowed_methods(http_, EVHTTP_REQ_GET | EVHTTP_REQ_HEAD);
+    evhttp_set_max_headers_size(http_, kRequestBytesMax);
+    evhttp_set_max_body_size(http_, 0);
+    evhttp_set_timeout(http_, kSilenceSecondsMax);
+    evhttp_set_bevcb(
+        http_, [](event_base*, void* self) { return static_cast<Loop*>(self)->admit(); }, this);
+    evhttp_set_gencb(
+        http_, [](evhttp_request* one, void* self) { static_cast<Loop*>(self)->answer(one); },
+        this);
+    event_base_once(
+        base_, quit_, EV_READ,
+        [](int, short, void* self) { static_cast<Loop*>(self)->ends_ = true; }, this, nullptr);
+    std::string chosen = port();
+    thread_ = std::thread([this] {
+      while (!ends_ && event_base_loop(base_, EVLOOP_ONCE) == 0) sweep();
+    });
+    return chosen;
+  }
+
+ private:
+  static constexpr std::size_t kConnectionsMax = 32;
+  static constexpr int kRequestBytesMax = 32 << 10;
+  static constexpr int kSilenceSecondsMax = 10;
+
+  [[nodiscard]] std::string port() const {
+    sockaddr_storage own{};
+    socklen_t size = sizeof own;
+    auto* const address = reinterpret_cast<sockaddr*>(&own);
+    std::array<char, NI_MAXSERV> text{};
+    ::getsockname(evconnlistener_get_fd(listener_), address, &size);
+    ::getnameinfo(address, size, nullptr, 0, text.data(), text.size(), NI_NUMERICSERV);
+    return text.data();
+  }
+
+  /// libevent has no limit of connections, and the node needs its descriptors. The oldest
+  /// connection makes way, so that idle ones cannot keep a probe out.
+  bufferevent* admit() {
+    bufferevent* const connection = bufferevent_socket_new(base_, -1, BEV_OPT_CLOSE_ON_FREE);
+    if (connection == nullptr) return nullptr;
+    bufferevent_setwatermark(connection, EV_READ, 0, std::size_t{2} * kRequestBytesMax);
+    bufferevent_incref(connection);
+    connections_.push_back(connection);
+    if (connections_.size() > kConnectionsMax) {
+      ::shutdown(bufferevent_getfd(connections_.front()), SHUT_RDWR);
+      evconnlistener_disable(listener_);
+    }
+    return connection;
+  }
+
+  /// Closes the connections that libevent is done with: it has cleared their callbacks.
+  void sweep() {
+    std::erase_if(connections_, [](bufferevent* connection) {
+      bufferevent_event_cb on_event = nullptr;
+      bufferevent_getcb(connection, nullptr, nullptr, &on_event, nullptr);
+      if (on_event == nullptr) bufferevent_decref(connection);
+      return on_event == nullptr;
+    });
+    if (connections_.size() <= kConnectionsMax) evconnlistener_enable(listener_);
+  }
+
+  void answer(evhttp_request* request) {
+    const char* const path = evhttp_uri_get_path(evhttp_request_get_evhttp_uri(request));
+    HttpAnswer answer;
+    try {
+      answer = handler_(path != nullptr ? path : "");
+    } catch (const std::exception& error) {
+      answer = {500, fmt::format("{}\n", error.what())};
+    }
+    evkeyvalq* const headers = evhttp_request_get_output_headers(request);
+    evhttp_add_header(headers, "Content-Type", answer.type);
+    evhttp_add_header(headers, "Cache-Control", "no-store");
+    evhttp_add_header(headers, "X-Content-Type-Options", "nosniff");
+    if (evhttp_request_get_command(request) == EVHTTP_REQ_GET) {
+      evbuffer_add(evhttp_request_get_output_buffer(request), answer.body.data(),
+                   answer.body.size());
+    }
+    evhttp_send_reply(request, answer.status, nullptr, nullptr);
+  }
+
+  Handler handler_;
+  int quit_ = -1;  // eventfd
+  bool ends_ = false;
+  event_base* base_ = nullptr;
+  evhttp* http_ = nullptr;
+  evconnlistener* listener_ = nullptr;    // belongs to http_
+  std::deque<bufferevent*> connections_;  // oldest first, each with a reference
+  std::thread thread_;
+};
+
+HttpServer::HttpServer(const std::string& address, Handler handler)
+    : loop_(std::make_unique<Loop>(std::move(handler))) {
+  if (!is_address(address, /*port_may_be_zero=*/true))
+    throw UsageError(fmt::format("--metrics: \"{}\" is not of the form HOST:PORT", address));
+  const std::size_t colon = address.rfind(':');
+  const std::string host = address.substr(0, colon);
+  const std::string bare = host.starts_with('[') ? host.substr(1, host.size() - 2) : host;
+  addrinfo wanted{};
+  wanted.ai_socktype = SOCK_STREAM;
+  addrinfo* found = nullptr;
+  if (const int error = ::getaddrinfo(bare.c_str(), &address[colon + 1], &wanted, &found))
+    throw Failure(fmt::format("--metrics: cannot resolve {}: {}", host, ::gai_strerror(error)));
+  const std::unique_ptr<addrinfo, void (*)(addrinfo*)> owner(found, ::freeaddrinfo);
+  const std::string port = loop_->start(*found);
+  if (port.empty())
+    throw Failure(fmt::format("cannot listen on {}: {}; name another --metrics address", address,
+                              std::strerror(errno)));
+  url_ = fmt::format("http://{}:{}/", host, port);
+}
+
+HttpServer::~HttpServer() = default;
+
+}  // namespace sluice::tools

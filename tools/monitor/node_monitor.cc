@@ -1,0 +1,65 @@
+#include "tools/monitor/node_monitor.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+
+#include "engine/metrics.h"
+#include "tools/cli/usage.h"
+#include "tools/monitor/page_generated.h"
+#include "tools/monitor/process_metrics.h"
+
+namespace sluice::tools {
+
+NodeMonitor::NodeMonitor(const std::string& address, const Config& config)
+    : config_(config),
+      readiness_(std::uint64_t{10'000'000} * std::max(config.election_timeout_ms, 200u)),
+      server_(address, [this](std::string_view path) { return answer(path); }) {
+  config.on_notice(
+      {Notice::Level::kInfo, "metrics", "the status page and /metrics are at " + server_.url()});
+}
+
+void NodeMonitor::watch(Engine& engine) {
+  ClusterOptions cluster;
+  cluster.cluster = {
+      fmt::format("{}:{}", config_.listen.substr(0, config_.listen.rfind(':')), engine.port())};
+  cluster.cluster_id = config_.cluster_name;
+  cluster.timeout_ms = 1000;
+  feed_.emplace(cluster);
+  engine_ = &engine;
+}
+
+HttpAnswer NodeMonitor::answer(std::string_view path) {
+  if (path == "/metrics") return metrics();
+  if (path == "/") return {200, kStatusPage, "text/html; charset=utf-8"};
+  if (path == "/status.json")
+    return engine_ != nullptr ? feed_->newest() : HttpAnswer{503, "opens its log\n"};
+  if (path != "/livez" && path != "/readyz")
+    return {404, "here are /, /metrics, /livez and /readyz\n"};
+  const Readiness::Verdict verdict = look();
+  const bool lives = figures_ || figures_.error() != Errc::kTimeout;
+  return {(path == "/livez" ? lives : verdict.ready) ? 200 : 503, fmt::format("{}\n", verdict.why)};
+}
+
+/// However many requests come, the threads of the node are asked ten times a second at most.
+Readiness::Verdict NodeMonitor::look() {
+  constexpr std::uint64_t kFreshNs = 100'000'000;
+  constexpr std::uint32_t kAnswerMsMax = 4000;
+  Engine* const engine = engine_;
+  if (engine == nullptr) return {false, "opens its log"};
+  if (monotonic_ns() >= fresh_until_ns_) {
+    figures_ = engine->figures(kAnswerMsMax);
+    fresh_until_ns_ = monotonic_ns() + kFreshNs;
+  }
+  if (figures_) return readiness_.judge(*figures_);
+  return {false,
+          figures_.error() == Errc::kTimeout ? "has a thread that does not answer" : "stops"};
+}
+
+HttpAnswer NodeMonitor::metrics() {
+  std::string text = single_metric("sluice_ready", "1 if /readyz says yes.", look().ready ? 1 : 0);
+  if (figures_) text += prometheus_text(*figures_);
+  return {200, text + process_metrics(), kPrometheusType};
+}
+
+}  // namespace sluice::tools

@@ -1,0 +1,39 @@
+// The port of `sluice serve --metrics`: /metrics, /livez, /readyz and the status page.
+#pragma once
+
+#include <atomic>
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+
+#include "engine/engine.h"
+#include "tools/monitor/http_server.h"
+#include "tools/monitor/page_feed.h"
+#include "tools/monitor/readiness.h"
+
+namespace sluice::tools {
+
+class NodeMonitor {
+ public:
+  /// Answers from now on, while the node still opens its log. Throws as HttpServer does.
+  NodeMonitor(const std::string& address, const Config& config);
+
+  /// The node runs. It outlives the monitor.
+  void watch(Engine& engine);
+
+ private:
+  [[nodiscard]] HttpAnswer answer(std::string_view path);
+  [[nodiscard]] HttpAnswer metrics();
+  [[nodiscard]] Readiness::Verdict look();
+
+  const Config config_;
+  std::optional<PageFeed> feed_;  // made before engine_ is set
+  std::atomic<Engine*> engine_ = nullptr;
+  Readiness readiness_;
+  Result<Figures> figures_ = fail(Errc::kShuttingDown);
+  std::uint64_t fresh_until_ns_ = 0;
+  HttpServer server_;  // its thread uses all of the above
+};
+
+}  // namespace sluice::tools

@@ -1,0 +1,185 @@
+#include "tools/monitor/overview.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+
+#include "tools/cli/json.h"
+#include "tools/cli/moment.h"
+#include "tools/cli/sizes.h"
+#include "tools/cli/table.h"
+#include "tools/client/stage_report.h"
+
+namespace sluice::tools {
+namespace {
+
+/// Adds what a stage counted between two readings.
+void add_stage(const Figures& before, const Figures& now, client::Stage stage, Distribution& sum) {
+  for (const auto& [key, count] : now.values(Figure::kStageCounts)) {
+    const std::uint32_t bucket = key & 0xFFFF;
+    if (key >> 16 == static_cast<std::uint32_t>(stage) && bucket < Distribution::kBuckets)
+      sum.add(bucket, count - before.of(Figure::kStageCounts, key));
+  }
+}
+
+std::optional<double> percentile_ms(const Distribution& times, double share) {
+  if (count_of(times) == 0) return std::nullopt;
+  return ms_of(percentile_of(times, share));
+}
+
+void add_rates(const Figures& before, const Figures& now, NodeOverview& row,
+               Distribution& commits) {
+  const bool same_run = before.of(Figure::kStartNs) == now.of(Figure::kStartNs);
+  if (!same_run || now.of(Figure::kUptimeNs) <= before.of(Figure::kUptimeNs)) return;
+  const auto growth = [&](Figure figure) {
+    std::uint64_t sum = 0;
+    for (const auto& [label, value] : now.values(figure)) sum += value - before.of(figure, label);
+    return static_cast<double>(sum);
+  };
+  const double seconds = growth(Figure::kUptimeNs) / 1e9;
+  row.entries_per_s = growth(Figure::kEntriesAppended) / seconds;
+  row.written_bytes_per_s = growth(Figure::kBytesWritten) / seconds;
+  row.read_bytes_per_s = growth(Figure::kBytesRead) / seconds;
+  row.refusals_per_s = growth(Figure::kRefusals) / seconds;
+  Distribution commit, disk;
+  add_stage(before, now, client::Stage::kCommit, commit);
+  add_stage(before, now, client::Stage::kCommit, commits);
+  add_stage(before, now, client::Stage::kDisk, disk);
+  row.commit_p50_ms = percentile_ms(commit, 0.5);
+  row.commit_p99_ms = percentile_ms(commit, 0.99);
+  row.disk_p99_ms = percentile_ms(disk, 0.99);
+}
+
+std::string_view node_state(const client::NodeStatus& node, double lag_seconds) {
+  constexpr double kLagSecondsMax = 5;
+  const Figures& figures = node.figures;
+  if (!node.reachable) return code_name(node.code);
+  if (figures.empty()) return "older version";
+  if (figures.of(Figure::kRemoved) != 0) return "removed";
+  if (figures.of(Figure::kStopping) != 0) return "stopping";
+  if (figures.of(Figure::kFounding) != 0) return "founding";
+  if (figures.of(Figure::kMajorityMissing) != 0) return "no majority";
+  if (figures.of(Figure::kDiskFull) != 0) return "disk full";
+  return lag_seconds > kLagSecondsMax ? "behind" : "ok";
+}
+
+NodeOverview node_overview(NodeId id, const Readings& all) {
+  const client::NodeStatus& node = all.at(id);
+  NodeOverview row;
+  row.node = id;
+  row.address = node.address;
+  row.program = node.program;
+  row.measured = !node.figures.empty();
+  row.leads = node.figures.of(Figure::kGroupsLed);
+  row.clients = node.figures.of(Figure::kClients);
+  row.disk_free_bytes = node.figures.of(Figure::kDiskFreeBytes);
+  row.disk_bytes = node.figures.of(Figure::kDiskBytes);
+  row.log_bytes = node.figures.of(Figure::kLogBytes);
+  for (const auto& [leader_id, leader] : all) {
+    row.lag_entries += leader.figures.of(Figure::kLagEntries, id.value());
+    row.lag_bytes += leader.figures.of(Figure::kLagBytes, id.value());
+    row.lag_seconds =
+        std::max(row.lag_seconds, ms_of(leader.figures.of(Figure::kLagNs, id.value())) / 1000);
+  }
+  row.state = node_state(node, row.lag_seconds);
+  return row;
+}
+
+}  // namespace
+
+Overview overview_of(const Readings& before, const Readings& now) {
+  Overview overview;
+  Distribution commits;
+  for (const auto& [id, node] : now) {
+    overview.nodes.push_back(node_overview(id, now));
+    if (const auto earlier = before.find(id); earlier != before.end())
+      add_rates(earlier->second.figures, node.figures, overview.nodes.back(), commits);
+    const std::uint64_t groups = node.figures.of(Figure::kGroups);
+    overview.groups = std::max(overview.groups, groups);
+    if (node.figures.of(Figure::kMajorityMissing) != 0) continue;
+    overview.groups_led =
+        std::max(overview.groups_led, groups - node.figures.of(Figure::kGroupsLeaderless));
+  }
+  overview.commit_p50_ms = percentile_ms(commits, 0.5);
+  overview.commit_p99_ms = percentile_ms(commits, 0.99);
+  const auto with = [&](std::string_view state) {
+    return std::ranges::count(overview.nodes, state, &NodeOverview::state);
+  };
+  const bool all_led = overview.groups > 0 && overview.groups_led == overview.groups;
+  if (all_led && 2 * with("disk full") < std::ssize(now))
+    overview.health = with("ok") == std::ssize(now) ? "healthy" : "degraded";
+  return overview;
+}
+
+std::string overview_json(const Overview& overview) {
+  const auto known = [](const std::optional<double>& value) {
+    return value ? Json(*value) : Json();
+  };
+  Json nodes = Json::array();
+  for (const NodeOverview& row : overview.nodes) {
+    const auto measured = [&](std::uint64_t value) { return row.measured ? Json(value) : Json(); };
+    nodes.push_back({{"node", row.node.value()},
+                     {"address", row.address},
+                     {"program", row.program},
+                     {"state", row.state},
+                     {"leads", measured(row.leads)},
+                     {"clients", measured(row.clients)},
+                     {"disk_free_bytes", measured(row.disk_free_bytes)},
+                     {"disk_bytes", measured(row.disk_bytes)},
+                     {"log_bytes", measured(row.log_bytes)},
+                     {"lag_entries", row.lag_entries},
+                     {"lag_bytes", row.lag_bytes},
+                     {"lag_seconds", row.lag_seconds},
+                     {"entries_per_s", known(row.entries_per_s)},
+                     {"written_bytes_per_s", known(row.written_bytes_per_s)},
+                     {"read_bytes_per_s", known(row.read_bytes_per_s)},
+                     {"refusals_per_s", known(row.refusals_per_s)},
+                     {"commit_p50_ms", known(row.commit_p50_ms)},
+                     {"commit_p99_ms", known(row.commit_p99_ms)},
+                     {"disk_p99_ms", known(row.disk_p99_ms)}});
+  }
+  const Json all = {{"cluster", overview.cluster},
+                    {"time_ms", overview.time_ms},
+                    {"health", overview.health},
+                    {"groups", overview.groups},
+                    {"groups_led", overview.groups_led},
+                    {"commit_p50_ms", known(overview.commit_p50_ms)},
+                    {"commit_p99_ms", known(overview.commit_p99_ms)},
+                    {"nodes", nodes}};
+  return all.dump(-1, ' ', false, Json::error_handler_t::replace) + "\n";
+}
+
+std::string overview_text(const Overview& overview) {
+  using Value = std::optional<double>;
+  const auto count = [](Value value) { return value ? with_commas(*value) : "-"; };
+  const auto bytes = [](Value value) {
+    return value ? rounded_size(static_cast<std::uint64_t>(*value)) : "-";
+  };
+  const auto time = [](Value value) { return value ? fmt::format("{:.2f} ms", *value) : "-"; };
+  std::vector<std::vector<std::string>> states = {
+      {"NODE", "ADDRESS", "STATE", "LAG", "LEADS", "LOGS", "FREE", "VERSION"}};
+  std::vector<std::vector<std::string>> rates = {{"NODE", "CLIENTS", "ENTRIES/S", "WRITTEN/S",
+                                                  "READ/S", "REFUSED/S", "P50", "P99", "DISK P99"}};
+  for (const NodeOverview& row : overview.nodes) {
+    const std::string id = std::to_string(row.node.value());
+    states.push_back({id, row.address, row.state,
+                      row.lag_entries == 0
+                          ? "0"
+                          : fmt::format("{} ({}, {:.0f} s)", row.lag_entries,
+                                        rounded_size(row.lag_bytes), row.lag_seconds)});
+    if (!row.measured) continue;
+    states.back().insert(states.back().end(),
+                         {std::to_string(row.leads), rounded_size(row.log_bytes),
+                          rounded_size(row.disk_free_bytes), row.program});
+    rates.push_back({id, std::to_string(row.clients), count(row.entries_per_s),
+                     bytes(row.written_bytes_per_s), bytes(row.read_bytes_per_s),
+                     count(row.refusals_per_s), time(row.commit_p50_ms), time(row.commit_p99_ms),
+                     time(row.disk_p99_ms)});
+  }
+  return fmt::format("{}  {} is {}: {} of {} with a leader\n\n{}\n{}\n",
+                     moment_text(overview.time_ms * 1'000'000), overview.cluster, overview.health,
+                     overview.groups_led, counted(overview.groups, "group"), table_text(states),
+                     table_text(rates));
+}
+
+}  // namespace sluice::tools

@@ -1,0 +1,46 @@
+// What the status page and `sluice status --watch` show, from two readings of each node's figures.
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "engine/client/client.h"
+
+namespace sluice::tools {
+
+using Readings = std::map<NodeId, client::NodeStatus>;
+
+struct NodeOverview {
+  NodeId node;
+  std::string address, program;
+  std::string state;      // "ok", or what is wrong
+  bool measured = false;  // false: only the lag is known
+  std::uint64_t leads = 0, clients = 0, disk_free_bytes = 0, disk_bytes = 0, log_bytes = 0;
+  std::uint64_t lag_entries = 0, lag_bytes = 0;  // as the leaders see it
+  double lag_seconds = 0;
+  // Between the two readings. Empty: nothing was measured.
+  std::optional<double> entries_per_s, written_bytes_per_s, read_bytes_per_s, refusals_per_s;
+  std::optional<double> commit_p50_ms, commit_p99_ms, disk_p99_ms;
+};
+
+struct Overview {
+  std::string cluster;
+  std::uint64_t time_ms = 0;  // since 1970
+  std::uint64_t groups = 0, groups_led = 0;
+  std::optional<double> commit_p50_ms, commit_p99_ms;  // of all leaders
+  std::vector<NodeOverview> nodes;
+
+  /// "healthy"; "degraded": a node is not well; "unavailable": a group takes no appends.
+  std::string_view health = "unavailable";
+};
+
+[[nodiscard]] Overview overview_of(const Readings& before, const Readings& now);
+/// One line.
+[[nodiscard]] std::string overview_json(const Overview& overview);
+[[nodiscard]] std::string overview_text(const Overview& overview);
+
+}  // namespace sluice::tools

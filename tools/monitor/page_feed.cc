@@ -1,0 +1,52 @@
+#include "tools/monitor/page_feed.h"
+
+#include <chrono>
+#include <exception>
+#include <utility>
+
+#include "tools/monitor/cluster_watch.h"
+
+namespace sluice::tools {
+
+PageFeed::PageFeed(ClusterOptions cluster)
+    : cluster_(std::move(cluster)), thread_([this](const std::stop_token& stop) { run(stop); }) {}
+
+HttpAnswer PageFeed::newest() {
+  constexpr std::uint32_t kRounds = 90;  // a hidden tab of a browser asks once a minute
+  const std::lock_guard lock(mutex_);
+  if (std::exchange(rounds_wanted_, kRounds) == 0) {
+    newest_ = {503, "asks the nodes\n"};
+    changed_.notify_one();
+  }
+  return newest_;
+}
+
+void PageFeed::run(const std::stop_token& stop) {
+  while (!stop.stop_requested()) {
+    if (std::unique_lock lock(mutex_);
+        !changed_.wait(lock, stop, [this] { return rounds_wanted_ > 0; }))
+      return;
+    try {
+      ClusterWatch watch(cluster_);
+      for (bool wanted = true; wanted;) {
+        const Overview overview = watch.look();
+        if (watch.loop().stopped()) return;
+        wanted = publish(overview.nodes.empty()
+                             ? HttpAnswer{503, "cannot ask the nodes" + watch.loop().refusal()}
+                             : HttpAnswer{200, overview_json(overview), "application/json"},
+                         stop);
+      }
+    } catch (const std::exception& error) {
+      publish({503, error.what()}, stop);
+    }
+  }
+}
+
+bool PageFeed::publish(HttpAnswer answer, const std::stop_token& stop) {
+  std::unique_lock lock(mutex_);
+  newest_ = std::move(answer);
+  (void)changed_.wait_for(lock, stop, std::chrono::seconds(1), [] { return false; });
+  return --rounds_wanted_ > 0 && !stop.stop_requested();
+}
+
+}  // namespace sluice::tools

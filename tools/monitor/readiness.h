@@ -1,0 +1,42 @@
+// Decides /readyz. Kubernetes starts or replaces the next node when this one is ready. So a node is
+// ready when it has caught up, and also when it cannot catch up before the next node runs.
+#pragma once
+
+#include <cstdint>
+#include <string_view>
+
+#include "wire/figures.h"
+
+namespace sluice::tools {
+
+class Readiness {
+ public:
+  struct Verdict {
+    bool ready = false;
+    std::string_view why;
+  };
+
+  /// `connect_ns`: by this time after its start, a node has reached the others that run.
+  explicit Readiness(std::uint64_t connect_ns) : connect_ns_(connect_ns) {}
+
+  [[nodiscard]] Verdict judge(const Figures& node) {
+    if (node.of(Figure::kStopping) != 0) return {false, "stops"};
+    if (node.of(Figure::kRemoved) != 0) return {false, "was removed from the cluster"};
+    if (node.of(Figure::kPeersRefused) != 0 && node.of(Figure::kMajorityMissing) != 0)
+      return {false, "is refused by other nodes: see its log"};
+    const bool founds = node.of(Figure::kFounding) != 0;
+    // Later elections do not count: they would take all nodes out of service at once.
+    caught_up_ |=
+        !founds && node.of(Figure::kGroupsLeaderless) + node.of(Figure::kGroupsBehind) == 0;
+    if (caught_up_) return {true, "serves"};
+    if (!founds && node.of(Figure::kMajorityMissing) == 0) return {false, "catches up"};
+    if (node.of(Figure::kUptimeNs) < connect_ns_) return {false, "connects to the other nodes"};
+    return {true, founds ? "waits for the nodes of a new cluster" : "waits for a majority"};
+  }
+
+ private:
+  std::uint64_t connect_ns_;
+  bool caught_up_ = false;
+};
+
+}  // namespace sluice::tools
