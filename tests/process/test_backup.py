@@ -4,6 +4,7 @@ import datetime
 import json
 import os
 import shutil
+import tarfile
 import time
 import unittest
 from pathlib import Path
@@ -98,6 +99,28 @@ class BackupTest(CopiesCase):
         self.assertEqual(self.data(self.restored(), 0), ["first"])
         self.assertLess(int(self.backup(source).split()[1]), 2048)
         self.assert_same(self.entries(self.restored(), 0), self.entries(source, 0))
+
+    def test_all_groups_end_at_one_moment(self) -> None:
+        source = self.cluster(1, groups=2, batch_bytes_max=4096)
+        self.lines(source, 0, *["x" * 1024] * 64)  # group 1 is read a second later
+        run = self.spawn("backup", self.store, *at(source), "--bytes-per-s=64KiB")
+        while run.poll() is None:
+            for group in (0, 1):
+                self.append_ok(source.control, "in turn", group)
+            time.sleep(0.005)
+        new = self.restored()
+        causes, effects = (self.data(new, group).count("in turn") for group in (0, 1))
+        self.assertIn(causes - effects, (0, 1))
+
+    def test_a_backup_of_format_1_opens(self) -> None:
+        """Two runs. Groups 0 and 1 were filled and trimmed, before and between them; 2 was deleted."""
+        with tarfile.open(Path(__file__).with_name("data") / "backup-1.tar.xz") as archive:
+            archive.extractall(self.directory)
+        new = self.restored()
+        for group in (0, 1):
+            self.assertEqual(self.data(new, group), ["kept"])
+            self.assert_knows_producers(new, group)
+        self.assertEqual(new.control.append("x", group=2)["code"], "unknown_group")
 
     def test_large_batches_of_one_group_fill_several_segments(self) -> None:
         large = {"batch_bytes_max": "2MiB", "segment_bytes": "9MiB"}
