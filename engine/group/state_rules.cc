@@ -52,12 +52,31 @@ Index first_after_trims(const Group& group) {
 
 Index snapshot_floor(const Group& group) {
   const raft::Configuration& members = group.raft.configuration().configuration;
-  const Index floor = held_by_majority(group, members.voters);
+  Index floor = held_by_majority(group, members.voters);
+  // A change that is decided can enter the log behind a trim.
+  if (const raft::Configuration* const due = group.raft.configuration_due()) {
+    floor = std::min(floor, held_by_majority(group, due->voters));
+  }
   return members.joint() ? std::min(floor, held_by_majority(group, members.outgoing)) : floor;
 }
 
 Index trim_limit(const Group& group) {
-  return has_state(group) ? snapshot_floor(group).next() : kWholeLog;
+  if (!has_state(group)) return kWholeLog;
+  Index limit = snapshot_floor(group).next();
+  if (group.state == nullptr || !group.state->has_room) return limit;
+  // Otherwise each snapshot of a learner could be too old for a vote when it arrives.
+  for (const NodeId& learner : group.raft.configuration().configuration.learners) {
+    const raft::Progress* const progress = group.raft.progress(learner);
+    if (progress == nullptr || !progress->link_up()) continue;
+    limit = std::min(limit, held_by_majority(group, std::span(&learner, 1)).next());
+  }
+  return limit;
+}
+
+bool needs_mark(const Group& group, Index first) {
+  if (!has_state(group) || first > group.raft.commit_index().next()) return false;
+  const Index floor = snapshot_floor(group);
+  return first > floor.next() && floor >= newest_mark(group);
 }
 
 Index delay_trim(Group& group, Index first) {

@@ -17,10 +17,11 @@ namespace sluice::group {
 struct Group;
 
 struct StateFacts {
-  bool marked = false;  // a mark is committed
-  Index mark;           // the newest committed one; 0 if it was trimmed before this node saw it
-  Index trim_wanted;    // the first index by the committed trims
-  Index keep_from;      // this node delays trims beyond it
+  bool marked = false;    // a mark is committed
+  Index mark;             // the newest committed one; 0 if it was trimmed before this node saw it
+  Index trim_wanted;      // the first index by the committed trims
+  Index keep_from;        // this node delays trims beyond it
+  bool has_room = false;  // the log may grow while trims wait for a learner
   struct Held {
     NodeId node;
     Index index;
@@ -44,6 +45,8 @@ StateFacts& state_of(Group& group);
 [[nodiscard]] Index snapshot_floor(const Group& group);
 /// Returns the highest first index that a leader may propose.
 [[nodiscard]] Index trim_limit(const Group& group);
+/// True if a trim to `first` needs a newer snapshot, and none is under way.
+[[nodiscard]] bool needs_mark(const Group& group, Index first);
 /// Returns how much of a committed trim this node applies now, and notes the rest.
 [[nodiscard]] Index delay_trim(Group& group, Index first);
 /// True if a majority of `nodes` has snapshots of all entries that trims delete.

@@ -111,7 +111,7 @@ class AnyReplica {
   virtual void visit(bool linearizable, Visitor visitor) = 0;
 
   /// Makes all replicas take a snapshot now. The future has its index when this node and a majority
-  /// hold it. The time-out counts only until they begin.
+  /// hold it. The time-out does not count while this node writes.
   ///
   /// Errors    kIo: this node could not write it.
   ///           kTimeout, kVersionInactive, kOverloaded, kShuttingDown.

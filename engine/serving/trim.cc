@@ -39,6 +39,7 @@ Taken TrimRequests::on_frame(ClientSession& from, const FrameView& frame) {
   } else if (first <= group->index.first_index()) {
     reply(from, id, Errc::kOk, group->index.first_index());
   } else if (const Errc problem = groups_.trim_problem(*group, first); problem != Errc::kOk) {
+    if (group::needs_mark(*group, first)) (void)groups_.propose_mark(*group);
     reply(from, id, problem, group->index.first_index());
   } else {
     return on_proposed(from, id, *group, groups_.propose_trim(*group, first));

@@ -33,8 +33,15 @@ void Expiry::look_at(group::Group& group) {
   // A newer rule may be among them, and a trim moves the first index soon.
   if (group.deleted || !group.pending_trims.empty()) return;
   const Retention rule = group::fill_in(group.retention, Retention::kAsConfigured, configured_);
-  const Index last = std::min(group.raft.commit_index(), group::trim_limit(group).prev());
-  const Index first = group::first_retained(group.index, last, rule, clock_.time_for(rule.age_ns));
+  const auto retained = [&](Index last) {
+    return group::first_retained(group.index, last, rule, clock_.time_for(rule.age_ns));
+  };
+  Index first = retained(group.raft.commit_index());
+  if (const Index limit = group::trim_limit(group); first > limit) {
+    if (first > group.index.first_index() && group::needs_mark(group, first))
+      (void)groups_.propose_mark(group);
+    first = retained(limit.prev());
+  }
   if (first <= group::first_after_trims(group)) return;
   if (groups_.trim_problem(group, first) != Errc::kOk) return;
   if (commit_.full() && !gives_back_more_than_it_writes(group, first)) return;

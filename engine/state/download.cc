@@ -4,12 +4,14 @@
 #include <cstring>
 #include <string>
 
+#include "engine/state/housekeeper.h"
 #include "wire/checksum.h"
 #include "wire/version_3.h"
 
 namespace sluice::state {
 namespace {
 constexpr std::uint64_t kTriesMax = 4;
+constexpr std::uint64_t kTimesTheLog = 4;
 /// The errno for a download that can go on later.
 constexpr int kInterrupted = ECANCELED;
 }  // namespace
@@ -40,7 +42,7 @@ Task Download::fetch_all() {
     } else if (error == kInterrupted) {
       snapshots.offers.erase(source_);  // so another node gets its turn
     } else {
-      co_await remove_file(context_.io, snapshots.part);
+      co_await recycle_part(context_.io, snapshots);
       snapshots.fetch_after_ns = context_.io.now_ns() + 10 * context_.election_ns();
       context_.tell(Notice::Level::kWarning, "snapshot_failed", each.first,
                     "fetching " + what + " failed: " + std::strerror(error));
@@ -58,9 +60,12 @@ Task Download::fetch(GroupSnapshots& snapshots) {
                         snapshots.paths.part(index_of(wanted_), wanted_.content_checksum));
   int error = co_await begin(snapshots, output);
   std::uint64_t next_ns = 0;
+  const std::uint64_t resumed_at = output.size_bytes();
+  const std::uint64_t log_bytes = snapshots.group.index.size_bytes();
   while (error == 0 && output.size_bytes() < wanted_.size_bytes) {
     if (!snapshots.needs.fetches || snapshots.group.deleted) co_return kInterrupted;
-    co_await pause_until(next_ns);
+    const std::uint64_t allowed = log_bytes + (output.size_bytes() - resumed_at) / kTimesTheLog;
+    if (snapshots.group.index.size_bytes() <= allowed) co_await pause_until(next_ns);
     next_ns = context_.io.now_ns() + kPieceBytes * 1000 * kNsPerMs / bytes_per_s;
     error = co_await ask(output.size_bytes());
     if (error == 0) error = co_await output.add(piece_);
@@ -82,7 +87,7 @@ Task Download::begin(GroupSnapshots& snapshots, SnapshotOutput& output) {
     }
     co_return error;
   }
-  if (!snapshots.part.empty()) co_await remove_file(context_.io, snapshots.part);
+  if (!snapshots.part.empty()) co_await recycle_part(context_.io, snapshots);
   snapshots.part = output.path();
   snapshots.part_index = index_of(wanted_);
   snapshots.spare_bytes.reset();

@@ -1,5 +1,6 @@
 // Fetches snapshots from other nodes: one at a time for a shard, one piece at a time, and no faster
-// than Config::catch_up_bytes_per_s_min. An unfinished file stays, so that the download can go on
+// than Config::catch_up_bytes_per_s_min, or four times the growth of the log if that is more.
+// An unfinished file stays, so that the download can go on
 // after a restart, and with each node that has the same content.
 #pragma once
 

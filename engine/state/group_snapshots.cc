@@ -57,7 +57,22 @@ void GroupSnapshots::review() {
   if (context_.commit.full() || group.index.size_bytes() > needs.lag_bytes_max) {
     facts.keep_from = group::kWholeLog;
   }
+  facts.has_room = facts.keep_from != group::kWholeLog && group.raft.full_node() == kNoNode;
   context_.groups.resume_trim(group);
+  if (own != nullptr) growth.count(group, index_of(*own));
+}
+
+void Growth::count(const group::Group& group, Index from) {
+  if (from_ != from) {
+    from_ = to_ = from;
+    bytes_ = 0;
+  }
+  const segments::GroupIndex& log = group.index;
+  for (std::size_t i = log.position_of(to_.next()).value_or(log.batch_count());
+       i < log.batch_count() && log.batch(i).last_index() <= group.raft.commit_index(); ++i) {
+    if (log.batch(i).kind == BatchKind::kData) bytes_ += log.batch(i).location.size_bytes;
+    to_ = log.batch(i).last_index();
+  }
 }
 
 /// Under a weak fsync policy, a snapshot can be durable before its entries are. If a power failure

@@ -27,6 +27,17 @@ enum class Place : std::uint8_t {
   return snapshot.position.prev_index;
 }
 
+/// Counts the committed bytes of data behind an index, each batch once.
+class Growth {
+ public:
+  void count(const group::Group& group, Index from);
+  [[nodiscard]] std::uint64_t bytes() const { return bytes_; }
+
+ private:
+  Index from_, to_;
+  std::uint64_t bytes_ = 0;
+};
+
 class GroupSnapshots {
  public:
   struct Stored {
@@ -53,6 +64,10 @@ class GroupSnapshots {
   void add(const segments::Snapshot& snapshot);
   void reject(Index index, const std::string& why);
 
+  /// True if the state can be had without the files of this node.
+  [[nodiscard]] bool has_other_source() const {
+    return !offers.empty() || needs.follows || group.index.first_index() == Index(1);
+  }
   /// True if the headers of all files are read.
   [[nodiscard]] bool is_known() const;
   [[nodiscard]] bool has_files() const {
@@ -72,6 +87,7 @@ class GroupSnapshots {
   std::map<Index, Stored> stored;
   std::map<NodeId, Offer> offers;
   Index announced;
+  Growth growth;  // behind held()
 
   // The other files.
   std::vector<std::string> temporaries;  // of an earlier process
@@ -90,6 +106,8 @@ class GroupSnapshots {
     bool fetches = true;  // false: it takes its own snapshots
     Index log_from = group::kWholeLog;
     std::uint64_t lag_bytes_max = std::uint64_t{4} << 30;
+    std::uint64_t snapshot_every = std::uint64_t{256} << 20;
+    bool follows = false;  // it applies the log
   } needs;
 
  private:

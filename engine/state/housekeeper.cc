@@ -1,6 +1,7 @@
 #include "engine/state/housekeeper.h"
 
 #include <algorithm>
+#include <bit>
 #include <cstring>
 #include <string>
 #include <utility>
@@ -11,12 +12,14 @@ namespace {
 
 using State = GroupSnapshots::Stored::State;
 
-/// The state may grow by a quarter until its next snapshot.
+/// The state may grow by a quarter until its next snapshot, or by as much as the log does.
 std::uint64_t room_wanted(const GroupSnapshots& snapshots) {
   const segments::Snapshot* const own = snapshots.held();
   if (own == nullptr || !snapshots.part.empty()) return 0;
   const std::uint64_t bytes = segments::snapshot_file_bytes(own->size_bytes);
-  return piece_count(bytes + bytes / 4) * kPieceBytes;
+  const std::uint64_t grown =
+      std::min(std::bit_ceil(snapshots.growth.bytes()), snapshots.needs.snapshot_every);
+  return piece_count(bytes + std::max(bytes / 4, grown)) * kPieceBytes;
 }
 
 /// An older snapshot becomes the spare file soon.
@@ -24,12 +27,18 @@ bool lacks_spare(const GroupSnapshots& snapshots) {
   return snapshots.stored.size() == 1 && snapshots.spare_bytes.value_or(0) < room_wanted(snapshots);
 }
 
+bool has_useless_part(const GroupSnapshots& snapshots) {
+  if (snapshots.part.empty()) return false;
+  const segments::Snapshot* const own = snapshots.held();
+  return snapshots.needs.follows || (own != nullptr && index_of(*own) >= snapshots.part_index);
+}
+
 /// Adds the files that have lost their use to the temporary ones.
 void find_leftovers(GroupSnapshots& snapshots) {
   const bool deleted = snapshots.group.deleted;
   const segments::Snapshot* const own = snapshots.held();
   if (!deleted && own == nullptr) return;
-  if (!snapshots.part.empty() && (deleted || index_of(*own) >= snapshots.part_index)) {
+  if (!snapshots.part.empty() && deleted) {
     snapshots.temporaries.push_back(std::exchange(snapshots.part, {}));
   }
   if (std::exchange(snapshots.has_rejected, false)) {
@@ -41,6 +50,14 @@ void find_leftovers(GroupSnapshots& snapshots) {
 }
 
 }  // namespace
+
+Task recycle_part(io::Io& io, GroupSnapshots& snapshots) {
+  const std::string part = std::exchange(snapshots.part, {}), spare = snapshots.paths.spare();
+  int error = co_await rename_file(io, part, spare);
+  if (error != 0) snapshots.temporaries.push_back(part);
+  snapshots.spare_bytes = io.file_size(spare.c_str(), error).value_or(0);
+  co_return 0;
+}
 
 void Housekeeper::list() {
   const std::string directory = SnapshotPaths{context_.config.data_dir, {}}.directory();
@@ -96,7 +113,7 @@ bool Housekeeper::has_work(const GroupSnapshots& snapshots) const {
   if (snapshots.busy || context_.stopping) return false;
   return context_.io.now_ns() >= snapshots.tidy_after_ns &&
          (!snapshots.is_known() || !snapshots.temporaries.empty() || snapshots.obsolete() ||
-          lacks_spare(snapshots));
+          lacks_spare(snapshots) || has_useless_part(snapshots));
 }
 
 Task Housekeeper::tidy_all() {
@@ -104,6 +121,7 @@ Task Housekeeper::tidy_all() {
     GroupSnapshots& snapshots = each.second;
     if (!has_work(snapshots)) continue;
     snapshots.busy = true;
+    if (has_useless_part(snapshots)) co_await recycle_part(context_.io, snapshots);
     int error = co_await read_headers(snapshots);
     if (error == 0) error = co_await remove_leftovers(snapshots);
     if (error == 0) error = co_await retire(snapshots);
@@ -133,6 +151,7 @@ Task Housekeeper::read_headers(GroupSnapshots& snapshots) {
     error = co_await read_header(context_.io, path, found);
     if (is_damage(error)) error = co_await read_header(context_.io, path, found);
     if (error != 0 && !is_damage(error)) co_return error;
+    if (error == EIO && !snapshots.has_other_source()) co_return error;
     if (error == 0 && found.group == snapshots.group.id && index_of(found) == each.first) {
       snapshots.add(found);
     } else {
@@ -161,7 +180,8 @@ Task Housekeeper::retire(GroupSnapshots& snapshots) {
     const std::string directory = snapshots.paths.directory();
     int error = 0;
     const std::uint64_t size = context_.io.file_size(path.c_str(), error).value_or(0);
-    const bool recycles = !rejected && !snapshots.spare_bytes && size <= 2 * room_wanted(snapshots);
+    const bool recycles = !rejected && !snapshots.spare_bytes &&
+                          (size <= 2 * room_wanted(snapshots) || context_.commit.full());
     if (rejected || recycles) {
       error = co_await rename_file(context_.io, path, to);
     } else {

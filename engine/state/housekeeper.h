@@ -10,6 +10,9 @@
 
 namespace sluice::state {
 
+/// Makes the file of an unfinished download the spare file again.
+Task recycle_part(io::Io& io, GroupSnapshots& snapshots);
+
 class Housekeeper {
  public:
   Housekeeper(Context& context, AllSnapshots& all) : context_(context), all_(all) {}

@@ -109,8 +109,12 @@ void Proposer::note_committed(std::vector<Verdict>& verdicts) {
 
 /// All batches that have left end with the first: in a new epoch they could land twice.
 void Proposer::give_up_late(std::vector<Verdict>& verdicts) {
-  const auto is_late = [this] { return batches_.front().deadline_ns <= context_.io.now_ns(); };
+  std::uint64_t late_ns = context_.io.now_ns();
+  const auto is_late = [&] { return batches_.front().deadline_ns <= late_ns; };
   if (batches_.empty() || !is_late()) return;
+  // The next epoch needs time to commit. Under load, its first batch would be late before that.
+  if (epoch_state_ != EpochState::kUnused)
+    late_ns += std::min(2 * context_.election_ns(), timeout_ns_ / 2);
   const bool full = context_.commit.full() || group_.raft.full_node() != kNoNode;
   const bool inactive = group_.raft.leader() != kNoNode && !context_.feature_active();
   const Errc refusal = inactive ? Errc::kVersionInactive

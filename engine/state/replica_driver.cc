@@ -1,5 +1,6 @@
 #include "engine/state/replica_driver.h"
 
+#include <cstring>
 #include <mutex>
 #include <string>
 #include <utility>
@@ -14,7 +15,10 @@ ReplicaDriver::ReplicaDriver(Context& context, Deliveries& deliveries, ToLeader&
       replica_(*port),
       proposer_(context, to_leader, group_, port->timeout_ns),
       plan_(context, to_leader, snapshots, *port) {
-  snapshots_.needs = {.fetches = false, .log_from = {}, .lag_bytes_max = port->lag_bytes_max};
+  snapshots_.needs = {.fetches = false,
+                      .log_from = {},
+                      .lag_bytes_max = port->lag_bytes_max,
+                      .snapshot_every = port->snapshot_every};
   start_.question = group_.raft.ask_read_index();
   context_.groups.mark_dirty(group_);
 }
@@ -25,6 +29,7 @@ void ReplicaDriver::turn(bool called) {
   if (group_.deleted) return end(Errc::kUnknownGroup);
   if (phase_ == Phase::kPlacing) place();
   if (phase_ == Phase::kFollowing) follow();
+  snapshots_.needs.follows = phase_ == Phase::kFollowing;
   // Before the first mark, a trim could take a command that no snapshot has.
   proposer_.pump(phase_ == Phase::kFollowing && group_.state->marked && context_.feature_active(),
                  verdicts_);
@@ -86,10 +91,18 @@ void ReplicaDriver::on_standing(const Reports::Standing& standing) {
   use_files(false);
   position_ = standing.position;
   phase_ = Phase::kPlacing;
-  if (is_damage(standing.error)) {
+  const bool is_news = std::exchange(read_error_, standing.error) != standing.error;
+  if (is_damage(standing.error) &&
+      (snapshots_.has_other_source() || snapshots_.stored.size() > 1)) {
     snapshots_.reject(restores_from_, "it is damaged");
   } else if (standing.error != 0) {
-    place_after_ns_ = context_.io.now_ns() + context_.election_ns();
+    place_after_ns_ = context_.io.now_ns() + 2 * context_.election_ns();
+    if (!is_news || standing.error == ECANCELED) return;
+    context_.tell(Notice::Level::kError, "snapshot_failed", group_.id,
+                  "reading " + snapshots_.paths.whole(restores_from_) +
+                      " failed, and is tried again: " +
+                      (standing.error == kDamaged ? "it is damaged, and no node offers another"
+                                                  : std::strerror(standing.error)));
   }
 }
 
@@ -144,6 +157,7 @@ void ReplicaDriver::follow() {
     snapshot_due_ = plan_.due();
   }
   if (snapshot_due_ == Index{} || snapshot_due_ >= feed_.next() || snapshots_.busy) return;
+  if (!snapshots_.part.empty()) return;  // it has the reserved room, and gives it back soon
   use_files(true);
   snapshots_.spare_bytes.reset();
   orders_.snapshot_at = snapshot_due_;

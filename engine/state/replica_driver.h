@@ -53,6 +53,7 @@ class ReplicaDriver final : public Driver {
   std::optional<segments::TrimPoint> position_;  // while kPlacing; nothing: unusable
   std::uint64_t place_after_ns_ = 0;
   Index restores_from_;
+  int read_error_ = 0;
   bool restores_ = false;
   bool uses_files_ = false;  // GroupSnapshots::busy is this driver's
   Index mark_seen_, snapshot_due_;

@@ -33,10 +33,12 @@ void SnapshotPlan::answer(std::uint64_t asked, bool follows, Facts& facts) {
   }
   if (follows && !asked_at_) asked_at_ = group_.raft.commit_index();
   const Index held = std::min(own_index(), group::snapshot_floor(group_));
-  const bool has_begun = asked_at_ && last_point() > *asked_at_;
+  const bool writes =
+      follows && asked_at_ && last_point() > *asked_at_ && own_index() <= *asked_at_;
+  if (writes) asked_ns_ = context_.io.now_ns();
   if (asked_at_ && held > *asked_at_) {
     facts.snapshot_code = Errc::kOk;
-  } else if (!has_begun && context_.io.now_ns() - asked_ns_ > port_.timeout_ns) {
+  } else if (context_.io.now_ns() - asked_ns_ > port_.timeout_ns) {
     const bool inactive = group_.raft.leader() != kNoNode && !context_.feature_active();
     facts.snapshot_code = inactive ? Errc::kVersionInactive : Errc::kTimeout;
   } else {
@@ -48,7 +50,7 @@ void SnapshotPlan::answer(std::uint64_t asked, bool follows, Facts& facts) {
 
 void SnapshotPlan::send_wishes(const Facts& facts) {
   const bool is_asked = asked_ != facts.snapshots_answered && asked_at_;
-  count_bytes();
+  growth_.count(group_, last_point());
   if (context_.io.now_ns() < wish_after_ns_ || !context_.feature_active()) return;
   const auto wish = [this](wire::WishKind kind, Index index) {
     to_leader_.send(group_, kind, index);
@@ -57,7 +59,7 @@ void SnapshotPlan::send_wishes(const Facts& facts) {
   // A disk can stay full for other reasons, and must not cause one snapshot after the other.
   const bool needs_room =
       is_full() && port_.keep_bytes != kKeepAll && context_.io.now_ns() >= early_after_ns_;
-  const bool grown = counted_bytes_ >= (needs_room ? 1 : port_.snapshot_every);
+  const bool grown = growth_.bytes() >= (needs_room ? 1 : port_.snapshot_every);
   if (!group_.state->marked || (grown && own_index() >= last_point())) {
     wish(wire::WishKind::Mark, last_point());
   } else if (is_asked && last_point() <= *asked_at_) {
@@ -65,19 +67,6 @@ void SnapshotPlan::send_wishes(const Facts& facts) {
   }
   const Index first = trim_target();
   if (first > group::first_after_trims(group_)) wish(wire::WishKind::Trim, first);
-}
-
-void SnapshotPlan::count_bytes() {
-  if (counted_from_ != last_point()) {
-    counted_from_ = counted_to_ = last_point();
-    counted_bytes_ = 0;
-  }
-  const segments::GroupIndex& log = group_.index;
-  for (std::size_t i = log.position_of(counted_to_.next()).value_or(log.batch_count());
-       i < log.batch_count() && log.batch(i).last_index() <= group_.raft.commit_index(); ++i) {
-    if (log.batch(i).kind == BatchKind::kData) counted_bytes_ += log.batch(i).location.size_bytes;
-    counted_to_ = log.batch(i).last_index();
-  }
 }
 
 /// A trim ends with a batch of data: a state on disk knows no position behind its last one.

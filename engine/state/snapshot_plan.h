@@ -35,7 +35,6 @@ class SnapshotPlan {
   [[nodiscard]] Index last_point() const;
   [[nodiscard]] Index own_index() const;
   [[nodiscard]] bool is_full() const;
-  void count_bytes();
   [[nodiscard]] Index trim_target();
 
   Context& context_;
@@ -44,8 +43,7 @@ class SnapshotPlan {
   group::Group& group_;
   const ReplicaPort& port_;
 
-  Index counted_from_, counted_to_;
-  std::uint64_t counted_bytes_ = 0;  // of data behind last_point()
+  Growth growth_;  // behind last_point()
   Index due_;
   std::uint64_t write_after_ns_ = 0, wish_after_ns_ = 0, early_after_ns_ = 0;
   std::uint32_t failures_ = 0;

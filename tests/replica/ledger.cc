@@ -33,10 +33,12 @@ namespace {
 using namespace sluice;
 
 std::atomic<long> steps_left = 0;
+std::atomic<bool> snapshot_began = false;
 int journal = -1;
 
 void step(const char* call, const std::string& path) {
-  if (!path.contains("/snapshots") || --steps_left != 0) return;
+  if (path.ends_with(".spare")) snapshot_began = true;
+  if (!snapshot_began || !path.contains("/snapshots") || --steps_left != 0) return;
   ::dprintf(journal, "dies %s\n", call);
   std::raise(SIGKILL);
 }

@@ -104,6 +104,47 @@ TEST(Replicas, WithoutAMajorityRequestsEnd) {
   EXPECT_EQ(replica->snapshot().get().error(), Errc::kTimeout);
 }
 
+TEST(Replicas, SteadyLoadDoesNotProlongAnOutage) {
+  struct Late : Counter {
+    Position open() override {
+      return std::this_thread::sleep_for(std::chrono::seconds(1)), Position{};
+    }
+  };
+  Nodes nodes({.nodes = 3});
+  std::atomic<bool> applied = false;
+  const auto replica = nodes.node(0)->replicate<Late>(GroupId(0), {.timeout_ms = 400}).value();
+  for (int i = 0; i < 300'000 && !applied; ++i) {
+    replica->propose("").then([&](const Result<Reply>& reply) {
+      if (reply) applied = true;
+    });
+    std::this_thread::sleep_for(std::chrono::microseconds(20));
+  }
+  EXPECT_TRUE(applied);
+}
+
+TEST_F(ReplicaTest, OperatorsAndRetentionGetTheSnapshotThatTheyNeed) {
+  const auto replica = start({.keep_bytes = ReplicaOptions::kKeepAll, .timeout_ms = kPatienceMs});
+  ASSERT_TRUE(replica->snapshot().get());
+  const Index first = replica->propose("x").get().value().index;
+  wait_until([&] { return trim(engine(), kGroup, first.next()) == Errc::kOk; });
+  const Index second = replica->propose(std::string(5000, 'x')).get().value().index;
+  Outsider outsider(engine());
+  outsider.client->set_retention(0, {.group = kGroup, .retention = {.bytes = 1}});
+  outsider.settle();
+  wait_until([&] { return replica->status().first_index > second; });
+}
+
+TEST_F(ReplicaTest, TheReservedRoomGrowsWithTheLog) {
+  const auto replica = start();
+  ASSERT_TRUE(replica->snapshot().get());
+  append(engine(), kGroup, 60, 50'000);
+  const auto spare =
+      nodes.directory() + "/node-1/snapshots/00000001-0000000000000000.snapshot.spare";
+  wait_until([&] {
+    return std::filesystem::exists(spare) && std::filesystem::file_size(spare) > 3'000'000;
+  });
+}
+
 TEST_F(ReplicaTest, ANewReplicaBeginsWithTheSnapshot) {
   auto replica = start();
   const Index index = replica->propose("x").get().value().index;

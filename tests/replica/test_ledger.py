@@ -15,7 +15,7 @@ from harness.node import Node
 
 LEDGER = os.environ["SLUICE_LEDGER"]
 MAP = os.environ["SLUICE_MAP"]
-STATE_BYTES = int(os.environ.get("SLUICE_STATE_BYTES", 4_000_000))
+STATE_BYTES = int(os.environ.get("SLUICE_STATE_BYTES", 64_000_000))
 PATIENCE_S = 60 + STATE_BYTES / 2_000_000
 
 
@@ -71,7 +71,7 @@ class LedgerTest(ProcessTest):
         node = self.nodes[0]
         await_more(node, "snapshot_taken", 2)
         node.kill()
-        for step in range(1, 9):
+        for step in range(1, 8):
             node.options["die-at-step"] = step
             node.spawn()
             self.assertEqual(node.process.wait(seconds(PATIENCE_S)), -signal.SIGKILL)
@@ -131,7 +131,32 @@ class LedgerTest(ProcessTest):
             peak_kib = Path(f"/proc/{node.process.pid}/status").read_text().split("VmHWM:")[1].split()[0]
             print(f"node {node.id}: at most {peak_kib} KiB of memory")
             if TIME_FACTOR == 1:  # a sanitizer keeps freed memory
-                self.assertLess(int(peak_kib), 100 << 10)
+                self.assertLess(int(peak_kib), 48 << 10)
+        self.check_journals()
+
+    def test_a_slow_learner_gets_its_vote_while_snapshots_follow_each_other(self) -> None:
+        cluster = self.ledgers(1, ballast_bytes=1_500_000, snapshot_every=4096)
+        await_more(self.nodes[0], "snapshot_taken", 3)
+        cluster.options["catch-up-bytes-per-s-min"] = 1 << 20
+        learner = cluster.join()
+        self.sluice("member", "promote", learner.id, "--cluster", self.nodes[0].address,
+                    "--cluster-id", cluster.name, check=0, timeout_s=PATIENCE_S)
+        self.assertTrue(files(learner, "*.snapshot"))
+
+    def test_the_last_copy_of_a_snapshot_is_not_given_up(self) -> None:
+        cluster = self.ledgers(1, snapshot_every=1 << 30, snapshot_after=128)
+        node = self.nodes[0]
+        wait_until(lambda: cluster.group_status().get(1, {}).get("first_index", 0) > 100
+                   and len(files(node, "*.snapshot")) == 1, "a trim", PATIENCE_S)
+        await_more(node, "reply", 16)
+        node.kill()
+        path, = files(node, "*.snapshot")
+        good = path.read_bytes()
+        path.write_bytes(good[:4096] + b"rot" + good[4099:])
+        node.start()
+        wait_until(lambda: journal(node, "snapshot_failed"), "an error", PATIENCE_S)
+        path.write_bytes(good)
+        await_more(node, "reply")
         self.check_journals()
 
     def test_the_map_example_keeps_what_it_acknowledged(self) -> None:

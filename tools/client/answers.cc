@@ -109,8 +109,8 @@ std::string explain_trim(Errc code, Index first, GroupId group,
   }
   if (code == Errc::kInvalidRequest && first <= committed.next())
     return fmt::format(
-        "no snapshot of a majority has the entries of group {} before index {}: its state machine "
-        "must take one first",
+        "the entries of group {} before index {} were not committed yet, or its state machine "
+        "needs a snapshot of them, which it takes now: try again",
         group.value(), first.value());
   if (code == Errc::kInvalidRequest && committed != Index{})
     return fmt::format(

@@ -243,6 +243,12 @@ void Cluster::check_proposal(const group::Group& group, BatchView batch) {
     if (members.joint() && durable_[newcomer_].next() < group.index.first_index()) {
       world_.report("a node gets a vote without a snapshot of the trimmed entries");
     }
+    const auto holders = std::ranges::count_if(members.voters, [&](NodeId node) {
+      return durable_[node].next() >= group::first_after_trims(group);
+    });
+    if (members.joint() && 2 * holders <= std::ssize(members.voters)) {
+      world_.report("no majority of the new voters has a snapshot of the trimmed entries");
+    }
     return;
   }
   const Index first = group::trim_target(batch);

@@ -51,7 +51,8 @@ TEST(Answers, ATrimThatIsRefusedNamesTheWayOut) {
   const auto explained = [&](Errc code) {
     return explain_trim(code, Index(90), GroupId(3), nodes);
   };
-  EXPECT_EQ(explained(Errc::kInvalidRequest),
+  EXPECT_TRUE(explained(Errc::kInvalidRequest).contains("needs a snapshot"));
+  EXPECT_EQ(explain_trim(Errc::kInvalidRequest, Index(102), GroupId(3), nodes),
             "the last committed entry of group 3 has index 100: choose --first 101 or less");
   EXPECT_EQ(explained(Errc::kOverloaded),
             "node 2 has copied entries up to 40 only: wait until it has all before index 90, or "
