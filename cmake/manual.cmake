@@ -3,8 +3,9 @@
 if(NOT TARGET sluice)
   return()
 endif()
-set(man1 ${PROJECT_BINARY_DIR}/man1)
-install(CODE "file(REMOVE_RECURSE \"${man1}\")\nfile(MAKE_DIRECTORY \"${man1}\")" COMPONENT manual)
+# Each installation has a folder of its own, because tests install one build at the same time.
+set(man1 "${PROJECT_BINARY_DIR}/man1-\${man_id}")
+install(CODE "string(RANDOM man_id)\nfile(MAKE_DIRECTORY \"${man1}\")" COMPONENT manual)
 foreach(program sluice sluice-postgres)
   if(TARGET ${program})
     install(CODE "execute_process(COMMAND \"$<TARGET_FILE:${program}>\" --write-man \"${man1}\"
@@ -12,6 +13,7 @@ foreach(program sluice sluice-postgres)
   endif()
 endforeach()
 install(DIRECTORY ${man1}/ DESTINATION ${CMAKE_INSTALL_MANDIR}/man1 COMPONENT manual)
+install(CODE "file(REMOVE_RECURSE \"${man1}\")" COMPONENT manual)
 install(FILES tools/completion/sluice.bash RENAME sluice COMPONENT manual
         DESTINATION ${CMAKE_INSTALL_DATADIR}/bash-completion/completions)
 install(FILES tools/completion/_sluice COMPONENT manual

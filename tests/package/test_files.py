@@ -1,0 +1,76 @@
+"""What cpack makes of the build directory SLUICE_BUILD. Nothing is installed on this machine."""
+
+import os
+import re
+import shutil
+import subprocess
+import tempfile
+import unittest
+from pathlib import Path
+
+MISSING = [tool for tool in ("dpkg-shlibdeps", "patchelf", "lintian", "systemd-analyze") if not shutil.which(tool)]
+
+
+def run(*command: object) -> str:
+    done = subprocess.run(list(map(str, command)), capture_output=True, text=True, timeout=500)
+    assert done.returncode == 0, f"{command}: {done.stdout}{done.stderr}"
+    return done.stdout + done.stderr
+
+
+@unittest.skipIf(MISSING, f"there is no {MISSING}")
+class FilesTest(unittest.TestCase):
+    @classmethod
+    def setUpClass(cls) -> None:
+        cls.folder = Path(cls.enterClassContext(tempfile.TemporaryDirectory(prefix="sluice-package-")))
+        run(os.environ.get("CPACK", "cpack"), "--config", Path(os.environ["SLUICE_BUILD"], "CPackConfig.cmake"),
+            "-B", cls.folder, "-D", "CPACK_PACKAGE_CONTACT=A Test <test@example.org>")
+        cls.debs = {path.name.split("_")[0]: path for path in cls.folder.glob("*.deb")}
+        for name, path in cls.debs.items():
+            run("dpkg-deb", "--extract", path, cls.folder / name)
+
+    def test_lintian_accepts_the_package_with_the_unit_and_the_scripts(self) -> None:
+        # The others take a minute: bare_machine checks them.
+        run("lintian", "--fail-on", "error,warning", self.debs["sluice-server"])
+
+    def test_each_file_is_in_its_package(self) -> None:
+        wanted = {"sluice-tools": ["bin/sluice", "man1/sluice-doctor.1.gz", "zsh/vendor-completions/_sluice"],
+                  "sluice-server": ["system/sluice.service", "sysusers.d/sluice.conf"],
+                  "libsluice-dev": ["libsluice.a", "sluice/engine.h", "sluice.pc"]}
+        installs = Path(os.environ["SLUICE_BUILD"], "CPackConfig.cmake").read_text()
+        components = re.search(r'CPACK_COMPONENTS_ALL "(.*)"', installs)[1].split(";")
+        if "library" in components:
+            wanted["libsluice0"] = ["libsluice.so.0"]
+        if "python" in components:
+            wanted["python3-sluice"] = ["dist-packages/sluice/__init__.py"]
+        self.assertEqual(set(self.debs), set(wanted))
+        for package, files in wanted.items():
+            for file in files:
+                has_it = [name for name in self.debs if any(path.match(file) for path in (self.folder / name).rglob("*"))]
+                self.assertEqual(has_it, [package], file)
+
+    def test_systemd_accepts_the_unit_and_finds_it_hardened(self) -> None:
+        usr = self.folder / "sluice-tools/usr"
+        unit = self.folder / "sluice.service"
+        text = (self.folder / "sluice-server/usr/lib/systemd/system/sluice.service").read_text()
+        unit.write_text(text.replace("=/usr/", f"={usr}/"))
+        self.assertNotIn(unit.name, run("env", f"MANPATH={usr}/share/man", "systemd-analyze", "verify", unit))
+        run("systemd-analyze", "security", "--offline=true", "--threshold=20", unit)  # 2 of 10
+
+    def test_the_tgz_runs_in_a_root_with_only_glibc_and_libstdcxx(self) -> None:
+        if subprocess.run(["unshare", "--map-root-user", "--pid", "--fork", "--mount-proc", "true"]).returncode != 0:
+            self.skipTest("this user may not make namespaces")
+        root = self.folder / "root"
+        for directory in ("any place", "proc"):
+            (root / directory).mkdir(parents=True)
+        run("tar", "-xzf", *self.folder.glob("*.tar.gz"), "-C", root / "any place", "--strip-components", 1)
+        linked = run("ldd", self.folder / "sluice-tools/usr/bin/sluice")
+        run("cp", "--parents", *re.findall(r"/\S*/(?:ld-linux|lib(?:c|m|gcc_s|stdc\+\+)\.so)\S*", linked), root)
+        inside = ["unshare", "--map-root-user", "--pid", "--fork", "--mount-proc", "--root", root]
+        self.assertIn("leader disk", run(*inside, "/any place/bin/sluice", "bench", "--data-dir", "/", "--in-process",
+                                         "--nodes", 1, "--seconds", 0.3, "--warmup-seconds", 0.1))
+        for library in root.rglob("libsluice.so.0"):
+            run(*inside, re.search(r"/\S*/ld-linux\S*", linked)[0], "--list", "/" / library.relative_to(root))
+
+
+if __name__ == "__main__":
+    unittest.main()

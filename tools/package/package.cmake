@@ -1,0 +1,50 @@
+# What `cpack` makes: DEBs and one TGZ (README.md). version.cmake and finish.cmake run inside cpack.
+set(here ${CMAKE_CURRENT_LIST_DIR})
+install(FILES ${here}/sluice.service DESTINATION lib/systemd/system COMPONENT service EXCLUDE_FROM_ALL)
+install(FILES ${here}/sysusers.conf RENAME sluice.conf DESTINATION lib/sysusers.d COMPONENT service EXCLUDE_FROM_ALL)
+install(FILES tools/monitor/alerts.yml tools/monitor/dashboard.json DESTINATION ${CMAKE_INSTALL_DATADIR}/sluice
+        COMPONENT service EXCLUDE_FROM_ALL)
+
+set(CPACK_GENERATOR DEB TGZ)
+set(CPACK_VERBATIM_VARIABLES ON)
+set(CPACK_STRIP_FILES ON)
+set(CPACK_PACKAGE_DIRECTORY ${PROJECT_BINARY_DIR}/packages)
+set(CPACK_PROJECT_CONFIG_FILE ${here}/version.cmake)
+set(CPACK_PRE_BUILD_SCRIPTS ${here}/finish.cmake)
+set(CPACK_SLUICE_PROCESSOR ${CMAKE_SYSTEM_PROCESSOR})
+set(CPACK_SLUICE_TRIPLET ${CMAKE_LIBRARY_ARCHITECTURE})
+set(CPACK_SLUICE_LIBDIR ${CMAKE_INSTALL_LIBDIR})
+set(CPACK_DEB_COMPONENT_INSTALL ON)
+set(CPACK_DEBIAN_FILE_NAME DEB-DEFAULT)
+set(CPACK_DEBIAN_PACKAGE_SHLIBDEPS ON)
+set(CPACK_DEBIAN_PACKAGE_CONTROL_STRICT_PERMISSION ON)
+set(CPACK_PACKAGE_DESCRIPTION_SUMMARY "replicated log engine")
+
+# sluice_deb(<group> <package> <section> <content> <component>...)
+macro(sluice_deb group package section content)
+  string(TOUPPER ${group} upper)
+  set(CPACK_DEBIAN_${upper}_PACKAGE_NAME ${package})
+  set(CPACK_DEBIAN_${upper}_PACKAGE_SECTION ${section})
+  set(CPACK_DEBIAN_${upper}_DESCRIPTION "Sluice keeps ordered logs on several machines. An append is acknowledged
+when a majority of them has it on disk.
+
+This package has ${content}.")
+  foreach(component ${ARGN})
+    string(TOUPPER ${component} upper)
+    set(CPACK_COMPONENT_${upper}_GROUP ${group})
+  endforeach()
+endmacro()
+
+sluice_deb(tools sluice-tools database "the programs, their man pages and completions" programs manual)
+sluice_deb(server sluice-server database "the systemd service and its user" service)
+sluice_deb(shared libsluice0 libs "the shared library" library)
+sluice_deb(headers libsluice-dev libdevel "the headers and the static library" dev Unspecified)
+sluice_deb(binding python3-sluice python "the client for Python" python)
+
+# Debian's package of this name limits the rate of a pipe, and also has /usr/bin/sluice.
+set(CPACK_DEBIAN_TOOLS_PACKAGE_CONFLICTS sluice)
+set(CPACK_DEBIAN_SERVER_PACKAGE_CONTROL_EXTRA ${here}/debian/postinst ${here}/debian/prerm ${here}/debian/postrm)
+set(CPACK_DEBIAN_SERVER_PACKAGE_ARCHITECTURE all)
+set(CPACK_DEBIAN_BINDING_PACKAGE_ARCHITECTURE all)
+set(CPACK_DEBIAN_HEADERS_PACKAGE_SUGGESTS libboost-context-dev)  # for sluice::simulator
+include(CPack)
