@@ -12,6 +12,7 @@
 #include "tools/cli/json.h"
 #include "tools/commands.h"
 #include "tools/doctor/findings.h"
+#include "tools/node/notices.h"
 #include "tools/node/options.h"
 
 namespace sluice::tools {
@@ -59,13 +60,16 @@ class Doctor : public Command {
   void declare(OptionSet& options) override {
     options.flag("json", json_, "print a JSON object");
     node_.declare(options, /*is_to_start=*/false);
+    log_.declare(options);  // so that a whole command line of serve fits
+    options.text("metrics", metrics_, "HOST:PORT", "address of the node's HTTP port");
     options.also_read("serve");
   }
 
   int run(const OptionSet&) override {
     Config config = node_.unchecked_config();
     for (const std::string& seed : node_.seeds()) config.peers.push_back({kNoNode, seed});
-    const MachineFacts facts = machine_facts(config);
+    const MachineFacts facts = machine_facts(config, metrics_);
+    if (facts.metrics) check_form(*facts.metrics);
     if (facts.listen) check_form(*facts.listen);
     for (const AddressFacts& peer : facts.peers) check_form(peer);
     if (!config.cluster_name.empty() && facts.directory && facts.listen)
@@ -85,6 +89,8 @@ class Doctor : public Command {
   }
 
   NodeOptions node_;
+  LogOptions log_;
+  std::string metrics_;
   bool json_ = false;
 };
 

@@ -23,9 +23,10 @@ class DoctorTest(ProcessTest):
         return levels
 
     def test_where_it_finds_a_failure_a_node_does_not_start(self) -> None:
-        node = self.cluster(size=1, start=False).nodes[1]
+        node = self.cluster(size=1, start=False, log_level="warning", metrics="127.0.0.1:0").nodes[1]
         good = dict(node.options)
         taken = self.enterContext(socket.create_server(("127.0.0.1", 0)))
+        address = f"127.0.0.1:{taken.getsockname()[1]}"
         file = Path(self.directory, 'a "file"\n')
         file.touch()
         before = self.doctor(*node.arguments()[2:])
@@ -35,7 +36,8 @@ class DoctorTest(ProcessTest):
                 ("io_uring", (without_uring(BINARY, self.directory),), {"io": "uring"}),
                 ("open_files", ("prlimit", "--nofile=40", BINARY), {"shards": 2}),
                 ("memory", (BINARY,), {"tail-bytes": "1024GiB", "shards": 64}),
-                ("port", (BINARY,), {"listen": f"127.0.0.1:{taken.getsockname()[1]}"})):
+                ("metrics_port", (BINARY,), {"metrics": address}),
+                ("port", (BINARY,), {"listen": address})):
             node.options = good | options
             after = self.doctor(*node.arguments()[2:], program=program)
             self.assertNotEqual(before[check], "failure", check)
@@ -43,7 +45,6 @@ class DoctorTest(ProcessTest):
             done = subprocess.run([*program, *node.arguments()[1:]], capture_output=True, timeout=seconds(60),
                                   preexec_fn=die_with_parent)
             self.assertEqual(done.returncode, 1, (check, done.stderr))
-        address = f"127.0.0.1:{taken.getsockname()[1]}"
         taken.close()
         self.assertEqual(self.doctor("--listen", address)["port"], "warning", "a port for outgoing connections")
         self.assertIn(b"HOST:PORT", self.sluice("doctor", "--listen", "7000", check=2).stderr)

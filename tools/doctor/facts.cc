@@ -109,7 +109,7 @@ AddressFacts address_facts(io::Io& io, const std::string& address, bool is_own) 
 
 }  // namespace
 
-MachineFacts machine_facts(const Config& config) {
+MachineFacts machine_facts(const Config& config, const std::string& metrics_address) {
   int error = 0;
   const auto made = io::make_io({.backend = io::Backend::kEpoll}, error);
   if (!made) throw Failure(io::explain_io_error(error));
@@ -118,6 +118,8 @@ MachineFacts machine_facts(const Config& config) {
   facts.process = process_facts(facts.directory ? facts.directory->node_process : 0);
   facts.clock = clock_facts();
   if (!config.listen.empty()) facts.listen = address_facts(**made, config.listen, /*is_own=*/true);
+  if (!metrics_address.empty())
+    facts.metrics = address_facts(**made, metrics_address, /*is_own=*/true);
   for (const PeerAddress& peer : config.peers) {
     facts.peers.push_back(address_facts(**made, peer.address, /*is_own=*/false));
   }

@@ -53,7 +53,7 @@ struct MachineFacts {
   ProcessFacts process;
   ClockFacts clock;
   std::optional<DataDirFacts> directory;
-  std::optional<AddressFacts> listen;
+  std::optional<AddressFacts> listen, metrics;
   std::vector<AddressFacts> peers;
 };
 
@@ -61,6 +61,6 @@ struct MachineFacts {
 [[nodiscard]] DataDirFacts directory_facts(io::Io& io, const std::string& data_dir);
 
 /// Leaves out the directory and the port if `config` has none. Connects to nobody. Throws Failure.
-[[nodiscard]] MachineFacts machine_facts(const Config& config);
+[[nodiscard]] MachineFacts machine_facts(const Config& config, const std::string& metrics_address);
 
 }  // namespace sluice::tools

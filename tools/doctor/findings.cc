@@ -113,13 +113,11 @@ Finding judge_clock_source(const ClockFacts& facts) {
           "see in the kernel's log (dmesg) why it does not use tsc"};
 }
 
-Finding judge_port(const MachineFacts& facts) {
+Finding judge_port(const AddressFacts& own, const MachineFacts& facts) {
   using enum Finding::Level;
-  if (!facts.listen) return {kUnknown, "give --listen"};
-  const AddressFacts& own = *facts.listen;
   if (own.problem != Errc::kOk) {
     return {kFailure, own.address + " does not resolve", kDoesNotStart,
-            "give --listen an address of this machine"};
+            "choose an address of this machine"};
   }
   const bool is_of_node =
       own.bind_error == EADDRINUSE && facts.directory && facts.directory->node_process != 0;
@@ -129,7 +127,7 @@ Finding judge_port(const MachineFacts& facts) {
             kDoesNotStart,
             own.bind_error == EADDRINUSE
                 ? "stop the program that has the port (ss -ltnp), or choose another"
-                : "give --listen an address of this machine, and a port above 1023"};
+                : "choose an address of this machine, and a port above 1023"};
   }
   if (own.is_ephemeral) {
     return {kWarning, own.address + " is in the range of ports for outgoing connections",
@@ -191,7 +189,9 @@ std::vector<Finding> judge_machine(const MachineFacts& facts, Config config) {
   add("threads", judge_tasks(facts.process, config));
   add("clock", judge_clock(facts.clock));
   add("clock_source", judge_clock_source(facts.clock));
-  add("port", judge_port(facts));
+  add("port", facts.listen ? judge_port(*facts.listen, facts)
+                           : Finding{Finding::Level::kUnknown, "give --listen"});
+  if (facts.metrics) add("metrics_port", judge_port(*facts.metrics, facts));
   add("names", judge_names(facts));
   return findings;
 }
