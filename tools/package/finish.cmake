@@ -14,6 +14,10 @@ function(finish_deb usr package)
              "  * NEWS.gz lists the changes.\n\n -- ${CPACK_PACKAGE_CONTACT}  ${CPACK_SLUICE_DATE}\n")
   file(GLOB pages ${usr}/share/man/man1/*.1)
   run(gzip -9n ${doc}/changelog ${doc}/NEWS ${pages})
+  if(package STREQUAL "libsluice0")
+    file(WRITE ${usr}/share/lintian/overrides/${package}
+         "# cpack adds these calls for each library in /usr/lib.\n${package}: maintscript-calls-ldconfig\n")
+  endif()
   if(EXISTS ${usr}/share/zsh)  # Debian's zsh has site-functions only below /usr/local
     file(RENAME ${usr}/share/zsh/site-functions ${usr}/share/zsh/vendor-completions)
   endif()

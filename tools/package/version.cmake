@@ -22,7 +22,7 @@ if(CPACK_COMPONENTS_ALL MATCHES "library")
   string(APPEND CPACK_DEBIAN_HEADERS_PACKAGE_DEPENDS ", libsluice0 ${same}")
 endif()
 set(CPACK_DEBIAN_BINDING_PACKAGE_DEPENDS "libsluice0 ${same}, python3:any")
-# cpack's own shlibs file comes with scripts that call ldconfig, where Debian wants a trigger.
+# Packages that link the library get their dependency from this file.
 set(shlibs ${CPACK_PACKAGE_DIRECTORY}/_CPack_Packages/shlibs)
 file(WRITE ${shlibs} "libsluice 0 libsluice0 (>= ${CPACK_PACKAGE_VERSION})\n")
 set(CPACK_DEBIAN_SHARED_PACKAGE_CONTROL_EXTRA ${shlibs} ${CMAKE_CURRENT_LIST_DIR}/debian/triggers)
