@@ -104,24 +104,6 @@ TEST(Replicas, WithoutAMajorityRequestsEnd) {
   EXPECT_EQ(replica->snapshot().get().error(), Errc::kTimeout);
 }
 
-TEST(Replicas, SteadyLoadDoesNotProlongAnOutage) {
-  struct Late : Counter {
-    Position open() override {
-      return std::this_thread::sleep_for(std::chrono::seconds(1)), Position{};
-    }
-  };
-  Nodes nodes({.nodes = 3});
-  std::atomic<bool> applied = false;
-  const auto replica = nodes.node(0)->replicate<Late>(GroupId(0), {.timeout_ms = 400}).value();
-  for (int i = 0; i < 300'000 && !applied; ++i) {
-    replica->propose("").then([&](const Result<Reply>& reply) {
-      if (reply) applied = true;
-    });
-    std::this_thread::sleep_for(std::chrono::microseconds(20));
-  }
-  EXPECT_TRUE(applied);
-}
-
 TEST_F(ReplicaTest, OperatorsAndRetentionGetTheSnapshotThatTheyNeed) {
   const auto replica = start({.keep_bytes = ReplicaOptions::kKeepAll, .timeout_ms = kPatienceMs});
   ASSERT_TRUE(replica->snapshot().get());

@@ -162,10 +162,31 @@ void Cluster::check_ending() {
     };
     if (member.has_replica && !await("the replica of " + member.node.name(), works)) return;
   }
+  check_steady_load();
+  if (!world_.violation().empty()) return;
   for (const Member& member : members_) member.application.check_refusals();
   if (!await_snapshot("a snapshot")) return;
   for (Member& member : members_) fill_disk(member, 1000 * kPatience);
   if (await_snapshot("a snapshot on full disks")) check_full_log();
+}
+
+/// Commands come faster than one commits, during an outage that is longer than two time-outs.
+void Cluster::check_steady_load() {
+  constexpr Time kOutage = 400 * kMs, kPause = 250 * kUs;
+  if (setting_.options.timeout_ms * kMs > kOutage || setting_.options.inflight_max < 1u << 20)
+    return;
+  Application& application = members_.front().application;
+  const Time began = world_.now();
+  for (std::size_t other = 1; other < size_; ++other) {
+    network_.cut(0, other);
+    world_.after(kOutage, [this, other] { network_.mend(0, other); });
+  }
+  for (application.replies = 0; application.replies == 0 && world_.violation().empty();) {
+    if (world_.now() > began + 3 * kSecond) world_.report("steady load prolongs an outage");
+    application.propose();
+    world_.run_for(kPause);
+  }
+  (void)await("the end of the load", [&] { return application.waiting() == 0; });
 }
 
 /// The log fills the disks long before `snapshot_every`. Each command takes a block.

@@ -39,6 +39,7 @@ class Cluster : private Node::Watcher {
   void load();
   [[nodiscard]] bool await(const std::string& what, const std::function<bool()>& condition);
   void check_ending();
+  void check_steady_load();
   void check_full_log();
   [[nodiscard]] bool await_snapshot(const std::string& what);
   void on_step(Node& node, shard::Shard& shard) override;
