@@ -43,6 +43,9 @@ class CopyCommand : public Command {
                    "the group that gets the copy; nobody else may append to it (default: --group)");
     options.number("from", from_, {1},
                    "leave out the entries before this index (default: go on where the copy ends)");
+    options.number("if-last", if_last_, {0},
+                   "with --from: go on although the target does not end with a copy, if its last "
+                   "entry has this index");
     options.flag(
         "follow", follow_,
         "copy new entries until a signal stops it, and wait for clusters that do not answer");
@@ -118,7 +121,7 @@ class CopyCommand : public Command {
     for (const GroupId group : groups_) {
       copiers_.try_emplace(group, backup::LogAt{*source_, group},
                            backup::LogAt{*target_, all_ ? group : GroupId(to_group_)},
-                           cluster_id_of(target.name), Index(from_));
+                           cluster_id_of(target.name), Index(from_), Index(if_last_));
     }
   }
 
@@ -217,7 +220,7 @@ class CopyCommand : public Command {
 
   ClusterOptions cluster_, to_;
   std::uint32_t group_ = 0, to_group_ = 0;
-  std::uint64_t from_ = 1;
+  std::uint64_t from_ = 1, if_last_ = 0;
   bool all_ = false, follow_ = false;
   std::uint64_t bytes_per_s_ = 128u << 20;
   std::string metrics_;

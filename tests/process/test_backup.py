@@ -79,7 +79,7 @@ class BackupTest(CopiesCase):
         self.assertEqual([self.data(new, group) for group in range(3)], [list("abcd")] * 3)
         new = self.restored("--to-index", f"1=0,2={ends[2] - 1}")
         self.assertEqual([self.data(new, group) for group in range(3)], [["kept"], [], list("abc")])
-        for words, *goal in [("were trimmed", "--to-time", in_gap), ("ends at", "--to-time", "2400-01-01"),
+        for words, *goal in [(f"0={ends[0]} ", "--to-time", in_gap), ("ends at", "--to-time", "2400-01-01"),
                              ("were trimmed", "--to-index", f"0={ends[0] + 1}"),
                              ("ends at index", "--to-index", "1=999"), ("no group 9", "--to-index", "9=1")]:
             self.refused(words, "restore", self.store, "--check", *goal)

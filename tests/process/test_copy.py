@@ -1,6 +1,7 @@
 """`sluice copy`, and the output of `read` as input."""
 
 import datetime
+import signal
 
 from harness.copies import CopiesCase, at, to
 from harness.env import free_port, seconds, wait_until
@@ -31,6 +32,24 @@ class CopyTest(CopiesCase):
         self.sluice(*self.copy, check=0)
         self.assertEqual(self.sluice("read", *at(self.target), "--since", between, check=0).stdout, b"new\n")
 
+    def test_a_later_backup_of_a_copy_has_earlier_entries(self) -> None:
+        self.lines(self.source, 0, "old")
+        between = datetime.datetime.now(datetime.timezone.utc).isoformat()
+        self.lines(self.source, 0, "new")
+        self.backup(self.target)
+        self.sluice(*self.copy, check=0)
+        self.backup(self.target)
+        self.assertEqual(self.data(self.restored("--to-time", between), 0), ["old"])
+
+    def test_a_follower_of_an_empty_group_notices_a_gap(self) -> None:
+        self.lines(self.source, 1, "its turn is behind that of group 0")
+        follower = self.spawn(*self.copy, "--all", "--follow")
+        wait_until(lambda: self.data(self.target, 1), "it copies")
+        follower.send_signal(signal.SIGSTOP)
+        self.trim(self.source, 0, self.lines(self.source, 0, "lost") + 1)
+        follower.send_signal(signal.SIGCONT)
+        self.assertEqual(follower.wait(seconds(20)), 1)
+
     def test_gaps_and_other_writers_stop_it(self) -> None:
         copy = (*self.copy, "--group=1", "--to-group=0")
         self.trim(self.source, 1, self.lines(self.source, 1, "before its time") + 1)
@@ -44,12 +63,13 @@ class CopyTest(CopiesCase):
         self.refused(f"--from {last + 1}", *copy)
         for _ in range(2):
             self.sluice(*copy, "--from", last + 1, check=0)
-        self.lines(self.target, 0, "stranger")
-        self.refused("somebody else appends", *copy)
+        end = self.lines(self.target, 0, "stranger")
+        self.refused(f"--if-last {end}", *copy, "--from", last + 1)
+        self.sluice(*copy, "--if-last", end, "--from", self.lines(self.source, 1, "d"), check=0)
         self.refused("before --from", *copy, "--from=999")
         self.refused("--to, group 1", *self.copy, "--group=1")
         self.refused("into itself", "copy", *at(self.source), *to(self.source), status=2)
-        self.assertEqual(self.data(self.target, 0), ["a", "b", "c", "stranger"])
+        self.assertEqual(self.data(self.target, 0), ["a", "b", "c", "stranger", "d"])
 
     def test_two_followers_wait_for_the_target_and_double_nothing(self) -> None:
         port = f"127.0.0.1:{free_port()}"

@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <cstdio>
 
 namespace sluice::tools::backup {
 
@@ -11,6 +12,7 @@ std::uint64_t Copier::step(Index end) {
   if (!sure_ || next_ > end) return 0;
   const Remote::Piece piece = source_.cluster.read(source_.group, next_);
   if (piece.batches.empty()) skip_trimmed(piece);
+  fresh_ &= piece.batches.empty();
   Bytes copies;
   Point tip = tip_;
   Index next = next_;
@@ -30,7 +32,7 @@ std::uint64_t Copier::step(Index end) {
     if (batch.kind() == BatchKind::kData) entries += batch.entry_count();
   }
   if (!copies.empty()) {
-    sure_ = fresh_ = false;
+    sure_ = false;
     if (!target_.cluster.append_copies(target_.group, copies)) return 0;
     sure_ = true;
   }
@@ -46,6 +48,9 @@ void Copier::skip_trimmed(const Remote::Piece& trimmed) {
                     "on without them: --group {0} --from {3}",
                     source_.group.value(), next_.value(), trimmed.first_index.value() - 1,
                     trimmed.first_index.value()));
+  if (last_trimmed_data(trimmed) >= next_)
+    fmt::print(stderr, "group {}: the copy begins at index {}; earlier entries are trimmed\n",
+               source_.group.value(), trimmed.first_index.value());
   next_ = trimmed.first_index;
 }
 
@@ -57,12 +62,13 @@ void Copier::find_place() {
   if (last.empty()) return;
   const bool begins = next_ == Index{};
   const std::optional<Index> found = find_next_to_copy(source_, target_, end);
-  const bool known = begins ? from_ != Index{} : end.data_index <= tip_.prev_index;
+  const bool known =
+      begins ? from_ != Index{} && if_last_ == end.data_index : end.data_index <= tip_.prev_index;
   if (!found && !known)
     throw Failure(fmt::format(
-        "group {} of --to does not end with a copy from group {}: somebody else appends to it, or "
-        "the last copied entry was trimmed. Name the next entry with --group and --from",
-        target_.group.value(), source_.group.value()));
+        "group {0} of --to does not end with a copy from group {1}: somebody else appends to it, "
+        "or the last copied entry was trimmed. To go on: --group {1} --if-last {2} --from NEXT",
+        target_.group.value(), source_.group.value(), end.data_index.value()));
   if (!begins && end.commit_index < tip_.prev_index)
     throw Failure(fmt::format("group {} of --to has lost entries: start the copy again",
                               target_.group.value()));

@@ -13,8 +13,13 @@ namespace sluice::tools::backup {
 class Copier {
  public:
   /// `from`: entries of the source below it are left out; 0: none that it has.
-  Copier(LogAt source, LogAt target, ClusterId target_cluster, Index from)
-      : source_(source), target_(target), target_cluster_(target_cluster), from_(from) {}
+  /// `if_last`: a target whose data ends here takes them, although it ends with no copy.
+  Copier(LogAt source, LogAt target, ClusterId target_cluster, Index from, Index if_last)
+      : source_(source),
+        target_(target),
+        target_cluster_(target_cluster),
+        from_(from),
+        if_last_(if_last) {}
 
   /// Copies what one request takes of the entries up to `end`, which is committed. Returns the
   /// number of entries. Throws as Remote does, and can go on after Unavailable.
@@ -31,7 +36,7 @@ class Copier {
 
   LogAt source_, target_;
   ClusterId target_cluster_;
-  Index from_;
+  Index from_, if_last_;
   Index next_;
   Point tip_;           // the target up to here has the source below next_
   bool sure_ = false;   // the target ends at tip_, as far as is known

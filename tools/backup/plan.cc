@@ -22,7 +22,8 @@ class LogPlanner {
     goal_ns_.reset();
   }
 
-  void take(std::uint64_t number, const Record& record) {
+  void take(std::uint64_t number, const Record& record, bool time_is_over) {
+    time_is_over_ |= time_is_over;
     if (record.kind == Record::Kind::kPiece) return take_piece(number, record);
     if (reached_) return;
     if (record.kind == Record::Kind::kStart) return take_start(number, record);
@@ -35,17 +36,12 @@ class LogPlanner {
     }
   }
 
-  [[nodiscard]] bool reached() const { return reached_; }
   [[nodiscard]] bool deleted() const { return deleted_; }
 
   [[nodiscard]] LogPlan finish() {
     if (goal_index_ && plan_.last != *goal_index_)
       refuse(fmt::format("it ends at index {}", plan_.last.value()));
-    if (goal_ns_ && start_ != Index{} && !has_time_)
-      refuse(
-          fmt::format("the entries of that time were trimmed before a backup had them. Choose "
-                      "another time, or --to-index {}={}",
-                      group_.value(), start_.value()));
+    if (goal_ns_ && start_ != Index{} && !has_time_) end_before_gap();
     if (snapshots_.empty() && !has_state_) return plan_;
     // A state needs a snapshot and all entries behind it, or else the whole log.
     for (const auto& [index, record] : snapshots_) {
@@ -60,10 +56,22 @@ class LogPlanner {
   }
 
  private:
+  /// No entry behind the last gap is early enough.
+  void end_before_gap() {
+    if (!before_gap_.has_goal)
+      refuse(
+          fmt::format("the entries of that time were trimmed before a backup had them. Choose "
+                      "another time, or --to-index {}={} for the entries before them",
+                      group_.value(), before_gap_.plan.last.value()));
+    plan_ = before_gap_.plan;
+    start_ = before_gap_.start;
+  }
+
   void take_start(std::uint64_t number, const Record& record) {
     group::ProducerTable producers(1);
     const auto remembered = group::decode_remembered(record.bytes, producers);
     if (!remembered) refuse("its start needs a newer version of Sluice");
+    if (start_ == Index{} || has_time_) before_gap_ = {plan_, start_, time_is_over_};
     has_state_ = remembered->members.has_state;
     end_ = record.point;
     start_ = end_.prev_index;
@@ -82,8 +90,9 @@ class LogPlanner {
     if (plan_.start_record == 0 || !follows(batch, end_))
       refuse(fmt::format("its log is broken at index {}", batch.first_index().value()));
     const bool late = goal_ns_ && time_of(batch) > *goal_ns_;
-    // In a copied log, a no-op can be newer than the entries behind it.
-    reached_ = late && (is_of_clients(batch) || batch.kind() == BatchKind::kTrim);
+    // In a copied log, a no-op or a trim can be newer than the entries behind it.
+    reached_ = late && is_of_clients(batch);
+    time_is_over_ |= late;
     if (reached_) return;
     end_ = end_of(batch);
     if (late) return;
@@ -118,6 +127,12 @@ class LogPlanner {
   Point end_;
   bool has_time_ = false;  // one of them is not later than the goal
   bool reached_ = false, has_state_ = false, deleted_ = false;
+  bool time_is_over_ = false;  // a run or a batch was later than the goal
+  struct {
+    LogPlan plan;
+    Index start;
+    bool has_goal = false;
+  } before_gap_;
   std::uint64_t first_piece_ = 0;
   std::map<Index, std::uint64_t> snapshots_;  // the record of the first piece of each
 };
@@ -132,18 +147,15 @@ Plan plan_restore(const std::string& directory, const Manifest& manifest, const 
   Plan plan;
   plan.numbers = manifest.numbers;
   std::map<GroupId, LogPlanner> planners;
-  const auto reached = [&](const auto& one) {
-    return planners.contains(one.first) && planners.at(one.first).reached();
-  };
   bool time_is_over = false;
   read_records(directory, manifest, [&](std::uint64_t number, const Record& record) {
     plan.records = number;
     if (record.kind == Record::Kind::kEnd) {
       time_is_over |= goal.time_ns && record.number >= *goal.time_ns;
-      return !time_is_over || !std::ranges::all_of(goal.indexes, reached);
+      return true;  // later runs can have earlier entries: of a copy, or after a wrong clock
     }
-    if (time_is_over && !goal.indexes.contains(record.group)) return true;
-    planners.try_emplace(record.group, record.group, goal).first->second.take(number, record);
+    planners.try_emplace(record.group, record.group, goal)
+        .first->second.take(number, record, time_is_over);
     if (record.kind != Record::Kind::kBatches) return true;
     for (const BatchView batch : batches_in(record.bytes))
       plan.batch_bytes_max = std::max(plan.batch_bytes_max, batch.size_bytes());

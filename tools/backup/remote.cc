@@ -71,12 +71,15 @@ bool Remote::takes_copies() {
 }
 
 void Remote::require_all_groups(const Survey& survey) {
-  loop_.client().figures(0, survey.node.node, timeout_ms_);
-  await();
+  for (const NodeId node : survey.voters) {
+    loop_.client().figures(0, node, timeout_ms_);
+    await();
+    if (status_.reachable || status_.code == Errc::kForbidden) break;
+  }
   if (status_.code == Errc::kForbidden)
     throw Failure(option_ +
                   ": this needs the rights status and read on all groups; or name the groups");
-  if (survey.node.access.origin != 0) check(status_.code);
+  check(status_.code);
 }
 
 /// In portions: the model may have used more numbers than a cluster has room for at once.

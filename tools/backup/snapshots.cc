@@ -10,7 +10,7 @@
 
 namespace sluice::tools::backup {
 
-/// Takes the newest snapshot of the first node whose snapshot the log of the backup continues.
+/// Takes a snapshot from the first node that has a newer one than the backup.
 void Taker::take_snapshot(GroupId group) {
   if (!has_all(survey_.node.active_features, kSnapshots)) return;
   const Manifest::Log& log = manifest_.logs.at(group);
@@ -18,7 +18,7 @@ void Taker::take_snapshot(GroupId group) {
     client::SnapshotPiece first = source_.read_snapshot({.group = group, .node = node});
     if (first.code == Errc::kInvalidRequest && !log.lacks_snapshot()) return;  // no state machine
     if (first.code != Errc::kOk || first.index.next() < log.first) continue;
-    if (first.index.value() < log.snapshot_next || take_pieces(group, node, first)) return;
+    if (first.index.value() >= log.snapshot_next && take_pieces(group, node, first)) return;
   }
   if (log.lacks_snapshot())
     throw Unavailable(fmt::format("no node gives a snapshot of group {} that reaches index {}",
