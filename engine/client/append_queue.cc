@@ -33,7 +33,8 @@ AppendQueue::AppendQueue(const Options& options, ClientIo& io, Router& router, B
 
 void AppendQueue::append(std::uint64_t tag, const AppendOptions& options, const Payload& payload) {
   if (const Errc code = obstacle(options, payload); code != Errc::kOk) {
-    return refuse_at_once(tag, options, code);
+    if (code != Errc::kInvalidRequest) return refuse_at_once(tag, options, code);
+    return refuse_invalid(tag, options, broken_rule(options, payload));
   }
   const std::uint64_t now_ns = io_.now_ns();
   Lane& lane = lane_of({options.group, options.producer, options.node, options.epoch});
@@ -71,6 +72,22 @@ bool AppendQueue::makes_sense(const AppendOptions& options, const Payload& paylo
   return is_in_epoch(options.producer, options.epoch, options.sequence,
                      atomic ? payload.records : 1) &&
          (!atomic || is_atomic_batch(payload.data.size(), payload.records, payload.codec));
+}
+
+/// Precondition: !makes_sense().
+const char* AppendQueue::broken_rule(const AppendOptions& options, const Payload& payload) {
+  if (payload.records != 0) {
+    const bool is_whole = is_atomic_batch(payload.data.size(), payload.records, payload.codec);
+    return is_whole ? kEpochRule : kAtomicRule;
+  }
+  const bool is_old = options.epoch == kNoEpoch && options.condition.kind == Condition::Kind::kNone;
+  return is_old ? kSequenceRule : kEpochRule;
+}
+
+void AppendQueue::refuse_invalid(std::uint64_t tag, const AppendOptions& options,
+                                 const char* rule) {
+  router_.note_invalid(rule);
+  refuse_at_once(tag, options, Errc::kInvalidRequest);
 }
 
 void AppendQueue::refuse_at_once(std::uint64_t tag, const AppendOptions& options, Errc code) {

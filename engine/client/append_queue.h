@@ -11,6 +11,7 @@
 #include <unordered_map>
 #include <vector>
 
+#include "engine/client/append_rules.h"
 #include "engine/client/append_sender.h"
 #include "engine/client/client.h"
 #include "engine/client/client_io.h"
@@ -31,7 +32,7 @@ class AppendQueue {
   }
   void append_atomic(std::uint64_t tag, const AppendOptions& options,
                      std::span<const std::byte> payload, std::uint32_t records, Codec codec) {
-    if (records == 0) return refuse_at_once(tag, options, Errc::kInvalidRequest);
+    if (records == 0) return refuse_invalid(tag, options, kAtomicRule);
     append(tag, options, {.data = payload, .records = records, .codec = codec});
   }
   /// False: the answer makes no sense.
@@ -56,6 +57,9 @@ class AppendQueue {
            options.condition.kind == Condition::Kind::kNone && payload.records == 0;
   }
   [[nodiscard]] static bool makes_sense(const AppendOptions& options, const Payload& payload);
+  [[nodiscard]] static const char* broken_rule(const AppendOptions& options,
+                                               const Payload& payload);
+  void refuse_invalid(std::uint64_t tag, const AppendOptions& options, const char* rule);
   void refuse_at_once(std::uint64_t tag, const AppendOptions& options, Errc code);
   void gather(Lane& lane, const AppendOptions& options, const Payload& payload,
               const PendingEntry& entry);

@@ -30,6 +30,15 @@ namespace sluice::client {
   return payload_bytes > 0 && records > 0 && records <= kAtomicEntriesMax && codec <= Codec::kZstd;
 }
 
+/// The three rules above, for people.
+inline constexpr const char* kSequenceRule =
+    "a producer without an epoch needs a sequence from 1 to 2^64 - 2";
+inline constexpr const char* kEpochRule =
+    "epochs, conditions and atomic batches need a producer from 1 to 2^48 - 1, an epoch from 1, "
+    "and sequences below 2^64 - 1";
+inline constexpr const char* kAtomicRule =
+    "an atomic batch needs a payload, 1 to 2^20 records and a known codec";
+
 /// The condition of the batch with the number `item` in its frame.
 [[nodiscard]] wire::AppendCondition condition_on_wire(const Condition& condition,
                                                       std::uint32_t item);

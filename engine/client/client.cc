@@ -32,7 +32,7 @@ struct Nobody final : Events {
 ///
 /// This code may destroy the client. Then the object stays until its connections are closed, and
 /// the caller hears nothing more.
-class ClientImpl final : public Client, private Connection::Owner {
+class ClientImpl final : public Client, private Connection::Owner, private io::Tenant {
  public:
   ClientImpl(const Options& options, std::vector<io::Endpoint> endpoints, io::Io& io,
              Events& events, std::shared_ptr<Login> login)
@@ -42,10 +42,13 @@ class ClientImpl final : public Client, private Connection::Owner {
         batches_(options.inflight_bytes_max),
         sender_(io_, router_, batches_, to_pump_),
         appends_(options, io_, router_, batches_, sender_, outbox_),
-        requests_(io_, router_, events_, to_pump_) {}
+        requests_(io_, router_, events_, to_pump_) {
+    if (io.add_tenant(*this)) host_ = &io;
+  }
 
   /// Instead of the destructor, if the owner of the client destroys it.
   static void operator delete(ClientImpl* client, std::destroying_delete_t) {
+    if (client->host_ != nullptr) std::exchange(client->host_, nullptr)->remove_tenant(*client);
     if (client->handlers_ > 0) {
       client->abandoned_ = true;
       client->io_.add_orphan();
@@ -58,6 +61,16 @@ class ClientImpl final : public Client, private Connection::Owner {
 
   ~ClientImpl() override {
     if (std::exchange(abandoned_, false)) io_.remove_orphan();
+    leave_io();
+  }
+
+  void on_io_end() override {
+    host_ = nullptr;
+    leave_io();
+  }
+
+  /// Closes, and waits for the end of all operations. A second call does not use the Io.
+  void leave_io() {
     end_quietly();
     // While the Io has an operation of the client, it would call an object that is gone. Without
     // any operation nothing is to be waited for: the process that owned the Io ended (simulator).
@@ -161,6 +174,7 @@ class ClientImpl final : public Client, private Connection::Owner {
   }
 
   std::string_view last_refusal() const override { return router_.last_refusal(); }
+  std::string_view why_invalid() const override { return router_.why_invalid(); }
   std::string_view cluster_name() const override { return router_.cluster_name(); }
 
   std::size_t pending() const override {
@@ -359,6 +373,7 @@ class ClientImpl final : public Client, private Connection::Owner {
   bool destroyed_ = false;  // the caller hears nothing any more
   bool abandoned_ = false;  // destroyed by its own handler: it goes when it is quiet
   std::uint32_t handlers_ = 0;
+  io::Io* host_ = nullptr;    // while it has this client as a tenant
   bool reads_first_ = false;  // the last tick came after a rest and judged nothing
   io::Completion tick_{io::Completion::bind<&ClientImpl::on_tick>(this)};
   io::Completion soon_{io::Completion::bind<&ClientImpl::on_soon>(this)};

@@ -71,11 +71,11 @@ struct Credentials {
 
 struct Options {
   /// "host:port" of nodes of the cluster. Name several, so that one of them can be reached.
-  std::vector<std::string> nodes;
+  std::vector<std::string> nodes{};
   /// The client refuses nodes of another cluster (kWrongCluster), so that a wrong address does not
   /// change another cluster. Empty: the nodes name the cluster. The client asks all of them,
   /// refuses to send anything if they belong to two clusters, and stays with this cluster.
-  std::string cluster_name;
+  std::string cluster_name{};
   /// Nodes reserve some connections for operators. Set this for a command that a person runs to
   /// inspect or repair a cluster.
   bool from_operator = false;
@@ -154,6 +154,9 @@ struct Entry {
   Codec codec{};              // of an atomic batch
   std::uint64_t time_ns = 0;  // the leader's clock when it appended the entry, since 1970
   [[nodiscard]] Index next() const { return index + (records == 0 ? 1 : records); }
+  [[nodiscard]] std::string_view text() const {
+    return {reinterpret_cast<const char*>(data.data()), data.size()};
+  }
 };
 
 /// The last batch that was deleted from a log.
@@ -424,7 +427,8 @@ class Client {
   /// Errors    kInvalidRequest: no address resolves, or the credentials cannot be used.
   ///           The reason is in `what`.
   /// Thread    The thread that runs the Io. Blocks while it resolves.
-  /// Lifetime  `io` and `events` must outlive the client.
+  /// Lifetime  `events` must outlive the client. If `io` is destroyed first, pending requests get
+  ///           no outcome, and the client can only be destroyed.
   [[nodiscard]] static Result<std::unique_ptr<Client>> make(Options options, io::Io& io,
                                                             Events& events, std::string& what);
 
@@ -528,6 +532,10 @@ class Client {
   ///
   /// Lifetime  Valid until the Io runs again.
   [[nodiscard]] virtual std::string_view last_refusal() const { return {}; }
+
+  /// Returns the rule that the latest request with kInvalidRequest broke. It is text for people.
+  /// Empty: no request was invalid.
+  [[nodiscard]] virtual std::string_view why_invalid() const { return {}; }
 
   /// Returns the number of requests without an outcome.
   [[nodiscard]] virtual std::size_t pending() const = 0;

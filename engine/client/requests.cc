@@ -21,6 +21,17 @@ constexpr std::uint64_t kConfirmMsMax = 500;
 /// The `first` of a ClientTrim that deletes the group (wire/README.md).
 constexpr Index kWholeLog{~std::uint64_t{0}};
 
+/// A request of each kind can be invalid in one way, or its outcome has a message.
+const char* rule_of(Request::Kind kind) {
+  if (kind == Request::Kind::kEpoch) return kEpochRule;
+  if (kind == Request::Kind::kTrim) {
+    return "a trim cannot pass the committed entries, and group 0 cannot be deleted";
+  }
+  if (kind == Request::Kind::kTransfer) return "the next leader must be a voting member";
+  if (kind == Request::Kind::kStatusPart) return "Options::nodes has no address at this position";
+  return "the node refused the request: see the message of its outcome";
+}
+
 }  // namespace
 
 Requests::Requests(ClientIo& io, Router& router, Events* const& events,
@@ -541,6 +552,7 @@ void Requests::deliver() {
 
 void Requests::hand_out(const Ended& call) {
   --calls_open_;
+  if (call.code == Errc::kInvalidRequest) router_.note_invalid(rule_of(call.kind));
   switch (call.kind) {
     case Request::Kind::kRead: {
       ReadOutcome outcome;

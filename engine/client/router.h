@@ -91,6 +91,9 @@ class Router {
   [[nodiscard]] ClusterId cluster() const { return cluster_; }
   /// The largest batch that all nodes heard of take.
   [[nodiscard]] std::uint32_t batch_bytes_max() const { return batch_bytes_max_; }
+  /// For Client::why_invalid(). `why` is a literal.
+  void note_invalid(const char* why) { why_invalid_ = why; }
+  [[nodiscard]] const char* why_invalid() const { return why_invalid_; }
 
   void write_hello(Connection& connection, SendBuffer& out);
   [[nodiscard]] Errc on_hello(Connection& connection, const wire::HelloReply& reply);
@@ -153,6 +156,7 @@ class Router {
   bool open_ = false;  // requests may go out
   std::uint64_t began_ns_ = 0;
   std::uint32_t batch_bytes_max_;
+  const char* why_invalid_ = "";
 };
 
 }  // namespace sluice::client

@@ -10,6 +10,15 @@
 #include "wire/check.h"
 
 namespace sluice {
+namespace {
+
+constexpr const char* kHomeRule =
+    "the group belongs to another shard than the client's home thread";
+constexpr std::size_t kLargeBytesMax = 16u << 20;
+
+const char* unless(bool holds, const char* rule) { return holds ? nullptr : rule; }
+
+}  // namespace
 
 // --- entries -------------------------------------------------------------------------------------
 
@@ -18,11 +27,14 @@ Errc LocalClientImpl::append(std::uint64_t tag, const LocalAppend& where,
                              std::span<const std::byte> data) {
   if (!knows(where.group)) return Errc::kUnknownGroup;
   ShardQueue* queue = queue_of(where.group);
-  if (queue == nullptr) return Errc::kInvalidRequest;
+  if (queue == nullptr) return invalid(kHomeRule);
   if (where.producer != kNoProducer && !client::is_sequence(where.sequence)) {
-    return Errc::kInvalidRequest;
+    return invalid(client::kSequenceRule);
   }
-  if (BatchBuilder::size_for(data.size()) > options_.batch_bytes) return Errc::kTooLarge;
+  if (const std::size_t size = BatchBuilder::size_for(data.size()); size > options_.batch_bytes) {
+    const Errc code = prepare_large(*queue, where.group, size);
+    return code == Errc::kOk ? append_to_new(*queue, tag, where, data) : code;
+  }
   if (queue->port.closed.load(std::memory_order_relaxed)) return Errc::kShuttingDown;
 
   const std::uint32_t number = groups_[where.group.value()].open;
@@ -35,9 +47,9 @@ Errc LocalClientImpl::append(std::uint64_t tag, const LocalAppend& where,
 
 Errc LocalClientImpl::append_in_epoch(std::uint64_t tag, const LocalEpochAppend& where,
                                       std::span<const std::byte> data) {
-  const Result<ShardQueue*> queue =
-      queue_for(where.group, client::is_in_epoch(where.producer, where.epoch, where.sequence),
-                BatchBuilder::size_for(data.size()));
+  const bool valid = client::is_in_epoch(where.producer, where.epoch, where.sequence);
+  const Result<ShardQueue*> queue = queue_for(where.group, unless(valid, client::kEpochRule),
+                                              BatchBuilder::size_for(data.size()));
   if (!queue) return queue.error();
   const std::uint32_t number = groups_[where.group.value()].open;
   if (number != kNoBatch) {
@@ -65,14 +77,29 @@ bool LocalClientImpl::find_new_groups(GroupId group) {
 }
 
 /// The queue to the group's shard, or why nothing is taken for it.
-Result<ShardQueue*> LocalClientImpl::queue_for(GroupId group, bool makes_sense,
+Result<ShardQueue*> LocalClientImpl::queue_for(GroupId group, const char* broken_rule,
                                                std::size_t size_bytes) {
   if (!knows(group)) return fail(Errc::kUnknownGroup);
   ShardQueue* const queue = queue_of(group);
-  if (queue == nullptr || !makes_sense) return fail(Errc::kInvalidRequest);
-  if (size_bytes > options_.batch_bytes) return fail(Errc::kTooLarge);
+  if (queue == nullptr) return fail(invalid(kHomeRule));
+  if (broken_rule != nullptr) return fail(invalid(broken_rule));
+  if (size_bytes > options_.batch_bytes) {
+    const Errc code = prepare_large(*queue, group, size_bytes);
+    return code == Errc::kOk ? Result<ShardQueue*>(queue) : fail(code);
+  }
   if (queue->port.closed.load(std::memory_order_relaxed)) return fail(Errc::kShuttingDown);
   return queue;
+}
+
+/// With kOk, the group has no open batch, and the next one that is opened has `size_bytes`.
+Errc LocalClientImpl::prepare_large(ShardQueue& queue, GroupId group, std::size_t size_bytes) {
+  if (!takes_large_ || size_bytes > node_.batch_bytes_max) return Errc::kTooLarge;
+  if (queue.port.closed.load(std::memory_order_relaxed)) return Errc::kShuttingDown;
+  if (!make_place(queue, groups_[group.value()]) || queue.large_bytes >= kLargeBytesMax) {
+    return Errc::kOverloaded;
+  }
+  queue.enlarge(queue.free.back(), size_bytes);
+  return Errc::kOk;
 }
 
 // --- batches with a tag of their own -------------------------------------------------------------
@@ -80,10 +107,12 @@ Result<ShardQueue*> LocalClientImpl::queue_for(GroupId group, bool makes_sense,
 Errc LocalClientImpl::append_atomic(std::uint64_t tag, const LocalEpochAppend& where,
                                     std::span<const std::byte> payload, std::uint32_t records,
                                     Codec codec) {
-  const bool valid = client::is_in_epoch(where.producer, where.epoch, where.sequence, records) &&
-                     client::is_atomic_batch(payload.size(), records, codec);
+  const bool valid = client::is_in_epoch(where.producer, where.epoch, where.sequence, records);
+  const char* const broken_rule = client::is_atomic_batch(payload.size(), records, codec)
+                                      ? unless(valid, client::kEpochRule)
+                                      : client::kAtomicRule;
   const Result<ShardQueue*> queue =
-      queue_for(where.group, valid, BatchBuilder::size_for(payload.size()));
+      queue_for(where.group, broken_rule, BatchBuilder::size_for(payload.size()));
   if (!queue) return queue.error();
   OfGroup& group = groups_[where.group.value()];
   if (!make_place(**queue, group)) return Errc::kOverloaded;
@@ -96,7 +125,8 @@ Errc LocalClientImpl::append_atomic(std::uint64_t tag, const LocalEpochAppend& w
 
 Errc LocalClientImpl::begin_epoch(std::uint64_t tag, const LocalEpoch& epoch) {
   const bool valid = client::is_in_epoch(epoch.producer, epoch.epoch, epoch.first);
-  const Result<ShardQueue*> queue = queue_for(epoch.group, valid, BatchBuilder::size_for(0));
+  const Result<ShardQueue*> queue =
+      queue_for(epoch.group, unless(valid, client::kEpochRule), BatchBuilder::size_for(0));
   if (!queue) return queue.error();
   OfGroup& group = groups_[epoch.group.value()];
   if (!make_place(**queue, group)) return Errc::kOverloaded;
@@ -114,7 +144,7 @@ Errc LocalClientImpl::begin_epoch(std::uint64_t tag, const LocalEpoch& epoch) {
 }
 
 Errc LocalClientImpl::log_end(std::uint64_t tag, const LocalLogEnd& question) {
-  const Result<ShardQueue*> queue = queue_for(question.group, true, 0);
+  const Result<ShardQueue*> queue = queue_for(question.group, nullptr, 0);
   if (!queue) return queue.error();
   if ((*queue)->free.empty()) return Errc::kOverloaded;
   const std::uint32_t number = (*queue)->free.back();

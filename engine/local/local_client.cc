@@ -48,7 +48,7 @@ std::string problem_of(const LocalOptions& options, const LocalNode& node) {
 
 }  // namespace
 
-LocalClientImpl::LocalClientImpl(const LocalOptions& options, int wake_fd,
+LocalClientImpl::LocalClientImpl(const LocalOptions& options, bool takes_large, int wake_fd,
                                  std::shared_ptr<LocalHost> host, LocalEvents& events)
     : options_(options),
       node_(host->local_node()),
@@ -56,7 +56,8 @@ LocalClientImpl::LocalClientImpl(const LocalOptions& options, int wake_fd,
       events_(events),
       wake_fd_(wake_fd),
       process_(::getpid()),
-      groups_(node_.groups) {
+      groups_(node_.groups),
+      takes_large_(takes_large) {
   gathering_.reserve(groups_.size());
   LocalPort::Events& port_events = *this;
   for (std::uint32_t i = 0; i < (options_.shard ? 1 : node_.shards); ++i) {
@@ -167,7 +168,8 @@ std::expected<std::unique_ptr<LocalClient>, std::string> make_local_client(
                              std::string(std::strerror(errno)));
     }
   }
-  return std::make_unique<LocalClientImpl>(resolved, wake_fd, std::move(host), events);
+  return std::make_unique<LocalClientImpl>(resolved, options.batch_bytes == 0, wake_fd,
+                                           std::move(host), events);
 }
 
 }  // namespace sluice

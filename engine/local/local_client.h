@@ -48,6 +48,7 @@
 #include <cstdint>
 #include <optional>
 #include <span>
+#include <string_view>
 
 #include "engine/client/outcome.h"
 #include "wire/ids.h"
@@ -75,7 +76,9 @@ struct LocalOptions {
   /// The shard whose thread is the home thread. Not set: your own thread.
   std::optional<ShardId> shard{};
   /// Size of a batch's buffer: 4 KiB to Config::batch_bytes_max, a multiple of 8. An entry must fit
-  /// into one buffer. 0: 64 KiB, or Config::batch_bytes_max if that is less.
+  /// into one buffer. 0: 64 KiB, or Config::batch_bytes_max if that is less; and a larger entry, up
+  /// to Config::batch_bytes_max, gets a buffer from the heap. These hold about 16 MiB for each
+  /// shard.
   std::uint32_t batch_bytes = 0;
   /// Number of buffers for each shard: 1 to 65,536, at most 4 GiB together. Each group with new
   /// entries needs one, and so does each append_atomic(), begin_epoch() and log_end(). A buffer
@@ -129,7 +132,7 @@ class LocalClient {
 
   /// Appends one entry. Copies `data`.
   ///
-  /// Units     `data`: bytes. With the header of a batch it must fit in LocalOptions::batch_bytes.
+  /// Units     `data`: bytes. With the header of a batch it must fit in a buffer (LocalOptions).
   /// Errors    kOk: the outcome comes to LocalEvents::on_append(), never inside this call.
   ///           With any other code the entry is not accepted and has no outcome:
   ///           kOverloaded      no buffer is free: call flush(), wait for outcomes, try again
@@ -242,6 +245,9 @@ class LocalClient {
   ///           events run on the shard's thread. Never inside an event, and never with a lock that
   ///           the events need. The same is true for the destructor.
   virtual void close() = 0;
+
+  /// Returns the rule that the latest call with kInvalidRequest broke. It is text for people.
+  [[nodiscard]] virtual std::string_view why_invalid() const { return {}; }
 };
 
 }  // namespace sluice

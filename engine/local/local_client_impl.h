@@ -26,8 +26,8 @@ namespace sluice {
 class LocalClientImpl final : public LocalClient, private serving::LocalPort::Events {
  public:
   /// Takes over `wake_fd`, an eventfd; -1 at home in a shard.
-  LocalClientImpl(const LocalOptions& options, int wake_fd, std::shared_ptr<LocalHost> host,
-                  LocalEvents& events);
+  LocalClientImpl(const LocalOptions& options, bool takes_large, int wake_fd,
+                  std::shared_ptr<LocalHost> host, LocalEvents& events);
   ~LocalClientImpl() override;
 
   Errc append(std::uint64_t tag, const LocalAppend& where,
@@ -46,6 +46,7 @@ class LocalClientImpl final : public LocalClient, private serving::LocalPort::Ev
   void turn_at(std::uint64_t deadline_ns) override;
   std::size_t pending() const override { return pending_; }
   void close() override;
+  std::string_view why_invalid() const override { return why_invalid_; }
 
  private:
   /// Marks that events run.
@@ -93,7 +94,13 @@ class LocalClientImpl final : public LocalClient, private serving::LocalPort::Ev
     return group.value() < groups_.size() || find_new_groups(group);
   }
   [[nodiscard]] bool find_new_groups(GroupId group);
-  [[nodiscard]] Result<ShardQueue*> queue_for(GroupId group, bool makes_sense,
+  [[nodiscard]] Result<ShardQueue*> queue_for(GroupId group, const char* broken_rule,
+                                              std::size_t size_bytes);
+  [[nodiscard]] Errc invalid(const char* rule) {
+    why_invalid_ = rule;
+    return Errc::kInvalidRequest;
+  }
+  [[nodiscard, gnu::cold]] Errc prepare_large(ShardQueue& queue, GroupId group,
                                               std::size_t size_bytes);
   [[nodiscard]] bool make_place(ShardQueue& queue, OfGroup& group);
   std::uint32_t open_batch(ShardQueue& queue, const BatchBuilder::Options& options);
@@ -132,6 +139,9 @@ class LocalClientImpl final : public LocalClient, private serving::LocalPort::Ev
   std::mutex mutex_;
   std::condition_variable changed_;
   std::size_t open_ports_ = 0;
+
+  const bool takes_large_;  // entries above LocalOptions::batch_bytes
+  const char* why_invalid_ = "";
 };
 
 }  // namespace sluice

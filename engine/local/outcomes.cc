@@ -32,6 +32,7 @@ std::uint32_t number_of(const ShardQueue& queue, const LocalBatch& batch) {
 
 /// All of the batch was reported: its buffer is free.
 void release(ShardQueue& queue, const LocalBatch& batch) {
+  if (queue.large_bytes > 0) queue.shrink(number_of(queue, batch));
   queue.free.push_back(number_of(queue, batch));
 }
 

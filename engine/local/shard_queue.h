@@ -49,6 +49,10 @@ struct GatheredBatch {
   }
 
   serving::LocalQuestion question;  // which may take the batch's place in the queue
+
+  // Only while `buffer` is from the heap, for a large entry.
+  std::unique_ptr<std::uint64_t[]> large;
+  std::span<std::byte> pooled;
 };
 
 /// The queue to one shard, with a fixed pool of batches.
@@ -73,6 +77,23 @@ struct ShardQueue {
   /// A batch has room for the tags of so many entries: one for each 16 bytes of it.
   static std::size_t tags_max(const LocalOptions& options) { return options.batch_bytes / 16; }
 
+  /// Gives a free batch a buffer from the heap, until shrink().
+  void enlarge(std::uint32_t number, std::size_t size_bytes) {
+    GatheredBatch& batch = gathered[number];
+    const std::size_t count = (size_bytes + 7) / sizeof(std::uint64_t);
+    batch.large = std::make_unique_for_overwrite<std::uint64_t[]>(count);
+    batch.pooled = batch.buffer;
+    batch.buffer = std::as_writable_bytes(std::span(batch.large.get(), count));
+    large_bytes += batch.buffer.size();
+  }
+  void shrink(std::uint32_t number) {
+    GatheredBatch& batch = gathered[number];
+    if (!batch.large) return;
+    large_bytes -= batch.buffer.size();
+    batch.buffer = batch.pooled;
+    batch.large.reset();
+  }
+
   std::unique_ptr<std::uint64_t[]> memory;  // of the buffers, aligned as batches must be
   std::unique_ptr<std::uint64_t[]> tags;
   std::vector<serving::LocalBatch> batches;
@@ -81,6 +102,7 @@ struct ShardQueue {
   serving::LocalPort port;
   std::shared_ptr<shard::Mailbox> mailbox;  // nullptr: the shard had ended
   bool ring_due = false;                    // batches were handed over since it was rung
+  std::size_t large_bytes = 0;              // of the buffers from the heap
 };
 
 }  // namespace sluice

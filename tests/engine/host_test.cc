@@ -14,9 +14,24 @@
 #include "engine/io/make_io.h"
 #include "engine/notice_thread.h"
 #include "tests/engine/nodes.h"
+#include "wire/batch.h"
 
 namespace sluice {
 namespace {
+
+struct NetworkClient : client::Events {
+  explicit NetworkClient(Nodes& nodes) {
+    int error = 0;
+    io = *io::make_io({}, error);
+    std::string what;
+    const std::string address = "127.0.0.1:" + std::to_string(nodes.node(0)->port());
+    client = *client::Client::make({.nodes = {address}, .cluster_name = {}}, *io, *this, what);
+  }
+  void on_append(std::uint64_t, const client::AppendOutcome&) override { ++outcomes; }
+  int outcomes = 0;
+  std::unique_ptr<io::Io> io;
+  std::unique_ptr<client::Client> client;
+};
 
 TEST(HostOfANode, AChildProcessCanDestroyItsCopies) {
   Heard heard;
@@ -68,6 +83,62 @@ TEST(HostOfANode, AnIoMayEndRightAfterItsClientWasDestroyedInAHandler) {
   owner.client->flush();
   while (owner.client) io->run_once();
   io.reset();  // it checks that no operation is left, and the address sanitizer that no memory is
+}
+
+TEST(HostOfANode, AnIoMayEndBeforeItsClient) {
+  Nodes nodes({});
+  NetworkClient network(nodes);
+  network.client->append(1, {}, bytes_of("entry"));
+  network.client->flush();
+  while (network.outcomes == 0) network.io->run_once();
+  network.client->append(2, {}, bytes_of("entry"));
+  network.client->flush();
+  network.io.reset();
+  network.client.reset();
+  EXPECT_EQ(network.outcomes, 1);
+}
+
+TEST(HostOfANode, AnEntryMayBeAsLargeAsOverTheNetwork) {
+  Heard heard;
+  Nodes nodes({});
+  await_leadership(*nodes.node(0));
+  const auto client = std::move(*nodes.node(0)->local_client({}, heard));
+  const std::string large((1u << 20) - kBatchHeaderBytes - 4, 'x');
+  EXPECT_EQ(client->append(0, {}, bytes_of(large + "x")), Errc::kTooLarge);
+  ASSERT_EQ(client->append(0, {}, bytes_of("small")), Errc::kOk);
+  for (std::uint64_t tag = 1; tag <= 16; ++tag) {
+    ASSERT_EQ(client->append(tag, {}, bytes_of(large)), Errc::kOk);
+  }
+  EXPECT_EQ(client->append(17, {}, bytes_of(large)), Errc::kOverloaded) << "memory has a bound";
+  const LocalEpochAppend where{.producer = ProducerId(7), .epoch = ProducerEpoch(1)};
+  ASSERT_EQ(client->begin_epoch(17, {.producer = where.producer, .epoch = where.epoch}), Errc::kOk);
+  settle(*client);
+  ASSERT_EQ(client->append_atomic(18, where, bytes_of(large), 2), Errc::kOk);
+  settle(*client);
+  const auto log = nodes.read_all(0);
+  EXPECT_EQ(heard.index(16), heard.index(0) + 16);
+  EXPECT_TRUE(log.at(heard.index(16)) == large && log.at(heard.index(18)) == large);
+}
+
+TEST(HostOfANode, AnInvalidRequestHasAReason) {
+  Heard heard;
+  Nodes nodes({});
+  const auto local = std::move(*nodes.node(0)->local_client({}, heard));
+  EXPECT_EQ(local->why_invalid(), "");
+  EXPECT_EQ(local->append(1, {.producer = ProducerId(5)}, {}), Errc::kInvalidRequest);
+  EXPECT_TRUE(local->why_invalid().contains("needs a sequence"));
+  EXPECT_EQ(local->append_in_epoch(1, {}, {}), Errc::kInvalidRequest);
+  EXPECT_TRUE(local->why_invalid().contains("an epoch from 1"));
+  EXPECT_EQ(local->append_atomic(1, {}, {}, 0), Errc::kInvalidRequest);
+  EXPECT_TRUE(local->why_invalid().contains("records"));
+
+  NetworkClient network(nodes);
+  network.client->append(1, {.producer = ProducerId(5)}, {});
+  EXPECT_TRUE(network.client->why_invalid().contains("needs a sequence"));
+  network.client->append(2, {.epoch = ProducerEpoch(1)}, {});
+  EXPECT_TRUE(network.client->why_invalid().contains("an epoch from 1"));
+  network.client->append_atomic(3, {}, {}, 1);
+  EXPECT_TRUE(network.client->why_invalid().contains("records"));
 }
 
 /// Starts a node. While it makes its first segment, the process can open no file for `rounds`
