@@ -3,7 +3,7 @@
 set(SLUICE_PUBLIC_HEADERS
   engine/engine.h engine/local/local_client.h engine/config.h engine/notice.h
   engine/client/client.h engine/client/cursor.h engine/client/outcome.h engine/client/producer.h
-  engine/client/future.h
+  engine/client/future.h engine/session/consumer.h engine/session/error.h engine/session/session.h
   engine/io/io.h engine/io/make_io.h engine/io/uring_io.h
   engine/replica/log_entry.h engine/replica/replica.h engine/replica/state_machine.h
   engine/replica/subscription.h tests/sim/states/simulate.h
@@ -25,7 +25,8 @@ target_include_directories(sluice_public SYSTEM INTERFACE ${public_directory})
 foreach(library engine client)
   # The warnings and include directories of Sluice stay inside.
   add_library(sluice_public_${library} INTERFACE)
-  target_link_libraries(sluice_public_${library} INTERFACE sluice_public $<LINK_ONLY:sluice_${library}>)
+  target_link_libraries(sluice_public_${library} INTERFACE sluice_public $<LINK_ONLY:sluice_${library}>
+                                                           $<LINK_ONLY:sluice_session>)
   add_library(sluice::${library} ALIAS sluice_public_${library})
 endforeach()
 
@@ -45,12 +46,13 @@ foreach(library wire segments raft catalogue io tls storage group net replicatio
                 local state replica config engine)
   list(APPEND objects $<TARGET_OBJECTS:sluice_${library}>)
 endforeach()
+list(APPEND objects $<TARGET_OBJECTS:sluice_session>)
 if(CMAKE_INTERPROCEDURAL_OPTIMIZATION AND CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
   # These objects have code for this compiler's linker alone. Here they get machine code.
   separate_arguments(flags UNIX_COMMAND "${CMAKE_CXX_FLAGS} ${CMAKE_CXX_FLAGS_RELEASE}")
   add_custom_command(
     OUTPUT ${PROJECT_BINARY_DIR}/sluice.o
-    COMMAND ${CMAKE_CXX_COMPILER} ${flags} -flto=auto -r -flinker-output=nolto-rel
+    COMMAND ${CMAKE_CXX_COMPILER} ${flags} -fPIC -flto=auto -r -flinker-output=nolto-rel
             -o ${PROJECT_BINARY_DIR}/sluice.o ${objects}
     DEPENDS ${objects} COMMAND_EXPAND_LISTS VERBATIM COMMENT "Optimising libsluice.a")
   set(objects ${PROJECT_BINARY_DIR}/sluice.o)

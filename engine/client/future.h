@@ -7,6 +7,7 @@
 // Dropping a future does not cancel its request.
 #pragma once
 
+#include <atomic>
 #include <chrono>
 #include <condition_variable>
 #include <coroutine>
@@ -32,6 +33,9 @@ class Executor {
   virtual void post(Work work) = 0;
 };
 
+/// What its owner has done with a future.
+enum class FutureUse : std::uint8_t { kHeld, kTaken, kDropped };
+
 namespace detail {
 template <class T>
 struct FutureState {
@@ -40,6 +44,7 @@ struct FutureState {
   std::optional<T> value;
   std::move_only_function<void(T)> callback;
   std::shared_ptr<Executor> executor;
+  std::atomic<FutureUse> use = FutureUse::kHeld;
 
   /// Precondition: both `value` and `callback` are set, so no other thread uses them.
   void call_back() {
@@ -56,9 +61,15 @@ template <class T>
 class Future {
  public:
   Future() = default;
-  explicit Future(std::shared_ptr<detail::FutureState<T>> state) : state_(std::move(state)) {}
+  explicit Future(std::shared_ptr<detail::FutureState<T>> state) : state_(std::move(state)) {
+    mark(FutureUse::kHeld);
+  }
   Future(Future&&) noexcept = default;
-  Future& operator=(Future&&) noexcept = default;
+  Future& operator=(Future&& other) noexcept {
+    Future(std::move(other)).state_.swap(state_);
+    return *this;
+  }
+  ~Future() { mark(FutureUse::kDropped); }
 
   /// Returns false if the future is empty, or if its value was taken.
   [[nodiscard]] bool valid() const { return state_ != nullptr; }
@@ -81,6 +92,7 @@ class Future {
   /// Waits for the value, and takes it.
   [[nodiscard]] T get() {
     SLUICE_CHECK(valid());
+    mark(FutureUse::kTaken);
     const auto state = std::move(state_);
     std::unique_lock lock(state->mutex);
     state->changed.wait(lock, [&] { return state->value.has_value(); });
@@ -91,6 +103,7 @@ class Future {
   /// executor it runs on the thread that sets the value, or here if the value is ready.
   void then(std::move_only_function<void(T)> callback) {
     SLUICE_CHECK(valid());
+    mark(FutureUse::kTaken);
     const auto state = std::move(state_);
     std::unique_lock lock(state->mutex);
     state->callback = std::move(callback);
@@ -118,6 +131,10 @@ class Future {
   }
 
  private:
+  void mark(FutureUse use) {
+    if (state_) state_->use.store(use, std::memory_order_release);
+  }
+
   std::shared_ptr<detail::FutureState<T>> state_;
 };
 
@@ -131,6 +148,9 @@ class Promise {
   }
 
   [[nodiscard]] Future<T> future() const { return Future<T>(state_); }
+
+  /// After kDropped, future() may be called again.
+  [[nodiscard]] FutureUse use() const { return state_->use; }
 
   void set(T value) const {
     const auto state = state_;  // whoever gets the value may destroy this promise

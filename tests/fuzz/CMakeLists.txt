@@ -19,6 +19,7 @@ set(decoders
   engine/storage/members_file.cc engine/storage/small_file.cc engine/storage/file_replacer.cc
   engine/storage/restore_mark.cc tools/backup/format.cc
   tools/cli/config_file.cc tools/cli/files.cc tools/cli/text.cc
+  engine/session/ledger.cc engine/session/ledger_format.cc
   tools/client/pipe_id.cc tools/client/pipe_request.cc
   tools/postgres/history.cc tools/postgres/record.cc tools/postgres/wal_position.cc
   tools/postgres/wal_record.cc)
@@ -28,6 +29,6 @@ target_compile_options(sluice_fuzz PRIVATE -fsanitize=fuzzer)
 target_link_options(sluice_fuzz PRIVATE -fsanitize=fuzzer)
 target_link_libraries(sluice_fuzz PRIVATE
   sluice_options sluice_raft sluice_wire_fbs sluice_segments_fbs sluice_identity_fbs
-  sluice_postgres_fbs GTest::gtest fmt::fmt
+  sluice_offsets_fbs sluice_postgres_fbs GTest::gtest fmt::fmt
   tomlplusplus::tomlplusplus nlohmann_json::nlohmann_json)
 add_dependencies(sluice_tests sluice_fuzz)

@@ -18,6 +18,7 @@
 
 #include "engine/catalogue/catalogue.h"
 #include "engine/group/remembered.h"
+#include "engine/session/ledger.h"
 #include "engine/storage/identity.h"
 #include "engine/storage/identity_generated.h"
 #include "engine/storage/identity_version_3.h"
@@ -237,6 +238,35 @@ void remembered(std::span<const std::byte> bytes) {
       decoded->members, producers, kFirst, decoded->data_end.value_or(group::DataEnd{}), kBytesMax);
   auto again = empty.empty_copy();
   SLUICE_CHECK(written.size() <= kBytesMax && group::decode_remembered(written, again));
+}
+
+session::Record joining() {
+  return {.kind = session::Record::Kind::kJoin,
+          .name = "a",
+          .member = 1,
+          .logs = {GroupId(2)},
+          .alone = true};
+}
+
+/// Whatever a record or a checkpoint says, the next checkpoint can be read.
+void offsets(std::span<const std::byte> bytes) {
+  session::Ledger ledger = session::Ledger::decode(bytes).value_or(session::Ledger());
+  ledger.apply(joining(), Index(1));
+  if (const auto record = session::Record::decode(bytes)) ledger.apply(*record, Index(2));
+  (void)session::plan_owners(ledger.team("a"));
+  const std::string written = ledger.encode();
+  SLUICE_CHECK(session::Ledger::decode(std::as_bytes(std::span(written))) == ledger);
+}
+
+std::vector<Bytes> offsets_seeds() {
+  session::Ledger ledger;
+  ledger.apply(joining(), Index(1));
+  std::vector<Bytes> seeds;
+  for (const std::string& text : {joining().encode(), ledger.encode()}) {
+    const auto bytes = std::as_bytes(std::span(text));
+    seeds.emplace_back(bytes.begin(), bytes.end());
+  }
+  return seeds;
 }
 
 void config_file(std::span<const std::byte> bytes) {
@@ -562,6 +592,7 @@ constexpr std::array kDecoders = {
     Decoder{"identity", identity, identity_seeds},
     Decoder{"manifest", manifest, manifest_seeds},
     Decoder{"members_file", members_file, members_file_seeds},
+    Decoder{"offsets", offsets, offsets_seeds},
     Decoder{"pipe_request", pipe_request, pipe_request_seeds},
     Decoder{"postgres_history", postgres_history, postgres_history_seeds},
     Decoder{"postgres_record", postgres_record, postgres_record_seeds},

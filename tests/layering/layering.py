@@ -46,6 +46,9 @@ ALLOWED = {
     "engine/state": [*BELOW_STATE, "engine/config.h"],
     "engine/shard": [*BELOW_SHARD, "engine/config.h", "engine/notice.h"],
     "engine/client": ["wire/", "engine/tls/", "engine/io/"],
+    "engine/session": ["engine/client/", "engine/io/", "wire/"],
+    "engine/c": ["engine/session/", "engine/client/", "engine/replica/", "engine/engine.h", "engine/config.h",
+                 "wire/result.h"],
     # Both clients have the same outcomes and rules.
     "engine/local": ["engine/shard/", *BELOW_SHARD, "engine/client/outcome.h",
                      "engine/client/append_rules.h"],
@@ -63,6 +66,7 @@ FILES = {"engine/config.h": ["engine/notice.h", "wire/"], "engine/notice.h": ["w
 PUBLIC = ["engine/replica/replica.h", "engine/replica/subscription.h",
           "engine/engine.h", "engine/local_client.h", "engine/local/local_client.h", "engine/config.h", "engine/notice.h",
           "engine/client/client.h", "engine/client/cursor.h", "engine/client/producer.h"]
+PUBLIC += ["engine/session/session.h"]
 GENERATED = re.compile(r"flatbuffers/.*|.*_generated\.h")
 
 # Folders that may include anything, and that only the others of them may include.

@@ -1,0 +1,104 @@
+#include "engine/session/calls.h"
+
+#include <algorithm>
+#include <limits>
+
+#include "engine/io/make_io.h"
+
+namespace sluice {
+
+bool client::Error::is_temporary() const {
+  return code == Errc::kOverloaded || code == Errc::kNoSpace || code == Errc::kUnreachable ||
+         (is_unknown(code) && code != Errc::kSequenceTooOld);
+}
+
+namespace session {
+namespace {
+
+template <class Answer>
+void call_back(std::uint64_t tag, const Answer& answer) {
+  using Callback = Calls::Callback<Answer>;
+  (*std::unique_ptr<Callback>(reinterpret_cast<Callback*>(tag)))(answer);
+}
+
+}  // namespace
+
+std::unexpected<Error> refusal(Errc code, std::string message) {
+  return std::unexpected(Error{code, std::move(message)});
+}
+
+std::string name_of(GroupId group) { return "group " + std::to_string(group.value()); }
+
+Batch copy_entries(std::span<const client::Entry> entries, const Offset& offset) {
+  std::size_t size_bytes = 0;
+  for (const client::Entry& entry : entries) size_bytes += entry.data.size();
+  const auto memory = std::make_shared<std::vector<std::byte>>(size_bytes);
+  Batch batch{.entries = {}, .offset = offset, .memory = memory};
+  batch.entries.reserve(entries.size());
+  std::byte* at = memory->data();
+  for (const client::Entry& entry : entries) {
+    if (entry.internal) continue;
+    batch.entries.emplace_back(entry).data = {at, entry.data.size()};
+    at = std::ranges::copy(entry.data, at).out;
+  }
+  return batch;
+}
+
+Outcome<void> Calls::open(client::Options options, std::uint32_t timeout_ms) {
+  timeout_ms_ = timeout_ms;
+  int error = 0;
+  auto made_io = io::make_io({.submission_entries = 256, .completion_entries = 2048}, error);
+  if (!made_io) return refusal(Errc::kIo, io::explain_io_error(error));
+  io_ = std::move(*made_io);
+  // The session has the bound, and refuses a call before it has a sequence.
+  options.inflight_bytes_max = std::numeric_limits<std::uint64_t>::max() / 2;
+  std::string what;
+  auto made = client::Client::make(std::move(options), *io_, *this, what);
+  if (!made) return refusal(made.error(), what);
+  client_ = std::move(*made);
+  return {};
+}
+
+void Calls::log_end(GroupId group, Callback<client::LogEndOutcome> callback) const {
+  client_->log_end(tag(std::move(callback)), {.group = group, .timeout_ms = timeout_ms_});
+}
+
+std::unexpected<Error> Calls::explain(GroupId group, Errc code, bool unknown) const {
+  // For the caller, kShuttingDown means that the session is closed.
+  if (code == Errc::kShuttingDown || code == Errc::kNotLeader) code = Errc::kUnreachable;
+  std::string why;
+  if (code == Errc::kUnknownGroup) {
+    why = "it does not exist (sluice group create makes groups)";
+  } else if (code == Errc::kTooLarge) {
+    why = "the entry does not fit into batch_bytes_max of the client or of the cluster";
+  } else if (code == Errc::kNoSpace) {
+    why = "a disk is full: trim logs, or add space";
+  } else if (code == Errc::kInvalidRequest) {
+    why = client_->why_invalid();
+  } else {
+    why = code == Errc::kUnreachable || is_unknown(code)
+              ? "no leader answered within " + std::to_string(timeout_ms_) + " ms"
+              : "refused as " + std::string(code_name(code));
+    if (!client_->last_refusal().empty()) {
+      why += " (last refusal: " + std::string(client_->last_refusal()) + ")";
+    }
+  }
+  if (unknown) why += "; the request may have taken effect";
+  return std::unexpected(Error{code, name_of(group) + ": " + why, unknown});
+}
+
+void Calls::on_append(std::uint64_t tag, const client::AppendOutcome& outcome) {
+  call_back(tag, outcome);
+}
+void Calls::on_read(std::uint64_t tag, const client::ReadOutcome& outcome) {
+  call_back(tag, outcome);
+}
+void Calls::on_trim(std::uint64_t tag, const client::TrimOutcome& outcome) {
+  call_back(tag, outcome);
+}
+void Calls::on_log_end(std::uint64_t tag, const client::LogEndOutcome& outcome) {
+  call_back(tag, outcome);
+}
+
+}  // namespace session
+}  // namespace sluice

@@ -1,0 +1,87 @@
+// The Client of a session, with a callback for each request instead of a tag.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <span>
+#include <string>
+#include <utility>
+
+#include "engine/client/client.h"
+#include "engine/io/io.h"
+#include "engine/session/consumer.h"
+#include "engine/session/error.h"
+
+namespace sluice::session {
+
+using client::Batch;
+using client::Error;
+using client::Offset;
+using client::Outcome;
+
+/// Gets the outcome of a call, once, on the session's thread.
+template <class T>
+using Done = std::move_only_function<void(Outcome<T>)>;
+
+/// Between a request that failed and the next try.
+inline constexpr std::uint64_t kRetryMs = 100;
+
+[[nodiscard]] std::unexpected<Error> refusal(Errc code, std::string message);
+/// Returns "group 3".
+[[nodiscard]] std::string name_of(GroupId group);
+/// Returns a batch with copies of the entries that have data.
+[[nodiscard]] Batch copy_entries(std::span<const client::Entry> entries, const Offset& offset);
+
+/// A member of an object that can end before its requests do.
+class Lifetime {
+ public:
+  /// Returns a function that calls `callback`, unless this object is gone.
+  template <class Callback>
+  [[nodiscard]] auto guard(Callback callback) const {
+    return
+        [alive = std::weak_ptr(alive_), call = std::move(callback)](const auto& outcome) mutable {
+          if (!alive.expired()) call(outcome);
+        };
+  }
+
+ private:
+  const std::shared_ptr<char> alive_ = std::make_shared<char>();
+};
+
+class Calls final : private client::Events {
+ public:
+  [[nodiscard]] Outcome<void> open(client::Options options, std::uint32_t timeout_ms);
+
+  [[nodiscard]] io::Io& io() const { return *io_; }
+  [[nodiscard]] client::Client& client() const { return *client_; }
+  [[nodiscard]] std::uint32_t timeout_ms() const { return timeout_ms_; }
+  [[nodiscard]] std::uint64_t now_ms() const { return io_->now_ns() / 1'000'000; }
+
+  template <class Answer>
+  using Callback = std::move_only_function<void(const Answer&)>;
+  /// Returns the tag for one request whose outcome is an `Answer`. The tag owns the callback, so
+  /// close the client before you destroy it: then each request has had its outcome.
+  template <class Answer>
+  [[nodiscard]] static std::uint64_t tag(Callback<Answer> callback) {
+    return reinterpret_cast<std::uint64_t>(new Callback<Answer>(std::move(callback)));
+  }
+
+  void log_end(GroupId group, Callback<client::LogEndOutcome> callback) const;
+
+  /// Puts the code of a request for `group` into words.
+  [[nodiscard]] std::unexpected<Error> explain(GroupId group, Errc code,
+                                               bool unknown = false) const;
+
+ private:
+  void on_append(std::uint64_t tag, const client::AppendOutcome& outcome) override;
+  void on_read(std::uint64_t tag, const client::ReadOutcome& outcome) override;
+  void on_trim(std::uint64_t tag, const client::TrimOutcome& outcome) override;
+  void on_log_end(std::uint64_t tag, const client::LogEndOutcome& outcome) override;
+
+  std::uint32_t timeout_ms_ = 0;
+  std::unique_ptr<io::Io> io_;
+  std::unique_ptr<client::Client> client_;
+};
+
+}  // namespace sluice::session

@@ -1,0 +1,115 @@
+// Reads logs under a name, and keeps its offsets in the cluster.
+//
+//   auto consumer = session.consumer(GroupId(0), {.name = "mail"});
+//   while (const auto batch = consumer.next().get()) {
+//     for (const Entry& entry : batch->entries) send_mail(entry.text());
+//     consumer.commit(batch->offset);
+//   }
+//
+// The entries of one log come in order, and at least once: the next owner of a log begins at the
+// last committed offset. README.md has the rules.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <memory>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "engine/client/client.h"
+#include "engine/client/future.h"
+#include "engine/session/error.h"
+
+#pragma GCC visibility push(default)
+namespace sluice::client {
+
+/// The place of a consumer in a log.
+struct Offset {
+  GroupId group{};
+  Index next{};  // the first entry that is not done
+  /// Rises each time the log gets an owner under this name. A store of yours can refuse writes with
+  /// a lower token than it has seen. 0: no owner.
+  std::uint64_t token = 0;
+};
+
+/// Entries of one log, in order, without those that the cluster appends for itself.
+struct Batch {
+  std::vector<Entry> entries;  // their data lives as long as the batch or a copy of it
+  Offset offset;               // behind the last entry
+  /// With OnTrimmed::kSkip: the number of deleted indexes that were left out before this batch.
+  std::uint64_t skipped = 0;
+  std::shared_ptr<const void> memory;  // owns the data
+
+  /// Returns the offset behind one of the entries, to commit a part of the batch.
+  [[nodiscard]] Offset after(const Entry& entry) const {
+    return {offset.group, entry.next(), offset.token};
+  }
+};
+
+struct ConsumerOptions {
+  enum class Start : std::uint8_t { kFirst, kEnd };
+  enum class OnTrimmed : std::uint8_t { kFail, kSkip };
+
+  std::string name{};           // 1 to 255 bytes
+  Start start = Start::kFirst;  // where to begin in a log that has no offset under this name
+  /// Begins here, whatever offset is stored. From 1. Not for Session::shared_consumer().
+  std::optional<Index> from{};
+  /// kFail: the consumer ends with kTrimmed if entries were deleted before it read them.
+  OnTrimmed on_trimmed = OnTrimmed::kFail;
+  std::uint32_t count_max = 1000;  // entries of one batch, from 1
+  /// The consumer stops reading when it holds so many bytes that next() has not returned. Each log
+  /// has an equal part, and can exceed it by one answer of a node.
+  std::uint64_t read_ahead_bytes = 8u << 20;
+  /// Shared consumers take the logs of a consumer that is silent for so long. 200 to 3,600,000. The
+  /// session sends the heartbeats, also while your code works.
+  std::uint32_t lease_ms = 10'000;
+  /// A shared consumer that does not call next() for so long gives its logs away, and joins again
+  /// with the next call. 0: no limit.
+  std::uint32_t work_ms_max = 300'000;
+};
+
+/// A handle: copies name the same consumer, and the last one closes it. It keeps its session alive.
+/// Any thread may call its functions.
+class Consumer {
+ public:
+  static constexpr std::uint32_t kForever = ~std::uint32_t{0};
+  static constexpr std::size_t kLogsMax = 1024;
+
+  /// Returns the next entries of one of the logs. After `wait_ms` without any, the batch is empty.
+  /// One call may wait at a time. If you drop its future, the next call continues that one.
+  ///
+  /// Errors    After a temporary one (Error::is_temporary()), call it again. These are final:
+  ///           kFenced          a later Session::consumer() took the name, or the lease ended
+  ///           kTrimmed         see ConsumerOptions::on_trimmed
+  ///           kConflict        the offset lies beyond the end of the log
+  ///           kUnknownGroup    a log does not exist
+  ///           kInvalidRequest  an option is wrong
+  ///           kShuttingDown    the consumer or the session is closed
+  [[nodiscard]] Future<Outcome<Batch>> next(std::uint32_t wait_ms = kForever) const;
+
+  /// Stores that all entries of a log before `offset` are done. Commits take effect in the order of
+  /// the calls, so you need not wait for one. The offset of an empty batch commits nothing.
+  ///
+  /// Errors    kFenced: the log has another owner, who gets these entries again. A shared consumer
+  ///           goes on with next(). kInvalidRequest: next() has not returned these entries.
+  Future<Outcome<void>> commit(const Offset& offset) const;
+
+  /// Returns the logs that this consumer owns now. It first waits until the consumer has joined:
+  /// from then on the previous owner of Session::consumer() is fenced.
+  ///
+  /// Errors    As for next().
+  [[nodiscard]] Future<Outcome<std::vector<GroupId>>> logs() const;
+
+  /// Gives the logs away, behind the commits so far. Does not block; Session::close() waits for it.
+  void close() const;
+
+ private:
+  friend class Session;
+  struct State;
+  explicit Consumer(std::shared_ptr<State> state);
+  std::shared_ptr<State> state_;
+};
+
+}  // namespace sluice::client
+#pragma GCC visibility pop

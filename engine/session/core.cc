@@ -1,0 +1,139 @@
+#include "engine/session/core.h"
+
+#include <utility>
+
+namespace sluice::session {
+namespace {
+
+constexpr std::uint64_t kTickNs = 20'000'000;
+
+}  // namespace
+
+Outcome<void> Core::open(const client::SessionOptions& options) {
+  if (auto opened = calls_.open(options.client, options.timeout_ms); !opened) return opened;
+  waker_ = calls_.io().make_waker();
+  if (options.offsets_group) offsets_.emplace(calls_, *options.offsets_group);
+  return {};
+}
+
+void Core::step() {
+  has_members_ = false;
+  for (auto& [number, each] : members_) {
+    each.step();
+    has_members_ |= !each.has_ended();
+  }
+  if (offsets_) offsets_->step(has_members_);
+  std::erase_if(busy_, [](Writer* writer) {
+    writer->step();
+    return writer->idle();
+  });
+  calls_.client().flush();
+}
+
+void Core::turn() {
+  io::Io& io = calls_.io();
+  if (!woken_.pending()) io.wait_for_wake(woken_, *waker_);
+  if (!tick_.pending() && !idle()) io.timer(tick_, io.now_ns() + kTickNs);
+  io.run_once();
+}
+
+bool Core::idle() const {
+  return !has_members_ && busy_.empty() && requests_ == 0 && (!offsets_ || offsets_->idle());
+}
+
+void Core::close() {
+  while (!members_.empty()) remove_member(members_.begin()->first);
+  for (step(); !idle(); step()) turn();
+  calls_.client().close();
+  calls_.io().cancel(woken_);
+  calls_.io().cancel(tick_);
+  while (calls_.io().pending() > 0) calls_.io().run_once();
+}
+
+void Core::append(GroupId group, std::string data, Done<Index> done) {
+  Writer& writer = writers_.try_emplace(group, calls_, group).first->second;
+  writer.append(std::move(data), std::move(done));
+  busy_.insert(&writer);
+}
+
+void Core::read(GroupId group, Index from, std::uint32_t count_max, Done<Batch> done) {
+  const client::CursorOptions options{.group = group,
+                                      .from = from,
+                                      .count_max = count_max,
+                                      .timeout_ms = calls_.timeout_ms(),
+                                      .level = client::ReadLevel::kLinearizable,
+                                      .fail_if_trimmed = true};
+  read_on(group, std::make_unique<client::Cursor>(options), std::move(done));
+}
+
+/// Reads until an answer has data, or the log ends.
+void Core::read_on(GroupId group, std::unique_ptr<client::Cursor> cursor, Done<Batch> done) {
+  using State = client::Cursor::State;
+  client::Cursor& asker = *cursor;
+  auto take = [this, group, at = std::move(cursor),
+               reply = std::move(done)](const client::ReadOutcome& outcome) mutable {
+    --requests_;
+    const auto entries = at->take(outcome);
+    if (at->state() == State::kFailed) return reply(failure_of(*at, group, calls_));
+    Batch batch = copy_entries(entries, {group, at->next()});
+    if (!batch.entries.empty() || at->state() == State::kEnd) return reply(std::move(batch));
+    read_on(group, std::move(at), std::move(reply));
+  };
+  ++requests_;
+  asker.ask(calls_.client(), Calls::tag<client::ReadOutcome>(std::move(take)));
+}
+
+void Core::end(GroupId group, Done<Index> done) {
+  ++requests_;
+  calls_.log_end(group, [this, group, reply = std::move(done)](const auto& outcome) mutable {
+    --requests_;
+    if (outcome.code != Errc::kOk) return reply(calls_.explain(group, outcome.code));
+    reply(outcome.commit_index.next());
+  });
+}
+
+void Core::trim(GroupId group, Index first, Done<Index> done) {
+  auto take = [this, group, reply = std::move(done)](const client::TrimOutcome& outcome) mutable {
+    --requests_;
+    if (outcome.code == Errc::kOk) return reply(outcome.first_index);
+    // The client sends a trim again, and reports only what the last try met.
+    const bool unknown = calls_.explain(group, outcome.code).error().is_temporary();
+    reply(calls_.explain(group, outcome.code, unknown));
+  };
+  ++requests_;
+  calls_.client().trim(Calls::tag<client::TrimOutcome>(std::move(take)), group, first,
+                       calls_.timeout_ms());
+}
+
+void Core::offsets(std::string name, Done<std::vector<Offset>> done) {
+  offsets_->sync([this, of = std::move(name), reply = std::move(done)](const auto& synced) mutable {
+    if (!synced) return reply(std::unexpected(synced.error()));
+    std::vector<Offset> found;
+    for (const auto& [group, place] : offsets_->ledger().team(of).places) {
+      if (place.next != Index(0)) found.push_back({group, place.next, place.token});
+    }
+    reply(std::move(found));
+  });
+}
+
+void Core::forget(std::string name, Done<void> done) {
+  offsets_->write({.kind = Record::Kind::kForget, .name = std::move(name)}, std::move(done));
+}
+
+void Core::add_member(std::uint64_t number, std::vector<GroupId> groups,
+                      client::ConsumerOptions options, bool alone) {
+  members_.try_emplace(number, calls_, *offsets_, std::move(groups), std::move(options), alone);
+}
+
+Member* Core::member(std::uint64_t number) {
+  const auto found = members_.find(number);
+  return found == members_.end() ? nullptr : &found->second;
+}
+
+void Core::remove_member(std::uint64_t number) {
+  if (auto gone = members_.extract(number)) {
+    gone.mapped().end({Errc::kShuttingDown, "the consumer is closed"});
+  }
+}
+
+}  // namespace sluice::session

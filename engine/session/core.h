@@ -1,0 +1,64 @@
+// Everything of a session that lives on its thread.
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <memory>
+#include <optional>
+#include <set>
+#include <string>
+#include <vector>
+
+#include "engine/session/calls.h"
+#include "engine/session/member.h"
+#include "engine/session/offsets_log.h"
+#include "engine/session/session.h"
+#include "engine/session/writer.h"
+
+namespace sluice::session {
+
+class Core {
+ public:
+  [[nodiscard]] Outcome<void> open(const client::SessionOptions& options);
+  /// Ends the wait in turn(). Any thread.
+  void wake() { waker_->wake(); }
+
+  /// Acts on the calls and the events since the last step.
+  void step();
+  /// Waits for events, and handles them.
+  void turn();
+  /// Ends the consumers, waits for all outcomes, and closes the connections.
+  void close();
+
+  // As in Session. Those about consumers need an offsets group.
+  void append(GroupId group, std::string data, Done<Index> done);
+  void read(GroupId group, Index from, std::uint32_t count_max, Done<Batch> done);
+  void end(GroupId group, Done<Index> done);
+  void trim(GroupId group, Index first, Done<Index> done);
+  void offsets(std::string name, Done<std::vector<Offset>> done);
+  void forget(std::string name, Done<void> done);
+
+  void add_member(std::uint64_t number, std::vector<GroupId> groups,
+                  client::ConsumerOptions options, bool alone);
+  /// Returns nullptr after remove_member().
+  [[nodiscard]] Member* member(std::uint64_t number);
+  void remove_member(std::uint64_t number);
+
+ private:
+  void read_on(GroupId group, std::unique_ptr<client::Cursor> cursor, Done<Batch> done);
+  [[nodiscard]] bool idle() const;
+  void on_event(std::int32_t) {}
+
+  Calls calls_;
+  std::unique_ptr<io::Waker> waker_;
+  std::map<GroupId, Writer> writers_;
+  std::set<Writer*> busy_;
+  std::optional<OffsetsLog> offsets_;
+  std::map<std::uint64_t, Member> members_;
+  bool has_members_ = false;    // that have not ended
+  std::uint64_t requests_ = 0;  // open calls of read(), end() and trim()
+  io::Completion woken_{io::Completion::bind<&Core::on_event>(this)};
+  io::Completion tick_{io::Completion::bind<&Core::on_event>(this)};
+};
+
+}  // namespace sluice::session

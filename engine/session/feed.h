@@ -1,0 +1,72 @@
+// One log, while a consumer owns it: the entries that are read ahead, and how far the application
+// is.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <deque>
+#include <optional>
+
+#include "engine/session/calls.h"
+#include "engine/session/log_tail.h"
+
+namespace sluice::session {
+
+class Feed {
+ public:
+  /// `stored` is the log's place in the ledger. `options` must outlive the feed.
+  Feed(Calls& calls, const client::ConsumerOptions& options, const Offset& stored);
+
+  /// Reads on if it holds less than `bytes_max`, or nothing.
+  void read_ahead(std::uint64_t bytes_max);
+  /// Returns the next batch, or else a failure, or else nothing.
+  [[nodiscard]] std::optional<Outcome<Batch>> take();
+
+  [[nodiscard]] std::uint64_t token() const { return token_; }
+  /// Returns true once it is stored where the feed begins, or a read has failed.
+  [[nodiscard]] bool is_placed() const {
+    return (read_to_ != Index(0) && is_anchored()) || failure_;
+  }
+  /// Returns the index behind the entries that take() has returned.
+  [[nodiscard]] Index delivered() const { return delivered_; }
+  /// Returns true if the ledger has a commit of all of them.
+  [[nodiscard]] bool is_settled() const { return is_anchored() && stored_ >= delivered_; }
+  /// Takes the outcome of a commit. After a failure, free_commit() repeats it.
+  void on_commit(Index next, bool is_stored);
+  /// Notes a commit, and returns the offset to store: it never goes back.
+  [[nodiscard]] Index commit(Index next);
+  /// Returns an offset that can be stored without the application: the place where the feed began,
+  /// or one behind entries of the cluster itself. Otherwise a trim of these would look like a loss.
+  [[nodiscard]] std::optional<Index> free_commit() const;
+
+ private:
+  /// Without a stored offset, the next owner would choose a later start. So entries wait for it.
+  [[nodiscard]] bool is_anchored() const { return start_ != Index(0) || stored_ != Index(0); }
+  void ask_for_end();
+  void on_end(const client::LogEndOutcome& end);
+  void on_entries(const LogTail::Entries& entries);
+
+  Calls& calls_;
+  const client::ConsumerOptions& options_;
+  const GroupId group_;
+  const std::uint64_t token_;
+  const Index start_;  // 0: ConsumerOptions::start decides
+  LogTail tail_;
+  bool needs_end_ = true;  // at the start, and at a trimmed part
+  bool asks_end_ = false;
+  std::uint64_t retry_at_ms_ = 0;
+  std::optional<Error> trimmed_;
+  std::optional<Error> failure_;
+
+  std::deque<Batch> batches_;
+  std::uint64_t held_bytes_ = 0;
+  std::uint64_t skipped_ = 0;  // for the next batch
+  Index read_to_;
+  Index delivered_;
+  Index committed_;
+  Index stored_;  // the part of committed_ that the ledger has
+  bool commit_failed_ = false;
+  Lifetime lifetime_;
+};
+
+}  // namespace sluice::session

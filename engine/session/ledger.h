@@ -1,0 +1,106 @@
+// Who consumes under which name, who owns which log, and the offsets: the state that the records of
+// an offsets group describe. Every session computes the same one, so the rules of apply() are a
+// stored format. No IO and no clock.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <map>
+#include <span>
+#include <string>
+#include <vector>
+
+#include "wire/ids.h"
+#include "wire/result.h"
+
+namespace sluice::session {
+
+/// A random number for each Consumer. 0: nobody.
+using MemberId = std::uint64_t;
+inline constexpr std::size_t kNameBytesMax = 255;
+
+/// See offsets.fbs.
+struct Record {
+  enum class Kind : std::uint8_t {
+    kJoin = 1,
+    kBeat,
+    kLeave,
+    kExpire,
+    kClaim,
+    kRelease,
+    kCommit,
+    kForget,
+    kPart,
+  };
+  Kind kind = Kind::kBeat;
+  std::uint64_t id = 0;
+  std::string name{};
+  MemberId member = 0;
+  std::vector<GroupId> logs{};  // ascending
+  bool alone = false;
+  std::uint32_t lease_ms = 0;
+  MemberId other = 0;
+  std::uint64_t token = 0;
+  Index index{};
+  std::uint32_t part = 0;
+  std::uint32_t parts = 0;
+  std::string bytes{};
+
+  [[nodiscard]] std::string encode() const;
+  /// Errors: kBadMagic or kBadContent, it is no record; kBadVersion, its kind is unknown.
+  [[nodiscard]] static Result<Record> decode(std::span<const std::byte> bytes);
+  bool operator==(const Record&) const = default;
+};
+
+/// The consumers and offsets of one name.
+///
+/// 1. An owner is a member that wants the log.   2. A place has a token if it has an owner.
+/// 3. Each log that a member wants has a place.
+struct Team {
+  struct Member {
+    std::vector<GroupId> logs;  // those that it wants, ascending
+    bool alone = false;
+    std::uint32_t lease_ms = 0;
+    Index seen{};               // of its last record
+    std::uint64_t seen_ns = 0;  // the time of that entry
+    [[nodiscard]] bool wants(GroupId log) const;
+    bool operator==(const Member&) const = default;
+  };
+  struct Place {
+    MemberId owner = 0;
+    std::uint64_t token = 0;  // the index of the record that made the owner
+    Index next{};             // 0: no offset
+    bool operator==(const Place&) const = default;
+  };
+  std::map<MemberId, Member> members;
+  std::map<GroupId, Place> places;
+  bool operator==(const Team&) const = default;
+};
+
+class Ledger {
+ public:
+  /// Bounds the places and the logs of all members together.
+  static constexpr std::size_t kItemsMax = 65'536;
+
+  /// Returns kOk, or why the record changes no owner and no offset: kFenced, kTooLarge.
+  Errc apply(const Record& record, Index index, std::uint64_t time_ns = 0);
+  /// Returns an empty team for an unknown name.
+  [[nodiscard]] const Team& team(const std::string& name) const;
+
+  [[nodiscard]] std::string encode() const;
+  /// Errors: kBadContent.
+  [[nodiscard]] static Result<Ledger> decode(std::span<const std::byte> bytes);
+  bool operator==(const Ledger&) const = default;
+
+ private:
+  [[nodiscard]] Errc join(const Record& record, Index index, std::uint64_t time_ns);
+  [[nodiscard]] std::size_t items() const;
+
+  std::map<std::string, Team> teams_;
+};
+
+/// Returns the owner that each wanted log should have: loads are even, and few logs move. This is
+/// no stored rule. Members with different plans still never own a log together.
+[[nodiscard]] std::map<GroupId, MemberId> plan_owners(const Team& team);
+
+}  // namespace sluice::session

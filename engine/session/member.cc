@@ -1,0 +1,136 @@
+#include "engine/session/member.h"
+
+#include <algorithm>
+#include <limits>
+#include <string>
+#include <utility>
+
+namespace sluice::session {
+
+Member::Member(Calls& calls, OffsetsLog& log, std::vector<GroupId> groups,
+               client::ConsumerOptions options, bool alone)
+    : calls_(calls),
+      log_(log),
+      groups_(std::move(groups)),
+      options_(std::move(options)),
+      alone_(alone),
+      id_(calls.io().random() | 1),
+      answered_ms_(calls.now_ms()) {}
+
+void Member::next(std::uint32_t wait_ms, Done<Batch> done) {
+  if (ended_) return done(std::unexpected(*ended_));
+  if (next_) return done(refusal(Errc::kInvalidRequest, "an earlier call of next() still waits"));
+  next_ = std::move(done);
+  next_until_ms_ = wait_ms == client::Consumer::kForever ? std::numeric_limits<std::uint64_t>::max()
+                                                         : calls_.now_ms() + wait_ms;
+}
+
+void Member::commit(const Offset& offset, Done<void> done) {
+  if (ended_) return done(std::unexpected(*ended_));
+  if (offset.next == Index(0)) return done({});
+  const auto found = owned_.find(offset.group);
+  if (offset.token != 0 && (found == owned_.end() || found->second.feed.token() != offset.token)) {
+    return done(refusal(Errc::kFenced, name_of(offset.group) + " has had another owner since"));
+  }
+  if (offset.token == 0 || offset.next > found->second.feed.delivered()) {
+    return done(refusal(Errc::kInvalidRequest, "offset " + std::to_string(offset.next.value()) +
+                                                   " is not from a batch of this consumer"));
+  }
+  store(offset.group, found->second.feed, offset.next, std::move(done));
+}
+
+void Member::logs(Done<std::vector<GroupId>> done) {
+  if (ended_) return done(std::unexpected(*ended_));
+  asked_logs_.push_back(std::move(done));
+}
+
+void Member::end(const Error& error) {
+  if (ended_) return;
+  ended_ = error;
+  leave();
+  report(error);
+}
+
+void Member::step() {
+  if (log_.fault()) end(*log_.fault());
+  if (!ended_) follow_ledger();
+  if (ended_) return;
+  for (auto& [group, owned] : owned_) {
+    const std::optional<Index> free = owned.feed.free_commit();
+    if (!free || owned.released || calls_.now_ms() < retry_at_ms_) continue;
+    store(group, owned.feed, *free, [](const Outcome<void>&) {});
+  }
+  keep_membership();
+  deliver();
+  bool placed = joined_;
+  for (auto& [group, owned] : owned_) {
+    owned.feed.read_ahead(options_.read_ahead_bytes / owned_.size());
+    placed &= owned.feed.is_placed();
+  }
+  if (asked_logs_.empty() || (announced_ && (!placed || !logs_to_claim().empty()))) return;
+  std::vector<GroupId> groups;
+  for (const auto& [group, owned] : owned_) groups.push_back(group);
+  for (auto& done : std::exchange(asked_logs_, {})) done(groups);
+}
+
+void Member::write(Record record, Done<void> done) {
+  record.name = options_.name;
+  record.member = id_;
+  wrote_ms_ = calls_.now_ms();
+  log_.write(std::move(record), std::move(done));
+}
+
+void Member::store(GroupId group, Feed& feed, Index next, Done<void> done) {
+  const Offset at{group, feed.commit(next), feed.token()};
+  auto note = lifetime_.guard([this, at](const Outcome<void>& verdict) {
+    const auto found = owned_.find(at.group);
+    if (found == owned_.end() || found->second.feed.token() != at.token) return;
+    found->second.feed.on_commit(at.next, verdict.has_value());
+    if (!verdict) on_failure(verdict.error());
+  });
+  write({.kind = Record::Kind::kCommit, .logs = {group}, .token = at.token, .index = at.next},
+        [note, reply = std::move(done)](Outcome<void> verdict) mutable {
+          note(verdict);
+          if (!verdict)
+            verdict.error().unknown |= verdict.error().is_temporary();  // it is repeated
+          reply(std::move(verdict));
+        });
+}
+
+/// A record of this member has failed.
+void Member::on_failure(const Error& error) {
+  if (error.code == Errc::kFenced) return;  // follow_ledger() sees why
+  retry_at_ms_ = calls_.now_ms() + kRetryMs;
+  // Dead members may fill the ledger. watch_others() removes them within their lease.
+  const bool may_find_room = error.code == Errc::kTooLarge && !team().members.empty() &&
+                             calls_.now_ms() - made_ms_ < 3 * options_.lease_ms;
+  if (!may_find_room) error.is_temporary() ? report(error) : end(error);
+}
+
+/// The logs take turns.
+void Member::deliver() {
+  if (!next_) return;
+  auto at = owned_.upper_bound(served_);
+  for (std::size_t i = 0; i < owned_.size(); ++i, ++at) {
+    if (at == owned_.end()) at = owned_.begin();
+    if (at->second.leaves_since_ms || at->second.released) continue;
+    std::optional<Outcome<Batch>> batch = at->second.feed.take();
+    if (!batch) continue;
+    served_ = at->first;
+    if (!*batch && !batch->error().is_temporary()) return end(batch->error());
+    return answer(std::move(*batch));
+  }
+  if (calls_.now_ms() >= next_until_ms_) answer(Batch());
+}
+
+void Member::answer(Outcome<Batch> outcome) {
+  answered_ms_ = calls_.now_ms();
+  std::exchange(next_, nullptr)(std::move(outcome));
+}
+
+void Member::report(const Error& error) {
+  if (next_) answer(refusal(error.code, error.message));
+  for (auto& done : std::exchange(asked_logs_, {})) done(refusal(error.code, error.message));
+}
+
+}  // namespace sluice::session

@@ -1,0 +1,92 @@
+// A Consumer, on the session's thread. It owns the logs that the ledger gives it, and no others.
+// member.cc serves the application; member_sharing.cc deals with the other members.
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <vector>
+
+#include "engine/session/calls.h"
+#include "engine/session/feed.h"
+#include "engine/session/offsets_log.h"
+
+namespace sluice::session {
+
+class Member {
+ public:
+  /// `groups` ascend. `alone`: Session::consumer().
+  Member(Calls& calls, OffsetsLog& log, std::vector<GroupId> groups,
+         client::ConsumerOptions options, bool alone);
+
+  // As in Consumer.
+  void next(std::uint32_t wait_ms, Done<Batch> done);
+  void commit(const Offset& offset, Done<void> done);
+  void logs(Done<std::vector<GroupId>> done);
+
+  /// Leaves. All open and later calls fail with `error`.
+  void end(const Error& error);
+  [[nodiscard]] bool has_ended() const { return ended_.has_value(); }
+  /// Call it in each loop.
+  void step();
+
+ private:
+  struct Owned {
+    Owned(Calls& calls, const client::ConsumerOptions& options, const Offset& stored)
+        : feed(calls, options, stored) {}
+    Feed feed;
+    std::optional<std::uint64_t> leaves_since_ms;  // the plan gives the log to another member
+    bool released = false;                         // a record says so
+  };
+  /// The last record of another member, and when this member first saw it.
+  struct Sighting {
+    Index index{};
+    std::uint64_t at_ms = 0;
+    std::uint64_t age_ms = 0;  // of the record, at that time
+  };
+
+  [[nodiscard]] const Team& team() const { return log_.ledger().team(options_.name); }
+  void write(Record record, Done<void> done);
+  void store(GroupId group, Feed& feed, Index next, Done<void> done);
+  void on_failure(const Error& error);
+  void deliver();
+  void answer(Outcome<Batch> outcome);
+  void report(const Error& error);
+
+  // member_sharing.cc
+  void follow_ledger();
+  void keep_membership();
+  void leave();
+  void propose(Record record);
+  void watch_others();
+  void move_logs();
+  [[nodiscard]] std::vector<GroupId> logs_to_claim() const;
+
+  Calls& calls_;
+  OffsetsLog& log_;
+  const std::vector<GroupId> groups_;
+  const client::ConsumerOptions options_;
+  const bool alone_;
+  MemberId id_;
+  std::optional<Error> ended_;
+
+  std::map<GroupId, Owned> owned_;
+  GroupId served_;  // the log of the last batch
+  Done<Batch> next_;
+  std::uint64_t next_until_ms_ = 0;
+  std::uint64_t answered_ms_;  // the application has worked since then, unless next_ is set
+  std::vector<Done<std::vector<GroupId>>> asked_logs_;
+
+  bool announced_ = false;  // a record that joins may be in the log
+  bool joined_ = false;
+  std::uint64_t revision_ = 0;
+  std::map<GroupId, MemberId> plan_;
+  std::map<MemberId, Sighting> sightings_;
+  std::uint32_t proposals_ = 0;  // records of propose() without a verdict
+  std::uint64_t retry_at_ms_ = 0;
+  std::uint64_t wrote_ms_ = 0;
+  const std::uint64_t made_ms_ = calls_.now_ms();
+  Lifetime lifetime_;
+};
+
+}  // namespace sluice::session

@@ -1,0 +1,206 @@
+#include "engine/session/offsets_log.h"
+
+#include <algorithm>
+#include <utility>
+
+namespace sluice::session {
+namespace {
+
+/// A checkpoint follows so many records, and more if it is large: about twice its own bytes.
+constexpr std::uint64_t kRecordsPerCheckpoint = 2048;
+constexpr std::uint64_t kRecordsPerPart = 64;
+
+}  // namespace
+
+OffsetsLog::OffsetsLog(Calls& calls, GroupId group)
+    : calls_(calls),
+      group_(group),
+      writer_(calls, group),
+      tail_(calls, group, [this](const LogTail::Entries& entries) { on_entries(entries); }),
+      next_id_(calls.io().random() / 2),
+      unsent_id_(next_id_) {}
+
+// --- writing -------------------------------------------------------------------------------------
+
+void OffsetsLog::write(Record record, Done<void> done) {
+  record.id = next_id_++;
+  waiters_.emplace(record.id, Waiter{std::move(done), record.encode()});
+}
+
+void OffsetsLog::sync(Done<void> done) {
+  waiters_.emplace(next_id_++, Waiter{std::move(done), {}});
+}
+
+void OffsetsLog::step(bool follow) {
+  forgotten_.clear();
+  if (fault_) {
+    fail_all(*fault_);
+    if (!follow) {  // the next user looks again: the group may have been created meanwhile
+      fault_.reset();
+      seeks_from_.reset();
+      tail_.seek(applied_.next());
+    }
+  } else if (follow || !waiters_.empty()) {
+    tail_.ask();
+  }
+  // Nothing is written before it is known that the group holds nobody's data.
+  if (!seeks_from_ && tail_.caught_up()) {
+    for (auto at = waiters_.lower_bound(unsent_id_); at != waiters_.end(); ++at) {
+      if (!keeps_all_ && !at->second.record.empty()) {
+        end_retention();
+        break;
+      }
+      send(at->first, at->second);
+      unsent_id_ = at->first + 1;
+    }
+  }
+  while (!waiters_.empty()) {
+    const auto& [id, waiter] = *waiters_.begin();
+    if (!waiter.index || *waiter.index > applied_) break;
+    // A record that still waits here was passed over with a checkpoint: its verdict is lost.
+    finish(id,
+           waiter.record.empty() ? Outcome<void>() : calls_.explain(group_, Errc::kTimeout, true));
+  }
+  writer_.step();
+}
+
+void OffsetsLog::send(std::uint64_t id, Waiter& waiter) {
+  const auto wait_for = [this, id](Index index) {
+    if (const auto found = waiters_.find(id); found != waiters_.end()) found->second.index = index;
+  };
+  const auto wait_for_end = [this, id, wait_for, wrote = !waiter.record.empty()] {
+    calls_.log_end(group_, [this, id, wait_for, wrote](const client::LogEndOutcome& end) {
+      if (end.code != Errc::kOk) return finish(id, calls_.explain(group_, end.code, wrote));
+      wait_for(end.commit_index);
+    });
+  };
+  if (waiter.record.empty()) return wait_for_end();
+  waiter.sent = true;
+  writer_.append(waiter.record, [this, id, wait_for, wait_for_end](const Outcome<Index>& index) {
+    if (!index) return finish(id, std::unexpected(index.error()));
+    *index == Index(0) ? wait_for_end() : wait_for(*index);
+  });
+}
+
+void OffsetsLog::finish(std::uint64_t id, Outcome<void> outcome) {
+  if (auto waiter = waiters_.extract(id)) waiter.mapped().done(std::move(outcome));
+}
+
+void OffsetsLog::fail_all(const Error& error) {
+  for (auto& [id, waiter] : std::exchange(waiters_, {})) {
+    waiter.done(std::unexpected(Error{error.code, error.message, waiter.sent}));
+  }
+}
+
+// --- reading -------------------------------------------------------------------------------------
+
+void OffsetsLog::on_entries(const LogTail::Entries& entries) {
+  if (!entries) {
+    if (entries.error().code == Errc::kTrimmed) {
+      seeks_from_ = tail_.cursor().first_index();
+      checkpoints_ = {};
+      tail_.seek(*seeks_from_);
+    } else if (entries.error().is_temporary()) {
+      fail_all(entries.error());
+    } else {
+      fault_ = entries.error();
+    }
+    return;
+  }
+  for (const client::Entry& entry : *entries) {
+    if (!entry.internal && !take(entry)) return;
+    if (!seeks_from_) applied_ = entry.next().prev();
+  }
+  if (seeks_from_ && tail_.caught_up()) {
+    set_fault(Errc::kTrimmed, "was trimmed by others, so offsets are lost: name a new group");
+  }
+}
+
+/// Returns false if the entries behind this one are not to be taken.
+bool OffsetsLog::take(const client::Entry& entry) {
+  const Result<Record> record = Record::decode(entry.data);
+  if (record) {
+    has_records_ = true;
+    if (record->kind == Record::Kind::kPart) return take_part(*record, entry.index);
+    if (!seeks_from_) apply(*record, entry.index, entry.time_ns);
+  } else if (record.error() == Errc::kBadVersion) {
+    set_fault(Errc::kBadVersion, "has records of a newer Sluice: upgrade this program");
+  } else if (!has_records_ && !seeks_from_) {
+    set_fault(Errc::kInvalidRequest, "holds other data: name a group that serves nothing else");
+  } else {
+    has_foreign_ = true;
+  }
+  return !fault_;
+}
+
+bool OffsetsLog::take_part(const Record& part, Index index) {
+  std::optional<Checkpoint> checkpoint = checkpoints_.take(part);
+  if (!checkpoint || checkpoint->index >= index) return true;
+  checkpoint_index_ = std::max(checkpoint_index_, checkpoint->index);
+  checkpoint_parts_ = part.parts;
+  records_ = 0;
+  if (!seeks_from_ || checkpoint->index.next() < *seeks_from_) return true;
+  // Other records lie between the checkpoint's index and its parts. They are read again.
+  ledger_ = std::move(checkpoint->ledger);
+  applied_ = checkpoint->index;
+  ++revision_;
+  seeks_from_.reset();
+  checkpoints_ = {};
+  tail_.seek(applied_.next());
+  return false;
+}
+
+void OffsetsLog::apply(const Record& record, Index index, std::uint64_t time_ns) {
+  if (record.kind == Record::Kind::kForget) {
+    for (const auto& [id, member] : ledger_.team(record.name).members) forgotten_.insert(id);
+  }
+  const Errc verdict = ledger_.apply(record, index, time_ns);
+  if (record.kind != Record::Kind::kCommit && record.kind != Record::Kind::kBeat) ++revision_;
+  ++records_;
+  if (!waiters_.contains(record.id)) return;
+  // All sessions count alike, so only one writes the checkpoint.
+  if (records_ % (kRecordsPerCheckpoint + kRecordsPerPart * checkpoint_parts_) == 0) compact(index);
+  if (verdict == Errc::kOk) return finish(record.id, {});
+  finish(record.id,
+         refusal(verdict, verdict == Errc::kFenced
+                              ? "another consumer of this name has taken over"
+                              : "the offsets group is full: forget names, or use a second group"));
+}
+
+// --- keeping the log short -----------------------------------------------------------------------
+
+/// Writes a checkpoint, and trims to the one before, which is known to be whole. So a crash at any
+/// step loses nothing, and readers that are a little behind find their records.
+void OffsetsLog::compact(Index index) {
+  for (const Record& part : split_checkpoint(ledger_, index, calls_.io().random())) {
+    writer_.append(part.encode(), [](const Outcome<Index>&) {});
+  }
+  if (has_foreign_ || checkpoint_index_ == Index(0)) return;
+  // A failure is not reported: the next checkpoint tries again.
+  ++trims_;
+  calls_.client().trim(Calls::tag<client::TrimOutcome>([this](const auto&) { --trims_; }), group_,
+                       checkpoint_index_.next(), calls_.timeout_ms());
+}
+
+/// The retention of the nodes would delete offsets. So no record is written before it is off.
+void OffsetsLog::end_retention() {
+  if (trims_ > 0) return;
+  ++trims_;
+  const auto tag = Calls::tag<client::TrimOutcome>([this](const client::TrimOutcome& outcome) {
+    --trims_;
+    keeps_all_ = outcome.code == Errc::kOk;
+    if (keeps_all_) return;
+    Error error = calls_.explain(group_, outcome.code).error();
+    error.message = "cannot turn off the retention of the offsets " + error.message;
+    fail_all(error);
+  });
+  calls_.client().set_retention(tag, {.group = group_,
+                                      .retention = {Retention::kAll, Retention::kAll},
+                                      .timeout_ms = calls_.timeout_ms()});
+}
+
+void OffsetsLog::set_fault(Errc code, const std::string& why) {
+  fault_ = Error{code, "the offsets " + name_of(group_) + " " + why};
+}
+
+}  // namespace sluice::session

@@ -1,0 +1,86 @@
+// A session's view of the offsets group: it writes records, reads those of all sessions into a
+// Ledger, and keeps the log short.
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <set>
+#include <string>
+
+#include "engine/session/calls.h"
+#include "engine/session/checkpoints.h"
+#include "engine/session/ledger.h"
+#include "engine/session/log_tail.h"
+#include "engine/session/writer.h"
+
+namespace sluice::session {
+
+class OffsetsLog {
+ public:
+  OffsetsLog(Calls& calls, GroupId group);
+
+  /// Appends a record behind the earlier ones. `done` gets the verdict of Ledger::apply(), when the
+  /// record is read back.
+  void write(Record record, Done<void> done);
+  /// Runs `done` when ledger() has all records that were acknowledged before this call.
+  void sync(Done<void> done);
+  /// Call it in each loop. Without `follow` it reads only for write() and sync().
+  void step(bool follow);
+  [[nodiscard]] bool idle() const { return waiters_.empty() && writer_.idle() && trims_ == 0; }
+
+  [[nodiscard]] const Ledger& ledger() const { return ledger_; }
+  /// Returns true if the member's name was deleted since the last step().
+  [[nodiscard]] bool was_forgotten(MemberId member) const { return forgotten_.contains(member); }
+  /// Rises when members or owners may have changed.
+  [[nodiscard]] std::uint64_t revision() const { return revision_; }
+  /// Returns why the group cannot serve as an offsets group, while somebody follows it.
+  [[nodiscard]] const std::optional<Error>& fault() const { return fault_; }
+
+ private:
+  struct Waiter {
+    Done<void> done;
+    std::string record;  // empty: sync()
+    bool sent = false;
+    std::optional<Index> index{};  // the ledger must reach this index
+  };
+
+  void send(std::uint64_t id, Waiter& waiter);
+  void finish(std::uint64_t id, Outcome<void> outcome);
+  void fail_all(const Error& error);
+  void on_entries(const LogTail::Entries& entries);
+  [[nodiscard]] bool take(const client::Entry& entry);
+  [[nodiscard]] bool take_part(const Record& part, Index index);
+  void apply(const Record& record, Index index, std::uint64_t time_ns);
+  void end_retention();
+  void compact(Index index);
+  void set_fault(Errc code, const std::string& why);
+
+  Calls& calls_;
+  const GroupId group_;
+  Writer writer_;
+  LogTail tail_;
+  Ledger ledger_;
+  Index applied_;  // ledger_ has all records up to here
+  std::uint64_t revision_ = 1;
+  std::set<MemberId> forgotten_;
+  std::optional<Error> fault_;
+
+  std::map<std::uint64_t, Waiter> waiters_;  // by the id of the record, so in the order of calls
+  std::uint64_t next_id_;
+  std::uint64_t unsent_id_;  // waiters from here on are not sent
+
+  CheckpointReader checkpoints_;
+  /// The first index of the log, while records behind applied_ are deleted and a checkpoint is
+  /// being looked for.
+  std::optional<Index> seeks_from_;
+  Index checkpoint_index_;  // of the newest whole checkpoint
+  std::uint32_t checkpoint_parts_ = 0;
+  std::uint64_t records_ = 0;  // since its last part
+  std::uint32_t trims_ = 0;    // open requests
+  bool has_records_ = false;   // the group is an offsets group
+  bool has_foreign_ = false;   // somebody appended data of his own: nothing is deleted
+  bool keeps_all_ = false;     // the retention of the group is off
+};
+
+}  // namespace sluice::session

@@ -1,0 +1,103 @@
+// The threads of a session, and the queue from its callers to its Core.
+#pragma once
+
+#include <atomic>
+#include <condition_variable>
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <mutex>
+#include <optional>
+#include <thread>
+#include <utility>
+#include <vector>
+
+#include "engine/session/callback_queue.h"
+#include "engine/session/core.h"
+#include "engine/session/session.h"
+#include "engine/session/threads.h"
+
+namespace sluice::session {
+
+/// Any thread may call its functions. Its own thread keeps it alive until close().
+class Runner {
+ public:
+  using Task = std::move_only_function<void(Core&)>;
+  /// What a call counts for, beside its data.
+  static constexpr std::uint64_t kCallBytes = 512;
+
+  [[nodiscard]] static Outcome<std::shared_ptr<Runner>> start(
+      const client::SessionOptions& options);
+
+  /// Runs `begin(core, done)` on the session's thread, unless the session is full or closed.
+  template <class T, class Begin>
+  [[nodiscard]] Future<Outcome<T>> call(std::uint64_t data_bytes, Begin begin) {
+    return promise_of<T>(data_bytes, std::move(begin)).future();
+  }
+
+  template <class T, class Begin>
+  [[nodiscard]] Promise<Outcome<T>> promise_of(std::uint64_t data_bytes, Begin begin) {
+    const std::uint64_t cost_bytes = data_bytes + kCallBytes;
+    const Promise<Outcome<T>> promise(process_.is_in_child() ? nullptr : executor_);
+    auto task = [this, cost_bytes, promise, run = std::move(begin)](Core& core) mutable {
+      run(core, [this, cost_bytes, kept = std::move(promise)](Outcome<T> outcome) {
+        held_bytes_ -= cost_bytes;
+        kept.set(std::move(outcome));
+      });
+    };
+    Outcome<void> taken = post(cost_bytes, std::move(task));
+    if (!taken) promise.set(std::unexpected(std::move(taken.error())));
+    return promise;
+  }
+
+  template <class T>
+  [[nodiscard]] Future<Outcome<T>> refuse(Error error) const {
+    const Promise<Outcome<T>> promise(process_.is_in_child() ? nullptr : executor_);
+    promise.set(std::unexpected(std::move(error)));
+    return promise.future();
+  }
+
+  /// A task without a cost is taken also by a full session.
+  Outcome<void> post(std::uint64_t cost_bytes, Task task);
+  void close();
+  /// Returns the queue of SessionOptions::polled, or nullptr.
+  [[nodiscard]] std::shared_ptr<CallbackQueue> polled() const;
+
+ private:
+  void run();
+
+  const ProcessMark process_;
+  std::uint64_t bytes_max_ = 0;
+  std::atomic<std::uint64_t> held_bytes_ = 0;
+  std::shared_ptr<Executor> executor_;
+  std::shared_ptr<CallbackQueue> callbacks_;  // nullptr: the executor is the caller's
+  bool polled_ = false;
+  std::unique_ptr<Core> core_;
+
+  std::mutex mutex_;  // of the members below, and of Core::wake()
+  std::vector<Task> inbox_;
+  bool closing_ = false;
+  bool closed_ = false;
+  std::condition_variable on_closed_;
+  std::thread::id network_id_;
+  std::optional<std::thread::id> callback_id_;
+  std::thread network_thread_;
+  std::thread callback_thread_;
+};
+
+}  // namespace sluice::session
+
+namespace sluice::client {
+
+/// The handles of a session share it. The session's threads do not, so the last handle closes.
+struct Session::State {
+  ~State() { runner->close(); }
+  /// Returns why `name` cannot have offsets in this session.
+  [[nodiscard]] std::optional<Error> name_problem(const std::string& name) const;
+
+  std::shared_ptr<session::Runner> runner;
+  std::optional<GroupId> offsets_group;
+  std::atomic<std::uint64_t> consumers = 0;
+};
+
+}  // namespace sluice::client

@@ -1,0 +1,114 @@
+#include "engine/session/session.h"
+
+#include <utility>
+
+#include "engine/session/runner.h"
+
+namespace sluice::client {
+
+using session::Core;
+using session::Done;
+
+namespace {
+
+constexpr std::size_t kEntryBytesMax = 16u << 20;  // no cluster takes more
+
+Error offsets_are_private(GroupId group) {
+  return {Errc::kInvalidRequest,
+          session::name_of(group) + " is the offsets group: only consumers change it"};
+}
+
+}  // namespace
+
+Session::Session(std::shared_ptr<State> state) : state_(std::move(state)) {}
+
+Outcome<Session> Session::open(SessionOptions options) {
+  if (options.timeout_ms == 0 || options.client.inflight_bytes_max == 0) {
+    return session::refusal(Errc::kInvalidRequest, "timeout_ms and inflight_bytes_max begin at 1");
+  }
+  if (options.polled && options.executor) {
+    return session::refusal(Errc::kInvalidRequest, "choose polled or an executor, not both");
+  }
+  auto runner = session::Runner::start(options);
+  if (!runner) return std::unexpected(std::move(runner.error()));
+  auto state = std::make_shared<State>();
+  state->runner = std::move(*runner);
+  state->offsets_group = options.offsets_group;
+  return Session(std::move(state));
+}
+
+Future<Outcome<Index>> Session::append(GroupId group, std::span<const std::byte> data) const {
+  session::Runner& runner = *state_->runner;
+  if (group == state_->offsets_group) return runner.refuse<Index>(offsets_are_private(group));
+  if (data.size() > kEntryBytesMax) {
+    return runner.refuse<Index>({Errc::kTooLarge, "no cluster takes an entry above 16 MiB"});
+  }
+  std::string bytes(std::string_view(reinterpret_cast<const char*>(data.data()), data.size()));
+  return runner.call<Index>(data.size(),
+                            [group, copy = std::move(bytes)](Core& core, Done<Index> done) mutable {
+                              core.append(group, std::move(copy), std::move(done));
+                            });
+}
+
+Future<Outcome<Batch>> Session::read(GroupId group, Index from, std::uint32_t count_max) const {
+  if (count_max == 0) {
+    return state_->runner->refuse<Batch>({Errc::kInvalidRequest, "count_max begins at 1"});
+  }
+  return state_->runner->call<Batch>(
+      0, [=](Core& core, Done<Batch> done) { core.read(group, from, count_max, std::move(done)); });
+}
+
+Future<Outcome<Index>> Session::end(GroupId group) const {
+  return state_->runner->call<Index>(
+      0, [=](Core& core, Done<Index> done) { core.end(group, std::move(done)); });
+}
+
+Future<Outcome<Index>> Session::trim(GroupId group, Index first) const {
+  session::Runner& runner = *state_->runner;
+  if (group == state_->offsets_group) return runner.refuse<Index>(offsets_are_private(group));
+  return runner.call<Index>(
+      0, [=](Core& core, Done<Index> done) { core.trim(group, first, std::move(done)); });
+}
+
+std::optional<Error> Session::State::name_problem(const std::string& name) const {
+  if (!offsets_group) {
+    return Error{Errc::kInvalidRequest,
+                 "consumers need the session's option offsets_group: a group that serves nothing "
+                 "else (sluice group create makes one)"};
+  }
+  if (name.empty() || name.size() > session::kNameBytesMax) {
+    return Error{Errc::kInvalidRequest, "the name of a consumer has 1 to 255 bytes"};
+  }
+  return std::nullopt;
+}
+
+Future<Outcome<std::vector<Offset>>> Session::offsets(std::string name) const {
+  using Offsets = std::vector<Offset>;
+  if (auto problem = state_->name_problem(name)) return state_->runner->refuse<Offsets>(*problem);
+  return state_->runner->call<Offsets>(0, [of = std::move(name)](Core& core, Done<Offsets> done) {
+    core.offsets(of, std::move(done));
+  });
+}
+
+Future<Outcome<void>> Session::forget(std::string name) const {
+  if (auto problem = state_->name_problem(name)) return state_->runner->refuse<void>(*problem);
+  return state_->runner->call<void>(
+      0, [of = std::move(name)](Core& core, Done<void> done) { core.forget(of, std::move(done)); });
+}
+
+int Session::descriptor() const {
+  const auto queue = state_->runner->polled();
+  return queue ? queue->descriptor() : -1;
+}
+
+std::size_t Session::poll() const {
+  const auto queue = state_->runner->polled();
+  return queue ? queue->poll() : 0;
+}
+
+void Session::close() const {
+  const auto runner = state_->runner;  // a callback may destroy this handle meanwhile
+  runner->close();
+}
+
+}  // namespace sluice::client

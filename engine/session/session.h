@@ -1,0 +1,114 @@
+// A connection to a cluster, with a thread of its own. Each call returns a Future (future.h).
+//
+//   auto session = client::Session::open({.client = {.nodes = {"10.0.0.1:7000"}}});
+//   auto index = session->append(GroupId(0), "a job").get();
+//
+// Your code does not run on the thread that does the networking. Callbacks and coroutines run on a
+// second thread of the session, one after the other. They may block, also in Future::get(), and
+// must not throw. SessionOptions::polled and ::executor move them to a thread of yours.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <memory>
+#include <optional>
+#include <span>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "engine/client/client.h"
+#include "engine/client/future.h"
+#include "engine/session/consumer.h"
+#include "engine/session/error.h"
+
+#pragma GCC visibility push(default)
+namespace sluice::client {
+
+struct SessionOptions {
+  /// Nodes and credentials. `inflight_bytes_max` bounds all calls without an outcome, each with its
+  /// data and 512 bytes. Above it a call fails at once, with kOverloaded.
+  Options client{};
+  /// The group in which consumers keep offsets and owners. It must serve nothing else, and all
+  /// consumers of a name need the same one. Sessions trim it.
+  std::optional<GroupId> offsets_group{};
+  /// How long the session tries a request, from 1. An append can wait as long for its turn.
+  std::uint32_t timeout_ms = 10'000;
+  /// Callbacks and coroutines run in Session::poll(), and in Session::close().
+  bool polled = false;
+  /// Callbacks and coroutines go to this executor. Not with `polled`.
+  std::shared_ptr<Executor> executor{};
+};
+
+/// A handle: copies name the same session. The last copy or consumer closes it. Any thread may call
+/// its functions. In a child process (fork) every call fails, and the handle can be destroyed.
+class Session {
+ public:
+  /// Resolves the addresses and starts the session. It connects with the first call.
+  ///
+  /// Errors    kInvalidRequest: an option is wrong, or no address resolves. kIo: a limit of the
+  ///           process.
+  [[nodiscard]] static Outcome<Session> open(SessionOptions options);
+
+  /// Appends a copy of `data`, and returns its index when it is committed. (0: it was committed so
+  /// long before a retry that its index is forgotten.) The entries of a session enter a log in the
+  /// order of the calls, each at most once, also if leaders change.
+  ///
+  /// Errors    Error::unknown says if the entry may be in the log. An entry that fails does not
+  ///           stop later ones.
+  [[nodiscard]] Future<Outcome<Index>> append(GroupId group, std::span<const std::byte> data) const;
+  [[nodiscard]] Future<Outcome<Index>> append(GroupId group, std::string_view text) const {
+    return append(group, std::as_bytes(std::span(text)));
+  }
+
+  /// Reads up to `count_max` entries from `from` on (0: the first that is kept). The batch is empty
+  /// only if no such entry was acknowledged before the call. Continue at Batch::offset.
+  ///
+  /// Errors    kTrimmed: `from` is deleted. kConflict: it lies beyond the end of the log.
+  [[nodiscard]] Future<Outcome<Batch>> read(GroupId group, Index from,
+                                            std::uint32_t count_max = 1000) const;
+
+  /// Returns the index behind all entries that were acknowledged before the call.
+  [[nodiscard]] Future<Outcome<Index>> end(GroupId group) const;
+
+  /// Deletes the entries before `first`, and returns the first index that is kept.
+  [[nodiscard]] Future<Outcome<Index>> trim(GroupId group, Index first) const;
+
+  /// Makes the only consumer of a log under a name. It fences the previous one, without waiting.
+  ///
+  /// Errors    They come from the consumer's calls.
+  [[nodiscard]] Consumer consumer(GroupId group, ConsumerOptions options) const;
+
+  /// Makes a consumer that shares 1 to Consumer::kLogsMax logs with the others of its name. Each
+  /// log has one owner at a time, and the consumers own about as many each.
+  [[nodiscard]] Consumer shared_consumer(std::vector<GroupId> groups,
+                                         ConsumerOptions options) const;
+
+  /// Returns the committed offsets of a name, in the order of the groups.
+  [[nodiscard]] Future<Outcome<std::vector<Offset>>> offsets(std::string name) const;
+
+  /// Deletes the offsets of a name. Its consumers end with kFenced.
+  [[nodiscard]] Future<Outcome<void>> forget(std::string name) const;
+
+  /// With SessionOptions::polled: returns a descriptor that is readable while poll() has work.
+  /// Otherwise -1. Neither read nor close it.
+  [[nodiscard]] int descriptor() const;
+  /// With SessionOptions::polled: runs the callbacks that are due, and returns their number. If one
+  /// throws, the next call runs the others.
+  std::size_t poll() const;
+
+  /// Closes the consumers, and waits for the outcomes of the calls so far and for their callbacks.
+  /// Later calls fail with kShuttingDown. A callback may call it.
+  void close() const;
+
+ private:
+  friend class Consumer;
+  struct State;
+  explicit Session(std::shared_ptr<State> state);
+  [[nodiscard]] Consumer join(std::vector<GroupId> groups, ConsumerOptions options,
+                              bool alone) const;
+  std::shared_ptr<State> state_;
+};
+
+}  // namespace sluice::client
+#pragma GCC visibility pop

@@ -1,0 +1,167 @@
+#include <poll.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include <thread>
+
+#include "tests/engine/sessions.h"
+
+namespace sluice::client {
+namespace {
+
+using SessionTest = SessionFixture;
+
+TEST_F(SessionTest, AppendsReadsAndTrims) {
+  const Session session = open();
+  EXPECT_EQ(texts_of(value_of(session.read(kLog, Index(0)))), Texts{});
+  const Index first = value_of(session.append(kLog, "a"));
+  const Index second = value_of(session.append(kLog, ""));
+  EXPECT_GT(value_of(session.end(kLog)), second);
+  const Batch batch = value_of(session.read(kLog, Index(0), 1));
+  EXPECT_EQ(texts_of(batch), Texts{"a"});
+  EXPECT_EQ(texts_of(value_of(session.read(kLog, batch.offset.next))), Texts{""});
+  EXPECT_EQ(value_of(session.trim(kLog, second)), second);
+  EXPECT_EQ(error_of(session.read(kLog, first)).code, Errc::kTrimmed);
+  EXPECT_EQ(error_of(session.read(kLog, Index(999))).code, Errc::kConflict);
+  EXPECT_TRUE(error_of(session.trim(kLog, Index(999))).message.contains("committed entries"));
+  EXPECT_EQ(error_of(session.append(GroupId(99), "x")).code, Errc::kUnknownGroup);
+  EXPECT_EQ(error_of(session.append(kOffsets, "x")).code, Errc::kInvalidRequest);
+}
+
+TEST_F(SessionTest, AnEntryThatFailsStopsNoOther) {
+  const Session session = open();
+  const std::string large(2u << 20, 'x');
+  auto before = session.append(kLog, "before");
+  auto refused = session.append(kLog, large);
+  const Index behind = value_of(session.append(kLog, "behind"));
+  EXPECT_LT(value_of(std::move(before)), behind);
+  const Error error = error_of(std::move(refused));
+  EXPECT_EQ(error.code, Errc::kTooLarge);
+  EXPECT_FALSE(error.unknown || error.is_temporary());
+  EXPECT_EQ(nodes_->read_all(0).size(), 2u);
+}
+
+TEST_F(SessionTest, EntriesOfEachThreadLandOnceAndInOrderWhileTheLeaderStops) {
+  nodes_.emplace(Nodes::Options{.nodes = 3});
+  const Session session = open();
+  const std::size_t leader = leader_of(*nodes_);
+  const auto write = [&](char name) {
+    std::vector<Future<Outcome<Index>>> sent;
+    for (int i = 0; i < 2000; ++i) {
+      sent.push_back(session.append(kLog, name + std::to_string(i)));
+      while (i % 100 == 0 && !sent.back().wait_for(1000)) continue;
+      if (name == 'a' && i == 550) nodes_->stop(leader);
+    }
+    for (auto& future : sent) EXPECT_EQ(error_of(std::move(future)).message, "");
+  };
+  std::thread other(write, 'b');
+  write('a');
+  other.join();
+  std::map<char, int> counts;
+  for (Batch batch; !(batch = value_of(session.read(kLog, batch.offset.next))).entries.empty();) {
+    for (const std::string& text : texts_of(batch)) {
+      if (text.empty()) continue;
+      ASSERT_EQ(text.substr(1), std::to_string(counts[text[0]]++));
+    }
+  }
+  EXPECT_EQ(counts, (std::map<char, int>{{'a', 2000}, {'b', 2000}}));
+}
+
+TEST_F(SessionTest, AFullSessionSaysSoAtOnce) {
+  const Session session = open({.client = {.inflight_bytes_max = 1}, .offsets_group = kOffsets});
+  const Consumer consumer = session.consumer(kLog, {.name = "a"});
+  auto waiting = consumer.next();
+  auto refused = session.append(kLog, "x");
+  EXPECT_TRUE(refused.ready());
+  EXPECT_EQ(error_of(std::move(refused)).code, Errc::kOverloaded);
+  consumer.close();
+  EXPECT_EQ(error_of(std::move(waiting)).code, Errc::kShuttingDown);
+  EXPECT_EQ(error_of(session.append(kLog, "x")).code, Errc::kOk);
+}
+
+TEST_F(SessionTest, WithoutAClusterCallsEndWithATemporaryError) {
+  const Session session = open({.offsets_group = kOffsets, .timeout_ms = 100});
+  nodes_->stop(0);
+  const Error error = error_of(session.append(kLog, "x"));
+  EXPECT_TRUE(error.is_temporary() && !error.unknown) << error.message;
+  EXPECT_TRUE(error_of(session.consumer(kLog, {.name = "a"}).next()).is_temporary());
+  EXPECT_TRUE(error_of(session.offsets("a")).is_temporary());
+}
+
+Detached append_and_read(Session session, std::optional<Texts>& texts, std::thread::id& thread) {
+  const Outcome<Index> index = co_await session.append(GroupId(0), "awaited");
+  const Outcome<Batch> batch = co_await session.read(GroupId(0), index.value());
+  thread = std::this_thread::get_id();
+  texts = texts_of(batch.value());
+}
+
+TEST_F(SessionTest, CoroutinesOfAPolledSessionRunInPoll) {
+  const Session session = open({.polled = true});
+  std::optional<Texts> texts;
+  std::thread::id thread;
+  append_and_read(session, texts, thread);
+  pollfd wanted{session.descriptor(), POLLIN, 0};
+  while (!texts && ::poll(&wanted, 1, -1) == 1) EXPECT_GT(session.poll(), 0u);
+  EXPECT_EQ(texts, Texts{"awaited"});
+  EXPECT_EQ(thread, std::this_thread::get_id());
+  EXPECT_EQ(::poll(&wanted, 1, 0), 0);
+}
+
+TEST_F(SessionTest, ACallbackMayBlockAndMayDropTheLastHandle) {
+  std::optional<Session> session = open();
+  const Promise<Errc> done;
+  session->append(kLog, "a").then([&session, done](const Outcome<Index>&) {
+    const Errc code = error_of(session->append(kLog, "b")).code;
+    session.reset();
+    done.set(code);
+  });
+  EXPECT_EQ(done.future().get(), Errc::kOk);
+}
+
+TEST_F(SessionTest, CloseWaitsForACallbackThatHasClosedTheSession) {
+  const Session session = open();
+  const Promise<bool> closed;
+  bool ended = false;
+  session.end(kLog).then([&](const Outcome<Index>&) {
+    session.close();
+    closed.set(true);
+    ::usleep(50'000);
+    ended = true;
+  });
+  (void)closed.future().get();
+  session.close();
+  EXPECT_TRUE(ended);
+}
+
+TEST_F(SessionTest, CloseFinishesTheCallsSoFar) {
+  for (const bool polled : {false, true}) {
+    const Session session = open({.polled = polled});
+    int appended = 0;
+    for (int i = 0; i < 100; ++i) {
+      session.append(kLog, "x").then(
+          [&](const Outcome<Index>& index) { appended += index ? 1 : 0; });
+    }
+    session.close();
+    EXPECT_EQ(appended, 100);
+    EXPECT_EQ(error_of(session.append(kLog, "x")).code, Errc::kShuttingDown);
+  }
+}
+
+TEST_F(SessionTest, AChildProcessGetsErrorsAndCanExit) {
+  std::optional<Session> session = open();
+  (void)value_of(session->append(kLog, "a"));
+  const pid_t child = ::fork();
+  if (child == 0) {
+    ::alarm(20);  // ends it if it hangs
+    const Errc code = error_of(session->append(kLog, "b")).code;
+    session.reset();
+    ::_exit(code == Errc::kShuttingDown ? 0 : 1);
+  }
+  int status = -1;
+  ASSERT_EQ(::waitpid(child, &status, 0), child);
+  EXPECT_EQ(status, 0);
+  EXPECT_EQ(error_of(session->append(kLog, "c")).code, Errc::kOk);
+}
+
+}  // namespace
+}  // namespace sluice::client
