@@ -4,6 +4,7 @@ set(SLUICE_PUBLIC_HEADERS
   engine/engine.h engine/local/local_client.h engine/config.h engine/notice.h
   engine/client/client.h engine/client/cursor.h engine/client/outcome.h engine/client/producer.h
   engine/client/future.h engine/session/consumer.h engine/session/error.h engine/session/session.h
+  engine/c/sluice.h
   engine/io/io.h engine/io/make_io.h engine/io/uring_io.h
   engine/replica/log_entry.h engine/replica/replica.h engine/replica/state_machine.h
   engine/replica/subscription.h tests/sim/states/simulate.h
@@ -17,6 +18,10 @@ foreach(header ${SLUICE_PUBLIC_HEADERS})
   file(READ ${PROJECT_SOURCE_DIR}/${header} text)
   string(REGEX REPLACE "#include \"[a-z/_]*/([a-z_]+[.]h)\"" "#include <sluice/\\1>" text "${text}")
   file(CONFIGURE OUTPUT ${public_directory}/sluice/${name} CONTENT "${text}" @ONLY)
+  if(NOT name MATCHES "^(sluice|simulate)[.]h$")  # for engine/c/symbols.map
+    string(REGEX REPLACE "//[^\n]*|[ \n]" "" code "${text}")
+    string(SHA1 headers_hash "${headers_hash}${code}")
+  endif()
 endforeach()
 
 add_library(sluice_public INTERFACE)
@@ -29,16 +34,12 @@ foreach(library engine client)
                                                            $<LINK_ONLY:sluice_session>)
   add_library(sluice::${library} ALIAS sluice_public_${library})
 endforeach()
+target_link_libraries(sluice_public_engine INTERFACE $<LINK_ONLY:sluice_c>)
 
 # Programs for Sluice 0.1 link the inner libraries, and get the forms that its headers had.
 add_library(sluice_forms_0_1 INTERFACE)
 target_compile_options(sluice_forms_0_1 INTERFACE
   "SHELL:$<$<COMPILE_LANGUAGE:CXX>:-include ${PROJECT_SOURCE_DIR}/engine/client/forms_0_1.h>")
-
-if(NOT PROJECT_IS_TOP_LEVEL)
-  target_link_libraries(sluice_client INTERFACE sluice_forms_0_1)
-  return()
-endif()
 
 # One archive, so that the inner libraries have no names outside.
 set(objects)
@@ -46,7 +47,14 @@ foreach(library wire segments raft catalogue io tls storage group net replicatio
                 local state replica config engine)
   list(APPEND objects $<TARGET_OBJECTS:sluice_${library}>)
 endforeach()
-list(APPEND objects $<TARGET_OBJECTS:sluice_session>)
+list(APPEND objects $<TARGET_OBJECTS:sluice_session> $<TARGET_OBJECTS:sluice_c>)
+
+if(NOT PROJECT_IS_TOP_LEVEL)
+  target_link_libraries(sluice_client INTERFACE sluice_forms_0_1)
+  include(cmake/shared.cmake)
+  return()
+endif()
+
 if(CMAKE_INTERPROCEDURAL_OPTIMIZATION AND CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
   # These objects have code for this compiler's linker alone. Here they get machine code.
   separate_arguments(flags UNIX_COMMAND "${CMAKE_CXX_FLAGS} ${CMAKE_CXX_FLAGS_RELEASE}")
@@ -61,6 +69,7 @@ add_library(sluice_archive STATIC ${objects})
 set_target_properties(sluice_archive PROPERTIES OUTPUT_NAME sluice LINKER_LANGUAGE CXX)
 
 include(GNUInstallDirs)
+include(cmake/shared.cmake)
 include(CMakePackageConfigHelpers)
 set(package_directory ${CMAKE_INSTALL_LIBDIR}/cmake/sluice)
 configure_package_config_file(cmake/sluiceConfig.cmake.in ${PROJECT_BINARY_DIR}/sluiceConfig.cmake
@@ -75,23 +84,27 @@ file(RELATIVE_PATH pc_to_prefix ${pc_directory} ${CMAKE_INSTALL_PREFIX})
 string(REGEX REPLACE "/$" "" pc_to_prefix "${pc_to_prefix}")
 file(RELATIVE_PATH pc_to_headers ${pc_directory} ${CMAKE_INSTALL_FULL_INCLUDEDIR})
 configure_file(cmake/sluice.pc.in ${PROJECT_BINARY_DIR}/sluice.pc @ONLY)
+configure_file(cmake/sluice-shared.pc.in ${PROJECT_BINARY_DIR}/sluice-shared.pc @ONLY)
 
 install(TARGETS sluice_archive ARCHIVE DESTINATION ${CMAKE_INSTALL_LIBDIR})
 install(DIRECTORY ${public_directory}/sluice DESTINATION ${CMAKE_INSTALL_INCLUDEDIR})
 install(FILES ${PROJECT_BINARY_DIR}/sluiceConfig.cmake ${PROJECT_BINARY_DIR}/sluiceConfigVersion.cmake
         DESTINATION ${package_directory})
-install(FILES ${PROJECT_BINARY_DIR}/sluice.pc DESTINATION ${CMAKE_INSTALL_LIBDIR}/pkgconfig)
+install(FILES ${PROJECT_BINARY_DIR}/sluice.pc ${PROJECT_BINARY_DIR}/sluice-shared.pc
+        DESTINATION ${CMAKE_INSTALL_LIBDIR}/pkgconfig)
 # pkg-config leaves out the directories of the compiler only if their names stand there. Meson and others
 # pass them on as -isystem, and -isystem /usr/include hides stdlib.h from <cstdlib>.
 if(NOT IS_ABSOLUTE "${CMAKE_INSTALL_LIBDIR}" AND NOT IS_ABSOLUTE "${CMAKE_INSTALL_INCLUDEDIR}")
   install(CODE "
     if(CMAKE_INSTALL_PREFIX STREQUAL \"/usr\")
-      set(file \"\$ENV{DESTDIR}/usr/${CMAKE_INSTALL_LIBDIR}/pkgconfig/sluice.pc\")
-      file(READ \"\${file}\" text)
-      string(REGEX REPLACE \"prefix=[^\n]*\nlibdir=[^\n]*\nincludedir=[^\n]*\"
-        \"prefix=/usr\nlibdir=/usr/${CMAKE_INSTALL_LIBDIR}\nincludedir=/usr/${CMAKE_INSTALL_INCLUDEDIR}\"
-        text \"\${text}\")
-      file(WRITE \"\${file}\" \"\${text}\")
+      foreach(name sluice sluice-shared)
+        set(file \"\$ENV{DESTDIR}/usr/${CMAKE_INSTALL_LIBDIR}/pkgconfig/\${name}.pc\")
+        file(READ \"\${file}\" text)
+        string(REGEX REPLACE \"prefix=[^\n]*\nlibdir=[^\n]*\nincludedir=[^\n]*\"
+          \"prefix=/usr\nlibdir=/usr/${CMAKE_INSTALL_LIBDIR}\nincludedir=/usr/${CMAKE_INSTALL_INCLUDEDIR}\"
+          text \"\${text}\")
+        file(WRITE \"\${file}\" \"\${text}\")
+      endforeach()
     endif()")
 endif()
 foreach(program sluice sluice-postgres)

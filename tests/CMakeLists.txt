@@ -37,7 +37,7 @@ if(SLUICE_COLD_BUILD)
 endif()
 
 set(SLUICE_TEST_FOLDERS layering wire segments raft model catalogue io storage group net replication serving
-    shard client engine tools postgres sim replica guards fuzz install manual package process compatibility
+    shard client engine tools postgres sim replica guards fuzz library install manual package process compatibility
     CACHE STRING "Folders of tests to build")
 foreach(folder ${SLUICE_TEST_FOLDERS})
   add_subdirectory(${folder})

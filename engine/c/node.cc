@@ -1,0 +1,142 @@
+#include "engine/c/node.h"
+
+#include <algorithm>
+#include <charconv>
+#include <concepts>
+#include <string>
+#include <string_view>
+#include <utility>
+
+#include "engine/c/boundary.h"
+
+using namespace sluice;
+using namespace sluice::c;
+
+namespace {
+
+template <std::unsigned_integral Number>
+bool parse_value(std::string_view text, Number& number) {
+  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), number);
+  return error == std::errc() && end == text.data() + text.size();
+}
+
+bool parse_value(std::string_view text, bool& flag) {
+  flag = text == "1";
+  return flag || text == "0";
+}
+
+/// An empty text is refused: tls_dir=$UNSET must not turn TLS off.
+bool parse_value(std::string_view text, std::string& copy) { return !(copy = text).empty(); }
+
+bool parse_value(std::string_view text, FsyncPolicy& policy) {
+  const Result<FsyncPolicy> parsed = FsyncPolicy::parse(text);
+  if (parsed) policy = *parsed;
+  return parsed.has_value();
+}
+
+template <auto Field>
+bool set_field(Config& config, std::string_view text) {
+  return parse_value(text, config.*Field);
+}
+
+struct Setting {
+  std::string_view name;
+  bool (*set)(Config&, std::string_view);
+};
+
+constexpr Setting kSettings[] = {
+    {"accept_data_loss", set_field<&Config::accept_data_loss>},
+    {"batch_bytes_max", set_field<&Config::batch_bytes_max>},
+    {"busy_poll_us", set_field<&Config::busy_poll_us>},
+    {"catch_up_bytes_per_s_min", set_field<&Config::catch_up_bytes_per_s_min>},
+    {"connections_max", set_field<&Config::connections_max>},
+    {"disk_reserve_bytes", set_field<&Config::disk_reserve_bytes>},
+    {"election_timeout_ms", set_field<&Config::election_timeout_ms>},
+    {"first_core", set_field<&Config::first_core>},
+    {"fsync", set_field<&Config::fsync>},
+    {"heartbeat_ms", set_field<&Config::heartbeat_ms>},
+    {"inflight_bytes_max", set_field<&Config::inflight_bytes_max>},
+    {"pin", set_field<&Config::pin>},
+    {"producers_max", set_field<&Config::producers_max>},
+    {"program", set_field<&Config::program>},
+    {"raise_open_files", set_field<&Config::raise_open_files>},
+    {"retain_age_ns", set_field<&Config::retain_age_ns>},
+    {"retain_bytes", set_field<&Config::retain_bytes>},
+    {"segment_bytes", set_field<&Config::segment_bytes>},
+    {"send_queue_bytes_max", set_field<&Config::send_queue_bytes_max>},
+    {"shards", set_field<&Config::shards>},
+    {"spread_leaders", set_field<&Config::spread_leaders>},
+    {"tail_bytes", set_field<&Config::tail_bytes>},
+    {"tick_ms", set_field<&Config::tick_ms>},
+    {"uncommitted_bytes_max", set_field<&Config::uncommitted_bytes_max>},
+    {"writes_inflight_max", set_field<&Config::writes_inflight_max>},
+};
+
+std::pair<std::string, std::string> split_pair(const std::string& text) {
+  const std::size_t at = text.find('=');
+  return {text.substr(0, at), at == std::string::npos ? "" : text.substr(at + 1)};
+}
+
+void apply_setting(Config& config, const std::string& text) {
+  const auto [name, value] = split_pair(text);
+  const auto* const setting = std::ranges::find(kSettings, name, &Setting::name);
+  if (setting == std::end(kSettings)) {
+    throw Failure(Errc::kInvalidRequest, "a node has no setting '" + name + "' (see config.h)");
+  }
+  if (!setting->set(config, value)) {
+    throw Failure(Errc::kInvalidRequest, "'" + value + "' is no value of " + name);
+  }
+}
+
+Config config_of(const sluice_node_options& from) {
+  Config config;
+  config.node_id = NodeId(from.node_id);
+  config.groups = from.groups;
+  set_unless_zero(config.cluster_name, from.cluster_name);
+  set_unless_zero(config.data_dir, from.data_dir);
+  set_unless_zero(config.listen, from.listen);
+  for (const std::string& peer : split_list(from.peers)) {
+    const auto [name, address] = split_pair(peer);
+    std::uint32_t number = 0;
+    require(parse_value(name, number), "a peer has the form NUMBER=HOST:PORT");
+    config.peers.push_back({NodeId(number), address});
+  }
+  for (auto* at = from.settings; at != nullptr && *at != nullptr; ++at) apply_setting(config, *at);
+  if (from.on_notice != nullptr) {
+    config.on_notice = [call = from.on_notice, user = from.user](const Notice& notice) {
+      call(user, static_cast<int>(notice.level), notice.line().c_str());
+    };
+  }
+  return config;
+}
+
+}  // namespace
+
+int sluice_node_start(const sluice_node_options* options, sluice_node** node) {
+  return guarded([&] {
+    given(node) = nullptr;
+    const Config config = config_of(versioned(options));
+    auto engine = Engine::start(config);
+    if (!engine) {
+      throw Failure(config.problem().empty() ? Errc::kIo : Errc::kInvalidRequest, engine.error());
+    }
+    *node = new sluice_node{std::move(*engine)};
+  });
+}
+
+uint16_t sluice_node_port(const sluice_node* node) {
+  return node == nullptr ? uint16_t{0} : node->engine->port();
+}
+
+void sluice_node_stop(sluice_node* node) {
+  if (node != nullptr) node->engine->request_stop();
+}
+
+int sluice_node_wait(sluice_node* node) {
+  return guarded([&] {
+    const std::string why = given(node).engine->wait();
+    if (!why.empty()) throw Failure(Errc::kIo, why);
+  });
+}
+
+void sluice_node_free(sluice_node* node) { delete node; }

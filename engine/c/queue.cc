@@ -1,0 +1,85 @@
+#include "engine/c/queue.h"
+
+#include <limits>
+
+namespace sluice::c {
+
+Event::Event(std::uint64_t of_tag) : sluice_event() {
+  size = sizeof(sluice_event);
+  tag = of_tag;
+  message = "";
+}
+
+void Event::fail(const client::Error& error) {
+  code = static_cast<std::int32_t>(error.code);
+  unknown = error.unknown;
+  temporary = error.is_temporary();
+  text = error.message;
+  message = text.c_str();
+}
+
+void Queue::reserve() {
+  if (is_in_child()) {
+    throw Failure(Errc::kShuttingDown, "this object belongs to the parent process: make a new one");
+  }
+  const std::lock_guard lock(mutex_);
+  if (reserved_ == capacity_) {
+    throw Failure(Errc::kOverloaded,
+                  "the queue has " + std::to_string(capacity_) + " open requests: take events");
+  }
+  ++reserved_;
+}
+
+void Queue::unreserve() {
+  const std::lock_guard lock(mutex_);
+  --reserved_;
+}
+
+void Queue::push(std::unique_ptr<Event> event) {
+  const std::lock_guard lock(mutex_);
+  events_.push_back(std::move(event));
+  ready_.set(true);
+}
+
+std::size_t Queue::poll(std::span<sluice_event*> out, std::uint32_t wait_ms) {
+  if (is_in_child()) return 0;
+  if (const std::size_t count = take(out); count > 0 || wait_ms == 0) return count;
+  constexpr std::uint32_t kWaitMsMax = std::numeric_limits<int>::max();
+  ready_.wait(wait_ms > kWaitMsMax ? -1 : static_cast<int>(wait_ms));
+  return take(out);
+}
+
+std::size_t Queue::take(std::span<sluice_event*> out) {
+  const std::lock_guard lock(mutex_);
+  std::size_t count = 0;
+  for (; count < out.size() && !events_.empty(); events_.pop_front()) {
+    out[count++] = events_.front().release();
+  }
+  reserved_ -= count;
+  ready_.set(!events_.empty());
+  return count;
+}
+
+}  // namespace sluice::c
+
+using namespace sluice::c;
+
+int sluice_queue_new(size_t capacity, sluice_queue** queue) {
+  return guarded([&] {
+    given(queue) = nullptr;
+    *queue = new sluice_queue{std::make_shared<Queue>(capacity == 0 ? 65'536 : capacity)};
+  });
+}
+
+int sluice_queue_descriptor(const sluice_queue* queue) {
+  return queue == nullptr ? -1 : queue->queue->descriptor();
+}
+
+size_t sluice_poll(sluice_queue* queue, sluice_event** events, size_t count_max, uint32_t wait_ms) {
+  if (queue == nullptr || events == nullptr) return 0;
+  return queue->queue->poll({events, count_max}, wait_ms);
+}
+
+void sluice_event_free(sluice_event* event) { delete static_cast<Event*>(event); }
+
+void sluice_queue_free(sluice_queue* queue) { delete queue; }

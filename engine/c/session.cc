@@ -1,0 +1,170 @@
+// Sessions and consumers of sluice.h.
+#include "engine/session/session.h"
+
+#include <type_traits>
+
+#include "engine/c/queue.h"
+
+using namespace sluice;
+using namespace sluice::c;
+
+struct sluice_session {
+  std::shared_ptr<Queue> queue;
+  client::Session object;
+};
+
+struct sluice_consumer {
+  std::shared_ptr<Queue> queue;
+  client::Consumer object;
+};
+
+namespace {
+
+/// The callbacks only queue events, so they run on the session's own thread.
+struct AtOnce final : Executor {
+  void post(Work work) override { work(); }
+};
+
+sluice_offset offset_of(const client::Offset& offset) {
+  return {offset.next.value(), offset.token, offset.group.value()};
+}
+sluice_offset offset_of(GroupId group) { return {0, 0, group.value()}; }
+
+void describe(Event& event, Index index) { event.index = index.value(); }
+
+void describe(Event& event, const client::Batch& batch) {
+  event.entry_list.reserve(batch.entries.size());
+  for (const client::Entry& entry : batch.entries) event.entry_list.push_back(entry_of(entry));
+  event.memory = batch.memory;
+  event.entries = event.entry_list.data();
+  event.entry_count = event.entry_list.size();
+  event.offset = offset_of(batch.offset);
+  event.skipped = batch.skipped;
+}
+
+template <class Item>
+void describe(Event& event, const std::vector<Item>& items) {
+  for (const Item& item : items) event.offset_list.push_back(offset_of(item));
+  event.offsets = event.offset_list.data();
+  event.offset_count = event.offset_list.size();
+}
+
+template <class T>
+void fill_event(Event& event, const client::Outcome<T>& outcome) {
+  if (!outcome) return event.fail(outcome.error());
+  if constexpr (!std::is_void_v<T>) describe(event, *outcome);
+}
+
+template <class Handle, class Begin>
+int request(Handle* handle, std::uint64_t tag, Begin begin) {
+  using Value = typename decltype(begin().get())::value_type;
+  return guarded([&] { given(handle).queue->submit(tag, begin, &fill_event<Value>); });
+}
+
+client::ConsumerOptions consumer_options(const sluice_consumer_options& from) {
+  using client::ConsumerOptions;
+  require(from.flags < 2 * SLUICE_SKIP_TRIMMED, "this version of libsluice does not know a flag");
+  ConsumerOptions to;
+  set_unless_zero(to.name, from.name);
+  set_unless_zero(to.from, Index(from.from));
+  set_unless_zero(to.count_max, from.count_max);
+  set_unless_zero(to.read_ahead_bytes, from.read_ahead_bytes);
+  set_unless_zero(to.lease_ms, from.lease_ms);
+  set_unless_zero(to.work_ms_max, from.work_ms_max);
+  if (from.work_ms_max == SLUICE_FOREVER) to.work_ms_max = 0;
+  if (from.flags & SLUICE_START_AT_END) to.start = ConsumerOptions::Start::kEnd;
+  if (from.flags & SLUICE_SKIP_TRIMMED) to.on_trimmed = ConsumerOptions::OnTrimmed::kSkip;
+  return to;
+}
+
+}  // namespace
+
+int sluice_session_open(const sluice_session_options* options, sluice_queue* queue,
+                        sluice_session** session) {
+  return guarded([&] {
+    given(session) = nullptr;
+    const sluice_session_options from = versioned(options);
+    client::SessionOptions to{.executor = std::make_shared<AtOnce>()};
+    to.client.nodes = split_list(from.nodes);
+    set_unless_zero(to.client.cluster_name, from.cluster_name);
+    set_unless_zero(to.client.credentials.tls_dir, from.tls_dir);
+    set_unless_zero(to.client.credentials.user, from.user);
+    set_unless_zero(to.client.credentials.password, from.password);
+    set_unless_zero(to.client.batch_bytes_max, from.batch_bytes_max);
+    set_unless_zero(to.client.inflight_bytes_max, from.inflight_bytes_max);
+    set_unless_zero(to.timeout_ms, from.timeout_ms);
+    if (from.has_offsets_group != 0) to.offsets_group = GroupId(from.offsets_group);
+    const auto events = given(queue).queue;
+    const auto opened = client::Session::open(std::move(to));
+    if (!opened) throw Failure(opened.error().code, opened.error().message);
+    *session = new sluice_session{events, *opened};
+  });
+}
+
+void sluice_session_free(sluice_session* session) {
+  if (session != nullptr) session->object.close();
+  delete session;
+}
+
+int sluice_append(sluice_session* session, uint64_t tag, uint32_t group, const void* data,
+                  size_t size) {
+  return request(session, tag,
+                 [&] { return session->object.append(GroupId(group), bytes_at(data, size)); });
+}
+
+int sluice_read(sluice_session* session, uint64_t tag, uint32_t group, uint64_t from,
+                uint32_t count_max) {
+  return request(session, tag,
+                 [&] { return session->object.read(GroupId(group), Index(from), count_max); });
+}
+
+int sluice_end(sluice_session* session, uint64_t tag, uint32_t group) {
+  return request(session, tag, [&] { return session->object.end(GroupId(group)); });
+}
+
+int sluice_trim(sluice_session* session, uint64_t tag, uint32_t group, uint64_t first) {
+  return request(session, tag, [&] { return session->object.trim(GroupId(group), Index(first)); });
+}
+
+int sluice_offsets(sluice_session* session, uint64_t tag, const char* name) {
+  return request(session, tag, [&] { return session->object.offsets(&given(name)); });
+}
+
+int sluice_forget(sluice_session* session, uint64_t tag, const char* name) {
+  return request(session, tag, [&] { return session->object.forget(&given(name)); });
+}
+
+int sluice_consumer_open(sluice_session* session, const sluice_consumer_options* options,
+                         sluice_consumer** consumer) {
+  return guarded([&] {
+    given(consumer) = nullptr;
+    const client::Session& owner = given(session).object;
+    const sluice_consumer_options from = versioned(options);
+    const bool shared = from.flags & SLUICE_SHARED;
+    require(from.groups != nullptr && from.group_count >= 1 &&
+                from.group_count <= (shared ? client::Consumer::kLogsMax : 1),
+            "a consumer has one log, or 1 to 1024 if it is shared");
+    const std::vector<GroupId> groups(from.groups, from.groups + from.group_count);
+    const client::ConsumerOptions to = consumer_options(from);
+    *consumer = new sluice_consumer{
+        session->queue, shared ? owner.shared_consumer(groups, to) : owner.consumer(groups[0], to)};
+  });
+}
+
+int sluice_consumer_next(sluice_consumer* consumer, uint64_t tag, uint32_t wait_ms) {
+  static_assert(SLUICE_FOREVER == client::Consumer::kForever);
+  return request(consumer, tag, [&] { return consumer->object.next(wait_ms); });
+}
+
+int sluice_consumer_commit(sluice_consumer* consumer, uint64_t tag, const sluice_offset* offset) {
+  return request(consumer, tag, [&] {
+    const sluice_offset& at = given(offset);
+    return consumer->object.commit({GroupId(at.group), Index(at.next), at.token});
+  });
+}
+
+int sluice_consumer_logs(sluice_consumer* consumer, uint64_t tag) {
+  return request(consumer, tag, [&] { return consumer->object.logs(); });
+}
+
+void sluice_consumer_free(sluice_consumer* consumer) { delete consumer; }

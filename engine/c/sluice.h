@@ -1,0 +1,299 @@
+/* Sluice for C99, and for every language that can call C.
+ *
+ * A request takes a tag of your choice and does not block. If it returns 0, one event with this tag
+ * comes to the queue. Otherwise none comes.
+ *
+ * A function that returns int returns 0 or a code, unless it says otherwise. sluice_last_error()
+ * has the reason.
+ *
+ * Fill a struct of options with zeros, and set `size` to its sizeof. A field that is zero has its
+ * default. Later versions add fields at the end. An older library refuses those that are not zero.
+ *
+ * Arguments are copied. Free objects in any order. Each *_free() takes NULL.
+ *
+ * Any thread may call any function, but not while another one frees the object. A child process
+ * (fork) makes objects of its own.
+ *
+ * The C++ headers that are named below have the meaning of each call and option. */
+#ifndef SLUICE_SLUICE_H
+#define SLUICE_SLUICE_H
+
+#include <stddef.h>
+#include <stdint.h>
+
+#pragma GCC visibility push(default)
+#ifdef __cplusplus
+extern "C" {
+#endif
+
+/* The usual codes. result.h has all of them, with the same numbers. */
+enum {
+  SLUICE_OK = 0,
+  SLUICE_TOO_LARGE = 1,
+  SLUICE_UNKNOWN_GROUP = 2,
+  SLUICE_NO_SPACE = 3,
+  SLUICE_OVERLOADED = 4,
+  SLUICE_UNREACHABLE = 5,
+  SLUICE_SEQUENCE_TOO_OLD = 7,
+  SLUICE_WRONG_CLUSTER = 8,
+  SLUICE_INVALID_REQUEST = 9,
+  SLUICE_SHUTTING_DOWN = 10,
+  SLUICE_FENCED = 11,
+  SLUICE_CONFLICT = 14,
+  SLUICE_VERSION_INACTIVE = 16,
+  SLUICE_FORBIDDEN = 17,
+  SLUICE_TIMEOUT = 30,
+  SLUICE_CONNECTION_LOST = 31,
+  SLUICE_LEADERSHIP_LOST = 32,
+  SLUICE_TRIMMED = 40,
+  SLUICE_IO = 83
+};
+#define SLUICE_FOREVER UINT32_MAX
+
+/* Returns the version of the library: "0.2.0". */
+const char* sluice_version(void);
+/* Returns "too_large", "fenced" and so on. */
+const char* sluice_code_name(int code);
+/* Returns one line about the last failure on this thread. It is valid until the next failure. */
+const char* sluice_last_error(void);
+
+/* --- events ---------------------------------------------------------------------------------- */
+
+/* These two stand in arrays, so they never grow. */
+typedef struct sluice_entry {
+  uint64_t index;
+  uint64_t term;
+  uint64_t time_ns; /* the leader's clock, since 1970 */
+  const void* data;
+  size_t size;
+  uint32_t records; /* of an atomic batch, each with an index; 0: a normal entry */
+  uint32_t codec;   /* of an atomic batch */
+  /* Only state machines get these three. 0: the entry has no producer. */
+  uint64_t producer;
+  uint64_t sequence;
+  uint32_t epoch;
+  uint32_t reserved[3];
+} sluice_entry;
+
+typedef struct sluice_offset {
+  uint64_t next;  /* the first entry that is not done */
+  uint64_t token; /* rises with each owner of the log */
+  uint32_t group;
+} sluice_offset;
+
+/* The outcome of a request. Each request names the fields that it sets; the others are zero. All
+ * pointers are valid until sluice_event_free(). */
+typedef struct sluice_event {
+  size_t size; /* of this struct in the library */
+  uint64_t tag;
+  int32_t code;
+  uint16_t unknown;    /* with a code: the request may have taken effect, so a retry can double */
+  uint16_t temporary;  /* with a code: the same request can succeed later */
+  const char* message; /* with a code: the reason; otherwise "" */
+  uint64_t index;
+  const sluice_entry* entries;
+  size_t entry_count;
+  sluice_offset offset; /* behind the entries */
+  uint64_t skipped;     /* deleted indexes before the entries */
+  const sluice_offset* offsets;
+  size_t offset_count;
+  const void* reply;
+  size_t reply_size;
+} sluice_event;
+
+/* Collects the events of any number of sessions and replicas. */
+typedef struct sluice_queue sluice_queue;
+
+/* `capacity` bounds the requests whose event you have not taken (0: 65,536). Further requests
+ * return SLUICE_OVERLOADED. */
+int sluice_queue_new(size_t capacity, sluice_queue** queue);
+/* Returns a descriptor that is readable while the queue has events. Neither read nor close it. */
+int sluice_queue_descriptor(const sluice_queue* queue);
+/* Takes up to `count_max` events, and returns their number. Without any, it waits up to `wait_ms`.
+ * It can return 0 earlier, for example after a signal. */
+size_t sluice_poll(sluice_queue* queue, sluice_event** events, size_t count_max, uint32_t wait_ms);
+void sluice_event_free(sluice_event* event);
+void sluice_queue_free(sluice_queue* queue);
+
+/* --- sessions (session.h) -------------------------------------------------------------------- */
+
+typedef struct sluice_session sluice_session;
+
+typedef struct sluice_session_options {
+  size_t size;
+  const char* nodes; /* "host:port,host:port" */
+  const char* cluster_name;
+  const char* tls_dir; /* with ca.crt; and with tls.crt and tls.key, unless there is a password */
+  const char* user;
+  const char* password;
+  uint32_t has_offsets_group; /* consumers need it */
+  uint32_t offsets_group;
+  uint32_t timeout_ms;
+  uint32_t batch_bytes_max;
+  uint64_t inflight_bytes_max;
+} sluice_session_options;
+
+int sluice_session_open(const sluice_session_options* options, sluice_queue* queue,
+                        sluice_session** session);
+/* Closes its consumers, and waits until the events of all requests are in the queue. */
+void sluice_session_free(sluice_session* session);
+
+/* Event: index. A full session returns SLUICE_OVERLOADED: take events, and try again. */
+int sluice_append(sluice_session* session, uint64_t tag, uint32_t group, const void* data,
+                  size_t size);
+/* Event: entries, offset. */
+int sluice_read(sluice_session* session, uint64_t tag, uint32_t group, uint64_t from,
+                uint32_t count_max);
+/* Event: index, behind the last entry. */
+int sluice_end(sluice_session* session, uint64_t tag, uint32_t group);
+/* Event: index, of the first entry that is kept. */
+int sluice_trim(sluice_session* session, uint64_t tag, uint32_t group, uint64_t first);
+/* Event: offsets. */
+int sluice_offsets(sluice_session* session, uint64_t tag, const char* name);
+int sluice_forget(sluice_session* session, uint64_t tag, const char* name);
+
+/* --- consumers (consumer.h) ------------------------------------------------------------------ */
+
+typedef struct sluice_consumer sluice_consumer;
+
+enum {
+  SLUICE_SHARED = 1, /* shares its logs; without this it has one, and fences the previous owner */
+  SLUICE_START_AT_END = 2,
+  SLUICE_SKIP_TRIMMED = 4
+};
+
+typedef struct sluice_consumer_options {
+  size_t size;
+  const char* name;
+  const uint32_t* groups;
+  size_t group_count;
+  uint32_t flags;
+  uint32_t count_max;
+  uint32_t lease_ms;
+  uint32_t work_ms_max; /* SLUICE_FOREVER: no limit */
+  uint64_t from;
+  uint64_t read_ahead_bytes;
+} sluice_consumer_options;
+
+int sluice_consumer_open(sluice_session* session, const sluice_consumer_options* options,
+                         sluice_consumer** consumer);
+/* Event: entries, offset, skipped. It has no entries if `wait_ms` is over. */
+int sluice_consumer_next(sluice_consumer* consumer, uint64_t tag, uint32_t wait_ms);
+int sluice_consumer_commit(sluice_consumer* consumer, uint64_t tag, const sluice_offset* offset);
+/* Event: offsets, of which only `group` is set. */
+int sluice_consumer_logs(sluice_consumer* consumer, uint64_t tag);
+void sluice_consumer_free(sluice_consumer* consumer);
+
+/* --- a node in this process (engine.h, config.h) --------------------------------------------- */
+
+typedef struct sluice_node sluice_node;
+
+typedef struct sluice_node_options {
+  size_t size;
+  const char* cluster_name;
+  const char* data_dir;
+  const char* listen;
+  const char* peers; /* "1=host:port,2=host:port"; the data directory remembers them */
+  uint32_t node_id;
+  uint32_t groups;
+  /* Other fields of sluice::Config, and then NULL: "shards=2", "fsync=never", "pin=0",
+   * "tls_dir=/etc/sluice". */
+  const char* const* settings;
+  /* Gets the lines for the operator, on a thread of the node, until the node and its replicas are
+   * freed. `level` is 0 to 3: debug, info, warning, error. */
+  void (*on_notice)(void* user, int level, const char* line);
+  void* user;
+} sluice_node_options;
+
+/* Blocks until the log is recovered. */
+int sluice_node_start(const sluice_node_options* options, sluice_node** node);
+uint16_t sluice_node_port(const sluice_node* node);
+/* Asks the node and its replicas to stop. */
+void sluice_node_stop(sluice_node* node);
+/* Blocks until the node has stopped. SLUICE_IO: it stopped by itself. One thread at a time. */
+int sluice_node_wait(sluice_node* node);
+/* The node stops now, or with its last replica. Not inside on_notice. */
+void sluice_node_free(sluice_node* node);
+
+/* --- state machines (state_machine.h, replica.h) --------------------------------------------- */
+
+typedef struct sluice_replica sluice_replica;
+/* Each of these three is valid during the call that gets it. */
+typedef struct sluice_replies sluice_replies;
+typedef struct sluice_snapshot_writer sluice_snapshot_writer;
+typedef struct sluice_snapshot_reader sluice_snapshot_reader;
+
+typedef struct sluice_position {
+  uint64_t index;
+  uint64_t term;
+  uint64_t checksum;
+} sluice_position;
+
+/* One thread calls these functions, but `write` and `release` can run beside it. Each returns 0.
+ * Another value stops the replica, except from `write`, or after sluice_snapshot_read() failed:
+ * then the replica tries again. */
+typedef struct sluice_machine {
+  size_t size;
+  void* user;
+  int (*apply)(void* user, const sluice_entry* entries, size_t count, const sluice_position* after,
+               sluice_replies* replies);
+  /* Sets `*frozen` to a view of the state that later entries do not change. */
+  int (*freeze)(void* user, void** frozen);
+  int (*write)(void* user, void* frozen, sluice_snapshot_writer* writer);
+  int (*restore)(void* user, const sluice_position* position, sluice_snapshot_reader* reader);
+  /* The others may be NULL. */
+  void (*release)(void* user, void* frozen);
+  int (*open)(void* user, sluice_position* position);
+  int (*clear)(void* user);
+  int (*on_role)(void* user, int is_leader, uint64_t term);
+} sluice_machine;
+
+/* Sets the reply to entries[entry]. */
+int sluice_reply(sluice_replies* replies, size_t entry, const void* data, size_t size);
+int sluice_snapshot_write(sluice_snapshot_writer* writer, const void* data, size_t size);
+/* `*count` is less than `size` only at the end of the snapshot. */
+int sluice_snapshot_read(sluice_snapshot_reader* reader, void* buffer, size_t size, size_t* count);
+
+typedef struct sluice_replica_options {
+  size_t size;
+  uint32_t group;
+  uint32_t timeout_ms;
+  uint64_t snapshot_every;
+  uint64_t inflight_max;
+  uint64_t keep_bytes; /* UINT64_MAX: all */
+  uint64_t lag_bytes_max;
+} sluice_replica_options;
+
+enum { SLUICE_STARTING, SLUICE_RESTORING, SLUICE_RUNNING, SLUICE_STOPPED };
+
+typedef struct sluice_replica_state {
+  size_t size; /* set it before the call */
+  uint32_t phase;
+  uint32_t leader;
+  uint64_t applied_index;
+  uint64_t commit_index;
+  uint64_t first_index;
+  uint64_t snapshot_index;
+  char problem[512];
+} sluice_replica_state;
+
+int sluice_replica_start(sluice_node* node, const sluice_replica_options* options,
+                         const sluice_machine* machine, sluice_queue* queue,
+                         sluice_replica** replica);
+/* Event: index, reply. */
+int sluice_replica_propose(sluice_replica* replica, uint64_t tag, const void* command, size_t size);
+/* Calls `look` on the machine's thread, with the machine's `user`. The event follows. If the event
+ * has a code, `look` was not called. */
+int sluice_replica_read(sluice_replica* replica, uint64_t tag, int linearizable,
+                        void (*look)(void* user, void* argument), void* argument);
+/* Event: index. */
+int sluice_replica_snapshot(sluice_replica* replica, uint64_t tag);
+int sluice_replica_status(const sluice_replica* replica, sluice_replica_state* state);
+/* Afterwards no function of the machine runs. Not inside one of them. */
+void sluice_replica_free(sluice_replica* replica);
+
+#ifdef __cplusplus
+}
+#endif
+#pragma GCC visibility pop
+#endif

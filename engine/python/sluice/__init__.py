@@ -1,0 +1,18 @@
+"""Sluice, a replicated log: sessions and consumers over the network, and a node in your process.
+
+    with sluice.Session("127.0.0.1:7001") as session:
+        session.append(0, b"hello")
+
+`sluice.aio` has the same for asyncio. Times are in seconds. A `str` is sent as UTF-8.
+"""
+
+from ._abi import lib as _lib
+from .machine import Frozen, Position, StateMachine
+from .node import Node
+from .replica import Replica, ReplicaStatus
+from .session import Consumer, Session
+from .values import Batch, Closed, Entry, Error, Fenced, Offset, Overloaded, Reply, Trimmed
+
+__version__: str = _lib.sluice_version().decode()
+__all__ = ["Batch", "Closed", "Consumer", "Entry", "Error", "Fenced", "Frozen", "Node", "Offset", "Overloaded",
+           "Position", "Replica", "ReplicaStatus", "Reply", "Session", "StateMachine", "Trimmed"]

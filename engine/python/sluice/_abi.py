@@ -1,0 +1,144 @@
+"""sluice.h for ctypes. tests/library compares each struct with the header."""
+
+from __future__ import annotations
+
+import ctypes
+import os
+from ctypes import CFUNCTYPE, POINTER, Structure, c_char, c_char_p, c_int, c_int32, c_size_t, c_void_p
+from ctypes import c_uint16 as u16
+from ctypes import c_uint32 as u32
+from ctypes import c_uint64 as u64
+from pathlib import Path
+from typing import Any
+
+FOREVER = 2**32 - 1
+SHARED, START_AT_END, SKIP_TRIMMED = 1, 2, 4
+
+
+class Versioned(Structure):
+    def __init__(self, **fields: Any) -> None:
+        super().__init__(size=ctypes.sizeof(self), **fields)
+
+
+class Entry(Structure):
+    _fields_ = [("index", u64), ("term", u64), ("time_ns", u64), ("data", c_void_p), ("size", c_size_t),
+                ("records", u32), ("codec", u32), ("producer", u64), ("sequence", u64), ("epoch", u32),
+                ("reserved", u32 * 3)]
+
+
+class Offset(Structure):
+    _fields_ = [("next", u64), ("token", u64), ("group", u32)]
+
+
+class Event(Structure):
+    _fields_ = [("size", c_size_t), ("tag", u64), ("code", c_int32), ("unknown", u16), ("temporary", u16),
+                ("message", c_char_p), ("index", u64), ("entries", POINTER(Entry)), ("entry_count", c_size_t),
+                ("offset", Offset), ("skipped", u64), ("offsets", POINTER(Offset)), ("offset_count", c_size_t),
+                ("reply", c_void_p), ("reply_size", c_size_t)]
+
+
+class SessionOptions(Versioned):
+    _fields_ = [("size", c_size_t), ("nodes", c_char_p), ("cluster_name", c_char_p), ("tls_dir", c_char_p),
+                ("user", c_char_p), ("password", c_char_p), ("has_offsets_group", u32), ("offsets_group", u32),
+                ("timeout_ms", u32), ("batch_bytes_max", u32), ("inflight_bytes_max", u64)]
+
+
+class ConsumerOptions(Versioned):
+    _fields_ = [("size", c_size_t), ("name", c_char_p), ("groups", POINTER(u32)), ("group_count", c_size_t),
+                ("flags", u32), ("count_max", u32), ("lease_ms", u32), ("work_ms_max", u32), ("from_", u64),
+                ("read_ahead_bytes", u64)]
+
+
+OnNotice = CFUNCTYPE(None, c_void_p, c_int, c_char_p)
+Look = CFUNCTYPE(None, c_void_p, c_void_p)
+
+
+class NodeOptions(Versioned):
+    _fields_ = [("size", c_size_t), ("cluster_name", c_char_p), ("data_dir", c_char_p), ("listen", c_char_p),
+                ("peers", c_char_p), ("node_id", u32), ("groups", u32), ("settings", POINTER(c_char_p)),
+                ("on_notice", OnNotice), ("user", c_void_p)]
+
+
+class Position(Structure):
+    _fields_ = [("index", u64), ("term", u64), ("checksum", u64)]
+
+
+MACHINE_FUNCTIONS: dict[str, Any] = {
+    "apply": CFUNCTYPE(c_int, c_void_p, POINTER(Entry), c_size_t, POINTER(Position), c_void_p),
+    "freeze": CFUNCTYPE(c_int, c_void_p, POINTER(c_void_p)),
+    "write": CFUNCTYPE(c_int, c_void_p, c_void_p, c_void_p),
+    "restore": CFUNCTYPE(c_int, c_void_p, POINTER(Position), c_void_p),
+    "release": CFUNCTYPE(None, c_void_p, c_void_p),
+    "open": CFUNCTYPE(c_int, c_void_p, POINTER(Position)),
+    "clear": CFUNCTYPE(c_int, c_void_p),
+    "on_role": CFUNCTYPE(c_int, c_void_p, c_int, u64),
+}
+
+
+class Machine(Versioned):
+    _fields_ = [("size", c_size_t), ("user", c_void_p), *MACHINE_FUNCTIONS.items()]
+
+
+class ReplicaOptions(Versioned):
+    _fields_ = [("size", c_size_t), ("group", u32), ("timeout_ms", u32), ("snapshot_every", u64),
+                ("inflight_max", u64), ("keep_bytes", u64), ("lag_bytes_max", u64)]
+
+
+class ReplicaState(Versioned):
+    _fields_ = [("size", c_size_t), ("phase", u32), ("leader", u32), ("applied_index", u64), ("commit_index", u64),
+                ("first_index", u64), ("snapshot_index", u64), ("problem", c_char * 512)]
+
+
+OUT = POINTER(c_void_p)
+REQUEST = (c_int, c_void_p, u64)
+# The result, and then the arguments.
+FUNCTIONS: dict[str, tuple[Any, ...]] = {
+    "version": (c_char_p,),
+    "code_name": (c_char_p, c_int),
+    "last_error": (c_char_p,),
+    "queue_new": (c_int, c_size_t, OUT),
+    "poll": (c_size_t, c_void_p, POINTER(POINTER(Event)), c_size_t, u32),
+    "event_free": (None, POINTER(Event)),
+    "session_open": (c_int, POINTER(SessionOptions), c_void_p, OUT),
+    "session_free": (None, c_void_p),
+    "append": (*REQUEST, u32, c_char_p, c_size_t),
+    "read": (*REQUEST, u32, u64, u32),
+    "end": (*REQUEST, u32),
+    "trim": (*REQUEST, u32, u64),
+    "offsets": (*REQUEST, c_char_p),
+    "forget": (*REQUEST, c_char_p),
+    "consumer_open": (c_int, c_void_p, POINTER(ConsumerOptions), OUT),
+    "consumer_next": (*REQUEST, u32),
+    "consumer_commit": (*REQUEST, POINTER(Offset)),
+    "consumer_logs": REQUEST,
+    "consumer_free": (None, c_void_p),
+    "node_start": (c_int, POINTER(NodeOptions), OUT),
+    "node_port": (u16, c_void_p),
+    "node_stop": (None, c_void_p),
+    "node_wait": (c_int, c_void_p),
+    "node_free": (None, c_void_p),
+    "reply": (c_int, c_void_p, c_size_t, c_char_p, c_size_t),
+    "snapshot_write": (c_int, c_void_p, c_char_p, c_size_t),
+    "snapshot_read": (c_int, c_void_p, c_void_p, c_size_t, POINTER(c_size_t)),
+    "replica_start": (c_int, c_void_p, POINTER(ReplicaOptions), POINTER(Machine), c_void_p, OUT),
+    "replica_propose": (*REQUEST, c_char_p, c_size_t),
+    "replica_read": (*REQUEST, c_int, Look, c_void_p),
+    "replica_snapshot": REQUEST,
+    "replica_status": (c_int, c_void_p, POINTER(ReplicaState)),
+    "replica_free": (None, c_void_p),
+}
+
+
+def load() -> ctypes.CDLL:
+    own = Path(__file__).with_name("libsluice.so.0")
+    try:
+        library = ctypes.CDLL(os.environ.get("SLUICE_LIBRARY") or (str(own) if own.exists() else own.name))
+    except OSError as error:
+        raise ImportError(f"{error}: install the package with pip, or set SLUICE_LIBRARY") from None
+    for name, (result, *arguments) in FUNCTIONS.items():
+        function = getattr(library, "sluice_" + name)
+        function.restype, function.argtypes = result, arguments
+    return library
+
+
+lib = load()

@@ -1,0 +1,165 @@
+"""What the blocking classes and those for asyncio share: options, and each call as a future."""
+
+from __future__ import annotations
+
+import contextlib
+import ctypes
+import threading
+import weakref
+from collections.abc import Iterable, Iterator
+from concurrent.futures import Future
+from typing import Generic, Literal, TypeVar
+
+from . import _abi
+from ._abi import lib
+from ._convert import Path, batch_of, check, index_of, milliseconds, number, offsets_of, sized, text
+from ._events import Handle
+from .values import Batch, Data, Error, Fenced, Offset
+
+
+class ConsumerBase:
+    def __init__(self, session: object, handle: Handle) -> None:
+        self._session = session  # it closes when nothing refers to it
+        self._handle = handle
+        self._closer = weakref.finalize(self, handle.close)
+        # A time-out, Ctrl-C or a cancelled task leaves the request open, so that no batch is lost.
+        self._waiting: Future[Batch] | None = None
+        self._checked: Future[Batch] | None = None
+        self._busy = threading.Lock()
+
+    def close(self) -> None:
+        """Gives the logs away, behind the commits so far. It does not block."""
+        self._closer()
+
+    @contextlib.contextmanager
+    def _next(self) -> Iterator[Future[Batch]]:
+        if not self._busy.acquire(blocking=False):
+            raise Error("an earlier call of next() still waits", "invalid_request")
+        try:
+            if self._waiting is None or self._handle.inherited or not self._closer.alive:
+                self._waiting = self._handle.submit(batch_of, lib.sluice_consumer_next, _abi.FOREVER)
+            elif self._waiting.done() and not self._waiting.exception() and self._waiting is not self._checked:
+                self._waiting = self._unless_lost(self._waiting.result())
+            yield self._waiting
+        finally:
+            self._busy.release()
+
+    def _unless_lost(self, batch: Batch) -> Future[Batch]:
+        """The future has `batch` if the consumer still owns its log, and else the next one."""
+        result: Future[Batch] = Future()
+
+        def forward(other: Future[Batch]) -> None:
+            if other.exception():
+                return result.set_exception(other.exception())
+            result.set_result(other.result())
+
+        def judge(probe: Future[None]) -> None:
+            if not isinstance(probe.exception(), Fenced):
+                return result.set_result(batch)
+            try:
+                self._handle.submit(batch_of, lib.sluice_consumer_next, _abi.FOREVER).add_done_callback(forward)
+            except Error as error:
+                result.set_exception(error)
+
+        # An offset never goes back, so this commit only tests the token.
+        self._commit(Offset(batch.offset.group, 1, batch.offset.token)).add_done_callback(judge)
+        self._checked = result
+        return result
+
+    def _take(self, future: Future[Batch]) -> Batch:
+        if not future.done():
+            return Batch([], Offset(0, 0, 0))
+        self._waiting = None
+        return future.result()
+
+    def _commit(self, done: Batch | Offset) -> Future[None]:
+        at = done.offset if isinstance(done, Batch) else done
+        offset = _abi.Offset(number("next", at.next, 64), number("token", at.token, 64), number("group", at.group, 32))
+        return self._handle.submit(lambda _: None, lib.sluice_consumer_commit, offset)
+
+    def _logs(self) -> Future[list[int]]:
+        return self._handle.submit(lambda event: list(offsets_of(event)), lib.sluice_consumer_logs)
+
+
+C = TypeVar("C", bound=ConsumerBase)
+
+
+class SessionBase(Generic[C]):
+    _consumer_class: type[C]
+
+    def __init__(self, nodes: str | Iterable[str], *, cluster_name: str | None = None,
+                 offsets_group: int | None = None, timeout: float = 10.0, tls_dir: Path | None = None,
+                 user: str | None = None, password: str | None = None, batch_bytes_max: int = 1 << 20,
+                 inflight_bytes_max: int = 256 << 20) -> None:
+        """`nodes` are "host:port" of some nodes. The session connects with its first call.
+
+        Consumers need an `offsets_group` that serves nothing else. `tls_dir` has ca.crt, and also
+        tls.crt and tls.key unless you log in with `user` and `password`.
+        """
+        options = _abi.SessionOptions(
+            nodes=text("nodes", nodes if isinstance(nodes, str) else ",".join(nodes)),
+            cluster_name=text("cluster_name", cluster_name), tls_dir=text("tls_dir", tls_dir),
+            user=text("user", user), password=text("password", password),
+            has_offsets_group=offsets_group is not None, offsets_group=number("offsets_group", offsets_group or 0, 32),
+            timeout_ms=milliseconds("timeout", timeout),
+            batch_bytes_max=number("batch_bytes_max", batch_bytes_max, 32, 1),
+            inflight_bytes_max=number("inflight_bytes_max", inflight_bytes_max, 64, 1))
+        self._handle = Handle("session", lib.sluice_session_free)
+        check(lib.sluice_session_open(options, self._handle.dispatcher.queue, self._handle.pointer))
+        self._closer = weakref.finalize(self, self._handle.close_and_wait)
+
+    def consumer(self, group: int, name: str, *, start: Literal["first", "end"] = "first",
+                 from_index: int | None = None, skip_trimmed: bool = False, count_max: int = 1000,
+                 read_ahead_bytes: int = 8 << 20) -> C:
+        """Makes the only consumer of a log under a name, and fences the previous one.
+
+        It begins at `from_index`, or else at the stored offset, or else at `start`.
+        """
+        options = _abi.ConsumerOptions(from_=0 if from_index is None else number("from_index", from_index, 64, 1))
+        return self._join(options, [group], name, start, skip_trimmed, count_max, read_ahead_bytes)
+
+    def shared_consumer(self, groups: Iterable[int], name: str, *, start: Literal["first", "end"] = "first",
+                        skip_trimmed: bool = False, count_max: int = 1000, read_ahead_bytes: int = 8 << 20,
+                        lease: float = 10.0, work_max: float | None = 300.0) -> C:
+        """Makes a consumer that shares the logs with the others of its name.
+
+        They take its logs if its process is silent for `lease`, or if it asks for no batch for `work_max`.
+        """
+        options = _abi.ConsumerOptions(
+            flags=_abi.SHARED, lease_ms=milliseconds("lease", lease),
+            work_ms_max=_abi.FOREVER if work_max is None else milliseconds("work_max", work_max))
+        return self._join(options, groups, name, start, skip_trimmed, count_max, read_ahead_bytes)
+
+    def _join(self, options: _abi.ConsumerOptions, groups: Iterable[int], name: str, start: str,
+              skip_trimmed: bool, count_max: int, read_ahead_bytes: int) -> C:
+        if start not in ("first", "end"):
+            raise ValueError(f'start must be "first" or "end", not {start!r}')
+        numbers = [number("group", group, 32) for group in groups]
+        options.name = text("name", name)
+        options.groups = (ctypes.c_uint32 * len(numbers))(*numbers)
+        options.group_count = len(numbers)
+        options.flags |= (_abi.START_AT_END if start == "end" else 0) | (_abi.SKIP_TRIMMED if skip_trimmed else 0)
+        options.count_max = number("count_max", count_max, 32, 1)
+        options.read_ahead_bytes = number("read_ahead_bytes", read_ahead_bytes, 64, 1)
+        handle = Handle("consumer", lib.sluice_consumer_free)
+        self._handle.call(lib.sluice_consumer_open, options, handle.pointer)
+        return self._consumer_class(self, handle)
+
+    def _append(self, group: int, data: Data) -> Future[int]:
+        return self._handle.submit(index_of, lib.sluice_append, number("group", group, 32), *sized(data))
+
+    def _read(self, group: int, from_index: int, count_max: int) -> Future[Batch]:
+        return self._handle.submit(batch_of, lib.sluice_read, number("group", group, 32),
+                                   number("from_index", from_index, 64), number("count_max", count_max, 32, 1))
+
+    def _end(self, group: int) -> Future[int]:
+        return self._handle.submit(index_of, lib.sluice_end, number("group", group, 32))
+
+    def _trim(self, group: int, first: int) -> Future[int]:
+        return self._handle.submit(index_of, lib.sluice_trim, number("group", group, 32), number("first", first, 64))
+
+    def _offsets(self, name: str) -> Future[dict[int, int]]:
+        return self._handle.submit(offsets_of, lib.sluice_offsets, text("name", name))
+
+    def _forget(self, name: str) -> Future[None]:
+        return self._handle.submit(lambda _: None, lib.sluice_forget, text("name", name))

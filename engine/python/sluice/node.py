@@ -1,0 +1,102 @@
+"""A node of a cluster in this process. Its threads do not need the interpreter."""
+
+from __future__ import annotations
+
+import ctypes
+import logging
+import os
+import threading
+import weakref
+from collections.abc import Mapping
+from concurrent.futures import Future
+from typing import Any, TypeVar
+
+from . import _abi
+from ._abi import lib
+from ._convert import Path, check, milliseconds, number, text
+from ._events import Handle, refuse_in_callback, wait
+from .machine import StateMachine
+from .replica import Replica
+from .values import Error
+
+M = TypeVar("M", bound=StateMachine)
+
+
+def log_notice(_user: object, level: int, line: bytes) -> None:
+    levels = logging.DEBUG, logging.INFO, logging.WARNING, logging.ERROR
+    logging.getLogger("sluice").log(levels[level], "%s", line.decode(errors="replace"))
+
+
+ON_NOTICE = _abi.OnNotice(log_notice)
+
+
+class Node:
+    """It runs until close(), or until the program ends. Its notices go to the logger "sluice"."""
+
+    def __init__(self, data_dir: Path, *, cluster_name: str, listen: str, node_id: int = 0,
+                 peers: Mapping[int, str] | None = None, groups: int = 0, **settings: int | Path) -> None:
+        """Blocks until the log is recovered.
+
+        A new cluster needs `node_id` and `peers`, which include this node. The directory remembers them.
+        `settings` are other fields of sluice::Config: shards=2, fsync="never", tls_dir="/etc/sluice".
+        """
+        pairs = [text(name, f"{name}={int(value) if isinstance(value, int) else os.fspath(value)}")
+                 for name, value in settings.items()]
+        options = _abi.NodeOptions(
+            cluster_name=text("cluster_name", cluster_name), data_dir=text("data_dir", data_dir),
+            listen=text("listen", listen), node_id=number("node_id", node_id, 32), groups=number("groups", groups, 32),
+            peers=text("peers", ",".join(f"{node}={at}" for node, at in peers.items()) if peers else None),
+            settings=(ctypes.c_char_p * (len(pairs) + 1))(*pairs), on_notice=ON_NOTICE)
+        self._handle = Handle("node", lib.sluice_node_free)
+        self._replicas: set[Replica[Any]] = set()
+        self._stopped: Future[None] = Future()
+        check(lib.sluice_node_start(options, self._handle.pointer))
+        self.port: int = lib.sluice_node_port(self._handle.pointer)
+        threading.Thread(target=self._watch, name="sluice-node", daemon=True).start()
+        # It refers to the node, so it runs only in close() or at exit: behind younger sessions.
+        self._closer = weakref.finalize(self, self._close)
+
+    def replicate(self, group: int, machine: M, *, snapshot_every: int = 256 << 20, inflight_max: int = 32 << 20,
+                  keep_bytes: int | None = 64 << 20, lag_bytes_max: int = 4 << 30, timeout: float = 10.0) -> Replica[M]:
+        """Makes a group a replicated object. Call it on every node.
+
+        A snapshot follows each `snapshot_every` bytes of log. `keep_bytes` stay before it; None: all.
+        """
+        options = _abi.ReplicaOptions(
+            group=number("group", group, 32), timeout_ms=milliseconds("timeout", timeout),
+            snapshot_every=number("snapshot_every", snapshot_every, 64, 1),
+            inflight_max=number("inflight_max", inflight_max, 64, 1),
+            lag_bytes_max=number("lag_bytes_max", lag_bytes_max, 64, 1),
+            keep_bytes=2**64 - 1 if keep_bytes is None else max(number("keep_bytes", keep_bytes, 64), 1))
+        return Replica(self._handle, options, machine, self._replicas)
+
+    def wait(self) -> None:
+        """Blocks until the node has stopped. Raises Error if it stopped by itself, as after a failed write."""
+        wait(lambda: self._stopped)
+
+    def close(self) -> None:
+        """Closes the replicas, hands the leaderships over, and stops."""
+        refuse_in_callback()
+        self._closer()
+
+    def __enter__(self) -> Node:
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self.close()
+
+    def _watch(self) -> None:
+        try:
+            check(lib.sluice_node_wait(self._handle.pointer))
+            self._stopped.set_result(None)
+        except Error as error:
+            self._stopped.set_exception(error)
+
+    def _close(self) -> None:
+        if self._handle.inherited:
+            return
+        for replica in list(self._replicas):
+            replica.close()
+        lib.sluice_node_stop(self._handle.pointer)
+        self._stopped.exception()
+        self._handle.close()

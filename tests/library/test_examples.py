@@ -1,0 +1,117 @@
+"""The examples, while their processes and the nodes are killed. SLUICE_JOBS: jobs for each fault."""
+
+import os
+import signal
+import subprocess
+import sys
+from pathlib import Path
+from typing import Any
+
+import sluice
+from harness.case import ProcessTest
+from harness.env import die_with_parent, free_port, wait_until
+
+EXAMPLES = Path(__file__).resolve().parents[2] / "engine/examples"
+JOBS = int(os.environ.get("SLUICE_JOBS", "4000"))
+QUEUES = [[os.environ["SLUICE_WORK_QUEUE"]], [sys.executable, EXAMPLES / "work_queue.py"]]
+
+
+class ExamplesTest(ProcessTest):
+    def spawn(self, *command: object, stdout: Any = subprocess.PIPE) -> Any:
+        process = self.enterContext(subprocess.Popen([*map(str, command)], stdin=subprocess.PIPE, stdout=stdout,
+                                                     text=True, preexec_fn=die_with_parent))
+        self.addCleanup(process.kill)
+        return process
+
+    def test_they_are_short(self) -> None:
+        for name, most in ("map.cc", 50), ("map.py", 50), ("work_queue.cc", 100), ("work_queue.py", 100):
+            self.assertLessEqual(len((EXAMPLES / name).read_bytes().splitlines()), most, name)
+
+    def test_the_queue_loses_no_job(self) -> None:
+        cluster = self.cluster(groups=5)
+        address = cluster.addresses()[0]
+        session = self.enterContext(sluice.Session(cluster.addresses(), offsets_group=4, timeout=60))
+        outputs = [Path(self.directory, f"worker{i}") for i in range(4)]
+        producers = [self.spawn(*queue, address, "put") for queue in QUEUES]
+        count = 0
+
+        def worker(i: int) -> Any:
+            return self.spawn(*QUEUES[i % 2], address, "work", stdout=self.enterContext(outputs[i].open("w")))
+
+        def done(*files: Path) -> list[int]:
+            return [int(line[5:]) for file in files if file.exists() for line in file.read_text().split("\n")[:-1]]
+
+        def put(jobs: int = JOBS) -> None:
+            nonlocal count
+            for job in range(count, count + jobs):
+                producers[job % 2].stdin.write(f"{job}\n")
+            count += jobs
+            for producer in producers:
+                producer.stdin.flush()
+
+        def all_done() -> None:
+            wait_until(lambda: len(set(done(*outputs))) == count, "all jobs are done", 120, 0.2)
+
+        def takes_part(i: int) -> None:
+            before = len(done(outputs[i]))
+            wait_until(lambda: put(40) or len(done(outputs[i])) > before + 100, f"worker {i} works", 120, 0.05)
+
+        workers = [worker(i) for i in range(3)]
+        for i in range(3):
+            takes_part(i)
+        all_done()
+        for group, fault in (4, workers[0].kill), (0, lambda: workers[1].send_signal(signal.SIGSTOP)):
+            leader = cluster.nodes[cluster.wait_for_leader(group)]
+            before = len(done(*outputs))
+            put()
+            wait_until(lambda: len(done(*outputs)) > before, "the work has begun", 60, 0.001)
+            leader.kill()
+            fault()
+            put()
+            all_done()
+            leader.start()
+        workers[1].send_signal(signal.SIGCONT)
+        worker(3)
+        takes_part(1)
+        takes_part(3)
+        for producer in producers:
+            producer.communicate()
+            self.assertEqual(producer.returncode, 0)
+        all_done()
+        self.assertLess(len(done(*outputs)) - count, 2000, "a take-over repeats only batches without a commit")
+        for group in range(4):
+            jobs, index = [], 0
+            while batch := session.read(group, index):
+                jobs, index = jobs + [int(entry.data) for entry in batch], batch.offset.next
+            for i in range(2):
+                self.assertTrue([job for job in jobs if job % 2 == i] == list(range(2 * group + i, count, 8)),
+                                f"group {group} has each job of producer {i} once, in order")
+
+    def test_the_python_map_loses_no_write(self) -> None:
+        addresses = [f"127.0.0.1:{free_port()}" for _ in range(3)]
+
+        def start(i: int) -> Any:
+            return self.spawn(sys.executable, EXAMPLES / "map.py", i + 1, f"{self.directory}/{i}", *addresses)
+
+        def ask(node: Any, line: str) -> str:
+            print(line, file=node.stdin, flush=True)
+            return str(node.stdout.readline())
+
+        nodes, acknowledged = [start(i) for i in range(3)], []
+        for victim in range(3):
+            for node in nodes:
+                wait_until(lambda: ask(node, "up=").startswith("was"), "the node serves", 120)
+            writer, keys = nodes[victim - 1], range(100 * victim, 100 * victim + 100)
+            print(*(f"{key}=v{key}" for key in keys), sep="\n", file=writer.stdin, flush=True)
+            for key in keys:
+                if (answer := writer.stdout.readline()).startswith("was"):
+                    self.assertEqual(answer, "was \n", "it is applied once")
+                    acknowledged.append(key)
+                if key % 100 == 20:
+                    nodes[victim].kill()
+            nodes[victim].wait()
+            nodes[victim] = start(victim)
+        self.assertGreater(len(acknowledged), 290)
+        wait_until(lambda: ask(nodes[2], "up") == "is \n", "the node serves", 120)
+        for key in acknowledged:
+            self.assertEqual(ask(nodes[key % 3], str(key)), f"is v{key}\n")
