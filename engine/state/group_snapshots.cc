@@ -143,6 +143,10 @@ NodeId GroupSnapshots::source() const {
     if (file.state == State::kRejected || index > group.raft.commit_index()) return kNoNode;
     least = std::max(least, index.next());
   }
+  // A replica that was late has another snapshot for the same mark. It would take the reserved
+  // room.
+  const Index needed = std::max(group.state->mark, group::snapshot_floor(group));
+  if (const auto* const own = usable(); own != nullptr && index_of(*own) >= needed) return kNoNode;
   NodeId best;
   for (const auto& [node, offer] : offers) {
     const Index index = index_of(offer.snapshot);
