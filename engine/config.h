@@ -164,6 +164,16 @@ struct Config {
   /// A node that uses epoll says so in a notice.
   IoBackend io_backend = IoBackend::kAuto;
 
+  /// A directory with this node's `tls.crt` and `tls.key`, and the cluster's `ca.crt`
+  /// (SECURITY.md). The node reads them again each second. A new cluster whose nodes have them is
+  /// secure from its beginning. Empty: no TLS.
+  std::string tls_dir{};
+  /// The file for a line of each login, refusal and administrative act. Empty: `audit.log` in the
+  /// data directory if the node has `tls_dir`, else none.
+  std::string audit_log{};
+  /// Of this file and its predecessor together, in bytes: 1 MiB to 1 TiB.
+  std::uint64_t audit_bytes_max = 64u << 20;
+
   /// Returns an empty string if the configuration is valid, otherwise one line that says what to
   /// change.
   ///

@@ -188,6 +188,7 @@ class EngineImpl final : public Engine, public StateHost {
     for (auto& thread : threads_) {
       if (thread.joinable()) thread.join();
     }
+    if (node_) node_->stop_access();
     if (notices_) notices_->drain(kNoticesOfEnd);
     const std::lock_guard lock(mutex_);
     return failure_;

@@ -36,7 +36,7 @@ if(SLUICE_COLD_BUILD)
   sluice_test_pch()
 endif()
 
-set(SLUICE_TEST_FOLDERS layering wire segments raft model catalogue io storage group net replication serving
+set(SLUICE_TEST_FOLDERS layering wire segments raft model catalogue io storage access group net replication serving
     shard client engine tools postgres sim replica guards fuzz library install manual package process compatibility
     CACHE STRING "Folders of tests to build")
 foreach(folder ${SLUICE_TEST_FOLDERS})

@@ -61,6 +61,7 @@ void Bench::declare_cluster(OptionSet& options) {
   options.text("cluster-id", settings_.target.cluster_id, "NAME",
                "name of the cluster at --cluster; nodes of another cluster refuse the load "
                "(default: the name that the nodes at --cluster give)");
+  settings_.target.login.declare(options);
   options.number("nodes", asked_.nodes, {1, 7}, "number of nodes that bench starts");
   options.number("groups", asked_.groups, {1, 65'536},
                  "number of logs; each gets an equal part of the entries");
@@ -113,6 +114,11 @@ void Bench::declare_load(OptionSet& options) {
 }
 
 int Bench::run(const OptionSet& options) {
+  if (settings_.target.cluster.empty()) {
+    if (options.given_here("tls-dir"))
+      throw UsageError("--tls-dir needs --cluster: the nodes that bench starts have no TLS");
+    settings_.target.login = {};
+  }
   // A file that all commands share must not turn this into a load on somebody's cluster.
   asked_.embedded = !options.given_here("cluster");
   if (!asked_.embedded) name_cluster(settings_.target);

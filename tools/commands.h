@@ -20,6 +20,9 @@ namespace sluice::tools {
 [[nodiscard]] std::unique_ptr<Command> make_leader_command();
 [[nodiscard]] std::unique_ptr<Command> make_member_command();
 [[nodiscard]] std::unique_ptr<Command> make_group_command();
+[[nodiscard]] std::unique_ptr<Command> make_tls_command();
+[[nodiscard]] std::unique_ptr<Command> make_access_command();
+[[nodiscard]] std::unique_ptr<Command> make_user_command();
 [[nodiscard]] std::unique_ptr<Command> make_upgrade_command();
 [[nodiscard]] std::unique_ptr<Command> make_recover_command();
 [[nodiscard]] std::unique_ptr<Command> make_inspect_command();

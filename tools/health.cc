@@ -11,6 +11,7 @@
 #include "tools/cli/errors.h"
 #include "tools/cli/json.h"
 #include "tools/cli/sizes.h"
+#include "tools/client/access.h"
 #include "tools/client/members.h"
 #include "tools/commands.h"
 
@@ -44,7 +45,11 @@ class HealthCommand : public Command {
   int run(const OptionSet&) override {
     AllNodes all = ask_all_nodes(cluster_);
     use_members(all);
-    const Health health = judge_health(all.nodes, rules_);
+    Health health = judge_health(all.nodes, rules_);
+    const AccessFindings findings = judge_access(all.nodes, cluster_.login);
+    for (const std::string& problem : findings.problems) health.problems.push_back(problem);
+    // An open cluster may be a choice: what scripts read stays as it is.
+    for (const std::string& note : findings.notes) fmt::print(stderr, "{}\n", note);
     print(health, all.nodes.size());
     return !health.serves ? kExitFailure : health.problems.empty() ? kExitOk : kExitDegraded;
   }

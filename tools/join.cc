@@ -80,6 +80,7 @@ void join(Config& config, const std::vector<std::string>& seeds, const std::stri
   ClusterOptions cluster;
   cluster.cluster = seeds;
   cluster.cluster_id = config.cluster_name;
+  cluster.login.tls_dir = config.tls_dir;
   cluster.from_operator = true;
   client::MembersOptions options{.timeout_ms = 30'000};
   if (begun.node == kNoNode) {

@@ -5,6 +5,7 @@
 #include <chrono>
 #include <condition_variable>
 #include <mutex>
+#include <stdexcept>
 #include <utility>
 
 #include "tools/cli/errors.h"
@@ -21,10 +22,11 @@ std::uint64_t token_for(std::uint32_t total) { return 0x746F'7461'6C00'0000 + to
 
 }  // namespace
 
-MoreGroups::MoreGroups(std::string address, std::string cluster_name, std::uint32_t total,
-                       std::function<void(const Notice&)> tell)
+MoreGroups::MoreGroups(std::string address, std::string cluster_name, std::string tls_dir,
+                       std::uint32_t total, std::function<void(const Notice&)> tell)
     : address_(std::move(address)),
       cluster_name_(std::move(cluster_name)),
+      tls_dir_(std::move(tls_dir)),
       total_(total),
       tell_(std::move(tell)),
       thread_([this](const std::stop_token& stop) { run(stop); }) {}
@@ -43,6 +45,7 @@ bool MoreGroups::ask() {
   ClusterOptions cluster;
   cluster.cluster = {address_};
   cluster.cluster_id = cluster_name_;
+  cluster.login.tls_dir = tls_dir_;
   cluster.from_operator = true;
   try {
     const client::MembersOutcome now = ask_members(cluster, {.timeout_ms = kAnswerMs});
@@ -57,7 +60,7 @@ bool MoreGroups::ask() {
     notice.numbers = {{"groups", total_}};
     tell_(notice);
     return true;
-  } catch (const Failure&) {
+  } catch (const std::runtime_error&) {
     return false;  // there may be no majority yet
   }
 }

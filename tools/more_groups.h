@@ -16,8 +16,8 @@ namespace sluice::tools {
 class MoreGroups {
  public:
   /// `address`: where the running node listens.
-  MoreGroups(std::string address, std::string cluster_name, std::uint32_t total,
-             std::function<void(const Notice&)> tell);
+  MoreGroups(std::string address, std::string cluster_name, std::string tls_dir,
+             std::uint32_t total, std::function<void(const Notice&)> tell);
   /// Ends the questions. A change that was accepted goes on.
   ~MoreGroups();
   MoreGroups(const MoreGroups&) = delete;
@@ -28,7 +28,7 @@ class MoreGroups {
   /// Returns true once the cluster has them, or will never have them.
   bool ask();
 
-  const std::string address_, cluster_name_;
+  const std::string address_, cluster_name_, tls_dir_;
   const std::uint32_t total_;
   const std::function<void(const Notice&)> tell_;
   std::jthread thread_;  // last: it uses the others

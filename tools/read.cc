@@ -16,6 +16,7 @@
 #include "tools/cli/output_writer.h"
 #include "tools/cli/text.h"
 #include "tools/cli/usage.h"
+#include "tools/client/access.h"
 #include "tools/client/answers.h"
 #include "tools/client/log_end.h"
 #include "tools/client/loop.h"
@@ -120,6 +121,8 @@ class Read : public Command, private client::Events {
     while (!loop.stopped()) {
       const bool settled = log_end.look(node_ == 0 ? ask_all(loop) : ask_one(loop));
       if (loop.stopped()) break;
+      if (!log_end.reachable() && is_forbidden(board_.nodes()))
+        throw Failure(explain(Errc::kForbidden) + loop.refusal());
       if (!log_end.reachable()) throw Failure(why_unreachable(loop));
       const bool known = log_end.group_found();
       if (known && (settled || node_ != 0)) return log_end.end();
@@ -177,6 +180,7 @@ class Read : public Command, private client::Events {
                                    .timeout_ms = std::min(kAnswerMsMax, cluster_.timeout_ms),
                                    .node = NodeId(node_)});
     while (!probe_code_ && !loop.stopped()) loop.turn();
+    if (probe_code_ == Errc::kForbidden) throw Failure(explain(Errc::kForbidden));
     return probe_code_ == Errc::kUnknownGroup;
   }
 

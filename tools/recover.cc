@@ -37,6 +37,7 @@ class Recover : public Command {
                  "the value with which the node was started");
     options.size("segment-bytes", config_.segment_bytes, {1u << 20, 2ull << 30},
                  "the value with which the node was started; less if the disk is nearly full");
+    options.text("tls-dir", config_.tls_dir, "DIR", "the value with which the node was started");
     options.flag("accept-data-loss", accepted_, "confirm that acknowledged entries may be missing");
   }
 
@@ -56,6 +57,7 @@ class Recover : public Command {
     ClusterOptions cluster;
     cluster.cluster = {fmt::format("127.0.0.1:{}", engine->port())};
     cluster.cluster_id = config_.cluster_name;
+    cluster.login.tls_dir = config_.tls_dir;
     client::MembersOutcome members = ask_members(cluster, {});
     members.members = {{engine->node(), cluster.cluster.front(), client::Member::State::kVoter}};
     const bool done = wait_for_groups(

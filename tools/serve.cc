@@ -174,8 +174,8 @@ class Serve : public Command {
     const DiskWatch watch(config.data_dir, config.on_notice);
     std::optional<MoreGroups> asking;
     if (more_groups > engine->groups()) {
-      asking.emplace(with_port(config.listen, engine->port()), config.cluster_name, more_groups,
-                     config.on_notice);
+      asking.emplace(with_port(config.listen, engine->port()), config.cluster_name, config.tls_dir,
+                     more_groups, config.on_notice);
     }
     const std::string problem = engine->wait();
     if (!problem.empty()) throw Failure(problem);

@@ -13,6 +13,7 @@
 #include "tools/cli/json.h"
 #include "tools/cli/sizes.h"
 #include "tools/cli/table.h"
+#include "tools/client/access.h"
 #include "tools/client/answers.h"
 #include "tools/client/formats.h"
 #include "tools/client/members.h"
@@ -68,6 +69,9 @@ class StatusCommand : public Command {
     }
     for (const Outsider& outsider : outsiders_of(nodes))
       fmt::print(stderr, "{}\n", outsider_text(outsider));
+    const AccessFindings findings = judge_access(nodes, cluster_.login);
+    for (const auto* lines : {&findings.problems, &findings.notes})
+      for (const std::string& line : *lines) fmt::print(stderr, "{}\n", line);
     // At the address of a member, another cluster's node is no mistake of the command line.
     const std::span given = std::span(nodes).first(cluster_.cluster.size());
     for (const client::NodeStatus& node : given)

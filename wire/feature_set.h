@@ -23,7 +23,7 @@ inline constexpr std::array<std::string_view, 3> kFeatureNames = {"deleted_group
                                                                   "access"};
 
 /// The features of this program.
-inline constexpr Features kFeatures = kForgetsGroups | kSnapshots;
+inline constexpr Features kFeatures = kForgetsGroups | kSnapshots | kAccess;
 
 [[nodiscard]] constexpr bool has_all(Features set, Features wanted) {
   return (set & wanted) == wanted;

@@ -297,9 +297,13 @@ std::vector<std::byte> encode(const Catalogue& catalogue) {
   const auto range_list = out.CreateVector(ranges);
   const auto founder_list = out.CreateVector(founders);
   const auto member_list = out.CreateVector(members);
+  const AccessMark& mark = catalogue.access;
+  const wire::AccessMark access(mark.revision, mark.term, mark.origin, mark.attempt,
+                                static_cast<std::uint8_t>(mark.mode), 0, 0);
   out.Finish(wire::CreateCatalogue(out, catalogue.revision, founder_list,
                                    catalogue.last_node.value(), member_list, catalogue.groups,
-                                   range_list, catalogue.groups_token));
+                                   range_list, catalogue.groups_token,
+                                   mark == AccessMark{} ? nullptr : &access));
   const auto bytes = std::as_bytes(std::span(out.GetBufferPointer(), out.GetSize()));
   return {bytes.begin(), bytes.end()};
 }
@@ -332,6 +336,11 @@ Result<Catalogue> decode(std::span<const std::byte> bytes) {
   }
   catalogue.groups = stored->groups();
   catalogue.groups_token = stored->groups_token();
+  if (const wire::AccessMark* const mark = stored->access()) {
+    catalogue.access = {mark->revision(), mark->term(), mark->attempt(), mark->origin(),
+                        static_cast<AccessMode>(mark->mode())};
+    if (!catalogue.access.makes_sense()) return fail(Errc::kBadContent);
+  }
   if (stored->ranges() != nullptr) {
     for (const wire::GroupRange* range : *stored->ranges()) {
       catalogue.ranges.push_back({GroupId(range->first()), {}});
@@ -365,6 +374,15 @@ std::expected<Changed, std::string> apply(const Catalogue& now, const Change& ch
     return refuse("the members do not fit into one list");
   }
   return changed;
+}
+
+std::expected<Catalogue, std::string> with_access(Catalogue now, const AccessMark& mark) {
+  ++now.revision;
+  now.access = mark;
+  while (encode(now).size() > kCatalogueBytesMax) {
+    if (!forget_removed(now)) return refuse("the addresses of the members are too long together");
+  }
+  return now;
 }
 
 }  // namespace sluice::catalogue

@@ -17,6 +17,7 @@
 #include <vector>
 
 #include "engine/config.h"
+#include "wire/access_mark.h"
 #include "wire/ids.h"
 #include "wire/result.h"
 
@@ -50,6 +51,7 @@ struct Catalogue {
   std::uint32_t groups = 0;     // 0: as the nodes were started
   std::vector<GroupRange> ranges{};
   std::uint64_t groups_token = 0;  // of the request that made the newest groups
+  AccessMark access{};             // of the users and rights that count
 
   /// nullptr: it never belonged to the cluster, or was removed long ago.
   [[nodiscard]] const Member* find(NodeId node) const;
@@ -102,5 +104,8 @@ struct Changed {
 };
 /// Errors  one line for people.
 [[nodiscard]] std::expected<Changed, std::string> apply(const Catalogue& now, const Change& change);
+/// The next catalogue, with another mark. Errors  one line for people.
+[[nodiscard]] std::expected<Catalogue, std::string> with_access(Catalogue now,
+                                                                const AccessMark& mark);
 
 }  // namespace sluice::catalogue

@@ -5,6 +5,8 @@
 #include <cstring>
 #include <utility>
 
+#include "engine/tls/stream.h"
+
 namespace sluice::net {
 namespace {
 constexpr std::uint64_t kStuckNs = 200'000'000;
@@ -33,6 +35,24 @@ void Connection::start(std::span<const std::byte> received) {
   parse();
 }
 
+void Connection::connect_tls(const tls::Context& context) {
+  tls_ = std::make_shared<tls::Stream>(io_, socket_, context, tls::Side::kClient);
+}
+
+bool Connection::accept_tls(const tls::Context& context) {
+  if (tls_ || begin_ != 0 || buffer_[0] != tls::kFirstByte) return false;
+  const std::span<const std::byte> received(buffer_.get(), std::exchange(end_, 0));
+  tls_ = std::make_shared<tls::Stream>(io_, socket_, context, tls::Side::kServer, received);
+  return true;
+}
+
+void Connection::resume_tls(std::shared_ptr<tls::Stream> stream) {
+  tls_ = std::move(stream);
+  if (tls_) tls_->move_to(io_);
+}
+
+const tls::Session* Connection::tls() const { return tls_ ? &tls_->session() : nullptr; }
+
 void Connection::resume() {
   if (!stalled_ || closing_ || finishing()) return;
   stalled_ = false;
@@ -47,7 +67,14 @@ void Connection::receive() {
   if (stalled_ && !finishing()) return;
   if (begin_ == end_) begin_ = end_ = 0;
   // Frames begin at multiples of 8 in the buffer: their sizes are, and so is where it starts.
-  io_.recv(recv_, socket_, {buffer_.get() + end_, capacity_ - end_});
+  const std::span room(buffer_.get() + end_, capacity_ - end_);
+  if (tls_) return tls_->recv(recv_, room);
+  io_.recv(recv_, socket_, room);
+}
+
+inline void Connection::send() {
+  if (tls_) return tls_->send(send_, out_.pending());
+  io_.send(send_, socket_, out_.pending());
 }
 
 void Connection::on_received(std::int32_t result) {
@@ -123,6 +150,7 @@ Connection::Moved Connection::release() {
   Moved moved;
   moved.socket = std::exchange(socket_, io::Handle::kNone);
   moved.received.assign(buffer_.get() + begin_, buffer_.get() + end_);
+  moved.tls = std::move(tls_);
   closing_ = true;
   return moved;
 }
@@ -131,7 +159,7 @@ void Connection::pump() {
   if (closing_ || send_.pending() || !out_.has_gathered()) return;
   out_.begin();
   send_began_ns_ = last_sent_ns_ = io_.now_ns();
-  io_.send(send_, socket_, out_.pending());
+  send();
 }
 
 void Connection::on_sent(std::int32_t result) {
@@ -152,8 +180,9 @@ void Connection::on_sent(std::int32_t result) {
     return send_last_frame();
   }
   last_sent_ns_ = io_.now_ns();
+  sent_bytes_ += static_cast<std::uint64_t>(result);
   if (!out_.advance(static_cast<std::size_t>(result))) {
-    io_.send(send_, socket_, out_.pending());
+    send();
     return;
   }
   if (finishing()) return;
@@ -166,7 +195,7 @@ void Connection::finish(std::vector<std::byte> last_frame) {
   finish_by_ns_ = io_.now_ns() + kFinishNsMax;
   last_frame_ = std::move(last_frame);
   if (send_.pending()) {
-    io_.cancel(send_);
+    tls_ ? tls_->cancel_send() : io_.cancel(send_);
   } else {
     send_last_frame();
   }

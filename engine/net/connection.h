@@ -12,6 +12,7 @@
 #include <cstdint>
 #include <memory>
 #include <span>
+#include <string>
 #include <utility>
 #include <vector>
 
@@ -20,6 +21,12 @@
 #include "wire/frame.h"
 #include "wire/ids.h"
 #include "wire/result.h"
+
+namespace sluice::tls {
+class Context;
+class Session;
+class Stream;
+}  // namespace sluice::tls
 
 namespace sluice::net {
 
@@ -55,6 +62,15 @@ class Connection {
   /// Begins to receive; `received` are bytes that somebody else received on this socket already.
   void start(std::span<const std::byte> received = {});
 
+  /// Before start(): this side begins TLS.
+  void connect_tls(const tls::Context& context);
+  /// In Owner::on_no_frame(): goes on with TLS if the first bytes begin it, and returns true.
+  [[nodiscard]] bool accept_tls(const tls::Context& context);
+  /// Before start(): goes on with Moved::tls.
+  void resume_tls(std::shared_ptr<tls::Stream> stream);
+  /// nullptr: the connection is plain.
+  [[nodiscard]] const tls::Session* tls() const;
+
   /// Passes the frame that the owner did not accept to the owner again.
   void resume();
   [[nodiscard]] bool stalled() const { return stalled_; }
@@ -84,6 +100,8 @@ class Connection {
   struct Moved {
     io::Handle socket = io::Handle::kNone;
     std::vector<std::byte> received;
+    std::shared_ptr<tls::Stream> tls{};
+    std::string user{};  // for the owner: who has logged in by password
   };
   [[nodiscard]] Moved release();
 
@@ -128,10 +146,13 @@ class Connection {
   [[nodiscard]] bool is_lost() const;
 
   [[nodiscard]] std::size_t memory_bytes() const { return capacity_ + out_.queued_bytes(); }
+  /// Sent or queued, since it was opened.
+  [[nodiscard]] std::uint64_t total_out_bytes() const { return sent_bytes_ + out_.queued_bytes(); }
   [[nodiscard]] std::uint64_t opened_ns() const { return opened_ns_; }
 
  private:
   void receive();
+  void send();
   void on_received(std::int32_t result);
   void on_sent(std::int32_t result);
   void parse();
@@ -148,6 +169,8 @@ class Connection {
   std::size_t capacity_ = 0;
   std::size_t begin_ = 0, end_ = 0;  // of the bytes not yet consumed
   SendQueue out_;
+  std::shared_ptr<tls::Stream> tls_;
+  std::uint64_t sent_bytes_ = 0;
   bool closing_ = false;
   bool stalled_ = false;
   bool received_ = false;  // since take_received()

@@ -5,7 +5,9 @@
 #include <algorithm>
 #include <utility>
 
+#include "engine/access/node_access.h"
 #include "engine/net/frames.h"
+#include "engine/tls/session.h"
 #include "wire/checksum.h"
 
 namespace sluice::replication {
@@ -71,6 +73,7 @@ void PeerDialer::stop() {
 // --- hello -----------------------------------------------------------------------------------
 
 void PeerDialer::on_connected(std::int32_t result) {
+  const bool tls_failed = std::exchange(tls_failed_, false);
   if (result < 0) return try_next_address();
   const auto socket = static_cast<io::Handle>(result);
   if (stopping_) return io_.close(socket);
@@ -78,9 +81,23 @@ void PeerDialer::on_connected(std::int32_t result) {
                                              net::frame_bytes_max(options_.batch_bytes_max)};
   net::Connection::Owner& owner = *this;
   connection_ = std::make_unique<net::Connection>(io_, socket, options, owner);
+  const access::NodeAccess* const own = options_.self.access;
+  if (own != nullptr && own->certificates() != nullptr &&
+      !(tls_failed && own->policy()->state.mark.is_open())) {
+    connection_->connect_tls(*own->certificates());
+  }
   say_hello();
   connection_->start();
   connection_->pump();
+}
+
+void PeerDialer::on_closing(net::Connection& connection) {
+  back_off();
+  const tls::Session* const tls = connection.tls();
+  tls_failed_ = tls != nullptr && (!tls->established() || !tls->problem().empty());
+  if (!tls_failed_ || stopping_ || options_.self.access->policy()->state.mark.is_open()) return;
+  ++turn_;
+  if (!tls->problem().empty()) events_.on_refused("TLS failed: " + tls->problem());
 }
 
 void PeerDialer::say_hello() {

@@ -11,6 +11,9 @@
 //    and its data directory is the one that PeerDirectories durably remembers (S56).
 // 3. Each failure doubles the wait before the next dial, from kBackoffNsMin to kBackoffNsMax. The
 //    second half of a wait is random, so that nodes that failed together do not dial together.
+// 4. A node with certificates dials with TLS. Only while the cluster is open does a plain dial
+// follow
+//    a failed handshake: the peer may have no certificate yet.
 #pragma once
 
 #include <cstdint>
@@ -28,6 +31,10 @@
 #include "engine/replication/peer_directories.h"
 #include "wire/messages_generated.h"
 
+namespace sluice::access {
+class NodeAccess;
+}
+
 namespace sluice::replication {
 
 /// What this node says of itself in every Hello.
@@ -38,7 +45,8 @@ struct Introduction {
   ShardId shard = {};
   std::uint32_t shards = 0;
   std::uint32_t groups = 0;
-  std::vector<NodeId> founders = {};  // of the cluster
+  std::vector<NodeId> founders = {};           // of the cluster
+  const access::NodeAccess* access = nullptr;  // its certificates; nullptr: it has none
 };
 
 /// What two shards tell each other of the beginning of their cluster (wire::Founding).
@@ -105,7 +113,7 @@ class PeerDialer : private net::Connection::Owner {
  private:
   net::Connection::Taken on_frame(net::Connection& connection, const FrameView& frame) override;
   void on_sent(net::Connection&) override {}
-  void on_closing(net::Connection&) override { back_off(); }
+  void on_closing(net::Connection& connection) override;
 
   void dial();
   void on_found(std::int32_t result);
@@ -128,6 +136,7 @@ class PeerDialer : private net::Connection::Owner {
   io::Completion connected_{io::Completion::bind<&PeerDialer::on_connected>(this)};
   std::unique_ptr<net::Connection> connection_;  // its hello is not answered yet
   std::optional<FoundingWord> heard_;
+  bool tls_failed_ = false;  // on the last dial
   bool stopping_ = false;
   std::uint64_t dialled_ns_ = 0;
   std::uint64_t next_dial_ns_ = 0;

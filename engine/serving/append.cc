@@ -1,6 +1,8 @@
 // AppendRequests: from a client's batch to its place in a log.
 #include "engine/serving/append.h"
 
+#include "engine/access/guest.h"
+
 namespace sluice::serving {
 
 namespace {
@@ -74,6 +76,8 @@ bool AppendRequests::verify(const wire::ClientAppend& request, std::span<const s
 
 Errc AppendRequests::problem_of(const ClientSession& from, const wire::AppendItem& item,
                                 BatchView batch) const {
+  if (from.guest != nullptr && !from.guest->may_append(GroupId(item.group())))
+    return from.guest->forbidden;
   if (!from.may_write()) return Errc::kWrongCluster;
   if (batch.size_bytes() > options_.batch_bytes_max) return Errc::kTooLarge;
   if (batch.cluster() != options_.cluster) return Errc::kWrongCluster;

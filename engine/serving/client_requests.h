@@ -20,6 +20,10 @@
 #include "wire/figures.h"
 #include "wire/frame.h"
 
+namespace sluice::access {
+class NodeAccess;
+}
+
 namespace sluice::serving {
 
 class ClientRequests {
@@ -36,6 +40,7 @@ class ClientRequests {
     std::string program;                          // Config::program
     std::function<std::uint32_t()> disk_percent;  // used part of the disk; may be empty
     std::function<Figures()> figures{};           // of this shard; may be empty
+    const access::NodeAccess* access = nullptr;   // for the status
   };
 
   ClientRequests(io::Io& io, Options options, group::Groups& groups, storage::GroupCommit& commit,
@@ -75,6 +80,7 @@ class ClientRequests {
   /// For the clients in this process.
   [[nodiscard]] AppendRequests& appends() { return appends_; }
   [[nodiscard]] LogEndRequests& log_ends() { return log_ends_; }
+  [[nodiscard]] MemberRequests& members() { return members_; }
   [[nodiscard]] ReadRequests& reads() { return reads_; }
 
   /// Bytes in use by connections, for status.

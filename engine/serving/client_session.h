@@ -10,6 +10,10 @@
 #include "wire/frame.h"
 #include "wire/messages_generated.h"
 
+namespace sluice::access {
+class Guest;
+}
+
 namespace sluice::serving {
 
 struct ClientSession {
@@ -26,8 +30,10 @@ struct ClientSession {
   std::uint64_t sending_ns = 0;  // the same of the results that are being sent
   /// The window that is filled for the read at hand.
   storage::ReadWindow::Hold window{};
-  std::uint64_t refusal_ns =
-      0;  // when the request at hand is refused (MemberRequests); 0: none waits
+  /// When the request at hand is refused (MemberRequests); 0: none waits.
+  std::uint64_t refusal_ns = 0;
+  /// Its user. nullptr: this node checks no rights.
+  access::Guest* guest = nullptr;
 
   /// A client that names no cluster may have taken this node for one of another cluster, so it
   /// only reads. Version 1 has no such rule: its client compares the ids in the answers to its

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "engine/access/guest.h"
 #include "engine/net/frames.h"
 
 namespace sluice::serving {
@@ -201,6 +202,7 @@ void MemberRequests::on_truncated(const group::Group& group, Index from) {
 }
 
 void MemberRequests::reply(ClientSession& to, std::uint64_t request_id, const Answer& answer) {
+  if (to.guest != nullptr) to.guest->on_answer(request_id, answer.code);
   const auto members = cluster_.members();
   const auto bytes = catalogue::encode(*members);
   envelope_.Clear();

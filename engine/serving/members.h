@@ -28,6 +28,9 @@ class MemberRequests {
       : io_(io), options_(options), groups_(groups), cluster_(cluster), events_(events) {}
 
   net::Connection::Taken on_frame(ClientSession& from, const FrameView& frame);
+  void refuse(ClientSession& to, std::uint64_t request_id, Errc code) {
+    reply(to, request_id, {.code = code});
+  }
   /// The group's commit index rose.
   void on_committed(const group::Group& group);
   /// The entries from `from` on left the group's log.

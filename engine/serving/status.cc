@@ -4,6 +4,7 @@
 #include <utility>
 #include <vector>
 
+#include "engine/access/guest.h"
 #include "engine/net/frames.h"
 #include "engine/serving/client_requests.h"
 
@@ -48,6 +49,22 @@ wire::GroupStatus forgotten_group(std::uint32_t id, NodeId self) {
   constexpr auto kRole = static_cast<std::uint8_t>(raft::Role::kLeader);
   return wire::GroupStatus(/*term=*/0, kEnd + 1, kEnd, kEnd, kEnd, id, self.value(), kRole,
                            /*settled=*/1, /*at_rest=*/1, /*deleted=*/1, 0);
+}
+
+auto access_of(flatbuffers::FlatBufferBuilder& out, const AccessStatus& status) {
+  std::vector<flatbuffers::Offset<flatbuffers::String>> hosts;
+  std::vector<std::uint32_t> ago_s;
+  for (const AccessStatus::Host& host : status.anonymous) {
+    hosts.push_back(out.CreateString(host.address));
+    ago_s.push_back(static_cast<std::uint32_t>(host.ago_s));
+  }
+  return wire::CreateNodeAccessDirect(out, static_cast<std::uint8_t>(status.mode), status.exposed,
+                                      status.origin, status.expires_s,
+                                      status.problem.substr(0, 500).c_str(), &hosts, &ago_s);
+}
+
+bool may_see(const ClientSession& client, access::Act act, GroupId group = {}) {
+  return client.guest == nullptr || access::allows(client.guest->rights(), act, group);
 }
 
 std::uint32_t kib_of(std::uint64_t bytes) {
@@ -102,6 +119,7 @@ net::Connection::Taken ClientRequests::on_status(ClientSession& from, const Fram
   std::uint32_t next = options_.shard.value();
   const auto add_forgotten_below = [&](std::uint32_t end) {
     for (; next < end && rows_left > 0; next += options_.shards, --rows_left) {
+      if (!may_see(from, access::Act::kGroupStatus, GroupId(next))) continue;
       groups.push_back(forgotten_group(next, options_.node));
       log_kib.push_back(0);
       retentions.add({});
@@ -110,6 +128,7 @@ net::Connection::Taken ClientRequests::on_status(ClientSession& from, const Fram
   };
   for (const auto& group : groups_.all()) {
     add_forgotten_below(group->id.value());
+    if (!may_see(from, access::Act::kGroupStatus, group->id)) continue;
     const auto& raft = group->raft;
     const MembersStanding members = cluster_.standing_of(*group);
     groups.emplace_back(raft.term().value(), group->index.first_index().value(),
@@ -134,7 +153,8 @@ net::Connection::Taken ClientRequests::on_status(ClientSession& from, const Fram
   flatbuffers::FlatBufferBuilder reply;
   const auto policy = reply.CreateString(options_.fsync_policy);
   const auto list = reply.CreateVectorOfStructs(groups);
-  const auto stages = reply.CreateVectorOfStructs(commit_.stages().buckets());
+  const bool of_node = may_see(from, access::Act::kNodeStatus);
+  const auto stages = !of_node ? 0 : reply.CreateVectorOfStructs(commit_.stages().buckets());
   // With the most groups that a shard can have, these may find no room beside the stages.
   constexpr std::size_t kBesideBytes = 8192;
   const std::size_t bytes = groups.size() * (sizeof(wire::GroupStatus) + 5) +
@@ -147,14 +167,18 @@ net::Connection::Taken ClientRequests::on_status(ClientSession& from, const Fram
   const auto rules = reply.CreateVectorOfStructs(retentions.rules());
   const auto rule_of = reply.CreateVector(retentions.positions());
   flatbuffers::Offset<flatbuffers::Vector<flatbuffers::Offset<wire::PeerStatus>>> peers = 0;
-  if (options_.shard == ShardId(0)) peers = peers_of(reply, cluster_);
+  flatbuffers::Offset<wire::NodeAccess> protection = 0;
+  if (of_node && options_.shard == ShardId(0)) {
+    peers = peers_of(reply, cluster_);
+    if (options_.access != nullptr) protection = access_of(reply, options_.access->status());
+  }
   const auto program = reply.CreateString(options_.program);
   const FeatureState features = cluster_.features();
   reply.Finish(wire::CreateClientStatusReply(
       reply, (*envelope)->request_id(), options_.node.value(), options_.shard.value(), policy, list,
-      &counters, stages, revision, &space, sizes, rules, rule_of, !cluster_.takes_part(), peers,
-      program, kFeatures, features.raised, features.active, /*code=*/0, /*access=*/0,
-      groups_.made_below()));
+      of_node ? &counters : nullptr, stages, revision, of_node ? &space : nullptr, sizes, rules,
+      rule_of, !cluster_.takes_part(), peers, program, kFeatures, features.raised, features.active,
+      /*code=*/0, protection, of_node ? groups_.made_below() : 0));
   net::stage_frame(from.connection.out(), FrameKind::kClientStatusReply, reply, 0);
   return Taken::kYes;
 }

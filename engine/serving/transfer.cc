@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "engine/access/guest.h"
 #include "engine/net/frames.h"
 
 namespace sluice::serving {
@@ -74,6 +75,7 @@ void TransferRequests::on_forgotten(group::Group& group) {
 
 void TransferRequests::reply(ClientSession& to, std::uint64_t request_id, Errc code,
                              NodeId leader) {
+  if (to.guest != nullptr) to.guest->on_answer(request_id, code);
   envelope_.Clear();
   envelope_.Finish(wire::CreateClientTransferReply(
       envelope_, request_id, static_cast<std::uint16_t>(code), leader.value()));

@@ -2,6 +2,7 @@
 
 #include <vector>
 
+#include "engine/access/guest.h"
 #include "engine/net/frames.h"
 
 namespace sluice::serving {
@@ -88,6 +89,7 @@ void TrimRequests::on_truncated(group::Group& group, Index from) {
 
 void TrimRequests::reply(ClientSession& to, std::uint64_t request_id, Errc code, Index first_index,
                          NodeId leader) {
+  if (to.guest != nullptr) to.guest->on_answer(request_id, code);
   envelope_.Clear();
   envelope_.Finish(wire::CreateClientTrimReply(envelope_, request_id,
                                                static_cast<std::uint16_t>(code),

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "engine/net/frames.h"
+#include "engine/shard/gate.h"
 #include "engine/shard/hellos.h"
 
 namespace sluice::shard {
@@ -32,6 +33,7 @@ Connections::Connections(io::Io& io, const ShardOptions& options, storage::Group
       peer_requests_(peer_requests),
       client_requests_(client_requests),
       hellos_(hellos),
+      gate_(hellos.gate()),
       reporter_(reporter),
       events_(events) {}
 
@@ -71,7 +73,9 @@ void Connections::on_accepted(Listener& listener, std::int32_t result) {
 
 void Connections::take_over(net::Connection::Moved& moved) {
   if (stopping_ || !make_way()) return io_.close(moved.socket);
-  add(moved.socket).connection->start(moved.received);
+  net::Connection& connection = *add(moved.socket, moved.user).connection;
+  connection.resume_tls(std::move(moved.tls));
+  connection.start(moved.received);
 }
 
 /// True if another connection may be accepted. The oldest that has not said hello makes way for it.
@@ -87,11 +91,12 @@ bool Connections::make_way() {
     }
   }
   if (newcomers < newcomers_max(options_.config)) return true;
+  if (gate_ != nullptr) oldest = Gate::least_promising(*this);
   if (oldest != nullptr) oldest->connection->close();
   return oldest != nullptr;
 }
 
-Inbound& Connections::add(io::Handle socket) {
+Inbound& Connections::add(io::Handle socket, const std::string& user) {
   auto free_slot = std::ranges::find_if(inbounds_, [](const auto& i) { return !i; });
   if (free_slot == inbounds_.end()) {
     inbounds_.emplace_back();
@@ -106,6 +111,7 @@ Inbound& Connections::add(io::Handle socket) {
       net::Connection::Options{.frame_bytes_max = kHelloBytesMax, .receive_bytes = kHelloBytesMax},
       owner);
   inbound->connection->tag = inbound->ref.slot;
+  if (gate_ != nullptr) gate_->on_accepted(*inbound, socket, user);
   ++count_;
   *free_slot = std::move(inbound);
   return **free_slot;
@@ -150,18 +156,22 @@ Taken Connections::on_frame(net::Connection& connection, const FrameView& frame)
   if (from.is_new()) return hellos_.on_frame(*this, from, frame);
   if (replication::PeerSession* peer = from.peer()) {
     if (peer->unanswered_ticks == 0) peer->unanswered_ticks = 1;
+    if (frame.kind == FrameKind::kAccessCopy && gate_ != nullptr)
+      return gate_->on_copy(from, frame);
     if (stopping_) return Taken::kClose;
     if (!hellos_.takes_part()) return Taken::kLater;
     if (frame.kind != FrameKind::kPeerMessages) return events_.on_other_frame(*peer, frame);
     return peer_requests_.on_requests(*peer, frame);
   }
-  const Taken taken = client_requests_.on_frame(*from.client(), frame);
+  const Taken taken = gate_ != nullptr ? gate_->on_request(*this, from, frame)
+                                       : client_requests_.on_frame(*from.client(), frame);
   if (taken != Taken::kClose) return taken;
   finish(from, Errc::kInvalidRequest, "a frame broke a rule of wire/README.md");
   return Taken::kLater;
 }
 
 void Connections::on_no_frame(net::Connection& connection, Errc code) {
+  if (gate_ != nullptr && gate_->begins_tls(inbound_of(connection))) return;
   finish(inbound_of(connection), code, "what was sent is not a frame, or a damaged one");
 }
 
@@ -279,7 +289,6 @@ void Connections::finish_slow_reader(Inbound& reader) {
 
 // --- they end ------------------------------------------------------------------------------------
 
-/// Closes a connection and says why, if the other side knows such a frame.
 void Connections::finish(Inbound& inbound, Errc code, const char* why) {
   if (inbound.client() == nullptr || inbound.version < 2) return inbound.connection->close();
   flatbuffers::FlatBufferBuilder envelope;
@@ -290,6 +299,7 @@ void Connections::finish(Inbound& inbound, Errc code, const char* why) {
 
 void Connections::on_closing(net::Connection& connection) {
   Inbound& inbound = inbound_of(connection);
+  if (gate_ != nullptr) gate_->on_closing(inbound);
   if (serving::ClientSession* client = inbound.client()) client_requests_.on_closing(*client);
   if (const replication::PeerSession* peer = inbound.peer()) {
     events_.on_peer_silent(peer->peer, peer->silent_ticks);

@@ -14,6 +14,7 @@
 #include <cstdint>
 #include <memory>
 #include <span>
+#include <string>
 #include <variant>
 #include <vector>
 
@@ -30,6 +31,7 @@
 
 namespace sluice::shard {
 
+class Gate;
 class Hellos;
 
 struct Inbound {
@@ -37,8 +39,9 @@ struct Inbound {
   std::unique_ptr<net::Connection> connection;
   /// Empty until its hello was accepted.
   std::variant<std::monostate, replication::PeerSession, serving::ClientSession> session;
-  std::uint8_t version = 1;  // that its hello named
-  bool refused = false;      // its hello: to be closed when the reply has left
+  std::uint8_t version = 1;                // that its hello named
+  bool refused = false;                    // its hello: to be closed when the reply has left
+  std::shared_ptr<access::Guest> guest{};  // nullptr: the shard has no Gate
 
   [[nodiscard]] bool is_new() const { return session.index() == 0; }
   /// It has not said hello. (One that waits until its hello can be judged has a frame in stock.)
@@ -121,6 +124,8 @@ class Connections : private net::Connection::Owner {
   /// Everything was sent.
   [[nodiscard]] bool all_sent() const;
 
+  /// Closes a connection and says why, if the other side knows such a frame.
+  void finish(Inbound& inbound, Errc code, const char* why);
   /// Accepts nobody any more.
   void stop();
   /// Tells the clients that their unanswered appends are in no log, and takes no more of them.
@@ -148,13 +153,12 @@ class Connections : private net::Connection::Owner {
   void accept();
   void on_accepted(Listener& listener, std::int32_t result);
   [[nodiscard]] bool make_way();
-  Inbound& add(io::Handle socket);
+  Inbound& add(io::Handle socket, const std::string& user = {});
   [[nodiscard]] Inbound& inbound_of(const net::Connection& connection);
   void resume(bool peers);
   void watch(Inbound& peer, std::uint32_t passed_ticks);
   void cut_off_slowest_of_windows();
   void finish_slow_reader(Inbound& reader);
-  void finish(Inbound& inbound, Errc code, const char* why);
 
   Taken on_frame(net::Connection& connection, const FrameView& frame) override;
   void on_no_frame(net::Connection& connection, Errc code) override;
@@ -167,6 +171,7 @@ class Connections : private net::Connection::Owner {
   replication::PeerRequests& peer_requests_;
   serving::ClientRequests& client_requests_;
   Hellos& hellos_;
+  Gate* const gate_;
   Reporter& reporter_;
   Events& events_;
 

@@ -24,8 +24,8 @@ std::string list(std::span<const NodeId> nodes) {
 
 std::string HelloRules::name() const { return "node " + std::to_string(identity_.node.value()); }
 
-HelloVerdict HelloRules::judge(const wire::Hello& hello, std::size_t clients,
-                               bool takes_part) const {
+HelloVerdict HelloRules::judge(const wire::Hello& hello, std::size_t clients, bool takes_part,
+                               bool is_trusted) const {
   const bool peer = hello.role() == wire::Role::Peer;
   if (!peer && hello.role() != wire::Role::Client) {
     return {Errc::kInvalidRequest, "a hello names neither a peer nor a client"};
@@ -50,7 +50,7 @@ HelloVerdict HelloRules::judge(const wire::Hello& hello, std::size_t clients,
     return {Errc::kInvalidRequest, "there is no shard " + std::to_string(hello.shard())};
   }
   const bool is_here = hello.shard() == shard_.value();
-  if (!peer && is_here && clients >= clients_max(hello.from_operator())) {
+  if (!peer && is_here && clients >= clients_max(hello.from_operator() && is_trusted)) {
     return {Errc::kOverloaded, name() + " has " + std::to_string(clients) +
                                    " clients, all that it takes; raise --connections-max, or "
                                    "the limit of open files"};

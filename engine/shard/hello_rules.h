@@ -37,8 +37,9 @@ class HelloRules {
   /// `clients`: how many the shard has, without this one. They are counted only by the shard that
   /// the hello asks for. `takes_part`: the peer is a member of a group of this shard. Whether a
   /// peer has the directory that is remembered is judged afterwards (PeerDirectories).
+  /// `is_trusted`: a client may take the places of operators.
   [[nodiscard]] HelloVerdict judge(const wire::Hello& hello, std::size_t clients,
-                                   bool takes_part = false) const;
+                                   bool takes_part = false, bool is_trusted = true) const;
 
   /// True if a hello that was accepted named the cluster. Only such a client may change a log.
   [[nodiscard]] static bool names_cluster(const wire::Hello& hello) {

@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "engine/net/frames.h"
+#include "engine/shard/gate.h"
 
 namespace sluice::shard {
 
@@ -10,21 +11,30 @@ using Taken = net::Connection::Taken;
 using replication::PeerDirectories;
 
 Taken Hellos::on_frame(Connections& all, Inbound& from, const FrameView& frame) {
+  if (gate_ != nullptr) {
+    // No answer of the login may be in flight when the connection moves to another shard.
+    if (!from.connection->can_gather()) return Taken::kLater;
+    if (frame.kind == FrameKind::kClientLogin) return gate_->on_login(all, from, frame);
+    if (frame.kind != FrameKind::kHello) return Taken::kClose;  // a refusal would name the members
+  }
   if (frame.kind != FrameKind::kHello) {
     return refuse(from, {Errc::kInvalidRequest, "the first frame must be a hello"});
   }
   const auto envelope = envelope_as<wire::Hello>(frame);
   if (!envelope || !frame.batches.empty()) return Taken::kClose;
   const wire::Hello& hello = **envelope;
+  if (gate_ != nullptr && !gate_->admits(all, from, hello)) return Taken::kYes;
+  const bool is_trusted = !from.guest || from.guest->rights().on_all(Grant::kAdmin);
   // There is a link to every member of a group (Members::nodes_needed()).
   const bool takes_part = members_.links().find(NodeId(hello.node_id())) != nullptr;
-  const HelloVerdict verdict = rules_.judge(hello, all.client_count(), takes_part);
+  const HelloVerdict verdict = rules_.judge(hello, all.client_count(), takes_part, is_trusted);
   if (verdict.code != Errc::kOk) {
     return refuse(from, verdict,
                   verdict.was_removed ? members_.settled_groups() : std::vector<std::uint8_t>{});
   }
   if (hello.shard() != options_.shard.value()) {
     auto moved = from.connection->release();
+    if (from.guest && from.guest->by_password) moved.user = from.guest->proof.name;
     options_.hand_over(ShardId(hello.shard()), std::move(moved));
     return Taken::kMoved;
   }
@@ -72,6 +82,7 @@ Taken Hellos::take_peer(Connections& all, Inbound& from, const wire::Hello& hell
 }
 
 Taken Hellos::welcome(Inbound& from) {
+  if (gate_ != nullptr) gate_->on_welcome(from);
   from.connection->allow_frames(net::frame_bytes_max(options_.config.batch_bytes_max));
   rules_.reply(from.connection->out(), {},
                {.to_peer = from.peer() != nullptr,

@@ -22,13 +22,14 @@ class Hellos {
  public:
   /// All outlive this. on_forgotten: this node must stop, and why.
   Hellos(const ShardOptions& options, const Members& members, group::Groups& groups,
-         replication::PeerDirectories& directories, Reporter& reporter,
+         replication::PeerDirectories& directories, Reporter& reporter, Gate* gate,
          std::function<void(const std::string&)> on_forgotten)
       : options_(options),
         members_(members),
         groups_(groups),
         directories_(directories),
         reporter_(reporter),
+        gate_(gate),
         on_forgotten_(std::move(on_forgotten)),
         rules_(options.config, options.identity, members.catalogue(), options.shard) {}
 
@@ -39,6 +40,8 @@ class Hellos {
   /// The members changed: nodes and clients that are connected hear of it.
   void tell_members(std::span<const std::unique_ptr<Inbound>> all);
 
+  /// nullptr: this node lets everybody in.
+  [[nodiscard]] Gate* gate() const { return gate_; }
   [[nodiscard]] bool takes_part() const { return members_.takes_part(); }
 
  private:
@@ -54,6 +57,7 @@ class Hellos {
   group::Groups& groups_;
   replication::PeerDirectories& directories_;
   Reporter& reporter_;
+  Gate* gate_;
   std::function<void(const std::string&)> on_forgotten_;
   HelloRules rules_;
 };

@@ -5,6 +5,7 @@
 #include <cstring>
 #include <utility>
 
+#include "engine/access/node_access.h"
 #include "engine/io/blocking.h"
 #include "engine/storage/members_file.h"
 #include "engine/storage/restore_mark.h"
@@ -21,6 +22,7 @@ std::expected<std::unique_ptr<NodeStart>, std::string> NodeStart::open(
   auto why = node->open_data(shards_default);
   if (why.empty()) why = node->open_members();
   if (why.empty()) why = node->bind();
+  if (why.empty()) why = node->open_access();
   if (!why.empty()) return std::unexpected(std::move(why));
   return node;
 }
@@ -100,6 +102,7 @@ std::string NodeStart::open_members() {
     } else if (!config_.peers.empty()) {
       members = catalogue::founded_by(config_.peers);
       members.groups = groups;
+      founds_ = true;
     } else {
       return "data directory " + config_.data_dir +
              " does not name the members of its cluster: name them with --peer once";
@@ -121,6 +124,17 @@ std::string NodeStart::open_members() {
   members_ = std::make_shared<const catalogue::Catalogue>(std::move(members));
   return {};
 }
+
+std::string NodeStart::open_access() {
+  catalogue::Catalogue members = *members_;
+  auto started = start_access(io_, config_, members, founds_, reachable_);
+  if (!started) return started.error();
+  access_ = std::move(*started);
+  members_ = std::make_shared<const catalogue::Catalogue>(std::move(members));
+  return {};
+}
+
+void NodeStart::stop_access() { access_.node->stop(); }
 
 /// Takes the addresses. Until the node can answer (begin_listening()), connections are refused, so
 /// that clients go to another node at once. A name may stand for several addresses, of IPv4 and of
@@ -157,6 +171,7 @@ int NodeStart::bind(const io::Endpoint& endpoint) {
   }
   if (!listener) return error;
   listeners_.push_back(*listener);
+  reachable_ |= is_beyond_loopback(endpoint);
   return 0;
 }
 
@@ -191,6 +206,7 @@ Shard::Options NodeStart::shard_options(ShardId shard) const {
   if (shard == ShardId(0)) options.listeners = listeners_;
   options.on_notice = config_.on_notice;
   options.node = facts_;
+  options.access = access_;
   return options;
 }
 

@@ -39,6 +39,9 @@ class NodeStart {
   /// Errors  one line for people.
   [[nodiscard]] std::string begin_listening();
 
+  /// Ends the audit log, and the notices about certificates.
+  void stop_access();
+
   /// What Shard::open() wants, but for the callbacks. Shard 0 gets the listeners.
   [[nodiscard]] Shard::Options shard_options(ShardId shard) const;
 
@@ -47,6 +50,7 @@ class NodeStart {
   [[nodiscard]] std::string open_data(std::uint32_t shards_default);
   [[nodiscard]] std::string open_members();
   [[nodiscard]] std::string list_problem(const catalogue::Catalogue& members) const;
+  [[nodiscard]] std::string open_access();
   [[nodiscard]] std::string bind();
   [[nodiscard]] int bind(const io::Endpoint& endpoint);
   [[nodiscard]] std::string cannot_listen(int error) const;
@@ -59,6 +63,9 @@ class NodeStart {
   bool members_are_new_ = false;  // the directory has others, or none
   std::uint64_t restored_digest_ = 0;
   std::shared_ptr<NodeFacts> facts_;
+  bool founds_ = false;     // the members are those of Config::peers
+  bool reachable_ = false;  // it listens on more than loopback
+  AccessStart access_;
   io::Handle lock_ = io::Handle::kNone;
   std::vector<io::Handle> listeners_;
 };

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "engine/replication/outbox.h"
+#include "engine/shard/gate.h"
 
 namespace sluice::shard {
 namespace {
@@ -160,6 +161,7 @@ void Shard::on_tick(std::int32_t) {
   groups_.set_active_version(peer_directories_.active_version());
   client_requests_.tick();
   states_.tick();
+  if (gate_) gate_->tick(connections_);
   for (const auto& link : members_.links().all()) link->tick();
   connections_.cut_off_slow_readers(members_.links().all());
   connections_.tick(static_cast<std::uint32_t>(passed));
@@ -320,6 +322,12 @@ void Shard::on_peer_silent(NodeId peer, std::uint32_t silent_ticks) {
   }
 }
 
+void Shard::on_members() {
+  hellos_.tell_members(connections_.all());
+  const std::string why = options_.access.node->problem_with(members_.catalogue()->access);
+  if (!why.empty()) fail(why);
+}
+
 void Shard::on_left(NodeId node) {
   if (replication::PeerSession* session = session_of(node)) session->connection.close();
 }
@@ -408,10 +416,11 @@ void Shard::end() {
   io_.cancel(tick_);
   io_.cancel(wake_);
   connections_.close_all();
+  if (gate_) gate_->stop();
   members_.stop();
   while (tick_.pending() || wake_.pending() || !connections_.gone() || !members_.gone() ||
          !client_requests_.gone() || !local_clients_.gone() || !cleaner_.gone() ||
-         !upgrade_.gone() || !states_.gone() || !commit_.quiet()) {
+         !upgrade_.gone() || !states_.gone() || (gate_ && !gate_->gone()) || !commit_.quiet()) {
     io_.run_once();
     connections_.sweep();
   }

@@ -148,7 +148,7 @@ class Shard : private storage::GroupCommit::Events,
   std::string on_upgrade_asked() override { return upgrade_.begin(); }
   void on_window_read() override { resume_ = true; }
   void on_founded() override { resume_ = true; }
-  void on_members() override { hellos_.tell_members(connections_.all()); }
+  void on_members() override;
   void on_left(NodeId node) override;
   void on_peer_silent(NodeId peer, std::uint32_t silent_ticks) override;
   void on_room() override { resume_ = true; }
@@ -180,6 +180,7 @@ class Shard : private storage::GroupCommit::Events,
   replication::PeerRequests peer_requests_;
   serving::ClientRequests client_requests_;
   serving::LocalClients local_clients_;
+  std::unique_ptr<Gate> gate_;  // nullptr: nothing is checked
   Hellos hellos_;
   Connections connections_;
   Backlogs backlogs_;

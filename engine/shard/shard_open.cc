@@ -4,6 +4,7 @@
 
 #include "engine/group/rewrite.h"
 #include "engine/io/blocking.h"
+#include "engine/shard/gate.h"
 #include "engine/shard/shard.h"
 #include "engine/storage/last_writes.h"
 #include "wire/checksum.h"
@@ -112,10 +113,12 @@ Shard::Shard(io::Io& io, Options options, const group::Recovered& recovered,
                         .fsync_policy = options_.config.fsync.to_string(),
                         .program = options_.config.program,
                         .disk_percent = options_.disk_percent,
-                        .figures = [this] { return meter_.read(); }},
+                        .figures = [this] { return meter_.read(); },
+                        .access = options_.access.node.get()},
                        groups_, commit_, members_, *this),
       local_clients_(io, client_requests_.appends(), client_requests_.log_ends()),
-      hellos_(options_, members_, groups_, peer_directories_, reporter_,
+      gate_(Gate::make(io, options_, members_, groups_, client_requests_)),
+      hellos_(options_, members_, groups_, peer_directories_, reporter_, gate_.get(),
               [this](const std::string& why) { fail(why); }),
       connections_(io, options_, commit_, peer_requests_, client_requests_, hellos_, reporter_,
                    *this),

@@ -13,6 +13,7 @@
 #include "engine/config.h"
 #include "engine/io/io.h"
 #include "engine/replication/catch_up_pace.h"
+#include "engine/shard/access_start.h"
 #include "engine/shard/mailbox.h"
 #include "engine/storage/identity.h"
 #include "segments/segment_log.h"
@@ -61,6 +62,7 @@ struct ShardOptions {
   std::uint64_t identity_counter = 0;  // storage::NodeRecord::counter, at the start
   /// False: a new cluster waits for `sluice upgrade`, as one that an older program founded.
   bool founds_with_features = true;
+  AccessStart access{};
 };
 
 [[nodiscard]] segments::Options segment_options(const ShardOptions& options);

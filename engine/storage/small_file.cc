@@ -46,6 +46,7 @@ std::int32_t remove_temporaries(io::Io& io, const std::string& directory) {
   if (!names) return -error;
   for (const std::string& name : *names) {
     const bool is_ours = name.starts_with("identity.") || name.starts_with("members.") ||
+                         name.starts_with("access.") ||
                          name.find(".manifest.") != std::string::npos;
     if (!is_ours || !name.ends_with(kTemporary)) continue;
     const std::string path = directory + "/" + name;

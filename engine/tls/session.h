@@ -53,7 +53,6 @@ class Session {
   [[nodiscard]] const std::string& problem() const { return problem_; }
   /// Precondition: established().
   [[nodiscard]] const std::optional<Name>& peer() const { return peer_; }
-  [[nodiscard]] std::size_t memory_bytes() const { return output_.capacity(); }
 
  private:
   struct Callbacks;

@@ -37,9 +37,6 @@ class Stream {
   void cancel_send();
 
   [[nodiscard]] const Session& session() const { return session_; }
-  [[nodiscard]] std::size_t memory_bytes() const {
-    return in_.capacity() + out_.capacity() + session_.memory_bytes();
-  }
 
  private:
   void advance();

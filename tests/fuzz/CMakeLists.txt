@@ -10,6 +10,9 @@ find_package(nlohmann_json REQUIRED)
 set(decoders
   wire/address.cc wire/batch.cc wire/certificate_name.cc wire/frame.cc wire/pieces.cc wire/result.cc
   wire/system_logs.cc wire/version_1.cc
+  wire/access_state.cc engine/access/changes.cc engine/access/needs.cc engine/access/rights.cc
+  engine/tls/context.cc engine/tls/openssl.cc engine/tls/scram.cc engine/tls/session.cc
+  tools/certificates/authority.cc
   segments/chunk_builder.cc segments/chunk_check.cc segments/manifest.cc
   segments/segment_header.cc segments/snapshot_file.cc segments/state_records.cc segments/summary.cc
   segments/version_3_headers.cc
@@ -24,11 +27,11 @@ set(decoders
   tools/postgres/history.cc tools/postgres/record.cc tools/postgres/wal_position.cc
   tools/postgres/wal_record.cc)
 list(TRANSFORM decoders PREPEND ${PROJECT_SOURCE_DIR}/)
-add_executable(sluice_fuzz decoders.cc ${decoders})
+add_executable(sluice_fuzz decoders.cc access_decoders.cc ${decoders})
 target_compile_options(sluice_fuzz PRIVATE -fsanitize=fuzzer)
 target_link_options(sluice_fuzz PRIVATE -fsanitize=fuzzer)
 target_link_libraries(sluice_fuzz PRIVATE
   sluice_options sluice_raft sluice_wire_fbs sluice_segments_fbs sluice_identity_fbs
   sluice_offsets_fbs sluice_postgres_fbs GTest::gtest fmt::fmt
-  tomlplusplus::tomlplusplus nlohmann_json::nlohmann_json)
+  tomlplusplus::tomlplusplus nlohmann_json::nlohmann_json OpenSSL::SSL)
 add_dependencies(sluice_tests sluice_fuzz)

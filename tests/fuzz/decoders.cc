@@ -32,6 +32,7 @@
 #include "segments/state_records.h"
 #include "segments/summary.h"
 #include "segments/version_3_headers.h"
+#include "tests/fuzz/access_decoders.h"
 #include "tests/segments/samples.h"
 #include "tests/wire/messages_samples.h"
 #include "tests/wire/version_3_samples.h"
@@ -590,6 +591,7 @@ constexpr std::array kDecoders = {
     Decoder{"envelope", envelope_alone, envelope_seeds},
     Decoder{"frame", frame, frame_seeds},
     Decoder{"identity", identity, identity_seeds},
+    Decoder{"login", fuzz::login, fuzz::login_seeds},
     Decoder{"manifest", manifest, manifest_seeds},
     Decoder{"members_file", members_file, members_file_seeds},
     Decoder{"offsets", offsets, offsets_seeds},
@@ -604,6 +606,7 @@ constexpr std::array kDecoders = {
     Decoder{"state_records", state_records, state_records_seeds},
     Decoder{"summary", summary, summary_seeds},
     Decoder{"system_logs", system_logs, system_logs_seeds},
+    Decoder{"users", fuzz::users, fuzz::users_seeds},
 };
 
 const Decoder* chosen = nullptr;

@@ -24,7 +24,7 @@ SOURCE_SUFFIXES = {".h", ".cc", ".cpp", ".hpp", ".c"}
 
 BELOW_STORAGE = ["engine/io/", "segments/", "wire/"]
 BELOW_GROUP = ["engine/storage/", "engine/catalogue/", "engine/raft/", *BELOW_STORAGE]
-BELOW_REQUESTS = ["engine/group/", "engine/net/", *BELOW_GROUP]
+BELOW_REQUESTS = ["engine/access/", "engine/tls/", "engine/group/", "engine/net/", *BELOW_GROUP]
 BELOW_STATE = ["engine/replication/", "engine/serving/", *BELOW_REQUESTS]
 BELOW_SHARD = ["engine/state/", *BELOW_STATE]
 
@@ -39,8 +39,9 @@ ALLOWED = {
     # shard all of its options.
     "engine/storage": [*BELOW_STORAGE, "engine/config.h"],
     "engine/tls": ["engine/io/", "wire/"],
+    "engine/access": ["engine/tls/", "engine/storage/small_file.h", "engine/io/", "engine/config.h", "wire/"],
     "engine/group": BELOW_GROUP,
-    "engine/net": ["engine/storage/tail.h", "engine/io/", "wire/"],
+    "engine/net": ["engine/storage/tail.h", "engine/tls/", "engine/io/", "wire/"],
     "engine/replication": BELOW_REQUESTS,
     "engine/serving": BELOW_REQUESTS,
     "engine/state": [*BELOW_STATE, "engine/config.h"],
@@ -76,7 +77,8 @@ OUTER = {"tools", "bench", "perf", "tests"}
 # directly in tools and may include anything.
 TOOLS = {
     "tools/cli": ["wire/check.h"],
-    "tools/client": ["tools/cli/", "engine/client/", "engine/io/", "engine/notice.h", "wire/"],
+    "tools/certificates": ["tools/cli/", "engine/tls/", "wire/"],
+    "tools/client": ["tools/cli/", "engine/client/", "engine/tls/context.h", "engine/io/", "engine/notice.h", "wire/"],
     "tools/node": ["tools/cli/", "engine/", "segments/", "wire/"],
     "tools/bench": ["tools/cli/", "tools/client/", "tools/node/", "engine/", "wire/"],
     "tools/doctor": ["tools/cli/", "tools/node/", "tools/tune/disk_facts.h", "engine/", "wire/"],

@@ -9,7 +9,7 @@ endif()
 math(EXPR timeout_s "180 * ${time_factor}")
 
 function(process_test name test)
-  set(environment PYTHONDONTWRITEBYTECODE=1 SLUICE_TIME_FACTOR=${time_factor}
+  set(environment ${ARGN} PYTHONDONTWRITEBYTECODE=1 SLUICE_TIME_FACTOR=${time_factor}
                   SLUICE_TEST_DIR=${CMAKE_CURRENT_BINARY_DIR}/data)
   if(TARGET sluice)
     list(APPEND environment SLUICE_BIN=$<TARGET_FILE:sluice>
@@ -53,4 +53,14 @@ foreach(file ${files})
       process_test(${class}.${CMAKE_MATCH_1} ${module}.${class}.${CMAKE_MATCH_1})
     endif()
   endforeach()
+endforeach()
+
+# These run a second time, in secure clusters. With SLUICE_TEST_TLS=1 others do so too.
+foreach(test
+    test_commands.CommandTest.test_append_survives_a_leader_change
+    test_log_start.LogStartTest.test_trims_go_on_without_a_member_and_it_comes_back
+    test_members.MembersTest.test_each_node_is_replaced_in_turn_under_load
+    test_postgres.ContentTest.test_a_restored_server_has_equal_content
+    test_reads.LinearizableReadTest.test_the_command_reads_what_lies_on_disk_too)
+  process_test(tls.${test} ${test} SLUICE_TEST_TLS=1)
 endforeach()

@@ -7,6 +7,7 @@
 #include "tools/cli/json.h"
 #include "tools/cli/sizes.h"
 #include "tools/cli/text.h"
+#include "tools/client/access.h"
 #include "tools/client/formats.h"
 #include "tools/client/stage_report.h"
 
@@ -246,6 +247,7 @@ Json status_json(const client::NodeStatus& status) {
   json["fsync"] = status.fsync_policy;
   if (!status.program.empty()) json["version"] = status.program;
   json["takes_part"] = status.takes_part;
+  if (status.access.known) json["access"] = access_json(status.access);
   json["formats"] = {{"possible", feature_names(status.features)},
                      {"raised", feature_names(status.raised_features)},
                      {"active", feature_names(status.active_features)}};

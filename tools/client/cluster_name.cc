@@ -8,6 +8,8 @@
 
 #include "tools/cli/errors.h"
 #include "tools/cli/usage.h"
+#include "tools/client/access.h"
+#include "tools/client/answers.h"
 #include "tools/client/status_board.h"
 
 namespace sluice::tools {
@@ -29,6 +31,7 @@ class Asker : private client::Events {
       check_one_cluster(nodes);
       take_cluster_name(options_, loop_.client());
       if (!options_.cluster_id.empty()) return;
+      if (is_forbidden(nodes)) throw Failure(explain(Errc::kForbidden) + loop_.refusal());
       if (loop_.stopped()) throw Stopped();
       if (monotonic_ns() >= give_up_ns) return;
       loop_.turn();

@@ -24,6 +24,7 @@ void NodeMonitor::watch(Engine& engine) {
   cluster.cluster = {
       fmt::format("{}:{}", config_.listen.substr(0, config_.listen.rfind(':')), engine.port())};
   cluster.cluster_id = config_.cluster_name;
+  cluster.login.tls_dir = config_.tls_dir;
   cluster.timeout_ms = 1000;
   feed_.emplace(cluster);
   engine_ = &engine;

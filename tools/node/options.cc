@@ -52,6 +52,7 @@ void fit_to_batch(Config& config) {
 
 void NodeOptions::declare(OptionSet& options, bool is_to_start) {
   declare_identity(options);
+  declare_access(options);
   declare_bounds(options);
   declare_times(options);
   if (!is_to_start) return;
@@ -104,6 +105,17 @@ void NodeOptions::declare_identity(OptionSet& options) {
   options.flag("no-pin", no_pin_, "do not bind each thread to a core");
   options.number("first-core", config_.first_core, {0, 4095},
                  "core of the first thread; the other threads use the next cores");
+}
+
+void NodeOptions::declare_access(OptionSet& options) {
+  options.text("tls-dir", config_.tls_dir, "DIR",
+               "this node's certificate, from 'sluice tls'; changed files are used at once. A new "
+               "cluster is secure with it; 'sluice access' closes one that was open");
+  options.text("audit-log", config_.audit_log, "FILE",
+               "a JSON line for each login, refusal and administrative act (default with "
+               "--tls-dir: audit.log in the data directory)");
+  options.size("audit-bytes-max", config_.audit_bytes_max, {1u << 20, 1ull << 40},
+               "of the audit log and its predecessor FILE.1 together");
 }
 
 void NodeOptions::declare_bounds(OptionSet& options) {

@@ -29,6 +29,7 @@ class NodeOptions {
 
  private:
   void declare_identity(OptionSet& options);
+  void declare_access(OptionSet& options);
   void declare_bounds(OptionSet& options);
   void declare_times(OptionSet& options);
 

@@ -32,6 +32,19 @@ class ProcessTest(unittest.TestCase):
         self.loads = []
         self.reports = []
         self.addCleanup(self._clean_up)
+        self.node_options = {}
+        if os.environ.get("SLUICE_TEST_TLS"):
+            self._use_tls()
+
+    def _use_tls(self) -> None:
+        """All clusters of this test are secure, and all commands come as the first admin."""
+        place = tempfile.mkdtemp(prefix="sluice-tls-")
+        self.addCleanup(shutil.rmtree, place)
+        self.sluice("tls", "init", "--dir", place, check=0)
+        os.chmod(place, 0o755)  # PostgreSQL runs commands as another user
+        os.chmod(f"{place}/user-operator/tls.key", 0o644)
+        os.environ["SLUICE_TLS_DIR"] = f"{place}/user-operator"
+        self.node_options = {"tls_dir": f"{place}/node-1"}
 
     def _clean_up(self):
         for load in self.loads:
@@ -57,7 +70,7 @@ class ProcessTest(unittest.TestCase):
     def cluster(self, size=3, start=True, **options):
         directory = os.path.join(self.directory, f"cluster{len(self.clusters)}")
         os.mkdir(directory)
-        cluster = Cluster(directory, size, **options)
+        cluster = Cluster(directory, size, **self.node_options, **options)
         self.clusters.append(cluster)
         return cluster.start() if start else cluster
 

@@ -9,7 +9,7 @@ from .encodings import (DATA, KINDS, BadBytes, cluster_id, decode_batches, decod
                         encode_batch, encode_frame, frame_size, require)
 
 OK, NO_SPACE, OVERLOADED, WRONG_CLUSTER, SHUTTING_DOWN = 0, 3, 4, 8, 10
-NOT_LEADER, TIMEOUT, LEADERSHIP_LOST = 20, 30, 32
+VERSION_INACTIVE, NOT_LEADER, TIMEOUT, LEADERSHIP_LOST = 16, 20, 30, 32
 # The next leader, or the same one later, may say something else.
 PASSING = (NO_SPACE, OVERLOADED, SHUTTING_DOWN, NOT_LEADER, TIMEOUT, LEADERSHIP_LOST)
 
@@ -29,11 +29,15 @@ class Refused(Exception):
 class Connection:
     """To one shard of one node. After an OSError or BadBytes it is of no use any more."""
 
-    def __init__(self, address, shard, cluster_name):
+    def __init__(self, address, shard, cluster_name, login=None):
         host, port = address.rsplit(":", 1)
         self._socket = socket.create_connection((host, int(port)), timeout=ANSWER_S)
         self._ids = itertools.count(1)
         self._batch_bytes_max = 0
+        if login:
+            self._socket = login.wrap(self._socket)
+            if login.user:
+                login.prove(self._exchange)
         hello = {"role": 2, "cluster_name": cluster_name, "cluster": cluster_id(cluster_name),
                  "shard": shard}
         self._socket.sendall(encode_frame(KINDS["Hello"], hello))
@@ -44,6 +48,15 @@ class Connection:
                 raise ConnectionError(self.node["message"])  # later, or at another node
             raise Refused(self.node["code"], self.node["message"])
         self._batch_bytes_max = self.node["batch_bytes_max"]
+
+    def _exchange(self, message: str) -> str | None:
+        reply = self.ask("ClientLogin", message=message)[0]
+        if reply["code"] in (OK, VERSION_INACTIVE):
+            return reply["message"] if reply["code"] == OK else None
+        self.close()
+        if reply["code"] == OVERLOADED:
+            raise ConnectionError(reply["message"])
+        raise Refused(reply["code"], reply["message"])
 
     def close(self):
         self._socket.close()
@@ -132,7 +145,8 @@ class Client:
     """Requests are repeated for `patience_s` while a repetition may help; then TimeoutError. What no
     repetition changes is Refused."""
 
-    def __init__(self, addresses, cluster_name, patience_s=30.0):
+    def __init__(self, addresses, cluster_name, patience_s=30.0, login=None):
+        self._login = login
         self._addresses = list(addresses)
         self._cluster_name = cluster_name
         self._patience_s = patience_s
@@ -226,7 +240,7 @@ class Client:
 
     def _connect(self, address, shard):
         if (address, shard) not in self._connections:
-            connection = Connection(address, shard, self._cluster_name)
+            connection = Connection(address, shard, self._cluster_name, self._login)
             self._connections[address, shard] = connection
             self._node_ids[address] = connection.node["node_id"]
             self._shards = connection.node["shards"]

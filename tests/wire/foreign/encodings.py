@@ -57,6 +57,8 @@ TABLES = {
     9: ("ClientStatusReply", "request_id:u64 node_id:u32 shard:u32 - groups:[GroupStatus]"),
     10: ("ClientTrim", "request_id:u64 group:u32 first_index:u64"),
     11: ("ClientTrimReply", "request_id:u64 code:u16 first_index:u64 leader_id:u32"),
+    23: ("ClientLogin", "request_id:u64 message:string"),
+    24: ("ClientLoginReply", "request_id:u64 code:u16 message:string"),
 }
 KINDS = {name: kind for kind, (name, _) in TABLES.items()}
 

@@ -1,0 +1,132 @@
+#include "engine/access/changes.h"
+
+#include <algorithm>
+#include <array>
+#include <iterator>
+
+namespace sluice::access {
+namespace {
+
+using enum AccessChangeKind;
+
+bool is_admin(const User& user) { return Rights{{}, user.grants}.on_all(Grant::kAdmin); }
+
+void change_user(User& user, const Change& change) {
+  const bool is_new = change.kind == kAdd;
+  if (is_new || change.kind == kGrant) {
+    std::ranges::copy(change.user.grants, std::back_inserter(user.grants));
+    user.grants = combine(user.grants);
+  }
+  if (change.kind == kRevoke) user.grants = combine(user.grants, change.user.grants);
+  if (is_new || change.kind == kPassword) user.verifier = change.user.verifier;
+  if (!is_new && change.kind != kLimits) return;
+  for (const auto limit :
+       {&UserLimits::bytes_per_s, &UserLimits::requests_per_s, &UserLimits::connections}) {
+    const std::uint64_t value = change.user.limits.*limit;
+    if (value != UserLimits::kAsBefore) user.limits.*limit = value;
+  }
+}
+
+std::string problem_of_users(const State& next, const Proof& by) {
+  const User* const anonymous = next.find(kAnonymous);
+  if (anonymous == nullptr) return "the user anonymous stays: revoke its rights instead";
+  if (Rights{{}, anonymous->grants}.on_some(Grant::kAdmin) || anonymous->verifier.iterations != 0) {
+    return "the user anonymous is never an admin, and has no password";
+  }
+  if (std::ranges::none_of(next.users, is_admin)) {
+    return "this is the last admin: grant 'admin' on all groups to another user first";
+  }
+  // So an admin remains who can log in.
+  const User* const asker = next.find(by.name);
+  if (!by.is_node && (asker == nullptr || !is_admin(*asker))) {
+    return "an admin cannot take its own right away: let another admin do it";
+  }
+  std::size_t grants = 0;
+  for (const User& user : next.users) grants += user.grants.size();
+  if (next.users.size() > kUsersMax || grants > kGrantsMax) {
+    return "a cluster has at most " + std::to_string(kUsersMax) + " users, with " +
+           std::to_string(kGrantsMax) + " ranges of groups in all: remove some first";
+  }
+  return {};
+}
+
+/// True if the user keeps a revoked right, because `admin` includes it.
+bool stays_admin(const User& user, const Change& revoke) {
+  std::vector<Grant> admin = revoke.user.grants;
+  for (Grant& grant : admin) grant.rights = Grant::kAdmin;
+  return combine(user.grants, admin) != user.grants;
+}
+
+std::expected<State, std::string> change_mode(State next, AccessMode mode, const Proof& by) {
+  if (next.mark.mode == mode) return next;
+  const bool was_open = next.mark.is_open();
+  if (was_open && !by.is_node && by.name != kFirstAdmin) {
+    return std::unexpected("only the certificate of the user 'operator' closes an open cluster");
+  }
+  next.mark.mode = mode;
+  return was_open || next.mark.is_open() ? first_state(next.mark) : next;
+}
+
+}  // namespace
+
+State first_state(const AccessMark& mark) {
+  if (mark.is_open()) return {.mark = mark};
+  User anonymous{std::string(kAnonymous)};
+  if (mark.mode == AccessMode::kBoth) anonymous.grants = {{Grant::kAnyRight & ~Grant::kAdmin}};
+  return {.mark = mark, .users = {anonymous, {std::string(kFirstAdmin), {{Grant::kAdmin}}}}};
+}
+
+std::expected<State, std::string> apply(const State& now, const Change& change, const Proof& by) {
+  if (std::ranges::find(now.tokens, change.token) != now.tokens.end()) return now;
+  if (change.kind == kMode) return change_mode(now, change.mode, by);
+  if (now.mark.is_open()) {
+    return std::unexpected("an open cluster has no users: run 'sluice access both' first");
+  }
+  const std::string& name = change.user.name;
+  const bool exists = now.find(name) != nullptr;
+  if (exists == (change.kind == kAdd)) {
+    return std::unexpected("the user " + name + (exists ? " exists already" : " does not exist"));
+  }
+  State next = now;
+  auto user = std::ranges::lower_bound(next.users, name, {}, &User::name);
+  if (!exists) user = next.users.insert(user, User{name});
+  change_user(*user, change);
+  if (change.kind == kRevoke && stays_admin(*user, change)) {
+    return std::unexpected(name + " is admin there, which includes every right: revoke that too");
+  }
+  if (change.kind == kRemove) next.users.erase(user);
+  if (auto why = problem_of_users(next, by); !why.empty()) return std::unexpected(why);
+  return next;
+}
+
+std::string describe(const Grant& grant) {
+  std::string text;
+  for (std::size_t bit = 0; bit < kRightNames.size(); ++bit) {
+    if ((grant.rights >> bit & 1) != 0)
+      text.append(text.empty() ? "" : ",").append(kRightNames[bit]);
+  }
+  if (grant.first == 0 && grant.last == Grant::kLastGroup) return text + " on all";
+  text += " on " + std::to_string(grant.first);
+  if (grant.last == grant.first) return text;
+  return text + "-" + (grant.last == Grant::kLastGroup ? "" : std::to_string(grant.last));
+}
+
+std::string describe(const Change& change) {
+  constexpr std::array kVerbs = {"",       "mode ",   "add ",   "remove ",
+                                 "grant ", "revoke ", "limit ", "password "};
+  std::string text = kVerbs.at(static_cast<std::size_t>(change.kind));
+  if (change.kind == kMode) return text.append(mode_name(change.mode));
+  text += change.user.name;
+  if (change.user.verifier.iterations != 0) text += " with a password";
+  for (const Grant& grant : combine(change.user.grants)) text += " " + describe(grant);
+  const auto add = [&](const char* name, std::uint64_t limit) {
+    const bool is_set = change.kind == kLimits || (change.kind == kAdd && limit != 0);
+    if (is_set && limit != UserLimits::kAsBefore) text += name + std::to_string(limit);
+  };
+  add(" bytes_per_s ", change.user.limits.bytes_per_s);
+  add(" requests_per_s ", change.user.limits.requests_per_s);
+  add(" connections ", change.user.limits.connections);
+  return text;
+}
+
+}  // namespace sluice::access

@@ -1,0 +1,75 @@
+// The other side of an accepted connection: who it is, what it may do, and what it has used.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <memory>
+#include <optional>
+#include <set>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include "engine/access/needs.h"
+#include "engine/access/node_access.h"
+#include "engine/tls/scram.h"
+
+namespace sluice::access {
+
+class Guest {
+ public:
+  /// `audit` outlives it.
+  Guest(AuditLog& audit, std::string address) : audit_(audit), address_(std::move(address)) {}
+  /// Acts without an answer are noted as unknown.
+  ~Guest();
+  Guest(const Guest&) = delete;
+  Guest& operator=(const Guest&) = delete;
+
+  [[nodiscard]] std::string_view host() const {
+    return std::string_view(address_).substr(0, address_.rfind(':'));
+  }
+
+  /// Takes the rights of `proof` from a policy. False: the connection must end. That is also so if
+  /// it has lost the right to a group that it has read, since a read may still wait there.
+  [[nodiscard]] bool follow(const Policy& policy);
+  [[nodiscard]] const Rights& rights() const { return rights_; }
+  [[nodiscard]] UserLimits limits() const { return allowance_ ? allowance_->limits : UserLimits{}; }
+
+  /// Returns kOk, or the code of the refusal, which it notes.
+  [[nodiscard]] Errc check(const Request& request);
+  [[nodiscard]] bool may_append(GroupId group);
+  /// An allowed request begins. If it is audited, on_answer() writes its line.
+  void begin(const Request& request);
+  void on_answer(std::uint64_t request_id, Errc code);
+  /// Writes the line of a login, or of its refusal.
+  void note_login(Errc code, std::string_view user, std::string_view detail) const;
+
+  /// False: the user is at a limit, and the request has to wait.
+  [[nodiscard]] bool pay_for_request(std::size_t size_bytes, std::uint64_t now_ns);
+  /// `total_bytes`: of all answers since the connection began.
+  void pay_for_answers(std::uint64_t total_bytes, std::uint64_t now_ns);
+
+  Proof proof;
+  tls::ScramServer login;
+  bool by_password = false;  // `proof` is that of the login
+  bool login_is_over = false;
+  /// Older clients would repeat a request with a code that they do not know.
+  Errc forbidden = Errc::kInvalidRequest;
+  /// When the frame at hand was paid for and begun; 0: not yet. Its handler may put it off.
+  std::uint64_t frame_begun_ns = 0;
+
+ private:
+  void note(AuditLog::Source source, const Request& request, std::string_view outcome) const;
+  void end(std::vector<Request>::iterator act, std::string_view outcome);
+
+  AuditLog& audit_;
+  const std::string address_;
+  Rights rights_;
+  std::shared_ptr<Allowance> allowance_;  // nullptr: no limits
+  std::uint64_t paid_bytes_ = 0;          // of answers
+  std::vector<Request> acts_;             // audited and unanswered
+  std::set<GroupId> read_;                // bounded; if it is full, any group may have been read
+};
+
+}  // namespace sluice::access

@@ -1,0 +1,35 @@
+// A limit on a rate, which threads share. It keeps one number: the time at which all that was used
+// is paid for. So a large request passes whole, and the next one waits longer.
+#pragma once
+
+#include <algorithm>
+#include <atomic>
+#include <cstdint>
+
+namespace sluice::access {
+
+class Meter {
+ public:
+  /// `per_s` 0: no limit. After a pause, the amount of `burst_ns` passes at once.
+  Meter(std::uint64_t per_s, std::uint64_t burst_ns)
+      : ns_each_(per_s == 0 ? 0 : 1e9 / static_cast<double>(per_s)), burst_ns_(burst_ns) {}
+
+  [[nodiscard]] bool admits(std::uint64_t now_ns) const { return paid_ns_ <= now_ns + burst_ns_; }
+
+  void charge(std::uint64_t amount, std::uint64_t now_ns) {
+    constexpr double kCostNsMax = 86'400e9;
+    const auto cost_ns =
+        static_cast<std::uint64_t>(std::min(static_cast<double>(amount) * ns_each_, kCostNsMax));
+    if (cost_ns == 0) return;
+    std::uint64_t paid_ns = paid_ns_;
+    while (!paid_ns_.compare_exchange_weak(paid_ns, std::max(paid_ns, now_ns) + cost_ns)) {
+    }
+  }
+
+ private:
+  const double ns_each_;
+  const std::uint64_t burst_ns_;
+  std::atomic<std::uint64_t> paid_ns_ = 0;
+};
+
+}  // namespace sluice::access

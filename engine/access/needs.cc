@@ -1,0 +1,134 @@
+#include "engine/access/needs.h"
+
+#include <algorithm>
+#include <span>
+
+#include "engine/access/changes.h"
+#include "wire/access_generated.h"
+#include "wire/version_3.h"
+
+namespace sluice::access {
+namespace {
+
+static_assert(std::ranges::all_of(kNeeds, [](const Need& need) {
+  return need_of(need.act).act == need.act;
+}));
+
+Request request_of(const wire::ClientRead& read) {
+  return {Act::kRead, read.request_id(), GroupId(read.group())};
+}
+
+Request request_of(const wire::ClientFetch& fetch) {
+  return {Act::kRead, fetch.request_id(), GroupId(fetch.group())};
+}
+
+Request request_of(const wire::ClientEnd& end) {
+  return {Act::kLogEnd, end.request_id(), GroupId(end.group())};
+}
+
+Request request_of(const wire::ClientStatus& status) {
+  return {status.figures() ? Act::kNodeStatus : Act::kGroupStatus, status.request_id()};
+}
+
+Request request_of(const wire::ClientTrim& trim) {
+  const GroupId group(trim.group());
+  if (const wire::Retention* const rule = trim.retention()) {
+    return {
+        Act::kRetention, trim.request_id(), group,
+        "bytes " + std::to_string(rule->bytes()) + ", age_ns " + std::to_string(rule->age_ns())};
+  }
+  if (trim.first_index() == ~std::uint64_t{0}) return {Act::kDelete, trim.request_id(), group};
+  return {Act::kTrim, trim.request_id(), group, "first " + std::to_string(trim.first_index())};
+}
+
+Request request_of(const wire::ClientTransfer& transfer) {
+  return {Act::kTransfer, transfer.request_id(), GroupId(transfer.group()),
+          "to " + std::to_string(transfer.to())};
+}
+
+Request request_of(const wire::ClientMembers& members) {
+  if (members.change() == wire::MemberChange::None)
+    return {Act::kListMembers, members.request_id()};
+  std::string detail = wire::EnumNameMemberChange(members.change());
+  if (members.node() != 0) detail += " node " + std::to_string(members.node());
+  if (members.by() != 0) detail += " by " + std::to_string(members.by());
+  if (members.groups() != 0) detail += " " + std::to_string(members.groups());
+  const std::string_view address = flatbuffers::GetStringView(members.address());
+  if (!address.empty()) detail.append(" at ").append(address.substr(0, 260));
+  return {Act::kChangeCluster, members.request_id(), {}, detail};
+}
+
+Request request_of(const wire::ClientAccess& access) {
+  const auto* const bytes = access.change();
+  if (bytes == nullptr) return {Act::kListUsers, access.request_id()};
+  const auto change = decode_change(std::as_bytes(std::span(bytes->data(), bytes->size())));
+  return {Act::kChangeAccess, access.request_id(), {}, change ? describe(*change) : "malformed"};
+}
+
+template <class Table>
+std::optional<Request> parse(const FrameView& frame) {
+  const auto table = envelope_as<Table>(frame);
+  if (!table || !frame.batches.empty()) return std::nullopt;
+  return request_of(**table);
+}
+
+template <class Reply>
+std::vector<std::byte> refuse(FrameKind kind, std::uint64_t request_id, Errc code) {
+  flatbuffers::FlatBufferBuilder out;
+  typename Reply::Builder reply(out);
+  reply.add_request_id(request_id);
+  reply.add_code(static_cast<std::uint16_t>(code));
+  out.Finish(reply.Finish());
+  std::vector<std::byte> frame(frame_prefix_bytes(out.GetSize()));
+  write_frame_prefix(frame, kind, std::as_bytes(std::span(out.GetBufferPointer(), out.GetSize())),
+                     0);
+  return frame;
+}
+
+struct Kind {
+  FrameKind request, reply;
+  std::optional<Request> (*parse)(const FrameView&);
+  std::vector<std::byte> (*refuse)(FrameKind, std::uint64_t, Errc);
+};
+
+template <class Table, class Reply>
+constexpr Kind row(FrameKind request, FrameKind reply) {
+  return {request, reply, parse<Table>, refuse<Reply>};
+}
+
+using enum FrameKind;
+constexpr std::array kKinds = {
+    row<wire::ClientRead, wire::ClientReadReply>(kClientRead, kClientReadReply),
+    row<wire::ClientEnd, wire::ClientEndReply>(kClientEnd, kClientEndReply),
+    row<wire::ClientStatus, wire::ClientStatusReply>(kClientStatus, kClientStatusReply),
+    row<wire::ClientTrim, wire::ClientTrimReply>(kClientTrim, kClientTrimReply),
+    row<wire::ClientTransfer, wire::ClientTransferReply>(kClientTransfer, kClientTransferReply),
+    row<wire::ClientMembers, wire::ClientMembersReply>(kClientMembers, kClientMembersReply),
+    row<wire::ClientAccess, wire::ClientAccessReply>(kClientAccess, kClientAccessReply),
+    row<wire::ClientFetch, wire::ClientFetchReply>(kClientFetch, kClientFetchReply),
+};
+
+}  // namespace
+
+std::optional<Request> request_in(const FrameView& frame) {
+  if (frame.kind == FrameKind::kClientAppend) return Request{Act::kAppend};
+  const auto* const kind = std::ranges::find(kKinds, frame.kind, &Kind::request);
+  return kind == kKinds.end() ? std::nullopt : kind->parse(frame);
+}
+
+bool allows(const Rights& rights, Act act, std::optional<GroupId> group) {
+  const Need& need = need_of(act);
+  if (need.on == Need::On::kNothing) return true;
+  if (need.on == Need::On::kAllGroups) return rights.on_all(need.rights);
+  return group ? rights.on(*group, need.rights) : rights.on_some(need.rights);
+}
+
+std::vector<std::byte> refusal_of(FrameKind kind, std::uint64_t request_id, Errc code) {
+  // Older clients do not read the code of a status, and would take it for an empty node.
+  if (kind == FrameKind::kClientStatus && code != Errc::kForbidden) return {};
+  const auto* const found = std::ranges::find(kKinds, kind, &Kind::request);
+  if (found == kKinds.end()) return {};
+  return found->refuse(found->reply, request_id, code);
+}
+
+}  // namespace sluice::access

@@ -1,0 +1,38 @@
+// Who is let in, and with which rights. Pure.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <span>
+#include <string>
+#include <vector>
+
+#include "wire/access_state.h"
+#include "wire/ids.h"
+
+namespace sluice::access {
+
+/// What the other side of a connection has proved.
+struct Proof {
+  bool is_node = false;  // it has a node's certificate
+  std::string name{};    // by certificate or password; empty: none
+};
+
+/// In each question, one of the rights in `wanted` is enough. `admin` includes all others.
+struct Rights {
+  std::string user{};           // whose limits apply, and who stands in the audit log
+  std::vector<Grant> grants{};  // ordered, as those of a User
+
+  [[nodiscard]] bool on(GroupId group, std::uint32_t wanted) const;
+  [[nodiscard]] bool on_some(std::uint32_t wanted) const;
+  [[nodiscard]] bool on_all(std::uint32_t wanted) const;
+};
+
+/// Nothing: this client is not let in.
+[[nodiscard]] std::optional<Rights> rights_of(const State& state, const Proof& proof);
+
+/// The rights of `given` without those of `taken`, ordered and in the fewest ranges.
+[[nodiscard]] std::vector<Grant> combine(std::span<const Grant> given,
+                                         std::span<const Grant> taken = {});
+
+}  // namespace sluice::access

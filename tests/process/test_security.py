@@ -1,0 +1,246 @@
+"""Users, rights, limits and modes, with the procedures of SECURITY.md."""
+
+import json
+import os
+import re
+import signal
+import subprocess
+import sys
+import time
+import unittest
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+
+from harness.env import BINARY, free_port, seconds, wait_until
+from harness.load import Load
+from harness.secure_case import SecureCase
+
+sys.path.insert(0, os.path.join(os.path.dirname(__file__), "..", "wire"))
+from foreign.client import Client, Connection, Refused  # noqa: E402
+from foreign.login import Login  # noqa: E402
+
+INVALID_REQUEST, FORBIDDEN = 9, 17
+NO_RIGHT = "does not have this right"
+
+
+class UsersTest(SecureCase):
+    def test_the_commands_of_the_page(self) -> None:
+        page = (Path(__file__).parents[2] / "SECURITY.md").read_text()
+        blocks = re.findall(r"^```(\w*)\n(.*?)^```$", page, re.MULTILINE | re.DOTALL)
+        script = "".join(text for language, text in blocks if not language)
+        script = re.sub(r":710(\$n|\d)", r":${ports[\1]}", script)
+        script = script.replace("sluice serve", "sluice serve --shards 1 --segment-bytes 8MiB --no-pin")
+        script = script.replace("--cluster ", f"--timeout-ms {int(seconds(20_000))} --cluster ")
+        place = Path(self.directory, "page")
+        place.mkdir()
+        head = f"ports=(0 {free_port()} {free_port()} {free_port()}); trap 'kill $(jobs -p); wait' EXIT\n"
+        with subprocess.Popen(["bash", "-ec", head + script], cwd=place, text=True, start_new_session=True,
+                              env={**os.environ, "PATH": f"{os.path.dirname(BINARY)}:{os.environ['PATH']}"},
+                              stdout=subprocess.PIPE, stderr=subprocess.STDOUT) as shell:
+            try:
+                output = shell.communicate(timeout=seconds(90))[0]
+            except subprocess.TimeoutExpired:
+                os.killpg(shell.pid, signal.SIGKILL)
+                raise
+        self.assertEqual(shell.returncode, 0, output)
+        self.assertIn("hello\norder\n", output)
+        self.assertRegex(output, r"shop +no +10485760 +1000 +20 +read,append on 0-3")
+
+    def test_a_user_does_what_was_granted_and_the_audit_log_has_the_rest(self) -> None:
+        cluster = self.secure_cluster(groups=4, shards=2)
+        shop = self.certificate("shop")
+        self.assertIn("has no user shop", self.run_as(shop, "read", check=1))
+        self.assertIn("needs TLS", self.run_as(None, "read", check=1))
+        self.admin("user", "add", "shop", "--rights", "read,append", "--on", "1")
+        self.run_as(shop, "append", "--group", 1, stdin=b"mine\n")
+        self.assertEqual(self.run_as(shop, "read", "--group", 1), "mine\n")
+        status, = json.loads(self.run_as(shop, "status", "--json"))
+        self.assertEqual([group["group"] for group in status["groups"]], [1])
+        self.assertNotIn("access", status)
+        for event, command in {"append": "append --group 3", "read": "read --group 3",
+                               "trim": "trim --group 1 --first 2", "delete": "group delete 1",
+                               "retention": "group set 1 --retain-age 1s", "change_cluster": "group create",
+                               "list_users": "user list", "change_access": "access both"}.items():
+            with self.subTest(command):
+                self.assertIn(NO_RIGHT, self.run_as(shop, *command.split(), stdin=b"x\n", check=1))
+                line = self.wait_for_audit(event=event, user="shop", outcome="forbidden")
+                self.assertRegex(line["address"], r"^127\.0\.0\.1:\d+$")
+        self.admin("group", "delete", 2)
+        self.wait_for_audit(event="delete", user="operator", group=2, outcome="ok")
+        self.wait_for_audit(event="change_access", outcome="ok", detail="add shop read,append on 1")
+        self.assertIn("last admin", self.admin("user", "remove", "operator", check=1))
+
+        waiting = Connection(cluster.addresses()[0], 1, cluster.name, Login(shop))
+        self.addCleanup(waiting.close)
+        behind = cluster.group_status(1)[1]["last_index"] + 1
+        waiting.send("ClientRead", {"request_id": 99, "group": 1, "from_index": behind, "wait_ms": 60_000})
+        waiting.ask("ClientStatus")
+        self.admin("user", "revoke", "shop", "--rights", "read", "--on", "all")
+        self.run_as(shop, "append", "--group", 1, stdin=b"not for the read that waits\n")
+        self.assertRaises(ConnectionError, waiting.receive, "ClientReadReply")
+
+    def test_passwords_also_from_the_foreign_client(self) -> None:
+        cluster = self.secure_cluster(groups=2, shards=2)
+        public, right = self.tls / "public", self.password_file("pä ss,word")
+        self.admin("user", "add", "anna", "--new-password-file", right, "--rights", "read,append", "--on", 1)
+        client = Client(cluster.addresses(), cluster.name, login=Login(public, "anna", "pä ss,word"))
+        self.addCleanup(client.close)
+        client.append(1, 7, 1, [b"foreign"])
+        with self.assertRaisesRegex(Refused, f"code {FORBIDDEN}"):
+            client.append(0, 7, 1, [b"not granted"])
+        read = ("read", "--group", 1, "--user", "anna", "--password-file")
+        self.assertEqual(self.run_as(public, *read, right), "foreign\n")
+        self.wait_for_audit(event="login", user="anna", outcome="ok", detail="by password")
+        for user, password in (("anna", "wrong"), ("nobody", "x"), ("operator", ""), ("", "")):
+            with self.subTest(user), self.assertRaisesRegex(Refused, f"code {FORBIDDEN}"):
+                Connection(cluster.addresses()[0], 0, cluster.name, Login(public, user, password))
+        self.wait_for_audit(event="login", user="anna", outcome="forbidden")
+        self.assertIn("needs TLS", self.run_as(None, *read, right, check=2))
+        self.admin("user", "password", "anna", "--no-password")
+        self.assertIn("password is wrong", self.run_as(public, *read, right, check=1))
+        for path in Path(cluster.nodes[1].directory).glob("*/*"):
+            self.assertFalse(b"anna" in path.read_bytes(), f"{path} has a user")
+
+    def test_limits_slow_down_and_drop_nothing(self) -> None:
+        cluster = self.secure_cluster()
+        login = Login(self.certificate("shop"))
+        self.admin("user", "add", "shop", "--rights", "read,append", "--on", "all", "--connections", 1)
+        client = Client(cluster.addresses(), cluster.name, login=login)
+        self.addCleanup(client.close)
+        self.admin("user", "limit", "shop", "--requests-per-s", 20)
+        began = time.monotonic()
+        for sequence in range(1, 14):
+            client.append(0, 7, sequence, [bytes(10_000)])
+        self.assertGreater(time.monotonic() - began, 0.45)
+        self.admin("user", "limit", "shop", "--requests-per-s", 0, "--bytes-per-s", 400_000)
+        began = time.monotonic()
+        for _ in range(3):
+            self.assertEqual(len(list(client.read(0))), 13)
+        self.assertGreater(time.monotonic() - began, 0.5)
+        with self.assertRaisesRegex(ConnectionError, "limit of 1 connections"):
+            Connection(cluster.addresses()[0], 0, cluster.name, login)
+
+    def test_users_reach_nodes_that_were_down_or_join_and_outlive_the_majority(self) -> None:
+        cluster = self.secure_cluster(3)
+        gone, stays = self.certificate("gone"), self.certificate("stays")
+        with ThreadPoolExecutor() as pool:
+            list(pool.map(lambda name: self.admin("user", "add", name), ["a", "b", "gone"]))
+        down = cluster.nodes[cluster.wait_for_leader()]
+        down.kill()
+        self.admin("user", "remove", "gone")
+        self.admin("user", "add", "stays", "--rights", "status", "--on", "all")
+        self.assertIn(f"node {down.id} is not connected", self.admin("access", "both", "--timeout-ms", 2000, check=1))
+        down.start()
+        cluster.options["tls-dir"] = self.tls / "node-1"
+        joined = cluster.join()
+        for node in (down, joined):
+            wait_until(lambda: self.sluice("status", "--cluster", node.address, "--tls-dir", stays).returncode == 0,
+                       f"node {node.id} knows the new user")
+            with self.assertRaisesRegex(Refused, "no user gone"):
+                Connection(node.address, 0, cluster.name, Login(gone))
+        self.admin("user", "remove", "b")
+        for node_id in set(cluster.nodes) - {down.id}:
+            cluster.forget(node_id)
+        down.kill()
+        recover = ("recover", "--cluster-id", cluster.name, "--data-dir", down.directory, "--accept-data-loss",
+                   "--segment-bytes", "8MiB")
+        self.assertIn(b"--tls-dir", self.sluice(*recover, check=1).stderr)
+        self.sluice(*recover, "--tls-dir", down.options["tls-dir"], check=0)
+        down.start()
+        self.admin("user", "add", "later")
+        self.assertEqual(self.users(), ["a", "anonymous", "later", "operator", "stays"])
+
+        down.kill()
+        Path(down.directory, "access").write_bytes(b"damaged")
+        self.assertIn(b"access is damaged", self.sluice(*down.arguments()[1:], check=1).stderr)
+        Path(down.directory, "access").unlink()
+        self.sluice(*recover, "--tls-dir", down.options["tls-dir"], check=0)
+        down.start()
+        self.assertEqual((self.admin("access"), self.users()), ("secure\n", ["anonymous", "operator"]))
+
+
+class ModeTest(SecureCase):
+    def assert_closed(self) -> None:
+        for node in self.clusters[-1].nodes.values():
+            if node.running():
+                with self.assertRaisesRegex((Refused, ConnectionError), "needs TLS|newest list of users"):
+                    Connection(node.address, 0, "demo")
+
+    def change_mode_with_a_kill(self, *mode: str) -> None:
+        victim = self.random.choice(list(self.clusters[-1].nodes.values()))
+        with ThreadPoolExecutor() as pool:
+            change = pool.submit(self.admin, "access", *mode)
+            time.sleep(self.random.uniform(0, 0.15))  # any moment is right
+            victim.kill()
+            victim.start()
+            change.result()
+
+    def test_open_to_secure_to_open_under_load_and_kills(self) -> None:
+        cluster = self.cluster(groups=2, shards=2)
+        shop = self.certificate("shop")
+        plain = self.load(cluster, "plain", producer=7, rate=200)
+        for node in cluster.nodes.values():
+            plain.wait_for(10)
+            if node.id == 3:
+                self.admin("access", "both", "--timeout-ms", 700, check=1)
+            node.kill()
+            node.options["tls-dir"] = self.tls / f"node-{node.id}"
+            node.start()
+        secure = Load(cluster.pipe("--tls-dir", shop), self.history, "tls", group=1, producer=8, rate=200)
+        self.loads.append(secure)
+        secure.start()
+        self.assertIn("only the certificate of the user 'operator'", self.run_as(shop, "access", "both", check=1))
+        self.assertIn("has no users", self.run_as(shop, "user", "add", "shop", check=1))
+
+        self.change_mode_with_a_kill("both")
+        plain.wait_for(10)
+        self.assertIn(NO_RIGHT, self.run_as(None, "group", "delete", 1, check=1))
+        self.assertIn("never an admin",
+                      self.admin("user", "grant", "anonymous", "--rights", "admin", "--on", 1, check=1))
+        self.assertIn("They came from 127.0.0.1", self.admin("status"))
+        wait_until(lambda: "no leader" not in self.admin("health", check=None), "all groups have leaders")
+        self.assertIn("without a login", self.admin("health", check=3))
+        self.admin("user", "add", "shop", "--rights", "append", "--on", 1)
+        self.admin("user", "revoke", "anonymous", "--rights", "read", "--on", "all")
+        old = Connection(cluster.addresses()[0], 0, cluster.name)
+        self.addCleanup(old.close)
+        self.assertEqual(old.ask("ClientRead", from_index=1)[0]["code"], INVALID_REQUEST)
+
+        self.change_mode_with_a_kill("secure")
+        self.assert_closed()
+        self.assertRaises(OSError, old.ask, "ClientStatus")
+        secure.wait_for(10)
+        for node in cluster.nodes.values():
+            node.kill()
+        acknowledged = plain.acknowledged
+        for node in cluster.nodes.values():
+            node.start()
+            self.assert_closed()
+        secure.wait_for(20)
+        self.assertEqual(plain.acknowledged, acknowledged)
+
+        self.change_mode_with_a_kill("open", "--forget-users")
+        plain.wait_for(10)
+        secure.finish()
+        self.assertEqual(self.users(), [])
+        cluster.wait_until_equal((1,))
+        self.admin("access", "open", "--forget-users")  # ends when all connected nodes have stored it
+        cluster.nodes[1].kill()
+        del cluster.nodes[1].options["tls-dir"]
+        cluster.nodes[1].start()
+        self.check(cluster, (0, 1))
+
+    def test_an_open_node_beyond_loopback_says_so_and_is_healthy(self) -> None:
+        cluster = self.cluster(1)
+        node = cluster.nodes[1]
+        self.assertNotIn("is open", node.log() + self.run_as(None, "status"))
+        node.kill()
+        node.options["listen"] = f"0.0.0.0:{node.port}"
+        node.start()
+        cluster.wait_for_leader()
+        for text in (node.log(), self.run_as(None, "status"), self.run_as(None, "health")):
+            self.assertEqual(text.count("this cluster is open"), 1, text)
+
+
+if __name__ == "__main__":
+    unittest.main()

@@ -1,0 +1,170 @@
+#include "tools/certificates/authority.h"
+
+#include <fmt/format.h>
+#include <openssl/pem.h>
+
+#include <array>
+#include <bit>
+#include <charconv>
+#include <utility>
+
+#include "engine/tls/scram.h"
+#include "tools/cli/errors.h"
+#include "wire/certificate_name.h"
+
+namespace sluice::tools {
+namespace {
+
+using tls::Owned;
+using Extensions = std::vector<std::pair<int, std::string>>;
+constexpr std::uint32_t kAuthorityDays = 3'660;
+
+void must(bool worked) {
+  if (!worked) throw Failure("OpenSSL cannot make a certificate: " + tls::take_error());
+}
+
+/// Never 0.
+std::uint64_t random_id() {
+  std::array<std::uint8_t, 8> bytes{};
+  while (std::bit_cast<std::uint64_t>(bytes) == 0) tls::fill_random(bytes);
+  return std::bit_cast<std::uint64_t>(bytes);
+}
+
+Owned<EVP_PKEY> new_key() {
+  Owned<EVP_PKEY> key(EVP_PKEY_Q_keygen(nullptr, nullptr, "EC", "P-256"));
+  must(key != nullptr);
+  return key;
+}
+
+std::string written_by(const auto& write) {
+  const Owned<BIO> out(BIO_new(BIO_s_mem()));
+  must(out && write(out.get()) == 1);
+  char* text = nullptr;
+  const long size = BIO_get_mem_data(out.get(), &text);
+  return {text, static_cast<std::size_t>(size)};
+}
+
+std::string pem_of(const Owned<X509>& certificate) {
+  return written_by([&](BIO* out) { return PEM_write_bio_X509(out, certificate.get()); });
+}
+
+std::string pem_of(const Owned<EVP_PKEY>& key) {
+  return written_by([&](BIO* out) {
+    return PEM_write_bio_PrivateKey(out, key.get(), nullptr, nullptr, 0, nullptr, nullptr);
+  });
+}
+
+/// It is valid since yesterday, for machines whose clocks are behind.
+Owned<X509> draft(EVP_PKEY* key, std::uint64_t origin, const std::string& name,
+                  std::uint32_t days) {
+  Owned<X509> made(X509_new());
+  must(made != nullptr);
+  const auto add = [&](int field, const std::string& text) {
+    return X509_NAME_add_entry_by_NID(X509_get_subject_name(made.get()), field, MBSTRING_ASC,
+                                      reinterpret_cast<const unsigned char*>(text.c_str()), -1, -1,
+                                      0) == 1;
+  };
+  must(X509_set_version(made.get(), X509_VERSION_3) == 1 && X509_set_pubkey(made.get(), key) == 1);
+  must(ASN1_INTEGER_set_uint64(X509_get_serialNumber(made.get()), random_id()) == 1);
+  must(X509_time_adj_ex(X509_getm_notBefore(made.get()), -1, 0, nullptr) != nullptr);
+  must(X509_time_adj_ex(X509_getm_notAfter(made.get()), static_cast<int>(days), 0, nullptr) !=
+       nullptr);
+  must(add(NID_organizationalUnitName, fmt::format("{:016x}", origin)) &&
+       add(NID_commonName, name));
+  return made;
+}
+
+void sign(X509* certificate, Extensions extensions, X509* issuer, EVP_PKEY* key) {
+  must(X509_set_issuer_name(certificate, X509_get_subject_name(issuer)) == 1);
+  X509V3_CTX context{};
+  X509V3_set_ctx(&context, issuer, certificate, nullptr, nullptr, 0);
+  extensions.emplace_back(NID_subject_key_identifier, "hash");
+  extensions.emplace_back(NID_authority_key_identifier, "keyid:always");
+  for (const auto& [kind, value] : extensions) {
+    const Owned<X509_EXTENSION> made(X509V3_EXT_conf_nid(nullptr, &context, kind, value.c_str()));
+    must(made && X509_add_ext(certificate, made.get(), -1) == 1);
+  }
+  must(X509_sign(certificate, key, EVP_sha256()) > 0);
+}
+
+Extensions of_authority() {
+  return {{NID_basic_constraints, "critical,CA:TRUE"}, {NID_key_usage, "critical,keyCertSign"}};
+}
+
+std::string subject_field(const X509& certificate, int field) {
+  std::array<char, 65> text{};
+  X509_NAME_get_text_by_NID(X509_get_subject_name(&certificate), field, text.data(), sizeof text);
+  return text.data();
+}
+
+}  // namespace
+
+Authority Authority::create() { return create(random_id()); }
+
+Authority Authority::create(std::uint64_t origin) {
+  Authority made;
+  made.origin_ = origin;
+  made.key_ = new_key();
+  auto own = draft(made.key_.get(), origin, fmt::format("Sluice authority {:016x}", random_id()),
+                   kAuthorityDays);
+  sign(own.get(), of_authority(), own.get(), made.key_.get());
+  made.certificates_.push_back(std::move(own));
+  return made;
+}
+
+Authority Authority::successor() const {
+  Authority next = create(origin_);
+  const std::string name = subject_field(*next.certificates_[kOwn], NID_commonName);
+  auto bridge = draft(next.key_.get(), origin_, name, kAuthorityDays);
+  sign(bridge.get(), of_authority(), certificates_[kOwn].get(), key_.get());
+  next.certificates_.push_back(std::move(bridge));
+  must(next.certificates_.emplace_back(X509_dup(certificates_[kOwn].get())) != nullptr);
+  return next;
+}
+
+Authority Authority::parse(const std::string& pem) {
+  Authority found;
+  found.certificates_ = tls::certificates_in(pem);
+  auto keys = tls::keys_in(pem);
+  const std::size_t count = found.certificates_.size();
+  if (keys.size() == 1 && (count == 1 || count == 3) &&
+      X509_check_private_key(found.certificates_[kOwn].get(), keys[0].get()) == 1) {
+    found.key_ = std::move(keys[0]);
+    const std::string id = subject_field(*found.certificates_[kOwn], NID_organizationalUnitName);
+    std::from_chars(id.data(), id.data() + id.size(), found.origin_, 16);
+  }
+  if (found.origin_ == 0) throw Failure("authority.pem is damaged, or not from 'sluice tls init'");
+  return found;
+}
+
+std::string Authority::pem() const {
+  std::string text = pem_of(key_);
+  for (const auto& each : certificates_) text += pem_of(each);
+  return text;
+}
+
+std::string Authority::trusted() const {
+  return pem_of(certificates_[kOwn]) +
+         (has_predecessor() ? pem_of(certificates_[kPredecessor]) : "");
+}
+
+Authority::Issued Authority::issue(bool is_node, const std::string& name,
+                                   std::uint32_t days) const {
+  const auto role = is_node ? CertificateName::Role::kNode : CertificateName::Role::kUser;
+  const auto key = new_key();
+  const auto made = draft(key.get(), origin_, name, days);
+  sign(made.get(),
+       {{NID_basic_constraints, "critical,CA:FALSE"},
+        {NID_key_usage, "critical,digitalSignature"},
+        {NID_ext_key_usage, is_node ? "serverAuth,clientAuth" : "clientAuth"},
+        {NID_subject_alt_name, "URI:" + certificate_uri({origin_, role, name})}},
+       certificates_[kOwn].get(), key_.get());
+  return {pem_of(made) + (has_predecessor() ? pem_of(certificates_[kBridge]) : ""), pem_of(key)};
+}
+
+bool Authority::has_signed(const std::string& chain) const {
+  const auto all = tls::certificates_in(chain);
+  return !all.empty() && X509_verify(all.front().get(), key_.get()) == 1;
+}
+
+}  // namespace sluice::tools

@@ -1,0 +1,149 @@
+#include "tools/certificates/store.h"
+
+#include <fcntl.h>
+#include <fmt/format.h>
+#include <sys/file.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <cstdio>
+#include <cstdlib>
+#include <utility>
+
+#include "tools/certificates/authority.h"
+#include "tools/cli/errors.h"
+#include "tools/cli/files.h"
+#include "wire/access.h"
+#include "wire/certificate_name.h"
+
+namespace sluice::tools {
+namespace {
+
+namespace fs = std::filesystem;
+constexpr mode_t kSecret = 0600, kPublic = 0644;
+
+bool sync_names(const fs::path& directory) {
+  const int handle = ::open(directory.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+  const bool done = handle >= 0 && ::fsync(handle) == 0;
+  if (handle >= 0) ::close(handle);
+  return done;
+}
+
+/// Durably, and in one step. A file keeps its owner and its mode: a node may run as another user.
+void put_file(const fs::path& path, const std::string& text, mode_t mode) {
+  fs::create_directories(path.parent_path());
+  std::string temporary = path.string() + ".XXXXXX";
+  const int file = ::mkostemp(temporary.data(), O_CLOEXEC);
+  struct stat old{};
+  const bool exists = file >= 0 && ::stat(path.c_str(), &old) == 0;
+  if (file >= 0) errno = ENOSPC;  // the reason of a short write
+  const bool done = file >= 0 && (!exists || ::fchown(file, old.st_uid, old.st_gid) == 0) &&
+                    ::fchmod(file, exists ? old.st_mode & 0777 : mode) == 0 &&
+                    std::cmp_equal(::write(file, text.data(), text.size()), text.size()) &&
+                    ::fsync(file) == 0 && std::rename(temporary.c_str(), path.c_str()) == 0 &&
+                    sync_names(path.parent_path());
+  const int error = errno;
+  if (file >= 0) ::close(file);
+  if (done) return;
+  if (file >= 0) ::unlink(temporary.c_str());
+  throw Failure(fmt::format("cannot write {}: {}", path.string(), std::strerror(error)));
+}
+
+}  // namespace
+
+CertificateStore::CertificateStore(fs::path directory, bool creates)
+    : directory_(std::move(directory)) {
+  if (creates) fs::create_directories(directory_);
+  lock_ = ::open(directory_.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+  if (lock_ < 0) {
+    throw Failure(fmt::format("cannot open {}: {}; --dir names the directory of 'sluice tls init'",
+                              directory_.string(), std::strerror(errno)));
+  }
+  (void)::flock(lock_, LOCK_EX);
+}
+
+CertificateStore::~CertificateStore() { ::close(lock_); }
+
+void CertificateStore::init(std::uint32_t nodes, std::uint32_t days) {
+  if (fs::exists(directory_ / "authority.pem") || !holders().empty()) {
+    throw Failure(fmt::format("{} has certificates already: 'sluice tls renew' replaces them",
+                              directory_.string()));
+  }
+  const Authority authority = Authority::create();
+  save(authority);
+  issue(authority, {false, std::string(kFirstAdmin)}, days);
+  for (std::uint32_t node = 1; node <= nodes; ++node)
+    issue(authority, {true, std::to_string(node)}, days);
+}
+
+void CertificateStore::issue(const Holder& holder, std::uint32_t days) {
+  issue(load(), holder, days);
+}
+
+bool CertificateStore::renew(std::uint32_t days) {
+  Authority authority = load();
+  const bool replaces = !authority.has_predecessor();
+  if (replaces) authority = authority.successor();
+  save(authority);
+  for (const Holder& holder : holders()) issue(authority, holder, days);
+  return replaces;
+}
+
+void CertificateStore::retire() {
+  Authority authority = load();
+  for (const Holder& holder : holders()) {
+    const fs::path chain = directory_of(holder) / "tls.crt";
+    if (!authority.has_signed(read_text_file(chain).value_or(""))) {
+      throw Failure(fmt::format("{} is not renewed: run 'sluice tls renew' again", chain.string()));
+    }
+  }
+  authority.forget_predecessor();
+  for (const Holder& holder : holders())
+    put_file(directory_of(holder) / "ca.crt", authority.trusted(), kPublic);
+  save(authority);
+}
+
+std::vector<CertificateStore::Holder> CertificateStore::holders() const {
+  std::vector<Holder> all;
+  for (const fs::directory_entry& entry : fs::directory_iterator(directory_)) {
+    const std::string name = entry.path().filename();
+    const bool is_node = name.starts_with("node-");
+    if ((is_node || name.starts_with("user-")) && is_plain_name(name.substr(5)) &&
+        entry.is_directory() && fs::exists(entry.path() / "ca.crt")) {
+      all.push_back({is_node, name.substr(5)});
+    }
+  }
+  std::ranges::sort(all, {}, [](const Holder& one) { return std::pair(!one.is_node, one.name); });
+  return all;
+}
+
+fs::path CertificateStore::directory_of(const Holder& holder) const {
+  return directory_ / ((holder.is_node ? "node-" : "user-") + holder.name);
+}
+
+Authority CertificateStore::load() const {
+  const auto pem = read_text_file(directory_ / "authority.pem");
+  if (pem) return Authority::parse(*pem);
+  throw Failure(fmt::format("cannot read {}/authority.pem, which 'sluice tls init' makes",
+                            directory_.string()));
+}
+
+void CertificateStore::save(const Authority& authority) {
+  put_file(directory_ / "authority.pem", authority.pem(), kSecret);
+  put_file(directory_ / "public" / "ca.crt", authority.trusted(), kPublic);
+}
+
+void CertificateStore::issue(const Authority& authority, const Holder& holder,
+                             std::uint32_t days) const {
+  const fs::path place = directory_of(holder);
+  const Authority::Issued issued = authority.issue(holder.is_node, holder.name, days);
+  put_file(place / "ca.crt", authority.trusted(), kPublic);
+  // For a moment there are both keys, so that one of them fits the certificate.
+  const auto old_key = read_text_file(place / "tls.key");
+  put_file(place / "tls.key", issued.key + old_key.value_or(""), kSecret);
+  put_file(place / "tls.crt", issued.chain, kPublic);
+  if (old_key) put_file(place / "tls.key", issued.key, kSecret);
+}
+
+}  // namespace sluice::tools
