@@ -226,8 +226,8 @@ void LocalProducer::hear_numbered(const Batch& batch, const wire::AppendResult& 
     const auto item = std::ranges::find(stream.window, uid, &Item::uid);
     if (item == stream.window.end()) continue;
     if (code == Errc::kOk) {
-      acknowledged_.push_back(
-          {{batch.group, Index(result.first_index() + i), Term(result.term())}, uid});
+      const Index index(result.first_index() == 0 ? 0 : result.first_index() + i);  // 0: forgotten
+      acknowledged_.push_back({{batch.group, index, Term(result.term())}, uid});
       item->state = Item::State::kDone;
       continue;
     }
