@@ -46,6 +46,9 @@ struct Setting {
 
 constexpr Setting kSettings[] = {
     {"accept_data_loss", set_field<&Config::accept_data_loss>},
+    {"audit_bytes_max", set_field<&Config::audit_bytes_max>},
+    {"audit_log", set_field<&Config::audit_log>},
+    {"tls_dir", set_field<&Config::tls_dir>},
     {"batch_bytes_max", set_field<&Config::batch_bytes_max>},
     {"busy_poll_us", set_field<&Config::busy_poll_us>},
     {"catch_up_bytes_per_s_min", set_field<&Config::catch_up_bytes_per_s_min>},
