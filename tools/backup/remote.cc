@@ -56,6 +56,10 @@ Remote::Survey Remote::survey() {
       // A node makes new groups a moment after it has heard of them.
       if (std::max<std::size_t>(status_.groups.size(), status_.listed_below) >= found.numbers)
         return found;
+      // Or the user may see only some of them.
+      loop_.client().figures(0, member.node, std::min(timeout_ms_, kStatusMsMax));
+      await();
+      if (status_.code == Errc::kForbidden) return found;
     }
     if (monotonic_ns() >= give_up_ns) check(Errc::kUnreachable);
   }
