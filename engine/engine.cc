@@ -293,8 +293,11 @@ class EngineImpl final : public Engine, public StateHost {
     pthread_setname_np(pthread_self(), ("shard-" + std::to_string(id.value())).c_str());
     int error = 0;
     const std::uint64_t busy_poll_ns = std::uint64_t{config_.busy_poll_us} * 1'000;
-    auto made = io::make_io({.busy_poll_ns = busy_poll_ns, .backend = io::backend_of(*io_)}, error);
+    auto made = io::make_io(
+        {.busy_poll_ns = busy_poll_ns, .backend = backend_of_shards(config_, *io_)}, error);
     if (!made) return not_opened(io::explain_io_error(error));
+    if (io::backend_of(**made) != io::backend_of(*io_) && config_.on_notice)
+      config_.on_notice(epoll_notice(error));
     auto io = std::move(*made);
     auto opened = Shard::open(*io, shard_options(id));
     if (!opened) return not_opened(opened.error());

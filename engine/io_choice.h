@@ -9,6 +9,7 @@
 
 #include "engine/config.h"
 #include "engine/io/io.h"
+#include "engine/io/make_io.h"
 #include "engine/notice.h"
 
 namespace sluice {
@@ -23,5 +24,10 @@ struct IoChoice {
 
 /// Returns how many more descriptors than a ring an Io of this kind holds.
 [[nodiscard]] std::uint64_t descriptors_beyond_a_ring(const io::Io& io);
+
+/// The ring of a shard is larger than that of choose_io(), and the kernel can still refuse it.
+[[nodiscard]] io::Backend backend_of_shards(const Config& config, const io::Io& chosen);
+/// `error`: why there is no ring; 0: none was wanted.
+[[nodiscard]] Notice epoll_notice(int error);
 
 }  // namespace sluice

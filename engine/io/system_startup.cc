@@ -15,6 +15,7 @@
 #include <fstream>
 #include <optional>
 #include <string>
+#include <system_error>
 
 #include "engine/io/fork_guard.h"
 #include "engine/io/system_io.h"
@@ -126,8 +127,14 @@ void SystemIo::look_up(Completion& completion, const char* address, Endpoint& en
   }
   if (!names_) {
     names_waker_ = make_waker();
-    names_ = std::make_unique<NameLookup>(
-        [](std::string_view name) { return resolve_address(name, 0); }, names_waker_);
+    try {
+      names_ = std::make_unique<NameLookup>(
+          [](std::string_view name) { return resolve_address(name, 0); }, names_waker_);
+    } catch (const std::system_error&) {
+      // The process may start no more threads (pids.max). A slow loop is better than its end.
+      endpoint = resolve_address(address, 0).value_or(Endpoint{});
+      return begin_ready(completion, 0);
+    }
   }
   completion.begin();
   ++pending_;

@@ -51,6 +51,9 @@ Finding judge_filesystem(const DataDirFacts& facts) {
     return {kWarning, is + ", without direct writes of 4,096 bytes",
             "writes go through the page cache, and are slower", remedy};
   }
+  if (name.starts_with("of type") || name == "fuse") {
+    return {kWarning, is + ", which may be no local one", "a flush may not reach a disk", remedy};
+  }
   return {kOk, is + ", with direct writes"};
 }
 

@@ -4,10 +4,12 @@
 
 #include <algorithm>
 #include <cerrno>
+#include <cstdlib>
 #include <cstring>
 #include <utility>
 
 #include "engine/io/make_io.h"
+#include "engine/io_choice.h"
 #include "tools/cli/sizes.h"
 
 namespace sluice::tools {
@@ -26,6 +28,10 @@ Finding finding_of_line(Finding::Level level, const std::string& line, std::stri
 Finding judge_ring(const ProcessFacts& facts, const Config& config) {
   using enum Finding::Level;
   if (config.io_backend == IoBackend::kEpoll) return {kOk, "not needed with --io epoll"};
+  if (config.io_backend == IoBackend::kAuto && std::getenv("SLUICE_IO") != nullptr) {
+    if (const auto chosen = choose_io(config); !chosen)
+      return finding_of_line(kFailure, chosen.error(), "; ", kDoesNotStart);
+  }
   if (facts.has_ring) return {kOk, "allowed"};
   const std::string cost = "the node uses epoll, which is as safe and needs more processor time";
   if (facts.ring_error == 0) {
@@ -126,7 +132,8 @@ Finding judge_port(const AddressFacts& own, const MachineFacts& facts) {
             fmt::format("cannot listen on {}: {}", own.address, std::strerror(own.bind_error)),
             kDoesNotStart,
             own.bind_error == EADDRINUSE
-                ? "stop the program that has the port (ss -ltnp), or choose another"
+                ? "stop the program that has the port (ss -ltnp), or choose another. If it is this "
+                  "node, all is well: doctor cannot see that from another container, or on btrfs"
                 : "choose an address of this machine, and a port above 1023"};
   }
   if (own.is_ephemeral) {
