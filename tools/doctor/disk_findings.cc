@@ -51,7 +51,7 @@ Finding judge_filesystem(const DataDirFacts& facts) {
     return {kWarning, is + ", without direct writes of 4,096 bytes",
             "writes go through the page cache, and are slower", remedy};
   }
-  if (name.starts_with("of type") || name == "fuse") {
+  if (name.starts_with("of type")) {
     return {kWarning, is + ", which may be no local one", "a flush may not reach a disk", remedy};
   }
   return {kOk, is + ", with direct writes"};
