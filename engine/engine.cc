@@ -15,6 +15,7 @@
 #include <utility>
 #include <vector>
 
+#include "engine/gather_figures.h"
 #include "engine/io/make_io.h"
 #include "engine/io_choice.h"
 #include "engine/local/local_host.h"
@@ -170,7 +171,7 @@ class EngineImpl final : public Engine, public StateHost {
       if (shard == nullptr) return fail(Errc::kShuttingDown);
       mailboxes.push_back(shard->share_mailbox());
     }
-    return shard::gather_figures(mailboxes, timeout_ms);
+    return gather_figures(mailboxes, timeout_ms);
   }
 
   void request_stop() override {

@@ -3,8 +3,6 @@
 
 #include <cstdint>
 #include <map>
-#include <memory>
-#include <span>
 #include <utility>
 
 #include "engine/shard/connections.h"
@@ -52,10 +50,5 @@ class Meter {
   std::uint64_t read_ns_ = 0;  // of the reading before
   Lags lags_;
 };
-
-/// Asks running shards for their figures, from another thread, and adds them up.
-/// Errors  kTimeout.
-[[nodiscard]] Result<Figures> gather_figures(std::span<const std::shared_ptr<Mailbox>> shards,
-                                             std::uint32_t timeout_ms);
 
 }  // namespace sluice::shard
