@@ -2,13 +2,16 @@
 // is there.
 #include <fmt/format.h>
 
+#include <algorithm>
 #include <cstdio>
 #include <memory>
 #include <string>
+#include <vector>
 
 #include "tools/bench/compare.h"
 #include "tools/bench/payload.h"
 #include "tools/bench/run.h"
+#include "tools/bench/runs.h"
 #include "tools/cli/errors.h"
 #include "tools/cli/files.h"
 #include "tools/cli/json.h"
@@ -35,10 +38,12 @@ class Bench : public Command {
  private:
   void declare_cluster(OptionSet& options);
   void declare_load(OptionSet& options);
-  void print(const BenchReport& report, const Json& before) const;
+  void declare_consumers(OptionSet& options);
+  void print(const std::vector<BenchReport>& runs, const Json& before) const;
 
   BenchSettings settings_;
   BenchReport& asked_ = settings_.report;
+  std::uint32_t runs_ = 1;
   bool json_ = false;
   bool recycle_ = false;
   std::string plot_;
@@ -48,6 +53,10 @@ class Bench : public Command {
 void Bench::declare(OptionSet& options) {
   declare_cluster(options);
   declare_load(options);
+  declare_consumers(options);
+  options.number("runs", runs_, {1, 100},
+                 "repeat the benchmark, each time with new nodes unless --cluster is given; shows "
+                 "the median run, and the median, lowest and highest value of each figure");
   options.flag("json", json_, "print one JSON object instead of the table");
   options.text("plot", plot_, "FILE.svg", "also draw a plot of the latency percentiles");
   options.text("compare", compare_, "OLD.json",
@@ -111,6 +120,19 @@ void Bench::declare_load(OptionSet& options) {
   options.flag("recycle", recycle_, "also fill the nodes first if --warmup-seconds is given");
   options.flag("producer", asked_.producers,
                "append with a producer and sequences, so that each entry lands once");
+  options.number("clients", asked_.clients, {1, 512},
+                 "clients that share the load, each with its own connections and producers");
+}
+
+void Bench::declare_consumers(OptionSet& options) {
+  options.number("consumers", asked_.consumers, {0, 64},
+                 "readers beside the load, each with a thread; each reads all entries of all "
+                 "groups, and measures the latency from the append until it has the entry");
+  options.choice("consume-at", asked_.consume_at, {"leader", "follower"},
+                 "the node that the consumers read from");
+  options.size("backlog", asked_.backlog_bytes, {0, 1ull << 48},
+               "the consumers and the measurement begin when the load has appended so many bytes, "
+               "so that they first read old entries; --retain is twice as much by default");
 }
 
 int Bench::run(const OptionSet& options) {
@@ -126,27 +148,37 @@ int Bench::run(const OptionSet& options) {
   // Several nodes share the cores of this machine: the scheduler places them better than pinning.
   settings_.pin = asked_.nodes == 1 && options.given("shards");
   if (asked_.rate > 0 && !options.given("outstanding")) asked_.outstanding = 0;
+  if (!options.given("retain"))
+    asked_.retain_bytes = std::max(asked_.retain_bytes, 2 * asked_.backlog_bytes);
   check_settings(settings_);
   const Json before = compare_.empty() ? Json() : read_report(compare_);
   if (const std::string why = plot_.empty() ? "" : why_not_writable(plot_); !why.empty())
     throw UsageError(fmt::format("--plot: cannot write {} ({})", plot_, why));
 
-  const BenchReport report = run_bench(std::move(settings_));
+  const std::vector<BenchReport> runs = repeat_bench(std::move(settings_), runs_);
+  const BenchReport& report = shown_run(runs);
   // First what cannot fail: a plot that cannot be written costs no figures.
-  print(report, before);
+  print(runs, before);
   if (!plot_.empty()) write_text_file(plot_, svg_of(bench_plot(report)));
   return report.problem.empty() ? kExitOk : kExitFailure;
 }
 
-void Bench::print(const BenchReport& report, const Json& before) const {
-  const Json now = bench_json(report);
+void Bench::print(const std::vector<BenchReport>& runs, const Json& before) const {
+  const BenchReport& report = shown_run(runs);
+  Json now = bench_json(report);
+  if (runs.size() > 1) {
+    now["spread"] = spread_json(runs);
+    for (const BenchReport& run : runs) now["runs"].push_back(bench_json(run));
+  }
   if (json_) {
-    Json shown = now;
-    if (!before.is_null()) shown["compared"] = compare_json(before, now);
-    fmt::print("{}\n", shown.dump());
+    if (!before.is_null()) now["compared"] = compare_json(before, now);
+    fmt::print("{}\n", now.dump());
     return;
   }
+  if (runs.size() > 1)
+    fmt::print("the {} of {} runs:\n", report.problem.empty() ? "median" : "last", runs.size());
   fmt::print("{}", bench_table(report));
+  if (runs.size() > 1) fmt::print("\n{}", spread_table(now["spread"]));
   if (!before.is_null()) fmt::print("\n{}", compare_table(before, now));
 }
 

@@ -122,6 +122,10 @@ class OperatingPageTest(PageCase):
         with self.section("Measure"):
             line = self.take("bench").replace("--seconds 10", "--seconds 0.3 --warmup-seconds 0.1")
             self.assertIn("leader disk", self.type(line))
+        with self.section("Measure a queue"):
+            for words in "end to end p50 ms", "backlog":
+                line = self.take("bench").replace("--seconds 10", "--seconds 0.5 --warmup-seconds 0.1")
+                self.assertIn(words, self.type(line.replace("100000", "5000").replace("1GiB", "256KiB")))
 
 
 if __name__ == "__main__":

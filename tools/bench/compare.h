@@ -1,6 +1,7 @@
 // Two reports of `sluice bench --json`, side by side.
 #pragma once
 
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -12,13 +13,16 @@ struct Difference {
   std::string name;  // "latency p99 ms"
   double before = 0;
   double now = 0;
+  /// True if the ranges of the repeated runs do not overlap. Not set: there are too few runs.
+  std::optional<bool> beyond_spread{};
 
   /// now / before; 0 if before is 0.
   [[nodiscard]] double ratio() const { return before == 0 ? 0 : now / before; }
 };
 
 /// The figures that both reports have, in the order in which they are shown. What one of them lacks
-/// (it was made by another version) or holds as null is left out.
+/// (it was made by another version) or holds as null is left out. Of repeated runs, the median
+/// counts.
 [[nodiscard]] std::vector<Difference> differences(const Json& before, const Json& now);
 
 /// "outstanding: 16, now 256" for each option that differs, and the same for the machine and the
@@ -27,7 +31,7 @@ struct Difference {
 
 /// A table with before, now and ratio, and what to make of it.
 [[nodiscard]] std::string compare_table(const Json& before, const Json& now);
-/// {"latency p99 ms":{"before":..,"now":..,"ratio":..},...}
+/// {"latency p99 ms":{"before":..,"now":..,"ratio":..,"beyond_spread":..},...}
 [[nodiscard]] Json compare_json(const Json& before, const Json& now);
 
 /// Reads what `sluice bench --json` printed. Throws UsageError that names the file.

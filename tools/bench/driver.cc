@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include <cstdio>
+#include <span>
 
 #include "tools/cli/sizes.h"
 #include "tools/cli/usage.h"
@@ -13,6 +14,17 @@ namespace {
 constexpr std::uint64_t kSecondNs = 1'000'000'000;
 /// A cluster that acknowledged nothing for so long stands still.
 constexpr std::uint64_t kStandstillNs = kSecondNs;
+
+/// Looks to a BenchLoad like one client.
+struct Dealer {
+  BenchLoop& loop;
+  const BenchLoad& load;
+
+  void append(std::uint64_t tag, const client::AppendOptions& options,
+              std::span<const std::byte> data) {
+    loop.client(load.client_of(tag)).append(tag, options, data);
+  }
+};
 
 }  // namespace
 
@@ -34,6 +46,14 @@ std::uint64_t BenchDriver::acknowledged() {
 
 void BenchDriver::take_recent(Histogram& into) {
   at_load([&] { load_.take_recent(into); });
+}
+
+std::vector<Index> BenchDriver::ends() {
+  std::vector<Index> ends;
+  at_load([&] {
+    for (const AckedIndex& group : load_.acked()) ends.push_back(group.last());
+  });
+  return ends;
 }
 
 std::uint64_t BenchDriver::start() {
@@ -66,7 +86,8 @@ void BenchDriver::drive(const Phase& phase, std::uint64_t until_ns, Histogram& l
       total = load_.acknowledged();
     });
     show(phase, recent,
-         static_cast<double>(total - line_acknowledged) * 1e9 / static_cast<double>(since_ns));
+         static_cast<double>(total - line_acknowledged) * 1e9 / static_cast<double>(since_ns),
+         total);
     latency.merge(recent);
     line_ns = loop_.turn_ns();
     line_acknowledged = total;
@@ -76,8 +97,14 @@ void BenchDriver::drive(const Phase& phase, std::uint64_t until_ns, Histogram& l
 /// A load in the process of the node submits by itself.
 void BenchDriver::submit(std::uint64_t now_ns) {
   if (options_.local) return;
-  load_.submit(loop_.client(), now_ns);
+  hand_to_clients(now_ns);
   if (const std::uint64_t due = load_.next_turn_ns(); due != 0) loop_.wake_at(due);
+}
+
+void BenchDriver::hand_to_clients(std::uint64_t now_ns) {
+  if (loop_.has_one_client()) return load_.submit(loop_.client(), now_ns);
+  Dealer dealer{loop_, load_};
+  load_.submit(dealer, now_ns);
 }
 
 /// Not while earlier trims are under way: those wait for the slowest node.
@@ -114,15 +141,18 @@ void BenchDriver::look_at_disk() {
 }
 
 /// On a terminal one line that is drawn again and again, else a line each second.
-void BenchDriver::show(const Phase& phase, const Histogram& recent, double entries_per_s) {
+void BenchDriver::show(const Phase& phase, const Histogram& recent, double entries_per_s,
+                       std::uint64_t acknowledged) {
   if (options_.quiet) return;
   const std::string line = fmt::format(
       "{:<9} {:>10} entries/s  {:7.1f} MB/s  p50 {:7.2f} ms  p99 {:7.2f} ms", phase.name,
       with_commas(entries_per_s), entries_per_s * static_cast<double>(options_.entry_bytes) / 1e6,
       ms_of(recent.percentile(0.5)), ms_of(recent.percentile(0.99)));
   if (bar_.visible()) {
-    bar_.show_line(fmt::format(
-        "{} {}", bar_text(loop_.turn_ns() - phase.begin_ns, phase.length_ns, 12), line));
+    const std::string bar = phase.entries > 0
+                                ? bar_text(acknowledged - phase.entries_before, phase.entries, 12)
+                                : bar_text(loop_.turn_ns() - phase.begin_ns, phase.length_ns, 12);
+    bar_.show_line(fmt::format("{} {}", bar, line));
   } else {
     fmt::print(stderr, "  {}\n", line);
   }
@@ -137,7 +167,7 @@ void BenchDriver::drain() {
     const std::uint64_t now = monotonic_ns();
     at_load([&] {
       if (load_.behind() && now >= give_up_ns) load_.stop();
-      if (!options_.local) load_.submit(loop_.client(), now);
+      if (!options_.local) hand_to_clients(now);
       busy = load_.behind() || !load_.idle();
     });
   }

@@ -38,6 +38,8 @@ class BenchDriver {
     std::string_view name;
     std::uint64_t begin_ns = 0;
     std::uint64_t length_ns = 0;
+    /// A phase without a length lasts while these entries are acknowledged.
+    std::uint64_t entries_before = 0, entries = 0;
   };
 
   /// `loop` and `load` outlive the driver.
@@ -61,14 +63,18 @@ class BenchDriver {
   void at_load(const std::function<void()>& what) const;
   [[nodiscard]] std::uint64_t acknowledged();
   void take_recent(Histogram& into);
+  /// The last acknowledged index of each group; 0: none.
+  [[nodiscard]] std::vector<Index> ends();
   /// Entries of this load that were trimmed.
   [[nodiscard]] std::uint64_t trimmed() const { return trimmed_; }
 
  private:
   void submit(std::uint64_t now_ns);
+  void hand_to_clients(std::uint64_t now_ns);
   void trim_old();
   void look_at_disk();
-  void show(const Phase& phase, const Histogram& recent, double entries_per_s);
+  void show(const Phase& phase, const Histogram& recent, double entries_per_s,
+            std::uint64_t acknowledged);
   void show_compared(const BenchVerify& verify, std::uint64_t& line_ns);
 
   BenchLoop& loop_;

@@ -8,7 +8,7 @@ BenchLoad::BenchLoad(const Options& options, BenchPayload& payload)
     : options_(options),
       payload_(payload),
       slots_(options.outstanding),
-      producers_(options.producers ? options.groups : 0),
+      producers_(options.producers ? std::size_t{options.groups} * options.clients : 0),
       acked_(options.groups) {
   free_.reserve(slots_.size());
   for (std::size_t tag = slots_.size(); tag > 0; --tag)
@@ -84,7 +84,7 @@ void BenchLoad::on_append(std::uint64_t tag, const client::AppendOutcome& outcom
     refusal_ = outcome.code;
   }
   // Entries behind a gap in a producer's sequences are refused: continue with a new producer.
-  if (options_.producers) renew(producers_[group]);
+  if (options_.producers) renew(producers_[lane_of(slot.number)]);
 }
 
 }  // namespace sluice::tools

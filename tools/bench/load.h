@@ -26,8 +26,9 @@ class BenchLoad {
     std::uint32_t outstanding = 256;  // entries without an answer, at most
     double rate = 0;                  // entries per second; 0: closed loop
     std::uint32_t timeout_ms = 5000;
-    bool producers = false;    // number the entries, so that a retry lands once
-    std::uint64_t run_id = 0;  // random; also the seed of everything else here
+    bool producers = false;     // number the entries, so that a retry lands once
+    std::uint64_t run_id = 0;   // random; also the seed of everything else here
+    std::uint32_t clients = 1;  // they take turns, and each has producers of its own
   };
 
   BenchLoad(const Options& options, BenchPayload& payload);
@@ -38,6 +39,10 @@ class BenchLoad {
   /// or whatever else has its append().
   template <class Client>
   void submit(Client& client, std::uint64_t now_ns);
+  /// The client that has to send the entry with this tag.
+  [[nodiscard]] std::size_t client_of(std::uint64_t tag) const {
+    return lane_of(slots_[tag].number) / options_.groups;
+  }
   /// Nothing falls due from `end_ns` on. Open loop: what was due before and had no slot still goes
   /// out through submit(), so that a stall at the end shows. Closed loop: as stop().
   void finish(std::uint64_t end_ns);
@@ -89,6 +94,10 @@ class BenchLoad {
     Sequence next;
   };
   static constexpr std::uint64_t kNever = ~std::uint64_t{0};
+  /// A lane is one client's part of one group.
+  [[nodiscard]] std::size_t lane_of(std::uint64_t number) const {
+    return number % (std::uint64_t{options_.groups} * options_.clients);
+  }
   [[nodiscard]] std::uint64_t due_ns(std::uint64_t number) const;
   [[nodiscard]] std::uint64_t unsent_now() const;
   template <class Client>
@@ -103,7 +112,7 @@ class BenchLoad {
   std::uint64_t next_number_ = 0;
   std::vector<Slot> slots_;          // by tag
   std::vector<std::uint32_t> free_;  // tags
-  std::vector<Producer> producers_;  // by group
+  std::vector<Producer> producers_;  // by lane
   std::uint64_t producers_made_ = 0;
   std::vector<AckedIndex> acked_;  // by group
   Histogram recent_;
@@ -137,11 +146,12 @@ void BenchLoad::send(Client& client, std::uint64_t from_ns) {
   append.group = GroupId(group);
   append.timeout_ms = options_.timeout_ms;
   if (options_.producers) {
-    append.producer = producers_[group].id;
-    append.sequence = producers_[group].next;
-    producers_[group].next = append.sequence.next();
+    Producer& producer = producers_[lane_of(number)];
+    append.producer = producer.id;
+    append.sequence = producer.next;
+    producer.next = append.sequence.next();
   }
-  client.append(tag, append, payload_.entry(number));
+  client.append(tag, append, payload_.entry(number, from_ns));
 }
 
 }  // namespace sluice::tools

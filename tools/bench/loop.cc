@@ -92,6 +92,7 @@ bool BenchLoop::is_ready() {
 }
 
 void BenchLoop::know_nodes() {
+  node_ids_.clear();
   std::ptrdiff_t most = -1;
   for (std::size_t i = 0; i < board_.nodes().size(); ++i) {
     const client::NodeStatus& node = board_.nodes()[i];

@@ -23,7 +23,8 @@ class BenchLoop : private client::Events {
   /// outlive the loop.
   BenchLoop(const BenchSettings& settings, BenchNodes* nodes);
 
-  [[nodiscard]] client::Client& client() { return loop_.client(); }
+  [[nodiscard]] client::Client& client(std::size_t number = 0) { return loop_.client(number); }
+  [[nodiscard]] bool has_one_client() const { return settings_.target.clients == 1; }
   [[nodiscard]] BenchNodes* nodes() { return nodes_; }
   /// Node 1, if it runs in this process; else null.
   [[nodiscard]] Engine* own_node() { return nodes_ == nullptr ? nullptr : nodes_->own_node(); }

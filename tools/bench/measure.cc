@@ -7,6 +7,7 @@
 #include <cstdio>
 #include <utility>
 
+#include "tools/bench/consumers.h"
 #include "tools/bench/driver.h"
 #include "tools/cli/errors.h"
 #include "tools/cli/usage.h"
@@ -20,18 +21,24 @@ struct Snapshot {
   std::uint64_t at_ns = 0;
   std::uint64_t nodes_cpu_ns = 0;
   std::uint64_t client_cpu_ns = 0;
+  std::uint64_t consumers_cpu_ns = 0;
   std::uint64_t acknowledged = 0;
+  std::uint64_t consumed = 0;
 };
 
 std::uint64_t ns_of(double seconds) { return static_cast<std::uint64_t>(seconds * 1e9); }
 
 /// Also asks the nodes for their counters; the answers come while the load goes on.
-Snapshot snapshot(BenchLoop& loop, BenchDriver& driver, std::uint32_t timeout_ms) {
+Snapshot snapshot(BenchLoop& loop, BenchDriver& driver, const BenchConsumers& consumers,
+                  std::uint32_t timeout_ms) {
   Snapshot now;
   now.at_ns = monotonic_ns();
   now.nodes_cpu_ns = loop.nodes() != nullptr ? loop.nodes()->cluster().cpu_ns() : 0;
+  now.consumers_cpu_ns = consumers.cpu_ns();
+  now.consumed = consumers.received();
   // In one process a client cannot be told from its node.
-  (loop.own_node() != nullptr ? now.nodes_cpu_ns : now.client_cpu_ns) += process_cpu_ns(::getpid());
+  (loop.own_node() != nullptr ? now.nodes_cpu_ns : now.client_cpu_ns) +=
+      process_cpu_ns(::getpid()) - now.consumers_cpu_ns;
   now.acknowledged = driver.acknowledged();
   loop.ask_nodes(timeout_ms);
   return now;
@@ -46,6 +53,10 @@ void report_usage(BenchReport& report, const Snapshot& begin, const Snapshot& en
         static_cast<double>(end.nodes_cpu_ns - begin.nodes_cpu_ns) / 1e3 / entries;
   report.client_cpu_us_per_entry =
       static_cast<double>(end.client_cpu_ns - begin.client_cpu_ns) / 1e3 / entries;
+  report.consumed.entries = end.consumed - begin.consumed;
+  report.consumed.cpu_us_per_entry =
+      static_cast<double>(end.consumers_cpu_ns - begin.consumers_cpu_ns) / 1e3 /
+      std::max<double>(1, static_cast<double>(report.consumed.entries));
 }
 
 /// Reports the counters of the node that leads most groups.
@@ -67,6 +78,8 @@ void report_node(BenchReport& report, const client::NodeStatus& begin,
 std::string problem_of(const BenchReport& report) {
   if (report.entries == 0)
     return fmt::format("no entry was acknowledged in {:g} s", report.measured_s);
+  if (report.consumers > 0 && report.consumed.entries == 0)
+    return fmt::format("no consumer got an entry in {:g} s", report.measured_s);
   // An open loop may ask for more than the cluster takes; that is what it is for.
   if (report.unknown > 0 && report.rate <= 0)
     return fmt::format("{} entries got no answer in time", report.unknown);
@@ -94,19 +107,48 @@ BenchDriver::Options driver_options(BenchLoop& loop, BenchLoad& load, const Benc
   return options;
 }
 
-void run_load(BenchLoop& loop, BenchDriver& driver, BenchLoad& load, BenchSettings& settings) {
+/// Keeps the load going until it has appended the backlog, or until the cluster stands still.
+void build_backlog(BenchDriver& driver, BenchSettings& settings) {
+  BenchReport& report = settings.report;
+  const std::uint64_t wanted = (report.backlog_bytes + report.entry_bytes - 1) / report.entry_bytes;
+  const std::uint64_t patience_ns = std::uint64_t{settings.target.timeout_ms} * 1'000'000 +
+                                    (report.rate > 0 ? ns_of(1 / report.rate) : 0);
+  const std::uint64_t before = driver.acknowledged();
+  std::uint64_t& built = report.consumed.backlog_entries;
+  std::uint64_t progress_ns = monotonic_ns();
+  Histogram ignored;
+  driver.drive({.name = "backlog", .entries_before = before, .entries = wanted}, ~std::uint64_t{0},
+               ignored, [&] {
+                 const std::uint64_t now = driver.acknowledged() - before;
+                 if (std::exchange(built, now) != now) progress_ns = monotonic_ns();
+                 return built >= wanted || monotonic_ns() - progress_ns > patience_ns;
+               });
+  if (built < wanted && !driver.disk_full())
+    throw Failure(fmt::format("--backlog: the cluster took {} of {} entries, and then no more",
+                              built, wanted));
+}
+
+void run_load(BenchLoop& loop, BenchDriver& driver, BenchLoad& load, BenchConsumers& consumers,
+              BenchSettings& settings) {
   BenchReport& report = settings.report;
   const std::uint32_t timeout_ms = settings.target.timeout_ms;
   Histogram ignored;
+  if (report.backlog_bytes == 0) consumers.start();
   const std::uint64_t start_ns = driver.start();
   const std::uint64_t warm_up_ns = ns_of(settings.warm_up_s);
   driver.drive({"warm-up", start_ns, warm_up_ns}, start_ns + warm_up_ns, ignored);
+  if (report.backlog_bytes > 0) {
+    consumers.begin_behind(driver.ends());
+    build_backlog(driver, settings);
+    consumers.start();
+  }
   driver.take_recent(ignored);
 
   // The answers about the nodes' counters come a moment later, while the load goes on: the same
   // moment at the beginning and at the end.
   Histogram& latency = report.latency_ns;
-  const Snapshot begin = snapshot(loop, driver, timeout_ms);
+  const Snapshot begin = snapshot(loop, driver, consumers, timeout_ms);
+  consumers.measure_from(begin.at_ns);
   const BenchDriver::Phase measuring{"measuring", begin.at_ns, ns_of(report.seconds)};
   client::NodeStatus node_begin;
   try {
@@ -119,7 +161,7 @@ void run_load(BenchLoop& loop, BenchDriver& driver, BenchLoad& load, BenchSettin
     report.interrupted = true;
   }
   driver.take_recent(latency);
-  const Snapshot end = snapshot(loop, driver, timeout_ms);
+  const Snapshot end = snapshot(loop, driver, consumers, timeout_ms);
   driver.at_load([&] { load.finish(end.at_ns); });
   driver.drain();
   // All of these were due before the end: without them a stall that lasts until then is not seen.
@@ -136,20 +178,22 @@ void measure(BenchLoop& loop, BenchSettings& settings, BenchFilling before) {
   const std::uint64_t run_id = loop.random();
   BenchPayload payload(run_id, report.entry_bytes);
   BenchLoad load({report.groups, report.outstanding, report.rate, settings.target.timeout_ms,
-                  report.producers, run_id},
+                  report.producers, run_id, report.clients},
                  payload);
   if (!settings.quiet)
     fmt::print(stderr, "warming up for {:g} s, then measuring for {:g} s\n", settings.warm_up_s,
                report.seconds);
+  BenchConsumers consumers(loop, settings, run_id);
   BenchDriver driver(loop, load, driver_options(loop, load, settings, std::move(before)));
-  run_load(loop, driver, load, settings);
+  run_load(loop, driver, load, consumers, settings);
   report.refused = load.refused();
   report.unknown = load.unknown();
   report.unsent = load.unsent();
   report.trimmed = driver.trimmed();
   if (load.refused() > 0) report.refusal = explain(load.refusal());
-  if (!report.problem.empty()) return;
   try {
+    if (report.consumers > 0) consumers.finish(driver.ends(), report);
+    if (!report.problem.empty()) return;
     if (driver.disk_full()) {
       report.problem = disk_full_text(report);
     } else if (!report.interrupted) {

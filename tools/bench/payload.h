@@ -5,17 +5,24 @@
 #include <cstddef>
 #include <cstdint>
 #include <cstring>
+#include <optional>
 #include <span>
 #include <vector>
 
 namespace sluice::tools {
 
-/// Entry `number` of a run: the run's id, the number, then bytes that look random. The tail is a
-/// window into one random block, which begins at a place that the number chooses: no two windows of
-/// neighbours are equal, and making one costs a copy.
+/// Entry `number` of a run: the moment when it was due, its number, a check of both that depends on
+/// the run's id, then bytes that look random. The tail is a window into one random block, which
+/// begins at a place that the number chooses: no two windows of neighbours are equal, and making
+/// one costs a copy.
 class BenchPayload {
  public:
-  static constexpr std::size_t kHeaderBytes = 16;
+  struct Header {
+    std::uint64_t due_ns;  // of monotonic_ns()
+    std::uint32_t number;
+    std::uint32_t check;
+  };
+  static constexpr std::size_t kHeaderBytes = sizeof(Header);
 
   BenchPayload(std::uint64_t run_id, std::size_t entry_bytes)
       : run_id_(run_id), block_(kStarts + entry_bytes), entry_(entry_bytes) {
@@ -26,23 +33,40 @@ class BenchPayload {
     }
   }
 
-  /// The bytes of entry `number`; valid until the next call.
-  [[nodiscard]] std::span<const std::byte> entry(std::uint64_t number) {
-    std::memcpy(entry_.data(), &run_id_, 8);
-    std::memcpy(entry_.data() + 8, &number, 8);
-    const std::size_t start = static_cast<std::size_t>(mix(number) % kStarts);
-    std::memcpy(entry_.data() + kHeaderBytes, block_.data() + start, entry_.size() - kHeaderBytes);
+  /// The bytes of entry `number`, which is below 2^32; valid until the next call.
+  [[nodiscard]] std::span<const std::byte> entry(std::uint64_t number, std::uint64_t due_ns = 0) {
+    const auto short_number = static_cast<std::uint32_t>(number);
+    const Header header{due_ns, short_number, check_of(due_ns, short_number)};
+    std::memcpy(entry_.data(), &header, kHeaderBytes);
+    std::memcpy(entry_.data() + kHeaderBytes, tail_of(number), entry_.size() - kHeaderBytes);
     return entry_;
   }
 
-  [[nodiscard]] bool matches(std::uint64_t number, std::span<const std::byte> bytes) {
-    const std::span<const std::byte> wanted = entry(number);
-    return bytes.size() == wanted.size() &&
-           std::memcmp(bytes.data(), wanted.data(), bytes.size()) == 0;
+  /// Returns nothing if `bytes` do not begin like an entry of this run.
+  [[nodiscard]] std::optional<Header> header_of(std::span<const std::byte> bytes) const {
+    if (bytes.size() < kHeaderBytes) return {};
+    Header header{};
+    std::memcpy(&header, bytes.data(), kHeaderBytes);
+    if (header.check != check_of(header.due_ns, header.number)) return {};
+    return header;
+  }
+
+  [[nodiscard]] bool matches(std::uint64_t number, std::span<const std::byte> bytes) const {
+    const std::optional<Header> header = header_of(bytes);
+    return header && header->number == number && bytes.size() == entry_.size() &&
+           std::memcmp(bytes.data() + kHeaderBytes, tail_of(number), bytes.size() - kHeaderBytes) ==
+               0;
   }
 
  private:
   static constexpr std::size_t kStarts = 16'384;
+
+  [[nodiscard]] std::uint32_t check_of(std::uint64_t due_ns, std::uint32_t number) const {
+    return static_cast<std::uint32_t>(mix(mix(run_id_ ^ due_ns) + number));
+  }
+  [[nodiscard]] const std::byte* tail_of(std::uint64_t number) const {
+    return block_.data() + mix(number) % kStarts;
+  }
 
   /// The finaliser of SplitMix64 (Steele, Lea, Flood 2014).
   static constexpr std::uint64_t mix(std::uint64_t x) {

@@ -41,12 +41,19 @@ Json options_json(const BenchReport& report) {
   options["producer"] = report.producers;
   options["fsync"] = report.fsync;
   options["data_dir"] = report.embedded ? Json(report.data_dir) : Json();
+  // Null without the option, so that the report of an older version counts as measured alike.
+  options["clients"] = report.clients > 1 ? Json(report.clients) : Json();
+  options["consumers"] = report.consumers > 0 ? Json(report.consumers) : Json();
+  options["consume_at"] = report.consumers > 0 ? Json(report.consume_at) : Json();
+  options["backlog_bytes"] = report.backlog_bytes > 0 ? Json(report.backlog_bytes) : Json();
   return options;
 }
 
 std::string load_text(const BenchReport& report, std::string_view rate_unit) {
-  return report.rate > 0 ? fmt::format("open loop of {}{}", with_commas(report.rate), rate_unit)
-                         : fmt::format("closed loop of {} outstanding", report.outstanding);
+  const std::string loop =
+      report.rate > 0 ? fmt::format("open loop of {}{}", with_commas(report.rate), rate_unit)
+                      : fmt::format("closed loop of {} outstanding", report.outstanding);
+  return report.clients > 1 ? fmt::format("{} from {} clients", loop, report.clients) : loop;
 }
 
 std::string read_back_text(const BenchReport& report) {
@@ -106,6 +113,62 @@ std::string loss_rows(const BenchReport& report) {
 
 Json known_json(const std::optional<double>& figure) { return figure ? Json(*figure) : Json(); }
 
+Json percentiles_json(const Histogram& latency) {
+  Json percentiles;
+  for (const Percentile& one : kPercentiles)
+    percentiles[std::string(one.key)] = known_json(latency_ms(latency, one.share));
+  percentiles["max"] = latency.count() == 0 ? Json() : Json(ms_of(latency.max()));
+  return percentiles;
+}
+
+Json consumers_json(const BenchReport& report) {
+  if (report.consumers == 0) return {};
+  const ConsumedFigures& consumed = report.consumed;
+  Json json;
+  json["entries_per_s"] = report.consumed_per_s();
+  json["end_to_end_ms"] = percentiles_json(consumed.latency_ns);
+  json["cpu_us_per_entry"] = consumed.cpu_us_per_entry;
+  json["entries"] = consumed.entries;
+  json["missed"] = consumed.missed;
+  json["unread"] = consumed.unread;
+  json["backlog_entries"] = consumed.backlog_entries;
+  json["caught_up_s"] = known_json(consumed.caught_up_s);
+  json["catch_up_entries_per_s"] = known_json(consumed.catch_up_entries_per_s);
+  return json;
+}
+
+std::string backlog_text(const BenchReport& report) {
+  const ConsumedFigures& consumed = report.consumed;
+  const double entry_mb = static_cast<double>(report.entry_bytes) / 1e6;
+  const double backlog_mb = static_cast<double>(consumed.backlog_entries) * entry_mb;
+  if (!consumed.caught_up_s || !consumed.catch_up_entries_per_s)
+    return fmt::format("{:.1f} MB, not caught up while the load went on", backlog_mb);
+  return fmt::format("{:.1f} MB, caught up after {:.2f} s, at {} entries/s ({:.1f} MB/s)",
+                     backlog_mb, *consumed.caught_up_s,
+                     with_commas(*consumed.catch_up_entries_per_s),
+                     *consumed.catch_up_entries_per_s * entry_mb);
+}
+
+std::string consumers_table(const BenchReport& report) {
+  if (report.consumers == 0) return "";
+  const ConsumedFigures& consumed = report.consumed;
+  std::string table = fmt::format(
+      "{} of all entries, at the {}; latency is end to end, from the append to the consumer\n",
+      counted(report.consumers, "consumer"), report.consume_at);
+  table += row("entries/s of each", with_commas(report.consumed_per_s()));
+  table += latency_rows(consumed.latency_ns);
+  table += row("CPU per entry read", fmt::format("{:.2f} us", consumed.cpu_us_per_entry));
+  if (report.backlog_bytes > 0) table += row("backlog", backlog_text(report));
+  if (consumed.missed + consumed.unread > 0) {
+    table += row("too slow",
+                 fmt::format("{} entries were trimmed unread, and {} were left at the end; the "
+                             "latencies leave them out",
+                             with_commas(static_cast<double>(consumed.missed)),
+                             with_commas(static_cast<double>(consumed.unread))));
+  }
+  return table;
+}
+
 }  // namespace
 
 std::string disk_full_text(const BenchReport& report) {
@@ -145,10 +208,7 @@ Json bench_json(const BenchReport& report) {
   json["mode"] = report.rate > 0 ? "open" : "closed";
   json["entries_per_s"] = report.entries_per_s();
   json["bytes_per_s"] = report.bytes_per_s();
-  Json& percentiles = json["latency_ms"];
-  for (const Percentile& one : kPercentiles)
-    percentiles[std::string(one.key)] = known_json(latency_ms(latency, one.share));
-  percentiles["max"] = latency.count() == 0 ? Json() : Json(ms_of(latency.max()));
+  json["latency_ms"] = percentiles_json(latency);
   Json& curve = json["latency_curve"] = Json::array();
   for (const PlotPoint& point : latency_curve(latency))
     curve.push_back({{"share", 1 - 1 / point.x}, {"ms", point.y}});
@@ -157,6 +217,7 @@ Json bench_json(const BenchReport& report) {
   json["stages"] = stages_json(report.stages);
   json["cpu_us_per_entry"] = known_json(report.cpu_us_per_entry);
   json["client_cpu_us_per_entry"] = report.client_cpu_us_per_entry;
+  json["consumers"] = consumers_json(report);
   json["warm_up"] = report.warm_up;
   json["recycled"] = report.recycled;
   json["durable"] = durable_text(report.fsync);
@@ -200,6 +261,7 @@ std::string bench_table(const BenchReport& report) {
   table += row("read back", read_back_text(report));
   if (report.verified && !report.problem.empty()) table += row("PROBLEM", report.problem);
   table += stages_table(report.stages);
+  table += consumers_table(report);
   if (report.tmpfs)
     table +=
         "  WARNING: the data directory is in memory (tmpfs): these figures say nothing about "
@@ -222,7 +284,14 @@ Plot bench_plot(const BenchReport& report) {
     nines += '9';
   }
   plot.y = {.label = "latency (ms)", .logarithmic = true, .ticks = {}};
-  plot.series.push_back({.name = "", .points = latency_curve(report.latency_ns), .markers = false});
+  plot.series.push_back({.name = report.consumers > 0 ? "acknowledged" : "",
+                         .points = latency_curve(report.latency_ns),
+                         .markers = false});
+  if (report.consumed.latency_ns.count() > 0) {
+    plot.series.push_back({.name = "consumed",
+                           .points = latency_curve(report.consumed.latency_ns),
+                           .markers = false});
+  }
   return plot;
 }
 

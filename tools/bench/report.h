@@ -14,6 +14,19 @@
 
 namespace sluice::tools {
 
+/// The results of all consumers together.
+struct ConsumedFigures {
+  std::uint64_t entries = 0;  // received in the measured time
+  Histogram latency_ns;       // from the moment when an entry was due until a consumer had it
+  double cpu_us_per_entry = 0;
+  std::uint64_t missed = 0;           // trimmed before a consumer came to them
+  std::uint64_t unread = 0;           // one time-out after the end of the load
+  std::uint64_t backlog_entries = 0;  // of each consumer, when it began
+  /// Of the slowest consumer, if all reached the end of the logs while the load went on.
+  std::optional<double> caught_up_s;
+  std::optional<double> catch_up_entries_per_s;
+};
+
 struct BenchReport {
   // The settings.
   bool embedded = true;
@@ -35,6 +48,10 @@ struct BenchReport {
   std::string fsync = "always";  // asked of an embedded cluster; then as the nodes say it
   std::string data_dir;          // of an embedded cluster
   bool tmpfs = false;
+  std::uint32_t clients = 1;
+  std::uint32_t consumers = 0;
+  std::string consume_at = "leader";  // or "follower"
+  std::uint64_t backlog_bytes = 0;
 
   // The results.
   std::string warm_up;    // what was done before, for people
@@ -50,6 +67,7 @@ struct BenchReport {
   StageCounts stages;                      // of the same node, while it was measured
   std::optional<double> cpu_us_per_entry;  // all nodes of an embedded cluster
   double client_cpu_us_per_entry = 0;
+  ConsumedFigures consumed;
   bool verified = false;   // what was acknowledged was read back from all nodes, equal
   bool not_equal = false;  // an entry is missing or wrong; else the problem is another one
   std::uint64_t verified_entries = 0;  // compared, over all nodes
@@ -63,6 +81,10 @@ struct BenchReport {
 
   [[nodiscard]] double entries_per_s() const {
     return measured_s > 0 ? static_cast<double>(entries) / measured_s : 0;
+  }
+  /// The mean of the consumers.
+  [[nodiscard]] double consumed_per_s() const {
+    return measured_s > 0 ? static_cast<double>(consumed.entries) / consumers / measured_s : 0;
   }
   [[nodiscard]] double bytes_per_s() const {
     return entries_per_s() * static_cast<double>(entry_bytes);

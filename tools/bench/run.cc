@@ -4,6 +4,7 @@
 
 #include <atomic>
 #include <cstdio>
+#include <exception>
 #include <memory>
 #include <utility>
 
@@ -14,9 +15,16 @@
 #include "tools/cli/errors.h"
 #include "tools/cli/sizes.h"
 #include "tools/cli/stop_signal.h"
+#include "tools/node/descriptors.h"
 
 namespace sluice::tools {
 namespace {
+
+void describe_setting(BenchReport& report) {
+  report.build = build_info();
+  report.machine = machine_info();
+  report.date = date_now();
+}
 
 /// Says in the settings where the nodes are.
 void take_addresses(BenchSettings& settings, const BenchCluster& cluster) {
@@ -52,9 +60,8 @@ std::unique_ptr<BenchNodes> start_nodes(BenchSettings& settings) {
 
 BenchReport run_bench(BenchSettings settings) {
   BenchReport& report = settings.report;
-  report.build = build_info();
-  report.machine = machine_info();
-  report.date = date_now();
+  describe_setting(report);
+  if (report.clients > 1 || report.consumers > 0) raise_descriptor_limit();
   const std::unique_ptr<BenchNodes> nodes = report.embedded ? start_nodes(settings) : nullptr;
   BenchLoop loop(settings, nodes.get());
   loop.wait_ready();
@@ -66,6 +73,25 @@ BenchReport run_bench(BenchSettings settings) {
   if (report.embedded && settings.recycle) before = recycle_segments(loop, settings);
   measure(loop, settings, std::move(before));
   return std::move(report);
+}
+
+std::vector<BenchReport> repeat_bench(BenchSettings settings, std::uint32_t count) {
+  std::vector<BenchReport> runs;
+  while (runs.size() < count && (runs.empty() || runs.back().problem.empty())) {
+    if (count > 1 && !settings.quiet) fmt::print(stderr, "run {} of {}\n", runs.size() + 1, count);
+    try {
+      runs.push_back(run_bench(settings));
+    } catch (const std::exception& error) {
+      if (runs.empty()) throw;
+      // The figures of the earlier runs are still worth showing.
+      BenchReport& failed = runs.emplace_back(settings.report);
+      describe_setting(failed);
+      failed.problem = error.what();
+      failed.interrupted = dynamic_cast<const Stopped*>(&error) != nullptr;
+    }
+    settings.force = true;  // the entries of the earlier runs need no warning
+  }
+  return runs;
 }
 
 }  // namespace sluice::tools

@@ -16,6 +16,28 @@ constexpr std::uint64_t kOutstandingBytesMax = 4ull << 30;
 constexpr std::uint32_t kOpenLoopOutstanding = 65'536;
 /// Above what the client counts for an entry in a batch of its own.
 constexpr std::uint64_t kEntryOverheadBytes = 8u << 10;
+/// A thread of a node holds so many reads until their entries come. Consumers would have to poll.
+constexpr std::uint64_t kWaitingReadsMax = 4096;
+/// A client has buffers for each group that it appends to.
+constexpr std::uint64_t kLanesMax = 65'536;
+
+void check_clients(const BenchReport& report) {
+  if (report.in_process && report.clients > 1)
+    throw UsageError("--clients counts connections, and --in-process has none");
+  if (std::uint64_t{report.clients} * report.groups > kLanesMax)
+    throw UsageError(fmt::format("--clients {} times --groups {} is more than {}", report.clients,
+                                 report.groups, kLanesMax));
+  if (std::uint64_t{report.consumers} * report.groups > kWaitingReadsMax)
+    throw UsageError(fmt::format("--consumers {} times --groups {} is more than {} waiting reads",
+                                 report.consumers, report.groups, kWaitingReadsMax));
+  if (report.consumers == 0 && (report.backlog_bytes > 0 || report.consume_at != "leader"))
+    throw UsageError("--backlog and --consume-at need --consumers");
+  if (report.embedded && report.consume_at == "follower" && report.nodes < 2)
+    throw UsageError("--consume-at follower needs a second node");
+  if (report.embedded && report.retain_bytes != 0 && report.retain_bytes <= report.backlog_bytes)
+    throw UsageError(fmt::format("--retain {} would trim the --backlog of {}: retain more",
+                                 size_text(report.retain_bytes), size_text(report.backlog_bytes)));
+}
 
 }  // namespace
 
@@ -33,6 +55,8 @@ void check_settings(BenchSettings& settings) {
       std::max(settings.target.inflight_bytes_max,
                report.outstanding * (report.entry_bytes + kEntryOverheadBytes));
   if (report.seconds <= 0) throw UsageError("--seconds: choose more than 0");
+  check_clients(report);
+  settings.target.clients = report.clients;
   settings.target.busy_poll_us = report.busy_poll_us;
   settings.target.batch_bytes_max = static_cast<std::uint32_t>(report.batch_bytes_max);
   if (report.entry_bytes + 128 > report.batch_bytes_max)

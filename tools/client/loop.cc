@@ -77,19 +77,23 @@ ClientLoop::ClientLoop(const ClusterOptions& options, client::Events& events)
   wanted.credentials = options.login.credentials();
   if (const auto login = client::Login::open(wanted.credentials); !login)
     throw UsageError(login.error());
-  std::string what;
-  Result<std::unique_ptr<client::Client>> made =
-      client::Client::make(std::move(wanted), *io_, *this, what);
-  if (!made) throw UsageError(fmt::format("--cluster: {}", what));
-  if (!what.empty()) fmt::print(stderr, "--cluster: {}; the other nodes are used\n", what);
-  client_ = std::move(*made);
+  while (clients_.size() < options.clients) {
+    std::string what;
+    Result<std::unique_ptr<client::Client>> made = client::Client::make(wanted, *io_, *this, what);
+    if (!made) throw UsageError(fmt::format("--cluster: {}", what));
+    if (!what.empty() && clients_.empty())
+      fmt::print(stderr, "--cluster: {}; the other nodes are used\n", what);
+    clients_.push_back(std::move(*made));
+  }
   io_->wait_for_wake(wake_, *waker_);
 }
 
 ClientLoop::~ClientLoop() {
   closing_ = true;
-  client_->close();
-  while (!client_->closed()) io_->run_once();
+  for (const auto& client : clients_) client->close();
+  for (const auto& client : clients_) {
+    while (!client->closed()) io_->run_once();
+  }
   for (io::Completion* waiting : {&wake_, &tick_, &deadline_}) {
     io_->cancel(*waiting);
     while (waiting->pending()) io_->run_once();
@@ -97,12 +101,12 @@ ClientLoop::~ClientLoop() {
 }
 
 std::string ClientLoop::refusal() const {
-  const std::string_view why = client_->last_refusal();
+  const std::string_view why = clients_.front()->last_refusal();
   return why.empty() ? "" : fmt::format(" ({})", why);
 }
 
 void ClientLoop::turn() {
-  client_->flush();
+  for (const auto& client : clients_) client->flush();
   io_->run_once();
 }
 

@@ -25,6 +25,7 @@ struct ClusterOptions {
   std::uint64_t inflight_bytes_max = client::Options().inflight_bytes_max;  // of appends; no option
   std::uint32_t busy_poll_us = 0;  // of the loop (engine/io/busy_poll.h); likewise
   bool from_operator = false;      // as in client::Options; likewise
+  std::uint32_t clients = 1;       // of the loop, each with its own connections; likewise
   /// How long a command waits for a change that does not move. set_patience() sets it.
   std::uint32_t patience_ms = 60'000;
   LoginOptions login{};  // declared with --cluster
@@ -58,7 +59,7 @@ class ClientLoop : private client::Events {
   ClientLoop(const ClientLoop&) = delete;
   ClientLoop& operator=(const ClientLoop&) = delete;
 
-  [[nodiscard]] client::Client& client() { return *client_; }
+  [[nodiscard]] client::Client& client(std::size_t number = 0) { return *clients_[number]; }
   [[nodiscard]] io::Io& io() { return *io_; }
 
   /// For the end of a message: " (ADDRESS: why that node refused or closed a connection)", or "".
@@ -117,7 +118,7 @@ class ClientLoop : private client::Events {
   std::unique_ptr<io::Io> io_;
   std::unique_ptr<io::Waker> waker_;
   StopSignal stop_;  // its thread calls waker_, so it ends before that
-  std::unique_ptr<client::Client> client_;
+  std::vector<std::unique_ptr<client::Client>> clients_;
   bool closing_ = false;
   std::uint32_t tick_ms_ = 0;
   static constexpr std::uint64_t kNever = ~std::uint64_t{0};

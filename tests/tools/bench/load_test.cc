@@ -215,6 +215,26 @@ TEST(BenchLoad, ProducersNumberTheEntriesOfEachGroupWithoutGaps) {
   EXPECT_EQ(client.appends[6].options.sequence, Sequence(1));
 }
 
+TEST(BenchLoad, EachClientAppendsToEachGroupWithAProducerOfItsOwn) {
+  BenchPayload payload(1, 32);
+  BenchLoad load({.groups = 2, .outstanding = 12, .producers = true, .run_id = 5, .clients = 3},
+                 payload);
+  FakeClient client;
+  load.start(0);
+  load.submit(client, 77);
+  std::map<std::pair<std::size_t, GroupId>, ProducerId> producers;
+  std::map<ProducerId, std::uint64_t> sequences;
+  for (const auto& append : client.appends) {
+    const std::pair lane(load.client_of(append.tag), append.options.group);
+    EXPECT_EQ(producers.emplace(lane, append.options.producer).first->second,
+              append.options.producer);
+    EXPECT_EQ(append.options.sequence.value(), ++sequences[append.options.producer]);
+    EXPECT_EQ(payload.header_of(as_bytes(append.data)).value().due_ns, 77u);
+  }
+  EXPECT_EQ(producers.size(), 6u);
+  EXPECT_EQ(sequences.size(), 6u);
+}
+
 TEST(BenchLoad, TwoEntriesAtOneIndexAreAContradiction) {
   BenchPayload payload(1, 32);
   BenchLoad load({.outstanding = 2}, payload);
