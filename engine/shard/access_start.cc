@@ -10,12 +10,16 @@
 #include "engine/access/node_access.h"
 #include "engine/access/register.h"
 #include "engine/storage/identity.h"
+#include "engine/storage/restore_mark.h"
 
 namespace sluice::shard {
 namespace {
 
 /// A directory of Sluice 0.1 has no list of members either, but it belongs to an open cluster.
+/// A restored one has logs, and belongs to no cluster yet.
 bool has_never_run(io::Io& io, const Config& config) {
+  const auto restored = storage::read_restore_mark(io, config.data_dir);
+  if (restored && restored->digest != 0) return true;
   int error = 0;
   const auto names =
       io.list_directory(storage::shard_directory(config.data_dir, ShardId(0)).c_str(), error);

@@ -40,6 +40,8 @@ class SecureCopiesTest(CopiesCase, SecureCase):
             self.restore_node(node)
         start_secure(new, other)
         operator = other / "user-operator"
+        self.assertIn("needs TLS", self.run_as(None, "read", "--group=1", check=1))
+        self.run_as(operator, "user", "add", "shop")
         self.assertEqual(self.run_as(operator, "read", "--group=1", "--level=linearizable"), "secret\n")
         copy = ("copy", *at(source), "--tls-dir", shop, "--group=1", *to(new), "--to-group=0")
         self.sluice(*copy, "--to-tls-dir", operator, check=0)
