@@ -49,6 +49,8 @@ class Guest {
   [[nodiscard]] bool pay_for_request(std::size_t size_bytes, std::uint64_t now_ns);
   /// `total_bytes`: of all answers since the connection began.
   void pay_for_answers(std::uint64_t total_bytes, std::uint64_t now_ns);
+  /// The unpaid bytes up to `total_bytes` cost nothing.
+  void waive(std::uint64_t total_bytes) { paid_bytes_ = total_bytes; }
 
   Proof proof;
   tls::ScramServer login;

@@ -187,6 +187,8 @@ void Connections::on_sent(net::Connection& connection) {
   if (connection.stalled()) events_.on_room();
 }
 
+void Connections::repeat_welcome(Inbound& client) { hellos_.repeat_welcome(client); }
+
 void Connections::flush() {
   for (const auto& inbound : inbounds_) {
     if (!inbound || inbound->ends()) continue;

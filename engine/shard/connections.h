@@ -124,6 +124,8 @@ class Connections : private net::Connection::Owner {
   /// Everything was sent.
   [[nodiscard]] bool all_sent() const;
 
+  /// Hellos::repeat_welcome().
+  void repeat_welcome(Inbound& client);
   /// Closes a connection and says why, if the other side knows such a frame.
   void finish(Inbound& inbound, Errc code, const char* why);
   /// Accepts nobody any more.

@@ -13,6 +13,8 @@ constexpr std::uint64_t kLookNs = 1'000'000'000;
 /// A client takes a second of silence for a dead node. So it hears earlier that it has to ask
 /// again.
 constexpr std::uint64_t kChangeNsMax = 600'000'000;
+/// For the same reason, a client that waits at its limit gets a frame after this time.
+constexpr std::uint64_t kQuietNsMax = 250'000'000;
 }  // namespace
 
 std::unique_ptr<Gate> Gate::make(io::Io& io, const ShardOptions& options, const Members& members,
@@ -71,7 +73,10 @@ Gate::Taken Gate::on_request(Connections& all, Inbound& from, const FrameView& f
     guest.pay_for_answers(from.connection->total_out_bytes(), io_.now_ns());
     // An admin can always lift its own limits.
     const bool is_free = is_of_access && access::allows(guest.rights(), request->act);
-    if (!is_free && !guest.pay_for_request(frame.size_bytes, io_.now_ns())) return Taken::kLater;
+    if (!is_free && !guest.pay_for_request(frame.size_bytes, io_.now_ns())) {
+      show_life(all, from);
+      return Taken::kLater;
+    }
     guest.frame_begun_ns = io_.now_ns();
   }
   Taken taken{};
@@ -85,6 +90,15 @@ Gate::Taken Gate::on_request(Connections& all, Inbound& from, const FrameView& f
   if (taken != Taken::kLater) guest.frame_begun_ns = 0;
   guest.pay_for_answers(from.connection->total_out_bytes(), io_.now_ns());
   return taken;
+}
+
+/// A client that hears nothing connects anew and repeats its requests, and the user pays for both.
+/// The send also ends a connection whose client has left.
+void Gate::show_life(Connections& all, Inbound& to) {
+  net::Connection& connection = *to.connection;
+  if (!connection.can_gather() || io_.now_ns() < connection.last_sent_ns() + kQuietNsMax) return;
+  all.repeat_welcome(to);
+  to.guest->waive(connection.total_out_bytes());
 }
 
 Gate::Taken Gate::refuse(Connections& all, Inbound& from, FrameKind kind, std::uint64_t id) {

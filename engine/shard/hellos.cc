@@ -113,10 +113,13 @@ void Hellos::tell_members(std::span<const std::unique_ptr<Inbound>> all) {
   }
   // Clients need to find those that came.
   for (const auto& inbound : all) {
-    if (!inbound || inbound->client() == nullptr || inbound->version < 2) continue;
-    if (inbound->ends()) continue;
-    rules_.reply(inbound->connection->out(), {}, {.active_version = groups_.active_version()});
+    if (inbound && inbound->client() != nullptr) repeat_welcome(*inbound);
   }
+}
+
+void Hellos::repeat_welcome(Inbound& client) {
+  if (client.version < 2 || client.ends()) return;
+  rules_.reply(client.connection->out(), {}, {.active_version = groups_.active_version()});
 }
 
 void Hellos::tell_members(Inbound& peer) {

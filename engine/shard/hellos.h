@@ -39,6 +39,8 @@ class Hellos {
 
   /// The members changed: nodes and clients that are connected hear of it.
   void tell_members(std::span<const std::unique_ptr<Inbound>> all);
+  /// Sends a client another HelloReply, if its version allows that.
+  void repeat_welcome(Inbound& client);
 
   /// nullptr: this node lets everybody in.
   [[nodiscard]] Gate* gate() const { return gate_; }

@@ -120,6 +120,17 @@ class UsersTest(SecureCase):
         with self.assertRaisesRegex(ConnectionError, "limit of 1 connections"):
             Connection(cluster.addresses()[0], 0, cluster.name, login)
 
+    def test_a_client_that_waits_long_at_its_limit_keeps_its_connection(self) -> None:
+        cluster = self.secure_cluster()
+        last = int(self.run_as(self.operator, "append", stdin=b"x" * 30_000).split()[-1])
+        self.admin("user", "add", "shop", "--rights", "read", "--on", 0, "--bytes-per-s", 10_000)
+        pipe = cluster.pipe("--tls-dir", self.certificate("shop"), "--cluster-id", cluster.name)
+        for _ in range(2):  # the second one waits 3 s; a client leaves a silent node after 2 s
+            answer = pipe.read(**{"from": last}, timeout_ms=20_000)
+            self.assertTrue(answer["ok"], answer)
+        self.wait_for_audit(event="login", user="shop")
+        self.assertEqual(len(self.audit(event="login", user="shop")), 1)
+
     def test_users_reach_nodes_that_were_down_or_join_and_outlive_the_majority(self) -> None:
         cluster = self.secure_cluster(3)
         gone, stays = self.certificate("gone"), self.certificate("stays")
