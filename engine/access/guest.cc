@@ -9,10 +9,16 @@ using Source = AuditLog::Source;
 }  // namespace
 
 Guest::~Guest() {
-  while (!acts_.empty()) end(acts_.begin(), "unknown");
+  for (OpenAct& act : acts_) note_once(act, "unknown");
 }
 
 bool Guest::follow(const Policy& policy) {
+  // A password proves nothing about a later user of the same name.
+  const bool is_open = policy.state.mark.is_open();
+  if (is_open && std::exchange(by_password, false)) proof = {};
+  const bool is_user = !proof.is_node && policy.state.find(proof.name) != nullptr;
+  const bool was_user = std::exchange(is_user_, is_user) || by_password;
+  if (was_user && !is_user && !is_open) return false;
   auto next = rights_of(policy.state, proof);
   if (!next) return false;
   const auto may_read = [&](GroupId group) { return allows(*next, Act::kRead, group); };
@@ -38,27 +44,29 @@ void Guest::begin(const Request& request) {
     read_.insert(*request.group);
   }
   if (!need_of(request.act).is_audited) return;
-  // Two acts with one id could swap their outcomes.
-  const auto twin = std::ranges::find(acts_, request.id, &Request::id);
+  if (acts_.size() == kActsMax) {
+    note_once(acts_.front(), "unknown");
+    acts_.erase(acts_.begin());
+  }
+  // Acts with one id could swap their outcomes. Each stays until an answer with this id has come.
+  const auto twin = std::ranges::find(acts_, request.id, &OpenAct::id);
   const bool has_twin = twin != acts_.end();
-  if (has_twin || acts_.size() == kActsMax) end(has_twin ? twin : acts_.begin(), "unknown");
-  acts_.push_back(request);
-  if (has_twin) end(acts_.end() - 1, "unknown");
+  if (has_twin) note_once(*twin, "unknown");
+  acts_.push_back({request});
+  if (has_twin) note_once(acts_.back(), "unknown");
 }
 
 void Guest::on_answer(std::uint64_t request_id, Errc code) {
-  const auto act = std::ranges::find(acts_, request_id, &Request::id);
+  const auto act = std::ranges::find(acts_, request_id, &OpenAct::id);
   if (act == acts_.end()) return;
-  if (code == Errc::kNotLeader) {
-    acts_.erase(act);  // the leader notes it
-  } else {
-    end(act, code_name(code));
-  }
+  if (code != Errc::kNotLeader) note_once(*act, code_name(code));  // otherwise the leader notes it
+  acts_.erase(act);
 }
 
-void Guest::end(std::vector<Request>::iterator act, std::string_view outcome) {
-  note(need_of(act->act).rights == Grant::kAdmin ? Source::kAdmin : Source::kTrim, *act, outcome);
-  acts_.erase(act);
+void Guest::note_once(OpenAct& open, std::string_view outcome) const {
+  if (std::exchange(open.is_noted, true)) return;
+  const bool is_of_admin = need_of(open.request.act).rights == Grant::kAdmin;
+  note(is_of_admin ? Source::kAdmin : Source::kTrim, open.request, outcome);
 }
 
 void Guest::note(Source source, const Request& request, std::string_view outcome) const {
@@ -70,8 +78,9 @@ void Guest::note(Source source, const Request& request, std::string_view outcome
 
 void Guest::note_login(Errc code, std::string_view user, std::string_view detail) const {
   const bool is_known = code == Errc::kOk && user != kAnonymous;
+  constexpr std::size_t kDetailBytesMax = 200;  // a refusal can quote the hello
   audit_.add({is_known ? Source::kLogin : Source::kStranger, "login", user, address_,
-              code_name(code), detail});
+              code_name(code), detail.substr(0, kDetailBytesMax)});
 }
 
 bool Guest::pay_for_request(std::size_t size_bytes, std::uint64_t now_ns) {

@@ -31,7 +31,7 @@ class Guest {
   }
 
   /// Takes the rights of `proof` from a policy. False: the connection must end. That is also so if
-  /// it has lost the right to a group that it has read, since a read may still wait there.
+  /// its user was removed, or has lost the right to a group where a read may still wait.
   [[nodiscard]] bool follow(const Policy& policy);
   [[nodiscard]] const Rights& rights() const { return rights_; }
   [[nodiscard]] UserLimits limits() const { return allowance_ ? allowance_->limits : UserLimits{}; }
@@ -62,15 +62,22 @@ class Guest {
   std::uint64_t frame_begun_ns = 0;
 
  private:
+  struct OpenAct {
+    Request request;
+    bool is_noted = false;
+    [[nodiscard]] std::uint64_t id() const { return request.id; }
+  };
+
   void note(AuditLog::Source source, const Request& request, std::string_view outcome) const;
-  void end(std::vector<Request>::iterator act, std::string_view outcome);
+  void note_once(OpenAct& open, std::string_view outcome) const;
 
   AuditLog& audit_;
   const std::string address_;
   Rights rights_;
+  bool is_user_ = false;                  // the last policy had a user of this name
   std::shared_ptr<Allowance> allowance_;  // nullptr: no limits
   std::uint64_t paid_bytes_ = 0;          // of answers
-  std::vector<Request> acts_;             // audited and unanswered
+  std::vector<OpenAct> acts_;             // audited and unanswered
   std::set<GroupId> read_;                // bounded; if it is full, any group may have been read
 };
 

@@ -29,7 +29,7 @@ Taken MemberRequests::on_frame(ClientSession& from, const FrameView& frame) {
   const std::uint64_t id = request.request_id();
   group::Group* const group = groups_.find(GroupId(0));
   if (request.change() == wire::MemberChange::None) {
-    reply(from, id, {.leader = group != nullptr ? group->raft.leader() : kNoNode});
+    send(from, id, {.leader = group != nullptr ? group->raft.leader() : kNoNode});
   } else if (!from.names_cluster) {
     reply(from, id, {.code = Errc::kWrongCluster});
   } else if (group == nullptr) {
@@ -203,6 +203,10 @@ void MemberRequests::on_truncated(const group::Group& group, Index from) {
 
 void MemberRequests::reply(ClientSession& to, std::uint64_t request_id, const Answer& answer) {
   if (to.guest != nullptr) to.guest->on_answer(request_id, answer.code);
+  send(to, request_id, answer);
+}
+
+void MemberRequests::send(ClientSession& to, std::uint64_t request_id, const Answer& answer) {
   const auto members = cluster_.members();
   const auto bytes = catalogue::encode(*members);
   envelope_.Clear();

@@ -29,7 +29,7 @@ class MemberRequests {
 
   net::Connection::Taken on_frame(ClientSession& from, const FrameView& frame);
   void refuse(ClientSession& to, std::uint64_t request_id, Errc code) {
-    reply(to, request_id, {.code = code});
+    send(to, request_id, {.code = code});
   }
   /// The group's commit index rose.
   void on_committed(const group::Group& group);
@@ -58,7 +58,9 @@ class MemberRequests {
                                         const catalogue::Catalogue& next) const;
   [[nodiscard]] bool waits_for_deletions(ClientSession& from) const;
   [[nodiscard]] bool is_too_old_for(const wire::ClientMembers& request) const;
+  /// Answers a change, and gives its outcome to the audit log.
   void reply(ClientSession& to, std::uint64_t request_id, const Answer& answer);
+  void send(ClientSession& to, std::uint64_t request_id, const Answer& answer);
 
   io::Io& io_;
   Options options_;

@@ -96,6 +96,7 @@ Taken Hellos::refuse(Inbound& from, const HelloVerdict& verdict,
                      std::vector<std::uint8_t> released) {
   groups_.refusals().count(verdict.code);
   reporter_.on_refused(verdict.why);
+  if (from.guest) from.guest->note_login(verdict.code, from.guest->proof.name, verdict.why);
   rules_.reply(from.connection->out(), verdict,
                {.active_version = groups_.active_version(), .released = std::move(released)});
   from.refused = true;  // closed when the reply has left (Connections::sweep())

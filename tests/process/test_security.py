@@ -10,6 +10,7 @@ import time
 import unittest
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
+from unittest import mock
 
 from harness.env import BINARY, free_port, seconds, wait_until
 from harness.load import Load
@@ -17,9 +18,11 @@ from harness.secure_case import SecureCase
 
 sys.path.insert(0, os.path.join(os.path.dirname(__file__), "..", "wire"))
 from foreign.client import Client, Connection, Refused  # noqa: E402
+from foreign.encodings import KINDS, TABLES, encode_frame  # noqa: E402
 from foreign.login import Login  # noqa: E402
 
 INVALID_REQUEST, FORBIDDEN = 9, 17
+CLIENT_MEMBERS, ADD_GROUPS = 17, 6
 NO_RIGHT = "does not have this right"
 
 
@@ -78,6 +81,22 @@ class UsersTest(SecureCase):
         self.admin("user", "revoke", "shop", "--rights", "read", "--on", "all")
         self.run_as(shop, "append", "--group", 1, stdin=b"not for the read that waits\n")
         self.assertRaises(ConnectionError, waiting.receive, "ClientReadReply")
+
+    def test_the_audit_log_has_a_refused_hello_and_the_true_outcome_of_a_trim(self) -> None:
+        cluster = self.secure_cluster()
+        address, login = cluster.addresses()[0], Login(self.certificate("shop"))
+        self.admin("user", "add", "shop", "--rights", "trim", "--on", 0)
+        last = int(self.run_as(self.operator, "append", stdin=b"one\ntwo\n").split()[-1])
+        connection = Connection(address, 0, cluster.name, login)
+        self.addCleanup(connection.close)
+        trim = encode_frame(KINDS["ClientTrim"], {"request_id": 5, "first_index": last})
+        with mock.patch.dict(TABLES, {CLIENT_MEMBERS: ("ClientMembers", "request_id:u64 change:u8")}):
+            refused = encode_frame(CLIENT_MEMBERS, {"request_id": 5, "change": ADD_GROUPS})
+        connection._socket.sendall(trim + refused)
+        self.assertEqual(self.wait_for_audit(event="trim")["outcome"], "ok")
+
+        self.assertRaises(Refused, Connection, address, 0, "x" * 5000, login)
+        self.assertLess(len(self.wait_for_audit(event="login", user="shop", outcome="wrong_cluster")["detail"]), 500)
 
     def test_passwords_also_from_the_foreign_client(self) -> None:
         cluster = self.secure_cluster(groups=2, shards=2)
