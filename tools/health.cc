@@ -14,12 +14,17 @@
 #include "tools/client/access.h"
 #include "tools/client/members.h"
 #include "tools/commands.h"
+#include "wire/feature_set.h"
 
 namespace sluice::tools {
 namespace {
 
 /// It serves, but one more failure may end that.
 constexpr int kExitDegraded = 3;
+
+bool hides_its_figures(const client::NodeStatus& node) {
+  return node.reachable && has_all(node.features, kAccess) && !node.access.known;
+}
 
 class HealthCommand : public Command {
  public:
@@ -48,6 +53,11 @@ class HealthCommand : public Command {
     Health health = judge_health(all.nodes, rules_);
     const AccessFindings findings = judge_access(all.nodes, cluster_.login);
     for (const std::string& problem : findings.problems) health.problems.push_back(problem);
+    if (std::ranges::any_of(all.nodes, hides_its_figures)) {
+      health.problems.emplace_back(
+          "disks, certificates and some groups were not checked: the user needs the right 'status' "
+          "on all groups");
+    }
     // An open cluster may be a choice: what scripts read stays as it is.
     for (const std::string& note : findings.notes) fmt::print(stderr, "{}\n", note);
     print(health, all.nodes.size());

@@ -60,6 +60,7 @@ class UsersTest(SecureCase):
         status, = json.loads(self.run_as(shop, "status", "--json"))
         self.assertEqual([group["group"] for group in status["groups"]], [1])
         self.assertNotIn("access", status)
+        self.assertIn("needs the right 'status'", self.run_as(shop, "health", check=3))
         for event, command in {"append": "append --group 3", "read": "read --group 3",
                                "trim": "trim --group 1 --first 2", "delete": "group delete 1",
                                "retention": "group set 1 --retain-age 1s", "change_cluster": "group create",
