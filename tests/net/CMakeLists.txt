@@ -1,2 +1,2 @@
-sluice_test(net_test LIBS sluice_net
-            SOURCES send_queue_test.cc)
+sluice_test(net_test LIBS sluice_net sluice_tls fmt::fmt
+            SOURCES send_queue_test.cc tls_stream_test.cc ${PROJECT_SOURCE_DIR}/tools/certificates/authority.cc)

@@ -1,0 +1,125 @@
+// TLS on real sockets: sends that are short, cancelled, or still wait for the handshake.
+#include <sys/socket.h>
+
+#include <algorithm>
+#include <cerrno>
+#include <fstream>
+#include <optional>
+
+#include "engine/tls/stream.h"
+#include "tests/io/fixture.h"
+#include "tools/certificates/authority.h"
+
+namespace sluice::tls {
+namespace {
+
+using io::Op;
+
+/// Sends all its bytes, as a connection does.
+struct Sender {
+  void send() {
+    slice = io::slice_of(rest);
+    stream.send(completion, {&slice, 1});
+  }
+  void on_sent(std::int32_t result) {
+    last = result;
+    if (result > 0) rest.remove_prefix(static_cast<std::size_t>(result));
+    if (result > 0 && !rest.empty() && !stops) send();
+  }
+  Stream& stream;
+  std::string_view rest;
+  bool stops = false;
+  std::int32_t last = 0;
+  iovec slice{};
+  io::Completion completion = io::Completion::bind<&Sender::on_sent>(this);
+};
+
+class TlsStreamTest : public io::SocketTest {
+ protected:
+  std::shared_ptr<Context> node_of(const tools::Authority& authority) const {
+    const auto issued = authority.issue(/*is_node=*/true, "1", /*days=*/1);
+    std::ofstream(path("ca.crt")) << authority.trusted();
+    std::ofstream(path("tls.crt")) << issued.chain;
+    std::ofstream(path("tls.key")) << issued.key;
+    return Context::open(directory_).value();
+  }
+
+  /// The dialling side begins its handshake. It sends through a small socket buffer.
+  void dial(bool is_trusted) {
+    const int bytes = 64 << 10;
+    ASSERT_EQ(::setsockopt(static_cast<int>(client_), SOL_SOCKET, SO_SNDBUF, &bytes, sizeof bytes),
+              0);
+    const auto own = node_of(tools::Authority::create());
+    accepting_.emplace(*io_, server_, *own, Side::kServer);
+    dialling_.emplace(*io_, client_, is_trusted ? *own : *node_of(tools::Authority::create()),
+                      Side::kClient);
+    dialling_->recv(answer_.completion, answer_bytes_);
+  }
+
+  /// Stops early if the stream ends.
+  std::string receive(std::size_t size_bytes) {
+    std::string all(size_bytes, 0);
+    std::size_t got = 0;
+    for (Op op; got < size_bytes; got += static_cast<std::size_t>(op.result)) {
+      accepting_->recv(op.completion, std::as_writable_bytes(std::span(all)).subspan(got));
+      if (await(op) <= 0) break;
+    }
+    return all.substr(0, got);
+  }
+
+  static std::string numbers() {
+    std::string text;
+    for (int i = 0; text.size() < 2u << 20; ++i) text += std::to_string(i);
+    return text;
+  }
+
+  void end() {
+    io_->shutdown(client_);
+    while (io_->pending() > 0) io_->run_once();
+  }
+
+  std::optional<Stream> dialling_, accepting_;
+  Op answer_;
+  std::array<std::byte, 8> answer_bytes_{};
+};
+
+TEST_F(TlsStreamTest, ShortSendsDeliverEachByteOnce) {
+  dial(/*is_trusted=*/true);
+  const std::string text = numbers();
+  Sender sender{*dialling_, text};
+  sender.send();
+  EXPECT_TRUE(receive(text.size()) == text);
+  end();
+  EXPECT_EQ(sender.rest.size(), 0u);
+}
+
+TEST_F(TlsStreamTest, TheBytesThatACancelledSendReportsComeBeforeTheNextOnes) {
+  dial(/*is_trusted=*/true);
+  const std::string text = numbers();
+  Sender first{*dialling_, text};
+  first.send();
+  EXPECT_EQ(receive(1), "0");
+  ASSERT_TRUE(first.completion.pending());
+  first.stops = true;
+  dialling_->cancel_send();
+  while (first.completion.pending()) io_->run_once();
+  Sender last{*dialling_, "the last frame"};
+  const std::string expected =
+      text.substr(1, text.size() - first.rest.size() - 1).append(last.rest);
+  last.send();
+  EXPECT_TRUE(receive(expected.size()) == expected);
+  end();
+}
+
+TEST_F(TlsStreamTest, AFailedHandshakeEndsTheSendThatWaitsForIt) {
+  dial(/*is_trusted=*/false);
+  Sender sender{*dialling_, "secret"};
+  sender.send();
+  EXPECT_EQ(receive(1), "");
+  EXPECT_EQ(await(answer_), -EPROTO);
+  end();
+  EXPECT_EQ(sender.last, -EPIPE);
+}
+
+}  // namespace
+}  // namespace sluice::tls
