@@ -160,7 +160,8 @@ class UsersTest(SecureCase):
         down.kill()
         self.admin("user", "remove", "gone")
         self.admin("user", "add", "stays", "--rights", "status", "--on", "all")
-        self.assertIn(f"node {down.id} is not connected", self.admin("access", "both", "--timeout-ms", 2000, check=1))
+        wait_until(lambda: f"node {down.id} is not connected" in self.admin("access", "both", "--timeout-ms", 1000, check=1),
+                   "the refusal names the node")
         down.start()
         cluster.options["tls-dir"] = self.tls / "node-1"
         joined = cluster.join()
@@ -170,6 +171,7 @@ class UsersTest(SecureCase):
             with self.assertRaisesRegex(Refused, "no user gone"):
                 Connection(node.address, 0, cluster.name, Login(gone))
         self.admin("user", "remove", "b")
+        self.admin("access", "secure")  # ends when all members have stored the users
         for node_id in set(cluster.nodes) - {down.id}:
             cluster.forget(node_id)
         down.kill()
@@ -228,11 +230,13 @@ class ModeTest(SecureCase):
         self.assertIn(NO_RIGHT, self.run_as(None, "group", "delete", 1, check=1))
         self.assertIn("never an admin",
                       self.admin("user", "grant", "anonymous", "--rights", "admin", "--on", 1, check=1))
-        self.assertIn("They came from 127.0.0.1", self.admin("status"))
-        wait_until(lambda: "no leader" not in self.admin("health", check=None), "all groups have leaders")
-        self.assertIn("without a login", self.admin("health", check=3))
+        wait_until(lambda: "They came from 127.0.0.1" in self.admin("status", check=None), "status names the host")
+        health = ("health", "--cluster", ",".join(cluster.addresses()), "--tls-dir", self.operator)
+        wait_until(lambda: (done := self.sluice(*health)).returncode == 3 and b"without a login" in done.stdout,
+                   "all groups have leaders, and health warns")
         self.admin("user", "add", "shop", "--rights", "append", "--on", 1)
         self.admin("user", "revoke", "anonymous", "--rights", "read", "--on", "all")
+        self.admin("access", "both")  # ends when all members apply that
         old = Connection(cluster.addresses()[0], 0, cluster.name)
         self.addCleanup(old.close)
         self.assertEqual(old.ask("ClientRead", from_index=1)[0]["code"], INVALID_REQUEST)
