@@ -160,8 +160,8 @@ class UsersTest(SecureCase):
         down.kill()
         self.admin("user", "remove", "gone")
         self.admin("user", "add", "stays", "--rights", "status", "--on", "all")
-        wait_until(lambda: f"node {down.id} is not connected" in self.admin("access", "both", "--timeout-ms", 1000, check=1),
-                   "the refusal names the node")
+        change = ("access", "both", "--timeout-ms", 1000)
+        wait_until(lambda: f"node {down.id} is not connected" in self.admin(*change, check=1), "the node is named")
         down.start()
         cluster.options["tls-dir"] = self.tls / "node-1"
         joined = cluster.join()
