@@ -155,8 +155,7 @@ Connection::Moved Connection::release() {
   return moved;
 }
 
-void Connection::pump() {
-  if (closing_ || send_.pending() || !out_.has_gathered()) return;
+void Connection::send_gathered() {
   out_.begin();
   send_began_ns_ = last_sent_ns_ = io_.now_ns();
   send();

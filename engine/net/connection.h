@@ -75,8 +75,11 @@ class Connection {
   void resume();
   [[nodiscard]] bool stalled() const { return stalled_; }
 
-  /// Sends what gathered, if no send is in flight.
-  void pump();
+  /// Sends what gathered, if no send is in flight. Each round asks each connection, so the test is
+  /// inline.
+  void pump() {
+    if (out_.has_gathered() && !closing_ && !send_.pending()) send_gathered();
+  }
   [[nodiscard]] SendQueue& out() { return out_; }
   /// Returns true if no bytes are gathered and no send is in flight.
   [[nodiscard]] bool can_gather() const { return out_.idle() && !out_.has_gathered(); }
@@ -152,6 +155,7 @@ class Connection {
 
  private:
   void receive();
+  void send_gathered();
   void send();
   void on_received(std::int32_t result);
   void on_sent(std::int32_t result);

@@ -61,7 +61,9 @@ class ClientRequests {
   void on_closing(ClientSession& client) { reads_.on_closing(client); }
 
   /// Sends the results of appends that gathered, if the socket takes them.
-  void flush(ClientSession& to) { appends_.flush(to); }
+  void flush(ClientSession& to) {
+    if (!to.append_results.empty()) appends_.flush(to);
+  }
   /// Once per tick: answers who waited long enough.
   void tick() {
     reads_.tick();
