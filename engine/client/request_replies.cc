@@ -383,6 +383,8 @@ bool Requests::on_log_end_reply(Connection& connection, const FrameView& frame) 
     ask_leader_again(*request, connection, code, NodeId(reply.leader_id()));
     return true;
   }
+  // A node that is cut off may have missed a new group. The next question goes to another one.
+  if (code == Errc::kUnknownGroup) router_.on_not_leader(*request->group, connection, kNoNode);
   end(*request, code);
   LogEndOutcome& outcome = ended_.back().log_end;
   outcome.commit_index = Index(reply.commit_index());

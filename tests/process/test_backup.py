@@ -112,6 +112,23 @@ class BackupTest(CopiesCase):
         causes, effects = (self.data(new, group).count("in turn") for group in (0, 1))
         self.assertIn(causes - effects, (0, 1))
 
+    def test_a_node_that_missed_new_groups_hides_none(self) -> None:
+        source = self.cluster(start=False)
+        links = self.slow_links(source, 10 << 20)
+        source.start().wait_until_equal()
+        links[1].refuses, links[2].refuses, links[3].refuses = {2, 3}, {1}, {1}
+        source.nodes[1].kill()
+        source.nodes[1].start()  # only clients reach it now
+        self.spawn("group", "create", "--count=4", *at(source), "--timeout-ms=30000")  # it waits for node 1
+        for group in (1, 2, 3, 4):  # each node is the first choice for one of them
+            wait_until(lambda: source.control.append("new", group=group, producer=1, sequence=1,
+                                                     node=source.wait_for_leader(group))["ok"], "it is appended", 60)
+        wait_until(lambda: source.control.read(node=1, group=3).get("error") == "unknown_group", "node 1 denies it")
+        self.assertIn("added 4 entries", self.backup(source))
+        standby = self.cluster(1, name="standby")
+        self.sluice("copy", *at(source), *to(standby), "--all", "--timeout-ms=30000", check=0)
+        self.assertEqual([self.data(standby, group) for group in (1, 2, 3, 4)], [["new"]] * 4)
+
     def test_a_backup_of_format_1_opens(self) -> None:
         """Two runs. Groups 0 and 1 were filled and trimmed, before and between them; 2 was deleted."""
         with tarfile.open(Path(__file__).with_name("data") / "backup-1.tar.xz") as archive:
@@ -130,6 +147,8 @@ class BackupTest(CopiesCase):
         self.backup(source, "--only=2")
         self.refused("has groups 2", "backup", self.store, *at(source), "--only=1", status=2)
         self.assert_same(self.entries(self.restored(**large), 2), self.entries(source, 2))
+        self.sluice("group", "delete", 2, *at(source), check=0)
+        self.assertIn("has 0 groups", self.backup(source))
 
     def test_more_numbers_than_a_thread_has_groups(self) -> None:
         source = self.cluster(1)

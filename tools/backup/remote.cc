@@ -15,6 +15,7 @@ constexpr std::uint32_t kCommitWaitMs = 500;
 constexpr std::uint32_t kStatusMsMax = 2000;  // then the next node is asked
 constexpr std::size_t kQuestionsMax = 256;    // at once
 constexpr std::uint64_t kAgainNs = 20'000'000;
+constexpr std::uint64_t kProbeTags = std::uint64_t{1} << 32;  // plus the group
 }  // namespace
 
 Remote::Remote(const ClusterOptions& cluster, std::string option, std::uint64_t bytes_per_s)
@@ -110,7 +111,18 @@ void Remote::add_groups(std::uint32_t first, const Survey& model) {
 }
 
 std::map<GroupId, client::LogEndOutcome> Remote::ends(std::span<const GroupId> groups) {
+  const std::uint64_t give_up_ns = monotonic_ns() + std::uint64_t{timeout_ms_} * 1'000'000;
   ends_.clear();
+  for (std::vector<GroupId> open(groups.begin(), groups.end());; pause(kAgainNs)) {
+    ask_for_ends(open);
+    std::erase_if(open, [this](GroupId group) { return ends_.contains(group); });
+    if (!open.empty()) drop_missing(open);
+    if (open.empty()) return std::exchange(ends_, {});
+    if (monotonic_ns() >= give_up_ns) check(Errc::kUnreachable, open.front());
+  }
+}
+
+void Remote::ask_for_ends(std::span<const GroupId> groups) {
   code_ = Errc::kOk;
   for (const GroupId group : groups) {
     if (code_ != Errc::kOk) break;
@@ -119,7 +131,30 @@ std::map<GroupId, client::LogEndOutcome> Remote::ends(std::span<const GroupId> g
   }
   await();
   for (const auto& [group, answer] : ends_) check(answer.code, group);
-  return std::exchange(ends_, {});
+}
+
+/// A node that is cut off answers for a new group as others do for a deleted one. But a majority
+/// knows each group that has an acknowledged entry.
+void Remote::drop_missing(std::vector<GroupId>& groups) {
+  loop_.client().members(0, {.timeout_ms = timeout_ms_});
+  await();
+  check(members_.code);
+  denials_.clear();
+  std::size_t voters = 0;
+  for (const client::Member& member : members_.members) {
+    if (member.state != client::Member::State::kVoter) continue;
+    ++voters;
+    for (const GroupId group : groups) {
+      loop_.client().read(kProbeTags + group.value(),
+                          {.group = group,
+                           .count_max = 1,
+                           .timeout_ms = std::min(timeout_ms_, kStatusMsMax),
+                           .node = member.node});
+      await(kQuestionsMax);
+    }
+  }
+  await();
+  std::erase_if(groups, [&](GroupId group) { return 2 * denials_[group] > voters; });
 }
 
 void Remote::on_log_end(std::uint64_t tag, const client::LogEndOutcome& outcome) {
@@ -150,6 +185,10 @@ Remote::Piece Remote::read(GroupId group, Index from, std::uint32_t count_max) {
     loop_.client().read(0, options);
     await();
     if (code_ == Errc::kTrimmed) return std::move(piece_);
+    if (code_ == Errc::kUnknownGroup) {
+      (void)end(group);  // throws if the node was right
+      code_ = Errc::kUnreachable;
+    }
     check(code_, group);
     throttle(piece_.batches.size());
     if (!piece_.batches.empty()) return std::move(piece_);
@@ -158,7 +197,11 @@ Remote::Piece Remote::read(GroupId group, Index from, std::uint32_t count_max) {
       fmt::format("{}: group {} has lost index {}", option_, group.value(), from.value()));
 }
 
-void Remote::on_read(std::uint64_t, const client::ReadOutcome& outcome) {
+void Remote::on_read(std::uint64_t tag, const client::ReadOutcome& outcome) {
+  if (tag >= kProbeTags) {
+    if (outcome.code == Errc::kUnknownGroup) ++denials_[GroupId(static_cast<std::uint32_t>(tag))];
+    return;
+  }
   code_ = outcome.code;
   piece_ = {{}, outcome.first_index, outcome.start};
   for (const BatchView batch : batches_in(outcome.batches)) {
@@ -189,7 +232,8 @@ void Remote::wait_for(GroupId group, Index index) {
 bool Remote::append_copies(GroupId group, std::span<const std::byte> batches) {
   loop_.client().append_copies(0, group, batches, timeout_ms_);
   await();
-  if (code_ == Errc::kConflict || code_ == Errc::kLeadershipLost) return false;
+  if (code_ == Errc::kConflict || code_ == Errc::kLeadershipLost || code_ == Errc::kUnknownGroup)
+    return false;
   check(code_, group);
   return true;
 }

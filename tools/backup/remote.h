@@ -59,13 +59,16 @@ class Remote : private client::Events {
   [[nodiscard]] client::SnapshotPiece read_snapshot(client::SnapshotOptions options);
   /// Returns when `index` is committed, or after half a second.
   void wait_for(GroupId group, Index index);
-  /// Returns false if the log does not end where the batches expect it.
+  /// Returns false if the caller must look again where the log ends.
   [[nodiscard]] bool append_copies(GroupId group, std::span<const std::byte> batches);
 
   void pause(std::uint64_t ns);
   [[nodiscard]] std::uint64_t wall_ns() { return loop_.io().wall_ns(); }
 
  private:
+  void ask_for_ends(std::span<const GroupId> groups);
+  /// Erases the groups that do not exist.
+  void drop_missing(std::vector<GroupId>& groups);
   void await(std::size_t pending_max = 0);
   void check(Errc code, std::optional<GroupId> group = {}) const;
   void throttle(std::size_t bytes);
@@ -95,6 +98,7 @@ class Remote : private client::Events {
   client::NodeStatus status_;
   client::MembersOutcome members_;
   std::map<GroupId, client::LogEndOutcome> ends_;
+  std::map<GroupId, std::size_t> denials_;  // voters that do not know the group
 };
 
 }  // namespace sluice::tools::backup

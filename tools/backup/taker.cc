@@ -69,8 +69,6 @@ void Taker::take_groups(std::uint64_t cut_ns) {
       if (cut_ns == kNoCut) compare_ends(group, end.commit_index);
       take_group(group, end.commit_index, cut_ns);
     } catch (const NoSuchGroup&) {
-      // A follower says so too, if it has not heard of a new group.
-      if (!source_.ends({&group, 1}).empty()) throw;
       gone.insert(group);
     }
   }

@@ -52,3 +52,9 @@ def text(frame, number):
     at += struct.unpack_from("<I", frame, at)[0]
     size = struct.unpack_from("<I", frame, at)[0]
     return frame[at + 4:at + 4 + size].decode()
+
+
+def dialler_of(hello: bytes) -> int:
+    """The node that sent this Hello; 0 for a client."""
+    at = _field(hello, 3)
+    return struct.unpack_from("<I", hello, at)[0] if at else 0

@@ -5,6 +5,8 @@ import socket
 import threading
 import time
 
+from .frames import dialler_of, receive_frame
+
 PIECE_S = 0.005  # so much of the stream is passed at once
 
 
@@ -13,6 +15,7 @@ class SlowLink:
         self.to = ("127.0.0.1", to_port)
         self.bytes_per_s = bytes_per_s
         self.cut = False  # True: the bytes are dropped
+        self.refuses: set[int] = set()  # New connections of these nodes are closed.
         self.listener = socket.create_server(("127.0.0.1", port))
         threading.Thread(target=self._accept, daemon=True).start()
 
@@ -28,6 +31,11 @@ class SlowLink:
 
     def _serve(self, near: socket.socket) -> None:
         with near, contextlib.suppress(OSError), socket.create_connection(self.to) as far:
+            if self.refuses:
+                hello = receive_frame(near)
+                if not hello or dialler_of(hello) in self.refuses:
+                    return
+                far.sendall(hello)
             back = threading.Thread(target=self._pass, args=(far, near), daemon=True)
             back.start()
             self._pass(near, far)
