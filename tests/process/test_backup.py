@@ -10,7 +10,7 @@ import unittest
 from pathlib import Path
 
 from harness.copies import CopiesCase, at, to, wire
-from harness.env import wait_until
+from harness.env import seconds, wait_until
 
 
 def now() -> str:
@@ -128,6 +128,16 @@ class BackupTest(CopiesCase):
         standby = self.cluster(1, name="standby")
         self.sluice("copy", *at(source), *to(standby), "--all", "--timeout-ms=30000", check=0)
         self.assertEqual([self.data(standby, group) for group in (1, 2, 3, 4)], [["new"]] * 4)
+
+    def test_a_node_that_fails_costs_one_time_out(self) -> None:
+        source = self.cluster(groups=40, batch_bytes_max=4096, no_spread_leaders=None)
+        self.lines(source, 0, *["x" * 1024] * 64)
+        source.wait_until_equal(range(40))
+        self.sluice("leader", "transfer", "--from=1", *at(source), check=0)
+        run = self.spawn("backup", self.store, *at(source), "--bytes-per-s=64KiB", "--timeout-ms=3000")
+        wait_until((self.store / "00000001.part").exists, "it has chosen node 1")
+        source.nodes[1].kill()
+        self.assertEqual(run.wait(seconds(60)), 0)
 
     def test_a_backup_of_format_1_opens(self) -> None:
         """Two runs. Groups 0 and 1 were filled and trimmed, before and between them; 2 was deleted."""

@@ -15,7 +15,9 @@ void Taker::take_snapshot(GroupId group) {
   if (!has_all(survey_.node.active_features, kSnapshots)) return;
   const Manifest::Log& log = manifest_.logs.at(group);
   for (const NodeId node : survey_.voters) {
+    if (silent_.contains(node) && !log.lacks_snapshot()) continue;
     client::SnapshotPiece first = source_.read_snapshot({.group = group, .node = node});
+    if (first.code == Errc::kUnreachable || first.code == Errc::kTimeout) silent_.insert(node);
     if (first.code == Errc::kInvalidRequest && !log.lacks_snapshot()) return;  // no state machine
     if (first.code != Errc::kOk || first.index.next() < log.first) continue;
     if (first.index.value() >= log.snapshot_next && take_pieces(group, node, first)) return;

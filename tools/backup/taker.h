@@ -10,6 +10,7 @@
 
 #include <cstdint>
 #include <map>
+#include <set>
 #include <vector>
 
 #include "tools/backup/remote.h"
@@ -43,6 +44,7 @@ class Taker {
   StoreWriter& store_;
   Manifest& manifest_;
   Remote::Survey survey_;
+  std::set<NodeId> silent_;  // Each question to these nodes would cost a time-out.
   std::uint64_t entries_ = 0;
   ProgressBar bar_;
 };
