@@ -1,7 +1,9 @@
 """`sluice copy`, and the output of `read` as input."""
 
 import datetime
+import shutil
 import signal
+import subprocess
 
 from harness.copies import CopiesCase, at, to
 from harness.env import free_port, seconds, wait_until
@@ -49,6 +51,20 @@ class CopyTest(CopiesCase):
         self.trim(self.source, 0, self.lines(self.source, 0, "lost") + 1)
         follower.send_signal(signal.SIGCONT)
         self.assertEqual(follower.wait(seconds(20)), 1)
+
+    def test_a_follower_notices_another_history(self) -> None:
+        self.lines(self.source, 0, "old")
+        follower = self.spawn(*self.copy, "--follow", stdout=subprocess.DEVNULL, stderr=subprocess.PIPE)
+        wait_until(lambda: self.data(self.target, 0), "it copies")
+        follower.send_signal(signal.SIGSTOP)
+        self.source.nodes[1].kill()
+        shutil.rmtree(self.source.nodes[1].directory)
+        self.source.start()
+        for line in ("in the place of old", "behind it"):
+            self.lines(self.source, 0, line)
+        follower.send_signal(signal.SIGCONT)
+        self.assertRegex(follower.communicate(timeout=seconds(20))[1], b"does not (continue|end with)")
+        self.assertEqual((follower.returncode, self.data(self.target, 0)), (1, ["old"]))
 
     def test_gaps_and_other_writers_stop_it(self) -> None:
         copy = (*self.copy, "--group=1", "--to-group=0")

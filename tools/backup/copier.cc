@@ -14,16 +14,22 @@ std::uint64_t Copier::step(Index end) {
   if (piece.batches.empty()) skip_trimmed(piece);
   fresh_ &= piece.batches.empty();
   Bytes copies;
-  Point tip = tip_;
+  Point tip = tip_, source_tip = source_tip_;
   Index next = next_;
   std::uint64_t entries = 0;
   for (const BatchView batch : batches_in(piece.batches)) {
+    if (next > Index(1) && source_tip.prev_index.next() == next && !follows(batch, source_tip))
+      throw Failure(
+          fmt::format("group {} does not continue its copy at index {}: --cluster is another "
+                      "cluster, or it has lost entries. A new start checks if the copy can go on",
+                      source_.group.value(), next.value()));
     if (batch.first_index() != next)
       throw Failure(fmt::format(
           "index {} lies inside a batch of group {}: give --from {} or --from {}", next.value(),
           source_.group.value(), batch.first_index().value(), batch.last_index().value() + 1));
     if (copies.empty()) time_ns_ = time_of(batch);
     next = batch.last_index().next();
+    source_tip = end_of(batch);
     if (!is_of_clients(batch)) continue;
     tip = end_of(reseal(batch,
                         {target_cluster_, target_.group, tip.prev_term, tip,
@@ -37,6 +43,7 @@ std::uint64_t Copier::step(Index end) {
     sure_ = true;
   }
   tip_ = tip;
+  source_tip_ = source_tip;
   next_ = next;
   return entries;
 }
@@ -72,6 +79,10 @@ void Copier::find_place() {
   if (!begins && end.commit_index < tip_.prev_index)
     throw Failure(fmt::format("group {} of --to has lost entries: start the copy again",
                               target_.group.value()));
+  if (found > std::max(next_, Index(1))) {
+    const Bytes original = source_.cluster.read(source_.group, found->prev(), 1).batches;
+    if (!original.empty()) source_tip_ = end_of(BatchView::trusted(original));
+  }
   if (begins) fresh_ = found == Index{} && from_ == Index{};
   next_ = std::max({found.value_or(next_), next_, from_, Index(1)});
   tip_ = end_of(BatchView::trusted(last));

@@ -39,6 +39,7 @@ class Copier {
   Index from_, if_last_;
   Index next_;
   Point tip_;           // the target up to here has the source below next_
+  Point source_tip_;    // the end of the last batch of the source that is done
   bool sure_ = false;   // the target ends at tip_, as far as is known
   bool fresh_ = false;  // it is empty, and begins wherever the source does
   std::uint64_t time_ns_ = 0;
