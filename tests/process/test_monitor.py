@@ -3,6 +3,7 @@
 import json
 import os
 import re
+import resource
 import shutil
 import socket
 import subprocess
@@ -120,6 +121,16 @@ class MonitorTest(CopiesCase):
         self.refused("another --metrics address", *other, "--metrics", port)
         self.refused("HOST:PORT", *other, "--metrics", "9700", status=2)
         self.assertEqual(node.stop(), 0)
+
+    def test_the_page_leaves_the_last_descriptors_to_the_node(self) -> None:
+        self.begin(1)
+        port, node = self.ports[1], self.own.nodes[1]
+        limits = resource.prlimit(node.process.pid, resource.RLIMIT_NOFILE)
+        used = len(os.listdir(f"/proc/{node.process.pid}/fd"))
+        resource.prlimit(node.process.pid, resource.RLIMIT_NOFILE, (used + 2, limits[1]))
+        wait_until(lambda: "too few free descriptors" in get(port, "/status.json")[1], "the page says why it is empty")
+        resource.prlimit(node.process.pid, resource.RLIMIT_NOFILE, limits)
+        wait_until(lambda: '"healthy"' in get(port, "/status.json")[1], "the page is back")
 
     @unittest.skipUnless(shutil.which("prometheus"), "needs Prometheus")
     def test_prometheus_takes_the_metrics_the_rules_and_the_dashboard(self) -> None:

@@ -1,12 +1,34 @@
 #include "tools/monitor/page_feed.h"
 
+#include <sys/resource.h>
+
 #include <chrono>
 #include <exception>
+#include <filesystem>
+#include <iterator>
 #include <utility>
 
+#include "tools/cli/errors.h"
 #include "tools/monitor/cluster_watch.h"
 
 namespace sluice::tools {
+namespace {
+
+/// The node needs its last descriptors itself, and an Io without one for its waker ends the
+/// process.
+void require_descriptors() {
+  constexpr rlim_t kFreeMin = 64;
+  rlimit limit{};
+  std::error_code error;
+  const auto used =
+      std::ranges::distance(std::filesystem::directory_iterator("/proc/self/fd", error));
+  if (error == std::errc::too_many_files_open ||
+      (::getrlimit(RLIMIT_NOFILE, &limit) == 0 &&
+       static_cast<rlim_t>(used) + kFreeMin > limit.rlim_cur))
+    throw Failure("has too few free descriptors for this page: raise LimitNOFILE= or ulimit -n");
+}
+
+}  // namespace
 
 PageFeed::PageFeed(ClusterOptions cluster)
     : cluster_(std::move(cluster)), thread_([this](const std::stop_token& stop) { run(stop); }) {}
@@ -27,6 +49,7 @@ void PageFeed::run(const std::stop_token& stop) {
         !changed_.wait(lock, stop, [this] { return rounds_wanted_ > 0; }))
       return;
     try {
+      require_descriptors();
       ClusterWatch watch(cluster_);
       for (bool wanted = true; wanted;) {
         const Overview overview = watch.look();
