@@ -10,6 +10,7 @@
 #include <algorithm>
 #include <cerrno>
 #include <mutex>
+#include <system_error>
 #include <vector>
 
 #include "wire/check.h"
@@ -64,11 +65,15 @@ StopSignal::StopSignal(std::function<void()> on_stop, Hangup hangup)
   signals_ = ::signalfd(-1, &set, SFD_CLOEXEC | SFD_NONBLOCK);
   quit_ = ::eventfd(0, EFD_CLOEXEC);
   SLUICE_CHECK(signals_ >= 0 && quit_ >= 0);
-  {
-    const std::lock_guard lock(living().mutex);
-    living().all.push_back(this);
+  const std::lock_guard lock(living().mutex);
+  try {
+    thread_ = std::thread([this] { watch(); });
+  } catch (const std::system_error&) {  // A node goes on without its status page.
+    ::close(signals_);
+    ::close(quit_);
+    throw;
   }
-  thread_ = std::thread([this] { watch(); });
+  living().all.push_back(this);
 }
 
 StopSignal::~StopSignal() {
