@@ -10,7 +10,7 @@ import unittest
 from pathlib import Path
 
 from harness.copies import CopiesCase, at, to, wire
-from harness.env import seconds, wait_until
+from harness.env import BINARY, seconds, wait_until
 
 
 def now() -> str:
@@ -217,6 +217,16 @@ class BackupTest(CopiesCase):
                 file.write_bytes(bad)
                 self.refused(f"{file} is damaged", "restore", self.store, "--check")
             file.write_bytes(good)
+
+    def test_a_node_does_not_start_from_half_a_restore(self) -> None:
+        source = self.cluster(1)
+        self.lines(source, 0, "entry")
+        self.backup(source)
+        node = self.cluster(1, name="new", start=False).nodes[1]
+        restore = self.spawn("--fsize=100000", "--core=0", BINARY, "restore", self.store, "--cluster-id=new",
+                             "--shards=1", "--data-dir", node.directory, program="prlimit")  # no segment fits
+        self.assertNotEqual(restore.wait(seconds(30)), 0)
+        self.refused("has not ended", *node.arguments()[1:])
 
     def test_nodes_with_different_logs_found_no_cluster(self) -> None:
         source = self.cluster(1)
