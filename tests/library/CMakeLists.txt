@@ -13,5 +13,5 @@ set(environment PYTHONPATH=${PROJECT_SOURCE_DIR}/tests/process:${PROJECT_SOURCE_
 foreach(name abi python examples)
   add_test(NAME library.${name} COMMAND Python3::Interpreter -m unittest -v test_${name}
            WORKING_DIRECTORY ${CMAKE_CURRENT_SOURCE_DIR})
-  set_tests_properties(library.${name} PROPERTIES ENVIRONMENT "${environment}" LABELS process TIMEOUT 600)
+  set_tests_properties(library.${name} PROPERTIES ENVIRONMENT "${environment}" LABELS process PROCESSORS 2 TIMEOUT 600)
 endforeach()

@@ -68,5 +68,5 @@ string(REGEX MATCHALL "test_[a-z_]+" names "${lines}")
 foreach(name ${names})
   add_test(NAME replica.${name} COMMAND Python3::Interpreter -B -m unittest test_ledger.LedgerTest.${name}
            WORKING_DIRECTORY ${CMAKE_CURRENT_SOURCE_DIR})
-  set_tests_properties(replica.${name} PROPERTIES ENVIRONMENT "${environment}" LABELS process TIMEOUT 900)
+  set_tests_properties(replica.${name} PROPERTIES ENVIRONMENT "${environment}" LABELS process PROCESSORS 2 TIMEOUT 900)
 endforeach()

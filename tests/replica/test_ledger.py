@@ -34,6 +34,22 @@ def await_more(node: Node, kind: str, count: int = 1) -> None:
     wait_until(lambda: len(journal(node, kind)) >= wanted, f"{kind} on node {node.id}", PATIENCE_S, 0.1)
 
 
+def await_notice(node: Node, event: str) -> None:
+    """Notices have a thread of their own, so later replies can be in the journal before them."""
+    wait_until(lambda: journal(node, event), f"{event} on node {node.id}", PATIENCE_S)
+
+
+def await_trim(cluster: Cluster, beyond: int = 100) -> int:
+    """Waits until the logs of all running nodes begin beyond an index. Returns where the longest one ends."""
+    def end_of_logs() -> int:
+        logs = cluster.group_status().values()
+        trimmed = sum(log["first_index"] > beyond for log in logs)
+        running = sum(node.running() for node in cluster.nodes.values())
+        return max(log["last_index"] for log in logs) if logs and trimmed == running else 0
+
+    return int(wait_until(end_of_logs, f"a trim beyond {beyond}", PATIENCE_S))
+
+
 class LedgerTest(ProcessTest):
     def ledgers(self, size: int = 3, plain: tuple[int, ...] = (), **options: int) -> Cluster:
         cluster = self.cluster(size, start=False)
@@ -83,10 +99,32 @@ class LedgerTest(ProcessTest):
         wait_until(lambda: len(files(node, "*")) == 2, "a snapshot and the room for the next one")
         self.check_journals()
 
+    def test_a_kill_at_each_step_of_a_download(self) -> None:
+        cluster = self.ledgers(ballast_bytes=600_000, snapshot_every=4096)
+        node = self.nodes[2]
+        await_more(node, "reply")
+        node.kill()
+        restores = len(journal(node, "restored"))
+        for step in range(1, 5):
+            # The others delete all entries that it has.
+            await_trim(cluster, await_trim(cluster, 0) + 1)
+            node.options["die-at-step"] = step
+            node.spawn()
+            self.assertEqual(node.process.wait(seconds(PATIENCE_S)), -signal.SIGKILL)
+        self.assertEqual(len(journal(node, "restored")), restores, "no download came to its end")
+        del node.options["die-at-step"]
+        node.start()
+        await_more(node, "reply", 16)
+        self.assertGreater(len(journal(node, "restored")), restores)
+        self.assertEqual(journal(node, "snapshot_rejected"), [])
+        self.check_journals()
+
     def test_a_damaged_snapshot_comes_back_from_a_plain_node(self) -> None:
         cluster = self.ledgers(plain=(2, 3), ballast_bytes=600_000, snapshot_every=4096)
         node = self.nodes[0]
-        wait_until(lambda: cluster.group_status().get(1, {}).get("first_index", 0) > 100, "a trim", PATIENCE_S)
+        # A kill can undo a trim that a node shows, and then it needs no snapshot. A later snapshot counts only
+        # when the log before it is durable.
+        await_trim(cluster, await_trim(cluster) + 1)
         node.kill()
         for path in files(node, "*.snapshot"):
             with path.open("r+b") as file:
@@ -94,7 +132,9 @@ class LedgerTest(ProcessTest):
                 file.write(b"rot")
         node.start()
         await_more(node, "reply")
-        self.assertTrue(journal(node, "snapshot_rejected") and journal(node, "snapshot_fetched"))
+        self.assertTrue(journal(node, "restored"))
+        await_notice(node, "snapshot_rejected")
+        await_notice(node, "snapshot_fetched")
         self.check_journals()
 
     def test_a_replica_without_its_disk_returns_while_writes_go_on(self) -> None:
@@ -103,8 +143,7 @@ class LedgerTest(ProcessTest):
         self.nodes[0].kill()
         self.nodes[0].options["snapshot-after"] = 128
         self.nodes[0].start()
-        wait_until(lambda: min((s["first_index"] for s in cluster.group_status().values()), default=0) > 100,
-                   "a trim", PATIENCE_S)
+        await_trim(cluster)
         lost = cluster.nodes[3]
         cluster.forget(3)
         options = {name: value for name, value in lost.options.items() if name not in ("node-id", "peer")}
@@ -126,7 +165,8 @@ class LedgerTest(ProcessTest):
                     "--cluster-id", cluster.name, check=0, timeout_s=PATIENCE_S)
         self.nodes[0].kill()
         await_more(new, "reply", 64)
-        self.assertTrue(journal(new, "restored") and journal(new, "snapshot_resumed"))
+        self.assertTrue(journal(new, "restored"))
+        await_notice(new, "snapshot_resumed")
         for node in (self.nodes[1], new):
             peak_kib = Path(f"/proc/{node.process.pid}/status").read_text().split("VmHWM:")[1].split()[0]
             print(f"node {node.id}: at most {peak_kib} KiB of memory")
@@ -154,7 +194,7 @@ class LedgerTest(ProcessTest):
         good = path.read_bytes()
         path.write_bytes(good[:4096] + b"rot" + good[4099:])
         node.start()
-        wait_until(lambda: journal(node, "snapshot_failed"), "an error", PATIENCE_S)
+        await_notice(node, "snapshot_failed")
         path.write_bytes(good)
         await_more(node, "reply")
         self.check_journals()
