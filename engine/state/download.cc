@@ -40,7 +40,8 @@ Task Download::fetch_all() {
       snapshots.add(wanted_);
       context_.tell(Notice::Level::kInfo, "snapshot_fetched", each.first, "fetched " + what);
     } else if (error == kInterrupted) {
-      snapshots.offers.erase(source_);  // so another node gets its turn
+      // Another node gets its turn, unless a replica that starts has stopped the download.
+      if (snapshots.needs.fetches) snapshots.offers.erase(source_);
     } else {
       co_await recycle_part(context_.io, snapshots);
       snapshots.fetch_after_ns = context_.io.now_ns() + 10 * context_.election_ns();

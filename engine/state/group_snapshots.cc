@@ -31,7 +31,10 @@ Place place_of(const segments::TrimPoint& position, const group::Group& group) {
 }
 
 GroupSnapshots::GroupSnapshots(Context& context, group::Group& of)
-    : group(of), paths{context.config.data_dir, of.id}, context_(context) {
+    : group(of),
+      paths{context.config.data_dir, of.id},
+      context_(context),
+      no_offers_ns_(context.io.now_ns()) {
   group::state_of(group);
 }
 
@@ -46,6 +49,7 @@ void GroupSnapshots::review() {
     return context_.io.now_ns() - offer.second.heard_ns > kOfferTimeouts * context_.election_ns() ||
            place_of(offer.second.snapshot.position, group) == Place::kForeign;
   });
+  if (offers.empty()) no_offers_ns_ = context_.io.now_ns();
   group::StateFacts& facts = *group.state;
   facts.held.clear();
   for (const auto& [node, offer] : offers) facts.held.push_back({node, index_of(offer.snapshot)});
@@ -135,6 +139,11 @@ std::optional<Index> GroupSnapshots::obsolete() const {
   return std::nullopt;
 }
 
+bool GroupSnapshots::expects_offers() const {
+  return offers.size() < context_.links().size() &&
+         context_.io.now_ns() - no_offers_ns_ < kOfferTimeouts * context_.election_ns();
+}
+
 NodeId GroupSnapshots::source() const {
   if (!needs.fetches || group.deleted || !is_known()) return kNoNode;
   Index least = group.index.start().prev_index;
@@ -147,11 +156,17 @@ NodeId GroupSnapshots::source() const {
   // room.
   const Index needed = std::max(group.state->mark, group::snapshot_floor(group));
   if (const auto* const own = usable(); own != nullptr && index_of(*own) >= needed) return kNoNode;
+  for (const auto& [node, offer] : offers) {
+    const Index index = index_of(offer.snapshot);
+    if (index >= least && part == paths.part(index, offer.snapshot.content_checksum)) return node;
+  }
+  // Machines can write one state in different bytes, so only one node may have the rest of the
+  // part.
+  if (!part.empty() && expects_offers()) return kNoNode;
   NodeId best;
   for (const auto& [node, offer] : offers) {
     const Index index = index_of(offer.snapshot);
     if (index < least) continue;
-    if (part == paths.part(index, offer.snapshot.content_checksum)) return node;
     // The leader has the most other work.
     if (best == kNoNode || index > least || best == group.raft.leader()) best = node;
     least = index;

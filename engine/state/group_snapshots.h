@@ -113,8 +113,11 @@ class GroupSnapshots {
  private:
   [[nodiscard]] const segments::Snapshot* newest(Stored::State least) const;
   void confirm(Stored& file);
+  /// True if the first offers have come, and other nodes have not had the time for theirs.
+  [[nodiscard]] bool expects_offers() const;
 
   Context& context_;
+  std::uint64_t no_offers_ns_;  // when `offers` was last seen empty
 };
 
 /// Of all groups of a shard that have a replica, a file or an offer. One that is busy stays.

@@ -1,0 +1,81 @@
+// From which node an unfinished download goes on, if the nodes have different snapshots.
+#include "engine/state/group_snapshots.h"
+
+#include <gtest/gtest.h>
+
+#include "tests/group/lone_node.h"
+
+namespace sluice::state {
+namespace {
+
+class SnapshotSource : public ::testing::Test, private serving::RequestEvents {
+ protected:
+  static constexpr NodeId kOther{2}, kFirstSource{3};
+  static constexpr Index kIndex{100};
+  static constexpr std::uint64_t kSum = 7;
+
+  SnapshotSource() {
+    config_.election_timeout_ms = 600'000;
+    snapshots_.part = snapshots_.paths.part(kIndex, kSum);
+  }
+  void hear(NodeId node, Index index, std::uint64_t sum) {
+    snapshots_.offers[node].snapshot = {.position = {index, Term(1), 0}, .content_checksum = sum};
+  }
+
+  group::LoneNode node_;
+  Config config_;
+  std::vector<std::unique_ptr<replication::PeerLink>> links_{2};  // only their number counts
+  Context context_{.io = node_.io(),
+                   .config = config_,
+                   .self = NodeId(1),
+                   .groups = node_.groups(),
+                   .commit = node_.commit(),
+                   .events = *this,
+                   .links = [this] { return std::span(std::as_const(links_)); },
+                   .feature_active = {},
+                   .on_notice = {}};
+  GroupSnapshots snapshots_{context_, node_.group()};
+
+ private:
+  serving::ClientSession* find(const serving::ClientRef&) override { return nullptr; }
+  void on_local_result(const serving::ClientRef&, const wire::AppendResult&) override {}
+  void on_local_log_end(const serving::ClientRef&, std::uint64_t, const serving::LogEnd&) override {
+  }
+  void on_log_damaged(const std::string&) override {}
+  void on_given_away(const group::Group&) override {}
+  void on_window_read() override {}
+};
+
+TEST_F(SnapshotSource, ThePartWaitsForTheOfferOfItsNode) {
+  hear(kOther, kIndex, kSum + 1);
+  EXPECT_EQ(snapshots_.source(), kNoNode);
+  hear(kFirstSource, kIndex, kSum);
+  EXPECT_EQ(snapshots_.source(), kFirstSource);
+}
+
+TEST_F(SnapshotSource, ThePartIsPreferredToTheSnapshotOfALateReplica) {
+  hear(kOther, kIndex + 5, kSum + 1);
+  hear(kFirstSource, kIndex, kSum);
+  EXPECT_EQ(snapshots_.source(), kFirstSource);
+}
+
+TEST_F(SnapshotSource, ThePartIsGivenUpIfAllNodesHaveOtherSnapshots) {
+  hear(kOther, kIndex + 5, kSum + 1);
+  hear(kFirstSource, kIndex + 1, kSum + 2);
+  EXPECT_EQ(snapshots_.source(), kOther);
+}
+
+TEST_F(SnapshotSource, ThePartIsGivenUpIfItsNodeStaysSilent) {
+  hear(kOther, kIndex, kSum + 1);
+  config_.election_timeout_ms = 0;
+  EXPECT_EQ(snapshots_.source(), kOther);
+}
+
+TEST_F(SnapshotSource, ANewDownloadDoesNotWait) {
+  snapshots_.part.clear();
+  hear(kOther, kIndex, kSum + 1);
+  EXPECT_EQ(snapshots_.source(), kOther);
+}
+
+}  // namespace
+}  // namespace sluice::state
