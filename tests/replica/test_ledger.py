@@ -4,6 +4,7 @@ SLUICE_STATE_BYTES=1000000000 runs the lost disk with a state of that size.
 """
 
 import os
+import re
 import signal
 import subprocess
 from pathlib import Path
@@ -58,6 +59,10 @@ class LedgerTest(ProcessTest):
             node.binary = LEDGER
             node.options.update({name.replace("_", "-"): value for name, value in options.items()})
         return cluster.start()
+
+    def change_members(self, cluster: Cluster, *change: object) -> None:
+        self.sluice("member", *change, "--cluster", self.nodes[0].address, "--cluster-id", cluster.name,
+                    "--timeout-ms", int(PATIENCE_S * 1000), check=0, timeout_s=2 * PATIENCE_S)
 
     def check_journals(self) -> None:
         """A reply counts the commands and hashes them. A lost command would give its count away."""
@@ -161,8 +166,7 @@ class LedgerTest(ProcessTest):
         new.options["catch-up-bytes-per-s-min"] = 128 << 20
         await_more(self.nodes[0], "reply")
         new.start()
-        self.sluice("member", "replace", 3, "--by", 4, "--cluster", self.nodes[0].address,
-                    "--cluster-id", cluster.name, check=0, timeout_s=PATIENCE_S)
+        self.change_members(cluster, "replace", 3, "--by", 4)
         self.nodes[0].kill()
         await_more(new, "reply", 64)
         self.assertTrue(journal(new, "restored"))
@@ -179,9 +183,17 @@ class LedgerTest(ProcessTest):
         await_more(self.nodes[0], "snapshot_taken", 3)
         cluster.options["catch-up-bytes-per-s-min"] = 1 << 20
         learner = cluster.join()
-        self.sluice("member", "promote", learner.id, "--cluster", self.nodes[0].address,
-                    "--cluster-id", cluster.name, check=0, timeout_s=PATIENCE_S)
+        self.change_members(cluster, "promote", learner.id)
         self.assertTrue(files(learner, "*.snapshot"))
+
+    def test_an_operator_hears_that_a_learner_waits_for_a_snapshot(self) -> None:
+        cluster = self.ledgers(1, ballast_bytes=60_000_000, snapshot_every=1 << 30, snapshot_after=128)
+        await_trim(cluster)
+        cluster.options["catch-up-bytes-per-s-min"] = 1 << 20
+        promote = ("member", "promote", cluster.join().id, "--cluster", self.nodes[0].address,
+                   "--cluster-id", cluster.name, "--timeout-ms", 1000)
+        wait_until(lambda: re.search(b"has not ended: .* snapshot", self.sluice(*promote, check=1).stderr),
+                   "the reason", PATIENCE_S)
 
     def test_the_last_copy_of_a_snapshot_is_not_given_up(self) -> None:
         cluster = self.ledgers(1, snapshot_every=1 << 30, snapshot_after=128)

@@ -230,12 +230,19 @@ class Watch : private client::Events {
     std::uint64_t groups = ~std::uint64_t{0};
     std::uint64_t entries = ~std::uint64_t{0};  // that a node still has to copy in one of them
     std::string text;
+    bool may_fetch = false;  // a node may fetch a snapshot, and no status shows how far that is
     bool operator<(const Missing& other) const {
       return std::pair(groups, entries) < std::pair(other.groups, other.entries);
     }
   };
 
   [[noreturn]] void give_up(const Missing& missing) const {
+    if (missing.may_fetch) {
+      throw Failure(
+          fmt::format("the change has not ended: {}. It goes on by itself; a larger --timeout-ms "
+                      "than {} waits longer",
+                      missing.text, cluster_.patience_ms));
+    }
     throw Failure(
         fmt::format("nothing has moved for {} ms: {}. The change is made, and goes on by itself as "
                     "soon as it can; 'sluice member list' and 'sluice status' show the nodes",
@@ -252,7 +259,7 @@ class Watch : private client::Events {
     for (const client::NodeStatus& node : nodes) {
       for (const client::GroupState& group : node.groups) {
         if (!waits.empty() || !is_leader(group) || group.waits_for == kNoNode) continue;
-        waits = describe(nodes, group, missing.entries);
+        waits = describe(nodes, group, missing);
       }
     }
     missing.text = fmt::format("{} of {} groups are done{}", members_.groups - missing.groups,
@@ -260,16 +267,25 @@ class Watch : private client::Events {
     return missing;
   }
 
-  static std::string describe(const std::vector<client::NodeStatus>& nodes,
-                              const client::GroupState& group, std::uint64_t& behind) {
+  std::string describe(const std::vector<client::NodeStatus>& nodes,
+                       const client::GroupState& group, Missing& missing) {
     const auto node = std::ranges::find(nodes, group.waits_for, &client::NodeStatus::node);
     if (node == nodes.end() || !node->reachable)
       return fmt::format("; node {} cannot be reached", group.waits_for.value());
     const auto there = std::ranges::find(node->groups, group.group, &client::GroupState::group);
     if (there == node->groups.end()) return {};
-    behind = group.last_index - std::min(there->last_index, group.last_index);
+    missing.entries = group.last_index - std::min(there->last_index, group.last_index);
+    const auto before = std::exchange(described_, group);
+    missing.may_fetch = there->first_index > Index(1) && before.group == group.group &&
+                        before.waits_for == group.waits_for &&
+                        there->last_index >= before.last_index;
+    if (missing.may_fetch) {
+      return fmt::format(
+          "; group {}: node {} has the log, and may still fetch the snapshot of a state machine",
+          group.group.value(), group.waits_for.value());
+    }
     return fmt::format("; group {}: node {} copies the log and is {} entries behind",
-                       group.group.value(), group.waits_for.value(), behind);
+                       group.group.value(), group.waits_for.value(), missing.entries);
   }
 
   void on_append(std::uint64_t, const client::AppendOutcome&) override {}
@@ -280,6 +296,7 @@ class Watch : private client::Events {
   ClusterOptions cluster_;
   const client::MembersOutcome& members_;
   StatusBoard board_;
+  client::GroupState described_;  // at the look before
 };
 
 }  // namespace
