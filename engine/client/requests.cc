@@ -25,7 +25,8 @@ constexpr Index kWholeLog{~std::uint64_t{0}};
 const char* rule_of(Request::Kind kind) {
   if (kind == Request::Kind::kEpoch) return kEpochRule;
   if (kind == Request::Kind::kTrim) {
-    return "a trim cannot pass the committed entries, and group 0 cannot be deleted";
+    return "a trim cannot pass the committed entries, nor the newest snapshot of a state machine "
+           "(its replicas take one now: try again); and group 0 cannot be deleted";
   }
   if (kind == Request::Kind::kTransfer) return "the next leader must be a voting member";
   if (kind == Request::Kind::kStatusPart) return "Options::nodes has no address at this position";

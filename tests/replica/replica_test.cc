@@ -145,7 +145,11 @@ TEST_F(ReplicaTest, NoTrimPassesTheSnapshotAlsoWithoutAReplica) {
   const Index snapshot = replica->snapshot().get().value();
   const Index later = replica->propose("x").get().value().index;
   replica.reset();
-  EXPECT_EQ(trim(engine(), kGroup, later.next()), Errc::kInvalidRequest);
+  Outsider outsider(engine());
+  outsider.client->trim(0, kGroup, later.next(), kPatienceMs);
+  outsider.settle();
+  EXPECT_EQ(outsider.code, Errc::kInvalidRequest);
+  EXPECT_TRUE(outsider.client->why_invalid().contains("snapshot"));
   EXPECT_EQ(trim(engine(), kGroup, snapshot.next()), Errc::kOk);
   EXPECT_EQ(start()->read(count_of).get(), 2);
 }
