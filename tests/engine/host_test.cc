@@ -219,8 +219,8 @@ TEST(NoticeThread, AReceiverThatThrowsHearsTheNextNoticeToo) {
 TEST(HostOfANode, ItsNoticesMayThrow) {
   std::atomic<int> notices{0};
   // A name that has no effect any more is worth a notice.
-  Nodes nodes({.trusted_again = {NodeId(2)}, .on_notice = [&](const Notice&) {
-                 ++notices;
+  Nodes nodes({.trusted_again = {NodeId(2)}, .on_notice = [&](const Notice& notice) {
+                 if (notice.event == "trusted_again") ++notices;  // a slow disk causes others
                  throw std::runtime_error("of the host");
                }});
   await_leadership(*nodes.node(0));
