@@ -342,6 +342,7 @@ bool Requests::on_trim_reply(Connection& connection, const FrameView& frame) {
 void Requests::ask_leader_again(Request& request, Connection& connection, Errc code,
                                 NodeId leader) {
   request.code = code == Errc::kNotLeader ? Errc::kUnreachable : code;
+  request.may_be_taken |= code == Errc::kLeadershipLost;
   bool named = false;
   if (code == Errc::kNotLeader || code == Errc::kLeadershipLost) {
     named = router_.on_not_leader(*request.group, connection, leader);

@@ -33,6 +33,15 @@ const char* rule_of(Request::Kind kind) {
   return "the node refused the request: see the message of its outcome";
 }
 
+/// A change that one node may have made is not refused, whatever other nodes said afterwards.
+Errc code_at_deadline(const Request& request) {
+  using Kind = Request::Kind;
+  const bool changes = request.kind == Kind::kTrim || request.kind == Kind::kMembers ||
+                       request.kind == Kind::kAccess;
+  return changes && request.may_be_taken && !is_unknown(request.code) ? Errc::kTimeout
+                                                                      : request.code;
+}
+
 }  // namespace
 
 Requests::Requests(ClientIo& io, Router& router, Events* const& events,
@@ -462,6 +471,7 @@ void Requests::on_lost(Connection& connection) {
         if (request->kind == Request::Kind::kEpoch && list == &inflight_) {
           end(*request, Errc::kConnectionLost);
         } else {
+          request->may_be_taken |= list == &inflight_;
           take_out(*request);
           waiting_.push_back(*request);
         }
@@ -488,7 +498,7 @@ void Requests::expire(std::uint64_t now_ns, std::vector<Connection*>& suspects) 
       suspects.push_back(connection);
     }
     const bool says_more = request->code == Errc::kVersionInactive;
-    end(*request, connection && !says_more ? Errc::kTimeout : request->code);
+    end(*request, connection && !says_more ? Errc::kTimeout : code_at_deadline(*request));
   }
   leave_silent(now_ns);
 }
@@ -510,6 +520,7 @@ void Requests::leave_silent(std::uint64_t now_ns) {
       continue;
     }
     request->code = sent ? Errc::kTimeout : Errc::kUnreachable;
+    request->may_be_taken |= sent;
     ++request->attempt;
     ask_again(*request, 0);
   }

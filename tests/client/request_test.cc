@@ -166,6 +166,37 @@ TEST_F(ClientRequest, TrimIsRetriedUntilItsTimeOutUnlessItIsWrong) {
   EXPECT_EQ(events.trims.at(2).code, Errc::kInvalidRequest);
 }
 
+/// The first node may have put the change into its log, so it can still be made.
+TEST_F(ClientRequest, AChangeThatANodeMayHaveTakenEndsAsUnknown) {
+  for (FakeNode* node : {&a, &b, &c}) answer_trim(*node, Errc::kNotLeader, 0);
+  start();
+  client->delete_group(1, GroupId(0), 500);
+  flush(600);
+  EXPECT_EQ(events.trims.at(1).code, Errc::kUnreachable) << "every node refused it";
+
+  std::uint64_t tag = 1;
+  const auto code_after = [&](const std::function<void()>& first_attempt_ends) {
+    for (FakeNode* node : {&a, &b, &c}) node->on_trim = nullptr;
+    client->delete_group(++tag, GroupId(0), 5000);
+    first_attempt_ends();
+    for (FakeNode* node : {&a, &b, &c}) answer_trim(*node, Errc::kNotLeader, 0);
+    flush(5100);
+    return events.trims.at(tag).code;
+  };
+  const auto silence = [&] { flush(50); };
+  const auto lost_connection = [&] {
+    flush(50);
+    for (FakeNode* node : {&a, &b, &c}) node->hang_up();
+  };
+  const auto lost_leadership = [&] {
+    for (FakeNode* node : {&a, &b, &c}) answer_trim(*node, Errc::kLeadershipLost, 0);
+    flush(50);
+  };
+  EXPECT_EQ(code_after(silence), Errc::kTimeout);
+  EXPECT_EQ(code_after(lost_connection), Errc::kTimeout);
+  EXPECT_EQ(code_after(lost_leadership), Errc::kTimeout);
+}
+
 /// On the wire that index deletes the group.
 TEST_F(ClientRequest, NoTrimDeletesAGroup) {
   std::vector<std::uint64_t> asked;
