@@ -51,9 +51,16 @@ void Upgrade::tick() {
 FeatureState Upgrade::next_state() const {
   FeatureState next = members_.features();
   Features all_found_with = founds_with_, all_raised = kFeatures;
-  const auto count = [&](NodeId node) {
+  const auto news_of = [this](NodeId node) {
     const auto found = heard_.find(node);
-    const wire::FeatureNews news = found == heard_.end() ? wire::FeatureNews() : found->second;
+    return found == heard_.end() ? wire::FeatureNews() : found->second;
+  };
+  // Removed founders count too: their removal must not begin an upgrade that nobody asked for.
+  for (const NodeId founder : members_.catalogue()->founders) {
+    if (founder != options_.identity.node) all_found_with &= news_of(founder).founds_with();
+  }
+  const auto count = [&](NodeId node) {
+    const wire::FeatureNews news = news_of(node);
     all_found_with &= news.founds_with();
     all_raised &= news.raised();
     next.raised |= (news.raised() | news.active()) & kFeatures;

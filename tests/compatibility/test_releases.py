@@ -161,6 +161,18 @@ class RollingTest(ReleaseCase):
             self.change_program(cluster, cluster.nodes[number], program, GROUPS)
         self.end(old, cluster)
 
+    def test_the_way_back_stays_when_the_only_old_founder_leaves(self):
+        old = self.release("7d180d2")
+        cluster = self.cluster(start=False)
+        cluster.nodes[3].binary = old
+        cluster.start().wait_until_equal()
+        self.load_through(cluster.pipe(), 0)
+        self.command(TODAY, cluster, "member", "remove", 3, *NAMED, *PATIENT)
+        cluster.forget(3)
+        self.wait_for_loads()
+        nodes = json.loads(self.command(TODAY, cluster, "status", "--json", *PATIENT).stdout)
+        self.assertEqual([node["formats"]["raised"] for node in nodes], [[], []])
+
     def test_sluice_upgrade_ends_the_way_back_to_7d180d2(self):
         old = self.release("7d180d2")
         cluster = self.begin(old, *NAMED)
