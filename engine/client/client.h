@@ -212,9 +212,6 @@ struct NodeCounters {
   Reported<std::uint64_t> batches_appended = 0;  // as leader or follower
   Reported<std::uint64_t> entries_appended = 0;  // entries in these batches
   Reported<std::uint64_t> memory_bytes = 0;      // buffers in use now
-#ifdef SLUICE_FORMS_0_1
-  operator wire::ShardCounters() const;  // NOLINT(google-explicit-constructor)
-#endif
 };
 
 /// Measured steps of a group commit. Times are in nanoseconds.
@@ -235,7 +232,9 @@ struct StageBucket {
   Reported<std::uint16_t> bucket = 0;  // sluice::Distribution (wire/distribution.h) has its bounds
   Reported<std::uint64_t> count = 0;   // number of values in the bucket
 #ifdef SLUICE_FORMS_0_1
-  operator wire::StageBucket() const;  // NOLINT(google-explicit-constructor)
+  StageBucket() = default;
+  StageBucket(std::uint64_t values, std::uint16_t number, wire::Stage of, std::uint8_t,
+              std::uint32_t);
 #endif
 };
 

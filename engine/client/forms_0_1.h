@@ -9,7 +9,13 @@
 #include <string_view>
 #include <type_traits>
 
+// In 0.1, NodeStatus had these two structs of the schema. Their names stand for today's types (see
+// below), so the schema's structs get other names here.
+#define ShardCounters SentShardCounters
+#define StageBucket SentStageBucket
 #include "wire/messages_generated.h"
+#undef ShardCounters
+#undef StageBucket
 
 #define SLUICE_FORMS_0_1
 
@@ -48,10 +54,13 @@ class Reported {
 
 namespace sluice::client {
 
-inline NodeCounters::operator wire::ShardCounters() const {
-  return {chunks_written, flushes, bytes_written, batches_appended, entries_appended, memory_bytes};
-}
-
-inline StageBucket::operator wire::StageBucket() const { return {count, bucket, stage(), 0, 0}; }
+inline StageBucket::StageBucket(std::uint64_t values, std::uint16_t number, wire::Stage of,
+                                std::uint8_t, std::uint32_t)
+    : stage(static_cast<Stage>(of)), bucket(number), count(values) {}
 
 }  // namespace sluice::client
+
+namespace sluice::wire {
+using ShardCounters = client::NodeCounters;
+using StageBucket = client::StageBucket;
+}  // namespace sluice::wire

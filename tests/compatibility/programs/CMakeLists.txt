@@ -22,5 +22,4 @@ target_compile_options(program_8933200 PRIVATE -Wno-missing-field-initializers)
 
 add_library(program_forms OBJECT forms.cc)
 target_link_libraries(program_forms PRIVATE sluice_engine sluice_client sluice_forms_0_1)
-target_compile_options(program_forms PRIVATE -Wno-range-loop-construct)
 add_dependencies(sluice_tests program_forms)

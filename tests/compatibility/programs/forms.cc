@@ -2,11 +2,14 @@
 // This file is only compiled.
 #include <cstdint>
 #include <cstdio>
+#include <span>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "engine/client/client.h"
 #include "engine/config.h"
+#include "engine/storage/stage_times.h"  // in a host project, files of the engine get the forms too
 
 using namespace sluice;
 
@@ -15,6 +18,18 @@ std::uint64_t status_of_8933200(const client::NodeStatus& status) {
   std::uint64_t sum = counters.flushes();
   for (const wire::StageBucket& bucket : status.stages) sum += bucket.count();
   return sum;
+}
+
+std::uint64_t stages_of_8933200(const client::NodeStatus& status) {
+  const std::span<const wire::StageBucket> buckets = status.stages;
+  const std::vector<wire::StageBucket>& all = status.stages;
+  const wire::ShardCounters* const counters = &status.counters;
+  return buckets.front().count() + all.back().bucket() + counters->flushes();
+}
+
+void test_double_of_8933200(client::NodeStatus& status) {
+  status.counters = wire::ShardCounters(1, 2, 3, 4, 5, 6);
+  status.stages.push_back(wire::StageBucket(7, 8, wire::Stage::Disk, 0, 0));
 }
 
 void notices_of_8933200(Config& config) {
