@@ -24,7 +24,7 @@ class EpollIo final : public SystemIo {
   ~EpollIo() override;
 
   void run_once() override;
-  [[nodiscard]] std::unique_ptr<Waker> make_waker() override;
+  [[nodiscard]] int waker_flags() const override;
   void wait_for_wake(Completion& completion, Waker& waker) override;
 
   void open(Completion& completion, const char* path, OpenFlags flags) override;

@@ -60,7 +60,7 @@ std::int32_t try_wake(EventWaker& waker) {
 
 }  // namespace
 
-std::unique_ptr<Waker> EpollIo::make_waker() { return std::make_unique<EventWaker>(EFD_NONBLOCK); }
+int EpollIo::waker_flags() const { return EFD_NONBLOCK; }
 
 void EpollIo::wait_for_wake(Completion& completion, Waker& waker) {
   auto& own = static_cast<EventWaker&>(waker);

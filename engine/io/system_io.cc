@@ -127,11 +127,17 @@ std::uint64_t SystemIo::random() {
   return value;
 }
 
-EventWaker::EventWaker(int flags) : fd_(::eventfd(0, EFD_CLOEXEC | flags)) {
-  SLUICE_CHECK(fd_ >= 0);
+std::unique_ptr<Waker> SystemIo::make_waker() {
+  auto waker = std::make_unique<EventWaker>(waker_flags());
+  SLUICE_CHECK(waker->fd() >= 0);
+  return waker;
 }
 
-EventWaker::~EventWaker() { ::close(fd_); }
+EventWaker::EventWaker(int flags) : fd_(::eventfd(0, EFD_CLOEXEC | flags)) {}
+
+EventWaker::~EventWaker() {
+  if (fd_ >= 0) ::close(fd_);
+}
 
 void EventWaker::wake() {
   if (signalled_.exchange(true, std::memory_order_acq_rel)) return;

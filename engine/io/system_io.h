@@ -52,7 +52,7 @@ inline const sockaddr* system_address(const Endpoint& endpoint) {
 /// call; the flag also carries the memory order that a write and a read of the kernel do not show.
 class EventWaker final : public Waker {
  public:
-  /// `flags`: of eventfd(2).
+  /// `flags`: of eventfd(2). Without a free descriptor, fd() is negative.
   explicit EventWaker(int flags);
   ~EventWaker() override;
   void wake() override;
@@ -80,6 +80,7 @@ class SystemIo : public Io {
   void timer(Completion& completion, std::uint64_t deadline_ns) override;
   void cancel(Completion& completion) override;
   void close(Handle handle) override;
+  [[nodiscard]] std::unique_ptr<Waker> make_waker() override;
 
   [[nodiscard]] Result<Endpoint> resolve(std::string_view address) override;
   void look_up(Completion& completion, const char* address, Endpoint& endpoint) override;
@@ -105,6 +106,9 @@ class SystemIo : public Io {
 
  protected:
   SystemIo();
+
+  /// Flags of the eventfd that this loop reads in wait_for_wake().
+  [[nodiscard]] virtual int waker_flags() const = 0;
 
   // Completion::io_state: what the operation is, and what its end has to take care of.
   static constexpr std::size_t kKind = 0;

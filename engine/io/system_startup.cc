@@ -126,7 +126,12 @@ void SystemIo::look_up(Completion& completion, const char* address, Endpoint& en
     return begin_ready(completion, 0);
   }
   if (!names_) {
-    names_waker_ = make_waker();
+    auto waker = std::make_unique<EventWaker>(waker_flags());
+    if (waker->fd() < 0) {  // the resolver would find no descriptor either
+      endpoint = {};
+      return begin_ready(completion, 0);
+    }
+    names_waker_ = std::move(waker);
     try {
       names_ = std::make_unique<NameLookup>(
           [](std::string_view name) { return resolve_address(name, 0); }, names_waker_);

@@ -132,7 +132,7 @@ void UringIo::cancel_in_kernel(Completion& completion) {
 }
 
 // Blocking: io_uring polls such a descriptor, but answers EAGAIN at once for a non-blocking one.
-std::unique_ptr<Waker> UringIo::make_waker() { return std::make_unique<EventWaker>(0); }
+int UringIo::waker_flags() const { return 0; }
 
 void UringIo::wait_for_wake(Completion& completion, Waker& waker) {
   auto& own = static_cast<EventWaker&>(waker);

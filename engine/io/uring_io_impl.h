@@ -21,7 +21,7 @@ class UringIo : public SystemIo {
   ~UringIo() override;
 
   void run_once() override;
-  [[nodiscard]] std::unique_ptr<Waker> make_waker() override;
+  [[nodiscard]] int waker_flags() const override;
   void wait_for_wake(Completion& completion, Waker& waker) override;
 
   void open(Completion& completion, const char* path, OpenFlags flags) override;

@@ -377,6 +377,24 @@ TEST_F(SocketTest, S64_NamesAreLookedUpBesideTheLoop) {
   }
 }
 
+TEST_F(SocketTest, S51_WithoutDescriptorsTheFirstLookupFailsAndALaterOneWorks) {
+  rlimit old{};
+  ASSERT_EQ(::getrlimit(RLIMIT_NOFILE, &old), 0);
+  rlimit none = old;
+  none.rlim_cur = 3;
+  Endpoint endpoint;
+  endpoint.size_bytes = 1;
+  Op op;
+  ASSERT_EQ(::setrlimit(RLIMIT_NOFILE, &none), 0);
+  io_->look_up(op.completion, "localhost:80", endpoint);
+  ASSERT_EQ(::setrlimit(RLIMIT_NOFILE, &old), 0);
+  EXPECT_EQ(await(op), 0);
+  EXPECT_EQ(endpoint.size_bytes, 0u);
+  io_->look_up(op.completion, "localhost:80", endpoint);
+  EXPECT_EQ(await(op), 0);
+  EXPECT_GT(endpoint.size_bytes, 0u);
+}
+
 TEST_F(SocketTest, S64_ALookupCanBeGivenUp) {
   Endpoint first, second;
   Op given_up, other;
