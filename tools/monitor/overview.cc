@@ -106,7 +106,11 @@ Overview overview_of(const Readings& before, const Readings& now) {
     return std::ranges::count(overview.nodes, state, &NodeOverview::state);
   };
   const bool all_led = overview.groups > 0 && overview.groups_led == overview.groups;
-  if (all_led && 2 * with("disk full") < std::ssize(now))
+  // With full disks a group keeps its leader, and may still lack a majority that can write.
+  const auto full = with("disk full");
+  const auto down =
+      std::ranges::count_if(now, [](const auto& one) { return !one.second.reachable; });
+  if (all_led && (full == 0 || 2 * (full + down) < std::ssize(now)))
     overview.health = with("ok") == std::ssize(now) ? "healthy" : "degraded";
   return overview;
 }
@@ -176,10 +180,13 @@ std::string overview_text(const Overview& overview) {
                      count(row.refusals_per_s), time(row.commit_p50_ms), time(row.commit_p99_ms),
                      time(row.disk_p99_ms)});
   }
-  return fmt::format("{}  {} is {}: {} of {} with a leader\n\n{}\n{}\n",
-                     moment_text(overview.time_ms * 1'000'000), overview.cluster, overview.health,
-                     overview.groups_led, counted(overview.groups, "group"), table_text(states),
-                     table_text(rates));
+  std::string text = fmt::format(
+      "{}  {} is {}: {} of {} with a leader\n\n{}\n{}\n", moment_text(overview.time_ms * 1'000'000),
+      overview.cluster, overview.health, overview.groups_led, counted(overview.groups, "group"),
+      table_text(states), table_text(rates));
+  // Names come from the nodes, and must not control the terminal.
+  std::ranges::replace_if(text, [](unsigned char c) { return c < ' ' && c != '\n'; }, '?');
+  return text;
 }
 
 }  // namespace sluice::tools
