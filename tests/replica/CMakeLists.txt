@@ -20,6 +20,7 @@ endif()
 add_test(NAME replica.SeedsInMemory COMMAND replica_sim memory --seeds 1..${seeds})
 add_test(NAME replica.SeedsOnDisk COMMAND replica_sim disk --seeds 1..${seeds})
 add_test(NAME replica.ALateSnapshotFreesTheRoomOfTheOlderOne COMMAND replica_sim disk --seeds 2601)
+add_test(NAME replica.AMajorityMayFreezeBehindTheMark COMMAND replica_sim disk --seeds 151)
 
 # The copies with bugs take the place of functions in the libraries. An optimiser would inline those where the
 # engine's files are compiled as one.

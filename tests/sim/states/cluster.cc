@@ -228,8 +228,11 @@ bool Cluster::await_snapshot(const std::string& what) {
   Time tidy_since = world_.now();
   return await("the files of " + what, [&] {
     look_at_disks();
+    // A majority can be late, and freeze behind the mark. The others need not take another
+    // snapshot.
+    const Index least = std::min(*index, mark_);
     for (Member& member : members_) {
-      const bool tidy = durable_[member.node.id()] >= *index && count_files(member, "") == 2 &&
+      const bool tidy = durable_[member.node.id()] >= least && count_files(member, "") == 2 &&
                         count_files(member, ".spare") == 1;
       if (!tidy) tidy_since = world_.now();
     }
@@ -239,10 +242,13 @@ bool Cluster::await_snapshot(const std::string& what) {
 
 // --- what the nodes do -------------------------------------------------------------------------
 
-void Cluster::on_step(Node&, shard::Shard& shard) {
+void Cluster::on_step(Node& node, shard::Shard& shard) {
   for (const auto& group : shard.groups().all()) {
     if (group->id != setting_.group) continue;
     const segments::GroupIndex& log = group->index;
+    if (&node == &members_.front().node) {
+      mark_ = std::max(group::newest_mark(*group), log.start().prev_index);
+    }
     for (std::size_t i = log.batch_count(); i > 0; --i) {
       const auto bytes = shard.commit().tail().find(log.batch(i - 1).location);
       if (bytes.empty() || !history_.see(BatchView::trusted(bytes))) break;

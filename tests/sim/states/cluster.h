@@ -76,6 +76,7 @@ class Cluster : private Node::Watcher {
   bool trimmed_ = false;   // a leader has proposed a trim
   bool over_ = false;
   std::map<NodeId, Index> durable_;  // the newest snapshot that each node has had on its disk
+  Index mark_;                       // the newest one on the first node, or the start of its log
 };
 
 }  // namespace sluice::sim::states
