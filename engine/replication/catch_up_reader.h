@@ -79,6 +79,10 @@ class CatchUpReader : private storage::ReadWindow::Events {
   [[nodiscard]] bool reads_for(const group::Group& group) const {
     return state_ == State::kReading && group_ == &group;
   }
+  /// True if read() can begin nothing now: a read is under way, or the pace forbids the next one.
+  [[nodiscard]] bool must_wait() const {
+    return state_ == State::kReading || (due_.pending() && !pace_.may_read(load()));
+  }
   /// The group whose batches were read, if a read ended since the last call. Otherwise nullptr.
   group::Group* take_ready() {
     if (state_ != State::kReady) return nullptr;

@@ -20,6 +20,10 @@ constexpr std::size_t kFirstFrameBytesMax = 16u << 10;
 /// An answer that takes longer is not timed: the batch was lost with its frame and sent again.
 constexpr std::uint64_t kProbeNsMax = 10'000'000'000;
 
+void move_behind(Ring<group::Group*>& from, Ring<group::Group*>& to) {
+  for (; !from.empty(); from.pop_front()) to.push_back(from.front());
+}
+
 }  // namespace
 
 using Taken = net::Connection::Taken;
@@ -50,6 +54,7 @@ PeerLink::PeerLink(io::Io& io, Options options, storage::GroupCommit& commit,
 void PeerLink::tick() {
   if (stopping_) return;
   heartbeats_may_be_due_ = true;
+  requeue_blocked();
   if (connection_ && connection_->gone()) connection_.reset();
   if (!connection_) return dialer_.tick();
   // A frame that has not left yet is unanswered, whatever the peer has said meanwhile.
@@ -133,9 +138,24 @@ void PeerLink::want(group::Group& group) {
 
 void PeerLink::let_groups_go() {
   wanted_.erase_if([](const group::Group* group) { return group->leaves; });
+  blocked_.erase_if([](const group::Group* group) { return group->leaves; });
   probes_.erase_if([](const Probe& probe) { return probe.group->leaves; });
   if (passed_over_ != nullptr && passed_over_->leaves) passed_over_ = nullptr;
   reader_.let_groups_go();
+}
+
+/// Thousands of groups may wait for reads from disk, and a busy shard makes many frames in a tick.
+/// So these groups join the queue only when a read has ended or may begin, and once in each tick,
+/// for their heartbeats. They keep their places before the groups that came later.
+void PeerLink::requeue_blocked() {
+  if (blocked_.empty()) return;
+  move_behind(wanted_, blocked_);
+  std::swap(wanted_, blocked_);
+}
+
+void PeerLink::on_catch_up_due() {
+  requeue_blocked();
+  pump();
 }
 
 void PeerLink::on_trimmed(group::Group& group) {
@@ -210,6 +230,7 @@ void PeerLink::make_frame() {
   }
   // Then the group whose batches were read. For its next read it queues with the others.
   if (group::Group* group = reader_.take_ready()) gather_first(*group);
+  if (!reader_.must_wait()) requeue_blocked();
   gather_waiting();
 }
 
@@ -223,13 +244,17 @@ void PeerLink::gather_waiting() {
     group.links_wanted &= ~options_.bit;
     const Gathered gathered = gather(group, /*may_read=*/true);
     if (gathered == Gathered::kFull) {
+      move_behind(blocked_, wanted_);  // the groups that had no turn come first in the next frame
       add_heartbeats();
       passed_over_ = &group;
       group.links_wanted |= options_.bit;
       return;
     }
     // To the end of the queue: a group with much to send must not starve the others.
-    if (gathered == Gathered::kBlocked) want(group);
+    if (gathered == Gathered::kBlocked) {
+      group.links_wanted |= options_.bit;
+      blocked_.push_back(&group);
+    }
   }
 }
 

@@ -7,8 +7,8 @@
 // nothing queues here for a slow follower; it is behind, and its window says so.
 //
 // Invariants:
-// 1. A group waits here (in `wanted_`, or as `passed_over_`) exactly while the link's bit in
-//    Group::links_wanted is set. So it waits once, however often want() is called.
+// 1. A group waits here (in `wanted_` or `blocked_`, or as `passed_over_`) exactly while the link's
+//    bit in Group::links_wanted is set. So it waits once, however often want() is called.
 // 2. No group keeps another from the frame for ever (S25): make_frame().
 // 3. Raft hears of each request that joins the frame, at once: add_request().
 #pragma once
@@ -142,7 +142,7 @@ class PeerLink : private PeerDialer::Events,
   void on_released(std::span<const std::uint8_t> groups) override {
     events_.on_released(options_.peer, groups);
   }
-  void on_catch_up_due() override { pump(); }
+  void on_catch_up_due() override;
   void on_trimmed(group::Group& group) override;
   void on_log_damaged(const std::string& what) override { events_.on_log_damaged(what); }
   net::Connection::Taken on_frame(net::Connection& connection, const FrameView& frame) override;
@@ -152,6 +152,7 @@ class PeerLink : private PeerDialer::Events,
   void note_acknowledged();
 
   void make_frame();
+  void requeue_blocked();
   void gather_waiting();
   Gathered gather(group::Group& group, bool may_read);
   Gathered gather_batches(group::Group& group, const raft::AppendPlan& plan, bool may_read);
@@ -185,6 +186,7 @@ class PeerLink : private PeerDialer::Events,
   bool stopping_ = false;
 
   Ring<group::Group*> wanted_;           // the queue
+  Ring<group::Group*> blocked_;          // they wait for the reader: requeue_blocked()
   group::Group* passed_over_ = nullptr;  // its batch did not fit into the last frame
   std::vector<wire::VoteRequest> vote_requests_;
   std::vector<wire::Control> controls_;

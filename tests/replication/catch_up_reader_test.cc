@@ -241,6 +241,21 @@ TEST_F(CatchUpReaderTest, AReadThatHasToKeepPaceBeginsLater) {
   EXPECT_GE(stream_.io().now_ns() - began_ns, 10'000'000u) << "1 MiB";
 }
 
+/// The link passes over the waiting groups meanwhile, so an event must end each such time.
+TEST_F(CatchUpReaderTest, GroupsMustWaitOnlyForAReadOrForTheTimerOfThePace) {
+  Group& group = add_group(1);
+  write(group, 2 * kBatchesPerRead);
+  start({.bytes_per_s_min = 1});
+  EXPECT_FALSE(reader_->must_wait());
+  read(group, 0);
+  EXPECT_TRUE(reader_->must_wait());
+  wait();
+  ASSERT_EQ(reader_->take_ready(), &group);
+  EXPECT_FALSE(reader_->must_wait()) << "only the next read() sets the timer";
+  read(group, kBatchesPerRead);
+  EXPECT_TRUE(reader_->must_wait());
+}
+
 TEST_F(CatchUpReaderTest, AGroupWhoseSegmentIsGoneWasTrimmed) {
   Group& group = add_group(1);
   write(group, 1);
