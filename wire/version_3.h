@@ -12,8 +12,7 @@ inline constexpr FrameKind kClientFetch{25}, kClientFetchReply{26};
 inline constexpr FrameKind kClientReadMany{27}, kClientReadManyReply{28};
 inline constexpr FrameKind kClientCancel{29};
 
-// What joins the lists of messages.fbs and result.h when nodes send it (README.md, "Version 3").
-inline constexpr wire::ControlKind kRaise{11}, kRaised{12};
+// The answer to a ClientFetch. The client library reports another code, so result.h lacks it.
 inline constexpr Errc kMissing{41};
 
 static_assert(sizeof(wire::ReadFrom) == 16 && sizeof(wire::ReadResult) == 32);
