@@ -110,6 +110,8 @@ class Read : public Command, private client::Events {
   static constexpr std::uint32_t kAnswerMsMax = 500;  // of a question that is asked again
   static constexpr std::string_view kNotHeardYet =
       "the nodes that answer have not heard of this group yet: try again";
+  static constexpr std::string_view kNoPart =
+      "no node that answers takes part in the cluster: ask another one; 'sluice health' says why";
 
   [[nodiscard]] bool is_linearizable() const { return level_ == "linearizable"; }
 
@@ -125,9 +127,12 @@ class Read : public Command, private client::Events {
         throw Failure(explain(Errc::kForbidden) + loop.refusal());
       if (!log_end.reachable()) throw Failure(why_unreachable(loop));
       const bool known = log_end.group_found();
-      if (known && (settled || node_ != 0)) return log_end.end();
-      if (!known && is_unknown_group(loop)) throw Failure(explain(Errc::kUnknownGroup));
+      const bool takes_part = log_end.any_takes_part();
+      if (known && (settled || (node_ != 0 && takes_part))) return log_end.end();
+      if (!known && takes_part && is_unknown_group(loop))
+        throw Failure(explain(Errc::kUnknownGroup));
       if (monotonic_ns() >= give_up_ns) {
+        if (!takes_part) throw Failure(std::string(kNoPart));
         if (!known) throw Failure(std::string(kNotHeardYet));
         leaderless_ = true;
         return log_end.end();

@@ -124,6 +124,9 @@ class AnswersTest(ProcessTest):
         named = f"node {lost.id} ({lost.address}) takes no part".encode()
         wait_until(lambda: named in self.on(cluster, "health", check=3).stdout, "health names it")
         self.assertIn(named, self.on(cluster, "status", check=0).stderr)
+        for where in ("--node", lost.id), ():
+            done = self.sluice("read", "--cluster", lost.address, "--timeout-ms", 1000, *where, check=1)
+            self.assertIn(b"no node that answers takes part", done.stderr)
 
     def test_status_has_the_version_of_each_node_and_how_its_disk_does(self):
         cluster = self.cluster()

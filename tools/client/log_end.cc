@@ -7,11 +7,12 @@
 namespace sluice::tools {
 
 bool LogEnd::look(const std::vector<client::NodeStatus>& nodes) {
-  reachable_ = group_found_ = false;
+  reachable_ = any_takes_part_ = group_found_ = false;
   Term newest;
   const client::GroupState* leader = nullptr;
   for (const client::NodeStatus& node : nodes) {
     reachable_ |= node.reachable;
+    any_takes_part_ |= node.reachable && node.takes_part;
     for (const client::GroupState& group : node.groups) {
       if (group.group != group_ || group.deleted) continue;
       group_found_ = true;

@@ -25,6 +25,7 @@ class LogEnd {
   [[nodiscard]] Index end() const { return end_; }
   /// The results of the last look().
   [[nodiscard]] bool reachable() const { return reachable_; }
+  [[nodiscard]] bool any_takes_part() const { return any_takes_part_; }
   [[nodiscard]] bool group_found() const { return group_found_; }
 
  private:
@@ -33,6 +34,7 @@ class LogEnd {
   Index target_;  // what it held when it was seen first
   Index end_;
   bool reachable_ = false;
+  bool any_takes_part_ = false;
   bool group_found_ = false;
 };
 
