@@ -378,6 +378,8 @@ TEST_F(SocketTest, S64_NamesAreLookedUpBesideTheLoop) {
 }
 
 TEST_F(SocketTest, S51_WithoutDescriptorsTheFirstLookupFailsAndALaterOneWorks) {
+  // The sanitizer of undefined behaviour opens a pipe when it first checks an object of a class.
+  io_->make_waker().reset();
   rlimit old{};
   ASSERT_EQ(::getrlimit(RLIMIT_NOFILE, &old), 0);
   rlimit none = old;
