@@ -220,7 +220,12 @@ void backup_manifest(std::span<const std::byte> bytes) {
 
 void backup_record(std::span<const std::byte> bytes) {
   const auto record = tools::backup::decode_record(bytes);
-  if (record) SLUICE_CHECK(std::ranges::equal(tools::backup::encode_record(*record), bytes));
+  if (!record) return;
+  auto written = tools::backup::encode_record(*record);
+  // Every checksum passes here, so that of the input is arbitrary.
+  constexpr std::ptrdiff_t kChecksumAt = 8, kChecksumBytes = 8;
+  std::copy_n(bytes.begin() + kChecksumAt, kChecksumBytes, written.begin() + kChecksumAt);
+  SLUICE_CHECK(std::ranges::equal(written, bytes));
 }
 
 void restore_mark(std::span<const std::byte> bytes) { (void)storage::decode_restore_mark(bytes); }
