@@ -38,7 +38,7 @@ void Node::join_as(NodeId id, std::vector<std::byte> catalogue) {
   config_.node_id = id;
   config_.peers.clear();
   config_.catalogue = std::move(catalogue);
-  replaced = false;
+  final = replaced = false;
 }
 
 void Node::start() {

@@ -259,6 +259,7 @@ void Run::begin_anew(Node& node, const client::MembersOutcome& outcome) {
   node.power_off();
   node.machine().disk->wipe();
   checks_.set_back(node);
+  failed_starts_.erase(&node);
   node.join_as(outcome.node, outcome.catalogue);
   network_.power_on(node.number());
   start(node);
