@@ -60,4 +60,20 @@ void queue_entries(group::Group& group, std::span<const std::unique_ptr<PeerLink
   }
 }
 
+bool is_between_heartbeats(const group::Group& group,
+                           std::span<const std::unique_ptr<PeerLink>> links) {
+  const raft::Raft& raft = group.raft;
+  const bool proposes = raft.noop_due() || raft.configuration_due() != nullptr;
+  if (proposes || raft.at_rest() || raft.commit_index() != group.index.last_index()) return false;
+  bool some_are_up = false;
+  for (const auto& link : links) {
+    const raft::Progress* const progress = raft.progress(link->peer());
+    if (progress == nullptr || !progress->link_up()) continue;
+    some_are_up = true;
+    const bool queued = (group.links_wanted & link->bit()) != 0;
+    if (!queued && progress->empty_request_due()) return false;
+  }
+  return some_are_up;
+}
+
 }  // namespace sluice::replication

@@ -23,4 +23,9 @@ void queue_messages(group::Group& group, std::span<const std::unique_ptr<PeerLin
 /// to send.
 void queue_entries(group::Group& group, std::span<const std::unique_ptr<PeerLink>> links);
 
+/// True if the last tick of a group that this node leads has left nothing to send: all is
+/// committed, and no link has to hear of a heartbeat. One will be due soon, since a link is up.
+[[nodiscard]] bool is_between_heartbeats(const group::Group& group,
+                                         std::span<const std::unique_ptr<PeerLink>> links);
+
 }  // namespace sluice::replication

@@ -54,7 +54,7 @@ PeerLink::PeerLink(io::Io& io, Options options, storage::GroupCommit& commit,
 void PeerLink::tick() {
   if (stopping_) return;
   heartbeats_may_be_due_ = true;
-  requeue_blocked();
+  if (io_.now_ns() - requeued_ns_ >= options_.requeue_ns) requeue_blocked();
   if (connection_ && connection_->gone()) connection_.reset();
   if (!connection_) return dialer_.tick();
   // A frame that has not left yet is unanswered, whatever the peer has said meanwhile.
@@ -145,10 +145,11 @@ void PeerLink::let_groups_go() {
 }
 
 /// Thousands of groups may wait for reads from disk, and a busy shard makes many frames in a tick.
-/// So these groups join the queue only when a read has ended or may begin, and once in each tick,
+/// So these groups join the queue only when a read has ended or may begin, and from time to time
 /// for their heartbeats. They keep their places before the groups that came later.
 void PeerLink::requeue_blocked() {
   if (blocked_.empty()) return;
+  requeued_ns_ = io_.now_ns();
   move_behind(wanted_, blocked_);
   std::swap(wanted_, blocked_);
 }

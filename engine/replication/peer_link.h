@@ -61,6 +61,7 @@ class PeerLink : private PeerDialer::Events,
     CatchUpPace::Options catch_up;     // what is read from disk for a follower that is behind
     std::uint64_t silence_ns_max = 0;  // a request unanswered for so long: the link is dead (S42)
     std::uint64_t beat_ns = 0;         // when so long nothing was sent, a frame says that we live
+    std::uint64_t requeue_ns = 0;  // so late may the heartbeat of a group be that waits for a read
   };
 
   PeerLink(io::Io& io, Options options, storage::GroupCommit& commit, PeerDirectories& directories,
@@ -181,6 +182,7 @@ class PeerLink : private PeerDialer::Events,
   std::string refusal_;
   std::uint64_t unanswered_since_ns_ = 0;  // 0: nothing is
   std::uint64_t sent_ns_ = 0;              // when the last frame was made
+  std::uint64_t requeued_ns_ = 0;          // when `blocked_` last joined the queue
   bool beat_due_ = false;
   bool is_new_ = false;  // the connection has carried no AppendRequest yet
   bool stopping_ = false;

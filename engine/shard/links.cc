@@ -60,7 +60,8 @@ bool Links::dial(NodeId node, const catalogue::Catalogue& members) {
                         .batch_bytes_max = config.batch_bytes_max,
                         .catch_up = catch_up_options(options_),
                         .silence_ns_max = 4 * config.election_timeout_ms * kNsPerMs,
-                        .beat_ns = config.heartbeat_ms * kNsPerMs},
+                        .beat_ns = config.heartbeat_ms * kNsPerMs,
+                        .requeue_ns = config.election_timeout_ms * kNsPerMs / 10},
       commit_, directories_, events_));
   return true;
 }

@@ -196,7 +196,10 @@ bool Shard::tick(group::Group& group, std::uint64_t passed_ticks, bool expires) 
                       !outbox.vote_replies.empty() || !outbox.append_replies.empty() ||
                       !outbox.controls.empty();
   const bool stepped_down = group.role_seen == raft::Role::kLeader && !leads;
-  if (leads || speaks || stepped_down) groups_.mark_dirty(group);
+  // While a learner copies, thousands of groups are awake and have nothing to do in most ticks.
+  const bool has_work = leads && (group.leader_awaited || !replication::is_between_heartbeats(
+                                                              group, members_.links().all()));
+  if (has_work || speaks || stepped_down) groups_.mark_dirty(group);
   return !raft.at_rest() || settles;
 }
 

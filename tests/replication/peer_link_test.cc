@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "engine/net/frames.h"
+#include "engine/replication/outbox.h"
 #include "engine/replication/peer_requests.h"
 #include "tests/client/fake_io.h"
 #include "tests/group/lone_node.h"
@@ -155,6 +156,29 @@ TEST_F(PeerLinkTest, S128_ANewConnectionBeginsWithASmallFrame) {
   raft().step(kPeer, raft::AppendReply{.term = raft().term(), .match_index = Index(4)});
   send_what_is_due();
   EXPECT_GT(sent_.size(), kLargeBytes);
+}
+
+TEST_F(PeerLinkTest, ALeaderThatHasCommittedAllHasWorkOnlyForItsHeartbeats) {
+  const auto is_idle = [this] { return is_between_heartbeats(node_.group(), {&link_, 1}); };
+  send_what_is_due();
+  EXPECT_FALSE(is_idle()) << "nothing is committed";
+  raft().on_append_sent(kPeer, Index(4), 0);
+  const auto count_work = [&](std::uint32_t ticks) {
+    std::uint32_t count = 0;
+    for (std::uint32_t i = 0; i < ticks; ++i) {
+      raft().step(kPeer, raft::AppendReply{.term = raft().term(), .match_index = Index(4)});
+      raft().tick();
+      if (is_idle()) continue;
+      ++count;
+      send_what_is_due();
+    }
+    return count;
+  };
+  EXPECT_EQ(count_work(1), 1u) << "the follower hears of the commit";
+  EXPECT_EQ(count_work(3 * raft::Options{}.heartbeat_ticks), 3u);
+
+  link_->dial_anew();
+  EXPECT_FALSE(is_idle()) << "without a link, no heartbeat would make the shard look at it";
 }
 
 /// The node that gets what PeerLink sends.
