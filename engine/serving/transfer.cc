@@ -14,15 +14,16 @@ Taken TransferRequests::on_frame(ClientSession& from, const FrameView& frame) {
   if (!envelope) return Taken::kClose;
   const std::uint64_t id = (*envelope)->request_id();
   const NodeId old_leader((*envelope)->from()), new_leader((*envelope)->to());
-  group::Group* const group = groups_.find(GroupId((*envelope)->group()));
+  const GroupId wanted((*envelope)->group());
+  group::Group* const group = groups_.find(wanted);
   if (!from.names_cluster) {
     reply(from, id, Errc::kWrongCluster, kNoNode);
     return Taken::kYes;
   }
   if (group == nullptr) {
     // Whoever moves all leaderships away from a node is done with a deleted group.
-    const bool is_done = old_leader != kNoNode && groups_.is_deleted(GroupId((*envelope)->group()));
-    reply(from, id, is_done ? Errc::kOk : Errc::kUnknownGroup, kNoNode);
+    const bool is_done = old_leader != kNoNode && groups_.is_deleted(wanted);
+    reply(from, id, is_done ? Errc::kOk : groups_.why_missing(wanted), kNoNode);
     return Taken::kYes;
   }
   // Another transfer is under way: its end decides what is left to do.

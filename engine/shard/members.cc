@@ -51,12 +51,7 @@ Members::Members(io::Io& io, ShardOptions& options, bool has_log, const GroupMak
       changes_(io,
                {.election_ns = options.config.election_timeout_ms * kNsPerMs,
                 .recover_alone = options.config.recover_alone},
-               groups,
-               [this](NodeId node) {
-                 const replication::PeerLink* const link = links_.find(node);
-                 return link != nullptr &&
-                        link->answers_within(options_.config.election_timeout_ms * kNsPerMs);
-               }),
+               groups, [this](NodeId node) { return answers(node); }),
       founding_notice_ns_(io.now_ns() + kFoundingNsMax),
       file_due_(takes_part() && options.members_are_new && is_first_shard()),
       file_(io, options.config.data_dir, [this](std::int32_t result) { on_file(result); }) {
@@ -67,17 +62,31 @@ void Members::start() {
   groups_.set_open(takes_part());
   found();
   update_links();
-  if (catalogue_->members.size() > 1) {
-    constexpr std::uint64_t kNewsNsMax = 2'000'000'000;
-    groups_known_ns_ = io_.now_ns() + kNewsNsMax;
-    groups_.set_all_known(false);
-  }
+  if (catalogue_->members.size() > 1) await_news_of_groups();
+}
+
+/// A node that was away, or is cut off, may have missed new groups.
+void Members::await_news_of_groups() {
+  constexpr std::uint64_t kNewsNsMax = 2'000'000'000;
+  groups_known_ns_ = io_.now_ns() + kNewsNsMax;
+  groups_.set_all_known(false);
+}
+
+bool Members::answers(NodeId node) const {
+  const replication::PeerLink* const link = links_.find(node);
+  return link != nullptr && link->answers_within(options_.config.election_timeout_ms * kNsPerMs);
+}
+
+bool Members::majority_answers() const {
+  const auto is_there = [this](NodeId node) { return node == voters_.self || answers(node); };
+  return 2 * std::ranges::count_if(voters_.voters, is_there) > std::ssize(voters_.voters);
 }
 
 void Members::tick() {
   found();
   count_configured();
   changes_.wake_waiting();
+  if (!majority_answers()) await_news_of_groups();
   const bool has_groups = options_.config.groups >= catalogue_->groups;
   if (groups_known_ns_ != 0 && io_.now_ns() >= groups_known_ns_ && has_groups) {
     groups_known_ns_ = 0;

@@ -118,6 +118,10 @@ class Members : public serving::ClusterView {
 
  private:
   [[nodiscard]] std::uint64_t founders_checksum(bool founded) const;
+  /// True if the node is connected, and has answered within an election time-out.
+  [[nodiscard]] bool answers(NodeId node) const;
+  [[nodiscard]] bool majority_answers() const;
+  void await_news_of_groups();
   void found();
   void ask_founders_again();
   void use(std::shared_ptr<const catalogue::Catalogue> catalogue);

@@ -123,7 +123,7 @@ class BackupTest(CopiesCase):
         for group in (1, 2, 3, 4):  # each node is the first choice for one of them
             wait_until(lambda: source.control.append("new", group=group, producer=1, sequence=1,
                                                      node=source.wait_for_leader(group))["ok"], "it is appended", 60)
-        wait_until(lambda: source.control.read(node=1, group=3).get("error") == "unknown_group", "node 1 denies it")
+        self.assertFalse(source.control.read(node=1, group=3)["ok"], "node 1 has missed it")
         self.assertIn("added 4 entries", self.backup(source))
         standby = self.cluster(1, name="standby")
         self.sluice("copy", *at(source), *to(standby), "--all", "--timeout-ms=30000", check=0)

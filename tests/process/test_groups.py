@@ -67,6 +67,24 @@ class GroupsTest(ProcessTest):
         cluster.wait_until_equal((0, 1, 499))
         wait_until(all_rest, "the node that came back has everything")
 
+    def test_a_node_that_is_cut_off_denies_no_group_that_it_has_missed(self):
+        cluster = self.cluster()
+        cluster.wait_until_equal()
+        line = ("--cluster", ",".join(cluster.addresses()), "--cluster-id", cluster.name, "--timeout-ms", 30_000)
+        cluster.nodes[3].kill()
+        self.sluice("group", "create", *line, check=0)
+        self.sluice("append", "--group", 1, *line, stdin=b"new\n", check=0)
+        for node in (1, 2):
+            cluster.nodes[node].kill()
+        cluster.nodes[3].start()
+        # Longer than a start waits for news of groups.
+        self.assertIn(cluster.pipe().append("more", group=1, timeout_ms=3000)["code"], ("unreachable", "timeout"))
+        transfer = self.sluice("leader", "transfer", "--group", 1, *line[:-1], 500, check=1)
+        self.assertNotIn(b"does not have this group", transfer.stderr)
+        cluster.nodes[1].start()
+        self.assertEqual(self.sluice("read", "--group", 1, "--level", "linearizable", *line, check=0).stdout, b"new\n")
+        wait_until(lambda: cluster.control.read(node=3, group=2).get("error") == "unknown_group", "it knows again")
+
     def test_groups_are_separate_logs(self):
         cluster = self.cluster(groups=4, shards=2)
         loads = [self.load(cluster, f"g{group}", group=group, producer=5, rate=500)

@@ -133,8 +133,8 @@ void Remote::ask_for_ends(std::span<const GroupId> groups) {
   for (const auto& [group, answer] : ends_) check(answer.code, group);
 }
 
-/// A node that is cut off answers for a new group as others do for a deleted one. But a majority
-/// knows each group that has an acknowledged entry.
+/// A node that is cut off and has not noticed it yet, or an older one, answers for a new group as
+/// others do for a deleted one. But a majority knows each group that has an acknowledged entry.
 void Remote::drop_missing(std::vector<GroupId>& groups) {
   loop_.client().members(0, {.timeout_ms = timeout_ms_});
   await();
