@@ -109,7 +109,8 @@ class Read : public Command, private client::Events {
  private:
   static constexpr std::uint32_t kAnswerMsMax = 500;  // of a question that is asked again
   static constexpr std::string_view kNotHeardYet =
-      "the nodes that answer have not heard of this group yet: try again";
+      "the nodes that answer have not heard of this group, or take no part in the cluster: "
+      "'sluice health' says why";
   static constexpr std::string_view kNoPart =
       "no node that answers takes part in the cluster: ask another one; 'sluice health' says why";
 
@@ -295,9 +296,13 @@ class Read : public Command, private client::Events {
 
   void on_failed(Errc code) {
     if (code == Errc::kNotLeader) {  // as is_unknown_group() says
-      if (!follow_ && monotonic_ns() - waiting_since_ns_ >= cluster_.timeout_ms * kMs) {
-        problem_ = kNotHeardYet;
-        return;
+      if (monotonic_ns() - waiting_since_ns_ >= cluster_.timeout_ms * kMs) {
+        if (!follow_) {
+          problem_ = kNotHeardYet;
+          return;
+        }
+        if (!std::exchange(complained_, true))
+          fmt::print(stderr, "sluice read: {}\n", kNotHeardYet);
       }
       paused_ = true;
       resume_ns_ = monotonic_ns() + kRetryNs / 4;

@@ -127,6 +127,9 @@ class AnswersTest(ProcessTest):
         for where in ("--node", lost.id), ():
             done = self.sluice("read", "--cluster", lost.address, "--timeout-ms", 1000, *where, check=1)
             self.assertIn(b"no node that answers takes part", done.stderr)
+        done = self.sluice("read", "--cluster", lost.address, "--timeout-ms", 1000, "--node", lost.id,
+                           "--level", "linearizable", check=1)
+        self.assertIn(b"take no part", done.stderr)
 
     def test_status_has_the_version_of_each_node_and_how_its_disk_does(self):
         cluster = self.cluster()
