@@ -27,10 +27,10 @@ PARTIES = ("leader", "followers", "clients")
 FOLLOWERS = 2
 
 # Shapes whose instructions are counted: a run under callgrind takes seconds for each party.
-INSTRUCTION_SHAPES = ("16x100", "256x100", "256x100-of-16")
-INSTRUCTION_WINDOW = 16384  # entries
-# What makes these runs shorter: fewer entries before, and fewer zeros on the simulated disks.
-SHORTER = ("--warm-up", "4096", "--window", str(INSTRUCTION_WINDOW), "--segment-bytes", "8388608")
+# With each, the entries that count. In the last three, each client waits for one entry, as the sessions
+# of a database wait for their commits.
+INSTRUCTION_SHAPES = {"16x100": 16384, "256x100": 16384, "256x100-of-16": 16384,
+                      "1x100": 512, "16x100-of-16": 2048, "64x100-of-64": 4096}
 
 COUNT_TOLERANCE = 0.04  # the simulator's seed alone makes up to 3 %
 INSTRUCTION_TOLERANCE = 0.03
@@ -89,17 +89,16 @@ def measure_counts(program):
 def measure_instructions(program):
     """{shape: {"leader": instructions per entry, ...}}, each follower for itself."""
     figures = {}
-    for shape in INSTRUCTION_SHAPES:
+    for shape, window in INSTRUCTION_SHAPES.items():
         figures[shape] = {}
         for party in PARTIES:
-            total = callgrind_total(program, shape, party)
+            total = callgrind_total(program, shape, window, party)
             share = FOLLOWERS if party == "followers" else 1
-            figures[shape][f"{party}.instructions_per_entry"] = ratio(
-                total, INSTRUCTION_WINDOW * share)
+            figures[shape][f"{party}.instructions_per_entry"] = ratio(total, window * share)
     return figures
 
 
-def callgrind_total(program, shape, party):
+def callgrind_total(program, shape, window, party):
     # Without the tunable the C library copies with one instruction that counts once a byte.
     environment = {**os.environ, "GLIBC_TUNABLES": "glibc.cpu.x86_rep_movsb_threshold=1073741824:"
                                                    "glibc.cpu.x86_rep_stosb_threshold=1073741824"}
@@ -108,7 +107,9 @@ def callgrind_total(program, shape, party):
         subprocess.run(
             ["valgrind", "--tool=callgrind", "--instr-atstart=no", "--collect-atstart=no",
              f"--callgrind-out-file={out}",
-             program, "--shape", shape, "--collect", party, *SHORTER],
+             program, "--shape", shape, "--collect", party, "--window", str(window),
+             # Shorter than usual: fewer entries before, and fewer zeros on the simulated disks.
+             "--warm-up", str(window // 4), "--segment-bytes", "8388608"],
             check=True, capture_output=True, env=environment)
         total = sum_of_profile(out.read_text())
     if total == 0:
