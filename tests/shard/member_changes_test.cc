@@ -11,7 +11,7 @@
 namespace sluice::shard {
 namespace {
 
-constexpr NodeId kSelf(1), kSecond(2), kThird(3), kNew(4);
+constexpr NodeId kSelf{1}, kSecond{2}, kThird{3}, kNew{4};
 
 /// Node 1 leads a group of nodes 1 to 3. Node 4 has joined the cluster.
 class MemberChangesTest : public testing::Test {
