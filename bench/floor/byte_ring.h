@@ -30,7 +30,10 @@ class ByteRing {
   [[nodiscard]] std::uint64_t size_bytes() const { return size_bytes_; }
 
  private:
+  [[nodiscard]] std::uint64_t mapped_bytes() const;
+
   std::uint64_t size_bytes_;
+  void* mapping_ = nullptr;
   std::byte* memory_ = nullptr;
 };
 

@@ -151,6 +151,8 @@ Json options_json(const Options& options) {
           {"warmup_seconds", options.warmup_seconds},
           {"disk_depth", options.disk_depth},
           {"deeper_bytes", options.deeper_bytes},
+          {"parts", options.parts},
+          {"poll_us", options.poll_us},
           {"rate", options.rate > 0 ? Json(options.rate) : Json()},
           {"file_bytes", options.file_bytes},
           {"data_dir", options.data_dir}};
@@ -256,6 +258,11 @@ int main(int argc, char** argv) {
   app.add_option("--deeper-bytes", options.deeper_bytes,
                  "what must be pending for a write besides one in flight")
       ->transform(size);
+  app.add_option("--parts", options.parts,
+                 "closed loop: parts of the entries that leave one by one")
+      ->check(CLI::Range(1, 64));
+  app.add_option("--poll-us", options.poll_us, "how long a process looks for work before it sleeps")
+      ->check(CLI::Range(0, 1'000'000));
   app.add_option("--rate", options.rate,
                  "open loop: entries per second, the latency counted from the moment an entry was "
                  "due; 0: closed loop")

@@ -19,7 +19,8 @@ constexpr std::uint64_t kReceiveBytesMax = 1u << 20;
 Follower::Follower(const Options& options)
     : options_(options),
       stream_(std::max<std::uint64_t>(kRingBytesMin, 4ull * options.batch_bytes_max)),
-      disk_(options, stream_, kWritten) {}
+      disk_(options, stream_, kWritten),
+      uring_(options.poll_us) {}
 
 nlohmann::ordered_json Follower::run(int socket) {
   socket_ = socket;

@@ -21,6 +21,8 @@ enum Tag : std::uint64_t { kAck = 1, kSent = 4, kWritten = 16 };
 
 constexpr std::uint64_t kRingBytesMin = 8ull << 20;
 constexpr std::uint64_t kRingBytesMax = 256ull << 20;
+constexpr std::uint64_t kTransferBytesMax = 2u
+                                            << 20;  // of a send, and of a write of several batches
 /// The longest time after the end of an open loop to send entries that were due before.
 constexpr std::uint64_t kCatchUpNs = 10'000'000'000;
 
@@ -40,6 +42,7 @@ Leader::Leader(const Options& options, const std::array<pid_t, kFollowers>& foll
       follower_pids_(followers),
       stream_(ring_bytes(options)),
       disk_(options, stream_, kWritten),
+      uring_(options.poll_us),
       source_(options.entry_bytes) {
   for (std::size_t i = 0; i < source_.size(); ++i)
     source_[i] = static_cast<std::byte>(i * 131 + (i >> 8));
@@ -59,7 +62,11 @@ nlohmann::ordered_json Leader::run(const std::array<int, kFollowers>& sockets) {
     generate(now_ns);
     send();
     write();
-    uring_.enter(wait_ns(now_ns));
+    if (!open_loop() && phase_ != Phase::kDraining && may_make_entry()) {
+      uring_.submit();  // the next part waits
+    } else {
+      uring_.enter(wait_ns(now_ns));
+    }
     uring_.drain([this](std::uint64_t tag, int result) { handle(tag, result); });
   }
 }
@@ -171,7 +178,8 @@ void Leader::generate(std::uint64_t now_ns) {
   }
   if (phase_ == Phase::kDraining) return;
   const std::uint64_t before = next_sequence_;
-  while (may_make_entry()) make_entry();
+  const std::uint64_t part = (options_.outstanding + options_.parts - 1) / options_.parts;
+  while (next_sequence_ - before < part && may_make_entry()) make_entry();
   if (next_sequence_ != before) cohorts_.push_back({next_sequence_, now_ns});
 }
 
@@ -216,8 +224,7 @@ void Leader::send() {
     Link& link = links_[i];
     if (link.send_begun_end != link.sent_end || link.sent_end == end_) continue;
     seal();
-    const std::uint64_t size_bytes =
-        std::min<std::uint64_t>(sealed_end_ - link.sent_end, options_.batch_bytes_max);
+    const std::uint64_t size_bytes = std::min(sealed_end_ - link.sent_end, kTransferBytesMax);
     link.send_begun_end = link.sent_end + size_bytes;
     uring_.send(link.socket, stream_.at(link.sent_end), size_bytes, kSent + i);
   }
@@ -230,7 +237,7 @@ void Leader::write() {
   Boundary last = unwritten_.front();
   while (!unwritten_.empty() &&
          (unwritten_.front().end == last.end ||
-          unwritten_.front().end - disk_.submitted_end() <= options_.batch_bytes_max)) {
+          unwritten_.front().end - disk_.submitted_end() <= kTransferBytesMax)) {
     last = unwritten_.front();
     unwritten_.pop_front();
   }

@@ -10,8 +10,7 @@ struct Options {
   std::uint32_t entry_bytes = 256;
   /// Closed loop: entries without a commit at any time. Open loop: the most there may be.
   std::uint32_t outstanding = 256;
-  /// Most payload of a batch, and most bytes of one write or one send of the leader. A follower
-  /// writes all that is at hand.
+  /// Most payload of a batch. A write or a send takes several batches.
   std::uint32_t batch_bytes_max = 1u << 20;
   double seconds = 5;
   double warmup_seconds = 1;
@@ -19,6 +18,10 @@ struct Options {
   std::uint32_t disk_depth = 1;
   /// A write besides those in flight begins only with this much pending.
   std::uint32_t deeper_bytes = 256u << 10;
+  /// A closed loop makes its entries in so many parts, and each leaves before the next is made.
+  std::uint32_t parts = 1;
+  /// A process looks for completions for so long before it sleeps.
+  std::uint32_t poll_us = 0;
   /// Entries per second of the open loop; 0: closed loop.
   double rate = 0;
   /// Size of the file that each process overwrites again and again.

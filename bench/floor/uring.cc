@@ -1,10 +1,13 @@
 #include "bench/floor/uring.h"
 
+#include <sched.h>
 #include <sys/socket.h>
 
 #include <cerrno>
 #include <stdexcept>
 #include <system_error>
+
+#include "tools/cli/usage.h"
 
 namespace sluice::floor {
 namespace {
@@ -13,7 +16,7 @@ constexpr unsigned kSubmissionsMax = 64;  // more than a process ever has in fli
 
 }  // namespace
 
-Uring::Uring() {
+Uring::Uring(std::uint32_t poll_us) : poll_ns_(std::uint64_t{poll_us} * 1000) {
   // The newest first: Linux 6.1, then 5.19, then any.
   int error = 0;
   for (const unsigned flags : {IORING_SETUP_SINGLE_ISSUER | IORING_SETUP_DEFER_TASKRUN,
@@ -54,7 +57,27 @@ void Uring::recv(int socket, void* bytes, std::size_t size_bytes, std::uint64_t 
   io_uring_sqe_set_data64(entry, tag);
 }
 
+void Uring::submit() {
+  const int error = io_uring_submit_and_get_events(&ring_);
+  if (error < 0 && error != -EINTR)
+    throw std::system_error(-error, std::generic_category(), "io_uring_enter");
+}
+
+/// True if a completion came. Three processes may share two cores, so each look gives way.
+bool Uring::poll(std::uint64_t ns) {
+  for (const std::uint64_t end_ns = tools::monotonic_ns() + ns;; ::sched_yield()) {
+    submit();
+    if (io_uring_cq_ready(&ring_) > 0) return true;
+    if (tools::monotonic_ns() >= end_ns) return false;
+  }
+}
+
 void Uring::enter(std::uint64_t timeout_ns) {
+  if (poll_ns_ > 0) {
+    const bool ends = timeout_ns != 0 && timeout_ns <= poll_ns_;
+    if (poll(ends ? timeout_ns : poll_ns_) || ends) return;
+    if (timeout_ns != 0) timeout_ns -= poll_ns_;
+  }
   int error = 0;
   if (timeout_ns == 0) {
     error = io_uring_submit_and_wait(&ring_, 1);

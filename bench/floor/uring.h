@@ -1,5 +1,5 @@
 // One io_uring, used by one thread: what is queued leaves with the one enter of a loop, which also
-// waits. Nothing spins.
+// waits.
 #pragma once
 
 #include <liburing.h>
@@ -12,7 +12,7 @@ namespace sluice::floor {
 class Uring {
  public:
   /// Throws std::system_error. Must be made by the process and thread that uses it.
-  Uring();
+  explicit Uring(std::uint32_t poll_us);
   ~Uring();
   Uring(const Uring&) = delete;
   Uring& operator=(const Uring&) = delete;
@@ -25,6 +25,8 @@ class Uring {
 
   /// Submits what was queued and waits for a completion, at most `timeout_ns` (0: without end).
   void enter(std::uint64_t timeout_ns = 0);
+  /// Submits what was queued, and does not wait.
+  void submit();
 
   /// Calls handle(tag, result) for each completion at hand.
   template <typename Handle>
@@ -41,7 +43,10 @@ class Uring {
  private:
   io_uring_sqe* next(std::uint64_t tag);
 
+  [[nodiscard]] bool poll(std::uint64_t ns);
+
   io_uring ring_{};
+  std::uint64_t poll_ns_;
 };
 
 }  // namespace sluice::floor

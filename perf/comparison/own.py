@@ -24,9 +24,15 @@ class Floor:
     name = "floor"
     title = "the floor"
     durable = True
+    # Which one is fastest depends on the load, the disk and the number of cores.
+    WAYS = (("--disk-depth=4",),
+            ("--disk-depth=4", "--poll-us=100"),
+            ("--disk-depth=2", "--poll-us=100", "--parts=2", "--deeper-bytes=0"),
+            ("--disk-depth=4", "--poll-us=100", "--parts=4", "--deeper-bytes=0"))
 
     def __init__(self, binary, data_dir):
         self.binary, self.data_dir = binary, data_dir
+        self.ways = {}  # by workload
 
     def why_missing(self):
         return None if os.access(self.binary, os.X_OK) else f"{self.binary} is missing"
@@ -34,14 +40,26 @@ class Floor:
     def takes(self, workload):
         return workload.groups == 1
 
-    def run(self, workload, rate, seconds, warmup):
+    def measure(self, workload, rate, seconds, warmup, options):
         command = [self.binary, "--json", f"--entry-bytes={workload.entry_bytes}",
                    f"--seconds={seconds}", f"--warmup-seconds={warmup}",
-                   f"--data-dir={self.data_dir}"]
+                   f"--data-dir={self.data_dir}", *options]
         command += [f"--rate={rate:.0f}"] if rate else [f"--outstanding={workload.outstanding}"]
         if workload.batch_bytes_max:
             command.append(f"--batch-bytes-max={workload.batch_bytes_max}")
-        raw = json.loads(process.run(command, run_timeout(seconds)))
+        return json.loads(process.run(command, run_timeout(seconds)))
+
+    def best_way(self, workload, rate):
+        """By a short trial of each. The trials do not count, so a lucky one raises no result."""
+        def merit(way):
+            raw = self.measure(workload, rate, 0.5, 0.1, [*way, "--file-bytes=16MiB"])
+            return -raw["latency_ms"]["p90"] if rate else raw["entries_per_s"]
+        if workload not in self.ways:
+            self.ways[workload] = max(self.WAYS, key=merit)
+        return self.ways[workload]
+
+    def run(self, workload, rate, seconds, warmup):
+        raw = self.measure(workload, rate, seconds, warmup, self.best_way(workload, rate))
         cpu = raw["cpu_us_per_entry"]
         followers = [cpu["follower_1"], cpu["follower_2"]]
         return {
