@@ -151,7 +151,7 @@ void CatchUpReader::on_due(std::int32_t) {
 
 void CatchUpReader::on_read(storage::ReadWindow&, int error) {
   state_ = State::kIdle;
-  // Out of descriptors or memory (S51): the next frame queues the group again.
+  // Out of descriptors or memory (S51): the next heartbeat queues the group again.
   if (storage::is_passing(error)) return;
   // The segment was retired, so the group was trimmed meanwhile.
   if (error == ENOENT && group_ == nullptr) return events_.on_catch_up_due();  // or deleted
