@@ -232,6 +232,7 @@ void Raft::on_append_sent(NodeId to, Index last_sent, std::uint64_t size_bytes) 
   } else {
     SLUICE_CHECK(last_sent <= log_.last_index());
     progress.on_entries_sent(last_sent, size_bytes, commit_index_);
+    end_leaders_rest();
   }
 }
 
@@ -239,6 +240,7 @@ void Raft::on_start_sent(NodeId to) {
   Peer* peer = find_peer(to);
   if (role_ != Role::kLeader || peer == nullptr) return;
   peer->progress.on_start_sent(log_.first_index().prev(), commit_index_);
+  end_leaders_rest();
 }
 
 void Raft::step(NodeId from, const AppendReply& reply) {
@@ -250,7 +252,8 @@ void Raft::step(NodeId from, const AppendReply& reply) {
   peer->progress.on_contact(reply.disk_full);
   if (!same_room) full_node_ = find_full_node();
   // A late answer to a heartbeat changes nothing.
-  if (reply.rejected || reply.match_index < log_.last_index()) end_leaders_rest();
+  const Index rests_at = reply.disk_full ? log_.last_index() : peer->progress.held_index();
+  if (reply.rejected || reply.match_index != rests_at) end_leaders_rest();
   if (reply.rejected) {
     on_rejected(peer->progress, reply);
   } else if (reply.match_index <= log_.last_index()) {

@@ -11,11 +11,27 @@
 //      one sends heartbeats again, or learns that it is the leader of the past.
 //   3. A leader that leads no more tells its followers. Nobody else might notice: they would take
 //      its node's life for that of their leader.
+//
+// A learner may lack entries, because thousands of groups wait for their turn to send it some. It
+// rests where its log ends. Then:
+//   4. Entries or a log start that leave for it end the leader's rest, since they may be lost.
 #include <utility>
 
 #include "engine/raft/raft.h"
 
 namespace sluice::raft {
+namespace {
+
+/// It has confirmed all that was sent on this connection, has heard that it is behind, and has
+/// room.
+bool awaits_entries(const Progress& progress, Index last) {
+  return progress.commit_sent() == last && progress.state() == Progress::State::kReplicate &&
+         progress.inflight_requests() == 0 &&
+         progress.next_index() == progress.held_index().next() &&
+         progress.counted_index() == progress.held_index() && !progress.disk_full();
+}
+
+}  // namespace
 
 /// Once per tick, for a leader.
 void Raft::rest_if_calm() {
@@ -27,15 +43,15 @@ void Raft::rest_if_calm() {
   resting_ = true;
   for (Peer& peer : peers_) {
     if (!peer.progress.link_up()) continue;
-    say(peer.id,
-        {.kind = Control::Kind::kRest, .term = hard_state_.term, .index = log_.last_index()});
+    const Index held = peer.progress.held_index();
+    say(peer.id, {.kind = Control::Kind::kRest, .term = hard_state_.term, .index = held});
     // It stands for a heartbeat that is due, which would end the rest again.
-    peer.progress.on_empty_sent(log_.last_index(), commit_index_);
+    peer.progress.on_empty_sent(held, commit_index_);
   }
 }
 
-/// Nothing is under way, and whoever can be reached has everything. Who cannot be reached keeps
-/// nobody awake: when it comes back, on_link_up() does.
+/// Nothing is under way, and each voter that can be reached has everything. Who cannot be reached
+/// keeps nobody awake: when it comes back, on_link_up() does.
 bool Raft::is_calm() const {
   const Index last = log_.last_index();
   if (commit_index_ != last || durable_index_ != last || joint_) return false;
@@ -55,6 +71,7 @@ bool Raft::is_calm() const {
     const bool has_everything = progress.state() == Progress::State::kReplicate &&
                                 progress.counted_index() == last &&
                                 progress.commit_sent() == last && progress.inflight_requests() == 0;
+    if (!has_everything && peers_[i].seats == 0 && awaits_entries(progress, last)) continue;
     if (!has_everything) return false;
     reached |= NodeSet{1} << i;
   }

@@ -151,8 +151,10 @@ void CatchUpReader::on_due(std::int32_t) {
 
 void CatchUpReader::on_read(storage::ReadWindow&, int error) {
   state_ = State::kIdle;
-  // Out of descriptors or memory (S51): the next heartbeat queues the group again.
-  if (storage::is_passing(error)) return;
+  if (storage::is_passing(error)) {
+    if (group_ != nullptr) events_.on_read_postponed(*group_);
+    return;
+  }
   // The segment was retired, so the group was trimmed meanwhile.
   if (error == ENOENT && group_ == nullptr) return events_.on_catch_up_due();  // or deleted
   if (error == ENOENT) return events_.on_trimmed(*group_);

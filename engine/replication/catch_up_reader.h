@@ -43,6 +43,8 @@ class CatchUpReader : private storage::ReadWindow::Events {
     virtual void on_catch_up_due() = 0;
     /// The group was trimmed while its batches were being read. The follower needs others now.
     virtual void on_trimmed(group::Group& group) = 0;
+    /// Descriptors or memory were lacking for the group's read (S51). It has to ask again later.
+    virtual void on_read_postponed(group::Group& group) = 0;
     /// The log on disk is not what was written (S28): the node must stop.
     virtual void on_log_damaged(const std::string& what) = 0;
   };

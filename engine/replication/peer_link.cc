@@ -270,6 +270,7 @@ PeerLink::Gathered PeerLink::gather(group::Group& group, bool may_read) {
       }
       frame_.log_start_bytes += stage_log_start(group);
       group.raft.on_start_sent(options_.peer);
+      if (!group.awake) events_.on_woken(group);
       continue;
     }
     if (plan->last_index < plan->next_index) {
@@ -322,6 +323,7 @@ PeerLink::Gathered PeerLink::gather_batches(group::Group& group, const raft::App
     return reader_.reads_for(group) ? Gathered::kReading : Gathered::kBlocked;
   }
   add_request(group, plan.request, last, bytes);
+  if (!group.awake) events_.on_woken(group);
   frame_.last = {&group, last, 0};
   return full ? Gathered::kFull : Gathered::kMore;
 }

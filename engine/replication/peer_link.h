@@ -45,6 +45,8 @@ class PeerLink : private PeerDialer::Events,
     virtual bool on_replies(NodeId peer, const wire::PeerMessages& messages) = 0;
     /// The peer belongs elsewhere, or thinks that we do. For people; the link goes on trying.
     virtual void on_link_refused(NodeId peer, const std::string& why) = 0;
+    /// The group was at rest, and needs ticks again.
+    virtual void on_woken(group::Group& group) = 0;
     /// See PeerDialer::Events.
     virtual void on_released(NodeId peer, std::span<const std::uint8_t> groups) = 0;
     /// What the log on disk says is not what was written (S28): the node must stop.
@@ -145,6 +147,7 @@ class PeerLink : private PeerDialer::Events,
   }
   void on_catch_up_due() override;
   void on_trimmed(group::Group& group) override;
+  void on_read_postponed(group::Group& group) override { events_.on_woken(group); }
   void on_log_damaged(const std::string& what) override { events_.on_log_damaged(what); }
   net::Connection::Taken on_frame(net::Connection& connection, const FrameView& frame) override;
   void on_sent(net::Connection&) override { pump(); }

@@ -26,6 +26,11 @@ bool MemberChanges::settle(group::Group& group, const catalogue::Catalogue& want
   if (change.standing.revision >= wanted.revision) return false;
   if (groups_.active_version() >= 2) take_step(group, wanted, voters, change);
   const NodeId awaited = change.standing.waits_for;
+  // The next entries that leave for it end the rest.
+  const raft::Progress* const progress = group.raft.progress(awaited);
+  if (group.raft.at_rest() && progress != nullptr && progress->link_up() &&
+      progress->held_index() < group.raft.commit_index())
+    return false;
   if (awaited == kNoNode || answers_(awaited)) return change.standing.revision < wanted.revision;
   if (!contains(silent_, awaited)) silent_.push_back(awaited);
   return false;

@@ -132,6 +132,7 @@ class Shard : private storage::GroupCommit::Events,
   void on_link_down(NodeId peer) override;
   bool on_replies(NodeId peer, const wire::PeerMessages& messages) override;
   void on_link_refused(NodeId peer, const std::string& why) override;
+  void on_woken(group::Group& group) override { groups_.note_awake(group); }
   void on_released(NodeId peer, std::span<const std::uint8_t> groups) override {
     if (release_.hear(peer, groups, groups_.made_below() / options_.identity.shards))
       members_.leave();

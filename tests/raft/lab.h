@@ -56,6 +56,8 @@ class Lab {
   void mend() { cut_.clear(); }
   void stall(std::uint32_t id) { stalled_.insert(id); }
   void unstall(std::uint32_t id) { stalled_.erase(id); }
+  /// Entries for this node wait, as they do for a read from disk. Heartbeats pass. 0: for none.
+  void delay_entries_for(std::uint32_t id) { delayed_ = id; }
   void pause(std::uint32_t id) { paused_.insert(id); }
   void resume(std::uint32_t id) { paused_.erase(id); }
 
@@ -165,7 +167,8 @@ class Lab {
   }
 
   void send_appends(Raft& raft, std::uint32_t id, std::uint32_t to) {
-    while (const auto plan = raft.plan_append(NodeId(to))) {
+    while (const auto plan =
+               to == delayed_ ? raft.plan_heartbeat(NodeId(to)) : raft.plan_append(NodeId(to))) {
       if (plan->log_start) {
         raft.on_start_sent(NodeId(to));
         const LogStart start{plan->request.term, plan->request.prev_index, plan->request.prev_term};
@@ -211,6 +214,7 @@ class Lab {
   }
 
   std::uint32_t voters_;
+  std::uint32_t delayed_ = 0;
   std::uint32_t founders_;
   std::uint64_t starts_;
   std::vector<std::unique_ptr<Raft>> nodes_;

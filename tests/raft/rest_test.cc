@@ -128,6 +128,61 @@ TEST(RaftRest, ALostNodeKeepsNobodyAwakeAndIsBroughtUpToDateWhenItComesBack) {
   EXPECT_EQ(lab.at(lost).commit_index(), lab.at(leader).commit_index());
 }
 
+/// Two voters and a learner, which lacks the last entry and has to wait for it.
+class RaftRestWithALearner : public testing::Test {
+ protected:
+  void SetUp() override {
+    leader_ = lab_.rest();
+    voter_ = lab_.follower(0);
+    learner_ = lab_.follower(1);
+    ASSERT_TRUE(
+        lab_.at(leader_).change_members({NodeId(leader_), NodeId(voter_)}, {NodeId(learner_)}, 1));
+    lab_.settle();
+    ASSERT_TRUE(rests());
+    lab_.delay_entries_for(learner_);
+    ASSERT_TRUE(lab_.propose(leader_));
+  }
+  bool rests() {
+    return lab_.run_until([this] { return lab_.all_rest(); });
+  }
+  bool learner_has_all() {
+    return lab_.at(learner_).commit_index() == lab_.at(leader_).commit_index();
+  }
+
+  RestingLab lab_{3};
+  std::uint32_t leader_ = 0, voter_ = 0, learner_ = 0;
+};
+
+TEST_F(RaftRestWithALearner, AllRestUntilItsEntriesLeave) {
+  ASSERT_TRUE(rests());
+  EXPECT_FALSE(learner_has_all());
+  for (std::uint32_t i = 0; i < 10 * kTicksMin; ++i) EXPECT_EQ(lab_.tick(), 0u);
+  EXPECT_EQ(lab_.at(learner_).leader(), NodeId(leader_));
+  lab_.delay_entries_for(0);
+  lab_.settle();
+  EXPECT_TRUE(learner_has_all());
+  EXPECT_TRUE(rests());
+}
+
+TEST_F(RaftRestWithALearner, EntriesThatAreLostGoAgain) {
+  ASSERT_TRUE(rests());
+  lab_.cut(leader_, learner_);
+  lab_.delay_entries_for(0);
+  lab_.settle();
+  lab_.mend();
+  EXPECT_TRUE(lab_.run_until([this] { return learner_has_all(); }));
+}
+
+TEST_F(RaftRestWithALearner, AVoterThatWaitsKeepsTheGroupAwake) {
+  lab_.delay_entries_for(0);
+  ASSERT_TRUE(lab_.at(leader_).change_members({NodeId(1), NodeId(2), NodeId(3)}, {}, 2));
+  lab_.settle();
+  ASSERT_TRUE(rests());
+  lab_.delay_entries_for(learner_);
+  ASSERT_TRUE(lab_.propose(leader_));
+  EXPECT_FALSE(rests());
+}
+
 TEST(RaftRest, ALeaderWithoutAMajorityDoesNotRest) {
   RestingLab lab(3);
   const std::uint32_t leader = lab.rest();

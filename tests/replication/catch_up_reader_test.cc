@@ -116,6 +116,7 @@ class CatchUpReaderTest : public testing::Test, private CatchUpReader::Events {
 
  private:
   void on_catch_up_due() override { ++events_; }
+  void on_read_postponed(Group&) override { ++events_; }
   void on_trimmed(Group& group) override {
     ++events_;
     trimmed_ = &group;

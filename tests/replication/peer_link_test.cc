@@ -117,6 +117,7 @@ class PeerLinkTest : public testing::Test, private client::FakePeer, private Pee
   }
   bool on_replies(NodeId, const wire::PeerMessages&) override { return true; }
   void on_link_refused(NodeId, const std::string& why) override { ADD_FAILURE() << why; }
+  void on_woken(group::Group& group) override { node_.groups().note_awake(group); }
   void on_released(NodeId, std::span<const std::uint8_t>) override {}
   void on_log_damaged(const std::string& what) override { ADD_FAILURE() << what; }
 };
@@ -179,6 +180,15 @@ TEST_F(PeerLinkTest, ALeaderThatHasCommittedAllHasWorkOnlyForItsHeartbeats) {
 
   link_->dial_anew();
   EXPECT_FALSE(is_idle()) << "without a link, no heartbeat would make the shard look at it";
+}
+
+TEST_F(PeerLinkTest, AGroupWithoutTicksIsWokenWhenItsEntriesLeave) {
+  send_what_is_due();
+  raft().step(kPeer, raft::AppendReply{.term = raft().term(), .match_index = Index(4)});
+  ASSERT_EQ(node_.propose(100).answer, group::Proposed::Answer::kPlaced);
+  node_.groups().tick_awake([](group::Group&) { return false; });
+  send_what_is_due();
+  EXPECT_TRUE(node_.group().awake);
 }
 
 /// The node that gets what PeerLink sends.

@@ -96,6 +96,25 @@ TEST_F(MemberChangesTest, ANodeThatReplacesAVoterCopiesTheLogFirst) {
   EXPECT_FALSE(needs_more_);
 }
 
+TEST_F(MemberChangesTest, AGroupRestsWhileTheNewNodeWaitsForItsEntries) {
+  raft::Raft& raft = node_.group().raft;
+  for (int i = 0; i < 4; ++i) turn({kSecond, kThird, kNew});
+  ASSERT_EQ(node_.propose(100).answer, group::Proposed::Answer::kPlaced);
+  turn({kSecond, kThird});
+  change({.kind = catalogue::Change::Kind::kReplace, .node = kThird, .by = kNew});
+  for (int i = 0; i < 1000 && !raft.at_rest(); ++i) {
+    if (const auto heartbeat = raft.plan_heartbeat(kNew))
+      raft.on_append_sent(kNew, heartbeat->request.prev_index, 0);
+    raft.tick();
+    turn({kSecond, kThird});
+  }
+  EXPECT_EQ(waits_for(), kNew);
+  EXPECT_FALSE(needs_more_);
+
+  for (int i = 0; i < 8; ++i) turn({kSecond, kThird, kNew});
+  EXPECT_EQ(now().voters, (std::vector{kSelf, kSecond, kNew}));
+}
+
 /// Node 4 has copied the log, and dies. Then an operator replaces node 3 by it.
 class DeadLearnerTest : public MemberChangesTest {
  protected:

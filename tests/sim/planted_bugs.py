@@ -1313,6 +1313,32 @@ MEMBERS = (
 
 REST = (
     PlantedBug(
+        "entries-for-a-learner-end-no-rest",
+        ("own",),
+        "A leader stays at rest when entries leave for a learner: if they are lost, nobody notices.",
+        (
+            Edit(
+                "engine/raft/leader.cc",
+                "size_bytes, commit_index_);\n    end_leaders_rest();\n",
+                "size_bytes, commit_index_);\n",
+            ),
+        ),
+        unit_test="EntriesThatAreLostGoAgain",
+    ),
+    PlantedBug(
+        "group-that-sends-from-rest-gets-no-ticks",
+        ("own",),
+        "Entries for a learner end the rest of a group, and the shard does not hear of it.",
+        (
+            Edit(
+                "engine/replication/peer_link.cc",
+                "last, bytes);\n  if (!group.awake) events_.on_woken(group);\n",
+                "last, bytes);\n",
+            ),
+        ),
+        unit_test="AGroupWithoutTicksIsWokenWhenItsEntriesLeave",
+    ),
+    PlantedBug(
         "silence-of-a-node-not-noticed",
         ("S19",),
         "Groups at rest take a dead node's silence for calm: they have no leader for ever.",
