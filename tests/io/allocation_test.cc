@@ -10,7 +10,11 @@ std::atomic<std::uint64_t> allocations{0};
 }
 
 // Sanitizers bring their own and want to keep them; the count stays 0 there.
-#if !defined(__SANITIZE_ADDRESS__) && !defined(__SANITIZE_THREAD__)
+#ifndef __has_feature  // clang names its sanitizers only there
+#define __has_feature(name) 0
+#endif
+#if !defined(__SANITIZE_ADDRESS__) && !defined(__SANITIZE_THREAD__) && \
+    !__has_feature(address_sanitizer) && !__has_feature(thread_sanitizer)
 // Not inlined: the compiler would see malloc() on one side and operator delete on the other.
 [[gnu::noinline]] void* operator new(std::size_t size) {
   allocations.fetch_add(1, std::memory_order_relaxed);

@@ -126,8 +126,8 @@ TEST(SendQueue, TheRestOfAFrameEndsWhereTheFrameEnds) {
   const std::string batches(64, 'b');
   std::string stream;
   for (std::size_t sent = 0; sent <= 288; ++sent) {
-    SendQueue queue;
     std::uint32_t references = 0;
+    SendQueue queue;
     stream.clear();
     for (const std::size_t size : {64u, 0u, 0u, 64u, 64u - 32u}) {
       const auto prefix = frame_prefix(size);
