@@ -103,6 +103,9 @@ std::string problem_of_sizes(const Config& config) {
            outside("uncommitted_bytes_max", config.uncommitted_bytes_max, 1u << 16, 1ull << 40),
            outside("producers_max", config.producers_max, 1, 1u << 20),
            outside("audit_bytes_max", config.audit_bytes_max, 1u << 20, 1ull << 40),
+           config.scrub_period_ns == 0 ? std::string()
+                                       : outside("scrub_period_ns", config.scrub_period_ns, kSecond,
+                                                 366 * 24 * 3600 * kSecond),
            outside("busy_poll_us", config.busy_poll_us, 0, 1'000),
        })
     if (!line.empty()) return line;

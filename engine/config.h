@@ -152,9 +152,9 @@ struct Config {
   /// as it is, for programs that use select(2), and the node accepts fewer connections.
   bool raise_open_files = true;
 
-  /// Asked often while the node starts, which takes minutes with a large log. If it returns true,
-  /// Engine::start() ends soon, with an error. The threads of the node call it, also concurrently.
-  /// May be empty.
+  /// Asked often while the node starts, which takes minutes with a large log without summaries. If
+  /// it returns true, Engine::start() ends soon, with an error. The threads of the node call it,
+  /// also concurrently. May be empty.
   std::function<bool()> start_stopped;
 
   /// Version of the program, for `sluice status` and the nodes' hellos. Empty: the version of
@@ -173,6 +173,10 @@ struct Config {
   std::string audit_log{};
   /// Of this file and its predecessor together, in bytes: 1 MiB to 1 TiB.
   std::uint64_t audit_bytes_max = 64u << 20;
+
+  /// The node reads and verifies its whole log once in this time, and repairs what is damaged: 1 s
+  /// to a year. 0: it finds damage only when somebody reads the entries.
+  std::uint64_t scrub_period_ns = std::uint64_t{14} * 24 * 3600 * 1'000'000'000;
 
   /// Returns an empty string if the configuration is valid, otherwise one line that says what to
   /// change.

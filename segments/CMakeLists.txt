@@ -2,6 +2,6 @@ sluice_flatbuffers(sluice_segments_fbs format.fbs version_3.fbs)
 add_library(sluice_segments STATIC
   names.cc time_index.cc group_index.cc chunk_builder.cc segment_header.cc segment_table.cc file_plan.cc chunk_check.cc
   segment_log.cc manifest.cc scan.cc judge.cc replay.cc
-  shorten.cc
-  version_3_headers.cc state_records.cc summary.cc snapshot_file.cc)
+  shorten.cc known_damage.cc salvage.cc
+  summary.cc summary_builder.cc summary_run.cc snapshot_file.cc)
 target_link_libraries(sluice_segments PUBLIC sluice_wire sluice_segments_fbs)

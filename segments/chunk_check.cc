@@ -13,14 +13,14 @@ namespace {
 constexpr std::size_t kChecksumOffset = 8;
 
 const ChunkHeader& header_at(const SegmentBytes& segment, std::uint64_t offset) {
-  return *reinterpret_cast<const ChunkHeader*>(segment.bytes.data() + offset);
+  return *reinterpret_cast<const ChunkHeader*>(segment.at(offset, kChunkHeaderBytes).data());
 }
 
 std::span<const RecordDescriptor> descriptors_of(const SegmentBytes& segment,
                                                  const FoundChunk& chunk) {
   const ChunkHeader& header = header_at(segment, chunk.offset);
-  const std::byte* at =
-      segment.bytes.data() + chunk.offset + kChunkHeaderBytes + header.records_bytes();
+  const std::byte* at = segment.at(chunk.offset, chunk.size_bytes).data() + kChunkHeaderBytes +
+                        header.records_bytes();
   return {reinterpret_cast<const RecordDescriptor*>(at), header.record_count()};
 }
 
@@ -80,10 +80,44 @@ bool record_is_right(const Options& options, const RecordDescriptor& descriptor,
   return false;
 }
 
+/// The descriptor has the checksum of the batch's header, which says all but the payload.
+bool header_is_right(const RecordDescriptor& descriptor, std::span<const std::byte> bytes) {
+  if (!is_batch(static_cast<RecordKind>(descriptor.kind())) || bytes.size() < kBatchHeaderBytes) {
+    return false;
+  }
+  const auto& header = *reinterpret_cast<const wire::BatchHeader*>(bytes.data());
+  return header.header_checksum() == descriptor.checksum() &&
+         header_checksum(bytes.first(kBatchHeaderBytes), kChecksumOffset) ==
+             descriptor.checksum() &&
+         header.magic() == kBatchMagic && header.size_bytes() == bytes.size() &&
+         header.entry_count() > 0 && static_cast<BatchKind>(header.kind()) == BatchKind::kData;
+}
+
+/// True if the records fill the chunk as its descriptors say, and `accepts` each.
+template <class Accepts>
+bool all_records(const SegmentBytes& segment, const FoundChunk& chunk, Accepts&& accepts) {
+  const auto bytes = segment.at(chunk.offset, chunk.size_bytes);
+  std::uint64_t at = kChunkHeaderBytes;
+  const std::uint64_t end = at + header_at(segment, chunk.offset).records_bytes();
+  for (const RecordDescriptor& descriptor : descriptors_of(segment, chunk)) {
+    if (descriptor.offset() != at || descriptor.size_bytes() % 8 != 0 ||
+        descriptor.size_bytes() > end - at) {
+      return false;
+    }
+    if (!accepts(descriptor, bytes.subspan(at, descriptor.size_bytes()))) return false;
+    at += descriptor.size_bytes();
+  }
+  return at == end;
+}
+
 }  // namespace
 
+std::uint32_t claimed_chunk_bytes(const SegmentBytes& segment, std::uint64_t offset) {
+  return header_at(segment, offset).size_bytes();
+}
+
 bool claims_chunk(const Options& options, const SegmentBytes& segment, std::uint64_t offset) {
-  if (offset + kBlockBytes > segment.bytes.size()) return false;
+  if (offset + kBlockBytes > segment.end()) return false;
   const ChunkHeader& header = header_at(segment, offset);
   return header.magic() == kChunkMagic && Epoch(header.epoch()) == segment.epoch &&
          DirectoryId{header.directory_high(), header.directory_low()} == options.directory &&
@@ -97,7 +131,7 @@ std::optional<FoundChunk> find_chunk(const Options& options, const SegmentBytes&
   if (!claims_chunk(options, segment, offset)) return std::nullopt;
   const ChunkHeader& header = header_at(segment, offset);
   if (header.version() != kChunkVersion || header.offset() != offset) return std::nullopt;
-  if (!sizes_are_right(header, segment.bytes.size() - offset)) return std::nullopt;
+  if (!sizes_are_right(header, segment.end() - offset)) return std::nullopt;
 
   FoundChunk chunk{.first_seq = ChunkSeq(header.seq()),
                    .seq = ChunkSeq(header.seq()),
@@ -109,29 +143,29 @@ std::optional<FoundChunk> find_chunk(const Options& options, const SegmentBytes&
                    .oldest_epoch = Epoch(header.oldest_epoch()),
                    .checksum = header.checksum(),
                    .previous_checksum = header.previous_checksum()};
-  const std::uint64_t sum =
-      header_checksum(segment.bytes.subspan(offset, kChunkHeaderBytes), kChecksumOffset,
-                      std::as_bytes(descriptors_of(segment, chunk)));
+  const std::uint64_t sum = header_checksum(segment.at(offset, kChunkHeaderBytes), kChecksumOffset,
+                                            std::as_bytes(descriptors_of(segment, chunk)));
   if (sum != header.checksum() || chunk.seq == ChunkSeq{}) return std::nullopt;
   return chunk;
 }
 
 bool records_are_right(const Options& options, const SegmentBytes& segment,
                        const FoundChunk& chunk) {
-  const auto bytes = segment.bytes.subspan(chunk.offset, chunk.size_bytes);
-  std::uint64_t at = kChunkHeaderBytes;
-  const std::uint64_t end = at + header_at(segment, chunk.offset).records_bytes();
-  for (const RecordDescriptor& descriptor : descriptors_of(segment, chunk)) {
-    if (descriptor.offset() != at || descriptor.size_bytes() % 8 != 0 ||
-        descriptor.size_bytes() > end - at) {
-      return false;
-    }
-    if (!record_is_right(options, descriptor, bytes.subspan(at, descriptor.size_bytes()))) {
-      return false;
-    }
-    at += descriptor.size_bytes();
-  }
-  return at == end && is_zero(bytes.subspan(end + chunk.record_count * kDescriptorBytes));
+  const std::uint64_t used = kChunkHeaderBytes + header_at(segment, chunk.offset).records_bytes() +
+                             chunk.record_count * kDescriptorBytes;
+  return all_records(segment, chunk,
+                     [&](const RecordDescriptor& descriptor, std::span<const std::byte> bytes) {
+                       return record_is_right(options, descriptor, bytes);
+                     }) &&
+         is_zero(segment.at(chunk.offset, chunk.size_bytes).subspan(used));
+}
+
+bool records_are_known(const Options& options, const SegmentBytes& segment,
+                       const FoundChunk& chunk) {
+  return all_records(
+      segment, chunk, [&](const RecordDescriptor& descriptor, std::span<const std::byte> bytes) {
+        return header_is_right(descriptor, bytes) || record_is_right(options, descriptor, bytes);
+      });
 }
 
 Record record_at(const SegmentBytes& segment, const FoundChunk& chunk, std::uint32_t i) {
@@ -141,7 +175,7 @@ Record record_at(const SegmentBytes& segment, const FoundChunk& chunk, std::uint
           .group = GroupId(descriptor.group()),
           .location = {chunk.seq, segment.epoch, static_cast<std::uint32_t>(offset),
                        descriptor.size_bytes()},
-          .bytes = segment.bytes.subspan(offset, descriptor.size_bytes())};
+          .bytes = segment.at(offset, descriptor.size_bytes())};
 }
 
 }  // namespace sluice::segments

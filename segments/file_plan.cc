@@ -67,7 +67,8 @@ void FilePlan::take_over(Epoch kept, ChunkSeq durable_seq) {
 
 void FilePlan::retire(const SegmentInfo& segment) {
   // A file of another size (the option was changed between two runs) is of no use either.
-  retiring_.push_back({segment.epoch, segment.file_bytes == options_.segment_bytes});
+  retiring_.push_back(
+      {segment.epoch, segment.file_bytes == options_.segment_bytes && !segment.damaged});
 }
 
 void FilePlan::give_back_spares() {

@@ -1,5 +1,7 @@
 #include "segments/group_index.h"
 
+#include <algorithm>
+
 #include "wire/check.h"
 
 namespace sluice::segments {
@@ -23,13 +25,91 @@ void GroupIndex::append(const Entry& entry, std::uint64_t stamp_ns) {
   SLUICE_CHECK(entry.first_index == last_index().next() && entry.term >= last_term());
   SLUICE_CHECK(entry.entry_count > 0);
   entries_.push_back(entry);
+  if (entry.folded != 0) age(entries_.size());
   end_ = end_of(entry);
   bytes_ += entry.location.size_bytes;
   times_.append(entry.last_index(), stamp_ns);
 }
 
+void GroupIndex::move(std::size_t i, const Location& location) {
+  Entry& entry = i >= old_count_ ? entries_[i - old_count_] : (*old_)[i];
+  SLUICE_CHECK(entry.folded == 0);
+  entry.location = location;
+  entry.moved = true;
+}
+
+bool GroupIndex::fold(const Entry& run) {
+  SLUICE_CHECK(run.folded != 0);
+  const auto begin = position_of(run.first_index);
+  if (!begin || batch(*begin).first_index != run.first_index) return false;
+  const std::size_t end = *begin + run.folded;
+  if (end > batch_count() || end_of(batch(end - 1)) != end_of(run)) return false;
+  Entry folded = run;
+  for (std::size_t i = *begin; i < end; ++i) {
+    const Entry& entry = batch(i);
+    if (entry.folded != 0 || entry.location.epoch != run.location.epoch) return false;
+    folded.moved |= entry.moved;
+  }
+  if (*begin >= old_count_) {
+    age(*begin - old_count_);
+    for (std::size_t i = 0; i < run.folded; ++i) entries_.pop_front();
+    old_->push_back(folded);
+  } else {
+    age(end - std::min(end, old_count_));
+    const auto first = old_->begin() + static_cast<std::ptrdiff_t>(*begin);
+    *first = folded;
+    old_->erase(first + 1, first + run.folded);
+  }
+  note_old();
+  return true;
+}
+
+void GroupIndex::unfold(std::size_t i, std::span<const Entry> batches) {
+  const Entry run = batch(i);
+  SLUICE_CHECK(run.folded != 0 && run.folded == batches.size());
+  SLUICE_CHECK(batches.front().first_index == run.first_index);
+  SLUICE_CHECK(end_of(batches.back()) == end_of(run));
+  const auto first = old_->begin() + static_cast<std::ptrdiff_t>(i);
+  *first = batches.front();
+  if (batches.size() > 1) old_->insert(first + 1, batches.begin() + 1, batches.end());
+  note_old();
+}
+
+const GroupIndex::Entry& GroupIndex::old_batch(std::size_t i) const { return (*old_)[i]; }
+
+/// Moves the first `count` recent entries to the old ones.
+void GroupIndex::age(std::size_t count) {
+  if (!old_) old_.emplace();
+  for (; count > 0; --count) {
+    old_->push_back(entries_.front());
+    entries_.pop_front();
+  }
+  note_old();
+}
+
+void GroupIndex::note_old() {
+  old_count_ = old_->size();
+  old_last_ = old_->empty() ? Index{} : old_->back().last_index();
+}
+
+void GroupIndex::pop_back() {
+  if (!entries_.empty()) return entries_.pop_back();
+  old_->pop_back();
+  note_old();
+}
+
+void GroupIndex::pop_front() {
+  if (old_count_ == 0) return entries_.pop_front();
+  old_->pop_front();
+  note_old();
+}
+
 std::optional<std::size_t> GroupIndex::position_of(Index index) const {
-  if (index < first_index_ || index > last_index() || entries_.empty()) return std::nullopt;
+  if (index < first_index_ || index > last_index()) return std::nullopt;
+  if (index <= old_last_) {
+    const auto behind = std::ranges::upper_bound(*old_, index, {}, &Entry::first_index);
+    return static_cast<std::size_t>(behind - old_->begin()) - 1;
+  }
   // The last entry that begins at or before `index`: in ever larger steps from the end, then
   // halved.
   std::size_t after = entries_.size();
@@ -44,12 +124,12 @@ std::optional<std::size_t> GroupIndex::position_of(Index index) const {
     const std::size_t middle = before + (after - before) / 2;
     (entries_[middle].first_index > index ? after : before) = middle;
   }
-  return before;
+  return old_count_ + before;
 }
 
 const GroupIndex::Entry* GroupIndex::find(Index index) const {
   const auto position = position_of(index);
-  return position ? &entries_[*position] : nullptr;
+  return position ? &batch(*position) : nullptr;
 }
 
 }  // namespace sluice::segments

@@ -33,13 +33,15 @@ std::size_t count_up_to(const SegmentScan& scan, ChunkSeq seq, std::uint64_t che
   return run[i].checksum == checksum ? i + 1 : 0;
 }
 
+/// The first piece that ends with chunk `seq` or behind it.
+Stream::const_iterator piece_up_to(const Stream& stream, ChunkSeq seq) {
+  return std::ranges::lower_bound(stream, seq, {}, [](const Piece& p) { return p.last().seq; });
+}
+
 const FoundChunk* chunk_of(const Stream& stream, ChunkSeq seq) {
-  for (const Piece& piece : stream) {
-    if (seq >= piece.first().seq && seq <= piece.last().seq) {
-      return &piece.scan->chunks[seq - piece.first().seq];
-    }
-  }
-  return nullptr;
+  const auto piece = piece_up_to(stream, seq);
+  if (piece == stream.end() || seq < piece->first().seq) return nullptr;
+  return &piece->scan->chunks[seq - piece->first().seq];
 }
 
 class Judge {
@@ -62,8 +64,14 @@ class Judge {
     check_files();
     check_durable();
     check_bases();
+    check_end();
     if (!damage_.empty()) return std::unexpected(std::move(damage_));
     return verdict();
+  }
+
+  Epoch last_linked_segment() {
+    find_stream();
+    return stream_.empty() ? Epoch{} : stream_.back().scan->epoch;
   }
 
  private:
@@ -228,6 +236,14 @@ class Judge {
            std::to_string(durable_.value()));
   }
 
+  void check_end() {
+    const Epoch last = stream_.empty() ? Epoch{} : stream_.back().scan->epoch;
+    for (const SegmentScan& scan : scans_) {
+      if (!scan.open_end || scan.epoch < last) continue;
+      report(scan.name + ": a part of the file is lost or unreadable, and may have had chunks");
+    }
+  }
+
   /// Where the chunk behind the stream should be, and what is there.
   [[nodiscard]] std::string place_of(ChunkSeq seq) const {
     const std::string number = std::to_string(seq.value());
@@ -272,10 +288,9 @@ class Judge {
     if (mark < beginning.first().first_seq) {
       return beginning.scan->base.first_epoch >= scan.base.first_epoch;
     }
-    for (const Piece& piece : stream_) {
-      if (mark <= piece.last().seq) return piece.scan->base == scan.base;
-    }
-    return true;  // behind its end: check_durable() has reported that
+    // Behind its end: check_durable() has reported that.
+    const auto piece = piece_up_to(stream_, mark);
+    return piece == stream_.end() || piece->scan->base == scan.base;
   }
 
   // --- verdict ---------------------------------------------------------------------------------
@@ -311,6 +326,8 @@ class Judge {
         }
         segment.base = scan.base;
         segment.stands_to = scan.stands_to;
+        segment.summarized = scan.summarized;
+        segment.damaged = scan.damaged;
         end.segments.push_back(segment);
       }
       if (scan.epoch < end.oldest_epoch) continue;
@@ -326,8 +343,8 @@ class Judge {
   }
 
   [[nodiscard]] Piece piece_in(const SegmentScan& scan) const {
-    const auto piece = std::ranges::find(stream_, &scan, &Piece::scan);
-    return piece == stream_.end() ? Piece{} : *piece;
+    const auto piece = std::ranges::lower_bound(stream_, &scan, {}, &Piece::scan);
+    return piece == stream_.end() || piece->scan != &scan ? Piece{} : *piece;
   }
 
   /// Something stands behind the last live chunk.
@@ -376,6 +393,11 @@ std::expected<Verdict, std::vector<Damage>> judge(const Options& options,
                                                   std::vector<OtherFile> others,
                                                   const std::optional<Manifest>& manifest) {
   return Judge(options, std::move(scans), std::move(others), manifest).run();
+}
+
+Epoch last_linked_segment(const Options& options, std::vector<SegmentScan> scans,
+                          const std::optional<Manifest>& manifest) {
+  return Judge(options, std::move(scans), {}, manifest).last_linked_segment();
 }
 
 }  // namespace sluice::segments

@@ -6,6 +6,7 @@ namespace sluice::segments {
 namespace {
 
 constexpr std::string_view kSegmentSuffix = ".segment";
+constexpr std::string_view kSummarySuffix = ".summary";
 constexpr std::string_view kSparePrefix = "spare-";
 constexpr std::string_view kUnfinishedSuffix = ".tmp";
 constexpr std::size_t kEpochDigits = 16;
@@ -26,6 +27,16 @@ std::string segment_name(Epoch epoch) {
   std::uint64_t rest = epoch.value();
   for (std::size_t i = kEpochDigits; i > 0; --i, rest >>= 4) name[i - 1] = kDigits[rest & 15];
   return name.append(kSegmentSuffix);
+}
+
+std::string summary_name(Epoch epoch) {
+  return segment_name(epoch).substr(0, kEpochDigits).append(kSummarySuffix);
+}
+
+std::optional<Epoch> parse_summary_name(std::string_view name) {
+  if (!name.ends_with(kSummarySuffix)) return std::nullopt;
+  name.remove_suffix(kSummarySuffix.size());
+  return parse_segment_name(std::string(name).append(kSegmentSuffix));
 }
 
 std::string spare_name(std::uint64_t number) {

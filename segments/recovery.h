@@ -63,6 +63,12 @@ struct SegmentScan {
   /// Whether a chunk of this epoch was begun at end_offset and is not whole. (Other content there
   /// is what the file held before it was recycled.)
   bool dirty_end = false;
+
+  // Of scans that were completed by what is known of the segment (known_damage.h).
+  bool summarized = false;  // the file was not read: its final summary stands for it
+  bool damaged = false;
+  /// Chunks behind the run may be lost. Only the link of a later segment can tell.
+  bool open_end = false;
 };
 
 /// How much of the file `name`, `file_bytes` long, is worth reading, by its first block (or what
@@ -113,5 +119,10 @@ struct Damage {
 [[nodiscard]] std::expected<Verdict, std::vector<Damage>> judge(
     const Options& options, std::vector<SegmentScan> scans, std::vector<OtherFile> others,
     const std::optional<Manifest>& manifest = std::nullopt);
+
+/// The segment in which the stream ends as far as its links reach, whatever the durable marks say.
+/// 0: no run leads back to its beginning.
+[[nodiscard]] Epoch last_linked_segment(const Options& options, std::vector<SegmentScan> scans,
+                                        const std::optional<Manifest>& manifest);
 
 }  // namespace sluice::segments

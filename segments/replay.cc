@@ -15,27 +15,28 @@ struct Replay::Building {
   struct Held {
     GroupIndex::Entry entry;
     BatchFacts facts;
-  };
-  struct Moved {
-    Held held;
     std::uint64_t previous_checksum = 0;
+    std::uint32_t largest_bytes = 0;
   };
+  using Places = std::map<Index, Held>;  // by the first index; they do not overlap
 
+  explicit Building(const Unfold& unfold_run) : unfold(unfold_run) {}
+
+  const Unfold& unfold;
   GroupState state;
   TrimPoint trim;                     // newest; zeros if there is none
   std::vector<SnapshotPiece> pieces;  // since the newest trim
   /// In the order of the log. Where a batch moved away, and its old place is gone, there is a gap.
-  BlockQueue<Held> log;
-  /// What the batches that do not continue the one before them in `log` link to.
-  std::map<Index, std::uint64_t> links;
-  std::vector<Moved> moved;     // batches that are not in `log`, as they came
+  BlockQueue<Held, 16> log;
+  std::vector<Held> moved;      // as they came
   Index moved_last;             // the highest index among them
   std::map<Epoch, Epoch> cuts;  // by segment: the oldest one with batches that something in it cut
 
-  void add(const Held& held, std::uint64_t previous_checksum);
-  void add_moved(const Held& held, std::uint64_t previous_checksum);
+  void add(const Held& held);
+  void add_moved(const Held& held);
   void cut(Index from, Epoch by);
   void begin_at(const TrimPoint& point);
+  [[nodiscard]] std::vector<Held> batches_of(const Held& run) const;
   [[nodiscard]] bool finish();
 
  private:
@@ -46,117 +47,135 @@ struct Replay::Building {
     Epoch& oldest = cuts.try_emplace(by, from).first->second;
     oldest = std::min(oldest, from);
   }
-  [[nodiscard]] bool append(const Held& held, std::uint64_t previous_checksum);
+  [[nodiscard]] std::vector<Held> part_below(const Held& held, Index from) const;
+  template <class Take>
+  [[nodiscard]] bool take_unmoved(const Held& held, const Places& newer, Take&& take) const;
+  [[nodiscard]] bool append(const Held& held);
 };
 
-void Replay::Building::add(const Held& held, std::uint64_t previous_checksum) {
-  const GroupIndex::Entry& entry = held.entry;
-  cut(entry.first_index, entry.location.epoch);
-  const bool continues = !log.empty() &&
-                         log.back().entry.last_index().next() == entry.first_index &&
-                         log.back().entry.header_checksum == previous_checksum;
-  if (!continues) links[entry.first_index] = previous_checksum;
+/// None if the run cannot be read.
+std::vector<Replay::Building::Held> Replay::Building::batches_of(const Held& run) const {
+  std::vector<Held> all;
+  const auto batches = unfold(run.entry);
+  std::uint64_t previous_checksum = run.previous_checksum;
+  for (std::size_t i = 0; batches && i < batches->entries.size(); ++i) {
+    const GroupIndex::Entry& entry = batches->entries[i];
+    all.push_back({entry, batches->facts[i],
+                   std::exchange(previous_checksum, entry.header_checksum),
+                   entry.location.size_bytes});
+    all.back().facts.stamp_s = run.facts.stamp_s;
+  }
+  return all;
+}
+
+/// What a cut at `from` leaves of it. Precondition: it ends at `from` or behind it.
+std::vector<Replay::Building::Held> Replay::Building::part_below(const Held& held,
+                                                                 Index from) const {
+  if (held.entry.folded == 0 || held.entry.first_index >= from) return {};
+  std::vector<Held> batches = batches_of(held);
+  std::erase_if(batches, [&](const Held& batch) { return batch.entry.last_index() >= from; });
+  return batches;
+}
+
+void Replay::Building::add(const Held& held) {
+  cut(held.entry.first_index, held.entry.location.epoch);
   log.push_back(held);
 }
 
-void Replay::Building::add_moved(const Held& held, std::uint64_t previous_checksum) {
-  const Index first = held.entry.first_index;
-  std::size_t begin = 0, end = log.size();
-  while (begin < end) {
-    const std::size_t middle = begin + (end - begin) / 2;
-    if (log[middle].entry.first_index < first) {
-      begin = middle + 1;
-    } else {
-      end = middle;
-    }
-  }
-  const bool here = begin < log.size() && log[begin].entry.first_index == first &&
-                    log[begin].entry.header_checksum == held.entry.header_checksum;
-  if (here) {
-    log[begin].entry.location = held.entry.location;
-    log[begin].entry.moved = true;
-    return;
-  }
-  moved.push_back({held, previous_checksum});
+void Replay::Building::add_moved(const Held& held) {
+  moved.push_back(held);
   moved_last = std::max(moved_last, held.entry.last_index());
 }
 
 /// The entries from `from` on are replaced by something in segment `by`.
 void Replay::Building::cut(Index from, Epoch by) {
   while (!log.empty() && log.back().entry.last_index() >= from) {
-    note_cut(by, log.back().entry);
-    links.erase(log.back().entry.first_index);
+    const Held held = log.back();
+    note_cut(by, held.entry);
     log.pop_back();
+    for (const Held& batch : part_below(held, from)) log.push_back(batch);
   }
   state.others.erase(state.others.lower_bound(from), state.others.end());
   if (moved_last < from) return;
   moved_last = Index{};
-  std::erase_if(moved, [&](const Moved& each) {
-    if (each.held.entry.last_index() < from) {
-      moved_last = std::max(moved_last, each.held.entry.last_index());
-      return false;
+  for (const Held& held : std::exchange(moved, {})) {
+    if (held.entry.last_index() < from) {
+      add_moved(held);
+      continue;
     }
-    note_cut(by, each.held.entry);
-    return true;
-  });
+    note_cut(by, held.entry);
+    for (const Held& batch : part_below(held, from)) add_moved(batch);
+  }
 }
 
 /// What lies before `point` never counts again.
 void Replay::Building::begin_at(const TrimPoint& point) {
   trim = point;
-  std::optional<std::uint64_t> gone;
-  while (!log.empty() && log.front().entry.last_index() <= point.prev_index) {
-    gone = log.front().entry.header_checksum;
-    log.pop_front();
-  }
-  if (!gone) return;
-  links.erase(links.begin(),
-              log.empty() ? links.end() : links.lower_bound(log.front().entry.first_index));
-  if (!log.empty()) links.try_emplace(log.front().entry.first_index, *gone);
+  while (!log.empty() && log.front().entry.last_index() <= point.prev_index) log.pop_front();
 }
 
-bool Replay::Building::append(const Held& held, std::uint64_t previous_checksum) {
+/// Calls take() for the parts of `held` that are neither trimmed nor at one of the `newer` places.
+/// False: take() said so, or a newer place has another batch.
+template <class Take>
+bool Replay::Building::take_unmoved(const Held& held, const Places& newer, Take&& take) const {
+  const Index first = held.entry.first_index, last = held.entry.last_index();
+  if (last <= trim.prev_index) return true;
+  Index covered = std::max(first.prev(), trim.prev_index);  // up to here, without a gap
+  auto at = newer.upper_bound(covered.next());
+  if (at != newer.begin() && std::prev(at)->second.entry.last_index() > covered) --at;
+  const bool untouched = covered < first && (at == newer.end() || at->first > last);
+  if (untouched) return take(held);
+  for (; at != newer.end() && at->first <= covered.next() && covered < last; ++at) {
+    covered = at->second.entry.last_index();
+    if (covered == last && at->second.entry.header_checksum != held.entry.header_checksum) {
+      return false;
+    }
+  }
+  if (covered >= last) return true;
+  return held.entry.folded != 0 && std::ranges::all_of(batches_of(held), [&](const Held& batch) {
+           return take_unmoved(batch, newer, take);
+         });
+}
+
+bool Replay::Building::append(const Held& held) {
   GroupIndex& index = state.index;
   const GroupIndex::Entry& entry = held.entry;
   const bool continues = entry.first_index == index.last_index().next() &&
-                         previous_checksum == index.last_checksum() &&
+                         held.previous_checksum == index.last_checksum() &&
                          entry.term >= index.last_term();
   if (!continues) return false;
   index.append(entry, held.facts.stamp_s * std::uint64_t{1'000'000'000});
   state.batches.push_back(held.facts);
+  state.largest_bytes = std::max(state.largest_bytes, held.largest_bytes);
   return true;
 }
 
 /// Brings the log together. False if there is no chain from its beginning.
 bool Replay::Building::finish() {
-  begin_at(trim);
   state.index = GroupIndex(trim);
   state.others.erase(state.others.begin(), state.others.lower_bound(trim.prev_index.next()));
-  std::erase_if(moved,
-                [&](const Moved& each) { return each.held.entry.last_index() <= trim.prev_index; });
-  std::ranges::stable_sort(moved, {},
-                           [](const Moved& each) { return each.held.entry.first_index; });
-  std::uint64_t last_checksum = 0;  // of the last one that came from `log`
-  for (auto at = moved.begin(); !log.empty() || at != moved.end();) {
-    const bool from_moved = at != moved.end() && (log.empty() || at->held.entry.first_index <
-                                                                     log.front().entry.first_index);
-    if (from_moved) {
-      // Of one that moved twice the last place counts.
-      const auto next = std::next(at);
-      const bool again = next != moved.end() &&
-                         next->held.entry.first_index == at->held.entry.first_index &&
-                         next->held.entry.header_checksum == at->held.entry.header_checksum;
-      if (!again && !append(at->held, at->previous_checksum)) return false;
-      at = next;
-      continue;
-    }
-    const Held held = log.front();
-    log.pop_front();
-    const auto link = links.find(held.entry.first_index);
-    if (!append(held, link == links.end() ? last_checksum : link->second)) return false;
-    last_checksum = held.entry.header_checksum;
+  // Of a batch that moved, the last place counts.
+  Places places;
+  const auto place = [&](const Held& held) {
+    return places.emplace(held.entry.first_index, held).second;
+  };
+  for (; !moved.empty(); moved.pop_back()) {
+    if (!take_unmoved(moved.back(), places, place)) return false;
   }
-  return true;
+  auto next = places.begin();
+  const auto append_moved_below = [&](Index index) {
+    for (; next != places.end() && next->first < index; ++next) {
+      if (!append(next->second)) return false;
+    }
+    return true;
+  };
+  const auto append_in_order = [&](const Held& held) {
+    return append_moved_below(held.entry.first_index) && append(held);
+  };
+  for (; !log.empty(); log.pop_front()) {
+    if (!take_unmoved(log.front(), places, append_in_order)) return false;
+  }
+  return append_moved_below(Index(~std::uint64_t{0}));
 }
 
 void Replay::Segment::note_stamp(std::uint64_t ns) {
@@ -166,17 +185,58 @@ void Replay::Segment::note_stamp(std::uint64_t ns) {
   if (!same) stamps.push_back({facts.size(), ns});
 }
 
-void Replay::add(const Record& record) {
-  const Epoch before = std::exchange(adding_, record.location.epoch);
+/// The next fact is of this place.
+Replay::Segment& Replay::segment_for(const Location& at) {
+  const Epoch before = std::exchange(adding_, at.epoch);
   // The segment before may have room for twice its records.
   if (before != adding_ && before != Epoch{}) {
     segments_[before].facts.shrink_to_fit();
     segments_[before].stamps.shrink_to_fit();
   }
   Segment& segment = segments_[adding_];
-  if (segment.chunks.empty() || segment.chunks.back() != record.location.seq) {
-    segment.chunks.push_back(record.location.seq);
+  if (segment.chunks.empty() || segment.chunks.back() != at.seq) segment.chunks.push_back(at.seq);
+  return segment;
+}
+
+void Replay::add(const Summary& summary) {
+  std::span<const std::byte> copies = summary.copies;
+  segments_[summary.epoch].facts.reserve(summary.items.size());
+  for (const SummaryItem& item : summary.items) {
+    const auto kind = static_cast<RecordKind>(item.kind());
+    const Location at{ChunkSeq(item.seq()), summary.epoch, item.offset(), item.size_bytes()};
+    if (item.batch_count() == 0) {
+      add(Record{kind, GroupId(item.group()), at, copies.first(at.size_bytes)});
+      copies = copies.subspan(at.size_bytes);
+      continue;
+    }
+    Segment& segment = segment_for(at);
+    segment.note_stamp(item.stamp_ns());
+    segment.facts.push_back({.group = GroupId(item.group()),
+                             .offset = at.offset,
+                             .size_bytes = at.size_bytes,
+                             .chunk = static_cast<std::uint32_t>(segment.chunks.size() - 1),
+                             .first_index = Index(item.first_index()),
+                             .term = Term(item.term()),
+                             .header_checksum = item.last_checksum(),
+                             .previous_checksum = item.previous_checksum(),
+                             .producer = {},
+                             .first_sequence = {},
+                             .entry_count = item.entry_count(),
+                             .epoch = {},
+                             .batch_kind = BatchKind::kData,
+                             .kind = kind,
+                             .largest_bytes = item.largest_bytes(),
+                             .folded = item.batch_count(),
+                             .has_producers = item.has_producers() != 0});
   }
+  Segment& segment = segments_[summary.epoch];
+  segment.summarized = segment.facts.size();
+  segment.padding_bytes = summary.padding_bytes;
+  segment.unfolds = !summary.sealed;
+}
+
+void Replay::add(const Record& record) {
+  Segment& segment = segment_for(record.location);
   Fact fact;
   fact.group = record.group;
   fact.offset = record.location.offset;
@@ -194,28 +254,35 @@ void Replay::add(const Record& record) {
     fact.entry_count = batch.entry_count();
     fact.epoch = batch.producer_epoch();
     fact.batch_kind = batch.kind();
+    fact.largest_bytes = batch.size_bytes();
     segment.note_stamp(batch.header().timestamp_ns());
   }
   if (has_bytes(fact)) segment.bytes.emplace_back(record.bytes.begin(), record.bytes.end());
   segment.facts.push_back(fact);
 }
 
-void Replay::apply(const Fact& fact, const Location& at, std::uint64_t stamp_ns,
+void Replay::apply(const Fact& fact, const Location& at, std::uint64_t stamp_ns, bool unfolds,
                    std::vector<std::byte> bytes, Building& group) {
   GroupState& state = group.state;
   const Record record{fact.kind, fact.group, at, bytes};
   switch (fact.kind) {
     case RecordKind::kBatch:
     case RecordKind::kMoved: {
-      const Building::Held held{
-          {fact.first_index, fact.header_checksum, fact.term, at, fact.entry_count, fact.batch_kind,
-           /*moved=*/fact.kind == RecordKind::kMoved},
-          {fact.producer, fact.first_sequence, fact.batch_kind, fact.epoch,
-           static_cast<std::uint32_t>(stamp_ns / 1'000'000'000)}};
-      if (fact.kind == RecordKind::kBatch) {
-        group.add(held, fact.previous_checksum);
+      const bool moved = fact.kind == RecordKind::kMoved;
+      Building::Held held{{fact.first_index, fact.header_checksum, fact.term, at, fact.entry_count,
+                           fact.batch_kind, moved, fact.folded},
+                          {fact.producer, fact.first_sequence, fact.batch_kind, fact.has_producers,
+                           fact.epoch, static_cast<std::uint32_t>(stamp_ns / 1'000'000'000)},
+                          fact.previous_checksum,
+                          fact.largest_bytes};
+      if (fact.folded != 0) held.entry.location.seq = ChunkSeq{};
+      const auto add = [&](const Building::Held& one) {
+        moved ? group.add_moved(one) : group.add(one);
+      };
+      if (fact.folded != 0 && unfolds) {
+        std::ranges::for_each(group.batches_of(held), add);
       } else {
-        group.add_moved(held, fact.previous_checksum);
+        add(held);
       }
       if (has_bytes(fact)) state.others[fact.first_index] = std::move(bytes);
       break;
@@ -268,6 +335,7 @@ void Replay::replay(const Verdict::Live& live, Segment segment,
                     std::map<GroupId, Building>& building, SegmentInfo& info) {
   auto stamp = segment.stamps.begin();
   ChunkSums chunk;
+  info.padding_bytes += segment.padding_bytes;
   for (std::size_t i = 0; i < segment.facts.size(); ++i) {
     const Fact& fact = segment.facts[i];
     while (stamp != segment.stamps.end() && std::next(stamp) != segment.stamps.end() &&
@@ -282,8 +350,10 @@ void Replay::replay(const Verdict::Live& live, Segment segment,
     const Location at{segment.chunks[fact.chunk], live.epoch, fact.offset, fact.size_bytes};
     if (at.seq < live.first || at.seq > live.last) continue;
     if (fact.kind == RecordKind::kStub) continue;
-    if (std::exchange(chunk.seq, at.seq) != at.seq) chunk.count_in(info);
-    chunk.add(fact);
+    if (i >= segment.summarized) {
+      if (std::exchange(chunk.seq, at.seq) != at.seq) chunk.count_in(info);
+      chunk.add(fact);
+    }
     if (fact.kind == RecordKind::kPeer) {
       const auto peer = peer_directory_of({fact.kind, fact.group, at, bytes});
       peers_[peer.node] = {peer.directory, peer.version, at};
@@ -293,7 +363,8 @@ void Replay::replay(const Verdict::Live& live, Segment segment,
       page.at = at;
     } else {
       const std::uint64_t stamp_ns = stamp != segment.stamps.end() ? stamp->ns : 0;
-      apply(fact, at, stamp_ns, std::move(bytes), building[fact.group]);
+      apply(fact, at, stamp_ns, segment.unfolds, std::move(bytes),
+            building.try_emplace(fact.group, unfold_).first->second);
     }
   }
   chunk.count_in(info);
@@ -308,15 +379,16 @@ SegmentInfo& segment_of(Verdict& verdict, Epoch epoch) {
   return *segment;
 }
 
-void count_in(Verdict& verdict, const Location& at, RecordKind kind) {
+void count_in(Verdict& verdict, const Location& at, RecordKind kind, std::uint32_t records = 1) {
   SegmentInfo& segment = segment_of(verdict, at.epoch);
-  ++(kind == RecordKind::kBatch ? segment.live_batches : segment.live_others);
-  segment.live_bytes += at.size_bytes + kDescriptorBytes;
+  (kind == RecordKind::kBatch ? segment.live_batches : segment.live_others) += records;
+  segment.live_bytes += at.size_bytes + records * kDescriptorBytes;
 }
 
 void count_in(Verdict& verdict, const GroupState& group) {
   for (std::size_t i = 0; i < group.index.batch_count(); ++i) {
-    count_in(verdict, group.index.batch(i).location, RecordKind::kBatch);
+    const GroupIndex::Entry& entry = group.index.batch(i);
+    count_in(verdict, entry.location, RecordKind::kBatch, entry.batches());
   }
   if (group.hard_state_at) count_in(verdict, *group.hard_state_at, RecordKind::kHardState);
   if (group.trim_at) count_in(verdict, *group.trim_at, RecordKind::kTrim);
@@ -342,7 +414,13 @@ std::expected<std::map<GroupId, GroupState>, std::vector<Damage>> Replay::finish
     // Any part of its records may be gone.
     const auto page = deleted_.find(DeletedPage::first_of(id));
     if (page != deleted_.end() && page->second.has(id)) continue;
-    if (!group.finish()) {
+    const bool whole = group.finish();
+    if (!whole && tolerates_breaks_) {
+      group.state.index = GroupIndex(group.trim);
+      group.state.batches.clear();
+      group.state.others.clear();
+      group.state.broken = true;
+    } else if (!whole) {
       damage.push_back({"group " + std::to_string(id.value()) +
                         ": its batches do not form one chain from index " +
                         std::to_string(group.trim.prev_index.next().value()) + " on"});

@@ -6,11 +6,15 @@
 // begins before. A batch that moved cuts nothing: it belongs where its index says. Meanwhile the
 // log may have gaps, since segments without anything alive are gone. By the end there is one chain
 // from the newest trim on, or the log is damaged.
+//
+// A run of a summary counts like one large batch. It is unfolded only if a cut, the trim or a move
+// ends inside of it.
 #pragma once
 
 #include <cstdint>
 #include <deque>
 #include <expected>
+#include <functional>
 #include <map>
 #include <optional>
 #include <vector>
@@ -19,19 +23,11 @@
 #include "segments/group_index.h"
 #include "segments/record.h"
 #include "segments/recovery.h"
+#include "segments/summary.h"
+#include "segments/summary_run.h"
 #include "wire/ids.h"
 
 namespace sluice::segments {
-
-/// What a batch says besides its place in the log.
-struct BatchFacts {
-  ProducerId producer;
-  Sequence first_sequence;
-  BatchKind kind{};
-  ProducerEpoch epoch{};
-  std::uint32_t stamp_s = 0;  // since 1970
-};
-static_assert(sizeof(BatchFacts) == 24);
 
 /// One record of a producers' snapshot.
 struct SnapshotPiece {
@@ -53,6 +49,9 @@ struct GroupState {
   std::vector<SnapshotPiece> producers;
   /// The oldest segment with batches of the group that were cut; 0: there are none.
   Epoch oldest_cut = {};
+  std::uint32_t largest_bytes = 0;  // of a batch in the log
+  /// Its batches form no chain, so the log is empty. Only after Replay::tolerate_breaks().
+  bool broken = false;
 };
 
 /// What is remembered of a peer, and where. Alive.
@@ -64,10 +63,21 @@ struct PeerState {
 
 /// Collects facts during the scans, in any order of segments; the bytes need not stay.
 ///
-/// Of each batch of the log it keeps little more than the index does while the node runs: a start
-/// needs about one and a half times that memory (S84).
+/// Of each batch or run it keeps little more than the index does while the node runs (S84).
 class Replay {
  public:
+  /// Reads the batches of a folded entry. If it fails, the results of finish() mean nothing.
+  using Unfold = std::function<Result<RunBatches>(const GroupIndex::Entry& run)>;
+
+  /// `unfold` is needed only if summaries are added.
+  explicit Replay(Unfold unfold = {}) : unfold_(std::move(unfold)) {}
+
+  /// In the place of the first records of a segment. The runs of a summary that is not sealed are
+  /// unfolded, because their places change when it is written again.
+  void add(const Summary& summary);
+  /// For a stream that has lost its end (salvage.h): see GroupState::broken.
+  void tolerate_breaks() { tolerates_breaks_ = true; }
+
   /// To be called from scan_segment()'s on_record.
   void add(const Record& record);
 
@@ -100,8 +110,12 @@ class Replay {
     ProducerEpoch epoch;
     BatchKind batch_kind{};
     RecordKind kind{};
+    // Of a run.
+    std::uint32_t largest_bytes = 0;
+    std::uint16_t folded = 0;
+    bool has_producers = false;
   };
-  static_assert(sizeof(Fact) == 72);
+  static_assert(sizeof(Fact) == 80);
   /// The records of one segment, in the order in which they were added.
   struct Segment {
     std::vector<Fact> facts;
@@ -117,6 +131,10 @@ class Replay {
     std::vector<ChunkSeq> chunks;
     /// Bytes of the records that are no batch of kData, in their order.
     std::deque<std::vector<std::byte>> bytes;
+    /// So many facts are from a summary, which knows the padding of their chunks.
+    std::size_t summarized = 0;
+    std::uint32_t padding_bytes = 0;
+    bool unfolds = false;
   };
   /// A group on its way.
   struct Building;
@@ -125,11 +143,14 @@ class Replay {
   [[nodiscard]] static bool has_bytes(const Fact& fact) {
     return !is_batch(fact.kind) || fact.batch_kind != BatchKind::kData;
   }
+  [[nodiscard]] Segment& segment_for(const Location& at);
   void replay(const Verdict::Live& live, Segment segment, std::map<GroupId, Building>& building,
               SegmentInfo& info);
-  static void apply(const Fact& fact, const Location& at, std::uint64_t stamp_ns,
+  static void apply(const Fact& fact, const Location& at, std::uint64_t stamp_ns, bool unfolds,
                     std::vector<std::byte> bytes, Building& group);
 
+  Unfold unfold_;
+  bool tolerates_breaks_ = false;
   std::map<Epoch, Segment> segments_;
   Epoch adding_;  // to the segment of this epoch
   std::map<NodeId, PeerState> peers_;

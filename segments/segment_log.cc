@@ -95,7 +95,9 @@ Result<void> SegmentLog::open_chunk(std::span<std::byte> buffer, std::uint32_t k
   SLUICE_CHECK(reinterpret_cast<std::uintptr_t>(buffer.data()) % kBlockBytes == 0);
   const bool fits_active =
       active_ && active_->end_offset + options_.chunk_bytes_max <= options_.segment_bytes;
-  if (!fits_active) {
+  const bool leaves_damage =
+      active_is_damaged() && prepared_ && !reserve_is_short_ && empty_segments_ > kept_segments;
+  if (!fits_active || leaves_damage) {
     if (empty_segments_ <= kept_segments) return fail(Errc::kNoSegment);
     if (!prepared_) {
       files_->hurry();
@@ -257,6 +259,7 @@ void SegmentLog::taken_over() {
       continue;
     }
     table_.forget_file(segment.epoch);
+    ++segments_gone_;
     files_->retire(segment);
   }
   on_durable(stored_seq_);
@@ -301,14 +304,15 @@ void SegmentLog::retire_below(Epoch oldest) {
     if (stub_ && stub_->epoch == segment.epoch && files_->cancel_stub()) stub_.reset();
     files_->retire(segment);
     table_.pop_front();
+    ++segments_gone_;
     some_died_ = true;  // what it had may have been cut by one that is dead
   }
 }
 
 // --- what is alive -----------------------------------------------------------------------------
 
-void SegmentLog::release(const Location& at, RecordKind kind) {
-  SegmentInfo& segment = table_.count_out(at.epoch, kind, at.size_bytes);
+void SegmentLog::release(const Location& at, RecordKind kind, std::uint32_t records) {
+  SegmentInfo& segment = table_.count_out(at.epoch, kind, at.size_bytes, records);
   if (!segment.dead()) return;
   segment.died_in = chunk_open_ ? last_seq_.next() : last_seq_;
   if (segment.died_in > durable_seq_) {
@@ -323,7 +327,7 @@ void SegmentLog::cuts_again(Epoch epoch) { table_.segment(active_->epoch).note_c
 void SegmentLog::release_cut(const GroupIndex::Entry& batch) {
   // The place from which it moved may be there yet.
   cuts_again(batch.moved ? table_.front().epoch : batch.location.epoch);
-  release(batch.location, RecordKind::kBatch);
+  release(batch);
 }
 
 Epoch SegmentLog::oldest_epoch() const {
@@ -377,6 +381,33 @@ std::uint64_t SegmentLog::dead_bytes_allowed(std::uint64_t share) const {
   return std::max(options_.dead_segments_max * options_.segment_bytes, share);
 }
 
+bool SegmentLog::has_chunks(Epoch epoch) const {
+  const SegmentInfo* const segment = table_.find(epoch);
+  return segment != nullptr && segment->first_seq != ChunkSeq{} && segment->stands_to == Epoch{};
+}
+
+void SegmentLog::condemn(Epoch epoch) {
+  const SegmentInfo* const segment = table_.find(epoch);
+  if (segment == nullptr || segment->first_seq == ChunkSeq{}) return;
+  if (active_ && active_->epoch == epoch) active_->damaged = true;
+  some_died_ |= !std::exchange(table_.segment(epoch).damaged, true);
+}
+
+std::vector<Epoch> SegmentLog::condemned_segments() const {
+  std::vector<Epoch> epochs;
+  if (!taken_over_ || !active_ || reserve_is_short_) return epochs;
+  for (std::size_t i = 0; i < table_.size(); ++i) {
+    const SegmentInfo& segment = table_.at(i);
+    const bool sealed = segment.epoch < active_->epoch && segment.last_seq <= durable_seq_;
+    if (segment.damaged && sealed && !segment.dead()) epochs.push_back(segment.epoch);
+  }
+  return epochs;
+}
+
+void SegmentLog::note_summary(Epoch epoch) {
+  if (has_chunks(epoch)) table_.segment(epoch).summarized = true;
+}
+
 // --- files -------------------------------------------------------------------------------------
 
 bool SegmentLog::writes_to(Epoch epoch) const {
@@ -411,6 +442,9 @@ void SegmentLog::leave_stub_if_due() {
     if (segment.epoch < oldest) continue;
     bytes += segment.file_bytes;
     if (may_lose_records(segment)) {
+      // A start would need the summary of a damaged one for as long as it is there.
+      if (segment.damaged && (segment.stands_to == Epoch{} || !reserve_is_short_))
+        return plan_stub(segment, segment);
       dead_bytes += segment.file_bytes;
       const bool follows =
           before != nullptr && before->stands_to != Epoch{} && before->base == segment.base;
@@ -448,6 +482,7 @@ void SegmentLog::plan_stub(const SegmentInfo& first, const SegmentInfo& last) {
 
 void SegmentLog::stub_left() {
   const Stub stub = *std::exchange(stub_, std::nullopt);
+  ++segments_gone_;
   some_died_ = true;                              // there may be more
   if (table_.front().epoch > stub.epoch) return;  // retired meanwhile
   SegmentInfo& first = table_.segment(stub.epoch);
@@ -457,6 +492,7 @@ void SegmentLog::stub_left() {
   first.last_checksum = last.last_checksum;
   first.file_bytes = 2 * kBlockBytes;
   first.cut_from = Epoch{};
+  first.damaged = false;
   if (stub.last == stub.epoch) return;
   files_->retire(last);
   table_.forget_file(stub.last);

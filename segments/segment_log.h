@@ -207,7 +207,11 @@ class SegmentLog {
   /// append_*() counted it in. Call it only after what replaces the record was appended (the batch
   /// that truncates, the trim, the newer hard state): the next chunk may say that the old one's
   /// segment is not needed any more, and must not be durable before the replacement is.
-  void release(const Location& at, RecordKind kind);
+  void release(const Location& at, RecordKind kind, std::uint32_t records = 1);
+  /// The same for an entry of an index, which may be folded.
+  void release(const GroupIndex::Entry& batch) {
+    release(batch.location, RecordKind::kBatch, batch.batches());
+  }
   /// The same for a batch that was cut by the record that was appended last.
   void release_cut(const GroupIndex::Entry& batch);
   /// The record that was appended last cuts dead batches in this segment again.
@@ -227,6 +231,21 @@ class SegmentLog {
   /// released, they go. On a full disk: those that fit behind each other into what is left of the
   /// active segment, and leave most of it.
   [[nodiscard]] std::vector<Epoch> sparse_segments(std::uint32_t alive_percent) const;
+
+  /// See SegmentInfo::damaged. Does nothing if the segment has no records any more.
+  void condemn(Epoch epoch);
+  /// The next chunk begins a new segment then, if one is ready.
+  [[nodiscard]] bool active_is_damaged() const { return active_ && active_->damaged; }
+  /// Those whose live records can move away now, by epoch. None while the disk is full.
+  [[nodiscard]] std::vector<Epoch> condemned_segments() const;
+  /// See SegmentInfo::summarized.
+  void note_summary(Epoch epoch);
+
+  [[nodiscard]] const SegmentTable& segments() const { return table_; }
+  /// True if the segment has chunks in the stream, and is no stub.
+  [[nodiscard]] bool has_chunks(Epoch epoch) const;
+  /// Rises whenever has_chunks() becomes false for a segment.
+  [[nodiscard]] std::uint64_t segments_gone() const { return segments_gone_; }
 
   // --- files ---------------------------------------------------------------------------------
 
@@ -289,6 +308,7 @@ class SegmentLog {
     Epoch epoch;
     std::uint64_t end_offset = 0;  // of the last closed chunk
     bool has_chunks = false;
+    bool damaged = false;
   };
 
   Result<Placed> append(const ChunkBuilder::Identity& identity, std::span<const std::byte> bytes);
@@ -328,6 +348,7 @@ class SegmentLog {
   std::optional<Epoch> prepared_;
   std::uint32_t empty_segments_ = 0;
   bool reserve_is_short_ = false;
+  std::uint64_t segments_gone_ = 0;
   Epoch next_epoch_;
 
   const StreamBase base_;     // of the start: chunks and segments behind it are this process's

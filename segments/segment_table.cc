@@ -41,12 +41,14 @@ void SegmentTable::count_in(Epoch epoch, RecordKind kind, std::uint64_t size_byt
   at.live_bytes += size_bytes + kDescriptorBytes;
 }
 
-SegmentInfo& SegmentTable::count_out(Epoch epoch, RecordKind kind, std::uint64_t size_bytes) {
+SegmentInfo& SegmentTable::count_out(Epoch epoch, RecordKind kind, std::uint64_t size_bytes,
+                                     std::uint32_t records) {
   SegmentInfo& at = segment(epoch);
   std::uint64_t& count = is_batch(kind) ? at.live_batches : at.live_others;
-  SLUICE_CHECK(count > 0 && at.live_bytes >= size_bytes + kDescriptorBytes);
-  --count;
-  at.live_bytes -= size_bytes + kDescriptorBytes;
+  const std::uint64_t bytes = size_bytes + records * kDescriptorBytes;
+  SLUICE_CHECK(count >= records && at.live_bytes >= bytes);
+  count -= records;
+  at.live_bytes -= bytes;
   return at;
 }
 

@@ -43,6 +43,10 @@ struct SegmentInfo {
   Epoch cut_from = {};
   /// It is a stub: nothing was alive in the segments from it up to this one. 0: it has its records.
   Epoch stands_to = {};
+  /// The file is not what was written. Its live records move away, and it is not used again.
+  bool damaged = false;
+  /// Its final summary is on disk, and the indexes use it.
+  bool summarized = false;
 
   void note_cut(Epoch oldest) {
     if (oldest < epoch && (cut_from == Epoch{} || oldest < cut_from)) cut_from = oldest;
@@ -76,7 +80,8 @@ class SegmentTable {
   [[nodiscard]] const SegmentInfo& at(std::size_t i) const { return segments_[i]; }
 
   void count_in(Epoch epoch, RecordKind kind, std::uint64_t size_bytes);
-  SegmentInfo& count_out(Epoch epoch, RecordKind kind, std::uint64_t size_bytes);
+  SegmentInfo& count_out(Epoch epoch, RecordKind kind, std::uint64_t size_bytes,
+                         std::uint32_t records = 1);
   /// The file of `epoch` goes. Precondition: nothing in it is alive.
   void forget_file(Epoch epoch);
   /// Also to change it.

@@ -2,154 +2,152 @@
 
 #include <algorithm>
 #include <cstring>
+#include <limits>
 
+#include "segments/deleted_page.h"
+#include "segments/summary_run.h"
 #include "wire/check.h"
 #include "wire/checksum.h"
 
 namespace sluice::segments {
 namespace {
 
-constexpr std::uint32_t kMagic = 0x58554C53;  // "SLUX"
-constexpr std::uint8_t kVersion = 1;
-constexpr std::size_t kChecksumOffset = 8;
+constexpr std::uint32_t kSummaryMagic = 0x58554C53;  // "SLUX"
+constexpr std::uint8_t kSummaryVersion = 1;
+constexpr std::size_t kSummaryChecksumOffset = 8;
 
-SummaryHeader header_of(std::span<const std::byte> file) {
+SummaryHeader summary_header(std::span<const std::byte> file) {
   SummaryHeader header;
-  std::memcpy(&header, file.data(), sizeof header);
+  std::memcpy(static_cast<void*>(&header), file.data(), sizeof header);
   return header;
 }
 
-/// Precondition: `bytes` has so many.
-template <class Stored>
-std::vector<Stored> take_structs(std::span<const std::byte>& bytes, std::size_t count) {
-  std::vector<Stored> all(count);
-  if (count > 0) std::memcpy(all.data(), bytes.data(), count * sizeof(Stored));
-  bytes = bytes.subspan(count * sizeof(Stored));
-  return all;
+std::uint64_t front_checksum(std::span<const std::byte> front) {
+  return header_checksum(front.first(kSummaryHeaderBytes), kSummaryChecksumOffset,
+                         front.subspan(kSummaryHeaderBytes));
 }
 
-template <class Stored>
-void put(std::vector<std::byte>& out, std::span<const Stored> all) {
-  const auto bytes = std::as_bytes(all);
-  out.insert(out.end(), bytes.begin(), bytes.end());
+bool is_sound_run(const SummaryItem& run) {
+  constexpr std::uint64_t kIndexMax = std::numeric_limits<std::uint64_t>::max() / 2;
+  return is_batch(static_cast<RecordKind>(run.kind())) && run.batch_count() <= kRunBatchesMax &&
+         run.entry_count() >= run.batch_count() && run.term() != 0 && run.first_index() != 0 &&
+         run.first_index() < kIndexMax;
 }
 
-bool is_sound(const SummaryRun& run) {
-  return run.first_index() > 0 && run.last_index() >= run.first_index() && run.term() > 0 &&
-         run.batch_count() > 0 && run.batch_count() - 1 <= run.last_index() - run.first_index() &&
-         run.moved() <= 1;
-}
-
-/// Invariant 1, and that the counts agree.
-bool is_sound(const Summary& summary, std::uint32_t batch_count) {
-  std::uint64_t run = 0, batches = 0;
-  for (std::size_t i = 0; i < summary.groups.size(); ++i) {
-    const SummaryGroup& group = summary.groups[i];
-    if (i > 0 && summary.groups[i - 1].group() >= group.group()) return false;
-    if (group.cuts() > 1 || group.run_count() > summary.runs.size() - run) return false;
-    std::uint64_t last_index = 0;
-    for (const std::uint64_t end = run + group.run_count(); run < end; ++run) {
-      const SummaryRun& each = summary.runs[run];
-      if (!is_sound(each) || each.first_index() <= last_index) return false;
-      last_index = each.last_index();
-      batches += each.batch_count();
+bool is_sound_copy(const SummaryItem& item, std::span<const std::byte> bytes) {
+  switch (static_cast<RecordKind>(item.kind())) {
+    case RecordKind::kBatch:
+    case RecordKind::kMoved: {
+      const auto batch = BatchView::parse_sealed(bytes, bytes.size());
+      return batch && batch->size_bytes() == bytes.size() && batch->group().value() == item.group();
     }
+    case RecordKind::kHardState:
+      return bytes.size() == sizeof(HardStateRecord);
+    case RecordKind::kTrim:
+    case RecordKind::kLogStart:
+      return bytes.size() == sizeof(TrimRecord);
+    case RecordKind::kProducers:
+      return true;
+    case RecordKind::kPeer:
+      return bytes.size() == sizeof(PeerRecord);
+    case RecordKind::kDeleted:
+      return bytes.size() == DeletedPage::kBytes && item.group() % DeletedPage::kGroups == 0;
+    case RecordKind::kStub:
+      break;
   }
-  return run == summary.runs.size() && batches == batch_count && summary.first_seq > ChunkSeq{} &&
-         summary.first_seq <= summary.last_seq;
+  return false;
 }
 
-/// The batches of each run have as many entries as it says, and lie in the segment.
-bool are_sound(const Summary& summary, std::span<const SummaryBatch> batches) {
-  for (const SummaryRun& run : summary.runs) {
-    std::uint64_t entries = 0;
-    for (const SummaryBatch& batch : batches.first(run.batch_count())) {
-      const bool placed = batch.offset() % 8 == 0 && batch.size_bytes() % 8 == 0 &&
-                          batch.size_bytes() >= kBatchHeaderBytes &&
-                          batch.offset() <= ~std::uint32_t{0} - batch.size_bytes();
-      if (!placed || batch.entry_count() == 0) return false;
-      entries += batch.entry_count();
+bool is_sound(const Summary& summary) {
+  if (summary.first_seq == ChunkSeq{} || summary.last_seq < summary.first_seq) return false;
+  if (summary.end_offset <= kBlockBytes || summary.end_offset % kBlockBytes != 0) return false;
+  std::span<const std::byte> copies = summary.copies;
+  for (const SummaryItem& item : summary.items) {
+    if (ChunkSeq(item.seq()) < summary.first_seq || ChunkSeq(item.seq()) > summary.last_seq) {
+      return false;
     }
-    if (entries != run.last_index() - run.first_index() + 1) return false;
-    batches = batches.subspan(run.batch_count());
+    if (item.batch_count() != 0) {
+      if (!is_sound_run(item)) return false;
+      continue;
+    }
+    if (item.size_bytes() > copies.size() || item.size_bytes() % 8 != 0) return false;
+    if (!is_sound_copy(item, copies.first(item.size_bytes()))) return false;
+    copies = copies.subspan(item.size_bytes());
   }
-  return batches.empty();
+  return copies.empty();
 }
 
 }  // namespace
 
-std::vector<std::byte> write_summary(const Options& options, const Summary& summary,
-                                     std::span<const SummaryBatch> batches) {
-  const auto batch_count = static_cast<std::uint32_t>(batches.size());
-  SLUICE_CHECK(is_sound(summary, batch_count) && are_sound(summary, batches));
-  SummaryHeader header(kMagic, kVersion, 0, 0, 0, options.directory.high, options.directory.low,
-                       summary.epoch.value(), summary.first_seq.value(), summary.last_seq.value(),
-                       summary.previous_checksum, summary.last_checksum,
-                       checksum(std::as_bytes(batches)), options.shard.value(),
-                       static_cast<std::uint32_t>(summary.groups.size()),
-                       static_cast<std::uint32_t>(summary.runs.size()), batch_count);
-  std::vector<std::byte> file;
-  file.reserve(sizeof header + summary.groups.size() * sizeof(SummaryGroup) +
-               summary.runs.size() * sizeof(SummaryRun) + batches.size_bytes());
-  put(file, std::span<const SummaryHeader>(&header, 1));
-  put(file, std::span<const SummaryGroup>(summary.groups));
-  put(file, std::span<const SummaryRun>(summary.runs));
-  const std::span<const std::byte> head(file);
-  header.mutate_checksum(
-      header_checksum(head.first(sizeof header), kChecksumOffset, head.subspan(sizeof header)));
-  std::memcpy(file.data(), &header, sizeof header);
-  put(file, batches);
-  return file;
+void write_summary_front(std::span<std::byte> front, const Options& options,
+                         const Summary& summary) {
+  SLUICE_CHECK(front.size() == summary.front_bytes());
+  SummaryHeader header(kSummaryMagic, kSummaryVersion, summary.sealed, 0, 0, options.directory.high,
+                       options.directory.low, summary.epoch.value(), summary.first_seq.value(),
+                       summary.last_seq.value(), summary.previous_checksum, summary.last_checksum,
+                       summary.oldest_epoch.value(), summary.base.seq.value(),
+                       summary.base.checksum, summary.base.first_epoch.value(), summary.file_bytes,
+                       summary.end_offset, summary.padding_bytes, options.shard.value(),
+                       static_cast<std::uint32_t>(summary.items.size()),
+                       static_cast<std::uint32_t>(summary.copies.size()), 0);
+  std::memcpy(front.data(), &header, sizeof header);
+  const auto items =
+      std::ranges::copy(std::as_bytes(std::span(summary.items)), front.data() + sizeof header);
+  std::ranges::copy(summary.copies, items.out);
+  header.mutate_checksum(front_checksum(front));
+  std::memcpy(front.data(), &header, sizeof header);
 }
 
-std::uint64_t summary_bytes_before_batches(std::span<const std::byte> header) {
-  if (header.size() < kSummaryHeaderBytes) return 0;
-  const SummaryHeader stored = header_of(header);
-  if (stored.magic() != kMagic || stored.version() != kVersion) return 0;
-  return kSummaryHeaderBytes + std::uint64_t{stored.group_count()} * sizeof(SummaryGroup) +
-         std::uint64_t{stored.run_count()} * sizeof(SummaryRun);
+std::uint64_t summary_front_bytes(std::span<const std::byte> file) {
+  if (file.size() < kSummaryHeaderBytes) return 0;
+  const SummaryHeader header = summary_header(file);
+  if (header.magic() != kSummaryMagic) return 0;
+  return kSummaryHeaderBytes + std::uint64_t{header.item_count()} * sizeof(SummaryItem) +
+         header.copies_bytes();
 }
 
 Result<Summary> read_summary(std::span<const std::byte> file, const Options& options, Epoch epoch) {
   if (file.size() < kSummaryHeaderBytes) return fail(Errc::kTruncated);
-  const SummaryHeader header = header_of(file);
-  if (header.magic() != kMagic) return fail(Errc::kBadMagic);
-  if (header.version() != kVersion) return fail(Errc::kBadVersion);
-  const std::uint64_t head_bytes = summary_bytes_before_batches(file);
-  if (head_bytes > file.size()) return fail(Errc::kTruncated);
-  const auto rest = file.first(head_bytes).subspan(kSummaryHeaderBytes);
-  if (header_checksum(file.first(kSummaryHeaderBytes), kChecksumOffset, rest) !=
-      header.checksum()) {
-    return fail(Errc::kBadChecksum);
-  }
+  const SummaryHeader header = summary_header(file);
+  if (header.magic() != kSummaryMagic) return fail(Errc::kBadMagic);
+  if (header.version() != kSummaryVersion) return fail(Errc::kBadVersion);
+  if (file.size() < summary_front_bytes(file)) return fail(Errc::kTruncated);
+  const auto front = file.first(summary_front_bytes(file));
+  if (front_checksum(front) != header.checksum()) return fail(Errc::kBadChecksum);
   if (DirectoryId{header.directory_high(), header.directory_low()} != options.directory ||
       ShardId(header.shard()) != options.shard) {
     return fail(Errc::kWrongIdentity);
   }
   if (Epoch(header.epoch()) != epoch) return fail(Errc::kDamaged);
-  auto at = rest;
-  Summary summary{.epoch = epoch,
-                  .first_seq = ChunkSeq(header.first_seq()),
-                  .last_seq = ChunkSeq(header.last_seq()),
-                  .previous_checksum = header.previous_checksum(),
-                  .last_checksum = header.last_checksum()};
-  summary.groups = take_structs<SummaryGroup>(at, header.group_count());
-  summary.runs = take_structs<SummaryRun>(at, header.run_count());
-  if (!is_sound(summary, header.batch_count())) return fail(Errc::kBadContent);
+  const auto copies = front.last(header.copies_bytes());
+  Summary summary{
+      .epoch = epoch,
+      .sealed = header.sealed() != 0,
+      .first_seq = ChunkSeq(header.first_seq()),
+      .last_seq = ChunkSeq(header.last_seq()),
+      .previous_checksum = header.previous_checksum(),
+      .last_checksum = header.last_checksum(),
+      .oldest_epoch = Epoch(header.oldest_epoch()),
+      .base = {ChunkSeq(header.base_seq()), header.base_checksum(), Epoch(header.base_epoch())},
+      .file_bytes = header.file_bytes(),
+      .end_offset = header.end_offset(),
+      .padding_bytes = header.padding_bytes(),
+      .items = std::vector<SummaryItem>(header.item_count()),
+      .copies = {copies.begin(), copies.end()}};
+  const auto items = std::as_writable_bytes(std::span(summary.items));
+  std::ranges::copy(front.subspan(kSummaryHeaderBytes, items.size()), items.begin());
+  if (!is_sound(summary)) return fail(Errc::kBadContent);
   return summary;
 }
 
-Result<std::vector<SummaryBatch>> read_summary_batches(std::span<const std::byte> file,
-                                                       const Summary& summary) {
-  const SummaryHeader header = header_of(file);
-  auto at = file.subspan(summary_bytes_before_batches(file));
-  if (at.size() != std::uint64_t{header.batch_count()} * sizeof(SummaryBatch)) {
-    return fail(Errc::kBadSize);
-  }
-  if (checksum(at) != header.batches_checksum()) return fail(Errc::kBadChecksum);
-  auto batches = take_structs<SummaryBatch>(at, header.batch_count());
-  if (!are_sound(summary, batches)) return fail(Errc::kBadContent);
-  return batches;
+GroupIndex::Entry folded_entry(Epoch epoch, const SummaryItem& run) {
+  return {.first_index = Index(run.first_index()),
+          .header_checksum = run.last_checksum(),
+          .term = Term(run.term()),
+          .location = {ChunkSeq{}, epoch, run.offset(), run.size_bytes()},
+          .entry_count = run.entry_count(),
+          .moved = static_cast<RecordKind>(run.kind()) == RecordKind::kMoved,
+          .folded = run.batch_count()};
 }
 
 }  // namespace sluice::segments

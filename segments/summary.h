@@ -1,11 +1,14 @@
-// A summary of a sealed segment: which batches it has, of which groups. With it a node finds old
-// entries without reading the segment. It is a cache: a missing, damaged or foreign summary costs
-// the time to read the segment, and nothing else. No node writes one yet.
+// The summary of a segment: all that a start needs of its chunks, without the entries of clients.
 //
-// It says what the segment *held*. Later segments may have replaced or moved some of it, and trims
-// count besides. So summaries are applied from the newest segment back (README.md, "Version 3").
+//   header 136 | items, 72 each | copies of records | runs (summary_run.h)
+//   \------------------ the front -----------------/
 //
-//   header 96 | groups, 24 each | runs, 48 each | batches, 16 each
+// An item is a record of the node's own state with its copy, or a run of batches. The items are in
+// the order of the stream, so a start replays them as it would replay the records. So a summary
+// says what its segment *held*: later cuts, moves and trims apply to it.
+//
+// It has only chunks that were on stable storage. So it is a durable mark too, and never brings a
+// torn tail back. The stream stays the truth: without its summary, a segment is read.
 #pragma once
 
 #include <cstddef>
@@ -13,46 +16,48 @@
 #include <span>
 #include <vector>
 
+#include "segments/group_index.h"
 #include "segments/segment_log.h"
 #include "segments/version_3_generated.h"
 #include "wire/result.h"
 
 namespace sluice::segments {
 
-inline constexpr std::size_t kSummaryHeaderBytes = 96;
-static_assert(sizeof(SummaryHeader) == kSummaryHeaderBytes);
-static_assert(sizeof(SummaryGroup) == 24 && sizeof(SummaryRun) == 48);
-static_assert(sizeof(SummaryBatch) == 16);
+inline constexpr std::size_t kSummaryHeaderBytes = 136;
+static_assert(sizeof(SummaryHeader) == kSummaryHeaderBytes && sizeof(SummaryItem) == 72);
 
-/// Invariants, which read_summary() checks:
-/// 1. groups rise, and the runs of a group rise without touching entries twice
-/// 2. the runs are those of the groups in turn, and the batches those of the runs
+/// The front of a summary.
 struct Summary {
   Epoch epoch;
-  /// Its chunks, and the links to the one before and to the one behind: the summary counts only if
-  /// the stream has these chunks.
-  ChunkSeq first_seq, last_seq;
+  bool sealed = false;  // no chunk of the stream follows in this segment
+  ChunkSeq first_seq = {}, last_seq = {};
   std::uint64_t previous_checksum = 0, last_checksum = 0;
-  std::vector<SummaryGroup> groups = {};
-  std::vector<SummaryRun> runs = {};
+  Epoch oldest_epoch = {};  // as the last chunk states it
+  StreamBase base = {};
+  std::uint64_t file_bytes = 0;
+  std::uint32_t end_offset = 0;     // behind the last chunk
+  std::uint32_t padding_bytes = 0;  // for SegmentInfo::count_chunk()
+  std::vector<SummaryItem> items = {};
+  std::vector<std::byte> copies = {};  // of the items that are no runs, in their order
+
+  [[nodiscard]] std::size_t front_bytes() const {
+    return kSummaryHeaderBytes + items.size() * sizeof(SummaryItem) + copies.size();
+  }
 };
 
-/// Precondition: the invariants; `batches` are those of the runs.
-[[nodiscard]] std::vector<std::byte> write_summary(const Options& options, const Summary& summary,
-                                                   std::span<const SummaryBatch> batches);
+/// Precondition: `front` has summary.front_bytes().
+void write_summary_front(std::span<std::byte> front, const Options& options,
+                         const Summary& summary);
 
-/// How many bytes at the front of a summary have all but its batches. 0: this is no summary.
-[[nodiscard]] std::uint64_t summary_bytes_before_batches(std::span<const std::byte> header);
+/// The size of the front, as the first bytes of a file state it. 0: this is no summary.
+[[nodiscard]] std::uint64_t summary_front_bytes(std::span<const std::byte> file);
 
-/// `file` has at least summary_bytes_before_batches().
 /// Errors  kTruncated, kBadMagic, kBadVersion, kBadChecksum, kWrongIdentity (another directory or
 ///         shard), kDamaged (another segment), kBadContent.
 [[nodiscard]] Result<Summary> read_summary(std::span<const std::byte> file, const Options& options,
                                            Epoch epoch);
 
-/// The batches, from the whole file. Precondition: read_summary() accepted it.
-/// Errors  kBadSize, kBadChecksum, kBadContent.
-[[nodiscard]] Result<std::vector<SummaryBatch>> read_summary_batches(
-    std::span<const std::byte> file, const Summary& summary);
+/// The entry of an index for a run. Precondition: run.batch_count() > 0.
+[[nodiscard]] GroupIndex::Entry folded_entry(Epoch epoch, const SummaryItem& run);
 
 }  // namespace sluice::segments

@@ -17,13 +17,15 @@ inline constexpr Features kForgetsGroups = 1;
 inline constexpr Features kSnapshots = 2;
 /// The cluster has users, rights, and a mode of TLS.
 inline constexpr Features kAccess = 4;
+/// Nodes repair each other's logs, and a node that lost the end of its logs joins again.
+inline constexpr Features kRepair = 8;
 
 /// The names that people and scripts read, by the position of the bit.
-inline constexpr std::array<std::string_view, 3> kFeatureNames = {"deleted_groups", "snapshots",
-                                                                  "access"};
+inline constexpr std::array<std::string_view, 4> kFeatureNames = {"deleted_groups", "snapshots",
+                                                                  "access", "repair"};
 
 /// The features of this program.
-inline constexpr Features kFeatures = kForgetsGroups | kSnapshots | kAccess;
+inline constexpr Features kFeatures = kForgetsGroups | kSnapshots | kAccess | kRepair;
 
 [[nodiscard]] constexpr bool has_all(Features set, Features wanted) {
   return (set & wanted) == wanted;

@@ -24,6 +24,8 @@ enum class Figure : std::uint16_t {
   kElectionsWon = 9,
   kRefusals = 10,     // by Errc: batches, reads and hellos
   kStageCounts = 11,  // by 65,536 * stage + bucket (wire/README.md, StageBucket)
+  kBatchesRepaired = 12,
+  kBytesScrubbed = 13,
 
   // States. The node has the sum of its shards.
   kShards = 100,
@@ -41,6 +43,14 @@ enum class Figure : std::uint16_t {
   kMemoryBytes = 112,
   kClients = 113,
   kConnectionsMax = 114,
+  kBatchesDamaged = 115,
+  kBatchesLost = 116,       // of these: no other member has them intact
+  kDamagedFirst = 117,      // by group: the first damaged entry; kLargestGroups groups a shard
+  kDamagedLast = 118,       // by group: the last one
+  kGroupsAbstaining = 119,  // the node may have lost entries or votes, so it does not vote
+  kDiffersFrom = 120,       // by group: the first committed entry that another node has differently
+  kScrubBytes = 121,        // that the current pass of scrubbing has to read
+  kScrubBytesDone = 122,
 
   // States. From here on the node has the maximum of its shards.
   kNode = 1000,
@@ -57,6 +67,7 @@ enum class Figure : std::uint16_t {
   kDiskBytes = 1011,
   kWriteNs = 1012,       // mean of the latest writes, or the age of one that hangs
   kPeersRefused = 1013,  // 1: this node and another one refuse each other
+  kScrubAgeNs = 1014,    // since the last complete pass of scrubbing began
 };
 
 inline constexpr std::uint32_t kLargestGroups = 20;

@@ -56,6 +56,8 @@ enum class FrameKind : std::uint8_t {
   kClientLogin = 23,
   kClientLoginReply = 24,
   kAccessCopy = 40,
+  // Of repair.fbs.
+  kPeerRepair = 33,
 };
 
 /// A frame that lies whole in somebody else's buffer.

@@ -55,7 +55,7 @@ enum class Errc : std::uint16_t {
   // The node's own storage.
   kChunkFull = 80,      // seal the chunk and retry
   kNoSegment = 81,      // no prepared segment yet; retry when one is ready
-  kDamaged = 82,        // the log on disk contradicts itself: the node must stop
+  kDamaged = 82,        // the bytes on disk are not those that were written
   kIo = 83,             // a system call failed
   kInUse = 84,          // another process uses the data directory
   kWrongIdentity = 85,  // the data directory is not the one that belongs there

@@ -21,6 +21,10 @@ std::optional<DataEnd> DataEnds::last_between(const segments::GroupIndex& log, I
   for (std::size_t i = newest ? *newest + 1 : 0; i > 0; --i) {
     const segments::GroupIndex::Entry& batch = log.batch(i - 1);
     if (batch.last_index() < from) break;
+    // Callers name the beginning of a batch, and a folded run has only data.
+    if (batch.folded != 0 && batch.last_index() >= before && batch.first_index < before) {
+      return DataEnd{before.prev(), batch.term};
+    }
     if (batch.kind == BatchKind::kData && batch.last_index() < before) {
       return DataEnd{batch.last_index(), batch.term};
     }

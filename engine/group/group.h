@@ -59,6 +59,8 @@ struct Group {
   std::vector<segments::Location> producers_at;  // the snapshot that belongs to the trim
   std::uint64_t producers_checksum = 0;          // of its bytes, as a start found them
   Epoch oldest_cut;  // the oldest segment with batches that were cut, as a start found it; 0: none
+  /// The start built `producers` as if the log were committed up to here.
+  Index producers_settled;
 
   DataEnds data_ends;
   std::vector<PendingTrim> pending_trims;  // by index
@@ -87,6 +89,15 @@ struct Group {
   [[nodiscard]] bool is_being_deleted() const {
     return std::ranges::any_of(pending_trims,
                                [](const PendingTrim& trim) { return trim.first == kWholeLog; });
+  }
+
+  /// Folds a run of its index, unless a trim is about to end inside of it.
+  bool fold(const segments::GroupIndex::Entry& run) {
+    const auto splits = [&](Index first) {
+      return first > run.first_index && first <= run.last_index();
+    };
+    return !splits(trim_due) && std::ranges::none_of(pending_trims, splits, &PendingTrim::first) &&
+           index.fold(run);
   }
 
   /// What its log says last, committed or not.

@@ -191,6 +191,10 @@ class Groups {
   /// make_room_for() said yes.
   void begin_log(Group& group, LogStart start);
 
+  /// At a start that could not rebuild the group's log (RecoveredGroup::broken): writes down that
+  /// its batches are void. False: there is no room now.
+  [[nodiscard]] bool void_log(Group& group);
+
   /// Writes the hard states and trims that waited for room. Cheap if there are none.
   void do_due_work();
 
@@ -249,6 +253,7 @@ class Groups {
   /// begins, with a snapshot of the producers below, and releases the batches. Without room now the
   /// trim stays due (Group::trim_due), and do_due_work() tries again.
   void trim(Group& group, Index first);
+  [[nodiscard]] bool can_begin_at(const Group& group, Index first);
   void give_up(Group& group);
   /// Writes the records of the last trim anew, to free the segment that they are in. False: there
   /// is no room now.

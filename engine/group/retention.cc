@@ -24,8 +24,10 @@ Index end_of_surplus(const segments::GroupIndex& log, std::uint64_t surplus) {
 
 /// Of clients, below `end`.
 bool has_data_below(const segments::GroupIndex& log, Index end) {
-  for (std::size_t i = 0; i < log.batch_count() && log.batch(i).last_index() < end; ++i) {
-    if (log.batch(i).kind == BatchKind::kData) return true;
+  for (std::size_t i = 0; i < log.batch_count() && log.batch(i).first_index < end; ++i) {
+    const auto& entry = log.batch(i);
+    if (entry.folded != 0) return true;
+    if (entry.kind == BatchKind::kData && entry.last_index() < end) return true;
   }
   return false;
 }

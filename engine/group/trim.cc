@@ -37,6 +37,7 @@ Errc Groups::trim_problem(const Group& group, Index first) const {
 }
 
 Proposed Groups::propose_trim(Group& group, Index first) {
+  if (!can_begin_at(group, first)) return {.answer = Proposed::Answer::kLater};
   const std::uint64_t target = first.value();
   return propose_entry(group, BatchKind::kTrim, std::as_bytes(std::span(&target, 1)));
 }
@@ -81,9 +82,22 @@ void Groups::give_up(Group& group) {
   trim(group, committed.next());
 }
 
+/// False if `first` lies inside a folded run, which is unfolded then.
+bool Groups::can_begin_at(const Group& group, Index first) {
+  const auto* const entry = group.index.find(first);
+  if (entry == nullptr || entry->folded == 0 || entry->first_index == first) return true;
+  commit_.obstacles().want_unfolded(group.id, *entry);
+  return false;
+}
+
 void Groups::trim(Group& group, Index first) {
   first = std::max(first, std::exchange(group.trim_due, Index{}));
   first = delay_trim(group, first);
+  if (!can_begin_at(group, first)) {
+    group.trim_due = first;
+    set_due(group);
+    return;
+  }
   if (const auto* entry = group.index.find(first)) first = entry->first_index;
   if (first <= group.index.first_index()) return;
   group.producers.forget_committed(group.raft.commit_index());
@@ -93,15 +107,13 @@ void Groups::trim(Group& group, Index first) {
     set_due(group);
     return;
   }
-  std::vector<segments::Location> dropped;
+  std::vector<segments::GroupIndex::Entry> dropped;
   group.data_ends.trim_to(group.index, first);
   group.raft.trim_to(first);
-  group.index.trim_to(
-      first, [&](const segments::GroupIndex::Entry& entry) { dropped.push_back(entry.location); });
+  group.index.trim_to(first,
+                      [&](const segments::GroupIndex::Entry& entry) { dropped.push_back(entry); });
   append_trim_records(group, snapshot);
-  for (const auto& location : dropped) {
-    commit_.log().release(location, RecordKind::kBatch);
-  }
+  for (const auto& entry : dropped) commit_.log().release(entry);
 }
 
 std::size_t snapshot_bytes_max(const segments::Options& options) {
@@ -139,6 +151,16 @@ bool Groups::rewrite_trim(Group& group) {
     return false;
   }
   append_trim_records(group, snapshot);
+  return true;
+}
+
+bool Groups::void_log(Group& group) {
+  const auto snapshot = snapshot_below(group, group.index.first_index());
+  if (commit_.make_room(snapshot.size() + kTrimRecordBytes) != storage::GroupCommit::Room::kYes) {
+    return false;
+  }
+  append_trim_records(group, snapshot, RecordKind::kLogStart);
+  commit_.log().cuts_again(Epoch(1));
   return true;
 }
 
@@ -207,7 +229,7 @@ void Groups::begin_log(Group& group, LogStart start) {
     if (entry.last_index() > start.point.prev_index) {
       commit_.log().release_cut(entry);
     } else {
-      commit_.log().release(entry.location, RecordKind::kBatch);
+      commit_.log().release(entry);
     }
   }
   Pending pending;

@@ -137,7 +137,7 @@ void Raft::answer_pre_vote(NodeId from, const VoteRequest& request) {
   // In a successor's poll, a disk that keeps the vote waiting costs the cluster its leader.
   const bool wanted = request.transfer && (role_ != Role::kLeader || transfer_to_ == from);
   const bool open = wanted ? !disk_hangs() : !hears_leader();
-  const bool granted = vote_free && open && log_up_to_date(request);
+  const bool granted = vote_free && open && !abstains() && log_up_to_date(request);
   outbox_.vote_replies.push_back({from,
                                   {.term = granted ? request.term : hard_state_.term,
                                    .granted = granted,
@@ -152,7 +152,7 @@ void Raft::answer_vote(NodeId from, const VoteRequest& request) {
   const bool vote_free =
       request.term == hard_state_.term &&
       (hard_state_.vote == from || (hard_state_.vote == kNoNode && term_leader_ == kNoNode));
-  if (!vote_free || hears_leader() || !log_up_to_date(request)) {
+  if (!vote_free || hears_leader() || abstains() || !log_up_to_date(request)) {
     outbox_.vote_replies.push_back({from, {.term = hard_state_.term}});
     return;
   }

@@ -92,6 +92,7 @@ void Raft::truncate_configurations(Index from) {
 /// A voter, and also one whose removal is not committed yet: it may be the only node with the entry
 /// that removes it which the remaining voters would elect (§4.2.2).
 bool Raft::may_campaign() const {
+  if (abstains()) return false;
   return std::ranges::any_of(configurations_, [this](const ConfigurationAt& each) {
     return each.configuration.has_voter(options_.self);
   });

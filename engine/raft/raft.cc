@@ -48,7 +48,8 @@ Raft::Raft(Options options, HardState hard_state, LogView log)
       // The same seed on all nodes must not make them time out together.
       random_(options_.random_seed ^ (0xD1B54A32D192ED03u * (options_.self.value() + 1u))) {
   check_options(options_);
-  unproven_ = options_.unproven;
+  unproven_ = options_.unproven || options_.lost;
+  term_lost_ = options_.lost;
   SLUICE_CHECK(hard_state_.term <= kTermMax);
   configurations_ = options_.configurations;
   if (configurations_.empty() || configurations_.front().index > commit_index_) {
@@ -150,6 +151,16 @@ void Raft::on_hard_state_durable(const HardState& state) {
   }
 }
 
+void Raft::on_term_bound(Term bound) {
+  if (!std::exchange(term_lost_, false)) return;
+  bound = std::min(bound, kTermMax);
+  if (bound > hard_state_.term) become_follower(bound);
+  if (hard_state_.vote != kNoNode || hard_state_.term == Term{}) return;
+  // A vote for itself stands for the one that it may have given.
+  hard_state_.vote = options_.self;
+  outbox_.hard_state_changed = true;
+}
+
 void Raft::on_link_up(NodeId id) {
   Peer* peer = find_peer(id);
   if (peer == nullptr) return;
@@ -190,6 +201,7 @@ Raft::Peer* Raft::find_peer(NodeId id) {
 bool Raft::is_peer(NodeId id) const { return progress(id) != nullptr; }
 
 bool Raft::plausible(Term term) const {
+  if (term_lost_) return false;
   return term <= kTermMax && (term <= hard_state_.term || term - hard_state_.term <= kTermJumpMax);
 }
 

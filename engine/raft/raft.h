@@ -47,6 +47,9 @@ struct Options {
   /// The log may lack entries that this node acknowledged: it lost power under an fsync policy that
   /// does not wait for the disk. Terms and votes are never lost. See Raft::unproven().
   bool unproven = false;
+  /// The disk has lost an unknown part of the log, and perhaps the newest term and vote. See
+  /// Raft::abstains().
+  bool lost = false;
   /// Without a word from a leader for a random number of ticks in [min, 2 * min) an election
   /// starts.
   std::uint32_t election_timeout_ticks_min = 50;
@@ -187,6 +190,14 @@ class Raft {
   /// that lasts, this node leads only if nobody with room can.
   void on_disk_full(bool full);
 
+  /// For a node that started with Options::lost: since then, every other member has named its term,
+  /// and none is above `bound`. Until this call the node takes no message.
+  ///
+  /// A candidate stores its term before it asks for votes, and so does a leader's majority. So this
+  /// node has neither voted nor followed in a higher term. It may have voted in this one.
+  void on_term_bound(Term bound);
+  [[nodiscard]] bool awaits_term_bound() const { return term_lost_; }
+
   /// A connection to `peer` was made or lost: what was in flight on it is gone.
   void on_link_up(NodeId peer);
   void on_link_down(NodeId peer);
@@ -320,6 +331,9 @@ class Raft {
   /// This node's vote proves nothing about entries: it counts only if every voter grants. Ends when
   /// a leader has brought its log up to date.
   [[nodiscard]] bool unproven() const { return unproven_; }
+  /// The stricter form, after Options::lost: this node neither votes nor campaigns. If a majority
+  /// abstains, the group has no leader, because committed entries may be on none of the disks.
+  [[nodiscard]] bool abstains() const { return unproven_ && options_.lost; }
   /// This leader was elected without a majority of voters that kept their logs: entries that were
   /// committed may be lost.
   [[nodiscard]] bool may_have_lost_entries() const {
@@ -547,6 +561,8 @@ class Raft {
   // In any role: see rest.cc.
   bool may_rest_ = false;
   bool resting_ = false;
+
+  bool term_lost_ = false;  // until on_term_bound()
 
   // As a leader.
   std::uint64_t calm_ticks_ = 0;

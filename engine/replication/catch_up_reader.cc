@@ -31,19 +31,10 @@ CatchUpReader::CatchUpReader(io::Io& io, const Options& options, storage::GroupC
 CatchUpReader::Found CatchUpReader::find(const group::Group& group, std::size_t position) {
   const auto& entry = group.index.batch(position);
   for (Slot& slot : slots_) {
-    const auto bytes = slot.window.find(entry.location);
+    const auto bytes = commit_.obstacles().verified(slot.window, group.id, entry);
     if (bytes.empty()) continue;
-    // The index is older than the bytes, so it can tell whether they are what was written.
-    const auto batch = BatchView::parse_sealed(bytes, options_.batch_bytes_max);
-    if (batch && batch->header_checksum() == entry.header_checksum) {
-      slot.in_frame = true;
-      return {bytes, &slot.window.references};
-    }
-    fail("group " + std::to_string(group.id.value()) + ", index " +
-         std::to_string(entry.first_index.value()) + ": the batch in segment " +
-         segments::SegmentLog::segment_name(entry.location.epoch) + " at offset " +
-         std::to_string(entry.location.offset) + " does not match its checksum");
-    return {};
+    slot.in_frame = true;
+    return {bytes, &slot.window.references};
   }
   return {};
 }
@@ -62,6 +53,7 @@ void CatchUpReader::fail(const std::string& what) {
 
 void CatchUpReader::read(group::Group& asking, std::size_t position,
                          const Ring<group::Group*>& waiting) {
+  if (!commit_.obstacles().is_clear(asking.id, asking.index.batch(position))) return;
   if (std::exchange(asked_, true) || state_ == State::kReading || stopping_) return;
   if (!pace_.may_read(load())) {
     if (!due_.pending()) io_.timer(due_, pace_.due_ns());
@@ -71,11 +63,6 @@ void CatchUpReader::read(group::Group& asking, std::size_t position,
   const auto slot = std::ranges::find_if(slots_, &Slot::is_free);
   if (slot == slots_.end()) return;
   ++reads_;
-  const segments::Location& location = first.location();
-  if (std::ranges::any_of(slots_, [&](const Slot& s) { return s.window.tried(location); })) {
-    return fail("segment " + segments::SegmentLog::segment_name(location.epoch) +
-                " lacks a batch that it should hold");
-  }
   start(slot->window, first);
 }
 
@@ -109,7 +96,9 @@ std::optional<CatchUpReader::BatchPlace> CatchUpReader::next_on_disk(group::Grou
   const auto plan = group.raft.plan_append(options_.peer);
   if (!plan || plan->last_index < plan->next_index) return std::nullopt;
   const auto position = group.index.position_of(plan->next_index);
-  if (!position) return std::nullopt;
+  if (!position || !commit_.obstacles().is_clear(group.id, group.index.batch(*position))) {
+    return std::nullopt;
+  }
   const BatchPlace next{&group, *position};
   if (!commit_.tail().find(next.location()).empty()) return std::nullopt;
   return next;

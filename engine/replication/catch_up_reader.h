@@ -45,7 +45,7 @@ class CatchUpReader : private storage::ReadWindow::Events {
     virtual void on_trimmed(group::Group& group) = 0;
     /// Descriptors or memory were lacking for the group's read (S51). It has to ask again later.
     virtual void on_read_postponed(group::Group& group) = 0;
-    /// The log on disk is not what was written (S28): the node must stop.
+    /// A file of the log cannot be opened or read at all: the node must stop.
     virtual void on_log_damaged(const std::string& what) = 0;
   };
 
@@ -74,7 +74,8 @@ class CatchUpReader : private storage::ReadWindow::Events {
   [[nodiscard]] Found find(const group::Group& group, std::size_t position);
 
   /// The follower needs the batch of `asking` at `position`, which is only on disk. Begins a read
-  /// if one may begin now, for this group or for one of `waiting`: groups that wait for the link.
+  /// if one may begin now, for this group or for one of `waiting`: groups that wait for the link. A
+  /// folded or damaged batch has to wait (storage/obstacles.h).
   void read(group::Group& asking, std::size_t position, const Ring<group::Group*>& waiting);
 
   /// True while batches of this group are being read.

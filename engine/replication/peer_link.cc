@@ -290,6 +290,10 @@ PeerLink::Gathered PeerLink::gather_batches(group::Group& group, const raft::App
                                             bool may_read) {
   const auto first = group.index.position_of(plan.next_index);
   if (!first) return Gathered::kDone;
+  if (const auto& entry = group.index.batch(*first); entry.folded != 0) {
+    commit_.obstacles().want_unfolded(group.id, entry);
+    return Gathered::kBlocked;
+  }
   // Followers get their batches whole, so they hold whole ones, and Raft resumes where one ends. A
   // peer that names another place is confused, and is cut off (S88).
   if (group.index.batch(*first).first_index != plan.next_index) {
@@ -301,6 +305,7 @@ PeerLink::Gathered PeerLink::gather_batches(group::Group& group, const raft::App
   bool full = false;
   for (std::size_t i = *first; i < group.index.batch_count(); ++i) {
     const auto& entry = group.index.batch(i);
+    if (entry.folded != 0) break;
     const std::size_t size = entry.location.size_bytes;
     if (bytes > 0 && bytes + size > plan.bytes_max) break;
     if (is_new_ && frame_.batch_bytes + size > kFirstFrameBytesMax) break;

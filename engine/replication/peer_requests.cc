@@ -187,6 +187,7 @@ Taken PeerRequests::take_append(PeerSession& from, const wire::AppendRequest& re
         groups_.mark_dirty(*group);
         return Taken::kYes;
     }
+    if (splits_run(*group, *batch)) return keep_waiting(from, *group, rest);
     if (!links(*group, rest, *batch)) {
       events_.on_log_damaged(
           "group " + std::to_string(group->id.value()) + " contradicts its leader before index " +
@@ -256,6 +257,18 @@ bool PeerRequests::follows(const group::Group& group, const raft::AppendRequest&
          batch.term() <= request.term && is_readable(batch);
 }
 
+/// True if the batch would replace a part of a folded run, which is unfolded then.
+bool PeerRequests::splits_run(const group::Group& group, BatchView batch) {
+  if (batch.first_index() > group.index.last_index()) return false;
+  const auto* const entry = group.index.find(batch.first_index());
+  if (entry == nullptr || entry->folded == 0 || entry->first_index == batch.first_index() ||
+      group.raft.log().has(batch.last_index(), batch.term())) {
+    return false;
+  }
+  commit_.obstacles().want_unfolded(group.id, *entry);
+  return true;
+}
+
 /// True unless the batch names another checksum for the batch before it than this log has there.
 ///
 /// Two replicas that hold the same term at an index must hold the same bytes up to it (Raft §5.3,
@@ -271,6 +284,7 @@ bool PeerRequests::links(const group::Group& group, const raft::AppendRequest& r
     return index.start().prev_checksum == batch.previous_checksum();
   }
   const auto* before = index.find(prev_index);
+  if (before != nullptr && before->folded != 0 && before->last_index() != prev_index) return true;
   return before == nullptr || (before->last_index() == prev_index &&
                                before->header_checksum == batch.previous_checksum());
 }

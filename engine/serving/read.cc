@@ -106,11 +106,20 @@ Taken ReadRequests::serve(ClientSession& from, const group::Group& group,
                           const ReadRequest& request) {
   const auto position = group.index.position_of(request.from);
   SLUICE_CHECK(position.has_value());
+  const auto& first = group.index.batch(*position);
+  if (first.folded != 0) {
+    commit_.obstacles().want_unfolded(group.id, first);
+    return Taken::kLater;
+  }
   auto batches = gather(group, request, *position, from.window.get());
-  if (batches.empty() && from.window.get() == nullptr) {
+  if (batches.empty() && from.window.get() == nullptr && !commit_.obstacles().is_damaged(first)) {
     if (!hold_window(from)) return Taken::kLater;
     // Another client's read may have left the batches in this window.
     batches = gather(group, request, *position, from.window.get());
+  }
+  if (batches.empty() && commit_.obstacles().is_damaged(first)) {
+    reply(from, request, &group, Errc::kDamaged);  // the client asks another node
+    return Taken::kYes;
   }
   if (batches.empty()) return read_from_disk(*from.window.get(), group.index, *position);
   reply(from, request, &group, Errc::kOk, batches);
@@ -134,11 +143,6 @@ Taken ReadRequests::read_from_disk(storage::ReadWindow& window, const segments::
                                    std::size_t position) {
   if (window.reading()) return Taken::kLater;
   const segments::Location& first = index.batch(position).location;
-  if (window.tried(first)) {
-    events_.on_log_damaged("segment " + segments::SegmentLog::segment_name(first.epoch) +
-                           " lacks a batch that it should hold");
-    return Taken::kClose;
-  }
   window.plan(first, commit_.log().written_seq());
   for (std::size_t i = position + 1; i < index.batch_count(); ++i) {
     if (!window.add(index.batch(i).location)) break;
@@ -168,6 +172,10 @@ std::span<const ReadRequests::Slice> ReadRequests::gather(const group::Group& gr
   for (std::size_t i = position; i < group.index.batch_count(); ++i) {
     const auto& entry = group.index.batch(i);
     if (entry.first_index > commit) break;
+    if (entry.folded != 0) {
+      commit_.obstacles().want_unfolded(group.id, entry);  // for the next request
+      break;
+    }
     if (request.count_max != 0 && entry.first_index >= request.from + request.count_max) break;
     bytes += entry.location.size_bytes;
     if (!slices_.empty() && bytes > request.bytes_max) break;
@@ -186,16 +194,7 @@ ReadRequests::Slice ReadRequests::slice_of(const group::Group& group,
     return {bytes, entry.location.seq};
   }
   if (window == nullptr) return {};
-  const auto bytes = window->find(entry.location);
-  if (bytes.empty()) return {};
-  // What comes from the disk is compared with the index, which is older than these bytes (S28).
-  const auto batch = BatchView::parse_sealed(bytes, batch_bytes_max_);
-  if (batch && batch->header_checksum() == entry.header_checksum) return {bytes, {}, window};
-  events_.on_log_damaged("group " + std::to_string(group.id.value()) + ", index " +
-                         std::to_string(entry.first_index.value()) + ": the batch in segment " +
-                         segments::SegmentLog::segment_name(entry.location.epoch) + " at offset " +
-                         std::to_string(entry.location.offset) + " does not match its checksum");
-  return {};
+  return {commit_.obstacles().verified(*window, group.id, entry), {}, window};
 }
 
 void ReadRequests::reply(ClientSession& to, const ReadRequest& request, const group::Group* group,

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <cstring>
+#include <iterator>
 #include <utility>
 
 namespace sluice::shard {
@@ -11,6 +12,9 @@ constexpr std::uint64_t kPauseNs = 1'000'000'000;
 constexpr std::size_t kWindowBytes = 256u << 10;
 constexpr std::size_t kSearchedPerTick = 1u << 16;  // batches
 constexpr std::size_t kMovesMax = 1u << 16;
+constexpr std::size_t kRunsAhead = 64;
+/// No more damage is looked for while so many batches wait for their repair.
+constexpr std::size_t kDamagedMax = 1u << 16;
 constexpr std::uint64_t kLeastBytesPerS = 32u << 20;  // that are moved where nobody writes
 constexpr std::int64_t kBudgetMax = 4 << 20;
 /// A segment that is that dense, compared with what cleaning would make of it, stays.
@@ -20,17 +24,17 @@ constexpr std::uint64_t kDensePercent = 85;
 
 Cleaner::Cleaner(io::Io& io, storage::GroupCommit& commit, group::Groups& groups,
                  replication::PeerDirectories& peers,
-                 std::function<void(const std::string&)> on_damage)
+                 std::function<void(const std::string&)> on_failure)
     : io_(io),
       commit_(commit),
       groups_(groups),
       peers_(peers),
-      on_damage_(std::move(on_damage)),
+      on_failure_(std::move(on_failure)),
       window_(io, commit.files(), kWindowBytes, *this) {}
 
-bool Cleaner::is_chosen(const segments::Location& at) const {
-  return at.seq != ChunkSeq{} && at.epoch >= chosen_.front() && at.epoch <= chosen_.back() &&
-         std::ranges::binary_search(chosen_, at.epoch);
+bool Cleaner::is_chosen(Epoch epoch) const {
+  return epoch >= chosen_.front() && epoch <= chosen_.back() &&
+         std::ranges::binary_search(chosen_, epoch);
 }
 
 void Cleaner::tick() {
@@ -81,13 +85,28 @@ void Cleaner::choose() {
   const std::uint64_t allowed = std::exchange(allowed_bytes_, 0);
   const std::uint64_t all = std::max<std::uint64_t>(allowed + std::exchange(others_bytes_, 0), 1);
   full_ = commit_.full();
+  // The two kinds take turns: a batch that nobody can repair keeps its segment for ever.
+  std::vector<Epoch> condemned = commit_.log().condemned_segments();
   chosen_ =
       commit_.log().sparse_segments(static_cast<std::uint32_t>(kDensePercent * allowed / all));
+  // Batches that are known as damaged leave by their repair. A search for others reads all indexes.
+  std::erase_if(condemned, [this](Epoch epoch) {
+    const segments::SegmentInfo& segment = *commit_.log().segments().find(epoch);
+    const auto& damage = commit_.obstacles().damage();
+    const auto known =
+        std::distance(damage.lower_bound({epoch, 0}), damage.lower_bound({epoch.next(), 0}));
+    return segment.live_others == 0 && segment.live_batches <= static_cast<std::uint64_t>(known);
+  });
+  if (commit_.obstacles().damage().size() >= kDamagedMax) condemned.clear();
+  evacuates_ = !condemned.empty() && (chosen_.empty() || !evacuates_);
+  if (evacuates_) chosen_ = std::move(condemned);
   if (!chosen_.empty()) state_ = State::kStates;
 }
 
 void Cleaner::move_states() {
-  const auto chosen = [this](const segments::Location& at) { return is_chosen(at); };
+  const auto chosen = [this](const segments::Location& at) {
+    return at.seq != ChunkSeq{} && is_chosen(at.epoch);
+  };
   if (!groups_.move_states(chosen) || !peers_.move_records(chosen)) return;  // no room now
   group_ = 0;
   from_ = Index{};
@@ -97,6 +116,10 @@ void Cleaner::move_states() {
 void Cleaner::search() {
   moves_.clear();
   next_ = read_to_ = 0;
+  if (evacuates_ && commit_.obstacles().damage().size() >= kDamagedMax) {
+    state_ = State::kIdle;
+    return;
+  }
   std::size_t left = kSearchedPerTick;
   const auto groups = groups_.all();
   for (; group_ < groups.size() && left > 0 && moves_.size() < kMovesMax; ++group_) {
@@ -106,8 +129,14 @@ void Cleaner::search() {
     for (; i < log.batch_count() && left > 0 && moves_.size() < kMovesMax; ++i, --left) {
       const segments::GroupIndex::Entry& entry = log.batch(i);
       // What is not committed may leave the log by itself.
-      if (entry.last_index() > group.raft.commit_index()) break;
-      if (is_chosen(entry.location)) {
+      if (entry.first_index > group.raft.commit_index() && !evacuates_) break;
+      if (!is_chosen(entry.location.epoch)) continue;
+      if (entry.folded != 0) {
+        unfold_ahead(i);
+        left = 0;
+        break;
+      }
+      if (!commit_.obstacles().is_damaged(entry)) {
         moves_.push_back({entry.location, group.id, entry.first_index});
       }
     }
@@ -122,6 +151,23 @@ void Cleaner::search() {
     state_ = State::kMove;
   } else if (group_ == groups.size()) {
     state_ = State::kIdle;
+  }
+}
+
+/// The search has to wait at this entry of group_. It should not wait again at each of the next.
+void Cleaner::unfold_ahead(std::size_t position) {
+  const auto groups = groups_.all();
+  std::size_t runs = 0, batches = 0, looked_at = 0;
+  for (std::size_t g = group_; g < groups.size(); ++g, position = 0) {
+    const segments::GroupIndex& log = groups[g]->index;
+    for (; position < log.recent_position(); ++position) {
+      if (runs == kRunsAhead || batches >= kMovesMax || ++looked_at > kSearchedPerTick) return;
+      const segments::GroupIndex::Entry& entry = log.batch(position);
+      if (entry.folded == 0 || !is_chosen(entry.location.epoch)) continue;
+      commit_.obstacles().want_unfolded(groups[g]->id, entry);
+      ++runs;
+      batches += entry.folded;
+    }
   }
 }
 
@@ -150,11 +196,11 @@ void Cleaner::on_read(storage::ReadWindow&, int error) {
   }
   // The segment may have been retired meanwhile. What is still alive in it is missed by append().
   if (error == 0 || error == ENOENT) return append();
-  on_damage_("reading a segment to clean it failed: " + std::string(std::strerror(error)));
+  on_failure_("reading a segment to clean it failed: " + std::string(std::strerror(error)));
   next_ = read_to_;
 }
 
-/// False: there is no room now.
+/// False: there is no room now, or the batch has to be read again.
 bool Cleaner::append(const Move& move) {
   group::Group* const group = groups_.find(move.group);
   if (group == nullptr) return true;  // deleted
@@ -163,19 +209,18 @@ bool Cleaner::append(const Move& move) {
   const segments::GroupIndex::Entry& entry = group->index.batch(*position);
   const bool same = entry.location.epoch == move.at.epoch &&
                     entry.location.offset == move.at.offset && entry.first_index == move.first;
-  if (!same) return true;
-  const auto bytes = window_.find(entry.location);
-  const auto batch = BatchView::parse_sealed(bytes, bytes.size());
-  if (!batch || batch->header_checksum() != entry.header_checksum) {
-    on_damage_("group " + std::to_string(move.group.value()) + ": the batch at index " +
-               std::to_string(move.first.value()) + " is damaged on disk");
-    return true;
+  if (!same || entry.folded != 0) return true;
+  const auto bytes = commit_.obstacles().verified(window_, move.group, entry);
+  if (bytes.empty()) {
+    if (commit_.obstacles().is_damaged(entry)) return true;
+    read_to_ = next_;  // the read ended before it
+    return false;
   }
   using Use = storage::GroupCommit::Use;
   const auto room = commit_.make_room(bytes.size(), full_ ? Use::kOwn : Use::kClients);
   if (room != storage::GroupCommit::Room::kYes) return false;
   const segments::Location old = entry.location;
-  group->index.move(*position, commit_.append_moved(*batch).location);
+  group->index.move(*position, commit_.append_moved(BatchView::trusted(bytes)).location);
   commit_.log().release(old, segments::RecordKind::kBatch);
   moved_bytes_ += bytes.size() + segments::kDescriptorBytes;
   budget_bytes_ -= static_cast<std::int64_t>(bytes.size() + segments::kDescriptorBytes);

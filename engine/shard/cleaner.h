@@ -15,6 +15,9 @@
 // So each batch soon lies in a dense segment, and does not move again. On a full disk only a little
 // moves: what fits into the segment that is there and frees others (SegmentLog::sparse_segments()).
 //
+// Damaged segments are cleaned however dense they are. That verifies each live batch in them. The
+// damaged ones stay behind until they are repaired (engine/upkeep).
+//
 // Nothing is lost if the node dies at any moment: a record is released when its copy is in a chunk,
 // and a segment goes when that chunk is durable (SegmentLog).
 #pragma once
@@ -35,9 +38,9 @@ namespace sluice::shard {
 
 class Cleaner : private storage::ReadWindow::Events {
  public:
-  /// All outlive this. on_damage: a record is not what was written (S28).
+  /// All outlive this. on_failure: a segment cannot be opened or read at all.
   Cleaner(io::Io& io, storage::GroupCommit& commit, group::Groups& groups,
-          replication::PeerDirectories& peers, std::function<void(const std::string&)> on_damage);
+          replication::PeerDirectories& peers, std::function<void(const std::string&)> on_failure);
 
   /// Once per tick.
   void tick();
@@ -57,10 +60,11 @@ class Cleaner : private storage::ReadWindow::Events {
   };
 
   void renew_budget();
-  [[nodiscard]] bool is_chosen(const segments::Location& at) const;
+  [[nodiscard]] bool is_chosen(Epoch epoch) const;
   void choose();
   void move_states();
   void search();
+  void unfold_ahead(std::size_t position);
   void read();
   void append();
   [[nodiscard]] bool append(const Move& move);
@@ -70,7 +74,7 @@ class Cleaner : private storage::ReadWindow::Events {
   storage::GroupCommit& commit_;
   group::Groups& groups_;
   replication::PeerDirectories& peers_;
-  std::function<void(const std::string&)> on_damage_;
+  std::function<void(const std::string&)> on_failure_;
   storage::ReadWindow window_;
 
   State state_ = State::kIdle;
@@ -85,6 +89,7 @@ class Cleaner : private storage::ReadWindow::Events {
   std::int64_t budget_bytes_ = 0;   // that may be appended now; less than 0: too many were
   std::uint64_t allowed_bytes_ = 0, others_bytes_ = 0;  // since the last look
   bool full_ = false;                                   // the disk was, when the pass began
+  bool evacuates_ = false;                              // the chosen segments are damaged
   bool stopping_ = false;
   std::uint64_t last_tick_ns_ = 0;
   std::uint64_t next_look_ns_ = 0;

@@ -11,7 +11,8 @@ bool gives_back_more_than_it_writes(const group::Group& group, Index first) {
   for (const segments::Location& at : group.producers_at) written += at.size_bytes;
   std::uint64_t bytes = 0;
   for (std::size_t i = 0; i < group.index.batch_count() && bytes <= written; ++i) {
-    if (group.index.batch(i).last_index() >= first) break;
+    const auto& entry = group.index.batch(i);
+    if (entry.folded != 0 ? entry.first_index >= first : entry.last_index() >= first) break;
     bytes += group.index.batch(i).location.size_bytes;
   }
   return bytes > written;
@@ -37,6 +38,11 @@ void Expiry::look_at(group::Group& group) {
     return group::first_retained(group.index, last, rule, clock_.time_for(rule.age_ns));
   };
   Index first = retained(group.raft.commit_index());
+  // A folded run would go whole or not at all, and may be much of the log. The next look is exact.
+  const bool is_over =
+      rule.bytes != Retention::kAll && group.index.size_bytes() > rule.bytes + rule.bytes / 16;
+  const auto* const kept = is_over ? group.index.find(first) : nullptr;
+  if (kept != nullptr && kept->folded != 0) commit_.obstacles().want_unfolded(group.id, *kept);
   if (const Index limit = group::trim_limit(group); first > limit) {
     if (first > group.index.first_index() && group::needs_mark(group, first))
       (void)groups_.propose_mark(group);

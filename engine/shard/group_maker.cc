@@ -17,6 +17,8 @@ raft::Options GroupMaker::raft_options(GroupId group, const catalogue::Catalogue
   raft.uncommitted_bytes_max = config.uncommitted_bytes_max;
   raft.random_seed = io_.random() ^ group.value();
   raft.unproven = mark_.unproven() && !config.accept_data_loss && !config.recover_alone;
+  raft.unproven |= abstains_;
+  raft.lost = abstains_ && !config.accept_data_loss;
   return raft;
 }
 
@@ -44,6 +46,7 @@ std::unique_ptr<group::Group> GroupMaker::make(GroupId id, const catalogue::Cata
   group->hard_state_at = recovered.hard_state_at;
   group->trim_at = recovered.trim_at;
   group->oldest_cut = recovered.oldest_cut;
+  group->producers_settled = recovered.producers_settled;
   group->data_ends = recovered.data_ends;
   group->producers_at = recovered.producers_at;
   group->producers_checksum = recovered.producers_checksum;

@@ -15,8 +15,13 @@ namespace sluice::shard {
 class GroupMaker {
  public:
   /// All outlive this. `mark` says whether the logs may lack entries that this node acknowledged.
-  GroupMaker(io::Io& io, const ShardOptions& options, const storage::RunMark& mark)
-      : io_(io), options_(options), mark_(mark) {}
+  /// `abstains`: the stream has lost its end (raft::Options::lost).
+  GroupMaker(io::Io& io, const ShardOptions& options, const storage::RunMark& mark,
+             bool abstains = false)
+      : io_(io), options_(options), mark_(mark), abstains_(abstains) {}
+
+  /// The shard has all entries again: groups that are made from now on are new.
+  void end_abstention() { abstains_ = false; }
 
   /// A group without a log. `members` name its first voters.
   [[nodiscard]] std::unique_ptr<group::Group> make(GroupId id,
@@ -31,6 +36,7 @@ class GroupMaker {
   io::Io& io_;
   const ShardOptions& options_;
   const storage::RunMark& mark_;
+  bool abstains_;
 };
 
 }  // namespace sluice::shard

@@ -8,19 +8,26 @@
 namespace sluice::shard {
 namespace {
 
-/// Size of the batches behind `held` up to `last`. A sample stands for them if they are many.
-std::uint64_t log_bytes_between(const segments::GroupIndex& log, Index held, Index last) {
+/// Size of the entries [from, end) of an index. A sample stands for them if they are many.
+std::uint64_t sampled_bytes(const segments::GroupIndex& log, std::size_t from, std::size_t end) {
   constexpr std::size_t kSamplesMax = 32;
-  const auto to = log.position_of(last);
-  if (!to) return 0;
-  const std::size_t from = log.position_of(held.next()).value_or(0);
-  const std::size_t count = *to - from + 1;
+  if (from >= end) return 0;
+  const std::size_t count = end - from;
   const std::size_t samples = std::min(count, kSamplesMax);
   std::uint64_t bytes = 0;
   for (std::size_t i = 0; i < samples; ++i) {
     bytes += log.batch(from + i * count / samples).location.size_bytes;
   }
   return bytes * count / samples;
+}
+
+/// Size of the batches behind `held` up to `last`. Folded runs are much larger than single batches.
+std::uint64_t log_bytes_between(const segments::GroupIndex& log, Index held, Index last) {
+  const auto to = log.position_of(last);
+  if (!to) return 0;
+  const std::size_t from = log.position_of(held.next()).value_or(0);
+  const std::size_t recent = std::clamp(log.recent_position(), from, *to + 1);
+  return sampled_bytes(log, from, recent) + sampled_bytes(log, recent, *to + 1);
 }
 
 /// Until an entry of its own term is committed, a leader does not know the commit index itself.
@@ -43,6 +50,7 @@ Figures Meter::read() {
   read_clients(figures);
   read_members(figures);
   read_groups(figures);
+  parts_.upkeep.read(figures);
   read_ns_ = parts_.io.now_ns();
   return figures;
 }

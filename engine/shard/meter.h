@@ -8,6 +8,7 @@
 #include "engine/shard/connections.h"
 #include "engine/shard/leadership.h"
 #include "engine/shard/members.h"
+#include "engine/upkeep/upkeep.h"
 #include "wire/figures.h"
 
 namespace sluice::shard {
@@ -24,6 +25,7 @@ class Meter {
     const Leadership& leadership;
     serving::ClientRequests& requests;
     const Connections& connections;
+    const upkeep::Upkeep& upkeep;
   };
   explicit Meter(const Parts& parts) : parts_(parts), start_ns_(parts.io.now_ns()) {}
 

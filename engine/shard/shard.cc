@@ -63,6 +63,7 @@ void Shard::settle() {
   commit_.pump();
   connections_.flush();
   connections_.sweep();
+  upkeep_.settle();
   if (stopping_ && may_end()) take_leave();
 }
 
@@ -158,6 +159,7 @@ void Shard::on_tick(std::int32_t) {
   if (expires) expiry_.look_at_resting();
   commit_.tick();
   cleaner_.tick();
+  upkeep_.tick();
   groups_.set_active_version(peer_directories_.active_version());
   client_requests_.tick();
   states_.tick();
@@ -182,7 +184,7 @@ void Shard::watch_disk(std::uint64_t passed_ticks) {
 /// False: the group is at rest, and needs no ticks.
 bool Shard::tick(group::Group& group, std::uint64_t passed_ticks, bool expires) {
   raft::Raft& raft = group.raft;
-  raft.on_storage_blocked(disk_blocked_ticks_ > 0);
+  raft.on_storage_blocked(disk_blocked_ticks_ > 0 || upkeep_.holds_back(group.id));
   raft.on_disk_full(disk_was_full_);
   backlogs_.tell(raft);
   if (!stopping_ && takes_part()) {
@@ -386,6 +388,7 @@ void Shard::begin_stop() {
   client_requests_.stop();
   states_.stop();
   cleaner_.stop();
+  upkeep_.stop();
   // What is committed already is answered; the connections close behind it.
   connections_.stop();
   members_.stop();
@@ -414,6 +417,8 @@ void Shard::end() {
   states_.end();
   for (const auto& moved : mail.moved) io_.close(moved.socket);
   cleaner_.stop();
+  upkeep_.stop();
+  upkeep_.end(/*clean=*/started_ && !failed_ && commit_.idle());
   // Nothing may be in flight when its owner goes: everything is cancelled and awaited.
   commit_.stop();
   io_.cancel(tick_);
@@ -423,7 +428,8 @@ void Shard::end() {
   members_.stop();
   while (tick_.pending() || wake_.pending() || !connections_.gone() || !members_.gone() ||
          !client_requests_.gone() || !local_clients_.gone() || !cleaner_.gone() ||
-         !upgrade_.gone() || !states_.gone() || (gate_ && !gate_->gone()) || !commit_.quiet()) {
+         !upgrade_.gone() || !upkeep_.gone() || !states_.gone() || (gate_ && !gate_->gone()) ||
+         !commit_.quiet()) {
     io_.run_once();
     connections_.sweep();
   }

@@ -40,6 +40,7 @@
 #include "engine/shard/upgrade.h"
 #include "engine/state/states.h"
 #include "engine/storage/run_mark.h"
+#include "engine/upkeep/upkeep.h"
 
 namespace sluice::shard {
 
@@ -85,6 +86,8 @@ class Shard : private storage::GroupCommit::Events,
 
   /// Its logs may lack entries that it acknowledged (storage::RunMark).
   [[nodiscard]] bool unproven() const { return run_mark_->unproven(); }
+  /// Its stream has lost its end, and it has not caught up since (storage/lost_end.h).
+  [[nodiscard]] bool rejoins() const { return upkeep_.rejoins(); }
 
  private:
   Shard(io::Io& io, Options options, const group::Recovered& recovered,
@@ -92,7 +95,9 @@ class Shard : private storage::GroupCommit::Events,
 
   // The start (shard_open.cc).
   [[nodiscard]] state::Context state_context();
+  [[nodiscard]] upkeep::Context upkeep_context();
   void make_groups(group::Recovered recovered);
+  [[nodiscard]] std::string void_logs(std::span<const GroupId> broken);
   [[nodiscard]] std::string write_first_chunk();
   [[nodiscard]] std::string run_start();
   [[nodiscard]] std::string open_again();
@@ -128,6 +133,9 @@ class Shard : private storage::GroupCommit::Events,
   // Events of the parts.
   void on_chunks_stable(ChunkSeq seq) override;
   void on_commit_failed(const std::string& why) override { fail(why); }
+  void on_chunk_closed(const segments::ChunkWrite& chunk) override {
+    upkeep_.on_chunk_closed(chunk);
+  }
   void on_link_up(NodeId peer) override;
   void on_link_down(NodeId peer) override;
   bool on_replies(NodeId peer, const wire::PeerMessages& messages) override;
@@ -155,7 +163,9 @@ class Shard : private storage::GroupCommit::Events,
   void on_room() override { resume_ = true; }
   net::Connection::Taken on_other_frame(replication::PeerSession& from,
                                         const FrameView& frame) override {
-    return states_.on_frame(from, frame);
+    using Taken = net::Connection::Taken;
+    if (frame.kind != FrameKind::kPeerRepair) return states_.on_frame(from, frame);
+    return upkeep_.on_frame(from.peer, frame) ? Taken::kYes : Taken::kClose;
   }
   net::Connection::Taken on_fetch(serving::ClientSession& from, const FrameView& frame) override {
     return states_.on_fetch(from, frame);
@@ -187,8 +197,9 @@ class Shard : private storage::GroupCommit::Events,
   Backlogs backlogs_;
   SlowDisk slow_disk_;
   state::States states_{state_context()};
-  Meter meter_{
-      {io_, options_, commit_, groups_, members_, leadership_, client_requests_, connections_}};
+  upkeep::Upkeep upkeep_;
+  Meter meter_{{io_, options_, commit_, groups_, members_, leadership_, client_requests_,
+                connections_, upkeep_}};
 
   io::Completion tick_{io::Completion::bind<&Shard::on_tick>(this)};
   io::Completion wake_{io::Completion::bind<&Shard::on_wake>(this)};

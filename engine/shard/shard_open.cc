@@ -12,6 +12,42 @@
 namespace sluice::shard {
 namespace {
 constexpr std::uint64_t kNsPerMs = 1'000'000;
+
+/// It takes the others to bring it back, and they must be a majority without it. An operator who
+/// accepts a loss means a known one, and no new damage.
+bool can_rejoin(const ShardOptions& options) {
+  return has_all(options.node->active_features, kRepair) && !options.config.recover_alone &&
+         !options.config.accept_data_loss &&
+         options.members->with(catalogue::State::kVoter).size() >= 3;
+}
+
+void tell_of_start(const ShardOptions& options, const group::Recovered& recovered) {
+  const auto tell = [&](Notice::Level level, std::string_view event, const std::string& text) {
+    Notice notice(level, event, text);
+    notice.shard = options.shard;
+    if (options.on_notice) options.on_notice(notice);
+  };
+  if (recovered.torn_tail) {
+    tell(Notice::Level::kInfo, "torn_tail",
+         "cut a torn tail (writes that were under way at the last end)");
+  }
+  if (!recovered.disk_warning.empty()) {
+    tell(Notice::Level::kWarning, "unsuitable_disk", recovered.disk_warning);
+  }
+  for (const segments::SegmentInfo& segment : recovered.end.segments) {
+    if (!segment.damaged || segment.epoch < recovered.end.oldest_epoch) continue;
+    tell(Notice::Level::kWarning, "segment_damaged",
+         segments::SegmentLog::segment_name(segment.epoch) +
+             " is damaged or missing; its entries move to a new segment");
+  }
+  if (!recovered.loss.empty()) {
+    tell(Notice::Level::kError, "end_lost",
+         "the log is damaged, and what was there is not known: " + recovered.loss +
+             ". The node has set the rest of the log aside (*.cut), gets it again from the other "
+             "nodes, and does not vote until then");
+  }
+}
+
 }  // namespace
 
 std::expected<std::unique_ptr<Shard>, std::string> Shard::open(io::Io& io, Options options) {
@@ -25,6 +61,8 @@ std::expected<std::unique_ptr<Shard>, std::string> Shard::open(io::Io& io, Optio
                      {.producers_max = producers_max(options),
                       .uncommitted_bytes_max = 4 * options.config.uncommitted_bytes_max,
                       .rewrites = true,
+                      .keeps_index = true,
+                      .salvages = can_rejoin(options),
                       .stopped = stopped});
   if (!recovered) return std::unexpected(recovered.error());
   for (const auto& [id, group] : recovered->groups) {
@@ -40,23 +78,19 @@ std::expected<std::unique_ptr<Shard>, std::string> Shard::open(io::Io& io, Optio
                            std::to_string(recovered->batch_bytes_max) +
                            " bytes; start the node with --batch-bytes-max of at least that");
   }
-  if (recovered->torn_tail && options.on_notice) {
-    Notice notice(Notice::Level::kInfo, "torn_tail",
-                  "cut a torn tail (writes that were under way at the last end)");
-    notice.shard = options.shard;
-    options.on_notice(notice);
-  }
-  if (!recovered->disk_warning.empty() && options.on_notice) {
-    Notice notice(Notice::Level::kWarning, "unsuitable_disk", recovered->disk_warning);
-    notice.shard = options.shard;
-    options.on_notice(notice);
-  }
+  tell_of_start(options, *recovered);
   const bool weak = options.config.fsync.kind != FsyncPolicy::Kind::kAlways;
   auto run_mark = storage::RunMark::open(io, directory, weak);
   if (!run_mark) return std::unexpected(run_mark.error());
   std::unique_ptr<Shard> shard(new Shard(io, std::move(options), *recovered, std::move(*run_mark)));
+  std::vector<GroupId> broken;
+  for (const auto& [id, group] : recovered->groups) {
+    if (group.broken) broken.push_back(id);
+  }
   shard->make_groups(std::move(*recovered));
-  if (auto why = shard->write_first_chunk(); !why.empty()) {
+  std::string why = shard->void_logs(broken);
+  if (why.empty()) why = shard->write_first_chunk();
+  if (!why.empty()) {
     shard->stopped_ = true;
     shard->end();
     return std::unexpected(why);
@@ -82,7 +116,8 @@ Shard::Shard(io::Io& io, Options options, const group::Recovered& recovered,
                    std::uint64_t{8} * segment_options(options_).chunk_bytes_max)},
               recovered.end, *this),
       groups_(io, options_.shard, options_.identity.shards, commit_),
-      group_maker_(io, options_, *run_mark_),
+      group_maker_(io, options_, *run_mark_,
+                   /*abstains=*/recovered.lost && !options_.config.recover_alone),
       reporter_({.self = options_.identity.node,
                  .shard = options_.shard,
                  .shards = options_.identity.shards,
@@ -91,7 +126,8 @@ Shard::Shard(io::Io& io, Options options, const group::Recovered& recovered,
                                 kNsPerMs,
                  .tell = options_.on_notice}),
       peer_directories_(commit_, recovered.peers),
-      members_(io, options_, /*has_log=*/!recovered.groups.empty() || !recovered.deleted.empty(),
+      members_(io, options_, /*has_log=*/recovered.lost || !recovered.groups.empty() ||
+                                 !recovered.deleted.empty(),
                group_maker_, commit_, groups_, peer_directories_, reporter_, *this, *this),
       leadership_({.members = members_.voters(), .spread = options_.config.spread_leaders},
                   groups_),
@@ -124,6 +160,7 @@ Shard::Shard(io::Io& io, Options options, const group::Recovered& recovered,
                    *this),
       backlogs_(options_.config.heartbeat_ms * kNsPerMs,
                 options_.config.election_timeout_ms * kNsPerMs),
+      upkeep_(upkeep_context(), recovered),
       tick_ns_(options_.config.tick_ms * kNsPerMs) {}
 
 Shard::~Shard() = default;
@@ -139,6 +176,33 @@ state::Context Shard::state_context() {
           .links = [this] { return members_.links().all(); },
           .feature_active = [this] { return upgrade_.is_active(kSnapshots); },
           .on_notice = options_.on_notice};
+}
+
+upkeep::Context Shard::upkeep_context() {
+  return {.io = io_,
+          .config = options_.config,
+          .self = options_.identity.node,
+          .shards = options_.identity.shards,
+          .directory = storage::shard_directory(options_.config.data_dir, options_.shard),
+          .commit = commit_,
+          .groups = groups_,
+          .peers = peer_directories_,
+          .links = [this] { return members_.links().all(); },
+          .members = [this]() -> const catalogue::Catalogue& { return *members_.catalogue(); },
+          .has_all_groups = [this] { return groups_.next_id().value() >= options_.config.groups; },
+          .tell = [this](Notice notice) { reporter_.tell_now(std::move(notice)); },
+          .on_readable = [this] { resume_ = true; },
+          .on_rejoined = [this] { group_maker_.end_abstention(); },
+          .fail = [this](const std::string& why) { fail(why); }};
+}
+
+std::string Shard::void_logs(std::span<const GroupId> broken) {
+  for (const GroupId id : broken) {
+    while (!groups_.void_log(*groups_.find(id))) {
+      if (auto why = run_start(); !why.empty()) return why;
+    }
+  }
+  return {};
 }
 
 void Shard::make_groups(group::Recovered recovered) {
@@ -161,7 +225,7 @@ std::string Shard::run_start() {
   commit_.pump();
   if (failed_) return "the shard's first write failed";
   if (options_.config.start_stopped && options_.config.start_stopped()) {
-    return group::kStoppedInStart;
+    return storage::kStoppedInStart;
   }
   if (commit_.log().cannot_begin()) {
     return "no space for a first segment in " +

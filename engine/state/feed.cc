@@ -66,20 +66,10 @@ bool Feed::deliver_from_disk(std::size_t position) {
   io::AlignedBuffer spare = deliveries_.take_buffer();
   auto delivery = deliveries_.take();
   for (; is_committed(position); ++position) {
-    const auto& entry = group_.index.batch(position);
-    const auto bytes = window.find(entry.location);
-    if (bytes.empty() && !window.tried(entry.location)) break;
-    // The index is older than these bytes (S28).
-    const auto batch = BatchView::parse_sealed(bytes, context_.config.batch_bytes_max);
-    if (!batch || batch->header_checksum() != entry.header_checksum) {
-      context_.events.on_log_damaged("group " + std::to_string(group_.id.value()) + ", index " +
-                                     std::to_string(entry.first_index.value()) +
-                                     ": the batch in segment " +
-                                     segments::SegmentLog::segment_name(entry.location.epoch) +
-                                     " does not match its checksum");
-      return false;
-    }
-    delivery->batches.push_back(*batch);
+    const auto bytes =
+        context_.commit.obstacles().verified(window, group_.id, group_.index.batch(position));
+    if (bytes.empty()) break;
+    delivery->batches.push_back(BatchView::trusted(bytes));
   }
   if (delivery->batches.empty()) {
     planned_ = group::kWholeLog;  // the later reads end first
@@ -99,6 +89,7 @@ void Feed::read_ahead() {
     if (!first || !is_committed(*first)) return;
     const segments::Location& location = group_.index.batch(*first).location;
     if (!context_.commit.tail().find(location).empty()) return;
+    if (!context_.commit.obstacles().is_clear(group_.id, group_.index.batch(*first))) return;
     auto& window = windows_[reads_begun_++ % kWindows];
     if (!window) {
       storage::ReadWindow::Events& events = *this;

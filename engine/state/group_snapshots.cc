@@ -23,11 +23,24 @@ Place place_of(const segments::TrimPoint& position, const group::Group& group) {
   if (position.prev_index < group.index.start().prev_index) return Place::kTrimmed;
   const Index commit = group.raft.commit_index();
   if (position.prev_index <= commit) {
+    const auto* const run = group.index.find(position.prev_index);
+    if (run != nullptr && run->folded != 0 && run->last_index() != position.prev_index) {
+      return run->term == position.prev_term ? Place::kFolded : Place::kForeign;
+    }
     return end_at(group.index, position.prev_index) == position ? Place::kInLog : Place::kForeign;
   }
   // Terms never fall along a log.
   return end_at(group.index, commit).prev_term > position.prev_term ? Place::kForeign
                                                                     : Place::kAhead;
+}
+
+Place look_up(const segments::TrimPoint& position, const group::Group& group,
+              storage::Obstacles& obstacles) {
+  const Place place = place_of(position, group);
+  if (place == Place::kFolded) {
+    obstacles.want_unfolded(group.id, *group.index.find(position.prev_index));
+  }
+  return place;
 }
 
 GroupSnapshots::GroupSnapshots(Context& context, group::Group& of)
@@ -83,7 +96,7 @@ void Growth::count(const group::Group& group, Index from) {
 /// took them on all nodes, no log would continue it, so it must not replace an older one yet.
 void GroupSnapshots::confirm(Stored& file) {
   const Index index = index_of(file.snapshot);
-  const Place place = place_of(file.snapshot.position, group);
+  const Place place = look_up(file.snapshot.position, group, context_.commit.obstacles());
   if (place == Place::kForeign) reject(index, "the log has another history");
   if (place != Place::kInLog) return;
   const auto* const batch = group.index.find(index);
@@ -113,7 +126,8 @@ const segments::Snapshot* GroupSnapshots::newest(State least) const {
   const segments::Snapshot* found = nullptr;
   for (const auto& [index, file] : stored) {
     if (file.state < least || file.state == State::kRejected || group.deleted) continue;
-    if (place_of(file.snapshot.position, group) == Place::kInLog) found = &file.snapshot;
+    const Place place = place_of(file.snapshot.position, group);
+    if (place == Place::kInLog || place == Place::kFolded) found = &file.snapshot;
   }
   return found;
 }

@@ -19,9 +19,13 @@ enum class Place : std::uint8_t {
   kInLog,    // the log continues it
   kTrimmed,  // entries behind it are gone
   kAhead,    // the log may still reach it
+  kFolded,   // not known before its run is unfolded
   kForeign,  // the log has another history
 };
 [[nodiscard]] Place place_of(const segments::TrimPoint& position, const group::Group& group);
+/// The same, and after kFolded the run is unfolded.
+[[nodiscard]] Place look_up(const segments::TrimPoint& position, const group::Group& group,
+                            storage::Obstacles& obstacles);
 
 [[nodiscard]] inline Index index_of(const segments::Snapshot& snapshot) {
   return snapshot.position.prev_index;

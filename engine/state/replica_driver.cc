@@ -111,6 +111,11 @@ void ReplicaDriver::place() {
   if (!start_.is_over(group_.raft) || !snapshots_.is_known()) return;
   if (context_.io.now_ns() < place_after_ns_) return;
   const segments::Snapshot* const snapshot = snapshots_.usable();
+  const auto is_folded = [this](const segments::TrimPoint& position) {
+    return look_up(position, group_, context_.commit.obstacles()) == Place::kFolded;
+  };
+  if (position_ && is_folded(*position_)) return;
+  if (snapshot != nullptr && snapshot != snapshots_.held() && is_folded(snapshot->position)) return;
   const bool in_log = position_ && place_of(*position_, group_) == Place::kInLog;
   // An empty state is filled sooner from a snapshot than from the whole log.
   const bool has_shortcut = in_log && position_->prev_index == Index{} && snapshot != nullptr &&

@@ -77,17 +77,25 @@ Index SnapshotPlan::trim_target() {
   if (floor == floor_ && keep_bytes == keep_bytes_) return target_;
   const auto last = group_.index.position_of(floor);
   if (!last || floor > group_.raft.commit_index()) return {};
-  floor_ = floor;
-  keep_bytes_ = keep_bytes;
-  target_ = {};
+  Index target;
   std::uint64_t kept_bytes = 0;
-  for (std::size_t i = *last + 1; i > 0 && target_ == Index{}; --i) {
+  for (std::size_t i = *last + 1; i > 0 && target == Index{}; --i) {
     const auto& batch = group_.index.batch(i - 1);
+    const bool ends_inside =
+        batch.last_index() > floor ||
+        (kept_bytes < keep_bytes && kept_bytes + batch.location.size_bytes > keep_bytes);
+    if (batch.folded != 0 && ends_inside) {
+      context_.commit.obstacles().want_unfolded(group_.id, batch);
+      return {};
+    }
     if (kept_bytes >= keep_bytes && batch.kind == BatchKind::kData) {
-      target_ = batch.last_index().next();
+      target = batch.last_index().next();
     }
     kept_bytes += batch.location.size_bytes;
   }
+  floor_ = floor;
+  keep_bytes_ = keep_bytes;
+  target_ = target;
   return target_;
 }
 

@@ -46,6 +46,7 @@ void FileReplacer::on_step(std::int32_t result) {
 }
 
 void FileReplacer::end(std::int32_t result) {
+  bytes_ = std::vector<std::byte>();
   if (file_ != io::Handle::kNone) io_.close(std::exchange(file_, io::Handle::kNone));
   if (result >= 0 || step_ == Step::kOpen || step_ > Step::kRename) return on_done_(result);
   error_ = result;

@@ -188,6 +188,7 @@ void GroupCommit::close_and_write() {
     stages_.chunk_bytes.record(write.chunk.bytes.size());
   }
   submit(write);
+  events_.on_chunk_closed(write.chunk);
 }
 
 void GroupCommit::submit(Write& write) {

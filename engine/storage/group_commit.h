@@ -27,6 +27,7 @@
 
 #include "engine/config.h"
 #include "engine/io/io.h"
+#include "engine/storage/obstacles.h"
 #include "engine/storage/segment_preparer.h"
 #include "engine/storage/segment_sync.h"
 #include "engine/storage/stage_times.h"
@@ -55,6 +56,8 @@ class GroupCommit : private SegmentPreparer::Events {
     /// A write or a sync failed. The log on disk cannot be trusted any more, so the node must stop
     /// for good (S35).
     virtual void on_commit_failed(const std::string& why) = 0;
+    /// The chunk is complete, and its write begins. Its bytes are valid during the call.
+    virtual void on_chunk_closed(const segments::ChunkWrite&) {}
   };
 
   struct Options {
@@ -152,6 +155,7 @@ class GroupCommit : private SegmentPreparer::Events {
 
   [[nodiscard]] Tail& tail() { return tail_; }
   [[nodiscard]] segments::SegmentLog& log() { return log_; }
+  [[nodiscard]] Obstacles& obstacles() { return obstacles_; }
   [[nodiscard]] SegmentPreparer& files() { return files_; }
   [[nodiscard]] const CommitCounters& counters() const { return counters_; }
   [[nodiscard]] StageTimes& stages() { return stages_; }
@@ -194,6 +198,7 @@ class GroupCommit : private SegmentPreparer::Events {
   segments::SegmentLog log_;
   Tail tail_;
   SegmentPreparer files_;
+  Obstacles obstacles_;
   CommitCounters counters_;
   StageTimes stages_;
   std::uint64_t first_batch_ns_ = 0;  // of the open chunk

@@ -16,6 +16,9 @@ constexpr std::uint64_t end_of(const segments::Location& location) {
   return round_down(std::uint64_t{location.offset} + location.size_bytes + kBlock - 1);
 }
 
+/// The place of a folded entry is in a summary (segments/group_index.h).
+constexpr bool is_folded(const segments::Location& location) { return location.seq == ChunkSeq{}; }
+
 /// Reading so much in between costs less than another read.
 constexpr std::uint64_t kGapBytesMax = 16u << 10;
 constexpr std::size_t kStretchesMax = 32;
@@ -37,7 +40,7 @@ ReadWindow::Stretch& ReadWindow::new_stretch(std::uint64_t begin, std::uint64_t 
 }
 
 void ReadWindow::plan(const segments::Location& first, ChunkSeq written) {
-  SLUICE_CHECK(idle());
+  SLUICE_CHECK(idle() && !is_folded(first));
   first_ = first;
   written_ = written;
   epoch_ = first.epoch;
@@ -48,6 +51,7 @@ void ReadWindow::plan(const segments::Location& first, ChunkSeq written) {
 
 bool ReadWindow::add(const segments::Location& next) {
   Stretch& last = *stretches_[stretch_count_ - 1];
+  if (is_folded(next)) return false;
   if (next.epoch != epoch_ || next.seq > written_ || next.offset < last.begin) return false;
   const std::uint64_t end = end_of(next);
   if (end <= last.end()) return true;
@@ -74,6 +78,7 @@ void ReadWindow::add_what_follows() {
 bool ReadWindow::complete(const segments::Location& next) {
   SLUICE_CHECK(stretch_count_ == 1);
   Stretch& all = *stretches_[0];
+  if (is_folded(next)) return false;
   if (next.epoch != epoch_ || next.seq > written_ || next.offset >= all.end()) return false;
   if (end_of(next) <= all.end()) return true;
   planned_bytes_ = all.wanted = static_cast<std::size_t>(end_of(next) - all.begin);
@@ -93,7 +98,7 @@ void ReadWindow::start() {
 }
 
 bool ReadWindow::tried(const segments::Location& location) const {
-  return searched_ && location.seq == first_.seq && location.offset == first_.offset;
+  return searched_ && !reading() && location.seq == first_.seq && location.offset == first_.offset;
 }
 
 void ReadWindow::on_opened(std::int32_t result) {
@@ -126,18 +131,37 @@ void ReadWindow::on_done(Stretch& stretch, std::int32_t result) {
         result > 0 && stretch.filled < stretch.wanted && stretch.filled % kBlock == 0;
     if (goes_on) return read_on(stretch);
   }
-  if (reads_inflight_ == 0) end(error_);
+  if (reads_inflight_ > 0) return;
+  if (is_unreadable(error_) && halve_plan()) return read_all();
+  end(error_);
+}
+
+/// False: the plan has only the first record. So a bad block costs no record that lies beside it.
+bool ReadWindow::halve_plan() {
+  Stretch& first = *stretches_[0];
+  const auto least = static_cast<std::size_t>(end_of(first_) - first.begin);
+  if (stretch_count_ > 1) {
+    stretch_count_ /= 2;
+  } else if (first.wanted > least) {
+    first.wanted = std::max<std::size_t>(least, round_down(first.wanted / 2));
+  } else {
+    return false;
+  }
+  for (std::size_t i = 0; i < stretch_count_; ++i) stretches_[i]->filled = 0;
+  return true;
 }
 
 void ReadWindow::end(int error) {
   file_.end();
   if (error != 0) stretch_count_ = 0;  // nothing is found in what may be there
+  if (is_unreadable(error)) error = 0;
   searched_ = error == 0 || error == ENOENT;
   events_.on_read(*this, error);
 }
 
 std::span<const std::byte> ReadWindow::find(const segments::Location& location) const {
   if (reading() || location.epoch != epoch_ || location.seq > written_) return {};
+  if (is_folded(location)) return {};
   for (std::size_t i = stretch_count_; i > 0; --i) {
     const Stretch& stretch = *stretches_[i - 1];
     if (location.offset < stretch.begin) continue;

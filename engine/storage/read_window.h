@@ -26,7 +26,9 @@ class ReadWindow {
   class Events {
    public:
     virtual ~Events() = default;
-    /// The planned records are in the window, or `error` (errno) has the reason.
+    /// The planned records are in the window, or `error` (errno) has the reason. If the disk
+    /// cannot read a block, that is no error: the window has the records before it, or some of
+    /// them.
     virtual void on_read(ReadWindow& window, int error) = 0;
   };
 
@@ -61,7 +63,8 @@ class ReadWindow {
   ReadWindow(io::Io& io, SegmentPreparer& files, std::size_t window_bytes, Events& events);
 
   /// Begins a plan: to read the record at `first`. What lies in chunks above `written` may not be
-  /// on the disk yet and is not found in what is read now. Precondition: idle().
+  /// on the disk yet and is not found in what is read now. Precondition: idle(); the record is
+  /// not folded.
   void plan(const segments::Location& first, ChunkSeq written);
   /// Adds a record that follows in the same segment. False: not this one; the plan is complete.
   [[nodiscard]] bool add(const segments::Location& next);
@@ -74,8 +77,8 @@ class ReadWindow {
   /// Reads what was planned.
   void start();
 
-  /// The last plan began with this record, and the record is not in its file, or the file does not
-  /// exist. (If it was retired meanwhile, no index names the record any more.)
+  /// The last plan began with this record, and the record is not in its file, cannot be read, or
+  /// the file does not exist. (If it was retired meanwhile, no index names the record any more.)
   [[nodiscard]] bool tried(const segments::Location& location) const;
 
   /// Holds nothing if the window is not idle, or somebody holds it.
@@ -117,6 +120,7 @@ class ReadWindow {
   void on_opened(std::int32_t result);
   void on_done(Stretch& stretch, std::int32_t result);
   void read_all();
+  [[nodiscard]] bool halve_plan();
   void read_on(Stretch& stretch);
   void end(int error);
   Stretch& new_stretch(std::uint64_t begin, std::uint64_t end);

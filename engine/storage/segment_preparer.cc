@@ -30,6 +30,11 @@ bool is_passing(int error) {
   return error == EMFILE || error == ENFILE || error == ENOMEM || error == EAGAIN;
 }
 
+bool is_unreadable(int error) {
+  return error == EIO || error == EBADMSG || error == EUCLEAN || error == ENODATA ||
+         error == EILSEQ;
+}
+
 SegmentPreparer::SegmentPreparer(io::Io& io, std::string directory, bool direct,
                                  segments::SegmentLog& log, Events& events)
     : io_(io),
@@ -198,6 +203,8 @@ void SegmentPreparer::on_done(std::int32_t result) {
     can_allocate_ = false;
     return finish();
   }
+  // A damaged segment may have lost its file.
+  if (step_->kind == Kind::kUnlink && result == -ENOENT) return finish();
   if (result < 0) {
     fail(-result);
     return;

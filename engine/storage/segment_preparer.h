@@ -18,6 +18,8 @@ namespace sluice::storage {
 
 /// True for the errors of an open that pass: no descriptors, no memory (S51).
 [[nodiscard]] bool is_passing(int error);
+/// True for errors (errno) with which a disk or a filesystem says that blocks are damaged.
+[[nodiscard]] bool is_unreadable(int error);
 
 class SegmentPreparer {
  public:

@@ -26,7 +26,7 @@ BELOW_STORAGE = ["engine/io/", "segments/", "wire/"]
 BELOW_GROUP = ["engine/storage/", "engine/catalogue/", "engine/raft/", *BELOW_STORAGE]
 BELOW_REQUESTS = ["engine/access/", "engine/tls/", "engine/group/", "engine/net/", *BELOW_GROUP]
 BELOW_STATE = ["engine/replication/", "engine/serving/", *BELOW_REQUESTS]
-BELOW_SHARD = ["engine/state/", *BELOW_STATE]
+BELOW_SHARD = ["engine/state/", "engine/upkeep/", *BELOW_STATE]
 
 # What a folder may include: whole folders ("wire/") or single headers. Its own is always allowed.
 ALLOWED = {
@@ -45,6 +45,7 @@ ALLOWED = {
     "engine/replication": BELOW_REQUESTS,
     "engine/serving": BELOW_REQUESTS,
     "engine/state": [*BELOW_STATE, "engine/config.h"],
+    "engine/upkeep": ["engine/replication/", *BELOW_REQUESTS, "engine/config.h", "engine/notice.h"],
     "engine/shard": [*BELOW_SHARD, "engine/config.h", "engine/notice.h"],
     "engine/client": ["wire/", "engine/tls/", "engine/io/"],
     "engine/session": ["engine/client/", "engine/io/", "wire/"],
@@ -92,7 +93,7 @@ TOOLS = {
 LIBRARIES = {
     "xxhash": {"wire"},
     "flatbuffers/": {"wire", "segments", "engine/catalogue", "engine/storage", "engine/net", "engine/replication",
-                     "engine/serving", "engine/state", "engine/shard", "engine/client"},
+                     "engine/serving", "engine/state", "engine/upkeep", "engine/shard", "engine/client"},
     "openssl/": {"engine/tls"},
     "liburing": {"engine/io"},
     "fmt/": {"engine/client", "engine"},

@@ -7,7 +7,7 @@ if(NOT SLUICE_SANITIZE)
   set(CMAKE_UNITY_BUILD OFF)  # tests/guards measures with it
 endif()
 add_library(sluice_sim_world STATIC
-  checks.cc member_checks.cc
+  checks.cc decay.cc member_checks.cc
   workload.cc writer.cc scenario.cc scenario_words.cc run_scenario.cc run_faults.cc run_endings.cc
   run_bottlenecks.cc feature_checks.cc passing_groups.cc)
 target_link_libraries(sluice_sim_world PUBLIC sluice_sim_machines)
@@ -19,7 +19,7 @@ include(models.cmake)
 # What runs in the simulator may depend on nothing but its seed. (Of engine/io only the buffer and the
 # timers are linked; the program as a whole reads a clock in main.cc, and forks in child.cc.)
 set(archives)
-foreach(library sluice_sim_world sluice_sim_machines sluice_state sluice_shard sluice_serving sluice_replication sluice_net
+foreach(library sluice_sim_world sluice_sim_machines sluice_state sluice_upkeep sluice_shard sluice_serving sluice_replication sluice_net
         sluice_group sluice_storage sluice_client sluice_config sluice_raft sluice_segments sluice_wire)
   list(APPEND archives $<TARGET_FILE:${library}>)
 endforeach()

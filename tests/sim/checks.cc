@@ -8,6 +8,7 @@
 #include "segments/chunk_check.h"
 #include "segments/names.h"
 #include "segments/segment_log.h"
+#include "tests/sim/decay.h"
 
 namespace sluice::sim {
 namespace {
@@ -42,6 +43,22 @@ std::string Checks::file_of(const Node& node, ShardId shard, Epoch epoch) const 
          segments::SegmentLog::segment_name(epoch);
 }
 
+std::optional<Checks::Entry> Checks::batch_at(const group::Group& group, Index index) const {
+  const Entry* const entry = group.index.find(index);
+  if (entry == nullptr) return std::nullopt;
+  if (entry->folded == 0) return *entry;
+  const auto behind = batches_.upper_bound({group.id.value(), entry->term.value(), index.value()});
+  SLUICE_CHECK(behind != batches_.begin());
+  const auto& [key, held] = *std::prev(behind);
+  return Entry{
+      .first_index = Index(std::get<2>(key)),
+      .header_checksum = index == entry->last_index() ? entry->header_checksum : held.checksum,
+      .term = entry->term,
+      .location = {.seq = {}, .epoch = {}, .size_bytes = held.size_bytes},
+      .entry_count = held.entry_count,
+      .moved = true};
+}
+
 // --- from inside -----------------------------------------------------------------------------
 
 void Checks::on_recovered(Node& node, shard::Shard& shard) {
@@ -50,11 +67,28 @@ void Checks::on_recovered(Node& node, shard::Shard& shard) {
     Seen& was = seen(node, group->id);
     const Term term = group->raft.term();
     const auto vote = was.votes.find(term.value());
-    const bool term_lost = term < std::max(was.spoken_term, was.durable_term);
-    const bool vote_lost = vote != was.votes.end() && group->raft.hard_state().vote != vote->second;
-    const auto* kept = group->index.find(was.promise_index);
+    // It knows that it has lost them: check_rejoin() sees to what it does then.
+    was.awaits_term = group->raft.awaits_term_bound();
+    was.has_lost |= was.awaits_term;
+    if (was.awaits_term && !node.machine().disk->has_failed()) {
+      violated(node, group->id, "gave up the end of its log, though its disk is sound");
+    }
+    if (was.awaits_term) {
+      was.owed_index =
+          std::max(was.owed_index, std::min(was.promise_index, shadow_.last_index(group->id)));
+    }
+    if (!group->raft.unproven() && group->index.last_index() < was.owed_index && !node.replaced &&
+        was.promise_index < was.owed_index) {
+      violated(node, group->id,
+               "has forgotten that it has lost the committed entry " + number(was.owed_index));
+    }
+    const NodeId voted = group->raft.hard_state().vote;
+    const bool term_lost = !was.awaits_term && term < std::max(was.spoken_term, was.durable_term);
+    const bool vote_lost = !was.awaits_term && vote != was.votes.end() && voted != vote->second &&
+                           !(was.has_lost && voted == node.id());
+    const auto kept = batch_at(*group, was.promise_index);
     const bool differs = group->index.last_index() < was.promise_index ||
-                         (kept != nullptr && kept->header_checksum != was.promise_checksum);
+                         (kept && kept->header_checksum != was.promise_checksum);
     // It lost power under a policy that does not wait for the disk, and knows: its vote proves
     // nothing until it has everything again.
     const bool excused = group->raft.unproven();
@@ -112,7 +146,7 @@ void Checks::on_recovered(Node& node, shard::Shard& shard) {
     was.led = false;
     was.state_seq = ChunkSeq{};
     // A start that writes the newest chunks again gives their numbers anew.
-    was.promise_seq = kept != nullptr && !differs ? kept->location.seq : ChunkSeq{};
+    was.promise_seq = kept && !differs ? kept->location.seq : ChunkSeq{};
     check_new_batches(node, *group, was);
   }
   const auto& groups = shard.groups().all();
@@ -163,6 +197,7 @@ void Checks::check_group(Node& node, shard::Shard& shard, const group::Group& gr
   Seen& was = seen(node, group.id);
   if (is_passing(group.id)) return;
   check_terms(node, group, was);
+  check_rejoin(node, group, was);
   const Index log_end_before = was.last_index;
   const auto& state = group.raft.hard_state();
   if (!group.hard_state_due && (was.state != state || was.state_seq == ChunkSeq{})) {
@@ -192,6 +227,21 @@ void Checks::check_terms(Node& node, const group::Group& group, Seen& was) {
   was.durable_term = group.raft.durable_hard_state().term;
 }
 
+/// A node that has lost its end comes back in a term in which it cannot vote twice.
+void Checks::check_rejoin(Node& node, const group::Group& group, Seen& was) {
+  if (!was.awaits_term || group.raft.awaits_term_bound()) return;
+  was.awaits_term = false;
+  const Term term = group.raft.term();
+  if (term < was.spoken_term) {
+    violated(node, group.id,
+             "follows again in term " + number(term) + " but has spoken in term " +
+                 number(was.spoken_term) + " (S3)");
+  }
+  if (was.votes.contains(term.value()) && group.raft.hard_state().vote == kNoNode) {
+    violated(node, group.id, "has its vote of term " + number(term) + " free again (S3)");
+  }
+}
+
 void Checks::check_new_batches(Node& node, const group::Group& group, Seen& was) {
   const auto& index = group.index;
   if (index.last_index() != group.raft.log().last_index()) {
@@ -201,10 +251,10 @@ void Checks::check_new_batches(Node& node, const group::Group& group, Seen& was)
   }
   // By the chain of checksums: from the end back to a batch that was seen before.
   for (std::size_t i = index.batch_count(); i > 0; --i) {
-    const auto& entry = index.batch(i - 1);
-    const auto [at, fresh] =
-        batches_.try_emplace({group.id.value(), entry.first_index.value(), entry.term.value()},
-                             Held{entry.header_checksum, world_.now()});
+    const Entry entry = *batch_at(group, index.batch(i - 1).last_index());
+    const auto [at, fresh] = batches_.try_emplace(
+        {group.id.value(), entry.term.value(), entry.first_index.value()},
+        Held{entry.header_checksum, world_.now(), entry.entry_count, entry.location.size_bytes});
     if (at->second.checksum != entry.header_checksum) {
       violated(node, group.id,
                "two batches at index " + number(entry.first_index) + " of term " +
@@ -249,12 +299,13 @@ void Checks::check_expiry(Node& node, const group::Group& group, const group::Pe
   // The last no-ops and trims of an unused group go, too.
   if (youngest == nullptr || youngest->last() < group.index.first_index()) return;
   std::uint64_t bytes_behind = 0;
-  for (std::size_t i = group.index.batch_count(); i > 0; --i) {
-    if (group.index.batch(i - 1).first_index < trim.first) break;
-    bytes_behind += group.index.batch(i - 1).location.size_bytes;
+  for (auto entry = batch_at(group, group.index.last_index());
+       entry && entry->first_index >= trim.first;
+       entry = batch_at(group, entry->first_index.prev())) {
+    bytes_behind += entry->location.size_bytes;
   }
   const auto held =
-      batches_.at({group.id.value(), youngest->first.value(), youngest->term.value()});
+      batches_.at({group.id.value(), youngest->term.value(), youngest->first.value()});
   const Time age = world_.now() - held.since;
   // After a start a node knows the times of old batches to a second.
   const Retention& rule = options_.retention;
@@ -269,9 +320,9 @@ void Checks::check_expiry(Node& node, const group::Group& group, const group::Pe
 
 /// What a newer leader made it truncate is no longer promised; what is committed always is.
 void Checks::take_back_promise(Node& node, const group::Group& group, Seen& was) {
-  const auto* here = group.index.find(was.promise_index);
+  const auto here = batch_at(group, was.promise_index);
   if (was.promise_index == Index{} || was.promise_index < group.index.first_index()) return;
-  if (here != nullptr && here->header_checksum == was.promise_checksum) return;
+  if (here && here->header_checksum == was.promise_checksum) return;
   const auto* promised = shadow_.find(group.id, was.promise_index);
   // A node that is in an older term than the one it was committed in may lose it: its leader was
   // elected before, without it, and the leader that committed it counted others, in its own term
@@ -289,9 +340,9 @@ void Checks::take_back_promise(Node& node, const group::Group& group, Seen& was)
   const ChunkSeq promised_by = was.promise_seq;
   was.promise_index = Index{};
   while (kept >= group.index.first_index()) {
-    const auto* held = group.index.find(kept);
+    const auto held = batch_at(group, kept);
     const auto* committed = shadow_.find(group.id, kept);
-    if (held == nullptr || committed == nullptr) return;
+    if (!held || committed == nullptr) return;
     // In a later chunk it came with this very change, and may be on its way to the disk yet.
     if (held->header_checksum == committed->checksum &&
         (held->moved || held->location.seq <= promised_by)) {
@@ -344,9 +395,9 @@ void Checks::check_leader(Node& node, shard::Shard& shard, const group::Group& g
     }
     // Leader completeness (Raft §5.4.3).
     if (const auto* committed = shadow_.last(group.id)) {
-      const auto* here = group.index.find(committed->last());
+      const auto here = batch_at(group, committed->last());
       const bool trimmed = group.index.first_index() > committed->last();
-      if (!trimmed && (here == nullptr || here->header_checksum != committed->checksum) &&
+      if (!trimmed && (!here || here->header_checksum != committed->checksum) &&
           term >= committed->term) {
         violated(node, group.id,
                  "leads term " + number(term) + " without the committed entry " +
@@ -393,10 +444,8 @@ void Checks::check_commit(Node& node, const group::Group& group, Seen& was, Inde
                  ", an entry of an older term (S1)");
   }
   const Index from = std::max(was.commit.next(), group.index.first_index());
-  const auto position = group.index.position_of(from);
-  for (std::size_t i = position.value_or(group.index.batch_count());
-       i < group.index.batch_count() && group.index.batch(i).first_index <= commit; ++i) {
-    const auto* const entry = &group.index.batch(i);
+  for (auto entry = batch_at(group, from); entry && entry->first_index <= commit;
+       entry = batch_at(group, entry->last_index().next())) {
     const auto* known = shadow_.find(group.id, entry->first_index);
     if (known != nullptr) {
       if (known->first != entry->first_index || known->checksum != entry->header_checksum) {
@@ -426,10 +475,10 @@ void Checks::check_commit(Node& node, const group::Group& group, Seen& was, Inde
   if (const auto problem = members_.on_commit_index(group); !problem.empty()) {
     violated(node, group.id, problem);
   }
-  const auto* last = group.index.find(commit);
+  const auto last = batch_at(group, commit);
   const ShardId own = shard_of(group.id, node.shards().size());
   // A batch that moved stays at its old place until the new one is durable.
-  if (last != nullptr && (last->moved || last->location.seq <= shard_seen(node, own).verified)) {
+  if (last && (last->moved || last->location.seq <= shard_seen(node, own).verified)) {
     promise(was, commit, group.raft.term(), *last);
   }
 }
@@ -444,10 +493,14 @@ std::vector<std::byte> Checks::bytes_of(GroupId group, const segments::GroupInde
     for (const auto& other : shard->groups().all()) {
       if (other->id != group) continue;
       const auto* here = other->index.find(entry.first_index);
-      if (here == nullptr || here->header_checksum != entry.header_checksum) continue;
+      const ShardId id = shard_of(group, node->shards().size());
+      const auto run = here != nullptr ? unfolded(*node, id, *here) : std::vector<Entry>{};
+      for (const Entry& batch : run) here = batch.first_index == entry.first_index ? &batch : here;
+      if (here == nullptr || here->folded != 0 || here->header_checksum != entry.header_checksum) {
+        continue;
+      }
       const auto in_memory = shard->commit().tail().find(here->location);
       if (!in_memory.empty()) return {in_memory.begin(), in_memory.end()};
-      const ShardId id = shard_of(group, node->shards().size());
       auto bytes = node->machine().disk->peek(file_of(*node, id, here->location.epoch),
                                               here->location.offset, here->location.size_bytes);
       const auto batch = BatchView::parse_sealed(bytes, node->config().batch_bytes_max);
@@ -547,8 +600,8 @@ bool Checks::holds_durably(Node& node, GroupId group, const segments::GroupIndex
   if (shard == nullptr) return false;
   for (const auto& other : shard->groups().all()) {
     if (other->id != group) continue;
-    const auto* here = other->index.find(entry.first_index);
-    return here != nullptr && here->header_checksum == entry.header_checksum &&
+    const auto here = batch_at(*other, entry.first_index);
+    return here && here->header_checksum == entry.header_checksum &&
            (here->moved ||
             here->location.seq <= shard_seen(node, shard_of(group, node.shards().size())).verified);
   }
@@ -567,6 +620,9 @@ void Checks::check_quorum(Node& node, const group::Group& group,
 }
 
 void Checks::check_bounds(Node& node, shard::Shard& shard) {
+  if (!shard.commit().obstacles().damage().empty() && !node.machine().disk->has_failed()) {
+    world_.report(node.name() + " finds damage, though its disk is sound");
+  }
   const Config& config = node.config();
   const std::size_t chunk = config.batch_bytes_max + std::size_t{4} * segments::kBlockBytes;
   const std::size_t tail_max = std::max<std::size_t>(config.tail_bytes, 9 * chunk);
@@ -654,6 +710,11 @@ void Checks::on_vote(Node& node, std::size_t to, const wire::VoteReply& reply) {
   if (reply.granted() == 0) return;
   Seen& was = seen(node, group);
   was.spoken_term = std::max(was.spoken_term, Term(reply.term()));
+  if (was.last_index < was.owed_index) {
+    violated(
+        node, group,
+        "votes without the committed entry " + number(was.owed_index) + ", which it has lost (S4)");
+  }
   record_vote(node, group, Term(reply.term()), nodes_[to]->id());
 }
 
@@ -678,13 +739,12 @@ void Checks::on_append_reply(Node& node, const wire::AppendReply& reply) {
           "acknowledged " + number(match) + " and has only " + number(here->index.last_index()));
       return;
     }
-    const auto* entry = here->index.find(match);
+    const auto entry = batch_at(*here, match);
     const ChunkSeq verified = shard_seen(node, shard_of(group, node.shards().size())).verified;
-    if (options_.fsync_always && entry != nullptr && !entry->moved &&
-        entry->location.seq > verified) {
+    if (options_.fsync_always && entry && !entry->moved && entry->location.seq > verified) {
       violated(node, group, "acknowledged " + number(match) + " before it was durable (S31)");
     }
-    if (entry != nullptr) promise(was, match, term, *entry);
+    if (entry) promise(was, match, term, *entry);
   }
 }
 

@@ -94,7 +94,10 @@ class Checks final : public Node::Watcher {
     // Outlives the process:
     Term
         spoken_term;  // of votes, acknowledgements and leadership, which depend on it being durable
-    Term durable_term;  // that the node took for durable
+    bool awaits_term = false;  // its stream has lost its end, and it has not heard the others yet
+    bool has_lost = false;     // ever: its votes up to then are replaced by one for itself
+    Index owed_index;          // committed when it lost it
+    Term durable_term;         // that the node took for durable
     // The newest acknowledgement, to a leader of this term, of everything up to this index; and the
     // batch that stood there.
     Term promise_term;
@@ -115,6 +118,11 @@ class Checks final : public Node::Watcher {
   [[nodiscard]] Seen& seen(const Node& node, GroupId group);
   [[nodiscard]] ShardSeen& shard_seen(const Node& node, ShardId shard);
   [[nodiscard]] static ShardId shard_of(GroupId group, std::size_t shards);
+  using Entry = segments::GroupIndex::Entry;
+  /// The batch with this index. Inside a folded run it is the one that some log had with the run's
+  /// term, without a place.
+  [[nodiscard]] std::optional<Entry> batch_at(const group::Group& group, Index index) const;
+  void check_rejoin(Node& node, const group::Group& group, Seen& was);
   void check_group(Node& node, shard::Shard& shard, const group::Group& group);
   void check_terms(Node& node, const group::Group& group, Seen& was);
   void check_new_batches(Node& node, const group::Group& group, Seen& was);
@@ -155,8 +163,9 @@ class Checks final : public Node::Watcher {
   struct Held {
     std::uint64_t checksum = 0;
     Time since = 0;
+    std::uint32_t entry_count = 0, size_bytes = 0;
   };
-  /// Every batch that any log ever held: (group, first index, term) has one checksum.
+  /// Every batch that any log ever held: (group, term, first index) has one checksum.
   std::map<std::tuple<std::uint32_t, std::uint64_t, std::uint64_t>, Held> batches_;
   /// Trims that check_expiry() has seen: group, index, first index.
   std::set<std::tuple<std::uint32_t, std::uint64_t, std::uint64_t>> judged_;

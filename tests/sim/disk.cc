@@ -151,7 +151,10 @@ std::size_t Disk::files_open() const {
 // --- data ------------------------------------------------------------------------------------
 
 std::int32_t Disk::read(FileId id, std::span<std::byte> buffer, std::uint64_t offset) {
-  if (random_.chance(faults.read_error)) return -EIO;
+  if (random_.chance(faults.read_error)) {
+    has_failed_ = true;
+    return -EIO;
+  }
   const File& file = *files_[id];
   if (random_.chance(faults.misdirected_read) && file.pages.size() > 1) {
     offset = random_.below(file.pages.size()) * kPageBytes;
@@ -583,6 +586,15 @@ std::optional<std::string> Disk::rot(std::string_view suffix) {
   store_page(file, number, sector * kSectorBytes, damage, true);
   has_lied_ = lied_otherwise_ = true;
   return name + " at " + std::to_string(number * kPageBytes + sector * kSectorBytes);
+}
+
+void Disk::flip(const std::string& path, std::uint64_t offset) {
+  const auto id = find(path);
+  if (!id || offset >= files_[*id]->size) return;
+  has_failed_ = true;
+  std::vector<std::byte> byte = peek(path, offset, 1);
+  byte.front() ^= std::byte{1} << random_.below(8);
+  store_page(*files_[*id], offset / kPageBytes, offset % kPageBytes, byte, true);
 }
 
 std::optional<std::string> Disk::tamper(const std::string& parent, std::string_view suffix) {

@@ -105,6 +105,9 @@ class Disk {
   /// Bit rot: a sector of some file whose name ends in `suffix` is damaged in both images. Returns
   /// what was hit, or nothing if there was no such file.
   std::optional<std::string> rot(std::string_view suffix);
+  /// Flips a bit, in both images. It counts as no lie: the caller has chosen a place at which the
+  /// node must survive it.
+  void flip(const std::string& path, std::uint64_t offset);
   /// Somebody handles the files of a directory while nothing runs and all is durable: removes the
   /// newest ones or all, or makes one shorter or longer. Returns what was done, or nothing if no
   /// directory below `parent` has a file whose name ends in `suffix`.
@@ -131,6 +134,8 @@ class Disk {
                                 std::uint64_t size_bytes) const;
   /// Did it ever lie (lose, misplace or damage something without being told to stop)?
   [[nodiscard]] bool has_lied() const { return has_lied_; }
+  /// False: every read has returned what was written.
+  [[nodiscard]] bool has_failed() const { return has_failed_ || has_lied_; }
   /// Reads so far that got the bytes of another place.
   [[nodiscard]] std::uint64_t misdirected_reads() const { return misdirected_reads_; }
   [[nodiscard]] std::size_t files_open() const;
@@ -210,7 +215,7 @@ class Disk {
   std::vector<Sync> syncs_;
   std::uint64_t next_id_ = 1;
   std::uint64_t pages_in_use_ = 0;
-  bool has_lied_ = false;
+  bool has_lied_ = false, has_failed_ = false;
   bool tampered_ = false, lied_otherwise_ = false;
   std::uint64_t misdirected_reads_ = 0;
 };

@@ -25,6 +25,7 @@ struct Options {
   unsigned shrink_tries = 300;
   bool liveness = false, trace = false, calm = false, stop_on_failure = false, hashes = false;
   bool bottlenecks = false;
+  bool damage = false;
 };
 
 struct Totals {
@@ -104,8 +105,8 @@ class Runner {
           if (!again) {
             const bool over = options_.minutes > 0 && seconds() >= options_.minutes * 60;
             if (over || (options_.minutes <= 0 && seed > last)) return false;
-            scenario =
-                draw_scenario(seed++, {options_.liveness, options_.calm, options_.bottlenecks});
+            scenario = draw_scenario(
+                seed++, {options_.liveness, options_.calm, options_.bottlenecks, options_.damage});
           }
           run_begun = seconds();
           return true;
@@ -144,6 +145,7 @@ class Runner {
     std::printf("  commit %s, again by: tests/sim/run --seeds %llu..%llu%s --trace\n",
                 options_.commit.c_str(), ull(scenario.seed), ull(scenario.seed),
                 options_.bottlenecks ? " --bottlenecks"
+                : options_.damage    ? (options_.liveness ? " --damage --liveness" : " --damage")
                 : scenario.liveness  ? " --liveness"
                                      : "");
     std::fflush(stdout);
@@ -239,6 +241,7 @@ int main(int argc, char** argv) {
   app.add_option("--steps", options.steps_max, "events of one run before it counts as stuck");
   app.add_option("--minutes", options.minutes, "run seeds until so many minutes are over");
   app.add_flag("--liveness", options.liveness, "faults stop for a quorum, which must then go on");
+  app.add_flag("--damage", options.damage, "each seed has damage on disk, and restarts");
   app.add_flag("--bottlenecks", options.bottlenecks, "no faults, but slow links or a slow disk");
   app.add_flag("--trace", options.trace, "print what happens");
   app.add_option("--scenario", options.scenario_file, "replay this file instead of seeds");

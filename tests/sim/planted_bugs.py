@@ -160,9 +160,9 @@ CONSENSUS = (
         "within an election votes a second time in that term, which then has two leaders.",
         (
             Edit(
-                "engine/group/recover.cc",
-                "    group.hard_state = {state.hard_state.term, state.hard_state.vote};\n",
-                "    group.hard_state = {state.hard_state.term, kNoNode};\n",
+                "engine/group/recovered_group.cc",
+                "  group.hard_state = {state.hard_state.term, state.hard_state.vote};\n",
+                "  group.hard_state = {state.hard_state.term, kNoNode};\n",
             ),
         ),
     ),
@@ -628,9 +628,8 @@ STORAGE = (
             ),
             Edit(
                 "segments/segment_table.cc",
-                "SegmentInfo& SegmentTable::count_out(Epoch epoch, RecordKind kind, std::uint64_t size_bytes) {\n",
-                "SegmentInfo& SegmentTable::count_out(Epoch epoch, RecordKind kind, std::uint64_t size_bytes) {\n"
-                "  if (!is_batch(kind)) return segment(epoch);\n",
+                "std::uint32_t records) {\n",
+                "std::uint32_t records) {\n  if (!is_batch(kind)) return segment(epoch);\n",
             ),
         ),
     ),
@@ -1362,9 +1361,9 @@ STARTS = (
         "is missing is not missed.",
         (
             Edit(
-                "engine/group/recover.cc",
-                "judge(options, std::move(scans), std::move(others), *manifest)",
-                "judge(options, std::move(scans), std::move(others))",
+                "engine/storage/stream_reader.cc",
+                "judge(files_.options, scans_, others_, files_.manifest)",
+                "judge(files_.options, scans_, others_)",
             ),
         ),
     ),
@@ -1688,7 +1687,257 @@ FEATURES = (
     ),
 )
 
+DAMAGE = ("--damage",)
+
+UPKEEP = (
+    PlantedBug(
+        "summary-of-chunks-that-are-not-durable",
+        ("own",),
+        "A summary is written before its chunks are durable. After a power failure it brings a torn tail back.",
+        (
+            Edit(
+                "engine/upkeep/index_keeper.cc",
+                "sealed_.front().last_seq() > log_.durable_seq() || ",
+                "",
+            ),
+        ),
+    ),
+    PlantedBug(
+        "summary-keeps-the-first-vote",
+        ("own",),
+        "A summary has the first hard state of its segment, not the newest: a start forgets a term or a vote.",
+        (
+            Edit(
+                "segments/summary_builder.cc",
+                "      return put_copy(record, groups_[record.group].hard_state);",
+                "      if (groups_[record.group].hard_state != kNone) return;\n      return put_copy(record, groups_[record.group].hard_state);",
+            ),
+        ),
+        DAMAGE,
+    ),
+    PlantedBug(
+        "summary-without-trims",
+        ("own",),
+        "A summary lacks the trims of its segment: a start finds a log without its beginning.",
+        (
+            Edit(
+                "segments/summary_builder.cc",
+                "    open.trim = position;",
+                "    drop(position);",
+            ),
+        ),
+        DAMAGE,
+    ),
+    PlantedBug(
+        "run-survives-a-trim",
+        ("own",),
+        "A summary is taken for what lives: a start does not look into a run in which the log begins.",
+        (
+            Edit(
+                "segments/replay.cc",
+                "const bool untouched = covered < first &&",
+                "const bool untouched = (covered < first || held.entry.folded != 0) &&",
+            ),
+        ),
+        DAMAGE,
+    ),
+    PlantedBug(
+        "run-folded-after-its-batches-moved",
+        ("own",),
+        "A run is folded though some of its batches lie elsewhere now: the counts of live records go wrong.",
+        (
+            Edit(
+                "segments/group_index.cc",
+                " || entry.location.epoch != run.location.epoch",
+                "",
+            ),
+        ),
+        DAMAGE,
+    ),
+    PlantedBug(
+        "folded-producers-forgotten",
+        ("own",),
+        "A start leaves folded batches out of the producers' table: a retry lands twice, or is refused.",
+        (
+            Edit(
+                "engine/group/recovered_group.cc",
+                "state.batches[i].has_producers && entry.last_index() > known",
+                "state.batches[i].has_producers && entry.last_index() < known",
+            ),
+        ),
+        DAMAGE,
+    ),
+    PlantedBug(
+        "follower-waits-for-a-folded-run",
+        ("own",),
+        "A leader does not ask for the run that a follower needs: the follower never catches up.",
+        (
+            Edit(
+                "engine/replication/peer_link.cc",
+                "    commit_.obstacles().want_unfolded(group.id, entry);\n",
+                "",
+            ),
+        ),
+        DAMAGE,
+    ),
+    PlantedBug(
+        "reader-waits-for-a-folded-run",
+        ("own",),
+        "A read does not ask for its run, and is never answered.",
+        (
+            Edit(
+                "engine/serving/read.cc",
+                "    commit_.obstacles().want_unfolded(group.id, first);\n",
+                "",
+            ),
+        ),
+        DAMAGE,
+    ),
+    PlantedBug(
+        "torn-chunk-masked",
+        ("own",),
+        "A wrong payload above the durable mark passes for rot: the node claims entries that it never had.",
+        (
+            Edit(
+                "segments/known_damage.cc",
+                "chunk.seq > durable ||",
+                "durable == ChunkSeq{} ||",
+            ),
+        ),
+    ),
+    PlantedBug(
+        "damaged-batch-served",
+        ("own",),
+        "A batch from disk is sent without a look at its checksums.",
+        (
+            Edit(
+                "engine/storage/obstacles.cc",
+                "  if (batch && batch->header_checksum() == entry.header_checksum) return bytes;",
+                "  if (batch || !bytes.empty()) return bytes;",
+            ),
+        ),
+        DAMAGE,
+    ),
+    PlantedBug(
+        "repair-cuts-the-log",
+        ("own",),
+        "A repaired batch is appended as a new one: the next start cuts the log behind it.",
+        (
+            Edit(
+                "engine/upkeep/repairer.cc",
+                "commit.append_moved(batch)",
+                "commit.append_batch(batch)",
+            ),
+        ),
+        DAMAGE,
+    ),
+    PlantedBug(
+        "repair-keeps-the-damaged-place",
+        ("own",),
+        "The damaged place of a repaired batch stays alive, and its segment for ever.",
+        (
+            Edit(
+                "engine/upkeep/repairer.cc",
+                "  commit.log().release(entry);\n",
+                "",
+            ),
+        ),
+        DAMAGE,
+    ),
+    PlantedBug(
+        "repair-asks-nobody-else",
+        ("own",),
+        "A node only reads a damaged batch again: it is never repaired.",
+        (
+            Edit(
+                "engine/upkeep/repairer.cc",
+                "!context_.send(links[source_ - 1]->peer(), question)",
+                "!links.empty()",
+            ),
+        ),
+        DAMAGE,
+    ),
+    PlantedBug(
+        "scrubber-condemns-nothing",
+        ("own",),
+        "The scrubber only reports: damage that nobody reads stays.",
+        (
+            Edit(
+                "engine/upkeep/scrubber.cc",
+                "    log_.condemn(epoch);\n",
+                "",
+            ),
+        ),
+        DAMAGE,
+    ),
+    PlantedBug(
+        "damaged-summary-stops-the-node",
+        ("own",),
+        "A damaged summary is not made anew from its segment.",
+        (
+            Edit(
+                "engine/upkeep/unfolder.cc",
+                "++failures.count < kRunFailuresMax",
+                "++failures.count > kRunFailuresMax",
+            ),
+        ),
+        DAMAGE,
+    ),
+    PlantedBug(
+        "rejoin-in-an-old-term",
+        ("own",),
+        "A node that has lost its end goes on in the term that is left: it can follow a deposed leader.",
+        (
+            Edit(
+                "engine/upkeep/rejoin.cc",
+                "bound = std::max(bound, Term(item.index()));",
+                "bound = std::min(bound, Term(item.index()));",
+            ),
+        ),
+        DAMAGE,
+    ),
+    PlantedBug(
+        "rejoin-with-a-free-vote",
+        ("own",),
+        "A node that has lost its vote may give it again.",
+        (
+            Edit(
+                "engine/raft/raft.cc",
+                "  hard_state_.vote = options_.self;\n",
+                "",
+            ),
+        ),
+        DAMAGE,
+    ),
+    PlantedBug(
+        "rejoin-votes-at-once",
+        ("own",),
+        "A node that has lost entries votes before it has them again.",
+        (
+            Edit(
+                "engine/raft/raft.cc",
+                "  bound = std::min(bound, kTermMax);\n",
+                "  bound = std::min(bound, kTermMax);\n  unproven_ = false;\n",
+            ),
+        ),
+        DAMAGE,
+    ),
+    PlantedBug(
+        "lost-end-forgotten-at-restart",
+        ("own",),
+        "A node that restarts while it rejoins takes its shortened log for whole.",
+        (
+            Edit(
+                "engine/group/recover.cc",
+                "    lost_ = storage::has_lost_mark(io_, directory_);\n",
+                "",
+            ),
+        ),
+        DAMAGE,
+    ),
+)
+
 BUGS: tuple[PlantedBug, ...] = (
     CONSENSUS + PROGRESS + STORAGE + CLIENTS + READS + WRITERS + TRANSFERS + MEMBERS + REST + STARTS + RESOURCES
-    + RETENTION + FILES + SPACE + BOTTLENECKS + STOPS + FEATURES
+    + RETENTION + FILES + SPACE + BOTTLENECKS + STOPS + FEATURES + UPKEEP
 )

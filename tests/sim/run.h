@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "tests/sim/checks.h"
+#include "tests/sim/decay.h"
 #include "tests/sim/node.h"
 #include "tests/sim/passing_groups.h"
 #include "tests/sim/run_scenario.h"
@@ -83,6 +84,9 @@ class Run {
   /// README of the project says so).
   void wipe(const Fault& fault);
   void tamper(Node& node);
+  void rot(const Fault& fault);
+  /// A node that has lost its end needs the terms of all others. If one is lost for good, so is it.
+  void give_up_rejoining(Node& node);
 
   /// Every group has the nodes that there are now as its voters. Before, what only the lost node
   /// and one that is not here yet were counted for could be lost with a second disk.
@@ -234,6 +238,7 @@ class Run {
   std::map<const Node*, unsigned> failed_starts_;
   std::string quorum_names_;
   std::vector<Fault*> waiting_;  // for an election
+  Decay decay_{world_.random_for("bits"), scenario_.groups};
   Random ambush_ = world_.random_for("ambush");
   std::uint64_t faults_ = 0;
   std::uint64_t replacements_ = 0;  // that are under way

@@ -80,6 +80,13 @@ void Run::check_safety() {
     return stop_everything();
   }
   world_.trace("world", "at rest");
+  // Nobody reads, so only scrubbing can find the damage.
+  if (const std::string hit = decay_.still_in_use(nodes_);
+      scenario_.scrub_ms != 0 && !hit.empty() &&
+      !wait_for(kRestMax, "damage stays, perhaps in " + hit,
+                [&] { return decay_.still_in_use(nodes_).empty(); })) {
+    return;
+  }
   if (scenario_.full_disks && !live_with_full_disks()) return;
   if (!marks_follow()) return;
   for (const auto& node : nodes_) {
@@ -191,6 +198,9 @@ bool Run::converged() const {
   for (const auto& node : nodes_) {
     if (node->final || node->replaced) continue;
     if (node->state() != Node::State::kUp) return false;
+    for (const shard::Shard* shard : node->shards()) {
+      if (shard != nullptr && shard->rejoins()) return false;
+    }
     for (std::uint32_t g = 0; g < scenario_.groups; ++g) {
       if (!holds_all(*node, GroupId(g))) return false;
     }

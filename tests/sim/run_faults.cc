@@ -121,7 +121,12 @@ void Run::begin(const Fault& fault) {
       disk(fault.a).capacity_pages = disk(fault.a).pages_in_use() + fault.amount;
       return;
     case FaultKind::kRot:
-      if (const auto what = disk(fault.a).rot(".segment")) world_.trace("fault", *what);
+      return rot(fault);
+    case FaultKind::kDecay:
+      for (std::uint64_t i = 0; i < fault.amount; ++i) {
+        if (const std::string what = decay_.strike(nodes_); !what.empty())
+          world_.trace("fault", what);
+      }
       return;
     case FaultKind::kWipe:
       return wipe(fault);
@@ -180,6 +185,7 @@ void Run::end(const Fault& fault) {
     case FaultKind::kReset:
     case FaultKind::kDiskStall:
     case FaultKind::kRot:
+    case FaultKind::kDecay:
     case FaultKind::kWipe:
       return;
     default:
@@ -204,6 +210,33 @@ void Run::wipe(const Fault& fault) {
   if (scenario_.liveness) return;
   ++replacements_;
   world_.after(fault.until - fault.at + kSecond / 2, [this, &node] { replace(node); });
+}
+
+void Run::rot(const Fault& fault) {
+  std::string suffix = fault.amount == kRotSummary     ? ".summary"
+                       : fault.amount == kRotProducers ? "/producers"
+                                                       : ".segment";
+  if (fault.amount == kRotNewest && sound(node(fault.a))) {
+    const std::size_t number = fault.at % scenario_.shards;
+    shard::Shard* const shard = node(fault.a).shards()[number];
+    for (std::size_t i = 0; shard != nullptr && i < shard->commit().log().segments().size(); ++i) {
+      const Epoch epoch = shard->commit().log().segments().at(i).epoch;
+      if (!shard->commit().log().has_chunks(epoch)) continue;
+      suffix = "shard-" + std::to_string(number) + "/" + segments::SegmentLog::segment_name(epoch);
+    }
+  }
+  if (const auto what = disk(fault.a).rot(suffix)) world_.trace("fault", *what);
+}
+
+void Run::give_up_rejoining(Node& node) {
+  const auto rejoins = [](const shard::Shard* shard) {
+    return shard != nullptr && shard->rejoins();
+  };
+  if (!sound(node) || std::ranges::none_of(node.shards(), rejoins)) return;
+  if (std::ranges::none_of(nodes_, [](const auto& other) { return other->final; })) return;
+  world_.trace(node.name(), "cannot rejoin: stays down");
+  node.final = true;
+  node.kill();
 }
 
 void Run::tamper(Node& node) {
@@ -357,6 +390,7 @@ void Run::start(Node& node) {
 
 void Run::supervise() {
   for (const auto& node : nodes_) {
+    give_up_rejoining(*node);
     if (node->has_process() || node->final) continue;
     if (node->state() == Node::State::kDown && faults_over_) start(*node);
     if (node->state() != Node::State::kFailed || node->replaced) continue;

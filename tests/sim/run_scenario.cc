@@ -151,6 +151,7 @@ void Run::make_nodes() {
     config.spread_leaders = scenario_.spread;
     config.retain_bytes = retention(scenario_).bytes;
     config.retain_age_ns = retention(scenario_).age_ns;
+    if (scenario_.scrub_ms != 0) config.scrub_period_ns = Time{scenario_.scrub_ms} * kMs;
     // Segments are small here: a real one has room for thousands of votes, each a block.
     if (scenario_.full_disks) {
       config.disk_reserve_bytes =

@@ -36,7 +36,8 @@ constexpr std::array<std::string_view, kFaultKinds> kNames = {"kill",
                                                               "isolate",
                                                               "pair",
                                                               "mute",
-                                                              "tamper"};
+                                                              "tamper",
+                                                              "decay"};
 
 bool needs_liar(FaultKind kind) {
   switch (kind) {
@@ -70,7 +71,9 @@ class Drawer {
     if (options_.bottlenecks) {
       draw_bottleneck();
     } else if (!options_.calm) {
+      if (options_.damage) scenario_.fsync = "always";
       draw_faults();
+      if (options_.damage) draw_damage();
     }
     return std::move(scenario_);
   }
@@ -194,8 +197,8 @@ class Drawer {
     // A disk that lies under a policy that does not wait for it would be two failures.
     if (s.fsync != "always") s.liars = 0;
     std::vector<FaultKind> kinds;
-    // The last kind has a generator of its own.
-    for (std::size_t i = 0; i < kFaultKinds - 1; ++i) {
+    // The last two kinds have generators of their own.
+    for (std::size_t i = 0; i < kFaultKinds - 2; ++i) {
       const auto kind = static_cast<FaultKind>(i);
       const bool on = random_.coin();
       if (!on || (needs_liar(kind) && s.liars == 0)) continue;
@@ -220,6 +223,7 @@ class Drawer {
     if (s.liars != 0) draw_tampering();
     const bool power = std::ranges::find(kinds, FaultKind::kPower) != kinds.end();
     if (power && random_.coin()) draw_outage();
+    draw_decay();
     std::ranges::stable_sort(s.faults, {}, &Fault::at);
   }
 
@@ -256,6 +260,55 @@ class Drawer {
     f.until = f.at + random.between(kMs, kSecond / 2);
     f.a = static_cast<std::size_t>(std::countr_zero(s.liars));
     s.faults.push_back(f);
+  }
+
+  /// Where no disk lies, all may decay. Rot on a lying one hits the files beside the segments too.
+  void draw_decay() {
+    Scenario& s = scenario_;
+    Random random(s.seed, "decay");
+    if (random.below(4) == 0) s.scrub_ms = static_cast<std::uint32_t>(random.between(3000, 10'000));
+    for (Fault& fault : s.faults) {
+      if (fault.kind == FaultKind::kRot)
+        fault.amount = random.coin() ? random.between(kRotSummary, kRotNewest) : 0;
+    }
+    if (s.liars != 0 || s.fsync != "always" || random.coin()) return;
+    for (std::uint64_t left = random.between(1, 12); left > 0; --left) {
+      const Time at = random.below(s.faults_end);
+      s.faults.push_back({.kind = FaultKind::kDecay,
+                          .at = at,
+                          .until = at + kMs,
+                          .amount = random.between(1, 40)});
+    }
+  }
+
+  /// Either one disk rots where no summary helps, or all decay. Each time a node restarts.
+  void draw_damage() {
+    Scenario& s = scenario_;
+    Random random(s.seed, "damage");
+    s.upgrades = true;
+    s.full_disks = false;
+    std::erase_if(s.faults,
+                  [&](const Fault& fault) { return needs_liar(fault.kind) || random.coin(); });
+    s.liars = random.coin() ? 1u << random.below(s.nodes) : 0;
+    std::erase_if(s.faults, [&](const Fault& fault) { return fault.kind == FaultKind::kDecay; });
+    if (random.coin()) s.scrub_ms = static_cast<std::uint32_t>(random.between(2000, 6000));
+    for (std::uint64_t left = random.between(3, 8); left > 0; --left) {
+      const Time at = random.between(s.faults_end / 4, s.faults_end);
+      const std::size_t node = s.liars != 0 ? static_cast<std::size_t>(std::countr_zero(s.liars))
+                                            : random.below(s.nodes);
+      const Fault damage{.kind = s.liars != 0 ? FaultKind::kRot : FaultKind::kDecay,
+                         .at = at,
+                         .until = at + kMs,
+                         .a = node,
+                         .amount = s.liars != 0 ? kRotNewest : 60};
+      s.faults.push_back(damage);
+      const Time down = at + random.between(1, 20) * kMs;
+      s.faults.push_back({.kind = random.coin() ? FaultKind::kKill : FaultKind::kPower,
+                          .at = down,
+                          .until = down + random.between(1, 200) * kMs,
+                          .a = node});
+    }
+    std::ranges::stable_sort(s.faults, {}, &Fault::at);
   }
 
   void draw_fault(FaultKind kind) {
@@ -525,6 +578,7 @@ void for_settings(S& s, F&& field) {
   field("full_disks", s.full_disks);
   field("retain_ms", s.retain_ms);
   field("retain_kib", s.retain_kib);
+  field("scrub_ms", s.scrub_ms);
   field("wrong_clock", s.wrong_clock);
   field("clock_error_s", s.clock_error_s);
   field("link_bytes_per_ms", s.link_bytes_per_ms);

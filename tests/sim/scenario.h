@@ -34,7 +34,7 @@ enum class FaultKind : std::uint8_t {
   kMisdirectedWrite,
   kMisdirectedRead,
   kFlipOnRead,
-  kRot,      // a sector of a segment of disk a is damaged
+  kRot,      // a sector of a segment of disk a is damaged, or of the file that `amount` names
   kWipe,     // disk a is replaced by an empty one; the node is down from `at` to `until`
   kOldDisk,  // machine a loses power at `until` and its disk comes back as it was at `at`, if
              // all others hold by then whatever it knew
@@ -42,14 +42,18 @@ enum class FaultKind : std::uint8_t {
   kPair,     // nothing passes between a and b and the other nodes; clients still reach them
   kMute,     // what a says to the other nodes is `amount` us late; it hears them as before
   kTamper,   // machine a loses power, comes back at `until`, and somebody handled its files
+  kDecay,    // `amount` tries to flip a bit that the cluster must survive, on any disk (decay.h)
 };
-inline constexpr std::size_t kFaultKinds = 26;
+inline constexpr std::size_t kFaultKinds = 27;
 
 /// In Fault::a: the node that leads group (a - kLeaderOf) at that time; node 0 while none does.
 inline constexpr std::size_t kLeaderOf = 1000;
 /// The node that wins the next election of group (a - kNextLeaderOf): the fault waits for it,
 /// begins within moments of it, and lasts as long as it was to last.
 inline constexpr std::size_t kNextLeaderOf = 2000;
+
+/// In Fault::amount of kRot: a summary, the producers' checkpoint, the segment that takes chunks.
+inline constexpr std::uint64_t kRotSummary = 1, kRotProducers = 2, kRotNewest = 3;
 
 struct Fault {
   FaultKind kind{};
@@ -88,6 +92,7 @@ struct Scenario {
   bool passing = false;     // groups are created and deleted (passing_groups.h)
   bool upgrades = true;     // the new cluster activates the features by itself
   std::uint32_t retain_ms = 0, retain_kib = 0;  // how much of a log stays; 0: no bound
+  std::uint32_t scrub_ms = 0;                   // the period of scrubbing; 0: as by default
   std::uint32_t wrong_clock = 0;                // the node whose clock is wrong, from 1; 0: none
   std::int64_t clock_error_s = 0;               // by so much
 
@@ -109,6 +114,7 @@ struct DrawOptions {
   bool liveness = false;
   bool calm = false;         // no faults: for measuring
   bool bottlenecks = false;  // no faults, but slow links or one slow disk
+  bool damage = false;       // always with damage on disk, and restarts behind it
 };
 
 /// The scenario that is `seed`.

@@ -79,6 +79,8 @@ std::string what_happens(const Fault& fault, const Scenario& scenario) {
              " longer";
     case FaultKind::kTamper:
       return a + " loses power, and comes back with files that somebody changed";
+    case FaultKind::kDecay:
+      return "bits flip in old batches and summaries, at different places on each disk";
   }
   return "?";
 }

@@ -1,0 +1,63 @@
+// The files in DIR/shard-N/index/: summaries of segments, the producers' checkpoint, and how far
+// scrubbing has come. All can be made again from the segments. Blocking; for start-up and tools.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <optional>
+#include <set>
+#include <span>
+#include <string>
+#include <vector>
+
+#include "engine/io/io.h"
+#include "segments/summary.h"
+#include "segments/summary_run.h"
+
+namespace sluice::storage {
+
+inline constexpr const char* kProducersFileName = "producers";
+inline constexpr const char* kScrubFileName = "scrub";
+
+[[nodiscard]] std::string index_directory(const std::string& shard_directory);
+
+class IndexFiles {
+ public:
+  IndexFiles(io::Io& io, const std::string& shard_directory, const segments::Options& options)
+      : io_(io), directory_(index_directory(shard_directory)), options_(options) {}
+  ~IndexFiles() { close(); }
+  IndexFiles(const IndexFiles&) = delete;
+  IndexFiles& operator=(const IndexFiles&) = delete;
+
+  /// The segments that have a file with a summary's name.
+  [[nodiscard]] std::set<Epoch> summaries();
+  /// Nothing: it is missing, damaged or unreadable.
+  [[nodiscard]] std::optional<segments::Summary> summary(Epoch epoch);
+  /// Errors  kIo, and those of segments::read_run().
+  [[nodiscard]] Result<segments::RunBatches> run(const segments::GroupIndex::Entry& folded);
+  /// The whole file. Empty: it is missing or unreadable.
+  [[nodiscard]] std::vector<std::byte> read(const std::string& name);
+
+  /// Creates the directory if it is missing. Without it, nothing can be written.
+  void prepare();
+  /// Returns false if that fails.
+  [[nodiscard]] bool write(const std::string& name, std::span<const std::byte> bytes);
+  /// Removes unfinished files and the summaries of other segments, durably. Returns 0 or -errno.
+  [[nodiscard]] std::int32_t keep_only(const std::set<Epoch>& epochs, bool keeps_producers);
+
+ private:
+  [[nodiscard]] bool open(const std::string& name);
+  void close();
+  /// Appends up to `size_bytes` from `offset` of the open file. False: an error.
+  [[nodiscard]] bool append(std::vector<std::byte>& to, std::uint64_t offset,
+                            std::uint64_t size_bytes);
+
+  io::Io& io_;
+  std::string directory_;
+  const segments::Options& options_;
+  std::string open_name_;
+  io::Handle file_ = io::Handle::kNone;
+  std::uint64_t file_bytes_ = 0;
+};
+
+}  // namespace sluice::storage

@@ -1,0 +1,56 @@
+// Batches that cannot be read now: their index is folded, or their bytes are damaged.
+//
+// Readers note here what they lack, and ask again later. engine/upkeep removes the obstacles.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <map>
+#include <set>
+#include <span>
+#include <utility>
+
+#include "segments/group_index.h"
+#include "wire/ids.h"
+
+namespace sluice::storage {
+
+class ReadWindow;
+
+class Obstacles {
+ public:
+  using Entry = segments::GroupIndex::Entry;
+
+  /// True if a read of the entry may begin. A folded one will be unfolded.
+  [[nodiscard]] bool is_clear(GroupId group, const Entry& entry);
+  void want_unfolded(GroupId group, const Entry& run) { runs_.insert({group, run.first_index}); }
+
+  /// Returns the batch from the window. No bytes: the window has not read it, or it is damaged. The
+  /// index is older than these bytes, so it can tell whether they are what was written (S28).
+  [[nodiscard]] std::span<const std::byte> verified(const ReadWindow& window, GroupId group,
+                                                    const Entry& entry);
+  [[nodiscard]] bool is_damaged(const Entry& entry) const {
+    return entry.folded == 0 && damage_.contains({entry.location.epoch, entry.location.offset});
+  }
+
+  // For those who remove the obstacles.
+  struct Damaged {
+    GroupId group;
+    Entry entry;
+    // What the other members have answered: one bit for each link.
+    std::uint32_t damaged_at = 0, lacked_at = 0;
+    bool read_again = false;  // from this node's disk
+    bool told = false;        // the operator has heard of it
+    bool told_lost = false;   // and that nobody has it
+  };
+  using Place = std::pair<Epoch, std::uint32_t>;  // with the offset in the segment
+  [[nodiscard]] std::map<Place, Damaged>& damage() { return damage_; }
+  /// Runs that somebody waits for, by their first index.
+  [[nodiscard]] std::set<std::pair<GroupId, Index>>& runs() { return runs_; }
+
+ private:
+  std::set<std::pair<GroupId, Index>> runs_;
+  std::map<Place, Damaged> damage_;
+};
+
+}  // namespace sluice::storage

@@ -1,0 +1,68 @@
+// What the parts of this folder need of their shard.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <span>
+#include <string>
+#include <vector>
+
+#include "engine/catalogue/catalogue.h"
+#include "engine/config.h"
+#include "engine/group/groups.h"
+#include "engine/io/io.h"
+#include "engine/notice.h"
+#include "engine/replication/peer_directories.h"
+#include "engine/replication/peer_link.h"
+#include "engine/storage/group_commit.h"
+
+namespace sluice::wire {
+struct RepairItem;
+enum class RepairTopic : std::uint8_t;
+}  // namespace sluice::wire
+
+namespace sluice::upkeep {
+
+inline constexpr std::uint64_t kMillisecondNs = 1'000'000, kSecondNs = 1'000'000'000;
+
+/// A frame of wire/repair.fbs.
+struct Message {
+  std::uint64_t number = 0;
+  wire::RepairTopic topic{};
+  bool is_answer = false;
+  std::span<const wire::RepairItem> items = {};
+  std::span<const std::byte> batches = {};
+  bool terms_lost = false;
+  std::uint64_t members_revision = 0;
+};
+
+struct Context {
+  io::Io& io;
+  const Config& config;
+  NodeId self;
+  std::uint32_t shards = 1;
+  std::string directory;  // of the shard
+  storage::GroupCommit& commit;
+  group::Groups& groups;
+  const replication::PeerDirectories& peers;
+  std::function<std::span<const std::unique_ptr<replication::PeerLink>>()> links;
+  std::function<const catalogue::Catalogue&()> members;
+  /// True if the shard has made all groups that it knows of.
+  std::function<bool()> has_all_groups;
+  std::function<void(Notice)> tell;
+  /// An obstacle is gone, so readers that wait should ask again.
+  std::function<void()> on_readable;
+  /// The shard has all entries again.
+  std::function<void()> on_rejoined;
+  /// The node must stop.
+  std::function<void(const std::string&)> fail;
+
+  /// True if the node is connected, and its program has the feature `repair`.
+  [[nodiscard]] bool can_ask(const replication::PeerLink& link) const;
+  /// False: it cannot be sent now. Questions are repeated, so answers need not be.
+  bool send(NodeId to, const Message& message) const;
+};
+
+}  // namespace sluice::upkeep

@@ -1,0 +1,52 @@
+// Writes and removes files in the background, one after the other. So a summary that is removed
+// stays removed, also if it was just being written.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <deque>
+#include <functional>
+#include <string>
+#include <vector>
+
+#include "engine/io/io.h"
+#include "engine/storage/file_replacer.h"
+
+namespace sluice::upkeep {
+
+class FileQueue {
+ public:
+  using Done = std::function<void(bool succeeded)>;
+
+  /// write() puts its files into `directory`.
+  FileQueue(io::Io& io, std::string directory);
+
+  /// Durably. A crash leaves the old content or the new one.
+  void write(std::string name, std::vector<std::byte> bytes, Done done = {});
+  /// Not durably.
+  void remove(std::string path, Done done = {});
+  [[nodiscard]] std::string path_of(const std::string& name) const {
+    return directory_ + "/" + name;
+  }
+  [[nodiscard]] bool idle() const { return jobs_.empty(); }
+
+ private:
+  struct Job {
+    std::string name;  // or the path of a file to remove
+    bool removes = false;
+    std::vector<std::byte> bytes;
+    Done done;
+  };
+
+  void add(Job job);
+  void begin();
+  void on_done(std::int32_t result);
+
+  io::Io& io_;
+  std::string directory_;
+  std::deque<Job> jobs_;  // the first is under way
+  storage::FileReplacer replacer_;
+  io::Completion removed_{io::Completion::bind<&FileQueue::on_done>(this)};
+};
+
+}  // namespace sluice::upkeep

@@ -1,0 +1,170 @@
+#include "engine/upkeep/rejoin.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "engine/storage/lost_end.h"
+#include "wire/repair.h"
+
+namespace sluice::upkeep {
+namespace {
+
+constexpr std::uint64_t kTermsPauseNs = 200 * kMillisecondNs;
+constexpr std::uint64_t kFirstReminderNs = 5 * kSecondNs, kReminderPauseNs = 60 * kSecondNs;
+
+}  // namespace
+
+Rejoin::Rejoin(Context& context, FileQueue& files, bool lost, std::vector<std::string> cut_files)
+    : context_(context),
+      files_(files),
+      phase_(lost ? Phase::kAsking : Phase::kDone),
+      cut_files_(std::move(cut_files)),
+      number_(lost ? context.io.random() : 0),
+      next_reminder_ns_(context.io.now_ns() + kFirstReminderNs) {
+  const bool is_waived = context.config.accept_data_loss || context.config.recover_alone;
+  if (lost && is_waived) phase_ = Phase::kFollowing;
+}
+
+void Rejoin::tick() {
+  if (phase_ == Phase::kAsking) ask();
+  if (phase_ == Phase::kFollowing) follow();
+}
+
+void Rejoin::on_question(NodeId from, const Message& question) {
+  std::vector<wire::RepairItem> items;
+  for (const auto& group : context_.groups.all()) {
+    items.emplace_back(group->raft.term().value(), 0, group->id.value(), wire::Finding::Found, 0,
+                       0);
+  }
+  context_.send(from, {.number = question.number,
+                       .topic = wire::RepairTopic::Terms,
+                       .is_answer = true,
+                       .items = items,
+                       .terms_lost = phase_ == Phase::kAsking,
+                       .members_revision = context_.members().revision});
+}
+
+void Rejoin::on_answer(NodeId from, const Message& answer, std::vector<NodeId> nodes) {
+  if (phase_ != Phase::kAsking || answer.number != number_) return;
+  answers_[from] = {answer.terms_lost, answer.members_revision, std::move(nodes)};
+  for (const wire::RepairItem& item : answer.items) {
+    if (item.group() >= kGroupNumbersMax) continue;
+    Term& bound = bounds_[GroupId(item.group())];
+    bound = std::max(bound, Term(item.index()));
+  }
+}
+
+void Rejoin::ask() {
+  const std::string awaited = what_is_awaited();
+  if (awaited.empty()) {
+    phase_ = Phase::kFollowing;
+    return;
+  }
+  remind(awaited);
+  if (context_.io.now_ns() < next_ask_ns_) return;
+  next_ask_ns_ = context_.io.now_ns() + kTermsPauseNs;
+  for (const auto& link : context_.links()) {
+    const auto known = answers_.find(link->peer());
+    const bool is_final = known != answers_.end() && !known->second.terms_lost &&
+                          unheard_among(known->second.nodes) == kNoNode;
+    if (is_final) continue;
+    context_.send(link->peer(), {number_, wire::RepairTopic::Terms});
+  }
+}
+
+NodeId Rejoin::unheard_among(const std::vector<NodeId>& nodes) const {
+  const auto unheard = std::ranges::find_if(
+      nodes, [this](NodeId node) { return node != context_.self && !answers_.contains(node); });
+  return unheard != nodes.end() ? *unheard : kNoNode;
+}
+
+/// Empty: the bounds are complete.
+std::string Rejoin::what_is_awaited() const {
+  const catalogue::Catalogue& members = context_.members();
+  const auto name = [](NodeId node) { return "node " + std::to_string(node.value()); };
+  std::size_t voters = 0, lost_voters = 0;
+  for (const catalogue::Member& member : members.members) {
+    if (member.state == catalogue::State::kRemoved) continue;
+    const auto answer = answers_.find(member.node);
+    const bool is_self = member.node == context_.self;
+    if (!is_self && answer == answers_.end()) {
+      return "it needs the terms of " + name(member.node) + ": start that node, or replace it";
+    }
+    if (!is_self && answer->second.members_revision > members.revision) {
+      return name(member.node) + " knows of newer members";
+    }
+    if (member.state != catalogue::State::kVoter) continue;
+    ++voters;
+    lost_voters += is_self || answer->second.terms_lost;
+  }
+  // A removed node can still vote in a group. What this node knows of that is from before the cut.
+  for (const auto& [node, answer] : answers_) {
+    const NodeId unheard = answer.terms_lost ? kNoNode : unheard_among(answer.nodes);
+    if (unheard != kNoNode) return name(unheard) + " still takes part in groups of " + name(node);
+  }
+  if (2 * lost_voters <= voters) return {};
+  return "a majority of the voters has lost the end of its logs, so committed entries may be gone. "
+         "To go on with what is left, start them with --accept-data-loss";
+}
+
+void Rejoin::follow() {
+  bool is_whole = context_.has_all_groups(), all_are_led = true;
+  for (const auto& group : context_.groups.all()) {
+    raft::Raft& raft = group->raft;
+    if (raft.awaits_term_bound()) {
+      const auto bound = bounds_.find(group->id);
+      raft.on_term_bound(bound != bounds_.end() ? bound->second : Term{});
+      context_.groups.mark_dirty(*group);
+    }
+    is_whole &= !raft.unproven() && raft.durable_hard_state() == raft.hard_state();
+    all_are_led &= raft.leader() != kNoNode;
+  }
+  // Leaders have all that is committed, and the entries need the room of their old copies.
+  if (all_are_led && context_.commit.full()) remove_cut_files();
+  if (is_whole) return remove_mark();
+  remind(
+      "no leader has given it all entries yet. If a majority abstains, committed entries may be "
+      "gone; to go on with what is left, start these nodes with --accept-data-loss");
+}
+
+void Rejoin::remove_cut_files() {
+  for (const std::string& name : std::exchange(cut_files_, {})) {
+    files_.remove(context_.directory + "/" + name);
+  }
+}
+
+/// If the removal does not last, the next start abstains again.
+void Rejoin::remove_mark() {
+  phase_ = Phase::kRemoving;
+  context_.on_rejoined();
+  remove_cut_files();
+  files_.remove(storage::lost_mark_path(context_.directory), [this](bool) {
+    phase_ = Phase::kDone;
+    bounds_.clear();
+    context_.tell(
+        {Notice::Level::kInfo, "rejoined", "its logs are up to date, and it votes again"});
+  });
+}
+
+std::vector<GroupId> Rejoin::abstaining() const {
+  std::vector<GroupId> ids;
+  if (phase_ == Phase::kDone) return ids;
+  for (const auto& group : context_.groups.all()) {
+    if (group->raft.abstains()) ids.push_back(group->id);
+  }
+  return ids;
+}
+
+void Rejoin::remind(const std::string& why) {
+  if (context_.io.now_ns() < next_reminder_ns_) return;
+  next_reminder_ns_ = context_.io.now_ns() + kReminderPauseNs;
+  Notice notice(Notice::Level::kWarning, "abstains", "this node does not vote: " + why);
+  notice.groups = ranges_of(abstaining(), context_.shards);
+  context_.tell(std::move(notice));
+}
+
+void Rejoin::read(Figures& figures) const {
+  figures.add(Figure::kGroupsAbstaining, abstaining().size());
+}
+
+}  // namespace sluice::upkeep

@@ -1,0 +1,67 @@
+// Brings a shard back whose stream has lost its end (storage/lost_end.h).
+//
+//   1. It asks every other member for its terms. Until all have answered, its groups take no
+//      message: the node may have voted in a term that it does not know any more.
+//   2. Each group takes the highest of these terms, and follows its leader without a vote
+//      (raft::Raft::abstains()).
+//   3. When leaders have given all groups their entries again, the mark and the cut files go.
+//
+// The answer of a member that has lost its terms too proves nothing. Every majority that has
+// elected a leader must have a voter whose answer counts. Otherwise the shard waits for an
+// operator. With Config::accept_data_loss it asks nobody, and its vote counts if all voters agree:
+// so the best log that is left wins (raft::Raft::unproven()).
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <string>
+#include <vector>
+
+#include "engine/upkeep/context.h"
+#include "engine/upkeep/file_queue.h"
+#include "wire/figures.h"
+
+namespace sluice::upkeep {
+
+class Rejoin {
+ public:
+  /// `lost`: the shard has the mark. `cut_files`: names in its directory.
+  Rejoin(Context& context, FileQueue& files, bool lost, std::vector<std::string> cut_files);
+
+  void tick();
+  void on_question(NodeId from, const Message& question);
+  /// `nodes`: as PeerRepair has them.
+  void on_answer(NodeId from, const Message& answer, std::vector<NodeId> nodes = {});
+
+  /// True while the shard has the mark.
+  [[nodiscard]] bool is_under_way() const { return phase_ != Phase::kDone; }
+  void read(Figures& figures) const;
+
+ private:
+  enum class Phase : std::uint8_t { kAsking, kFollowing, kRemoving, kDone };
+  struct Answer {
+    bool terms_lost = false;
+    std::uint64_t members_revision = 0;
+    std::vector<NodeId> nodes;
+  };
+
+  void ask();
+  [[nodiscard]] NodeId unheard_among(const std::vector<NodeId>& nodes) const;
+  [[nodiscard]] std::string what_is_awaited() const;
+  void follow();
+  void remove_cut_files();
+  void remove_mark();
+  [[nodiscard]] std::vector<GroupId> abstaining() const;
+  void remind(const std::string& why);
+
+  Context& context_;
+  FileQueue& files_;
+  Phase phase_;
+  std::vector<std::string> cut_files_;
+  std::uint64_t number_ = 0;  // random: an answer to an earlier process must not count
+  std::uint64_t next_ask_ns_ = 0, next_reminder_ns_;
+  std::map<NodeId, Answer> answers_;
+  std::map<GroupId, Term> bounds_;
+};
+
+}  // namespace sluice::upkeep

@@ -1,0 +1,244 @@
+#include "engine/upkeep/repairer.h"
+
+#include <algorithm>
+#include <string>
+#include <utility>
+
+namespace sluice::upkeep {
+namespace {
+
+constexpr std::uint64_t kRepairAnswerNsMax = 2 * kSecondNs;
+constexpr std::uint64_t kRoundPauseNsMin = 50 * kMillisecondNs, kRoundPauseNsMax = 2 * kSecondNs;
+constexpr std::uint32_t kSourceTriesMax = 20;
+constexpr std::size_t kGroupsToldMax = 20;
+
+}  // namespace
+
+void Repairer::Range::add(const segments::GroupIndex::Entry& entry) {
+  first = batches == 0 ? entry.first_index : std::min(first, entry.first_index);
+  last = std::max(last, entry.last_index());
+  ++batches;
+}
+
+void Repairer::tick() {
+  const std::size_t count = context_.commit.obstacles().damage().size();
+  if (count == 0 && reviewed_count_ == 0 && repaired_.empty()) return;
+  const std::uint64_t now_ns = context_.io.now_ns();
+  const bool is_news = count != reviewed_count_ && now_ns - reviewed_ns_ >= 100 * kMillisecondNs;
+  if (is_news || now_ns >= next_review_ns_) review();
+  if (now_ns < next_ask_ns_) return;
+  if (std::exchange(awaited_, kNoNode) != kNoNode) ++source_;
+  ask();
+}
+
+// --- what is damaged ---------------------------------------------------------------------------
+
+bool Repairer::is_in_log(const Damaged& damaged) const {
+  const group::Group* const group = context_.groups.find(damaged.group);
+  const auto* const entry =
+      group != nullptr ? group->index.find(damaged.entry.first_index) : nullptr;
+  const segments::Location& at = damaged.entry.location;
+  return entry != nullptr && entry->location.epoch == at.epoch &&
+         (entry->folded != 0 || entry->location.offset == at.offset);
+}
+
+void Repairer::review() {
+  auto& all = context_.commit.obstacles().damage();
+  std::erase_if(all, [this](const auto& each) { return !is_in_log(each.second); });
+  reviewed_ns_ = context_.io.now_ns();
+  next_review_ns_ = reviewed_ns_ + kSecondNs;
+  reviewed_count_ = all.size();
+
+  std::uint32_t others = 0, voters = 0;
+  bool has_older_voter = false;  // its program cannot be asked, but it may have the batch
+  const auto voting = context_.members().with(catalogue::State::kVoter);
+  for (const auto& link : context_.links()) {
+    others |= link->bit();
+    if (std::ranges::find(voting, link->peer()) == voting.end()) continue;
+    voters |= link->bit();
+    has_older_voter |= link->up() && !context_.can_ask(*link);
+  }
+  std::map<GroupId, Range> found, lost;
+  const std::set<GroupId> held_before = std::exchange(held_back_, {});
+  damaged_.clear();
+  lost_count_ = 0;
+  for (auto& [place, damaged] : all) {
+    damaged_[damaged.group].add(damaged.entry);
+    if (!std::exchange(damaged.told, true)) {
+      found[damaged.group].add(damaged.entry);
+      context_.commit.log().condemn(place.first);
+    }
+    if (damaged.read_again && ((damaged.damaged_at | damaged.lacked_at) & others) == others) {
+      ++lost_count_;
+      if (!std::exchange(damaged.told_lost, true)) lost[damaged.group].add(damaged.entry);
+    }
+    // If all voters have it in their logs, it is committed without its bytes.
+    const Index committed = context_.groups.find(damaged.group)->raft.commit_index();
+    const bool may_block =
+        damaged.entry.last_index() > committed && (damaged.damaged_at & voters) != voters;
+    if (may_block || has_older_voter) held_back_.insert(damaged.group);
+  }
+  // A group at rest has to hear of it.
+  for (const std::set<GroupId>* ids : {&held_before, &std::as_const(held_back_)}) {
+    for (const GroupId id : *ids) {
+      if (group::Group* const group = context_.groups.find(id)) context_.groups.note_awake(*group);
+    }
+  }
+  tell(found, Notice::Level::kWarning, "entries_damaged",
+       "damaged on this node's disk; it asks the other nodes for them");
+  tell(std::exchange(repaired_, {}), Notice::Level::kInfo, "entries_repaired", "repaired");
+  tell(lost, Notice::Level::kError, "entries_unrepairable",
+       "damaged, and no other node has them; reads of them fail until they are trimmed");
+}
+
+void Repairer::tell(const std::map<GroupId, Range>& ranges, Notice::Level level,
+                    std::string_view event, const char* what) const {
+  std::vector<GroupId> untold;
+  std::size_t told = 0;
+  for (const auto& [group, range] : ranges) {
+    if (++told > kGroupsToldMax) {
+      untold.push_back(group);
+      continue;
+    }
+    Notice notice(level, event,
+                  "entries " + std::to_string(range.first.value()) + " to " +
+                      std::to_string(range.last.value()) + " (" + std::to_string(range.batches) +
+                      (range.batches == 1 ? " batch" : " batches of them") + ") are " + what);
+    notice.groups = std::to_string(group.value());
+    notice.numbers = {
+        {"first", range.first.value()}, {"last", range.last.value()}, {"batches", range.batches}};
+    context_.tell(std::move(notice));
+  }
+  if (untold.empty()) return;
+  Notice notice(level, event, std::string("entries are ") + what);
+  notice.groups = ranges_of(untold, context_.shards);
+  context_.tell(std::move(notice));
+}
+
+void Repairer::read(Figures& figures) const {
+  figures.add(Figure::kBatchesRepaired, repaired_count_);
+  figures.add(Figure::kBatchesDamaged, reviewed_count_);
+  figures.add(Figure::kBatchesLost, lost_count_);
+  std::size_t named = 0;
+  for (auto at = damaged_.begin(); at != damaged_.end() && named++ < kLargestGroups; ++at) {
+    figures.add(Figure::kDamagedFirst, at->second.first.value(), at->first.value());
+    figures.add(Figure::kDamagedLast, at->second.last.value(), at->first.value());
+  }
+}
+
+// --- asking ------------------------------------------------------------------------------------
+
+/// The next batches of this round. False: it has ended.
+bool Repairer::choose() {
+  const auto& all = context_.commit.obstacles().damage();
+  asked_.clear();
+  source_ = tries_ = 0;
+  std::uint64_t bytes = 0;
+  for (auto at = all.lower_bound(next_); at != all.end(); ++at) {
+    if (!at->second.told) break;  // the next review names it first
+    if (asked_.size() == wire::kRepairItemsMax || bytes >= context_.config.batch_bytes_max) break;
+    asked_.push_back(at->first);
+    bytes += at->second.entry.location.size_bytes;
+    next_ = {at->first.first, at->first.second + 1};
+  }
+  if (!asked_.empty()) return true;
+  next_ = {};
+  pause_ns_ = all.empty() ? 0 : std::clamp(2 * pause_ns_, kRoundPauseNsMin, kRoundPauseNsMax);
+  next_ask_ns_ = context_.io.now_ns() + pause_ns_;
+  return false;
+}
+
+void Repairer::ask() {
+  const auto& all = context_.commit.obstacles().damage();
+  const auto links = context_.links();
+  std::erase_if(asked_, [&](const Place& place) { return !all.contains(place); });
+  if ((asked_.empty() || source_ > links.size()) && !choose()) return;
+  std::vector<wire::RepairItem> items;
+  for (const Place& place : asked_) {
+    const Damaged& damaged = all.at(place);
+    items.emplace_back(damaged.entry.first_index.value(), damaged.entry.header_checksum,
+                       damaged.group.value(), wire::Finding::Asked, 0, 0);
+    // It has to be unfolded when the answer is here.
+    if (const group::Group* const group = context_.groups.find(damaged.group)) {
+      if (const auto* const entry = group->index.find(damaged.entry.first_index)) {
+        (void)context_.commit.obstacles().is_clear(damaged.group, *entry);
+      }
+    }
+  }
+  const Message question{++number_, wire::RepairTopic::Batches, false, items};
+  while (source_ > 0 && source_ <= links.size() &&
+         !context_.send(links[source_ - 1]->peer(), question)) {
+    ++source_;
+  }
+  if (source_ > links.size()) return;
+  if (source_ == 0) own_source_.ask(context_.self, question);
+  awaited_ = source_ == 0 ? context_.self : links[source_ - 1]->peer();
+  next_ask_ns_ = context_.io.now_ns() + kRepairAnswerNsMax;
+}
+
+bool Repairer::on_answer(NodeId from, const Message& answer) {
+  if (from != awaited_ || answer.number != number_ || answer.items.size() != asked_.size()) {
+    return true;  // late
+  }
+  std::uint32_t bit = 0;
+  for (const auto& link : context_.links()) bit |= link->peer() == from ? link->bit() : 0;
+  auto& all = context_.commit.obstacles().damage();
+  auto rest = answer.batches;
+  bool repaired = false, waits = false;
+  for (std::size_t i = 0; i < asked_.size(); ++i) {
+    const wire::Finding finding = answer.items[i].finding();
+    const auto batch = BatchView::parse_sealed(
+        finding == wire::Finding::Found ? rest : rest.first(0), context_.config.batch_bytes_max);
+    if (finding == wire::Finding::Found && !batch) return false;
+    if (batch) rest = rest.subspan(batch->size_bytes());
+    const auto at = all.find(asked_[i]);
+    if (at == all.end()) continue;
+    Damaged& damaged = at->second;
+    damaged.read_again |= from == context_.self;
+    damaged.damaged_at =
+        (damaged.damaged_at & ~bit) | (finding == wire::Finding::Damaged ? bit : 0);
+    damaged.lacked_at = (damaged.lacked_at & ~bit) | (finding == wire::Finding::Lacked ? bit : 0);
+    waits |= finding == wire::Finding::Later && from != context_.self;
+    if (!batch) continue;
+    const Taken taken = take(damaged, *batch);
+    waits |= taken == Taken::kLater;
+    if (taken != Taken::kRepaired) continue;
+    repaired = true;
+    repaired_[damaged.group].add(damaged.entry);
+    ++repaired_count_;
+    all.erase(at);
+  }
+  awaited_ = kNoNode;
+  next_ask_ns_ = 0;
+  if (repaired) {
+    pause_ns_ = tries_ = 0;
+    context_.on_readable();
+  } else if (waits && ++tries_ < kSourceTriesMax) {
+    return true;  // the same source, at the next tick
+  } else {
+    ++source_;
+    tries_ = 0;
+  }
+  ask();
+  return true;
+}
+
+Repairer::Taken Repairer::take(const Damaged& damaged, BatchView batch) {
+  if (!is_in_log(damaged) || batch.header_checksum() != damaged.entry.header_checksum) {
+    return Taken::kObsolete;
+  }
+  segments::GroupIndex& index = context_.groups.find(damaged.group)->index;
+  const std::size_t position = *index.position_of(damaged.entry.first_index);
+  const segments::GroupIndex::Entry entry = index.batch(position);
+  storage::GroupCommit& commit = context_.commit;
+  if (entry.folded != 0 ||
+      commit.make_room(batch.size_bytes(), storage::GroupCommit::Use::kFollowing) !=
+          storage::GroupCommit::Room::kYes) {
+    return Taken::kLater;
+  }
+  index.move(position, commit.append_moved(batch).location);
+  commit.log().release(entry);
+  return Taken::kRepaired;
+}
+
+}  // namespace sluice::upkeep

@@ -1,0 +1,113 @@
+#include "engine/upkeep/segment_check.h"
+
+#include <algorithm>
+#include <cstring>
+#include <utility>
+
+#include "segments/chunk_check.h"
+#include "segments/names.h"
+#include "segments/segment_header.h"
+
+namespace sluice::upkeep {
+namespace {
+
+/// The thread verifies a piece without a pause, and commits wait meanwhile.
+constexpr std::size_t kCheckPieceBytes = 256u << 10;
+/// No configuration writes a larger chunk.
+constexpr std::uint64_t kAnyChunkBytesMax = 32u << 20;
+
+}  // namespace
+
+SegmentCheck::SegmentCheck(Context& context, const segments::SegmentInfo& segment, ChunkSeq last,
+                           std::function<void()> on_step)
+    : context_(context),
+      segment_(segment),
+      last_(last),
+      on_step_(std::move(on_step)),
+      path_(context.commit.files().path(segments::segment_name(segment.epoch))),
+      next_seq_(segment.first_seq),
+      previous_checksum_(segment.previous_checksum),
+      builder_(segment.epoch, segment.base, segment.file_bytes) {}
+
+SegmentCheck::~SegmentCheck() {
+  if (file_ != io::Handle::kNone) context_.io.close(file_);
+}
+
+std::size_t SegmentCheck::step() {
+  if (file_ == io::Handle::kNone) {
+    context_.io.open(opened_, path_.c_str(),
+                     {.read_only = true, .direct = context_.commit.files().direct()});
+    return 0;
+  }
+  const std::size_t piece = std::min<std::uint64_t>(
+      kCheckPieceBytes, segments::round_up_to_block(segment_.file_bytes + 1));
+  // The buffer keeps the beginning of the next chunk.
+  const auto rest = buffer_.span().subspan(offset_ - begin_, begin_ + filled_ - offset_);
+  if (buffer_.size_bytes() < rest.size() + piece) {
+    io::AlignedBuffer larger(2 * rest.size() + piece);
+    std::ranges::copy(rest, larger.data());
+    buffer_ = std::move(larger);
+  } else if (offset_ > begin_) {
+    std::memmove(buffer_.data(), rest.data(), rest.size());
+  }
+  begin_ = offset_;
+  filled_ = rest.size();
+  context_.io.read(read_, file_, buffer_.span().subspan(filled_, piece), begin_ + filled_);
+  return piece;
+}
+
+void SegmentCheck::on_opened(std::int32_t result) {
+  if (result >= 0) {
+    file_ = static_cast<io::Handle>(result);
+  } else {
+    state_ = storage::is_passing(-result) ? State::kPostponed : State::kDamaged;
+  }
+  on_step_();
+}
+
+void SegmentCheck::on_read(std::int32_t result) {
+  // A file that ends inside a block has no further chunk.
+  const std::size_t bytes =
+      static_cast<std::size_t>(std::max(result, 0)) / segments::kBlockBytes * segments::kBlockBytes;
+  if (bytes == 0) state_ = storage::is_passing(-result) ? State::kPostponed : State::kDamaged;
+  filled_ += bytes;
+  while (state_ == State::kReading && take_next()) {
+  }
+  on_step_();
+}
+
+bool SegmentCheck::take_next() {
+  const segments::Options& options = context_.commit.log().options();
+  const segments::SegmentBytes bytes{segment_.epoch, buffer_.span().first(filled_), begin_};
+  if (offset_ == bytes.end()) return false;
+  if (offset_ == 0) {
+    if (!segments::read_segment_header(bytes.bytes, options, segment_.epoch, segment_.file_bytes)) {
+      first_damage_ = 0;
+    }
+    offset_ = segments::kBlockBytes;
+    return true;
+  }
+  if (segments::claims_chunk(options, bytes, offset_)) {
+    const std::uint64_t size = segments::claimed_chunk_bytes(bytes, offset_);
+    if (offset_ + size > bytes.end() && size <= kAnyChunkBytesMax) return false;
+  }
+  const auto chunk = segments::find_chunk(options, bytes, offset_);
+  const bool follows =
+      chunk && chunk->seq == next_seq_ && chunk->previous_checksum == previous_checksum_;
+  const bool is_right = follows && segments::records_are_right(options, bytes, *chunk);
+  if (!is_right && !first_damage_) first_damage_ = offset_;
+  if (!is_right && !(follows && segments::records_are_known(options, bytes, *chunk))) {
+    state_ = State::kDamaged;
+    return false;
+  }
+  builder_.add(bytes.at(offset_, chunk->size_bytes));
+  offset_ += chunk->size_bytes;
+  next_seq_ = next_seq_.next();
+  previous_checksum_ = chunk->checksum;
+  if (chunk->seq < last_) return true;
+  const bool is_other = last_ == segment_.last_seq && chunk->checksum != segment_.last_checksum;
+  state_ = is_other ? State::kDamaged : first_damage_ ? State::kMasked : State::kIntact;
+  return false;
+}
+
+}  // namespace sluice::upkeep

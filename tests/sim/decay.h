@@ -1,0 +1,43 @@
+// Rot on the disks of all nodes, at different places. Each batch is only ever hit on one node, and
+// only while the summary of its segment is intact. So nothing may be lost, and no node may stop.
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <memory>
+#include <span>
+#include <string>
+#include <tuple>
+#include <vector>
+
+#include "segments/group_index.h"
+#include "tests/sim/node.h"
+#include "tests/sim/random.h"
+
+namespace sluice::sim {
+
+/// The batches of a folded entry, as the node's disk has them. None: it is not folded, or the
+/// summary is damaged.
+[[nodiscard]] std::vector<segments::GroupIndex::Entry> unfolded(
+    Node& node, ShardId shard, const segments::GroupIndex::Entry& run);
+
+class Decay {
+ public:
+  Decay(Random random, std::uint32_t groups) : random_(random), groups_(groups) {}
+
+  /// Flips a bit of an old batch that all nodes have, or of a summary. Returns what was hit; empty
+  /// if it has found no such batch.
+  std::string strike(std::span<const std::unique_ptr<Node>> nodes);
+
+  /// A segment that was hit, and in which its node still has records. Empty: there is none.
+  [[nodiscard]] std::string still_in_use(std::span<const std::unique_ptr<Node>> nodes) const;
+
+ private:
+  enum class Hit : std::uint8_t { kSegment, kSummary };
+
+  Random random_;
+  std::uint32_t groups_;
+  std::map<std::tuple<NodeId, ShardId, Epoch>, Hit> hits_;
+};
+
+}  // namespace sluice::sim
