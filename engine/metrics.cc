@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <cstdint>
 #include <functional>
+#include <iterator>
 #include <span>
 #include <string_view>
 #include <utility>
@@ -58,7 +59,25 @@ constexpr Metric kMetrics[] = {
     {Figure::kMemoryBytes, "buffer_bytes", "Memory for the newest entries and for connections."},
     {Figure::kClients, "client_connections", "Connections of clients."},
     {Figure::kConnectionsMax, "connections_limit", "Connections that all threads take together."},
+    {Figure::kBatchesDamaged, "damaged_batches", "Batches that wait for their repair."},
+    {Figure::kBatchesLost, "unrepairable_batches", "Damaged batches that no other node has."},
+    {Figure::kBatchesRepaired, "repaired_batches_total",
+     "Damaged batches that were written again."},
+    {Figure::kGroupsAbstaining, "groups_abstaining", "Groups in which it may not vote yet."},
+    {Figure::kBytesScrubbed, "scrubbed_bytes_total", "Segments that were read to verify them."},
+    {Figure::kScrubBytes, "scrub_pass_bytes", "Segments that the current pass has to verify."},
+    {Figure::kScrubBytesDone, "scrub_pass_done_bytes", "Segments that it has verified."},
+    {Figure::kScrubAgeNs, "scrub_age_seconds", "Since the last whole pass began, or the start."},
 };
+
+/// Only kDamagedGroupsMax groups get these series.
+constexpr Metric kDamageMetrics[] = {
+    {Figure::kDamagedFirst, "damaged_first_index", "The first damaged entry.", "group"},
+    {Figure::kDamagedLast, "damaged_last_index", "The last damaged entry.", "group"},
+    {Figure::kDiffersFrom, "differs_from_index", "The first entry that differs on a peer.",
+     "group"},
+};
+constexpr std::size_t kDamagedGroupsMax = 10;
 
 constexpr std::string_view kTimedStages[] = {"queue", "disk", "follower", "commit", "reply"};
 constexpr std::uint32_t kChunkEntriesStage = 5, kChunkBytesStage = 6;
@@ -111,6 +130,18 @@ Figures::Values largest_groups(const Figures& figures) {
   return {sizes.begin(), sizes.end()};
 }
 
+std::string damaged_groups_text(const Figures& figures) {
+  std::string text;
+  for (const Metric& metric : kDamageMetrics) {
+    Figures::Values values = figures.values(metric.figure);
+    while (values.size() > kDamagedGroupsMax) values.erase(std::prev(values.end()));
+    text += metric_text(metric, values);
+  }
+  return text + metric_text({Figure::kDiffersFrom, "logs_differ",
+                             "1 if a peer has other committed entries."},
+                            {{0, figures.values(Figure::kDiffersFrom).empty() ? 0 : 1}});
+}
+
 /// The node counts in finer buckets (Distribution), so bounds and sum are right to a sixteenth.
 std::string histogram_text(const Figures& figures, std::uint32_t stage, std::string_view name,
                            const std::string& label, std::span<const double> bounds, double unit) {
@@ -143,6 +174,7 @@ std::string prometheus_text(const Figures& figures) {
   for (const Metric& metric : kMetrics) text += metric_text(metric, figures.values(metric.figure));
   text += metric_text({Figure::kGroupBytes, "group_log_bytes", "The largest logs.", "group"},
                       largest_groups(figures));
+  text += damaged_groups_text(figures);
   text += refusals_text(figures);
   text += metric_head("stage_duration_seconds", "histogram", "Time of each stage of a commit.");
   for (std::uint32_t stage = 0; stage < std::size(kTimedStages); ++stage) {

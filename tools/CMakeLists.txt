@@ -17,10 +17,10 @@ add_library(sluice_tools STATIC
   client/answers.cc client/cluster_name.cc client/failed_lines.cc client/health.cc client/line_appender.cc
   client/log_end.cc client/loop.cc client/members.cc client/participation.cc client/pipe_id.cc
   client/pipe_request.cc client/placed_read.cc client/stage_report.cc client/status_board.cc
-  client/login.cc client/time_search.cc
+  client/damage_report.cc client/login.cc client/time_search.cc
   client/access.cc certificates/authority.cc certificates/store.cc access.cc tls.cc user.cc
   node/descriptors.cc node/directory.cc node/disk_watch.cc node/inspect_directory.cc node/inspect_report.cc
-  node/notices.cc node/options.cc node/service_manager.cc
+  node/inspect_start.cc node/notices.cc node/options.cc node/service_manager.cc
   bench/cluster.cc bench/compare.cc bench/driver.cc bench/load.cc bench/local.cc bench/loop.cc
   bench/measure.cc bench/nodes.cc bench/report.cc bench/run.cc bench/segment_watch.cc
   bench/consumer.cc bench/consumers.cc bench/figures.cc bench/runs.cc bench/settings.cc bench/verify.cc bench/warm_up.cc

@@ -33,7 +33,7 @@ class HealthCommand : public Command {
     return "Checks a cluster, for monitoring. Exit status 0: each group has a leader, and all "
            "nodes are reachable, follow closely, and have room on disks that are not much slower "
            "than the others. 3: all groups take appends, but there is a problem, such as a missing "
-           "node. 1: a group takes no appends, or no node can be reached.";
+           "node or damaged entries. 1: a group takes no appends, or no node can be reached.";
   }
 
   void declare(OptionSet& options) override {
@@ -48,7 +48,7 @@ class HealthCommand : public Command {
   }
 
   int run(const OptionSet&) override {
-    AllNodes all = ask_all_nodes(cluster_);
+    AllNodes all = ask_all_nodes(cluster_, /*with_figures=*/true);
     use_members(all);
     Health health = judge_health(all.nodes, rules_);
     const AccessFindings findings = judge_access(all.nodes, cluster_.login);

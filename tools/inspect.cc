@@ -18,6 +18,7 @@ class Inspect : public Command {
   const char* name() const override { return "inspect"; }
   const char* summary() const override {
     return "Reads the directory of a stopped node and shows its segments, groups and checksums. "
+           "Names the damaged entries, and what a start does about them. "
            "Changes nothing. Exit status 1 if a file is damaged. An incomplete last write, which a "
            "kill or a power failure leaves, is not damage.";
   }

@@ -15,6 +15,7 @@
 #include "tools/cli/table.h"
 #include "tools/client/access.h"
 #include "tools/client/answers.h"
+#include "tools/client/damage_report.h"
 #include "tools/client/formats.h"
 #include "tools/client/members.h"
 #include "tools/client/participation.h"
@@ -39,6 +40,9 @@ class StatusCommand : public Command {
     options.flag(
         "space", space_,
         "also show what uses the disk space of each node (default: only if a disk is full)");
+    options.flag("scrub", scrub_,
+                 "also show how far each node has verified its log, and its damaged and repaired "
+                 "batches (default: only if a node has damaged entries)");
     options.flag("watch", watch_,
                  "show nodes, leaders, rates, latencies, lag and disks until a signal stops it; "
                  "with --json as one object on each line");
@@ -52,7 +56,7 @@ class StatusCommand : public Command {
       watch_cluster(cluster_, interval_ms_, json_);
       return kExitOk;
     }
-    const AllNodes all = ask_all_nodes(cluster_);
+    const AllNodes all = ask_all_nodes(cluster_, /*with_figures=*/true);
     const std::vector<client::NodeStatus>& nodes = all.nodes;
     if (json_) {
       Json list = Json::array();
@@ -65,10 +69,13 @@ class StatusCommand : public Command {
       print_people(nodes);
       const auto is_full = [](const client::NodeStatus& node) { return node.space.disk_full; };
       if (space_ || std::ranges::any_of(nodes, is_full)) print_space(nodes);
+      print_scrub(nodes);
       print_formats(all);
     }
+    for (const client::NodeStatus& node : nodes)
+      for (const std::string& line : damage_problems(node)) fmt::print(stderr, "{}\n", line);
     for (const Outsider& outsider : outsiders_of(nodes))
-      fmt::print(stderr, "{}\n", outsider_text(outsider));
+      if (!abstains(*outsider.node)) fmt::print(stderr, "{}\n", outsider_text(outsider));
     const AccessFindings findings = judge_access(nodes, cluster_.login);
     for (const auto* lines : {&findings.problems, &findings.notes})
       for (const std::string& line : *lines) fmt::print(stderr, "{}\n", line);
@@ -132,9 +139,18 @@ class StatusCommand : public Command {
     if (rows.size() > 1) fmt::print("\n{}", table_text(rows));
   }
 
+  void print_scrub(const std::vector<client::NodeStatus>& nodes) const {
+    const auto is_damaged = [](const client::NodeStatus& node) {
+      return node.figures.of(Figure::kBatchesDamaged) != 0;
+    };
+    if (!scrub_ && std::ranges::none_of(nodes, is_damaged)) return;
+    if (const std::string table = scrub_table(nodes); !table.empty()) fmt::print("\n{}", table);
+  }
+
   ClusterOptions cluster_;
   bool json_ = false;
   bool space_ = false;
+  bool scrub_ = false;
   bool watch_ = false;
   std::uint32_t interval_ms_ = 1000;
 };

@@ -72,6 +72,7 @@ TEST(Command, HelpOfEachSubcommandNamesEachOption) {
         "--election-timeout-ms",
         "--heartbeat-ms",
         "--no-spread-leaders",
+        "--scrub-period",
         "--writes-inflight-max",
         "--tail-bytes",
         "--producers-max",
@@ -223,6 +224,10 @@ TEST(Command, ServeChecksItsConfigurationBeforeAnythingElse) {
   };
   expect_usage_error(with({"--fsync", "maybe"}), "--fsync");
   expect_usage_error(with({"--fsync", "interval=1us"}), "1ms to 60s");
+  expect_usage_error(with({"--scrub-period", "often"}), "such as 14d, nor off");
+  expect_usage_error(with({"--scrub-period", "400d"}), "scrub_period");
+  for (const char* never : {"0", "off"})
+    EXPECT_EQ(run_sluice(with({"--scrub-period", never})).status, 1);  // as far as the directory
   expect_usage_error(with({"--peer", "nonsense"}), "ID=HOST:PORT");
   expect_usage_error(with({"--peer", "2=127.0.0.1:7009"}), "twice");
   expect_usage_error(with({"--segment-bytes", "1MiB"}), "segment_bytes");

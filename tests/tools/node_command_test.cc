@@ -391,6 +391,8 @@ TEST_F(NodeCommandTest, InspectCallsATornTailNoDamageAndAFlippedByteDamage) {
   for (int i = 0; i < 100; ++i) lines += std::string(100, 'a') + "\n";
   for (int i = 0; i < 20; ++i) ASSERT_EQ(run("append", {}, lines).status, 0);
   (void)stop(SIGKILL);
+  // A summary would tell what the damaged chunks had.
+  std::filesystem::remove_all(data_dir() + "/shard-0/index");
   const Ran sound = run_sluice({"inspect", data_dir(), "--json"});
   EXPECT_EQ(sound.status, 0) << sound.out << sound.err;
   const Json json = Json::parse(sound.out);
@@ -411,12 +413,13 @@ TEST_F(NodeCommandTest, InspectCallsATornTailNoDamageAndAFlippedByteDamage) {
   EXPECT_EQ(Json::parse(torn.out)["damaged"], false);
   EXPECT_NE(flip(segment, used_bytes - 4096 + 20), before);  // back as it was
 
-  (void)flip(segment, 16'000);  // in the middle of what is long durable
+  (void)flip(segment, 4096 + 20);  // the header of a chunk that is long durable
   const Ran damaged = run_sluice({"inspect", data_dir(), "--json"});
   EXPECT_EQ(damaged.status, 1);
   EXPECT_EQ(Json::parse(damaged.out)["damaged"], true);
   EXPECT_FALSE(Json::parse(damaged.out)["shards"][0]["damage"].empty());
   EXPECT_NE(run_sluice({"inspect", data_dir()}).out.find("DAMAGE"), std::string::npos);
+  EXPECT_EQ(Json::parse(damaged.out)["shards"][0]["start"], "refuses");
   // The node agrees, and says so in one line.
   const Ran serve = run_sluice(serve_arguments());
   EXPECT_EQ(serve.status, 1);

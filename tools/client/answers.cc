@@ -8,6 +8,7 @@
 #include "tools/cli/sizes.h"
 #include "tools/cli/text.h"
 #include "tools/client/access.h"
+#include "tools/client/damage_report.h"
 #include "tools/client/formats.h"
 #include "tools/client/stage_report.h"
 
@@ -68,6 +69,9 @@ std::string explain(Errc code) {
       return "the leader changed before the entry was committed: the entry may be in the log";
     case Errc::kTrimmed:
       return "this entry has been trimmed: the log begins later";
+    case Errc::kDamaged:
+      return "the entry is damaged on the node's disk: try again, or read from another node; "
+             "'sluice health' says if it can be repaired";
     default:
       return fmt::format("failed: {}", code_name(code));
   }
@@ -292,6 +296,10 @@ Json status_json(const client::NodeStatus& status) {
   if (status.space.disk_percent != 0) space["disk_percent"] = status.space.disk_percent;
   if (status.space.write_ns != 0) space["write_ms"] = ms_of(status.space.write_ns);
   json["stages"] = stages_json(StageCounts(status.stages));
+  if (tells_of_damage(status)) {
+    json["damage"] = damage_json(status.figures);
+    json["scrub"] = scrub_json(status.figures);
+  }
   return json;
 }
 

@@ -9,6 +9,7 @@
 
 #include "tools/cli/sizes.h"
 #include "tools/client/answers.h"
+#include "tools/client/damage_report.h"
 #include "tools/client/participation.h"
 
 namespace sluice::tools {
@@ -153,10 +154,14 @@ Health judge_health(const std::vector<client::NodeStatus>& nodes, const HealthRu
     health.serves = false;
     health.problems.push_back(groups_text(leaderless) + ": no leader, so appends wait");
   }
+  for (const client::NodeStatus& node : nodes) {
+    for (std::string& problem : damage_problems(node))
+      health.problems.push_back(std::move(problem));
+  }
   for (const Outsider& outsider : outsiders) {
-    // If the node knows the reason itself, problem_of() gives it.
+    // If the node knows the reason itself, another line gives it.
     const client::NodeStatus& node = *outsider.node;
-    if (node.takes_part && refusal_problem(node).empty())
+    if (node.takes_part && refusal_problem(node).empty() && !abstains(node))
       health.problems.push_back(outsider_text(outsider));
   }
   for (const client::NodeStatus& node : nodes) {

@@ -15,6 +15,7 @@
 #include "tools/client/answers.h"
 #include "tools/client/participation.h"
 #include "tools/client/status_board.h"
+#include "wire/feature_set.h"
 
 namespace sluice::tools {
 namespace {
@@ -68,13 +69,14 @@ class StatusAsker : private client::Events {
  public:
   explicit StatusAsker(const ClusterOptions& cluster) : cluster_(cluster), loop_(cluster, *this) {}
 
-  AllNodes ask() {
+  AllNodes ask(bool with_figures) {
     AllNodes all{.nodes = board_.collect(loop_, cluster_.cluster.size(), cluster_.timeout_ms),
                  .members = {},
                  .refusal = {}};
     if (all.reachable()) add_others(all.nodes);
     look_again(all.nodes);
     spread_deletions(all.nodes);
+    if (with_figures) add_figures(all.nodes);
     if (members_) all.members = members_->members;
     all.refusal = loop_.refusal();
     return all;
@@ -124,6 +126,22 @@ class StatusAsker : private client::Events {
     }
     while (missing_ > 0) loop_.turn();
     for (std::size_t i = 0; i < which.size(); ++i) nodes[which[i]] = std::move(others_[i]);
+  }
+
+  /// Not for a user without the right to see them: the node would refuse the question.
+  void add_figures(std::vector<client::NodeStatus>& nodes) {
+    others_.assign(nodes.size(), {});
+    others_tag_ += nodes.size();
+    for (std::size_t i = 0; i < nodes.size(); ++i) {
+      const client::NodeStatus& node = nodes[i];
+      if (!node.takes_part || !node.access.known || !has_all(node.features, kRepair)) continue;
+      ++missing_;
+      loop_.client().figures(others_tag_ + i, node.node, cluster_.timeout_ms);
+    }
+    while (missing_ > 0) loop_.turn();
+    for (std::size_t i = 0; i < nodes.size(); ++i) {
+      if (others_[i].reachable) nodes[i].figures = std::move(others_[i].figures);
+    }
   }
 
   /// The members that --cluster leaves out. If no node knows the members now, there are none.
@@ -335,7 +353,9 @@ bool AllNodes::reachable() const {
   return std::ranges::any_of(nodes, &client::NodeStatus::reachable);
 }
 
-AllNodes ask_all_nodes(const ClusterOptions& cluster) { return StatusAsker(cluster).ask(); }
+AllNodes ask_all_nodes(const ClusterOptions& cluster, bool with_figures) {
+  return StatusAsker(cluster).ask(with_figures);
+}
 
 bool wait_for_groups(const ClusterOptions& cluster, const client::MembersOutcome& members,
                      const std::function<void(const std::string&)>& report) {

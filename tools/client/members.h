@@ -29,8 +29,9 @@ struct AllNodes {
 
 /// The status of the nodes in --cluster and, if one of them answers, of all other members. A node
 /// that refuses a connection, or takes no part, may do so for a moment only: it is asked again for
-/// up to two seconds.
-[[nodiscard]] AllNodes ask_all_nodes(const ClusterOptions& cluster);
+/// up to two seconds. `with_figures`: nodes that repair their logs are also asked for their
+/// figures.
+[[nodiscard]] AllNodes ask_all_nodes(const ClusterOptions& cluster, bool with_figures = false);
 
 /// The groups that do not have these members yet. Until they have, they may need the nodes that
 /// were removed.

@@ -86,6 +86,46 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} has few free connections. Raise --connections-max."
 
+      - alert: SluiceDiskRots
+        expr: increase(sluice_repaired_batches_total[1h]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has repaired damaged entries. Check its disk."
+
+      - alert: SluiceDamageLasts
+        expr: sluice_damaged_batches > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has damaged entries that are not repaired. Run sluice health."
+
+      - alert: SluiceEntriesUnrepairable
+        expr: sluice_unrepairable_batches > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} has damaged entries that no other node has. Run sluice health."
+
+      - alert: SluiceAbstains
+        expr: sluice_groups_abstaining > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} lost the end of its log, and does not vote. Its log says why."
+
+      - alert: SluiceLogsDiffer
+        expr: sluice_logs_differ == 1
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} has other committed entries than another node. Run sluice health."
+
+      # Two periods and a margin. Change it with --scrub-period.
+      - alert: SluiceScrubOverdue
+        expr: sluice_scrub_age_seconds > 30 * 86400
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has not verified its whole log for {{ $value | humanizeDuration }}."
+
       - alert: SluiceCopyLags
         expr: sluice_copy_lag_seconds > 300
         for: 5m

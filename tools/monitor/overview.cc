@@ -60,6 +60,9 @@ std::string_view node_state(const client::NodeStatus& node, double lag_seconds) 
   if (figures.of(Figure::kFounding) != 0) return "founding";
   if (figures.of(Figure::kMajorityMissing) != 0) return "no majority";
   if (figures.of(Figure::kDiskFull) != 0) return "disk full";
+  if (!figures.values(Figure::kDiffersFrom).empty()) return "log differs";
+  if (figures.of(Figure::kGroupsAbstaining) != 0) return "abstains";
+  if (figures.of(Figure::kBatchesDamaged) != 0) return "damaged";
   return lag_seconds > kLagSecondsMax ? "behind" : "ok";
 }
 

@@ -10,17 +10,23 @@
 #include <cerrno>
 #include <cstring>
 #include <filesystem>
+#include <fstream>
 #include <memory>
 #include <optional>
 #include <vector>
 
+#include "engine/catalogue/catalogue.h"
 #include "engine/io/make_io.h"
 #include "engine/storage/identity.h"
+#include "engine/storage/index_files.h"
+#include "engine/storage/lost_end.h"
 #include "engine/storage/manifest_file.h"
+#include "engine/storage/members_file.h"
 #include "segments/names.h"
 #include "segments/recovery.h"
 #include "segments/replay.h"
 #include "tools/cli/errors.h"
+#include "tools/node/inspect_start.h"
 #include "wire/checksum.h"
 
 namespace sluice::tools {
@@ -114,6 +120,24 @@ void conclude(const segments::Options& options, std::vector<segments::SegmentSca
   for (const auto& [node, peer] : replay.peers()) facts.peers.push_back({node, peer.directory});
 }
 
+/// As a start decides it (engine/shard/shard_open.cc).
+bool can_rejoin(io::Io& io, const std::string& data_dir, const storage::OpenDirectory& opened) {
+  const auto file = storage::read_members(io, data_dir);
+  if (!has_all(opened.features.active, kRepair) || !file || !*file) return false;
+  const auto members = catalogue::decode((*file)->catalogue);
+  return members && members->with(catalogue::State::kVoter).size() >= 3;
+}
+
+std::optional<std::string> read_lost_mark(io::Io& io, const std::string& directory) {
+  if (!storage::has_lost_mark(io, directory)) return std::nullopt;
+  std::ifstream file(storage::lost_mark_path(directory));
+  std::string reason;
+  std::getline(file, reason);
+  // The report may become JSON, and the file may be damaged too.
+  std::erase_if(reason, [](char c) { return c < ' ' || c > '~'; });
+  return reason;
+}
+
 ShardFacts inspect_shard(io::Io& io, const std::string& data_dir,
                          const storage::OpenDirectory& opened, ShardId shard) {
   const storage::DirectoryIdentity& identity = opened.identity;
@@ -124,38 +148,44 @@ ShardFacts inspect_shard(io::Io& io, const std::string& data_dir,
   options.directory = identity.directory;
   options.shard = shard;
 
+  const std::string directory = storage::shard_directory(data_dir, shard);
+  facts.lost_mark = read_lost_mark(io, directory);
   std::optional<segments::Manifest> manifest;
   if (opened.has_manifests) {
-    auto read = storage::read_manifest(io, storage::shard_directory(data_dir, shard), options);
+    auto read = storage::read_manifest(io, directory, options);
     if (read) {
       manifest = *read;
     } else {
       facts.damage.push_back(read.error());
     }
   }
+  std::vector<std::string> names;
   std::vector<fs::path> segment_paths;
   std::vector<segments::OtherFile> others;
   std::error_code error;
-  for (const fs::directory_entry& entry :
-       fs::directory_iterator(storage::shard_directory(data_dir, shard), error)) {
+  for (const fs::directory_entry& entry : fs::directory_iterator(directory, error)) {
     std::error_code ignored;
     const std::string name = entry.path().filename();
+    names.push_back(name);
     if (segments::parse_segment_name(name)) {
       if (entry.is_regular_file(ignored)) {
         segment_paths.push_back(entry.path());
       } else {
         facts.damage.push_back(name + ": it is no regular file; move it away");
       }
-    } else {
+    } else if (!storage::cut_files_in({name}).empty()) {
+      facts.cut_files.push_back(name);
+    } else if (entry.path() != storage::index_directory(directory)) {
       others.push_back({name, entry.is_regular_file(ignored) ? entry.file_size(ignored) : 0});
     }
   }
   if (error) {
-    facts.damage.push_back(fmt::format("{} cannot be read: {}",
-                                       storage::shard_directory(data_dir, shard), error.message()));
+    facts.damage.push_back(fmt::format("{} cannot be read: {}", directory, error.message()));
     return facts;
   }
+  const bool is_refused = !facts.damage.empty();
   std::ranges::sort(segment_paths);
+  std::ranges::sort(facts.cut_files);
   facts.spares = others.size();
   for (const segments::OtherFile& other : others) {
     if (segments::parse_spare_name(other.name)) facts.space.reserve_bytes += other.size_bytes;
@@ -175,7 +205,10 @@ ShardFacts inspect_shard(io::Io& io, const std::string& data_dir,
     (segment.chunks > 0 ? facts.space.retained_bytes : facts.space.prepared_bytes) +=
         segment.file_bytes;
   }
-  conclude(options, std::move(scans), std::move(others), manifest, replay, facts);
+  conclude(options, scans, std::move(others), manifest, replay, facts);
+  if (is_refused) return facts;
+  foresee_start(io, {directory, names, options, manifest, scans, can_rejoin(io, data_dir, opened)},
+                facts);
   return facts;
 }
 

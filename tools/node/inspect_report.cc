@@ -3,12 +3,32 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <string_view>
 
 #include "tools/cli/json.h"
 #include "tools/cli/sizes.h"
 
 namespace sluice::tools {
 namespace {
+
+struct StartWords {
+  std::string_view name, meaning;
+};
+
+/// By StartAction.
+constexpr StartWords kStartWords[] = {
+    {"serves", ""},
+    {"discards", "no entry of a log is damaged; the node starts, and frees the damaged files"},
+    {"repairs", "the node starts, and fetches the damaged entries from other nodes that have them"},
+    {"cuts",
+     "the damaged content is unknown; a start cuts the log there, and the node does not vote until "
+     "the other nodes have given it the rest again"},
+    {"refuses", "this node must not start from this directory"},
+};
+
+const StartWords& words_of(StartAction action) {
+  return kStartWords[static_cast<std::size_t>(action)];
+}
 
 bool is_sound(const SegmentFacts& segment) {
   return segment.header == "ok" && segment.chunks_damaged == 0;
@@ -66,7 +86,36 @@ Json shard_json(const ShardFacts& shard) {
   json["durable_chunk"] = shard.durable_seq.value();
   json["torn_tail"] = shard.torn_tail;
   json["damage"] = shard.damage;
+  json["start"] = words_of(shard.start).name;
+  json["damaged_entries"] = Json::array();
+  for (const DamagedEntries& entries : shard.damaged_entries) {
+    Json& one = json["damaged_entries"].emplace_back();
+    one["group"] = entries.group.value();
+    one["first_index"] = entries.first.value();
+    one["last_index"] = entries.last.value();
+  }
+  json["damaged_summaries"] = shard.damaged_summaries;
+  json["lost_end"] = shard.lost_mark ? Json(*shard.lost_mark) : Json();
+  json["cut_files"] = shard.cut_files;
   return json;
+}
+
+std::string shard_damage_text(const ShardFacts& shard) {
+  std::string text;
+  for (const std::string& name : shard.damaged_summaries)
+    text += fmt::format("  index/{} is unusable: the node makes it again from its segment\n", name);
+  if (shard.lost_mark) {
+    text += fmt::format(
+        "  LOST END: a start has cut the log ({} set aside), and the node does not vote until it "
+        "has the rest again. The reason: {}\n",
+        counted(shard.cut_files.size(), "file"), *shard.lost_mark);
+  }
+  for (const std::string& damage : shard.damage) text += fmt::format("  DAMAGE: {}\n", damage);
+  for (const DamagedEntries& entries : shard.damaged_entries) {
+    text += fmt::format("  DAMAGE: group {}, entries {} to {}\n", entries.group.value(),
+                        entries.first.value(), entries.last.value());
+  }
+  return text;
 }
 
 std::string shard_text(const ShardFacts& shard) {
@@ -96,8 +145,7 @@ std::string shard_text(const ShardFacts& shard) {
   for (const PeerFacts& peer : shard.peers)
     text += fmt::format("  knows node {} with directory id {}\n", peer.node.value(),
                         storage::to_hex(peer.directory));
-  for (const std::string& damage : shard.damage) text += fmt::format("  DAMAGE: {}\n", damage);
-  return text;
+  return text + shard_damage_text(shard);
 }
 
 }  // namespace
@@ -129,9 +177,9 @@ std::string inspect_text(const DirectoryFacts& facts) {
                   facts.identity.node.value(), facts.identity.cluster_name,
                   storage::to_hex(facts.identity.directory), facts.identity.shards);
   for (const ShardFacts& shard : facts.shards) text += shard_text(shard);
-  text +=
-      facts.damaged() ? "DAMAGED: this node must not start from this directory\n" : "no damage\n";
-  return text;
+  if (!facts.damaged()) return text + "no damage\n";
+  const StartAction worst = std::ranges::max_element(facts.shards, {}, &ShardFacts::start)->start;
+  return text + fmt::format("DAMAGED: {}\n", words_of(worst).meaning);
 }
 
 }  // namespace sluice::tools

@@ -2,6 +2,7 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -39,6 +40,20 @@ struct PeerFacts {
   DirectoryId directory;
 };
 
+struct DamagedEntries {
+  GroupId group;
+  Index first, last;
+};
+
+/// What a start does about the damage in a shard. A later value is worse.
+enum class StartAction : std::uint8_t {
+  kServes,    // there is none
+  kDiscards,  // it lies in no entry of a log
+  kRepairs,   // the entries are known, and other nodes can have them
+  kCuts,      // its content is unknown
+  kRefuses,
+};
+
 struct ShardFacts {
   ShardId shard;
   std::vector<SegmentFacts> segments;  // by epoch
@@ -49,6 +64,11 @@ struct ShardFacts {
   ChunkSeq last_seq, durable_seq;
   bool torn_tail = false;
   std::vector<std::string> damage;
+  StartAction start = StartAction::kRefuses;
+  std::vector<DamagedEntries> damaged_entries;  // by group and index; with kRepairs
+  std::vector<std::string> damaged_summaries;   // no damage of the log
+  std::optional<std::string> lost_mark;         // its text (engine/storage/lost_end.h)
+  std::vector<std::string> cut_files;
 };
 
 struct DirectoryFacts {

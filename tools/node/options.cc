@@ -18,6 +18,13 @@ PeerAddress parse_peer(const std::string& text) {
   return {NodeId(static_cast<std::uint32_t>(*id)), text.substr(equals + 1)};
 }
 
+std::uint64_t parse_scrub_period(const std::string& text) {
+  if (text == "0" || text == "off") return 0;
+  if (const auto age = parse_age(text)) return *age;
+  throw UsageError(
+      fmt::format("--scrub-period: \"{}\" is neither an age, such as 14d, nor off", text));
+}
+
 }  // namespace
 
 std::string fsync_help() {
@@ -97,7 +104,9 @@ void NodeOptions::declare_identity(OptionSet& options) {
   options.flag("accept-data-loss", config_.accept_data_loss,
                "for this start: use the logs of this node as they are, although a power failure "
                "under --fsync interval or never may have taken acknowledged entries. Only when a "
-               "member is lost for good and the others wait for it");
+               "member is lost for good and the others wait for it. Also when a majority abstains, "
+               "because damage has cut the end of its logs: then all voters together elect the "
+               "best log that is left");
   options.choice(
       "io", io_, {"auto", "uring", "epoll"},
       "interface to the kernel. auto: as the environment variable SLUICE_IO says; else "
@@ -169,6 +178,10 @@ void NodeOptions::declare_times(OptionSet& options) {
                  "each node waits 1 to 2 times as long");
   options.number("heartbeat-ms", config_.heartbeat_ms, {1, 60'000},
                  "time between messages of an idle leader, in milliseconds");
+  options.text("scrub-period", scrub_period_, "AGE",
+               "the node reads and verifies its whole log once in this time, and repairs what is "
+               "damaged: 1s to 366d. 0 or off: only reads find damage (default " +
+                   age_text(config_.scrub_period_ns) + ")");
   options.flag("no-spread-leaders", no_spread_leaders_,
                "leave the leaders where elections put them. Without this option, each node leads "
                "an equal share of the groups again some time after a restart");
@@ -187,6 +200,7 @@ Config NodeOptions::unchecked_config() const {
       throw UsageError(fmt::format("--retain-age: \"{}\" is no age, such as 7d", retain_age_));
     config.retain_age_ns = *age;
   }
+  if (!scrub_period_.empty()) config.scrub_period_ns = parse_scrub_period(scrub_period_);
   for (const std::string& peer : peers_) config.peers.push_back(parse_peer(peer));
   if (!seeds_.empty() && !peers_.empty()) throw UsageError("--join and --peer exclude each other");
   fit_to_batch(config);

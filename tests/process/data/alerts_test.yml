@@ -43,6 +43,18 @@ tests:
       - {series: 'sluice_client_connections{job="sick"}', values: '95x30'}
       - {series: 'sluice_copy_lag_seconds{job="well"}', values: '1x30'}
       - {series: 'sluice_copy_lag_seconds{job="sick"}', values: '0+60x30'}
+      - {series: 'sluice_damaged_batches{job="well"}', values: '0x29 3'}
+      - {series: 'sluice_damaged_batches{job="sick"}', values: '3x30'}
+      - {series: 'sluice_unrepairable_batches{job="well"}', values: '0x30'}
+      - {series: 'sluice_unrepairable_batches{job="sick"}', values: '1x30'}
+      - {series: 'sluice_repaired_batches_total{job="well"}', values: '4x30'}
+      - {series: 'sluice_repaired_batches_total{job="sick"}', values: '0x10 4x19'}
+      - {series: 'sluice_groups_abstaining{job="well"}', values: '0x29 3'}
+      - {series: 'sluice_groups_abstaining{job="sick"}', values: '3x30'}
+      - {series: 'sluice_logs_differ{job="well"}', values: '0x30'}
+      - {series: 'sluice_logs_differ{job="sick"}', values: '1x30'}
+      - {series: 'sluice_scrub_age_seconds{job="well"}', values: '2000000x30'}
+      - {series: 'sluice_scrub_age_seconds{job="sick"}', values: '3000000x30'}
     promql_expr_test:
       - expr: count by (job, alertname) (ALERTS{alertstate="firing"})
         eval_time: 30m
@@ -58,5 +70,11 @@ tests:
           - {labels: '{job="sick",alertname="SluiceDiskSlow"}', value: 1}
           - {labels: '{job="sick",alertname="SluiceCommitsSlow"}', value: 1}
           - {labels: '{job="sick",alertname="SluiceRefuses"}', value: 1}
+          - {labels: '{job="sick",alertname="SluiceDamageLasts"}', value: 1}
+          - {labels: '{job="sick",alertname="SluiceEntriesUnrepairable"}', value: 1}
+          - {labels: '{job="sick",alertname="SluiceDiskRots"}', value: 1}
+          - {labels: '{job="sick",alertname="SluiceAbstains"}', value: 1}
+          - {labels: '{job="sick",alertname="SluiceLogsDiffer"}', value: 1}
+          - {labels: '{job="sick",alertname="SluiceScrubOverdue"}', value: 1}
           - {labels: '{job="sick",alertname="SluiceConnectionsRunOut"}', value: 1}
           - {labels: '{job="sick",alertname="SluiceCopyLags"}', value: 1}

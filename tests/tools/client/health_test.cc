@@ -55,6 +55,47 @@ TEST(Health, ALostNodeNeedsAttentionAndALostMajorityEndsTheService) {
   EXPECT_EQ(health.problems.front(), "1 of 3 voting nodes are reached: that is no majority");
 }
 
+TEST(Health, DamagedEntriesAreNamedWithTheWayOut) {
+  std::vector<client::NodeStatus> nodes = well();
+  Figures& figures = nodes[1].figures;
+  figures.add(Figure::kBatchesDamaged, 9);
+  for (std::uint32_t group = 0; group < 7; ++group) {
+    figures.add(Figure::kDamagedFirst, 10 + group, group);
+    figures.add(Figure::kDamagedLast, 20 + group, group);
+  }
+  const std::string named =
+      "node 2 (host:2) has damaged entries (10 to 20 of group 0, 11 to 21 of group 1, 12 to 22 of "
+      "group 2, 13 to 23 of group 3, 14 to 24 of group 4, and more groups)";
+  EXPECT_EQ(judge_health(nodes, {}).problems,
+            Problems{named + ": it fetches them from the other nodes. Start those that are down"});
+  figures.add(Figure::kBatchesLost, 2);
+  const Health health = judge_health(nodes, {});
+  EXPECT_TRUE(health.serves);
+  EXPECT_EQ(health.problems,
+            Problems{named + ", and no other node has 2 of these 9 batches: reads of them fail. "
+                             "Give them up (sluice trim), or restore a backup"});
+}
+
+TEST(Health, ALogThatDiffersIsNamedWithItsFirstIndex) {
+  std::vector<client::NodeStatus> nodes = well();
+  nodes[0].figures.add(Figure::kDiffersFrom, 77, 3);
+  EXPECT_EQ(judge_health(nodes, {}).problems,
+            Problems{"node 1 (host:1) has other committed entries than another node (group 3 from "
+                     "index 77 on): replace the node that differs from the others (sluice member "
+                     "replace)"});
+}
+
+TEST(Health, ANodeThatAbstainsIsNotCalledRefused) {
+  std::vector<client::NodeStatus> nodes = well();
+  nodes[2].figures.add(Figure::kGroupsAbstaining, 4);
+  for (client::GroupState& group : nodes[2].groups) group.leader = kNoNode;
+  const Health health = judge_health(nodes, {});
+  EXPECT_TRUE(health.serves);
+  ASSERT_EQ(health.problems.size(), 1u);
+  EXPECT_TRUE(health.problems[0].starts_with(
+      "node 3 (host:3) lost the end of its log, and does not vote in 4 groups"));
+}
+
 TEST(Health, S133_ANodeThatTheOthersRefuseIsNoneOfThem) {
   std::vector<client::NodeStatus> nodes = well();
   nodes[2].takes_part = false;
