@@ -4,7 +4,8 @@ import json
 import os
 import subprocess
 
-from releases import TODAY, ReleaseCase, die_with_parent, wait_until
+from releases import TODAY, ReleaseCase, die_with_parent, wait_until  # first: it finds the harness
+from harness.damage import SMALL, summary_of, used_segments
 
 GROUPS = (0, 1)
 NAMED = ("--cluster-id", "demo")
@@ -160,6 +161,22 @@ class RollingTest(ReleaseCase):
         for number, program in ((1, TODAY), (2, TODAY), (1, old), (3, TODAY), (1, TODAY), (2, old), (2, TODAY)):
             self.change_program(cluster, cluster.nodes[number], program, GROUPS)
         self.end(old, cluster)
+
+    def test_a_store_of_7d180d2_gets_summaries_and_the_way_back_stays(self):
+        old = self.release("7d180d2")
+        cluster = self.cluster_of(old, size=1, **SMALL)
+        node = cluster.nodes[1]
+        for round_, program in enumerate((TODAY, old, TODAY)):
+            for i in range(60):
+                self.append_ok(cluster.control, f"{round_}-{i}".ljust(30_000, "."), timeout_ms=30_000)
+            self.change_program(cluster, node, program, (0,))
+            if program == TODAY:
+                sealed = used_segments(node.directory)[:round_ + 1]
+                wait_until(lambda: all(summary_of(path).exists() for path in sealed), "old segments have summaries")
+            self.check(cluster)
+        self.assertEqual(node.stop(), 0)
+        for program in old, TODAY:
+            subprocess.run([program, "inspect", node.directory], check=True, capture_output=True)
 
     def test_the_way_back_stays_when_the_only_old_founder_leaves(self):
         old = self.release("7d180d2")

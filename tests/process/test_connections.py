@@ -147,7 +147,7 @@ class ConnectionsTest(ProcessTest):
 
 
 class StartTest(ProcessTest):
-    """While a node reads its log, which takes minutes if it is large. Here it waits for a file that
+    """While a node reads its log, which takes minutes without summaries. Here it waits for a file that
     somebody seems to write to."""
 
     def starting_node(self):

@@ -7,34 +7,12 @@ import subprocess
 import unittest
 
 from harness.case import ProcessTest
+from harness.damage import find, flip, is_whole
 from harness.env import BINARY, die_with_parent, seconds, wait_until
 
 
 def segments(node):
     return sorted(glob.glob(os.path.join(node.directory, "**", "*.segment"), recursive=True))
-
-
-def find(node, needle):
-    """The file and the place where the bytes lie, as the only ones."""
-    places = []
-    for path in segments(node):
-        with open(path, "rb") as file:
-            data = file.read()
-        at = data.find(needle)
-        if at >= 0:
-            places.append((path, at))
-    assert len(places) == 1, f"{needle}: {places}"
-    return places[0]
-
-
-def flip(path, at):
-    with open(path, "r+b") as file:
-        file.seek(at)
-        byte = file.read(1)[0]
-        file.seek(at)
-        file.write(bytes([byte ^ 0x10]))
-        file.flush()
-        os.fsync(file.fileno())
 
 
 class InspectTest(ProcessTest):
@@ -155,26 +133,10 @@ class InspectTest(ProcessTest):
         return self._still > 20
 
     def serves_nothing_wrong(self, cluster, node):
-        """S28: a damaged node either says so and stays down, or repairs itself from the others."""
-        node.spawn()
-        try:
-            wait_until(lambda: not node.running() or cluster.group_status().get(node.id), "a verdict")
-        except AssertionError:
-            pass
-        if not node.running():
-            self.assertEqual(node.process.returncode, 1)
-            last = node.log().strip().splitlines()[-1]
-            self.assertIn("damage", last.lower() + "damage" * ("corrupt" in last.lower()), last)
-            # The other two have everything and go on.
-            pipe = cluster.pipe()
-            self.append_ok(pipe, "with two", timeout_ms=15_000)
-            survivors = {i for i in cluster.nodes if i != node.id}
-            commit = max(s["commit_index"] for s in cluster.group_status().values())
-            wait_until(lambda: all(s["commit_index"] >= commit
-                                   for s in cluster.group_status().values()), "both have it")
-            self.history.check({0: {i: cluster.read_all(i, 0, 1, commit) for i in survivors}})
-        else:
-            self.check(cluster)
+        """S28: a damaged node repairs itself from the others."""
+        node.start()
+        wait_until(lambda: is_whole(node), "its files are whole", 60, 0.2)
+        self.check(cluster)
 
     def test_s28_a_flipped_bit_in_the_middle_is_damage(self):
         cluster, node = self.damage(b"entry-0100-")
@@ -200,7 +162,7 @@ class InspectTest(ProcessTest):
         self.assertEqual(status, 1, report)
         self.serves_nothing_wrong(cluster, node)
 
-    def test_s28_damage_that_a_running_node_reads_stops_it_under_every_fsync_policy(self):
+    def test_s28_damage_that_a_running_node_reads_is_not_served_under_every_fsync_policy(self):
         for policy in ("always", "never"):
             with self.subTest(policy):
                 # What was appended first is no longer in memory, so it is read from the disk.
@@ -213,10 +175,10 @@ class InspectTest(ProcessTest):
                 load.wait_for(400)
                 load.finish()
                 flip(*find(node, b"the-first-entry"))
-                cluster.pipe().submit({"op": "read", "group": 0, "from": 1, "count": 10},
-                                      lambda answer: None)
-                self.assertEqual(node.process.wait(timeout=20), 1)
-                self.assertIn("does not match its checksum", node.log())
+                done = self.sluice("read", "--cluster", node.address, "--timeout-ms", 1000, check=1)
+                self.assertEqual(done.stdout, b"")
+                wait_until(lambda: "no other node has them" in node.log(), "the node names the entry")
+                self.append_ok(cluster.pipe(), f"it goes on under {policy}")
 
     def test_what_is_no_data_directory_is_a_failure(self):
         for path in (self.directory, "/nonexistent"):

@@ -6,9 +6,9 @@ import shutil
 import unittest
 
 from harness.case import ProcessTest
+from harness.damage import SMALL, is_whole
 from harness.env import wait_until
 
-SMALL = {"segment_bytes": 1 << 20, "batch_bytes_max": 64 << 10}
 RSS_BYTES_MAX = 500 << 20
 
 
@@ -17,12 +17,16 @@ def segments(node, shard=0):
 
 
 def disk_bytes(node):
-    """The space that the node's files take. It must not run: it renames and unlinks files."""
+    """The space that the node's files take, without summaries. It must not run: it renames and unlinks files."""
     assert not node.running()
     total = 0
     for folder, _, names in os.walk(node.directory):
-        total += sum(os.stat(os.path.join(folder, name)).st_blocks * 512 for name in names)
+        total += sum(os.stat(os.path.join(folder, name)).st_blocks * 512 for name in names if ".summary" not in name)
     return total
+
+
+def summaries(node):
+    return glob.glob(os.path.join(node.directory, "shard-0", "index", "*.summary"))
 
 
 class StartsTest(ProcessTest):
@@ -30,7 +34,7 @@ class StartsTest(ProcessTest):
         """Kills and clean ends, with a few entries in between, and elections."""
         cluster = self.cluster(size=1, **SMALL)
         node = cluster.nodes[1]
-        pattern = os.path.join(node.directory, "shard-0", "*")
+        pattern = os.path.join(node.directory, "shard-0", "[!i]*")  # without the folder "index"
         # The segment in use and the reserve.
         wait_until(lambda: len(glob.glob(pattern)) == 4 and not glob.glob(pattern + ".tmp"),
                    "the first start has made its reserve")
@@ -43,6 +47,7 @@ class StartsTest(ProcessTest):
                 self.append_ok(cluster.pipe(), f"entry {i}", timeout_ms=15_000)
             node.kill() if i % 4 else self.assertEqual(node.stop(), 0)
             self.assertLessEqual(disk_bytes(node), bytes_max, f"after start {i}")
+            self.assertLessEqual(len(summaries(node)), 2, f"after start {i}")  # this start's and the one before
         node.start()
         self.check(cluster)
 
@@ -105,14 +110,19 @@ class MissingFilesTest(ProcessTest):
         node.start()
         self.check(cluster)
 
+    def heals(self, cluster, node, named):
+        """The others give it what is missing."""
+        self.assertIn(named, self.sluice("inspect", node.directory, check=1).stdout.decode())
+        node.start()
+        self.assertLess(node.rss_bytes(), RSS_BYTES_MAX)
+        wait_until(lambda: is_whole(node), "its files are whole", 60, 0.2)
+        self.check(cluster)
+
     def test_s102_the_newest_segments_are_missing(self):
         cluster, node = self.filled()
         for path in segments(node)[-2:]:
-            os.rename(path, path + ".away")
-        self.refuses(cluster, node, "2 files are missing", "member replace")
-        for path in glob.glob(os.path.join(node.directory, "shard-0", "*.away")):
-            os.rename(path, path[:-len(".away")])
-        self.starts_again(cluster, node)
+            os.unlink(path)
+        self.heals(cluster, node, "2 files are missing")
 
     def test_s78_the_files_of_a_shard_are_missing(self):
         """As if it were a disk that is not mounted: the directory is there, and empty."""
@@ -142,15 +152,13 @@ class MissingFilesTest(ProcessTest):
         cluster, node = self.filled()
         path = segments(node)[1]
         os.truncate(path, 30 << 30)
-        self.refuses(cluster, node, os.path.basename(path), "bad_size")
-        os.truncate(path, SMALL["segment_bytes"])
-        self.starts_again(cluster, node)
+        self.heals(cluster, node, "bad_size")
 
     def test_a_segment_that_shrank(self):
         cluster, node = self.filled()
         path = segments(node)[1]
         os.truncate(path, SMALL["segment_bytes"] // 2)
-        self.refuses(cluster, node, os.path.basename(path), "bad_size")
+        self.heals(cluster, node, "bad_size")
 
     def test_s109_a_pipe_named_like_a_segment(self):
         cluster, node = self.filled()

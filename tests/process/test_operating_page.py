@@ -7,6 +7,7 @@ import unittest
 from pathlib import Path
 
 from harness import page
+from harness.damage import find, flip
 from harness.env import wait_until
 from harness.page_case import SECTIONS, PageCase
 
@@ -96,6 +97,21 @@ class OperatingPageTest(PageCase):
             self.orders.nodes[1].start()
         self.assert_serves()
         self.check(self.orders)
+
+    def test_a_damaged_entry_is_repaired(self) -> None:
+        with self.section("Scrubbing"):
+            self.found(self.take("serve").replace("...", self.first_start.removeprefix("sluice serve")))
+            self.assertRegex(self.step("status"), r"REPAIRED\n1 ")
+        self.append_ok(self.orders.pipe(), "it will rot", group=3, timeout_ms=30_000)
+        self.orders.wait_until_equal([3])
+        node = self.orders.nodes[3]
+        self.assertEqual(node.stop(), 0)
+        flip(*find(node, b"it will rot"))
+        said = self.type("sluice inspect /srv/sluice", machine=3, statuses=(1,))
+        self.assertIn("DAMAGE: group 3, entries", said)
+        node.start()
+        wait_until(lambda: "are repaired" in node.log(), "node 3 has the entry again")
+        self.check(self.orders, groups=(0, 3))
 
     def test_groups_and_their_limits(self) -> None:
         with self.section("Delete old entries"):

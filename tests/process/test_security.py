@@ -118,7 +118,7 @@ class UsersTest(SecureCase):
         self.assertIn("needs TLS", self.run_as(None, *read, right, check=2))
         self.admin("user", "password", "anna", "--no-password")
         self.assertIn("password is wrong", self.run_as(public, *read, right, check=1))
-        for path in Path(cluster.nodes[1].directory).glob("*/*"):
+        for path in filter(Path.is_file, Path(cluster.nodes[1].directory).glob("*/*")):
             self.assertFalse(b"anna" in path.read_bytes(), f"{path} has a user")
 
     def test_limits_slow_down_and_drop_nothing(self) -> None:
