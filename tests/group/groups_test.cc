@@ -159,5 +159,48 @@ TEST(Groups, ATrimWaitsForTheMemberThatIsFurthestBehind) {
   EXPECT_EQ(node.groups().trim_problem(node.group(), Index(2)), Errc::kOk);
 }
 
+/// A no-op, and committed batches from index 2 to 5.
+void lead_with_run(LoneNode& node) {
+  node.lead();
+  for (int i = 0; i < 4; ++i) ASSERT_EQ(node.propose().answer, Answer::kPlaced);
+  node.commit_all();
+}
+
+TEST(Groups, ATrimInsideAFoldedRunIsProposedAfterTheUnfolding) {
+  LoneNode node;
+  lead_with_run(node);
+  node.fold(Index(2), Index(5));
+  EXPECT_EQ(node.groups().propose_trim(node.group(), Index(4)).answer, Answer::kLater);
+  ASSERT_TRUE(node.unfold_if_wanted());
+  EXPECT_EQ(node.groups().propose_trim(node.group(), Index(4)).answer, Answer::kPlaced);
+}
+
+TEST(Groups, ACommittedTrimInsideAFoldedRunWaitsForTheUnfolding) {
+  LoneNode node;
+  lead_with_run(node);
+  ASSERT_EQ(node.groups().propose_trim(node.group(), Index(4)).answer, Answer::kPlaced);
+  node.commit_all();
+  node.fold(Index(2), Index(5));
+  node.groups().apply_trims(node.group());
+  node.groups().do_due_work();
+  EXPECT_EQ(node.group().index.first_index(), Index(1));
+  ASSERT_TRUE(node.unfold_if_wanted());
+  node.groups().do_due_work();
+  EXPECT_EQ(node.group().index.first_index(), Index(4));
+}
+
+TEST(Groups, ATrimDropsAWholeRunWithoutUnfoldingIt) {
+  LoneNode node;
+  lead_with_run(node);
+  node.fold(Index(2), Index(5));
+  ASSERT_EQ(node.groups().propose_trim(node.group(), Index(6)).answer, Answer::kPlaced);
+  node.commit_all();
+  const Epoch epoch = node.group().index.find(Index(2))->location.epoch;
+  node.groups().apply_trims(node.group());
+  EXPECT_EQ(node.group().index.first_index(), Index(6));
+  EXPECT_EQ(node.commit().log().segments().find(epoch)->live_batches, 1u) << "the trim itself";
+  EXPECT_TRUE(node.commit().obstacles().runs().empty());
+}
+
 }  // namespace
 }  // namespace sluice::group

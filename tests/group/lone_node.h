@@ -120,10 +120,34 @@ class LoneNode {
     return std::as_writable_bytes(std::span(buffer_));
   }
 
+  /// Folds these batches, as the summary of their segment would.
+  void fold(Index first, Index last) {
+    segments::GroupIndex& index = group().index;
+    segments::GroupIndex::Entry run{
+        first, index.find(last)->header_checksum, index.find(last)->term, {}};
+    folded_.clear();
+    for (std::size_t i = *index.position_of(first); i <= *index.position_of(last); ++i) {
+      const auto& batch = folded_.emplace_back(index.batch(i));
+      run.location.epoch = batch.location.epoch;
+      run.location.size_bytes += batch.location.size_bytes;
+      run.entry_count += batch.entry_count;
+      ++run.folded;
+    }
+    ASSERT_TRUE(index.fold(run));
+  }
+  /// Unfolds that run. False: nobody has asked for it.
+  [[nodiscard]] bool unfold_if_wanted() {
+    const Index first = folded_.front().first_index;
+    if (commit().obstacles().runs().erase({group().id, first}) == 0) return false;
+    group().index.unfold(*group().index.position_of(first), folded_);
+    return true;
+  }
+
  private:
   storage::StreamOnDisk stream_;
   std::unique_ptr<Groups> groups_;
   std::vector<std::uint64_t> buffer_;
+  std::vector<segments::GroupIndex::Entry> folded_;
 };
 
 }  // namespace sluice::group

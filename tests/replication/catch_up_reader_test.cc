@@ -102,6 +102,9 @@ class CatchUpReaderTest : public testing::Test, private CatchUpReader::Events {
     const auto found = reader_->find(group, position);
     return found.bytes.size() == group.index.batch(position).location.size_bytes;
   }
+  [[nodiscard]] bool is_damaged(const Group& group, std::size_t position) {
+    return stream_.commit().obstacles().is_damaged(group.index.batch(position));
+  }
   [[nodiscard]] std::string file_of(const Group& group, std::size_t position) const {
     const Epoch epoch = group.index.batch(position).location.epoch;
     return stream_.root() + "/" + segments::SegmentLog::segment_name(epoch);
@@ -271,7 +274,9 @@ TEST_F(CatchUpReaderTest, AGroupWhoseSegmentIsGoneWasTrimmed) {
 
 TEST_F(CatchUpReaderTest, S28_ABatchThatIsNotWhatWasWrittenDoesNotLeave) {
   Group& group = add_group(1);
+  Group& other = add_group(2);
   write(group, 2);
+  write(other, 1);
   start();
   std::fstream file(file_of(group, 1), std::ios::in | std::ios::out | std::ios::binary);
   file.seekp(group.index.batch(1).location.offset + kPayloadBytes / 2);
@@ -279,11 +284,15 @@ TEST_F(CatchUpReaderTest, S28_ABatchThatIsNotWhatWasWrittenDoesNotLeave) {
   read(group, 0);
   wait();
   EXPECT_TRUE(has(group, 0));
-  EXPECT_EQ(damage_, "");
   EXPECT_FALSE(has(group, 1));
-  EXPECT_NE(damage_.find("group 1, index 2"), std::string::npos) << damage_;
+  EXPECT_FALSE(is_damaged(group, 0));
+  EXPECT_TRUE(is_damaged(group, 1));
+  ASSERT_EQ(reader_->take_ready(), &group);
   read(group, 1);
-  EXPECT_FALSE(reader_->reads_for(group)) << "the node is to stop";
+  EXPECT_FALSE(reader_->reads_for(group)) << "it waits for the repair";
+  read(other, 0);
+  EXPECT_TRUE(reader_->reads_for(other));
+  EXPECT_EQ(damage_, "");
 }
 
 TEST_F(CatchUpReaderTest, S28_ASegmentThatEndsTooEarlyIsDamaged) {
@@ -296,8 +305,8 @@ TEST_F(CatchUpReaderTest, S28_ASegmentThatEndsTooEarlyIsDamaged) {
   wait();
   ASSERT_EQ(reader_->take_ready(), &group);
   ASSERT_FALSE(has(group, 1));
-  read(group, 1);
-  EXPECT_NE(damage_.find("lacks a batch"), std::string::npos) << damage_;
+  EXPECT_TRUE(is_damaged(group, 1));
+  EXPECT_EQ(damage_, "");
 }
 
 }  // namespace

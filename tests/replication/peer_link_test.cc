@@ -15,6 +15,7 @@
 #include "engine/replication/peer_requests.h"
 #include "tests/client/fake_io.h"
 #include "tests/group/lone_node.h"
+#include "tests/segments/samples.h"
 #include "tests/sim/frame_tap.h"
 #include "wire/checksum.h"
 
@@ -191,6 +192,23 @@ TEST_F(PeerLinkTest, AGroupWithoutTicksIsWokenWhenItsEntriesLeave) {
   EXPECT_TRUE(node_.group().awake);
 }
 
+TEST_F(PeerLinkTest, ACatchUpInsideAFoldedRunWaitsForTheUnfolding) {
+  constexpr std::size_t kEntryBytes = 5000;
+  send_what_is_due();
+  raft().step(kPeer, raft::AppendReply{.term = raft().term(), .match_index = Index(4)});
+  ASSERT_EQ(node_.propose(kEntryBytes).answer, group::Proposed::Answer::kPlaced);
+  node_.write();
+  node_.fold(Index(2), Index(5));
+  sent_.clear();
+  send_what_is_due();
+  EXPECT_TRUE(up_);
+  EXPECT_LT(sent_.size(), kEntryBytes);
+  ASSERT_TRUE(node_.unfold_if_wanted());
+  link_->tick();
+  send_what_is_due();
+  EXPECT_GT(sent_.size(), kEntryBytes);
+}
+
 /// The node that gets what PeerLink sends.
 class Receiver : private PeerRequests::Events {
  public:
@@ -206,6 +224,22 @@ class Receiver : private PeerRequests::Events {
     session_.connection.cursor = {};
     EXPECT_EQ(requests_->on_requests(session_, frame), net::Connection::Taken::kYes);
   }
+  /// A request with one new batch behind `prev`, from a leader of this term.
+  net::Connection::Taken append(Term term, const segments::TrimPoint& prev) {
+    const segments::test::SealedBatch batch(
+        {group().id, term, prev.prev_index.next(), prev.prev_checksum},
+        storage::StreamOnDisk::options(0, 0));
+    const std::vector requests{wire::AppendRequest(term.value(), prev.prev_index.value(),
+                                                   prev.prev_term.value(), 0, group().id.value(),
+                                                   batch.view().size_bytes())};
+    flatbuffers::FlatBufferBuilder envelope;
+    envelope.Finish(wire::CreatePeerMessagesDirect(envelope, nullptr, nullptr, &requests));
+    const auto bytes = std::as_bytes(std::span(envelope.GetBufferPointer(), envelope.GetSize()));
+    session_.connection.cursor = {};
+    return requests_->on_requests(session_,
+                                  {FrameKind::kPeerMessages, bytes, batch.view().bytes(), 0});
+  }
+  [[nodiscard]] group::LoneNode& node() { return node_; }
   [[nodiscard]] group::Group& group() { return node_.group(); }
   [[nodiscard]] const LogStartParts& parts() const { return session_.log_start_parts; }
 
@@ -288,9 +322,9 @@ TEST_F(PeerLinkTest, S95_ALogStartBringsEveryFenceInParts) {
   EXPECT_EQ(receiver.group().index.first_index(), Index(5));
   for (std::uint64_t id = 1; id <= kFences; ++id) {
     const group::Producer old{ProducerId(id), ProducerEpoch(3)};
-    using Answer = group::ProducerTable::Answer;
-    ASSERT_EQ(from_parts.check_epoch(old, false).answer, Answer::kFenced) << id;
-    ASSERT_EQ(receiver.group().producers.check_epoch(old, false).answer, Answer::kFenced) << id;
+    constexpr auto kFenced = group::ProducerTable::Answer::kFenced;
+    ASSERT_EQ(from_parts.check_epoch(old, false).answer, kFenced) << id;
+    ASSERT_EQ(receiver.group().producers.check_epoch(old, false).answer, kFenced) << id;
   }
 }
 
@@ -310,6 +344,25 @@ TEST_F(PeerLinkTest, PartsOfALogStartStayUntilItsEndAlsoForAnUnknownGroup) {
   EXPECT_EQ(take(0), 1u);
   EXPECT_EQ(take(0), 2u);
   EXPECT_EQ(take(5), 0u) << "the leader sends all of them again";
+}
+
+TEST_F(PeerLinkTest, AFollowerCutsInsideAFoldedRunAfterTheUnfolding) {
+  using Taken = net::Connection::Taken;
+  Receiver receiver(io_, *link_->connection(), 16);
+  const segments::GroupIndex& index = receiver.group().index;
+  std::vector<segments::TrimPoint> ends(1);
+  while (index.last_index() < Index(3)) {
+    ASSERT_EQ(receiver.append(Term(1), ends.back()), Taken::kYes);
+    ends.push_back({index.last_index(), index.last_term(), index.last_checksum()});
+  }
+  receiver.node().fold(Index(1), Index(3));
+  EXPECT_EQ(receiver.append(Term(1), ends[1]), Taken::kYes) << "it has this batch";
+  EXPECT_EQ(receiver.append(Term(2), ends[1]), Taken::kLater);
+  EXPECT_EQ(receiver.group().raft.log().last_index(), Index(3));
+  ASSERT_TRUE(receiver.node().unfold_if_wanted());
+  EXPECT_EQ(receiver.append(Term(2), ends[1]), Taken::kYes);
+  EXPECT_EQ(index.last_index(), Index(2));
+  EXPECT_EQ(index.last_term(), Term(2));
 }
 
 }  // namespace

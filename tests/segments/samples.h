@@ -9,6 +9,7 @@
 #include <span>
 #include <string>
 #include <string_view>
+#include <tuple>
 #include <vector>
 
 #include "segments/segment_log.h"
@@ -25,6 +26,11 @@ inline Options small_options() {
           .segment_bytes = 12 * kBlockBytes,
           .chunk_bytes_max = 3 * kBlockBytes,
           .spare_segments_max = 2};
+}
+
+/// For comparisons.
+inline auto fields_of(const Location& at) {
+  return std::tuple(at.seq.value(), at.epoch.value(), at.offset, at.size_bytes);
 }
 
 /// Block-aligned memory, full of bytes that nobody should find on a disk.

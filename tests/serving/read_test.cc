@@ -219,8 +219,29 @@ TEST_F(ReadTest, S28_ASegmentThatSomebodyDeletedIsDamage) {
       std::filesystem::remove(node_.directory() + "/" + segments::SegmentLog::segment_name(epoch)));
   EXPECT_EQ(ask(0, Index(2)), Taken::kLater);
   finish_reads();
-  EXPECT_EQ(ask(0, Index(2)), Taken::kClose);
-  EXPECT_NE(std::exchange(damage_, "").find("lacks a batch"), std::string::npos);
+  EXPECT_EQ(ask(0, Index(2)), Taken::kYes);
+  EXPECT_EQ(sent(0).value().code, Errc::kDamaged);
+  EXPECT_TRUE(node_.commit().obstacles().is_damaged(*node_.group().index.find(Index(2))));
+}
+
+TEST_F(ReadTest, AReadInsideAFoldedRunWaitsForTheUnfolding) {
+  ASSERT_EQ(node_.propose().answer, group::Proposed::Answer::kPlaced);
+  node_.commit_all();
+  node_.fold(Index(2), Index(3));
+  open(1);
+  EXPECT_EQ(ask(0, Index(3)), Taken::kLater);
+  EXPECT_FALSE(sent(0));
+  ASSERT_TRUE(node_.unfold_if_wanted());
+  EXPECT_EQ(ask(0, Index(3)), Taken::kYes);
+  EXPECT_EQ(sent(0).value().batch_bytes, node_.batch_bytes().size());
+}
+
+TEST_F(ReadTest, AReadEndsBeforeAFoldedRunAndHasItUnfolded) {
+  node_.fold(Index(2), Index(2));
+  open(1);
+  EXPECT_EQ(ask(0, Index(1)), Taken::kYes);
+  EXPECT_EQ(sent(0).value().batch_bytes, node_.group().index.batch(0).location.size_bytes);
+  EXPECT_TRUE(node_.unfold_if_wanted());
 }
 
 TEST_F(ReadTest, AReadWaitsForItsEntryToCommit) {

@@ -9,6 +9,7 @@
 #include <memory>
 #include <vector>
 
+#include "tests/storage/bad_block_io.h"
 #include "tests/storage/stream_on_disk.h"
 #include "wire/batch.h"
 
@@ -27,8 +28,7 @@ class ReadWindowTest : public testing::Test, private ReadWindow::Events {
     (void)stream_.start(StreamOnDisk::options(kSegmentBytes, 512u << 10));
     stream_.write_mark();
     ReadWindow::Events& events = *this;
-    window_ =
-        std::make_unique<ReadWindow>(stream_.io(), stream_.commit().files(), kWindowBytes, events);
+    window_ = std::make_unique<ReadWindow>(disk_, stream_.commit().files(), kWindowBytes, events);
   }
   void TearDown() override {
     while (window_->reading()) stream_.io().run_once();
@@ -66,6 +66,7 @@ class ReadWindowTest : public testing::Test, private ReadWindow::Events {
   }
 
   StreamOnDisk stream_;
+  BadBlockIo disk_{stream_.io()};
   std::unique_ptr<ReadWindow> window_;
   std::uint64_t written_ = 0;
 
@@ -192,6 +193,26 @@ TEST_F(ReadWindowTest, ARecordBehindTheEndOfItsFileWasTriedAndIsNotThere) {
   ASSERT_EQ(read(), 0);
   EXPECT_FALSE(has(lost));
   EXPECT_TRUE(window_->tried(lost));
+}
+
+TEST_F(ReadWindowTest, ABlockThatCannotBeReadCostsOnlyTheRecordOnIt) {
+  std::vector<Location> records;
+  for (int i = 0; i < 12; ++i) {
+    records.push_back(write(i % 3 == 0 ? 2 * kBlock : 100));
+    if (i % 4 == 3) write(100'000);  // the next record begins another stretch
+  }
+  for (const Location& bad : records) {
+    disk_.bad_offset = bad.offset + bad.size_bytes - 1;
+    for (std::size_t i = 0; i < records.size(); ++i) {
+      window_->plan(records[i], written());
+      for (std::size_t next = i + 1; next < records.size(); ++next)
+        ASSERT_TRUE(window_->add(records[next]));
+      ASSERT_EQ(read(), 0);
+      EXPECT_EQ(has(records[i]), records[i].offset != bad.offset) << i;
+      EXPECT_TRUE(window_->find(bad).empty());
+      EXPECT_EQ(window_->tried(bad), records[i].offset == bad.offset) << i;
+    }
+  }
 }
 
 TEST_F(ReadWindowTest, ItIsIdleAgainWhenNothingRefersToItsBytes) {

@@ -178,8 +178,8 @@ TEST(Frame, UnknownKindsAndFlagsAreRefused) {
   for (int kind = 0; kind < 256; ++kind) {
     Bytes frame = status_request();
     frame[kKindAt] = static_cast<std::byte>(kind);
-    const bool known =
-        (kind >= 1 && kind <= 18) || (kind >= 21 && kind <= 26) || kind == 32 || kind == 40;
+    const bool known = (kind >= 1 && kind <= 18) || (kind >= 21 && kind <= 26) || kind == 32 ||
+                       kind == 33 || kind == 40;
     const Errc expected = known ? Errc::kOk : Errc::kBadContent;
     EXPECT_EQ(error_of_frame(resealed_frame(frame)), expected) << kind;
   }

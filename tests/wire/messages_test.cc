@@ -40,7 +40,8 @@ using Samples = ::testing::Types<
     ClientStatusSample, ClientStatusReplySample, ClientTransferSample, ClientTransferReplySample,
     ClientClusterSample, ClientClusterReplySample, ClientAccessSample, ClientAccessReplySample,
     ClientLoginSample, ClientLoginReplySample, ClientFetchSample, ClientFetchReplySample,
-    PeerStatesSample, ClientReadManySample, ClientReadManyReplySample, ClientCancelSample>;
+    PeerStatesSample, ClientReadManySample, ClientReadManyReplySample, ClientCancelSample,
+    PeerRepairSample>;
 TYPED_TEST_SUITE(Envelope, Samples);
 
 TYPED_TEST(Envelope, RoundTripThroughAFrame) {

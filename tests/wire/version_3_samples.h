@@ -6,6 +6,7 @@
 
 #include "tests/wire/messages_samples.h"
 #include "wire/access_generated.h"
+#include "wire/repair.h"
 #include "wire/states.h"
 #include "wire/system_logs.h"
 #include "wire/version_3.h"
@@ -336,6 +337,44 @@ struct ClientCancelSample {
   }
   static void expect(const Table& t) { EXPECT_EQ(t.request_id(), 1u); }
   static void touch(const Table& t, Touch& touch) { touch(t.request_id()); }
+};
+
+struct PeerRepairSample {
+  using Table = wire::PeerRepair;
+  static constexpr std::string_view kGolden = R"(
+14 00 00 00 10 00 20 00  0c 00 05 00 06 00 08 00
+07 00 14 00 10 00 00 00  00 02 01 01 18 00 00 00
+07 00 00 00 00 00 00 00  08 00 00 00 00 00 00 00
+00 00 00 00 01 00 00 00  04 00 00 00 00 00 00 00
+05 00 00 00 00 00 00 00  06 00 00 00 03 00 00 00
+)";
+  static Bytes build() {
+    return envelope_of([](auto& fbb) {
+      const std::vector items{wire::RepairItem(4, 5, 6, wire::Finding::Damaged, 0, 0)};
+      fbb.Finish(wire::CreatePeerRepairDirect(fbb, 7, wire::RepairTopic::Checksums, true, &items,
+                                              true, 8));
+    });
+  }
+  static void expect(const Table& t) {
+    EXPECT_EQ(t.number(), 7u);
+    EXPECT_EQ(t.topic(), wire::RepairTopic::Checksums);
+    EXPECT_TRUE(t.is_answer() && t.terms_lost());
+    EXPECT_EQ(t.members_revision(), 8u);
+    ASSERT_EQ(t.items()->size(), 1u);
+    const wire::RepairItem& item = *t.items()->Get(0);
+    EXPECT_EQ(item.index(), 4u);
+    EXPECT_EQ(item.checksum(), 5u);
+    EXPECT_EQ(item.group(), 6u);
+    EXPECT_EQ(item.finding(), wire::Finding::Damaged);
+  }
+  static void touch(const Table& t, Touch& touch) {
+    touch(t.number() + t.members_revision() + t.is_answer() + t.terms_lost());
+    touch(t.topic());
+    touch.each(t.items(), [&](const wire::RepairItem& item) {
+      touch(item.index() + item.checksum() + item.group());
+      touch(item.finding());
+    });
+  }
 };
 
 // --- the system logs

@@ -190,6 +190,7 @@ TEST(Version3, NoNodeTakesItsFrames) {
   const Bytes envelope = ClientCancelSample::build();
   for (int kind = static_cast<int>(kClientCluster); kind < 256; ++kind) {
     if ((kind >= 21 && kind <= 24) || kind == 40) continue;  // of access.fbs
+    if (kind == 33) continue;                                // of repair.fbs
     Bytes bytes(frame_prefix_bytes(envelope.size()));
     if (is_of_states(static_cast<FrameKind>(kind))) continue;
     write_frame_prefix(bytes, static_cast<FrameKind>(kind), envelope, 0);

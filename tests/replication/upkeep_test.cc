@@ -1,0 +1,331 @@
+// engine/upkeep: what a node asks its two peers, and what it makes of their answers. Sockets and
+// clock are in memory, and the test answers for the peers.
+#include <gtest/gtest.h>
+
+#include <array>
+#include <optional>
+
+#include "engine/net/frames.h"
+#include "engine/upkeep/chain_check.h"
+#include "engine/upkeep/rejoin.h"
+#include "engine/upkeep/repairer.h"
+#include "tests/client/fake_io.h"
+#include "tests/group/lone_node.h"
+#include "tests/sim/frame_tap.h"
+#include "wire/checksum.h"
+
+namespace sluice::upkeep {
+namespace {
+
+using wire::Finding;
+
+constexpr NodeId kOwn{1}, kSecond{2}, kThird{3};
+constexpr std::uint32_t kBatchBytesMax = 32u << 10;
+
+struct Question {
+  std::uint64_t number = 0;
+  std::vector<wire::RepairItem> items;
+};
+
+/// Keeps the last question that it got.
+struct AskedPeer : client::FakePeer {
+  Dial on_dial(int dialled) override {
+    socket = dialled;
+    return Dial::kAccepted;
+  }
+  void on_bytes(int, std::span<const std::byte> bytes) override {
+    tap.take(bytes, [this](const FrameView& frame) {
+      if (frame.kind != FrameKind::kPeerRepair) return;
+      const wire::PeerRepair& table = *envelope_as<wire::PeerRepair>(frame).value();
+      question = Question{table.number(), {}};
+      if (table.items() == nullptr) return;
+      for (const wire::RepairItem* item : *table.items()) question->items.push_back(*item);
+    });
+  }
+  int socket = 0;
+  sim::FrameTap tap;
+  std::optional<Question> question;
+};
+
+class UpkeepTest : public testing::Test, private replication::PeerLink::Events {
+ protected:
+  void SetUp() override {
+    for (const NodeId peer : {kSecond, kThird}) connect(peer);
+  }
+  void TearDown() override {
+    for (const auto& link : links_) {
+      link->stop();
+      while (!link->gone()) io_.run_once();
+    }
+  }
+
+  /// Takes the question that this peer has got since the last call.
+  std::optional<Question> asked(NodeId peer) {
+    for (const auto& link : links_) link->pump();
+    io_.run_ms(1);
+    return std::exchange(peers_[peer].question, std::nullopt);
+  }
+  [[nodiscard]] static Figures figures_of(const auto& part) {
+    Figures figures;
+    part.read(figures);
+    return figures;
+  }
+
+  client::FakeIo io_;
+  group::LoneNode node_;
+  const Config config_{};
+  replication::PeerDirectories directories_{
+      node_.commit(),
+      {{kSecond, {.directory = {5, 6}, .at = {}}}, {kThird, {.directory = {5, 6}, .at = {}}}}};
+  std::map<NodeId, AskedPeer> peers_;
+  std::vector<std::unique_ptr<replication::PeerLink>> links_;
+  const catalogue::Catalogue members_ = catalogue::founded_by(
+      std::vector<PeerAddress>{{kOwn, "a:1"}, {kSecond, "b:1"}, {kThird, "c:1"}});
+  std::vector<Notice> notices_;
+  Context context_{.io = io_,
+                   .config = config_,
+                   .self = kOwn,
+                   .directory = node_.directory(),
+                   .commit = node_.commit(),
+                   .groups = node_.groups(),
+                   .peers = directories_,
+                   .links = [this] { return std::span(std::as_const(links_)); },
+                   .members = [this]() -> const catalogue::Catalogue& { return members_; },
+                   .has_all_groups = [] { return true; },
+                   .tell = [this](Notice notice) { notices_.push_back(std::move(notice)); },
+                   .on_readable = [] {},
+                   .on_rejoined = [] {},
+                   .fail = [](const std::string& why) { ADD_FAILURE() << why; }};
+
+ private:
+  void connect(NodeId node) {
+    const std::string address = "peer" + std::to_string(node.value());
+    AskedPeer& peer = peers_[node];
+    io_.add_peer(address, peer);
+    replication::PeerLink::Events& events = *this;
+    links_.push_back(std::make_unique<replication::PeerLink>(
+        io_,
+        replication::PeerLink::Options{
+            .peer = node,
+            .bit = 1u << links_.size(),
+            .addresses = {address},
+            .self = {.cluster_name = "test", .node = kOwn, .shards = 1, .groups = 2},
+            .batch_bytes_max = kBatchBytesMax,
+            .catch_up = {.bytes_per_s_min = 1, .commit_bytes_max = 1},
+            .silence_ns_max = kSecondNs},
+        node_.commit(), directories_, events));
+    for (; peer.socket == 0; io_.run_ms(5)) links_.back()->tick();
+
+    flatbuffers::FlatBufferBuilder envelope;
+    const wire::DirectoryIdBytes directory(5, 6);
+    wire::HelloReplyBuilder reply(envelope);
+    reply.add_cluster(cluster_id_of("test").value());
+    reply.add_node_id(node.value());
+    reply.add_directory_id(&directory);
+    reply.add_shards(1);
+    reply.add_groups(2);
+    reply.add_batch_bytes_max(kBatchBytesMax);
+    reply.add_features(kFeatures);
+    envelope.Finish(reply.Finish());
+    io_.peer_sends(peer.socket, net::make_frame(FrameKind::kHelloReply, envelope));
+    io_.run_ms(1);
+    ASSERT_TRUE(context_.can_ask(*links_.back()));
+  }
+  void on_link_up(NodeId) override {}
+  void on_link_down(NodeId) override {}
+  bool on_replies(NodeId, const wire::PeerMessages&) override { return true; }
+  void on_link_refused(NodeId, const std::string& why) override { ADD_FAILURE() << why; }
+  void on_woken(group::Group&) override {}
+  void on_released(NodeId, std::span<const std::uint8_t>) override {}
+  void on_log_damaged(const std::string& what) override { ADD_FAILURE() << what; }
+};
+
+// --- the chain -----------------------------------------------------------------------------------
+
+class ChainCheckTest : public UpkeepTest {
+ protected:
+  static constexpr std::uint64_t kLast = 13;
+
+  ChainCheckTest() {
+    node_.lead();
+    while (node_.group().index.last_index() < Index(kLast)) {
+      EXPECT_EQ(node_.propose().answer, group::Proposed::Answer::kPlaced);
+    }
+    node_.commit_all();
+  }
+  /// One round, in which the log of the third node differs from this index on.
+  void compare(ChainCheck& check, Index differs_from) {
+    io_.rest_ms(config_.scrub_period_ns / kMillisecondNs);
+    for (bool was_asked = true; std::exchange(was_asked, false);) {
+      check.tick();
+      for (const NodeId peer : {kSecond, kThird}) {
+        auto question = asked(peer);
+        if (!question) continue;
+        was_asked = true;
+        for (wire::RepairItem& item : question->items) {
+          const Index index(item.index());
+          const bool differs = peer == kThird && index >= differs_from;
+          item.mutate_checksum(node_.group().index.find(index)->header_checksum + differs);
+          item.mutate_finding(Finding::Found);
+        }
+        check.on_answer(peer,
+                        {question->number, wire::RepairTopic::Checksums, true, question->items});
+      }
+    }
+  }
+};
+
+TEST_F(ChainCheckTest, ADifferenceIsNamedWithItsFirstIndex) {
+  for (std::uint64_t first = 1; first <= kLast; ++first) {
+    ChainCheck check(context_);
+    notices_.clear();
+    compare(check, Index(first));
+    EXPECT_EQ(figures_of(check).of(Figure::kDiffersFrom), first);
+    ASSERT_EQ(notices_.size(), 1u);
+    EXPECT_EQ(notices_[0].numbers, (decltype(Notice::numbers){{"peer", 3}, {"index", first}}));
+  }
+}
+
+TEST_F(ChainCheckTest, ADifferenceIsToldOnceAndForgottenWhenTheLogsAreEqual) {
+  ChainCheck check(context_);
+  compare(check, Index(5));
+  compare(check, Index(5));
+  compare(check, Index(kLast + 1));
+  EXPECT_EQ(notices_.size(), 1u);
+  EXPECT_TRUE(figures_of(check).empty());
+}
+
+// --- repair --------------------------------------------------------------------------------------
+
+/// The batch at index 2 is damaged and not committed. The second node has been asked for it.
+class RepairerTest : public UpkeepTest {
+ protected:
+  void SetUp() override {
+    ASSERT_NO_FATAL_FAILURE(UpkeepTest::SetUp());
+    node_.lead();
+    ASSERT_EQ(node_.propose().answer, group::Proposed::Answer::kPlaced);
+    batch_.assign(node_.batch_bytes().begin(), node_.batch_bytes().end());
+    damaged_ = entry();
+    node_.commit().obstacles().damage().try_emplace(
+        {damaged_.location.epoch, damaged_.location.offset},
+        storage::Obstacles::Damaged{node_.group().id, damaged_});
+    repairer_.tick();
+    io_.rest_ms(10'000);  // the own disk does not answer
+    repairer_.tick();
+    question_ = asked(kSecond).value();
+    question_.items.at(0).mutate_finding(Finding::Found);
+  }
+  [[nodiscard]] bool answer(std::span<const std::byte> batch) {
+    return repairer_.on_answer(
+        kSecond, {question_.number, wire::RepairTopic::Batches, true, question_.items, batch});
+  }
+  [[nodiscard]] segments::GroupIndex::Entry entry() { return *node_.group().index.find(Index(2)); }
+  /// Seals the batch of the node's buffer as a leader of the next term would.
+  BatchView batch_of_new_leader() {
+    seal_batch(node_.batch_bytes(), {damaged_.term.next(), Index(2),
+                                     node_.group().index.find(Index(1))->header_checksum, 1});
+    return BatchView::trusted(node_.batch_bytes());
+  }
+
+  BatchSource source_{context_, [](const Message&) {}};
+  Repairer repairer_{context_, source_};
+  std::vector<std::byte> batch_;
+  segments::GroupIndex::Entry damaged_;
+  Question question_;
+};
+
+TEST_F(RepairerTest, TheBatchOfAPeerTakesThePlaceOfTheDamagedOne) {
+  EXPECT_EQ(question_.items[0].checksum(), damaged_.header_checksum);
+  EXPECT_TRUE(repairer_.holds_back(node_.group().id));
+  ASSERT_TRUE(answer(batch_));
+  EXPECT_NE(entry().location.offset, damaged_.location.offset);
+  EXPECT_TRUE(std::ranges::equal(node_.commit().tail().find(entry().location), batch_));
+  EXPECT_TRUE(node_.commit().obstacles().damage().empty());
+  EXPECT_EQ(figures_of(repairer_).of(Figure::kBatchesRepaired), 1u);
+}
+
+TEST_F(RepairerTest, ALateAnswerDoesNotUndoWhatANewLeaderHasWritten) {
+  const BatchView newer = batch_of_new_leader();
+  node_.groups().truncate(node_.group(), Index(2));
+  node_.groups().append(node_.group(), newer);
+  const segments::Location location = entry().location;
+  ASSERT_TRUE(answer(batch_));
+  EXPECT_EQ(entry().location.offset, location.offset);
+  EXPECT_EQ(entry().header_checksum, newer.header_checksum());
+  EXPECT_EQ(figures_of(repairer_).of(Figure::kBatchesRepaired), 0u);
+}
+
+TEST_F(RepairerTest, AnotherBatchWithTheSameIndexIsNotTakenAndTheNextPeerIsAsked) {
+  ASSERT_TRUE(answer(batch_of_new_leader().bytes()));
+  EXPECT_EQ(entry().location.offset, damaged_.location.offset);
+  EXPECT_TRUE(asked(kThird));
+}
+
+TEST_F(RepairerTest, AnAnswerWithDamagedBytesIsNonsense) {
+  batch_[batch_.size() / 2] ^= std::byte{1};
+  EXPECT_FALSE(answer(batch_));
+  EXPECT_EQ(entry().location.offset, damaged_.location.offset);
+}
+
+// --- a lost end ----------------------------------------------------------------------------------
+
+class RejoinTest : public UpkeepTest {
+ protected:
+  void SetUp() override {
+    ASSERT_NO_FATAL_FAILURE(UpkeepTest::SetUp());
+    node_.groups().add(std::make_unique<group::Group>(
+        GroupId(1), raft::Options{.self = kOwn, .voters = {kOwn, kSecond, kThird}, .lost = true},
+        raft::HardState{}, raft::LogView{}, segments::GroupIndex{}, group::ProducerTable(1)));
+    rejoin_.tick();
+    number_ = asked(kSecond).value().number;
+    ASSERT_EQ(asked(kThird).value().number, number_);
+  }
+  void answer(NodeId from, std::uint64_t term, Message message) {
+    const std::array items{wire::RepairItem(term, 0, 1, Finding::Found, 0, 0)};
+    message.items = items;
+    rejoin_.on_answer(from, message);
+    io_.rest_ms(1000);
+    rejoin_.tick();
+  }
+  [[nodiscard]] const raft::Raft& raft() { return node_.group().raft; }
+
+  FileQueue files_{node_.io(), node_.directory()};
+  Rejoin rejoin_{context_, files_, /*lost=*/true, {}};
+  std::uint64_t number_ = 0;
+};
+
+TEST_F(RejoinTest, ItWaitsForEveryMemberAndTakesTheHighestTerm) {
+  answer(kSecond, 7, {.number = number_});
+  EXPECT_TRUE(raft().awaits_term_bound());
+  EXPECT_FALSE(asked(kSecond));
+  EXPECT_TRUE(asked(kThird));
+  answer(kThird, 4, {.number = number_});
+  EXPECT_FALSE(raft().awaits_term_bound());
+  EXPECT_EQ(raft().term(), Term(7));
+  EXPECT_TRUE(rejoin_.is_under_way()) << "no leader has given it the entries";
+  EXPECT_EQ(figures_of(rejoin_).of(Figure::kGroupsAbstaining), 1u);
+}
+
+TEST_F(RejoinTest, AnAnswerToAnEarlierProcessDoesNotCount) {
+  answer(kSecond, 2, {.number = number_});
+  answer(kThird, 2, {.number = number_ + 1});
+  EXPECT_TRUE(raft().awaits_term_bound());
+}
+
+TEST_F(RejoinTest, ItWaitsWhileAMajorityHasLostItsTerms) {
+  answer(kSecond, 2, {.number = number_});
+  answer(kThird, 2, {.number = number_, .terms_lost = true});
+  EXPECT_TRUE(raft().awaits_term_bound());
+  EXPECT_TRUE(asked(kThird));
+  answer(kThird, 3, {.number = number_});
+  EXPECT_EQ(raft().term(), Term(3));
+}
+
+TEST_F(RejoinTest, ItWaitsIfAPeerKnowsOfNewerMembers) {
+  answer(kSecond, 2, {.number = number_});
+  answer(kThird, 2, {.number = number_, .members_revision = members_.revision + 1});
+  EXPECT_TRUE(raft().awaits_term_bound());
+}
+
+}  // namespace
+}  // namespace sluice::upkeep
