@@ -29,8 +29,9 @@ class Lab {
   }
 
   /// (Re)starts a node with what its disk holds.
-  void start(std::uint32_t id, HardState state, LogView log) {
+  void start(std::uint32_t id, HardState state, LogView log, bool lost = false) {
     Options options = options_for(founders_, id);
+    options.lost = lost;
     options.random_seed = ++starts_;
     nodes_[id] = std::make_unique<Raft>(options, state, std::move(log));
     nodes_[id]->allow_log_starts();
