@@ -67,7 +67,7 @@ LocalStep LocalSteps::record(std::uint32_t node, Node next, Action action, const
   step.message_count = static_cast<std::uint32_t>(sent.size());
   for (const Message& said : sent) sent_.push_back(messages_.number_of(said));
   Invariants invariants;
-  if (action != Action::kCrash) static_cast<void>(invariants.check(before.raft()));
+  if (!restarts(action)) static_cast<void>(invariants.check(before.raft()));
   if (const char* const broken = invariants.check(next.raft())) step.broken = broken;
 
   const Raft& then = before.raft();

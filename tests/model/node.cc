@@ -54,8 +54,10 @@ Node::Node(const World& world, NodeId self) : self_(self), raft_(start(world, se
   settle(world, kAllNodes, sent);
 }
 
-Raft Node::start(const World& world, NodeId self, const Image& disk, std::uint32_t starts) {
+Raft Node::start(const World& world, NodeId self, const Image& disk, std::uint32_t starts,
+                 bool lost) {
   Options options = options_for(world, self, starts);
+  options.lost = lost;
   if (!disk.base.configuration.voters.empty()) options.configurations.push_back(disk.base);
   LogView log(disk.prev_index, disk.prev_term);
   for (const Entry& entry : disk.entries) {
@@ -92,6 +94,12 @@ bool Node::act(const World& world, Action action, std::uint32_t argument, const 
     case Action::kCrash:
       if (argument > writes_.size()) return false;
       restart(world, argument);
+      break;
+    case Action::kLose:
+      lose(world, argument);
+      break;
+    case Action::kBound:
+      raft_.on_term_bound(Term(argument));
       break;
     case Action::kRelink:
       if (raft_.role() != Role::kLeader) return false;
@@ -190,13 +198,21 @@ void Node::tick_until_time_out(const World& world) {
   raft_.outbox().vote_requests.clear();  // the pre-votes; votes wait for the disk
 }
 
-void Node::restart(const World& world, std::size_t writes_done) {
+void Node::restart(const World& world, std::size_t writes_done, bool lost) {
   for (; writes_done > 0; --writes_done) finish_write();
   writes_.clear();
   if (world.budget.reads > 0) ++starts_;
-  raft_ = start(world, self_, disk_, starts_);
+  raft_ = start(world, self_, disk_, starts_, lost);
   log_ = disk_.entries;
   question_ = 0;
+}
+
+/// Of the hard state, the least stays that the rest of the log implies.
+void Node::lose(const World& world, std::size_t entries_kept) {
+  disk_.entries.resize(entries_kept);
+  disk_.hard_state = {entries_kept == 0 ? disk_.prev_term : Term(disk_.entries.back().term),
+                      kNoNode};
+  restart(world, 0, /*lost=*/true);
 }
 
 /// Segment files are deleted some time later, so a crash does not bring the entries back.
@@ -407,6 +423,7 @@ std::string Node::text() const {
   }
   text += ", durable " + std::to_string(raft_.durable_index().value()) + ", committed " +
           std::to_string(raft_.commit_index().value());
+  if (raft_.abstains()) text += ", abstains";
   if (!writes_.empty()) text += ", " + std::to_string(writes_.size()) + " writes under way";
   const Configuration& members = raft_.configuration().configuration;
   for (const auto& [name, nodes] :

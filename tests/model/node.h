@@ -59,8 +59,14 @@ enum class Action : std::uint8_t {
   kTransfer,  // the leadership. Argument: to whom
   kTrim,      // everything that is committed
   kRead,      // asks for a read index
+  kLose,      // a crash with damage. Argument: so many entries stay
+  kBound,     // the others name their terms. Argument: the highest
   kEndTalk,   // nothing is on its way any more
 };
+
+[[nodiscard]] constexpr bool restarts(Action action) {
+  return action == Action::kCrash || action == Action::kLose;
+}
 
 class Node {
  public:
@@ -83,6 +89,7 @@ class Node {
   /// The disk would have this entry after a crash now, or it was trimmed.
   [[nodiscard]] bool disk_holds(Index index, const Entry& entry) const;
   [[nodiscard]] Index disk_last_index() const { return disk_.prev_index + disk_.entries.size(); }
+  [[nodiscard]] std::size_t disk_entries() const { return disk_.entries.size(); }
   [[nodiscard]] std::size_t writes_under_way() const { return writes_.size(); }
   /// Number of the last question for a read index since the start. 0: none.
   [[nodiscard]] std::uint64_t question() const { return question_; }
@@ -106,13 +113,14 @@ class Node {
   using Write = std::variant<HardState, EntryAt, StartMessage>;
 
   [[nodiscard]] static Raft start(const World& world, NodeId self, const Image& disk,
-                                  std::uint32_t starts);
+                                  std::uint32_t starts, bool lost = false);
   void receive(const Message& message);
   void receive(NodeId from, const AppendRequest& request, const std::vector<Entry>& entries);
   void receive(NodeId from, const StartMessage& start);
   [[nodiscard]] bool has_news() const;
   void tick_until_time_out(const World& world);
-  void restart(const World& world, std::size_t writes_done);
+  void restart(const World& world, std::size_t writes_done, bool lost = false);
+  void lose(const World& world, std::size_t entries_kept);
   [[nodiscard]] bool trim();
   void settle(const World& world, NodeSet reached, std::vector<Message>& sent);
   void drain(std::vector<Message>& sent);

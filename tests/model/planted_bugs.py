@@ -238,4 +238,23 @@ BUGS = (
             ),
         ),
     ),
+    PlantedBug(
+        "votes-while-it-abstains",
+        "lost-ends",
+        "A node that lost the end of its log votes before a leader has given it the rest.",
+        (Edit("election.cc", "hears_leader() || abstains() || ", "hears_leader() || "),),
+    ),
+    PlantedBug(
+        "term-bound-ignored",
+        "lost-ends",
+        "A node that lost its term follows a leader of the past.",
+        (Edit("raft.cc", "  if (bound > hard_state_.term) become_follower(bound);\n", ""),),
+    ),
+    PlantedBug(
+        "vote-left-free",
+        "lost-ends-large",
+        "No bug: when the node votes again, its log is ahead of each candidate of that term.",
+        (Edit("raft.cc", "  hard_state_.vote = options_.self;\n", ""),),
+        found=False,
+    ),
 )

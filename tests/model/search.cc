@@ -60,6 +60,7 @@ std::uint8_t Budget::* cost_of(Action action, const Node& node) {
     case Action::kTimeOut:
       return node.raft().role() == Role::kLeader ? &Budget::step_downs : &Budget::candidacies;
     case Action::kCrash:
+    case Action::kLose:
       return &Budget::crashes;
     case Action::kPropose:
       return &Budget::proposals;
@@ -165,7 +166,8 @@ void Search::expand_actions(const State& state, std::size_t node) {
   try_action(state, node, Action::kRead, 0);
   const std::size_t writes = node_of(state, node).writes_under_way();
   if (writes > 0) try_action(state, node, Action::kWrite, 0);
-  for (std::uint32_t done = 0; done <= writes; ++done) {
+  if (world_.crashes_lose) expand_losses(state, node);
+  for (std::uint32_t done = 0; done <= writes && !world_.crashes_lose; ++done) {
     try_action(state, node, Action::kCrash, done);
   }
   for (std::uint32_t i = 0; i < world_.changes.size(); ++i) {
@@ -174,6 +176,23 @@ void Search::expand_actions(const State& state, std::size_t node) {
   for (std::uint32_t to = 0; to < world_.nodes; ++to) {
     if (to != node) try_action(state, node, Action::kTransfer, to + 1);
   }
+}
+
+/// The node hears the terms at any later time, unless a majority has lost them (upkeep/rejoin.h).
+void Search::expand_losses(const State& state, std::size_t node) {
+  for (std::uint32_t kept = 0; kept <= node_of(state, node).disk_entries(); ++kept) {
+    try_action(state, node, Action::kLose, kept);
+  }
+  if (!node_of(state, node).raft().awaits_term_bound()) return;
+  Term bound;
+  std::size_t lost = 0;
+  for (std::size_t other = 0; other < world_.nodes; ++other) {
+    const Raft& raft = node_of(state, other).raft();
+    lost += raft.awaits_term_bound();
+    if (other != node) bound = std::max(bound, raft.term());
+  }
+  if (2 * lost > world_.nodes) return;
+  try_action(state, node, Action::kBound, static_cast<std::uint32_t>(bound.value()));
 }
 
 void Search::try_action(const State& state, std::size_t node, Action action,
@@ -231,7 +250,7 @@ bool Search::begin(State& state, std::size_t node, Action action, std::uint32_t 
     --(state.left.*cost);
   }
   if (!let(state, node, action, argument)) return false;
-  if (action != Action::kCrash) return true;
+  if (!restarts(action)) return true;
   for (std::size_t other = 0; other < world_.nodes; ++other) {
     if (other != node) static_cast<void>(let(state, other, Action::kRelink, id_of(node).value()));
   }
@@ -476,7 +495,9 @@ std::string Search::text(Event event) const {
                                            "changes the members",
                                            "hands over to",
                                            "trims",
-                                           "asks for a read index"};
+                                           "asks for a read index",
+                                           "loses its vote and the end of its log",
+                                           "hears the terms of the others"};
   const auto action = event.action();
   if (action == Action::kReceive) return steps_.messages()[event.argument()].text();
   const std::string name =

@@ -74,6 +74,7 @@ class Search {
   void expand(const State& state);
   void expand_messages(const State& state);
   void expand_actions(const State& state, std::size_t node);
+  void expand_losses(const State& state, std::size_t node);
   void try_action(const State& state, std::size_t node, Action action, std::uint32_t argument);
   void try_talks(const State& state, Event event);
   void reach(const State& state, Event event);

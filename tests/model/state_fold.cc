@@ -42,6 +42,7 @@ void StateFold::add(model::Hash& hash, const Raft& raft) {
   hash.add(raft.pending_grant_);
   hash.add(std::uint64_t{raft.transferred_} | std::uint64_t{raft.declines_} << 1 |
            std::uint64_t{raft.unproven_} << 2 | std::uint64_t{raft.poll_ticks_left_} << 3);
+  hash.add(std::uint64_t{raft.abstains()} | std::uint64_t{raft.term_lost_} << 1);
   hash.add(raft.proof_index_);
   hash.add(raft.reads_asked_).add(raft.reads_answered_).add(raft.read_index_);
   hash.add(raft.read_round_);

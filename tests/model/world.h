@@ -41,6 +41,8 @@ struct World {
   Network network = Network::kMessages;
   /// A write is durable some time after it was handed out, and a crash may come before.
   bool slow_disks = false;
+  /// A crash takes the vote, the newest terms and any end of the log: Options::lost.
+  bool crashes_lose = false;
   /// Pre-votes are asked for. Else a node that times out gets all of them at once.
   bool pre_votes = false;
   /// Messages that have no effect by the rules of Raft are forgotten: see Node::ignores().
