@@ -14,8 +14,9 @@ set(decoders
   engine/tls/context.cc engine/tls/openssl.cc engine/tls/scram.cc engine/tls/session.cc
   tools/certificates/authority.cc
   segments/chunk_builder.cc segments/chunk_check.cc segments/manifest.cc
-  segments/segment_header.cc segments/snapshot_file.cc segments/state_records.cc segments/summary.cc
-  segments/version_3_headers.cc
+  segments/segment_header.cc segments/snapshot_file.cc segments/summary.cc
+  segments/summary_builder.cc segments/summary_run.cc segments/group_index.cc segments/time_index.cc
+  engine/group/producer_checkpoint.cc
   engine/catalogue/catalogue.cc engine/group/producer_snapshot.cc engine/group/producer_table.cc
   engine/group/remembered.cc engine/storage/identity.cc engine/storage/identity_version_3.cc
   engine/storage/manifest_file.cc

@@ -17,6 +17,7 @@
 #include <string_view>
 
 #include "engine/catalogue/catalogue.h"
+#include "engine/group/producer_checkpoint.h"
 #include "engine/group/remembered.h"
 #include "engine/session/ledger.h"
 #include "engine/storage/identity.h"
@@ -29,9 +30,8 @@
 #include "segments/manifest.h"
 #include "segments/segment_header.h"
 #include "segments/snapshot_file.h"
-#include "segments/state_records.h"
 #include "segments/summary.h"
-#include "segments/version_3_headers.h"
+#include "segments/summary_builder.h"
 #include "tests/fuzz/access_decoders.h"
 #include "tests/segments/samples.h"
 #include "tests/wire/messages_samples.h"
@@ -114,7 +114,8 @@ void envelopes(const FrameView& frame) {
                                 envelope<PeerStatesSample>,
                                 envelope<ClientReadManySample>,
                                 envelope<ClientReadManyReplySample>,
-                                envelope<ClientCancelSample>};
+                                envelope<ClientCancelSample>,
+                                envelope<PeerRepairSample>};
   for (const auto read : kRead) read(frame);
 }
 
@@ -143,27 +144,31 @@ void envelope_alone(std::span<const std::byte> bytes) {
 void segment_header(std::span<const std::byte> bytes) {
   // The file is as long as the header says, or short.
   (void)segments::read_segment_header(bytes, kSegment, kEpoch, kSegment.segment_bytes);
-  (void)segments::read_segment_start(bytes, kSegment, kEpoch, kSegment.segment_bytes);
 }
 
-void manifest(std::span<const std::byte> bytes) {
-  (void)segments::read_manifest(bytes, kSegment);
-  (void)segments::read_manifest_with_start(bytes, kSegment);
-}
+void manifest(std::span<const std::byte> bytes) { (void)segments::read_manifest(bytes, kSegment); }
 
-void state_records(std::span<const std::byte> bytes) {
-  const auto missing = segments::decode_missing(bytes);
-  if (missing)
-    SLUICE_CHECK(segments::decode_missing(segments::encode_missing(*missing)) == missing);
-  const auto ends = segments::decode_ends(bytes);
-  if (ends) SLUICE_CHECK(segments::decode_ends(segments::encode_ends(*ends)) == ends);
-}
-
+/// What read_run() takes has to fit into an index in the place of its run.
 void summary(std::span<const std::byte> bytes) {
   const auto summary = segments::read_summary(bytes, kSegment, kEpoch);
   if (!summary) return;
-  const auto batches = segments::read_summary_batches(bytes, *summary);
-  if (batches) (void)segments::write_summary(kSegment, *summary, *batches);
+  for (const segments::SummaryItem& item : summary->items) {
+    if (item.batch_count() == 0 || item.offset() > bytes.size()) continue;
+    const auto run = segments::folded_entry(kEpoch, item);
+    const auto batches = segments::read_run(bytes.subspan(item.offset()), run);
+    if (!batches) continue;
+    segments::GroupIndex index({run.first_index.prev(), run.term, item.previous_checksum()});
+    index.append(run, item.stamp_ns());
+    index.unfold(0, batches->entries);
+    SLUICE_CHECK(index.fold(run));
+  }
+}
+
+void producer_checkpoint(std::span<const std::byte> bytes) {
+  for (const auto& [id, at] : group::read_producer_checkpoint(bytes, kSegment)) {
+    touch_all(at.table);
+    (void)group::ProducerTable(8).restore(at.table);
+  }
 }
 
 void snapshot_header(std::span<const std::byte> bytes) {
@@ -376,7 +381,8 @@ std::vector<Bytes> envelope_seeds() {
           PeerStatesSample::build(),
           ClientReadManySample::build(),
           ClientReadManyReplySample::build(),
-          ClientCancelSample::build()};
+          ClientCancelSample::build(),
+          PeerRepairSample::build()};
 }
 
 std::vector<Bytes> frame_seeds() {
@@ -394,9 +400,7 @@ std::vector<Bytes> frame_seeds() {
 std::vector<Bytes> segment_header_seeds() {
   Bytes file(kSegment.segment_bytes);
   segments::write_segment_header(std::span(file).first(kBlockBytes), kSegment, kEpoch, {});
-  Bytes newer(kSegment.segment_bytes);
-  segments::write_segment_start(std::span(newer).first(kBlockBytes), kSegment, kEpoch, {});
-  return {file, newer};
+  return {file};
 }
 
 std::vector<Bytes> chunk_seeds() {
@@ -433,25 +437,28 @@ std::vector<Bytes> manifest_seeds() {
   Bytes block(kBlockBytes);
   const segments::Manifest manifest{1, Epoch(2), Epoch(3), Epoch(4), ChunkSeq(5)};
   segments::write_manifest(block, kSegment, manifest);
-  Bytes newer(kBlockBytes);
-  segments::write_manifest_with_start(newer, kSegment, {manifest, Epoch(3), Epoch(2)});
-  return {block, newer};
-}
-
-std::vector<Bytes> state_records_seeds() {
-  const std::array missing{segments::Missing{Index(5), Index(9), Term(2), 3}};
-  const std::array ends{segments::EndOfGroup{.group = GroupId(1), .last = {Index(5), Term(2), 3}}};
-  return {segments::encode_missing(missing), segments::encode_ends(ends)};
+  return {block};
 }
 
 std::vector<Bytes> summary_seeds() {
-  const segments::Summary summary{.epoch = kEpoch,
-                                  .first_seq = ChunkSeq(1),
-                                  .last_seq = ChunkSeq(2),
-                                  .groups = {{0, 1, 1, 0, 0, 0, 0}},
-                                  .runs = {{1, 3, 1, 0, 2, 2, 0}}};
-  const std::vector<segments::SummaryBatch> batches{{4192, 104, 1, 5}, {4296, 200, 2, 6}};
-  return {segments::write_summary(kSegment, summary, batches)};
+  segments::SummaryBuilder builder(kEpoch, {}, kSegment.segment_bytes);
+  Bytes chunk = chunk_seeds().front();
+  reinterpret_cast<segments::ChunkHeader*>(chunk.data())->mutate_offset(kBlockBytes);
+  builder.add(chunk);
+  return {builder.build(kSegment, /*sealed=*/true).file};
+}
+
+std::vector<Bytes> producer_checkpoint_seeds() {
+  group::ProducerTable producers(8);
+  producers.add({.producer = {ProducerId(7)},
+                 .first_sequence = Sequence(1),
+                 .first_index = Index(1),
+                 .term = Term(1),
+                 .count = 3},
+                Index(3));
+  group::ProducerCheckpointWriter writer;
+  writer.add(GroupId(1), Index(3), Term(1), producers);
+  return {std::move(writer).finish(kSegment)};
 }
 
 std::vector<Bytes> snapshot_header_seeds() {
@@ -604,11 +611,11 @@ constexpr std::array kDecoders = {
     Decoder{"postgres_history", postgres_history, postgres_history_seeds},
     Decoder{"postgres_record", postgres_record, postgres_record_seeds},
     Decoder{"postgres_wal", postgres_wal, postgres_wal_seeds},
+    Decoder{"producer_checkpoint", producer_checkpoint, producer_checkpoint_seeds},
     Decoder{"remembered", remembered, remembered_seeds},
     Decoder{"restore_mark", restore_mark, restore_mark_seeds},
     Decoder{"segment_header", segment_header, segment_header_seeds},
     Decoder{"snapshot_header", snapshot_header, snapshot_header_seeds},
-    Decoder{"state_records", state_records, state_records_seeds},
     Decoder{"summary", summary, summary_seeds},
     Decoder{"system_logs", system_logs, system_logs_seeds},
     Decoder{"users", fuzz::users, fuzz::users_seeds},
