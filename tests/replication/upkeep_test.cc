@@ -280,10 +280,10 @@ class RejoinTest : public UpkeepTest {
     number_ = asked(kSecond).value().number;
     ASSERT_EQ(asked(kThird).value().number, number_);
   }
-  void answer(NodeId from, std::uint64_t term, Message message) {
+  void answer(NodeId from, std::uint64_t term, Message message, std::vector<NodeId> nodes = {}) {
     const std::array items{wire::RepairItem(term, 0, 1, Finding::Found, 0, 0)};
     message.items = items;
-    rejoin_.on_answer(from, message);
+    rejoin_.on_answer(from, message, std::move(nodes));
     io_.rest_ms(1000);
     rejoin_.tick();
   }
@@ -325,6 +325,15 @@ TEST_F(RejoinTest, ItWaitsIfAPeerKnowsOfNewerMembers) {
   answer(kSecond, 2, {.number = number_});
   answer(kThird, 2, {.number = number_, .members_revision = members_.revision + 1});
   EXPECT_TRUE(raft().awaits_term_bound());
+}
+
+TEST_F(RejoinTest, ItWaitsForANodeThatOnlyAPeerKnows) {
+  answer(kSecond, 2, {.number = number_}, {kOwn, kThird});
+  answer(kThird, 2, {.number = number_}, {kOwn, kSecond, NodeId(4)});
+  EXPECT_TRUE(raft().awaits_term_bound());
+  EXPECT_TRUE(asked(kThird));
+  answer(kThird, 2, {.number = number_}, {kOwn, kSecond});
+  EXPECT_FALSE(raft().awaits_term_bound());
 }
 
 }  // namespace

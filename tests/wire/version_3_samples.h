@@ -342,17 +342,19 @@ struct ClientCancelSample {
 struct PeerRepairSample {
   using Table = wire::PeerRepair;
   static constexpr std::string_view kGolden = R"(
-14 00 00 00 10 00 20 00  0c 00 05 00 06 00 08 00
-07 00 14 00 10 00 00 00  00 02 01 01 18 00 00 00
-07 00 00 00 00 00 00 00  08 00 00 00 00 00 00 00
-00 00 00 00 01 00 00 00  04 00 00 00 00 00 00 00
+18 00 00 00 00 00 12 00  24 00 10 00 05 00 06 00
+08 00 07 00 18 00 0c 00  12 00 00 00 00 02 01 01
+24 00 00 00 18 00 00 00  07 00 00 00 00 00 00 00
+08 00 00 00 00 00 00 00  00 00 00 00 01 00 00 00
+09 00 00 00 01 00 00 00  04 00 00 00 00 00 00 00
 05 00 00 00 00 00 00 00  06 00 00 00 03 00 00 00
 )";
   static Bytes build() {
     return envelope_of([](auto& fbb) {
       const std::vector items{wire::RepairItem(4, 5, 6, wire::Finding::Damaged, 0, 0)};
+      const std::vector<std::uint32_t> nodes{9};
       fbb.Finish(wire::CreatePeerRepairDirect(fbb, 7, wire::RepairTopic::Checksums, true, &items,
-                                              true, 8));
+                                              true, 8, &nodes));
     });
   }
   static void expect(const Table& t) {
@@ -360,6 +362,8 @@ struct PeerRepairSample {
     EXPECT_EQ(t.topic(), wire::RepairTopic::Checksums);
     EXPECT_TRUE(t.is_answer() && t.terms_lost());
     EXPECT_EQ(t.members_revision(), 8u);
+    ASSERT_EQ(t.nodes()->size(), 1u);
+    EXPECT_EQ(t.nodes()->Get(0), 9u);
     ASSERT_EQ(t.items()->size(), 1u);
     const wire::RepairItem& item = *t.items()->Get(0);
     EXPECT_EQ(item.index(), 4u);
@@ -370,6 +374,9 @@ struct PeerRepairSample {
   static void touch(const Table& t, Touch& touch) {
     touch(t.number() + t.members_revision() + t.is_answer() + t.terms_lost());
     touch(t.topic());
+    for (flatbuffers::uoffset_t i = 0; t.nodes() != nullptr && i < t.nodes()->size(); ++i) {
+      touch(t.nodes()->Get(i));
+    }
     touch.each(t.items(), [&](const wire::RepairItem& item) {
       touch(item.index() + item.checksum() + item.group());
       touch(item.finding());
