@@ -308,8 +308,10 @@ class Read : public Command, private client::Events {
       resume_ns_ = monotonic_ns() + kRetryNs / 4;
       return;
     }
-    if (follow_ && (code == Errc::kUnreachable || is_unknown(code))) {
-      if (!complained_) fmt::print(stderr, "sluice read: no node answers; trying on\n");
+    if (follow_ && (code == Errc::kUnreachable || code == Errc::kDamaged || is_unknown(code))) {
+      const char* const why =
+          code == Errc::kDamaged ? "an entry waits for its repair" : "no node answers";
+      if (!complained_) fmt::print(stderr, "sluice read: {}; trying on\n", why);
       complained_ = paused_ = true;
       resume_ns_ = monotonic_ns() + kRetryNs;
       return;

@@ -204,7 +204,7 @@ void PeerLink::stage_queued() {
 void PeerLink::pump() {
   if (!up() || !connection_->can_gather()) return;
   make_frame();
-  if (up()) send_frame();  // not if damage was found: the node is stopping then
+  if (up()) send_frame();  // the link may have been closed meanwhile
 }
 
 // --- one frame -------------------------------------------------------------------------------
@@ -321,7 +321,7 @@ PeerLink::Gathered PeerLink::gather_batches(group::Group& group, const raft::App
     bytes += size;
     last = entry.last_index();
   }
-  // If damage was found, the node is stopping, and this link is down already.
+  // If a file cannot be read at all, the node is stopping, and this link is down already.
   if (!up()) return Gathered::kDone;
   if (bytes == 0) {
     if (full) return Gathered::kFull;

@@ -18,6 +18,20 @@ constexpr std::uint32_t kWaitMsMax = 60'000;
 constexpr std::uint32_t kTimeoutMs = 1000;  // of a linearizable read that names none
 constexpr std::uint64_t kNsPerMs = 1'000'000;
 
+/// A reader goes on behind what it has read. So the next runs are unfolded while the disk reads.
+void unfold_ahead(const group::Group& group, std::size_t position, storage::Obstacles& obstacles) {
+  constexpr std::size_t kRunsAhead = 4;
+  const std::size_t end = group.index.recent_position();
+  std::size_t bytes = 0, runs = 0;
+  for (; position < end && bytes < 2 * kReadWindowBytes && runs < kRunsAhead; ++position) {
+    const auto& entry = group.index.batch(position);
+    bytes += entry.location.size_bytes;
+    if (entry.folded == 0) continue;
+    obstacles.want_unfolded(group.id, entry);
+    ++runs;
+  }
+}
+
 /// What a log remembers of its deleted entries. A backup does not need the members.
 flatbuffers::Offset<wire::LogStart> log_start_of(flatbuffers::FlatBufferBuilder& out,
                                                  const group::Group& group) {
@@ -121,7 +135,10 @@ Taken ReadRequests::serve(ClientSession& from, const group::Group& group,
     reply(from, request, &group, Errc::kDamaged);  // the client asks another node
     return Taken::kYes;
   }
-  if (batches.empty()) return read_from_disk(*from.window.get(), group.index, *position);
+  if (batches.empty()) {
+    unfold_ahead(group, *position, commit_.obstacles());
+    return read_from_disk(*from.window.get(), group.index, *position);
+  }
   reply(from, request, &group, Errc::kOk, batches);
   return Taken::kYes;
 }

@@ -9,7 +9,7 @@ namespace sluice {
 
 bool client::Error::is_temporary() const {
   return code == Errc::kOverloaded || code == Errc::kNoSpace || code == Errc::kUnreachable ||
-         (is_unknown(code) && code != Errc::kSequenceTooOld);
+         code == Errc::kDamaged || (is_unknown(code) && code != Errc::kSequenceTooOld);
 }
 
 namespace session {

@@ -190,6 +190,7 @@ upkeep::Context Shard::upkeep_context() {
           .links = [this] { return members_.links().all(); },
           .members = [this]() -> const catalogue::Catalogue& { return *members_.catalogue(); },
           .has_all_groups = [this] { return groups_.next_id().value() >= options_.config.groups; },
+          .can_rejoin = [this] { return can_rejoin(options_); },
           .tell = [this](Notice notice) { reporter_.tell_now(std::move(notice)); },
           .on_readable = [this] { resume_ = true; },
           .on_rejoined = [this] { group_maker_.end_abstention(); },
@@ -230,7 +231,9 @@ std::string Shard::run_start() {
   if (commit_.log().cannot_begin()) {
     return "no space for a first segment in " +
            storage::shard_directory(options_.config.data_dir, options_.shard) +
-           "; free some space on that disk, or name a smaller --segment-bytes";
+           "; free some space on that disk" +
+           (upkeep_.rejoins() ? " (the files *.cut there may go)" : "") +
+           ", or name a smaller --segment-bytes";
   }
   if (commit_.files().open_refused()) {
     if (auto why = open_again(); !why.empty()) return why;

@@ -16,13 +16,24 @@ namespace {
 
 constexpr const char* kCutSuffix = ".cut";
 
-std::string data_directory_of(const std::string& shard_directory) {
-  return shard_directory.substr(0, shard_directory.rfind('/'));
-}
+std::string directory_above(const std::string& path) { return path.substr(0, path.rfind('/')); }
 
 bool file_exists(io::Io& io, const std::string& path) {
   int error = 0;
   return io.file_size(path.c_str(), error) || error != ENOENT;
+}
+
+/// The copy is for people. If it cannot be written, as on a full disk, the node starts without it.
+void keep(io::Io& io, const std::string& path, std::span<const std::byte> bytes) {
+  if (replace_file(io, path, bytes) >= 0) return;
+  const std::string directory = directory_above(path);
+  int error = 0;
+  const auto names = io.list_directory(directory.c_str(), error);
+  for (const std::string& name : names.value_or(std::vector<std::string>{})) {
+    const std::string unfinished = directory + "/" + name;
+    if (!unfinished.starts_with(path + ".")) continue;
+    (void)io::run_blocking(io, [&](io::Completion& c) { io.unlink(c, unfinished.c_str()); });
+  }
 }
 
 /// The copy of an earlier start stays: that one may have changed the file since.
@@ -33,7 +44,8 @@ std::int32_t keep_copy(io::Io& io, const std::string& path) {
   if (!size) return -error;
   SegmentImage image(io, /*direct=*/false);
   error = image.read(path, *size, [&](std::span<const std::byte>) { return *size; });
-  return error != 0 ? -error : replace_file(io, path + kCutSuffix, image.bytes());
+  if (error == 0) keep(io, path + kCutSuffix, image.bytes());
+  return -error;
 }
 
 std::int32_t write_zero_blocks(io::Io& io, const std::string& path,
@@ -76,7 +88,7 @@ std::int32_t write_lost_mark(io::Io& io, const std::string& shard_directory,
   const std::string line = reason + "\n";
   const auto result =
       replace_file(io, lost_mark_path(shard_directory), std::as_bytes(std::span(line)));
-  return result < 0 ? result : io::sync_directory(io, data_directory_of(shard_directory));
+  return result < 0 ? result : io::sync_directory(io, directory_above(shard_directory));
 }
 
 std::int32_t cut_stream(io::Io& io, const std::string& shard_directory,
@@ -86,7 +98,7 @@ std::int32_t cut_stream(io::Io& io, const std::string& shard_directory,
   if (const std::string path = shard_directory + "/manifest" + kCutSuffix; !file_exists(io, path)) {
     std::array<std::byte, segments::kBlockBytes> block{};
     segments::write_manifest(block, options, found);
-    result = replace_file(io, path, block);
+    keep(io, path, block);
   }
   for (std::size_t i = 0; i < salvage.dropped.size() && result >= 0; ++i) {
     const std::string from = shard_directory + "/" + segments::segment_name(salvage.dropped[i]);
@@ -102,7 +114,7 @@ std::int32_t cut_stream(io::Io& io, const std::string& shard_directory,
     result = write_zero_blocks(io, last, salvage.cut_offsets);
   }
   if (result >= 0) result = make_manifest(io, shard_directory, options, salvage.manifest);
-  return result < 0 ? result : io::sync_directory(io, data_directory_of(shard_directory));
+  return result < 0 ? result : io::sync_directory(io, directory_above(shard_directory));
 }
 
 }  // namespace sluice::storage

@@ -51,6 +51,8 @@ struct Context {
   std::function<const catalogue::Catalogue&()> members;
   /// True if the shard has made all groups that it knows of.
   std::function<bool()> has_all_groups;
+  /// True if a start would cut the stream at damage of unknown content, and not refuse.
+  std::function<bool()> can_rejoin = {};
   std::function<void(Notice)> tell;
   /// An obstacle is gone, so readers that wait should ask again.
   std::function<void()> on_readable;

@@ -16,10 +16,12 @@ constexpr std::size_t kFoldedPerTick = 1u << 15;  // batches
 /// a long time. The pauses keep the writes below kActiveBytesPerS.
 constexpr std::uint64_t kQuietNs = kSecondNs, kQuietPauseNs = 3 * kSecondNs;
 constexpr std::uint64_t kBusyPauseNs = 30 * kSecondNs;
+constexpr std::uint64_t kSummariesPerPeriod = 64;
 constexpr std::uint64_t kActiveBytesPerS = 256u << 10;
 
 /// So many bytes of log are written for each byte of a checkpoint.
 constexpr std::uint64_t kLogPerCheckpoint = 32;
+constexpr std::uint64_t kRetryPauseNsMax = 30 * kSecondNs;
 constexpr std::size_t kCheckpointBytesPerTick = 256u << 10;
 
 }  // namespace
@@ -103,7 +105,11 @@ void IndexKeeper::write_active() {
   const std::uint64_t now_ns = context_.io.now_ns();
   if (std::exchange(chunk_seen_, active_->last_seq()) != active_->last_seq()) chunk_ns_ = now_ns;
   if (!snapshot_ && active_->last_record_seq() > snapshot_seq_) {
-    const std::uint64_t least_ns = now_ns - chunk_ns_ >= kQuietNs ? kQuietPauseNs : kBusyPauseNs;
+    std::uint64_t least_ns = now_ns - chunk_ns_ >= kQuietNs ? kQuietPauseNs : kBusyPauseNs;
+    // Whoever scrubs within minutes expects damage within seconds.
+    if (const std::uint64_t period_ns = context_.config.scrub_period_ns; period_ns != 0) {
+      least_ns = std::min(least_ns, period_ns / kSummariesPerPeriod);
+    }
     if (now_ns - snapshot_ns_ < std::max(least_ns, snapshot_pause_ns_)) return;
     snapshot_ = active_->build(log_.options(), /*sealed=*/false);
     snapshot_ns_ = now_ns;
@@ -121,8 +127,9 @@ void IndexKeeper::write_checkpoint() {
   if (!checkpoint_) {
     const std::uint64_t due_bytes =
         std::max(log_.options().segment_bytes, kLogPerCheckpoint * checkpoint_bytes_);
-    if (unchecked_bytes_ < due_bytes || !files_.idle()) return;
-    unchecked_bytes_ = 0;
+    const bool waits = !files_.idle() || context_.io.now_ns() < next_checkpoint_ns_;
+    if (unchecked_bytes_ < due_bytes || waits) return;
+    unchecked_bytes_ = unsettled_bytes_ = 0;
     checkpoint_.emplace();
     checkpoint_next_ = GroupId{};
     checkpoint_has_tables_ = false;
@@ -137,6 +144,9 @@ void IndexKeeper::write_checkpoint() {
     if (checkpoint_->size_bytes() >= enough) return;
     if (group.producers.producer_count() == 0) continue;
     const Index index = std::max(group.raft.commit_index(), group.producers_settled);
+    if (!group.raft.log().has(group.raft.commit_index(), group.raft.term())) {
+      unsettled_bytes_ += group.index.size_bytes();
+    }
     const auto* const entry = group.index.find(index);
     if (entry == nullptr || (entry->folded == 0 && entry->last_index() != index)) continue;
     checkpoint_->add(group.id, index, entry->term, group.producers);
@@ -147,6 +157,11 @@ void IndexKeeper::write_checkpoint() {
     files_.write(storage::kProducersFileName, std::move(*checkpoint_).finish(log_.options()));
   }
   checkpoint_.reset();
+  // Groups without a leader, as just after a start, have their tables of an old place.
+  unchecked_bytes_ += unsettled_bytes_;
+  checkpoint_pause_ns_ =
+      unsettled_bytes_ == 0 ? 0 : std::clamp(2 * checkpoint_pause_ns_, kSecondNs, kRetryPauseNsMax);
+  next_checkpoint_ns_ = context_.io.now_ns() + checkpoint_pause_ns_;
 }
 
 /// Not while the batches are in the tail: readers find them there at once.

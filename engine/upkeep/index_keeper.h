@@ -76,6 +76,8 @@ class IndexKeeper {
   GroupId checkpoint_next_;
   std::uint64_t unchecked_bytes_, checkpoint_bytes_ = 0;
   bool checkpoint_has_tables_ = false;
+  std::uint64_t unsettled_bytes_ = 0;  // of logs whose commit index was not known yet
+  std::uint64_t next_checkpoint_ns_ = 0, checkpoint_pause_ns_ = 0;
 };
 
 }  // namespace sluice::upkeep

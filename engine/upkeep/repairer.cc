@@ -1,13 +1,16 @@
 #include "engine/upkeep/repairer.h"
 
 #include <algorithm>
+#include <bit>
 #include <string>
 #include <utility>
 
 namespace sluice::upkeep {
 namespace {
 
-constexpr std::uint64_t kRepairAnswerNsMax = 2 * kSecondNs;
+/// A large batch on a slow link takes longer.
+constexpr std::uint64_t kRepairAnswerNs = 2 * kSecondNs;
+constexpr std::uint32_t kAnswerDoublingsMax = 5;
 constexpr std::uint64_t kRoundPauseNsMin = 50 * kMillisecondNs, kRoundPauseNsMax = 2 * kSecondNs;
 constexpr std::uint32_t kSourceTriesMax = 20;
 constexpr std::size_t kGroupsToldMax = 20;
@@ -27,7 +30,10 @@ void Repairer::tick() {
   const bool is_news = count != reviewed_count_ && now_ns - reviewed_ns_ >= 100 * kMillisecondNs;
   if (is_news || now_ns >= next_review_ns_) review();
   if (now_ns < next_ask_ns_) return;
-  if (std::exchange(awaited_, kNoNode) != kNoNode) ++source_;
+  if (std::exchange(awaited_, kNoNode) != kNoNode) {
+    ++source_;
+    timeouts_ = std::min(timeouts_ + 1, kAnswerDoublingsMax);
+  }
   ask();
 }
 
@@ -48,6 +54,7 @@ void Repairer::review() {
   reviewed_ns_ = context_.io.now_ns();
   next_review_ns_ = reviewed_ns_ + kSecondNs;
   reviewed_count_ = all.size();
+  if (all.empty()) timeouts_ = 0;
 
   std::uint32_t others = 0, voters = 0;
   bool has_older_voter = false;  // its program cannot be asked, but it may have the batch
@@ -72,10 +79,11 @@ void Repairer::review() {
       ++lost_count_;
       if (!std::exchange(damaged.told_lost, true)) lost[damaged.group].add(damaged.entry);
     }
-    // If all voters have it in their logs, it is committed without its bytes.
+    // If a majority has it in its logs, it is committed without its bytes.
     const Index committed = context_.groups.find(damaged.group)->raft.commit_index();
     const bool may_block =
-        damaged.entry.last_index() > committed && (damaged.damaged_at & voters) != voters;
+        damaged.entry.last_index() > committed &&
+        2 * (std::popcount(damaged.damaged_at & voters) + 1) <= std::ssize(voting);
     if (may_block || has_older_voter) held_back_.insert(damaged.group);
   }
   // A group at rest has to hear of it.
@@ -173,7 +181,7 @@ void Repairer::ask() {
   if (source_ > links.size()) return;
   if (source_ == 0) own_source_.ask(context_.self, question);
   awaited_ = source_ == 0 ? context_.self : links[source_ - 1]->peer();
-  next_ask_ns_ = context_.io.now_ns() + kRepairAnswerNsMax;
+  next_ask_ns_ = context_.io.now_ns() + (kRepairAnswerNs << timeouts_);
 }
 
 bool Repairer::on_answer(NodeId from, const Message& answer) {

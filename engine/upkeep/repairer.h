@@ -66,6 +66,7 @@ class Repairer {
   std::uint64_t number_ = 0;  // of the last question
   NodeId awaited_;            // its answer; kNoNode: there is none under way
   std::uint64_t next_ask_ns_ = 0;
+  std::uint32_t timeouts_ = 0;  // since nothing was damaged: each doubles the time for an answer
   std::uint64_t pause_ns_ = 0;  // after a round without a repair
 };
 

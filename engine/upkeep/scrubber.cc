@@ -108,7 +108,8 @@ void Scrubber::renew_credit() {
     const bool is_behind =
         static_cast<double>(pass_->bytes_done) < needed * seconds(pass_->began_ns);
     if (is_behind) bytes_per_s = needed / kPassShare;
-    if (context_.commit.resting()) bytes_per_s = std::max(bytes_per_s, kIdleBytesPerS);
+    const bool is_idle = context_.commit.resting() && now_ns - reader_ns_ >= kSecondNs / 2;
+    if (is_idle) bytes_per_s = std::max(bytes_per_s, kIdleBytesPerS);
   }
   const double more = std::min(bytes_per_s, kScrubBytesPerSMax) * seconds(credit_ns_);
   credit_bytes_ = std::min(credit_bytes_ + static_cast<std::int64_t>(more), kCreditBytesMax);

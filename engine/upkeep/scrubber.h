@@ -2,7 +2,7 @@
 // reads almost none of it. A damaged segment is condemned, so the cleaner moves its live records
 // away and finds the damaged ones among them. Each pass writes the summaries anew.
 //
-// While the log is written, it reads only as much as it must to end the pass in time.
+// While the log is written or read, it reads only as much as it must to end the pass in time.
 //
 // It also makes the summaries that are missing or damaged, before all else.
 #pragma once
@@ -34,6 +34,8 @@ class Scrubber {
   using Done = std::function<void(const segments::SummaryBuilder*)>;
   /// Checks the segment, and writes its summary anew if it can.
   void check_now(Epoch epoch, Done done);
+  /// Somebody reads old entries, so the disk is not idle.
+  void note_reader() { reader_ns_ = context_.io.now_ns(); }
   void read(Figures& figures) const;
 
   /// Run the Io until gone().
@@ -80,6 +82,7 @@ class Scrubber {
   std::uint64_t next_pass_ns_;
   std::uint64_t verified_ns_;  // when the last whole pass began, or this process
   std::uint64_t credit_ns_;
+  std::uint64_t reader_ns_ = 0;
   std::int64_t credit_bytes_ = 0;
   std::uint64_t bytes_read_ = 0;
 };

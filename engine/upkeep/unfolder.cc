@@ -33,6 +33,7 @@ void Unfolder::pump() {
       return;
   } while (unfold_remade());
   used_ = true;
+  scrubber_.note_reader();
   filled_ = 0;
   if (run_.entry.location.epoch == open_epoch_) return read();
   close();
@@ -61,6 +62,7 @@ bool Unfolder::choose() {
     if (entry == nullptr || entry->folded == 0) continue;
     const auto failed = failures_.find(entry->location.epoch);
     if (failed != failures_.end() && failed->second.awaits_check) continue;
+    if (unreadable_.contains({entry->location.epoch, entry->location.offset})) continue;
     run_ = {id, *entry};
     return true;
   }
@@ -127,10 +129,22 @@ void Unfolder::on_failure(int error) {
     return scrubber_.check_now(epoch,
                                [this, epoch](const auto* summary) { on_checked(epoch, summary); });
   }
-  keeper_.discard(epoch);
-  context_.fail(segments::segment_name(epoch) + " in " + context_.directory +
-                " and its summary are both damaged; start the node again, and it gets the entries "
-                "from there on from the other nodes");
+  const std::string what = segments::segment_name(epoch) + " in " + context_.directory +
+                           " and its summary are both damaged; ";
+  if (context_.can_rejoin && context_.can_rejoin()) {
+    keeper_.discard(epoch);
+    return context_.fail(
+        what + "start the node again, and it gets the entries from there on from the other nodes");
+  }
+  // The summary is all that lets the node start, and serve its other entries.
+  failures.count = 0;
+  unreadable_.insert({epoch, run_.entry.location.offset});
+  Notice notice(Notice::Level::kError, "entries_unrepairable",
+                what + "entries " + std::to_string(run_.entry.first_index.value()) + " to " +
+                    std::to_string(run_.entry.last_index().value()) +
+                    " cannot be read until they are trimmed");
+  notice.groups = std::to_string(run_.group.value());
+  context_.tell(std::move(notice));
 }
 
 void Unfolder::on_checked(Epoch epoch, const segments::SummaryBuilder* summary) {

@@ -1700,6 +1700,11 @@ UPKEEP = (
                 "sealed_.front().last_seq() > log_.durable_seq() || ",
                 "",
             ),
+            Edit(
+                "engine/upkeep/index_keeper.cc",
+                " || snapshot_seq_ > log_.durable_seq()",
+                "",
+            ),
         ),
     ),
     PlantedBug(
@@ -1801,9 +1806,10 @@ UPKEEP = (
             Edit(
                 "segments/known_damage.cc",
                 "chunk.seq > durable ||",
-                "durable == ChunkSeq{} ||",
+                "(durable == ChunkSeq{} && chunk.valid) ||",
             ),
         ),
+        unit_test="ATornChunkAboveTheMarkIsNeverMasked",
     ),
     PlantedBug(
         "damaged-batch-served",

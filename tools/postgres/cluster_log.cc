@@ -40,7 +40,7 @@ Outcome ClusterLog::wait_for(std::optional<Outcome>& answer) {
 void ClusterLog::fail(const char* what, Errc code) {
   const bool passing = is_unknown(code) || code == Errc::kUnreachable ||
                        code == Errc::kOverloaded || code == Errc::kNoSpace ||
-                       code == Errc::kNotLeader;
+                       code == Errc::kNotLeader || code == Errc::kDamaged;
   const std::string why =
       fmt::format("{} of group {}: {}{}", what, group_.value(),
                   is_unknown(code) ? "the cluster does not answer in time" : tools::explain(code),
