@@ -14,6 +14,48 @@ constexpr std::uint64_t kRunNsMax = 600'000'000'000;
 
 }  // namespace
 
+// These three run for each batch that a node appends.
+
+[[gnu::always_inline]] inline bool SummaryBuilder::continues(std::size_t position,
+                                                             const wire::BatchHeader& batch) const {
+  if (position == kNone) return false;
+  const SummaryItem& run = items_[position].item;
+  return batch.previous_checksum() == run.last_checksum() && batch.term() == run.term() &&
+         batch.first_index() == run.first_index() + run.entry_count() &&
+         run.batch_count() < kRunBatchesMax &&
+         batch.entry_count() <= std::numeric_limits<std::uint32_t>::max() - run.entry_count() &&
+         batch.timestamp_ns() - items_[position].first_stamp_ns <= kRunNsMax;
+}
+
+[[gnu::always_inline]] inline void SummaryBuilder::extend(Item& run, const Location& at,
+                                                          std::uint64_t header_checksum,
+                                                          std::uint32_t entry_count,
+                                                          const BatchFacts& facts) {
+  SummaryItem& item = run.item;
+  item.mutate_last_checksum(header_checksum);
+  item.mutate_size_bytes(item.size_bytes() + at.size_bytes);
+  item.mutate_entry_count(item.entry_count() + entry_count);
+  if (at.size_bytes > item.largest_bytes()) item.mutate_largest_bytes(at.size_bytes);
+  item.mutate_batch_count(static_cast<std::uint16_t>(item.batch_count() + 1));
+  if (facts.producer != kNoProducer) item.mutate_has_producers(1);
+  run.run.add(at, header_checksum, entry_count, facts);
+}
+
+[[gnu::always_inline]] inline void SummaryBuilder::add_data(const wire::BatchHeader& batch,
+                                                            const Location& at, bool moves,
+                                                            Open& open) {
+  const std::size_t& position = moves ? open.moved : open.appended;
+  if (!continues(position, batch)) begin_run(batch, at.seq, moves, open);
+  Item& run = items_[position];
+  run.item.mutate_stamp_ns(batch.timestamp_ns());
+  const bool has_epoch = batch.version() != 1;  // as BatchView::producer() reads it
+  extend(
+      run, at, batch.header_checksum(), batch.entry_count(),
+      {.producer = ProducerId(has_epoch ? batch.producer() & kProducerIdMax : batch.producer()),
+       .first_sequence = Sequence(batch.first_sequence()),
+       .epoch = ProducerEpoch(static_cast<std::uint16_t>(has_epoch ? batch.producer() >> 48 : 0))});
+}
+
 void SummaryBuilder::add(std::span<const std::byte> chunk) {
   const auto& header = *reinterpret_cast<const ChunkHeader*>(chunk.data());
   if (front_.first_seq == ChunkSeq{}) {
@@ -31,14 +73,25 @@ void SummaryBuilder::add(std::span<const std::byte> chunk) {
                                   chunk.data() + kChunkHeaderBytes + header.records_bytes()),
                               header.record_count());
   std::uint64_t moved_bytes = 0;
+  Open* open = nullptr;  // of `group`
+  GroupId group;
   for (const RecordDescriptor& descriptor : descriptors) {
     const auto kind = static_cast<RecordKind>(descriptor.kind());
-    if (kind == RecordKind::kMoved) moved_bytes += descriptor.size_bytes() + kDescriptorBytes;
-    add_record({kind,
-                GroupId(descriptor.group()),
-                {front_.last_seq, front_.epoch, header.offset() + descriptor.offset(),
-                 descriptor.size_bytes()},
-                chunk.subspan(descriptor.offset(), descriptor.size_bytes())});
+    const Location at{ChunkSeq(header.seq()), front_.epoch, header.offset() + descriptor.offset(),
+                      descriptor.size_bytes()};
+    const std::byte* const bytes = chunk.data() + descriptor.offset();
+    if (kind == RecordKind::kMoved) moved_bytes += at.size_bytes + kDescriptorBytes;
+    const auto* const batch =
+        is_batch(kind) ? reinterpret_cast<const wire::BatchHeader*>(bytes) : nullptr;
+    if (batch == nullptr || static_cast<BatchKind>(batch->kind()) != BatchKind::kData) {
+      add_record({kind, GroupId(descriptor.group()), at, {bytes, at.size_bytes}});
+      continue;
+    }
+    if (open == nullptr || group != GroupId(descriptor.group())) {
+      group = GroupId(descriptor.group());
+      open = &groups_[group];
+    }
+    add_data(*batch, at, kind == RecordKind::kMoved, *open);
   }
   if (moved_bytes == 0) return;
   SegmentInfo sums;
@@ -47,6 +100,7 @@ void SummaryBuilder::add(std::span<const std::byte> chunk) {
   front_.padding_bytes += static_cast<std::uint32_t>(sums.padding_bytes);
 }
 
+/// Precondition: it is no batch of data.
 void SummaryBuilder::add_record(const Record& record) {
   std::size_t position = kNone;
   switch (record.kind) {
@@ -54,7 +108,6 @@ void SummaryBuilder::add_record(const Record& record) {
     case RecordKind::kMoved: {
       Open& open = groups_[record.group];
       const BatchView batch = BatchView::trusted(record.bytes);
-      if (batch.kind() == BatchKind::kData) return add_data(record, batch, open);
       if (record.kind == RecordKind::kBatch) cut_run(open.appended, batch.first_index());
       open.appended = open.moved = kNone;
       return put_copy(record, position);
@@ -79,50 +132,18 @@ void SummaryBuilder::add_record(const Record& record) {
 
 /// A run is replayed at the place of its first batch. The first batch of a run may cut the log,
 /// so batches that move after it must not join a run before it.
-void SummaryBuilder::add_data(const Record& record, BatchView batch, Open& open) {
-  const bool moves = record.kind == RecordKind::kMoved;
-  std::size_t& position = moves ? open.moved : open.appended;
-  if (!continues(position, batch)) {
-    if (!moves) {
-      cut_run(position, batch.first_index());
-      open.moved = kNone;
-    }
-    position = items_.size();
-    items_.push_back(
-        {.item = {batch.first_index().value(), batch.term().value(), batch.previous_checksum(), 0,
-                  0, record.location.seq.value(), record.group.value(), 0, 0, 0, 0, 0,
-                  static_cast<std::uint8_t>(record.kind), 0},
-         .first_stamp_ns = batch.header().timestamp_ns()});
+void SummaryBuilder::begin_run(const wire::BatchHeader& batch, ChunkSeq seq, bool moves,
+                               Open& open) {
+  if (!moves) {
+    cut_run(open.appended, Index(batch.first_index()));
+    open.moved = kNone;
   }
-  Item& run = items_[position];
-  run.item.mutate_stamp_ns(batch.header().timestamp_ns());
-  extend(run,
-         {batch.first_index(), batch.header_checksum(), batch.term(), record.location,
-          batch.entry_count()},
-         {.producer = batch.producer(),
-          .first_sequence = batch.first_sequence(),
-          .epoch = batch.producer_epoch()});
-}
-
-bool SummaryBuilder::continues(std::size_t position, BatchView batch) const {
-  if (position == kNone) return false;
-  const SummaryItem& run = items_[position].item;
-  return batch.previous_checksum() == run.last_checksum() && batch.term().value() == run.term() &&
-         batch.first_index().value() == run.first_index() + run.entry_count() &&
-         run.batch_count() < kRunBatchesMax &&
-         batch.entry_count() <= std::numeric_limits<std::uint32_t>::max() - run.entry_count() &&
-         batch.header().timestamp_ns() - items_[position].first_stamp_ns <= kRunNsMax;
-}
-
-void SummaryBuilder::extend(Item& run, const GroupIndex::Entry& batch, const BatchFacts& facts) {
-  SummaryItem& item = run.item;
-  item.mutate_last_checksum(batch.header_checksum);
-  item.mutate_size_bytes(item.size_bytes() + batch.location.size_bytes);
-  item.mutate_entry_count(item.entry_count() + batch.entry_count);
-  item.mutate_largest_bytes(std::max(item.largest_bytes(), batch.location.size_bytes));
-  item.mutate_batch_count(static_cast<std::uint16_t>(item.batch_count() + 1));
-  if (facts.producer != kNoProducer) item.mutate_has_producers(1);
-  run.run.add(batch, facts);
+  (moves ? open.moved : open.appended) = items_.size();
+  const RecordKind kind = moves ? RecordKind::kMoved : RecordKind::kBatch;
+  items_.push_back(
+      {.item = {batch.first_index(), batch.term(), batch.previous_checksum(), 0, 0, seq.value(),
+                batch.group(), 0, 0, 0, 0, 0, static_cast<std::uint8_t>(kind), 0},
+       .first_stamp_ns = batch.timestamp_ns()});
 }
 
 /// Leaves out the batches that a new leader has replaced. Only a whole run can be folded.
@@ -141,7 +162,8 @@ void SummaryBuilder::cut_run(std::size_t position, Index from) {
   run.item.mutate_largest_bytes(0);
   run.item.mutate_batch_count(0);
   for (std::size_t i = 0; batches->entries[i].last_index() < from; ++i) {
-    extend(run, batches->entries[i], batches->facts[i]);
+    const GroupIndex::Entry& batch = batches->entries[i];
+    extend(run, batch.location, batch.header_checksum, batch.entry_count, batches->facts[i]);
   }
 }
 

@@ -53,13 +53,15 @@ class SummaryBuilder {
   };
 
   void add_record(const Record& record);
-  void add_data(const Record& record, BatchView batch, Open& open);
+  void add_data(const wire::BatchHeader& batch, const Location& at, bool moves, Open& open);
+  void begin_run(const wire::BatchHeader& batch, ChunkSeq seq, bool moves, Open& open);
   void add_trim(const Record& record, Open& open);
   void put_copy(const Record& record, std::size_t& position);
   void drop(std::size_t position);
   void cut_run(std::size_t position, Index from);
-  [[nodiscard]] bool continues(std::size_t position, BatchView batch) const;
-  static void extend(Item& run, const GroupIndex::Entry& batch, const BatchFacts& facts);
+  [[nodiscard]] bool continues(std::size_t position, const wire::BatchHeader& batch) const;
+  static void extend(Item& run, const Location& at, std::uint64_t header_checksum,
+                     std::uint32_t entry_count, const BatchFacts& facts);
 
   Summary front_;  // without items
   ChunkSeq last_record_seq_;

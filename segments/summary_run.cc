@@ -1,7 +1,6 @@
 #include "segments/summary_run.h"
 
 #include <algorithm>
-#include <array>
 #include <cstring>
 #include <limits>
 
@@ -16,13 +15,6 @@ struct RunHeader {
   std::uint32_t batches_bytes;
   std::uint32_t zero;
 };
-constexpr std::size_t kRunBatchBytesMax = 8 + 5 + 5 + 10 + 5 + 10 + 3 + 10;
-
-std::byte* put_number(std::byte* out, std::uint64_t number) {
-  for (; number >= 0x80; number >>= 7) *out++ = static_cast<std::byte>(number | 0x80);
-  *out++ = static_cast<std::byte>(number);
-  return out;
-}
 
 /// Reads zeros behind the end, and remembers that.
 class NumberReader {
@@ -104,44 +96,22 @@ Result<RunBatches> read_batches(NumberReader in, const GroupIndex::Entry& run) {
 
 }  // namespace
 
-void RunWriter::add(const GroupIndex::Entry& batch, const BatchFacts& facts) {
-  const Location& at = batch.location;
-  const bool goes_on =
-      facts.producer == next_.producer &&
-      (facts.producer == kNoProducer ||
-       (facts.epoch == next_.epoch && facts.first_sequence == next_.first_sequence));
-  std::array<std::byte, kRunBatchBytesMax> bytes;
-  std::memcpy(bytes.data(), &batch.header_checksum, sizeof batch.header_checksum);
-  std::byte* out = put_number(bytes.data() + 8, (at.offset - end_offset_) / 8);
-  out = put_number(out, at.size_bytes / 8);
-  out = put_number(out, at.seq - seq_);
-  out = put_number(out, std::uint64_t{batch.entry_count} * 2 + (goes_on ? 0 : 1));
-  if (!goes_on) {
-    out = put_number(out, facts.producer.value());
-    out = put_number(out, facts.epoch.value());
-    out = put_number(out, facts.first_sequence.value());
-  }
-  batches_.insert(batches_.end(), bytes.data(), out);
-  end_offset_ = at.offset + at.size_bytes;
-  seq_ = at.seq;
-  next_ = behind(facts, batch.entry_count);
-}
+void RunWriter::grow() { batches_.resize(std::max<std::size_t>(256, 2 * batches_.size())); }
 
-std::size_t RunWriter::size_bytes() const {
-  return sizeof(RunHeader) + (batches_.size() + 7) / 8 * 8;
-}
+std::size_t RunWriter::size_bytes() const { return sizeof(RunHeader) + (used_ + 7) / 8 * 8; }
 
 void RunWriter::write(std::span<std::byte> out) const {
   SLUICE_CHECK(out.size() == size_bytes());
-  RunHeader header{0, static_cast<std::uint32_t>(batches_.size()), 0};
-  header.checksum = header_checksum(std::as_bytes(std::span(&header, 1)), 0, batches_);
+  const auto batches = std::span(batches_).first(used_);
+  RunHeader header{0, static_cast<std::uint32_t>(used_), 0};
+  header.checksum = header_checksum(std::as_bytes(std::span(&header, 1)), 0, batches);
   std::memcpy(out.data(), &header, sizeof header);
-  const auto end = std::ranges::copy(batches_, out.begin() + sizeof header).out;
+  const auto end = std::ranges::copy(batches, out.begin() + sizeof header).out;
   std::fill(end, out.end(), std::byte{0});
 }
 
 std::size_t run_bytes_max(std::uint32_t batch_count) {
-  return sizeof(RunHeader) + batch_count * kRunBatchBytesMax;
+  return sizeof(RunHeader) + batch_count * RunWriter::kBatchBytesMax;
 }
 
 Result<RunBatches> read_run(std::span<const std::byte> bytes, const GroupIndex::Entry& run) {

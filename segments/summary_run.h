@@ -11,6 +11,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <cstring>
 #include <span>
 #include <vector>
 
@@ -41,18 +42,55 @@ struct RunBatches {
 
 class RunWriter {
  public:
-  /// Precondition: the batch lies behind the one before.
-  void add(const GroupIndex::Entry& batch, const BatchFacts& facts);
+  static constexpr std::size_t kBatchBytesMax = 8 + 5 + 5 + 10 + 5 + 10 + 3 + 10;
+
+  /// Precondition: the batch lies behind the one before. Inline: it runs for each appended batch.
+  void add(const Location& at, std::uint64_t header_checksum, std::uint32_t entry_count,
+           const BatchFacts& facts) {
+    if (batches_.size() - used_ < kBatchBytesMax) grow();
+    const bool goes_on = facts.producer == producer_ &&
+                         (facts.producer == kNoProducer ||
+                          (facts.epoch == epoch_ && facts.first_sequence == next_sequence_));
+    std::byte* const begin = batches_.data() + used_;
+    std::memcpy(begin, &header_checksum, sizeof header_checksum);
+    std::byte* out = put(begin + sizeof header_checksum, (at.offset - end_offset_) / 8);
+    out = put(out, at.size_bytes / 8);
+    out = put(out, at.seq - seq_);
+    out = put(out, std::uint64_t{entry_count} * 2 + (goes_on ? 0 : 1));
+    if (!goes_on) {
+      out = put(out, (producer_ = facts.producer).value());
+      out = put(out, (epoch_ = facts.epoch).value());
+      out = put(out, facts.first_sequence.value());
+    }
+    used_ += static_cast<std::size_t>(out - begin);
+    end_offset_ = at.offset + at.size_bytes;
+    seq_ = at.seq;
+    next_sequence_ = facts.first_sequence + entry_count;
+  }
+  void add(const GroupIndex::Entry& batch, const BatchFacts& facts) {
+    add(batch.location, batch.header_checksum, batch.entry_count, facts);
+  }
 
   [[nodiscard]] std::size_t size_bytes() const;
   /// Precondition: `out` has size_bytes().
   void write(std::span<std::byte> out) const;
 
  private:
+  static std::byte* put(std::byte* out, std::uint64_t number) {
+    for (; number >= 0x80; number >>= 7) *out++ = static_cast<std::byte>(number | 0x80);
+    *out++ = static_cast<std::byte>(number);
+    return out;
+  }
+  void grow();
+
   std::vector<std::byte> batches_;
-  std::uint32_t end_offset_ = 0;
+  std::size_t used_ = 0;
+  // Of the batch before.
   ChunkSeq seq_;
-  BatchFacts next_;  // if the producer goes on
+  ProducerId producer_;
+  Sequence next_sequence_;
+  std::uint32_t end_offset_ = 0;
+  ProducerEpoch epoch_;
 };
 
 /// No run of so many batches is longer.
