@@ -3,6 +3,7 @@
 #include <unistd.h>
 
 #include <cstring>
+#include <map>
 #include <memory>
 #include <optional>
 #include <string>
@@ -21,6 +22,7 @@
 #include "tools/client/pipe_request.h"
 #include "tools/client/placed_read.h"
 #include "tools/commands.h"
+#include "wire/feature_set.h"
 
 namespace sluice::tools {
 namespace {
@@ -76,6 +78,7 @@ class Pipe : public Command, private client::Events {
     std::string id;  // as JSON
     std::uint64_t size_bytes = 0;
     NodeId node;  // of a status
+    std::uint32_t timeout_ms = 0;
     Index first;  // of a trim
     GroupId group;
     std::optional<PlacedRead> read;  // empty: of another request, or one that may lie anywhere
@@ -136,6 +139,7 @@ class Pipe : public Command, private client::Events {
     } else {
       const PipeStatus& status = std::get<PipeStatus>(request->what);
       requests_[tag].node = status.node;
+      requests_[tag].timeout_ms = status.timeout_ms;
       client_->status(tag, status.node, status.timeout_ms);
     }
   }
@@ -208,7 +212,14 @@ class Pipe : public Command, private client::Events {
     finish(tag, result);
   }
   void on_status(std::uint64_t tag, const client::NodeStatus& status) override {
-    client::NodeStatus named = status;
+    // Damage and scrubbing are in the figures, which take a second request.
+    auto first = without_figures_.extract(tag);
+    if (first.empty() && status.reachable && has_all(status.features, kRepair)) {
+      without_figures_.emplace(tag, status);
+      return client_->figures(tag, status.node, requests_.at(tag).timeout_ms);
+    }
+    client::NodeStatus named = first.empty() ? status : std::move(first.mapped());
+    named.figures = status.figures;
     if (named.node == kNoNode) named.node = requests_.at(tag).node;
     Json result;
     result["ok"] = true;
@@ -216,6 +227,7 @@ class Pipe : public Command, private client::Events {
     finish(tag, result);
   }
 
+  std::map<std::uint64_t, client::NodeStatus> without_figures_;  // by tag
   ClusterOptions cluster_;
   std::uint32_t to_group_ = 0;
   std::uint64_t inflight_bytes_max_ = 64u << 20;
