@@ -1706,6 +1706,7 @@ UPKEEP = (
                 "",
             ),
         ),
+        rare=True,
     ),
     PlantedBug(
         "summary-keeps-the-first-vote",

@@ -255,7 +255,10 @@ void Cluster::on_step(Node& node, shard::Shard& shard) {
       check_proposal(*group, BatchView::trusted(bytes));
     }
     const auto* const last = log.find(group->raft.commit_index());
-    history_.commit(last != nullptr ? last->header_checksum : log.start().prev_checksum);
+    // A folded run has the checksum of its last batch, which need not be committed.
+    history_.commit(last != nullptr
+                        ? history_.checksum_at(group->raft.commit_index(), last->header_checksum)
+                        : log.start().prev_checksum);
     const raft::Configuration& members = group->raft.committed_configuration().configuration;
     if (!members.joint() && members.has_voter(newcomer_)) replaces_ = false;
   }

@@ -39,6 +39,14 @@ bool History::see(BatchView batch) {
       .second;
 }
 
+std::uint64_t History::checksum_at(Index index, std::uint64_t last) const {
+  for (;;) {
+    const BatchView batch = BatchView::trusted(batches_.at(last));
+    if (batch.first_index() <= index) return last;
+    last = batch.previous_checksum();
+  }
+}
+
 void History::commit(std::uint64_t checksum) {
   std::vector<BatchView> path;
   std::uint64_t known = checksum;

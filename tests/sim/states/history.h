@@ -36,6 +36,8 @@ class History : private Replies {
 
   /// A batch is in some log. False: it is known already.
   bool see(BatchView batch);
+  /// Of the batch with this index, in the log that ends with the batch `last`.
+  [[nodiscard]] std::uint64_t checksum_at(Index index, std::uint64_t last) const;
   /// A node has committed up to the batch with this checksum.
   void commit(std::uint64_t checksum);
 
