@@ -77,8 +77,8 @@ TEST(HostOfANode, AnIoMayEndRightAfterItsClientWasDestroyedInAHandler) {
   auto io = *io::make_io({}, error);
   std::string what;
   const std::string address = "127.0.0.1:" + std::to_string(nodes.node(0)->port());
-  owner.client =
-      *client::Client::make({.nodes = {address}, .cluster_name = "engine-test"}, *io, owner, what);
+  owner.client = *client::Client::make({.nodes = {address}, .cluster_name = nodes.cluster_name()},
+                                       *io, owner, what);
   owner.client->append(1, {}, bytes_of("entry"));
   owner.client->flush();
   while (owner.client) io->run_once();

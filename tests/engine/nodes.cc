@@ -4,8 +4,10 @@
 #include <netinet/in.h>
 #include <stdlib.h>
 #include <sys/socket.h>
+#include <sys/un.h>
 #include <unistd.h>
 
+#include <cstddef>
 #include <cstring>
 #include <filesystem>
 #include <optional>
@@ -17,27 +19,38 @@
 namespace sluice {
 namespace {
 
-constexpr const char* kClusterName = "engine-test";
+bool can_bind(int socket, const auto& address, std::size_t size_bytes) {
+  return ::bind(socket, reinterpret_cast<const sockaddr*>(&address),
+                static_cast<socklen_t>(size_bytes)) == 0;
+}
 
-/// Ports below those that the kernel gives to outgoing connections, that nobody has now.
-std::vector<std::uint16_t> free_ports(std::size_t count) {
+/// A port below those that the kernel gives to outgoing connections. No other test takes it while
+/// the socket in `claims` is open, also not while its node is down (tests/process/harness/env.py).
+std::uint16_t claim_port(std::vector<int>& claims) {
   std::random_device random;
-  std::uniform_int_distribution<int> below_ephemeral(10'240, 32'000);
-  std::vector<std::uint16_t> ports;
-  std::vector<int> sockets;
-  while (ports.size() < count) {
-    const int socket = ::socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
+  std::uniform_int_distribution<std::uint16_t> below_ephemeral(10'240, 32'000);
+  for (;;) {
+    const std::uint16_t port = below_ephemeral(random);
+    const std::string name = "sluice-test-port-" + std::to_string(port);
+    sockaddr_un abstract{.sun_family = AF_UNIX, .sun_path = {}};
+    name.copy(abstract.sun_path + 1, name.size());
     sockaddr_in address{};
     address.sin_family = AF_INET;
     address.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
-    address.sin_port = htons(static_cast<std::uint16_t>(below_ephemeral(random)));
-    if (::bind(socket, reinterpret_cast<sockaddr*>(&address), sizeof address) == 0) {
-      ports.push_back(ntohs(address.sin_port));
+    address.sin_port = htons(port);
+    const int claim = ::socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
+    const int probe = ::socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
+    SLUICE_CHECK(claim >= 0 && probe >= 0);
+    const bool is_free =
+        can_bind(claim, abstract, offsetof(sockaddr_un, sun_path) + 1 + name.size()) &&
+        can_bind(probe, address, sizeof address);
+    ::close(probe);
+    if (is_free) {
+      claims.push_back(claim);
+      return port;
     }
-    sockets.push_back(socket);
+    ::close(claim);
   }
-  for (const int socket : sockets) ::close(socket);
-  return ports;
 }
 
 /// Reads with a network client of its own.
@@ -73,7 +86,7 @@ Nodes::Nodes(const Options& options) {
   }
   std::filesystem::create_directories(directory_);
   Config config;
-  config.cluster_name = kClusterName;
+  config.cluster_name = cluster_name_;
   config.groups = options.groups;
   config.shards = options.shards;
   config.segment_bytes = 8u << 20;
@@ -83,12 +96,11 @@ Nodes::Nodes(const Options& options) {
   config.pin = false;
   config.raise_open_files = options.raise_open_files;
   config.trusted_again = options.trusted_again;
-  config.on_notice = options.on_notice;
   config.tick_ms = 5;
   config.election_timeout_ms = options.election_timeout_ms;
   config.heartbeat_ms = 20;
-  for (const std::uint16_t port : free_ports(options.nodes)) {
-    addresses_.push_back("127.0.0.1:" + std::to_string(port));
+  for (std::uint32_t i = 0; i < options.nodes; ++i) {
+    addresses_.push_back("127.0.0.1:" + std::to_string(claim_port(claims_)));
     config.peers.push_back(
         {NodeId(static_cast<std::uint32_t>(addresses_.size())), addresses_.back()});
   }
@@ -96,6 +108,13 @@ Nodes::Nodes(const Options& options) {
     config.node_id = NodeId(i + 1);
     config.data_dir = directory_ + "/node-" + std::to_string(i + 1);
     config.listen = addresses_[i];
+    config.on_notice = options.on_notice;
+    // A test that hangs has nothing else to show.
+    if (!config.on_notice && options.nodes > 1) {
+      config.on_notice = [i](const Notice& notice) {
+        std::fprintf(stderr, "node %u: %s\n", i + 1, notice.line().c_str());
+      };
+    }
     auto engine = Engine::start(config);
     if (!engine) std::fprintf(stderr, "%s\n", engine.error().c_str());
     SLUICE_CHECK(engine.has_value());
@@ -105,6 +124,7 @@ Nodes::Nodes(const Options& options) {
 
 Nodes::~Nodes() {
   engines_.clear();
+  for (const int claim : claims_) ::close(claim);
   std::filesystem::remove_all(directory_);
 }
 
@@ -152,7 +172,7 @@ void Nodes::create_groups(std::uint32_t count) {
   std::string what;
   client::Options options;
   options.nodes = addresses_;
-  options.cluster_name = kClusterName;
+  options.cluster_name = cluster_name_;
   auto client = client::Client::make(std::move(options), **io, answer, what);
   SLUICE_CHECK(client.has_value());
   (*client)->members(0, {.change = client::MembersOptions::Change::kAddGroups,

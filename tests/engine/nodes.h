@@ -8,6 +8,7 @@
 #include <functional>
 #include <map>
 #include <memory>
+#include <random>
 #include <span>
 #include <string>
 #include <string_view>
@@ -54,6 +55,8 @@ class Nodes {
   }
   [[nodiscard]] const std::string& directory() const { return directory_; }
 
+  [[nodiscard]] const std::string& cluster_name() const { return cluster_name_; }
+
   /// Creates groups while the nodes serve.
   void create_groups(std::uint32_t count);
 
@@ -61,7 +64,10 @@ class Nodes {
   [[nodiscard]] std::map<std::uint64_t, std::string> read_all(std::uint32_t group);
 
  private:
+  /// A founder believes the first node that dials it under a member's number and this name.
+  std::string cluster_name_ = "engine-test-" + std::to_string(std::random_device()());
   std::string directory_;
+  std::vector<int> claims_;  // of the ports
   std::vector<std::string> addresses_;
   std::vector<std::unique_ptr<Engine>> engines_;
 };
