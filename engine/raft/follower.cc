@@ -147,7 +147,7 @@ AppendDecision Raft::take_batches(const AppendRequest& request,
 
   // What is new is answered when it is durable. A heartbeat is answered at once, with what is
   // durable so far: the leader sees that this node lives.
-  const bool nothing_to_wait_for = batches.empty() || verified <= durable_index_;
+  const bool nothing_to_wait_for = batches.empty() || verified <= intact_index();
   if (nothing_to_wait_for || acknowledged_index() > answered_index_) answer_accepted();
   return decision;
 }
@@ -188,6 +188,7 @@ void Raft::truncate_from(Index from) {
   truncate_configurations(from);
   uncommitted_.truncate_from(from);
   durable_index_ = std::min(durable_index_, from.prev());
+  if (before_hole_ >= from.prev()) before_hole_ = kNoHole;
 }
 
 /// Nothing counts as durable here until the new beginning is. After a crash before that the old log
@@ -202,12 +203,13 @@ void Raft::begin_log_behind(Index prev_index, Term prev_term) {
   log_ = LogView(prev_index, prev_term);
   commit_index_ = verified_index_ = prev_index;
   durable_index_ = answered_index_ = Index{};
+  before_hole_ = kNoHole;
   pending_answer_.reset();  // it is about the old log
   fruitless_terms_ = 0;
 }
 
 /// What may be acknowledged to the leader: durable, and known to be equal to its log.
-Index Raft::acknowledged_index() const { return std::min(durable_index_, verified_index_); }
+Index Raft::acknowledged_index() const { return std::min(intact_index(), verified_index_); }
 
 void Raft::answer_accepted() {
   answered_index_ = acknowledged_index();

@@ -126,7 +126,7 @@ bool Raft::is_everybody(NodeSet nodes) const {
 Index Raft::position_of_majority(Seats seat) const {
   std::array<Index, kVotersMax> positions;
   std::size_t count = 0;
-  if ((seats_ & seat) != 0) positions[count++] = durable_index_;
+  if ((seats_ & seat) != 0) positions[count++] = intact_index();
   for (const Peer& peer : peers_) {
     if ((peer.seats & seat) != 0) positions[count++] = peer.progress.counted_index();
   }

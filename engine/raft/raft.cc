@@ -161,6 +161,17 @@ void Raft::on_term_bound(Term bound) {
   outbox_.hard_state_changed = true;
 }
 
+void Raft::on_hole(Index first) {
+  before_hole_ = first == Index{} ? kNoHole : first.prev();
+  answered_index_ = std::min(answered_index_, before_hole_);
+  if (unproven_) end_proof();
+  if (role_ == Role::kLeader) {
+    advance_commit();
+  } else if (leader_ != kNoNode && acknowledged_index() > answered_index_) {
+    answer_accepted();
+  }
+}
+
 void Raft::on_link_up(NodeId id) {
   Peer* peer = find_peer(id);
   if (peer == nullptr) return;

@@ -198,6 +198,10 @@ class Raft {
   void on_term_bound(Term bound);
   [[nodiscard]] bool awaits_term_bound() const { return term_lost_; }
 
+  /// The bytes of the batch that begins at `first` are damaged here, and may still be repaired. 0:
+  /// there is no such batch. This node acknowledges nothing more from there on.
+  void on_hole(Index first);
+
   /// A connection to `peer` was made or lost: what was in flight on it is gone.
   void on_link_up(NodeId peer);
   void on_link_down(NodeId peer);
@@ -462,6 +466,8 @@ class Raft {
                                             std::span<const BatchInfo> batches);
   [[nodiscard]] bool has(const BatchInfo& batch) const;
   void truncate_from(Index from);
+  /// Durable, and before the first hole.
+  [[nodiscard]] Index intact_index() const { return std::min(durable_index_, before_hole_); }
   [[nodiscard]] Index acknowledged_index() const;
   void answer_accepted();
   void answer_rejected(Index rejected_index, Term prev_term);
@@ -520,6 +526,8 @@ class Raft {
   LogView log_;
   Index commit_index_;
   Index durable_index_;
+  static constexpr Index kNoHole{~std::uint64_t{0}};
+  Index before_hole_ = kNoHole;
   Role role_ = Role::kFollower;
   NodeId leader_;       // as far as is known now
   NodeId term_leader_;  // who ever led the current term here: there is only one (Raft §5.2)
