@@ -2,7 +2,7 @@ foreach(folder raft catalogue io tls storage access group net replication servin
   add_subdirectory(${folder})
 endforeach()
 
-add_library(sluice_config STATIC config.cc metrics.cc notice.cc resources.cc)
+add_library(sluice_config STATIC cgroup.cc config.cc metrics.cc notice.cc resources.cc)
 target_link_libraries(sluice_config PUBLIC sluice_wire PRIVATE fmt::fmt)
 add_library(sluice_engine STATIC engine.cc gather_figures.cc io_choice.cc notice_thread.cc)
 set_source_files_properties(engine.cc PROPERTIES COMPILE_DEFINITIONS SLUICE_VERSION="${PROJECT_VERSION}")

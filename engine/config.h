@@ -92,8 +92,9 @@ struct Config {
   /// Number of independent logs, 1 to 65,536. All nodes need the same number. 0: the number in the
   /// data directory, or 1 if the directory is new.
   std::uint32_t groups = 1;
-  /// Number of threads, 1 to 64. All nodes need the same number, and it cannot change later. 0: the
-  /// number in the data directory, or one for each core if the directory is new.
+  /// Number of threads, 1 to 64. Nodes may differ. A start with another number than the last one
+  /// copies the logs (tools/OPERATING.md, "Threads"). 0: the number in the data directory; for a
+  /// new one, as many as the cores and the limits of the process allow.
   std::uint32_t shards = 0;
   /// Binds thread i to core (first_core + i) mod cores.
   bool pin = true;

@@ -11,6 +11,7 @@
 #include <filesystem>
 #include <mutex>
 #include <new>
+#include <optional>
 #include <thread>
 #include <utility>
 #include <vector>
@@ -59,6 +60,14 @@ void add_disk_figures(const std::string& directory, Figures& figures) {
   if (error) return;
   figures.add(Figure::kDiskFreeBytes, space.available);
   figures.add(Figure::kDiskBytes, space.capacity - space.free + space.available);
+}
+
+std::optional<std::uint64_t> free_bytes(const std::string& directory) {
+  std::error_code error;
+  const auto space = std::filesystem::space(directory, error);
+  // Some filesystems name no size at all.
+  if (error || space.capacity == 0) return std::nullopt;
+  return space.available;
 }
 
 void pin_this_thread(int core) {
@@ -136,20 +145,22 @@ class EngineImpl final : public Engine, public StateHost {
                  "joins under a new number (sluice member replace)"));
     }
     const auto cores = allowed_cores();
-    const auto shards_default =
-        std::clamp<std::uint32_t>(static_cast<std::uint32_t>(cores.size()), 1, 64);
-    if (auto why = problem_before_open(shards_default); !why.empty()) return why;
+    const DefaultShards fitting =
+        default_shards(config_, static_cast<std::uint32_t>(cores.size()), own_cgroup_limits());
+    if (auto why = problem_before_open(fitting.count); !why.empty()) return why;
     auto made = choose_io(config_);
     if (!made) return made.error();
     io_ = std::move(made->io);
-    auto node = shard::NodeStart::open(*io_, config_, shards_default);
+    auto node = shard::NodeStart::open(*io_, config_, fitting.count);
     if (!node) return node.error();
     node_ = std::move(*node);
     groups_ = node_->groups();
     port_ = node_->port();
     if (auto why = check_resources(); !why.empty()) return why;
     if (made->notice && config_.on_notice) config_.on_notice(*made->notice);
-    auto why = start_threads(cores);
+    if (config_.shards == 0) tell_of_threads(fitting);
+    auto why = node_->prepare_streams(free_bytes(config_.data_dir));
+    if (why.empty()) why = start_threads(cores);
     if (notices_) notices_->drain(kNoticesOfStart);
     return why;
   }
@@ -226,8 +237,25 @@ class EngineImpl final : public Engine, public StateHost {
     (void)io_.release();
   }
 
-  /// Empty, or the limit that is too low. A new directory would keep its number of shards for good,
-  /// so it is not made if they are too many. How many an old one has is known later.
+  /// A directory keeps its number unless another is asked for: the change copies all its logs.
+  void tell_of_threads(const DefaultShards& fitting) const {
+    if (!config_.on_notice) return;
+    const std::uint32_t count = node_->shards();
+    std::string text = "runs " + std::to_string(count) + (count == 1 ? " thread, " : " threads, ");
+    if (count == fitting.count) {
+      text += fitting.reason;
+    } else {
+      text += "as its data directory has; a new node would get --shards " +
+              std::to_string(fitting.count) + ", " + fitting.reason;
+    }
+    Notice notice(count > fitting.count ? Notice::Level::kWarning : Notice::Level::kInfo, "threads",
+                  text);
+    notice.numbers = {{"shards", count}, {"fitting", fitting.count}};
+    config_.on_notice(notice);
+  }
+
+  /// Empty, or the limit that is too low. A new directory would keep its number of shards, so it is
+  /// not made if they are too many. How many an old one has is known later.
   [[nodiscard]] std::string problem_before_open(std::uint32_t shards_default) const {
     std::error_code unknown;
     const std::filesystem::path data_dir = config_.data_dir;

@@ -5,8 +5,12 @@
 #include <unistd.h>
 
 #include <algorithm>
+#include <cmath>
 #include <cstdio>
 #include <filesystem>
+#include <utility>
+
+#include "wire/feature_set.h"
 
 namespace sluice {
 namespace {
@@ -79,6 +83,27 @@ std::uint64_t memory_needed(const Config& config, std::uint32_t shards) {
   return shards * (config.tail_bytes + kShardBytes);
 }
 
+DefaultShards default_shards(const Config& config, std::uint32_t cores,
+                             const CgroupLimits& cgroup) {
+  const std::uint32_t most = std::clamp(cores, 1u, kNodeShardsMax);
+  DefaultShards chosen{most, cores > most ? "the most that a node has" : "one for each core"};
+  const auto lower_to = [&](double count, std::string reason) {
+    count = std::max(std::floor(count), 1.0);
+    if (count < chosen.count) chosen = {static_cast<std::uint32_t>(count), std::move(reason)};
+  };
+  if (cgroup.cores)
+    lower_to(*cgroup.cores, fmt::format("for a CPU quota of {:.3g}", *cgroup.cores));
+  if (cgroup.memory_bytes) {
+    // The other half is for connections, indexes, and the program around an embedded node.
+    lower_to(*cgroup.memory_bytes / 2 / static_cast<double>(memory_needed(config, 1)),
+             "for a memory limit of " + mib(static_cast<std::uint64_t>(*cgroup.memory_bytes)));
+  }
+  const std::uint32_t least =
+      std::min(most, (config.groups + kGroupsPerShardMax - 1) / kGroupsPerShardMax);
+  if (chosen.count < least) chosen = {least, fmt::format("for {} groups", config.groups)};
+  return chosen;
+}
+
 std::string memory_problem(const Config& config, std::uint32_t shards,
                            const ProcessLimits& limits) {
   const std::uint64_t needed = memory_needed(config, shards);
@@ -112,7 +137,7 @@ std::expected<std::uint32_t, std::string> connections_within(const Config& confi
   if (limits.descriptors < needed) {
     return std::unexpected(fmt::format(
         "this process may open {} files, and a node with {} and {} other nodes needs at least {}: "
-        "raise the limit (ulimit -n, LimitNOFILE=), or give a new node fewer --shards",
+        "raise the limit (ulimit -n, LimitNOFILE=), or give it fewer --shards",
         limits.descriptors, threads(shards), peers, needed));
   }
   std::uint64_t each = (limits.descriptors - fixed) / shards;

@@ -7,6 +7,7 @@
 #include <expected>
 #include <string>
 
+#include "engine/cgroup.h"
 #include "engine/config.h"
 
 namespace sluice {
@@ -27,7 +28,16 @@ void raise_open_files();
 /// Returns the bytes of memory that a node with this number of threads needs under load.
 [[nodiscard]] std::uint64_t memory_needed(const Config& config, std::uint32_t shards);
 
-/// Empty, or one line that says which limit is too low for this node. `shards`: of its directory.
+struct DefaultShards {
+  std::uint32_t count = 1;
+  std::string reason;  // for people: "one for each core"
+};
+/// The threads of a new node: as many as it has cores, processor time and memory for, and enough
+/// for its groups.
+[[nodiscard]] DefaultShards default_shards(const Config& config, std::uint32_t cores,
+                                           const CgroupLimits& cgroup);
+
+/// Empty, or one line that says which limit is too low for this node.
 [[nodiscard]] std::string memory_problem(const Config& config, std::uint32_t shards,
                                          const ProcessLimits& limits);
 

@@ -24,7 +24,7 @@ add_library(sluice_tools STATIC
   bench/cluster.cc bench/compare.cc bench/driver.cc bench/load.cc bench/local.cc bench/loop.cc
   bench/measure.cc bench/nodes.cc bench/report.cc bench/run.cc bench/segment_watch.cc
   bench/consumer.cc bench/consumers.cc bench/figures.cc bench/runs.cc bench/settings.cc bench/verify.cc bench/warm_up.cc
-  doctor.cc doctor/cgroup.cc doctor/directory_facts.cc doctor/disk_findings.cc doctor/facts.cc doctor/findings.cc
+  doctor.cc doctor/directory_facts.cc doctor/disk_findings.cc doctor/facts.cc doctor/findings.cc
   backup/copier.cc backup/copy_place.cc backup/file.cc backup/format.cc backup/log_restorer.cc
   backup/new_node.cc backup/plan.cc backup/remote.cc backup/store.cc backup/stream.cc backup/taker.cc
   backup/snapshots.cc backup.cc copy.cc restore.cc

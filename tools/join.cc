@@ -63,20 +63,31 @@ void take_over(const Config& config, std::uint32_t& asked, std::uint32_t value,
   asked = value;
 }
 
-void take_identity(Config& config, NodeId node, std::uint32_t shards) {
+void take_identity(Config& config, NodeId node) {
   std::uint32_t number = config.node_id.value();
   take_over(config, number, node.value(), "--node-id",
             "the cluster numbers its nodes, and this is");
   config.node_id = NodeId(number);
+}
+
+void take_shards(Config& config, std::uint32_t shards) {
   take_over(config, config.shards, shards, "--shards",
             "a node has as many threads as the others, which have");
+}
+
+/// `members.groups` includes the deleted ones, so it cannot tell whether fewer threads are enough.
+bool may_have_own_shards(const Config& config, const client::MembersOutcome& members) {
+  return members.shards_may_differ &&
+         (config.shards >= members.shards ||
+          groups_problem(members.groups, std::max(config.shards, 1u)).empty());
 }
 
 }  // namespace
 
 void join(Config& config, const std::vector<std::string>& seeds, const std::string& address) {
   const DirectoryState begun = look_into_directory(config.data_dir);  // by a start that was killed
-  if (begun.has_members) return take_identity(config, begun.node, begun.shards);
+  if (begun.node != kNoNode && !begun.shards_may_change) take_shards(config, begun.shards);
+  if (begun.has_members) return take_identity(config, begun.node);
   ClusterOptions cluster;
   cluster.cluster = seeds;
   cluster.cluster_id = config.cluster_name;
@@ -98,7 +109,9 @@ void join(Config& config, const std::vector<std::string>& seeds, const std::stri
     std::this_thread::sleep_for(kPause);
     members = ask_members(cluster, {.timeout_ms = options.timeout_ms});
   }
-  take_identity(config, node, members.shards);
+  take_identity(config, node);
+  if (begun.node == kNoNode && !may_have_own_shards(config, members))
+    take_shards(config, members.shards);
   config.catalogue = members.catalogue;
   config.groups = members.groups;
   if (own() == members.members.end() || own()->state == client::Member::State::kRemoved)

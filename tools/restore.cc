@@ -7,6 +7,7 @@
 #include <string>
 #include <vector>
 
+#include "engine/resources.h"
 #include "tools/backup/new_node.h"
 #include "tools/backup/store.h"
 #include "tools/cli/errors.h"
@@ -39,7 +40,7 @@ class RestoreCommand : public Command {
     options.text("data-dir", config_.data_dir, "DIR", "a new or empty directory for the node");
     options.number("node-id", node_, {1, 0xFFFF'FFFF}, "number of the node in the new cluster");
     options.number("shards", config_.shards, {0, 64},
-                   "number of threads, the same on all nodes. 0: one for each core");
+                   "number of threads. 0: one for each core within the CPU and memory limits");
     options.size("segment-bytes", config_.segment_bytes, {1u << 20, 2ull << 30},
                  "size of a segment file; a multiple of 4096");
     options.text("to-time", to_time_, "TIME",
@@ -89,7 +90,8 @@ class RestoreCommand : public Command {
                       manifest.cluster));
     config_.node_id = NodeId(node_);
     config_.listen = "127.0.0.1:0";  // for problem(): nothing listens
-    if (config_.shards == 0) config_.shards = std::clamp(machine_info().cores, 1u, 64u);
+    if (config_.shards == 0)
+      config_.shards = default_shards(config_, machine_info().cores, own_cgroup_limits()).count;
     if (const std::string why = config_.problem(); !why.empty()) throw UsageError(why);
     require_unused();
   }

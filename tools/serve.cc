@@ -119,7 +119,8 @@ class Serve : public Command {
       return 0;  // the start says what is wrong with the directory
     }
     if (directory.groups == 0 || config.groups <= directory.groups) return 0;
-    if (const auto why = groups_problem(config.groups, directory.shards); !why.empty())
+    const std::uint32_t shards = config.shards != 0 ? config.shards : directory.shards;
+    if (const auto why = groups_problem(config.groups, shards); !why.empty())
       throw UsageError("--groups: " + why);
     return std::exchange(config.groups, 0);
   }

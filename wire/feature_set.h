@@ -19,13 +19,18 @@ inline constexpr Features kSnapshots = 2;
 inline constexpr Features kAccess = 4;
 /// Nodes repair each other's logs, and a node that lost the end of its logs joins again.
 inline constexpr Features kRepair = 8;
+/// Nodes have different numbers of shards, and a start changes the number.
+inline constexpr Features kThreads = 16;
 
 /// The names that people and scripts read, by the position of the bit.
-inline constexpr std::array<std::string_view, 4> kFeatureNames = {"deleted_groups", "snapshots",
-                                                                  "access", "repair"};
+inline constexpr std::array<std::string_view, 5> kFeatureNames = {"deleted_groups", "snapshots",
+                                                                  "access", "repair", "threads"};
 
 /// The features of this program.
-inline constexpr Features kFeatures = kForgetsGroups | kSnapshots | kAccess | kRepair;
+inline constexpr Features kFeatures = kForgetsGroups | kSnapshots | kAccess | kRepair | kThreads;
+
+/// The most shards that a node has.
+inline constexpr std::uint32_t kNodeShardsMax = 64;
 
 [[nodiscard]] constexpr bool has_all(Features set, Features wanted) {
   return (set & wanted) == wanted;

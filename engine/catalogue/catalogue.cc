@@ -157,7 +157,8 @@ std::string too_many_groups(std::uint32_t used, const Change& change) {
     all += here;
     most = std::max(most, here);
   }
-  const std::uint32_t groups_max = std::min(kGroupsMax, change.shards * kGroupsPerShardMax);
+  const std::uint32_t fewest = change.shards_fewest != 0 ? change.shards_fewest : change.shards;
+  const std::uint32_t groups_max = std::min(kGroupsMax, fewest * kGroupsPerShardMax);
   if (all > groups_max) {
     return "the cluster has " + std::to_string(all - change.groups) + " groups, and takes " +
            std::to_string(groups_max) + " with so many shards" +

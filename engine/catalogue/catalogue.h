@@ -91,11 +91,12 @@ struct Change {
   std::string address{};     // kJoin, kMove
   std::uint64_t token = 0;   // kJoin, kAddGroups: random, the same when it is asked again
   std::uint32_t groups = 0;  // kAddGroups: how many
-  std::uint32_t shards = 1;  // kAddGroups: of each node
+  std::uint32_t shards = 1;  // kAddGroups: of the node that applies it
   // kAddGroups, of the node that applies it:
   std::uint32_t groups_now = 0;                   // if the catalogue has none
   std::uint32_t groups_configured = 0;            // the groups below have a committed configuration
   std::vector<std::uint32_t> groups_forgotten{};  // by shard; empty: none
+  std::uint32_t shards_fewest = 0;                // of any member; 0: as `shards`
 };
 
 struct Changed {

@@ -344,8 +344,9 @@ struct MembersOutcome {
   std::uint64_t revision = 0;  // rises with each change
   std::vector<Member> members;
   std::vector<std::byte> catalogue;  // for Config::catalogue of a node that joins
-  std::uint32_t shards = 0;
+  std::uint32_t shards = 0;          // of the node that answered
   std::uint32_t groups = 0;
+  bool shards_may_differ = false;  // a node that joins may have another number
 };
 
 /// A change of the users, of their rights, or of the mode.

@@ -7,6 +7,7 @@
 #include "engine/client/append_rules.h"
 #include "engine/client/requests.h"
 #include "wire/batch.h"
+#include "wire/feature_set.h"
 
 namespace sluice::client {
 namespace {
@@ -443,6 +444,7 @@ bool Requests::on_members_reply(Connection& connection, const FrameView& frame) 
   }
   outcome.node = NodeId(reply.node());
   outcome.shards = reply.shards();
+  outcome.shards_may_differ = has_all(reply.active_features(), kThreads);
   outcome.groups = reply.groups();
   if (reply.message() != nullptr) outcome.message = reply.message()->str();
   end(*request, code);

@@ -1,16 +1,12 @@
 #include "engine/group/rewrite.h"
 
 #include <algorithm>
-#include <cerrno>
-#include <cstring>
 #include <span>
 #include <tuple>
 #include <utility>
 #include <vector>
 
-#include "engine/io/blocking.h"
-#include "engine/io/buffer.h"
-#include "segments/names.h"
+#include "engine/storage/record_reader.h"
 #include "wire/check.h"
 #include "wire/checksum.h"
 
@@ -19,76 +15,9 @@ namespace {
 
 using segments::Location;
 using segments::RecordKind;
+using storage::RecordReader;
 
-constexpr std::size_t kWindowBytes = 1u << 20;
 constexpr std::size_t kSmallRecordBytes = 128;  // at most, with all that a chunk adds
-
-/// Records read back from their segments. Most lie next to each other.
-class RecordReader {
- public:
-  RecordReader(io::Io& io, const std::string& directory, bool direct)
-      : io_(io), directory_(directory), direct_(direct), window_(kWindowBytes) {}
-  ~RecordReader() { close(); }
-  RecordReader(const RecordReader&) = delete;
-  RecordReader& operator=(const RecordReader&) = delete;
-
-  /// Its bytes, until the next call. Empty: `problem()`.
-  std::span<const std::byte> read(const Location& at) {
-    const bool there =
-        at.epoch == epoch_ && at.offset >= begin_ && at.offset + at.size_bytes <= begin_ + filled_;
-    if (!there && !fill(at)) return {};
-    return window_.span().subspan(at.offset - begin_, at.size_bytes);
-  }
-  [[nodiscard]] const std::string& problem() const { return problem_; }
-  /// The line for a record that is not what the scan found.
-  [[nodiscard]] std::string changed(const Location& at) const {
-    return "the log in " + directory_ + " is damaged: a record in " +
-           segments::segment_name(at.epoch) + " changed since it was verified";
-  }
-
- private:
-  bool fill(const Location& at) {
-    const std::string path = directory_ + "/" + segments::segment_name(at.epoch);
-    if (at.epoch != epoch_) {
-      close();
-      const auto handle = io::run_blocking(
-          io_, [&](io::Completion& c) { io_.open(c, path.c_str(), {.direct = direct_}); });
-      if (handle < 0) return fail(path, -handle);
-      file_ = static_cast<io::Handle>(handle);
-      epoch_ = at.epoch;
-    }
-    begin_ = at.offset / segments::kBlockBytes * segments::kBlockBytes;
-    filled_ = 0;
-    const std::size_t wanted = at.offset + at.size_bytes - begin_;
-    if (window_.size_bytes() < wanted) window_ = io::AlignedBuffer(wanted);
-    while (filled_ < wanted) {
-      const std::size_t done = filled_ / segments::kBlockBytes * segments::kBlockBytes;
-      const auto got = io::run_blocking(io_, [&](io::Completion& c) {
-        io_.read(c, file_, window_.span().subspan(done), begin_ + done);
-      });
-      if (got <= 0) return fail(path, got == 0 ? EIO : -got);
-      filled_ = done + static_cast<std::size_t>(got);
-    }
-    return true;
-  }
-  bool fail(const std::string& path, int error) {
-    problem_ = "reading " + path + " failed: " + std::strerror(error);
-    return false;
-  }
-  void close() {
-    if (file_ != io::Handle::kNone) io_.close(file_);
-    file_ = io::Handle::kNone;
-  }
-
-  io::Io& io_;
-  const std::string& directory_;
-  bool direct_;
-  io::AlignedBuffer window_;
-  Epoch epoch_;
-  io::Handle file_ = io::Handle::kNone;
-  std::size_t begin_ = 0, filled_ = 0;  // of the window, in the file
-  std::string problem_;
-};
 
 /// A batch that moves.
 struct Move {

@@ -223,6 +223,8 @@ class Io {
   /// a directory or a file that this interface creates. On btrfs, files that are created in it from
   /// now on are overwritten in place.
   [[nodiscard]] virtual Result<void> make_directory(const char* path, int& error) = 0;
+  /// Removes the directory if it is empty and that is possible.
+  virtual void remove_directory(const char* /*path*/) {}
   /// Creates and locks a file for this process (flock), until the Io's process ends or close().
   /// Errors: kInUse, with the other process's id in `error` (0: not known); kIo, with errno there.
   [[nodiscard]] virtual Result<Handle> lock_file(const char* path, int& error) = 0;

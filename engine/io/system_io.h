@@ -95,6 +95,7 @@ class SystemIo : public Io {
   [[nodiscard]] Result<std::vector<std::string>> list_directory(const char* path,
                                                                 int& error) override;
   [[nodiscard]] Result<void> make_directory(const char* path, int& error) override;
+  void remove_directory(const char* path) override;
   [[nodiscard]] Result<Handle> lock_file(const char* path, int& error) override;
   [[nodiscard]] Result<std::uint64_t> file_size(const char* path, int& error) override;
   [[nodiscard]] bool in_use(const char* path) override;

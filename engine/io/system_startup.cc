@@ -191,6 +191,8 @@ Result<void> SystemIo::make_directory(const char* path, int& error) {
   return {};
 }
 
+void SystemIo::remove_directory(const char* path) { ::rmdir(path); }
+
 Result<Handle> SystemIo::lock_file(const char* path, int& error) {
   const ForkGuard guard;
   const int fd = ::open(path, O_RDWR | O_CREAT | O_CLOEXEC, kFileMode);

@@ -23,18 +23,18 @@ void queue_messages(group::Group& group, std::span<const std::unique_ptr<PeerLin
   raft::Outbox& outbox = group.raft.outbox();
   for (const auto& vote : outbox.vote_requests) {
     for (const auto& link : links) {
-      if (link->peer() == vote.to) link->queue_vote_request(group.id, vote.request);
+      if (link->leads_to(vote.to, group.id)) link->queue_vote_request(group.id, vote.request);
     }
   }
   for (const auto& vote : outbox.vote_replies) {
-    if (PeerSession* to = sessions.session_of(vote.to)) {
+    if (PeerSession* to = sessions.session_of(vote.to, group.id)) {
       to->vote_replies.emplace_back(
           vote.reply.term.value(), group.id.value(), std::uint8_t{vote.reply.granted},
           std::uint8_t{vote.reply.pre_vote}, std::uint8_t{vote.reply.unproven}, std::uint8_t{0});
     }
   }
   for (const auto& append : outbox.append_replies) {
-    if (PeerSession* to = sessions.session_of(append.to)) {
+    if (PeerSession* to = sessions.session_of(append.to, group.id)) {
       const auto& reply = append.reply;
       to->append_replies.emplace_back(
           reply.term.value(), reply.match_index.value(), reply.rejected_index.value(),
@@ -47,7 +47,7 @@ void queue_messages(group::Group& group, std::span<const std::unique_ptr<PeerLin
       message.control.index = log_will_begin(group);
     }
     for (const auto& link : links) {
-      if (link->peer() == message.to) link->queue_control(group.id, message.control);
+      if (link->leads_to(message.to, group.id)) link->queue_control(group.id, message.control);
     }
   }
 }
@@ -56,7 +56,7 @@ void queue_entries(group::Group& group, std::span<const std::unique_ptr<PeerLink
   // A group is visited for many reasons (its write is done, a follower answered), few of which
   // leave something to send.
   for (const auto& link : links) {
-    if (group.raft.append_due(link->peer())) link->want(group);
+    if (link->lane().carries(group.id) && group.raft.append_due(link->peer())) link->want(group);
   }
 }
 

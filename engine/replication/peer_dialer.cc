@@ -110,10 +110,12 @@ void PeerDialer::say_hello() {
   const auto founder_list = envelope.CreateVector(founders);
   const FoundingWord word = options_.founding ? options_.founding() : FoundingWord{};
   const wire::Founding founding(word.directories, std::uint8_t{word.takes_part}, 0, 0, 0);
-  envelope.Finish(wire::CreateHello(
-      envelope, wire::Role::Peer, name, cluster_id_of(self.cluster_name).value(), self.node.value(),
-      options_.peer.value(), &directory, self.shard.value(), self.shards, self.groups, kVersion,
-      /*from_operator=*/false, founder_list, &founding, kFeatures));
+  envelope.Finish(
+      wire::CreateHello(envelope, wire::Role::Peer, name, cluster_id_of(self.cluster_name).value(),
+                        self.node.value(), options_.peer.value(), &directory,
+                        options_.lane.shard.value(), self.shards, self.groups, kVersion,
+                        /*from_operator=*/false, founder_list, &founding, kFeatures,
+                        /*knows_forbidden=*/false, self.shard.value(), options_.lane.shards));
   net::stage_frame(connection_->out(), FrameKind::kHello, envelope, 0);
 }
 
@@ -124,6 +126,14 @@ Taken PeerDialer::on_frame(net::Connection&, const FrameView& frame) {
   const auto* const released = (*reply)->released();
   const bool is_peer = (*reply)->cluster() == cluster_id_of(options_.self.cluster_name).value() &&
                        (*reply)->node_id() == options_.peer.value();
+  if (const std::uint32_t shards = (*reply)->shards(); is_peer && shards != options_.lane.shards) {
+    const bool may_differ = has_all((*reply)->features(), kThreads);
+    if (shards == options_.self.shards || (may_differ && shards > 0 && shards <= kNodeShardsMax)) {
+      other_shards_ = shards;
+      return Taken::kClose;
+    }
+    return refuse(why_unusable(**reply).value_or("it has " + std::to_string(shards) + " shards"));
+  }
   if (released != nullptr && is_peer) {
     events_.on_released(std::span(released->data(), released->size()));
   }

@@ -28,6 +28,7 @@
 
 #include "engine/io/io.h"
 #include "engine/net/connection.h"
+#include "engine/replication/lane.h"
 #include "engine/replication/peer_directories.h"
 #include "wire/messages_generated.h"
 
@@ -76,6 +77,7 @@ class PeerDialer : private net::Connection::Owner {
 
   struct Options {
     NodeId peer;
+    Lane lane{};
     std::vector<std::string> addresses;  // "host:port"; tried in turn
     Introduction self;
     std::uint32_t batch_bytes_max = 0;
@@ -103,6 +105,9 @@ class PeerDialer : private net::Connection::Owner {
 
   /// What the peer said in its last reply. Nothing: it speaks version 1.
   [[nodiscard]] const std::optional<FoundingWord>& heard() const { return heard_; }
+
+  /// The peer has said that it has this number of shards, and not that of the lane. Else 0.
+  [[nodiscard]] std::uint32_t other_shards() const { return other_shards_; }
 
   /// Ends for good. Run the Io until gone().
   void stop();
@@ -136,6 +141,7 @@ class PeerDialer : private net::Connection::Owner {
   io::Completion connected_{io::Completion::bind<&PeerDialer::on_connected>(this)};
   std::unique_ptr<net::Connection> connection_;  // its hello is not answered yet
   std::optional<FoundingWord> heard_;
+  std::uint32_t other_shards_ = 0;
   bool tls_failed_ = false;  // on the last dial
   bool stopping_ = false;
   std::uint64_t dialled_ns_ = 0;

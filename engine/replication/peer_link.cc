@@ -41,6 +41,7 @@ PeerLink::PeerLink(io::Io& io, Options options, storage::GroupCommit& commit,
               commit, *this),
       dialer_(io,
               {.peer = options_.peer,
+               .lane = options_.lane,
                .addresses = options_.addresses,
                .self = options_.self,
                .batch_bytes_max = options_.batch_bytes_max,
@@ -72,7 +73,7 @@ void PeerLink::on_dialled(std::unique_ptr<net::Connection> connection) {
   connection_->hand_to(*this);
   refusal_.clear();
   is_new_ = true;
-  events_.on_link_up(options_.peer);
+  events_.on_link_up(options_.peer, options_.lane);
 }
 
 void PeerLink::on_refused(const std::string& why) {
@@ -90,7 +91,7 @@ void PeerLink::on_closing(net::Connection&) {
     group->links_wanted &= ~options_.bit;
   }
   dialer_.back_off();
-  events_.on_link_down(options_.peer);
+  events_.on_link_down(options_.peer, options_.lane);
 }
 
 void PeerLink::stop() {
@@ -110,7 +111,8 @@ Taken PeerLink::on_frame(net::Connection&, const FrameView& frame) {
   unanswered_since_ns_ = 0;
   if (frame.kind != FrameKind::kPeerMessages || !frame.batches.empty()) return Taken::kClose;
   const auto messages = envelope_as<wire::PeerMessages>(frame);
-  if (!messages || !events_.on_replies(options_.peer, **messages)) return Taken::kClose;
+  if (!messages || !events_.on_replies(options_.peer, options_.lane, **messages))
+    return Taken::kClose;
   note_acknowledged();
   return Taken::kYes;
 }

@@ -1,4 +1,5 @@
-// Sends one peer the votes and entries that are due for it, and hears its answers.
+// Sends one shard of a peer (lane.h) the votes and entries that are due for it, and hears its
+// answers.
 //
 // Each of two nodes dials the other: requests go out on the connection that their sender dialled,
 // and the answers come back on it (peer_requests.h has the other side).
@@ -39,23 +40,25 @@ class PeerLink : private PeerDialer::Events,
   class Events {
    public:
     virtual ~Events() = default;
-    virtual void on_link_up(NodeId peer) = 0;
-    virtual void on_link_down(NodeId peer) = 0;
+    virtual void on_link_up(NodeId peer, Lane lane) = 0;
+    virtual void on_link_down(NodeId peer, Lane lane) = 0;
     /// Answers of the peer. False: nonsense.
-    virtual bool on_replies(NodeId peer, const wire::PeerMessages& messages) = 0;
+    virtual bool on_replies(NodeId peer, Lane lane, const wire::PeerMessages& messages) = 0;
     /// The peer belongs elsewhere, or thinks that we do. For people; the link goes on trying.
     virtual void on_link_refused(NodeId peer, const std::string& why) = 0;
     /// The group was at rest, and needs ticks again.
     virtual void on_woken(group::Group& group) = 0;
     /// See PeerDialer::Events.
-    virtual void on_released(NodeId peer, std::span<const std::uint8_t> groups) = 0;
+    virtual void on_released(NodeId peer, Lane lane, std::span<const std::uint8_t> groups) = 0;
     /// What the log on disk says is not what was written (S28): the node must stop.
     virtual void on_log_damaged(const std::string& what) = 0;
   };
 
   struct Options {
     NodeId peer;
-    std::uint32_t bit = 0;               // of this link in Group::links_wanted
+    Lane lane{};
+    bool is_first = true;                // of the links to this peer
+    std::uint32_t bit = 0;               // of the peer in Group::links_wanted
     std::vector<std::string> addresses;  // "host:port"; dialled in turn
     Introduction self;
     std::function<FoundingWord()> founding = {};  // of this shard, for each hello
@@ -88,6 +91,14 @@ class PeerLink : private PeerDialer::Events,
   void pump();
 
   [[nodiscard]] NodeId peer() const { return options_.peer; }
+  [[nodiscard]] Lane lane() const { return options_.lane; }
+  /// True for one link to each peer. That of shard 0 leads to the peer's shard 0.
+  [[nodiscard]] bool is_first() const { return options_.is_first; }
+  [[nodiscard]] bool leads_to(NodeId node, GroupId group) const {
+    return node == options_.peer && options_.lane.carries(group);
+  }
+  /// See PeerDialer.
+  [[nodiscard]] std::uint32_t other_shards() const { return dialer_.other_shards(); }
   [[nodiscard]] std::uint32_t bit() const { return options_.bit; }
   /// The peer listens elsewhere now. For the next dial.
   void set_addresses(std::vector<std::string> addresses) {
@@ -143,7 +154,7 @@ class PeerLink : private PeerDialer::Events,
   void on_dialled(std::unique_ptr<net::Connection> connection) override;
   void on_refused(const std::string& why) override;
   void on_released(std::span<const std::uint8_t> groups) override {
-    events_.on_released(options_.peer, groups);
+    events_.on_released(options_.peer, options_.lane, groups);
   }
   void on_catch_up_due() override;
   void on_trimmed(group::Group& group) override;

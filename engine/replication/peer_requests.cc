@@ -52,7 +52,7 @@ bool PeerRequests::take_vote_requests(NodeId from, const wire::PeerMessages& mes
     // A group at rest does not know how long its leader has been silent.
     const NodeId leader = group->raft.leader();
     if (leader != kNoNode) {
-      const PeerSession* const session = events_.session_of(leader);
+      const PeerSession* const session = events_.session_of(leader, group->id);
       group->raft.on_node_silent(leader, session != nullptr ? session->silent_ticks : 0);
     }
     group->raft.step(from, raft::VoteRequest{Term(vote->term()), Index(vote->last_index()),

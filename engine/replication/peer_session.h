@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "engine/net/connection.h"
+#include "engine/replication/lane.h"
 #include "engine/replication/log_start_parts.h"
 #include "wire/ids.h"
 #include "wire/messages_generated.h"
@@ -14,6 +15,7 @@ namespace sluice::replication {
 struct PeerSession {
   NodeId peer;
   net::Connection& connection;
+  Lane lane{};
 
   /// Replies that gather while a send is in flight, so that they leave in one frame.
   std::vector<wire::AppendReply> append_replies{};
@@ -42,8 +44,8 @@ struct PeerSession {
 class PeerSessions {
  public:
   virtual ~PeerSessions() = default;
-  /// nullptr: the peer has none.
-  [[nodiscard]] virtual PeerSession* session_of(NodeId peer) = 0;
+  /// That of the peer's shard which has this group. nullptr: there is none.
+  [[nodiscard]] virtual PeerSession* session_of(NodeId peer, GroupId group) = 0;
 };
 
 }  // namespace sluice::replication

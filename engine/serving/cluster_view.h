@@ -40,6 +40,8 @@ class ClusterView {
   [[nodiscard]] virtual std::vector<PeerView> peers() const = 0;
   /// All groups below this number have a committed configuration in their logs.
   [[nodiscard]] virtual std::uint32_t groups_configured() const = 0;
+  /// Of any member, as far as this node has heard. 0: not known.
+  [[nodiscard]] virtual std::uint32_t shards_fewest() const { return 0; }
   [[nodiscard]] virtual FeatureState features() const { return {}; }
   /// Deleted groups that cost nothing any more, by shard. Empty: the feature is not active.
   [[nodiscard]] virtual std::vector<std::uint32_t> groups_forgotten() const { return {}; }

@@ -81,6 +81,7 @@ Taken MemberRequests::change(ClientSession& from, std::uint64_t request_id, grou
   change.groups_now = options_.groups;
   change.groups_configured = cluster_.groups_configured();
   change.shards = options_.shards;
+  change.shards_fewest = cluster_.shards_fewest();
   change.groups_forgotten = cluster_.groups_forgotten();
   const auto changed = catalogue::apply(*now, change);
   if (!changed) {
@@ -216,7 +217,7 @@ void MemberRequests::send(ClientSession& to, std::uint64_t request_id, const Ans
   envelope_.Finish(wire::CreateClientMembersReply(
       envelope_, request_id, static_cast<std::uint16_t>(answer.code), answer.leader.value(),
       message, answer.node.value(), options_.shards, std::max(options_.groups, members->groups),
-      encoded));
+      encoded, cluster_.features().active));
   net::stage_frame(to.connection.out(), FrameKind::kClientMembersReply, envelope_, 0);
 }
 

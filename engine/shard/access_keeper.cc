@@ -69,7 +69,7 @@ void AccessKeeper::on_written(std::int32_t result) {
 /// A connection loses nothing, so it carries each copy once.
 void AccessKeeper::tell_peers() {
   for (const auto& link : members_.links().all()) {
-    if (!link->up() || link->connection()->tls() == nullptr) continue;
+    if (!link->is_first() || !link->up() || link->connection()->tls() == nullptr) continue;
     net::Connection& connection = *link->connection();
     Told& told = told_[link->peer()];
     const bool with_users = users_.has_news_for(link->peer());

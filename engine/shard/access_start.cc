@@ -17,12 +17,12 @@ namespace {
 
 /// A directory of Sluice 0.1 has no list of members either, but it belongs to an open cluster.
 /// A restored one has logs, and belongs to no cluster yet.
-bool has_never_run(io::Io& io, const Config& config) {
+bool has_never_run(io::Io& io, const Config& config, ShardId first_stream) {
   const auto restored = storage::read_restore_mark(io, config.data_dir);
   if (restored && restored->digest != 0) return true;
   int error = 0;
   const auto names =
-      io.list_directory(storage::shard_directory(config.data_dir, ShardId(0)).c_str(), error);
+      io.list_directory(storage::shard_directory(config.data_dir, first_stream).c_str(), error);
   return !names || names->empty();
 }
 
@@ -41,12 +41,13 @@ access::State left_alone(const access::Register& users) {
 
 std::expected<AccessStart, std::string> start_access(io::Io& io, const Config& config,
                                                      catalogue::Catalogue& members, bool founds,
-                                                     bool reachable) {
+                                                     bool reachable, ShardId first_stream) {
   auto stored = access::read_file(io, config.data_dir);
   if (!stored) return std::unexpected(stored.error());
   auto node = access::NodeAccess::open(config, reachable);
   if (!node) return std::unexpected(node.error());
-  const bool begins_secure = founds && (*node)->origin() != 0 && has_never_run(io, config);
+  const bool begins_secure =
+      founds && (*node)->origin() != 0 && has_never_run(io, config, first_stream);
   if (begins_secure) {
     members.access = {.revision = 1, .origin = (*node)->origin(), .mode = AccessMode::kSecure};
   }

@@ -25,7 +25,8 @@ struct AccessStart {
 /// mark. `founds`: `members` is the list of Config::peers. Errors  one line for people.
 [[nodiscard]] std::expected<AccessStart, std::string> start_access(io::Io& io, const Config& config,
                                                                    catalogue::Catalogue& members,
-                                                                   bool founds, bool reachable);
+                                                                   bool founds, bool reachable,
+                                                                   ShardId first_stream);
 
 /// True if other machines may reach this address.
 [[nodiscard]] bool is_beyond_loopback(const io::Endpoint& endpoint);

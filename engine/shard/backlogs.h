@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <cstddef>
 #include <cstdint>
+#include <utility>
 #include <vector>
 
 #include "engine/raft/raft.h"
@@ -30,20 +31,24 @@ class Backlogs {
     std::uint64_t& seen_ns = session.connection.cursor.seen_ns;
     if (seen_ns == 0) seen_ns = now_ns;
     if (now_ns - seen_ns > frame_ns_max_) return;
-    from_.push_back(session.peer);
+    from_.push_back({session.peer, session.lane});
     if (now_ns < session.next_arriving_ns) return;
     session.next_arriving_ns = now_ns + heartbeat_ns_;
     session.arriving = session.answer_due = true;
   }
   /// `peer` says that a frame of this node is arriving.
-  void hear(NodeId peer) {
-    if (std::ranges::find(at_, peer) == at_.end()) at_.push_back(peer);
+  void hear(NodeId peer, replication::Lane lane) {
+    if (std::ranges::find(at_, Way{peer, lane}) == at_.end()) at_.push_back({peer, lane});
   }
 
   /// Before the tick of each group.
-  void tell(raft::Raft& raft) const {
-    for (const NodeId peer : from_) raft.on_arriving_from(peer);
-    for (const NodeId peer : at_) raft.on_arriving_at(peer);
+  void tell(GroupId group, raft::Raft& raft) const {
+    for (const auto& [peer, lane] : from_) {
+      if (lane.carries(group)) raft.on_arriving_from(peer);
+    }
+    for (const auto& [peer, lane] : at_) {
+      if (lane.carries(group)) raft.on_arriving_at(peer);
+    }
   }
   /// All groups have had their tick.
   void clear() {
@@ -54,9 +59,11 @@ class Backlogs {
  private:
   static constexpr std::size_t kLinksMax = 32;  // the bits of Group::links_wanted
 
+  using Way = std::pair<NodeId, replication::Lane>;
+
   std::uint64_t heartbeat_ns_;
   std::uint64_t frame_ns_max_;
-  std::vector<NodeId> from_, at_;
+  std::vector<Way> from_, at_;
 };
 
 }  // namespace sluice::shard

@@ -125,14 +125,23 @@ Inbound& Connections::inbound_of(const net::Connection& connection) {
   return inbound;
 }
 
-replication::PeerSession* Connections::session_of(NodeId peer) {
+replication::PeerSession* Connections::session_of(NodeId peer, GroupId group) {
   for (const auto& inbound : inbounds_) {
     replication::PeerSession* session = inbound ? inbound->peer() : nullptr;
-    if (session != nullptr && session->peer == peer && !inbound->connection->closing()) {
+    if (session != nullptr && session->peer == peer && session->lane.carries(group) &&
+        !inbound->connection->closing()) {
       return session;
     }
   }
   return nullptr;
+}
+
+void Connections::close_those_of(NodeId peer) {
+  for (const auto& inbound : inbounds_) {
+    if (inbound && inbound->peer() != nullptr && inbound->peer()->peer == peer) {
+      inbound->connection->close();
+    }
+  }
 }
 
 serving::ClientSession* Connections::find_client(const serving::ClientRef& ref) {
@@ -236,7 +245,7 @@ void Connections::watch(Inbound& peer, std::uint32_t passed_ticks) {
   if (session.unanswered_ticks > 0) session.unanswered_ticks += passed_ticks;
   if (session.unanswered_ticks > ticks_max / 2 && peer.version >= 2) session.answer_due = true;
   if (before < ticks_max && session.silent_ticks >= ticks_max) {
-    events_.on_peer_silent(session.peer, session.silent_ticks);
+    events_.on_peer_silent(session);
   }
 }
 
@@ -304,7 +313,7 @@ void Connections::on_closing(net::Connection& connection) {
   if (gate_ != nullptr) gate_->on_closing(inbound);
   if (serving::ClientSession* client = inbound.client()) client_requests_.on_closing(*client);
   if (const replication::PeerSession* peer = inbound.peer()) {
-    events_.on_peer_silent(peer->peer, peer->silent_ticks);
+    events_.on_peer_silent(*peer);
   }
 }
 

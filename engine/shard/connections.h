@@ -40,6 +40,7 @@ struct Inbound {
   /// Empty until its hello was accepted.
   std::variant<std::monostate, replication::PeerSession, serving::ClientSession> session;
   std::uint8_t version = 1;                // that its hello named
+  ShardId asked_shard{};                   // by its hello
   bool refused = false;                    // its hello: to be closed when the reply has left
   std::shared_ptr<access::Guest> guest{};  // nullptr: the shard has no Gate
 
@@ -71,8 +72,8 @@ class Connections : private net::Connection::Owner {
   class Events {
    public:
     virtual ~Events() = default;
-    /// Nothing came on the connection that `peer` dialled for an election time-out, or it closes.
-    virtual void on_peer_silent(NodeId peer, std::uint32_t silent_ticks) = 0;
+    /// Nothing came on the connection of a peer for an election time-out, or it closes.
+    virtual void on_peer_silent(const replication::PeerSession& session) = 0;
     /// Requests that stay in their sockets may find room now.
     virtual void on_room() = 0;
     /// A node has sent a frame that is not one of Raft.
@@ -108,8 +109,10 @@ class Connections : private net::Connection::Owner {
   void sweep();
 
   [[nodiscard]] std::span<const std::unique_ptr<Inbound>> all() const { return inbounds_; }
-  /// nullptr: the peer has none.
-  [[nodiscard]] replication::PeerSession* session_of(NodeId peer);
+  /// See replication::PeerSessions.
+  [[nodiscard]] replication::PeerSession* session_of(NodeId peer, GroupId group);
+  /// Closes the connections that this node dialled.
+  void close_those_of(NodeId peer);
   /// nullptr: its connection ends.
   [[nodiscard]] serving::ClientSession* find_client(const serving::ClientRef& ref);
   [[nodiscard]] std::size_t client_count() const;

@@ -45,7 +45,8 @@ bool Deletions::tick() {
   if (!has_all(active_elsewhere_ ? features.raised : features.active, kForgetsGroups)) return false;
   options_.node->forgotten[options_.shard.value()] = count;
   for (const auto& link : members_.links().all()) {
-    if (auto* const session = sessions_.session_of(link->peer())) tell(*session);
+    if (auto* const session = sessions_.session_of(link->peer(), link->lane().first_group()))
+      tell(*session);
   }
   return groups_.mark_leaving();
 }

@@ -1,4 +1,4 @@
-// Tells the same shard of the other nodes which groups are deleted.
+// Tells the other nodes which groups are deleted.
 //
 // A node that has forgotten a group neither leads it nor votes in it. So the others cannot learn of
 // the deletion from the log, and get the bits instead: all of them on each new connection, and then

@@ -7,6 +7,7 @@
 
 #include "engine/net/frames.h"
 #include "engine/shard/gate.h"
+#include "engine/shard/hello_rules.h"
 #include "engine/tls/session.h"
 #include "wire/access_generated.h"
 
@@ -118,7 +119,9 @@ HelloVerdict Gate::judge(const Connections& all, Inbound& from, const wire::Hell
   }
   const std::uint64_t limit = guest.limits().connections;
   const bool is_exempt = hello.from_operator() && guest.rights().on_all(Grant::kAdmin);
-  if (limit == 0 || is_exempt || hello.shard() != options_.shard.value()) return {};
+  if (limit == 0 || is_exempt ||
+      HelloRules::shard_for(hello, options_.identity.shards) != options_.shard)
+    return {};
   const auto count = std::ranges::count_if(all.all(), [&](const auto& each) {
     return each && each->client() != nullptr && !each->ends() &&
            each->guest->rights().user == guest.rights().user;

@@ -46,10 +46,10 @@ HelloVerdict HelloRules::judge(const wire::Hello& hello, std::size_t clients, bo
     HelloVerdict verdict = judge_peer(hello, takes_part);
     if (verdict.code != Errc::kOk) return verdict;
   }
-  if (hello.shard() >= identity_.shards) {
+  if (hello.shard() >= (peer ? identity_.shards : kNodeShardsMax)) {
     return {Errc::kInvalidRequest, "there is no shard " + std::to_string(hello.shard())};
   }
-  const bool is_here = hello.shard() == shard_.value();
+  const bool is_here = shard_for(hello, identity_.shards) == shard_;
   if (!peer && is_here && clients >= clients_max(hello.from_operator() && is_trusted)) {
     return {Errc::kOverloaded, name() + " has " + std::to_string(clients) +
                                    " clients, all that it takes; raise --connections-max, or "
@@ -77,6 +77,11 @@ HelloVerdict HelloRules::judge_peer(const wire::Hello& hello, bool takes_part) c
   }
   const NodeId peer(hello.node_id());
   const std::string peer_name = "node " + std::to_string(peer.value());
+  if (hello.target_shards() != 0 && hello.target_shards() != identity_.shards) {
+    return {.code = Errc::kInvalidRequest,
+            .why = name() + " has " + std::to_string(identity_.shards) + " shards",
+            .is_news = true};
+  }
   // Until the last group has let it go, its vote may be needed.
   const bool is_here = hello.shard() == shard_.value();
   if (is_here && members_->was_removed(peer) && !takes_part) {
@@ -107,13 +112,21 @@ HelloVerdict HelloRules::judge_peer(const wire::Hello& hello, bool takes_part) c
   const bool begins = hello.founding() != nullptr && hello.founding()->takes_part() == 0;
   const bool fits = members_->groups != 0 ||
                     (begins ? hello.groups() == config_.groups : hello.groups() >= config_.groups);
-  if (hello.shards() != identity_.shards || !fits) {
+  if (!fits) {
+    return {Errc::kInvalidRequest, name() + " has " + std::to_string(config_.groups) + " groups, " +
+                                       peer_name + " has " + std::to_string(hello.groups()) +
+                                       "; start all nodes with the same --groups"};
+  }
+  if (hello.target_shards() == 0 && hello.shards() != identity_.shards) {
     return {Errc::kInvalidRequest, name() + " has " + std::to_string(identity_.shards) +
-                                       " shards and " + std::to_string(config_.groups) +
-                                       " groups, node " + std::to_string(peer.value()) + " has " +
-                                       std::to_string(hello.shards()) + " and " +
-                                       std::to_string(hello.groups()) +
-                                       "; start all nodes with the same --shards and --groups"};
+                                       " shards, " + peer_name + " has " +
+                                       std::to_string(hello.shards()) +
+                                       " and an older program; start both with the same --shards"};
+  }
+  const replication::Lane lane = lane_of(hello);
+  if (lane.shards > kNodeShardsMax || lane.shard.value() >= lane.shards) {
+    return {Errc::kInvalidRequest,
+            peer_name + " has no shard " + std::to_string(lane.shard.value())};
   }
   return {};
 }
@@ -141,9 +154,10 @@ void HelloRules::reply(net::SendQueue& out, const HelloVerdict& verdict, Reply o
   envelope.Finish(wire::CreateHelloReply(
       envelope, static_cast<std::uint16_t>(verdict.code), text, cluster_name,
       cluster_id_of(identity_.cluster_name).value(), identity_.node.value(),
-      options.to_peer ? &directory : nullptr, shard_.value(), identity_.shards, config_.groups,
-      config_.batch_bytes_max, policy, kVersion, options.active_version, node_list, address_list,
-      members_->revision, options.to_peer ? &founding : nullptr, released, program, kFeatures));
+      options.to_peer ? &directory : nullptr, options.shard.value(), identity_.shards,
+      config_.groups, config_.batch_bytes_max, policy, kVersion, options.active_version, node_list,
+      address_list, members_->revision, options.to_peer ? &founding : nullptr, released, program,
+      kFeatures));
   net::stage_frame(out, FrameKind::kHelloReply, envelope, 0);
 }
 

@@ -22,6 +22,7 @@ struct HelloVerdict {
   Errc code = Errc::kOk;
   std::string why{};         // for people; empty with kOk
   bool was_removed = false;  // a node of this cluster that is no member any more
+  bool is_news = false;      // the peer only has to hear the number of shards, and dials again
 };
 
 class HelloRules {
@@ -47,7 +48,19 @@ class HelloRules {
            (hello.cluster_name() != nullptr && hello.cluster_name()->size() > 0);
   }
 
+  /// The shard that serves the connection. A client may still go by the number of shards that this
+  /// node had before its start, and hears the new one only in a welcome.
+  [[nodiscard]] static ShardId shard_for(const wire::Hello& hello, std::uint32_t shards) {
+    return ShardId(hello.shard() % shards);
+  }
+  /// Where the hello of a peer comes from.
+  [[nodiscard]] static replication::Lane lane_of(const wire::Hello& hello) {
+    return {ShardId(hello.target_shards() != 0 ? hello.from_shard() : hello.shard()),
+            hello.shards()};
+  }
+
   struct Reply {
+    ShardId shard{};       // that the hello asked for
     bool to_peer = false;  // whose hello was accepted
     std::uint8_t active_version = 1;
     replication::FoundingWord founding{};  // for a peer

@@ -23,19 +23,24 @@ Taken Hellos::on_frame(Connections& all, Inbound& from, const FrameView& frame) 
   const auto envelope = envelope_as<wire::Hello>(frame);
   if (!envelope || !frame.batches.empty()) return Taken::kClose;
   const wire::Hello& hello = **envelope;
+  from.asked_shard = ShardId(hello.shard());
   if (gate_ != nullptr && !gate_->admits(all, from, hello)) return Taken::kYes;
   const bool is_trusted = !from.guest || from.guest->rights().on_all(Grant::kAdmin);
   // There is a link to every member of a group (Members::nodes_needed()).
   const bool takes_part = members_.links().find(NodeId(hello.node_id())) != nullptr;
-  const HelloVerdict verdict = rules_.judge(hello, all.client_count(), takes_part, is_trusted);
+  // The rules keep two places for each peer. One with other shards needs two for each lane.
+  const Links& links = members_.links();
+  const std::size_t taken = all.client_count() + 2 * (links.all().size() - links.peer_count());
+  const HelloVerdict verdict = rules_.judge(hello, taken, takes_part, is_trusted);
   if (verdict.code != Errc::kOk) {
     return refuse(from, verdict,
                   verdict.was_removed ? members_.settled_groups() : std::vector<std::uint8_t>{});
   }
-  if (hello.shard() != options_.shard.value()) {
+  if (const ShardId to = HelloRules::shard_for(hello, options_.identity.shards);
+      to != options_.shard) {
     auto moved = from.connection->release();
     if (from.guest && from.guest->by_password) moved.user = from.guest->proof.name;
-    options_.hand_over(ShardId(hello.shard()), std::move(moved));
+    options_.hand_over(to, std::move(moved));
     return Taken::kMoved;
   }
   from.version = hello.version();
@@ -70,14 +75,20 @@ Taken Hellos::take_peer(Connections& all, Inbound& from, const wire::Hello& hell
                   "another data directory: start it with that one, or join with --join");
     return Taken::kClose;
   }
-  if (const replication::PeerSession* other = all.session_of(peer)) {
+  const replication::Lane lane = HelloRules::lane_of(hello);
+  std::vector<net::Connection*> replaced;
+  for (const auto& inbound : all.all()) {
+    const replication::PeerSession* const other = inbound ? inbound->peer() : nullptr;
+    if (other == nullptr || other->peer != peer || other->connection.closing()) continue;
+    // With another number of shards, one of the two connections is of an earlier process.
+    if (other->lane.shards == lane.shards && other->lane != lane) continue;
     // This one waited until the peer gave it up and dialled again.
     if (all.came_later(other->connection, *from.connection)) return Taken::kClose;
-    // The peer dialled again because it believes the old connection dead. Answers go to the new
-    // one.
-    other->connection.close();
+    replaced.push_back(&other->connection);
   }
-  from.session.emplace<replication::PeerSession>(peer, *from.connection);
+  // The peer dialled again because it believes the old connection dead. Answers go to the new one.
+  for (net::Connection* const connection : replaced) connection->close();
+  from.session.emplace<replication::PeerSession>(peer, *from.connection, lane);
   return welcome(from);
 }
 
@@ -85,7 +96,8 @@ Taken Hellos::welcome(Inbound& from) {
   if (gate_ != nullptr) gate_->on_welcome(from);
   from.connection->allow_frames(net::frame_bytes_max(options_.config.batch_bytes_max));
   rules_.reply(from.connection->out(), {},
-               {.to_peer = from.peer() != nullptr,
+               {.shard = from.asked_shard,
+                .to_peer = from.peer() != nullptr,
                 .active_version = groups_.active_version(),
                 .founding = members_.founding_word()});
   if (from.peer() != nullptr && options_.shard == ShardId(0)) tell_members(from);
@@ -94,11 +106,15 @@ Taken Hellos::welcome(Inbound& from) {
 
 Taken Hellos::refuse(Inbound& from, const HelloVerdict& verdict,
                      std::vector<std::uint8_t> released) {
-  groups_.refusals().count(verdict.code);
-  reporter_.on_refused(verdict.why);
-  if (from.guest) from.guest->note_login(verdict.code, from.guest->proof.name, verdict.why);
+  if (!verdict.is_news) {
+    groups_.refusals().count(verdict.code);
+    reporter_.on_refused(verdict.why);
+    if (from.guest) from.guest->note_login(verdict.code, from.guest->proof.name, verdict.why);
+  }
   rules_.reply(from.connection->out(), verdict,
-               {.active_version = groups_.active_version(), .released = std::move(released)});
+               {.shard = options_.shard,
+                .active_version = groups_.active_version(),
+                .released = std::move(released)});
   from.refused = true;  // closed when the reply has left (Connections::sweep())
   return Taken::kYes;
 }
@@ -120,10 +136,13 @@ void Hellos::tell_members(std::span<const std::unique_ptr<Inbound>> all) {
 
 void Hellos::repeat_welcome(Inbound& client) {
   if (client.version < 2 || client.ends()) return;
-  rules_.reply(client.connection->out(), {}, {.active_version = groups_.active_version()});
+  rules_.reply(client.connection->out(), {},
+               {.shard = client.asked_shard, .active_version = groups_.active_version()});
 }
 
+/// Only its shard 0 may spread them.
 void Hellos::tell_members(Inbound& peer) {
+  if (peer.peer()->lane.shard != ShardId(0)) return;
   const catalogue::Catalogue& members = *members_.catalogue();
   if (members.revision == 0 || peer.version < 2 || peer.connection->closing()) return;
   const auto bytes = catalogue::encode(members);

@@ -16,6 +16,32 @@ PeerLink* Links::find(NodeId node) const {
   return at == links_.end() ? nullptr : at->get();
 }
 
+std::string Links::refusal(NodeId node) const {
+  for (const auto& link : links_) {
+    if (link->peer() == node && !link->up() && !link->refusal().empty()) return link->refusal();
+  }
+  return {};
+}
+
+std::size_t Links::peer_count() const {
+  return static_cast<std::size_t>(std::ranges::count_if(links_, &PeerLink::is_first));
+}
+
+std::uint32_t Links::shards_of(NodeId node) const {
+  const auto known = shards_.find(node);
+  return known != shards_.end() ? known->second : options_.identity.shards;
+}
+
+bool Links::learn_shards() {
+  bool some = false;
+  for (const auto& link : links_) {
+    if (link->other_shards() == 0) continue;
+    shards_[link->peer()] = link->other_shards();
+    some = true;
+  }
+  return some;
+}
+
 /// The address of the catalogue first, then the one that this node was started with: it may know a
 /// way that the others do not.
 std::vector<std::string> Links::addresses_of(NodeId node,
@@ -33,8 +59,10 @@ std::vector<std::string> Links::addresses_of(NodeId node,
 bool Links::dial(NodeId node, const catalogue::Catalogue& members) {
   auto addresses = addresses_of(node, members);
   if (addresses.empty()) return true;
-  if (PeerLink* const link = find(node)) {
-    link->set_addresses(std::move(addresses));
+  if (find(node) != nullptr) {
+    for (const auto& link : links_) {
+      if (link->peer() == node) link->set_addresses(addresses);
+    }
     return true;
   }
   std::uint32_t used = 0;
@@ -43,26 +71,34 @@ bool Links::dial(NodeId node, const catalogue::Catalogue& members) {
   }
   if (~used == 0) return false;
   const Config& config = options_.config;
-  links_.push_back(std::make_unique<PeerLink>(
-      io_,
-      PeerLink::Options{.peer = node,
-                        .bit = std::uint32_t{1} << std::countr_one(used),
-                        .addresses = std::move(addresses),
-                        .self = {.cluster_name = options_.identity.cluster_name,
-                                 .node = options_.identity.node,
-                                 .directory = options_.identity.directory,
-                                 .shard = options_.shard,
-                                 .shards = options_.identity.shards,
-                                 .groups = config.groups,
-                                 .founders = members.founders,
-                                 .access = options_.access.node.get()},
-                        .founding = founding_,
-                        .batch_bytes_max = config.batch_bytes_max,
-                        .catch_up = catch_up_options(options_),
-                        .silence_ns_max = 4 * config.election_timeout_ms * kNsPerMs,
-                        .beat_ns = config.heartbeat_ms * kNsPerMs,
-                        .requeue_ns = config.election_timeout_ms * kNsPerMs / 10},
-      commit_, directories_, events_));
+  const auto lanes =
+      replication::lanes_of(options_.shard, options_.identity.shards, shards_of(node));
+  auto catch_up = catch_up_options(options_);
+  catch_up.bytes_per_s_min = std::max<std::uint64_t>(1, catch_up.bytes_per_s_min / lanes.size());
+  for (const replication::Lane lane : lanes) {
+    links_.push_back(std::make_unique<PeerLink>(
+        io_,
+        PeerLink::Options{.peer = node,
+                          .lane = lane,
+                          .is_first = lane == lanes.front(),
+                          .bit = std::uint32_t{1} << std::countr_one(used),
+                          .addresses = addresses,
+                          .self = {.cluster_name = options_.identity.cluster_name,
+                                   .node = options_.identity.node,
+                                   .directory = options_.identity.directory,
+                                   .shard = options_.shard,
+                                   .shards = options_.identity.shards,
+                                   .groups = config.groups,
+                                   .founders = members.founders,
+                                   .access = options_.access.node.get()},
+                          .founding = founding_,
+                          .batch_bytes_max = config.batch_bytes_max,
+                          .catch_up = catch_up,
+                          .silence_ns_max = 4 * config.election_timeout_ms * kNsPerMs,
+                          .beat_ns = config.heartbeat_ms * kNsPerMs,
+                          .requeue_ns = config.election_timeout_ms * kNsPerMs / 10},
+        commit_, directories_, events_));
+  }
   return true;
 }
 

@@ -1,9 +1,12 @@
-// The links of a shard to other nodes: one to each member of the cluster, and one to each node that
-// still takes part in a group of this shard.
+// The links of a shard to other nodes: to each member of the cluster, and to each node that still
+// takes part in a group of this shard. A node has one link for each lane (replication/lane.h).
+//
+// A node is taken to have as many shards as this one, until it answers a hello with another number.
 #pragma once
 
 #include <algorithm>
 #include <functional>
+#include <map>
 #include <memory>
 #include <span>
 #include <string>
@@ -31,18 +34,31 @@ class Links {
   [[nodiscard]] std::span<const std::unique_ptr<replication::PeerLink>> all() const {
     return links_;
   }
-  /// nullptr: there is none.
+  /// The first link to the node. nullptr: there is none.
   [[nodiscard]] replication::PeerLink* find(NodeId node) const;
-  [[nodiscard]] bool is_up(NodeId node) const {
-    const replication::PeerLink* const link = find(node);
-    return link != nullptr && link->up();
+  /// True if there are links to the node, and `test` holds for each.
+  template <class F>
+  [[nodiscard]] bool all_to(NodeId node, F&& test) const {
+    return find(node) != nullptr && std::ranges::all_of(links_, [&](const auto& link) {
+             return link->peer() != node || test(*link);
+           });
   }
+  [[nodiscard]] bool is_up(NodeId node) const {
+    return all_to(node, [](const replication::PeerLink& link) { return link.up(); });
+  }
+  /// Why one of the two nodes refuses the other, on any link that is down; else empty.
+  [[nodiscard]] std::string refusal(NodeId node) const;
+  [[nodiscard]] std::size_t peer_count() const;
 
-  /// Gives up the links to all nodes but these, and calls on_left(link) for each.
+  /// Takes note of nodes that have named another number of shards. True if there are some: keep()
+  /// gives their links up.
+  [[nodiscard]] bool learn_shards();
+  /// Gives up the links to all nodes but these, and outdated ones. Calls on_left(link) for each.
   template <class F>
   void keep(std::span<const NodeId> needed, F&& on_left) {
     for (auto& link : links_) {
-      if (std::ranges::find(needed, link->peer()) != needed.end()) continue;
+      const bool is_needed = std::ranges::find(needed, link->peer()) != needed.end();
+      if (is_needed && link->lane().shards == shards_of(link->peer())) continue;
       link->stop();
       on_left(*link);
       leaving_.push_back(std::move(link));
@@ -64,6 +80,7 @@ class Links {
 
  private:
   bool sweep_leaving();
+  [[nodiscard]] std::uint32_t shards_of(NodeId node) const;
 
   [[nodiscard]] std::vector<std::string> addresses_of(NodeId node,
                                                       const catalogue::Catalogue& members) const;
@@ -74,6 +91,7 @@ class Links {
   storage::GroupCommit& commit_;
   replication::PeerDirectories& directories_;
   replication::PeerLink::Events& events_;
+  std::map<NodeId, std::uint32_t> shards_;  // of the nodes that have named a number
   std::vector<std::unique_ptr<replication::PeerLink>> links_;
   std::vector<std::unique_ptr<replication::PeerLink>> leaving_;  // until nothing is in flight
 };

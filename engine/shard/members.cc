@@ -73,8 +73,9 @@ void Members::await_news_of_groups() {
 }
 
 bool Members::answers(NodeId node) const {
-  const replication::PeerLink* const link = links_.find(node);
-  return link != nullptr && link->answers_within(options_.config.election_timeout_ms * kNsPerMs);
+  return links_.all_to(node, [this](const replication::PeerLink& link) {
+    return link.answers_within(options_.config.election_timeout_ms * kNsPerMs);
+  });
 }
 
 bool Members::majority_answers() const {
@@ -82,7 +83,27 @@ bool Members::majority_answers() const {
   return 2 * std::ranges::count_if(voters_.voters, is_there) > std::ssize(voters_.voters);
 }
 
+/// The preferred leader of a group follows from a number of shards. Voters that reach each other
+/// find the same one.
+void Members::agree_on_shards() {
+  voters_.shards = options_.identity.shards;
+  for (const auto& link : links_.all()) {
+    if (link->lane().shards > voters_.shards && link->up() &&
+        contains(voters_.voters, link->peer())) {
+      voters_.shards = link->lane().shards;
+    }
+  }
+}
+
+std::uint32_t Members::shards_fewest() const {
+  std::uint32_t fewest = options_.identity.shards;
+  for (const auto& link : links_.all()) fewest = std::min(fewest, link->lane().shards);
+  return fewest;
+}
+
 void Members::tick() {
+  links_due_ |= links_.learn_shards();
+  agree_on_shards();
   found();
   count_configured();
   changes_.wake_waiting();
@@ -92,6 +113,18 @@ void Members::tick() {
     groups_known_ns_ = 0;
     groups_.set_all_known(true);
   }
+  if (groups_known_ns_ == 0 && groups_.all().size() >= kGroupsPerShardMax) report_lack_of_room();
+}
+
+/// A leader with more shards may have created them while this node was away.
+void Members::report_lack_of_room() {
+  const GroupId next = groups_.next_id();
+  const bool lacks = next.value() < options_.config.groups && !groups_.is_deleted(next);
+  if (!lacks || std::exchange(lack_told_, next) == next) return;
+  reporter_.tell_now({Notice::Level::kError, "too_many_groups",
+                      "has no copy of group " + std::to_string(next.value()) +
+                          ", since a thread takes " + std::to_string(kGroupsPerShardMax) +
+                          " groups: start it with more --shards"});
 }
 
 void Members::do_due_work() {
@@ -113,7 +146,8 @@ serving::MembersStanding Members::standing_of(const group::Group& group) const {
 std::vector<serving::PeerView> Members::peers() const {
   std::vector<serving::PeerView> peers;
   for (const auto& link : links_.all()) {
-    peers.push_back({link->peer(), link->up(), link->up() ? "" : link->refusal()});
+    const NodeId node = link->peer();
+    if (link->is_first()) peers.push_back({node, links_.is_up(node), links_.refusal(node)});
   }
   return peers;
 }
@@ -163,8 +197,8 @@ std::vector<std::uint8_t> Members::settled_groups() const {
 
 /// Founders must also have restored the same logs, or none.
 std::uint64_t Members::founders_checksum(bool founded) const {
-  const auto& [directory, node, name, shards] = options_.identity;
-  const std::uint64_t sum = directories_.checksum_of(catalogue_->founders, node, directory);
+  const storage::DirectoryIdentity& own = options_.identity;
+  const std::uint64_t sum = directories_.checksum_of(catalogue_->founders, own.node, own.directory);
   return sum == 0 || founded ? sum : sum ^ options_.restored_digest;
 }
 
@@ -190,14 +224,27 @@ void Members::leave() {
   }
 }
 
+/// A founder knows the directories, or takes part, if all its shards with groups of this one do.
+void Members::hear_founder(NodeId node) {
+  using replication::PeerLink;
+  const auto takes_part = [](const PeerLink& link) {
+    return link.heard() && link.heard()->takes_part;
+  };
+  const auto agrees = [&](const PeerLink& link) {
+    return link.up() &&
+           (!link.heard() || link.heard()->directories == founders_checksum(takes_part(link)));
+  };
+  if (!links_.all_to(node, agrees)) return;
+  const PeerLink& first = *links_.find(node);
+  auto word = first.heard();
+  if (word) word->takes_part = links_.all_to(node, takes_part);
+  founding_.hear(node, founders_checksum(takes_part(first)), word);
+}
+
 void Members::found() {
   if (founding_.takes_part()) return;
   const std::uint64_t own = founding_word().directories;
-  for (const auto& link : links_.all()) {
-    if (!link->up() || !contains(catalogue_->founders, link->peer())) continue;
-    const bool founded = link->heard() && link->heard()->takes_part;
-    founding_.hear(link->peer(), founders_checksum(founded), link->heard());
-  }
+  for (const NodeId node : catalogue_->founders) hear_founder(node);
   if (!founding_.begin_if_all_know(own, catalogue_->founders)) return ask_founders_again();
   file_due_ = options_.members_are_new && is_first_shard();
   groups_.set_open(true);
@@ -210,12 +257,16 @@ void Members::found() {
 
 void Members::ask_founders_again() {
   const std::vector<NodeId> missing = founding_.missing(catalogue_->founders);
-  // They say it in a hello only.
+  // They say it in a hello only. Those who know the directories are asked too: they may have begun
+  // since, with a founder that is gone now.
   constexpr std::uint64_t kHelloPauseNs = 100'000'000;
   if (io_.now_ns() >= next_hello_ns_) {
     next_hello_ns_ = io_.now_ns() + kHelloPauseNs;
-    for (const auto& link : links_.all()) {
-      if (link->up() && contains(missing, link->peer())) link->dial_anew();
+    for (const NodeId node : catalogue_->founders) {
+      if (!links_.is_up(node)) continue;
+      for (const auto& link : links_.all()) {
+        if (link->peer() == node) link->dial_anew();
+      }
     }
   }
   if (io_.now_ns() < founding_notice_ns_) return;
@@ -331,7 +382,7 @@ void Members::add_new_groups() {
     groups_.add(maker_.make(groups_.next_id(), *catalogue_));
     group::Group& group = *groups_.all().back();
     for (const auto& link : links_.all()) {
-      if (link->up()) group.raft.on_link_up(link->peer());
+      if (link->up() && link->lane().carries(group.id)) group.raft.on_link_up(link->peer());
     }
     groups_.mark_dirty(group);
   }
@@ -359,17 +410,19 @@ void Members::update_links() {
   if (!std::exchange(links_due_, false) || stopping_) return;
   add_new_groups();
   const std::vector<NodeId> needed = nodes_needed();
-  links_.keep(needed, [this](const replication::PeerLink& link) {
-    events_.on_left(link.peer());
+  links_.keep(needed, [&](const replication::PeerLink& link) {
+    if (!contains(needed, link.peer())) events_.on_left(link.peer());
     for (const auto& group : groups_.all()) group->links_wanted &= ~link.bit();
   });
   for (const NodeId node : needed) links_due_ |= !links_.dial(node, *catalogue_);
 }
 
-void Members::on_configuration(raft::Raft& raft) {
+void Members::on_configuration(group::Group& group) {
   links_due_ = true;
-  for (const NodeId node : raft.outbox().new_members) {
-    if (reaches(node)) raft.on_link_up(node);
+  for (const NodeId node : group.raft.outbox().new_members) {
+    for (const auto& link : links_.all()) {
+      if (link->up() && link->leads_to(node, group.id)) group.raft.on_link_up(node);
+    }
   }
 }
 

@@ -59,7 +59,7 @@ class Members : public serving::ClusterView {
   /// Group 0 was visited, and has catalogues in its log.
   void follow(group::Group& group);
   /// Other nodes take part in a group now (raft::Outbox::members_changed).
-  void on_configuration(raft::Raft& raft);
+  void on_configuration(group::Group& group);
 
   /// See Groups::mark_leaving().
   void let_groups_go();
@@ -110,6 +110,7 @@ class Members : public serving::ClusterView {
   [[nodiscard]] std::vector<serving::PeerView> peers() const override;
   [[nodiscard]] std::uint32_t groups_configured() const override;
   [[nodiscard]] std::vector<std::uint32_t> groups_forgotten() const override;
+  [[nodiscard]] std::uint32_t shards_fewest() const override;
   [[nodiscard]] FeatureState features() const override {
     const Features active = options_.node->active_features;
     return {.raised = options_.node->raised_features, .active = active};
@@ -123,6 +124,9 @@ class Members : public serving::ClusterView {
   [[nodiscard]] bool majority_answers() const;
   void await_news_of_groups();
   void found();
+  void hear_founder(NodeId node);
+  void agree_on_shards();
+  void report_lack_of_room();
   void ask_founders_again();
   void use(std::shared_ptr<const catalogue::Catalogue> catalogue);
   void adopt(std::shared_ptr<const catalogue::Catalogue> catalogue);
@@ -157,6 +161,8 @@ class Members : public serving::ClusterView {
   std::uint64_t next_hello_ns_ = 0;  // to founders that did not know all directories yet
   std::uint64_t founding_notice_ns_ = 0;  // when people are told whom this shard waits for
   std::uint64_t groups_known_ns_ = 0;     // by then a peer has told of new groups; 0: it has
+
+  GroupId lack_told_;  // the first group that had no room
 
   bool file_due_ = false;
   std::uint64_t next_file_ns_ = 0;    // after a failure

@@ -89,9 +89,10 @@ void Meter::read_clients(Figures& figures) const {
 void Meter::read_members(Figures& figures) const {
   const Members& members = parts_.members;
   for (const auto& link : members.links().all()) {
+    if (!link->is_first()) continue;
     const std::uint32_t peer = link->peer().value();
-    figures.add(Figure::kPeerMissing, !link->up(), peer);
-    figures.add(Figure::kPeersRefused, !link->up() && !link->refusal().empty());
+    figures.add(Figure::kPeerMissing, !members.reaches(link->peer()), peer);
+    figures.add(Figure::kPeersRefused, !members.links().refusal(link->peer()).empty());
     for (const Figure lag : {Figure::kLagEntries, Figure::kLagBytes, Figure::kLagNs}) {
       figures.add(lag, 0, peer);
     }
@@ -121,7 +122,7 @@ void Meter::read_groups(Figures& figures) {
     ++led;
     uncommitted += raft.uncommitted_bytes();
     for (const auto& link : parts_.members.links().all()) {
-      read_lag(*group, link->peer(), before, figures);
+      if (link->is_first()) read_lag(*group, link->peer(), before, figures);
     }
   }
   figures.add(Figure::kGroups, sizes.size());

@@ -7,7 +7,9 @@
 
 #include "engine/access/node_access.h"
 #include "engine/io/blocking.h"
+#include "engine/shard/reshard.h"
 #include "engine/storage/members_file.h"
+#include "engine/storage/other_streams.h"
 #include "engine/storage/restore_mark.h"
 
 namespace sluice::shard {
@@ -42,12 +44,26 @@ std::string NodeStart::open_data(std::uint32_t shards_default) {
   if (!opened) return opened.error();
   lock_ = opened->lock;
   identity_ = opened->identity;
-  config_.shards = identity_.shards;
-  facts_ = std::make_shared<NodeFacts>(identity_.shards);
+  if (config_.shards == 0) config_.shards = identity_.shards;
+  facts_ = std::make_shared<NodeFacts>(config_.shards);
   facts_->raised_features = opened->features.raised;
   facts_->active_features = opened->features.active;
   identity_counter_ = opened->counter;
   config_.node_id = identity_.node;
+  if (!has_all(opened->features.raised, kThreads)) return {};
+  next_stream_ = storage::next_stream(io_, config_.data_dir, identity_);
+  const auto result = storage::remove_other_streams(io_, config_.data_dir, identity_);
+  if (result >= 0) return {};
+  return "cannot remove the files of another number of threads from " + config_.data_dir + ": " +
+         std::strerror(-result);
+}
+
+std::string NodeStart::prepare_streams(std::optional<std::uint64_t> free_bytes) {
+  if (config_.shards == identity_.shards) return {};
+  const auto record = reshard(io_, shard_options(ShardId(0)), next_stream_, free_bytes);
+  if (!record) return record.error();
+  identity_ = record->identity;
+  identity_counter_ = record->counter;
   return {};
 }
 
@@ -127,7 +143,8 @@ std::string NodeStart::open_members() {
 
 std::string NodeStart::open_access() {
   catalogue::Catalogue members = *members_;
-  auto started = start_access(io_, config_, members, founds_, reachable_);
+  auto started =
+      start_access(io_, config_, members, founds_, reachable_, identity_.stream_of(ShardId(0)));
   if (!started) return started.error();
   access_ = std::move(*started);
   members_ = std::make_shared<const catalogue::Catalogue>(std::move(members));

@@ -7,6 +7,7 @@
 #include <cstdint>
 #include <expected>
 #include <memory>
+#include <optional>
 #include <string>
 #include <utility>
 #include <vector>
@@ -28,7 +29,11 @@ class NodeStart {
   NodeStart(const NodeStart&) = delete;
   NodeStart& operator=(const NodeStart&) = delete;
 
-  [[nodiscard]] std::uint32_t shards() const { return identity_.shards; }
+  /// Gives the directory the wanted number of shards (reshard.h). Blocks; before shard_options().
+  /// `free_bytes`: of its disk. Errors  one line for people.
+  [[nodiscard]] std::string prepare_streams(std::optional<std::uint64_t> free_bytes = {});
+
+  [[nodiscard]] std::uint32_t shards() const { return config_.shards; }
   [[nodiscard]] NodeId node() const { return identity_.node; }
   [[nodiscard]] std::uint32_t groups() const { return config_.groups; }
   /// Nodes of the cluster beside this one.
@@ -59,6 +64,7 @@ class NodeStart {
   Config config_;
   storage::DirectoryIdentity identity_;
   std::uint64_t identity_counter_ = 0;
+  std::uint32_t next_stream_ = 0;
   std::shared_ptr<const catalogue::Catalogue> members_;
   bool members_are_new_ = false;  // the directory has others, or none
   std::uint64_t restored_digest_ = 0;

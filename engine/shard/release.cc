@@ -4,16 +4,22 @@
 
 namespace sluice::shard {
 
-bool Release::hear(NodeId from, std::span<const std::uint8_t> released, std::size_t groups) {
+bool Release::hear(NodeId from, replication::Lane lane, std::span<const std::uint8_t> released,
+                   std::size_t groups) {
   if (may_stop_) return true;
   refusing_.insert(from);
-  released_.resize(std::max((groups + 7) / 8, released_.size()));
-  for (std::size_t i = 0; i < std::min(released.size(), released_.size()); ++i) {
-    released_[i] |= released[i];
+  released_.resize(std::max(groups, released_.size()));
+  bool all = true;
+  for (std::uint32_t i = 0; i < groups; ++i) {
+    const GroupId id(options_.shard.value() + i * options_.identity.shards);
+    const std::size_t bit = id.value() / lane.shards;
+    if (lane.carries(id) && bit / 8 < released.size() &&
+        (released[bit / 8] >> (bit % 8) & 1) != 0) {
+      released_[i] = true;
+    }
+    all &= released_[i];
   }
-  for (std::size_t i = 0; i < groups; ++i) {
-    if ((released_[i / 8] >> (i % 8) & 1) == 0) return false;
-  }
+  if (!all) return false;
   if (!was_removed()) return false;
   may_stop_ = true;
   // The last shard says it for the node.

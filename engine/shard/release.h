@@ -17,6 +17,7 @@
 #include <span>
 #include <vector>
 
+#include "engine/replication/lane.h"
 #include "engine/serving/cluster_view.h"
 #include "engine/shard/reporter.h"
 #include "engine/shard/shard_options.h"
@@ -31,9 +32,10 @@ class Release {
 
   /// A node refused this one, because it was removed. True if no group of this shard needs this
   /// node any more.
-  ///   released  one bit for each number of this shard
+  ///   released  one bit for each number of the shard that `lane` leads to
   ///   groups    that this shard has, with the deleted ones
-  [[nodiscard]] bool hear(NodeId from, std::span<const std::uint8_t> released, std::size_t groups);
+  [[nodiscard]] bool hear(NodeId from, replication::Lane lane,
+                          std::span<const std::uint8_t> released, std::size_t groups);
 
  private:
   [[nodiscard]] bool was_removed() const;
@@ -42,7 +44,7 @@ class Release {
   const serving::ClusterView& cluster_;
   Reporter& reporter_;
   std::set<NodeId> refusing_;
-  std::vector<std::uint8_t> released_;
+  std::vector<bool> released_;  // by the numbers of this shard
   bool may_stop_ = false;
 };
 

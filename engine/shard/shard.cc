@@ -106,7 +106,7 @@ void Shard::look_after(group::Group& group) {
   const bool may_have_lost = raft.may_have_lost_entries() && !raft.noop_due();
   if (may_have_lost) reporter_.on_possible_loss(group.id, raft.term());
   if (raft.configuration_due() != nullptr) groups_.propose_configuration(group);
-  if (outbox.members_changed) members_.on_configuration(raft);
+  if (outbox.members_changed) members_.on_configuration(group);
   const auto links = members_.links().all();
   replication::queue_messages(group, links, *this, commit_.full());
   outbox.clear();
@@ -186,7 +186,7 @@ bool Shard::tick(group::Group& group, std::uint64_t passed_ticks, bool expires) 
   raft::Raft& raft = group.raft;
   raft.on_storage_blocked(disk_blocked_ticks_ > 0 || upkeep_.holds_back(group.id));
   raft.on_disk_full(disk_was_full_);
-  backlogs_.tell(raft);
+  backlogs_.tell(group.id, raft);
   if (!stopping_ && takes_part()) {
     for (std::uint64_t i = 0; i < passed_ticks; ++i) raft.tick();
   }
@@ -241,9 +241,11 @@ void Shard::report_states(std::uint64_t now_ns) {
     }
   }
   for (const auto& link : members_.links().all()) {
+    if (!link->is_first()) continue;
     static const std::string kUnknown;
     const catalogue::Member* const member = members_.catalogue()->find(link->peer());
-    reporter_.see_peer(link->peer(), link->up(), member != nullptr ? member->address : kUnknown);
+    reporter_.see_peer(link->peer(), members_.reaches(link->peer()),
+                       member != nullptr ? member->address : kUnknown);
   }
   // A slow disk is blocked at nearly every look, and yet completes writes between them.
   const bool hangs = !std::exchange(disk_moved_, false) && commit_.blocked();
@@ -285,20 +287,22 @@ void Shard::on_clock(NodeId peer, std::uint64_t wall_ns) {
   look_at_clocks();
 }
 
-void Shard::on_link_up(NodeId peer) {
+void Shard::on_link_up(NodeId peer, replication::Lane lane) {
   slow_disk_.hear(peer, 0);  // its place is made here, and not among the answers
   for (const auto& group : groups_.all()) {
+    if (!lane.carries(group->id)) continue;
     group->raft.on_link_up(peer);
     groups_.mark_dirty(*group);
   }
 }
 
-void Shard::on_link_down(NodeId peer) {
+void Shard::on_link_down(NodeId peer, replication::Lane lane) {
   // Before the cluster begins, connections are closed to say hello anew.
   if (!stopping_ && takes_part()) reporter_.on_link_down(peer);
   clock_.forget(peer);
   slow_disk_.hear(peer, 0);
   for (const auto& group : groups_.all()) {
+    if (!lane.carries(group->id)) continue;
     group->raft.on_link_down(peer);
     if (group->raft.role() == raft::Role::kLeader) groups_.mark_dirty(*group);
   }
@@ -308,20 +312,23 @@ void Shard::on_link_refused(NodeId peer, const std::string& why) {
   reporter_.on_link_refused(peer, why);
 }
 
-bool Shard::on_replies(NodeId peer, const wire::PeerMessages& messages) {
-  if (messages.arriving()) backlogs_.hear(peer);
+bool Shard::on_replies(NodeId peer, replication::Lane lane, const wire::PeerMessages& messages) {
+  if (messages.arriving()) backlogs_.hear(peer, lane);
   if (messages.write_us() != 0) slow_disk_.hear(peer, messages.write_us());
   if (messages.features() != nullptr) upgrade_.hear(peer, *messages.features());
   if (messages.deleted() != nullptr && !deletions_.hear(messages)) return false;
   return members_.hear(messages) && peer_requests_.on_replies(peer, messages);
 }
 
-replication::PeerSession* Shard::session_of(NodeId peer) { return connections_.session_of(peer); }
+replication::PeerSession* Shard::session_of(NodeId peer, GroupId group) {
+  return connections_.session_of(peer, group);
+}
 
-void Shard::on_peer_silent(NodeId peer, std::uint32_t silent_ticks) {
+void Shard::on_peer_silent(const replication::PeerSession& session) {
+  const NodeId peer = session.peer;
   for (const auto& group : groups_.all()) {
-    if (group->raft.leader() != peer) continue;
-    group->raft.on_node_silent(peer, silent_ticks);
+    if (group->raft.leader() != peer || !session.lane.carries(group->id)) continue;
+    group->raft.on_node_silent(peer, session.silent_ticks);
     group->raft.on_backlog_lost(peer);
     groups_.mark_dirty(*group);
   }
@@ -333,9 +340,7 @@ void Shard::on_members() {
   if (!why.empty()) fail(why);
 }
 
-void Shard::on_left(NodeId node) {
-  if (replication::PeerSession* session = session_of(node)) session->connection.close();
-}
+void Shard::on_left(NodeId node) { connections_.close_those_of(node); }
 
 serving::ClientSession* Shard::find(const serving::ClientRef& ref) {
   return connections_.find_client(ref);

@@ -136,18 +136,19 @@ class Shard : private storage::GroupCommit::Events,
   void on_chunk_closed(const segments::ChunkWrite& chunk) override {
     upkeep_.on_chunk_closed(chunk);
   }
-  void on_link_up(NodeId peer) override;
-  void on_link_down(NodeId peer) override;
-  bool on_replies(NodeId peer, const wire::PeerMessages& messages) override;
+  void on_link_up(NodeId peer, replication::Lane lane) override;
+  void on_link_down(NodeId peer, replication::Lane lane) override;
+  bool on_replies(NodeId peer, replication::Lane lane, const wire::PeerMessages& messages) override;
   void on_link_refused(NodeId peer, const std::string& why) override;
   void on_woken(group::Group& group) override { groups_.note_awake(group); }
-  void on_released(NodeId peer, std::span<const std::uint8_t> groups) override {
-    if (release_.hear(peer, groups, groups_.made_below() / options_.identity.shards))
+  void on_released(NodeId peer, replication::Lane lane,
+                   std::span<const std::uint8_t> groups) override {
+    if (release_.hear(peer, lane, groups, groups_.made_below() / options_.identity.shards))
       members_.leave();
   }
   void on_log_damaged(const std::string& what) override { fail(what); }
   void on_truncated(group::Group& group, Index from) override;
-  [[nodiscard]] replication::PeerSession* session_of(NodeId peer) override;
+  [[nodiscard]] replication::PeerSession* session_of(NodeId peer, GroupId group) override;
   void on_clock(NodeId peer, std::uint64_t wall_ns) override;
   serving::ClientSession* find(const serving::ClientRef& ref) override;
   void on_local_result(const serving::ClientRef& client, const wire::AppendResult& result) override;
@@ -159,13 +160,13 @@ class Shard : private storage::GroupCommit::Events,
   void on_founded() override { resume_ = true; }
   void on_members() override;
   void on_left(NodeId node) override;
-  void on_peer_silent(NodeId peer, std::uint32_t silent_ticks) override;
+  void on_peer_silent(const replication::PeerSession& session) override;
   void on_room() override { resume_ = true; }
   net::Connection::Taken on_other_frame(replication::PeerSession& from,
                                         const FrameView& frame) override {
     using Taken = net::Connection::Taken;
     if (frame.kind != FrameKind::kPeerRepair) return states_.on_frame(from, frame);
-    return upkeep_.on_frame(from.peer, frame) ? Taken::kYes : Taken::kClose;
+    return upkeep_.on_frame(from.peer, from.lane, frame) ? Taken::kYes : Taken::kClose;
   }
   net::Connection::Taken on_fetch(serving::ClientSession& from, const FrameView& frame) override {
     return states_.on_fetch(from, frame);

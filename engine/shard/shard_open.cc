@@ -51,7 +51,7 @@ void tell_of_start(const ShardOptions& options, const group::Recovered& recovere
 }  // namespace
 
 std::expected<std::unique_ptr<Shard>, std::string> Shard::open(io::Io& io, Options options) {
-  const std::string directory = storage::shard_directory(options.config.data_dir, options.shard);
+  const std::string directory = directory_of(options);
   const std::function<bool()>& stopped = options.config.start_stopped;
   if (auto why = storage::wait_for_last_writes(io, directory, stopped); !why.empty()) {
     return std::unexpected(std::move(why));
@@ -106,7 +106,7 @@ Shard::Shard(io::Io& io, Options options, const group::Recovered& recovered,
       run_mark_(std::move(run_mark)),
       mailbox_(std::make_shared<Mailbox>(io.make_waker())),
       commit_(io,
-              {.directory = storage::shard_directory(options_.config.data_dir, options_.shard),
+              {.directory = directory_of(options_),
                .direct = recovered.direct,
                .segments = segment_options(options_),
                .fsync = options_.config.fsync,
@@ -174,6 +174,7 @@ state::Context Shard::state_context() {
           .commit = commit_,
           .events = *this,
           .links = [this] { return members_.links().all(); },
+          .peer_count = [this] { return members_.links().peer_count(); },
           .feature_active = [this] { return upgrade_.is_active(kSnapshots); },
           .on_notice = options_.on_notice};
 }
@@ -182,8 +183,9 @@ upkeep::Context Shard::upkeep_context() {
   return {.io = io_,
           .config = options_.config,
           .self = options_.identity.node,
+          .shard = options_.shard,
           .shards = options_.identity.shards,
-          .directory = storage::shard_directory(options_.config.data_dir, options_.shard),
+          .directory = directory_of(options_),
           .commit = commit_,
           .groups = groups_,
           .peers = peer_directories_,
@@ -229,8 +231,7 @@ std::string Shard::run_start() {
     return storage::kStoppedInStart;
   }
   if (commit_.log().cannot_begin()) {
-    return "no space for a first segment in " +
-           storage::shard_directory(options_.config.data_dir, options_.shard) +
+    return "no space for a first segment in " + directory_of(options_) +
            "; free some space on that disk" +
            (upkeep_.rejoins() ? " (the files *.cut there may go)" : "") +
            ", or name a smaller --segment-bytes";
@@ -249,8 +250,7 @@ std::string Shard::open_again() {
   constexpr std::uint32_t kTriesMax = 20;
   constexpr std::uint64_t kPauseNs = 50 * kNsPerMs;
   if (++opens_refused_ > kTriesMax) {
-    return "cannot open a first segment in " +
-           storage::shard_directory(options_.config.data_dir, options_.shard) +
+    return "cannot open a first segment in " + directory_of(options_) +
            ": too many open files, or too little memory; raise the limit (ulimit -n, LimitNOFILE=)";
   }
   (void)io::run_blocking(
@@ -266,7 +266,7 @@ std::string Shard::rewrite_tail(Epoch from) {
   auto why = peer_directories_.rewrite(
       from, [&](std::size_t size_bytes) { return group::wait_for_room(commit_, size_bytes, run); });
   if (!why.empty()) return why;
-  const std::string directory = storage::shard_directory(options_.config.data_dir, options_.shard);
+  const std::string directory = directory_of(options_);
   why =
       group::rewrite_groups(io_, directory, commit_.files().direct(), from, groups_, commit_, run);
   if (why.empty()) commit_.log().rewritten();

@@ -13,11 +13,16 @@ namespace {
 constexpr std::uint64_t kReserveSegmentsMin = 3;
 }  // namespace
 
+std::string directory_of(const ShardOptions& options) {
+  return storage::shard_directory(options.config.data_dir,
+                                  options.identity.stream_of(options.shard));
+}
+
 segments::Options segment_options(const ShardOptions& options) {
   segments::Options segments;
   segments.cluster = cluster_id_of(options.identity.cluster_name);
   segments.directory = options.identity.directory;
-  segments.shard = options.shard;
+  segments.shard = options.identity.stream_of(options.shard);
   const std::uint64_t block = segments::kBlockBytes;
   const std::uint64_t batch = (options.config.batch_bytes_max + block - 1) / block * block;
   segments.chunk_bytes_max = static_cast<std::uint32_t>(batch + 2 * block);

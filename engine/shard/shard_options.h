@@ -65,6 +65,8 @@ struct ShardOptions {
   AccessStart access{};
 };
 
+/// Of the shard's stream.
+[[nodiscard]] std::string directory_of(const ShardOptions& options);
 [[nodiscard]] segments::Options segment_options(const ShardOptions& options);
 /// Producers that a group remembers: as many as a trim can write down.
 [[nodiscard]] std::uint32_t producers_max(const ShardOptions& options);

@@ -114,7 +114,7 @@ void Upgrade::on_written(std::int32_t result) {
 
 void Upgrade::tell_peers() {
   for (const auto& link : members_.links().all()) {
-    replication::PeerSession* const to = sessions_.session_of(link->peer());
+    replication::PeerSession* const to = sessions_.session_of(link->peer(), GroupId(0));
     if (to == nullptr || std::exchange(to->features_told, news_) == news_) continue;
     if (directories_.features_of(to->peer) == 0) continue;
     const FeatureState state = members_.features();
@@ -134,7 +134,8 @@ void Upgrade::refuse_older_peers() {
   for (const auto& link : members_.links().all()) {
     if (has_all(directories_.features_of(link->peer()), required_)) continue;
     link->dial_anew();
-    if (auto* const session = sessions_.session_of(link->peer())) session->connection.close();
+    if (auto* const session = sessions_.session_of(link->peer(), link->lane().first_group()))
+      session->connection.close();
   }
 }
 

@@ -27,6 +27,7 @@ struct Context {
   storage::GroupCommit& commit;
   serving::RequestEvents& events;
   std::function<std::span<const std::unique_ptr<replication::PeerLink>>()> links;
+  std::function<std::size_t()> peer_count;
   /// True once all members know marks, snapshots and their frames.
   std::function<bool()> feature_active;
   std::function<void(const Notice&)> on_notice;
@@ -41,11 +42,13 @@ struct Context {
     if (on_notice) on_notice(notice);
   }
 
-  /// Queues a frame for another node. It can get lost. False: the link is down or has no room.
-  bool send(NodeId to, FrameKind kind, const flatbuffers::FlatBufferBuilder& envelope,
+  /// Queues a frame for another node's shard of `group`. It can get lost. False: the link is down
+  /// or has no room.
+  bool send(NodeId to, GroupId group, FrameKind kind,
+            const flatbuffers::FlatBufferBuilder& envelope,
             std::span<const std::byte> rest = {}) const {
     for (const auto& link : links()) {
-      if (link->peer() == to) return link->queue_frame(kind, envelope, rest);
+      if (link->leads_to(to, group)) return link->queue_frame(kind, envelope, rest);
     }
     return false;
   }

@@ -113,7 +113,7 @@ Task Download::ask(std::uint64_t offset) {
                                           wanted_.group.value(), index_of(wanted_).value(),
                                           wanted_.content_checksum, offset));
   for (std::uint64_t tries = 1; tries <= kTriesMax && !code_ && !context_.stopping; ++tries) {
-    const bool sent = context_.send(source_, kClientFetch, envelope);
+    const bool sent = context_.send(source_, wanted_.group, kClientFetch, envelope);
     co_await pause_until(context_.io.now_ns() + (sent ? tries : 1) * context_.election_ns());
   }
   code_ = code_.value_or(Errc::kTimeout);

@@ -154,7 +154,7 @@ std::optional<Index> GroupSnapshots::obsolete() const {
 }
 
 bool GroupSnapshots::expects_offers() const {
-  return offers.size() < context_.links().size() &&
+  return offers.size() < context_.peer_count() &&
          context_.io.now_ns() - no_offers_ns_ < kOfferTimeouts * context_.election_ns();
 }
 

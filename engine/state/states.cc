@@ -141,10 +141,15 @@ void States::announce() {
     if (changed || (repeats && own != nullptr)) news.push_back(news_of(id, held));
   }
   if (news.empty()) return;
-  flatbuffers::FlatBufferBuilder envelope;
-  envelope.Finish(wire::CreatePeerStates(envelope, envelope.CreateVectorOfStructs(news)));
   for (const auto& link : context_.links()) {
-    context_.send(link->peer(), kPeerStates, envelope);
+    std::vector<wire::SnapshotNews> carried;
+    for (const wire::SnapshotNews& each : news) {
+      if (link->lane().carries(GroupId(each.group()))) carried.push_back(each);
+    }
+    if (carried.empty()) continue;
+    flatbuffers::FlatBufferBuilder envelope;
+    envelope.Finish(wire::CreatePeerStates(envelope, envelope.CreateVectorOfStructs(carried)));
+    link->queue_frame(kPeerStates, envelope, {});
   }
 }
 

@@ -35,7 +35,7 @@ bool ToLeader::send(group::Group& group, std::span<std::byte> batch) {
   }
   envelope_.Clear();
   envelope_.Finish(wire::CreatePeerStates(envelope_));
-  return context_.send(group.raft.leader(), kPeerStates, envelope_, batch);
+  return context_.send(group.raft.leader(), group.id, kPeerStates, envelope_, batch);
 }
 
 void ToLeader::send(group::Group& group, wire::WishKind kind, Index index) {
@@ -43,7 +43,7 @@ void ToLeader::send(group::Group& group, wire::WishKind kind, Index index) {
   if (group.raft.leader() == context_.self) return take(wish);
   envelope_.Clear();
   envelope_.Finish(wire::CreatePeerStates(envelope_, 0, &wish));
-  context_.send(group.raft.leader(), kPeerStates, envelope_);
+  context_.send(group.raft.leader(), group.id, kPeerStates, envelope_);
 }
 
 Taken ToLeader::take(std::span<std::byte> bytes) {

@@ -19,9 +19,12 @@ bool Upload::on_request(const Asker& from, const FrameView& frame) {
   const auto envelope = envelope_as<wire::ClientFetch>(frame);
   if (!envelope || !frame.batches.empty()) return false;
   const wire::ClientFetch& fetch = **envelope;
-  Request request{.from = from, .id = fetch.request_id(), .offset = fetch.offset()};
+  Request request{.from = from,
+                  .group = GroupId(fetch.group()),
+                  .id = fetch.request_id(),
+                  .offset = fetch.offset()};
   const auto found = fetch.content() == wire::Content::Snapshot
-                         ? find(GroupId(fetch.group()), Index(fetch.index()), fetch.checksum())
+                         ? find(request.group, Index(fetch.index()), fetch.checksum())
                          : fail(Errc::kInvalidRequest);
   if (!found) {
     reply(request, found.error());
@@ -64,7 +67,7 @@ Result<segments::Snapshot> Upload::find(GroupId id, Index index, std::uint64_t c
 Task Upload::answer_all() {
   for (; !requests_.empty() && !context_.stopping; requests_.pop_front()) {
     const Request request = requests_.front();
-    const GroupId group = request.snapshot.group;
+    const GroupId group = request.group;
     if (!input_ || input_->snapshot() != request.snapshot) {
       input_.emplace(context_.io, SnapshotPaths{context_.config.data_dir, group}, request.snapshot);
     }
@@ -86,7 +89,7 @@ void Upload::reply(const Request& request, Errc code) {
       of.position.prev_term.value(), of.position.prev_checksum, of.size_bytes, of.content_checksum,
       static_cast<std::uint32_t>(piece.size()), checksum(piece)));
   if (request.from.node != kNoNode) {
-    context_.send(request.from.node, kClientFetchReply, envelope, piece);
+    context_.send(request.from.node, request.group, kClientFetchReply, envelope, piece);
   } else if (serving::ClientSession* const to = context_.events.find(request.from.client)) {
     const std::size_t padded = (piece.size() + 7) / 8 * 8;
     net::stage_frame(to->connection.out(), kClientFetchReply, envelope, padded);

@@ -27,6 +27,7 @@ class Upload {
  private:
   struct Request {
     Asker from{};
+    GroupId group{};
     std::uint64_t id = 0;
     std::uint64_t offset = 0;
     segments::Snapshot snapshot{};

@@ -152,8 +152,9 @@ bool is_new(io::Io& io, const std::string& data_dir, const Copies& copies) {
   return true;
 }
 
-std::string mismatch(const std::string& data_dir, const DirectoryIdentity& found,
+std::string mismatch(const std::string& data_dir, const NodeRecord& record,
                      const DirectoryIdentity& wanted) {
+  const DirectoryIdentity& found = record.identity;
   if (found.cluster_name != wanted.cluster_name) {
     return "data directory " + data_dir + " belongs to cluster '" + found.cluster_name +
            "', not to '" + wanted.cluster_name + "'; name another directory or cluster id";
@@ -163,10 +164,11 @@ std::string mismatch(const std::string& data_dir, const DirectoryIdentity& found
            ", not to node " + std::to_string(wanted.node.value()) +
            "; name another directory or node id";
   }
-  if (wanted.shards != 0 && found.shards != wanted.shards) {
+  if (wanted.shards != 0 && found.shards != wanted.shards &&
+      !has_all(record.features.active, kThreads)) {
     return "data directory " + data_dir + " was made with --shards " +
            std::to_string(found.shards) + ", not " + std::to_string(wanted.shards) +
-           "; the number of shards is fixed for the life of a directory";
+           "; start it as before. After 'sluice upgrade' a start can change the number";
   }
   return {};
 }
@@ -281,8 +283,12 @@ Result<DirectoryIdentity> decode_identity(std::span<const std::byte> bytes) {
   return identity;
 }
 
-std::string shard_directory(const std::string& data_dir, ShardId shard) {
-  return data_dir + "/shard-" + std::to_string(shard.value());
+std::string shard_directory(const std::string& data_dir, ShardId stream) {
+  return data_dir + "/shard-" + std::to_string(stream.value());
+}
+
+std::int32_t write_identity(io::Io& io, const std::string& data_dir, const NodeRecord& record) {
+  return write_copies(io, data_dir, Paths(data_dir), record);
 }
 
 std::expected<OpenDirectory, std::string> open_directory(io::Io& io, const std::string& data_dir,
@@ -301,7 +307,7 @@ std::expected<OpenDirectory, std::string> open_directory(io::Io& io, const std::
     return std::unexpected(std::move(why));
   };
 
-  const auto copies = read_copies(io, paths);
+  auto copies = read_copies(io, paths);
   if (is_new(io, data_dir, copies)) {
     if (wanted.node == kNoNode) {
       return give_up("data directory " + data_dir +
@@ -318,9 +324,17 @@ std::expected<OpenDirectory, std::string> open_directory(io::Io& io, const std::
   }
 
   auto found = agree(data_dir, copies);
+  if (found && has_all(found->features.raised, kThreads)) {
+    // A killed process may have a rename under way, of an identity that names other streams.
+    // Without its temporary file it has happened by now, or never will.
+    if (const auto result = remove_temporaries(io, data_dir); result < 0) {
+      return give_up("cannot tidy " + data_dir + ": " + errno_text(result));
+    }
+    copies = read_copies(io, paths);
+    found = agree(data_dir, copies);
+  }
   if (!found) return give_up(found.error());
-  if (auto why = mismatch(data_dir, found->identity, wanted); !why.empty())
-    return give_up(std::move(why));
+  if (auto why = mismatch(data_dir, *found, wanted); !why.empty()) return give_up(std::move(why));
   // Whoever made the files may have ended before their names were durable. Other nodes are about to
   // remember this directory (S33).
   if (const auto result = sync_directory(io, data_dir); result < 0) {
@@ -333,7 +347,8 @@ std::expected<OpenDirectory, std::string> open_directory(io::Io& io, const std::
   const bool differ = copies.first && copies.second && !(*copies.first == *copies.second);
   if (!copies.first || !copies.second || copies.old_layout || differ) {
     const auto result = write_copies(io, data_dir, paths, *found);
-    if (differ && (result == -ENOSPC || result == -EDQUOT)) {
+    const bool same_streams = differ && copies.first->identity == copies.second->identity;
+    if (same_streams && (result == -ENOSPC || result == -EDQUOT)) {
       // A full disk must not stop a start. Nothing depends on what only one copy has.
       found->features = (*copies.first == *found ? copies.second : copies.first)->features;
     } else if (result < 0) {

@@ -3,7 +3,8 @@
 //   DIR/LOCK                      flock of the process that uses the directory
 //   DIR/identity.a, identity.b    two checksummed copies of the identity (identity.fbs)
 //   DIR/members                   the members of the cluster (members_file.h)
-//   DIR/shard-0/ shard-1/ ...     one stream of segments per shard (segments/README.md)
+//   DIR/shard-0/ shard-1/ ...     one stream of segments per shard (segments/README.md). They
+//                                 get new numbers when the number of shards changes
 //   DIR/shard-0.manifest.a, .b    which segments that stream has (manifest_file.h)
 //
 // The identity is made once, with a random directory id, and is durable before anything else is
@@ -32,6 +33,12 @@ struct DirectoryIdentity {
   NodeId node;
   std::string cluster_name;
   std::uint32_t shards = 0;
+  std::uint32_t first_stream = 0;  // that of shard 0. Only an identity of version 3 has another
+
+  /// The number in the names and headers of the shard's files.
+  [[nodiscard]] ShardId stream_of(ShardId shard) const {
+    return ShardId(first_stream + shard.value());
+  }
   bool operator==(const DirectoryIdentity&) const = default;
 };
 
@@ -43,7 +50,7 @@ void encode_identity(const DirectoryIdentity& identity, std::span<std::byte> out
 /// Errors  kTruncated, kBadMagic, kBadVersion, kBadChecksum, kBadContent.
 [[nodiscard]] Result<DirectoryIdentity> decode_identity(std::span<const std::byte> bytes);
 
-[[nodiscard]] std::string shard_directory(const std::string& data_dir, ShardId shard);
+[[nodiscard]] std::string shard_directory(const std::string& data_dir, ShardId stream);
 
 /// A locked data directory.
 struct OpenDirectory {
@@ -57,11 +64,17 @@ struct OpenDirectory {
 /// Locks the directory, reads its identity and compares it with what is wanted, or makes a new one
 /// (directory, identity and shard directories, all synced). `wanted.shards` 0 takes what is there
 /// (or `shards_default` in a new directory), and so does `wanted.node` kNoNode (not in a new one);
-/// `wanted.directory` is ignored. Blocks; for start-up.
+/// `wanted.directory` is ignored. The result has the shards that are there: another number is
+/// refused only without the feature kThreads. Blocks; for start-up.
 /// Errors  one line for people: in use, another node's or cluster's, no rights, damaged.
 [[nodiscard]] std::expected<OpenDirectory, std::string> open_directory(
     io::Io& io, const std::string& data_dir, const DirectoryIdentity& wanted,
     std::uint32_t shards_default);
+
+struct NodeRecord;
+/// Writes both copies, durably. One of them is whole at any time. Blocks. Returns 0 or -errno.
+[[nodiscard]] std::int32_t write_identity(io::Io& io, const std::string& data_dir,
+                                          const NodeRecord& record);
 
 /// Locks a stopped node's directory and reads its identity, changing nothing.
 [[nodiscard]] std::expected<OpenDirectory, std::string> open_directory_read_only(

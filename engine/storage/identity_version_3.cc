@@ -25,11 +25,11 @@ bool is_new(std::span<const std::byte> bytes) {
 }  // namespace
 
 void encode_node_record(const NodeRecord& record, std::span<std::byte> out) {
-  SLUICE_CHECK(record.counter > 0 && record.oldest_stream <= record.first_stream);
+  SLUICE_CHECK(record.counter > 0 && record.oldest_stream <= record.identity.first_stream);
   encode_identity(record.identity, out);
   const IdentityTail tail(record.counter, record.origin, record.term_ceiling.value(),
-                          record.first_stream, record.oldest_stream, record.features.raised,
-                          record.features.active);
+                          record.identity.first_stream, record.oldest_stream,
+                          record.features.raised, record.features.active);
   std::memcpy(out.data() + sizeof(Identity), &tail, sizeof tail);
   out[segments::kHeaderVersionOffset] = kNewVersion;
   segments::sign_header(out, kHeaderBytes);
@@ -54,11 +54,11 @@ Result<NodeRecord> decode_node_record(std::span<const std::byte> bytes) {
       !has_all(tail.raised(), tail.active())) {
     return fail(Errc::kBadContent);
   }
+  identity->first_stream = tail.first_stream();
   return NodeRecord{.identity = std::move(*identity),
                     .counter = tail.counter(),
                     .origin = tail.origin(),
                     .term_ceiling = Term(tail.term_ceiling()),
-                    .first_stream = tail.first_stream(),
                     .oldest_stream = tail.oldest_stream(),
                     .features = {tail.raised(), tail.active()}};
 }

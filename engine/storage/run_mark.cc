@@ -7,6 +7,7 @@
 
 #include "engine/io/blocking.h"
 #include "engine/storage/identity_generated.h"
+#include "engine/storage/small_file.h"
 #include "wire/check.h"
 #include "wire/checksum.h"
 
@@ -44,6 +45,13 @@ std::expected<std::unique_ptr<RunMark>, std::string> RunMark::open(io::Io& io,
   if (result >= 0) result = sync_directory(io, directory);
   if (result < 0) return std::unexpected(failed("writing " + path, -result));
   return mark;
+}
+
+std::int32_t RunMark::write_unproven(io::Io& io, const std::string& directory) {
+  RunMark mark(io, /*weak=*/false);
+  mark.encode(/*running=*/false, /*unproven=*/true);
+  const auto result = replace_file(io, directory + "/run", mark.block_);
+  return result < 0 ? result : sync_directory(io, directory);
 }
 
 RunMark::~RunMark() {

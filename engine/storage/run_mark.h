@@ -27,6 +27,9 @@ class RunMark {
   /// Errors   one line for people.
   [[nodiscard]] static std::expected<std::unique_ptr<RunMark>, std::string> open(
       io::Io& io, const std::string& directory, bool weak);
+  /// Gives a new stream the mark of logs that may lack entries, durably. Blocks. Returns 0 or
+  /// -errno.
+  [[nodiscard]] static std::int32_t write_unproven(io::Io& io, const std::string& directory);
   ~RunMark();
   RunMark(const RunMark&) = delete;
   RunMark& operator=(const RunMark&) = delete;

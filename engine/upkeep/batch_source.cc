@@ -18,8 +18,11 @@ BatchSource::BatchSource(Context& context, std::function<void(const Message&)> o
       window_(context.io, context.commit.files(), kSourceWindowBytes, *this) {}
 
 void BatchSource::ask(NodeId from, const Message& question) {
-  std::erase_if(jobs_, [&](const Job& job) { return job.from == from && job.reads == 0; });
-  jobs_.push_back({from, question.number, {question.items.begin(), question.items.end()}});
+  std::erase_if(jobs_, [&](const Job& job) {
+    return job.from == from && job.lane == question.lane && job.reads == 0;
+  });
+  jobs_.push_back(
+      {from, question.lane, question.number, {question.items.begin(), question.items.end()}});
 }
 
 void BatchSource::pump() {
@@ -31,7 +34,12 @@ void BatchSource::pump() {
     }
     const Job job = std::move(jobs_.front());
     jobs_.pop_front();
-    const Message answer{job.number, wire::RepairTopic::Batches, true, job.items, job.batches};
+    const Message answer{.number = job.number,
+                         .topic = wire::RepairTopic::Batches,
+                         .is_answer = true,
+                         .items = job.items,
+                         .batches = job.batches,
+                         .lane = job.lane};
     if (job.from == context_.self) {
       on_own_answer_(answer);
     } else {

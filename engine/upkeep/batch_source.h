@@ -19,7 +19,7 @@ class BatchSource : private storage::ReadWindow::Events {
   /// `on_own_answer` gets the answers to questions of this node itself.
   BatchSource(Context& context, std::function<void(const Message&)> on_own_answer);
 
-  /// Replaces a waiting question of the same node. This node asks itself to read damaged batches
+  /// Replaces a waiting question of the same shard. This node asks itself to read damaged batches
   /// again, because a disk can misread.
   void ask(NodeId from, const Message& question);
   /// Goes on with the questions.
@@ -32,6 +32,7 @@ class BatchSource : private storage::ReadWindow::Events {
  private:
   struct Job {
     NodeId from;
+    replication::Lane lane;
     std::uint64_t number = 0;
     std::vector<wire::RepairItem> items;
     std::size_t next = 0;  // the items before it have their findings

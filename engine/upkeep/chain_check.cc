@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <string>
+#include <tuple>
 
 namespace sluice::upkeep {
 namespace {
@@ -37,7 +38,11 @@ void ChainCheck::on_question(NodeId from, const Message& question) {
   for (const wire::RepairItem& item : question.items) {
     items.push_back(look_up(GroupId(item.group()), Index(item.index())));
   }
-  context_.send(from, {question.number, wire::RepairTopic::Checksums, true, items});
+  context_.send(from, {.number = question.number,
+                       .topic = wire::RepairTopic::Checksums,
+                       .is_answer = true,
+                       .items = items,
+                       .lane = question.lane});
 }
 
 void ChainCheck::tick() {
@@ -54,17 +59,21 @@ void ChainCheck::tick() {
   for (const Probe& probe : std::span(probes_).last(asked_count_)) {
     items.emplace_back(probe.asked.value(), 0, probe.group.value(), wire::Finding::Asked, 0, 0);
   }
-  if (context_.send(peer_, {++number_, wire::RepairTopic::Checksums, false, items})) {
+  if (context_.send(peer_, {.number = ++number_,
+                            .topic = wire::RepairTopic::Checksums,
+                            .items = items,
+                            .lane = lane_})) {
     next_ns_ = now_ns + kChainAnswerNsMax;
   }
 }
 
 /// False: the round has ended.
 bool ChainCheck::choose_peer() {
-  const NodeId before = std::exchange(peer_, kNoNode);
+  const std::pair before(std::exchange(peer_, kNoNode), lane_);
   for (const auto& link : context_.links()) {
-    const bool is_next = link->peer() > before && (peer_ == kNoNode || link->peer() < peer_);
-    if (is_next && context_.can_ask(*link)) peer_ = link->peer();
+    const std::pair way(link->peer(), link->lane());
+    const bool is_next = way > before && (peer_ == kNoNode || way < std::pair(peer_, lane_));
+    if (is_next && context_.can_ask(*link)) std::tie(peer_, lane_) = way;
   }
   if (peer_ == kNoNode) {
     std::erase_if(differences_, [this](const auto& each) {
@@ -75,7 +84,7 @@ bool ChainCheck::choose_peer() {
   }
   for (const auto& group : context_.groups.all()) {
     const Index trimmed = group->index.start().prev_index, committed = group->raft.commit_index();
-    if (committed <= trimmed) continue;
+    if (committed <= trimmed || !lane_.carries(group->id)) continue;
     probes_.push_back({.group = group->id, .equal_to = trimmed, .asked = committed});
   }
   return true;

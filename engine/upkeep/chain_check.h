@@ -42,6 +42,7 @@ class ChainCheck {
   Context& context_;
   std::uint64_t next_ns_;
   NodeId peer_;                // that is compared, or was last in this round
+  replication::Lane lane_;     // and which of its shards
   std::vector<Probe> probes_;  // the last ones are asked for
   std::size_t asked_count_ = 0;
   std::uint64_t number_ = 0;

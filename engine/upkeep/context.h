@@ -36,12 +36,14 @@ struct Message {
   std::span<const std::byte> batches = {};
   bool terms_lost = false;
   std::uint64_t members_revision = 0;
+  replication::Lane lane{};  // on which it came, or is to leave
 };
 
 struct Context {
   io::Io& io;
   const Config& config;
   NodeId self;
+  ShardId shard{};
   std::uint32_t shards = 1;
   std::string directory;  // of the shard
   storage::GroupCommit& commit;

@@ -33,6 +33,7 @@ void Rejoin::tick() {
 void Rejoin::on_question(NodeId from, const Message& question) {
   std::vector<wire::RepairItem> items;
   for (const auto& group : context_.groups.all()) {
+    if (!question.lane.carries(group->id)) continue;
     items.emplace_back(group->raft.term().value(), 0, group->id.value(), wire::Finding::Found, 0,
                        0);
   }
@@ -41,17 +42,29 @@ void Rejoin::on_question(NodeId from, const Message& question) {
                        .is_answer = true,
                        .items = items,
                        .terms_lost = phase_ == Phase::kAsking,
-                       .members_revision = context_.members().revision});
+                       .members_revision = context_.members().revision,
+                       .lane = question.lane});
 }
 
 void Rejoin::on_answer(NodeId from, const Message& answer, std::vector<NodeId> nodes) {
   if (phase_ != Phase::kAsking || answer.number != number_) return;
-  answers_[from] = {answer.terms_lost, answer.members_revision, std::move(nodes)};
+  parts_[{from, answer.lane}] = {answer.terms_lost, answer.members_revision, std::move(nodes)};
   for (const wire::RepairItem& item : answer.items) {
     if (item.group() >= kGroupNumbersMax) continue;
     Term& bound = bounds_[GroupId(item.group())];
     bound = std::max(bound, Term(item.index()));
   }
+  Answer whole;
+  for (const auto lane :
+       replication::lanes_of(context_.shard, context_.shards, answer.lane.shards)) {
+    const auto part = parts_.find({from, lane});
+    if (part == parts_.end()) return;
+    whole.terms_lost |= part->second.terms_lost;
+    whole.members_revision = std::max(whole.members_revision, part->second.members_revision);
+    if (part->second.terms_lost) continue;  // its members are those of an earlier time
+    whole.nodes.insert(whole.nodes.end(), part->second.nodes.begin(), part->second.nodes.end());
+  }
+  answers_[from] = std::move(whole);
 }
 
 void Rejoin::ask() {
@@ -68,7 +81,8 @@ void Rejoin::ask() {
     const bool is_final = known != answers_.end() && !known->second.terms_lost &&
                           unheard_among(known->second.nodes) == kNoNode;
     if (is_final) continue;
-    context_.send(link->peer(), {number_, wire::RepairTopic::Terms});
+    context_.send(link->peer(),
+                  {.number = number_, .topic = wire::RepairTopic::Terms, .lane = link->lane()});
   }
 }
 
@@ -99,7 +113,7 @@ std::string Rejoin::what_is_awaited() const {
   }
   // A removed node can still vote in a group. What this node knows of that is from before the cut.
   for (const auto& [node, answer] : answers_) {
-    const NodeId unheard = answer.terms_lost ? kNoNode : unheard_among(answer.nodes);
+    const NodeId unheard = unheard_among(answer.nodes);
     if (unheard != kNoNode) return name(unheard) + " still takes part in groups of " + name(node);
   }
   if (2 * lost_voters <= voters) return {};

@@ -15,6 +15,7 @@
 #include <cstdint>
 #include <map>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "engine/upkeep/context.h"
@@ -60,7 +61,8 @@ class Rejoin {
   std::vector<std::string> cut_files_;
   std::uint64_t number_ = 0;  // random: an answer to an earlier process must not count
   std::uint64_t next_ask_ns_ = 0, next_reminder_ns_;
-  std::map<NodeId, Answer> answers_;
+  std::map<std::pair<NodeId, replication::Lane>, Answer> parts_;
+  std::map<NodeId, Answer> answers_;  // of the nodes that have answered on all lanes
   std::map<GroupId, Term> bounds_;
 };
 

@@ -12,8 +12,15 @@ namespace {
 constexpr std::uint64_t kRepairAnswerNs = 2 * kSecondNs;
 constexpr std::uint32_t kAnswerDoublingsMax = 5;
 constexpr std::uint64_t kRoundPauseNsMin = 50 * kMillisecondNs, kRoundPauseNsMax = 2 * kSecondNs;
+/// A group waits so long for a node that may have the only intact copy of a batch.
+constexpr std::uint64_t kAbsentNs = 10 * kSecondNs;
 constexpr std::uint32_t kSourceTriesMax = 20;
 constexpr std::size_t kGroupsToldMax = 20;
+
+void lower_to(std::map<GroupId, Index>& holes, GroupId group, Index first) {
+  Index& lowest = holes.try_emplace(group, first).first->second;
+  lowest = std::min(lowest, first);
+}
 
 }  // namespace
 
@@ -25,7 +32,7 @@ void Repairer::Range::add(const segments::GroupIndex::Entry& entry) {
 
 void Repairer::tick() {
   const std::size_t count = context_.commit.obstacles().damage().size();
-  if (count == 0 && reviewed_count_ == 0 && repaired_.empty()) return;
+  if (count == 0 && reviewed_count_ == 0 && repaired_.empty() && holes_.empty()) return;
   const std::uint64_t now_ns = context_.io.now_ns();
   const bool is_news = count != reviewed_count_ && now_ns - reviewed_ns_ >= 100 * kMillisecondNs;
   if (is_news || now_ns >= next_review_ns_) review();
@@ -55,6 +62,8 @@ void Repairer::review() {
   next_review_ns_ = reviewed_ns_ + kSecondNs;
   reviewed_count_ = all.size();
   if (all.empty()) timeouts_ = 0;
+  const std::uint32_t absent = absent_peers();
+  if (all.empty()) seen_ns_.clear();
 
   std::uint32_t others = 0, voters = 0;
   bool has_older_voter = false;  // its program cannot be asked, but it may have the batch
@@ -66,6 +75,7 @@ void Repairer::review() {
     has_older_voter |= link->up() && !context_.can_ask(*link);
   }
   std::map<GroupId, Range> found, lost;
+  std::map<GroupId, Index> holes;
   const std::set<GroupId> held_before = std::exchange(held_back_, {});
   damaged_.clear();
   lost_count_ = 0;
@@ -75,17 +85,24 @@ void Repairer::review() {
       found[damaged.group].add(damaged.entry);
       context_.commit.log().condemn(place.first);
     }
-    if (damaged.read_again && ((damaged.damaged_at | damaged.lacked_at) & others) == others) {
+    const std::uint32_t may_have_it = others & ~(damaged.damaged_at | damaged.lacked_at);
+    if (damaged.read_again && may_have_it == 0) {
       ++lost_count_;
       if (!std::exchange(damaged.told_lost, true)) lost[damaged.group].add(damaged.entry);
     }
-    // If a majority has it in its logs, it is committed without its bytes.
     const Index committed = context_.groups.find(damaged.group)->raft.commit_index();
+    // Only while a repair can come. Else the group could never commit the trim that removes it.
+    const bool may_come = !damaged.read_again || (may_have_it & ~absent) != 0;
+    if (damaged.entry.last_index() > committed && may_come && !has_older_voter) {
+      lower_to(holes, damaged.group, damaged.entry.first_index);
+    }
+    // If a majority has it damaged, another leader would do no better.
     const bool may_block =
         damaged.entry.last_index() > committed &&
         2 * (std::popcount(damaged.damaged_at & voters) + 1) <= std::ssize(voting);
     if (may_block || has_older_voter) held_back_.insert(damaged.group);
   }
+  tell_raft(std::move(holes));
   // A group at rest has to hear of it.
   for (const std::set<GroupId>* ids : {&held_before, &std::as_const(held_back_)}) {
     for (const GroupId id : *ids) {
@@ -97,6 +114,36 @@ void Repairer::review() {
   tell(std::exchange(repaired_, {}), Notice::Level::kInfo, "entries_repaired", "repaired");
   tell(lost, Notice::Level::kError, "entries_unrepairable",
        "damaged, and no other node has them; reads of them fail until they are trimmed");
+}
+
+/// Their bits.
+std::uint32_t Repairer::absent_peers() {
+  std::uint32_t absent = 0;
+  for (const auto& link : context_.links()) {
+    std::uint64_t& seen_ns = seen_ns_.try_emplace(link->peer(), reviewed_ns_).first->second;
+    if (link->up()) seen_ns = reviewed_ns_;
+    if (link->is_first() && reviewed_ns_ - seen_ns >= kAbsentNs) absent |= link->bit();
+  }
+  return absent;
+}
+
+void Repairer::tell_raft(std::map<GroupId, Index> holes) {
+  // A crash would still take the last repairs back.
+  if (context_.commit.stable_seq() < repaired_seq_ && !holes_.empty()) {
+    for (const auto& [id, first] : holes_) lower_to(holes, id, first);
+    next_review_ns_ = reviewed_ns_ + 100 * kMillisecondNs;
+  }
+  const auto say = [this](GroupId id, Index first) {
+    group::Group* const group = context_.groups.find(id);
+    if (group == nullptr) return;
+    group->raft.on_hole(first);
+    context_.groups.mark_dirty(*group);
+  };
+  for (const auto& [id, first] : holes_) {
+    if (!holes.contains(id)) say(id, Index{});
+  }
+  for (const auto& [id, first] : holes) say(id, first);
+  holes_ = std::move(holes);
 }
 
 void Repairer::tell(const std::map<GroupId, Range>& ranges, Notice::Level level,
@@ -173,10 +220,14 @@ void Repairer::ask() {
       }
     }
   }
-  const Message question{++number_, wire::RepairTopic::Batches, false, items};
-  while (source_ > 0 && source_ <= links.size() &&
-         !context_.send(links[source_ - 1]->peer(), question)) {
-    ++source_;
+  Message question{++number_, wire::RepairTopic::Batches, false, items};
+  for (; source_ > 0 && source_ <= links.size(); ++source_) {
+    const replication::PeerLink& link = *links[source_ - 1];
+    question.lane = link.lane();
+    const auto is_there = [&](const auto& item) {
+      return link.lane().carries(GroupId(item.group()));
+    };
+    if (std::ranges::any_of(items, is_there) && context_.send(link.peer(), question)) break;
   }
   if (source_ > links.size()) return;
   if (source_ == 0) own_source_.ask(context_.self, question);
@@ -200,7 +251,7 @@ bool Repairer::on_answer(NodeId from, const Message& answer) {
     if (finding == wire::Finding::Found && !batch) return false;
     if (batch) rest = rest.subspan(batch->size_bytes());
     const auto at = all.find(asked_[i]);
-    if (at == all.end()) continue;
+    if (at == all.end() || !answer.lane.carries(at->second.group)) continue;
     Damaged& damaged = at->second;
     damaged.read_again |= from == context_.self;
     damaged.damaged_at =
@@ -244,7 +295,9 @@ Repairer::Taken Repairer::take(const Damaged& damaged, BatchView batch) {
           storage::GroupCommit::Room::kYes) {
     return Taken::kLater;
   }
-  index.move(position, commit.append_moved(batch).location);
+  const segments::Location location = commit.append_moved(batch).location;
+  index.move(position, location);
+  repaired_seq_ = location.seq;
   commit.log().release(entry);
   return Taken::kRepaired;
 }

@@ -44,6 +44,8 @@ class Repairer {
   };
 
   void review();
+  [[nodiscard]] std::uint32_t absent_peers();
+  void tell_raft(std::map<GroupId, Index> holes);
   [[nodiscard]] bool is_in_log(const Damaged& damaged) const;
   void tell(const std::map<GroupId, Range>& ranges, Notice::Level level, std::string_view event,
             const char* what) const;
@@ -56,6 +58,10 @@ class Repairer {
   std::uint64_t next_review_ns_ = 0, reviewed_ns_ = 0;
   std::size_t reviewed_count_ = 0;
   std::set<GroupId> held_back_;
+  std::map<GroupId, Index> holes_;  // as Raft knows them
+  ChunkSeq repaired_seq_;           // the chunk with the last repair
+  std::map<NodeId, std::uint64_t>
+      seen_ns_;  // when a peer was last connected, while there is damage
   std::map<GroupId, Range> damaged_, repaired_;  // at the last review; since then
   std::uint64_t lost_count_ = 0, repaired_count_ = 0;
 

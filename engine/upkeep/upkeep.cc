@@ -75,7 +75,7 @@ void Upkeep::tick() {
   holds_any_ = !context_.commit.obstacles().damage().empty();
 }
 
-bool Upkeep::on_frame(NodeId from, const FrameView& frame) {
+bool Upkeep::on_frame(NodeId from, replication::Lane lane, const FrameView& frame) {
   const auto envelope = envelope_as<wire::PeerRepair>(frame);
   if (!envelope) return false;
   const wire::PeerRepair& table = **envelope;
@@ -84,7 +84,8 @@ bool Upkeep::on_frame(NodeId from, const FrameView& frame) {
                   .is_answer = table.is_answer(),
                   .batches = frame.batches,
                   .terms_lost = table.terms_lost(),
-                  .members_revision = table.members_revision()};
+                  .members_revision = table.members_revision(),
+                  .lane = lane};
   if (table.items() != nullptr && table.items()->size() > 0) {
     message.items = {table.items()->Get(0), table.items()->size()};
   }

@@ -23,7 +23,7 @@ class Upkeep {
   }
   void tick();
   /// A frame of kind kPeerRepair. False: nonsense.
-  [[nodiscard]] bool on_frame(NodeId from, const FrameView& frame);
+  [[nodiscard]] bool on_frame(NodeId from, replication::Lane lane, const FrameView& frame);
 
   /// True if another node should lead the group, because this one has damaged entries.
   [[nodiscard]] bool holds_back(GroupId group) const { return holds_any_ && holds(group); }

@@ -55,6 +55,22 @@ class ClientsTest(ReleaseCase):
         self.operate(old, self.use(old, TODAY, *NAMED))
         self.bench(old, TODAY, *NAMED)
 
+    def test_running_clients_follow_a_node_to_other_numbers_of_threads(self):
+        cluster = self.cluster_of(TODAY, size=1, groups=6, shards=4, disk_reserve_bytes=1 << 20)
+        self.command(TODAY, cluster, "upgrade", *NAMED, *PATIENT)
+        # One group each: no connection to another shard can tell them the new number.
+        pipes = {3: self.pipe_of(self.release("8933200"), cluster),
+                 2: self.pipe_of(self.release("7d180d2"), cluster, *NAMED), 5: cluster.pipe()}
+        node = cluster.nodes[1]
+        for shards in (2, 3, None):
+            for group, pipe in pipes.items():
+                self.append_ok(pipe, f"{group} before {shards}", group, timeout_ms=30_000)
+            if shards:
+                self.assertEqual(node.stop(), 0)
+                node.options["shards"] = shards
+                node.start(timeout_s=90)
+        self.check(cluster, range(6))
+
     def test_todays_clients_at_nodes_of_8933200(self):
         self.use(TODAY, self.release("8933200"))
         self.bench(TODAY, self.release("8933200"))
@@ -154,6 +170,19 @@ class RollingTest(ReleaseCase):
         epoch = {"op": "epoch", "producer": 99, "epoch": 1}
         wait_until(lambda: cluster.control.ask(epoch)["ok"], "version 2 is active")
         self.end(old, cluster)
+
+    def test_beside_7d180d2_the_number_of_threads_stays(self):
+        cluster = self.cluster_of(self.release("7d180d2"), groups=2, shards=2)
+        cluster.wait_until_equal(GROUPS)
+        node = cluster.nodes[1]
+        self.assertEqual(node.stop(), 0)
+        node.binary = TODAY
+        node.options["shards"] = 1
+        self.assertIn(b"sluice upgrade", self.sluice(*node.arguments()[1:], check=1).stderr)
+        node.options["shards"] = 2
+        node.start()
+        self.assertIn("--shards 1 is not used", cluster.join(shards=1).log())
+        cluster.wait_until_equal(GROUPS)
 
     def test_from_7d180d2_with_nodes_put_back(self):
         old = self.release("7d180d2")

@@ -13,6 +13,21 @@ namespace {
 
 constexpr std::uint64_t kGiB = 1u << 30;
 
+TEST(DefaultShards, FollowTheLimitsOfAContainer) {
+  Config config;
+  const auto on_64_cores = [&](std::optional<double> cores, std::optional<double> memory_bytes) {
+    const auto chosen = default_shards(config, 64, {memory_bytes, cores, {}});
+    return std::to_string(chosen.count) + " " + chosen.reason;
+  };
+  EXPECT_EQ(on_64_cores({}, {}), "64 one for each core");
+  EXPECT_EQ(on_64_cores(2.5, {}), "2 for a CPU quota of 2.5");
+  EXPECT_EQ(on_64_cores(0.2, {}), "1 for a CPU quota of 0.2");
+  EXPECT_EQ(on_64_cores(8, 1 << 30), "5 for a memory limit of 1024 MiB");
+  config.groups = 40'000;
+  EXPECT_EQ(on_64_cores(2, {}), "3 for 40000 groups");
+  EXPECT_EQ(default_shards(config, 200, {}).count, 64u);
+}
+
 TEST(Resources, MemoryThatTheMachineLacksIsNamedWithTheOption) {
   Config config;
   config.tail_bytes = 1024 * kGiB;

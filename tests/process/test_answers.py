@@ -62,16 +62,16 @@ class AnswersTest(ProcessTest):
 
     def test_a_joining_node_says_which_of_its_options_the_cluster_decides(self):
         cluster = self.cluster(size=1)
+        self.sluice("upgrade", "--cluster", cluster.addresses()[0], "--cluster-id", cluster.name, check=0)
         node = cluster._make_node(9, free_port())
         node.options = {"cluster-id": cluster.name, "data-dir": node.directory, "listen": node.address,
-                        "join": cluster.addresses(), "segment-bytes": 8 << 20, "no-pin": None, "shards": 4,
+                        "join": cluster.addresses(), "segment-bytes": 8 << 20, "no-pin": None, "shards": 2,
                         "node-id": 9}
         for _ in range(2):  # the second start finds its directory
             node.start()
             log = node.log()
-            self.assertIn("--shards 4 is not used", log)
             self.assertIn("--node-id 9 is not used", log)
-            self.assertIn("on 1 shard,", log)
+            self.assertIn("on 2 shards,", log)
             node.kill()
 
     def test_with_the_format_json_every_line_is_an_object(self):

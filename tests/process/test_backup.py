@@ -55,7 +55,7 @@ class BackupTest(CopiesCase):
         self.assertEqual(new.control.append("x", group=3)["code"], "unknown_group")
         new.nodes[1].kill()
         new.nodes[1].start()
-        new.join().options["shards"] = 2
+        new.join()
         for group in (0, 1, 2, 4):
             self.assert_same(self.entries(new, group), self.entries(source, group))
         self.lines(new, 4, "it serves")

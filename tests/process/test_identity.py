@@ -6,7 +6,7 @@ import time
 import unittest
 
 from harness.case import ProcessTest
-from harness.env import wait_until
+from harness.env import free_port, wait_until
 from harness.pipe import Pipe
 
 
@@ -81,14 +81,28 @@ class ClusterIdTest(ProcessTest):
             entries = cluster.logs()[0][1]
             self.assertNotIn("to whom?", [e.get("data") for e in entries])
 
-    def test_groups_or_shards_that_differ_are_refused(self):
+    def test_a_founder_begins_when_one_that_it_has_heard_before_begins(self):
+        """As when the first leader stops before the last founder has asked it."""
+        cluster = self.cluster(start=False)
+        for number, unreachable in ((1, 2), (2, 3), (3, 1)):
+            peers = cluster.nodes[number].options["peer"] = list(cluster.peers)
+            peers[unreachable - 1] = f"{unreachable}=127.0.0.1:{free_port()}"
+        cluster.start()
+        wait_until(lambda: "waits for node 1:" in cluster.nodes[3].log(), "node 3 has heard node 2")
+        first = cluster.nodes[1]
+        self.assertEqual(first.stop(), 0)
+        first.options["peer"] = cluster.peers
+        first.start()
+        wait_until(lambda: os.path.exists(os.path.join(cluster.nodes[3].directory, "members")), "node 3 begins")
+
+    def test_groups_that_differ_are_refused(self):
         """Nodes that found a cluster must agree on them. Nobody serves before, and all say why."""
         cluster = self.cluster(start=False, groups=2)
         third = cluster.nodes[3]
         third.options["groups"] = 5
         cluster.start()
         pipe = cluster.pipe()
-        wait_until(lambda: "the same --shards and --groups" in third.log(), "it says so")
+        wait_until(lambda: "the same --groups" in third.log(), "it says so")
         self.assertFalse(pipe.append("too early", timeout_ms=1000).get("ok"))
         self.assertEqual(third.stop(), 0)
         third.options["groups"] = 2

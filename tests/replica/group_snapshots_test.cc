@@ -24,14 +24,14 @@ class SnapshotSource : public ::testing::Test, private serving::RequestEvents {
 
   group::LoneNode node_;
   Config config_;
-  std::vector<std::unique_ptr<replication::PeerLink>> links_{2};  // only their number counts
   Context context_{.io = node_.io(),
                    .config = config_,
                    .self = NodeId(1),
                    .groups = node_.groups(),
                    .commit = node_.commit(),
                    .events = *this,
-                   .links = [this] { return std::span(std::as_const(links_)); },
+                   .links = {},
+                   .peer_count = [] { return 2u; },
                    .feature_active = {},
                    .on_notice = {}};
   GroupSnapshots snapshots_{context_, node_.group()};

@@ -144,6 +144,21 @@ class PeerDialerTest : public testing::Test,
   void on_closing(net::Connection&) override { dialer_->back_off(); }
 };
 
+TEST(LaneTest, EachGroupHasOneLaneAndBothEndsKnowIt) {
+  for (std::uint32_t own = 1; own <= 8; ++own) {
+    for (std::uint32_t other = 1; other <= 8; ++other) {
+      for (std::uint32_t g = 0; g < own * other; ++g) {
+        const auto lanes = lanes_of(ShardId(g % own), own, other);
+        EXPECT_EQ(std::ranges::count_if(lanes, [&](Lane lane) { return lane.carries(GroupId(g)); }),
+                  1);
+        EXPECT_EQ(lanes.size(), std::lcm(own, other) / own) << "no lane is without groups";
+        const auto back = lanes_of(ShardId(g % other), other, own);
+        EXPECT_EQ(std::ranges::count(back, Lane{ShardId(g % own), own}), 1);
+      }
+    }
+  }
+}
+
 TEST_F(PeerDialerTest, TheHelloSaysWhoDialsWhom) {
   run_ms(1);
   const auto frame = parse_frame(received_, received_.size());

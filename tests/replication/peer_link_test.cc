@@ -108,18 +108,18 @@ class PeerLinkTest : public testing::Test, private client::FakePeer, private Pee
   void on_bytes(int, std::span<const std::byte> bytes) override {
     sent_.insert(sent_.end(), bytes.begin(), bytes.end());
   }
-  void on_link_up(NodeId peer) override {
+  void on_link_up(NodeId peer, Lane) override {
     up_ = true;
     raft().on_link_up(peer);
   }
-  void on_link_down(NodeId peer) override {
+  void on_link_down(NodeId peer, Lane) override {
     up_ = false;
     raft().on_link_down(peer);
   }
-  bool on_replies(NodeId, const wire::PeerMessages&) override { return true; }
+  bool on_replies(NodeId, Lane, const wire::PeerMessages&) override { return true; }
   void on_link_refused(NodeId, const std::string& why) override { ADD_FAILURE() << why; }
   void on_woken(group::Group& group) override { node_.groups().note_awake(group); }
-  void on_released(NodeId, std::span<const std::uint8_t>) override {}
+  void on_released(NodeId, Lane, std::span<const std::uint8_t>) override {}
   void on_log_damaged(const std::string& what) override { ADD_FAILURE() << what; }
 };
 
@@ -246,7 +246,7 @@ class Receiver : private PeerRequests::Events {
  private:
   void on_truncated(group::Group&, Index) override {}
   void on_log_damaged(const std::string& what) override { ADD_FAILURE() << what; }
-  PeerSession* session_of(NodeId) override { return &session_; }
+  PeerSession* session_of(NodeId, GroupId) override { return &session_; }
   void on_clock(NodeId, std::uint64_t) override {}
 
   group::LoneNode node_;

@@ -79,7 +79,7 @@ class UpkeepTest : public testing::Test, private replication::PeerLink::Events {
       {{kSecond, {.directory = {5, 6}, .at = {}}}, {kThird, {.directory = {5, 6}, .at = {}}}}};
   std::map<NodeId, AskedPeer> peers_;
   std::vector<std::unique_ptr<replication::PeerLink>> links_;
-  const catalogue::Catalogue members_ = catalogue::founded_by(
+  catalogue::Catalogue members_ = catalogue::founded_by(
       std::vector<PeerAddress>{{kOwn, "a:1"}, {kSecond, "b:1"}, {kThird, "c:1"}});
   std::vector<Notice> notices_;
   Context context_{.io = io_,
@@ -131,12 +131,12 @@ class UpkeepTest : public testing::Test, private replication::PeerLink::Events {
     io_.run_ms(1);
     ASSERT_TRUE(context_.can_ask(*links_.back()));
   }
-  void on_link_up(NodeId) override {}
-  void on_link_down(NodeId) override {}
-  bool on_replies(NodeId, const wire::PeerMessages&) override { return true; }
+  void on_link_up(NodeId, replication::Lane) override {}
+  void on_link_down(NodeId, replication::Lane) override {}
+  bool on_replies(NodeId, replication::Lane, const wire::PeerMessages&) override { return true; }
   void on_link_refused(NodeId, const std::string& why) override { ADD_FAILURE() << why; }
   void on_woken(group::Group&) override {}
-  void on_released(NodeId, std::span<const std::uint8_t>) override {}
+  void on_released(NodeId, replication::Lane, std::span<const std::uint8_t>) override {}
   void on_log_damaged(const std::string& what) override { ADD_FAILURE() << what; }
 };
 
@@ -244,6 +244,20 @@ TEST_F(RepairerTest, TheBatchOfAPeerTakesThePlaceOfTheDamagedOne) {
   EXPECT_EQ(figures_of(repairer_).of(Figure::kBatchesRepaired), 1u);
 }
 
+TEST_F(RepairerTest, TheBatchIsCommittedOnlyAfterItsRepair) {
+  const raft::Raft& raft = node_.group().raft;
+  while (raft.durable_index() < damaged_.last_index()) node_.write();
+  EXPECT_EQ(raft.commit_index(), Index(1));
+  ASSERT_TRUE(answer(batch_));
+  io_.rest_ms(1000);
+  repairer_.tick();
+  EXPECT_EQ(raft.commit_index(), Index(1)) << "the repair is not durable";
+  while (!node_.commit().idle()) node_.write();
+  io_.rest_ms(1000);
+  repairer_.tick();
+  EXPECT_EQ(raft.commit_index(), damaged_.last_index());
+}
+
 TEST_F(RepairerTest, ALateAnswerDoesNotUndoWhatANewLeaderHasWritten) {
   const BatchView newer = batch_of_new_leader();
   node_.groups().truncate(node_.group(), Index(2));
@@ -304,6 +318,26 @@ TEST_F(RejoinTest, ItWaitsForEveryMemberAndTakesTheHighestTerm) {
   EXPECT_EQ(raft().term(), Term(7));
   EXPECT_TRUE(rejoin_.is_under_way()) << "no leader has given it the entries";
   EXPECT_EQ(figures_of(rejoin_).of(Figure::kGroupsAbstaining), 1u);
+}
+
+TEST_F(RejoinTest, ItWaitsForEveryShardOfAMemberWithMoreOfThem) {
+  answer(kSecond, 2, {.number = number_});
+  answer(kThird, 2, {.number = number_, .lane = {ShardId(0), 2}});
+  answer(kThird, 2, {.number = number_, .lane = {ShardId(1), 3}});
+  EXPECT_TRUE(raft().awaits_term_bound());
+  answer(kThird, 5, {.number = number_, .lane = {ShardId(1), 2}});
+  EXPECT_EQ(raft().term(), Term(5));
+}
+
+TEST_F(RejoinTest, ANodeThatOneIntactShardOfAMemberKnowsIsAwaited) {
+  members_ = catalogue::founded_by(std::vector<PeerAddress>{
+      {kOwn, "a:1"}, {kSecond, "b:1"}, {kThird, "c:1"}, {NodeId(4), "d:1"}, {NodeId(5), "e:1"}});
+  for (const NodeId node : {kSecond, NodeId(4), NodeId(5)}) answer(node, 2, {.number = number_});
+  answer(kThird, 2, {.number = number_, .lane = {ShardId(0), 2}}, {NodeId(6)});
+  answer(kThird, 2, {.number = number_, .terms_lost = true, .lane = {ShardId(1), 2}});
+  EXPECT_TRUE(raft().awaits_term_bound());
+  answer(NodeId(6), 2, {.number = number_});
+  EXPECT_FALSE(raft().awaits_term_bound());
 }
 
 TEST_F(RejoinTest, AnAnswerToAnEarlierProcessDoesNotCount) {

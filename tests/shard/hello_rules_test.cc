@@ -22,6 +22,7 @@ struct Says {
   std::uint32_t shard = 1, shards = 0, groups = 0;
   bool from_operator = false;
   std::vector<std::uint32_t> founders{};
+  std::uint32_t from_shard = 0, target_shards = 0;
 };
 
 /// Shard 1 of 2 of node 1, in the cluster "mine" of three nodes, with 20 connections.
@@ -39,10 +40,10 @@ class HelloRulesTest : public testing::Test {
     const auto name = says.name.empty() ? 0 : envelope.CreateString(says.name);
     const wire::DirectoryIdBytes directory(7, 8);
     const auto founders = envelope.CreateVector(says.founders);
-    envelope.Finish(wire::CreateHello(envelope, says.role, name, says.cluster, says.node,
-                                      says.target, says.directory ? &directory : nullptr,
-                                      says.shard, says.shards, says.groups, kVersion,
-                                      says.from_operator, founders));
+    envelope.Finish(wire::CreateHello(
+        envelope, says.role, name, says.cluster, says.node, says.target,
+        says.directory ? &directory : nullptr, says.shard, says.shards, says.groups, kVersion,
+        says.from_operator, founders, nullptr, 0, false, says.from_shard, says.target_shards));
     const auto& hello = *flatbuffers::GetRoot<wire::Hello>(envelope.GetBufferPointer());
     names_cluster_ = HelloRules::names_cluster(hello);
     HelloVerdict verdict = rules_.judge(hello, clients, takes_part);
@@ -98,7 +99,9 @@ TEST_F(HelloRulesTest, S55_AClientNamesThisClusterOrNone) {
 TEST_F(HelloRulesTest, AHelloIsForThisNodeAndOneOfItsShards) {
   EXPECT_EQ(judge({.target = 1}).code, Errc::kOk);
   EXPECT_EQ(judge({.target = 2}).code, Errc::kInvalidRequest);
-  EXPECT_EQ(judge({.shard = 2}).code, Errc::kInvalidRequest);
+  EXPECT_EQ(judge({.shard = 5}).code, Errc::kOk) << "the node may have had more before its start";
+  EXPECT_EQ(judge({.shard = 5}, /*clients=*/100).code, Errc::kOverloaded) << "shard 1 serves it";
+  EXPECT_EQ(judge({.shard = 64}).code, Errc::kInvalidRequest);
   EXPECT_EQ(judge({.role = wire::Role::Unset}).code, Errc::kInvalidRequest);
 }
 
@@ -117,6 +120,19 @@ TEST_F(HelloRulesTest, APeerIsAMemberThatAgreesOnEverything) {
   EXPECT_EQ(refused([](Says& s) { s.shards = 1; }), Errc::kInvalidRequest);
   EXPECT_EQ(refused([](Says& s) { s.groups = 3; }), Errc::kInvalidRequest);
   EXPECT_EQ(refused([](Says& s) { s.groups = 5; }), Errc::kOk) << "it heard of a new one first";
+}
+
+TEST_F(HelloRulesTest, APeerMayHaveOtherShardsIfItKnowsThoseOfThisNode) {
+  Says says = peer();
+  says.shards = says.target_shards = 3;
+  says.from_shard = 2;
+  EXPECT_TRUE(judge(says).is_news);
+  says.target_shards = 2;
+  EXPECT_EQ(judge(says).code, Errc::kOk);
+  for (const std::uint32_t shards : {0u, 2u, 65u}) {
+    says.shards = shards;
+    EXPECT_EQ(judge(says).code, Errc::kInvalidRequest) << shards;
+  }
 }
 
 TEST_F(HelloRulesTest, AFoundingListThatDiffersIsNamed) {

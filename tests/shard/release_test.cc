@@ -18,11 +18,13 @@ class ReleaseTest : public testing::Test {
  protected:
   void SetUp() override {
     options_.identity.node = NodeId(1);
+    options_.identity.shards = 2;
     options_.node = std::make_shared<NodeFacts>(2);
   }
   bool hear(Release& release, std::uint32_t from, std::uint8_t first_byte,
             std::uint8_t second_byte = 0) {
-    return release.hear(NodeId(from), std::array{first_byte, second_byte}, kGroups);
+    return release.hear(NodeId(from), {ShardId(0), 2}, std::array{first_byte, second_byte},
+                        kGroups);
   }
 
   static constexpr std::size_t kGroups = 9;
@@ -33,6 +35,17 @@ class ReleaseTest : public testing::Test {
       {.self = {}, .tell = [this](const Notice& notice) { said_.emplace_back(notice.event); }}};
   Release first_{options_, cluster_, reporter_}, second_{options_, cluster_, reporter_};
 };
+
+TEST_F(ReleaseTest, BitsOfANodeWithOtherShardsStandForItsOwnGroups) {
+  // This shard has the groups 0, 2, 4 and 6. Those of the peers have 0, 3, 6; 1, 4; and 2, 5.
+  const auto hear_shard = [&](std::uint32_t from, std::uint32_t shard, std::uint8_t bits) {
+    return first_.hear(NodeId(from), {ShardId(shard), 3}, std::array{bits}, 4);
+  };
+  EXPECT_FALSE(hear_shard(2, 0, 0xFF));
+  EXPECT_FALSE(hear_shard(3, 2, 0xFF));
+  EXPECT_FALSE(hear_shard(3, 1, 0b01));
+  EXPECT_TRUE(hear_shard(3, 1, 0b10));
+}
 
 TEST_F(ReleaseTest, S122_ANodeMayStopWhenEachGroupOfEachShardWasLetGo) {
   EXPECT_FALSE(hear(first_, 2, 0x0F));
@@ -53,7 +66,8 @@ TEST_F(ReleaseTest, OneNodeThatCallsAllOthersRemovedIsNotBelieved) {
 
 TEST_F(ReleaseTest, ALeaderThatHasFewerGroupsYetLetsNoOtherGo) {
   for (const std::uint32_t node : {2u, 3u}) {
-    EXPECT_FALSE(first_.hear(NodeId(node), std::array{std::uint8_t{0xFF}}, kGroups));
+    EXPECT_FALSE(
+        first_.hear(NodeId(node), {ShardId(0), 2}, std::array{std::uint8_t{0xFF}}, kGroups));
   }
 }
 

@@ -31,7 +31,7 @@ Checks::Seen& Checks::seen(const Node& node, GroupId group) {
 }
 
 Checks::ShardSeen& Checks::shard_seen(const Node& node, ShardId shard) {
-  return shard_seen_[{node.number(), shard.value()}];
+  return shard_seen_[{node.number(), node.stream_of(shard).value()}];
 }
 
 ShardId Checks::shard_of(GroupId group, std::size_t shards) {
@@ -39,8 +39,7 @@ ShardId Checks::shard_of(GroupId group, std::size_t shards) {
 }
 
 std::string Checks::file_of(const Node& node, ShardId shard, Epoch epoch) const {
-  return storage::shard_directory(node.config().data_dir, shard) + "/" +
-         segments::SegmentLog::segment_name(epoch);
+  return node.directory_of(shard) + "/" + segments::SegmentLog::segment_name(epoch);
 }
 
 std::optional<Checks::Entry> Checks::batch_at(const group::Group& group, Index index) const {
@@ -184,11 +183,15 @@ void Checks::on_gone(Node& node) {
   }
 }
 
-bool Checks::is_known_to_all(const Node& node, std::uint32_t shards) const {
+bool Checks::is_known_to_all(const Node& node) const {
   for (const Node* other : nodes_) {
-    for (std::uint32_t shard = 0; shard < shards && other != &node; ++shard) {
-      if (!met_.contains({other->number(), node.number(), shard})) return false;
+    std::set<std::uint32_t> shards;
+    for (const auto& [by, whom, group] : met_) {
+      if (by == other->number() && whom == node.number())
+        shards.insert(group % other->shard_count());
     }
+    if (other != &node && shards.size() < std::min(other->shard_count(), options_.groups))
+      return false;
   }
   return true;
 }
@@ -569,7 +572,7 @@ bool Checks::has_mark_on_disk(Node& node, shard::Shard& shard, ShardId id, Chunk
 /// Of the names in the shard's directory.
 Epoch Checks::newest_epoch(Node& node, ShardId id) {
   Epoch newest;
-  const std::string directory = storage::shard_directory(node.config().data_dir, id);
+  const std::string directory = node.directory_of(id);
   for (const std::string& name :
        node.machine().disk->list(directory).value_or(std::vector<std::string>{})) {
     if (const auto epoch = segments::parse_segment_name(name)) newest = std::max(newest, *epoch);
@@ -670,8 +673,7 @@ void Checks::on_peer_messages(Node& node, const Socket& socket,
                               const wire::PeerMessages& messages) {
   const auto note = [&](const auto* items) {
     if (items == nullptr || items->size() == 0 || node.shards().empty()) return;
-    const auto shards = static_cast<std::uint32_t>(node.shards().size());
-    met_.insert({node.number(), socket.to_machine, items->Get(0)->group() % shards});
+    met_.insert({node.number(), socket.to_machine, items->Get(0)->group()});
   };
   note(messages.vote_requests());
   note(messages.append_requests());

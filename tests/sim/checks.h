@@ -52,7 +52,7 @@ class Checks final : public Node::Watcher {
 
   /// Every other node has written down which directory this one has: it has sent it something in
   /// every shard.
-  [[nodiscard]] bool is_known_to_all(const Node& node, std::uint32_t shards) const;
+  [[nodiscard]] bool is_known_to_all(const Node& node) const;
 
   /// Elections won so far, and by whom the newest of a group was.
   [[nodiscard]] std::uint64_t elections() const { return elections_; }
@@ -158,7 +158,7 @@ class Checks final : public Node::Watcher {
   Options options_;
   std::vector<Node*> nodes_;
   std::map<std::pair<std::size_t, std::uint32_t>, Seen> seen_;              // node, group
-  std::map<std::pair<std::size_t, std::uint32_t>, ShardSeen> shard_seen_;   // node, shard
+  std::map<std::pair<std::size_t, std::uint32_t>, ShardSeen> shard_seen_;   // node, stream
   std::map<std::pair<std::uint32_t, std::uint64_t>, std::size_t> leaders_;  // group, term
   struct Held {
     std::uint64_t checksum = 0;
@@ -171,7 +171,7 @@ class Checks final : public Node::Watcher {
   std::set<std::tuple<std::uint32_t, std::uint64_t, std::uint64_t>> judged_;
   std::map<std::uint32_t, Index> trimmed_;  // by group: the highest index that a trim named
   std::unordered_map<std::uint64_t, FrameTap> taps_;                   // by socket
-  std::set<std::tuple<std::size_t, std::size_t, std::uint32_t>> met_;  // by, whom, shard
+  std::set<std::tuple<std::size_t, std::size_t, std::uint32_t>> met_;  // by, whom, group
   /// Who was asked by its leader to campaign: group, term of the leader, machine.
   std::set<std::tuple<std::uint32_t, std::uint64_t, std::size_t>> asked_to_campaign_;
   std::map<std::pair<std::uint32_t, std::uint64_t>, Time> gave_away_;  // group, term: last asked

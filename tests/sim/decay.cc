@@ -11,8 +11,7 @@ namespace sluice::sim {
 namespace {
 
 std::string summary_path(const Node& node, ShardId shard, Epoch epoch) {
-  return storage::index_directory(storage::shard_directory(node.config().data_dir, shard)) + "/" +
-         segments::summary_name(epoch);
+  return storage::index_directory(node.directory_of(shard)) + "/" + segments::summary_name(epoch);
 }
 
 shard::Shard* running_shard(const Node& node, ShardId id) {
@@ -42,11 +41,11 @@ std::vector<segments::GroupIndex::Entry> unfolded(Node& node, ShardId shard,
 
 std::string Decay::strike(std::span<const std::unique_ptr<Node>> nodes) {
   const GroupId id(static_cast<std::uint32_t>(random_.below(groups_)));
-  const ShardId shard(id.value() % nodes.front()->config().shards);
   std::vector<const group::Group*> replicas;
   Index first, last(~std::uint64_t{0});
   for (const auto& node : nodes) {
-    const shard::Shard* const running = running_shard(*node, shard);
+    const shard::Shard* const running =
+        running_shard(*node, ShardId(id.value() % node->shard_count()));
     const group::Group* const group = running != nullptr ? group_in(*running, id) : nullptr;
     if (group == nullptr) return {};
     replicas.push_back(group);
@@ -57,6 +56,7 @@ std::string Decay::strike(std::span<const std::unique_ptr<Node>> nodes) {
   const Index index(random_.between(first.value(), last.value()));
   const std::size_t victim = random_.below(nodes.size());
   Node& node = *nodes[victim];
+  const ShardId shard(id.value() % node.shard_count());
   segments::GroupIndex::Entry batch = *replicas[victim]->index.find(index);
   for (const auto& each : unfolded(node, shard, batch))
     batch = each.first_index <= index ? each : batch;
@@ -67,13 +67,12 @@ std::string Decay::strike(std::span<const std::unique_ptr<Node>> nodes) {
   }
   Disk& disk = *node.machine().disk;
   const Hit hit = hits_
-                      .try_emplace({node.id(), shard, epoch},
+                      .try_emplace({node.id(), node.stream_of(shard), epoch},
                                    random_.below(4) == 0 ? Hit::kSummary : Hit::kSegment)
                       .first->second;
   const std::string path = hit == Hit::kSummary
                                ? summary_path(node, shard, epoch)
-                               : storage::shard_directory(node.config().data_dir, shard) + "/" +
-                                     segments::segment_name(epoch);
+                               : node.directory_of(shard) + "/" + segments::segment_name(epoch);
   const std::uint64_t offset =
       hit == Hit::kSummary ? random_.below(disk.size(path).value_or(1))
                            : batch.location.offset + random_.below(batch.location.size_bytes);
@@ -83,8 +82,9 @@ std::string Decay::strike(std::span<const std::unique_ptr<Node>> nodes) {
 
 std::string Decay::still_in_use(std::span<const std::unique_ptr<Node>> nodes) const {
   for (const auto& [place, hit] : hits_) {
-    const auto& [id, shard, epoch] = place;
+    const auto& [id, stream, epoch] = place;
     for (const auto& node : nodes) {
+      const ShardId shard(stream.value() - node->stream_of(ShardId(0)).value());
       shard::Shard* const running = node->id() == id ? running_shard(*node, shard) : nullptr;
       if (hit == Hit::kSegment && running != nullptr &&
           running->commit().log().has_records(epoch)) {

@@ -26,6 +26,7 @@ struct Options {
   bool liveness = false, trace = false, calm = false, stop_on_failure = false, hashes = false;
   bool bottlenecks = false;
   bool damage = false;
+  bool threads = false;
 };
 
 struct Totals {
@@ -105,8 +106,9 @@ class Runner {
           if (!again) {
             const bool over = options_.minutes > 0 && seconds() >= options_.minutes * 60;
             if (over || (options_.minutes <= 0 && seed > last)) return false;
-            scenario = draw_scenario(
-                seed++, {options_.liveness, options_.calm, options_.bottlenecks, options_.damage});
+            scenario =
+                draw_scenario(seed++, {options_.liveness, options_.calm, options_.bottlenecks,
+                                       options_.damage, options_.threads});
           }
           run_begun = seconds();
           return true;
@@ -142,12 +144,13 @@ class Runner {
   bool failed(const Scenario& scenario, const Outcome& outcome) {
     ++totals_.failed;
     std::printf("FAILED seed=%llu %s\n", ull(scenario.seed), outcome.violation.c_str());
-    std::printf("  commit %s, again by: tests/sim/run --seeds %llu..%llu%s --trace\n",
+    std::printf("  commit %s, again by: tests/sim/run --seeds %llu..%llu%s%s --trace\n",
                 options_.commit.c_str(), ull(scenario.seed), ull(scenario.seed),
                 options_.bottlenecks ? " --bottlenecks"
                 : options_.damage    ? (options_.liveness ? " --damage --liveness" : " --damage")
                 : scenario.liveness  ? " --liveness"
-                                     : "");
+                                     : "",
+                options_.threads ? " --threads" : "");
     std::fflush(stdout);
     if (options_.shrink_tries > 0) shrink_and_write(scenario, outcome.violation);
     return !options_.stop_on_failure;
@@ -242,6 +245,7 @@ int main(int argc, char** argv) {
   app.add_option("--minutes", options.minutes, "run seeds until so many minutes are over");
   app.add_flag("--liveness", options.liveness, "faults stop for a quorum, which must then go on");
   app.add_flag("--damage", options.damage, "each seed has damage on disk, and restarts");
+  app.add_flag("--threads", options.threads, "in each seed, starts change the number of shards");
   app.add_flag("--bottlenecks", options.bottlenecks, "no faults, but slow links or a slow disk");
   app.add_flag("--trace", options.trace, "print what happens");
   app.add_option("--scenario", options.scenario_file, "replay this file instead of seeds");

@@ -20,6 +20,7 @@ Node::Node(World& world, Network& network, Machine& machine, Config config, Watc
       machine_(machine),
       config_(std::move(config)),
       watcher_(watcher) {
+  identity_.shards = config_.shards;
   config_.on_notice = [this](const Notice& notice) { world_.trace(name(), notice.line()); };
 }
 
@@ -59,17 +60,38 @@ void Node::start() {
   process_->spawn([this](SimIo& io) { main(io); });
 }
 
+std::string Node::open(SimIo& io) {
+  Config config = config_;
+  config.shards = wanted_shards;
+  auto opened = shard::NodeStart::open(io, config, config_.shards);
+  if (!opened) return opened.error();
+  if (auto why = (*opened)->prepare_streams(); !why.empty()) return why;
+  identity_ = (*opened)->shard_options(ShardId(0)).identity;
+  running_->start = std::move(*opened);
+  return {};
+}
+
+bool Node::may_refuse_shards(const std::string& why) const {
+  const auto says = [&](const char* words) { return why.contains(words); };
+  return says("sluice upgrade") || says("is full") || says("No space") ||
+         (says("cannot change from") && machine_.disk->has_failed());
+}
+
 /// What engine/engine.cc does with threads.
 void Node::main(SimIo& io) {
-  auto opened = shard::NodeStart::open(io, config_, config_.shards);
-  if (!opened) {
-    failure_ = opened.error();
+  std::string why = open(io);
+  if (wanted_shards != 0 && may_refuse_shards(why)) {
+    world_.trace(name(), why);
+    wanted_shards = 0;
+    why = open(io);
+  }
+  if (!why.empty()) {
+    failure_ = why;
     world_.trace(name(), failure_);
     state_ = State::kFailed;
     check_handles();
     return;
   }
-  running_->start = std::move(*opened);
   const std::uint32_t count = running_->start->shards();
   shards_.assign(count, nullptr);
   for (std::uint32_t i = 0; i < count; ++i) {
@@ -138,7 +160,7 @@ void Node::run_shard(SimIo& io, ShardId id) {
     lost_power_ = false;
     world_.trace(name(), "up");
   }
-  if (local != nullptr) {
+  if (local != nullptr && id.value() < local->groups) {
     producer = std::make_unique<LocalProducer>(
         *local,
         LocalProducer::Place{.node = name(),

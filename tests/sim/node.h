@@ -67,6 +67,15 @@ class Node {
   /// Shards that run, by number; nullptr where none does.
   [[nodiscard]] const std::vector<shard::Shard*>& shards() const { return shards_; }
 
+  /// Of the last start that came so far.
+  [[nodiscard]] std::uint32_t shard_count() const { return identity_.shards; }
+  [[nodiscard]] ShardId stream_of(ShardId shard) const { return identity_.stream_of(shard); }
+  [[nodiscard]] std::string directory_of(ShardId shard) const {
+    return storage::shard_directory(config_.data_dir, stream_of(shard));
+  }
+
+  /// Starts ask for this number of shards. 0: that of the directory.
+  std::uint32_t wanted_shards = 0;
   /// Each shard has a client in the process that appends to it; nullptr: none.
   LocalWorkload* local = nullptr;
   /// See ShardOptions::founds_with_features.
@@ -86,6 +95,8 @@ class Node {
 
  private:
   void main(SimIo& io);
+  [[nodiscard]] std::string open(SimIo& io);
+  [[nodiscard]] bool may_refuse_shards(const std::string& why) const;
   void run_shard(SimIo& io, ShardId id);
   void end_process();
   void check_handles();
@@ -93,7 +104,8 @@ class Node {
   World& world_;
   Network& network_;
   Machine& machine_;
-  Config config_;
+  Config config_;  // `shards`: of a new directory
+  storage::DirectoryIdentity identity_;
   Watcher& watcher_;
   std::unique_ptr<Process> process_;
   std::vector<std::unique_ptr<Process>> past_;  // events may still name them

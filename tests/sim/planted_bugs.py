@@ -264,7 +264,7 @@ CONSENSUS = (
         (
             Edit(
                 "engine/raft/membership.cc",
-                "positions[count++] = durable_index_;\n",
+                "positions[count++] = intact_index();\n",
                 "positions[count++] = log_.last_index();\n",
             ),
         ),
@@ -1858,8 +1858,8 @@ UPKEEP = (
         (
             Edit(
                 "engine/upkeep/repairer.cc",
-                "!context_.send(links[source_ - 1]->peer(), question)",
-                "!links.empty()",
+                "context_.send(link.peer(), question)",
+                "links.empty()",
             ),
         ),
         DAMAGE,
@@ -1944,7 +1944,103 @@ UPKEEP = (
     ),
 )
 
+THREADS = ("--threads",)
+
+RESHARDING = (
+    PlantedBug(
+        "vote-left-in-the-old-stream",
+        ("own",),
+        "A change of the threads copies the term without the vote: the node can vote twice.",
+        (
+            Edit(
+                "engine/shard/reshard.cc",
+                "group.hard_state.term, group.hard_state.vote);",
+                "group.hard_state.term, kNoNode);",
+            ),
+        ),
+        THREADS,
+    ),
+    PlantedBug(
+        "moved-batch-cuts-its-copy",
+        ("own",),
+        "A batch that the cleaner has moved cuts the later ones from the new stream.",
+        (
+            Edit(
+                "engine/shard/reshard.cc",
+                "entry.first_index > highest ? writer.append(*batch) : writer.insert(*batch);",
+                "writer.append(*batch);",
+            ),
+        ),
+        THREADS,
+    ),
+    PlantedBug(
+        "new-streams-named-before-they-are-durable",
+        ("own",),
+        "The identity names streams whose last chunks were never written: entries are gone.",
+        (
+            Edit(
+                "engine/shard/reshard.cc",
+                "    writer.finish();\n",
+                "",
+            ),
+        ),
+        THREADS,
+    ),
+    PlantedBug(
+        "unproven-mark-left-in-the-old-stream",
+        ("own",),
+        "A node that lost power under a weak policy forgets that with its threads.",
+        (
+            Edit(
+                "engine/shard/reshard.cc",
+                "    unproven_ |= (*mark)->unproven();\n",
+                "",
+            ),
+        ),
+        THREADS,
+    ),
+    PlantedBug(
+        "log-start-left-in-the-old-stream",
+        ("own",),
+        "A trimmed log is copied without its beginning, and does not open.",
+        (
+            Edit(
+                "engine/shard/reshard.cc",
+                "    writer.begin_log(id, group.index.start(), pieces);\n",
+                "",
+            ),
+        ),
+        THREADS,
+    ),
+    PlantedBug(
+        "old-streams-removed-before-the-identity",
+        ("own",),
+        "A crash between the two steps leaves an identity whose streams are gone.",
+        (
+            Edit(
+                "engine/shard/reshard.cc",
+                "  auto result = storage::write_identity(io, data_dir, record);\n",
+                "  (void)storage::remove_other_streams(io, data_dir, record.identity);\n  auto result = storage::write_identity(io, data_dir, record);\n",
+            ),
+        ),
+        THREADS,
+    ),
+    PlantedBug(
+        "lane-replaces-the-other-lanes",
+        ("own",),
+        "Each shard of a peer closes the connections of its other shards: groups starve.",
+        (
+            Edit(
+                "engine/shard/hellos.cc",
+                "    if (other->lane.shards == lane.shards && other->lane != lane) continue;\n",
+                "",
+            ),
+        ),
+        THREADS,
+    ),
+)
+
 BUGS: tuple[PlantedBug, ...] = (
     CONSENSUS + PROGRESS + STORAGE + CLIENTS + READS + WRITERS + TRANSFERS + MEMBERS + REST + STARTS + RESOURCES
-    + RETENTION + FILES + SPACE + BOTTLENECKS + STOPS + FEATURES + UPKEEP
+    + RETENTION + FILES + SPACE + BOTTLENECKS + STOPS + FEATURES + UPKEEP + RESHARDING
 )

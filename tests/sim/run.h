@@ -205,6 +205,9 @@ class Run {
 
   /// The leader of `term` handed over to the node that should lead. That one leads since, or has
   /// lost its office to what still ails it.
+  [[nodiscard]] bool went_to(NodeId preferred, GroupId group, Term term,
+                             const Checks::Leadership& now, const std::vector<Node*>& quorum,
+                             Time since) const;
   [[nodiscard]] bool went_to_preferred_node(GroupId group, Term term, const Checks::Leadership& now,
                                             const std::vector<Node*>& quorum, Time since) const;
 

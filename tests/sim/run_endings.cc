@@ -329,8 +329,8 @@ void Run::check_liveness() {
   const std::uint64_t events_before = world_.events();
   if (!until(world_.now() + 20 * timeout)) return;
   const std::uint64_t ticks = 20 * timeout / (Time{scenario_.tick_ms} * kMs);
-  const std::uint64_t places =
-      std::uint64_t{scenario_.nodes} * (scenario_.shards + scenario_.groups);
+  std::uint64_t places = 0;
+  for (const auto& node : nodes_) places += node->shard_count() + scenario_.groups;
   if (const std::uint64_t events = world_.events() - events_before;
       events > kRestEventsMax * ticks * places) {
     world_.report("a cluster at rest is busy: " + std::to_string(events) + " events in " +
@@ -375,9 +375,16 @@ void Run::live_without_outsiders(const std::vector<Node*>& quorum, Time longest)
 bool Run::went_to_preferred_node(GroupId group, Term term, const Checks::Leadership& now,
                                  const std::vector<Node*>& quorum, Time since) const {
   group::Members members;
-  members.shards = scenario_.shards;
   for (const auto& node : nodes_) members.voters.push_back(node->id());
-  const NodeId preferred = group::preferred_node(group, members);
+  // The number that counts depends on who is reached.
+  return std::ranges::any_of(nodes_, [&](const auto& node) {
+    members.shards = node->shard_count();
+    return went_to(group::preferred_node(group, members), group, term, now, quorum, since);
+  });
+}
+
+bool Run::went_to(NodeId preferred, GroupId group, Term term, const Checks::Leadership& now,
+                  const std::vector<Node*>& quorum, Time since) const {
   // It may need a second election, if somebody is in the next term already.
   if (now.node != nullptr && now.node->id() == preferred && checks_.gave_away(group, term, since)) {
     return true;

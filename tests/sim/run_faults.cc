@@ -197,7 +197,7 @@ void Run::end(const Fault& fault) {
 void Run::wipe(const Fault& fault) {
   if (faults_over_) return;
   Node& node = this->node(fault.a);
-  if (!checks_.is_known_to_all(node, scenario_.shards) || !is_settled()) {
+  if (!checks_.is_known_to_all(node) || !is_settled()) {
     return world_.after(kLook, [this, &fault] { wipe(fault); });
   }
   node.power_off();
@@ -217,12 +217,13 @@ void Run::rot(const Fault& fault) {
                        : fault.amount == kRotProducers ? "/producers"
                                                        : ".segment";
   if (fault.amount == kRotNewest && sound(node(fault.a))) {
-    const std::size_t number = fault.at % scenario_.shards;
+    const auto number = static_cast<std::uint32_t>(fault.at % node(fault.a).shard_count());
     shard::Shard* const shard = node(fault.a).shards()[number];
     for (std::size_t i = 0; shard != nullptr && i < shard->commit().log().segments().size(); ++i) {
       const Epoch epoch = shard->commit().log().segments().at(i).epoch;
       if (!shard->commit().log().has_chunks(epoch)) continue;
-      suffix = "shard-" + std::to_string(number) + "/" + segments::SegmentLog::segment_name(epoch);
+      suffix = node(fault.a).directory_of(ShardId(number)) + "/" +
+               segments::SegmentLog::segment_name(epoch);
     }
   }
   if (const auto what = disk(fault.a).rot(suffix)) world_.trace("fault", *what);
@@ -385,6 +386,13 @@ void Run::reset(const Fault& fault) {
 
 void Run::start(Node& node) {
   if (node.has_process() || node.final || !network_.has_power(node.number())) return;
+  if (scenario_.threads) {
+    // After a crash in the middle of a change, the operator repeats it, gives it up, or asks for
+    // a third number.
+    Random random = world_.random_for("shards", node.number() * 1000 + node.starts());
+    const auto drawn = static_cast<std::uint32_t>(random.between(1, kDrawnShardsMax));
+    node.wanted_shards = faults_over_ ? 0 : random.pick({drawn, drawn, node.wanted_shards, 0u});
+  }
   node.start();
 }
 

@@ -131,6 +131,9 @@ void Run::make_nodes() {
     }
     config.groups = scenario_.groups;
     config.shards = scenario_.shards;
+    if (Random random = world_.random_for("first shards", i); scenario_.threads && random.coin()) {
+      config.shards = static_cast<std::uint32_t>(random.between(1, kDrawnShardsMax));
+    }
     config.pin = false;
     const auto fsync = FsyncPolicy::parse(scenario_.fsync);
     SLUICE_CHECK(fsync.has_value());

@@ -74,6 +74,7 @@ class Drawer {
       if (options_.damage) scenario_.fsync = "always";
       draw_faults();
       if (options_.damage) draw_damage();
+      draw_threads();
     }
     return std::move(scenario_);
   }
@@ -307,6 +308,33 @@ class Drawer {
                           .at = down,
                           .until = down + random.between(1, 200) * kMs,
                           .a = node});
+    }
+    std::ranges::stable_sort(s.faults, {}, &Fault::at);
+  }
+
+  /// Restarts, and crashes in the middle of the starts.
+  void draw_threads() {
+    Scenario& s = scenario_;
+    Random random(s.seed, "threads");
+    if (random.below(5) != 0 && !options_.threads) return;
+    s.threads = s.upgrades = true;
+    s.full_disks = false;  // their reserves are for a fixed number
+    s.groups += static_cast<std::uint32_t>(random.below(3));
+    for (std::uint64_t left = random.between(2, 6); left > 0; --left) {
+      Fault f{.at = random.between(s.faults_end / 4, s.faults_end), .a = random.below(s.nodes)};
+      for (std::uint64_t times = random.between(1, 5); times > 0; --times) {
+        f.kind = random.pick({FaultKind::kKill, FaultKind::kPower, FaultKind::kPower});
+        f.until = f.at + random.between(1, 50) * kMs;
+        s.faults.push_back(f);
+        f.at = f.until + random.below((Time{s.disk_us} + 150) * kUs * random.pick({100u, 400u}));
+      }
+    }
+    // A founder that restarts too early leaves the feature inactive.
+    const Time calm = random.below(4) == 0 ? 0 : 2 * kSecond;
+    s.faults_end += calm;
+    for (Fault& fault : s.faults) {
+      fault.at += calm;
+      fault.until += calm;
     }
     std::ranges::stable_sort(s.faults, {}, &Fault::at);
   }
@@ -574,6 +602,7 @@ void for_settings(S& s, F&& field) {
   field("transfers", s.transfers);
   field("spread", s.spread);
   field("passing", s.passing);
+  field("threads", s.threads);
   field("upgrades", s.upgrades);
   field("full_disks", s.full_disks);
   field("retain_ms", s.retain_ms);

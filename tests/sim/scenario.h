@@ -55,6 +55,9 @@ inline constexpr std::size_t kNextLeaderOf = 2000;
 /// In Fault::amount of kRot: a summary, the producers' checkpoint, the segment that takes chunks.
 inline constexpr std::uint64_t kRotSummary = 1, kRotProducers = 2, kRotNewest = 3;
 
+/// Of a node, with Scenario::threads.
+inline constexpr std::uint32_t kDrawnShardsMax = 4;
+
 struct Fault {
   FaultKind kind{};
   Time at = 0, until = 0;
@@ -90,6 +93,7 @@ struct Scenario {
   bool spread = false;      // nodes ask for the leaderships of the groups that prefer them
   bool full_disks = false;  // in the end every disk is full, until logs are trimmed
   bool passing = false;     // groups are created and deleted (passing_groups.h)
+  bool threads = false;     // nodes have other numbers of shards, and starts change them
   bool upgrades = true;     // the new cluster activates the features by itself
   std::uint32_t retain_ms = 0, retain_kib = 0;  // how much of a log stays; 0: no bound
   std::uint32_t scrub_ms = 0;                   // the period of scrubbing; 0: as by default
@@ -115,6 +119,7 @@ struct DrawOptions {
   bool calm = false;         // no faults: for measuring
   bool bottlenecks = false;  // no faults, but slow links or one slow disk
   bool damage = false;       // always with damage on disk, and restarts behind it
+  bool threads = false;      // always with different and changing numbers of shards
 };
 
 /// The scenario that is `seed`.

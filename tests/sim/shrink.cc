@@ -58,6 +58,7 @@ class Shrinker {
 
   bool simpler_cluster() {
     bool any = false;
+    any |= try_setting(&Scenario::threads, false);
     any |= try_setting(&Scenario::shards, 1u);
     any |= best_.shards == 1 && try_setting(&Scenario::groups, 1u);
     any |= best_.groups > best_.shards && try_setting(&Scenario::groups, best_.shards);

@@ -546,6 +546,10 @@ Result<void> SimIo::make_directory(const char* path, int& error) {
   return fail(Errc::kIo);
 }
 
+void SimIo::remove_directory(const char* path) {
+  if (const auto names = disk_.list(path); names && names->empty()) (void)disk_.unlink(path);
+}
+
 Result<io::Handle> SimIo::lock_file(const char* path, int& error) {
   auto& locks = process_.machine().locks;
   if (locks.contains(path)) {

@@ -55,6 +55,7 @@ class SimIo final : public io::Io {
   [[nodiscard]] Result<std::vector<std::string>> list_directory(const char* path,
                                                                 int& error) override;
   [[nodiscard]] Result<void> make_directory(const char* path, int& error) override;
+  void remove_directory(const char* path) override;
   [[nodiscard]] Result<io::Handle> lock_file(const char* path, int& error) override;
   [[nodiscard]] Result<std::uint64_t> file_size(const char* path, int& error) override;
   [[nodiscard]] bool in_use(const char* path) override { return disk_.has_late_write(path); }

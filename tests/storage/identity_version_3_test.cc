@@ -20,11 +20,10 @@ using sluice::test::Bytes;
 using sluice::test::first;
 
 NodeRecord sample(std::uint64_t counter = 7) {
-  return {.identity = {{0x1122334455667788, 0x99AABBCCDDEEFF00}, NodeId(3), "orders", 4},
+  return {.identity = {{0x1122334455667788, 0x99AABBCCDDEEFF00}, NodeId(3), "orders", 4, 9},
           .counter = counter,
           .origin = 0xD1,
           .term_ceiling = Term(1000),
-          .first_stream = 9,
           .oldest_stream = 2,
           .features = {.raised = 5, .active = 1}};
 }
@@ -63,8 +62,10 @@ TEST(NodeRecord, EachByteAndLengthIsGuarded) {
 
 TEST(NodeRecord, ReadsOlderIdentities) {
   Bytes block(kIdentityBytes);
-  encode_identity(sample().identity, block);
-  EXPECT_EQ(decode_node_record(block), NodeRecord{.identity = sample().identity});
+  DirectoryIdentity identity = sample().identity;
+  identity.first_stream = 0;
+  encode_identity(identity, block);
+  EXPECT_EQ(decode_node_record(block), NodeRecord{.identity = identity});
 }
 
 TEST(NodeRecord, IsRefusedByOlderPrograms) {

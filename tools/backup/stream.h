@@ -2,21 +2,19 @@
 #pragma once
 
 #include <cstddef>
-#include <optional>
 #include <span>
 #include <string>
 
-#include "engine/io/io.h"
-#include "engine/storage/group_commit.h"
+#include "engine/group/stream_writer.h"
 #include "tools/backup/batches.h"
 
 namespace sluice::tools::backup {
 
 /// All calls throw Failure.
-class Stream : private storage::GroupCommit::Events {
+class Stream {
  public:
   Stream(io::Io& io, std::string directory, const segments::Options& options);
-  ~Stream() override;
+  ~Stream() { writer_.end(); }
 
   void begin_log(GroupId group, const Point& start, std::span<const std::byte> remembered);
   void append(BatchView batch);
@@ -25,17 +23,13 @@ class Stream : private storage::GroupCommit::Events {
   /// Returns when everything is durable.
   void finish();
 
-  [[nodiscard]] const segments::Options& options() { return commit_->log().options(); }
+  [[nodiscard]] const segments::Options& options() const { return options_; }
 
  private:
-  void make_room(std::size_t size_bytes);
-  void turn();
-  void on_chunks_stable(ChunkSeq) override {}
-  void on_commit_failed(const std::string& why) override { failure_ = why; }
+  void check() const;
 
-  io::Io& io_;
-  std::string directory_, failure_;
-  std::optional<storage::GroupCommit> commit_;
+  segments::Options options_;
+  group::StreamWriter writer_;
 };
 
 }  // namespace sluice::tools::backup

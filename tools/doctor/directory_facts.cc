@@ -8,7 +8,8 @@
 #include <filesystem>
 
 #include "engine/io/system_io.h"
-#include "engine/storage/identity.h"
+#include "engine/storage/identity_version_3.h"
+#include "tools/cli/files.h"
 #include "tools/cli/usage.h"
 #include "tools/doctor/facts.h"
 
@@ -39,9 +40,12 @@ void try_a_file(io::Io& io, DataDirFacts& facts) {
 }
 
 void look_for_node(const std::string& data_dir, DataDirFacts& facts) {
-  std::error_code unknown;
-  while (fs::exists(storage::shard_directory(data_dir, ShardId(facts.shards)), unknown))
-    ++facts.shards;
+  const auto copy = [&](const char* name) {
+    const std::string bytes = read_text_file(data_dir + name).value_or("");
+    return storage::decode_node_record(std::as_bytes(std::span(bytes)));
+  };
+  if (const auto record = storage::newer_node_record(copy("/identity.a"), copy("/identity.b")))
+    facts.shards = record->identity.shards;
   const std::string lock = data_dir + "/LOCK";
   const int fd = ::open(lock.c_str(), O_PATH | O_CLOEXEC);
   if (fd < 0) return;

@@ -78,9 +78,8 @@ Finding judge_cores(const ProcessFacts& facts, const Config& config) {
   const double cores = facts.cores, quota = facts.cgroup.cores.value_or(cores);
   if (quota < cores) text += fmt::format(", with a cgroup quota of {:.3g}", quota);
   if (config.shards > std::min(quota, cores)) {
-    return {
-        kWarning, text, "under load the threads must pause, and commits wait for them",
-        "allow a core for each thread (CPUQuota=, --cpus), or give a new cluster fewer --shards"};
+    return {kWarning, text, "under load the threads must pause, and commits wait for them",
+            "allow a core for each thread (CPUQuota=, --cpus), or start with fewer --shards"};
   }
   if (quota < cores && config.busy_poll_us > 0) {
     return {kWarning, text, "polling uses up the quota", "set --busy-poll-us 0"};
@@ -178,8 +177,10 @@ Finding judge_names(const MachineFacts& facts) {
 
 std::vector<Finding> judge_machine(const MachineFacts& facts, Config config) {
   const auto& directory = facts.directory;
-  if (directory && directory->shards != 0) config.shards = directory->shards;
-  if (config.shards == 0) config.shards = std::min(facts.process.cores, 64u);
+  if (directory && config.shards == 0) config.shards = directory->shards;
+  if (config.shards == 0) {
+    config.shards = default_shards(config, facts.process.cores, facts.process.cgroup).count;
+  }
   std::vector<Finding> findings;
   const auto add = [&](std::string_view check, Finding finding) {
     findings.emplace_back(std::move(finding)).check = check;

@@ -20,7 +20,9 @@ DirectoryState look_into_directory(const std::string& data_dir) {
   const auto opened = storage::open_directory_read_only(**io, data_dir);
   if (!opened) throw Failure(opened.error());
   if (opened->lock != io::Handle::kNone) (*io)->close(opened->lock);
-  DirectoryState state{.node = opened->identity.node, .shards = opened->identity.shards};
+  DirectoryState state{.node = opened->identity.node,
+                       .shards = opened->identity.shards,
+                       .shards_may_change = has_all(opened->features.active, kThreads)};
   const auto members = storage::read_members(**io, data_dir);
   if (!members) throw Failure(members.error());
   if (!*members) return state;

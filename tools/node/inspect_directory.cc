@@ -146,9 +146,10 @@ ShardFacts inspect_shard(io::Io& io, const std::string& data_dir,
   segments::Options options;
   options.cluster = cluster_id_of(identity.cluster_name);
   options.directory = identity.directory;
-  options.shard = shard;
+  options.shard = identity.stream_of(shard);
 
-  const std::string directory = storage::shard_directory(data_dir, shard);
+  const std::string directory = storage::shard_directory(data_dir, options.shard);
+  facts.directory = fs::path(directory).filename();
   facts.lost_mark = read_lost_mark(io, directory);
   std::optional<segments::Manifest> manifest;
   if (opened.has_manifests) {

@@ -66,6 +66,7 @@ Json group_json(const GroupFacts& group) {
 Json shard_json(const ShardFacts& shard) {
   Json json;
   json["shard"] = shard.shard.value();
+  json["directory"] = shard.directory;
   json["segments"] = Json::array();
   for (const SegmentFacts& segment : shard.segments)
     json["segments"].push_back(segment_json(segment));

@@ -56,6 +56,7 @@ enum class StartAction : std::uint8_t {
 
 struct ShardFacts {
   ShardId shard;
+  std::string directory;               // its name in the data directory
   std::vector<SegmentFacts> segments;  // by epoch
   std::vector<GroupFacts> groups;      // by group
   std::vector<PeerFacts> peers;        // by node

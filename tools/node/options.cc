@@ -98,8 +98,9 @@ void NodeOptions::declare_identity(OptionSet& options) {
                  "data directory, or 1 if the directory is new");
   options.number(
       "shards", config_.shards, {0, 64},
-      "number of threads; it is fixed when the data directory is created, and the same on "
-      "all nodes. 0: the number in the directory, or one for each core if the directory is new");
+      "number of threads; nodes may differ. A start with another number copies the logs. 0: the "
+      "number in the data directory; for a new one, one for each core within the CPU and memory "
+      "limits");
   options.text("fsync", fsync_, "POLICY", fsync_help());
   options.flag("accept-data-loss", config_.accept_data_loss,
                "for this start: use the logs of this node as they are, although a power failure "

@@ -37,7 +37,7 @@ class Cluster:
     def addresses(self):
         return [node.address for node in self.nodes.values()]
 
-    def join(self, port=None):
+    def join(self, port=None, **options):
         """Starts a new node with an empty directory, which asks the others for a number."""
         port = port or free_port()
         self.joined = getattr(self, "joined", 0) + 1
@@ -47,7 +47,8 @@ class Cluster:
             "data-dir": data_dir,
             "listen": f"127.0.0.1:{port}",
             "join": self.addresses(),
-            **{k: v for k, v in self.options.items() if k not in ("groups", "shards")},
+            **{k: v for k, v in self.options.items() if k != "groups"},
+            **options,
         })
         node.start()
         node.id = int(re.search(r"^node (\d+) of cluster", node.log(), re.MULTILINE).group(1))

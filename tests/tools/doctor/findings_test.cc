@@ -72,8 +72,12 @@ TEST_F(DoctorTest, Disks) {
 
 TEST_F(DoctorTest, LimitsAndTheirRemedies) {
   facts_.process.cgroup.memory_bytes = 256 << 20;
+  EXPECT_EQ(found(), "") << "a new node takes fewer threads";
+  facts_.process.cgroup.memory_bytes = 256 << 20;
+  config_.shards = 4;
   EXPECT_EQ(found(), "memory fails");
   facts_.process.cgroup.memory_bytes = 256 << 20;
+  config_.shards = 4;
   config_.tail_bytes = 16 << 20;
   EXPECT_EQ(found(), "");
   facts_.process.cgroup.cores = 2;

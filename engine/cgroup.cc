@@ -1,10 +1,10 @@
-#include "tools/doctor/cgroup.h"
+#include "engine/cgroup.h"
 
 #include <filesystem>
 #include <fstream>
 #include <sstream>
 
-namespace sluice::tools {
+namespace sluice {
 namespace {
 
 namespace fs = std::filesystem;
@@ -50,4 +50,10 @@ CgroupLimits cgroup_limits(const std::string& membership, const std::string& roo
   return limits;
 }
 
-}  // namespace sluice::tools
+CgroupLimits own_cgroup_limits() {
+  std::ostringstream membership;
+  membership << std::ifstream("/proc/self/cgroup").rdbuf();
+  return cgroup_limits(membership.str());
+}
+
+}  // namespace sluice

@@ -4,7 +4,7 @@
 #include <optional>
 #include <string>
 
-namespace sluice::tools {
+namespace sluice {
 
 /// Each is the lowest of the process's group and the groups above it. Empty: no limit.
 struct CgroupLimits {
@@ -16,5 +16,7 @@ struct CgroupLimits {
 /// `membership` is the text of /proc/PID/cgroup. `root` is where the groups are mounted.
 [[nodiscard]] CgroupLimits cgroup_limits(const std::string& membership,
                                          const std::string& root = "/sys/fs/cgroup");
+/// Those of this process.
+[[nodiscard]] CgroupLimits own_cgroup_limits();
 
-}  // namespace sluice::tools
+}  // namespace sluice
