@@ -8,6 +8,8 @@
 #include <limits>
 #include <string_view>
 
+#include "tools/cli/plot_labels.h"
+
 namespace sluice::tools {
 namespace {
 
@@ -15,6 +17,7 @@ namespace {
 constexpr double kWidth = 860, kHeight = 520;
 constexpr double kLeft = 84, kRight = 24, kTop = 64, kBottom = 64;
 constexpr double kLegendStep = 18;
+constexpr double kLetterWidth = 7, kBoldLetterWidth = 8;  // above the mean of common fonts
 
 // Told apart with all common kinds of colour blindness (Okabe and Ito, 2008).
 constexpr const char* kColours[] = {"#0072b2", "#d55e00", "#009e73", "#cc79a7",
@@ -56,9 +59,9 @@ class Scale {
       high_ = logarithmic_ ? 10 : 1;
     }
     if (logarithmic_) {
-      if (high_ >= low_ * 1.5) return;
-      low_ /= 2;
-      high_ *= 2;
+      const double room = high_ >= low_ * 1.5 ? std::pow(high_ / low_, 0.06) : 2;
+      low_ /= room;
+      high_ *= room;
     } else {
       if (low_ == high_) high_ = low_ + std::max(1.0, std::abs(low_));
       if (low_ > 0 && low_ < 0.4 * high_) low_ = 0;
@@ -95,6 +98,8 @@ class Drawing {
     for (const Plot::Mark& mark : plot.marks) include(mark.at);
     for (const PlotTick& tick : plot.x.ticks) x_.include(tick.at);
     for (const PlotTick& tick : plot.y.ticks) y_.include(tick.at);
+    if (plot.x_limit) x_.include(plot.x_limit->at);
+    if (plot.y_limit) y_.include(plot.y_limit->at);
     x_.close();
     y_.close();
   }
@@ -105,11 +110,12 @@ class Drawing {
         "<svg xmlns=\"http://www.w3.org/2000/svg\" width=\"{0:.0f}\" height=\"{1:.0f}\" "
         "viewBox=\"0 0 {0:.0f} {1:.0f}\" font-family=\"sans-serif\" font-size=\"12\">\n"
         "<rect width=\"100%\" height=\"100%\" fill=\"#ffffff\"/>\n",
-        kWidth, kHeight);
+        kWidth, kHeight + kLegendStep * static_cast<double>(plot_.series.size()));
     text(kLeft, 26, "start", plot_.title, "font-size=\"16\" font-weight=\"bold\"");
     text(kLeft, 46, "start", plot_.subtitle, "fill=\"#555555\"");
     axes();
     for (std::size_t i = 0; i < plot_.series.size(); ++i) series(plot_.series[i], i);
+    limits();
     for (const Plot::Mark& one : plot_.marks) mark(one);
     out_ += "</svg>\n";
     return std::move(out_);
@@ -159,10 +165,14 @@ class Drawing {
   void series(const PlotSeries& one, std::size_t position) {
     const char* colour = kColours[position % std::size(kColours)];
     std::string path;
+    std::optional<PlotPoint> previous;
     for (const PlotPoint& point : one.points) {
       if (!x_.fits(point.x) || !y_.fits(point.y)) continue;
       const double x = x_.at(point.x), y = y_.at(point.y);
       path += fmt::format("{:.1f},{:.1f} ", x, y);
+      labels_.keep_free({x - 4, y - 4, x + 4, y + 4});
+      if (one.line && previous) keep_line_free(*previous, {x, y});
+      previous = {x, y};
       if (one.markers)
         out_ += fmt::format("<circle cx=\"{:.1f}\" cy=\"{:.1f}\" r=\"3\" fill=\"{}\"/>\n", x, y,
                             colour);
@@ -172,26 +182,70 @@ class Drawing {
           "<polyline points=\"{}\" fill=\"none\" stroke=\"{}\" stroke-width=\"1.8\"/>\n", path,
           colour);
     if (one.name.empty()) return;
-    const double y = kTop + 14 + kLegendStep * static_cast<double>(position);
+    const double y = kHeight + 4 + kLegendStep * static_cast<double>(position);
     out_ += fmt::format("<rect x=\"{:.1f}\" y=\"{:.1f}\" width=\"14\" height=\"4\" fill=\"{}\"/>\n",
                         kLeft + 12, y - 6, colour);
     text(kLeft + 32, y, "start", one.name);
   }
 
+  void keep_line_free(const PlotPoint& from, const PlotPoint& to) {
+    const int steps = static_cast<int>(std::hypot(to.x - from.x, to.y - from.y) / 4);
+    for (int step = 1; step < steps; ++step) {
+      const double share = static_cast<double>(step) / steps;
+      const double x = std::lerp(from.x, to.x, share), y = std::lerp(from.y, to.y, share);
+      labels_.keep_free({x, y, x, y});
+    }
+  }
+
+  void limits() {
+    const double right = kWidth - kRight, bottom = kHeight - kBottom;
+    if (plot_.x_limit && x_.fits(plot_.x_limit->at)) {
+      const double x = x_.at(plot_.x_limit->at);
+      dashed_line({x, kTop, x, bottom});
+      label(x, kTop + PlotLabels::kLineHeight, plot_.x_limit->text, "#000000", /*bold=*/true);
+    }
+    if (plot_.y_limit && y_.fits(plot_.y_limit->at)) {
+      const double y = y_.at(plot_.y_limit->at);
+      dashed_line({kLeft, y, right, y});
+      label(kLeft, y, plot_.y_limit->text, "#000000", /*bold=*/true);
+    }
+  }
+  void dashed_line(const PlotBox& ends) {
+    out_ += fmt::format(
+        "<path d=\"M{:.1f} {:.1f}L{:.1f} {:.1f}\" stroke=\"#000000\" stroke-dasharray=\"6 4\"/>\n",
+        ends.left, ends.top, ends.right, ends.bottom);
+    labels_.keep_free(ends);
+  }
+
   void mark(const Plot::Mark& one) {
     if (!x_.fits(one.at.x) || !y_.fits(one.at.y)) return;
     const double x = x_.at(one.at.x), y = y_.at(one.at.y);
-    out_ += fmt::format(
-        "<circle cx=\"{:.1f}\" cy=\"{:.1f}\" r=\"8\" fill=\"none\" stroke=\"#d00000\" "
-        "stroke-width=\"2\"/>\n",
-        x, y);
-    const bool flip = x > kWidth * 0.7;
-    text(x + (flip ? -12 : 12), y - 10, flip ? "end" : "start", one.text,
-         "fill=\"#d00000\" font-weight=\"bold\"");
+    if (one.ring) {
+      out_ += fmt::format(
+          "<circle cx=\"{:.1f}\" cy=\"{:.1f}\" r=\"8\" fill=\"none\" stroke=\"#d00000\" "
+          "stroke-width=\"2\"/>\n",
+          x, y);
+      labels_.keep_free({x - 9, y - 9, x + 9, y + 9});
+    }
+    label(x, y, one.text, one.ring ? "#d00000" : "#333333", /*bold=*/one.ring);
+  }
+
+  /// Writes `what` at a free place near (x, y), with a thin line to that point.
+  void label(double x, double y, const std::string& what, const char* colour, bool bold) {
+    const double width =
+        static_cast<double>(what.size()) * (bold ? kBoldLetterWidth : kLetterWidth);
+    const std::optional<PlotBox> box = labels_.place(x, y, width);
+    if (!box) return;
+    const bool is_right = box->left > x;
+    const double edge = is_right ? box->left : box->right, middle = (box->top + box->bottom) / 2;
+    line(x, y, edge + (is_right ? -2 : 2), middle, "#999999");
+    text(edge, middle + 4, is_right ? "start" : "end", what,
+         fmt::format("fill=\"{}\" font-weight=\"{}\"", colour, bold ? "bold" : "normal"));
   }
 
   const Plot& plot_;
   Scale x_, y_;
+  PlotLabels labels_{{kLeft, kTop, kWidth - kRight, kHeight - kBottom}};
   std::string out_;
 };
 
@@ -216,7 +270,7 @@ std::vector<PlotTick> ticks_between(double low, double high, bool logarithmic) {
     const int from = static_cast<int>(std::floor(std::log10(low)));
     const int to = static_cast<int>(std::ceil(std::log10(high)));
     const int step = std::max(1, (to - from) / 8);
-    const bool fine = to - from <= 2;
+    const bool fine = high / low < 1000;
     for (int power = from; power <= to; power += step)
       for (const double factor : {1.0, 2.0, 5.0})
         if (factor == 1.0 || fine) add(factor * std::pow(10.0, power));

@@ -2,6 +2,7 @@
 // no script, no font of its own: one file that every browser shows.
 #pragma once
 
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -37,8 +38,16 @@ struct Plot {
   struct Mark {
     PlotPoint at;
     std::string text;
+    bool ring = true;
   };
-  std::vector<Mark> marks;  // a ring around a point, with a word beside it
+  /// Points with a text beside them. Earlier ones get the nearer places; a text that finds no free
+  /// place is left out.
+  std::vector<Mark> marks;
+  struct Limit {
+    double at = 0;
+    std::string text;
+  };
+  std::optional<Limit> x_limit, y_limit;  // a dashed line across the chart, at this value
 };
 
 /// The chart as one SVG document. Points that are not finite, or have no logarithm where one is
@@ -46,7 +55,7 @@ struct Plot {
 [[nodiscard]] std::string svg_of(const Plot& plot);
 
 /// Round values between `low` and `high` (inclusive) for an axis, 2 to 11 of them for low < high;
-/// logarithmic: powers of ten and, where those are fewer than three, their 2- and 5-fold.
+/// logarithmic: powers of ten and, over less than three decades, their 2- and 5-fold.
 [[nodiscard]] std::vector<PlotTick> ticks_between(double low, double high, bool logarithmic);
 
 }  // namespace sluice::tools

@@ -6,6 +6,7 @@
 #include <limits>
 
 #include "tests/tools/cli/xml_check.h"
+#include "tools/cli/plot_labels.h"
 
 namespace sluice::tools {
 namespace {
@@ -59,6 +60,35 @@ TEST(SvgPlot, NothingOrOnePointIsStillAChart) {
   plot.x.logarithmic = plot.y.logarithmic = true;
   EXPECT_EQ(xml_problem(svg_of(plot)), "");
   EXPECT_EQ(occurrences(svg_of(plot), "<circle"), 1u);
+}
+
+TEST(SvgPlot, ALimitFarFromThePointsIsDrawnAndNamed) {
+  Plot plot;
+  plot.x.logarithmic = plot.y.logarithmic = true;
+  plot.series.push_back({.name = "s", .points = {{10, 10}, {20, 20}}});
+  plot.x_limit = {1e6, "right"};
+  plot.y_limit = {0.01, "below"};
+  const std::string svg = svg_of(plot);
+  EXPECT_EQ(xml_problem(svg), "");
+  EXPECT_EQ(occurrences(svg, "stroke-dasharray"), 2u);
+  for (const char* text : {">right<", ">below<", ">1M<", ">0.01<"})
+    EXPECT_EQ(occurrences(svg, text), 1u) << text;
+}
+
+TEST(PlotLabels, LabelsOfOnePlaceStayInsideAndCoverNothing) {
+  const PlotBox area{0, 0, 200, 100}, point{140, 46, 148, 54};
+  PlotLabels labels(area);
+  labels.keep_free(point);
+  std::vector<PlotBox> taken{point};
+  for (int i = 0; i < 100; ++i) {
+    const auto box = labels.place(190, 50, 80);
+    if (!box) break;
+    EXPECT_TRUE(area.contains(*box));
+    for (const PlotBox& other : taken) EXPECT_FALSE(box->overlaps(other));
+    taken.push_back(*box);
+  }
+  EXPECT_GE(taken.size(), 5u);
+  EXPECT_FALSE(labels.place(190, 50, 80));
 }
 
 TEST(SvgPlot, TicksAreRoundAndFewAndInside) {
