@@ -31,7 +31,7 @@ add_library(sluice_tools STATIC
   monitor/cluster_watch.cc monitor/http_server.cc monitor/node_monitor.cc monitor/overview.cc
   monitor/page_feed.cc monitor/process_metrics.cc
   tune/disk_facts.cc tune/disk_probe.cc tune/disk_report.cc tune/report.cc tune/result.cc
-  tune/run.cc tune/search.cc
+  tune/run.cc tune/search.cc tune/choice.cc tune/plot.cc tune/verdict.cc
   append.cc bench.cc group.cc health.cc inspect.cc join.cc leader.cc member.cc more_groups.cc pipe.cc read.cc recover.cc
   serve.cc status.cc trim.cc tune.cc upgrade.cc client/formats.cc)
 set_source_files_properties(cli/version.cc PROPERTIES COMPILE_DEFINITIONS

@@ -15,7 +15,9 @@
 #include "tools/cli/sizes.h"
 #include "tools/cli/svg_plot.h"
 #include "tools/commands.h"
+#include "tools/tune/choice.h"
 #include "tools/tune/disk_report.h"
+#include "tools/tune/plot.h"
 #include "tools/tune/report.h"
 #include "tools/tune/run.h"
 
@@ -30,11 +32,9 @@ class Tune : public Command {
   const char* summary() const override {
     return "Finds the best settings for this machine. It probes the disk, measures clusters of its "
            "own with different settings and loads, and writes the best settings to a file for "
-           "--config. It recommends no change that could be noise. Exit status 1: no setting "
-           "reaches "
-           "--p99 or --rate. Ctrl-C ends the search with the best settings so far. Run nothing "
-           "else "
-           "on the machine meanwhile.";
+           "--config. It recommends no change that could be noise, and compares the fsync "
+           "policies. Exit status 1: no setting reaches --p99 or --rate. Ctrl-C ends the search "
+           "with the best settings so far. Run nothing else on the machine meanwhile.";
   }
   void declare(OptionSet& options) override;
   int run(const OptionSet& options) override;
@@ -63,7 +63,8 @@ void Tune::declare(OptionSet& options) {
   options.text("p99", p99_, "DURATION",
                "choose the highest throughput with a p99 latency of at most this: 500us, 5ms, 1s");
   options.number("rate", rate_, {1, 1'000'000'000},
-                 "choose the lowest latency with at least so many entries a second");
+                 "choose the lowest latency with at least so many entries a second; with --p99, "
+                 "both are targets");
   options.flag("throughput", throughput_, "choose the highest throughput (the default)");
   options.size("entry-bytes", report_.entry_bytes, {BenchPayload::kHeaderBytes, 1u << 20},
                "size of an entry");
@@ -117,7 +118,7 @@ int Tune::run(const OptionSet& options) {
 
 void Tune::choose(const TuneRun& run) {
   report_ = run.report();
-  const auto chosen = recommended(report_.results, report_.goal);
+  const auto chosen = recommended(report_.results, report_.goal, report_.entry_bytes);
   if (!chosen && run.stopped()) throw Failure("stopped by a signal before anything was measured");
   if (!chosen)
     throw Failure(run.problem().empty()

@@ -306,6 +306,14 @@ class TuneTest(ProcessTest):
         done = self.tune("--seconds", 1, "--out", out, check=2)
         self.assertIn("--force", self.assert_one_clear_line(done.stderr))
 
+    def test_a_target_out_of_reach_is_a_failure_with_the_closest_result(self):
+        out = os.path.join(self.directory, "missed.toml")
+        done = self.tune("--seconds", 1, "--nodes", 1, "--rate", 1_000_000_000, "--p99", "1us", "--out", out, check=1)
+        self.assertIn(b"no setting reaches 1,000,000,000 entries/s: the best is", done.stdout)
+        plot = "".join(xml.etree.ElementTree.parse(os.path.join(self.directory, "missed.svg")).getroot().itertext())
+        for words in "target: 1,000,000,000 entries/s", "target: p99 0.001 ms", "closest, ":
+            self.assertIn(words, plot)
+
     def test_an_interrupt_ends_it_with_what_it_has(self):
         out = os.path.join(self.directory, "cut.toml")
         tune = subprocess.Popen(

@@ -1,4 +1,4 @@
-// The result of `sluice tune`: for people, for `sluice serve`, and as a plot.
+// The result of `sluice tune`: for people, for scripts, and for `sluice serve`.
 #pragma once
 
 #include <cstdint>
@@ -6,7 +6,6 @@
 #include <vector>
 
 #include "tools/cli/json_fwd.h"
-#include "tools/cli/svg_plot.h"
 #include "tools/tune/disk_facts.h"
 #include "tools/tune/disk_probe.h"
 #include "tools/tune/result.h"
@@ -33,10 +32,9 @@ struct TuneReport {
 /// Throughput against p99 as characters: `*` what was chosen, `o` points that no other one beats in
 /// both, `.` the rest.
 [[nodiscard]] std::string curve_text(const TuneReport& report);
-/// The curve, a table of the points, and what each policy that is no promise can lose.
+/// The curve, a table of the points, and the verdicts.
 [[nodiscard]] std::string tune_text(const TuneReport& report);
 [[nodiscard]] Json tune_json(const TuneReport& report);
-[[nodiscard]] Plot tune_plot(const TuneReport& report);
 
 /// A file for `--config` of serve and bench, with what was found as comments.
 [[nodiscard]] std::string tune_toml(const TuneReport& report);

@@ -1,6 +1,7 @@
 // The result of one measurement with its settings, and the comparison of two results.
 #pragma once
 
+#include <array>
 #include <cstddef>
 #include <cstdint>
 #include <optional>
@@ -11,17 +12,26 @@
 
 namespace sluice::tools {
 
+/// The fsync policies that are compared, the safest first.
+inline constexpr std::array<const char*, 3> kTunePolicies = {"always", "interval=10ms", "never"};
+/// So many runs confirm a result: they have a median and a spread.
+inline constexpr std::uint32_t kTuneRuns = 3;
+/// A batch must be so much larger than its only entry.
+inline constexpr std::uint64_t kTuneEntryOverheadBytes = 128;
+
 struct TunePoint {
   std::uint64_t batch_bytes_max = 1u << 20;
   std::uint32_t writes_inflight_max = 4;
   std::uint64_t inflight_bytes_max = 8u << 20;
   std::uint32_t outstanding = 256;
   std::string fsync = "always";
+  double rate = 0;  // entries/s of an open loop, with `outstanding` as its limit; 0: closed loop
   bool operator==(const TunePoint&) const = default;
   /// The same but for the load.
   [[nodiscard]] bool same_knobs(const TunePoint& other) const {
     TunePoint point = other;
     point.outstanding = outstanding;
+    point.rate = rate;
     return *this == point;
   }
 };
@@ -31,9 +41,12 @@ struct TuneResult {
   double entries_per_s = 0;
   double p50_ms = 0;
   double p99_ms = 0;
-  /// Of medians(): the number of runs, and how far their entries/s lie apart, as a share.
+  // medians() sets the rest. A spread is the range of the runs as a share of their median.
   std::uint32_t runs = 1;
-  double spread = 0;
+  double spread = 0;  // of entries_per_s
+  double p99_spread = 0;
+  double entries_per_s_lowest = entries_per_s;
+  double p99_ms_highest = p99_ms;
 };
 
 /// Limits that are 0 are none. Without a rate, the most throughput within the latency; with one,
@@ -43,20 +56,28 @@ struct TuneGoal {
   double entries_per_s_min = 0;
 };
 
-/// The result keeps the limits of the goal.
+/// An open loop is offered exactly the rate, so it may fall short by the noise of a quiet machine.
+[[nodiscard]] bool reaches_rate(const TuneResult& result, const TuneGoal& goal);
+/// The medians of the result keep the limits of the goal.
 [[nodiscard]] bool meets(const TuneResult& result, const TuneGoal& goal);
+[[nodiscard]] bool meets_in_every_run(const TuneResult& result, const TuneGoal& goal);
+
+[[nodiscard]] inline bool is_confirmed(const TuneResult& result) {
+  return result.runs >= kTuneRuns;
+}
 
 /// It was measured with fsync always, so it may be chosen.
 [[nodiscard]] bool is_durable(const TuneResult& result);
 
 /// Whether `a` serves the goal better than `b`, by more than the share `margin` of it. Among those
 /// that meet the goal throughput counts, and p99 where throughput is equal within the margin; with
-/// a rate as the goal, p99 counts. Among those that miss it, the closer one is better.
+/// a rate as the goal, p99 counts. Among those that miss it, the closer one is better: first in
+/// the rate, then in p99.
 [[nodiscard]] bool is_better(const TuneResult& a, const TuneResult& b, const TuneGoal& goal,
                              double margin = 0);
 
 /// One for each point that was measured, in the order of the first measurement; medians of those
-/// that were measured more than once.
+/// that were measured more than once. Runs that failed do not count.
 [[nodiscard]] std::vector<TuneResult> medians(const std::vector<TuneResult>& results);
 
 /// Position of the best durable one; nothing if there is none.
@@ -66,12 +87,11 @@ struct TuneGoal {
 /// How much two results may differ although nothing is different: what their repeated runs did, and
 /// at least what two runs of one point do on a quiet machine.
 [[nodiscard]] double noise_of(const TuneResult& a, const TuneResult& b);
+[[nodiscard]] double p99_noise_of(const TuneResult& a, const TuneResult& b);
 
-/// The one to recommend: the simplest of those that are as good as the best one but for noise.
-/// Nearer to the defaults is simpler, then smaller is. A result that was measured less often than
-/// the best one does not take its place.
-[[nodiscard]] std::optional<std::size_t> recommended(const std::vector<TuneResult>& results,
-                                                     const TuneGoal& goal);
+/// True if `a` is ahead of `b` by more than the noise of this figure.
+[[nodiscard]] bool has_more_throughput(const TuneResult& a, const TuneResult& b);
+[[nodiscard]] bool has_lower_p99(const TuneResult& a, const TuneResult& b);
 
 /// The durable ones that no other one beats in both throughput and p99, by throughput.
 [[nodiscard]] std::vector<TuneResult> frontier(const std::vector<TuneResult>& results);

@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <atomic>
 #include <cstdio>
+#include <limits>
 #include <optional>
 #include <utility>
 
@@ -15,6 +16,7 @@
 #include "tools/cli/usage.h"
 #include "tools/tune/disk_facts.h"
 #include "tools/tune/disk_probe.h"
+#include "tools/tune/verdict.h"
 
 namespace sluice::tools {
 namespace {
@@ -70,27 +72,30 @@ double TuneRun::left_s() const {
 }
 
 void TuneRun::search() {
-  report_.seconds_each = std::clamp(seconds_ / 80, kMeasureSMin, kMeasureSMax);
-  search_ = std::make_unique<TuneSearch>(report_.goal, report_.entry_bytes, Config().segment_bytes);
+  report_.seconds_each = std::clamp(seconds_ / 120, kMeasureSMin, kMeasureSMax);
+  search_ = std::make_unique<TuneSearch>(report_.goal, report_.entry_bytes, Config().segment_bytes,
+                                         report_.seconds_each);
   search_began_ns_ = monotonic_ns();
   std::optional<TunePoint> point = search_->next();
-  while (point && has_time() && try_point(*point)) point = search_->next();
-  report_.complete = !point;
+  while (point && affordable() > 0 && try_point(*point)) {
+    search_->set_time_left(affordable());
+    point = search_->next();
+  }
+  report_.complete = !point && !search_->skipped();
   bar_.clear();
   report_.results = medians(search_->results());
 }
 
-/// Returns true if there is time for one more measurement of average length.
-bool TuneRun::has_time() const {
-  if (measured_ == 0) return true;
+std::size_t TuneRun::affordable() const {
+  if (measured_ == 0) return std::numeric_limits<std::size_t>::max();
   const double each_s = seconds_since(search_began_ns_) / static_cast<double>(measured_);
-  return seconds_since(began_ns_) + each_s <= seconds_;
+  return static_cast<std::size_t>(std::max(0.0, seconds_ - seconds_since(began_ns_)) / each_s);
 }
 
 bool TuneRun::try_point(const TunePoint& point) {
-  now_ = fmt::format("{}: {} outstanding, batch {}, depth {}, window {}, fsync {}",
-                     search_->stage_name(), point.outstanding, size_text(point.batch_bytes_max),
-                     point.writes_inflight_max, size_text(point.inflight_bytes_max), point.fsync);
+  now_ = fmt::format("{}: {}, batch {}, depth {}, window {}, fsync {}", search_->stage_name(),
+                     load_text(point), size_text(point.batch_bytes_max), point.writes_inflight_max,
+                     size_text(point.inflight_bytes_max), point.fsync);
   try {
     const TuneResult result = measure(point);
     search_->add(result);
@@ -121,6 +126,7 @@ TuneResult TuneRun::measure(const TunePoint& point) {
   asked.nodes = report_.nodes;
   asked.entry_bytes = report_.entry_bytes;
   asked.outstanding = point.outstanding;
+  asked.rate = point.rate;
   asked.batch_bytes_max = point.batch_bytes_max;
   asked.writes_inflight_max = point.writes_inflight_max;
   asked.inflight_bytes_max = point.inflight_bytes_max;

@@ -30,7 +30,8 @@ class TuneRun {
   [[nodiscard]] const std::string& problem() const { return problem_; }
 
  private:
-  [[nodiscard]] bool has_time() const;
+  /// Returns how many more measurements of average length there is time for.
+  [[nodiscard]] std::size_t affordable() const;
   /// Measures it and tells the search. False: a signal came, or the time is over.
   [[nodiscard]] bool try_point(const TunePoint& point);
   [[nodiscard]] TuneResult measure(const TunePoint& point);

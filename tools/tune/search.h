@@ -1,19 +1,20 @@
-// Which settings `sluice tune` tries, in which order, and which of them it chooses. No time, no IO:
-// results in, the next point out.
+// Which settings `sluice tune` tries, and in which order. No time, no IO: results in, the next
+// point out.
 //
 //   1. ladder    the defaults under rising load: where throughput ends and latency begins
 //   2. descent   at the load that serves the goal best, one knob after the other up or down as long
 //                as that helps by more than noise; again from the first knob until none helps
 //   3. ladder    the best knobs under the loads around
-//   4. confirm   the two best points, and the defaults under the same load, twice more, in turn:
-//   the
-//                best of many measurements is partly luck, and the median of three takes most of it
-//                out. What they differ by is noise if their runs differ as much
-//   5. others    what the chosen point does under other fsync policies, three times each
+//   4. confirm   the best points and the defaults under the same load, three runs each, in turn:
+//                the best of many measurements is partly luck. If another point is the best then,
+//                it follows. A target rate that is in reach is offered in an open loop
+//   5. batches   the chosen point with each smaller batch size, three times each
+//   6. others    the chosen point under the other fsync policies, three times each
 #pragma once
 
 #include <cstdint>
 #include <deque>
+#include <limits>
 #include <optional>
 #include <string>
 #include <vector>
@@ -24,7 +25,13 @@ namespace sluice::tools {
 
 class TuneSearch {
  public:
-  TuneSearch(TuneGoal goal, std::uint64_t entry_bytes, std::uint64_t segment_bytes);
+  /// `seconds_each` is the duration of one measurement.
+  TuneSearch(TuneGoal goal, std::uint64_t entry_bytes, std::uint64_t segment_bytes,
+             double seconds_each);
+
+  /// Says how many more measurements there is time for. If they are few, the search tries fewer
+  /// settings, so that it still confirms its choice and compares the fsync policies.
+  void set_time_left(std::size_t measurements) { affordable_ = measurements; }
 
   /// Returns the next point to measure; nothing: the search is done. Stays the same until add().
   [[nodiscard]] std::optional<TunePoint> next();
@@ -33,38 +40,57 @@ class TuneSearch {
 
   /// Returns the approximate number of remaining measurements.
   [[nodiscard]] std::size_t left() const;
+  /// True if measurements were left out for lack of time.
+  [[nodiscard]] bool skipped() const { return skipped_; }
   /// Names the current stage, for people.
   [[nodiscard]] std::string_view stage_name() const;
   [[nodiscard]] const std::vector<TuneResult>& results() const { return results_; }
 
  private:
-  enum class Stage : std::uint8_t { kLadder, kDescent, kAround, kConfirm, kOthers, kDone };
+  enum class Stage : std::uint8_t {
+    kLadder,
+    kDescent,
+    kAround,
+    kConfirm,
+    kBatches,
+    kOthers,
+    kDone
+  };
 
   void enter(Stage stage);
   /// Unless it was measured before.
   void queue_new(const TunePoint& point);
   void queue_ladder();
   void queue_around();
+  /// Queues the points in turn until each has kTuneRuns.
+  void queue_runs(const std::vector<TunePoint>& points);
   void queue_confirm();
+  void queue_batches();
+  /// Drops the queue if it would take the time of the fsync policies.
+  void leave_time_for_others();
   void queue_others();
   void next_stage();
   /// Queues what is to be tried next on the knob at hand. False: nothing, go on to the next one.
   [[nodiscard]] bool queue_step();
   void judge_step(const TuneResult& result);
   [[nodiscard]] TuneResult best() const;
+  /// The point under the load at which it is confirmed.
+  [[nodiscard]] TunePoint final_load(const TuneResult& result) const;
   [[nodiscard]] bool was_measured(const TunePoint& point) const;
   [[nodiscard]] std::vector<TunePoint> neighbours(const TunePoint& point, std::size_t knob,
                                                   int direction) const;
   [[nodiscard]] bool is_sound(const TunePoint& point) const;
-  [[nodiscard]] bool can_matter(const TunePoint& point, std::size_t knob) const;
 
   TuneGoal goal_;
   std::uint64_t entry_bytes_;
   std::uint64_t segment_bytes_;
+  double seconds_each_;
+  std::size_t affordable_ = std::numeric_limits<std::size_t>::max();
   std::vector<std::uint32_t> loads_;
   Stage stage_ = Stage::kLadder;
   std::deque<TunePoint> queue_;
-  TunePoint start_;  // the defaults, or what large entries need
+  std::size_t confirm_rounds_ = 0;
+  bool skipped_ = false;
   std::vector<TuneResult> results_;
 
   // Descent.

@@ -14,6 +14,7 @@
 #include "tools/cli/files.h"
 #include "tools/cli/json.h"
 #include "tools/tune/disk_report.h"
+#include "tools/tune/plot.h"
 
 namespace sluice::tools {
 namespace {
@@ -23,7 +24,7 @@ namespace fs = std::filesystem;
 TuneResult at(std::uint32_t outstanding, double entries_per_s, double p99_ms) {
   TunePoint point;
   point.outstanding = outstanding;
-  return {point, entries_per_s, p99_ms / 2, p99_ms};
+  return {point, entries_per_s, p99_ms / 2, p99_ms, kTuneRuns};
 }
 
 TuneReport sample() {
@@ -72,6 +73,8 @@ TEST(TuneReport, TextSaysWhatOtherPoliciesCanLoseAndWhetherTheGoalIsMet) {
   EXPECT_NE(text.find("often the last 30 s"), std::string::npos) << text;
   EXPECT_NE(text.find("+50 % entries/s"), std::string::npos) << text;
   report.results.back().entries_per_s = 610'000;
+  EXPECT_NE(tune_text(report).find("  -75 % p99"), std::string::npos);
+  report.results.back().p99_ms = 3.8;
   EXPECT_NE(tune_text(report).find("none (runs differ by 3 %)"), std::string::npos);
   EXPECT_TRUE(is_met(report));
   report.goal.p99_ms_max = 4;
@@ -81,18 +84,74 @@ TEST(TuneReport, TextSaysWhatOtherPoliciesCanLoseAndWhetherTheGoalIsMet) {
   EXPECT_NE(tune_text(report).find("no setting reaches a p99 of 3.9 ms: the best is 600,000"),
             std::string::npos);
   EXPECT_NE(tune_toml(report).find("which no setting reaches here"), std::string::npos);
-  EXPECT_EQ(tune_plot(report).series.back().name, "target: p99 3.9 ms");
+  EXPECT_EQ(tune_plot(report).y_limit.value().text, "target: p99 3.9 ms");
   EXPECT_EQ(tune_json(report)["met"], false);
   EXPECT_EQ(tune_json(report)["points"].size(), 5u);
   EXPECT_EQ(tune_json(report)["chosen"]["outstanding"], 256);
 }
 
+TEST(TuneReport, ItNamesAPolicyForDataThatMayBeLost) {
+  TuneReport report = sample();
+  EXPECT_NE(tune_text(report).find("(telemetry): not known"), std::string::npos);
+  EXPECT_TRUE(tune_json(report)["fsync_if_loss_is_allowed"].is_null());
+  report.results.push_back(at(256, 890'000, 1));
+  report.results.back().point.fsync = "interval=10ms";
+  report.goal.p99_ms_max = 2;
+  const std::string text = tune_text(report);
+  EXPECT_NE(text.find("(payments): fsync always\n"), std::string::npos) << text;
+  EXPECT_NE(text.find("fsync interval=10ms, +48 % entries/s, -75 % p99; it reaches the target"),
+            std::string::npos)
+      << text;
+  const Json json = tune_json(report);
+  EXPECT_EQ(json["fsync_if_loss_is_allowed"], "interval=10ms");
+  EXPECT_EQ(json["policies"][0]["met"], false);
+  EXPECT_EQ(json["policies"][1]["can_lose"], "the last 10ms");
+  EXPECT_EQ(json["policies"][2]["entries_per_s_change"], 0.5);
+}
+
+TEST(TuneReport, ItSaysHowCertainTheResultIs) {
+  TuneReport report = sample();
+  report.goal.p99_ms_max = 5;
+  EXPECT_EQ(tune_text(report).find("not every run"), std::string::npos);
+  report.results[2].p99_ms_highest = 7;
+  EXPECT_NE(tune_text(report).find("not every run"), std::string::npos);
+  EXPECT_EQ(tune_json(report)["met_in_every_run"], false);
+  report.results[2].runs = 1;
+  EXPECT_NE(tune_text(report).find("from 1 run only"), std::string::npos);
+  EXPECT_NE(tune_text(report).find("not known (too few runs)"), std::string::npos);
+}
+
+TEST(TuneReport, AnOpenLoopIsNamedAndBenchCanRepeatIt) {
+  TuneReport report = sample();
+  report.goal = {.p99_ms_max = 3, .entries_per_s_min = 25'000};
+  report.results.push_back(at(65'536, 24'990, 16));
+  report.results.back().point.rate = 25'000;
+  report.chosen = report.results.size() - 1;
+  const std::string text = tune_text(report);
+  for (const char* words : {"no setting reaches 25,000 entries/s with a p99 of 3 ms",
+                            "they are closed loops", "an open loop at 25,000 entries/s"})
+    EXPECT_NE(text.find(words), std::string::npos) << text;
+  EXPECT_TRUE(tune_toml(report).ends_with("rate = 25000\n"));
+  EXPECT_EQ(tune_plot(report).marks[0].text, "closest, open loop");
+  EXPECT_EQ(tune_plot(report).x_limit.value().at, 25'000);
+}
+
+TEST(TuneReport, ItNamesTheSmallestBatchAmongEquals) {
+  TuneReport report = sample();
+  report.results.push_back(at(256, 595'000, 4));
+  report.results.back().point.batch_bytes_max = 64u << 10;
+  EXPECT_NE(tune_text(report).find("batch size: 1MiB; the smallest among equals is 64KiB"),
+            std::string::npos);
+  EXPECT_EQ(tune_json(report)["smallest_equal_batch_bytes"], 64u << 10);
+}
+
 TEST(TuneReport, ThePlotIsWellFormedAndMarksWhatWasChosen) {
   const Plot plot = tune_plot(sample());
-  ASSERT_EQ(plot.marks.size(), 3u);
+  ASSERT_EQ(plot.marks.size(), 5u);
   EXPECT_DOUBLE_EQ(plot.marks[0].at.x, 600'000);
   EXPECT_EQ(plot.marks[0].text, "chosen, 256 outstanding");
-  EXPECT_EQ(plot.marks[1].text, "1 outstanding");
+  EXPECT_EQ(plot.marks[1].text, "fsync never");
+  EXPECT_EQ(plot.marks[2].text, "1 outstanding");
   ASSERT_EQ(plot.series.size(), 3u);
   EXPECT_EQ(plot.series[0].points.size(), 3u);
   EXPECT_EQ(plot.series[1].points.size(), 4u);

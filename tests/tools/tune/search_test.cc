@@ -2,11 +2,13 @@
 
 #include <gtest/gtest.h>
 
+#include <algorithm>
 #include <functional>
 #include <map>
 #include <string>
 
 #include "tools/cli/json.h"
+#include "tools/tune/choice.h"
 
 namespace sluice::tools {
 namespace {
@@ -15,12 +17,14 @@ TuneResult result(double entries_per_s, double p99_ms, TunePoint point = {}) {
   return {std::move(point), entries_per_s, p99_ms / 2, p99_ms};
 }
 
+constexpr double kSecondsEach = 2;
+
 /// A machine: what it does at a point.
 using Machine = std::function<TuneResult(const TunePoint&)>;
 
 /// Runs a search to its end. More than 100 measurements are no search.
 TuneSearch searched(const TuneGoal& goal, const Machine& machine, std::uint64_t entry_bytes = 256) {
-  TuneSearch search(goal, entry_bytes, 64u << 20);
+  TuneSearch search(goal, entry_bytes, 64u << 20, kSecondsEach);
   for (int i = 0; i < 100; ++i) {
     const auto point = search.next();
     if (!point) return search;
@@ -31,9 +35,9 @@ TuneSearch searched(const TuneGoal& goal, const Machine& machine, std::uint64_t 
   return search;
 }
 
-TuneResult chosen(const TuneSearch& search, const TuneGoal& goal) {
+TuneResult chosen(const TuneSearch& search, const TuneGoal& goal, std::uint64_t entry_bytes = 256) {
   const auto all = medians(search.results());
-  const auto best = recommended(all, goal);
+  const auto best = recommended(all, goal, entry_bytes);
   EXPECT_TRUE(best.has_value());
   return best ? all[*best] : TuneResult();
 }
@@ -100,16 +104,19 @@ TEST(TuneGoal, WithARateTheLatencyDecides) {
   EXPECT_FALSE(meets(result(99, 5), both));
 }
 
-TEST(TuneResults, ADifferenceWithinTheSpreadOfTheRunsIsNoRecommendation) {
-  TunePoint usual, large;
-  large.batch_bytes_max = 4u << 20;
-  TuneResult common = result(1000, 5, usual), lucky = result(1080, 5, large);
-  common.runs = lucky.runs = 3;
-  EXPECT_EQ(recommended({lucky, common}, {}), 0u) << "8 % are more than a quiet machine shows";
-  common.spread = 0.1;
-  EXPECT_EQ(recommended({lucky, common}, {}), 1u);
-  common.runs = 1;
-  EXPECT_EQ(recommended({lucky, common}, {}), 0u) << "one run proves less than three";
+TEST(TuneGoal, IfBothLimitsCannotBeKeptTheRateComesFirst) {
+  const TuneGoal both{.p99_ms_max = 1, .entries_per_s_min = 100};
+  EXPECT_TRUE(is_better(result(100, 9), result(10, 2), both));
+  EXPECT_TRUE(is_better(result(100, 3), result(900, 9), both));
+  EXPECT_TRUE(is_better(result(90, 9), result(10, 2), both));
+}
+
+TEST(TuneResults, ARunThatFailedIsNoRunWithoutLatency) {
+  const TuneResult one = medians({result(0, 0), result(90, 4), result(110, 8)}).at(0);
+  EXPECT_EQ(one.runs, 2u);
+  EXPECT_DOUBLE_EQ(one.p99_ms, 6);
+  EXPECT_DOUBLE_EQ(one.spread, 0.2);
+  EXPECT_DOUBLE_EQ(one.p99_spread, 4.0 / 6);
 }
 
 TEST(TuneResults, TheFrontierHasWhatNoOtherBeatsInBoth) {
@@ -124,7 +131,7 @@ TEST(TuneResults, TheFrontierHasWhatNoOtherBeatsInBoth) {
 }
 
 TEST(TuneSearch, FindsTheMostThroughput) {
-  const TuneResult best = chosen(searched({}, machine, 1024), {});
+  const TuneResult best = chosen(searched({}, machine, 1024), {}, 1024);
   EXPECT_EQ(best.point.outstanding, 4096u);
   EXPECT_EQ(best.point.writes_inflight_max, 2u);
   EXPECT_EQ(best.point.batch_bytes_max, 4u << 20);
@@ -146,6 +153,83 @@ TEST(TuneSearch, NoBatchIsLargerThanWhatIsInFlight) {
   }
 }
 
+TEST(TuneSearch, ALargeBatchIsNotTriedUnderALoadThatCannotFillIt) {
+  const TuneSearch search = searched({}, machine, 1024);
+  int large = 0;
+  for (const TuneResult& one : search.results()) {
+    if (one.point.batch_bytes_max <= 1u << 20) continue;
+    ++large;
+    EXPECT_GT(one.point.outstanding * 1024, 1u << 20);
+  }
+  EXPECT_GT(large, 0);
+}
+
+TEST(TuneSearch, LuckInFirstRunsIsFoundOut) {
+  std::map<std::string, int> runs;
+  const TuneSearch search = searched({}, [&](const TunePoint& point) {
+    const bool lucky = runs[point_json(point).dump()]++ == 0 && point.writes_inflight_max != 4;
+    return result(point.outstanding * (lucky ? 1500 : 1000), 1, point);
+  });
+  const TuneResult best = chosen(search, {});
+  EXPECT_TRUE(best.point.same_knobs(TunePoint()));
+  EXPECT_EQ(best.point.outstanding, 4096u);
+  EXPECT_EQ(best.runs, kTuneRuns);
+}
+
+TEST(TuneSearch, ALoadThatKeptTheP99OnlyOnceGivesWayToALowerOne) {
+  const TuneGoal goal{5};
+  std::map<std::string, int> runs;
+  const TuneSearch search = searched(goal, [&](const TunePoint& point) {
+    const bool stalls = runs[point_json(point).dump()]++ > 0 && point.outstanding > 64;
+    return result(point.outstanding * 1000, stalls ? 9 : 1, point);
+  });
+  EXPECT_EQ(chosen(search, goal).point.outstanding, 64u);
+  EXPECT_EQ(chosen(search, goal).runs, kTuneRuns);
+}
+
+/// Its closed loops are those of machine(). An open loop shows a stall of 20 ms.
+TuneResult stalling_machine(const TunePoint& point) {
+  return point.rate > 0 ? result(point.rate * 0.999, 20, point) : machine(point);
+}
+
+TEST(TuneSearch, ATargetRateIsJudgedInAnOpenLoop) {
+  const TuneGoal goal{.p99_ms_max = 5, .entries_per_s_min = 50'000};
+  const TuneSearch search = searched(goal, stalling_machine);
+  const TuneResult best = chosen(search, goal);
+  EXPECT_EQ(best.point.rate, 50'000);
+  EXPECT_TRUE(best.point.same_knobs(TunePoint()));
+  EXPECT_TRUE(reaches_rate(best, goal));
+  EXPECT_FALSE(meets(best, goal));
+  EXPECT_EQ(policies(medians(search.results()), best).size(), 3u);
+}
+
+TEST(TuneSearch, ARateOutOfReachOrTooLowToMeasureIsNotOffered) {
+  for (const double rate : {1e9, 10.0}) {
+    const TuneGoal goal{.entries_per_s_min = rate};
+    const TuneSearch search = searched(goal, stalling_machine);
+    for (const TuneResult& one : search.results()) EXPECT_EQ(one.point.rate, 0);
+    EXPECT_EQ(meets(chosen(search, goal), goal), rate == 10);
+  }
+}
+
+TEST(TuneSearch, EachSmallerBatchIsConfirmedAtTheChosenPoint) {
+  const TuneSearch search = searched({}, machine, 1024);
+  const auto sizes = batch_sizes(medians(search.results()), chosen(search, {}, 1024));
+  EXPECT_EQ(sizes.size(), 4u);
+  EXPECT_TRUE(std::ranges::all_of(sizes, is_confirmed));
+  EXPECT_FALSE(search.skipped());
+}
+
+TEST(TuneSearch, WithLittleTimeItStillConfirmsAndComparesThePolicies) {
+  TuneSearch search({}, 256, 64u << 20, kSecondsEach);
+  for (std::size_t left = 18; left > 0; --left) {
+    search.set_time_left(left);
+    if (const auto point = search.next()) search.add(machine(*point));
+  }
+  EXPECT_TRUE(search.skipped());
+  EXPECT_TRUE(policy_if_loss_is_allowed(medians(search.results()), chosen(search, {}), {}));
+}
+
 TEST(TuneSearch, AFlatMachineKeepsTheDefaults) {
   const TuneResult best =
       chosen(searched({}, [](const TunePoint& point) { return result(1000, 1, point); }), {});
@@ -153,7 +237,7 @@ TEST(TuneSearch, AFlatMachineKeepsTheDefaults) {
 }
 
 TEST(TuneSearch, BeginsWithTheDefaultsAtTheUsualLoad) {
-  TuneSearch search({}, 256, 64u << 20);
+  TuneSearch search({}, 256, 64u << 20, kSecondsEach);
   EXPECT_EQ(search.next(), TunePoint());
 }
 
@@ -204,7 +288,7 @@ TEST(TuneSearch, EndsWhereNothingCanBeMeasured) {
 }
 
 TEST(TuneSearch, WhatIsLeftFallsToNothing) {
-  TuneSearch search({}, 256, 64u << 20);
+  TuneSearch search({}, 256, 64u << 20, kSecondsEach);
   EXPECT_GT(search.left(), 10u);
   while (const auto point = search.next()) {
     EXPECT_GT(search.left(), 0u);
