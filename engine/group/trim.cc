@@ -82,10 +82,12 @@ void Groups::give_up(Group& group) {
   trim(group, committed.next());
 }
 
-/// False if `first` lies inside a folded run, which is unfolded then.
+/// False if `first` lies inside a folded run, which is unfolded then. A lost run stays or goes
+/// whole.
 bool Groups::can_begin_at(const Group& group, Index first) {
   const auto* const entry = group.index.find(first);
   if (entry == nullptr || entry->folded == 0 || entry->first_index == first) return true;
+  if (commit_.obstacles().is_lost(*entry)) return true;
   commit_.obstacles().want_unfolded(group.id, *entry);
   return false;
 }

@@ -121,6 +121,10 @@ Taken ReadRequests::serve(ClientSession& from, const group::Group& group,
   const auto position = group.index.position_of(request.from);
   SLUICE_CHECK(position.has_value());
   const auto& first = group.index.batch(*position);
+  if (commit_.obstacles().is_lost(first)) {
+    reply(from, request, &group, Errc::kDamaged);
+    return Taken::kYes;
+  }
   if (first.folded != 0) {
     commit_.obstacles().want_unfolded(group.id, first);
     return Taken::kLater;

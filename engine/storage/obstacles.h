@@ -33,7 +33,14 @@ class Obstacles {
     return entry.folded == 0 && damage_.contains({entry.location.epoch, entry.location.offset});
   }
 
+  /// True if the entry is a run that can never be unfolded: its segment and its summary are
+  /// damaged.
+  [[nodiscard]] bool is_lost(const Entry& run) const {
+    return run.folded != 0 && lost_runs_.contains({run.location.epoch, run.location.offset});
+  }
+
   // For those who remove the obstacles.
+  void give_up(const Entry& run) { lost_runs_.insert({run.location.epoch, run.location.offset}); }
   struct Damaged {
     GroupId group;
     Entry entry;
@@ -51,6 +58,7 @@ class Obstacles {
  private:
   std::set<std::pair<GroupId, Index>> runs_;
   std::map<Place, Damaged> damage_;
+  std::set<Place> lost_runs_;  // with the offset in the summary
 };
 
 }  // namespace sluice::storage

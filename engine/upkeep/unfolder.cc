@@ -62,7 +62,7 @@ bool Unfolder::choose() {
     if (entry == nullptr || entry->folded == 0) continue;
     const auto failed = failures_.find(entry->location.epoch);
     if (failed != failures_.end() && failed->second.awaits_check) continue;
-    if (unreadable_.contains({entry->location.epoch, entry->location.offset})) continue;
+    if (context_.commit.obstacles().is_lost(*entry)) continue;
     run_ = {id, *entry};
     return true;
   }
@@ -138,7 +138,7 @@ void Unfolder::on_failure(int error) {
   }
   // The summary is all that lets the node start, and serve its other entries.
   failures.count = 0;
-  unreadable_.insert({epoch, run_.entry.location.offset});
+  context_.commit.obstacles().give_up(run_.entry);
   Notice notice(Notice::Level::kError, "entries_unrepairable",
                 what + "entries " + std::to_string(run_.entry.first_index.value()) + " to " +
                     std::to_string(run_.entry.last_index().value()) +

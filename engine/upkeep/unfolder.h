@@ -5,7 +5,6 @@
 #include <cstdint>
 #include <deque>
 #include <map>
-#include <set>
 #include <string>
 #include <utility>
 #include <vector>
@@ -66,7 +65,6 @@ class Unfolder {
   bool used_ = false;    // the file, since the last tick
   bool stopping_ = false;
   std::map<Epoch, Failures> failures_;
-  std::set<storage::Obstacles::Place> unreadable_;  // runs, in their summaries
   /// The last summary that was made anew, since a full disk may not take it.
   Epoch remade_epoch_;
   std::vector<std::byte> remade_;

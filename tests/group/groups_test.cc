@@ -189,6 +189,17 @@ TEST(Groups, ACommittedTrimInsideAFoldedRunWaitsForTheUnfolding) {
   EXPECT_EQ(node.group().index.first_index(), Index(4));
 }
 
+TEST(Groups, ATrimInsideALostRunEndsBeforeIt) {
+  LoneNode node;
+  lead_with_run(node);
+  node.fold(Index(2), Index(5));
+  node.commit().obstacles().give_up(*node.group().index.find(Index(2)));
+  ASSERT_EQ(node.groups().propose_trim(node.group(), Index(4)).answer, Answer::kPlaced);
+  node.commit_all();
+  node.groups().apply_trims(node.group());
+  EXPECT_EQ(node.group().index.first_index(), Index(2));
+}
+
 TEST(Groups, ATrimDropsAWholeRunWithoutUnfoldingIt) {
   LoneNode node;
   lead_with_run(node);

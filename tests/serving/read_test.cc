@@ -236,6 +236,14 @@ TEST_F(ReadTest, AReadInsideAFoldedRunWaitsForTheUnfolding) {
   EXPECT_EQ(sent(0).value().batch_bytes, node_.batch_bytes().size());
 }
 
+TEST_F(ReadTest, AReadInsideALostRunIsAnswered) {
+  node_.fold(Index(2), Index(2));
+  node_.commit().obstacles().give_up(*node_.group().index.find(Index(2)));
+  open(1);
+  EXPECT_EQ(ask(0, Index(2)), Taken::kYes);
+  EXPECT_EQ(sent(0).value().code, Errc::kDamaged);
+}
+
 TEST_F(ReadTest, AReadEndsBeforeAFoldedRunAndHasItUnfolded) {
   node_.fold(Index(2), Index(2));
   open(1);
