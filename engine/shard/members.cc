@@ -73,9 +73,14 @@ void Members::await_news_of_groups() {
 }
 
 bool Members::answers(NodeId node) const {
-  return links_.all_to(node, [this](const replication::PeerLink& link) {
+  const auto does = [this](const replication::PeerLink& link) {
     return link.answers_within(options_.config.election_timeout_ms * kNsPerMs);
-  });
+  };
+  if (!catalogue_->was_removed(voters_.self)) return links_.all_to(node, does);
+  // The node's shards refuse this one as soon as their own groups do not need it. Groups on its
+  // other shards must still be handed over.
+  return std::ranges::any_of(links_.all(),
+                             [&](const auto& link) { return link->peer() == node && does(*link); });
 }
 
 bool Members::majority_answers() const {

@@ -73,6 +73,13 @@ class ThreadsTest(ProcessTest):
         cluster.forget(3)
         self.check(cluster, GROUPS)
 
+    def test_a_removed_leader_hands_over_to_a_node_whose_other_threads_refuse_it(self):
+        cluster = self.cluster(size=1, groups=1, disk_reserve_bytes=1 << 20)
+        self.ask(cluster, "upgrade")
+        new = cluster.join(shards=2)  # the second has no group, so it refuses a removed node at once
+        self.ask(cluster, "member", "replace", 1, "--by", new.id)
+        wait_until(lambda: "no group needs it any more" in cluster.nodes[1].log(), "the old node may stop")
+
     def test_trims_deletions_producers_and_peers_move_with_the_groups(self):
         cluster = self.cluster(groups=len(GROUPS), shards=2, disk_reserve_bytes=1 << 20)
         self.ask(cluster, "upgrade")
