@@ -615,7 +615,13 @@ void Checks::check_quorum(Node& node, const group::Group& group,
                           const segments::GroupIndex::Entry& entry, Index log_end_before) {
   std::set<NodeId> holders;
   for (Node* other : nodes_) {
-    if (other->unproven() || holds_durably(*other, group.id, entry)) holders.insert(other->id());
+    // Its acknowledgement was true when it left. A leader cannot know of the damage since.
+    const Seen& was = seen(*other, group.id);
+    const bool lost_since = was.has_lost && was.acknowledged_term == group.raft.term() &&
+                            was.acknowledged_index >= entry.last_index();
+    if (other->unproven() || lost_since || holds_durably(*other, group.id, entry)) {
+      holders.insert(other->id());
+    }
   }
   const auto problem = MemberChecks::on_committed(
       group, log_end_before, [&](NodeId voter) { return holders.contains(voter); });
