@@ -5,13 +5,14 @@
 #include <variant>
 
 #include "engine/raft/invariants.h"
+#include "tests/model/damage_rules.h"
 
 namespace sluice::raft::model {
 
 namespace {
 
 constexpr std::uint32_t kNothing = NumberTable::kNone - 1;
-constexpr std::uint32_t kArgumentBits = 23;
+constexpr std::uint32_t kArgumentBits = 22;
 
 bool same_log(const Node& a, const Node& b) {
   if (a.raft().log().first_index() != b.raft().log().first_index()) return false;
@@ -66,6 +67,7 @@ LocalStep LocalSteps::record(std::uint32_t node, Node next, Action action, const
   step.first_message = static_cast<std::uint32_t>(sent_.size());
   step.message_count = static_cast<std::uint32_t>(sent.size());
   for (const Message& said : sent) sent_.push_back(messages_.number_of(said));
+  step.broken = broken_damage_rule(before, next, sent);
   Invariants invariants;
   if (!restarts(action)) static_cast<void>(invariants.check(before.raft()));
   if (const char* const broken = invariants.check(next.raft())) step.broken = broken;

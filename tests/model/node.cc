@@ -101,6 +101,20 @@ bool Node::act(const World& world, Action action, std::uint32_t argument, const 
     case Action::kBound:
       raft_.on_term_bound(Term(argument));
       break;
+    case Action::kDamage:
+    case Action::kFindAgain:
+      damage_.find(raft_, Index(argument));
+      break;
+    case Action::kRepair:
+      damage_.repair(raft_, Index(argument));
+      break;
+    case Action::kReview:
+    case Action::kGiveUp: {
+      const Index hole = damage_.hole();
+      damage_.review(raft_, Index(argument));
+      if (damage_.hole() == hole) return false;
+      break;
+    }
     case Action::kRelink:
       if (raft_.role() != Role::kLeader) return false;
       raft_.on_link_down(node_id(argument));
@@ -163,7 +177,10 @@ void Node::receive(NodeId from, const AppendRequest& request, const std::vector<
   }
   const AppendDecision decision = raft_.step(from, request, batches);
   if (!decision.accepted) return;
-  if (decision.truncate_from) log_.resize(*decision.truncate_from - raft_.log().first_index());
+  if (decision.truncate_from) {
+    log_.resize(*decision.truncate_from - raft_.log().first_index());
+    damage_.on_truncated(*decision.truncate_from);
+  }
   for (std::size_t i = decision.first_new; i < entries.size(); ++i) append(entries[i]);
 }
 
@@ -172,6 +189,7 @@ void Node::receive(NodeId from, const StartMessage& start) {
   said.configuration = &configuration_of(start.configuration);
   if (!raft_.step(from, said)) return;
   log_.clear();
+  damage_.on_truncated(Index{});
   put(start);
 }
 
@@ -204,12 +222,14 @@ void Node::restart(const World& world, std::size_t writes_done, bool lost) {
   if (world.budget.reads > 0) ++starts_;
   raft_ = start(world, self_, disk_, starts_, lost);
   log_ = disk_.entries;
+  damage_.on_restart();
   question_ = 0;
 }
 
 /// Of the hard state, the least stays that the rest of the log implies.
 void Node::lose(const World& world, std::size_t entries_kept) {
   disk_.entries.resize(entries_kept);
+  damage_.on_overwritten(disk_last_index().next());
   disk_.hard_state = {entries_kept == 0 ? disk_.prev_term : Term(disk_.entries.back().term),
                       kNoNode};
   restart(world, 0, /*lost=*/true);
@@ -224,6 +244,7 @@ bool Node::trim() {
   disk_.prev_index = last;
   disk_.prev_term = raft_.log().known_term(last);
   raft_.trim_to(last.next());
+  damage_.on_trimmed(last);
   log_.erase(log_.begin(), log_.begin() + static_cast<std::ptrdiff_t>(count));
   disk_.entries = log_;
   return true;
@@ -286,10 +307,14 @@ bool Node::send_appends(const World& world, NodeSet reached, std::vector<Message
         continue;
       }
       Message message{self_, to, request};
-      for (Index i = plan->next_index; i <= plan->last_index; i = i.next()) {
+      for (Index i = plan->next_index; i <= plan->last_index && can_read(i); i = i.next()) {
         message.entries.push_back(*at(i));
       }
-      raft_.on_append_sent(to, plan->last_index, message.entries.size() * kEntryBytes);
+      // A follower that needs a damaged entry waits, and gets only heartbeats.
+      const bool waits = message.entries.empty() && plan->next_index <= plan->last_index;
+      if (waits && !raft_.plan_heartbeat(to)) break;
+      const std::size_t count = message.entries.size();
+      raft_.on_append_sent(to, request.prev_index + count, count * kEntryBytes);
       sent.push_back(std::move(message));
     }
   }
@@ -315,11 +340,13 @@ void Node::finish_write() {
     const std::size_t place = batch->index - disk_.prev_index - 1;
     SLUICE_CHECK(place <= disk_.entries.size());
     disk_.entries.resize(place);
+    damage_.on_overwritten(batch->index);
     disk_.entries.push_back(batch->entry);
     raft_.on_durable(batch->index, Term(batch->entry.term));
   } else {
     const auto& [start, configuration] = std::get<StartMessage>(write);
     disk_.entries.clear();
+    damage_.on_overwritten(Index{});
     disk_.prev_index = start.prev_index;
     disk_.prev_term = start.prev_term;
     disk_.base = {start.prev_index, configuration_of(configuration)};
@@ -332,6 +359,11 @@ void Node::finish_write() {
 const Entry* Node::at(Index index) const {
   const Index first = raft_.log().first_index();
   return index < first || index - first >= log_.size() ? nullptr : &log_[index - first];
+}
+
+/// An entry that is not durable yet is in memory, whatever the disk has at its index.
+bool Node::can_read(Index index) const {
+  return at(index) != nullptr && (index > raft_.durable_index() || !damage_.is_on_disk(index));
 }
 
 bool Node::disk_holds(Index index, const Entry& entry) const {
@@ -408,6 +440,7 @@ std::uint64_t Node::hash(const Renaming& renaming) const {
       hash.add(std::get<StartMessage>(write).start.prev_term);
     }
   }
+  damage_.add_to(hash);
   return hash.add(std::uint64_t{starts_}).add(question_).value();
 }
 
@@ -423,6 +456,7 @@ std::string Node::text() const {
   }
   text += ", durable " + std::to_string(raft_.durable_index().value()) + ", committed " +
           std::to_string(raft_.commit_index().value());
+  text += damage_.text();
   if (raft_.abstains()) text += ", abstains";
   if (!writes_.empty()) text += ", " + std::to_string(writes_.size()) + " writes under way";
   const Configuration& members = raft_.configuration().configuration;

@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "engine/raft/raft.h"
+#include "tests/model/damage.h"
 #include "tests/model/hash.h"
 #include "tests/model/world.h"
 
@@ -48,20 +49,25 @@ struct Message {
 
 /// What happens to one node.
 enum class Action : std::uint8_t {
-  kReceive,   // a message
-  kTick,      // heartbeats, and whatever is repeated
-  kTimeOut,   // a follower campaigns, a leader without followers steps down
-  kWrite,     // the oldest write that is under way becomes durable
-  kCrash,     // and restarts. Argument: so many of the writes under way became durable
-  kRelink,    // the connection to node `argument` is made anew
-  kPropose,   //
-  kChange,    // the members. Argument: index in World::changes
-  kTransfer,  // the leadership. Argument: to whom
-  kTrim,      // everything that is committed
-  kRead,      // asks for a read index
-  kLose,      // a crash with damage. Argument: so many entries stay
-  kBound,     // the others name their terms. Argument: the highest
-  kEndTalk,   // nothing is on its way any more
+  kReceive,    // a message
+  kTick,       // heartbeats, and whatever is repeated
+  kTimeOut,    // a follower campaigns, a leader without followers steps down
+  kWrite,      // the oldest write that is under way becomes durable
+  kCrash,      // and restarts. Argument: so many of the writes under way became durable
+  kRelink,     // the connection to node `argument` is made anew
+  kPropose,    //
+  kChange,     // the members. Argument: index in World::changes
+  kTransfer,   // the leadership. Argument: to whom
+  kTrim,       // everything that is committed
+  kRead,       // asks for a read index
+  kLose,       // a crash with damage. Argument: so many entries stay
+  kBound,      // the others name their terms. Argument: the highest
+  kDamage,     // a durable entry goes bad, and the node finds that out. Argument: its index
+  kFindAgain,  // damage that a restart made it forget. Argument: the index
+  kRepair,     // from another node. Argument: the index
+  kReview,     // tells Raft the first damaged entry that is not committed now
+  kGiveUp,     // expects no repair up to the index `argument`, until the next review
+  kEndTalk,    // nothing is on its way any more
 };
 
 [[nodiscard]] constexpr bool restarts(Action action) {
@@ -86,7 +92,10 @@ class Node {
   [[nodiscard]] NodeId self() const { return self_; }
   /// The entry at `index`; nullptr: trimmed, or not there.
   [[nodiscard]] const Entry* at(Index index) const;
-  /// The disk would have this entry after a crash now, or it was trimmed.
+  /// True if the log has the entry at `index` and its bytes are intact.
+  [[nodiscard]] bool can_read(Index index) const;
+  [[nodiscard]] const Damage& damage() const { return damage_; }
+  /// The disk would have this entry after a crash now, or it was trimmed. It may be damaged.
   [[nodiscard]] bool disk_holds(Index index, const Entry& entry) const;
   [[nodiscard]] Index disk_last_index() const { return disk_.prev_index + disk_.entries.size(); }
   [[nodiscard]] std::size_t disk_entries() const { return disk_.entries.size(); }
@@ -135,6 +144,7 @@ class Node {
   Raft raft_;
   std::vector<Entry> log_;     // from raft_.log().first_index() on
   std::vector<Write> writes_;  // under way, oldest first
+  Damage damage_;
   std::uint32_t starts_ = 0;
   std::uint64_t question_ = 0;
 };

@@ -257,4 +257,128 @@ BUGS = (
         (Edit("raft.cc", "  hard_state_.vote = options_.self;\n", ""),),
         found=False,
     ),
+    PlantedBug(
+        "acknowledges-behind-a-hole",
+        "damage",
+        "A follower acknowledges all that is durable, damaged or not.",
+        (
+            Edit(
+                "follower.cc",
+                "std::min(intact_index(), verified_index_)",
+                "std::min(durable_index_, verified_index_)",
+            ),
+        ),
+    ),
+    PlantedBug(
+        "hole-begins-one-entry-late",
+        "damage",
+        "The damaged entry itself still counts.",
+        (
+            Edit(
+                "raft.cc",
+                "kNoHole : first.prev();",
+                "kNoHole : first;",
+            ),
+        ),
+    ),
+    PlantedBug(
+        "leader-counts-its-hole",
+        "damage",
+        "A leader counts its own damaged copy for a commit.",
+        (
+            Edit(
+                "membership.cc",
+                "positions[count++] = intact_index();",
+                "positions[count++] = durable_index_;",
+            ),
+        ),
+    ),
+    PlantedBug(
+        "votes-as-if-the-log-ended-at-the-hole",
+        "damage",
+        "A voter does not defend its damaged entries, which may be committed.",
+        (
+            Edit(
+                "election.cc",
+                "  return request.last_index >= log_.last_index();\n",
+                "  return request.last_index >= std::min(log_.last_index(), before_hole_);\n",
+            ),
+        ),
+    ),
+    PlantedBug(
+        "hole-forgotten-in-a-new-term",
+        "damage",
+        "A new term ends the hole without a repair.",
+        (
+            Edit(
+                "raft.cc",
+                "  leader_begins_at_ = Index{};\n",
+                "  leader_begins_at_ = Index{};\n"
+                "  before_hole_ = kNoHole;\n",
+            ),
+        ),
+    ),
+    PlantedBug(
+        "hole-forgotten-at-any-truncation",
+        "damage-truncation",
+        "A truncation behind the hole ends the hole.",
+        (
+            Edit(
+                "follower.cc",
+                "  if (before_hole_ >= from.prev()) before_hole_ = kNoHole;\n",
+                "  before_hole_ = kNoHole;\n",
+            ),
+        ),
+    ),
+    PlantedBug(
+        "hole-outlives-its-entry",
+        "damage",
+        "The hole stays when a leader replaces the damaged entry.",
+        (
+            Edit(
+                "follower.cc",
+                "  if (before_hole_ >= from.prev()) before_hole_ = kNoHole;\n",
+                "",
+            ),
+        ),
+    ),
+    PlantedBug(
+        "hole-outlives-its-log",
+        "damage-log-start",
+        "The hole stays when a log start replaces the log.",
+        (
+            Edit(
+                "follower.cc",
+                "  before_hole_ = kNoHole;\n"
+                "  pending_answer_.reset();",
+                "  pending_answer_.reset();",
+            ),
+        ),
+    ),
+    PlantedBug(
+        "no-commit-after-a-repair",
+        "damage",
+        "A repaired leader does not count the copies again.",
+        (
+            Edit(
+                "raft.cc",
+                "    advance_commit();\n"
+                "  } else if",
+                "  } else if",
+            ),
+        ),
+    ),
+    PlantedBug(
+        "no-answer-after-a-repair",
+        "damage",
+        "A repaired follower does not acknowledge the entries that it held back.",
+        (
+            Edit(
+                "raft.cc",
+                "  answered_index_ = std::min(answered_index_, before_hole_);\n",
+                "  answered_index_ = std::min(answered_index_, before_hole_);\n"
+                "  if (role_ != Role::kLeader) return;\n",
+            ),
+        ),
+    ),
 )

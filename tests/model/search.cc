@@ -1,13 +1,14 @@
 #include "tests/model/search.h"
 
 #include <algorithm>
-#include <bit>
 #include <chrono>
 #include <cstdio>
+#include <cstring>
 #include <numeric>
 #include <utility>
 
 #include "engine/raft/quorum.h"
+#include "tests/model/damage_rules.h"
 
 namespace sluice::raft::model {
 
@@ -17,6 +18,14 @@ namespace {
 constexpr std::uint32_t kReachedShift = 6;
 constexpr std::uint32_t kTurnsShift = kReachedShift + kNodesMax;
 constexpr std::uint32_t kTurnsMax = 60;
+
+using BudgetWords = std::array<std::uint32_t, (sizeof(Budget) + 3) / 4>;
+
+BudgetWords words_of(const Budget& budget) {
+  BudgetWords words{};
+  std::memcpy(words.data(), &budget, sizeof budget);
+  return words;
+}
 
 NodeId id_of(std::size_t node) { return NodeId(static_cast<std::uint32_t>(node + 1)); }
 
@@ -72,6 +81,8 @@ std::uint8_t Budget::* cost_of(Action action, const Node& node) {
       return &Budget::trims;
     case Action::kRead:
       return &Budget::reads;
+    case Action::kDamage:
+      return &Budget::damages;
     default:
       return nullptr;
   }
@@ -167,6 +178,7 @@ void Search::expand_actions(const State& state, std::size_t node) {
   const std::size_t writes = node_of(state, node).writes_under_way();
   if (writes > 0) try_action(state, node, Action::kWrite, 0);
   if (world_.crashes_lose) expand_losses(state, node);
+  if (world_.budget.damages > 0) expand_damage(state, node);
   for (std::uint32_t done = 0; done <= writes && !world_.crashes_lose; ++done) {
     try_action(state, node, Action::kCrash, done);
   }
@@ -193,6 +205,15 @@ void Search::expand_losses(const State& state, std::size_t node) {
   }
   if (2 * lost > world_.nodes) return;
   try_action(state, node, Action::kBound, static_cast<std::uint32_t>(bound.value()));
+}
+
+void Search::expand_damage(const State& state, std::size_t node) {
+  std::vector<const Node*> nodes;
+  for (std::size_t each = 0; each < world_.nodes; ++each) nodes.push_back(&node_of(state, each));
+  for (const auto [action, index] : damage_events(*nodes[node], nodes)) {
+    if (action == Action::kDamage && state.left.damages == 0) continue;
+    try_action(state, node, action, static_cast<std::uint32_t>(index.value()));
+  }
 }
 
 void Search::try_action(const State& state, std::size_t node, Action action,
@@ -373,17 +394,20 @@ void Search::check_commits(const State& state, std::size_t node, const Node& bef
     return;
   }
   for (Index i{committed_before + 1}; i <= self.raft().commit_index(); i = i.next()) {
-    if (!majority_holds(state, before.raft().configuration().configuration, i, *self.at(i)) &&
-        !majority_holds(state, self.raft().configuration().configuration, i, *self.at(i))) {
+    if (!majority_holds(state, before.raft().configuration().configuration, self, i) &&
+        !majority_holds(state, self.raft().configuration().configuration, self, i)) {
       broken_ = "committed without a majority of the voters' disks";
     }
   }
 }
 
-bool Search::majority_holds(const State& state, const Configuration& members, Index index,
-                            const Entry& entry) const {
+/// The leader's own disk does not count from its hole on. A follower's does: it may have
+/// acknowledged the entry before it found the damage.
+bool Search::majority_holds(const State& state, const Configuration& members, const Node& leader,
+                            Index index) const {
   return is_majority(members, [&](NodeId voter) {
-    return node_of(state, voter.value() - 1).disk_holds(index, entry);
+    if (voter == leader.self() && leader.damage().holds_back(index)) return false;
+    return node_of(state, voter.value() - 1).disk_holds(index, *leader.at(index));
   });
 }
 
@@ -420,10 +444,11 @@ std::uint32_t Search::note(std::uint32_t history, std::uint32_t node) {
 
 /// The smallest of the hashes under all renamings, so that each of these states is seen once.
 std::uint64_t Search::hash(const State& state) const {
-  const auto left = std::bit_cast<std::uint64_t>(state.left);
+  std::uint64_t left = 0;
+  for (const std::uint32_t word : words_of(state.left)) left = mix(left + word);
   std::uint64_t smallest = ~std::uint64_t{0};
   for (std::size_t renaming = 0; renaming < renamings_.size(); ++renaming) {
-    std::uint64_t sum = mix(left) + histories_.hash(state.history, renaming);
+    std::uint64_t sum = left + histories_.hash(state.history, renaming);
     for (std::size_t node = 0; node < world_.nodes; ++node) {
       sum += steps_.nodes().hash(state.nodes[node], renaming);
     }
@@ -439,7 +464,7 @@ void Search::pack(const State& state, std::uint32_t number) {
   auto& to = next_layer_;
   to.push_back(number);
   to.push_back(state.history);
-  const auto left = std::bit_cast<std::array<std::uint32_t, 2>>(state.left);
+  const BudgetWords left = words_of(state.left);
   to.insert(to.end(), left.begin(), left.end());
   to.insert(to.end(), state.nodes.begin(), state.nodes.begin() + world_.nodes);
   to.push_back(static_cast<std::uint32_t>(state.messages.size()));
@@ -451,8 +476,8 @@ Search::State Search::unpack(const std::vector<std::uint32_t>& from, std::size_t
   state.talks = world_.network == Network::kTalks;
   state.number = from[at++];
   state.history = from[at++];
-  state.left = std::bit_cast<Budget>(std::array{from[at], from[at + 1]});
-  at += 2;
+  std::memcpy(static_cast<void*>(&state.left), &from[at], sizeof state.left);
+  at += BudgetWords().size();
   for (std::size_t node = 0; node < world_.nodes; ++node) state.nodes[node] = from[at++];
   const std::size_t count = from[at++];
   const auto begin = from.begin() + static_cast<std::ptrdiff_t>(at);
@@ -497,14 +522,20 @@ std::string Search::text(Event event) const {
                                            "trims",
                                            "asks for a read index",
                                            "loses its vote and the end of its log",
-                                           "hears the terms of the others"};
+                                           "hears the terms of the others",
+                                           "finds new damage in entry",
+                                           "finds old damage in entry",
+                                           "repairs entry",
+                                           "reviews its damage",
+                                           "expects no repair of entry"};
   const auto action = event.action();
   if (action == Action::kReceive) return steps_.messages()[event.argument()].text();
   const std::string name =
       "node " + std::to_string(event.node() + 1) + " " + kNames[static_cast<std::size_t>(action)];
   const std::uint32_t argument = event.argument() & ((1u << kReachedShift) - 1);
   std::string text = name;
-  if (action == Action::kTransfer || action == Action::kChange) {
+  const bool names_entry = action >= Action::kDamage && action != Action::kReview;
+  if (action == Action::kTransfer || action == Action::kChange || names_entry) {
     text += " " + std::to_string(argument);
   }
   const std::uint32_t turns = event.argument() >> kTurnsShift;

@@ -56,11 +56,11 @@ class Search {
     Event() = default;
     /// `argument`: of the action, and of a talk also the reached nodes and the turns.
     Event(Action action, std::size_t node, std::uint32_t argument)
-        : bits_(static_cast<std::uint32_t>(action) << 28 | static_cast<std::uint32_t>(node) << 25 |
+        : bits_(static_cast<std::uint32_t>(action) << 27 | static_cast<std::uint32_t>(node) << 24 |
                 argument) {}
-    [[nodiscard]] Action action() const { return static_cast<Action>(bits_ >> 28); }
-    [[nodiscard]] std::size_t node() const { return bits_ >> 25 & 7; }
-    [[nodiscard]] std::uint32_t argument() const { return bits_ & ((1u << 25) - 1); }
+    [[nodiscard]] Action action() const { return static_cast<Action>(bits_ >> 27); }
+    [[nodiscard]] std::size_t node() const { return bits_ >> 24 & 7; }
+    [[nodiscard]] std::uint32_t argument() const { return bits_ & ((1u << 24) - 1); }
 
    private:
     std::uint32_t bits_ = 0;
@@ -75,6 +75,7 @@ class Search {
   void expand_messages(const State& state);
   void expand_actions(const State& state, std::size_t node);
   void expand_losses(const State& state, std::size_t node);
+  void expand_damage(const State& state, std::size_t node);
   void try_action(const State& state, std::size_t node, Action action, std::uint32_t argument);
   void try_talks(const State& state, Event event);
   void reach(const State& state, Event event);
@@ -91,8 +92,8 @@ class Search {
   void check(const State& state, std::size_t node, std::uint32_t before, const LocalStep& step);
   void check_commits(const State& state, std::size_t node, const Node& before,
                      std::size_t committed_before);
-  [[nodiscard]] bool majority_holds(const State& state, const Configuration& members, Index index,
-                                    const Entry& entry) const;
+  [[nodiscard]] bool majority_holds(const State& state, const Configuration& members,
+                                    const Node& leader, Index index) const;
   void check_votes(const State& state, std::size_t node);
   void check_logs(const State& state, std::size_t node);
   [[nodiscard]] std::uint32_t note(std::uint32_t history, std::uint32_t node);

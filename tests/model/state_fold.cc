@@ -30,6 +30,12 @@ void StateFold::end_requests(Raft& raft) {
   }
 }
 
+bool StateFold::could_commit(Raft raft) {
+  const Index before = raft.commit_index_;
+  raft.advance_commit();
+  return raft.commit_index_ > before;
+}
+
 void StateFold::add(model::Hash& hash, const Raft& raft) {
   hash.add(raft.hard_state_.term).add(raft.hard_state_.vote);
   hash.add(raft.durable_hard_state_.term).add(raft.durable_hard_state_.vote);
@@ -43,7 +49,7 @@ void StateFold::add(model::Hash& hash, const Raft& raft) {
   hash.add(std::uint64_t{raft.transferred_} | std::uint64_t{raft.declines_} << 1 |
            std::uint64_t{raft.unproven_} << 2 | std::uint64_t{raft.poll_ticks_left_} << 3);
   hash.add(std::uint64_t{raft.abstains()} | std::uint64_t{raft.term_lost_} << 1);
-  hash.add(raft.proof_index_);
+  hash.add(raft.proof_index_).add(raft.before_hole_);
   hash.add(raft.reads_asked_).add(raft.reads_answered_).add(raft.read_index_);
   hash.add(raft.read_round_);
   for (const ConfigurationAt& each : raft.configurations_) {

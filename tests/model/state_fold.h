@@ -23,6 +23,9 @@ class StateFold {
   /// The log is known to equal that of the present leader up to here.
   [[nodiscard]] static Index verified_index(const Raft& raft) { return raft.verified_index_; }
 
+  /// True if a leader has not committed all that its own count of the copies allows.
+  [[nodiscard]] static bool could_commit(Raft raft);
+
   /// Everything but the entries of the log.
   static void add(model::Hash& hash, const Raft& raft);
 

@@ -21,6 +21,7 @@ struct Budget {
   std::uint8_t transfers = 0;
   std::uint8_t trims = 0;
   std::uint8_t reads = 0;
+  std::uint8_t damages = 0;  // of one durable entry on one node
 };
 
 enum class Network : std::uint8_t {
