@@ -7,7 +7,7 @@ if(NOT SLUICE_SANITIZE)
   set(CMAKE_UNITY_BUILD OFF)  # tests/guards measures with it
 endif()
 add_library(sluice_sim_world STATIC
-  checks.cc decay.cc member_checks.cc
+  checks.cc checks_disk.cc checks_messages.cc decay.cc member_checks.cc
   workload.cc writer.cc scenario.cc scenario_words.cc run_scenario.cc run_faults.cc run_endings.cc
   run_bottlenecks.cc feature_checks.cc passing_groups.cc)
 target_link_libraries(sluice_sim_world PUBLIC sluice_sim_machines)

@@ -3,6 +3,10 @@
 // node, says what is durable.
 //
 // Raft's properties are those of Figure 3 of the Raft paper; "durable" is DESIGN's promise.
+//
+//   checks.cc           the rules of Raft and the bounds, between two steps
+//   checks_disk.cc      what a start finds, and what is durable
+//   checks_messages.cc  what nodes say
 #pragma once
 
 #include <cstdint>
@@ -15,6 +19,7 @@
 #include <unordered_map>
 #include <vector>
 
+#include "tests/sim/acknowledgements.h"
 #include "tests/sim/feature_checks.h"
 #include "tests/sim/frame_tap.h"
 #include "tests/sim/member_checks.h"
@@ -105,9 +110,7 @@ class Checks final : public Node::Watcher {
     std::uint64_t promise_checksum = 0;
     ChunkSeq promise_seq;                   // of the chunk that holds that batch
     std::map<std::uint64_t, NodeId> votes;  // by term: granted, or its own as leader
-    // The newest acknowledgement as it stood on the wire.
-    Term acknowledged_term;
-    Index acknowledged_index;
+    Acknowledgements acknowledged;
   };
   struct ShardSeen {
     ChunkSeq verified;  // the disk model holds every chunk up to here
@@ -115,6 +118,7 @@ class Checks final : public Node::Watcher {
     std::uint64_t steps = 0;
   };
 
+  [[nodiscard]] static std::string number(auto id) { return std::to_string(id.value()); }
   [[nodiscard]] Seen& seen(const Node& node, GroupId group);
   [[nodiscard]] ShardSeen& shard_seen(const Node& node, ShardId shard);
   [[nodiscard]] static ShardId shard_of(GroupId group, std::size_t shards);
