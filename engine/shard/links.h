@@ -43,12 +43,21 @@ class Links {
              return link->peer() != node || test(*link);
            });
   }
+  /// True if `test` holds for a link to the node.
+  template <class F>
+  [[nodiscard]] bool any_to(NodeId node, F&& test) const {
+    return std::ranges::any_of(
+        links_, [&](const auto& link) { return link->peer() == node && test(*link); });
+  }
+  /// True if all links to the node are up, so that no group lacks it.
   [[nodiscard]] bool is_up(NodeId node) const {
     return all_to(node, [](const replication::PeerLink& link) { return link.up(); });
   }
   /// Why one of the two nodes refuses the other, on any link that is down; else empty.
   [[nodiscard]] std::string refusal(NodeId node) const;
   [[nodiscard]] std::size_t peer_count() const;
+  /// The number of links beyond one for each node.
+  [[nodiscard]] std::size_t extra_count() const { return links_.size() - peer_count(); }
 
   /// Takes note of nodes that have named another number of shards. True if there are some: keep()
   /// gives their links up.

@@ -31,13 +31,15 @@ bool MemberChanges::settle(group::Group& group, const catalogue::Catalogue& want
   if (group.raft.at_rest() && progress != nullptr && progress->link_up() &&
       progress->held_index() < group.raft.commit_index())
     return false;
-  if (awaited == kNoNode || answers_(awaited)) return change.standing.revision < wanted.revision;
+  if (awaited == kNoNode || answers_(awaited, group.id))
+    return change.standing.revision < wanted.revision;
   if (!contains(silent_, awaited)) silent_.push_back(awaited);
   return false;
 }
 
 void MemberChanges::wake_waiting() {
-  if (std::erase_if(silent_, [this](NodeId node) { return answers_(node); }) == 0) return;
+  if (std::erase_if(silent_, [this](NodeId node) { return answers_(node, std::nullopt); }) == 0)
+    return;
   for (const auto& group : groups_.all()) groups_.note_awake(*group);
 }
 
@@ -122,7 +124,7 @@ bool MemberChanges::has_caught_up(const group::Group& group, Change& change, Nod
   const std::uint64_t now = io_.now_ns();
   const bool reached =
       round->target != Index{} && progress->link_up() && progress->counted_index() >= round->target;
-  if (reached && now - round->began_ns <= options_.election_ns) return answers_(node);
+  if (reached && now - round->began_ns <= options_.election_ns) return answers_(node, group.id);
   if (reached || round->target == Index{}) {
     round->target = group.raft.commit_index();
     round->began_ns = now;

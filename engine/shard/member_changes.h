@@ -4,6 +4,7 @@
 
 #include <cstdint>
 #include <functional>
+#include <optional>
 #include <utility>
 #include <vector>
 
@@ -23,9 +24,12 @@ class MemberChanges {
     /// The other members were lost: the log still names them, and has to name this node alone.
     bool recover_alone = false;
   };
-  /// answers: whether a node is connected, and has answered within an election time-out.
-  MemberChanges(io::Io& io, Options options, group::Groups& groups,
-                std::function<bool(NodeId)> answers)
+  /// True if the node has answered within an election time-out on the link of the group, or on any
+  /// link if no group is named. Links differ: each shard of a node refuses a removed node as soon
+  /// as its own groups do not need it.
+  using Answers = std::function<bool(NodeId, std::optional<GroupId>)>;
+
+  MemberChanges(io::Io& io, Options options, group::Groups& groups, Answers answers)
       : io_(io), options_(options), groups_(groups), answers_(std::move(answers)) {}
 
   /// How far a group has come, as far as this node led it.
@@ -74,7 +78,7 @@ class MemberChanges {
   io::Io& io_;
   Options options_;
   group::Groups& groups_;
-  std::function<bool(NodeId)> answers_;
+  Answers answers_;
   std::vector<Change> changes_;  // by Group::position
   std::vector<NodeId> silent_;   // groups wait for them, and they do not answer
 };

@@ -51,7 +51,7 @@ Members::Members(io::Io& io, ShardOptions& options, bool has_log, const GroupMak
       changes_(io,
                {.election_ns = options.config.election_timeout_ms * kNsPerMs,
                 .recover_alone = options.config.recover_alone},
-               groups, [this](NodeId node) { return answers(node); }),
+               groups, [this](NodeId node, auto group) { return answers(node, group); }),
       founding_notice_ns_(io.now_ns() + kFoundingNsMax),
       file_due_(takes_part() && options.members_are_new && is_first_shard()),
       file_(io, options.config.data_dir, [this](std::int32_t result) { on_file(result); }) {
@@ -72,19 +72,17 @@ void Members::await_news_of_groups() {
   groups_.set_all_known(false);
 }
 
-bool Members::answers(NodeId node) const {
-  const auto does = [this](const replication::PeerLink& link) {
-    return link.answers_within(options_.config.election_timeout_ms * kNsPerMs);
-  };
-  if (!catalogue_->was_removed(voters_.self)) return links_.all_to(node, does);
-  // The node's shards refuse this one as soon as their own groups do not need it. Groups on its
-  // other shards must still be handed over.
-  return std::ranges::any_of(links_.all(),
-                             [&](const auto& link) { return link->peer() == node && does(*link); });
+bool Members::answers(NodeId node, std::optional<GroupId> group) const {
+  return links_.any_to(node, [&](const replication::PeerLink& link) {
+    return (!group || link.lane().carries(*group)) &&
+           link.answers_within(options_.config.election_timeout_ms * kNsPerMs);
+  });
 }
 
+/// The link of this shard's lowest group counts. On shard 0, it carries the news of groups.
 bool Members::majority_answers() const {
-  const auto is_there = [this](NodeId node) { return node == voters_.self || answers(node); };
+  const GroupId lowest(options_.shard.value());
+  const auto is_there = [&](NodeId node) { return node == voters_.self || answers(node, lowest); };
   return 2 * std::ranges::count_if(voters_.voters, is_there) > std::ssize(voters_.voters);
 }
 
@@ -419,7 +417,24 @@ void Members::update_links() {
     if (!contains(needed, link.peer())) events_.on_left(link.peer());
     for (const auto& group : groups_.all()) group->links_wanted &= ~link.bit();
   });
+  const std::size_t extra_before = links_.extra_count();
   for (const NodeId node : needed) links_due_ |= !links_.dial(node, *catalogue_);
+  if (links_.extra_count() > extra_before) report_many_links();
+}
+
+/// The start does not know the threads of other nodes, and keeps descriptors for one link to each.
+/// Further links take the places of clients (HelloRules). All shards have the same number of links.
+void Members::report_many_links() {
+  const std::size_t connections = 2 * links_.all().size();
+  const std::uint32_t places = options_.config.connections_max;
+  if (!is_first_shard() || connections <= places / 2) return;
+  Notice notice(Notice::Level::kWarning, "many_links",
+                "each thread takes " + std::to_string(places) + " connections, and needs " +
+                    std::to_string(connections) +
+                    " for nodes with other numbers of threads: raise --connections-max, or the "
+                    "limit of open files");
+  notice.numbers = {{"connections", places}, {"for_nodes", connections}};
+  reporter_.tell_now(std::move(notice));
 }
 
 void Members::on_configuration(group::Group& group) {

@@ -10,6 +10,7 @@
 
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <vector>
 
 #include "engine/catalogue/catalogue.h"
@@ -104,7 +105,8 @@ class Members : public serving::ClusterView {
     return catalogue_;
   }
   [[nodiscard]] bool reaches(NodeId node) const override {
-    return node == options_.identity.node || links_.is_up(node);
+    return node == options_.identity.node ||
+           links_.any_to(node, [](const replication::PeerLink& link) { return link.up(); });
   }
   [[nodiscard]] const group::Members& voters() const override { return voters_; }
   [[nodiscard]] std::vector<serving::PeerView> peers() const override;
@@ -119,14 +121,15 @@ class Members : public serving::ClusterView {
 
  private:
   [[nodiscard]] std::uint64_t founders_checksum(bool founded) const;
-  /// True if the node is connected, and has answered within an election time-out.
-  [[nodiscard]] bool answers(NodeId node) const;
+  /// See MemberChanges::Answers.
+  [[nodiscard]] bool answers(NodeId node, std::optional<GroupId> group) const;
   [[nodiscard]] bool majority_answers() const;
   void await_news_of_groups();
   void found();
   void hear_founder(NodeId node);
   void agree_on_shards();
   void report_lack_of_room();
+  void report_many_links();
   void ask_founders_again();
   void use(std::shared_ptr<const catalogue::Catalogue> catalogue);
   void adopt(std::shared_ptr<const catalogue::Catalogue> catalogue);

@@ -91,14 +91,16 @@ void Meter::read_members(Figures& figures) const {
   for (const auto& link : members.links().all()) {
     if (!link->is_first()) continue;
     const std::uint32_t peer = link->peer().value();
-    figures.add(Figure::kPeerMissing, !members.reaches(link->peer()), peer);
+    figures.add(Figure::kPeerMissing, !members.links().is_up(link->peer()), peer);
     figures.add(Figure::kPeersRefused, !members.links().refusal(link->peer()).empty());
     for (const Figure lag : {Figure::kLagEntries, Figure::kLagBytes, Figure::kLagNs}) {
       figures.add(lag, 0, peer);
     }
   }
   const std::vector<NodeId>& voters = members.voters().voters;
-  const auto reached = std::ranges::count_if(voters, [&](NodeId n) { return members.reaches(n); });
+  const auto reached = std::ranges::count_if(voters, [&](NodeId node) {
+    return node == members.voters().self || members.links().is_up(node);
+  });
   const bool removed = members.catalogue()->was_removed(parts_.options.identity.node);
   figures.add(Figure::kMajorityMissing, 2 * reached <= std::ssize(voters));
   figures.add(Figure::kRemoved, removed);

@@ -244,7 +244,7 @@ void Shard::report_states(std::uint64_t now_ns) {
     if (!link->is_first()) continue;
     static const std::string kUnknown;
     const catalogue::Member* const member = members_.catalogue()->find(link->peer());
-    reporter_.see_peer(link->peer(), members_.reaches(link->peer()),
+    reporter_.see_peer(link->peer(), members_.links().is_up(link->peer()),
                        member != nullptr ? member->address : kUnknown);
   }
   // A slow disk is blocked at nearly every look, and yet completes writes between them.

@@ -3,6 +3,7 @@
 
 #include <gtest/gtest.h>
 
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -66,11 +67,15 @@ class MemberChangesTest : public testing::Test {
 
   group::LoneNode node_;
   catalogue::Catalogue catalogue_;
-  bool new_node_answers_ = true;
-  MemberChanges changes_{
-      node_.io(), {.election_ns = 60'000'000'000}, node_.groups(), [this](NodeId) {
-        return new_node_answers_;
-      }};
+  bool new_node_answers_ = true;  // on the link of the group
+  bool other_link_answers_ = false;
+  MemberChanges changes_{node_.io(),
+                         {.election_ns = 60'000'000'000},
+                         node_.groups(),
+                         [this](NodeId, std::optional<GroupId> group) {
+                           return new_node_answers_ ||
+                                  (other_link_answers_ && group != node_.group().id);
+                         }};
   bool needs_more_ = false;
 };
 
@@ -147,6 +152,16 @@ TEST_F(DeadLearnerTest, S121_TakesNobodysVoteWhileItsConnectionSeemsToLive) {
   EXPECT_EQ(waits_for(), kNew);
 }
 
+TEST_F(DeadLearnerTest, S121_TakesNobodysVoteWhileOnlyTheLinkOfOtherGroupsAnswers) {
+  new_node_answers_ = false;
+  other_link_answers_ = true;
+  replace();
+  EXPECT_EQ(now().voters, (std::vector{kSelf, kSecond, kThird}));
+  new_node_answers_ = true;
+  for (int i = 0; i < 8; ++i) turn({kSecond, kThird, kNew});
+  EXPECT_EQ(now().voters, (std::vector{kSelf, kSecond, kNew}));
+}
+
 TEST_F(DeadLearnerTest, GroupsThatWaitForItNeedNoTicksUntilItAnswers) {
   new_node_answers_ = false;
   replace();
@@ -177,7 +192,7 @@ TEST_F(LeavingLeaderTest, HandsOverBeforeTheMembersChange) {
 
 TEST_F(LeavingLeaderTest, GoesWithoutASuccessorIfNobodyTakesOver) {
   MemberChanges impatient(node_.io(), {.election_ns = 0}, node_.groups(),
-                          [](NodeId) { return true; });
+                          [](NodeId, auto) { return true; });
   EXPECT_TRUE(settle(impatient));
   EXPECT_EQ(node_.group().raft.transfer_to(), kNoNode);
   EXPECT_NE(node_.group().raft.configuration_due(), nullptr);
