@@ -24,7 +24,7 @@ std::string list(std::span<const NodeId> nodes) {
 
 std::string HelloRules::name() const { return "node " + std::to_string(identity_.node.value()); }
 
-HelloVerdict HelloRules::judge(const wire::Hello& hello, std::size_t clients, bool takes_part,
+HelloVerdict HelloRules::judge(const wire::Hello& hello, Load load, bool takes_part,
                                bool is_trusted) const {
   const bool peer = hello.role() == wire::Role::Peer;
   if (!peer && hello.role() != wire::Role::Client) {
@@ -50,25 +50,26 @@ HelloVerdict HelloRules::judge(const wire::Hello& hello, std::size_t clients, bo
     return {Errc::kInvalidRequest, "there is no shard " + std::to_string(hello.shard())};
   }
   const bool is_here = shard_for(hello, identity_.shards) == shard_;
-  if (!peer && is_here && clients >= clients_max(hello.from_operator() && is_trusted)) {
-    return {Errc::kOverloaded, name() + " has " + std::to_string(clients) +
-                                   " clients, all that it takes; raise --connections-max, or "
-                                   "the limit of open files"};
-  }
-  return {};
+  if (peer || !is_here) return {};
+  return judge_load(load, hello.from_operator() && is_trusted);
 }
 
 /// Clients may not take the places that peers need to come back, nor those of operators, who have
 /// to see what happens when clients have taken all others.
-std::size_t HelloRules::clients_max(bool from_operator) const {
+HelloVerdict HelloRules::judge_load(Load load, bool from_operator) const {
   const auto living = std::ranges::count_if(members_->members, [](const auto& member) {
     return member.state != catalogue::State::kRemoved;
   });
-  const std::size_t for_peers =
-      2 * static_cast<std::size_t>(std::max<std::ptrdiff_t>(living, 1) - 1);
+  const auto peers = static_cast<std::size_t>(std::max<std::ptrdiff_t>(living, 1) - 1);
+  const std::size_t for_peers = 2 * (peers + load.extra_links);
   const std::size_t for_clients =
       config_.connections_max - std::min<std::size_t>(config_.connections_max, for_peers);
-  return for_clients + (from_operator ? kOperatorPlaces : 0);
+  if (load.clients < for_clients + (from_operator ? kOperatorPlaces : 0)) return {};
+  const std::string beside =
+      load.extra_links == 0 ? "" : " beside " + std::to_string(for_peers) + " connections of nodes";
+  return {Errc::kOverloaded, name() + " has " + std::to_string(load.clients) +
+                                 " clients, all that it takes" + beside +
+                                 "; raise --connections-max, or the limit of open files"};
 }
 
 HelloVerdict HelloRules::judge_peer(const wire::Hello& hello, bool takes_part) const {

@@ -35,12 +35,17 @@ class HelloRules {
   /// Connections that clients of operators (Hello.from_operator) find beyond the clients' bound.
   static constexpr std::size_t kOperatorPlaces = 4;
 
-  /// `clients`: how many the shard has, without this one. They are counted only by the shard that
-  /// the hello asks for. `takes_part`: the peer is a member of a group of this shard. Whether a
-  /// peer has the directory that is remembered is judged afterwards (PeerDirectories).
-  /// `is_trusted`: a client may take the places of operators.
-  [[nodiscard]] HelloVerdict judge(const wire::Hello& hello, std::size_t clients,
-                                   bool takes_part = false, bool is_trusted = true) const;
+  /// The connections of the shard, without the new one.
+  struct Load {
+    std::size_t clients = 0;
+    std::size_t extra_links = 0;  // Links::extra_count()
+  };
+
+  /// `load` counts only on the shard that the hello asks for. `takes_part`: the peer is a member of
+  /// a group of this shard. Whether a peer has the directory that is remembered is judged
+  /// afterwards (PeerDirectories). `is_trusted`: a client may take the places of operators.
+  [[nodiscard]] HelloVerdict judge(const wire::Hello& hello, Load load, bool takes_part = false,
+                                   bool is_trusted = true) const;
 
   /// True if a hello that was accepted named the cluster. Only such a client may change a log.
   [[nodiscard]] static bool names_cluster(const wire::Hello& hello) {
@@ -72,7 +77,7 @@ class HelloRules {
 
  private:
   [[nodiscard]] HelloVerdict judge_peer(const wire::Hello& hello, bool takes_part) const;
-  [[nodiscard]] std::size_t clients_max(bool from_operator) const;
+  [[nodiscard]] HelloVerdict judge_load(Load load, bool from_operator) const;
   [[nodiscard]] std::string name() const;
 
   const Config& config_;

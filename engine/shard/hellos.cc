@@ -28,10 +28,9 @@ Taken Hellos::on_frame(Connections& all, Inbound& from, const FrameView& frame) 
   const bool is_trusted = !from.guest || from.guest->rights().on_all(Grant::kAdmin);
   // There is a link to every member of a group (Members::nodes_needed()).
   const bool takes_part = members_.links().find(NodeId(hello.node_id())) != nullptr;
-  // The rules keep two places for each peer. One with other shards needs two for each lane.
-  const Links& links = members_.links();
-  const std::size_t taken = all.client_count() + 2 * (links.all().size() - links.peer_count());
-  const HelloVerdict verdict = rules_.judge(hello, taken, takes_part, is_trusted);
+  const HelloRules::Load load{.clients = all.client_count(),
+                              .extra_links = members_.links().extra_count()};
+  const HelloVerdict verdict = rules_.judge(hello, load, takes_part, is_trusted);
   if (verdict.code != Errc::kOk) {
     return refuse(from, verdict,
                   verdict.was_removed ? members_.settled_groups() : std::vector<std::uint8_t>{});

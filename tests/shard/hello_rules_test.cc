@@ -46,7 +46,7 @@ class HelloRulesTest : public testing::Test {
         says.from_operator, founders, nullptr, 0, false, says.from_shard, says.target_shards));
     const auto& hello = *flatbuffers::GetRoot<wire::Hello>(envelope.GetBufferPointer());
     names_cluster_ = HelloRules::names_cluster(hello);
-    HelloVerdict verdict = rules_.judge(hello, clients, takes_part);
+    HelloVerdict verdict = rules_.judge(hello, {clients, extra_links_}, takes_part);
     EXPECT_EQ(verdict.code == Errc::kOk, verdict.why.empty()) << "a refusal has a reason";
     return verdict;
   }
@@ -69,6 +69,7 @@ class HelloRulesTest : public testing::Test {
       .directory = {3, 4}, .node = NodeId(1), .cluster_name = "mine", .shards = 2};
   std::shared_ptr<const catalogue::Catalogue> members_;
   HelloRules rules_{config_, identity_, members_, ShardId(1)};
+  std::size_t extra_links_ = 0;
   bool names_cluster_ = false;
 };
 
@@ -168,6 +169,16 @@ TEST_F(HelloRulesTest, S60_ClientsLeaveRoomForPeersAndOperators) {
   EXPECT_EQ(judge(status, clients_max + HelloRules::kOperatorPlaces).code, Errc::kOverloaded);
   EXPECT_EQ(judge(peer(), 1000).code, Errc::kOk);
   EXPECT_EQ(judge({.shard = 0}, 1000).code, Errc::kOk) << "the other shard counts its own";
+}
+
+TEST_F(HelloRulesTest, S60_ExtraLinksTakePlacesOfClientsButNotOfOperators) {
+  extra_links_ = 3;
+  EXPECT_EQ(judge({}, 9).code, Errc::kOk);
+  EXPECT_TRUE(
+      judge({}, 10).why.contains("has 10 clients, all that it takes beside 10 connections"));
+  extra_links_ = 30;
+  EXPECT_EQ(judge({}, 0).code, Errc::kOverloaded);
+  EXPECT_EQ(judge({.from_operator = true}, HelloRules::kOperatorPlaces - 1).code, Errc::kOk);
 }
 
 }  // namespace
