@@ -67,15 +67,17 @@ AccessKeeper::Answer AccessKeeper::step(const std::optional<access::Change>& cha
 
 /// A node that missed a change of the mode would stay open.
 std::string AccessKeeper::why_not_all_use_tls() {
+  const auto uses_tls = [](replication::PeerLink& link) {
+    return link.up() && link.connection()->tls() != nullptr;
+  };
   const std::string node = first_without(*members_.catalogue(), [&](NodeId id) {
-    if (id == options_.identity.node) return true;
-    replication::PeerLink* const link = members_.links().find(id);
-    if (link == nullptr || !link->up()) return false;
-    if (link->connection()->tls() != nullptr) return true;
-    // Its certificate may have been mended since.
-    if (io_.now_ns() > link->connection()->opened_ns() + kRedialNs) link->dial_anew();
-    return false;
+    return id == options_.identity.node || members_.links().all_to(id, uses_tls);
   });
+  for (const auto& link : members_.links().all()) {
+    if (!link->up() || uses_tls(*link)) continue;
+    // The peer's certificate may have been mended since.
+    if (io_.now_ns() > link->connection()->opened_ns() + kRedialNs) link->dial_anew();
+  }
   if (node.empty()) return {};
   return node + " is not connected with TLS: the mode changes when all members run with --tls-dir";
 }
