@@ -142,6 +142,24 @@ class LedgerTest(ProcessTest):
         await_notice(node, "snapshot_fetched")
         self.check_journals()
 
+    def test_a_snapshot_goes_to_nodes_with_other_numbers_of_threads_and_comes_back(self) -> None:
+        cluster = self.cluster(start=False, disk_reserve_bytes=1 << 20)
+        self.nodes = list(cluster.nodes.values())
+        for each in self.nodes:
+            each.options["shards"] = each.id
+        node = self.nodes[0]
+        node.binary = LEDGER
+        node.options.update({"ballast-bytes": 600_000, "snapshot-every": 4096})
+        cluster.start()
+        await_trim(cluster, await_trim(cluster) + 1)
+        node.kill()
+        for path in files(node, "*.snapshot"):
+            path.unlink()
+        node.start()
+        await_notice(node, "snapshot_fetched")
+        await_more(node, "reply")
+        self.check_journals()
+
     def test_a_replica_without_its_disk_returns_while_writes_go_on(self) -> None:
         cluster = self.ledgers(ballast_bytes=STATE_BYTES, snapshot_every=1 << 30)
         await_more(self.nodes[0], "reply")

@@ -58,3 +58,9 @@ def dialler_of(hello: bytes) -> int:
     """The node that sent this Hello; 0 for a client."""
     at = _field(hello, 3)
     return struct.unpack_from("<I", hello, at)[0] if at else 0
+
+
+def shard_wanted_by(hello: bytes) -> int:
+    """The shard that this Hello asks for."""
+    at = _field(hello, 6)
+    return struct.unpack_from("<I", hello, at)[0] if at else 0

@@ -36,10 +36,13 @@ class SlowLink:
                 if not hello or dialler_of(hello) in self.refuses:
                     return
                 far.sendall(hello)
-            back = threading.Thread(target=self._pass, args=(far, near), daemon=True)
-            back.start()
-            self._pass(near, far)
-            back.join()
+            self._pass_both(near, far)
+
+    def _pass_both(self, near: socket.socket, far: socket.socket) -> None:
+        back = threading.Thread(target=self._pass, args=(far, near), daemon=True)
+        back.start()
+        self._pass(near, far)
+        back.join()
 
     def _pass(self, source: socket.socket, sink: socket.socket) -> None:
         with contextlib.suppress(OSError):
