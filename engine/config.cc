@@ -7,6 +7,7 @@
 #include <cstddef>
 
 #include "wire/address.h"
+#include "wire/feature_set.h"
 
 namespace sluice {
 namespace {
@@ -87,7 +88,7 @@ std::string problem_of_sizes(const Config& config) {
   for (const std::string& line : {
            outside("groups", config.groups, 0,
                    config.catalogue.empty() ? kGroupsMax : kGroupNumbersMax),
-           outside("shards", config.shards, 0, 64),
+           outside("shards", config.shards, 0, kNodeShardsMax),
            outside("batch_bytes_max", batch, 4096, 16u << 20),
            outside("segment_bytes", config.segment_bytes, 1u << 20, 2ull << 30),
            outside("disk_reserve_bytes", config.disk_reserve_bytes, 0, 1ull << 40),

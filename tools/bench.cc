@@ -18,6 +18,7 @@
 #include "tools/client/cluster_name.h"
 #include "tools/commands.h"
 #include "tools/node/options.h"
+#include "wire/feature_set.h"
 
 namespace sluice::tools {
 namespace {
@@ -74,7 +75,8 @@ void Bench::declare_cluster(OptionSet& options) {
   options.number("nodes", asked_.nodes, {1, 7}, "number of nodes that bench starts");
   options.number("groups", asked_.groups, {1, 65'536},
                  "number of logs; each gets an equal part of the entries");
-  options.number("shards", asked_.shards, {1, 64}, "threads of each node that bench starts");
+  options.number("shards", asked_.shards, {1, kNodeShardsMax},
+                 "threads of each node that bench starts");
   options.text("fsync", asked_.fsync, "POLICY", fsync_help());
   options.text("data-dir", settings_.data_dir, "DIR",
                "directory on the disk to measure; bench creates the data of the nodes there and "

@@ -54,11 +54,11 @@ void check_listen(const std::string& listen) {
 
 /// Puts `value` in the place of what the command line asked for, and says so.
 void take_over(const Config& config, std::uint32_t& asked, std::uint32_t value,
-               std::string_view option, std::string_view what) {
+               std::string_view option, std::string_view what, std::string_view advice = {}) {
   if (asked != 0 && asked != value && config.on_notice) {
-    config.on_notice(
-        {Notice::Level::kWarning, "options",
-         fmt::format("{} {} is not used: with --join {} {}", option, asked, what, value)});
+    config.on_notice({Notice::Level::kWarning, "options",
+                      fmt::format("{} {} is not used: with --join {} {}{}", option, asked, what,
+                                  value, advice)});
   }
   asked = value;
 }
@@ -70,9 +70,13 @@ void take_identity(Config& config, NodeId node) {
   config.node_id = NodeId(number);
 }
 
+/// 7d180d2 ignored --shards only until the directory knew its cluster. It refused later starts with
+/// another number, so the option may count there.
 void take_shards(Config& config, std::uint32_t shards) {
   take_over(config, config.shards, shards, "--shards",
-            "a node has as many threads as the others, which have");
+            "a node has as many threads as the others, which have",
+            ". Leave it out, or a later start copies the logs for that number, once 'sluice "
+            "upgrade' is done");
 }
 
 /// `members.groups` includes the deleted ones, so it cannot tell whether fewer threads are enough.

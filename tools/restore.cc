@@ -18,6 +18,7 @@
 #include "tools/commands.h"
 #include "tools/node/descriptors.h"
 #include "tools/node/options.h"
+#include "wire/feature_set.h"
 
 namespace sluice::tools {
 namespace {
@@ -39,7 +40,7 @@ class RestoreCommand : public Command {
                  "name of the new cluster; it must differ from the old one");
     options.text("data-dir", config_.data_dir, "DIR", "a new or empty directory for the node");
     options.number("node-id", node_, {1, 0xFFFF'FFFF}, "number of the node in the new cluster");
-    options.number("shards", config_.shards, {0, 64},
+    options.number("shards", config_.shards, {0, kNodeShardsMax},
                    "number of threads. 0: one for each core within the CPU and memory limits");
     options.size("segment-bytes", config_.segment_bytes, {1u << 20, 2ull << 30},
                  "size of a segment file; a multiple of 4096");

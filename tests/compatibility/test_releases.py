@@ -4,7 +4,7 @@ import json
 import os
 import subprocess
 
-from releases import TODAY, ReleaseCase, die_with_parent, wait_until  # first: it finds the harness
+from releases import TODAY, ReleaseCase, die_with_parent, seconds, wait_until  # first: it finds the harness
 from harness.damage import SMALL, summary_of, used_segments
 
 GROUPS = (0, 1)
@@ -183,6 +183,22 @@ class RollingTest(ReleaseCase):
         node.start()
         self.assertIn("--shards 1 is not used", cluster.join(shards=1).log())
         cluster.wait_until_equal(GROUPS)
+
+    def test_shards_beside_join_keep_what_7d180d2_accepted(self):
+        old = self.release("7d180d2")
+        cluster = self.cluster_of(old, size=1, shards=2, disk_reserve_bytes=1 << 20)
+        cluster.wait_for_leader()
+        node = cluster.join(binary=old, shards=1)
+        self.assertIn("on 2 shards", node.log())
+        cluster.wait_until_equal()
+        self.assertEqual(node.stop(), 0)
+        # The line has worked for the first start only.
+        again = subprocess.run(node.arguments(), capture_output=True, text=True, timeout=seconds(30),
+                               preexec_fn=die_with_parent)
+        self.assertIn("was made with --shards 2, not 1", again.stderr)
+        node.binary = TODAY
+        node.start()
+        self.assertRegex(node.log(), "--shards 1 is not used.*a later start copies the logs")
 
     def test_from_7d180d2_with_nodes_put_back(self):
         old = self.release("7d180d2")

@@ -6,6 +6,7 @@
 
 #include "tools/cli/errors.h"
 #include "tools/cli/sizes.h"
+#include "wire/feature_set.h"
 
 namespace sluice::tools {
 namespace {
@@ -97,10 +98,10 @@ void NodeOptions::declare_identity(OptionSet& options) {
                  "independent logs, numbered 0 to N-1; the same on all nodes. 0: the number in the "
                  "data directory, or 1 if the directory is new");
   options.number(
-      "shards", config_.shards, {0, 64},
+      "shards", config_.shards, {0, kNodeShardsMax},
       "number of threads; nodes may differ. A start with another number copies the logs. 0: the "
       "number in the data directory; for a new one, one for each core within the CPU and memory "
-      "limits");
+      "limits. With --join it counts only after 'sluice upgrade'");
   options.text("fsync", fsync_, "POLICY", fsync_help());
   options.flag("accept-data-loss", config_.accept_data_loss,
                "for this start: use the logs of this node as they are, although a power failure "

@@ -3,7 +3,7 @@
 import os
 import re
 
-from .env import free_port, wait_until
+from .env import BINARY, free_port, wait_until
 from .history import next_index
 from .node import DEFAULT_OPTIONS, Node
 from .pipe import Pipe
@@ -37,7 +37,7 @@ class Cluster:
     def addresses(self):
         return [node.address for node in self.nodes.values()]
 
-    def join(self, port=None, **options):
+    def join(self, port=None, binary=BINARY, **options):
         """Starts a new node with an empty directory, which asks the others for a number."""
         port = port or free_port()
         self.joined = getattr(self, "joined", 0) + 1
@@ -50,6 +50,7 @@ class Cluster:
             **{k: v for k, v in self.options.items() if k != "groups"},
             **options,
         })
+        node.binary = binary
         node.start()
         node.id = int(re.search(r"^node (\d+) of cluster", node.log(), re.MULTILINE).group(1))
         assert node.id not in self.nodes, f"the number {node.id} was given twice"
