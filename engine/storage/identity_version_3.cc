@@ -25,11 +25,11 @@ bool is_new(std::span<const std::byte> bytes) {
 }  // namespace
 
 void encode_node_record(const NodeRecord& record, std::span<std::byte> out) {
-  SLUICE_CHECK(record.counter > 0 && record.oldest_stream <= record.identity.first_stream);
+  SLUICE_CHECK(record.counter > 0);
   encode_identity(record.identity, out);
   const IdentityTail tail(record.counter, record.origin, record.term_ceiling.value(),
-                          record.identity.first_stream, record.oldest_stream,
-                          record.features.raised, record.features.active);
+                          record.identity.first_stream, /*unused=*/0, record.features.raised,
+                          record.features.active);
   std::memcpy(out.data() + sizeof(Identity), &tail, sizeof tail);
   out[segments::kHeaderVersionOffset] = kNewVersion;
   segments::sign_header(out, kHeaderBytes);
@@ -50,8 +50,7 @@ Result<NodeRecord> decode_node_record(std::span<const std::byte> bytes) {
   if (!identity) return fail(identity.error());
   IdentityTail tail;
   std::memcpy(&tail, bytes.data() + sizeof(Identity), sizeof tail);
-  if (tail.counter() == 0 || tail.oldest_stream() > tail.first_stream() ||
-      !has_all(tail.raised(), tail.active())) {
+  if (tail.counter() == 0 || !has_all(tail.raised(), tail.active())) {
     return fail(Errc::kBadContent);
   }
   identity->first_stream = tail.first_stream();
@@ -59,7 +58,6 @@ Result<NodeRecord> decode_node_record(std::span<const std::byte> bytes) {
                     .counter = tail.counter(),
                     .origin = tail.origin(),
                     .term_ceiling = Term(tail.term_ceiling()),
-                    .oldest_stream = tail.oldest_stream(),
                     .features = {tail.raised(), tail.active()}};
 }
 

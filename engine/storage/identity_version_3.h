@@ -20,12 +20,12 @@ struct NodeRecord {
   /// No hard state of this node was ever above it. So a start that finds a vote missing begins one
   /// term higher, and votes twice in none.
   Term term_ceiling = {};
-  std::uint32_t oldest_stream = 0;  // of those that may have batches
+  std::uint32_t oldest_stream = 0;  // not used
   FeatureState features = {};
   bool operator==(const NodeRecord&) const = default;
 };
 
-/// `out` is kIdentityBytes long. Precondition: counter > 0, oldest_stream <= identity.first_stream.
+/// `out` is kIdentityBytes long. Precondition: counter > 0.
 void encode_node_record(const NodeRecord& record, std::span<std::byte> out);
 /// Reads older identities too. Errors  those of decode_identity().
 [[nodiscard]] Result<NodeRecord> decode_node_record(std::span<const std::byte> bytes);

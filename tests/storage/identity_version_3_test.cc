@@ -11,6 +11,7 @@
 #include <map>
 
 #include "engine/io/uring_io.h"
+#include "segments/signed_header.h"
 #include "tests/wire/bytes.h"
 
 namespace sluice::storage {
@@ -24,7 +25,6 @@ NodeRecord sample(std::uint64_t counter = 7) {
           .counter = counter,
           .origin = 0xD1,
           .term_ceiling = Term(1000),
-          .oldest_stream = 2,
           .features = {.raised = 5, .active = 1}};
 }
 Bytes encoded(const NodeRecord& record) {
@@ -37,7 +37,7 @@ TEST(NodeRecord, RoundTripAndGoldenBytes) {
   EXPECT_EQ(decode_node_record(encoded(sample())), sample());
   EXPECT_EQ(sluice::test::to_hex(first(encoded(sample()), 160)),
             sluice::test::to_hex(sluice::test::from_hex(R"(
-53 4c 55 49 03 00 00 00  3e 4e a9 c4 77 45 f1 46
+53 4c 55 49 03 00 00 00  79 66 29 c4 90 79 0d d3
 88 77 66 55 44 33 22 11  00 ff ee dd cc bb aa 99
 fb 74 49 fa c9 cd 8c a8  03 00 00 00 04 00 00 00
 6f 72 64 65 72 73 00 00  00 00 00 00 00 00 00 00
@@ -45,9 +45,16 @@ fb 74 49 fa c9 cd 8c a8  03 00 00 00 04 00 00 00
 00 00 00 00 00 00 00 00  00 00 00 00 00 00 00 00
 00 00 00 00 00 00 00 00  00 00 00 00 00 00 00 00
 07 00 00 00 00 00 00 00  d1 00 00 00 00 00 00 00
-e8 03 00 00 00 00 00 00  09 00 00 00 02 00 00 00
+e8 03 00 00 00 00 00 00  09 00 00 00 00 00 00 00
 05 00 00 00 00 00 00 00  01 00 00 00 00 00 00 00
 )")));
+}
+
+TEST(NodeRecord, TheUnusedFieldMayHaveAValue) {
+  Bytes block = encoded(sample());
+  block[140] = std::byte{9};
+  segments::sign_header(block, 160);
+  EXPECT_EQ(decode_node_record(block), sample());
 }
 
 TEST(NodeRecord, EachByteAndLengthIsGuarded) {
