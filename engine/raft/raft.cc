@@ -164,6 +164,10 @@ void Raft::on_term_bound(Term bound) {
 void Raft::on_hole(Index first) {
   before_hole_ = first == Index{} ? kNoHole : first.prev();
   answered_index_ = std::min(answered_index_, before_hole_);
+  if (pending_answer_) {
+    Index& acknowledged = pending_answer_->reply.match_index;
+    acknowledged = std::min(acknowledged, before_hole_);
+  }
   if (unproven_) end_proof();
   if (role_ == Role::kLeader) {
     advance_commit();
