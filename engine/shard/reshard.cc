@@ -284,7 +284,6 @@ std::expected<storage::NodeRecord, std::string> reshard(io::Io& io, const ShardO
   const storage::NodeRecord record{
       .identity = work.identity(),
       .counter = options.identity_counter + 1,
-      .oldest_stream = work.identity().first_stream,
       .features = {options.node->raised_features, options.node->active_features}};
   auto result = storage::write_identity(io, data_dir, record);
   if (result >= 0) result = storage::remove_other_streams(io, data_dir, record.identity);

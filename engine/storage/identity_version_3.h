@@ -20,7 +20,6 @@ struct NodeRecord {
   /// No hard state of this node was ever above it. So a start that finds a vote missing begins one
   /// term higher, and votes twice in none.
   Term term_ceiling = {};
-  std::uint32_t oldest_stream = 0;  // not used
   FeatureState features = {};
   bool operator==(const NodeRecord&) const = default;
 };
