@@ -1,6 +1,7 @@
 #include "segments/group_index.h"
 
 #include <algorithm>
+#include <vector>
 
 #include "wire/check.h"
 
@@ -39,7 +40,7 @@ void GroupIndex::move(std::size_t i, const Location& location) {
 }
 
 bool GroupIndex::fold(const Entry& run) {
-  SLUICE_CHECK(run.folded != 0);
+  SLUICE_CHECK(run.folded != 0 && !run.spans);
   const auto begin = position_of(run.first_index);
   if (!begin || batch(*begin).first_index != run.first_index) return false;
   const std::size_t end = *begin + run.folded;
@@ -73,6 +74,54 @@ void GroupIndex::unfold(std::size_t i, std::span<const Entry> batches) {
   *first = batches.front();
   if (batches.size() > 1) old_->insert(first + 1, batches.begin() + 1, batches.end());
   note_old();
+}
+
+bool GroupIndex::fold(const Entry& span, std::span<const Run> runs) {
+  SLUICE_CHECK(span.spans && span.folded == runs.size());
+  // The number of runs at the beginning of `rest` for which one entry stands. 0: the log lacks
+  // them.
+  const auto fold_first = [&](std::span<const Run> rest) -> std::size_t {
+    const Entry& run = rest.front().entry;
+    if (const Entry* const batch = find(run.first_index); batch != nullptr && batch->folded == 0) {
+      (void)fold(run);
+    }
+    const Entry* const entry = find(run.first_index);
+    // A start can write a moved batch again as an appended one. The index must not forget the move.
+    if (entry == nullptr || entry->folded == 0 || entry->first_index != run.first_index ||
+        entry->location.epoch != run.location.epoch || entry->moved != run.moved) {
+      return 0;
+    }
+    if (!entry->spans) return entry->location.offset == run.location.offset ? 1 : 0;
+    // It is a span of a digest that was joined with others.
+    if (entry->folded > rest.size()) return 0;
+    const Entry& last = rest[entry->folded - 1u].entry;
+    const bool same = end_of(*entry) == end_of(last) && entry->last_epoch() == last.location.epoch;
+    return same ? entry->folded : 0;
+  };
+  std::ptrdiff_t entries = 0;
+  for (; !runs.empty(); ++entries) {
+    const std::size_t count = fold_first(runs);
+    if (count == 0) return false;
+    runs = runs.subspan(count);
+  }
+  const auto first = old_->begin() + static_cast<std::ptrdiff_t>(*position_of(span.first_index));
+  SLUICE_CHECK(end_of(first[entries - 1]) == end_of(span));
+  *first = span;
+  old_->erase(first + 1, first + entries);
+  note_old();
+  return true;
+}
+
+void GroupIndex::unfold(std::size_t i, std::span<const Run> runs) {
+  SLUICE_CHECK(batch(i).spans);
+  std::vector<Entry> entries;
+  entries.reserve(runs.size());
+  for (const Run& run : runs) {
+    entries.push_back(run.entry);
+    // A start has only learned when the span begins and ends.
+    note_time(run.entry.last_index(), run.stamp_ns);
+  }
+  unfold(i, entries);
 }
 
 const GroupIndex::Entry& GroupIndex::old_batch(std::size_t i) const { return (*old_)[i]; }

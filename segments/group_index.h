@@ -3,6 +3,8 @@
 // A recent batch has an entry of its own. Old batches are *folded*: one entry stands for a run of
 // them, and the summary of their segment has their places (summary.h). So memory does not grow with
 // the number of batches. Code that needs the bytes, or a position inside a run, has it unfolded.
+// Old runs are folded once more: a *span* stands for the runs of many segments (digest.h). It
+// unfolds into these runs.
 //
 // Invariants:
 // 1. the first entry begins at or before first_index() and ends at or after it
@@ -33,12 +35,25 @@ class GroupIndex {
     Location location;
     std::uint32_t entry_count = 0;
     BatchKind kind = BatchKind::kData;
-    bool moved = false;  // it was written again since it was appended
+    bool moved : 1 = false;  // it was written again since it was appended
+    /// True: `folded` counts runs. They lie in the segments from its epoch to last_epoch().
+    bool spans : 1 = false;
     /// Above 0: the entry stands for so many batches of data. Its checksum is that of the last one,
     /// its size is their sum, its offset is a place in the summary, and its chunk is 0.
     std::uint16_t folded = 0;
     [[nodiscard]] Index last_index() const { return first_index + (entry_count - 1); }
+    /// Precondition: it is no span.
     [[nodiscard]] std::uint32_t batches() const { return folded == 0 ? 1 : folded; }
+    [[nodiscard]] Epoch last_epoch() const {
+      return spans ? location.epoch + location.offset : location.epoch;
+    }
+  };
+  /// One of the runs of a span.
+  struct Run {
+    Entry entry;
+    std::uint64_t stamp_ns = 0;       // of its last batch
+    std::uint32_t largest_bytes = 0;  // of one batch
+    bool has_producers = false;
   };
 
   /// An empty log that begins after `start`.
@@ -67,6 +82,11 @@ class GroupIndex {
   bool fold(const Entry& run);
   /// Replaces folded entry `i` by the entries of its batches. Changes positions.
   void unfold(std::size_t i, std::span<const Entry> batches);
+  /// The same for a span. fold() may fold some of its runs, and then return false.
+  bool fold(const Entry& span, std::span<const Run> runs);
+  void unfold(std::size_t i, std::span<const Run> runs);
+  /// The entry at `index` was appended at stamp_ns at the latest.
+  void note_time(Index index, std::uint64_t stamp_ns) { times_.insert(index, stamp_ns); }
 
   /// Drops the batch that begins at `from` and all after it, calling dropped(entry) for each.
   /// Precondition: `from` is the first index of an entry, or last_index() + 1.

@@ -7,6 +7,7 @@ namespace {
 
 constexpr std::string_view kSegmentSuffix = ".segment";
 constexpr std::string_view kSummarySuffix = ".summary";
+constexpr std::string_view kDigestSuffix = ".digest";
 constexpr std::string_view kSparePrefix = "spare-";
 constexpr std::string_view kUnfinishedSuffix = ".tmp";
 constexpr std::size_t kEpochDigits = 16;
@@ -17,6 +18,12 @@ std::optional<std::uint64_t> parse_number(std::string_view digits, int base) {
   const auto [at, error] = std::from_chars(digits.data(), end, value, base);
   if (error != std::errc{} || at != end) return std::nullopt;
   return value;
+}
+
+std::optional<Epoch> parse_epoch(std::string_view name, std::string_view suffix) {
+  if (!name.ends_with(suffix)) return std::nullopt;
+  name.remove_suffix(suffix.size());
+  return parse_segment_name(std::string(name).append(kSegmentSuffix));
 }
 
 }  // namespace
@@ -34,9 +41,15 @@ std::string summary_name(Epoch epoch) {
 }
 
 std::optional<Epoch> parse_summary_name(std::string_view name) {
-  if (!name.ends_with(kSummarySuffix)) return std::nullopt;
-  name.remove_suffix(kSummarySuffix.size());
-  return parse_segment_name(std::string(name).append(kSegmentSuffix));
+  return parse_epoch(name, kSummarySuffix);
+}
+
+std::string digest_name(Epoch last) {
+  return segment_name(last).substr(0, kEpochDigits).append(kDigestSuffix);
+}
+
+std::optional<Epoch> parse_digest_name(std::string_view name) {
+  return parse_epoch(name, kDigestSuffix);
 }
 
 std::string spare_name(std::uint64_t number) {

@@ -15,6 +15,8 @@ namespace sluice::segments {
 [[nodiscard]] std::string segment_name(Epoch epoch);
 /// "000000000000002a.summary".
 [[nodiscard]] std::string summary_name(Epoch epoch);
+/// "000000000000002a.digest", by the last of its segments.
+[[nodiscard]] std::string digest_name(Epoch last);
 /// "spare-7": whole, ready to be given an epoch. "spare-7.tmp": not whole yet.
 [[nodiscard]] std::string spare_name(std::uint64_t number);
 [[nodiscard]] std::string unfinished_spare_name(std::uint64_t number);
@@ -22,6 +24,7 @@ namespace sluice::segments {
 /// What a name says, if it is exactly as the functions above would write it.
 [[nodiscard]] std::optional<Epoch> parse_segment_name(std::string_view name);
 [[nodiscard]] std::optional<Epoch> parse_summary_name(std::string_view name);
+[[nodiscard]] std::optional<Epoch> parse_digest_name(std::string_view name);
 [[nodiscard]] std::optional<std::uint64_t> parse_spare_name(std::string_view name);
 [[nodiscard]] std::optional<std::uint64_t> parse_unfinished_spare_name(std::string_view name);
 

@@ -2,181 +2,16 @@
 
 #include <algorithm>
 #include <cstring>
+#include <ranges>
+#include <set>
 #include <string>
 #include <utility>
 
+#include "segments/replay_group.h"
 #include "wire/batch.h"
 #include "wire/check.h"
 
 namespace sluice::segments {
-
-/// A group on its way.
-struct Replay::Building {
-  struct Held {
-    GroupIndex::Entry entry;
-    BatchFacts facts;
-    std::uint64_t previous_checksum = 0;
-    std::uint32_t largest_bytes = 0;
-  };
-  using Places = std::map<Index, Held>;  // by the first index; they do not overlap
-
-  explicit Building(const Unfold& unfold_run) : unfold(unfold_run) {}
-
-  const Unfold& unfold;
-  GroupState state;
-  TrimPoint trim;                     // newest; zeros if there is none
-  std::vector<SnapshotPiece> pieces;  // since the newest trim
-  /// In the order of the log. Where a batch moved away, and its old place is gone, there is a gap.
-  BlockQueue<Held, 16> log;
-  std::vector<Held> moved;      // as they came
-  Index moved_last;             // the highest index among them
-  std::map<Epoch, Epoch> cuts;  // by segment: the oldest one with batches that something in it cut
-
-  void add(const Held& held);
-  void add_moved(const Held& held);
-  void cut(Index from, Epoch by);
-  void begin_at(const TrimPoint& point);
-  [[nodiscard]] std::vector<Held> batches_of(const Held& run) const;
-  [[nodiscard]] bool finish();
-
- private:
-  void note_cut(Epoch by, const GroupIndex::Entry& batch) {
-    // The place from which it moved may be there yet.
-    const Epoch from = batch.moved ? Epoch(1) : batch.location.epoch;
-    if (from >= by) return;
-    Epoch& oldest = cuts.try_emplace(by, from).first->second;
-    oldest = std::min(oldest, from);
-  }
-  [[nodiscard]] std::vector<Held> part_below(const Held& held, Index from) const;
-  template <class Take>
-  [[nodiscard]] bool take_unmoved(const Held& held, const Places& newer, Take&& take) const;
-  [[nodiscard]] bool append(const Held& held);
-};
-
-/// None if the run cannot be read.
-std::vector<Replay::Building::Held> Replay::Building::batches_of(const Held& run) const {
-  std::vector<Held> all;
-  const auto batches = unfold(run.entry);
-  std::uint64_t previous_checksum = run.previous_checksum;
-  for (std::size_t i = 0; batches && i < batches->entries.size(); ++i) {
-    const GroupIndex::Entry& entry = batches->entries[i];
-    all.push_back({entry, batches->facts[i],
-                   std::exchange(previous_checksum, entry.header_checksum),
-                   entry.location.size_bytes});
-    all.back().facts.stamp_s = run.facts.stamp_s;
-  }
-  return all;
-}
-
-/// What a cut at `from` leaves of it. Precondition: it ends at `from` or behind it.
-std::vector<Replay::Building::Held> Replay::Building::part_below(const Held& held,
-                                                                 Index from) const {
-  if (held.entry.folded == 0 || held.entry.first_index >= from) return {};
-  std::vector<Held> batches = batches_of(held);
-  std::erase_if(batches, [&](const Held& batch) { return batch.entry.last_index() >= from; });
-  return batches;
-}
-
-void Replay::Building::add(const Held& held) {
-  cut(held.entry.first_index, held.entry.location.epoch);
-  log.push_back(held);
-}
-
-void Replay::Building::add_moved(const Held& held) {
-  moved.push_back(held);
-  moved_last = std::max(moved_last, held.entry.last_index());
-}
-
-/// The entries from `from` on are replaced by something in segment `by`.
-void Replay::Building::cut(Index from, Epoch by) {
-  while (!log.empty() && log.back().entry.last_index() >= from) {
-    const Held held = log.back();
-    note_cut(by, held.entry);
-    log.pop_back();
-    for (const Held& batch : part_below(held, from)) log.push_back(batch);
-  }
-  state.others.erase(state.others.lower_bound(from), state.others.end());
-  if (moved_last < from) return;
-  moved_last = Index{};
-  for (const Held& held : std::exchange(moved, {})) {
-    if (held.entry.last_index() < from) {
-      add_moved(held);
-      continue;
-    }
-    note_cut(by, held.entry);
-    for (const Held& batch : part_below(held, from)) add_moved(batch);
-  }
-}
-
-/// What lies before `point` never counts again.
-void Replay::Building::begin_at(const TrimPoint& point) {
-  trim = point;
-  while (!log.empty() && log.front().entry.last_index() <= point.prev_index) log.pop_front();
-}
-
-/// Calls take() for the parts of `held` that are neither trimmed nor at one of the `newer` places.
-/// False: take() said so, or a newer place has another batch.
-template <class Take>
-bool Replay::Building::take_unmoved(const Held& held, const Places& newer, Take&& take) const {
-  const Index first = held.entry.first_index, last = held.entry.last_index();
-  if (last <= trim.prev_index) return true;
-  Index covered = std::max(first.prev(), trim.prev_index);  // up to here, without a gap
-  auto at = newer.upper_bound(covered.next());
-  if (at != newer.begin() && std::prev(at)->second.entry.last_index() > covered) --at;
-  const bool untouched = covered < first && (at == newer.end() || at->first > last);
-  if (untouched) return take(held);
-  for (; at != newer.end() && at->first <= covered.next() && covered < last; ++at) {
-    covered = at->second.entry.last_index();
-    if (covered == last && at->second.entry.header_checksum != held.entry.header_checksum) {
-      return false;
-    }
-  }
-  if (covered >= last) return true;
-  return held.entry.folded != 0 && std::ranges::all_of(batches_of(held), [&](const Held& batch) {
-           return take_unmoved(batch, newer, take);
-         });
-}
-
-bool Replay::Building::append(const Held& held) {
-  GroupIndex& index = state.index;
-  const GroupIndex::Entry& entry = held.entry;
-  const bool continues = entry.first_index == index.last_index().next() &&
-                         held.previous_checksum == index.last_checksum() &&
-                         entry.term >= index.last_term();
-  if (!continues) return false;
-  index.append(entry, held.facts.stamp_s * std::uint64_t{1'000'000'000});
-  state.batches.push_back(held.facts);
-  state.largest_bytes = std::max(state.largest_bytes, held.largest_bytes);
-  return true;
-}
-
-/// Brings the log together. False if there is no chain from its beginning.
-bool Replay::Building::finish() {
-  state.index = GroupIndex(trim);
-  state.others.erase(state.others.begin(), state.others.lower_bound(trim.prev_index.next()));
-  // Of a batch that moved, the last place counts.
-  Places places;
-  const auto place = [&](const Held& held) {
-    return places.emplace(held.entry.first_index, held).second;
-  };
-  for (; !moved.empty(); moved.pop_back()) {
-    if (!take_unmoved(moved.back(), places, place)) return false;
-  }
-  auto next = places.begin();
-  const auto append_moved_below = [&](Index index) {
-    for (; next != places.end() && next->first < index; ++next) {
-      if (!append(next->second)) return false;
-    }
-    return true;
-  };
-  const auto append_in_order = [&](const Held& held) {
-    return append_moved_below(held.entry.first_index) && append(held);
-  };
-  for (; !log.empty(); log.pop_front()) {
-    if (!take_unmoved(log.front(), places, append_in_order)) return false;
-  }
-  return append_moved_below(Index(~std::uint64_t{0}));
-}
 
 void Replay::Segment::note_stamp(std::uint64_t ns) {
   constexpr std::uint64_t kSecond = 1'000'000'000;
@@ -198,7 +33,17 @@ Replay::Segment& Replay::segment_for(const Location& at) {
   return segment;
 }
 
-void Replay::add(const Summary& summary) {
+void Replay::add(const Digest& digest) {
+  for (const Digest::Segment& each : digest.segments) {
+    add(each.summary, each.spans);
+    Segment& segment = segments_[each.summary.epoch];
+    segment.spans = each.spans;
+    segment.spanned_batches = each.spanned_batches;
+    segment.spanned_bytes = each.spanned_bytes;
+  }
+}
+
+void Replay::add(const Summary& summary, std::span<const DigestSpan> spans) {
   std::span<const std::byte> copies = summary.copies;
   segments_[summary.epoch].facts.reserve(summary.items.size());
   for (const SummaryItem& item : summary.items) {
@@ -228,6 +73,11 @@ void Replay::add(const Summary& summary) {
                              .largest_bytes = item.largest_bytes(),
                              .folded = item.batch_count(),
                              .has_producers = item.has_producers() != 0});
+    if (is_span(item) && !spans.empty()) {
+      segment.facts.back().spans = true;
+      segment.facts.back().offset = span_entry(summary.epoch, item, spans.front()).location.offset;
+      spans = spans.subspan(1);
+    }
   }
   Segment& segment = segments_[summary.epoch];
   segment.summarized = segment.facts.size();
@@ -261,32 +111,40 @@ void Replay::add(const Record& record) {
   segment.facts.push_back(fact);
 }
 
-void Replay::apply(const Fact& fact, const Location& at, std::uint64_t stamp_ns, bool unfolds,
-                   std::vector<std::byte> bytes, Building& group) {
+void Replay::apply_batch(const Fact& fact, const Location& at, std::uint64_t stamp_ns, bool unfolds,
+                         const DigestSpan* span, Building& group) {
+  const auto seconds = [](std::uint64_t ns) {
+    return static_cast<std::uint32_t>(ns / 1'000'000'000);
+  };
+  const bool moved = fact.kind == RecordKind::kMoved;
+  Building::Held held{{fact.first_index, fact.header_checksum, fact.term, at, fact.entry_count,
+                       fact.batch_kind, moved, fact.spans, fact.folded},
+                      {fact.producer, fact.first_sequence, fact.batch_kind, fact.has_producers,
+                       fact.epoch, seconds(stamp_ns)},
+                      fact.previous_checksum,
+                      fact.largest_bytes,
+                      span != nullptr ? seconds(span->first_stamp_ns()) : 0};
+  if (fact.folded != 0) held.entry.location.seq = ChunkSeq{};
+  if (fact.spans) group.spans.push_back(held.entry);
+  const auto add = [&](const Building::Held& one) {
+    moved ? group.add_moved(one) : group.add(one);
+  };
+  if (fact.folded != 0 && unfolds) {
+    std::ranges::for_each(group.parts_of(held), add);
+  } else {
+    add(held);
+  }
+}
+
+void Replay::apply(const Fact& fact, const Location& at, std::vector<std::byte> bytes,
+                   Building& group) {
   GroupState& state = group.state;
   const Record record{fact.kind, fact.group, at, bytes};
   switch (fact.kind) {
     case RecordKind::kBatch:
-    case RecordKind::kMoved: {
-      const bool moved = fact.kind == RecordKind::kMoved;
-      Building::Held held{{fact.first_index, fact.header_checksum, fact.term, at, fact.entry_count,
-                           fact.batch_kind, moved, fact.folded},
-                          {fact.producer, fact.first_sequence, fact.batch_kind, fact.has_producers,
-                           fact.epoch, static_cast<std::uint32_t>(stamp_ns / 1'000'000'000)},
-                          fact.previous_checksum,
-                          fact.largest_bytes};
-      if (fact.folded != 0) held.entry.location.seq = ChunkSeq{};
-      const auto add = [&](const Building::Held& one) {
-        moved ? group.add_moved(one) : group.add(one);
-      };
-      if (fact.folded != 0 && unfolds) {
-        std::ranges::for_each(group.batches_of(held), add);
-      } else {
-        add(held);
-      }
-      if (has_bytes(fact)) state.others[fact.first_index] = std::move(bytes);
+    case RecordKind::kMoved:
+      state.others[fact.first_index] = std::move(bytes);
       break;
-    }
     case RecordKind::kHardState:
       state.hard_state = hard_state_of(record);
       state.hard_state_at = at;
@@ -336,6 +194,9 @@ void Replay::replay(const Verdict::Live& live, Segment segment,
   auto stamp = segment.stamps.begin();
   ChunkSums chunk;
   info.padding_bytes += segment.padding_bytes;
+  info.live_batches += segment.spanned_batches;
+  info.live_bytes += segment.spanned_bytes + segment.spanned_batches * kDescriptorBytes;
+  const DigestSpan* next_span = segment.spans.data();
   for (std::size_t i = 0; i < segment.facts.size(); ++i) {
     const Fact& fact = segment.facts[i];
     while (stamp != segment.stamps.end() && std::next(stamp) != segment.stamps.end() &&
@@ -347,6 +208,7 @@ void Replay::replay(const Verdict::Live& live, Segment segment,
       bytes = std::move(segment.bytes.front());
       segment.bytes.pop_front();
     }
+    const DigestSpan* const span = fact.spans ? next_span++ : nullptr;
     const Location at{segment.chunks[fact.chunk], live.epoch, fact.offset, fact.size_bytes};
     if (at.seq < live.first || at.seq > live.last) continue;
     if (fact.kind == RecordKind::kStub) continue;
@@ -363,8 +225,9 @@ void Replay::replay(const Verdict::Live& live, Segment segment,
       page.at = at;
     } else {
       const std::uint64_t stamp_ns = stamp != segment.stamps.end() ? stamp->ns : 0;
-      apply(fact, at, stamp_ns, segment.unfolds, std::move(bytes),
-            building.try_emplace(fact.group, unfold_).first->second);
+      Building& group = building.try_emplace(fact.group, fact.group, *this).first->second;
+      if (is_batch(fact.kind)) apply_batch(fact, at, stamp_ns, segment.unfolds, span, group);
+      if (has_bytes(fact)) apply(fact, at, std::move(bytes), group);
     }
   }
   chunk.count_in(info);
@@ -388,12 +251,27 @@ void count_in(Verdict& verdict, const Location& at, RecordKind kind, std::uint32
 void count_in(Verdict& verdict, const GroupState& group) {
   for (std::size_t i = 0; i < group.index.batch_count(); ++i) {
     const GroupIndex::Entry& entry = group.index.batch(i);
-    count_in(verdict, entry.location, RecordKind::kBatch, entry.batches());
+    if (!entry.spans) count_in(verdict, entry.location, RecordKind::kBatch, entry.batches());
   }
   if (group.hard_state_at) count_in(verdict, *group.hard_state_at, RecordKind::kHardState);
   if (group.trim_at) count_in(verdict, *group.trim_at, RecordKind::kTrim);
   for (const SnapshotPiece& piece : group.producers) {
     count_in(verdict, piece.location, RecordKind::kProducers);
+  }
+}
+
+/// A span that was unfolded is dead too: those of its runs that live are counted by themselves.
+void note_dead(StreamEnd& end, GroupId group, std::span<const GroupIndex::Entry> spans,
+               const GroupIndex& log) {
+  // From the newest on: of two equal spans, only one is in the log.
+  std::set<Index> alive;
+  for (const GroupIndex::Entry& span : std::views::reverse(spans)) {
+    const GroupIndex::Entry* const entry = log.find(span.first_index);
+    const bool is_alive =
+        entry != nullptr && entry->spans && entry->moved == span.moved &&
+        entry->first_index == span.first_index && entry->header_checksum == span.header_checksum &&
+        entry->location.epoch == span.location.epoch && alive.insert(span.first_index).second;
+    if (!is_alive) end.dead_spans.push_back({group, span});
   }
 }
 
@@ -413,7 +291,10 @@ std::expected<std::map<GroupId, GroupState>, std::vector<Damage>> Replay::finish
   for (auto& [id, group] : building) {
     // Any part of its records may be gone.
     const auto page = deleted_.find(DeletedPage::first_of(id));
-    if (page != deleted_.end() && page->second.has(id)) continue;
+    if (page != deleted_.end() && page->second.has(id)) {
+      note_dead(verdict.end, id, group.spans, GroupIndex());
+      continue;
+    }
     const bool whole = group.finish();
     if (!whole && tolerates_breaks_) {
       group.state.index = GroupIndex(group.trim);
@@ -427,6 +308,7 @@ std::expected<std::map<GroupId, GroupState>, std::vector<Damage>> Replay::finish
       continue;
     }
     count_in(verdict, group.state);
+    note_dead(verdict.end, id, group.spans, group.state.index);
     for (const auto& [by, oldest] : group.cuts) {
       segment_of(verdict, by).note_cut(oldest);
       Epoch& first = group.state.oldest_cut;

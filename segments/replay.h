@@ -7,8 +7,8 @@
 // log may have gaps, since segments without anything alive are gone. By the end there is one chain
 // from the newest trim on, or the log is damaged.
 //
-// A run of a summary counts like one large batch. It is unfolded only if a cut, the trim or a move
-// ends inside of it.
+// A run of a summary counts like one large batch, and so does a span of a digest. It is unfolded
+// only if a cut, the trim or a move ends inside of it.
 #pragma once
 
 #include <cstdint>
@@ -20,6 +20,7 @@
 #include <vector>
 
 #include "segments/deleted_page.h"
+#include "segments/digest.h"
 #include "segments/group_index.h"
 #include "segments/record.h"
 #include "segments/recovery.h"
@@ -69,12 +70,19 @@ class Replay {
   /// Reads the batches of a folded entry. If it fails, the results of finish() mean nothing.
   using Unfold = std::function<Result<RunBatches>(const GroupIndex::Entry& run)>;
 
-  /// `unfold` is needed only if summaries are added.
-  explicit Replay(Unfold unfold = {}) : unfold_(std::move(unfold)) {}
+  /// The same for the runs of a span.
+  using UnfoldSpan =
+      std::function<Result<std::vector<GroupIndex::Run>>(GroupId, const GroupIndex::Entry& span)>;
+
+  /// `unfold` is needed only if summaries or digests are added, `unfold_span` only for digests.
+  explicit Replay(Unfold unfold = {}, UnfoldSpan unfold_span = {})
+      : unfold_(std::move(unfold)), unfold_span_(std::move(unfold_span)) {}
 
   /// In the place of the first records of a segment. The runs of a summary that is not sealed are
   /// unfolded, because their places change when it is written again.
-  void add(const Summary& summary);
+  void add(const Summary& summary) { add(summary, {}); }
+  /// In the place of all records of its segments. Precondition of finish(): they are all live.
+  void add(const Digest& digest);
   /// For a stream that has lost its end (salvage.h): see GroupState::broken.
   void tolerate_breaks() { tolerates_breaks_ = true; }
 
@@ -82,7 +90,8 @@ class Replay {
   void add(const Record& record);
 
   /// Puts the live records together, in the order of the stream, and counts them into
-  /// verdict.end.segments.
+  /// verdict.end.segments. The spans that are in no log are counted too, and named in
+  /// verdict.end.dead_spans: a start does not wait for their runs.
   /// Once only: what was collected moves out.
   /// Errors  the groups whose batches do not form one chain from where their log begins.
   [[nodiscard]] std::expected<std::map<GroupId, GroupState>, std::vector<Damage>> finish(
@@ -114,6 +123,7 @@ class Replay {
     std::uint32_t largest_bytes = 0;
     std::uint16_t folded = 0;
     bool has_producers = false;
+    bool spans = false;
   };
   static_assert(sizeof(Fact) == 80);
   /// The records of one segment, in the order in which they were added.
@@ -135,6 +145,9 @@ class Replay {
     std::size_t summarized = 0;
     std::uint32_t padding_bytes = 0;
     bool unfolds = false;
+    /// As Digest::Segment has them.
+    std::vector<DigestSpan> spans;
+    std::uint64_t spanned_batches = 0, spanned_bytes = 0;
   };
   /// A group on its way.
   struct Building;
@@ -143,13 +156,17 @@ class Replay {
   [[nodiscard]] static bool has_bytes(const Fact& fact) {
     return !is_batch(fact.kind) || fact.batch_kind != BatchKind::kData;
   }
+  void add(const Summary& summary, std::span<const DigestSpan> spans);
   [[nodiscard]] Segment& segment_for(const Location& at);
   void replay(const Verdict::Live& live, Segment segment, std::map<GroupId, Building>& building,
               SegmentInfo& info);
-  static void apply(const Fact& fact, const Location& at, std::uint64_t stamp_ns, bool unfolds,
-                    std::vector<std::byte> bytes, Building& group);
+  static void apply_batch(const Fact& fact, const Location& at, std::uint64_t stamp_ns,
+                          bool unfolds, const DigestSpan* span, Building& group);
+  static void apply(const Fact& fact, const Location& at, std::vector<std::byte> bytes,
+                    Building& group);
 
   Unfold unfold_;
+  UnfoldSpan unfold_span_;
   bool tolerates_breaks_ = false;
   std::map<Epoch, Segment> segments_;
   Epoch adding_;  // to the segment of this epoch

@@ -65,6 +65,7 @@ SegmentLog::SegmentLog(Options options, StreamEnd end)
       complete_seq_(end.last_seq.next()) {
   check_options(options_);
   SLUICE_CHECK(end.durable_seq <= end.last_seq);
+  dead_spans_ = std::move(end.dead_spans);
   for (const SegmentInfo& segment : end.segments) {
     if (segment.epoch < end.oldest_epoch) {
       stale_.push_back(segment);
@@ -324,10 +325,10 @@ void SegmentLog::release(const Location& at, RecordKind kind, std::uint32_t reco
 
 void SegmentLog::cuts_again(Epoch epoch) { table_.segment(active_->epoch).note_cut(epoch); }
 
-void SegmentLog::release_cut(const GroupIndex::Entry& batch) {
+void SegmentLog::release_cut(GroupId group, const GroupIndex::Entry& batch) {
   // The place from which it moved may be there yet.
   cuts_again(batch.moved ? table_.front().epoch : batch.location.epoch);
-  release(batch);
+  release(group, batch);
 }
 
 Epoch SegmentLog::oldest_epoch() const {
@@ -383,7 +384,7 @@ std::uint64_t SegmentLog::dead_bytes_allowed(std::uint64_t share) const {
 
 bool SegmentLog::has_chunks(Epoch epoch) const {
   const SegmentInfo* const segment = table_.find(epoch);
-  return segment != nullptr && segment->first_seq != ChunkSeq{} && segment->stands_to == Epoch{};
+  return segment != nullptr && segment->has_chunks();
 }
 
 void SegmentLog::condemn(Epoch epoch) {

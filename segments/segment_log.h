@@ -55,6 +55,15 @@ struct Options {
   /// So many segments' worth of dead records may lie between live ones, or more in a large stream,
   /// before something is done about them: stubs, sparse_segments().
   std::uint32_t dead_segments_max = 3;
+  /// A digest (digest.h) stands for so many segments at most. At least 2.
+  std::uint32_t digest_segments = 64;
+};
+
+/// A span that is in no log any more. Its runs count as alive until somebody has looked them up in
+/// their digest, and released each.
+struct DeadSpan {
+  GroupId group;
+  GroupIndex::Entry span;
 };
 
 /// A group commit: write `bytes` at `offset` of segment `epoch`, durably if the policy says so.
@@ -104,6 +113,7 @@ struct StreamEnd {
   /// The stream ends before this segment: whoever takes over writes again what is alive from here
   /// on (segments/shorten.h). 0: nothing.
   Epoch rewrite_from = {};
+  std::vector<DeadSpan> dead_spans = {};
 };
 
 /// What holds the disk space of a stream.
@@ -208,12 +218,15 @@ class SegmentLog {
   /// that truncates, the trim, the newer hard state): the next chunk may say that the old one's
   /// segment is not needed any more, and must not be durable before the replacement is.
   void release(const Location& at, RecordKind kind, std::uint32_t records = 1);
-  /// The same for an entry of an index, which may be folded.
-  void release(const GroupIndex::Entry& batch) {
+  /// The same for an entry of an index, which may be folded. A span only goes to dead_spans().
+  void release(GroupId group, const GroupIndex::Entry& batch) {
+    if (batch.spans) return dead_spans_.push_back({group, batch});
     release(batch.location, RecordKind::kBatch, batch.batches());
   }
+  /// Whoever takes one from here has to release its runs.
+  [[nodiscard]] std::vector<DeadSpan>& dead_spans() { return dead_spans_; }
   /// The same for a batch that was cut by the record that was appended last.
-  void release_cut(const GroupIndex::Entry& batch);
+  void release_cut(GroupId group, const GroupIndex::Entry& batch);
   /// The record that was appended last cuts dead batches in this segment again.
   void cuts_again(Epoch epoch);
 
@@ -360,6 +373,7 @@ class SegmentLog {
   ChunkSeq complete_seq_;  // chunks up to it hold all that the start writes
   ChunkSeq stored_seq_;    // on stable storage, and not counted before taken_over_
   std::unique_ptr<FilePlan> files_;
+  std::vector<DeadSpan> dead_spans_;
 };
 
 }  // namespace sluice::segments

@@ -51,6 +51,8 @@ struct SegmentInfo {
   void note_cut(Epoch oldest) {
     if (oldest < epoch && (cut_from == Epoch{} || oldest < cut_from)) cut_from = oldest;
   }
+  /// True if it has chunks in the stream, and is no stub.
+  [[nodiscard]] bool has_chunks() const { return first_seq != ChunkSeq{} && stands_to == Epoch{}; }
   [[nodiscard]] bool dead() const { return live_batches + live_others == 0; }
   /// A chunk in it has records of `records_bytes`, of which `moved_bytes` moved there.
   void count_chunk(std::uint64_t chunk_bytes, std::uint64_t records_bytes,

@@ -6,19 +6,31 @@ namespace sluice::segments {
 
 void TimeIndex::sample_newest() {
   if (newest_.end == Index{}) return;
-  if (samples_.size() == kSamplesMax) {
-    // The one that is missed least: what it said of the entries before it, the next one says.
-    const auto gap = [this](std::size_t i) {
-      return apart(samples_[i + 1].stamp_ns, samples_[i - 1].stamp_ns);
-    };
-    std::size_t least = 1;
-    for (std::size_t i = 2; i + 1 < samples_.size(); ++i) {
-      if (gap(i) < gap(least)) least = i;
-    }
-    samples_.erase(samples_.begin() + static_cast<std::ptrdiff_t>(least));
-  }
+  if (samples_.size() == kSamplesMax) drop_sample();
   samples_.push_back(newest_);
   sampled_ns_ = newest_.stamp_ns;
+}
+
+/// The one that is missed least: what it said of the entries before it, the next one says.
+void TimeIndex::drop_sample() {
+  const auto gap = [this](std::size_t i) {
+    return apart(samples_[i + 1].stamp_ns, samples_[i - 1].stamp_ns);
+  };
+  std::size_t least = 1;
+  for (std::size_t i = 2; i + 1 < samples_.size(); ++i) {
+    if (gap(i) < gap(least)) least = i;
+  }
+  samples_.erase(samples_.begin() + static_cast<std::ptrdiff_t>(least));
+}
+
+void TimeIndex::insert(Index index, std::uint64_t stamp_ns) {
+  const auto behind = [&] { return std::ranges::upper_bound(samples_, index, {}, &Sample::end); };
+  const auto at = behind();
+  const Sample& next = at == samples_.end() ? newest_ : *at;
+  if (next.end <= index.next() || apart(next.stamp_ns, stamp_ns) < kSpacingNs) return;
+  if (samples_.size() == kSamplesMax) drop_sample();
+  samples_.insert(behind(), {index.next(), stamp_ns});
+  sampled_ns_ = samples_.back().stamp_ns;
 }
 
 void TimeIndex::truncate_from(Index from) {

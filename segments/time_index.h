@@ -26,6 +26,8 @@ class TimeIndex {
     if (late || apart(newest_.stamp_ns, sampled_ns_) >= kSpacingNs) sample_newest();
     newest_ = {last.next(), stamp_ns};
   }
+  /// The same for an entry that was appended before the last one.
+  void insert(Index index, std::uint64_t stamp_ns);
   /// The entries from `from` on are gone.
   void truncate_from(Index from);
   /// The entries below `first` are gone.
@@ -53,6 +55,7 @@ class TimeIndex {
     return a > b ? a - b : b - a;
   }
   void sample_newest();
+  void drop_sample();
 
   std::vector<Sample> samples_;   // by index
   std::uint64_t sampled_ns_ = 0;  // of the last one; 0: there is none

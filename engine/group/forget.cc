@@ -31,7 +31,7 @@ void Groups::release_records(const Group& group) {
     if (at.seq != ChunkSeq{}) commit_.log().release(at, kind);
   };
   for (std::size_t i = 0; i < group.index.batch_count(); ++i)
-    commit_.log().release(group.index.batch(i));
+    commit_.log().release(group.id, group.index.batch(i));
   for (const segments::Location& at : group.producers_at) release(at, RecordKind::kProducers);
   release(group.trim_at, RecordKind::kTrim);
   release(group.hard_state_at, RecordKind::kHardState);

@@ -92,12 +92,16 @@ struct Group {
   }
 
   /// Folds a run of its index, unless a trim is about to end inside of it.
-  bool fold(const segments::GroupIndex::Entry& run) {
+  bool fold(const segments::GroupIndex::Entry& run) { return !trim_splits(run) && index.fold(run); }
+  bool fold(const segments::GroupIndex::Entry& span,
+            std::span<const segments::GroupIndex::Run> runs) {
+    return !trim_splits(span) && index.fold(span, runs);
+  }
+  [[nodiscard]] bool trim_splits(const segments::GroupIndex::Entry& entry) const {
     const auto splits = [&](Index first) {
-      return first > run.first_index && first <= run.last_index();
+      return first > entry.first_index && first <= entry.last_index();
     };
-    return !splits(trim_due) && std::ranges::none_of(pending_trims, splits, &PendingTrim::first) &&
-           index.fold(run);
+    return splits(trim_due) || std::ranges::any_of(pending_trims, splits, &PendingTrim::first);
   }
 
   /// What its log says last, committed or not.

@@ -124,7 +124,7 @@ std::shared_ptr<const catalogue::Catalogue> Groups::settle_catalogues(Group& gro
 void Groups::append(Group& group, BatchView batch) {
   SLUICE_CHECK(group.index.continues(batch));
   const auto placed = commit_.append_batch(batch);
-  for (const auto& cut : truncated_) commit_.log().release_cut(cut);
+  for (const auto& cut : truncated_) commit_.log().release_cut(group.id, cut);
   truncated_.clear();
   group.index.append(batch, placed.location);
   group.producers.add(batch, group.raft.commit_index());

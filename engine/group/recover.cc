@@ -24,7 +24,8 @@ std::string first_of(const std::vector<segments::Damage>& damage) {
 }
 
 /// Reads the files until a reading gives the groups. Each further reading has a reason of its own:
-/// a summary turned out to be damaged, the disk may have misread, or the stream was cut.
+/// a digest is outdated, a summary or digest is damaged, the disk may have misread, or the stream
+/// was cut.
 class Recovery {
  public:
   Recovery(io::Io& io, const std::string& directory, const segments::Options& options,
@@ -40,6 +41,7 @@ class Recovery {
       return std::unexpected(failed("repairing the manifest of " + directory_, -result));
     }
     lost_ = storage::has_lost_mark(io_, directory_);
+    if (how_.uses_digests && !lost_) usable_digests_ = index_.digests();
     for (;;) {
       Recovered recovered;
       const Again again = read(recovered);
@@ -58,21 +60,27 @@ class Recovery {
     recovered.direct = disk.direct;
     recovered.disk_warning = std::move(disk.warning);
     unreadable_.clear();
-    segments::Replay replay(unfold_);
+    unreadable_digests_.clear();
+    segments::Replay replay(unfold_, unfold_span_);
     if (lost_) replay.tolerate_breaks();
-    auto found = storage::read_stream(io_,
-                                      {directory_, names_, options_, manifest_, recovered.direct,
-                                       how_.keeps_index, distrusted_, how_.stopped},
-                                      index_, replay);
+    auto found =
+        storage::read_stream(io_,
+                             {directory_, names_, options_, manifest_, recovered.direct,
+                              how_.keeps_index, distrusted_, how_.stopped, usable_digests_},
+                             index_, replay);
     if (!found) return std::unexpected(found.error());
+    if (distrust_digests(found->outdated_digests)) return true;
+    digests_ = std::move(found->digests);
     if (!found->verdict) return on_damage(found->verdict.error(), found->scans);
     segments::Verdict& verdict = *found->verdict;
     auto states = replay.finish(verdict);
+    if (distrust_digests(unreadable_digests_)) return true;
     if (!unreadable_.empty()) return on_unreadable_runs();
     if (!states) return on_damage(states.error(), {});
     if (auto why = make_groups(*states, recovered); !why.empty()) {
       return std::unexpected(std::move(why));
     }
+    if (distrust_digests(unreadable_digests_)) return true;
     if (!unreadable_.empty()) return on_unreadable_runs();
 
     const bool any_broken =
@@ -113,9 +121,10 @@ class Recovery {
       if (how_.stopped && how_.stopped()) return storage::kStoppedInStart;
       recovered.batch_bytes_max = std::max(recovered.batch_bytes_max, state.largest_bytes);
       const auto table = checkpoint.find(id);
-      auto group = recover_group(std::move(state),
-                                 {how_.producers_max, how_.uncommitted_bytes_max,
-                                  table == checkpoint.end() ? nullptr : &table->second, unfold_});
+      auto group =
+          recover_group(std::move(state), {how_.producers_max, how_.uncommitted_bytes_max,
+                                           table == checkpoint.end() ? nullptr : &table->second,
+                                           unfold_, id, unfold_span_});
       if (!group) {
         return "the log in " + directory_ + " is damaged: what it says of group " +
                std::to_string(id.value()) + "'s producers or members makes no sense";
@@ -131,16 +140,24 @@ class Recovery {
     index_.prepare();
     const std::set<Epoch> present = index_.summaries();
     for (const segments::SegmentInfo& segment : recovered.end.segments) {
-      const bool has_chunks = segment.first_seq != ChunkSeq{} && segment.stands_to == Epoch{};
       // One that this start did not use may have chunks that it has cut.
       const bool is_usable = segment.summarized || !distrusted_.contains(segment.epoch);
-      if (has_chunks && is_usable && present.contains(segment.epoch)) {
+      if (segment.has_chunks() && is_usable && present.contains(segment.epoch)) {
         recovered.summaries.insert(segment.epoch);
       }
     }
     recovered.scrub_file = index_.read(storage::kScrubFileName);
-    const auto result = index_.keep_only(recovered.summaries, /*keeps_producers=*/!lost_);
+    std::set<Epoch> digests = how_.uses_digests ? std::set<Epoch>{} : index_.digests();
+    for (const segments::DigestTable& digest : digests_) digests.insert(digest.last);
+    recovered.digests = std::move(digests_);
+    const auto result = index_.keep_only(recovered.summaries, digests, /*keeps_producers=*/!lost_);
     return result < 0 ? failed("tidying " + storage::index_directory(directory_), -result) : "";
+  }
+
+  /// False: there are none.
+  bool distrust_digests(const std::set<Epoch>& digests) {
+    for (const Epoch last : digests) usable_digests_.erase(last);
+    return !digests.empty();
   }
 
   Again on_unreadable_runs() {
@@ -155,6 +172,8 @@ class Recovery {
   /// `scans`: none if the chunks are sound, and the batches of a group are not.
   Again on_damage(const std::vector<segments::Damage>& damage,
                   const std::vector<segments::SegmentScan>& scans) {
+    // No decision about damage rests on a digest.
+    if (!std::exchange(usable_digests_, {}).empty() && !digests_.empty()) return true;
     if (!may_salvage(scans)) {
       return std::unexpected("the log in " + directory_ +
                              " is damaged, and the node will not guess: " + first_of(damage) +
@@ -202,6 +221,16 @@ class Recovery {
     if (!batches) unreadable_.insert(run.location.epoch);
     return batches;
   };
+  std::set<Epoch> usable_digests_, unreadable_digests_;
+  std::vector<segments::DigestTable> digests_;  // that this reading has used
+  const segments::Replay::UnfoldSpan unfold_span_ =
+      [this](GroupId group, const segments::GroupIndex::Entry& span) {
+        const segments::DigestTable& digest = *std::ranges::lower_bound(
+            digests_, span.location.epoch, {}, &segments::DigestTable::last);
+        auto runs = index_.runs(digest, group, span);
+        if (!runs) unreadable_digests_.insert(digest.last);
+        return runs;
+      };
   bool read_twice_ = false;
   bool lost_ = false;
   std::string loss_;

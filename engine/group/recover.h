@@ -25,6 +25,8 @@ struct RecoverOptions {
   bool rewrites = false;
   /// Writes the summaries that are missing, and removes those of other segments.
   bool keeps_index = false;
+  /// The indexes may have spans. The digests that are not used are removed.
+  bool uses_digests = false;
   /// Damage of unknown content is no error: other nodes can give the stream its end again
   /// (storage/lost_end.h).
   bool salvages = false;
@@ -38,11 +40,12 @@ struct Recovered {
   std::map<NodeId, segments::PeerState> peers;  // those that were met
   std::map<GroupId, segments::DeletedPage> deleted;
   bool torn_tail = false;
-  std::uint32_t batch_bytes_max = 0;  // of the largest batch in a log
-  bool direct = true;                 // storage::DiskTraits::direct
-  std::string disk_warning;           // storage::DiskTraits::warning
-  std::uint64_t bytes_read = 0;       // of segments
-  std::set<Epoch> summaries;          // the segments that have one, final or not
+  std::uint32_t batch_bytes_max = 0;           // of the largest batch in a log
+  bool direct = true;                          // storage::DiskTraits::direct
+  std::string disk_warning;                    // storage::DiskTraits::warning
+  std::uint64_t bytes_read = 0;                // of segments
+  std::set<Epoch> summaries;                   // the segments that have one, final or not
+  std::vector<segments::DigestTable> digests;  // all that are left, by epoch
   std::vector<std::byte> scrub_file;
 
   /// This start or an earlier one has cut the stream, and the node has not caught up since.

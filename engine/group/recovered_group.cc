@@ -99,22 +99,36 @@ void replay_producers(const segments::GroupState& state, const GroupSources& sou
                          .count = entry.entry_count},
                         committed);
   };
-  std::uint64_t bytes_behind = group.index.size_bytes();
-  for (std::size_t i = 0; i < state.batches.size(); ++i) {
-    const auto& entry = group.index.batch(i);
-    if (entry.folded == 0) {
-      add(entry, state.batches[i]);
-    } else if (state.batches[i].has_producers && entry.last_index() > known) {
-      const auto run = sources.unfold(entry);
-      for (std::size_t k = 0; run && k < run->entries.size(); ++k) {
-        add(run->entries[k], run->facts[k]);
-      }
-      group.unfolded_bytes += entry.location.size_bytes;
+  const auto add_run = [&](const segments::GroupIndex::Entry& entry, bool has_producers) {
+    if (!has_producers || entry.last_index() <= known) return;
+    const auto run = sources.unfold(entry);
+    for (std::size_t k = 0; run && k < run->entries.size(); ++k) {
+      add(run->entries[k], run->facts[k]);
     }
+    group.unfolded_bytes += entry.location.size_bytes;
+  };
+  std::uint64_t bytes_behind = group.index.size_bytes();
+  const auto pass = [&](const segments::GroupIndex::Entry& entry) {
     bytes_behind -= entry.location.size_bytes;
     if (bytes_behind > sources.uncommitted_bytes_max) {
       committed = std::max(committed, entry.last_index());
     }
+  };
+  for (std::size_t i = 0; i < state.batches.size(); ++i) {
+    const auto& entry = group.index.batch(i);
+    if (entry.folded == 0) {
+      add(entry, state.batches[i]);
+    } else if (!entry.spans) {
+      add_run(entry, state.batches[i].has_producers);
+    } else if (state.batches[i].has_producers && entry.last_index() > known) {
+      const auto runs = sources.unfold_span(sources.id, entry);
+      for (std::size_t k = 0; runs && k < runs->size(); ++k) {
+        add_run((*runs)[k].entry, (*runs)[k].has_producers);
+        pass((*runs)[k].entry);
+      }
+      continue;
+    }
+    pass(entry);
   }
 }
 

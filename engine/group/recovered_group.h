@@ -43,6 +43,8 @@ struct GroupSources {
   std::uint64_t uncommitted_bytes_max = 0;  // as RecoverOptions has it
   const ProducersAt* checkpoint = nullptr;
   const segments::Replay::Unfold& unfold;
+  GroupId id = {};
+  segments::Replay::UnfoldSpan unfold_span = {};
 };
 
 /// Nothing: what the records say of producers or members makes no sense.

@@ -115,7 +115,7 @@ void Groups::trim(Group& group, Index first) {
   group.index.trim_to(first,
                       [&](const segments::GroupIndex::Entry& entry) { dropped.push_back(entry); });
   append_trim_records(group, snapshot);
-  for (const auto& entry : dropped) commit_.log().release(entry);
+  for (const auto& entry : dropped) commit_.log().release(group.id, entry);
 }
 
 std::size_t snapshot_bytes_max(const segments::Options& options) {
@@ -229,9 +229,9 @@ void Groups::begin_log(Group& group, LogStart start) {
   for (std::size_t i = 0; i < dropped.batch_count(); ++i) {
     const segments::GroupIndex::Entry& entry = dropped.batch(i);
     if (entry.last_index() > start.point.prev_index) {
-      commit_.log().release_cut(entry);
+      commit_.log().release_cut(group.id, entry);
     } else {
-      commit_.log().release(entry);
+      commit_.log().release(group.id, entry);
     }
   }
   Pending pending;

@@ -37,6 +37,13 @@ bool Cleaner::is_chosen(Epoch epoch) const {
          std::ranges::binary_search(chosen_, epoch);
 }
 
+bool Cleaner::is_chosen(const segments::GroupIndex::Entry& entry) const {
+  if (entry.folded == 0) return is_chosen(entry.location.epoch);
+  const auto chosen = std::ranges::lower_bound(chosen_, entry.location.epoch);
+  return chosen != chosen_.end() && *chosen <= entry.last_epoch() &&
+         !commit_.obstacles().is_lost(entry);
+}
+
 void Cleaner::tick() {
   renew_budget();
   if (stopping_ || window_.reading()) return;
@@ -130,7 +137,7 @@ void Cleaner::search() {
       const segments::GroupIndex::Entry& entry = log.batch(i);
       // What is not committed may leave the log by itself.
       if (entry.first_index > group.raft.commit_index() && !evacuates_) break;
-      if (!is_chosen(entry.location.epoch)) continue;
+      if (!is_chosen(entry)) continue;
       if (entry.folded != 0) {
         unfold_ahead(i);
         left = 0;
@@ -163,7 +170,7 @@ void Cleaner::unfold_ahead(std::size_t position) {
     for (; position < log.recent_position(); ++position) {
       if (runs == kRunsAhead || batches >= kMovesMax || ++looked_at > kSearchedPerTick) return;
       const segments::GroupIndex::Entry& entry = log.batch(position);
-      if (entry.folded == 0 || !is_chosen(entry.location.epoch)) continue;
+      if (entry.folded == 0 || !is_chosen(entry)) continue;
       commit_.obstacles().want_unfolded(groups[g]->id, entry);
       ++runs;
       batches += entry.folded;

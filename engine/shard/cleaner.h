@@ -61,6 +61,8 @@ class Cleaner : private storage::ReadWindow::Events {
 
   void renew_budget();
   [[nodiscard]] bool is_chosen(Epoch epoch) const;
+  /// True if batches of the entry may lie in a chosen segment, and can be found there.
+  [[nodiscard]] bool is_chosen(const segments::GroupIndex::Entry& entry) const;
   void choose();
   void move_states();
   void search();

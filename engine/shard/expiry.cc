@@ -48,6 +48,12 @@ void Expiry::look_at(group::Group& group) {
       (void)groups_.propose_mark(group);
     first = retained(limit.prev());
   }
+  // The entries before a span go first. Then it stays unfolded until the next look, however late.
+  const auto* const span = group.index.find(first);
+  if (span != nullptr && span->spans && span->first_index > group::first_after_trims(group) &&
+      (!commit_.full() || gives_back_more_than_it_writes(group, span->first_index))) {
+    first = span->first_index;
+  }
   if (first <= group::first_after_trims(group)) return;
   if (groups_.trim_problem(group, first) != Errc::kOk) return;
   if (commit_.full() && !gives_back_more_than_it_writes(group, first)) return;

@@ -27,7 +27,13 @@ std::uint64_t log_bytes_between(const segments::GroupIndex& log, Index held, Ind
   if (!to) return 0;
   const std::size_t from = log.position_of(held.next()).value_or(0);
   const std::size_t recent = std::clamp(log.recent_position(), from, *to + 1);
-  return sampled_bytes(log, from, recent) + sampled_bytes(log, recent, *to + 1);
+  const segments::GroupIndex::Entry& first = log.batch(from);
+  if (from == recent || first.first_index > held) {
+    return sampled_bytes(log, from, recent) + sampled_bytes(log, recent, *to + 1);
+  }
+  // A span can have gigabytes, of which the follower lacks only a part.
+  return first.location.size_bytes * (first.last_index() - held) / first.entry_count +
+         sampled_bytes(log, from + 1, recent) + sampled_bytes(log, recent, *to + 1);
 }
 
 /// Until an entry of its own term is committed, a leader does not know the commit index itself.
@@ -164,6 +170,10 @@ void Meter::read_lag(const group::Group& group, NodeId peer, const Lags& before,
   if (lag.lacked <= held) lag = {commit, now_ns, lag.lacked_ns};
   lags_.emplace_hint(lags_.end(), std::pair(group.id, peer), lag);
 
+  // A start learns only when a span begins and ends. The next reading has the times of its runs.
+  if (const auto* const next = group.index.find(held.next()); next != nullptr && next->spans) {
+    parts_.commit.obstacles().want_unfolded(group.id, *next);
+  }
   const std::uint64_t wall_ns = parts_.io.wall_ns();
   const std::uint64_t stamp_ns = group.index.times().latest_stamp_of(held.next(), wall_ns);
   const std::uint64_t age_ns =

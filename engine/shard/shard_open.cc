@@ -62,6 +62,7 @@ std::expected<std::unique_ptr<Shard>, std::string> Shard::open(io::Io& io, Optio
                       .uncommitted_bytes_max = 4 * options.config.uncommitted_bytes_max,
                       .rewrites = true,
                       .keeps_index = true,
+                      .uses_digests = true,
                       .salvages = can_rejoin(options),
                       .stopped = stopped});
   if (!recovered) return std::unexpected(recovered.error());

@@ -35,6 +35,10 @@ segments::Options segment_options(const ShardOptions& options) {
   // would cost a journal commit for each write into them.
   constexpr std::uint32_t kSparesBesideReserve = 4;
   segments.spare_segments_max = segments.reserve_segments + kSparesBesideReserve;
+  // Segments below 2 MiB are for tests. These get shorter digests, so that short runs have some.
+  if (segments.segment_bytes < (2u << 20)) {
+    segments.digest_segments = 3 + static_cast<std::uint32_t>(segments.segment_bytes / 200'000);
+  }
   return segments;
 }
 

@@ -23,27 +23,32 @@ std::string index_directory(const std::string& shard_directory) {
   return shard_directory + "/index";
 }
 
-std::set<Epoch> IndexFiles::summaries() {
-  std::set<Epoch> epochs;
-  int error = 0;
-  const auto names = io_.list_directory(directory_.c_str(), error);
-  for (const std::string& name : names.value_or(std::vector<std::string>{})) {
-    if (const auto epoch = segments::parse_summary_name(name)) epochs.insert(*epoch);
-  }
-  return epochs;
-}
+std::set<Epoch> IndexFiles::summaries() { return list(segments::parse_summary_name); }
+
+std::set<Epoch> IndexFiles::digests() { return list(segments::parse_digest_name); }
 
 std::optional<segments::Summary> IndexFiles::summary(Epoch epoch) {
   if (!open(segments::summary_name(epoch))) return std::nullopt;
   for (int reads = 0; reads < kIndexReadsMax; ++reads) {
-    std::vector<std::byte> front;
-    if (!append(front, 0, kFirstReadBytes)) continue;
-    const std::uint64_t size = segments::summary_front_bytes(front);
-    if (size > file_bytes_) continue;
-    if (size > front.size() && !append(front, front.size(), size - front.size())) continue;
-    if (auto found = segments::read_summary(front, options_, epoch)) return std::move(*found);
+    auto found = segments::read_summary(front(segments::summary_front_bytes), options_, epoch);
+    if (found) return std::move(*found);
   }
   return std::nullopt;
+}
+
+std::optional<segments::Digest> IndexFiles::digest(Epoch last) {
+  if (!open(segments::digest_name(last))) return std::nullopt;
+  auto found = segments::read_digest(front(segments::digest_front_bytes), options_, last);
+  return found ? std::optional(std::move(*found)) : std::nullopt;
+}
+
+Result<std::vector<segments::GroupIndex::Run>> IndexFiles::runs(
+    const segments::DigestTable& digest, GroupId group, const segments::GroupIndex::Entry& span) {
+  const segments::DigestSlot* const slot = digest.find(group);
+  if (slot == nullptr || !open(segments::digest_name(digest.last))) return fail(Errc::kIo);
+  std::vector<std::byte> bytes;
+  (void)append(bytes, slot->offset(), segments::slot_bytes(*slot));
+  return segments::read_span(bytes, *slot, span);
 }
 
 Result<segments::RunBatches> IndexFiles::run(const segments::GroupIndex::Entry& folded) {
@@ -73,14 +78,17 @@ bool IndexFiles::write(const std::string& name, std::span<const std::byte> bytes
   return replace_file(io_, directory_ + "/" + name, bytes) >= 0;
 }
 
-std::int32_t IndexFiles::keep_only(const std::set<Epoch>& epochs, bool keeps_producers) {
+std::int32_t IndexFiles::keep_only(const std::set<Epoch>& summaries, const std::set<Epoch>& digests,
+                                   bool keeps_producers) {
   close();
   int error = 0;
   const auto names = io_.list_directory(directory_.c_str(), error);
   if (!names) return error == ENOENT ? 0 : -error;
   for (const std::string& name : *names) {
     const auto epoch = segments::parse_summary_name(name);
-    const bool goes = (epoch && !epochs.contains(*epoch)) || name.ends_with(".tmp") ||
+    const auto last = segments::parse_digest_name(name);
+    const bool goes = (epoch && !summaries.contains(*epoch)) ||
+                      (last && !digests.contains(*last)) || name.ends_with(".tmp") ||
                       (name == kProducersFileName && !keeps_producers);
     if (!goes) continue;
     const std::string path = directory_ + "/" + name;
@@ -89,6 +97,25 @@ std::int32_t IndexFiles::keep_only(const std::set<Epoch>& epochs, bool keeps_pro
     if (gone < 0 && gone != -ENOENT) return gone;
   }
   return std::min(io::sync_directory(io_, directory_), 0);
+}
+
+std::set<Epoch> IndexFiles::list(std::optional<Epoch> (*parse_name)(std::string_view)) {
+  std::set<Epoch> epochs;
+  int error = 0;
+  const auto names = io_.list_directory(directory_.c_str(), error);
+  for (const std::string& name : names.value_or(std::vector<std::string>{})) {
+    if (const auto epoch = parse_name(name)) epochs.insert(*epoch);
+  }
+  return epochs;
+}
+
+std::vector<std::byte> IndexFiles::front(std::uint64_t (*front_bytes)(Bytes)) {
+  std::vector<std::byte> bytes;
+  if (!append(bytes, 0, kFirstReadBytes)) return {};
+  const std::uint64_t size = front_bytes(bytes);
+  if (size > file_bytes_) return {};
+  if (size > bytes.size() && !append(bytes, bytes.size(), size - bytes.size())) return {};
+  return bytes;
 }
 
 bool IndexFiles::open(const std::string& name) {

@@ -1,5 +1,6 @@
-// The files in DIR/shard-N/index/: summaries of segments, the producers' checkpoint, and how far
-// scrubbing has come. All can be made again from the segments. Blocking; for start-up and tools.
+// The files in DIR/shard-N/index/: summaries of segments, their digests, the producers' checkpoint,
+// and how far scrubbing has come. All can be made again from the segments. Blocking; for start-up
+// and tools.
 #pragma once
 
 #include <cstddef>
@@ -8,9 +9,11 @@
 #include <set>
 #include <span>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "engine/io/io.h"
+#include "segments/digest.h"
 #include "segments/summary.h"
 #include "segments/summary_run.h"
 
@@ -35,6 +38,12 @@ class IndexFiles {
   [[nodiscard]] std::optional<segments::Summary> summary(Epoch epoch);
   /// Errors  kIo, and those of segments::read_run().
   [[nodiscard]] Result<segments::RunBatches> run(const segments::GroupIndex::Entry& folded);
+  /// The same for digests, by their last segment.
+  [[nodiscard]] std::set<Epoch> digests();
+  [[nodiscard]] std::optional<segments::Digest> digest(Epoch last);
+  /// Errors  kIo, and those of segments::read_span().
+  [[nodiscard]] Result<std::vector<segments::GroupIndex::Run>> runs(
+      const segments::DigestTable& digest, GroupId group, const segments::GroupIndex::Entry& span);
   /// The whole file. Empty: it is missing or unreadable.
   [[nodiscard]] std::vector<std::byte> read(const std::string& name);
 
@@ -42,10 +51,16 @@ class IndexFiles {
   void prepare();
   /// Returns false if that fails.
   [[nodiscard]] bool write(const std::string& name, std::span<const std::byte> bytes);
-  /// Removes unfinished files and the summaries of other segments, durably. Returns 0 or -errno.
-  [[nodiscard]] std::int32_t keep_only(const std::set<Epoch>& epochs, bool keeps_producers);
+  /// Removes unfinished files, and all other summaries and digests, durably. Returns 0 or -errno.
+  [[nodiscard]] std::int32_t keep_only(const std::set<Epoch>& summaries,
+                                       const std::set<Epoch>& digests, bool keeps_producers);
 
  private:
+  using Bytes = std::span<const std::byte>;
+
+  [[nodiscard]] std::set<Epoch> list(std::optional<Epoch> (*parse_name)(std::string_view));
+  /// Reads the front of a file, whose first bytes tell its size. Empty: an error.
+  [[nodiscard]] std::vector<std::byte> front(std::uint64_t (*front_bytes)(Bytes));
   [[nodiscard]] bool open(const std::string& name);
   void close();
   /// Appends up to `size_bytes` from `offset` of the open file. False: an error.

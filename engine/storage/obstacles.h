@@ -36,11 +36,16 @@ class Obstacles {
   /// True if the entry is a run that can never be unfolded: its segment and its summary are
   /// damaged.
   [[nodiscard]] bool is_lost(const Entry& run) const {
-    return run.folded != 0 && lost_runs_.contains({run.location.epoch, run.location.offset});
+    return run.folded != 0 && lost_runs_.contains({run.location.epoch, run.header_checksum});
   }
 
   // For those who remove the obstacles.
-  void give_up(const Entry& run) { lost_runs_.insert({run.location.epoch, run.location.offset}); }
+  void give_up(const Entry& run) { lost_runs_.insert({run.location.epoch, run.header_checksum}); }
+  /// Forgets the lost runs of the segments for which is_gone(epoch) is true.
+  template <class F>
+  void forget_lost(F&& is_gone) {
+    std::erase_if(lost_runs_, [&](const auto& run) { return is_gone(run.first); });
+  }
   struct Damaged {
     GroupId group;
     Entry entry;
@@ -58,7 +63,7 @@ class Obstacles {
  private:
   std::set<std::pair<GroupId, Index>> runs_;
   std::map<Place, Damaged> damage_;
-  std::set<Place> lost_runs_;  // with the offset in the summary
+  std::set<std::pair<Epoch, std::uint64_t>> lost_runs_;  // with the last checksum
 };
 
 }  // namespace sluice::storage

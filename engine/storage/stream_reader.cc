@@ -39,6 +39,13 @@ class StreamReader {
     }
     for (auto epoch = epochs.rbegin(); epoch != epochs.rend(); ++epoch) {
       if (files_.stopped && files_.stopped()) return std::unexpected(kStoppedInStart);
+      if (digested_.empty()) add_digest(*epoch, summaries);
+      if (!digested_.empty() && digested_.back().epoch == *epoch) {
+        summaries.erase(*epoch);
+        add_scan(std::move(digested_.back()));
+        digested_.pop_back();
+        continue;
+      }
       const auto summary = summaries.erase(*epoch) != 0 ? index_.summary(*epoch) : std::nullopt;
       if (auto why = add_segment(*epoch, summary); !why.empty()) {
         return std::unexpected(std::move(why));
@@ -47,6 +54,13 @@ class StreamReader {
     FoundStream found{judge(), {}, image_.bytes_read()};
     // As a rule, the segment of such a summary was retired. So it counts only if a file is missed.
     if (!found.verdict && add_missing(summaries)) found.verdict = judge();
+    std::ranges::reverse(digests_);
+    for (const Used& digest : digests_) {
+      found.digests.push_back(digest.table);
+      if (!found.verdict || !has_all_of(*found.verdict, digest)) {
+        found.outdated_digests.insert(digest.table.last);
+      }
+    }
     if (!found.verdict) found.scans = std::move(scans_);
     return found;
   }
@@ -57,6 +71,52 @@ class StreamReader {
     ChunkSeq seq;
     std::uint64_t checksum = 0;
   };
+
+  struct Used {
+    segments::DigestTable table;
+    std::vector<segments::Verdict::Live> chunks;  // of each of its segments
+  };
+
+  /// True if the stream has the chunks of the digest, and no others between them but stubs.
+  [[nodiscard]] static bool has_all_of(const segments::Verdict& verdict, const Used& digest) {
+    using Live = segments::Verdict::Live;
+    const auto is_stub = [&](Epoch epoch) {
+      const auto& all = verdict.end.segments;
+      const auto info = std::ranges::lower_bound(all, epoch, {}, &segments::SegmentInfo::epoch);
+      return info != all.end() && info->epoch == epoch && info->stands_to != Epoch{};
+    };
+    auto next = digest.chunks.begin();
+    for (auto live = std::ranges::lower_bound(verdict.live, digest.table.first, {}, &Live::epoch);
+         live != verdict.live.end() && live->epoch <= digest.table.last; ++live) {
+      if (live->first > live->last || is_stub(live->epoch)) continue;
+      if (live->epoch != next->epoch || live->first != next->first || live->last != next->last) {
+        return false;
+      }
+      ++next;
+    }
+    return next == digest.chunks.end();
+  }
+
+  /// Uses the digest that ends with this segment, if it would use the summary of each of them.
+  void add_digest(Epoch last, const std::set<Epoch>& summaries) {
+    if (!has_newer_chunks_ || !files_.digests.contains(last)) return;
+    auto digest = index_.digest(last);
+    if (!digest || (link_ && link_->seq != digest->segments.back().summary.last_seq)) return;
+    for (const segments::Digest::Segment& segment : digest->segments) {
+      const Summary& summary = segment.summary;
+      int error = 0;
+      const auto size =
+          io_.file_size(path_of(segments::segment_name(summary.epoch)).c_str(), error);
+      if (size != summary.file_bytes || !summaries.contains(summary.epoch)) return;
+    }
+    replay_.add(*digest);
+    Used& used = digests_.emplace_back(Used{std::move(digest->table), {}});
+    for (const segments::Digest::Segment& segment : digest->segments) {
+      const Summary& summary = segment.summary;
+      digested_.push_back(segments::scan_of(summary));
+      used.chunks.push_back({summary.epoch, summary.first_seq, summary.last_seq});
+    }
+  }
 
   [[nodiscard]] std::string path_of(const std::string& name) const {
     return files_.directory + "/" + name;
@@ -190,6 +250,8 @@ class StreamReader {
   SegmentImage image_;
   std::vector<SegmentScan> scans_;
   std::vector<segments::OtherFile> others_;
+  std::vector<Used> digests_;
+  std::vector<SegmentScan> digested_;  // the segments of the last one that are still to be added
   bool has_newer_chunks_ = false;
   std::optional<Link> link_;  // of the segment that was added last
 };

@@ -1,5 +1,5 @@
-// Finds the stream in the files of a shard. It reads the summaries, and of the segments only the
-// newest one and those without a final summary. Blocks; for start-up and tools.
+// Finds the stream in the files of a shard. It reads digests and summaries, and of the segments
+// only the newest one and those without a final summary. Blocks; for start-up and tools.
 #pragma once
 
 #include <expected>
@@ -30,12 +30,17 @@ struct StreamFiles {
   std::set<Epoch> distrusted = {};
   /// Asked often. True: the result is kStoppedInStart. May be empty.
   std::function<bool()> stopped = {};
+  /// These digests may stand for their summaries, by their last segment.
+  std::set<Epoch> digests = {};
 };
 
 struct FoundStream {
   std::expected<segments::Verdict, std::vector<segments::Damage>> verdict;
-  std::vector<segments::SegmentScan> scans;  // only with damage
-  std::uint64_t bytes_read = 0;              // of segments
+  std::vector<segments::SegmentScan> scans;         // only with damage
+  std::uint64_t bytes_read = 0;                     // of segments
+  std::vector<segments::DigestTable> digests = {};  // that were used, by epoch
+  /// Those of them that have chunks which are not in the stream. Then `replay` is of no use.
+  std::set<Epoch> outdated_digests = {};
 };
 
 /// Gives the records and the summaries to `replay`.

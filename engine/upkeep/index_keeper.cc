@@ -66,6 +66,10 @@ bool IndexKeeper::builds(Epoch epoch) const {
   return oldest != nullptr && epoch >= oldest->epoch();
 }
 
+bool IndexKeeper::folds(Epoch epoch) const {
+  return std::ranges::find(folds_, epoch, &Folds::epoch) != folds_.end();
+}
+
 void IndexKeeper::write_sealed() {
   while (!sealed_.empty() && !log_.has_chunks(sealed_.front().epoch())) sealed_.pop_front();
   if (stopping_ || writes_sealed_ || sealed_.empty() || context_.commit.full() ||
@@ -84,7 +88,7 @@ void IndexKeeper::write_sealed() {
 void IndexKeeper::store(const segments::SummaryBuilder& builder, FileQueue::Done done) {
   auto built = builder.build(log_.options(), /*sealed=*/true);
   const Epoch epoch = builder.epoch();
-  Folds folds{builder.last_seq(), {}};
+  Folds folds{epoch, builder.last_seq(), {}};
   for (const segments::SummaryItem& item : built.summary.items) {
     if (item.batch_count() == 0) continue;
     folds.runs.emplace_back(GroupId(item.group()), segments::folded_entry(epoch, item));

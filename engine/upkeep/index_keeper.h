@@ -30,6 +30,8 @@ class IndexKeeper {
 
   /// True if this keeper makes the segment's summary from memory.
   [[nodiscard]] bool builds(Epoch epoch) const;
+  /// True if runs of the segment wait to be folded.
+  [[nodiscard]] bool folds(Epoch epoch) const;
   /// Writes the final summary of a segment, and folds its runs if it had none.
   void store(const segments::SummaryBuilder& builder, FileQueue::Done done);
   /// The next start reads the segment instead.
@@ -42,6 +44,7 @@ class IndexKeeper {
 
  private:
   struct Folds {
+    Epoch epoch;
     ChunkSeq last_seq;
     std::vector<std::pair<GroupId, segments::GroupIndex::Entry>> runs;
     std::size_t done = 0;

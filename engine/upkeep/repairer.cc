@@ -51,7 +51,7 @@ bool Repairer::is_in_log(const Damaged& damaged) const {
   const auto* const entry =
       group != nullptr ? group->index.find(damaged.entry.first_index) : nullptr;
   const segments::Location& at = damaged.entry.location;
-  return entry != nullptr && entry->location.epoch == at.epoch &&
+  return entry != nullptr && entry->location.epoch <= at.epoch && at.epoch <= entry->last_epoch() &&
          (entry->folded != 0 || entry->location.offset == at.offset);
 }
 
@@ -298,7 +298,7 @@ Repairer::Taken Repairer::take(const Damaged& damaged, BatchView batch) {
   const segments::Location location = commit.append_moved(batch).location;
   index.move(position, location);
   repaired_seq_ = location.seq;
-  commit.log().release(entry);
+  commit.log().release(damaged.group, entry);
   return Taken::kRepaired;
 }
 

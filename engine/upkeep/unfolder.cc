@@ -21,25 +21,20 @@ std::size_t unfolded_batches_max(const segments::Options& options) {
 
 }  // namespace
 
-Unfolder::Unfolder(Context& context, IndexKeeper& keeper, Scrubber& scrubber)
+Unfolder::Unfolder(Context& context, IndexKeeper& keeper, Scrubber& scrubber, SpanReader& spans)
     : context_(context),
       keeper_(keeper),
       scrubber_(scrubber),
+      spans_(spans),
+      reader_(context, [this](std::span<const std::byte> bytes) { on_read(bytes); }),
       batches_max_(unfolded_batches_max(context.commit.log().options())) {}
 
 void Unfolder::pump() {
   do {
-    if (stopping_ || paused_ || !gone() || unfolded_batches_ >= 2 * batches_max_ || !choose())
-      return;
+    if (!reader_.may_read() || unfolded_batches_ >= 2 * batches_max_ || !choose()) return;
   } while (unfold_remade());
-  used_ = true;
   scrubber_.note_reader();
-  filled_ = 0;
-  if (run_.entry.location.epoch == open_epoch_) return read();
-  close();
-  path_ = storage::index_directory(context_.directory) + "/" +
-          segments::summary_name(run_.entry.location.epoch);
-  context_.io.open(opened_, path_.c_str(), {.read_only = true});
+  read((run_.entry.folded + 2u) * kUsualBytesOfBatch);
 }
 
 /// False: the run has to be read.
@@ -60,6 +55,10 @@ bool Unfolder::choose() {
     const group::Group* const group = context_.groups.find(id);
     const auto* const entry = group != nullptr ? group->index.find(first) : nullptr;
     if (entry == nullptr || entry->folded == 0) continue;
+    if (entry->spans) {
+      spans_.want(id, first);
+      continue;
+    }
     const auto failed = failures_.find(entry->location.epoch);
     if (failed != failures_.end() && failed->second.awaits_check) continue;
     if (context_.commit.obstacles().is_lost(*entry)) continue;
@@ -69,29 +68,17 @@ bool Unfolder::choose() {
   return false;
 }
 
-void Unfolder::on_opened(std::int32_t result) {
-  if (result < 0) return on_failure(-result);
-  file_ = static_cast<io::Handle>(result);
-  open_epoch_ = run_.entry.location.epoch;
-  if (!stopping_) read();
+void Unfolder::read(std::size_t size_bytes) {
+  const segments::Location& at = run_.entry.location;
+  asked_bytes_ = std::min(size_bytes, segments::run_bytes_max(run_.entry.folded));
+  reader_.read(segments::summary_name(at.epoch), at.offset, asked_bytes_);
 }
 
-void Unfolder::read() {
-  const std::size_t most = segments::run_bytes_max(run_.entry.folded);
-  bytes_.resize(filled_ > 0 ? most : std::min(most, (run_.entry.folded + 2u) * kUsualBytesOfBatch));
-  context_.io.read(read_, file_, std::span(bytes_).subspan(filled_),
-                   std::uint64_t{run_.entry.location.offset} + filled_);
-}
-
-void Unfolder::on_read(std::int32_t result) {
-  if (stopping_) return;
-  if (result <= 0) return on_failure(-result);
-  filled_ += static_cast<std::size_t>(result);
-  const auto batches = segments::read_run(std::span(bytes_).first(filled_), run_.entry);
+void Unfolder::on_read(std::span<const std::byte> bytes) {
+  const auto batches = segments::read_run(bytes, run_.entry);
   if (batches) return unfold(*batches);
-  const bool is_longer =
-      batches.error() == Errc::kTruncated && filled_ < segments::run_bytes_max(run_.entry.folded);
-  is_longer ? read() : on_failure(0);
+  const std::size_t most = segments::run_bytes_max(run_.entry.folded);
+  batches.error() == Errc::kTruncated&& asked_bytes_ < most ? read(most) : on_failure();
 }
 
 void Unfolder::unfold(const segments::RunBatches& batches) {
@@ -102,7 +89,8 @@ void Unfolder::unfold(const segments::RunBatches& batches) {
       group != nullptr ? group->index.position_of(run_.entry.first_index) : std::nullopt;
   if (!position) return;
   const auto& entry = group->index.batch(*position);
-  if (entry.folded != run_.entry.folded || entry.header_checksum != run_.entry.header_checksum ||
+  if (entry.spans || entry.folded != run_.entry.folded ||
+      entry.header_checksum != run_.entry.header_checksum ||
       entry.location.epoch != run_.entry.location.epoch) {
     return;
   }
@@ -114,15 +102,10 @@ void Unfolder::unfold(const segments::RunBatches& batches) {
 }
 
 /// The summary is made anew from its segment. If that does not help, both are damaged.
-void Unfolder::on_failure(int error) {
-  close();
+void Unfolder::on_failure() {
+  reader_.close();
   const Epoch epoch = run_.entry.location.epoch;
-  if (stopping_ || !context_.commit.log().has_records(epoch)) return;
-  if (storage::is_passing(error)) {
-    context_.commit.files().files().close_idle();
-    paused_ = true;
-    return;
-  }
+  if (!context_.commit.log().has_records(epoch)) return;
   Failures& failures = failures_[epoch];
   if (++failures.count < kRunFailuresMax) {
     failures.awaits_check = true;
@@ -155,11 +138,12 @@ void Unfolder::on_checked(Epoch epoch, const segments::SummaryBuilder* summary) 
 }
 
 void Unfolder::tick() {
-  paused_ = false;
+  reader_.tick();
+  context_.commit.obstacles().forget_lost(
+      [this](Epoch epoch) { return !context_.commit.log().has_records(epoch); });
   if (!remade_.empty() && !context_.commit.log().has_records(remade_epoch_)) {
     remade_ = std::vector<std::byte>();
   }
-  if (!std::exchange(used_, false) && gone()) close();
   const std::uint64_t now_ns = context_.io.now_ns();
   for (std::size_t batches = 0; !unfolded_.empty() && batches < kRefoldedPerTick;) {
     const Run& run = unfolded_.front();
@@ -171,12 +155,6 @@ void Unfolder::tick() {
     unfolded_batches_ -= run.entry.folded;
     unfolded_.pop_front();
   }
-}
-
-void Unfolder::close() {
-  if (file_ != io::Handle::kNone) context_.io.close(file_);
-  file_ = io::Handle::kNone;
-  open_epoch_ = Epoch{};
 }
 
 }  // namespace sluice::upkeep

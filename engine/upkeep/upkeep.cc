@@ -5,11 +5,13 @@
 #include "engine/storage/index_files.h"
 #include "engine/upkeep/batch_source.h"
 #include "engine/upkeep/chain_check.h"
+#include "engine/upkeep/digest_keeper.h"
 #include "engine/upkeep/file_queue.h"
 #include "engine/upkeep/index_keeper.h"
 #include "engine/upkeep/rejoin.h"
 #include "engine/upkeep/repairer.h"
 #include "engine/upkeep/scrubber.h"
+#include "engine/upkeep/span_reader.h"
 #include "engine/upkeep/unfolder.h"
 
 namespace sluice::upkeep {
@@ -35,7 +37,9 @@ struct Upkeep::Parts {
       : files(context.io, storage::index_directory(context.directory)),
         keeper(context, files, recovered.summaries, bytes_behind_checkpoint(recovered)),
         scrubber(context, files, keeper, recovered.scrub_file),
-        unfolder(context, keeper, scrubber),
+        digests(context, files, keeper, scrubber, recovered.digests),
+        spans(context, digests),
+        unfolder(context, keeper, scrubber, spans),
         source(context, [this, &context](
                             const Message& own) { (void)repairer.on_answer(context.self, own); }),
         repairer(context, source),
@@ -45,6 +49,8 @@ struct Upkeep::Parts {
   FileQueue files;
   IndexKeeper keeper;
   Scrubber scrubber;
+  DigestKeeper digests;
+  SpanReader spans;
   Unfolder unfolder;
   BatchSource source;
   Repairer repairer;
@@ -61,11 +67,16 @@ void Upkeep::on_chunk_closed(const segments::ChunkWrite& chunk) {
   parts_->keeper.on_chunk_closed(chunk);
 }
 
-void Upkeep::unfold() { parts_->unfolder.pump(); }
+void Upkeep::unfold() {
+  parts_->unfolder.pump();
+  parts_->spans.pump();
+}
 
 void Upkeep::tick() {
   if (stopping_) return;
   parts_->keeper.tick();
+  parts_->digests.tick();
+  parts_->spans.tick();
   parts_->unfolder.tick();
   parts_->scrubber.tick();
   parts_->repairer.tick();
@@ -126,6 +137,8 @@ void Upkeep::stop() {
   stopping_ = true;
   parts_->keeper.stop();
   parts_->scrubber.stop();
+  parts_->digests.stop();
+  parts_->spans.stop();
   parts_->unfolder.stop();
   parts_->source.stop();
 }
@@ -135,8 +148,8 @@ void Upkeep::end(bool clean) {
 }
 
 bool Upkeep::gone() const {
-  return parts_->files.idle() && parts_->scrubber.gone() && parts_->unfolder.gone() &&
-         parts_->source.gone();
+  return parts_->files.idle() && parts_->scrubber.gone() && parts_->digests.gone() &&
+         parts_->spans.gone() && parts_->unfolder.gone() && parts_->source.gone();
 }
 
 }  // namespace sluice::upkeep

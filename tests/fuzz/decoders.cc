@@ -27,6 +27,7 @@
 #include "engine/storage/restore_mark.h"
 #include "segments/chunk_builder.h"
 #include "segments/chunk_check.h"
+#include "segments/digest_builder.h"
 #include "segments/manifest.h"
 #include "segments/segment_header.h"
 #include "segments/snapshot_file.h"
@@ -161,6 +162,22 @@ void summary(std::span<const std::byte> bytes) {
     index.append(run, item.stamp_ns());
     index.unfold(0, batches->entries);
     SLUICE_CHECK(index.fold(run));
+  }
+}
+
+/// What read_span() takes has to fit into an index in the place of its span.
+void digest(std::span<const std::byte> bytes) {
+  const auto digest = segments::read_digest(bytes, kSegment, kEpoch);
+  if (!digest) return;
+  for (const auto& [group, span] : segments::spans_of(*digest)) {
+    const segments::DigestSlot* const slot = digest->table.find(group);
+    if (slot == nullptr || slot->offset() > bytes.size()) continue;
+    const auto runs = segments::read_span(bytes.subspan(slot->offset()), *slot, span);
+    if (!runs) continue;
+    segments::GroupIndex index({span.first_index.prev(), span.term, 0});
+    index.append(span, 0);
+    index.unfold(0, *runs);
+    SLUICE_CHECK(index.fold(span, *runs));
   }
 }
 
@@ -448,6 +465,19 @@ std::vector<Bytes> summary_seeds() {
   return {builder.build(kSegment, /*sealed=*/true).file};
 }
 
+std::vector<Bytes> digest_seeds() {
+  segments::Summary summary = *segments::read_summary(summary_seeds().front(), kSegment, kEpoch);
+  summary.copies.clear();
+  summary.items.clear();
+  for (std::uint64_t i = 0; i < 2; ++i) {
+    summary.items.emplace_back(1 + i, 1, i, i + 1, 0, summary.first_seq.value(), 1, 512, 80, 1, 80,
+                               1, static_cast<std::uint8_t>(segments::RecordKind::kBatch), 0);
+  }
+  segments::DigestBuilder builder;
+  builder.add(summary);
+  return {builder.build(kSegment)};
+}
+
 std::vector<Bytes> producer_checkpoint_seeds() {
   group::ProducerTable producers(8);
   producers.add({.producer = {ProducerId(7)},
@@ -600,6 +630,7 @@ constexpr std::array kDecoders = {
     Decoder{"chunk", chunk, chunk_seeds},
     Decoder{"config_file", config_file, config_file_seeds},
     Decoder{"configuration", configuration, configuration_seeds},
+    Decoder{"digest", digest, digest_seeds},
     Decoder{"envelope", envelope_alone, envelope_seeds},
     Decoder{"frame", frame, frame_seeds},
     Decoder{"identity", identity, identity_seeds},

@@ -28,7 +28,7 @@ from harness.metrics import scrape, with_metrics
 from harness.node import Node
 
 GROUPS = (0, 1, 2)
-ENTRIES, TRIMMED = 300, 10
+TRIMMED = 10
 SECTOR_BYTES = 512
 PATIENCE_S = 40
 
@@ -45,33 +45,34 @@ class End(enum.Enum):
 class Store:
     """The directories of a cluster that was stopped or killed, and earlier copies of them."""
 
-    def __init__(self, directory: Path, killed: bool) -> None:
+    def __init__(self, directory: Path, killed: bool, entry_count: int) -> None:
         self.name = "killed" if killed else "stopped"
         self.work, self.files = directory / "work", directory / "files"
         self.older = [directory / "older-1", directory / "older-2"]
         self.work.mkdir(parents=True)
-        self.cluster = Cluster(str(self.work), groups=len(GROUPS), busy_poll_us=0, scrub_period="1s", **SMALL)
+        self.cluster = Cluster(str(self.work), groups=len(GROUPS), busy_poll_us=0, scrub_period="1s",
+                               tail_bytes=1 << 20, **SMALL)
         self.ports = with_metrics(self.cluster)
         try:
-            self.lines = self._fill()
+            self.lines = self._fill(entry_count)
             for node in self.cluster.nodes.values():
                 node.kill() if killed else node.stop()
         finally:
             self.cluster.close()
         self.work.rename(self.files)
 
-    def _fill(self) -> dict[int, bytes]:
+    def _fill(self, entry_count: int) -> dict[int, bytes]:
         """Returns what `sluice read` must print for each group."""
         dice, pipe = random.Random(0), self.cluster.start().control
         entries: dict[int, list[tuple[int, str]]] = {group: [] for group in GROUPS}
-        for i in range(ENTRIES):
+        for i in range(entry_count):
             group = dice.choice(GROUPS)
             data = dice.randbytes(dice.choice((20, 500, 5000, 14_000))).hex()
             answer = pipe.append(data, group=group, producer=1, sequence=len(entries[group]) + 1, timeout_ms=30_000)
             assert answer["ok"], answer
             entries[group].append((answer["index"], data))
-            if i in (ENTRIES // 2, ENTRIES - 20):
-                self._copy_running(self.older[i != ENTRIES // 2])
+            if i in (entry_count // 2, entry_count - 20):
+                self._copy_running(self.older[i != entry_count // 2])
         self.cluster.wait_until_equal(GROUPS)
         del entries[GROUPS[-1]][:TRIMMED]
         first = entries[GROUPS[-1]][0][0]
@@ -245,10 +246,11 @@ class Job:
     directory: Path
     seeds: range
     damaged_nodes: int
+    entries: int
 
     def run(self) -> list[End]:
         own = self.directory / f"job-{self.seeds.start}"
-        stores = {odd: Store(own / str(odd), killed=bool(odd)) for odd in {seed % 2 for seed in self.seeds}}
+        stores = {odd: Store(own / str(odd), bool(odd), self.entries) for odd in {seed % 2 for seed in self.seeds}}
         ends = [self._case(stores[seed % 2], seed) for seed in self.seeds]
         shutil.rmtree(own)
         return ends
@@ -278,13 +280,15 @@ def main() -> int:
     parser.add_argument("--cases", type=int, default=60)
     parser.add_argument("--first-seed", type=int, default=0)
     parser.add_argument("--damaged-nodes", type=int, choices=(1, 2), default=1)
+    parser.add_argument("--entries", type=int, default=300, help="of a store; with 1,200 it has a digest")
     parser.add_argument("--jobs", type=int, default=6, help="cases at the same time; a case mostly waits")
     arguments = parser.parse_args()
     if not os.access(BINARY, os.X_OK):
         parser.error("set SLUICE_BIN to the program sluice")
     directory = Path(tempfile.mkdtemp(prefix="sluice-damage-", dir=DATA_ROOT))
     seeds = range(arguments.first_seed, arguments.first_seed + arguments.cases)
-    jobs = [Job(directory, seeds[i::arguments.jobs], arguments.damaged_nodes) for i in range(min(arguments.jobs, len(seeds)))]
+    jobs = [Job(directory, seeds[i::arguments.jobs], arguments.damaged_nodes, arguments.entries)
+            for i in range(min(arguments.jobs, len(seeds)))]
     with multiprocessing.Pool(len(jobs), initializer=die_with_parent) as pool:
         counts = collections.Counter(end for ends in pool.map(Job.run, jobs, chunksize=1) for end in ends)
     print(", ".join(f"{counts[end]} {end.value}" for end in End))

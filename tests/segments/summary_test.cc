@@ -1,4 +1,5 @@
-// Summaries: their format, and that a start finds the same with them as with the records.
+// Summaries: their format, and that a start finds the same with them, and with their digests, as
+// with the records.
 #include "segments/summary.h"
 
 #include <gtest/gtest.h>
@@ -7,6 +8,7 @@
 
 #include "segments/known_damage.h"
 #include "segments/names.h"
+#include "tests/segments/digested.h"
 #include "tests/segments/scanned.h"
 #include "tests/segments/world.h"
 #include "tests/wire/guarded.h"
@@ -242,13 +244,54 @@ class StartFromSummaries : public testing::Test {
       for (auto& [id, group] : *groups) unfold_all(group);
       ASSERT_EQ(describe_start({std::move(*verdict), std::move(*groups), replay.peers()}), text);
     }
+    compare_digests(disk, *expected, random);
   }
 
   std::size_t runs_kept_ = 0;   // of several batches, folded after the start
   std::size_t runs_split_ = 0;  // by a cut, a trim or a move
+  std::size_t dead_spans_ = 0, live_spans_ = 0, moved_spans_ = 0;
 
  private:
   enum class Form : std::uint8_t { kRecords, kPartial, kFinal };
+
+  void compare_digests(const MemoryDisk& disk, const Recovered& expected, Random& random) {
+    Digested digested;
+    Replay replay([this](const GroupIndex::Entry& run) { return batches_of(run); },
+                  [&](GroupId id, const auto& span) { return digested.runs_of(id, span); });
+    std::vector<SegmentScan> scans;
+    std::map<Epoch, Summary> summaries;
+    for (const std::string& name : disk.names()) {
+      const auto epoch = parse_segment_name(name);
+      if (!epoch) continue;
+      Scanned segment(disk, *epoch);
+      const std::size_t count = live_count(segment.scan, expected.verdict);
+      if (count == 0) {
+        scans.push_back(add(segment, 0, Form::kRecords, random, replay));
+        continue;
+      }
+      auto built = segment.summary(count, /*sealed=*/true);
+      files_[*epoch] = std::move(built.file);
+      scans.push_back(scan_of(built.summary));
+      summaries.emplace(*epoch, std::move(built.summary));
+    }
+    std::vector<Summary> next;
+    for (const auto& [epoch, summary] : summaries) {
+      next.push_back(summary);
+      if (epoch != summaries.rbegin()->first && !random.one_in(4)) continue;
+      replay.add(digested.add(std::exchange(next, {})));
+    }
+    auto verdict = judge(small_options(), scans, {}, *manifest_in(small_options(), disk));
+    ASSERT_TRUE(verdict) << verdict.error().front().what;
+    auto groups = replay.finish(*verdict);
+    ASSERT_TRUE(groups) << groups.error().front().what;
+    digested.settle(*verdict, *groups);
+    for (auto& [id, group] : *groups) unfold_all(group);
+    ASSERT_EQ(describe_start({std::move(*verdict), std::move(*groups), replay.peers()}),
+              describe_start(expected));
+    dead_spans_ += digested.dead_spans;
+    live_spans_ += digested.live_spans;
+    moved_spans_ += digested.moved_spans;
+  }
 
   /// The chunks that a summary may have. A stub gets none.
   static std::size_t live_count(const SegmentScan& scan, const Verdict& verdict) {
@@ -319,6 +362,8 @@ TEST_F(StartFromSummaries, FindsTheSameAsFromTheRecordsAfterCrashes) {
   }
   EXPECT_GT(runs_kept_, 500u);
   EXPECT_GT(runs_split_, 100u);
+  EXPECT_GT(live_spans_, 20u);
+  EXPECT_GT(dead_spans_, 50u);
   EXPECT_GT(counts.stubs, 10u);
   EXPECT_GT(counts.batches_moved, 100u);
   EXPECT_GT(counts.taken_over, 50u);
@@ -358,15 +403,23 @@ class DenseGroup {
     }
   }
 
+  /// Seldom anything that ends a span. Moves go through the log, as those of the cleaner do.
+  void act_calmly() {
+    if (log_.empty() || random_.one_in(25)) return act();
+    if (!random_.one_in(3)) return append(/*only_data=*/true);
+    if (next_moved_ >= log_.size()) next_moved_ = random_.below(log_.size());
+    EXPECT_TRUE(scribe_.log().append_moved(log_[next_moved_++].view()));
+  }
+
  private:
   static TrimPoint end_of(const SealedBatch& batch) {
     return {batch.view().last_index(), batch.view().term(), batch.view().header_checksum()};
   }
-  void append() {
+  void append(bool only_data = false) {
     const TrimPoint end = log_.empty() ? start_ : end_of(log_.back());
     if (random_.one_in(5)) producer_ = ProducerId(random_.below(3));
     BatchSpec spec{id_, term_, end.prev_index.next(), end.prev_checksum};
-    if (random_.one_in(15)) {
+    if (!only_data && random_.one_in(15)) {
       spec.kind = BatchKind::kNoop;
       spec.entries = {""};
     } else {
@@ -391,15 +444,17 @@ class DenseGroup {
   ProducerId producer_;
   TrimPoint start_;
   std::vector<SealedBatch> log_;
+  std::size_t next_moved_ = 0;
 };
 
 TEST_F(StartFromSummaries, FindsTheSameAsFromTheRecordsWhereRunsAreCutMovedAndTrimmed) {
-  for (std::uint64_t seed = 1; seed <= 400; ++seed) {
+  for (std::uint64_t seed = 1; seed <= 700; ++seed) {
     Random random(seed);
     Scribe scribe;
     DenseGroup groups[] = {{GroupId(0), scribe, random}, {GroupId(1), scribe, random}};
     for (std::uint64_t left = 1 + random.below(500); left > 0; --left) {
-      groups[random.below(2)].act();
+      DenseGroup& group = groups[random.below(2)];
+      seed <= 400 ? group.act() : group.act_calmly();
       if (left == 1 || random.one_in(8)) scribe.close();
     }
     if (random.one_in(8)) {
@@ -413,6 +468,9 @@ TEST_F(StartFromSummaries, FindsTheSameAsFromTheRecordsWhereRunsAreCutMovedAndTr
   }
   EXPECT_GT(runs_kept_, 1000u);
   EXPECT_GT(runs_split_, 1000u);
+  EXPECT_GT(live_spans_, 50u);
+  EXPECT_GT(dead_spans_, 50u);
+  EXPECT_GT(moved_spans_, 50u);
 }
 
 }  // namespace

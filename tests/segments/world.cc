@@ -298,7 +298,7 @@ void World::truncate() {
   group.index.append(batch.view(), placed->location);
   group.batches.push_back(
       {batch.view().producer(), batch.view().first_sequence(), BatchKind::kData});
-  for (const GroupIndex::Entry& entry : dead) log_->release_cut(entry);
+  for (const GroupIndex::Entry& entry : dead) log_->release_cut(id, entry);
   ++counts_.truncations;
 }
 

@@ -5,6 +5,7 @@
 #include <cstdint>
 #include <map>
 #include <memory>
+#include <optional>
 #include <span>
 #include <string>
 #include <tuple>
@@ -16,17 +17,18 @@
 
 namespace sluice::sim {
 
-/// The batches of a folded entry, as the node's disk has them. None: it is not folded, or the
-/// summary is damaged.
-[[nodiscard]] std::vector<segments::GroupIndex::Entry> unfolded(
-    Node& node, ShardId shard, const segments::GroupIndex::Entry& run);
+/// The batch with this index, also if it is folded: then as the node's disk has it. Nothing: the
+/// log lacks it, or its summary or digest is damaged.
+[[nodiscard]] std::optional<segments::GroupIndex::Entry> find_batch(Node& node,
+                                                                    const group::Group& group,
+                                                                    Index index);
 
 class Decay {
  public:
   Decay(Random random, std::uint32_t groups) : random_(random), groups_(groups) {}
 
-  /// Flips a bit of an old batch that all nodes have, or of a summary. Returns what was hit; empty
-  /// if it has found no such batch.
+  /// Flips a bit of an old batch that all nodes have, or of a summary or digest. Returns what was
+  /// hit; empty if it has found no such batch.
   std::string strike(std::span<const std::unique_ptr<Node>> nodes);
 
   /// A segment that was hit, and in which its node still has records. Empty: there is none.
@@ -34,6 +36,8 @@ class Decay {
 
  private:
   enum class Hit : std::uint8_t { kSegment, kSummary };
+
+  std::string strike_digest(Node& node, ShardId shard, Epoch epoch);
 
   Random random_;
   std::uint32_t groups_;

@@ -1740,7 +1740,7 @@ UPKEEP = (
         "A summary is taken for what lives: a start does not look into a run in which the log begins.",
         (
             Edit(
-                "segments/replay.cc",
+                "segments/replay_group.cc",
                 "const bool untouched = covered < first &&",
                 "const bool untouched = (covered < first || held.entry.folded != 0) &&",
             ),
@@ -1845,7 +1845,7 @@ UPKEEP = (
         (
             Edit(
                 "engine/upkeep/repairer.cc",
-                "  commit.log().release(entry);\n",
+                "  commit.log().release(damaged.group, entry);\n",
                 "",
             ),
         ),
@@ -2040,7 +2040,106 @@ RESHARDING = (
     ),
 )
 
+DIGESTS = (
+    PlantedBug(
+        "dead-span-is-not-released",
+        ("own",),
+        "The runs of a span that was trimmed stay alive, and their segments for ever.",
+        (
+            Edit(
+                "engine/upkeep/span_reader.cc",
+                "log.release(job.group, run.entry);",
+                "(void)run;",
+            ),
+        ),
+        DAMAGE,
+    ),
+    PlantedBug(
+        "start-forgets-dead-spans",
+        ("own",),
+        "A digest is taken for what lives: a start counts its trimmed spans, and nobody releases them.",
+        (
+            Edit(
+                "segments/replay.cc",
+                "    note_dead(verdict.end, id, group.spans, group.state.index);\n",
+                "",
+            ),
+        ),
+        DAMAGE,
+    ),
+    PlantedBug(
+        "start-does-not-count-spans",
+        ("own",),
+        "The segments of a digest look dead after a start, and are retired with their entries.",
+        (
+            Edit(
+                "segments/replay.cc",
+                "  info.live_batches += segment.spanned_batches;\n",
+                "",
+            ),
+        ),
+        DAMAGE,
+    ),
+    PlantedBug(
+        "digest-with-a-segment-that-is-gone",
+        ("own",),
+        "A start replays a digest although one of its segments has left the stream.",
+        (
+            Edit(
+                "engine/storage/stream_reader.cc",
+                "      if (size != summary.file_bytes || !summaries.contains(summary.epoch)) return;\n",
+                "      (void)size, (void)summaries;\n",
+            ),
+            Edit(
+                "engine/group/recover.cc",
+                "    if (distrust_digests(found->outdated_digests)) return true;\n",
+                "",
+            ),
+        ),
+        DAMAGE,
+    ),
+    PlantedBug(
+        "reader-waits-for-a-span",
+        ("own",),
+        "Nobody unfolds a span: a reader of old entries waits for ever.",
+        (
+            Edit(
+                "engine/upkeep/unfolder.cc",
+                "      spans_.want(id, first);\n",
+                "",
+            ),
+        ),
+        DAMAGE,
+    ),
+    PlantedBug(
+        "cleaner-misses-a-span",
+        ("own",),
+        "The cleaner looks only at the first segment of a span: a damaged one behind it stays.",
+        (
+            Edit(
+                "engine/shard/cleaner.cc",
+                "*chosen <= entry.last_epoch()",
+                "*chosen <= entry.location.epoch",
+            ),
+        ),
+        DAMAGE,
+    ),
+    PlantedBug(
+        "damaged-digest-is-not-made-anew",
+        ("own",),
+        "The entries of a span cannot be read any more when its digest is damaged.",
+        (
+            Edit(
+                "engine/upkeep/span_reader.cc",
+                "digests_.note_damage(job_->span.location.epoch);",
+                "job_.reset();",
+            ),
+        ),
+        DAMAGE,
+    ),
+)
+
 BUGS: tuple[PlantedBug, ...] = (
     CONSENSUS + PROGRESS + STORAGE + CLIENTS + READS + WRITERS + TRANSFERS + MEMBERS + REST + STARTS + RESOURCES
-    + RETENTION + FILES + SPACE + BOTTLENECKS + STOPS + FEATURES + UPKEEP + RESHARDING
+    + RETENTION + FILES + SPACE + BOTTLENECKS + STOPS + FEATURES + UPKEEP + RESHARDING + DIGESTS
 )

@@ -1,5 +1,6 @@
 // What must hold when faults are over: for everybody (safety), or for a majority (liveness).
 #include <algorithm>
+#include <set>
 #include <utility>
 #include <vector>
 
@@ -16,6 +17,24 @@ constexpr Time kMarkMax = 10 * kSecond;
 /// hundreds.
 constexpr std::uint64_t kRestEventsMax = 100;
 constexpr Time kStopMax = 20 * kSecond;
+
+/// True if a segment has live batches, and no entry of an index reaches into it. It would stay.
+bool counts_dead_batches(shard::Shard* shard) {
+  if (shard == nullptr) return false;
+  std::set<Epoch> used;
+  for (const auto& group : shard->groups().all()) {
+    for (std::size_t i = 0; i < group->index.batch_count(); ++i) {
+      const segments::GroupIndex::Entry& entry = group->index.batch(i);
+      for (Epoch at = entry.location.epoch; at <= entry.last_epoch(); at = at.next())
+        used.insert(at);
+    }
+  }
+  const segments::SegmentTable& table = shard->commit().log().segments();
+  for (std::size_t i = 0; i < table.size(); ++i) {
+    if (table.at(i).live_batches > 0 && !used.contains(table.at(i).epoch)) return true;
+  }
+  return false;
+}
 
 }  // namespace
 
@@ -87,6 +106,12 @@ void Run::check_safety() {
                 [&] { return decay_.still_in_use(nodes_).empty(); })) {
     return;
   }
+  const auto counts_right = [&] {
+    return std::ranges::none_of(nodes_, [&](const auto& node) {
+      return sound(*node) && std::ranges::any_of(node->shards(), counts_dead_batches);
+    });
+  };
+  if (!wait_for(kRestMax, "a segment counts batches that no log has", counts_right)) return;
   if (scenario_.full_disks && !live_with_full_disks()) return;
   if (!marks_follow()) return;
   for (const auto& node : nodes_) {

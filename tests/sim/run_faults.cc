@@ -214,6 +214,7 @@ void Run::wipe(const Fault& fault) {
 
 void Run::rot(const Fault& fault) {
   std::string suffix = fault.amount == kRotSummary     ? ".summary"
+                       : fault.amount == kRotDigest    ? ".digest"
                        : fault.amount == kRotProducers ? "/producers"
                                                        : ".segment";
   if (fault.amount == kRotNewest && sound(node(fault.a))) {

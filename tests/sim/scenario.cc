@@ -270,7 +270,7 @@ class Drawer {
     if (random.below(4) == 0) s.scrub_ms = static_cast<std::uint32_t>(random.between(3000, 10'000));
     for (Fault& fault : s.faults) {
       if (fault.kind == FaultKind::kRot)
-        fault.amount = random.coin() ? random.between(kRotSummary, kRotNewest) : 0;
+        fault.amount = random.coin() ? random.between(kRotSummary, kRotDigest) : 0;
     }
     if (s.liars != 0 || s.fsync != "always" || random.coin()) return;
     for (std::uint64_t left = random.between(1, 12); left > 0; --left) {

@@ -52,8 +52,9 @@ inline constexpr std::size_t kLeaderOf = 1000;
 /// begins within moments of it, and lasts as long as it was to last.
 inline constexpr std::size_t kNextLeaderOf = 2000;
 
-/// In Fault::amount of kRot: a summary, the producers' checkpoint, the segment that takes chunks.
-inline constexpr std::uint64_t kRotSummary = 1, kRotProducers = 2, kRotNewest = 3;
+/// In Fault::amount of kRot: a summary, the producers' checkpoint, the segment that takes chunks,
+/// a digest.
+inline constexpr std::uint64_t kRotSummary = 1, kRotProducers = 2, kRotNewest = 3, kRotDigest = 4;
 
 /// Of a node, with Scenario::threads.
 inline constexpr std::uint32_t kDrawnShardsMax = 4;
