@@ -109,7 +109,7 @@ Result<void> SegmentLog::open_chunk(std::span<std::byte> buffer, std::uint32_t k
     files_->prepare(next_epoch_);
     count_empty_segments();
   }
-  builder_.open(buffer.first(options_.chunk_bytes_max));
+  builder_.open(buffer.first(std::min<std::uint64_t>(buffer.size(), active_bytes_left())));
   chunk_open_ = true;
   chunk_durable_at_once_ = false;
   return {};

@@ -44,7 +44,7 @@ struct Options {
   ShardId shard;
   /// Size of a segment file; multiple of kBlockBytes, at least 4 * chunk_bytes_max, below 4 GiB.
   std::uint64_t segment_bytes = 64u << 20;
-  /// Bound of one chunk; multiple of kBlockBytes, at least batch_bytes_max + 2 * kBlockBytes.
+  /// Each chunk has this room; multiple of kBlockBytes, at least batch_bytes_max + 2 * kBlockBytes.
   std::uint32_t chunk_bytes_max = (1u << 20) + 2 * kBlockBytes;
   /// Empty segments that are kept when old ones retire, the prepared one included. More than this
   /// and the reserve are unlinked.
@@ -142,8 +142,8 @@ class SegmentLog {
 
   [[nodiscard]] bool chunk_open() const { return chunk_open_; }
 
-  /// Begins the next chunk in `buffer` (aligned to kBlockBytes, chunk_bytes_max long), which stays
-  /// the caller's and must live until the chunk is written. Precondition: !chunk_open().
+  /// Begins the next chunk in `buffer` (aligned, whole blocks, chunk_bytes_max or more), which must
+  /// live until the chunk is written. It may fill the buffer. Precondition: !chunk_open().
   ///
   /// kept_segments   a new segment is begun only if so many empty ones are left behind it.
   /// Errors  kNoSegment: the active segment has less than chunk_bytes_max left, and no other may be

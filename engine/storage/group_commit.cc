@@ -18,6 +18,15 @@ std::uint32_t kept_for_own_records(const segments::Options& options) {
   return std::max(2u, options.reserve_segments / 2);
 }
 
+/// A small limit for batches does not make the writes small: a flush should serve all that wait.
+std::size_t write_bytes_max(const GroupCommit::Options& options) {
+  constexpr std::uint64_t kWantedBytes = 1u << 20;
+  const auto bytes = std::min<std::uint64_t>(
+      {kWantedBytes, options.segments.segment_bytes / 4, options.tail_bytes / 8});
+  return std::max<std::size_t>(options.segments.chunk_bytes_max,
+                               bytes - bytes % segments::kBlockBytes);
+}
+
 }  // namespace
 
 GroupCommit::GroupCommit(io::Io& io, Options options, segments::StreamEnd end, Events& events)
@@ -25,7 +34,7 @@ GroupCommit::GroupCommit(io::Io& io, Options options, segments::StreamEnd end, E
       options_(std::move(options)),
       events_(events),
       log_(options_.segments, std::move(end)),
-      tail_(options_.tail_bytes, options_.segments.chunk_bytes_max),
+      tail_(options_.tail_bytes, write_bytes_max(options_)),
       files_(io, options_.directory, options_.direct, log_, *this),
       sync_(options_.fsync.kind) {
   for (std::uint32_t i = 0; i < options_.writes_inflight_max; ++i) {
@@ -83,8 +92,10 @@ GroupCommit::Room GroupCommit::find_room(std::size_t size_bytes, Use use) {
     if (writes_inflight_ >= options_.writes_inflight_max) return Room::kLater;
     close_and_write();
   }
-  const auto buffer = tail_.open(next_seq());
+  auto buffer = tail_.open(next_seq());
   if (buffer.empty()) return Room::kLater;
+  // The rules for the reserve count closed chunks only.
+  if (full()) buffer = buffer.first(options_.segments.chunk_bytes_max);
   const std::uint32_t kept = use == Use::kOwn ? kept_for_next_start()
                              : full()         ? kept_for_own_records(options_.segments)
                                               : options_.segments.reserve_segments - 1;
