@@ -27,7 +27,7 @@ class LoneNode {
   /// A new process. What the one before wrote is on the disk, and not in the tail.
   void start() {
     groups_.reset();
-    auto found = stream_.start(storage::StreamOnDisk::options(4u << 20, kChunkBytesMax));
+    auto found = stream_.start(storage::StreamOnDisk::options(8u << 20, kChunkBytesMax));
     stream_.write_mark();
     groups_ = std::make_unique<Groups>(stream_.io(), ShardId(0), 1, stream_.commit());
     RecoveredGroup state(16);
