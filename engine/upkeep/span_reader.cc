@@ -8,18 +8,10 @@ namespace sluice::upkeep {
 namespace {
 
 /// A span stays unfolded for the longer time, or for the shorter one if there are too many runs.
-constexpr std::uint64_t kSpanUnfoldedNs = 10 * kSecondNs, kSpanCrowdedNs = kSecondNs;
+constexpr std::uint64_t kSpanUnfoldedNs = 10 * kSecondNs, kSpanCrowdedNs = 2 * kSecondNs;
 constexpr std::size_t kUnfoldedRunsMax = 1u << 18;
 constexpr std::size_t kRefoldedRunsPerTick = 1u << 15;
 constexpr std::uint32_t kSpanReadsMax = 3;
-
-/// Retention waits for the oldest folded entries of a log, and looks at a resting group seldom.
-bool is_oldest(const segments::GroupIndex& log, Index first) {
-  for (std::size_t i = 0; i < log.batch_count() && log.batch(i).first_index < first; ++i) {
-    if (log.batch(i).folded != 0) return false;
-  }
-  return true;
-}
 
 }  // namespace
 
@@ -127,7 +119,7 @@ void SpanReader::give_up() {
   const std::string what = "a segment from " + segments::segment_name(job.span.location.epoch) +
                            " on in " + context_.directory +
                            ", its summary and its digest are all damaged; ";
-  if (context_.can_rejoin && context_.can_rejoin()) {
+  if (!job.dead && context_.can_rejoin && context_.can_rejoin()) {
     digests_.discard(job.span.location.epoch);
     reader_.stop();
     return context_.fail(
@@ -154,9 +146,7 @@ void SpanReader::tick() {
     const bool crowded = unfolded_runs_ > kUnfoldedRunsMax;
     if (now_ns - oldest.unfolded_ns < (crowded ? kSpanCrowdedNs : kSpanUnfoldedNs)) break;
     group::Group* const group = context_.groups.find(oldest.group);
-    if (group != nullptr && !is_oldest(group->index, oldest.span.first_index)) {
-      (void)group->fold(oldest.span, oldest.runs);
-    }
+    if (group != nullptr) (void)group->fold(oldest.span, oldest.runs);
     runs += oldest.runs.size();
     unfolded_runs_ -= oldest.runs.size();
     unfolded_.pop_front();
