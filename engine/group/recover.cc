@@ -41,7 +41,7 @@ class Recovery {
       return std::unexpected(failed("repairing the manifest of " + directory_, -result));
     }
     lost_ = storage::has_lost_mark(io_, directory_);
-    if (how_.uses_digests && !lost_) usable_digests_ = index_.digests();
+    if (how_.uses_digests) usable_digests_ = index_.digests();
     for (;;) {
       Recovered recovered;
       const Again again = read(recovered);
@@ -77,14 +77,15 @@ class Recovery {
     if (distrust_digests(unreadable_digests_)) return true;
     if (!unreadable_.empty()) return on_unreadable_runs();
     if (!states) return on_damage(states.error(), {});
+    const bool any_broken =
+        std::ranges::any_of(*states, [](const auto& each) { return each.second.broken; });
+    if (any_broken && distrust_all_digests()) return true;
     if (auto why = make_groups(*states, recovered); !why.empty()) {
       return std::unexpected(std::move(why));
     }
     if (distrust_digests(unreadable_digests_)) return true;
     if (!unreadable_.empty()) return on_unreadable_runs();
 
-    const bool any_broken =
-        std::ranges::any_of(recovered.groups, [](const auto& each) { return each.second.broken; });
     if (how_.rewrites && !any_broken) segments::shorten(options_, verdict);
     recovered.bytes_read = found->bytes_read;
     recovered.peers = replay.peers();
@@ -160,6 +161,12 @@ class Recovery {
     return !digests.empty();
   }
 
+  /// No decision about damage rests on a digest. False: this reading has used none.
+  bool distrust_all_digests() {
+    usable_digests_.clear();
+    return !digests_.empty();
+  }
+
   Again on_unreadable_runs() {
     const std::size_t before = distrusted_.size();
     distrusted_.insert(unreadable_.begin(), unreadable_.end());
@@ -172,8 +179,7 @@ class Recovery {
   /// `scans`: none if the chunks are sound, and the batches of a group are not.
   Again on_damage(const std::vector<segments::Damage>& damage,
                   const std::vector<segments::SegmentScan>& scans) {
-    // No decision about damage rests on a digest.
-    if (!std::exchange(usable_digests_, {}).empty() && !digests_.empty()) return true;
+    if (distrust_all_digests()) return true;
     if (!may_salvage(scans)) {
       return std::unexpected("the log in " + directory_ +
                              " is damaged, and the node will not guess: " + first_of(damage) +
@@ -187,6 +193,8 @@ class Recovery {
       result = storage::cut_stream(io_, directory_, options_, *manifest_,
                                    segments::plan_salvage(options_, scans, *manifest_));
     }
+    // Those of the segments that stay are still good.
+    if (how_.uses_digests) usable_digests_ = index_.digests();
     if (result >= 0) return true;
     return std::unexpected("the log in " + directory_ + " is damaged: " + loss_ + "; " +
                            failed("setting its end aside", -result));

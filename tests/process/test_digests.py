@@ -4,7 +4,7 @@ import unittest
 from pathlib import Path
 
 from harness.case import ProcessTest
-from harness.damage import SMALL, find, flip, is_whole, overwrite, summary_of, used_segments
+from harness.damage import SMALL, find, flip, is_whole, overwrite, summary_of, used_segments, zero_chunk_header
 from harness.env import wait_until
 
 GROUPS = (0, 1)
@@ -112,7 +112,23 @@ class DigestTest(ProcessTest):
         self.fill(groups=12)  # so it looks at each once in 12 s, and a span is folded again after 10 s
         self.node.options["retain-bytes"] = "14MiB"
         self.restart()
-        wait_until(lambda: self.own.group_status(0)[1]["first_index"] > self.indexes[20], "old entries are trimmed", 60, 0.2)
+        kept = (14 << 20) // len(self.lines[0]) * 17 // 16  # a sixteenth more may stay
+        first = self.indexes[ENTRIES - 2 * kept]
+        wait_until(lambda: self.own.group_status(0)[1]["first_index"] >= first, "old entries are trimmed", 60, 0.2)
+
+    def test_a_node_that_cuts_its_log_keeps_the_digests_before_the_cut(self):
+        self.fill(size=3)
+        self.assertEqual(self.node.stop(), 0)
+        kept = {path: path.stat().st_mtime_ns for path in digests(self.node)[:2]}
+        segment, at = find(self.node, needle(380))  # of the third digest
+        zero_chunk_header(segment, at)
+        summary_of(segment).unlink()
+        self.node.start()
+        self.assertIn("does not vote until then", self.node.log())
+        wait_until(lambda: is_whole(self.node), "the node is whole", 60, 0.2)
+        self.assertEqual({path: path.stat().st_mtime_ns for path in kept}, kept)
+        self.restart()
+        self.check(self.own, GROUPS)
 
     def test_a_flipped_bit_in_a_span_is_repaired(self):
         self.fill(size=3, scrub_period="1s")
