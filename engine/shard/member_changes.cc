@@ -64,6 +64,13 @@ void MemberChanges::take_step(group::Group& group, const catalogue::Catalogue& w
           !group::hold_trimmed_part(group, step.voters))
         break;
       if (!contains(step.voters, voters.self) && hands_over(group, voters, change)) break;
+      // The joint configuration would commit nothing, and could not be undone.
+      if (!std::ranges::is_permutation(step.voters, now.configuration.voters)) {
+        const auto answering = std::ranges::count_if(step.voters, [&](NodeId node) {
+          return node == voters.self || answers_(node, group.id);
+        });
+        if (2 * answering <= std::ssize(step.voters)) break;
+      }
       // Refused while another change, or the leader's first entry, is under way: again with the
       // next tick.
       (void)group.raft.change_members(step.voters, step.learners, wanted.revision);

@@ -101,6 +101,20 @@ TEST_F(MemberChangesTest, ANodeThatReplacesAVoterCopiesTheLogFirst) {
   EXPECT_FALSE(needs_more_);
 }
 
+TEST_F(MemberChangesTest, AVoterLeavesOnlyWhenAMajorityOfTheOthersAnswersForTheGroup) {
+  new_node_answers_ = false;  // nor does any other
+  other_link_answers_ = true;
+  change({.kind = catalogue::Change::Kind::kRemove, .node = kThird});
+  for (int i = 0; i < 8; ++i) turn({kThird});
+  EXPECT_EQ(now().voters, (std::vector{kSelf, kSecond, kThird}));
+  EXPECT_FALSE(now().joint());
+  EXPECT_TRUE(needs_more_);
+
+  new_node_answers_ = true;
+  for (int i = 0; i < 8; ++i) turn({kSecond, kThird});
+  EXPECT_EQ(now().voters, (std::vector{kSelf, kSecond}));
+}
+
 TEST_F(MemberChangesTest, AGroupRestsWhileTheNewNodeWaitsForItsEntries) {
   raft::Raft& raft = node_.group().raft;
   for (int i = 0; i < 4; ++i) turn({kSecond, kThird, kNew});
