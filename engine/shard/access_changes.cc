@@ -70,15 +70,17 @@ std::string AccessKeeper::why_not_all_use_tls() {
   const auto uses_tls = [](replication::PeerLink& link) {
     return link.up() && link.connection()->tls() != nullptr;
   };
+  NodeId last;
   const std::string node = first_without(*members_.catalogue(), [&](NodeId id) {
+    last = id;
     return id == options_.identity.node || members_.links().all_to(id, uses_tls);
   });
+  if (node.empty()) return {};
   for (const auto& link : members_.links().all()) {
-    if (!link->up() || uses_tls(*link)) continue;
+    if (link->peer() != last || !link->up() || uses_tls(*link)) continue;
     // The peer's certificate may have been mended since.
     if (io_.now_ns() > link->connection()->opened_ns() + kRedialNs) link->dial_anew();
   }
-  if (node.empty()) return {};
   return node + " is not connected with TLS: the mode changes when all members run with --tls-dir";
 }
 
