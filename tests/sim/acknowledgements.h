@@ -13,9 +13,10 @@ class Acknowledgements {
   void on_sent(Term term, Index index) {
     index_ = term == term_ ? std::max(index_, index) : index;
     term_ = term;
+    sent_[term] = std::max(sent_[term], index);
   }
   /// The node has lost the end of its log to damage.
-  void on_loss() { before_loss_[term_] = index_; }
+  void on_loss() { before_loss_ = sent_; }
 
   /// The term of the newest acknowledgement, and the highest index in that term.
   [[nodiscard]] Term term() const { return term_; }
@@ -29,7 +30,7 @@ class Acknowledgements {
  private:
   Term term_;
   Index index_;
-  std::map<Term, Index> before_loss_;
+  std::map<Term, Index> sent_, before_loss_;
 };
 
 }  // namespace sluice::sim

@@ -15,6 +15,14 @@ TEST(Acknowledgements, ALossExcusesWhatTheSameLeaderHeardBeforeIt) {
   EXPECT_FALSE(sent.precede_a_loss(Term(2), Index(10)));
 }
 
+TEST(Acknowledgements, ALossExcusesAnAnswerThatReachesAnOlderLeaderLate) {
+  Acknowledgements sent;
+  sent.on_sent(Term(3), Index(10));
+  sent.on_sent(Term(4), Index(12));
+  sent.on_loss();
+  EXPECT_TRUE(sent.precede_a_loss(Term(3), Index(10)));
+}
+
 TEST(Acknowledgements, ALossExcusesNoLaterAcknowledgement) {
   Acknowledgements sent;
   sent.on_sent(Term(3), Index(10));
