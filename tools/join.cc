@@ -75,8 +75,8 @@ void take_identity(Config& config, NodeId node) {
 void take_shards(Config& config, std::uint32_t shards) {
   take_over(config, config.shards, shards, "--shards",
             "a node has as many threads as the others, which have",
-            ". Leave it out, or a later start copies the logs for that number, once 'sluice "
-            "upgrade' is done");
+            ". Leave it out, or a later start copies the logs for that number, if it is enough for "
+            "the groups and the cluster waits for no 'sluice upgrade'");
 }
 
 /// `members.groups` includes the deleted ones, so it cannot tell whether fewer threads are enough.

@@ -17,9 +17,7 @@ struct NodeRecord {
   DirectoryIdentity identity;  // `shards`: how many streams take records
   std::uint64_t counter = 0;   // grows with each change; 0: an identity of an older version
   std::uint64_t origin = 0;    // random id of the cluster; 0: none
-  /// No hard state of this node was ever above it. So a start that finds a vote missing begins one
-  /// term higher, and votes twice in none.
-  Term term_ceiling = {};
+  Term term_ceiling = {};      // not used
   FeatureState features = {};
   bool operator==(const NodeRecord&) const = default;
 };

@@ -101,7 +101,8 @@ void NodeOptions::declare_identity(OptionSet& options) {
       "shards", config_.shards, {0, kNodeShardsMax},
       "number of threads; nodes may differ. A start with another number copies the logs. 0: the "
       "number in the data directory; for a new one, one for each core within the CPU and memory "
-      "limits. With --join it counts only after 'sluice upgrade'");
+      "limits. With --join it is ignored while an upgraded cluster waits for 'sluice upgrade', and "
+      "if it is too small for the groups");
   options.text("fsync", fsync_, "POLICY", fsync_help());
   options.flag("accept-data-loss", config_.accept_data_loss,
                "for this start: use the logs of this node as they are, although a power failure "
