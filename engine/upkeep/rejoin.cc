@@ -114,7 +114,9 @@ std::string Rejoin::what_is_awaited() const {
   // A removed node can still vote in a group. What this node knows of that is from before the cut.
   for (const auto& [node, answer] : answers_) {
     const NodeId unheard = unheard_among(answer.nodes);
-    if (unheard != kNoNode) return name(unheard) + " still takes part in groups of " + name(node);
+    if (unheard == kNoNode) continue;
+    return name(unheard) + " still takes part in groups of " + name(node) +
+           ". If it is lost, and this node was to take its place, replace this node too";
   }
   if (2 * lost_voters <= voters) return {};
   return "a majority of the voters has lost the end of its logs, so committed entries may be gone. "

@@ -230,12 +230,44 @@ void Run::rot(const Fault& fault) {
   if (const auto what = disk(fault.a).rot(suffix)) world_.trace("fault", *what);
 }
 
+namespace {
+/// True if a group of `node` has a voter that is lost for good, and `successor` is no voter yet.
+bool awaits_as_voter(const Node& node, NodeId successor,
+                     std::span<const std::unique_ptr<Node>> nodes) {
+  const auto is_lost = [&](NodeId voter) {
+    return std::ranges::none_of(nodes, [&](const auto& each) { return each->id() == voter; });
+  };
+  for (const shard::Shard* const shard : node.shards()) {
+    if (shard == nullptr) continue;
+    for (const auto& group : shard->groups().all()) {
+      const raft::Configuration& members = group->raft.configuration().configuration;
+      if (std::ranges::count(members.voters, successor) == 0 &&
+          std::ranges::any_of(members.voters, is_lost)) {
+        return true;
+      }
+    }
+  }
+  return false;
+}
+}  // namespace
+
 void Run::give_up_rejoining(Node& node) {
   const auto rejoins = [](const shard::Shard* shard) {
     return shard != nullptr && shard->rejoins();
   };
   if (!sound(node) || std::ranges::none_of(node.shards(), rejoins)) return;
-  if (std::ranges::none_of(nodes_, [](const auto& other) { return other->final; })) return;
+  if (std::ranges::none_of(nodes_, [](const auto& other) { return other->final; })) {
+    // A successor needs the terms of the lost node, which stays a voter until the successor is one.
+    const auto waits_for_it = [&](const auto& other) {
+      return sound(*other) && other.get() != &node && awaits_as_voter(*other, node.id(), nodes_);
+    };
+    if (!faults_over_ || replacements_ != 0 || std::ranges::none_of(nodes_, waits_for_it)) return;
+    world_.trace(node.name(), "cannot rejoin: is replaced again");
+    node.power_off();
+    node.replaced = true;
+    ++replacements_;
+    return replace(node);
+  }
   world_.trace(node.name(), "cannot rejoin: stays down");
   node.final = true;
   node.kill();
