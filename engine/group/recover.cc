@@ -186,7 +186,7 @@ class Recovery {
                              "; see 'sluice inspect'. Then " + storage::way_out_of_loss());
     }
     if (!std::exchange(read_twice_, true)) return true;
-    loss_ = first_of(damage);
+    if (cuts_++ == 0) loss_ = first_of(damage);
     lost_ = true;
     auto result = storage::write_lost_mark(io_, directory_, loss_);
     if (result >= 0 && !scans.empty()) {
@@ -202,7 +202,7 @@ class Recovery {
 
   /// Not if a person has to look: at a disk that is not mounted, or a file that is not of this log.
   [[nodiscard]] bool may_salvage(const std::vector<segments::SegmentScan>& scans) const {
-    if (!how_.salvages || !manifest_ || !loss_.empty()) return false;
+    if (!how_.salvages || !manifest_ || cuts_ == kCutsMax) return false;
     const auto is_segment = [](const std::string& name) {
       return segments::parse_segment_name(name).has_value();
     };
@@ -239,6 +239,9 @@ class Recovery {
         if (!runs) unreadable_digests_.insert(digest.last);
         return runs;
       };
+  /// A cut can take away the durable mark by which damage before it was passed over.
+  static constexpr int kCutsMax = 3;
+  int cuts_ = 0;
   bool read_twice_ = false;
   bool lost_ = false;
   std::string loss_;
