@@ -3,6 +3,9 @@
 #include <algorithm>
 #include <utility>
 
+#include "segments/names.h"
+#include "segments/summary.h"
+
 namespace sluice::upkeep {
 namespace {
 
@@ -15,21 +18,29 @@ constexpr std::uint32_t kSourceReadsMax = 16;
 BatchSource::BatchSource(Context& context, std::function<void(const Message&)> on_own_answer)
     : context_(context),
       on_own_answer_(std::move(on_own_answer)),
-      window_(context.io, context.commit.files(), kSourceWindowBytes, *this) {}
+      window_(context.io, context.commit.files(), kSourceWindowBytes, *this),
+      summary_(context, [this](std::span<const std::byte> bytes) { on_summary(bytes); }) {}
 
 void BatchSource::ask(NodeId from, const Message& question) {
   std::erase_if(jobs_, [&](const Job& job) {
-    return job.from == from && job.lane == question.lane && job.reads == 0;
+    return job.from == from && job.lane == question.lane && job.reads == 0 &&
+           job.copies_sought == 0;
   });
   jobs_.push_back(
       {from, question.lane, question.number, {question.items.begin(), question.items.end()}});
 }
 
+void BatchSource::tick() {
+  summary_.tick();
+  pump();
+}
+
 void BatchSource::pump() {
-  while (!jobs_.empty() && !stopping_ && !window_.reading()) {
+  while (!jobs_.empty() && !stopping_ && gone()) {
     for (Job& job = jobs_.front(); job.next < job.items.size(); ++job.next) {
       const wire::Finding finding = look_up(job, job.items[job.next]);
       if (finding == wire::Finding::Asked) return read(job);
+      if (finding == wire::Finding::Damaged && seek_copy(job)) return;
       job.items[job.next].mutate_finding(finding);
     }
     const Job job = std::move(jobs_.front());
@@ -94,5 +105,48 @@ void BatchSource::read(Job& job) {
 }
 
 void BatchSource::on_read(storage::ReadWindow&, int) { pump(); }
+
+/// False: the summary cannot have a copy of the job's next batch, or has been read for it.
+bool BatchSource::seek_copy(Job& job) {
+  const segments::GroupIndex::Entry& entry = *find(job.items[job.next]);
+  if (entry.kind == BatchKind::kData || job.copies_sought > job.next || !summary_.may_read()) {
+    return false;
+  }
+  job.copies_sought = job.next + 1;
+  summary_epoch_ = entry.location.epoch;
+  has_header_ = false;
+  summary_.close();
+  summary_.read(segments::summary_name(summary_epoch_), 0, segments::kSummaryHeaderBytes);
+  return true;
+}
+
+void BatchSource::on_summary(std::span<const std::byte> bytes) {
+  const segments::SegmentLog& log = context_.commit.log();
+  const segments::SegmentInfo* const segment = log.segments().find(summary_epoch_);
+  const std::uint64_t front_bytes = segments::summary_front_bytes(bytes);
+  if (!std::exchange(has_header_, false) && segment != nullptr && front_bytes > bytes.size() &&
+      front_bytes <= 2 * segment->file_bytes) {
+    has_header_ = true;
+    return summary_.read(segments::summary_name(summary_epoch_), 0, front_bytes);
+  }
+  Job& job = jobs_.front();
+  if (const auto summary = segments::read_summary(bytes, log.options(), summary_epoch_)) {
+    std::span<const std::byte> copies = summary->copies;
+    for (const segments::SummaryItem& item : summary->items) {
+      if (item.batch_count() != 0) continue;
+      const auto copy = copies.first(item.size_bytes());
+      copies = copies.subspan(copy.size());
+      // read_summary() has verified the copies of batches.
+      if (!is_batch(static_cast<segments::RecordKind>(item.kind())) ||
+          BatchView::trusted(copy).header_checksum() != job.items[job.next].checksum()) {
+        continue;
+      }
+      job.batches.insert(job.batches.end(), copy.begin(), copy.end());
+      job.items[job.next++].mutate_finding(wire::Finding::Found);
+      break;
+    }
+  }
+  pump();
+}
 
 }  // namespace sluice::upkeep

@@ -1,5 +1,6 @@
 // Answers a question for batches, from this node's memory and disk. It needs no leader, and no
-// entry has to be committed: the asker names each batch by its checksum.
+// entry has to be committed: the asker names each batch by its checksum. A damaged batch that is no
+// data has a copy in the summary of its segment.
 #pragma once
 
 #include <cstddef>
@@ -10,6 +11,7 @@
 
 #include "engine/storage/read_window.h"
 #include "engine/upkeep/context.h"
+#include "engine/upkeep/index_reader.h"
 #include "wire/repair.h"
 
 namespace sluice::upkeep {
@@ -24,10 +26,14 @@ class BatchSource : private storage::ReadWindow::Events {
   void ask(NodeId from, const Message& question);
   /// Goes on with the questions.
   void pump();
+  void tick();
 
   /// Run the Io until gone().
-  void stop() { stopping_ = true; }
-  [[nodiscard]] bool gone() const { return !window_.reading(); }
+  void stop() {
+    stopping_ = true;
+    summary_.stop();
+  }
+  [[nodiscard]] bool gone() const { return !window_.reading() && summary_.gone(); }
 
  private:
   struct Job {
@@ -38,16 +44,22 @@ class BatchSource : private storage::ReadWindow::Events {
     std::size_t next = 0;  // the items before it have their findings
     std::vector<std::byte> batches = {};
     std::uint32_t reads = 0;
+    std::size_t copies_sought = 0;  // of the items before this one
   };
 
   [[nodiscard]] const segments::GroupIndex::Entry* find(const wire::RepairItem& item) const;
   [[nodiscard]] wire::Finding look_up(Job& job, const wire::RepairItem& item);
   void read(Job& job);
   void on_read(storage::ReadWindow& window, int error) override;
+  [[nodiscard]] bool seek_copy(Job& job);
+  void on_summary(std::span<const std::byte> bytes);
 
   Context& context_;
   std::function<void(const Message&)> on_own_answer_;
   storage::ReadWindow window_;
+  IndexReader summary_;
+  Epoch summary_epoch_;
+  bool has_header_ = false;  // of this summary; its whole front is being read
   std::deque<Job> jobs_;
   bool stopping_ = false;
 };

@@ -80,7 +80,7 @@ void Upkeep::tick() {
   parts_->unfolder.tick();
   parts_->scrubber.tick();
   parts_->repairer.tick();
-  parts_->source.pump();
+  parts_->source.tick();
   parts_->chains.tick();
   parts_->rejoin.tick();
   holds_any_ = !context_.commit.obstacles().damage().empty();

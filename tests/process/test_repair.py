@@ -6,7 +6,7 @@ import unittest
 from pathlib import Path
 
 from harness.case import ProcessTest
-from harness.damage import (SMALL, find, flip, inspect, is_whole, overwrite, summary_of, used_segments,
+from harness.damage import (SMALL, chunks, find, flip, inspect, is_whole, overwrite, summary_of, used_segments,
                             zero_chunk_header)
 from harness.env import wait_until
 from harness.metrics import scrape, with_metrics
@@ -178,6 +178,18 @@ class RepairTest(RepairCase):
         self.assertEqual([self.ask("read", "--group", group).stdout.count(b"\n") for group in GROUPS],
                          [ENTRIES // 2 - 1, ENTRIES // 2])
 
+    def test_a_leaders_first_entry_comes_back_from_the_summary(self):
+        self.fill(size=1)
+        self.stop()
+        node = self.nodes[1]
+        segment, at = find(node, needle(0))
+        for chunk in chunks(segment):
+            if chunk.stop <= at:
+                overwrite(segment, chunk.start, bytes(len(chunk)))
+        node.start()
+        self.assert_heals(1)
+        self.assertIn("is damaged at offset", node.log())
+
 
 class LostEndTest(RepairCase):
     def lose_end(self, node):
@@ -212,6 +224,18 @@ class LostEndTest(RepairCase):
         self.nodes[2].start()
         for group in GROUPS:
             self.append_ok(self.own.control, f"with the vote of node 1 in {group}", group, timeout_ms=30_000)
+
+    def test_a_cut_takes_the_durable_mark_of_a_damaged_payload(self):
+        self.fill()
+        node = self.nodes[1]
+        node.kill()
+        segment, at = find(node, needle(ENTRIES - 10))
+        behind = next(chunk for chunk in chunks(segment) if chunk.start > at)
+        flip(segment, at)
+        zero_chunk_header(segment, behind.start)
+        shutil.rmtree(Path(node.directory, "shard-0/index"))
+        node.start()
+        self.assert_heals(1)
 
     def test_a_majority_that_abstains_goes_on_with_accept_data_loss(self):
         self.fill()
