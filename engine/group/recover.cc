@@ -186,6 +186,7 @@ class Recovery {
                              "; see 'sluice inspect'. Then " + storage::way_out_of_loss());
     }
     if (!std::exchange(read_twice_, true)) return true;
+    read_twice_ = false;  // the next cut needs two readings too
     if (cuts_++ == 0) loss_ = first_of(damage);
     lost_ = true;
     auto result = storage::write_lost_mark(io_, directory_, loss_);
