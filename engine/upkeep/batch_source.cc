@@ -4,7 +4,6 @@
 #include <utility>
 
 #include "segments/names.h"
-#include "segments/summary.h"
 
 namespace sluice::upkeep {
 namespace {
@@ -23,8 +22,7 @@ BatchSource::BatchSource(Context& context, std::function<void(const Message&)> o
 
 void BatchSource::ask(NodeId from, const Message& question) {
   std::erase_if(jobs_, [&](const Job& job) {
-    return job.from == from && job.lane == question.lane && job.reads == 0 &&
-           job.copies_sought == 0;
+    return job.from == from && job.lane == question.lane && job.reads == 0;
   });
   jobs_.push_back(
       {from, question.lane, question.number, {question.items.begin(), question.items.end()}});
@@ -38,13 +36,15 @@ void BatchSource::tick() {
 void BatchSource::pump() {
   while (!jobs_.empty() && !stopping_ && gone()) {
     for (Job& job = jobs_.front(); job.next < job.items.size(); ++job.next) {
-      const wire::Finding finding = look_up(job, job.items[job.next]);
+      wire::Finding finding = look_up(job, job.items[job.next]);
       if (finding == wire::Finding::Asked) return read(job);
-      if (finding == wire::Finding::Damaged && seek_copy(job)) return;
+      if (finding == wire::Finding::Damaged) finding = look_up_copy(job, job.items[job.next]);
+      if (finding == wire::Finding::Asked) return;
       job.items[job.next].mutate_finding(finding);
     }
     const Job job = std::move(jobs_.front());
     jobs_.pop_front();
+    copies_ = {};
     const Message answer{.number = job.number,
                          .topic = wire::RepairTopic::Batches,
                          .is_answer = true,
@@ -106,46 +106,45 @@ void BatchSource::read(Job& job) {
 
 void BatchSource::on_read(storage::ReadWindow&, int) { pump(); }
 
-/// False: the summary cannot have a copy of the job's next batch, or has been read for it.
-bool BatchSource::seek_copy(Job& job) {
-  const segments::GroupIndex::Entry& entry = *find(job.items[job.next]);
-  if (entry.kind == BatchKind::kData || job.copies_sought > job.next || !summary_.may_read()) {
-    return false;
+/// Asked: pump() goes on when the summary is read, or at the next tick.
+wire::Finding BatchSource::look_up_copy(Job& job, const wire::RepairItem& item) {
+  const segments::GroupIndex::Entry& entry = *find(item);
+  if (entry.kind == BatchKind::kData) return wire::Finding::Damaged;
+  if (copies_.epoch != entry.location.epoch || !copies_.is_read) {
+    if (!summary_.may_read()) return wire::Finding::Asked;
+    copies_ = {entry.location.epoch};
+    summary_.close();
+    summary_.read(segments::summary_name(copies_.epoch), 0, segments::kSummaryHeaderBytes);
+    return wire::Finding::Asked;
   }
-  job.copies_sought = job.next + 1;
-  summary_epoch_ = entry.location.epoch;
-  has_header_ = false;
-  summary_.close();
-  summary_.read(segments::summary_name(summary_epoch_), 0, segments::kSummaryHeaderBytes);
-  return true;
+  if (!copies_.summary) return wire::Finding::Damaged;
+  std::span<const std::byte> rest = copies_.summary->copies;
+  for (const segments::SummaryItem& each : copies_.summary->items) {
+    if (each.batch_count() != 0) continue;
+    const auto copy = rest.first(each.size_bytes());
+    rest = rest.subspan(copy.size());
+    // read_summary() has verified the copies of batches.
+    if (is_batch(static_cast<segments::RecordKind>(each.kind())) &&
+        BatchView::trusted(copy).header_checksum() == item.checksum()) {
+      job.batches.insert(job.batches.end(), copy.begin(), copy.end());
+      return wire::Finding::Found;
+    }
+  }
+  return wire::Finding::Damaged;
 }
 
 void BatchSource::on_summary(std::span<const std::byte> bytes) {
   const segments::SegmentLog& log = context_.commit.log();
-  const segments::SegmentInfo* const segment = log.segments().find(summary_epoch_);
+  const segments::SegmentInfo* const segment = log.segments().find(copies_.epoch);
   const std::uint64_t front_bytes = segments::summary_front_bytes(bytes);
-  if (!std::exchange(has_header_, false) && segment != nullptr && front_bytes > bytes.size() &&
-      front_bytes <= 2 * segment->file_bytes) {
-    has_header_ = true;
-    return summary_.read(segments::summary_name(summary_epoch_), 0, front_bytes);
+  if (!std::exchange(copies_.has_header, true) && segment != nullptr &&
+      front_bytes > bytes.size() && front_bytes <= 2 * segment->file_bytes) {
+    return summary_.read(segments::summary_name(copies_.epoch), 0, front_bytes);
   }
-  Job& job = jobs_.front();
-  if (const auto summary = segments::read_summary(bytes, log.options(), summary_epoch_)) {
-    std::span<const std::byte> copies = summary->copies;
-    for (const segments::SummaryItem& item : summary->items) {
-      if (item.batch_count() != 0) continue;
-      const auto copy = copies.first(item.size_bytes());
-      copies = copies.subspan(copy.size());
-      // read_summary() has verified the copies of batches.
-      if (!is_batch(static_cast<segments::RecordKind>(item.kind())) ||
-          BatchView::trusted(copy).header_checksum() != job.items[job.next].checksum()) {
-        continue;
-      }
-      job.batches.insert(job.batches.end(), copy.begin(), copy.end());
-      job.items[job.next++].mutate_finding(wire::Finding::Found);
-      break;
-    }
+  if (auto summary = segments::read_summary(bytes, log.options(), copies_.epoch)) {
+    copies_.summary = std::move(*summary);
   }
+  copies_.is_read = true;
   pump();
 }
 

@@ -7,11 +7,13 @@
 #include <cstdint>
 #include <deque>
 #include <functional>
+#include <optional>
 #include <vector>
 
 #include "engine/storage/read_window.h"
 #include "engine/upkeep/context.h"
 #include "engine/upkeep/index_reader.h"
+#include "segments/summary.h"
 #include "wire/repair.h"
 
 namespace sluice::upkeep {
@@ -44,22 +46,27 @@ class BatchSource : private storage::ReadWindow::Events {
     std::size_t next = 0;  // the items before it have their findings
     std::vector<std::byte> batches = {};
     std::uint32_t reads = 0;
-    std::size_t copies_sought = 0;  // of the items before this one
   };
 
   [[nodiscard]] const segments::GroupIndex::Entry* find(const wire::RepairItem& item) const;
   [[nodiscard]] wire::Finding look_up(Job& job, const wire::RepairItem& item);
   void read(Job& job);
   void on_read(storage::ReadWindow& window, int error) override;
-  [[nodiscard]] bool seek_copy(Job& job);
+  [[nodiscard]] wire::Finding look_up_copy(Job& job, const wire::RepairItem& item);
   void on_summary(std::span<const std::byte> bytes);
 
   Context& context_;
   std::function<void(const Message&)> on_own_answer_;
   storage::ReadWindow window_;
   IndexReader summary_;
-  Epoch summary_epoch_;
-  bool has_header_ = false;  // of this summary; its whole front is being read
+  /// The summary that was read last, for the rest of a question.
+  struct Copies {
+    Epoch epoch;
+    bool has_header = false;  // its whole front is being read
+    bool is_read = false;
+    std::optional<segments::Summary> summary = {};
+  };
+  Copies copies_;
   std::deque<Job> jobs_;
   bool stopping_ = false;
 };
