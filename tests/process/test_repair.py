@@ -229,10 +229,12 @@ class LostEndTest(RepairCase):
         self.fill()
         node = self.nodes[1]
         node.kill()
-        segment, at = find(node, needle(ENTRIES - 10))
-        behind = next(chunk for chunk in chunks(segment) if chunk.start > at)
+        for entry in range(ENTRIES - 10, 0, -1):
+            segment, at = find(node, needle(entry))
+            if len(behind := [chunk for chunk in chunks(segment) if chunk.start > at]) >= 3:
+                break
         flip(segment, at)
-        zero_chunk_header(segment, behind.start)
+        zero_chunk_header(segment, behind[0].start)
         shutil.rmtree(Path(node.directory, "shard-0/index"))
         node.start()
         self.assert_heals(1)

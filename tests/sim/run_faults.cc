@@ -231,7 +231,8 @@ void Run::rot(const Fault& fault) {
 }
 
 namespace {
-/// True if a group of `node` has a voter that is lost for good, and `successor` is no voter yet.
+/// True if a group that `node` leads has a voter that is lost for good, and `successor` is no voter
+/// yet.
 bool awaits_as_voter(const Node& node, NodeId successor,
                      std::span<const std::unique_ptr<Node>> nodes) {
   const auto is_lost = [&](NodeId voter) {
@@ -241,7 +242,8 @@ bool awaits_as_voter(const Node& node, NodeId successor,
     if (shard == nullptr) continue;
     for (const auto& group : shard->groups().all()) {
       const raft::Configuration& members = group->raft.configuration().configuration;
-      if (std::ranges::count(members.voters, successor) == 0 &&
+      if (group->raft.role() == raft::Role::kLeader &&
+          std::ranges::count(members.voters, successor) == 0 &&
           std::ranges::any_of(members.voters, is_lost)) {
         return true;
       }
