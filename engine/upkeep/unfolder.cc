@@ -78,7 +78,8 @@ void Unfolder::on_read(std::span<const std::byte> bytes) {
   const auto batches = segments::read_run(bytes, run_.entry);
   if (batches) return unfold(*batches);
   const std::size_t most = segments::run_bytes_max(run_.entry.folded);
-  batches.error() == Errc::kTruncated&& asked_bytes_ < most ? read(most) : on_failure();
+  if (batches.error() == Errc::kTruncated && asked_bytes_ < most) return read(most);
+  on_failure();
 }
 
 void Unfolder::unfold(const segments::RunBatches& batches) {
