@@ -106,7 +106,7 @@ Taken ReadRequests::take_read(ClientSession& from, const ReadRequest& request) {
     reply(from, request, group, Errc::kTrimmed);
   } else if (request.from <= group->raft.commit_index()) {
     return serve(from, *group, request);
-  } else if (request.wait_ms == 0 || parked_.size() + waiter_count_ >= kParkedMax) {
+  } else if (request.wait_ms == 0 || parked_count_ + waiter_count_ >= kParkedMax) {
     reply(from, request, group, Errc::kOk);
   } else {
     park(from.ref, *group, request, io_.now_ns());
@@ -296,7 +296,7 @@ void ReadRequests::take_linearizable(ClientSession& from, const wire::ClientRead
     return reply(from, request, group, Errc::kInvalidRequest);
   }
   if (stopping_) return reply(from, request, group, Errc::kShuttingDown);
-  if (parked_.size() + waiter_count_ >= kParkedMax) {
+  if (parked_count_ + waiter_count_ >= kParkedMax) {
     return reply(from, request, group, Errc::kOverloaded);
   }
   const std::uint64_t now_ns = io_.now_ns();
@@ -355,35 +355,70 @@ void ReadRequests::reply_from_memory(ClientSession& to, const group::Group& grou
 
 void ReadRequests::park(const ClientRef& client, group::Group& group, const ReadRequest& request,
                         std::uint64_t came_ns) {
-  ++waiting_.of(group).parked_reads;
-  parked_.push_back({client, request, came_ns + request.wait_ms * kNsPerMs});
+  const std::uint64_t deadline_ns = came_ns + request.wait_ms * kNsPerMs;
+  Waiting& waiting = waiting_.of(group);
+  waiting.parked.push_back({client, request, deadline_ns});
+  if (!std::exchange(waiting.listed, true)) parked_in_.push_back(group.id);
+  ++parked_count_;
+  parked_due_ns_ = std::min(parked_due_ns_, deadline_ns);
+}
+
+/// Removes the group's parked reads for which ends() is true.
+template <class Ends>
+void ReadRequests::unpark(Waiting& waiting, Ends&& ends) {
+  // The readers of a busy group come back at once. But each of thousands of groups may have had
+  // many readers, and their memory must not add up.
+  constexpr std::size_t kKeptBytesMax = 1u << 20;
+  const std::size_t kept_max = kKeptBytesMax / sizeof(ParkedRead) / groups_.all().size();
+  std::vector<ParkedRead>& reads = waiting.parked;
+  parked_count_ -= std::erase_if(reads, ends);
+  if (reads.capacity() > std::max({kept_max, 4 * reads.size(), std::size_t{4}}))
+    reads.shrink_to_fit();
+}
+
+template <class Ends>
+void ReadRequests::unpark_everywhere(Ends&& ends) {
+  std::erase_if(parked_in_, [&](GroupId id) {
+    Waiting& waiting = waiting_.of(*groups_.find(id));
+    unpark(waiting, ends);
+    waiting.listed = !waiting.parked.empty();
+    return !waiting.listed;
+  });
 }
 
 void ReadRequests::on_committed(group::Group& group) {
-  std::uint32_t& parked_reads = waiting_.of(group).parked_reads;
-  if (parked_reads == 0) return;
-  std::erase_if(parked_, [&](const Parked& parked) {
-    const ReadRequest& request = parked.request;
-    if (request.group != group.id || request.from > group.raft.commit_index()) return false;
-    --parked_reads;
-    if (ClientSession* to = events_.find(parked.client)) reply_from_memory(*to, group, request);
+  Waiting& waiting = waiting_.of(group);
+  if (waiting.parked.empty()) return;
+  unpark(waiting, [&](const ParkedRead& parked) {
+    if (parked.request.from > group.raft.commit_index()) return false;
+    if (ClientSession* to = events_.find(parked.client)) {
+      reply_from_memory(*to, group, parked.request);
+    }
     return true;
   });
 }
 
 // --- ends --------------------------------------------------------------------------------------
 
-void ReadRequests::tick() {
+void ReadRequests::end_late_reads() {
   const std::uint64_t now_ns = io_.now_ns();
-  std::erase_if(parked_, [&](const Parked& parked) {
-    if (now_ns < parked.deadline_ns) return false;
-    group::Group& group = *groups_.find(parked.request.group);
-    --waiting_.of(group).parked_reads;
+  if (now_ns < parked_due_ns_) return;
+  parked_due_ns_ = ~std::uint64_t{0};
+  unpark_everywhere([&](const ParkedRead& parked) {
+    if (now_ns < parked.deadline_ns) {
+      parked_due_ns_ = std::min(parked_due_ns_, parked.deadline_ns);
+      return false;
+    }
     if (ClientSession* to = events_.find(parked.client)) {
-      reply(*to, parked.request, &group, Errc::kOk);
+      reply(*to, parked.request, groups_.find(parked.request.group), Errc::kOk);
     }
     return true;
   });
+}
+
+void ReadRequests::tick() {
+  const std::uint64_t now_ns = io_.now_ns();
+  end_late_reads();
   if (waiter_count_ == 0) return;
   // Members of version 1 do not answer.
   const Errc why = groups_.active_version() < 2 ? Errc::kVersionInactive : Errc::kTimeout;
@@ -406,16 +441,13 @@ void ReadRequests::on_forgotten(group::Group& group) {
     return true;
   };
   take_out(group, refuse);
-  if (std::exchange(waiting_.of(group).parked_reads, 0) != 0) std::erase_if(parked_, refuse);
+  unpark(waiting_.of(group), refuse);
+  if (std::exchange(waiting_.of(group).listed, false)) std::erase(parked_in_, group.id);
 }
 
 void ReadRequests::on_closing(ClientSession& client) {
   client.window.release();
-  std::erase_if(parked_, [&](const Parked& parked) {
-    if (parked.client != client.ref) return false;
-    --waiting_.of(*groups_.find(parked.request.group)).parked_reads;
-    return true;
-  });
+  unpark_everywhere([&](const ParkedRead& parked) { return parked.client == client.ref; });
   if (waiter_count_ == 0) return;
   for (const auto& group : groups_.all()) {
     take_out(*group, [&](const ReadWaiter& waiter) { return waiter.client == client.ref; });

@@ -59,11 +59,6 @@ class ReadRequests : private storage::ReadWindow::Events {
  private:
   using Taken = net::Connection::Taken;
 
-  struct Parked {
-    ClientRef client;
-    ReadRequest request;
-    std::uint64_t deadline_ns = 0;
-  };
   /// A batch where it lies: in a chunk of the tail, or in a window.
   struct Slice {
     std::span<const std::byte> bytes;
@@ -79,6 +74,11 @@ class ReadRequests : private storage::ReadWindow::Events {
   void take_out(group::Group& group, Answers&& answers);
   void park(const ClientRef& client, group::Group& group, const ReadRequest& request,
             std::uint64_t came_ns);
+  template <class Ends>
+  void unpark(Waiting& waiting, Ends&& ends);
+  template <class Ends>
+  void unpark_everywhere(Ends&& ends);
+  void end_late_reads();
   void reply_from_memory(ClientSession& to, const group::Group& group, const ReadRequest& request);
   Taken serve(ClientSession& from, const group::Group& group, const ReadRequest& request);
   [[nodiscard]] bool hold_window(ClientSession& from);
@@ -104,8 +104,10 @@ class ReadRequests : private storage::ReadWindow::Events {
   storage::GroupCommit& commit_;
   RequestEvents& events_;
   std::vector<std::unique_ptr<storage::ReadWindow>> windows_;
-  std::vector<Parked> parked_;
-  std::size_t waiter_count_ = 0;  // Waiting::reads of all groups
+  std::vector<GroupId> parked_in_;                   // those with Waiting::listed
+  std::size_t parked_count_ = 0;                     // Waiting::parked of all groups
+  std::uint64_t parked_due_ns_ = ~std::uint64_t{0};  // none of their deadlines is earlier
+  std::size_t waiter_count_ = 0;                     // Waiting::reads of all groups
   bool stopping_ = false;
   std::vector<Slice> slices_;  // of the reply at hand
   bool windows_short_ = false;

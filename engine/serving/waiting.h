@@ -70,6 +70,13 @@ struct ReadWaiter {
   std::uint64_t came_ns = 0;
 };
 
+/// A read that waits for something to commit.
+struct ParkedRead {
+  ClientRef client;
+  ReadRequest request;
+  std::uint64_t deadline_ns = 0;
+};
+
 /// A question for the end of a log.
 struct EndWaiter {
   ClientRef client;
@@ -96,8 +103,9 @@ struct Waiting {
   std::vector<EndWaiter> ends;    // in the order in which they came
   std::vector<ReadWaiter> reads;  // likewise
   std::vector<TransferWaiter> transfers;
-  std::uint32_t parked_reads = 0;  // that wait for something to commit (ReadRequests)
-  bool read_index_due = false;     // Raft was not asked yet for some of `ends` and `reads`
+  std::vector<ParkedRead> parked;
+  bool listed = false;          // among the groups that may have parked reads (ReadRequests)
+  bool read_index_due = false;  // Raft was not asked yet for some of `ends` and `reads`
 
   /// Asks Raft one question for all who wait and were not asked for yet.
   void ask_read_index(raft::Raft& raft) {

@@ -267,7 +267,7 @@ TEST_F(ReadTest, AReadWaitsForItsEntryToCommit) {
   ASSERT_TRUE(reply);
   EXPECT_EQ(reply->commit_index, next);
   EXPECT_EQ(reply->batch_bytes, node_.batch_bytes().size());
-  EXPECT_EQ(waiting().parked_reads, 0u);
+  EXPECT_EQ(waiting().parked.size(), 0u);
 }
 
 TEST_F(ReadTest, AReadThatWaitedLongEnoughIsAnsweredWithoutBatches) {
@@ -280,7 +280,22 @@ TEST_F(ReadTest, AReadThatWaitedLongEnoughIsAnsweredWithoutBatches) {
   ASSERT_TRUE(reply);
   EXPECT_EQ(reply->commit_index, commit_index);
   EXPECT_EQ(reply->batch_bytes, 0u);
-  EXPECT_EQ(waiting().parked_reads, 0u);
+  EXPECT_EQ(waiting().parked.size(), 0u);
+}
+
+TEST_F(ReadTest, EachWaitingReadEndsAtItsOwnTime) {
+  open(3);
+  const Index next = node_.group().raft.commit_index().next();
+  EXPECT_EQ(ask(0, next, /*wait_ms=*/60'000), Taken::kYes);
+  EXPECT_EQ(ask(1, next, /*wait_ms=*/1), Taken::kYes);
+  EXPECT_EQ(ask(2, next, /*wait_ms=*/100), Taken::kYes);
+  sleep_ms(2);
+  reads_->tick();
+  EXPECT_TRUE(sent(1));
+  sleep_ms(101);
+  reads_->tick();
+  EXPECT_TRUE(sent(2));
+  EXPECT_FALSE(sent(0));
 }
 
 TEST_F(ReadTest, AConnectionThatClosesLeavesNoReadBehind) {
@@ -291,7 +306,7 @@ TEST_F(ReadTest, AConnectionThatClosesLeavesNoReadBehind) {
     ask_surely(client, next);
   }
   reads_->on_closing(clients_[0].session);
-  EXPECT_EQ(waiting().parked_reads, 1u);
+  EXPECT_EQ(waiting().parked.size(), 1u);
   EXPECT_EQ(waiting().reads.size(), 1u);
   visit();
   EXPECT_FALSE(sent(0));
