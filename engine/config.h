@@ -136,6 +136,7 @@ struct Config {
   std::uint32_t tick_ms = 10;  // length of a tick, by which the node measures time; 1 to 1,000
   /// A follower campaigns if it has heard no leader for 1 to 2 times this time. A leader that was
   /// replaced before its first commit waits up to four times as long. Two heartbeats to 600,000.
+  /// Followers do not wait if the leader's machine says that its process has ended.
   std::uint32_t election_timeout_ms = 500;
   std::uint32_t heartbeat_ms = 50;  // between messages of an idle leader; `tick_ms` to 60,000
   /// Every group has a preferred node, so that each node leads an equal share of the groups. After

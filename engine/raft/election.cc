@@ -12,6 +12,7 @@ constexpr std::uint64_t kFullDiskTimeouts = 4;
 
 void Raft::tick_election() {
   ++ticks_since_leader_;
+  if (hurry_ticks_ > 0) --hurry_ticks_;
   tick_poll();
   if (++election_elapsed_ < election_timeout_) return;
   reset_election_timer();
@@ -136,8 +137,9 @@ void Raft::answer_pre_vote(NodeId from, const VoteRequest& request) {
        (hard_state_.vote == from || (hard_state_.vote == kNoNode && term_leader_ == kNoNode)));
   // In a successor's poll, a disk that keeps the vote waiting costs the cluster its leader.
   const bool wanted = request.transfer && (role_ != Role::kLeader || transfer_to_ == from);
-  const bool open = wanted ? !disk_hangs() : !hears_leader();
+  const bool open = wanted ? !disk_hangs() : !hears_leader() && !goes_before(from, request);
   const bool granted = vote_free && open && !abstains() && log_up_to_date(request);
+  if (granted) make_way();
   outbox_.vote_replies.push_back({from,
                                   {.term = granted ? request.term : hard_state_.term,
                                    .granted = granted,
@@ -164,6 +166,7 @@ void Raft::answer_vote(NodeId from, const VoteRequest& request) {
     // every term to a candidate that never wins, and may be the only one that could (S23).
     role_ = Role::kFollower;
     votes_ = proven_votes_ = 0;
+    hurry_ticks_ = 0;
     reset_election_timer();
   }
   pending_grant_ = from;

@@ -83,7 +83,10 @@ void Raft::follow(NodeId leader, Term term) {
   role_ = Role::kFollower;
   // Drawn anew, for a node that stays away from the office (step_down()) need not do so beside a
   // leader.
-  if (leader_ != leader) reset_election_timer();
+  if (leader_ != leader) {
+    hurry_ticks_ = 0;
+    reset_election_timer();
+  }
   leader_ = term_leader_ = leader;
   handed_over_ = false;
   resting_ = false;

@@ -231,6 +231,7 @@ void Raft::enter_term(Term term, NodeId vote) {
   leader_ = term_leader_ = kNoNode;
   pending_grant_ = kNoNode;
   poll_ticks_left_ = 0;
+  end_hurry();
   // What one leader's log was compared with says nothing about the next one's.
   verified_index_ = answered_index_ = proof_index_ = Index{};
   leader_begins_at_ = Index{};
@@ -283,7 +284,7 @@ void Raft::retire() {
 void Raft::reset_election_timer() {
   const std::uint64_t ticks_min = options_.election_timeout_ticks_min;
   election_elapsed_ = 0;
-  election_timeout_ = ticks_min + random_.below(ticks_min);
+  election_timeout_ = hurry_ticks_ > 0 ? hurried_timeout() : ticks_min + random_.below(ticks_min);
   // A node alone has nobody to wait for.
   if (is_alone()) election_timeout_ = 1;
 }

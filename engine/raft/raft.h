@@ -23,6 +23,7 @@
 #include <cstdint>
 #include <optional>
 #include <span>
+#include <utility>
 #include <vector>
 
 #include "engine/raft/byte_ledger.h"
@@ -205,6 +206,9 @@ class Raft {
   /// A connection to `peer` was made or lost: what was in flight on it is gone.
   void on_link_up(NodeId peer);
   void on_link_down(NodeId peer);
+  /// The process of `node` has ended, as far as the caller can tell. If it led, this node campaigns
+  /// without waiting for the election time-out (succession.cc).
+  void on_node_gone(NodeId node);
 
   /// Everything below `first` may be forgotten. Precondition: first <= commit_index + 1.
   void trim_to(Index first);
@@ -447,6 +451,14 @@ class Raft {
   void answer_vote(NodeId from, const VoteRequest& request);
   void grant_if_durable();
 
+  // succession.cc
+  [[nodiscard]] std::uint64_t hurried_timeout();
+  [[nodiscard]] bool goes_before(NodeId rival, const VoteRequest& request) const;
+  void make_way();
+  void end_hurry() {
+    if (std::exchange(hurry_ticks_, 0) != 0) reset_election_timer();
+  }
+
   // leader.cc
   void become_leader();
   void tick_leader();
@@ -544,6 +556,7 @@ class Raft {
   std::uint64_t election_elapsed_ = 0;
   std::uint64_t election_timeout_ = 0;
   std::uint64_t ticks_since_leader_ = 0;
+  std::uint64_t hurry_ticks_ = 0;    // that are left since on_node_gone()
   Patience patience_with_leader_;    // for ticks_since_leader_
   Patience patience_with_majority_;  // for ticks_without_majority_
   std::uint64_t heartbeat_elapsed_ = 0;

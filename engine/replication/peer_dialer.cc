@@ -3,6 +3,7 @@
 #include <flatbuffers/flatbuffers.h>
 
 #include <algorithm>
+#include <cerrno>
 #include <utility>
 
 #include "engine/access/node_access.h"
@@ -74,6 +75,9 @@ void PeerDialer::stop() {
 
 void PeerDialer::on_connected(std::int32_t result) {
   const bool tls_failed = std::exchange(tls_failed_, false);
+  if (result == -ECONNREFUSED && backoff_ns_ < kBackoffNsMax && !stopping_) {
+    events_.on_nobody_listens();
+  }
   if (result < 0) return try_next_address();
   const auto socket = static_cast<io::Handle>(result);
   if (stopping_) return io_.close(socket);

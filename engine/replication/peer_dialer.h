@@ -70,6 +70,9 @@ class PeerDialer : private net::Connection::Owner {
     virtual void on_dialled(std::unique_ptr<net::Connection> connection) = 0;
     /// The peer belongs elsewhere, or thinks that this node does. For people; dialling goes on.
     virtual void on_refused(const std::string& why) = 0;
+    /// The peer's machine answers, and no process listens at its address. Only the first few dials
+    /// after a connection report it.
+    virtual void on_nobody_listens() {}
     /// This node was removed, and the peer names groups that do not need it any more
     /// (wire::HelloReply.released).
     virtual void on_released(std::span<const std::uint8_t> groups) = 0;

@@ -167,7 +167,8 @@ void PeerLink::on_trimmed(group::Group& group) {
 }
 
 void PeerLink::queue_vote_request(GroupId group, const raft::VoteRequest& request) {
-  if (!up() || vote_requests_.size() >= kRequestsPerFrameMax) return;  // asked again
+  // A pre-vote is asked for again. A lost request for a vote would cost an election time-out.
+  if (!up() || (request.pre_vote && vote_requests_.size() >= kRequestsPerFrameMax)) return;
   vote_requests_.emplace_back(
       request.term.value(), request.last_index.value(), request.last_term.value(), group.value(),
       std::uint8_t{request.pre_vote}, std::uint8_t{request.transfer}, std::uint16_t{0});
@@ -427,7 +428,8 @@ void PeerLink::stage_messages() {
   flatbuffers::Offset<flatbuffers::Vector<const wire::VoteRequest*>> votes = 0;
   flatbuffers::Offset<flatbuffers::Vector<const wire::AppendRequest*>> appends = 0;
   flatbuffers::Offset<flatbuffers::Vector<const wire::Control*>> controls = 0;
-  if (!vote_requests_.empty()) votes = envelope_.CreateVectorOfStructs(vote_requests_);
+  const std::size_t vote_count = std::min(vote_requests_.size(), kRequestsPerFrameMax);
+  if (vote_count > 0) votes = envelope_.CreateVectorOfStructs(vote_requests_.data(), vote_count);
   if (!frame_.requests.empty()) {
     appends = envelope_.CreateVectorOfStructs(frame_.requests);
     is_new_ = false;
@@ -437,7 +439,8 @@ void PeerLink::stage_messages() {
     controls = envelope_.CreateVectorOfStructs(controls_.data(), control_count);
   }
   envelope_.Finish(wire::CreatePeerMessages(envelope_, votes, 0, appends, 0, controls));
-  vote_requests_.clear();
+  vote_requests_.erase(vote_requests_.begin(),
+                       vote_requests_.begin() + static_cast<std::ptrdiff_t>(vote_count));
   controls_.erase(controls_.begin(),
                   controls_.begin() + static_cast<std::ptrdiff_t>(control_count));
   net::SendQueue& out = connection_->out();

@@ -46,6 +46,8 @@ class PeerLink : private PeerDialer::Events,
     virtual bool on_replies(NodeId peer, Lane lane, const wire::PeerMessages& messages) = 0;
     /// The peer belongs elsewhere, or thinks that we do. For people; the link goes on trying.
     virtual void on_link_refused(NodeId peer, const std::string& why) = 0;
+    /// See PeerDialer::Events::on_nobody_listens().
+    virtual void on_peer_gone(NodeId /*peer*/, Lane) {}
     /// The group was at rest, and needs ticks again.
     virtual void on_woken(group::Group& group) = 0;
     /// See PeerDialer::Events.
@@ -153,6 +155,7 @@ class PeerLink : private PeerDialer::Events,
 
   void on_dialled(std::unique_ptr<net::Connection> connection) override;
   void on_refused(const std::string& why) override;
+  void on_nobody_listens() override { events_.on_peer_gone(options_.peer, options_.lane); }
   void on_released(std::span<const std::uint8_t> groups) override {
     events_.on_released(options_.peer, options_.lane, groups);
   }

@@ -308,6 +308,17 @@ void Shard::on_link_down(NodeId peer, replication::Lane lane) {
   }
 }
 
+/// A node that listens at another address now is not gone: its own connection to this node stands.
+void Shard::on_peer_gone(NodeId peer, replication::Lane lane) {
+  bool first = true;
+  for (const auto& group : groups_.all()) {
+    if (group->raft.leader() != peer || !lane.carries(group->id)) continue;
+    if (std::exchange(first, false) && connections_.session_of(peer, group->id) != nullptr) return;
+    group->raft.on_node_gone(peer);
+    groups_.mark_dirty(*group);
+  }
+}
+
 void Shard::on_link_refused(NodeId peer, const std::string& why) {
   reporter_.on_link_refused(peer, why);
 }

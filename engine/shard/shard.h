@@ -140,6 +140,7 @@ class Shard : private storage::GroupCommit::Events,
   void on_link_down(NodeId peer, replication::Lane lane) override;
   bool on_replies(NodeId peer, replication::Lane lane, const wire::PeerMessages& messages) override;
   void on_link_refused(NodeId peer, const std::string& why) override;
+  void on_peer_gone(NodeId peer, replication::Lane lane) override;
   void on_woken(group::Group& group) override { groups_.note_awake(group); }
   void on_released(NodeId peer, replication::Lane lane,
                    std::span<const std::uint8_t> groups) override {

@@ -114,6 +114,35 @@ class LeadershipTest(ProcessTest):
         # An election after a time-out takes 500 ms at least.
         self.assertLess(min(one[-1] for one in gaps), seconds(250))
 
+    def test_sigkill_of_the_leader_costs_no_election_time_out(self):
+        groups, timeout_ms = 16, 4000
+        cluster = self.cluster(groups=groups, election_timeout_ms=timeout_ms, heartbeat_ms=50,
+                               no_spread_leaders=None)
+        self.leaders(cluster)
+        self.give_all_to(cluster, 1, groups)
+        load = SlowAppends(cluster, groups, 1, 0, "producer")
+        time.sleep(1)
+        killed = time.monotonic()
+        cluster.nodes[1].kill()
+        for group in range(groups):
+            cluster.wait_for_leader(group, but_not=(1,))
+        time.sleep(1)
+        slow, _ = load.finish()
+        self.assertEqual({one[3] for one in slow}, {"ok"})
+        gaps = longest_by_group(slow, groups, killed, time.monotonic())
+        self.assertLess(gaps[-1], timeout_ms / 2)
+
+    def test_a_leader_whose_address_refuses_stays_while_its_own_connections_work(self):
+        cluster = self.cluster(start=False, election_timeout_ms=1000, heartbeat_ms=50,
+                               no_spread_leaders=None)
+        links = self.slow_links(cluster, 100_000_000)
+        leader = self.leaders(cluster.start())[0]
+        time.sleep(2.5)  # the group comes to rest: no heartbeat corrects a wrong report
+        term = cluster.statuses()[leader][0]["term"]
+        links[leader].vanish()
+        time.sleep(1)
+        self.assertEqual({groups[0]["term"] for groups in cluster.statuses().values()}, {term})
+
     def test_sigterm_of_the_leader_leaves_nothing_unknown(self):
         gaps = self.stop_leader_under_load(16, 4, "plain", 1)
         self.assertLess(min(one[-1] for one in gaps), seconds(250))

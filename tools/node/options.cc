@@ -178,7 +178,7 @@ void NodeOptions::declare_times(OptionSet& options) {
                  "length of a tick of the node's clock, in milliseconds");
   options.number("election-timeout-ms", config_.election_timeout_ms, {2, 600'000},
                  "time without a message from the leader until a node campaigns, in milliseconds; "
-                 "each node waits 1 to 2 times as long");
+                 "each node waits 1 to 2 times as long, unless the leader's process has ended");
   options.number("heartbeat-ms", config_.heartbeat_ms, {1, 60'000},
                  "time between messages of an idle leader, in milliseconds");
   options.text("scrub-period", scrub_period_, "AGE",

@@ -15,12 +15,19 @@ class SlowLink:
         self.to = ("127.0.0.1", to_port)
         self.bytes_per_s = bytes_per_s
         self.cut = False  # True: the bytes are dropped
+        self.gone = False
         self.refuses: set[int] = set()  # New connections of these nodes are closed.
         self.listener = socket.create_server(("127.0.0.1", port))
         threading.Thread(target=self._accept, daemon=True).start()
 
-    def close(self) -> None:
+    def vanish(self) -> None:
+        """Refuses new connections, and ends the others with their next bytes."""
+        self.gone = True
         self.listener.shutdown(socket.SHUT_RDWR)
+
+    def close(self) -> None:
+        if not self.gone:
+            self.listener.shutdown(socket.SHUT_RDWR)
         self.listener.close()
 
     def _accept(self) -> None:
@@ -47,7 +54,7 @@ class SlowLink:
     def _pass(self, source: socket.socket, sink: socket.socket) -> None:
         with contextlib.suppress(OSError):
             sink.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-            while data := source.recv(int(self.bytes_per_s * PIECE_S)):
+            while (data := source.recv(int(self.bytes_per_s * PIECE_S))) and not self.gone:
                 if not self.cut:
                     sink.sendall(data)
                 time.sleep(len(data) / self.bytes_per_s)

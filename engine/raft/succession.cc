@@ -1,0 +1,48 @@
+// After a leader whose process has ended. An election time-out tells a dead leader from a slow one.
+// If the leader's machine says that the process is gone, its followers need not wait: they hurry.
+//
+// The report may be wrong, or reach only some nodes. Safety does not depend on time. For liveness:
+//   1. A node that hurries asks for pre-votes as usual. Voters that still hear the leader refuse,
+//   so
+//      a wrong report on a minority changes nothing.
+//   2. Those voters may get the report a moment later. So the node asks again, with growing pauses,
+//      until each normal time-out would have ended.
+//   3. A new term or a word from a leader ends the hurry. A real election has its normal time.
+#include "engine/raft/raft.h"
+
+namespace sluice::raft {
+namespace {
+constexpr std::uint64_t kHurryTimeouts = 2;
+}  // namespace
+
+void Raft::on_node_gone(NodeId node) {
+  if (role_ == Role::kLeader || leader_ != node || poll_ticks_left_ != 0) return;
+  end_followers_rest(0);
+  leader_ = kNoNode;
+  hurry_ticks_ = kHurryTimeouts * options_.election_timeout_ticks_min;
+  reset_election_timer();
+}
+
+std::uint64_t Raft::hurried_timeout() {
+  const std::uint64_t passed = kHurryTimeouts * options_.election_timeout_ticks_min - hurry_ticks_;
+  return 1 + random_.below(options_.heartbeat_ticks) + passed / 2;
+}
+
+/// The time-outs of nodes that hurry are close, so their requests often cross. If each granted the
+/// other's, they would split the votes. Of two with equal logs, the lower number goes on.
+bool Raft::goes_before(NodeId rival, const VoteRequest& request) const {
+  const bool asks = role_ == Role::kPreCandidate && election_elapsed_ < options_.heartbeat_ticks;
+  return hurry_ticks_ > 0 && asks && options_.self < rival &&
+         request.last_term == log_.last_term() && request.last_index == log_.last_index();
+}
+
+/// This node has granted a pre-vote. The other one gets the time to begin its election.
+void Raft::make_way() {
+  if (hurry_ticks_ == 0) return;
+  role_ = Role::kFollower;
+  votes_ = proven_votes_ = 0;
+  reset_election_timer();
+  election_timeout_ += options_.heartbeat_ticks;
+}
+
+}  // namespace sluice::raft
