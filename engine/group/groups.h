@@ -232,10 +232,19 @@ class Groups {
   }
   /// False: all groups have been at rest since the last call, and are as they were then.
   [[nodiscard]] bool take_woken() { return std::exchange(woken_, !awake_.empty()); }
+  [[nodiscard]] std::size_t awake_count() const { return awake_.size(); }
   /// Calls tick(group) for each of them; those for which it returns false leave the list.
   template <class F>
   void tick_awake(F&& tick) {
-    std::erase_if(awake_, [&](Group* group) { return !(group->awake = tick(*group)); });
+    Lookahead lookahead;
+    std::size_t kept = 0;
+    for (std::size_t i = 0; i < awake_.size(); ++i) {
+      lookahead.at(i, awake_.size(), [this](std::size_t at) { return awake_[at]; });
+      Group* const group = awake_[i];
+      group->awake = tick(*group);
+      if (group->awake) awake_[kept++] = group;
+    }
+    awake_.resize(kept);
   }
 
   [[nodiscard]] const LogCounters& counters() const { return counters_; }

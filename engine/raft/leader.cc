@@ -24,6 +24,7 @@ void Raft::become_leader() {
   ticks_without_majority_ = 0;
   patience_with_majority_.renew();
   calm_ticks_ = 0;
+  pause_ticks_ = last_pause_ticks_ = options_.heartbeat_ticks;
   transfer_to_ = kNoNode;
   full_node_ = find_full_node();
   configuration_due_.reset();
@@ -59,6 +60,7 @@ Result<Proposal> Raft::propose(std::uint32_t entry_count, std::uint64_t size_byt
   // full, the rest may wait for the trim that comes now.
   if (!fits && total_bytes > 0 && full_node_ == kNoNode) return fail(Errc::kOverloaded);
   end_leaders_rest();
+  if (pause_ticks_ > 0) last_pause_ticks_ = std::exchange(pause_ticks_, 0);
   const Index first_index = log_.last_index().next();
   log_.append(hard_state_.term, entry_count);
   uncommitted_.add(log_.last_index(), size_bytes);
@@ -87,16 +89,24 @@ void Raft::tick_leader() {
     if (round_under_way_) send_confirms();
     work_around_full_disks();
   }
+  if (pause_ticks_ < options_.heartbeat_ticks) ++pause_ticks_;
+  const bool tells_commit = !crowded_ || !expects_entries();
   for (Peer& peer : peers_) {
     Progress& progress = peer.progress;
     if (heartbeat) progress.mark_heartbeat_due();
     // Usually the next request carries the commit index. When nothing flows, tell it separately.
-    if (commit_index_ > progress.commit_sent() && progress.inflight_requests() == 0 &&
-        progress.state() == Progress::State::kReplicate) {
+    if (tells_commit && commit_index_ > progress.commit_sent() &&
+        progress.inflight_requests() == 0 && progress.state() == Progress::State::kReplicate) {
       progress.mark_commit_due();
     }
   }
   rest_if_calm();
+}
+
+/// Pauses between proposals are often alike. A request for the commit index alone costs the nodes
+/// half as much as one with entries, and among many groups one would follow almost every batch.
+bool Raft::expects_entries() const {
+  return last_pause_ticks_ < options_.heartbeat_ticks && pause_ticks_ <= last_pause_ticks_ + 1;
 }
 
 /// S23 once more: followers answer heartbeats though their disks hang. A leader that hears a

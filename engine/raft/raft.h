@@ -190,6 +190,9 @@ class Raft {
   /// The disk has room for the entries of the cluster itself, but not for those of clients. While
   /// that lasts, this node leads only if nobody with room can.
   void on_disk_full(bool full);
+  /// The thread has entries of many groups to handle. While that lasts, a leader that expects
+  /// further entries before its next heartbeat lets these carry its commit index.
+  void on_crowded(bool crowded) { crowded_ = crowded; }
 
   /// For a node that started with Options::lost: since then, every other member has named its term,
   /// and none is above `bound`. Until this call the node takes no message.
@@ -465,6 +468,7 @@ class Raft {
   [[nodiscard]] bool quorum_in_contact() const;
   void advance_commit();
   [[nodiscard]] bool commit_stalled();
+  [[nodiscard]] bool expects_entries() const;
   [[nodiscard]] NodeId find_full_node() const;
   void work_around_full_disks();
   void on_rejected(Progress& progress, const AppendReply& reply);
@@ -562,6 +566,10 @@ class Raft {
   std::uint64_t heartbeat_elapsed_ = 0;
   bool storage_blocked_ = false;
   bool disk_full_ = false;
+  bool crowded_ = false;
+  // Ticks since the last proposal, and those before it. Neither counts beyond a heartbeat.
+  std::uint32_t pause_ticks_ = 0;
+  std::uint32_t last_pause_ticks_ = 0;
   Index majority_index_;  // leader: what a majority was last seen to hold durably
   std::uint64_t ticks_without_majority_ = 0;  // since that rose, while entries are uncommitted
   std::uint64_t stalled_ticks_ = 0;  // without durable progress, while something waits for it

@@ -106,6 +106,9 @@ void Raft::end_read_round() {
     if (peer.reads.in_round == 0) continue;
     peer.reads.answered = std::exchange(peer.reads.in_round, 0);
     peer.reads.answer = round_index_;
+    // Its readers wait until it knows that this index is committed.
+    const bool follows = peer.progress.state() == Progress::State::kReplicate;
+    if (follows && peer.progress.commit_sent() < round_index_) peer.progress.mark_commit_due();
     say(peer.id, {.kind = Control::Kind::kReadIndex,
                   .term = hard_state_.term,
                   .number = peer.reads.answered,

@@ -13,6 +13,8 @@ constexpr std::uint64_t kStopNsMax = 3'000'000'000;
 /// After a long pause (a stopped process, a stalled machine) the clock is not made up for whole:
 /// what arrived meanwhile is still unread in the sockets.
 constexpr std::uint64_t kTicksAtOnceMax = 5;
+/// A shard is crowded if so many groups are awake, and so many batches come in a tick.
+constexpr std::uint64_t kCrowdedGroups = 128;
 
 }  // namespace
 
@@ -143,6 +145,7 @@ void Shard::on_tick(std::int32_t) {
     connections_.close_lost();
   }
   look_at_backlogs();
+  look_at_load();
   bool unproven = false;
   groups_.tick_awake([&](group::Group& group) {
     const bool stays_awake = tick(group, passed, expires);
@@ -186,6 +189,8 @@ bool Shard::tick(group::Group& group, std::uint64_t passed_ticks, bool expires) 
   raft::Raft& raft = group.raft;
   raft.on_storage_blocked(disk_blocked_ticks_ > 0 || upkeep_.holds_back(group.id));
   raft.on_disk_full(disk_was_full_);
+  // A state machine at a follower proposes its next command only when it has heard of the commit.
+  raft.on_crowded(crowded_ && group.state == nullptr);
   backlogs_.tell(group.id, raft);
   if (!stopping_ && takes_part()) {
     for (std::uint64_t i = 0; i < passed_ticks; ++i) raft.tick();
@@ -203,6 +208,12 @@ bool Shard::tick(group::Group& group, std::uint64_t passed_ticks, bool expires) 
                                                               group, members_.links().all()));
   if (has_work || speaks || stepped_down) groups_.mark_dirty(group);
   return !raft.at_rest() || settles;
+}
+
+void Shard::look_at_load() {
+  const std::uint64_t batches = groups_.counters().batches_appended;
+  const std::uint64_t recent = batches - std::exchange(batches_at_tick_, batches);
+  crowded_ = std::min<std::uint64_t>(recent, groups_.awake_count()) >= kCrowdedGroups;
 }
 
 void Shard::look_at_backlogs() {

@@ -114,6 +114,7 @@ class Shard : private storage::GroupCommit::Events,
   void on_tick(std::int32_t result);
   void watch_disk(std::uint64_t passed_ticks);
   [[nodiscard]] bool tick(group::Group& group, std::uint64_t passed_ticks, bool expires);
+  void look_at_load();
   void look_at_backlogs();
   void look_at_clocks();
   void compare_disks();
@@ -212,6 +213,8 @@ class Shard : private storage::GroupCommit::Events,
   bool disk_moved_ = false;               // it was not blocked at some tick since report_states()
   bool disk_was_full_ = false;            // at the last tick
   std::uint64_t groups_seen_ns_ = 0;      // when report_states() looked at all groups
+  std::uint64_t batches_at_tick_ = 0;     // LogCounters::batches_appended at the last tick
+  bool crowded_ = false;                  // see Raft::on_crowded()
   bool local_first_ = false;              // local_clients_ goes before the sockets' clients
   bool resume_ = false;                   // something changed that stalled connections wait for
   bool leader_known_ = false;             // likewise: who leads a group that was handed over
