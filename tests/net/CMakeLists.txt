@@ -1,2 +1,3 @@
 sluice_test(net_test LIBS sluice_net sluice_tls fmt::fmt
-            SOURCES send_queue_test.cc tls_stream_test.cc ${PROJECT_SOURCE_DIR}/tools/certificates/authority.cc)
+            SOURCES connection_test.cc send_queue_test.cc tls_stream_test.cc
+                    ${PROJECT_SOURCE_DIR}/tools/certificates/authority.cc)
