@@ -2,7 +2,6 @@
 killed, stays away for a while, and comes back."""
 
 import json
-import os
 import re
 import shutil
 import subprocess
@@ -11,6 +10,7 @@ import threading
 import time
 
 from . import process
+from .nodes import CLUSTER_ID, Nodes
 
 LOAD = ("--outstanding=4096", "--entry-bytes=256")
 SECONDS_MIN = 3  # of each phase: a sample a second
@@ -18,7 +18,6 @@ SECONDS_MIN = 3  # of each phase: a sample a second
 # appended in each (engine/replication/catch_up_pace.h), one for its start, and one afterwards.
 PHASES = 10
 SETTLED = 2      # samples before any counts
-CLUSTER_ID = "catch-up"
 LINE = re.compile(r"measuring\s+([\d,]+) entries/s")
 
 
@@ -71,46 +70,11 @@ class Load:
         return sum(inside) / len(inside)
 
 
-class Nodes:
-    def __init__(self, binary, directory):
-        self.binary, self.directory = binary, directory
-        self.ports = process.free_ports(3)
-        self.children = [self.start(i) for i in range(3)]
-
-    def start(self, i):
-        peers = [f"--peer={j + 1}=127.0.0.1:{port}" for j, port in enumerate(self.ports)]
-        return process.start(
-            [self.binary, "serve", f"--node-id={i + 1}", f"--cluster-id={CLUSTER_ID}",
-             f"--data-dir={self.directory}/node-{i + 1}", f"--listen=127.0.0.1:{self.ports[i]}",
-             "--shards=1", "--no-pin", "--fsync=always", *peers],
-            os.path.join(self.directory, f"log-{i + 1}"))
-
-    def cluster(self):
-        return ",".join(f"127.0.0.1:{port}" for port in self.ports)
-
-    def groups(self):
-        """The one group as each node sees it; None for one that does not answer."""
-        text = process.run([self.binary, "status", "--json", f"--cluster={self.cluster()}",
-                            "--timeout-ms=2000"], 20)
-        return [(node.get("groups") or [None])[0] for node in json.loads(text)]
-
-    def follower(self):
-        until = time.monotonic() + 30
-        while time.monotonic() < until:
-            try:
-                groups = self.groups()
-            except process.Failed:  # none is up yet
-                groups = [None]
-            if all(groups) and any(group["role"] == "leader" for group in groups):
-                return next(i for i, group in enumerate(groups) if group["role"] != "leader")
-            time.sleep(0.1)
-        raise process.Failed("no leader")
-
-    def has_caught_up(self, i):
-        """Less than a quarter of a second of full load behind is not behind."""
-        groups = self.groups()
-        lead = max(group["last_index"] for group in groups if group)
-        return groups[i] is not None and lead - groups[i]["durable_index"] < 100_000
+def has_caught_up(nodes, i):
+    """Less than a quarter of a second of full load behind is not behind."""
+    groups = nodes.groups()
+    lead = max(group["last_index"] for group in groups if group)
+    return groups[i] is not None and lead - groups[i]["durable_index"] < 100_000
 
 
 def run(binary, data_dir, seconds):
@@ -121,7 +85,7 @@ def run(binary, data_dir, seconds):
     nodes = load = None
     try:
         nodes = Nodes(binary, directory)
-        follower = nodes.follower()
+        follower = (nodes.leader() + 1) % 3
         load = Load(binary, nodes.cluster(), round(PHASES * seconds + 8))
         load.wait_for_lines(SETTLED, 60)
         healthy = time.monotonic()
@@ -134,7 +98,7 @@ def run(binary, data_dir, seconds):
         caught_up = False
         while not caught_up and time.monotonic() < load.ends_at(healthy):
             time.sleep(0.1)
-            caught_up = nodes.has_caught_up(follower)
+            caught_up = has_caught_up(nodes, follower)
         done = time.monotonic()
         load.finish()
         during = load.mean(back, done)

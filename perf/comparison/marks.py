@@ -3,7 +3,7 @@
 import dataclasses
 
 from .summary import number
-from .workloads import closed
+from .workloads import batch, closed, open_loop
 
 
 @dataclasses.dataclass(frozen=True)
@@ -39,16 +39,24 @@ class Mark:
 
 
 def against_floor(results):
-    small, saturated, alone = closed(256, 100), closed(4096, 1024), closed(1, 100)
+    small, busy, alone = closed(256, 100), closed(4096, 256), closed(1, 100)
     return [
-        Mark("in process, 256 x 100 B: share of the floor's entries/s", 0.8, True,
+        Mark("in process, 256 x 100 B: share of the floor's entries/s", 0.95, True,
              results.ratio("sluice-in-process", "floor", small)),
-        Mark("network, 256 x 100 B: share of the floor's entries/s", 0.6, True,
+        Mark("network, 256 x 100 B: share of the floor's entries/s", 0.85, True,
              results.ratio("sluice", "floor", small)),
-        Mark("network, saturated with 1 KiB: share of the floor's entries/s", 0.6, True,
-             results.ratio("sluice", "floor", saturated)),
-        Mark("network, 1 x 100 B: p50, times the floor's", 1.4, False,
+        Mark("network, 4,096 x 256 B: share of the floor's entries/s", 0.95, True,
+             results.ratio("sluice", "floor", busy)),
+        Mark("network, 4,096 x 256 B: p99, times the floor's", 1.2, False,
+             results.ratio("sluice", "floor", busy, "latency_ms.p99")),
+        Mark("network, 1 x 100 B: p50, times the floor's", 1.1, False,
              results.ratio("sluice", "floor", alone, "latency_ms.p50")),
+        Mark("network, 1 x 100 B: p99, times the floor's", 1.3, False,
+             results.ratio("sluice", "floor", alone, "latency_ms.p99")),
+        Mark("the floor is a limit, 4,096 x 1 KiB: share of its entries/s", 1, False,
+             results.ratio("sluice", "floor", closed(4096, 1024))),
+        Mark("the floor is a limit, batches of 16 KiB: share of its entries/s", 1, False,
+             results.ratio("sluice", "floor", batch(16))),
     ]
 
 
@@ -76,10 +84,14 @@ def of_itself(results):
     return [
         Mark("network, 4,096 x 256 B: processor time of the three servers an entry", 1, False,
              results.spread("sluice", busy, "cpu.servers"), " us"),
-        Mark("network, 4,096 x 256 B: 1,000 groups, share of one group's entries/s", 0.7, True,
+        Mark("network, 4,096 x 256 B: 1,000 groups, share of one group's entries/s", 0.9, True,
              results.ratio("sluice", "sluice", many, other_workload=busy)),
         Mark("a follower that catches up: share of the leader's throughput that is left", 0.8, True,
-             results.catch_up()),
+             results.of_fault("catch-up", "share_left")),
+        Mark("the leader is killed: time to the next answer, in election time-outs", 1.3, False,
+             results.of_fault("failover", "timeouts")),
+        *[Mark(f"network, open loop at {share * 100:.0f} %: p99, times p50", factor, False,
+               results.tail("sluice", open_loop(share, ()))) for share, factor in ((0.5, 3), (0.8, 6))],
     ]
 
 

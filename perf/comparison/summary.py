@@ -65,15 +65,19 @@ class Results:
     def rate(self, system, workload):
         return Spread([record["rate"] for record in self.of(system, workload)])
 
-    def catch_up(self):
-        """Share of the throughput that is left while a follower catches up."""
-        return Spread([take(record["result"], "share_left") for record in self.records
-                       if record["kind"] == "catch-up"])
+    def tail(self, system, workload):
+        """p99 as a multiple of p50."""
+        latencies = [record["result"]["latency_ms"] for record in self.of(system, workload)]
+        return Spread([one["p99"] / one["p50"] for one in latencies if one["p99"]])
+
+    def of_fault(self, kind, path):
+        return Spread([take(record["result"], path) for record in self.records
+                       if record["kind"] == kind])
 
     def is_durable(self, system):
         """True if every answer of the system meant that a majority had flushed the entry."""
         return all(record["result"]["durable"] for record in self.records
-                   if record["system"] == system and record["kind"] != "catch-up")
+                   if record["system"] == system and "durable" in record["result"])
 
     def systems(self, workload):
         """Those that ran it."""

@@ -60,7 +60,7 @@ def quick():
         closed(256, 256, OWN + PEERS),
         closed(4096, 256),
         closed(4096, 256, ("sluice",), 1000),
-        *[open_loop(share, ("floor", "sluice")) for share in (0.5, 0.9, 1.2)],
+        *[open_loop(share, ("floor", "sluice")) for share in (0.5, 0.8, 1.2)],
         *[batch(kib) for kib in (16, 1024)],
     ]
 
