@@ -139,7 +139,7 @@ void Raft::answer_pre_vote(NodeId from, const VoteRequest& request) {
   const bool wanted = request.transfer && (role_ != Role::kLeader || transfer_to_ == from);
   const bool open = wanted ? !disk_hangs() : !hears_leader() && !goes_before(from, request);
   const bool granted = vote_free && open && !abstains() && log_up_to_date(request);
-  if (granted) make_way();
+  if (granted) make_way(from, request);
   outbox_.vote_replies.push_back({from,
                                   {.term = granted ? request.term : hard_state_.term,
                                    .granted = granted,

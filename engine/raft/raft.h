@@ -456,8 +456,9 @@ class Raft {
 
   // succession.cc
   [[nodiscard]] std::uint64_t hurried_timeout();
+  [[nodiscard]] bool ranks_before(NodeId rival, const VoteRequest& request) const;
   [[nodiscard]] bool goes_before(NodeId rival, const VoteRequest& request) const;
-  void make_way();
+  void make_way(NodeId rival, const VoteRequest& request);
   void end_hurry() {
     if (std::exchange(hurry_ticks_, 0) != 0) reset_election_timer();
   }
@@ -561,6 +562,7 @@ class Raft {
   std::uint64_t election_timeout_ = 0;
   std::uint64_t ticks_since_leader_ = 0;
   std::uint64_t hurry_ticks_ = 0;    // that are left since on_node_gone()
+  bool made_way_ = false;            // in this hurry
   Patience patience_with_leader_;    // for ticks_since_leader_
   Patience patience_with_majority_;  // for ticks_without_majority_
   std::uint64_t heartbeat_elapsed_ = 0;

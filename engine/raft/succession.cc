@@ -19,6 +19,7 @@ void Raft::on_node_gone(NodeId node) {
   if (role_ == Role::kLeader || leader_ != node || poll_ticks_left_ != 0) return;
   end_followers_rest(0);
   leader_ = kNoNode;
+  made_way_ = false;
   hurry_ticks_ = kHurryTimeouts * options_.election_timeout_ticks_min;
   reset_election_timer();
 }
@@ -30,15 +31,21 @@ std::uint64_t Raft::hurried_timeout() {
 
 /// The time-outs of nodes that hurry are close, so their requests often cross. If each granted the
 /// other's, they would split the votes. Of two with equal logs, the lower number goes on.
-bool Raft::goes_before(NodeId rival, const VoteRequest& request) const {
-  const bool asks = role_ == Role::kPreCandidate && election_elapsed_ < options_.heartbeat_ticks;
-  return hurry_ticks_ > 0 && asks && options_.self < rival &&
+bool Raft::ranks_before(NodeId rival, const VoteRequest& request) const {
+  return role_ == Role::kPreCandidate && options_.self < rival &&
          request.last_term == log_.last_term() && request.last_index == log_.last_index();
 }
 
-/// This node has granted a pre-vote. The other one gets the time to begin its election.
-void Raft::make_way() {
-  if (hurry_ticks_ == 0) return;
+/// It refuses the other only for a moment: its own requests may reach nobody.
+bool Raft::goes_before(NodeId rival, const VoteRequest& request) const {
+  return hurry_ticks_ > 0 && election_elapsed_ < options_.heartbeat_ticks &&
+         ranks_before(rival, request);
+}
+
+/// This node has granted a pre-vote, and the other one gets the time to begin its election. Once:
+/// a node that cannot win must not keep those silent that can. And never both of two.
+void Raft::make_way(NodeId rival, const VoteRequest& request) {
+  if (hurry_ticks_ == 0 || ranks_before(rival, request) || std::exchange(made_way_, true)) return;
   role_ = Role::kFollower;
   votes_ = proven_votes_ = 0;
   reset_election_timer();

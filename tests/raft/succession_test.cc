@@ -48,6 +48,27 @@ TEST(RaftSuccession, ANodeThatGrantsAPreVoteMakesWay) {
   EXPECT_GT(ticks_to_campaign(raft), kHeartbeatTicks);
 }
 
+TEST(RaftSuccession, S23_ANodeThatCannotWinDelaysAnotherOnlyOnce) {
+  Raft raft = follower_of_two(3);
+  raft.on_node_gone(node(2));
+  for (std::uint32_t i = 0; i < 2 * kHeartbeatTicks && raft.role() == Role::kFollower; ++i) {
+    ask(raft, {.term = 6, .pre_vote = true, .from = 1});
+    raft.tick();
+  }
+  EXPECT_EQ(raft.role(), Role::kPreCandidate);
+}
+
+TEST(RaftSuccession, OnASlowLinkTheLowerNumberGrantsAndStillGoesOn) {
+  Raft raft = follower_of_two(1);
+  raft.on_node_gone(node(2));
+  for (int attempt = 0; attempt < 4; ++attempt) ticks_to_campaign(raft);
+  tick(raft, kHeartbeatTicks);
+  ask(raft, {.term = 6, .pre_vote = true, .from = 3});
+  ASSERT_TRUE(take_vote_reply(raft).value().granted);
+  grant(raft, 3, /*pre_vote=*/true);
+  EXPECT_EQ(raft.role(), Role::kCandidate);
+}
+
 TEST(RaftSuccession, AGroupAtRestElectsAsSoon) {
   Lab lab(3);
   const std::uint32_t old = lab.elect();
