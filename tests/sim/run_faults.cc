@@ -338,6 +338,13 @@ void Run::ask_to_replace(std::shared_ptr<Replacement> job, NodeId by) {
   clients_.front()->change_members(
       {.change = client::MembersOptions::Change::kReplace, .node = job->lost, .by = by},
       [this, job, by](const client::MembersOutcome& outcome) {
+        if (outcome.code != Errc::kOk && job->node->final) {
+          // It will never catch up. The cluster goes on without it, as without any lost node.
+          world_.trace(job->node->name(), std::string("stays down, and replaces nobody: ") +
+                                              std::string(code_name(outcome.code)));
+          --replacements_;
+          return;
+        }
         if (outcome.code != Errc::kOk) {
           return world_.after(kLook, [this, job, by] { ask_to_replace(job, by); });
         }
