@@ -103,8 +103,8 @@ void Raft::tick_leader() {
   rest_if_calm();
 }
 
-/// Pauses between proposals are often alike. A request for the commit index alone costs the nodes
-/// half as much as one with entries, and among many groups one would follow almost every batch.
+/// Pauses between proposals are often alike. Among many groups, a request for the commit index
+/// alone would follow almost every batch, and each node would visit the group once more for it.
 bool Raft::expects_entries() const {
   return last_pause_ticks_ < options_.heartbeat_ticks && pause_ticks_ <= last_pause_ticks_ + 1;
 }

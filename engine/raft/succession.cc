@@ -2,9 +2,8 @@
 // If the leader's machine says that the process is gone, its followers need not wait: they hurry.
 //
 // The report may be wrong, or reach only some nodes. Safety does not depend on time. For liveness:
-//   1. A node that hurries asks for pre-votes as usual. Voters that still hear the leader refuse,
-//   so
-//      a wrong report on a minority changes nothing.
+//   1. A node that hurries asks for pre-votes as usual. Voters that still hear the leader refuse.
+//      So a wrong report on a minority changes nothing.
 //   2. Those voters may get the report a moment later. So the node asks again, with growing pauses,
 //      until each normal time-out would have ended.
 //   3. A new term or a word from a leader ends the hurry. A real election has its normal time.
