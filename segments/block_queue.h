@@ -33,13 +33,6 @@ class BlockQueue {
   [[nodiscard]] const T& front() const { return at(0); }
   [[nodiscard]] const T& back() const { return end_[-1]; }
 
-  /// Fetches the last value, and the place behind it.
-  void prefetch_back() const {
-    if (end_ == nullptr) return;
-    __builtin_prefetch(end_ - 1);
-    __builtin_prefetch(end_);
-  }
-
   void push_back(const T& value) {
     if (end_place_ == 0 || end_place_ == kBlockValues) {
       if (spare_.empty()) spare_.resize(kBlockValues);

@@ -136,9 +136,6 @@ class GroupIndex {
   [[nodiscard]] std::uint64_t size_bytes() const { return bytes_; }
   [[nodiscard]] const TimeIndex& times() const { return times_; }
 
-  /// Fetches what the next append() or find() of the newest will touch.
-  void prefetch() const { entries_.prefetch_back(); }
-
  private:
   [[nodiscard]] static TrimPoint end_of(const Entry& entry) {
     return {entry.last_index(), entry.term, entry.header_checksum};

@@ -4,8 +4,8 @@
 #include <bit>
 
 #include "engine/client/append_rules.h"
+#include "engine/client/prefetch.h"
 #include "wire/check.h"
-#include "wire/prefetch.h"
 
 namespace sluice::client {
 namespace {
@@ -177,7 +177,7 @@ bool AppendQueue::on_reply(Connection& connection, const wire::ClientAppendReply
     if (const AppendBatch* const batch = batch_at(i + kFar)) prefetch_object(*batch);
     if (const AppendBatch* const batch = batch_at(i + kNear)) {
       prefetch_object(*batch->lane);
-      __builtin_prefetch(batch->entries.data());
+      prefetch_line(batch->entries.data());
     }
     if (!on_result(connection, *results.Get(i))) return false;
   }

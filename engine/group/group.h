@@ -17,7 +17,6 @@
 #include "engine/raft/raft.h"
 #include "segments/group_index.h"
 #include "wire/ids.h"
-#include "wire/prefetch.h"
 #include "wire/ring.h"
 
 namespace sluice::group {
@@ -111,57 +110,6 @@ struct Group {
     }
     return retention;
   }
-
-  void prefetch() const { prefetch_object(*this); }
-  /// Fetches the memory that the members point to. The object itself must be in the cache.
-  void prefetch_reached() const {
-    raft.prefetch();
-    index.prefetch();
-  }
-  /// Fetches the memory that is two pointers away, likewise.
-  void prefetch_behind() const { raft.prefetch_windows(); }
-};
-
-/// What a loop over groups touches beside them: nothing.
-struct NothingBeside {
-  static void prefetch(const Group&) {}
-  static void prefetch_reached(const Group&) {}
-};
-
-/// For a loop over facts, each about another group: fetches the memory of the next groups while the
-/// loop works on one. Thousands of groups do not fit into a core's cache, and a fact takes only a
-/// few dozen instructions: without this, most of the time would be spent waiting for memory. One
-/// object for one loop.
-class Lookahead {
- public:
-  /// Before number `i` of `count` is worked on. `i` rises.
-  ///   group_at  the group of a number in [i, count), as a pointer; nullptr if there is none
-  ///   beside    fetches what others keep of each group, and the loop needs as well
-  template <class GroupAt, class Beside = NothingBeside>
-  void at(std::size_t i, std::size_t count, GroupAt&& group_at, const Beside& beside = {}) {
-    // There is no next one. A busy group alone is in the cache, and for a quiet one it takes longer
-    // to wake the thread than to fetch it.
-    if (count == 1) return;
-    const auto fetch = [&](std::size_t& next, std::size_t ahead, auto&& what) {
-      const std::size_t end = std::min(i + ahead + 1, count);
-      for (next = std::max(next, i); next < end; ++next) {
-        if (const Group* group = group_at(next)) what(*group);
-      }
-    };
-    fetch(object_, 9, [](const Group& group) { group.prefetch(); });
-    fetch(reached_, 6, [&](const Group& group) {
-      group.prefetch_reached();
-      beside.prefetch(group);
-    });
-    fetch(behind_, 3, [&](const Group& group) {
-      group.prefetch_behind();
-      beside.prefetch_reached(group);
-    });
-  }
-
- private:
-  // The next to be asked for, of each kind.
-  std::size_t object_ = 0, reached_ = 0, behind_ = 0;
 };
 
 }  // namespace sluice::group

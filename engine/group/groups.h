@@ -213,12 +213,9 @@ class Groups {
     dirty_.push_back(&group);
   }
   /// Calls visit(group) once for each dirty group, also for those that become dirty meanwhile.
-  /// beside: see Lookahead.
-  template <class F, class Beside = NothingBeside>
-  void drain_dirty(F&& visit, const Beside& beside = {}) {
-    Lookahead lookahead;
+  template <class F>
+  void drain_dirty(F&& visit) {
     for (std::size_t i = 0; i < dirty_.size(); ++i) {
-      lookahead.at(i, dirty_.size(), [this](std::size_t at) { return dirty_[at]; }, beside);
       dirty_[i]->dirty = false;
       visit(*dirty_[i]);
     }
@@ -236,10 +233,8 @@ class Groups {
   /// Calls tick(group) for each of them; those for which it returns false leave the list.
   template <class F>
   void tick_awake(F&& tick) {
-    Lookahead lookahead;
     std::size_t kept = 0;
     for (std::size_t i = 0; i < awake_.size(); ++i) {
-      lookahead.at(i, awake_.size(), [this](std::size_t at) { return awake_[at]; });
       Group* const group = awake_[i];
       group->awake = tick(*group);
       if (group->awake) awake_[kept++] = group;

@@ -18,9 +18,6 @@ class ByteLedger {
  public:
   [[nodiscard]] std::uint64_t total_bytes() const { return total_bytes_; }
 
-  /// Fetches what the next fact will touch.
-  void prefetch() const { batches_.prefetch_ends(); }
-
   /// A batch that ends at `last_index` was appended. Precondition: last_index rises.
   void add(Index last_index, std::uint64_t size_bytes);
   /// Everything up to `index` is committed.

@@ -60,9 +60,6 @@ class Progress {
   [[nodiscard]] std::size_t inflight_requests() const { return window_.size(); }
   [[nodiscard]] std::uint64_t inflight_bytes() const { return inflight_bytes_; }
 
-  /// Fetches what the next fact will touch outside of this object.
-  void prefetch() const { window_.prefetch_ends(); }
-
   // --- what may be sent ----------------------------------------------------------------------
 
   [[nodiscard]] bool may_send_entries() const;

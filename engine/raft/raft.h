@@ -33,7 +33,6 @@
 #include "engine/raft/progress.h"
 #include "engine/raft/random.h"
 #include "wire/ids.h"
-#include "wire/prefetch.h"
 #include "wire/result.h"
 
 namespace sluice::raft {
@@ -373,16 +372,6 @@ class Raft {
   }
   /// Bytes of batches in the log that are not committed yet (S52).
   [[nodiscard]] std::uint64_t uncommitted_bytes() const { return uncommitted_.total_bytes(); }
-
-  /// Fetches what the next fact will touch outside of this object.
-  void prefetch() const {
-    for (const Peer& peer : peers_) prefetch_object(peer);
-    uncommitted_.prefetch();
-  }
-  /// And what it will touch from there. Once that is there.
-  void prefetch_windows() const {
-    for (const Peer& peer : peers_) peer.progress.prefetch();
-  }
 
  private:
   friend class Invariants;

@@ -239,10 +239,7 @@ void PeerLink::make_frame() {
 }
 
 void PeerLink::gather_waiting() {
-  group::Lookahead lookahead;
-  const std::size_t count = wanted_.size();
-  for (std::size_t i = 0; i < count; ++i) {
-    lookahead.at(i, count, [&](std::size_t at) { return wanted_[at - i]; });
+  for (std::size_t left = wanted_.size(); left > 0; --left) {
     group::Group& group = *wanted_.front();
     wanted_.pop_front();
     group.links_wanted &= ~options_.bit;

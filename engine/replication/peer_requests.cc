@@ -134,12 +134,7 @@ Taken PeerRequests::take_append_requests(PeerSession& from, const wire::PeerMess
   auto& cursor = from.connection.cursor;
   if (messages.append_requests() != nullptr) {
     const auto& requests = *messages.append_requests();
-    group::Lookahead lookahead;
     for (; cursor.item < requests.size(); ++cursor.item) {
-      lookahead.at(cursor.item, requests.size(), [&](std::size_t at) {
-        return groups_.find(
-            GroupId(requests.Get(static_cast<flatbuffers::uoffset_t>(at))->group()));
-      });
       const wire::AppendRequest& request = *requests.Get(cursor.item);
       const bool fits = request.batch_bytes() <= batches.size() - cursor.offset;
       if (!fits || request.batch_bytes() % 8 != 0) return Taken::kClose;
@@ -313,15 +308,8 @@ bool PeerRequests::take_vote_replies(NodeId from, const wire::PeerMessages& mess
 
 bool PeerRequests::take_append_replies(NodeId from, const wire::PeerMessages& messages) {
   if (messages.append_replies() == nullptr) return true;
-  const auto& replies = *messages.append_replies();
-  const auto group_of = [&](std::size_t at) {
-    return groups_.find(GroupId(replies.Get(static_cast<flatbuffers::uoffset_t>(at))->group()));
-  };
-  group::Lookahead lookahead;
-  for (flatbuffers::uoffset_t i = 0; i < replies.size(); ++i) {
-    lookahead.at(i, replies.size(), group_of);
-    const wire::AppendReply* const reply = replies.Get(i);
-    group::Group* group = group_of(i);
+  for (const wire::AppendReply* reply : *messages.append_replies()) {
+    group::Group* group = groups_.find(GroupId(reply->group()));
     if (group == nullptr) {
       if (groups_.is_deleted(GroupId(reply->group()))) continue;
       return false;

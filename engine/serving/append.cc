@@ -21,15 +21,8 @@ Taken AppendRequests::on_frame(ClientSession& from, const FrameView& frame) {
   // room.
   if (!cursor.begun && !verify(**envelope, frame.batches)) return Taken::kClose;
   cursor.begun = true;
-  group::Lookahead lookahead;
   flatbuffers::uoffset_t next_condition = 0;
   for (; cursor.item < items.size(); ++cursor.item) {
-    lookahead.at(
-        cursor.item, items.size(),
-        [&](std::size_t at) {
-          return groups_.find(GroupId(items.Get(static_cast<flatbuffers::uoffset_t>(at))->group()));
-        },
-        waiting_);
     const wire::AppendItem& item = *items.Get(cursor.item);
     const wire::AppendCondition* condition = nullptr;
     while (conditions != nullptr && next_condition < conditions->size() &&

@@ -77,7 +77,6 @@ class ClientRequests {
   /// True if no read from disk is under way.
   [[nodiscard]] bool gone() const { return reads_.gone(); }
 
-  /// To be fetched beside the groups (group::Lookahead).
   [[nodiscard]] const WaitingClients& waiting() const { return waiting_; }
   /// For the clients in this process.
   [[nodiscard]] AppendRequests& appends() { return appends_; }

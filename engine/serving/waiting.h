@@ -1,8 +1,7 @@
 // The clients that wait for something that happens to a group: a commit, the read index, the next
 // leader.
 //
-// They are kept here and not in the group, which knows no clients. A loop over groups fetches them
-// beside the group (group::Lookahead).
+// They are kept here and not in the group, which knows no clients.
 #pragma once
 
 #include <algorithm>
@@ -13,7 +12,6 @@
 #include "engine/group/groups.h"
 #include "engine/serving/client_ref.h"
 #include "wire/ids.h"
-#include "wire/prefetch.h"
 #include "wire/ring.h"
 
 namespace sluice::serving {
@@ -137,14 +135,6 @@ class WaitingClients {
   [[nodiscard]] bool has_appends() const {
     return std::ranges::any_of(
         all_, [](const Waiting& one) { return !one.appends.empty() || !one.retries.empty(); });
-  }
-
-  // For group::Lookahead.
-  void prefetch(const group::Group& group) const {
-    if (group.position < all_.size()) prefetch_object(all_[group.position]);
-  }
-  void prefetch_reached(const group::Group& group) const {
-    if (group.position < all_.size()) all_[group.position].appends.prefetch_ends();
   }
 
  private:

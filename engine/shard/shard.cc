@@ -86,12 +86,12 @@ void Shard::resume_stalled() {
 /// Requests that wait to hear who leads a group go on in the very loop that knows it.
 void Shard::visit_groups() {
   const auto visit = [this](group::Group& group) { look_after(group); };
-  groups_.drain_dirty(visit, client_requests_.waiting());
+  groups_.drain_dirty(visit);
   while (std::exchange(leader_known_, false)) {
     resume_ = true;
     resume_stalled();
     local_clients_.take_batches();
-    groups_.drain_dirty(visit, client_requests_.waiting());
+    groups_.drain_dirty(visit);
   }
 }
 
