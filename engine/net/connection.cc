@@ -13,8 +13,6 @@ constexpr std::uint64_t kStuckNs = 200'000'000;
 constexpr std::uint64_t kSlowNs = 1'000'000'000;
 constexpr std::uint64_t kSilentNs = 10'000'000'000;
 constexpr std::uint64_t kFinishNsMax = 2'000'000'000;
-constexpr std::size_t kLargeFrameBytes = 128u << 10;
-constexpr std::size_t kAheadBytes = 4096;
 }  // namespace
 
 Connection::Connection(io::Io& io, io::Handle socket, Options options, Owner& owner)
@@ -69,10 +67,7 @@ void Connection::receive() {
   if (stalled_ && !finishing()) return;
   if (begin_ == end_) begin_ = end_ = 0;
   // Frames begin at multiples of 8 in the buffer: their sizes are, and so is where it starts.
-  std::span room(buffer_.get() + end_, capacity_ - end_);
-  // What is read of the next frame may have to be moved to the front. So a large frame is read to
-  // its end, and little further: enough for the size of the next one.
-  if (missing_bytes_ > 0) room = room.first(std::min(room.size(), missing_bytes_ + kAheadBytes));
+  const std::span room(buffer_.get() + end_, capacity_ - end_);
   if (tls_) return tls_->recv(recv_, room);
   io_.recv(recv_, socket_, room);
 }
@@ -96,8 +91,7 @@ void Connection::on_received(std::int32_t result) {
 }
 
 void Connection::make_room(std::size_t frame_bytes) {
-  // The front of the buffer is in the cache.
-  if (begin_ > 0 && (end_ - begin_ <= kAheadBytes || begin_ + frame_bytes > capacity_)) {
+  if (begin_ > 0 && (begin_ == end_ || begin_ + frame_bytes > capacity_)) {
     std::memmove(buffer_.get(), buffer_.get() + begin_, end_ - begin_);
     end_ -= begin_;
     begin_ = 0;
@@ -116,7 +110,6 @@ void Connection::make_room(std::size_t frame_bytes) {
 
 void Connection::parse() {
   parsing_ = true;
-  missing_bytes_ = 0;
   while (!closing_ && !finishing()) {
     const std::span<const std::byte> bytes(buffer_.get() + begin_, end_ - begin_);
     const auto size = frame_size(bytes, options_.frame_bytes_max);
@@ -129,7 +122,6 @@ void Connection::parse() {
     }
     if (bytes.size() < *size) {
       make_room(*size);
-      if (*size >= kLargeFrameBytes) missing_bytes_ = *size - bytes.size();
       break;
     }
     const auto frame = parse_frame(bytes, options_.frame_bytes_max);

@@ -172,7 +172,6 @@ class Connection {
   std::unique_ptr<std::byte[]> buffer_;
   std::size_t capacity_ = 0;
   std::size_t begin_ = 0, end_ = 0;  // of the bytes not yet consumed
-  std::size_t missing_bytes_ = 0;    // of a large frame that has begun there; 0: there is none
   SendQueue out_;
   std::shared_ptr<tls::Stream> tls_;
   std::uint64_t sent_bytes_ = 0;
