@@ -129,9 +129,10 @@ struct Config {
   std::uint64_t retain_bytes = 0;
   std::uint64_t retain_age_ns = 0;
 
-  /// Microseconds that a busy thread polls for work before it sleeps, 0 to 1,000: less latency for
-  /// more processor time (io/busy_poll.h). Measured: 20, 50 and 200 gain less than 100.
-  std::uint32_t busy_poll_us = 100;
+  /// Microseconds that a busy thread polls for work at most before it sleeps, 0 to 1,000: less
+  /// latency for more processor time (io/busy_poll.h). Measured: the gain grows up to the time of a
+  /// commit on a fast disk, and 1,000 gains no more than 400.
+  std::uint32_t busy_poll_us = 400;
 
   std::uint32_t tick_ms = 10;  // length of a tick, by which the node measures time; 1 to 1,000
   /// A follower campaigns if it has heard no leader for 1 to 2 times this time. A leader that was

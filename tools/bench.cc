@@ -91,8 +91,8 @@ void Bench::declare_cluster(OptionSet& options) {
                "unacknowledged bytes to a follower, of the nodes that bench starts");
   options.number(
       "busy-poll-us", asked_.busy_poll_us, {0, 1'000},
-      "how long a busy thread polls for work before it sleeps, in microseconds; for the client and "
-      "the nodes that bench starts; 0: it sleeps at once");
+      "how long a busy thread polls for work at most before it sleeps, in microseconds; for the "
+      "client and the nodes that bench starts; 0: it sleeps at once");
   options.size(
       "retain", asked_.retain_bytes, {0, 1ull << 50},
       "bytes of the newest entries to keep; bench trims older entries during the load, like a log "

@@ -2,8 +2,15 @@
 //
 // Waking a thread is slow: the waker must interrupt its core (some 12 us), and an idle core needs
 // some 25 us to start (on a virtual machine; a durable write takes 150 us). So a busy thread polls
-// for a while, and calls sched_yield(2) between polls. A thread is idle if its last wait was long,
-// or if it waited only for a timer. It then sleeps at once.
+// for a while, and calls sched_yield(2) between polls.
+//
+// Polling that ends in a sleep is lost time. So a thread uses its whole window only under steady
+// load: while most of its waiting time is in waits that fit into the window. Otherwise it polls
+// briefly. It is idle, and sleeps at once, if its last wait was long or only for a timer.
+//
+// A thread that yields to a computing program gets its core back only after that one's time slice,
+// some milliseconds later. A sleeping thread gets it at once. So polling stops while it loses more
+// than a small share of the time in this way.
 #pragma once
 
 #include <algorithm>
@@ -14,15 +21,28 @@ namespace sluice::io {
 class BusyPoll {
  public:
   /// Polls for at most `window_ns`; 0: never.
-  explicit BusyPoll(std::uint64_t window_ns) : window_ns_(std::min(window_ns, kWindowNsMax)) {}
+  explicit BusyPoll(std::uint64_t window_ns)
+      : window_ns_(std::min(window_ns, kWindowNsMax)),
+        brief_ns_(std::max(std::min(window_ns_, kBriefNs), window_ns_ / 4)) {}
 
   [[nodiscard]] bool enabled() const { return window_ns_ > 0; }
   /// Returns the time to poll in the wait that begins now, in ns.
   [[nodiscard]] std::uint64_t window_ns() const {
-    return worked_ && waited_ns_ <= kBusyWindows * window_ns_ ? window_ns_ : 0;
+    if (!worked_ || waited_ns_ > kBusyWindows * brief_ns_ || debt_ns_ > kDebtNsMax) return 0;
+    return credit_ns_ >= kSteadyWindows * window_ns_ ? window_ns_ : brief_ns_;
+  }
+  /// Records that the polling of this wait took `polled_ns`. Call it before on_waited().
+  void on_polled(std::uint64_t polled_ns) {
+    const std::uint64_t lost_ns = polled_ns - std::min(polled_ns, window_ns());
+    if (window_ns() == 0 || lost_ns < kLostNsMin) return;
+    debt_ns_ += kWaitedPerLost * std::min(lost_ns, kLostNsMax);
   }
   /// Records that the wait took `waited_ns`, with polling and sleep.
   void on_waited(std::uint64_t waited_ns) {
+    credit_ns_ = waited_ns <= window_ns_
+                     ? std::min(credit_ns_ + waited_ns, kCreditWindowsMax * window_ns_)
+                     : credit_ns_ - std::min(credit_ns_, waited_ns);
+    debt_ns_ -= std::min(debt_ns_, waited_ns);
     waited_ns_ = waited_ns;
     worked_ = false;
   }
@@ -31,12 +51,23 @@ class BusyPoll {
   void on_completion() { worked_ = true; }
 
  private:
-  /// A thread that waited longer than this many windows is idle. A disk write takes a few windows,
-  /// and the thread should poll again after it.
+  /// Measured with the same window in each wait: 20 and 50 us gain less.
+  static constexpr std::uint64_t kBriefNs = 100'000;
+  /// A thread that waited longer than this many brief windows is idle. A disk write takes a few of
+  /// them, and the thread should poll again after it.
   static constexpr std::uint64_t kBusyWindows = 10;
+  /// The waits of one commit are not enough for the first. One slow write does not use up the rest.
+  static constexpr std::uint64_t kSteadyWindows = 2, kCreditWindowsMax = 8;
+  /// Less is the turn of another node or client. More is a process that was stopped.
+  static constexpr std::uint64_t kLostNsMin = 1'000'000, kLostNsMax = 10'000'000;
+  static constexpr std::uint64_t kWaitedPerLost = 64;
+  /// One loss alone stops nothing: each machine stalls now and then.
+  static constexpr std::uint64_t kDebtNsMax = kWaitedPerLost * kLostNsMax;
   static constexpr std::uint64_t kWindowNsMax = 1ull << 60;  // kBusyWindows of it fit
 
-  std::uint64_t window_ns_;
+  std::uint64_t window_ns_, brief_ns_;
+  std::uint64_t credit_ns_ = 0;  // time of the waits that fitted, less that of the others
+  std::uint64_t debt_ns_ = 0;    // time to wait until the losses are a small share again
   std::uint64_t waited_ns_ = 0;
   bool worked_ = false;
 };

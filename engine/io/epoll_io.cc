@@ -74,6 +74,7 @@ std::span<const epoll_event> EpollIo::wait() {
     events = take_events(0);
     if (events.empty()) ::sched_yield();  // a thread of files_ may wait for this core
   }
+  busy_poll_.on_polled(clock_ns(CLOCK_MONOTONIC) - begin_ns);
   if (events.empty()) events = take_events(-1);
   busy_poll_.on_waited(clock_ns(CLOCK_MONOTONIC) - begin_ns);
   return events;

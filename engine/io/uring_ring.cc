@@ -156,6 +156,7 @@ int Ring::wait() {
     begin_ns = clock_ns(CLOCK_MONOTONIC);
     // Polling is useless for operations that the kernel did not take yet.
     if (result >= 0 && io_uring_sq_ready(&ring_) == 0) look_until(begin_ns + window_ns);
+    busy_poll_.on_polled(clock_ns(CLOCK_MONOTONIC) - begin_ns);
   }
   if (is_passing(result) && ready() == 0) result = io_uring_submit_and_wait(&ring_, 1);
   busy_poll_.on_waited(clock_ns(CLOCK_MONOTONIC) - begin_ns);

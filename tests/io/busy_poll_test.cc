@@ -1,8 +1,10 @@
 // When a waiting thread looks for completions before it sleeps, as a rule and on a real ring.
 #include "engine/io/busy_poll.h"
 
+#include <sched.h>
 #include <sys/resource.h>
 
+#include <algorithm>
 #include <ctime>
 #include <thread>
 
@@ -36,10 +38,14 @@ TEST(BusyPollRule, AWaitThatOnlyTheClockEndedIsIdle) {
 }
 
 TEST(BusyPollRule, TheLongestWindowDoesNotWrap) {
-  BusyPoll poll(~std::uint64_t{0});
-  poll.on_waited(~std::uint64_t{0} / 4);
-  poll.on_completion();
-  EXPECT_GT(poll.window_ns(), 0u);
+  constexpr std::uint64_t kMax = ~std::uint64_t{0};
+  // Ten quarters of the second one wrap to almost nothing.
+  for (const std::uint64_t window_ns : {kMax, (kMax / 10 + 1) * 4}) {
+    BusyPoll poll(window_ns);
+    poll.on_waited(kMax / 8);
+    poll.on_completion();
+    EXPECT_GT(poll.window_ns(), 0u);
+  }
 }
 
 TEST(BusyPollRule, WithoutAWindowItNeverLooks) {
@@ -47,6 +53,72 @@ TEST(BusyPollRule, WithoutAWindowItNeverLooks) {
   EXPECT_FALSE(poll.enabled());
   poll.on_waited(0);
   EXPECT_EQ(poll.window_ns(), 0u);
+}
+
+constexpr std::uint64_t kUs = 1'000;
+constexpr std::uint64_t kWholeNs = 400 * kUs, kBriefNs = 100 * kUs;
+
+/// A wait that work ends. Returns the window of the next one.
+std::uint64_t wait_for_work(BusyPoll& poll, std::uint64_t ns) {
+  poll.on_polled(std::min(ns, poll.window_ns()));
+  poll.on_waited(ns);
+  poll.on_completion();
+  return poll.window_ns();
+}
+
+/// The same, but a thread that polls gets its core back only after `lost_ns`. Returns its time.
+std::uint64_t wait_beside_another(BusyPoll& poll, std::uint64_t ns, std::uint64_t lost_ns) {
+  const bool polls = poll.window_ns() > 0;
+  if (polls) poll.on_polled(lost_ns);
+  poll.on_waited(polls ? lost_ns : ns);
+  poll.on_completion();
+  return polls ? lost_ns : ns;
+}
+
+BusyPoll under_steady_load() {
+  BusyPoll poll(kWholeNs);
+  for (int i = 0; i < 100; ++i) wait_for_work(poll, 250 * kUs);
+  return poll;
+}
+
+TEST(BusyPollRule, SteadyLoadGetsTheWholeWindowAlsoAfterASlowWrite) {
+  BusyPoll poll = under_steady_load();
+  EXPECT_EQ(poll.window_ns(), kWholeNs);
+  EXPECT_EQ(wait_for_work(poll, 900 * kUs), kWholeNs);
+}
+
+TEST(BusyPollRule, SingleCommitsWithPausesGetABriefWindow) {
+  BusyPoll poll = under_steady_load();
+  const auto commit = [&] {
+    return std::max({wait_for_work(poll, 700 * kUs), wait_for_work(poll, 250 * kUs),
+                     wait_for_work(poll, 50 * kUs)});
+  };
+  for (int i = 0; i < 10; ++i) commit();
+  for (int i = 0; i < 100; ++i) ASSERT_EQ(commit(), kBriefNs);
+}
+
+TEST(BusyPollRule, ASmallWindowIsNeverExceeded) {
+  BusyPoll poll(20 * kUs);
+  for (int i = 0; i < 100; ++i) ASSERT_EQ(wait_for_work(poll, 10 * kUs), 20 * kUs);
+}
+
+TEST(BusyPollRule, BesideAComputingProgramItLosesLittleTimeAndPollsAgainAfterwards) {
+  BusyPoll poll = under_steady_load();
+  constexpr std::uint64_t kWaits = 100'000, kWaitNs = 250 * kUs;
+  std::uint64_t total_ns = 0;
+  for (std::uint64_t i = 0; i < kWaits; ++i)
+    total_ns += wait_beside_another(poll, kWaitNs, 4 * kMs);
+  EXPECT_LT(total_ns, kWaits * kWaitNs * 102 / 100);
+  for (std::uint64_t ns = 0; ns < 500 * kMs; ns += kWaitNs) wait_for_work(poll, kWaitNs);
+  EXPECT_EQ(poll.window_ns(), kWholeNs);
+}
+
+TEST(BusyPollRule, ARareStallOfAnyLengthDoesNotStopPolling) {
+  BusyPoll poll = under_steady_load();
+  for (int stall = 0; stall < 10; ++stall) {
+    wait_beside_another(poll, 250 * kUs, stall == 0 ? 60'000 * kMs : 4 * kMs);
+    for (int i = 0; i < 2'000; ++i) ASSERT_GT(wait_for_work(poll, 250 * kUs), 0u);
+  }
 }
 
 std::uint64_t thread_cpu_ns() {
@@ -145,6 +217,35 @@ TEST_F(BusyPollTest, ABusyThreadLooks) {
   EXPECT_EQ(sleeps, 0);
 }
 
+// A wait that is late although the thread never slept: it has yielded its core.
+TEST_F(BusyPollTest, BesideAComputingThreadFewWaitsLoseTheCore) {
+  cpu_set_t all, one;
+  ASSERT_EQ(::sched_getaffinity(0, sizeof all, &all), 0);
+  CPU_ZERO(&one);
+  CPU_SET(static_cast<std::size_t>(::sched_getcpu()), &one);
+  ASSERT_EQ(::sched_setaffinity(0, sizeof one, &one), 0);
+  const std::jthread computing([](const std::stop_token& stop) {
+    while (!stop.stop_requested()) continue;
+  });
+  make_busy(kWholeNs);
+  const auto waker = io_->make_waker();
+  constexpr int kWaits = 200;
+  int lost = 0;
+  for (int i = 0; i < kWaits; ++i) {
+    Op woken, timer;
+    waker->wake();
+    io_->wait_for_wake(woken.completion, *waker);
+    EXPECT_EQ(await(woken), 0);
+    const long sleeps = sleeps_of_thread();
+    const std::uint64_t begin_ns = io_->now_ns();
+    io_->timer(timer.completion, begin_ns + 300 * kUs);
+    EXPECT_EQ(await(timer), 0);
+    lost += sleeps_of_thread() == sleeps && io_->now_ns() > begin_ns + 2 * kMs;
+  }
+  EXPECT_LT(lost, kWaits / 4);
+  EXPECT_EQ(::sched_setaffinity(0, sizeof all, &all), 0);
+}
+
 TEST_F(BusyPollTest, WithoutAWindowABusyThreadSleeps) {
   make_busy(0);
   const Wait wait = wait_60_ms(*io_);
@@ -154,7 +255,7 @@ TEST_F(BusyPollTest, WithoutAWindowABusyThreadSleeps) {
 
 // The second wait: the first looks through its window, for the thread was busy before it.
 TEST_F(BusyPollTest, AThreadThatOnlyItsClockWakesSleeps) {
-  make_busy(20 * kMs);  // ten times that is longer than a wait
+  make_busy(40 * kMs);  // ten brief windows are longer than a wait
   (void)wait_60_ms(*io_);
   EXPECT_LT(wait_60_ms(*io_).cpu_ns, kCpuOfSleepMax);
 }

@@ -171,8 +171,8 @@ void NodeOptions::declare_bounds(OptionSet& options) {
 void NodeOptions::declare_times(OptionSet& options) {
   options.number(
       "busy-poll-us", config_.busy_poll_us, {0, 1'000},
-      "how long a busy thread polls for work before it sleeps, in microseconds. Polling "
-      "shortens latency and costs processor time. Use 0 if other programs need the cores, "
+      "how long a busy thread polls for work at most before it sleeps, in microseconds. Polling "
+      "shortens latency and costs processor time. Use 0 to save that time, "
       "or in a container with a processor quota");
   options.number("tick-ms", config_.tick_ms, {1, 1000},
                  "length of a tick of the node's clock, in milliseconds");
