@@ -26,9 +26,10 @@ class Floor:
     durable = True
     # Which one is fastest depends on the load, the disk and the number of cores.
     WAYS = (("--disk-depth=4",),
-            ("--disk-depth=4", "--poll-us=100"),
-            ("--disk-depth=2", "--poll-us=100", "--parts=2", "--deeper-bytes=0"),
-            ("--disk-depth=4", "--poll-us=100", "--parts=4", "--deeper-bytes=0"))
+            *((*way, f"--poll-us={poll_us}") for poll_us in (100, 400) for way in (
+                ("--disk-depth=4",),
+                ("--disk-depth=2", "--parts=2", "--deeper-bytes=0"),
+                ("--disk-depth=4", "--parts=4", "--deeper-bytes=0"))))
 
     def __init__(self, binary, data_dir):
         self.binary, self.data_dir = binary, data_dir
