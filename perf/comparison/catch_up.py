@@ -1,120 +1,122 @@
 """What a follower that catches up costs the leader: three nodes under load, one of the followers is
-killed, stays away for a while, and comes back."""
+killed, stays away for a while, and comes back.
+
+The nodes have a retention limit, and write into recycled segments as in the other loads. A log that
+only grows writes each byte twice, and the disk of a virtual machine is slower in new blocks."""
 
 import json
-import re
-import shutil
 import subprocess
 import tempfile
-import threading
 import time
+from collections.abc import Callable
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Any
 
 from . import process
 from .nodes import CLUSTER_ID, Nodes
 
-LOAD = ("--outstanding=4096", "--entry-bytes=256")
-SECONDS_MIN = 3  # of each phase: a sample a second
-# Of the load, at most: one before, one without the follower, six in which it gains half of what is
-# appended in each (engine/replication/catch_up_pace.h), one for its start, and one afterwards.
-PHASES = 10
-SETTLED = 2      # samples before any counts
-LINE = re.compile(r"measuring\s+([\d,]+) entries/s")
+ENTRY_BYTES = 256
+RETAINED = 2**31 // ENTRY_BYTES  # entries
+MISSED = RETAINED // 2           # by the follower; the leader must still have them
+ABREAST = 16_384                 # four times the entries in flight
+LOOK_S = 0.25                    # in each phase, so that the looks cost the same in all
+PHASE_S_MAX = 600                # enough for 20,000 entries/s
 
 
-class Load:
-    """A `sluice bench` against given nodes, and what its progress says each second."""
+@dataclass(frozen=True)
+class Look:
+    at: float
+    groups: list[Any]  # Nodes.groups()
 
-    def __init__(self, binary, cluster, seconds):
-        self.child = subprocess.Popen(
-            [binary, "bench", "--json", f"--cluster={cluster}", f"--cluster-id={CLUSTER_ID}",
-             f"--seconds={seconds}", *LOAD],
-            stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True)
-        self.seconds = seconds
-        self.rates = []    # (when, entries per second of the second before)
-        self.errors = []
-        self.watcher = threading.Thread(target=self.watch)
-        self.watcher.start()
+    def highest(self, field: str) -> int:
+        return int(max(group[field] for group in self.groups if group))
 
-    def watch(self):
-        for line in self.child.stderr:
-            found = LINE.search(line)
-            if found:
-                self.rates.append((time.monotonic(), float(found[1].replace(",", ""))))
-            else:
-                self.errors = [*self.errors[-3:], line.strip()]
-
-    def wait_for_lines(self, count, seconds):
-        until = time.monotonic() + seconds
-        while len(self.rates) < count:
-            if self.child.poll() is not None or time.monotonic() > until:
-                raise process.Failed(f"sluice bench: {' / '.join(self.errors)}")
-            time.sleep(0.02)
-
-    def ends_at(self, healthy):
-        """Shortly before its last seconds, if SETTLED were measured when `healthy` was."""
-        return healthy + self.seconds - SETTLED - 2
-
-    def finish(self):
-        """Its result; it has read everything back from all three nodes."""
-        out = self.child.stdout.read()
-        self.watcher.join()
-        if self.child.wait() != 0 or json.loads(out)["verified"] is not True:
-            raise process.Failed(f"sluice bench: {' / '.join(self.errors)}")
-
-    def mean(self, begin, end):
-        """Of the seconds that lie within; at least the first that ends after `begin`."""
-        inside = [rate for at, rate in self.rates if begin + 1 <= at <= end]
-        inside = inside or [rate for at, rate in self.rates if at > begin + 0.5][:1]
-        if not inside:
-            raise process.Failed("the load ended before the follower had caught up")
-        return sum(inside) / len(inside)
+    def rate_since(self, earlier: "Look") -> float:
+        entries = self.highest("commit_index") - earlier.highest("commit_index")
+        return entries / (self.at - earlier.at)
 
 
-def has_caught_up(nodes, i):
-    """Less than a quarter of a second of full load behind is not behind."""
-    groups = nodes.groups()
-    lead = max(group["last_index"] for group in groups if group)
-    return groups[i] is not None and lead - groups[i]["durable_index"] < 100_000
+def bench(nodes: Nodes, seconds: float) -> list[str]:
+    return [nodes.binary, "bench", "--json", "--force", f"--cluster={nodes.cluster()}",
+            f"--cluster-id={CLUSTER_ID}", "--outstanding=4096", f"--entry-bytes={ENTRY_BYTES}",
+            "--warmup-seconds=0", f"--seconds={seconds}"]
 
 
-def run(binary, data_dir, seconds):
+@dataclass(frozen=True)
+class Watch:
+    nodes: Nodes
+    load: "subprocess.Popen[bytes]"
+    log: Path  # of the load
+
+    def until(self, what: str, done: Callable[[Look], bool]) -> Look:
+        give_up = time.monotonic() + PHASE_S_MAX
+        while time.monotonic() < give_up:
+            time.sleep(LOOK_S)
+            asked = time.monotonic()
+            groups = self.nodes.groups()
+            look = Look(time.monotonic(), groups)
+            if self.load.poll() is not None:
+                last = self.log.read_text(encoding="utf-8", errors="replace").splitlines()[-3:]
+                raise process.Failed(f"sluice bench ended: {' / '.join(last)}")
+            # Nobody knows to which moment the indexes of a slow answer belong.
+            if look.at - asked < LOOK_S and done(look):
+                return look
+        raise process.Failed(f"not within {PHASE_S_MAX} s: {what}")
+
+    def after(self, begin: Look, seconds: float) -> Look:
+        return self.until("the end of a phase", lambda look: look.at >= begin.at + seconds)
+
+
+def catch_up(watch: Watch, follower: int) -> tuple[Look, Look]:
+    """From the first answer of the follower until it has all entries."""
+    def answers(look: Look) -> bool:
+        return look.groups[follower] is not None
+
+    def is_abreast(look: Look) -> bool:
+        if not answers(look):
+            raise process.Failed("the follower does not answer any more")
+        behind = look.highest("commit_index") - look.groups[follower]["durable_index"]
+        if behind > RETAINED * 0.9:
+            raise process.Failed("the follower falls behind, and would skip entries")
+        return bool(behind < ABREAST)
+
+    watch.nodes.children[follower] = watch.nodes.start(follower)
+    back = watch.until("the follower answers", answers)
+    return back, watch.until("the follower catches up", is_abreast)
+
+
+def phases(watch: Watch, follower: int, seconds: float) -> dict[str, Any]:
+    full = watch.until("segments are recycled",
+                       lambda look: look.highest("first_index") > RETAINED // 4)
+    gone = watch.after(full, seconds)
+    process.stop([watch.nodes.children[follower]])
+    far = gone.highest("commit_index") + MISSED
+    watch.until("the follower is far behind", lambda look: look.highest("commit_index") >= far)
+    back, abreast = catch_up(watch, follower)
+    whole = [gone.rate_since(full), watch.after(abreast, seconds).rate_since(abreast)]
+    during = abreast.rate_since(back)
+    return {"whole_per_s": whole, "during_per_s": during,
+            "share_left": during * len(whole) / sum(whole),
+            "away_s": back.at - gone.at, "catching_up_s": abreast.at - back.at}
+
+
+def run(binary: str, data_dir: str, seconds: float) -> dict[str, Any]:
     """Entries per second with all nodes (before the follower went and afterwards, since a machine
-    drifts) and while it caught up. Raises Failed, also if it did not catch up while the load lasted."""
-    seconds = max(seconds, SECONDS_MIN)
-    directory = tempfile.mkdtemp(prefix="sluice-perf-catch-up-", dir=data_dir)
-    nodes = load = None
-    try:
-        nodes = Nodes(binary, directory)
-        follower = (nodes.leader() + 1) % 3
-        load = Load(binary, nodes.cluster(), round(PHASES * seconds + 8))
-        load.wait_for_lines(SETTLED, 60)
-        healthy = time.monotonic()
-        load.wait_for_lines(SETTLED + round(seconds), 60)
-        gone = time.monotonic()
-        process.stop([nodes.children[follower]])
-        time.sleep(seconds)
-        back = time.monotonic()
-        nodes.children[follower] = nodes.start(follower)
-        caught_up = False
-        while not caught_up and time.monotonic() < load.ends_at(healthy):
-            time.sleep(0.1)
-            caught_up = has_caught_up(nodes, follower)
-        done = time.monotonic()
-        load.finish()
-        during = load.mean(back, done)
-        whole = [load.mean(healthy, gone)]
-        # A share that is left because the follower gets nothing is none.
-        if not caught_up:
-            raise process.Failed(f"the follower was still behind {done - back:.0f} s after it came back; "
-                                 f"{during:,.0f} entries/s meanwhile, {whole[0]:,.0f} before")
-        whole.append(load.mean(done, time.monotonic()))
-        return {"whole_per_s": whole, "during_per_s": during,
-                "share_left": during * len(whole) / sum(whole),
-                "away_s": back - gone, "catching_up_s": done - back}
-    finally:
-        if load and load.child.poll() is None:
-            load.child.terminate()
-            load.child.wait()
-        if nodes:
+    drifts) and while it caught up. Raises Failed."""
+    with tempfile.TemporaryDirectory(prefix="sluice-perf-catch-up-", dir=data_dir) as directory:
+        nodes = Nodes(binary, directory, f"--retain-bytes={RETAINED * ENTRY_BYTES}")
+        try:
+            follower = (nodes.leader() + 1) % 3
+            log = Path(directory, "log-load")
+            load = process.start(bench(nodes, 86_400), log)
+            try:
+                result = phases(Watch(nodes, load, log), follower, seconds)
+            finally:
+                process.stop([load])
+            # A node takes these entries only if its chain of checksums is that of the leader.
+            if json.loads(process.run(bench(nodes, 0.2), 120))["verified"] is not True:
+                raise process.Failed("sluice bench: what was acknowledged does not read back")
+        finally:
             process.stop(nodes.children)
-        shutil.rmtree(directory, ignore_errors=True)
+    return result

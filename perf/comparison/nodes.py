@@ -13,8 +13,8 @@ ELECTION_TIMEOUT_MS = 500
 
 
 class Nodes:
-    def __init__(self, binary: str, directory: str) -> None:
-        self.binary, self.directory = binary, directory
+    def __init__(self, binary: str, directory: str, *options: str) -> None:
+        self.binary, self.directory, self.options = binary, directory, options
         self.ports = process.free_ports(3)
         self.children = [self.start(i) for i in range(3)]
 
@@ -24,7 +24,7 @@ class Nodes:
             [self.binary, "serve", f"--node-id={i + 1}", f"--cluster-id={CLUSTER_ID}",
              f"--data-dir={self.directory}/node-{i + 1}", f"--listen=127.0.0.1:{self.ports[i]}",
              "--shards=1", "--no-pin", "--fsync=always", "--no-spread-leaders",
-             f"--election-timeout-ms={ELECTION_TIMEOUT_MS}", *peers],
+             f"--election-timeout-ms={ELECTION_TIMEOUT_MS}", *peers, *self.options],
             os.path.join(self.directory, f"log-{i + 1}"))
 
     def cluster(self) -> str:
