@@ -1310,6 +1310,77 @@ MEMBERS = (
     ),
 )
 
+SUCCESSION = (
+    PlantedBug(
+        "end-of-any-node-ends-the-leader",
+        ("own",),
+        "Followers hurry when another follower's process ends: they forget a leader that works.",
+        (Edit("engine/raft/succession.cc", "leader_ != node || ", "node == kNoNode || "),),
+        unit_test="AReportOfAnotherNodeChangesNothing",
+    ),
+    PlantedBug(
+        "hurry-without-pre-votes",
+        ("S15", "S21"),
+        "A follower that hurries takes a new term at once: one wrong report deposes a leader that "
+        "the others hear.",
+        (
+            Edit(
+                "engine/raft/succession.cc",
+                "  made_way_ = false;\n",
+                "  made_way_ = false;\n  hard_state_ = {hard_state_.term.next(), kNoNode};\n"
+                "  outbox_.hard_state_changed = true;\n  term_leader_ = kNoNode;\n",
+            ),
+        ),
+        unit_test="S15_AWrongReportOnAMinorityDisturbsNobody",
+    ),
+    PlantedBug(
+        "hurry-outlasts-a-word-of-the-leader",
+        ("own",),
+        "A follower still hurries when it hears its leader again: it campaigns between two heartbeats.",
+        (Edit("engine/raft/follower.cc", "    hurry_ticks_ = 0;\n", ""),),
+        unit_test="AWordFromTheLeaderEndsTheHurry",
+    ),
+    PlantedBug(
+        "hurry-without-growing-pauses",
+        ("own",),
+        "Without a majority, each group asks for pre-votes several times in each heartbeat.",
+        (Edit("engine/raft/succession.cc", " + passed / 2;", " + passed * 0;"),),
+        unit_test="WithoutAMajorityThePausesGrowToTheNormalOnes",
+    ),
+    PlantedBug(
+        "way-made-again-and-again",
+        ("S23",),
+        "A node makes way for each pre-vote that it grants: one that cannot win keeps it from winning.",
+        (Edit("engine/raft/succession.cc", " || std::exchange(made_way_, true)", ""),),
+        unit_test="S23_ANodeThatCannotWinDelaysAnotherOnlyOnce",
+    ),
+    PlantedBug(
+        "both-of-two-make-way",
+        ("S23",),
+        "On a slow link, two nodes grant each other's pre-votes and both give up their own.",
+        (Edit("engine/raft/succession.cc", "|| ranks_before(rival, request) ||",
+              "|| (ranks_before(rival, request) && rival == kNoNode) ||"),),
+        unit_test="OnASlowLinkTheLowerNumberGrantsAndStillGoesOn",
+    ),
+)
+
+COMMIT_NEWS = (
+    PlantedBug(
+        "commit-index-waits-for-entries-that-do-not-come",
+        ("own",),
+        "When the load of a group ends, its followers hear of the last commit only with a heartbeat.",
+        (Edit("engine/raft/leader.cc", " && pause_ticks_ <= last_pause_ticks_ + 1;", ";"),),
+        unit_test="LeavesWhenTheExpectedEntriesDoNotCome",
+    ),
+    PlantedBug(
+        "read-index-without-the-commit-index",
+        ("own",),
+        "A follower gets a read index that it does not know as committed: its readers wait for a heartbeat.",
+        (Edit("engine/raft/read_index.cc", "if (follows && ", "if (!follows && "),),
+        unit_test="LeavesAtOnceForAFollowerThatAskedForTheReadIndex",
+    ),
+)
+
 REST = (
     PlantedBug(
         "entries-for-a-learner-end-no-rest",
@@ -2142,4 +2213,5 @@ DIGESTS = (
 BUGS: tuple[PlantedBug, ...] = (
     CONSENSUS + PROGRESS + STORAGE + CLIENTS + READS + WRITERS + TRANSFERS + MEMBERS + REST + STARTS + RESOURCES
     + RETENTION + FILES + SPACE + BOTTLENECKS + STOPS + FEATURES + UPKEEP + RESHARDING + DIGESTS
+    + SUCCESSION + COMMIT_NEWS
 )
