@@ -49,7 +49,8 @@ class Watch:
     load: "subprocess.Popen[bytes]"
     log: Path  # of the load
 
-    def until(self, what: str, done: Callable[[Look], bool]) -> Look:
+    def until(self, what: str, done: Callable[[Look], bool], timed: bool = True) -> Look:
+        """Not `timed`: slow answers count too. All are slow while a node is down."""
         give_up = time.monotonic() + PHASE_S_MAX
         while time.monotonic() < give_up:
             time.sleep(LOOK_S)
@@ -60,7 +61,7 @@ class Watch:
                 last = self.log.read_text(encoding="utf-8", errors="replace").splitlines()[-3:]
                 raise process.Failed(f"sluice bench ended: {' / '.join(last)}")
             # Nobody knows to which moment the indexes of a slow answer belong.
-            if look.at - asked < LOOK_S and done(look):
+            if (not timed or look.at - asked < LOOK_S) and done(look):
                 return look
         raise process.Failed(f"not within {PHASE_S_MAX} s: {what}")
 
@@ -92,7 +93,8 @@ def phases(watch: Watch, follower: int, seconds: float) -> dict[str, Any]:
     gone = watch.after(full, seconds)
     process.stop([watch.nodes.children[follower]])
     far = gone.highest("commit_index") + MISSED
-    watch.until("the follower is far behind", lambda look: look.highest("commit_index") >= far)
+    watch.until("the follower is far behind", lambda look: look.highest("commit_index") >= far,
+                timed=False)
     back, abreast = catch_up(watch, follower)
     whole = [gone.rate_since(full), watch.after(abreast, seconds).rate_since(abreast)]
     during = abreast.rate_since(back)
