@@ -103,6 +103,18 @@ def phases(watch: Watch, follower: int, seconds: float) -> dict[str, Any]:
             "away_s": back.at - gone.at, "catching_up_s": abreast.at - back.at}
 
 
+def compare_logs(nodes: Nodes) -> None:
+    """A node takes new entries only if its chain of checksums is that of the leader."""
+    try:
+        done = subprocess.run(bench(nodes, 1), capture_output=True, text=True, timeout=120,
+                              check=False)
+    except subprocess.TimeoutExpired as error:
+        raise process.Failed("sluice bench does not end") from error
+    report = json.loads(done.stdout or "{}")
+    if done.returncode != 0 or report.get("verified") is not True:
+        raise process.Failed(f"sluice bench: {report.get('problem') or done.stderr.strip()}")
+
+
 def run(binary: str, data_dir: str, seconds: float) -> dict[str, Any]:
     """Entries per second with all nodes (before the follower went and afterwards, since a machine
     drifts) and while it caught up. Raises Failed."""
@@ -116,9 +128,7 @@ def run(binary: str, data_dir: str, seconds: float) -> dict[str, Any]:
                 result = phases(Watch(nodes, load, log), follower, seconds)
             finally:
                 process.stop([load])
-            # A node takes these entries only if its chain of checksums is that of the leader.
-            if json.loads(process.run(bench(nodes, 0.2), 120))["verified"] is not True:
-                raise process.Failed("sluice bench: what was acknowledged does not read back")
+            compare_logs(nodes)
         finally:
             process.stop(nodes.children)
     return result
