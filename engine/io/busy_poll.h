@@ -56,7 +56,8 @@ class BusyPoll {
   /// A thread that waited longer than this many brief windows is idle. A disk write takes a few of
   /// them, and the thread should poll again after it.
   static constexpr std::uint64_t kBusyWindows = 10;
-  /// The waits of one commit are not enough for the first. One slow write does not use up the rest.
+  /// Load is steady from a credit of so many windows on: more than the waits of one commit. The
+  /// largest credit outlasts one slow write.
   static constexpr std::uint64_t kSteadyWindows = 2, kCreditWindowsMax = 8;
   /// Less is the turn of another node or client. More is a process that was stopped.
   static constexpr std::uint64_t kLostNsMin = 1'000'000, kLostNsMax = 10'000'000;

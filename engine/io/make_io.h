@@ -25,7 +25,7 @@ struct IoOptions {
   /// The sizes of a ring. They do not limit the number of operations.
   unsigned submission_entries = 1024;
   unsigned completion_entries = 8192;
-  /// How long a busy thread polls for completions before it sleeps; 0: it never polls.
+  /// How long a busy thread polls for completions at most before it sleeps; 0: it never polls.
   std::uint64_t busy_poll_ns = 0;
   Backend backend = Backend::kAuto;
 };

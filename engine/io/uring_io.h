@@ -15,7 +15,7 @@ namespace sluice::io {
 struct UringOptions {
   unsigned submission_entries = 1024;
   unsigned completion_entries = 8192;
-  /// How long a busy thread polls for completions before it sleeps; 0: it never polls
+  /// How long a busy thread polls for completions at most before it sleeps; 0: it never polls
   /// (busy_poll.h). In a node it is Config::busy_poll_us.
   std::uint64_t busy_poll_ns = 0;
 };
