@@ -5,12 +5,13 @@
 
 #include <cstdint>
 #include <map>
+#include <set>
 #include <string>
 #include <vector>
 
 namespace sluice::tools {
 
-/// The segments in one directory: by file (its inode), the epoch that it has now.
+/// The segments or the spares in one directory: by file (its inode), the name that it has now.
 using SegmentFiles = std::map<std::uint64_t, std::string>;
 
 class SegmentWatch {
@@ -24,14 +25,18 @@ class SegmentWatch {
   /// In every directory a file was used for a second segment, and the log has gone on to it: there
   /// is a newer one, since a node prepares one ahead.
   [[nodiscard]] bool all_recycled() const;
+  /// In every directory, all files that the log writes to now or later were segments before: the
+  /// active segment, the prepared one and the spares.
+  [[nodiscard]] bool all_settled() const;
 
-  /// The same, with what was found handed in. By position of the directory.
-  void see(std::size_t directory, SegmentFiles now);
+  /// Like look(), with what was found handed in. By position of the directory.
+  void see(std::size_t directory, SegmentFiles now, const SegmentFiles& spares = {});
 
  private:
   struct Seen {
     SegmentFiles files;
-    std::string recycled;  // oldest epoch that a file got as its second; empty: none
+    std::set<std::string> recycled;  // epochs that were not the first of their file
+    bool settled = false;
   };
   std::vector<std::string> directories_;
   std::vector<Seen> seen_;

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <cstdio>
+#include <optional>
 #include <string>
 #include <utility>
 
@@ -42,8 +43,8 @@ BenchFilling left_by(const BenchLoad& load, std::uint64_t entry_bytes) {
   return left;
 }
 
-/// Appends until `until_ns`, or until a segment of each node was recycled: then sets
-/// report.recycled. Compares what was acknowledged and is still there.
+/// Appends until `until_ns`, or until the nodes write only to recycled segments. Sets
+/// report.recycled if each node has one. Compares what was acknowledged and is still there.
 BenchFilling fill(BenchLoop& loop, BenchSettings& settings, std::uint64_t until_ns) {
   BenchReport& report = settings.report;
   const std::uint64_t run_id = loop.random();
@@ -71,19 +72,23 @@ BenchFilling fill(BenchLoop& loop, BenchSettings& settings, std::uint64_t until_
                       .local = nullptr,
                       .segment_bytes = report.segment_bytes});
   SegmentWatch watch = watch_of(loop);
-  bool recycled = false;
+  std::optional<std::uint64_t> recycled_ns;
   Histogram ignored;
   const std::uint64_t start_ns = driver.start();
   driver.drive({"filling", start_ns, until_ns - std::min(start_ns, until_ns)}, until_ns, ignored,
                [&] {
                  watch.look();
-                 return recycled = watch.all_recycled();
+                 if (!watch.all_recycled()) return false;
+                 const std::uint64_t now_ns = monotonic_ns();
+                 if (!recycled_ns) recycled_ns = now_ns;
+                 // Nodes never settle if a trim frees more segments than they keep as spares.
+                 return watch.all_settled() || now_ns - *recycled_ns >= *recycled_ns - start_ns;
                });
   load.stop();
   driver.drain();
   if (driver.disk_full()) throw Failure(disk_full_text(report));
   driver.verify(payload, report);
-  report.recycled = recycled && report.problem.empty();
+  report.recycled = recycled_ns && report.problem.empty();
   return left_by(load, entry_bytes);
 }
 

@@ -1,12 +1,15 @@
-// The way to the first recycled segment.
+// The way to recycled segments.
 //
 // A node's first segments are made while it writes, and each byte of them is written twice (zeros,
 // then chunks): that is not how it lives later, when it writes into segments that it had before. So
 // a cluster of the benchmark's own is first filled with entries of another load, which live under
-// the same retention, until a segment is used for the second time: then the nodes have all the
-// segments that this retention takes. What the filling leaves is read back and compared, and gives
-// way to the load itself as that grows (retention.h). If it were trimmed at once, the nodes would
-// unlink what they have no use for, and make it anew in the middle of the measurement.
+// the same retention, until all files that the nodes go on to were segments before. The first
+// recycled segment is not enough: the spares behind it may be new. Under this load they get no
+// zeros, and small commits into them are slower.
+//
+// What the filling leaves is read back and compared, and gives way to the load itself as that grows
+// (retention.h). If it were trimmed at once, the nodes would unlink what they have no use for, and
+// make it anew in the middle of the measurement.
 #pragma once
 
 #include <cstdint>

@@ -21,6 +21,22 @@ TEST(SegmentWatch, AFileThatIsASegmentAgainWasRecycled) {
   EXPECT_TRUE(watch.all_recycled());
 }
 
+TEST(SegmentWatch, ANodeIsSettledWhenNoNewFileLiesAhead) {
+  SegmentWatch watch({"a"});
+  watch.see(0, {{10, "1.segment"}, {11, "2.segment"}, {12, "3.segment"}});
+  watch.see(0, {{10, "4.segment"}, {13, "5.segment"}}, {{11, "spare-6"}});
+  EXPECT_TRUE(watch.all_recycled());
+  EXPECT_FALSE(watch.all_settled()) << "the prepared segment is new";
+  watch.see(0, {{13, "5.segment"}, {11, "6.segment"}}, {{12, "spare-7"}});
+  EXPECT_FALSE(watch.all_settled()) << "the active segment is new";
+  watch.see(0, {{11, "6.segment"}, {12, "7.segment"}}, {{14, "spare-8"}, {10, "spare-9"}});
+  EXPECT_FALSE(watch.all_settled()) << "a spare is new";
+  watch.see(0, {{12, "7.segment"}, {14, "8.segment"}}, {{10, "spare-9"}});
+  watch.see(0, {{14, "8.segment"}, {10, "9.segment"}}, {{11, "spare-10"}});
+  watch.see(0, {{10, "9.segment"}, {11, "a.segment"}}, {{14, "spare-11"}});
+  EXPECT_TRUE(watch.all_settled());
+}
+
 TEST(SegmentWatch, AllDirectoriesCount) {
   SegmentWatch watch({"a", "b"});
   watch.see(0, {{10, "1.segment"}});
@@ -45,6 +61,13 @@ TEST(SegmentWatch, LooksAtRealFiles) {
   std::filesystem::rename(directory + "/spare-1", directory + "/3.segment");
   watch.look();
   EXPECT_TRUE(watch.all_recycled());
+  std::filesystem::rename(directory + "/2.segment", directory + "/4.segment");
+  std::filesystem::rename(directory + "/3.segment", directory + "/5.segment");
+  watch.look();
+  EXPECT_TRUE(watch.all_settled());
+  std::ofstream(directory + "/spare-2.tmp") << "x";
+  watch.look();
+  EXPECT_FALSE(watch.all_settled());
   std::filesystem::remove_all(directory);
 }
 
