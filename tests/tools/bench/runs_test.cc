@@ -36,6 +36,15 @@ TEST(BenchRuns, TheMedianRunIsShownWithTheRangeOfAll) {
             std::string::npos);
 }
 
+TEST(BenchRuns, OfAnOpenLoopTheRunWithTheMedianLatencyIsShown) {
+  std::vector<BenchReport> runs = runs_with({1000, 1001, 1002});
+  for (BenchReport& run : runs) run.rate = 1000;
+  runs[0].latency_ns.record(3'000'000);
+  runs[1].latency_ns.record(68'000'000);
+  runs[2].latency_ns.record(4'000'000);
+  EXPECT_EQ(&shown_run(runs), &runs[2]);
+}
+
 TEST(BenchRuns, ARunWithAProblemIsShownAndHasNoPartInTheSpread) {
   std::vector<BenchReport> runs = runs_with({100, 200, 5});
   runs.back().problem = "the disk became full";
