@@ -8,6 +8,7 @@ What run() of every system returns, None where it is not known:
 
 import json
 import os
+import statistics
 import subprocess
 import threading
 import time
@@ -51,12 +52,17 @@ class Floor:
         return json.loads(process.run(command, run_timeout(seconds)))
 
     def best_way(self, workload, rate):
-        """By a short trial of each. The trials do not count, so a lucky one raises no result."""
+        """By a short trial of each, and two more of the best three: the speed of a shared machine
+        changes within seconds. The trials do not count, so a lucky one raises no result."""
         def merit(way):
             raw = self.measure(workload, rate, 0.5, 0.1, [*way, "--file-bytes=16MiB"])
             return -raw["latency_ms"]["p90"] if rate else raw["entries_per_s"]
         if workload not in self.ways:
-            self.ways[workload] = max(self.WAYS, key=merit)
+            trials = {way: [merit(way)] for way in self.WAYS}
+            best = sorted(trials, key=trials.get)[-3:]
+            for way in best * 2:
+                trials[way].append(merit(way))
+            self.ways[workload] = max(best, key=lambda way: statistics.median(trials[way]))
         return self.ways[workload]
 
     def run(self, workload, rate, seconds, warmup):
