@@ -41,6 +41,10 @@ void SegmentWatch::look() {
 
 void SegmentWatch::see(std::size_t directory, SegmentFiles now, const SegmentFiles& spares) {
   Seen& seen = seen_.at(directory);
+  // A new file may get the inode of one that was unlinked.
+  for (const auto& [file, name] : spares) {
+    if (name.ends_with(".tmp")) seen.files.erase(file);
+  }
   std::set<std::string> epochs;
   for (const auto& [file, epoch] : now) {
     const auto before = seen.files.find(file);

@@ -43,9 +43,10 @@ BenchFilling left_by(const BenchLoad& load, std::uint64_t entry_bytes) {
   return left;
 }
 
-/// Appends until `until_ns`, or until the nodes write only to recycled segments. Sets
-/// report.recycled if each node has one. Compares what was acknowledged and is still there.
-BenchFilling fill(BenchLoop& loop, BenchSettings& settings, std::uint64_t until_ns) {
+/// Appends until `until_ns` at most. Sets report.recycled if each node has recycled a segment.
+/// Compares what was acknowledged and is still there.
+BenchFilling fill(BenchLoop& loop, BenchSettings& settings, SegmentWatch& watch,
+                  std::uint64_t until_ns) {
   BenchReport& report = settings.report;
   const std::uint64_t run_id = loop.random();
   const std::uint64_t entry_bytes =
@@ -71,7 +72,6 @@ BenchFilling fill(BenchLoop& loop, BenchSettings& settings, std::uint64_t until_
                       .retention = retention,
                       .local = nullptr,
                       .segment_bytes = report.segment_bytes});
-  SegmentWatch watch = watch_of(loop);
   std::optional<std::uint64_t> recycled_ns;
   Histogram ignored;
   const std::uint64_t start_ns = driver.start();
@@ -99,11 +99,14 @@ BenchFilling recycle_segments(BenchLoop& loop, BenchSettings& settings) {
     fmt::print(stderr, "warming up until segments are recycled, for {} s at most\n",
                kRecycleNsMax / kSecondNs);
   const std::uint64_t began_ns = monotonic_ns();
-  BenchFilling left = fill(loop, settings, began_ns + kRecycleNsMax);
+  SegmentWatch watch = watch_of(loop);
+  BenchFilling left = fill(loop, settings, watch, began_ns + kRecycleNsMax);
+  std::string reached = "past the first recycled segment";
+  if (!watch.all_settled()) reached += ", but new files follow";
   settings.report.warm_up = fmt::format(
       "{:.1f} s, {}; then {:.1f} s of load", static_cast<double>(monotonic_ns() - began_ns) / 1e9,
       settings.report.recycled
-          ? "past the first recycled segment"
+          ? reached
           : fmt::format("no segment was recycled within {} s", kRecycleNsMax / kSecondNs),
       settings.warm_up_s);
   return left;

@@ -5,7 +5,8 @@
 // a cluster of the benchmark's own is first filled with entries of another load, which live under
 // the same retention, until all files that the nodes go on to were segments before. The first
 // recycled segment is not enough: the spares behind it may be new. Under this load they get no
-// zeros, and small commits into them are slower.
+// zeros, and small commits into them are slower. The filling gives up at twice the time that the
+// first recycled segment took, or after 30 s. It watches the first shard of each node.
 //
 // What the filling leaves is read back and compared, and gives way to the load itself as that grows
 // (retention.h). If it were trimmed at once, the nodes would unlink what they have no use for, and

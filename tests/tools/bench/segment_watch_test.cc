@@ -35,6 +35,9 @@ TEST(SegmentWatch, ANodeIsSettledWhenNoNewFileLiesAhead) {
   watch.see(0, {{14, "8.segment"}, {10, "9.segment"}}, {{11, "spare-10"}});
   watch.see(0, {{10, "9.segment"}, {11, "a.segment"}}, {{14, "spare-11"}});
   EXPECT_TRUE(watch.all_settled());
+  watch.see(0, {{10, "9.segment"}, {11, "a.segment"}}, {{12, "spare-12.tmp"}});
+  watch.see(0, {{10, "9.segment"}, {11, "a.segment"}}, {{12, "spare-12"}});
+  EXPECT_FALSE(watch.all_settled()) << "a new spare has the inode of an unlinked segment";
 }
 
 TEST(SegmentWatch, AllDirectoriesCount) {
