@@ -16,11 +16,11 @@ const BenchReport& shown_run(const std::vector<BenchReport>& runs) {
   std::vector<const BenchReport*> sorted;
   sorted.reserve(runs.size());
   for (const BenchReport& run : runs) sorted.push_back(&run);
-  // Runs of an open loop have the same entries/s, and differ in their latency.
-  std::ranges::sort(sorted, {}, [](const BenchReport* run) {
-    return run->rate > 0 ? static_cast<double>(run->latency_ns.percentile(0.99))
-                         : run->entries_per_s();
-  });
+  std::ranges::sort(sorted, {}, &BenchReport::entries_per_s);
+  // Runs that keep up with an open loop differ only in their latency.
+  if (runs.back().rate > 0 &&
+      sorted.front()->entries_per_s() >= 0.99 * sorted.back()->entries_per_s())
+    std::ranges::sort(sorted, {}, [](const auto* run) { return run->latency_ns.percentile(0.99); });
   return *sorted[(sorted.size() - 1) / 2];
 }
 

@@ -10,7 +10,8 @@
 namespace sluice::tools {
 
 /// The run that is shown whole: the last one if it has a problem, or else the one with the median
-/// of entries/s, in an open loop of p99 (the lower of two). Precondition: there is a run.
+/// of entries/s (the lower of two). If an open loop had the same entries/s in all runs, it is the
+/// median of p99. Precondition: there is a run.
 [[nodiscard]] const BenchReport& shown_run(const std::vector<BenchReport>& runs);
 
 /// {"entries/s":{"median":..,"min":..,"max":..,"runs":..},...}, over the runs without a problem.

@@ -43,6 +43,8 @@ TEST(BenchRuns, OfAnOpenLoopTheRunWithTheMedianLatencyIsShown) {
   runs[1].latency_ns.record(68'000'000);
   runs[2].latency_ns.record(4'000'000);
   EXPECT_EQ(&shown_run(runs), &runs[2]);
+  runs[0].entries = 900;
+  EXPECT_EQ(&shown_run(runs), &runs[1]) << "one run did not keep up: entries/s decide";
 }
 
 TEST(BenchRuns, ARunWithAProblemIsShownAndHasNoPartInTheSpread) {
