@@ -42,7 +42,7 @@ std::string gain_text(const TuneResult& one, const TuneResult& chosen) {
   if (!is_confirmed(one) || !is_confirmed(chosen)) return "not known (too few runs)";
   const auto [entries_per_s, p99] = proven_change(one, chosen);
   if (!entries_per_s && !p99)
-    return fmt::format("none (spread {:.0f} % entries/s, {:.0f} % p99)",
+    return fmt::format("none (within {:.0f} % entries/s, {:.0f} % p99)",
                        noise_of(one, chosen) * 100, p99_noise_of(one, chosen) * 100);
   std::string text = entries_per_s ? fmt::format("{:+.0f} % entries/s", *entries_per_s * 100) : "";
   if (p99) text += fmt::format("{}{:+.0f} % p99", text.empty() ? "" : ", ", *p99 * 100);

@@ -75,7 +75,7 @@ TEST(TuneReport, TextSaysWhatOtherPoliciesCanLoseAndWhetherTheGoalIsMet) {
   report.results.back().entries_per_s = 610'000;
   EXPECT_NE(tune_text(report).find("  -75 % p99"), std::string::npos);
   report.results.back().p99_ms = 3.8;
-  EXPECT_NE(tune_text(report).find("none (spread 3 % entries/s, 15 % p99)"), std::string::npos);
+  EXPECT_NE(tune_text(report).find("none (within 3 % entries/s, 15 % p99)"), std::string::npos);
   EXPECT_TRUE(is_met(report));
   report.goal.p99_ms_max = 4;
   EXPECT_TRUE(is_met(report));
