@@ -23,6 +23,10 @@ if(PROJECT_IS_TOP_LEVEL AND CMAKE_BUILD_TYPE STREQUAL "Release")
   include(CheckIPOSupported)
   check_ipo_supported(RESULT SLUICE_IPO OUTPUT SLUICE_IPO_WHY)
   set(CMAKE_INTERPROCEDURAL_OPTIMIZATION ${SLUICE_IPO})
+  # When gcc 12 optimises at link time, it sees a copy of 2^63 bytes in `"text" + std::string(...)`.
+  if(SLUICE_IPO AND CMAKE_CXX_COMPILER_ID STREQUAL "GNU" AND CMAKE_CXX_COMPILER_VERSION VERSION_LESS 13)
+    add_link_options(-Wno-stringop-overflow)
+  endif()
 endif()
 
 option(SLUICE_TESTS "Build the test suite" ${PROJECT_IS_TOP_LEVEL})
