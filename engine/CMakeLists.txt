@@ -2,9 +2,9 @@ foreach(folder raft catalogue io tls storage access group net replication servin
   add_subdirectory(${folder})
 endforeach()
 
-add_library(sluice_config STATIC cgroup.cc config.cc metrics.cc notice.cc resources.cc)
+add_library(sluice_config STATIC config.cc metrics.cc notice.cc node/cgroup.cc node/resources.cc)
 target_link_libraries(sluice_config PUBLIC sluice_wire PRIVATE fmt::fmt)
-add_library(sluice_engine STATIC engine.cc gather_figures.cc io_choice.cc notice_thread.cc)
+add_library(sluice_engine STATIC engine.cc node/gather_figures.cc node/io_choice.cc node/notice_thread.cc)
 set_source_files_properties(engine.cc PROPERTIES COMPILE_DEFINITIONS SLUICE_VERSION="${PROJECT_VERSION}")
 target_link_libraries(sluice_engine PUBLIC sluice_config sluice_local sluice_replica Threads::Threads)
 add_subdirectory(session)

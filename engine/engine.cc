@@ -16,14 +16,14 @@
 #include <utility>
 #include <vector>
 
-#include "engine/gather_figures.h"
 #include "engine/io/make_io.h"
-#include "engine/io_choice.h"
 #include "engine/local/local_host.h"
-#include "engine/notice_thread.h"
+#include "engine/node/gather_figures.h"
+#include "engine/node/io_choice.h"
+#include "engine/node/node_start.h"
+#include "engine/node/notice_thread.h"
+#include "engine/node/resources.h"
 #include "engine/replica/state_host.h"
-#include "engine/resources.h"
-#include "engine/shard/node_start.h"
 #include "engine/shard/shard.h"
 #include "wire/checksum.h"
 

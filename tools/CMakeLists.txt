@@ -18,22 +18,22 @@ add_library(sluice_tools STATIC
   client/log_end.cc client/loop.cc client/members.cc client/participation.cc client/pipe_id.cc
   client/pipe_request.cc client/placed_read.cc client/stage_report.cc client/status_board.cc
   client/damage_report.cc client/login.cc client/time_search.cc
-  client/access.cc certificates/authority.cc certificates/store.cc access.cc tls.cc user.cc
+  client/access.cc certificates/authority.cc certificates/store.cc commands/access.cc commands/tls.cc commands/user.cc
   node/descriptors.cc node/directory.cc node/disk_watch.cc node/inspect_directory.cc node/inspect_report.cc
   node/inspect_start.cc node/notices.cc node/options.cc node/service_manager.cc
   bench/cluster.cc bench/compare.cc bench/driver.cc bench/load.cc bench/local.cc bench/loop.cc
   bench/measure.cc bench/nodes.cc bench/report.cc bench/run.cc bench/segment_watch.cc
   bench/consumer.cc bench/consumers.cc bench/figures.cc bench/runs.cc bench/settings.cc bench/verify.cc bench/warm_up.cc
-  doctor.cc doctor/directory_facts.cc doctor/disk_findings.cc doctor/facts.cc doctor/findings.cc
+  commands/doctor.cc doctor/directory_facts.cc doctor/disk_findings.cc doctor/facts.cc doctor/findings.cc
   backup/copier.cc backup/copy_place.cc backup/file.cc backup/format.cc backup/log_restorer.cc
   backup/new_node.cc backup/plan.cc backup/remote.cc backup/store.cc backup/stream.cc backup/taker.cc
-  backup/snapshots.cc backup.cc copy.cc restore.cc
+  backup/snapshots.cc commands/backup.cc commands/copy.cc commands/restore.cc
   monitor/cluster_watch.cc monitor/http_server.cc monitor/node_monitor.cc monitor/overview.cc
   monitor/page_feed.cc monitor/process_metrics.cc
   tune/disk_facts.cc tune/disk_probe.cc tune/disk_report.cc tune/report.cc tune/result.cc
   tune/run.cc tune/search.cc tune/choice.cc tune/plot.cc tune/verdict.cc
-  append.cc bench.cc group.cc health.cc inspect.cc join.cc leader.cc member.cc more_groups.cc pipe.cc read.cc recover.cc
-  serve.cc status.cc trim.cc tune.cc upgrade.cc client/formats.cc)
+  commands/append.cc commands/bench.cc commands/group.cc commands/health.cc commands/inspect.cc commands/join.cc commands/leader.cc commands/member.cc commands/more_groups.cc commands/pipe.cc commands/read.cc commands/recover.cc
+  commands/serve.cc commands/status.cc commands/trim.cc commands/tune.cc commands/upgrade.cc client/formats.cc)
 set_source_files_properties(cli/version.cc PROPERTIES COMPILE_DEFINITIONS
                                                       SLUICE_VERSION="${PROJECT_VERSION}")
 # Looked up by each build: results name the commit that measured them.

@@ -12,7 +12,7 @@
 #include "tools/cli/errors.h"
 #include "tools/cli/program.h"
 #include "tools/cli/version.h"
-#include "tools/commands.h"
+#include "tools/commands/commands.h"
 #include "tools/postgres/commands.h"
 
 namespace {

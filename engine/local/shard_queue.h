@@ -10,7 +10,7 @@
 
 #include "engine/local/local_client.h"
 #include "engine/serving/local_port.h"
-#include "engine/shard/mailbox.h"
+#include "engine/shard/common/mailbox.h"
 #include "wire/batch.h"
 #include "wire/ids.h"
 #include "wire/messages_generated.h"

@@ -9,7 +9,7 @@
 #include "engine/replica/snapshot_streams.h"
 #include "engine/replica/state_host.h"
 #include "engine/replica/user_code.h"
-#include "engine/shard/mailbox.h"
+#include "engine/shard/common/mailbox.h"
 #include "wire/checksum.h"
 
 namespace sluice::replica {

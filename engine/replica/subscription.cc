@@ -16,7 +16,7 @@
 
 #include "engine/replica/entries.h"
 #include "engine/replica/state_host.h"
-#include "engine/shard/mailbox.h"
+#include "engine/shard/common/mailbox.h"
 #include "engine/state/port.h"
 
 namespace sluice {

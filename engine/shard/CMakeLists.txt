@@ -1,6 +1,10 @@
 add_library(sluice_shard STATIC
-  access_changes.cc access_keeper.cc access_start.cc gate.cc gate_login.cc
-  cleaner.cc cluster_clock.cc connections.cc expiry.cc founding.cc group_maker.cc hello_rules.cc hellos.cc leadership.cc
-  links.cc member_changes.cc members.cc node_start.cc release.cc reporter.cc shard.cc shard_open.cc shard_options.cc
-  meter.cc slow_disk.cc upgrade.cc deletions.cc reshard.cc)
+  shard.cc shard_open.cc meter.cc
+  inbound/access_changes.cc inbound/access_keeper.cc inbound/connections.cc inbound/gate.cc inbound/gate_login.cc
+  inbound/hello_rules.cc inbound/hellos.cc
+  cluster/deletions.cc cluster/founding.cc cluster/group_maker.cc cluster/leadership.cc cluster/links.cc
+  cluster/member_changes.cc cluster/members.cc cluster/release.cc cluster/slow_disk.cc cluster/upgrade.cc
+  common/access_start.cc common/reporter.cc common/shard_options.cc
+  # The simulator starts nodes too, and does not link sluice_engine.
+  ../node/node_start.cc ../node/reshard.cc)
 target_link_libraries(sluice_shard PUBLIC sluice_config sluice_replication sluice_serving sluice_state sluice_upkeep)

@@ -5,9 +5,9 @@
 #include <map>
 #include <utility>
 
-#include "engine/shard/connections.h"
-#include "engine/shard/leadership.h"
-#include "engine/shard/members.h"
+#include "engine/shard/cluster/leadership.h"
+#include "engine/shard/cluster/members.h"
+#include "engine/shard/inbound/connections.h"
 #include "engine/upkeep/upkeep.h"
 #include "wire/figures.h"
 

@@ -4,7 +4,7 @@
 #include <utility>
 
 #include "engine/replication/outbox.h"
-#include "engine/shard/gate.h"
+#include "engine/shard/inbound/gate.h"
 
 namespace sluice::shard {
 namespace {

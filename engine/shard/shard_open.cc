@@ -4,7 +4,7 @@
 
 #include "engine/group/rewrite.h"
 #include "engine/io/blocking.h"
-#include "engine/shard/gate.h"
+#include "engine/shard/inbound/gate.h"
 #include "engine/shard/shard.h"
 #include "engine/storage/last_writes.h"
 #include "wire/checksum.h"

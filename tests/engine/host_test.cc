@@ -12,7 +12,7 @@
 #include <thread>
 
 #include "engine/io/make_io.h"
-#include "engine/notice_thread.h"
+#include "engine/node/notice_thread.h"
 #include "tests/engine/nodes.h"
 #include "wire/batch.h"
 

@@ -1,5 +1,5 @@
 // engine/resources: limits of the process, told at the start.
-#include "engine/resources.h"
+#include "engine/node/resources.h"
 
 #include <gtest/gtest.h>
 #include <sys/resource.h>

@@ -7,7 +7,7 @@
 #include <vector>
 
 #include "engine/client/client.h"
-#include "engine/shard/node_start.h"
+#include "engine/node/node_start.h"
 #include "tests/guards/metered_io.h"
 #include "tests/sim/frame_tap.h"
 #include "tests/sim/process.h"

@@ -27,6 +27,8 @@ BELOW_GROUP = ["engine/storage/", "engine/catalogue/", "engine/raft/", *BELOW_ST
 BELOW_REQUESTS = ["engine/access/", "engine/tls/", "engine/group/", "engine/net/", *BELOW_GROUP]
 BELOW_STATE = ["engine/replication/", "engine/serving/", *BELOW_REQUESTS]
 BELOW_SHARD = ["engine/state/", "engine/upkeep/", *BELOW_STATE]
+BELOW_NODE = ["engine/shard/", "engine/shard/inbound/", "engine/shard/cluster/", "engine/shard/common/", *BELOW_SHARD]
+OPTIONS = ["engine/config.h", "engine/notice.h"]
 
 # What a folder may include: whole folders ("wire/") or single headers. Its own is always allowed.
 ALLOWED = {
@@ -46,18 +48,22 @@ ALLOWED = {
     "engine/serving": BELOW_REQUESTS,
     "engine/state": [*BELOW_STATE, "engine/config.h"],
     "engine/upkeep": ["engine/replication/", *BELOW_REQUESTS, "engine/config.h", "engine/notice.h"],
-    "engine/shard": [*BELOW_SHARD, "engine/config.h", "engine/notice.h"],
+    "engine/shard/common": [*BELOW_SHARD, *OPTIONS],
+    "engine/shard/cluster": ["engine/shard/common/", *BELOW_SHARD, *OPTIONS],
+    "engine/shard/inbound": ["engine/shard/cluster/", "engine/shard/common/", *BELOW_SHARD, *OPTIONS],
+    "engine/shard": [*BELOW_NODE, *OPTIONS],
+    "engine/node": [*BELOW_NODE, *OPTIONS],
     "engine/client": ["wire/", "engine/tls/", "engine/io/"],
     "engine/session": ["engine/client/", "engine/io/", "wire/"],
     "engine/c": ["engine/session/", "engine/client/", "engine/replica/", "engine/engine.h", "engine/config.h",
                  "wire/result.h"],
     # Both clients have the same outcomes and rules.
-    "engine/local": ["engine/shard/", *BELOW_SHARD, "engine/client/outcome.h",
+    "engine/local": ["engine/shard/common/", *BELOW_SHARD, "engine/client/outcome.h",
                      "engine/client/append_rules.h"],
     # It implements Engine::replicate() and Engine::subscribe().
-    "engine/replica": ["engine/state/", "engine/shard/mailbox.h", "engine/client/future.h", "engine/engine.h",
+    "engine/replica": ["engine/state/", "engine/shard/common/mailbox.h", "engine/client/future.h", "engine/engine.h",
                        "engine/config.h", *BELOW_STORAGE],
-    "engine": ["engine/replica/", "engine/local/", "engine/shard/", *BELOW_SHARD],
+    "engine": ["engine/replica/", "engine/local/", "engine/node/", *BELOW_NODE],
 }
 
 # Files that are held to less than their folder, because more may include them.
@@ -74,8 +80,8 @@ GENERATED = re.compile(r"flatbuffers/.*|.*_generated\.h")
 # Folders that may include anything, and that only the others of them may include.
 OUTER = {"tools", "bench", "perf", "tests"}
 
-# What a folder inside tools may include, by the beginning of the header's name. The commands are
-# directly in tools and may include anything.
+# What a folder inside tools may include, by the beginning of the header's name. tools/commands and
+# tools/sluice.cc may include anything.
 TOOLS = {
     "tools/cli": ["wire/check.h"],
     "tools/certificates": ["tools/cli/", "engine/tls/", "wire/"],
@@ -93,10 +99,11 @@ TOOLS = {
 LIBRARIES = {
     "xxhash": {"wire"},
     "flatbuffers/": {"wire", "segments", "engine/catalogue", "engine/storage", "engine/net", "engine/replication",
-                     "engine/serving", "engine/state", "engine/upkeep", "engine/shard", "engine/client"},
+                     "engine/serving", "engine/state", "engine/upkeep", "engine/shard", "engine/shard/inbound",
+                     "engine/shard/cluster", "engine/client"},
     "openssl/": {"engine/tls"},
     "liburing": {"engine/io"},
-    "fmt/": {"engine/client", "engine"},
+    "fmt/": {"engine/client", "engine/node", "engine"},
     "spdlog/": {"engine"},
     "toml++/": {"engine"},
     "jemalloc/": {"engine"},
@@ -132,7 +139,7 @@ def folder_of(path):
     parts = path.split("/")
     if parts[0] in OUTER:
         return parts[0]
-    for length in (2, 1):
+    for length in (3, 2, 1):
         folder = "/".join(parts[:length])
         if len(parts) > length and folder in ALLOWED:
             return folder
@@ -179,8 +186,10 @@ def include_problem(path, folder, header):
 def tools_problem(path, header):
     """As include_problem(), for a file of tools."""
     parts = path.split("/")
-    if len(parts) == 2 or folder_of(header) is None:
+    if path.startswith(("tools/commands/", "tools/sluice.cc")) or folder_of(header) is None:
         return None
+    if len(parts) == 2:
+        return "a command belongs into tools/commands"
     folder = "/".join(parts[:2])
     allowed = TOOLS.get(folder, [])
     if header.startswith((folder + "/", *allowed)):
@@ -303,10 +312,18 @@ PLANTED = [
     ("engine/replication/b.cc", '#include "engine/serving/append.h"\n', "engine/serving/append.h"),
     ("engine/serving/a.cc", '#include "engine/group/groups.h"\n', None),
     ("engine/serving/b.cc", '#include "engine/replication/peer_link.h"\n', "peer_link.h"),
-    ("engine/serving/c.cc", '#include "engine/shard/mailbox.h"\n', "engine/shard/mailbox.h"),
+    ("engine/serving/c.cc", '#include "engine/shard/common/mailbox.h"\n', "engine/shard/common/mailbox.h"),
     ("engine/shard/a.cc", '#include "engine/config.h"\n#include "engine/raft/raft.h"\n', None),
     ("engine/shard/b.cc", '#include "engine/engine.h"\n', "engine/engine.h"),
     ("engine/shard/c.cc", '#include "engine/client/client.h"\n', "engine/client/client.h"),
+    ("engine/shard/d.cc", '#include "engine/shard/inbound/gate.h"\n', None),
+    ("engine/shard/e.cc", '#include "engine/node/reshard.h"\n', "engine/node/reshard.h"),
+    ("engine/shard/inbound/a.cc", '#include "engine/shard/cluster/members.h"\n', None),
+    ("engine/shard/inbound/b.cc", '#include "engine/shard/shard.h"\n', "engine/shard/shard.h"),
+    ("engine/shard/cluster/a.cc", '#include "engine/shard/inbound/gate.h"\n', "inbound/gate.h"),
+    ("engine/shard/common/a.cc", '#include "engine/shard/cluster/links.h"\n', "cluster/links.h"),
+    ("engine/node/a.cc", '#include "engine/shard/shard.h"\n', None),
+    ("engine/node/b.cc", '#include "engine/engine.h"\n', "engine/engine.h"),
     ("engine/client/a.cc", '#include "engine/io/io.h"\n#include "wire/batch.h"\n', None),
     ("engine/client/b.cc", '#include "engine/raft/raft.h"\n', "engine/raft/raft.h"),
     ("engine/client/c.cc", '#include "engine/config.h"\n', "engine/config.h"),
@@ -323,8 +340,9 @@ PLANTED = [
     ("engine/client/client.h", '#include "wire/messages_generated.h"\n', "messages_generated.h"),
     ("engine/client/client.h", "#include <flatbuffers/flatbuffers.h>\n", "flatbuffers.h"),
     ("engine/client/router.h", '#include "wire/messages_generated.h"\n', None),
-    ("tools/a.cc", '#include "engine/engine.h"\n#include <CLI/CLI.hpp>\n', None),
-    ("tools/b.cc", '#include "tools/command.h"\n#include "tools/tune/search.h"\n', None),
+    ("tools/a.cc", '#include "engine/engine.h"\n', "belongs into tools/commands"),
+    ("tools/commands/a.cc", '#include "engine/engine.h"\n#include <CLI/CLI.hpp>\n', None),
+    ("tools/commands/b.cc", '#include "tools/commands/commands.h"\n#include "tools/tune/search.h"\n', None),
     ("tools/cli/a.cc", '#include "tools/cli/b.h"\n#include "wire/check.h"\n', None),
     ("tools/cli/b.cc", '#include "tools/client/loop.h"\n', "tools/cli/b.cc:1: tools/client/loop.h"),
     ("tools/cli/c.cc", '#include "engine/config.h"\n', "engine/config.h"),
@@ -337,7 +355,7 @@ PLANTED = [
     ("tools/bench/a.cc", '#include "tools/node/options.h"\n#include <fmt/format.h>\n', None),
     ("tools/bench/b.cc", '#include "tools/tune/search.h"\n', "tools/tune/search.h"),
     ("tools/tune/a.cc", '#include "tools/bench/run.h"\n#include "engine/io/io.h"\n', None),
-    ("tools/tune/b.cc", '#include "tools/command.h"\n', "tools/command.h"),
+    ("tools/tune/b.cc", '#include "tools/commands/commands.h"\n', "tools/commands/commands.h"),
     ("tools/new/a.cc", '#include "tools/cli/text.h"\n', "tools/new may include only: itself"),
 ]
 

@@ -1,5 +1,5 @@
 // engine/shard/cluster_clock: what time it is by a majority.
-#include "engine/shard/cluster_clock.h"
+#include "engine/upkeep/cluster_clock.h"
 
 #include <gtest/gtest.h>
 

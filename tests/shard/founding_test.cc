@@ -1,5 +1,5 @@
 // engine/shard/founding: when a new cluster begins.
-#include "engine/shard/founding.h"
+#include "engine/shard/cluster/founding.h"
 
 #include <gtest/gtest.h>
 

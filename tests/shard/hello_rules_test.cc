@@ -1,5 +1,5 @@
 // engine/shard/hello_rules: who may talk to a shard.
-#include "engine/shard/hello_rules.h"
+#include "engine/shard/inbound/hello_rules.h"
 
 #include <gtest/gtest.h>
 

@@ -1,5 +1,5 @@
 // engine/shard/leadership: who should lead, and how a node lets go.
-#include "engine/shard/leadership.h"
+#include "engine/shard/cluster/leadership.h"
 
 #include <gtest/gtest.h>
 

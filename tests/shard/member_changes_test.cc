@@ -1,5 +1,5 @@
 // engine/shard/member_changes: how a leader brings its group to the members of the catalogue.
-#include "engine/shard/member_changes.h"
+#include "engine/shard/cluster/member_changes.h"
 
 #include <gtest/gtest.h>
 

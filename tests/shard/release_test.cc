@@ -1,5 +1,5 @@
 // engine/shard/release: when a removed node may stop.
-#include "engine/shard/release.h"
+#include "engine/shard/cluster/release.h"
 
 #include <gtest/gtest.h>
 

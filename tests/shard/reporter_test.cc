@@ -1,5 +1,5 @@
 // engine/shard/reporter: one line for each change of a shard's state, and never a flood.
-#include "engine/shard/reporter.h"
+#include "engine/shard/common/reporter.h"
 
 #include <gtest/gtest.h>
 

@@ -1,5 +1,5 @@
 // engine/shard/slow_disk: when a disk counts as slow.
-#include "engine/shard/slow_disk.h"
+#include "engine/shard/cluster/slow_disk.h"
 
 #include <gtest/gtest.h>
 

@@ -1,4 +1,4 @@
-// No older program may ever meet a byte of a feature (engine/shard/upgrade.h).
+// No older program may ever meet a byte of a feature (engine/shard/cluster/upgrade.h).
 #pragma once
 
 #include <set>

@@ -15,7 +15,7 @@
 #include <vector>
 
 #include "engine/serving/local_port.h"
-#include "engine/shard/mailbox.h"
+#include "engine/shard/common/mailbox.h"
 #include "tests/sim/random.h"
 #include "tests/sim/shadow_log.h"
 #include "tests/sim/world.h"

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "engine/shard/node_start.h"
+#include "engine/node/node_start.h"
 #include "tests/sim/sim_io.h"
 
 namespace sluice::sim {

@@ -1616,7 +1616,7 @@ BOTTLENECKS = (
         "steps down.",
         (
             Edit(
-                "engine/shard/backlogs.h",
+                "engine/replication/backlogs.h",
                 "session.arriving = session.answer_due = true;",
                 "session.answer_due = true;",
             ),
@@ -1702,7 +1702,7 @@ FEATURES = (
         "An older program would start with the other copy, and cut the records that it does not know.",
         (
             Edit(
-                "engine/shard/upgrade.cc",
+                "engine/shard/cluster/upgrade.cc",
                 'std::exchange(writes_first_copy_, false)',
                 'false',
             ),
@@ -1714,7 +1714,7 @@ FEATURES = (
         "A member can still go back to a program that cannot follow the others.",
         (
             Edit(
-                "engine/shard/upgrade.cc",
+                "engine/shard/cluster/upgrade.cc",
                 'next.raised & all_raised',
                 'next.raised',
             ),
@@ -1726,7 +1726,7 @@ FEATURES = (
         "The stream gets a record that the program before cannot read.",
         (
             Edit(
-                "engine/shard/deletions.cc",
+                "engine/shard/cluster/deletions.cc",
                 'features.active, kForgetsGroups)',
                 'features.active, 0)',
             ),
@@ -1738,7 +1738,7 @@ FEATURES = (
         "A node that missed the commit keeps the group for ever, without a leader.",
         (
             Edit(
-                "engine/shard/deletions.cc",
+                "engine/shard/cluster/deletions.cc",
                 'page.news <= told',
                 'told != 0',
             ),
@@ -2024,7 +2024,7 @@ RESHARDING = (
         "A change of the threads copies the term without the vote: the node can vote twice.",
         (
             Edit(
-                "engine/shard/reshard.cc",
+                "engine/node/reshard.cc",
                 "group.hard_state.term, group.hard_state.vote);",
                 "group.hard_state.term, kNoNode);",
             ),
@@ -2037,7 +2037,7 @@ RESHARDING = (
         "A batch that the cleaner has moved cuts the later ones from the new stream.",
         (
             Edit(
-                "engine/shard/reshard.cc",
+                "engine/node/reshard.cc",
                 "entry.first_index > highest ? writer.append(*batch) : writer.insert(*batch);",
                 "writer.append(*batch);",
             ),
@@ -2050,7 +2050,7 @@ RESHARDING = (
         "The identity names streams whose last chunks were never written: entries are gone.",
         (
             Edit(
-                "engine/shard/reshard.cc",
+                "engine/node/reshard.cc",
                 "    writer.finish();\n",
                 "",
             ),
@@ -2063,7 +2063,7 @@ RESHARDING = (
         "A node that lost power under a weak policy forgets that with its threads.",
         (
             Edit(
-                "engine/shard/reshard.cc",
+                "engine/node/reshard.cc",
                 "    unproven_ |= (*mark)->unproven();\n",
                 "",
             ),
@@ -2076,7 +2076,7 @@ RESHARDING = (
         "A trimmed log is copied without its beginning, and does not open.",
         (
             Edit(
-                "engine/shard/reshard.cc",
+                "engine/node/reshard.cc",
                 "    writer.begin_log(id, group.index.start(), pieces);\n",
                 "",
             ),
@@ -2089,7 +2089,7 @@ RESHARDING = (
         "A crash between the two steps leaves an identity whose streams are gone.",
         (
             Edit(
-                "engine/shard/reshard.cc",
+                "engine/node/reshard.cc",
                 "  auto result = storage::write_identity(io, data_dir, record);\n",
                 "  (void)storage::remove_other_streams(io, data_dir, record.identity);\n  auto result = storage::write_identity(io, data_dir, record);\n",
             ),
@@ -2102,7 +2102,7 @@ RESHARDING = (
         "Each shard of a peer closes the connections of its other shards: groups starve.",
         (
             Edit(
-                "engine/shard/hellos.cc",
+                "engine/shard/inbound/hellos.cc",
                 "    if (other->lane.shards == lane.shards && other->lane != lane) continue;\n",
                 "",
             ),
@@ -2188,7 +2188,7 @@ DIGESTS = (
         "The cleaner looks only at the first segment of a span: a damaged one behind it stays.",
         (
             Edit(
-                "engine/shard/cleaner.cc",
+                "engine/upkeep/cleaner.cc",
                 "*chosen <= entry.last_epoch()",
                 "*chosen <= entry.location.epoch",
             ),

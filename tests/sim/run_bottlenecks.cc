@@ -1,5 +1,5 @@
 // Runs in which nothing fails, but the links or one disk are slow: who leads then.
-#include "engine/shard/leadership.h"
+#include "engine/shard/cluster/leadership.h"
 #include "tests/sim/run.h"
 
 namespace sluice::sim {

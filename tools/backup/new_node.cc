@@ -8,7 +8,7 @@
 #include <vector>
 
 #include "engine/io/make_io.h"
-#include "engine/shard/shard_options.h"
+#include "engine/shard/common/shard_options.h"
 #include "engine/storage/identity_version_3.h"
 #include "engine/storage/restore_mark.h"
 #include "engine/storage/small_file.h"

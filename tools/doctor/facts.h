@@ -6,10 +6,10 @@
 #include <string>
 #include <vector>
 
-#include "engine/cgroup.h"
 #include "engine/config.h"
 #include "engine/io/io.h"
-#include "engine/resources.h"
+#include "engine/node/cgroup.h"
+#include "engine/node/resources.h"
 #include "tools/tune/disk_facts.h"
 
 namespace sluice::tools {

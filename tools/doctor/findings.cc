@@ -9,7 +9,7 @@
 #include <utility>
 
 #include "engine/io/make_io.h"
-#include "engine/io_choice.h"
+#include "engine/node/io_choice.h"
 #include "tools/cli/sizes.h"
 
 namespace sluice::tools {

@@ -1,0 +1,230 @@
+#include "engine/node/node_start.h"
+
+#include <algorithm>
+#include <cerrno>
+#include <cstring>
+#include <utility>
+
+#include "engine/access/node_access.h"
+#include "engine/io/blocking.h"
+#include "engine/node/reshard.h"
+#include "engine/storage/members_file.h"
+#include "engine/storage/other_streams.h"
+#include "engine/storage/restore_mark.h"
+
+namespace sluice::shard {
+namespace {
+constexpr int kListenTries = 60;
+constexpr std::uint64_t kListenPauseNs = 50'000'000;
+}  // namespace
+
+std::expected<std::unique_ptr<NodeStart>, std::string> NodeStart::open(
+    io::Io& io, const Config& config, std::uint32_t shards_default) {
+  std::unique_ptr<NodeStart> node(new NodeStart(io, config));
+  auto why = node->open_data(shards_default);
+  if (why.empty()) why = node->open_members();
+  if (why.empty()) why = node->bind();
+  if (why.empty()) why = node->open_access();
+  if (!why.empty()) return std::unexpected(std::move(why));
+  return node;
+}
+
+NodeStart::~NodeStart() {
+  for (const io::Handle listener : listeners_) io_.close(listener);
+  if (lock_ != io::Handle::kNone) io_.close(lock_);
+}
+
+std::string NodeStart::open_data(std::uint32_t shards_default) {
+  auto opened = storage::open_directory(io_, config_.data_dir,
+                                        {.directory = {},
+                                         .node = config_.node_id,
+                                         .cluster_name = config_.cluster_name,
+                                         .shards = config_.shards},
+                                        shards_default);
+  if (!opened) return opened.error();
+  lock_ = opened->lock;
+  identity_ = opened->identity;
+  if (config_.shards == 0) config_.shards = identity_.shards;
+  facts_ = std::make_shared<NodeFacts>(config_.shards);
+  facts_->raised_features = opened->features.raised;
+  facts_->active_features = opened->features.active;
+  identity_counter_ = opened->counter;
+  config_.node_id = identity_.node;
+  if (!has_all(opened->features.raised, kThreads)) return {};
+  next_stream_ = storage::next_stream(io_, config_.data_dir, identity_);
+  const auto result = storage::remove_other_streams(io_, config_.data_dir, identity_);
+  if (result >= 0) return {};
+  return "cannot remove the files of another number of threads from " + config_.data_dir + ": " +
+         std::strerror(-result);
+}
+
+std::string NodeStart::prepare_streams(std::optional<std::uint64_t> free_bytes) {
+  if (config_.shards == identity_.shards) return {};
+  const auto record = reshard(io_, shard_options(ShardId(0)), next_stream_, free_bytes);
+  if (!record) return record.error();
+  identity_ = record->identity;
+  identity_counter_ = record->counter;
+  return {};
+}
+
+namespace {
+
+std::string text_of(const std::vector<NodeId>& nodes) {
+  std::string text;
+  for (const NodeId node : nodes) {
+    text += (text.empty() ? "" : ", ") + std::to_string(node.value());
+  }
+  return text;
+}
+
+}  // namespace
+
+/// Why the --peer list cannot be that of this cluster. Whatever else it says is not looked at.
+std::string NodeStart::list_problem(const catalogue::Catalogue& members) const {
+  for (const PeerAddress& peer : config_.peers) {
+    if (members.find(peer.node) != nullptr || members.was_removed(peer.node)) continue;
+    auto current = members.with(catalogue::State::kVoter);
+    const auto learners = members.with(catalogue::State::kLearner);
+    current.insert(current.end(), learners.begin(), learners.end());
+    return "--peer names node " + std::to_string(peer.node.value()) +
+           ", which does not belong to this cluster of nodes " + text_of(current) +
+           ". Leave --peer out; members are changed with 'sluice member'";
+  }
+  return {};
+}
+
+/// The list of members founds a cluster once. From then on it is what the directory says: if each
+/// node believed its own list, two lists could have a majority each.
+std::string NodeStart::open_members() {
+  auto stored = storage::read_members(io_, config_.data_dir);
+  if (!stored) return stored.error();
+  catalogue::Catalogue members;
+  std::uint32_t groups = 0;
+  if (*stored) {
+    auto decoded = catalogue::decode((*stored)->catalogue);
+    if (!decoded) return "the file members in " + config_.data_dir + " makes no sense";
+    members = std::move(*decoded);
+    groups = (*stored)->groups;
+    if (auto why = list_problem(members); !why.empty()) return why;
+  } else {
+    const auto restored = storage::read_restore_mark(io_, config_.data_dir);
+    if (!restored) return restored.error();
+    restored_digest_ = restored->digest;
+    groups = restored->groups;
+    if (!config_.catalogue.empty()) {
+      auto decoded = catalogue::decode(config_.catalogue);
+      if (!decoded) return "what the cluster said of its members makes no sense";
+      members = std::move(*decoded);
+    } else if (!config_.peers.empty()) {
+      members = catalogue::founded_by(config_.peers);
+      members.groups = groups;
+      founds_ = true;
+    } else {
+      return "data directory " + config_.data_dir +
+             " does not name the members of its cluster: name them with --peer once";
+    }
+  }
+  if (config_.recover_alone) members = catalogue::left_alone(std::move(members), identity_.node);
+  // Each node would give them the voters that it knows.
+  if (groups != 0 && config_.groups > std::max(groups, members.groups)) {
+    return "the cluster has " + std::to_string(std::max(groups, members.groups)) + " groups, not " +
+           std::to_string(config_.groups) + "; more are created with 'sluice group create'";
+  }
+  config_.groups = std::max({config_.groups, groups, members.groups});
+  config_.groups = std::max(config_.groups, 1u);
+  // The groups of a catalogue were counted when they were created, without the deleted ones.
+  if (config_.groups > members.groups) {
+    if (auto why = groups_problem(config_.groups, config_.shards); !why.empty()) return why;
+  }
+  members_are_new_ = !*stored || groups != config_.groups || config_.recover_alone;
+  members_ = std::make_shared<const catalogue::Catalogue>(std::move(members));
+  return {};
+}
+
+std::string NodeStart::open_access() {
+  catalogue::Catalogue members = *members_;
+  auto started =
+      start_access(io_, config_, members, founds_, reachable_, identity_.stream_of(ShardId(0)));
+  if (!started) return started.error();
+  access_ = std::move(*started);
+  members_ = std::make_shared<const catalogue::Catalogue>(std::move(members));
+  return {};
+}
+
+void NodeStart::stop_access() { access_.node->stop(); }
+
+/// Takes the addresses. Until the node can answer (begin_listening()), connections are refused, so
+/// that clients go to another node at once. A name may stand for several addresses, of IPv4 and of
+/// IPv6, and clients may try any of them first.
+std::string NodeStart::bind() {
+  const std::string host = config_.listen.substr(0, config_.listen.rfind(':') + 1);
+  std::string address = config_.listen;
+  int problem = 0;
+  for (std::size_t i = 0;; ++i) {
+    const auto found = io_.resolve(address);
+    if (!found) {
+      return "cannot resolve the address to listen on, '" + config_.listen +
+             "'; give HOST:PORT with a host of this machine";
+    }
+    if (i > found->others.size()) break;
+    const int error = bind(i == 0 ? *found : found->others[i - 1]);
+    if (error == EADDRINUSE) return cannot_listen(error);
+    if (error != 0) problem = error;
+    if (!listeners_.empty()) address = host + std::to_string(port());  // instead of port 0
+  }
+  return listeners_.empty() ? cannot_listen(problem) : "";
+}
+
+/// Returns 0 or errno.
+int NodeStart::bind(const io::Endpoint& endpoint) {
+  // The kernel takes a killed process's ring down some time after the process, and the ring holds
+  // the listening socket: a node that is started again at once waits for its own ghost.
+  int error = 0;
+  auto listener = io_.bind(endpoint, error);
+  for (int i = 0; i < kListenTries && !listener && error == EADDRINUSE; ++i) {
+    (void)io::run_blocking(io_,
+                           [&](io::Completion& c) { io_.timer(c, io_.now_ns() + kListenPauseNs); });
+    listener = io_.bind(endpoint, error);
+  }
+  if (!listener) return error;
+  listeners_.push_back(*listener);
+  reachable_ |= is_beyond_loopback(endpoint);
+  return 0;
+}
+
+std::string NodeStart::begin_listening() {
+  int error = 0;
+  for (const io::Handle listener : listeners_) {
+    if (!io_.begin_listening(listener, error)) return cannot_listen(error);
+  }
+  return {};
+}
+
+std::string NodeStart::cannot_listen(int error) const {
+  return "cannot listen on " + config_.listen + ": " + std::strerror(error) +
+         "; name another --listen address, or stop who uses it";
+}
+
+std::size_t NodeStart::other_members() const {
+  const std::size_t all = members_->with(catalogue::State::kVoter).size() +
+                          members_->with(catalogue::State::kLearner).size();
+  return all - std::min<std::size_t>(all, 1);
+}
+
+Shard::Options NodeStart::shard_options(ShardId shard) const {
+  Shard::Options options;
+  options.config = config_;
+  options.identity = identity_;
+  options.identity_counter = identity_counter_;
+  options.shard = shard;
+  options.members = members_;
+  options.restored_digest = restored_digest_;
+  options.members_are_new = members_are_new_;
+  if (shard == ShardId(0)) options.listeners = listeners_;
+  options.on_notice = config_.on_notice;
+  options.node = facts_;
+  options.access = access_;
+  return options;
+}
+
+}  // namespace sluice::shard

@@ -1,0 +1,42 @@
+// Makes the groups of a shard: those that its files hold, and new ones.
+#pragma once
+
+#include <memory>
+
+#include "engine/catalogue/catalogue.h"
+#include "engine/group/group.h"
+#include "engine/group/recover.h"
+#include "engine/io/io.h"
+#include "engine/shard/common/shard_options.h"
+#include "engine/storage/run_mark.h"
+
+namespace sluice::shard {
+
+class GroupMaker {
+ public:
+  /// All outlive this. `mark` says whether the logs may lack entries that this node acknowledged.
+  /// `abstains`: the stream has lost its end (raft::Options::lost).
+  GroupMaker(io::Io& io, const ShardOptions& options, const storage::RunMark& mark,
+             bool abstains = false)
+      : io_(io), options_(options), mark_(mark), abstains_(abstains) {}
+
+  /// The shard has all entries again: groups that are made from now on are new.
+  void end_abstention() { abstains_ = false; }
+
+  /// A group without a log. `members` name its first voters.
+  [[nodiscard]] std::unique_ptr<group::Group> make(GroupId id,
+                                                   const catalogue::Catalogue& members) const;
+  [[nodiscard]] std::unique_ptr<group::Group> make(GroupId id, const catalogue::Catalogue& members,
+                                                   group::RecoveredGroup recovered) const;
+
+ private:
+  [[nodiscard]] raft::Options raft_options(GroupId group,
+                                           const catalogue::Catalogue& members) const;
+
+  io::Io& io_;
+  const ShardOptions& options_;
+  const storage::RunMark& mark_;
+  bool abstains_;
+};
+
+}  // namespace sluice::shard

@@ -1,0 +1,129 @@
+#include "engine/shard/cluster/leadership.h"
+
+#include <algorithm>
+#include <utility>
+
+namespace sluice::shard {
+namespace {
+constexpr std::uint64_t kLookPauseNs = 1'000'000'000;
+
+/// The leadership is on its way from this node, or to it.
+bool moves(const raft::Raft& raft) { return raft.between_leaders() || raft.takes_over(); }
+}  // namespace
+
+// --- before the node stops -------------------------------------------------------------------
+
+void Leadership::begin_hand_over(std::uint64_t now_ns) {
+  if (hands_over()) return;
+  deadline_ns_ = now_ns + kHandOverNsMax;
+  for (const auto& group : groups_.all()) {
+    group->raft.decline_leadership();
+    if (group->raft.role() == raft::Role::kLeader || moves(group->raft)) {
+      leaving_.push_back(group.get());
+    }
+  }
+}
+
+bool Leadership::hand_over(std::uint64_t now_ns, std::uint64_t redirected_ns) {
+  if (now_ns >= deadline_ns_) return true;
+  std::erase_if(leaving_, [&](group::Group* group) {
+    if (!settle(*group)) return false;
+    if (group->raft.role() != raft::Role::kLeader) handed_over_ns_ = now_ns;
+    return true;
+  });
+  if (!leaving_.empty()) return false;
+  // Clients may also be on their way because of a transfer just before the stop.
+  const std::uint64_t last_ns = std::max(handed_over_ns_, redirected_ns);
+  return last_ns == 0 || now_ns >= last_ns + kFarewellNs;
+}
+
+/// True if there is nothing more to do for this group.
+bool Leadership::settle(group::Group& group) {
+  raft::Raft& raft = group.raft;
+  if (moves(raft)) return false;
+  if (raft.role() != raft::Role::kLeader) return true;
+  const Result<void> asked = group::hand_over(group, options_.members);
+  if (asked) groups_.mark_dirty(group);
+  return !asked && !may_find_successor(raft);
+}
+
+/// Who has just been elected does not know yet who follows closely.
+bool Leadership::may_find_successor(const raft::Raft& raft) const {
+  if (raft.log().has(raft.commit_index(), raft.term())) return false;
+  return std::ranges::any_of(options_.members.voters, [&](NodeId node) {
+    const raft::Progress* progress = raft.progress(node);
+    return progress != nullptr && progress->link_up();
+  });
+}
+
+// --- while it runs ---------------------------------------------------------------------------
+
+void Leadership::spread(std::uint64_t now_ns, bool disk_blocked) {
+  if (!options_.spread || options_.members.voters.size() == 1 || now_ns < next_look_ns_) return;
+  next_look_ns_ = now_ns + kLookPauseNs;
+  const auto groups = groups_.all();
+  watches_.resize(groups.size());
+  group::Group* asked = nullptr;
+  for (std::size_t i = 0; i < groups.size(); ++i) {
+    const std::size_t at = (next_ + i) % groups.size();
+    group::Group& group = *groups[at];
+    if (group::preferred_node(group.id, options_.members) != options_.members.self) continue;
+    if (!wants(group, watches_[at], disk_blocked) || asked != nullptr) continue;
+    group.raft.ask_leadership();
+    groups_.mark_dirty(group);
+    asked = &group;
+    next_ = at + 1;
+    // In vain, perhaps: the leader stops taking entries while it waits for this node.
+    watches_[at].calm_s = 0;
+    watches_[at].calm_s_min = std::min(2 * watches_[at].calm_s_min, kCalmSecondsMax);
+  }
+}
+
+void Leadership::relieve(const SlowDisk& disk) {
+  if (!disk.is_slow()) {
+    relief_wait_s_ = relief_pause_s_ = 0;
+    return;
+  }
+  if (relief_wait_s_ > 0 && --relief_wait_s_ > 0) return;
+  group::Members faster = options_.members;
+  std::erase_if(faster.voters, [&](NodeId node) { return !disk.is_outrun_by(node); });
+  if (faster.voters.empty()) return;
+  bool asked = false;
+  for (const auto& group : groups_.all()) {
+    if (group->raft.role() != raft::Role::kLeader || !group::hand_over(*group, faster)) continue;
+    groups_.mark_dirty(*group);
+    asked = true;
+  }
+  // Appends wait during a transfer, so one that fails is repeated less and less often.
+  relief_wait_s_ = relief_pause_s_ =
+      asked ? std::clamp(2 * relief_pause_s_, 2u, kCalmSecondsMax) : 0;
+}
+
+void Leadership::on_given_away(const group::Group& group) {
+  watches_.resize(groups_.all().size());
+  watches_[group.position].calm_s_min = kCalmSecondsMax;
+}
+
+void Leadership::let_groups_go() {
+  groups_.erase_leaving_of(watches_);
+  std::erase_if(leaving_, [](const group::Group* group) { return group->leaves; });
+}
+
+/// Counts one more second. A node that keeps losing a leadership waits longer each time.
+bool Leadership::wants(const group::Group& group, Watch& watch, bool disk_blocked) const {
+  const raft::Raft& raft = group.raft;
+  if (raft.role() == raft::Role::kLeader) {
+    watch.calm_s = 0;
+    if (++watch.led_s >= watch.calm_s_min) watch.calm_s_min = kCalmSecondsMin;
+    return false;
+  }
+  if (std::exchange(watch.led_s, 0) != 0) {
+    watch.calm_s_min = std::min(2 * watch.calm_s_min, kCalmSecondsMax);
+  }
+  const bool same_term = std::exchange(watch.term, raft.term()) == raft.term();
+  const bool follows = raft.role() == raft::Role::kFollower && raft.leader() != kNoNode;
+  watch.calm_s = same_term && follows && !disk_blocked ? watch.calm_s + 1 : 0;
+  return watch.calm_s >= watch.calm_s_min;
+}
+
+}  // namespace sluice::shard

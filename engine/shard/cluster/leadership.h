@@ -1,0 +1,82 @@
+// Moves the leaderships of a shard's groups on purpose: to the other nodes before this one stops or
+// while its disk is slow, and back to where they belong when a node was away.
+//
+// Every group has a preferred node, and the preferred nodes are spread evenly. A node asks the
+// leader of a group for which it is preferred to hand over, unless its disk is slow. Nobody else
+// asks, so two nodes never pull at the same group.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <vector>
+
+#include "engine/group/groups.h"
+#include "engine/group/successor.h"
+#include "engine/shard/cluster/slow_disk.h"
+#include "wire/ids.h"
+
+namespace sluice::shard {
+
+class Leadership {
+ public:
+  struct Options {
+    const group::Members& members;  // outlives this, and may change
+    bool spread = true;
+  };
+
+  /// A group moves to its preferred node when that has followed one leader for so long.
+  static constexpr std::uint32_t kCalmSecondsMin = 10;
+  /// The same after an operator took the leadership from the preferred node: time for maintenance.
+  static constexpr std::uint32_t kCalmSecondsMax = 600;
+  /// Handing everything over takes no longer than this; then the node stops as it is.
+  static constexpr std::uint64_t kHandOverNsMax = 1'000'000'000;
+  /// Clients that have not heard of the next leader yet are still answered for so long.
+  static constexpr std::uint64_t kFarewellNs = 20'000'000;
+
+  Leadership(const Options& options, group::Groups& groups) : options_(options), groups_(groups) {}
+
+  /// The node is about to stop.
+  void begin_hand_over(std::uint64_t now_ns);
+  [[nodiscard]] bool hands_over() const { return deadline_ns_ != 0; }
+  /// Asks a follower of each group that this node leads to take over. Once per loop.
+  /// redirected_ns: when a client was last told that another node leads.
+  /// Returns true when all is handed over, or nobody is there who could take it.
+  [[nodiscard]] bool hand_over(std::uint64_t now_ns, std::uint64_t redirected_ns);
+
+  /// Once per tick: asks for at most one leadership a second.
+  /// disk_blocked: this node's disk takes nothing at present, or is slow.
+  void spread(std::uint64_t now_ns, bool disk_blocked);
+  /// Once a second: while `disk` is slow, gives the leaderships to nodes with faster disks.
+  void relieve(const SlowDisk& disk);
+  /// An operator takes the leadership of this group from this node.
+  void on_given_away(const group::Group& group);
+  /// See Groups::mark_leaving().
+  void let_groups_go();
+
+ private:
+  /// What is known of a group for which this node is preferred. Looked at once a second.
+  struct Watch {
+    Term term;
+    std::uint32_t calm_s = 0;  // it has followed the leader of this term for so long
+    std::uint32_t calm_s_min = kCalmSecondsMin;  // before it asks
+    std::uint32_t led_s = 0;                     // it has led for so long
+  };
+
+  [[nodiscard]] bool settle(group::Group& group);
+  [[nodiscard]] bool may_find_successor(const raft::Raft& raft) const;
+  [[nodiscard]] bool wants(const group::Group& group, Watch& watch, bool disk_blocked) const;
+
+  Options options_;
+  group::Groups& groups_;
+  std::vector<Watch> watches_;  // by Group::position
+  std::size_t next_ = 0;        // the group whose turn is first
+  std::uint64_t next_look_ns_ = 0;
+  std::uint32_t relief_wait_s_ = 0;   // until relieve() tries again
+  std::uint32_t relief_pause_s_ = 0;  // the whole of that wait
+
+  std::vector<group::Group*> leaving_;  // groups that are not handed over yet
+  std::uint64_t deadline_ns_ = 0;       // 0: the node is not about to stop
+  std::uint64_t handed_over_ns_ = 0;    // the last group; 0: none was
+};
+
+}  // namespace sluice::shard

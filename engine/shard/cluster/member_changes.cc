@@ -1,0 +1,142 @@
+#include "engine/shard/cluster/member_changes.h"
+
+#include <algorithm>
+
+#include "engine/catalogue/next_step.h"
+
+namespace sluice::shard {
+namespace {
+bool contains(const std::vector<NodeId>& nodes, NodeId node) {
+  return std::ranges::find(nodes, node) != nodes.end();
+}
+}  // namespace
+
+const MemberChanges::Standing& MemberChanges::standing_of(const group::Group& group) const {
+  static const Standing kNone;
+  return group.position < changes_.size() ? changes_[group.position].standing : kNone;
+}
+
+bool MemberChanges::settle(group::Group& group, const catalogue::Catalogue& wanted,
+                           const group::Members& voters) {
+  if (group.position >= changes_.size()) changes_.resize(groups_.all().size());
+  Change& change = changes_[group.position];
+  if (change.term != group.raft.term()) {
+    change = {.term = group.raft.term()};
+  }
+  if (change.standing.revision >= wanted.revision) return false;
+  if (groups_.active_version() >= 2) take_step(group, wanted, voters, change);
+  const NodeId awaited = change.standing.waits_for;
+  // The next entries that leave for it end the rest.
+  const raft::Progress* const progress = group.raft.progress(awaited);
+  if (group.raft.at_rest() && progress != nullptr && progress->link_up() &&
+      progress->held_index() < group.raft.commit_index())
+    return false;
+  if (awaited == kNoNode || answers_(awaited, group.id))
+    return change.standing.revision < wanted.revision;
+  if (!contains(silent_, awaited)) silent_.push_back(awaited);
+  return false;
+}
+
+void MemberChanges::wake_waiting() {
+  if (std::erase_if(silent_, [this](NodeId node) { return answers_(node, std::nullopt); }) == 0)
+    return;
+  for (const auto& group : groups_.all()) groups_.note_awake(*group);
+}
+
+void MemberChanges::take_step(group::Group& group, const catalogue::Catalogue& wanted,
+                              const group::Members& voters, Change& change) {
+  if (still_waits(group, wanted, change)) return;
+  change.standing.waits_for = kNoNode;
+  const raft::ConfigurationAt& now = group.raft.configuration();
+  if (now.configuration.joint() || now.index > group.raft.commit_index()) return;
+  // Another leader knew of later changes than this node does. It will hear of them.
+  if (now.configuration.revision > wanted.revision) return;
+  const catalogue::Step step = catalogue::next_step(
+      now.configuration, wanted, [&](NodeId node) { return has_caught_up(group, change, node); });
+  switch (step.kind) {
+    case catalogue::Step::Kind::kDone:
+      if (options_.recover_alone && write_recovered(group, wanted)) break;
+      change.standing.revision = wanted.revision;
+      change.catch_ups = {};
+      break;
+    case catalogue::Step::Kind::kChange:
+      if (!std::ranges::is_permutation(step.voters, now.configuration.voters) &&
+          !group::hold_trimmed_part(group, step.voters))
+        break;
+      if (!contains(step.voters, voters.self) && hands_over(group, voters, change)) break;
+      // The joint configuration would commit nothing, and could not be undone.
+      if (!std::ranges::is_permutation(step.voters, now.configuration.voters)) {
+        const auto answering = std::ranges::count_if(step.voters, [&](NodeId node) {
+          return node == voters.self || answers_(node, group.id);
+        });
+        if (2 * answering <= std::ssize(step.voters)) break;
+      }
+      // Refused while another change, or the leader's first entry, is under way: again with the
+      // next tick.
+      (void)group.raft.change_members(step.voters, step.learners, wanted.revision);
+      break;
+    case catalogue::Step::Kind::kWait:
+      change.standing.waits_for = step.waits_for;
+      change.waits_since_revision = wanted.revision;
+      change.waits_since_configuration = now.index;
+      break;
+  }
+}
+
+/// Thousands of groups may wait for one node. Each of them looks at that node alone in each tick.
+bool MemberChanges::still_waits(const group::Group& group, const catalogue::Catalogue& wanted,
+                                Change& change) {
+  return change.standing.waits_for != kNoNode && change.waits_since_revision == wanted.revision &&
+         change.waits_since_configuration == group.raft.configuration().index &&
+         !has_caught_up(group, change, change.standing.waits_for);
+}
+
+/// Before the members change, a leader that is not among them any more hands over. So appends wait
+/// for the next leader, and none loses its answer. True while a successor may be found.
+bool MemberChanges::hands_over(group::Group& group, const group::Members& voters, Change& change) {
+  const std::uint64_t now = io_.now_ns();
+  if (change.hand_over_end_ns == 0) change.hand_over_end_ns = now + options_.election_ns;
+  if (now >= change.hand_over_end_ns) return false;
+  if (group::hand_over(group, voters)) groups_.mark_dirty(group);
+  return true;
+}
+
+/// The log still names the members that are lost: the next start would wait for them. False: it
+/// says so no more.
+bool MemberChanges::write_recovered(group::Group& group, const catalogue::Catalogue& wanted) {
+  const raft::Configuration& now = group.raft.configuration().configuration;
+  if (now.revision < wanted.revision) {
+    (void)group.raft.change_members(now.voters, now.learners, wanted.revision);
+    return true;
+  }
+  if (group.id != GroupId(0)) return false;
+  const auto& all = group.catalogues;
+  const bool written = !all.empty() && all.back().catalogue->revision == wanted.revision;
+  if (!written) (void)groups_.propose_catalogue(group, wanted);
+  return !written || all.back().index > group.raft.commit_index();
+}
+
+/// A learner has caught up when it got in less than an election time-out what was committed before:
+/// nobody waits longer for it then than for a leader (dissertation §4.2.1).
+///
+/// It must be there now (S121). A node that copied everything and then died has an old match_index,
+/// and would take the vote of a living one.
+bool MemberChanges::has_caught_up(const group::Group& group, Change& change, NodeId node) {
+  const raft::Progress* const progress = group.raft.progress(node);
+  if (progress == nullptr) return false;
+  if (!group::hold_trimmed_part(group, std::span(&node, 1))) return false;
+  auto round = std::ranges::find(change.catch_ups, node, &CatchUp::node);
+  if (round == change.catch_ups.end())
+    round = change.catch_ups.insert(round, {.node = node, .target = {}});
+  const std::uint64_t now = io_.now_ns();
+  const bool reached =
+      round->target != Index{} && progress->link_up() && progress->counted_index() >= round->target;
+  if (reached && now - round->began_ns <= options_.election_ns) return answers_(node, group.id);
+  if (reached || round->target == Index{}) {
+    round->target = group.raft.commit_index();
+    round->began_ns = now;
+  }
+  return false;
+}
+
+}  // namespace sluice::shard

@@ -1,0 +1,449 @@
+#include "engine/shard/cluster/members.h"
+
+#include <algorithm>
+#include <span>
+#include <string>
+#include <utility>
+
+namespace sluice::shard {
+namespace {
+
+constexpr std::uint64_t kNsPerMs = 1'000'000;
+constexpr std::uint64_t kFileRetryNs = 5'000'000'000;
+constexpr std::uint64_t kFoundingNsMax = 3'000'000'000;  // until people are told what it waits for
+
+bool contains(const std::vector<NodeId>& nodes, NodeId node) {
+  return std::ranges::find(nodes, node) != nodes.end();
+}
+
+/// "2, 3"; "none"
+std::string list(const std::vector<NodeId>& nodes) {
+  std::string text;
+  for (const NodeId node : nodes) {
+    text += (text.empty() ? "" : ", ") + std::to_string(node.value());
+  }
+  return text.empty() ? "none" : text;
+}
+
+/// Who joined founds nothing: it copies first. Who has a log has taken part, unless it is restored.
+bool takes_part_at_start(const ShardOptions& options, bool has_log) {
+  const bool is_founder = contains(options.members->founders, options.identity.node);
+  return !is_founder || (has_log && options.restored_digest == 0) || options.members->revision > 0;
+}
+
+}  // namespace
+
+Members::Members(io::Io& io, ShardOptions& options, bool has_log, const GroupMaker& maker,
+                 storage::GroupCommit& commit, group::Groups& groups,
+                 replication::PeerDirectories& directories, Reporter& reporter,
+                 replication::PeerLink::Events& link_events, Events& events)
+    : io_(io),
+      options_(options),
+      maker_(maker),
+      groups_(groups),
+      directories_(directories),
+      reporter_(reporter),
+      events_(events),
+      voters_{.self = options.identity.node, .voters = {}, .shards = options.identity.shards},
+      founding_(options.identity.node, takes_part_at_start(options, has_log)),
+      links_(
+          io, options, [this] { return founding_word(); }, commit, directories, link_events),
+      changes_(io,
+               {.election_ns = options.config.election_timeout_ms * kNsPerMs,
+                .recover_alone = options.config.recover_alone},
+               groups, [this](NodeId node, auto group) { return answers(node, group); }),
+      founding_notice_ns_(io.now_ns() + kFoundingNsMax),
+      file_due_(takes_part() && options.members_are_new && is_first_shard()),
+      file_(io, options.config.data_dir, [this](std::int32_t result) { on_file(result); }) {
+  use(options.members);
+}
+
+void Members::start() {
+  groups_.set_open(takes_part());
+  found();
+  update_links();
+  if (catalogue_->members.size() > 1) await_news_of_groups();
+}
+
+/// A node that was away, or is cut off, may have missed new groups.
+void Members::await_news_of_groups() {
+  constexpr std::uint64_t kNewsNsMax = 2'000'000'000;
+  groups_known_ns_ = io_.now_ns() + kNewsNsMax;
+  groups_.set_all_known(false);
+}
+
+bool Members::answers(NodeId node, std::optional<GroupId> group) const {
+  return links_.any_to(node, [&](const replication::PeerLink& link) {
+    return (!group || link.lane().carries(*group)) &&
+           link.answers_within(options_.config.election_timeout_ms * kNsPerMs);
+  });
+}
+
+/// The link of this shard's lowest group counts. On shard 0, it carries the news of groups.
+bool Members::majority_answers() const {
+  const GroupId lowest(options_.shard.value());
+  const auto is_there = [&](NodeId node) { return node == voters_.self || answers(node, lowest); };
+  return 2 * std::ranges::count_if(voters_.voters, is_there) > std::ssize(voters_.voters);
+}
+
+/// The preferred leader of a group follows from a number of shards. Voters that reach each other
+/// find the same one.
+void Members::agree_on_shards() {
+  voters_.shards = options_.identity.shards;
+  for (const auto& link : links_.all()) {
+    if (link->lane().shards > voters_.shards && link->up() &&
+        contains(voters_.voters, link->peer())) {
+      voters_.shards = link->lane().shards;
+    }
+  }
+}
+
+std::uint32_t Members::shards_fewest() const {
+  std::uint32_t fewest = options_.identity.shards;
+  for (const auto& link : links_.all()) fewest = std::min(fewest, link->lane().shards);
+  return fewest;
+}
+
+void Members::tick() {
+  links_due_ |= links_.learn_shards();
+  agree_on_shards();
+  found();
+  count_configured();
+  changes_.wake_waiting();
+  if (!majority_answers()) await_news_of_groups();
+  const bool has_groups = options_.config.groups >= catalogue_->groups;
+  if (groups_known_ns_ != 0 && io_.now_ns() >= groups_known_ns_ && has_groups) {
+    groups_known_ns_ = 0;
+    groups_.set_all_known(true);
+  }
+  if (groups_known_ns_ == 0 && groups_.all().size() >= kGroupsPerShardMax) report_lack_of_room();
+}
+
+/// A leader with more shards may have created them while this node was away.
+void Members::report_lack_of_room() {
+  const GroupId next = groups_.next_id();
+  const bool lacks = next.value() < options_.config.groups && !groups_.is_deleted(next);
+  if (!lacks || std::exchange(lack_told_, next) == next) return;
+  reporter_.tell_now({Notice::Level::kError, "too_many_groups",
+                      "has no copy of group " + std::to_string(next.value()) +
+                          ", since a thread takes " + std::to_string(kGroupsPerShardMax) +
+                          " groups: start it with more --shards"});
+}
+
+void Members::do_due_work() {
+  if (file_due_) write_file();
+  const bool some_leave = links_.sweep();
+  if (links_due_ || some_leave) update_links();
+}
+
+void Members::stop() {
+  stopping_ = true;
+  links_.stop();
+}
+
+serving::MembersStanding Members::standing_of(const group::Group& group) const {
+  const MemberChanges::Standing& standing = changes_.standing_of(group);
+  return {.settled = standing.revision >= catalogue_->revision, .waits_for = standing.waits_for};
+}
+
+std::vector<serving::PeerView> Members::peers() const {
+  std::vector<serving::PeerView> peers;
+  for (const auto& link : links_.all()) {
+    const NodeId node = link->peer();
+    if (link->is_first()) peers.push_back({node, links_.is_up(node), links_.refusal(node)});
+  }
+  return peers;
+}
+
+void Members::count_configured() {
+  const auto groups = groups_.all();
+  const auto has_one = [](const raft::Raft& raft) {
+    const Index at = raft.committed_configuration().index;
+    return at != Index{} && at <= raft.commit_index();
+  };
+  while (configured_ < groups.size() && has_one(groups[configured_]->raft)) ++configured_;
+  options_.node->configured_below[options_.shard.value()] =
+      configured_ < groups.size() ? groups[configured_]->id.value() : groups_.made_below();
+}
+
+void Members::let_groups_go() {
+  links_.let_groups_go();
+  changes_.let_groups_go();
+  configured_ = 0;
+  links_due_ = true;
+}
+
+std::vector<std::uint32_t> Members::groups_forgotten() const {
+  if (!has_all(features().active, kForgetsGroups)) return {};
+  return {options_.node->forgotten.begin(), options_.node->forgotten.end()};
+}
+
+std::uint32_t Members::groups_configured() const {
+  std::uint32_t lowest = ~std::uint32_t{0};
+  for (const auto& each : options_.node->configured_below) lowest = std::min(lowest, each.load());
+  return lowest;
+}
+
+std::vector<std::uint8_t> Members::settled_groups() const {
+  const std::uint32_t shards = options_.identity.shards, numbers = groups_.made_below() / shards;
+  std::vector<std::uint8_t> settled(numbers / 8, 0xFF);
+  if (numbers % 8 != 0) settled.push_back(static_cast<std::uint8_t>((1u << (numbers % 8)) - 1));
+  for (const auto& group : groups_.all()) {
+    if (group->raft.role() == raft::Role::kLeader && standing_of(*group).settled) continue;
+    const std::uint32_t bit = group->id.value() / shards;
+    settled[bit / 8] &= static_cast<std::uint8_t>(~(1u << (bit % 8)));
+  }
+  return settled;
+}
+
+// --- the beginning of a cluster ------------------------------------------------------------------
+
+/// Founders must also have restored the same logs, or none.
+std::uint64_t Members::founders_checksum(bool founded) const {
+  const storage::DirectoryIdentity& own = options_.identity;
+  const std::uint64_t sum = directories_.checksum_of(catalogue_->founders, own.node, own.directory);
+  return sum == 0 || founded ? sum : sum ^ options_.restored_digest;
+}
+
+replication::FoundingWord Members::founding_word() const {
+  return {.directories = founders_checksum(founding_.takes_part()), .takes_part = takes_part()};
+}
+
+bool Members::forgot_cluster(const wire::Hello& hello) const {
+  const wire::Founding* const word = hello.founding();
+  if (word == nullptr || !founding_.began_here()) return false;
+  const std::uint64_t own = founding_word().directories;
+  return word->takes_part() != 0 && word->directories() != 0 && own != 0 &&
+         word->directories() != own;
+}
+
+void Members::leave() {
+  if (std::exchange(left_, true)) return;
+  groups_.set_open(false);
+  // A leader that was paused during its removal has not noticed it, and clients wait for it.
+  for (const auto& group : groups_.all()) {
+    group->raft.retire();
+    groups_.mark_dirty(*group);
+  }
+}
+
+/// A founder knows the directories, or takes part, if all its shards with groups of this one do.
+void Members::hear_founder(NodeId node) {
+  using replication::PeerLink;
+  const auto takes_part = [](const PeerLink& link) {
+    return link.heard() && link.heard()->takes_part;
+  };
+  const auto agrees = [&](const PeerLink& link) {
+    return link.up() &&
+           (!link.heard() || link.heard()->directories == founders_checksum(takes_part(link)));
+  };
+  if (!links_.all_to(node, agrees)) return;
+  const PeerLink& first = *links_.find(node);
+  auto word = first.heard();
+  if (word) word->takes_part = links_.all_to(node, takes_part);
+  founding_.hear(node, founders_checksum(takes_part(first)), word);
+}
+
+void Members::found() {
+  if (founding_.takes_part()) return;
+  const std::uint64_t own = founding_word().directories;
+  for (const NodeId node : catalogue_->founders) hear_founder(node);
+  if (!founding_.begin_if_all_know(own, catalogue_->founders)) return ask_founders_again();
+  file_due_ = options_.members_are_new && is_first_shard();
+  groups_.set_open(true);
+  events_.on_founded();
+  // Elections begin when the last node has come, which would win most of them.
+  for (const auto& group : groups_.all()) {
+    if (group::preferred_node(group->id, voters_) == voters_.self) group->raft.campaign_first();
+  }
+}
+
+void Members::ask_founders_again() {
+  const std::vector<NodeId> missing = founding_.missing(catalogue_->founders);
+  // They say it in a hello only. Those who know the directories are asked too: they may have begun
+  // since, with a founder that is gone now.
+  constexpr std::uint64_t kHelloPauseNs = 100'000'000;
+  if (io_.now_ns() >= next_hello_ns_) {
+    next_hello_ns_ = io_.now_ns() + kHelloPauseNs;
+    for (const NodeId node : catalogue_->founders) {
+      if (!links_.is_up(node)) continue;
+      for (const auto& link : links_.all()) {
+        if (link->peer() == node) link->dial_anew();
+      }
+    }
+  }
+  if (io_.now_ns() < founding_notice_ns_) return;
+  founding_notice_ns_ = ~std::uint64_t{0};
+  std::string names;
+  for (const NodeId node : missing) {
+    names += (names.empty() ? "node " : ", node ") + std::to_string(node.value());
+  }
+  // The other shards wait for the same nodes.
+  reporter_.tell_now(
+      {is_first_shard() ? Notice::Level::kWarning : Notice::Level::kDebug, "founding",
+       "waits for " + names + ": a new cluster begins when all nodes of the --peer list have met" +
+           (options_.restored_digest != 0 ? ", and were restored with the same digest" : "")});
+}
+
+// --- a newer catalogue ---------------------------------------------------------------------------
+
+void Members::use(std::shared_ptr<const catalogue::Catalogue> catalogue) {
+  catalogue_ = std::move(catalogue);
+  voters_.voters = catalogue_->with(catalogue::State::kVoter);
+  std::vector<NodeId> founders, joined;
+  for (const catalogue::Member& member : catalogue_->members) {
+    if (member.node == voters_.self || member.state == catalogue::State::kRemoved) continue;
+    // Members change in version 2 only: who is a member then speaks it, met or not.
+    const bool unsure = catalogue_->revision == 0 && contains(catalogue_->founders, member.node);
+    (unsure ? founders : joined).push_back(member.node);
+  }
+  directories_.set_members(std::move(founders), std::move(joined));
+  links_due_ = true;
+}
+
+void Members::adopt(std::shared_ptr<const catalogue::Catalogue> catalogue) {
+  if (catalogue->revision <= catalogue_->revision) return;
+  use(std::move(catalogue));
+  founding_.take_part();  // the cluster was founded long ago
+  groups_.set_open(takes_part());
+  // For settle().
+  for (const auto& group : groups_.all()) groups_.note_awake(*group);
+  events_.on_members();
+  if (is_first_shard()) report();
+}
+
+void Members::hear_news(const Mailbox::News& news) {
+  options_.config.groups = std::max(options_.config.groups, news.groups);
+  links_due_ = true;
+  adopt(news.members);
+}
+
+bool Members::hear(const wire::PeerMessages& messages) {
+  if (messages.catalogue() == nullptr) return true;
+  groups_known_ns_ = io_.now_ns();
+  const std::span bytes(messages.catalogue()->data(), messages.catalogue()->size());
+  auto catalogue = catalogue::decode(std::as_bytes(bytes));
+  if (!catalogue) return false;
+  if (catalogue->revision <= catalogue_->revision) return true;
+  spread(std::make_shared<const catalogue::Catalogue>(std::move(*catalogue)));
+  return true;
+}
+
+void Members::follow(group::Group& group) {
+  const auto newest = groups_.settle_catalogues(group);
+  if (newest != nullptr && newest->revision > catalogue_->revision) spread(newest);
+}
+
+/// To this shard, to the others, and to the disk.
+void Members::spread(std::shared_ptr<const catalogue::Catalogue> catalogue) {
+  adopt(std::move(catalogue));
+  file_due_ = true;
+  if (options_.on_members) options_.on_members({catalogue_, options_.config.groups});
+}
+
+void Members::report() {
+  if (catalogue_->was_removed(voters_.self)) {
+    return reporter_.tell_now(
+        {Notice::Level::kWarning, "removed",
+         "this node was removed from the cluster: keep it running. Groups may still need its data; "
+         "it says when it may stop"});
+  }
+  const std::uint32_t groups = options_.config.groups;
+  Notice notice(Notice::Level::kInfo, "members",
+                "the cluster has the voters " + list(voters_.voters) + ", the learners " +
+                    list(catalogue_->with(catalogue::State::kLearner)) + " and " +
+                    std::to_string(groups) + " groups");
+  notice.numbers = {{"revision", catalogue_->revision}, {"groups", groups}};
+  reporter_.tell_now(std::move(notice));
+}
+
+void Members::write_file() {
+  if (file_.busy() || stopping_ || io_.now_ns() < next_file_ns_) return;
+  file_due_ = false;
+  groups_written_ = std::max(options_.config.groups, catalogue_->groups);
+  file_.write(groups_written_, catalogue::encode(*catalogue_));
+}
+
+void Members::on_file(std::int32_t result) {
+  if (result >= 0) {
+    // New groups begin now: a restart that did not know them could not read what they wrote.
+    if (std::exchange(options_.config.groups, groups_written_) == groups_written_) return;
+    links_due_ = true;
+    if (options_.on_members) options_.on_members({catalogue_, groups_written_});
+    return;
+  }
+  file_due_ = true;
+  next_file_ns_ = io_.now_ns() + kFileRetryNs;
+}
+
+// --- groups and links ----------------------------------------------------------------------------
+
+/// Those that the catalogue has and this shard does not.
+void Members::add_new_groups() {
+  groups_.expect(options_.config.groups);
+  while (may_add_group()) {
+    groups_.add(maker_.make(groups_.next_id(), *catalogue_));
+    group::Group& group = *groups_.all().back();
+    for (const auto& link : links_.all()) {
+      if (link->up() && link->lane().carries(group.id)) group.raft.on_link_up(link->peer());
+    }
+    groups_.mark_dirty(group);
+  }
+}
+
+/// Everybody in the catalogue, and who still takes part in a group of this shard.
+std::vector<NodeId> Members::nodes_needed() const {
+  std::vector<NodeId> needed;
+  const auto add = [&](NodeId node) {
+    if (node != voters_.self && !contains(needed, node)) needed.push_back(node);
+  };
+  for (const catalogue::Member& member : catalogue_->members) {
+    if (member.state != catalogue::State::kRemoved) add(member.node);
+  }
+  for (const auto& group : groups_.all()) {
+    const raft::Configuration& now = group->raft.configuration().configuration;
+    for (const auto* nodes : {&now.voters, &now.outgoing, &now.learners}) {
+      for (const NodeId node : *nodes) add(node);
+    }
+  }
+  return needed;
+}
+
+void Members::update_links() {
+  if (!std::exchange(links_due_, false) || stopping_) return;
+  add_new_groups();
+  const std::vector<NodeId> needed = nodes_needed();
+  links_.keep(needed, [&](const replication::PeerLink& link) {
+    if (!contains(needed, link.peer())) events_.on_left(link.peer());
+    for (const auto& group : groups_.all()) group->links_wanted &= ~link.bit();
+  });
+  const std::size_t extra_before = links_.extra_count();
+  for (const NodeId node : needed) links_due_ |= !links_.dial(node, *catalogue_);
+  if (links_.extra_count() > extra_before) report_many_links();
+}
+
+/// The start does not know the threads of other nodes, and keeps descriptors for one link to each.
+/// Further links take the places of clients (HelloRules). All shards have the same number of links.
+void Members::report_many_links() {
+  const std::size_t connections = 2 * links_.all().size();
+  const std::uint32_t places = options_.config.connections_max;
+  if (!is_first_shard() || connections <= places / 2) return;
+  Notice notice(Notice::Level::kWarning, "many_links",
+                "each thread takes " + std::to_string(places) + " connections, and needs " +
+                    std::to_string(connections) +
+                    " for nodes with other numbers of threads: raise --connections-max, or the "
+                    "limit of open files");
+  notice.numbers = {{"connections", places}, {"for_nodes", connections}};
+  reporter_.tell_now(std::move(notice));
+}
+
+void Members::on_configuration(group::Group& group) {
+  links_due_ = true;
+  for (const NodeId node : group.raft.outbox().new_members) {
+    for (const auto& link : links_.all()) {
+      if (link->up() && link->leads_to(node, group.id)) group.raft.on_link_up(node);
+    }
+  }
+}
+
+}  // namespace sluice::shard

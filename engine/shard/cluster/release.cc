@@ -1,0 +1,42 @@
+#include "engine/shard/cluster/release.h"
+
+#include <algorithm>
+
+namespace sluice::shard {
+
+bool Release::hear(NodeId from, replication::Lane lane, std::span<const std::uint8_t> released,
+                   std::size_t groups) {
+  if (may_stop_) return true;
+  refusing_.insert(from);
+  released_.resize(std::max(groups, released_.size()));
+  bool all = true;
+  for (std::uint32_t i = 0; i < groups; ++i) {
+    const GroupId id(options_.shard.value() + i * options_.identity.shards);
+    const std::size_t bit = id.value() / lane.shards;
+    if (lane.carries(id) && bit / 8 < released.size() &&
+        (released[bit / 8] >> (bit % 8) & 1) != 0) {
+      released_[i] = true;
+    }
+    all &= released_[i];
+  }
+  if (!all) return false;
+  if (!was_removed()) return false;
+  may_stop_ = true;
+  // The last shard says it for the node.
+  if (--options_.node->shards_needed > 0) return true;
+  reporter_.tell_now(
+      {Notice::Level::kWarning, "may_stop",
+       "this node was removed from the cluster, and no group needs it any more: stop "
+       "it. To use its machine again, start it with an empty directory and --join"});
+  return true;
+}
+
+bool Release::was_removed() const {
+  if (cluster_.members()->was_removed(options_.identity.node)) return true;
+  const std::vector<NodeId>& voters = cluster_.voters().voters;
+  const auto others = static_cast<std::size_t>(
+      std::ranges::count_if(voters, [this](NodeId node) { return !refusing_.contains(node); }));
+  return others <= voters.size() / 2;
+}
+
+}  // namespace sluice::shard

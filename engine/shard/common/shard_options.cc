@@ -1,0 +1,69 @@
+#include "engine/shard/common/shard_options.h"
+
+#include <algorithm>
+
+#include "engine/group/groups.h"
+#include "engine/group/remembered.h"
+#include "engine/net/frames.h"
+#include "wire/checksum.h"
+
+namespace sluice::shard {
+namespace {
+/// One for the node's own records, and two for starts (storage::GroupCommit::may_use_reserve()).
+constexpr std::uint64_t kReserveSegmentsMin = 3;
+}  // namespace
+
+std::string directory_of(const ShardOptions& options) {
+  return storage::shard_directory(options.config.data_dir,
+                                  options.identity.stream_of(options.shard));
+}
+
+segments::Options segment_options(const ShardOptions& options) {
+  segments::Options segments;
+  segments.cluster = cluster_id_of(options.identity.cluster_name);
+  segments.directory = options.identity.directory;
+  segments.shard = options.identity.stream_of(options.shard);
+  const std::uint64_t block = segments::kBlockBytes;
+  const std::uint64_t batch = (options.config.batch_bytes_max + block - 1) / block * block;
+  segments.chunk_bytes_max = static_cast<std::uint32_t>(batch + 2 * block);
+  segments.segment_bytes =
+      std::max(options.config.segment_bytes, std::uint64_t{4} * segments.chunk_bytes_max);
+  const std::uint64_t reserve = options.config.disk_reserve_bytes / options.identity.shards;
+  segments.reserve_segments = static_cast<std::uint32_t>(std::max<std::uint64_t>(
+      kReserveSegmentsMin, (reserve + segments.segment_bytes - 1) / segments.segment_bytes));
+  // How much of the log is kept goes up and down with each trim. Files that come and go with it
+  // would cost a journal commit for each write into them.
+  constexpr std::uint32_t kSparesBesideReserve = 4;
+  segments.spare_segments_max = segments.reserve_segments + kSparesBesideReserve;
+  // Segments below 2 MiB are for tests. These get shorter digests, so that short runs have some.
+  if (segments.segment_bytes < (2u << 20)) {
+    segments.digest_segments = 3 + static_cast<std::uint32_t>(segments.segment_bytes / 200'000);
+  }
+  return segments;
+}
+
+std::uint32_t producers_max(const ShardOptions& options) {
+  const std::size_t bytes_max =
+      group::snapshot_bytes_max(segment_options(options)) - group::kMembersBytesMax;
+  return std::min(options.config.producers_max, group::snapshot_producers_max(bytes_max));
+}
+
+replication::CatchUpPace::Options catch_up_options(const ShardOptions& options) {
+  const Config& config = options.config;
+  return {.bytes_per_s_min =
+              std::max<std::uint64_t>(1, config.catch_up_bytes_per_s_min / options.identity.shards),
+          .commit_bytes_max =
+              std::uint64_t{segment_options(options).chunk_bytes_max} * config.writes_inflight_max};
+}
+
+std::uint32_t election_ticks(const Config& config) {
+  return std::max(4u, config.election_timeout_ms / config.tick_ms);
+}
+
+std::size_t send_queue_bytes_max(const Config& config) {
+  // One whole reply must fit beside what is being sent.
+  const std::size_t two_replies = 2 * net::frame_bytes_max(config.batch_bytes_max);
+  return std::max<std::size_t>(config.send_queue_bytes_max, two_replies);
+}
+
+}  // namespace sluice::shard

@@ -1,0 +1,79 @@
+// What a shard is started with, and the values that follow from it.
+#pragma once
+
+#include <atomic>
+#include <cstddef>
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "engine/catalogue/catalogue.h"
+#include "engine/config.h"
+#include "engine/io/io.h"
+#include "engine/replication/catch_up_pace.h"
+#include "engine/shard/common/access_start.h"
+#include "engine/shard/common/mailbox.h"
+#include "engine/storage/identity.h"
+#include "segments/segment_log.h"
+
+namespace sluice::shard {
+
+/// What the shards of a node know together.
+struct NodeFacts {
+  explicit NodeFacts(std::uint32_t shards)
+      : shards_needed(shards), configured_below(shards), forgotten(shards) {}
+
+  /// Shards that a group may still need after the node was removed (Release).
+  std::atomic<std::uint32_t> shards_needed;
+  /// By shard: its groups below this number have a committed configuration in their logs.
+  std::vector<std::atomic<std::uint32_t>> configured_below;
+  /// By shard: deleted groups that do not count against the limits.
+  std::vector<std::atomic<std::uint32_t>> forgotten;
+  /// As both copies of the identity have them. Shard 0 changes them, `raised_features` first.
+  std::atomic<Features> raised_features{0}, active_features{0};
+};
+
+struct ShardOptions {
+  Config config;  // with `shards` resolved
+  storage::DirectoryIdentity identity;
+  ShardId shard;
+  std::shared_ptr<const catalogue::Catalogue> members;  // of the cluster, at the start
+  bool members_are_new = false;                         // the data directory has others, or none
+  std::uint64_t restored_digest = 0;  // of logs from a backup, until the cluster is founded
+  /// Shard 0 takes the connections and hands them over by their hello.
+  std::vector<io::Handle> listeners = {};
+  std::function<void(ShardId, net::Connection::Moved)> hand_over;
+  /// Shard 0: the members changed. The other shards are to be told (Mailbox::tell()).
+  std::function<void(const Mailbox::News&)> on_members;
+  /// This shard has no room on the disk. The others are to give back the spare files that they do
+  /// not need (Mailbox::want_space()). Called once a second while that lasts.
+  std::function<void()> on_full_disk;
+  /// Used part of the disk in percent, for the status. May be empty.
+  std::function<std::uint32_t()> disk_percent;
+  /// Adds the figures that no shard knows. May be empty.
+  std::function<void(Figures&)> node_figures;
+  /// The node must stop; called at most once, from the shard's thread.
+  std::function<void(const std::string&)> on_failure;
+  std::shared_ptr<NodeFacts> node;
+  /// Something that the operator should know.
+  std::function<void(const Notice&)> on_notice;
+  std::uint64_t identity_counter = 0;  // storage::NodeRecord::counter, at the start
+  /// False: a new cluster waits for `sluice upgrade`, as one that an older program founded.
+  bool founds_with_features = true;
+  AccessStart access{};
+};
+
+/// Of the shard's stream.
+[[nodiscard]] std::string directory_of(const ShardOptions& options);
+[[nodiscard]] segments::Options segment_options(const ShardOptions& options);
+/// Producers that a group remembers: as many as a trim can write down.
+[[nodiscard]] std::uint32_t producers_max(const ShardOptions& options);
+[[nodiscard]] replication::CatchUpPace::Options catch_up_options(const ShardOptions& options);
+/// The shortest election time-out.
+[[nodiscard]] std::uint32_t election_ticks(const Config& config);
+/// Answers that a client may leave unread.
+[[nodiscard]] std::size_t send_queue_bytes_max(const Config& config);
+
+}  // namespace sluice::shard

@@ -1,0 +1,166 @@
+#include "engine/shard/inbound/gate.h"
+
+#include <algorithm>
+#include <span>
+#include <string>
+
+#include "engine/net/frames.h"
+#include "wire/access_generated.h"
+
+namespace sluice::shard {
+namespace {
+constexpr std::uint64_t kLookNs = 1'000'000'000;
+/// A client takes a second of silence for a dead node. So it hears earlier that it has to ask
+/// again.
+constexpr std::uint64_t kChangeNsMax = 600'000'000;
+/// For the same reason, a client that waits at its limit gets a frame after this time.
+constexpr std::uint64_t kQuietNsMax = 250'000'000;
+}  // namespace
+
+std::unique_ptr<Gate> Gate::make(io::Io& io, const ShardOptions& options, const Members& members,
+                                 group::Groups& groups, serving::ClientRequests& requests) {
+  if (!options.access.node || options.access.node->audit() == nullptr) return nullptr;
+  std::unique_ptr<Gate> gate(new Gate(io, options, members, requests));
+  if (options.shard == ShardId(0) && gate->node_.certificates() != nullptr) {
+    gate->keeper_.emplace(io, options, members, groups);
+  }
+  return gate;
+}
+
+void Gate::tick(Connections& all) {
+  if (keeper_) keeper_->advance();
+  follow_policy(all);
+  if (io_.now_ns() < next_look_ns_) return;
+  next_look_ns_ = io_.now_ns() + kLookNs;
+  for (const auto& each : all.all()) {
+    if (!each || each->client() == nullptr || each->ends()) continue;
+    access::Guest& guest = *each->guest;
+    guest.pay_for_answers(each->connection->total_out_bytes(), io_.now_ns());
+    if (guest.rights().user == kAnonymous) node_.note_anonymous(std::string(guest.host()));
+  }
+}
+
+/// Ends the connections that a new policy does not allow.
+void Gate::follow_policy(Connections& all) {
+  if (const std::uint64_t now = node_.generation(); std::exchange(generation_, now) == now) return;
+  policy_ = node_.policy();
+  const bool is_open = policy_->state.mark.is_open();
+  for (const auto& link : members_.links().all()) {
+    net::Connection* const connection = link->connection();
+    if (!is_open && connection != nullptr && connection->tls() == nullptr) connection->close();
+  }
+  for (const auto& each : all.all()) {
+    if (!each || each->ends()) continue;
+    access::Guest& guest = *each->guest;
+    if (each->peer() != nullptr && !is_open && !guest.proof.is_node) each->connection->close();
+    if (each->client() != nullptr && policy_->is_sure && !guest.follow(*policy_)) {
+      guest.note_login(Errc::kForbidden, guest.rights().user, "its connection was closed");
+      all.finish(*each, Errc::kForbidden, "the user or its rights were taken away");
+    }
+  }
+}
+
+Gate::Taken Gate::on_request(Connections& all, Inbound& from, const FrameView& frame) {
+  follow_policy(all);
+  access::Guest& guest = *from.guest;
+  if (from.ends() || (!policy_->is_sure && !guest.proof.is_node)) return Taken::kLater;
+  const auto request = access::request_in(frame);
+  if (!request) return Taken::kClose;
+  const bool is_new = guest.frame_begun_ns == 0;
+  const bool is_of_access = frame.kind == FrameKind::kClientAccess;
+  if (is_new) {
+    if (from.queued_bytes() > send_queue_bytes_max(options_.config) / 2) return Taken::kLater;
+    guest.pay_for_answers(from.connection->total_out_bytes(), io_.now_ns());
+    // An admin can always lift its own limits.
+    const bool is_free = is_of_access && access::allows(guest.rights(), request->act);
+    if (!is_free && !guest.pay_for_request(frame.size_bytes, io_.now_ns())) {
+      show_life(all, from);
+      return Taken::kLater;
+    }
+    guest.frame_begun_ns = io_.now_ns();
+  }
+  Taken taken{};
+  // AppendRequests checks each batch, and answers it.
+  if (request->act != access::Act::kAppend && guest.check(*request) != Errc::kOk) {
+    taken = refuse(all, from, frame.kind, request->id);
+  } else {
+    if (is_new) guest.begin(*request);
+    taken = is_of_access ? on_access(from, frame) : requests_.on_frame(*from.client(), frame);
+  }
+  if (taken != Taken::kLater) guest.frame_begun_ns = 0;
+  guest.pay_for_answers(from.connection->total_out_bytes(), io_.now_ns());
+  return taken;
+}
+
+/// A client that hears nothing connects anew and repeats its requests, and the user pays for both.
+/// The send also ends a connection whose client has left.
+void Gate::show_life(Connections& all, Inbound& to) {
+  net::Connection& connection = *to.connection;
+  if (!connection.can_gather() || io_.now_ns() < connection.last_sent_ns() + kQuietNsMax) return;
+  all.repeat_welcome(to);
+  to.guest->waive(connection.total_out_bytes());
+}
+
+Gate::Taken Gate::refuse(Connections& all, Inbound& from, FrameKind kind, std::uint64_t id) {
+  from.client()->window.release();
+  if (kind == FrameKind::kClientMembers) {
+    requests_.members().refuse(*from.client(), id, from.guest->forbidden);
+    return Taken::kYes;
+  }
+  const std::vector<std::byte> frame = access::refusal_of(kind, id, from.guest->forbidden);
+  if (frame.empty()) {
+    all.finish(from, Errc::kForbidden, "the user has no right on any group");
+  } else {
+    std::ranges::copy(frame, from.connection->out().stage(frame.size()).begin());
+  }
+  return Taken::kYes;
+}
+
+Gate::Taken Gate::on_access(Inbound& from, const FrameView& frame) {
+  const auto request = envelope_as<wire::ClientAccess>(frame);
+  if (!request) return Taken::kClose;
+  std::optional<access::Change> change;
+  if (const auto* const bytes = (*request)->change()) {
+    auto decoded = access::decode_change(std::as_bytes(std::span(bytes->data(), bytes->size())));
+    if (!decoded) return Taken::kClose;
+    change = std::move(*decoded);
+  }
+  AccessKeeper::Answer answer{Errc::kInvalidRequest, "ask shard 0, with TLS"};
+  if (keeper_ && from.connection->tls() != nullptr)
+    answer = keeper_->step(change, from.guest->proof);
+  const bool waits =
+      answer.may_wait && (answer.code == Errc::kOverloaded || answer.code == Errc::kTimeout);
+  const bool has_waited = io_.now_ns() != from.guest->frame_begun_ns;
+  if (waits && io_.now_ns() < from.guest->frame_begun_ns + kChangeNsMax) return Taken::kLater;
+
+  flatbuffers::FlatBufferBuilder out;
+  const auto message = out.CreateString(answer.message);
+  flatbuffers::Offset<flatbuffers::Vector<std::uint8_t>> state = 0;
+  if (keeper_ && answer.code == Errc::kOk) {
+    const std::vector<std::byte> bytes = access::encode_for_client(keeper_->state());
+    state = out.CreateVector(reinterpret_cast<const std::uint8_t*>(bytes.data()), bytes.size());
+  }
+  out.Finish(wire::CreateClientAccessReply(out, (*request)->request_id(),
+                                           static_cast<std::uint16_t>(answer.code),
+                                           answer.leader.value(), message, state));
+  net::stage_frame(from.connection->out(), FrameKind::kClientAccessReply, out, 0);
+  // A node that led when the request came may have proposed the change.
+  const bool was_deposed = answer.code == Errc::kNotLeader && has_waited;
+  from.guest->on_answer((*request)->request_id(),
+                        was_deposed ? Errc::kLeadershipLost : answer.code);
+  return Taken::kYes;
+}
+
+Gate::Taken Gate::on_copy(Inbound& from, const FrameView& frame) {
+  if (!keeper_ || !from.guest->proof.is_node) return Taken::kClose;
+  const auto copy = access::decode_copy(frame.envelope);
+  if (!copy) return Taken::kClose;
+  const NodeId peer = from.peer()->peer;
+  keeper_->hear(peer, *copy);
+  // The peer has a certificate by now, and needs this node's answer.
+  replication::PeerLink* const link = members_.links().find(peer);
+  if (link != nullptr && link->up() && link->connection()->tls() == nullptr) link->dial_anew();
+  return Taken::kYes;
+}
+
+}  // namespace sluice::shard

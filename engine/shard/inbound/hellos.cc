@@ -1,0 +1,157 @@
+#include "engine/shard/inbound/hellos.h"
+
+#include <utility>
+
+#include "engine/net/frames.h"
+#include "engine/shard/inbound/gate.h"
+
+namespace sluice::shard {
+
+using Taken = net::Connection::Taken;
+using replication::PeerDirectories;
+
+Taken Hellos::on_frame(Connections& all, Inbound& from, const FrameView& frame) {
+  if (gate_ != nullptr) {
+    // No answer of the login may be in flight when the connection moves to another shard.
+    if (!from.connection->can_gather()) return Taken::kLater;
+    if (frame.kind == FrameKind::kClientLogin) return gate_->on_login(all, from, frame);
+    if (frame.kind != FrameKind::kHello) return Taken::kClose;  // a refusal would name the members
+  }
+  if (frame.kind != FrameKind::kHello) {
+    return refuse(from, {Errc::kInvalidRequest, "the first frame must be a hello"});
+  }
+  const auto envelope = envelope_as<wire::Hello>(frame);
+  if (!envelope || !frame.batches.empty()) return Taken::kClose;
+  const wire::Hello& hello = **envelope;
+  from.asked_shard = ShardId(hello.shard());
+  if (gate_ != nullptr && !gate_->admits(all, from, hello)) return Taken::kYes;
+  const bool is_trusted = !from.guest || from.guest->rights().on_all(Grant::kAdmin);
+  // There is a link to every member of a group (Members::nodes_needed()).
+  const bool takes_part = members_.links().find(NodeId(hello.node_id())) != nullptr;
+  const HelloRules::Load load{.clients = all.client_count(),
+                              .extra_links = members_.links().extra_count()};
+  const HelloVerdict verdict = rules_.judge(hello, load, takes_part, is_trusted);
+  if (verdict.code != Errc::kOk) {
+    return refuse(from, verdict,
+                  verdict.was_removed ? members_.settled_groups() : std::vector<std::uint8_t>{});
+  }
+  if (const ShardId to = HelloRules::shard_for(hello, options_.identity.shards);
+      to != options_.shard) {
+    auto moved = from.connection->release();
+    if (from.guest && from.guest->by_password) moved.user = from.guest->proof.name;
+    options_.hand_over(to, std::move(moved));
+    return Taken::kMoved;
+  }
+  from.version = hello.version();
+  if (hello.role() == wire::Role::Peer) return take_peer(all, from, hello);
+  from.session.emplace<serving::ClientSession>(from.ref, *from.connection,
+                                               HelloRules::names_cluster(hello), hello.version());
+  return welcome(from);
+}
+
+Taken Hellos::take_peer(Connections& all, Inbound& from, const wire::Hello& hello) {
+  if (all.stopping()) return Taken::kClose;
+  const NodeId peer(hello.node_id());
+  const DirectoryId directory{hello.directory_id()->high(), hello.directory_id()->low()};
+  switch (directories_.meet(peer, directory, hello.version(), hello.features())) {
+    case PeerDirectories::Answer::kOther:
+      return refuse(
+          from, {Errc::kWrongIdentity, directories_.refusal(options_.identity.node, peer, directory,
+                                                            PeerDirectories::Reader::kPeer)});
+    case PeerDirectories::Answer::kOlder:
+      return refuse(from,
+                    {Errc::kBadVersion, directories_.refusal_of_version(peer, hello.version())});
+    case PeerDirectories::Answer::kLater:
+      // Looked at again when something became durable, and with each tick. Bounded by the time for
+      // a hello: on a full disk the peer gives up, and dials again.
+      return Taken::kLater;
+    case PeerDirectories::Answer::kSame:
+      break;
+  }
+  if (members_.forgot_cluster(hello)) {
+    on_forgotten_("node " + std::to_string(peer.value()) +
+                  " belongs to a cluster of this name that runs already, and knew this node with "
+                  "another data directory: start it with that one, or join with --join");
+    return Taken::kClose;
+  }
+  const replication::Lane lane = HelloRules::lane_of(hello);
+  std::vector<net::Connection*> replaced;
+  for (const auto& inbound : all.all()) {
+    const replication::PeerSession* const other = inbound ? inbound->peer() : nullptr;
+    if (other == nullptr || other->peer != peer || other->connection.closing()) continue;
+    // With another number of shards, one of the two connections is of an earlier process.
+    if (other->lane.shards == lane.shards && other->lane != lane) continue;
+    // This one waited until the peer gave it up and dialled again.
+    if (all.came_later(other->connection, *from.connection)) return Taken::kClose;
+    replaced.push_back(&other->connection);
+  }
+  // The peer dialled again because it believes the old connection dead. Answers go to the new one.
+  for (net::Connection* const connection : replaced) connection->close();
+  from.session.emplace<replication::PeerSession>(peer, *from.connection, lane);
+  return welcome(from);
+}
+
+Taken Hellos::welcome(Inbound& from) {
+  if (gate_ != nullptr) gate_->on_welcome(from);
+  from.connection->allow_frames(net::frame_bytes_max(options_.config.batch_bytes_max));
+  rules_.reply(from.connection->out(), {},
+               {.shard = from.asked_shard,
+                .to_peer = from.peer() != nullptr,
+                .active_version = groups_.active_version(),
+                .founding = members_.founding_word()});
+  if (from.peer() != nullptr && options_.shard == ShardId(0)) tell_members(from);
+  return Taken::kYes;
+}
+
+Taken Hellos::refuse(Inbound& from, const HelloVerdict& verdict,
+                     std::vector<std::uint8_t> released) {
+  if (!verdict.is_news) {
+    groups_.refusals().count(verdict.code);
+    reporter_.on_refused(verdict.why);
+    if (from.guest) from.guest->note_login(verdict.code, from.guest->proof.name, verdict.why);
+  }
+  rules_.reply(from.connection->out(), verdict,
+               {.shard = options_.shard,
+                .active_version = groups_.active_version(),
+                .released = std::move(released)});
+  from.refused = true;  // closed when the reply has left (Connections::sweep())
+  return Taken::kYes;
+}
+
+// --- news of the members -------------------------------------------------------------------------
+
+void Hellos::tell_members(std::span<const std::unique_ptr<Inbound>> all) {
+  // A peer may have left group 0 before it heard why.
+  if (options_.shard == ShardId(0)) {
+    for (const auto& inbound : all) {
+      if (inbound && inbound->peer() != nullptr) tell_members(*inbound);
+    }
+  }
+  // Clients need to find those that came.
+  for (const auto& inbound : all) {
+    if (inbound && inbound->client() != nullptr) repeat_welcome(*inbound);
+  }
+}
+
+void Hellos::repeat_welcome(Inbound& client) {
+  if (client.version < 2 || client.ends()) return;
+  rules_.reply(client.connection->out(), {},
+               {.shard = client.asked_shard, .active_version = groups_.active_version()});
+}
+
+/// Only its shard 0 may spread them.
+void Hellos::tell_members(Inbound& peer) {
+  if (peer.peer()->lane.shard != ShardId(0)) return;
+  const catalogue::Catalogue& members = *members_.catalogue();
+  if (members.revision == 0 || peer.version < 2 || peer.connection->closing()) return;
+  const auto bytes = catalogue::encode(members);
+  flatbuffers::FlatBufferBuilder envelope;
+  const auto encoded =
+      envelope.CreateVector(reinterpret_cast<const std::uint8_t*>(bytes.data()), bytes.size());
+  wire::PeerMessagesBuilder messages(envelope);
+  messages.add_catalogue(encoded);
+  envelope.Finish(messages.Finish());
+  net::stage_frame(peer.connection->out(), FrameKind::kPeerMessages, envelope, 0);
+}
+
+}  // namespace sluice::shard

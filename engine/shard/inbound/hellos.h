@@ -1,0 +1,67 @@
+// The first frame of a connection that others dialled: whose it is, and whether it is served.
+//
+// HelloRules judges what the hello says. A node must also have the data directory that this shard
+// remembers for it (PeerDirectories).
+#pragma once
+
+#include <span>
+#include <string>
+
+#include "engine/group/groups.h"
+#include "engine/replication/peer_directories.h"
+#include "engine/shard/cluster/members.h"
+#include "engine/shard/common/reporter.h"
+#include "engine/shard/common/shard_options.h"
+#include "engine/shard/inbound/connections.h"
+#include "engine/shard/inbound/hello_rules.h"
+#include "wire/frame.h"
+
+namespace sluice::shard {
+
+class Hellos {
+ public:
+  /// All outlive this. on_forgotten: this node must stop, and why.
+  Hellos(const ShardOptions& options, const Members& members, group::Groups& groups,
+         replication::PeerDirectories& directories, Reporter& reporter, Gate* gate,
+         std::function<void(const std::string&)> on_forgotten)
+      : options_(options),
+        members_(members),
+        groups_(groups),
+        directories_(directories),
+        reporter_(reporter),
+        gate_(gate),
+        on_forgotten_(std::move(on_forgotten)),
+        rules_(options.config, options.identity, members.catalogue(), options.shard) {}
+
+  /// The first frame of `from`. Creates its session.
+  [[nodiscard]] net::Connection::Taken on_frame(Connections& all, Inbound& from,
+                                                const FrameView& frame);
+
+  /// The members changed: nodes and clients that are connected hear of it.
+  void tell_members(std::span<const std::unique_ptr<Inbound>> all);
+  /// Sends a client another HelloReply, if its version allows that.
+  void repeat_welcome(Inbound& client);
+
+  /// nullptr: this node lets everybody in.
+  [[nodiscard]] Gate* gate() const { return gate_; }
+  [[nodiscard]] bool takes_part() const { return members_.takes_part(); }
+
+ private:
+  using Taken = net::Connection::Taken;
+
+  Taken take_peer(Connections& all, Inbound& from, const wire::Hello& hello);
+  Taken welcome(Inbound& from);
+  Taken refuse(Inbound& from, const HelloVerdict& verdict, std::vector<std::uint8_t> released = {});
+  void tell_members(Inbound& peer);
+
+  const ShardOptions& options_;
+  const Members& members_;
+  group::Groups& groups_;
+  replication::PeerDirectories& directories_;
+  Reporter& reporter_;
+  Gate* gate_;
+  std::function<void(const std::string&)> on_forgotten_;
+  HelloRules rules_;
+};
+
+}  // namespace sluice::shard

@@ -1,0 +1,237 @@
+#include "engine/upkeep/cleaner.h"
+
+#include <algorithm>
+#include <cstring>
+#include <iterator>
+#include <utility>
+
+namespace sluice::shard {
+namespace {
+
+constexpr std::uint64_t kPauseNs = 1'000'000'000;
+constexpr std::size_t kWindowBytes = 256u << 10;
+constexpr std::size_t kSearchedPerTick = 1u << 16;  // batches
+constexpr std::size_t kMovesMax = 1u << 16;
+constexpr std::size_t kRunsAhead = 64;
+/// No more damage is looked for while so many batches wait for their repair.
+constexpr std::size_t kDamagedMax = 1u << 16;
+constexpr std::uint64_t kLeastBytesPerS = 32u << 20;  // that are moved where nobody writes
+constexpr std::int64_t kBudgetMax = 4 << 20;
+/// A segment that is that dense, compared with what cleaning would make of it, stays.
+constexpr std::uint64_t kDensePercent = 85;
+
+}  // namespace
+
+Cleaner::Cleaner(io::Io& io, storage::GroupCommit& commit, group::Groups& groups,
+                 replication::PeerDirectories& peers,
+                 std::function<void(const std::string&)> on_failure)
+    : io_(io),
+      commit_(commit),
+      groups_(groups),
+      peers_(peers),
+      on_failure_(std::move(on_failure)),
+      window_(io, commit.files(), kWindowBytes, *this) {}
+
+bool Cleaner::is_chosen(Epoch epoch) const {
+  return epoch >= chosen_.front() && epoch <= chosen_.back() &&
+         std::ranges::binary_search(chosen_, epoch);
+}
+
+bool Cleaner::is_chosen(const segments::GroupIndex::Entry& entry) const {
+  if (entry.folded == 0) return is_chosen(entry.location.epoch);
+  const auto chosen = std::ranges::lower_bound(chosen_, entry.location.epoch);
+  return chosen != chosen_.end() && *chosen <= entry.last_epoch() &&
+         !commit_.obstacles().is_lost(entry);
+}
+
+void Cleaner::tick() {
+  renew_budget();
+  if (stopping_ || window_.reading()) return;
+  const segments::SegmentLog& log = commit_.log();
+  const bool no_room =
+      full_ && (!log.has_active() || log.active_bytes_left() < 2 * log.options().chunk_bytes_max);
+  if (state_ != State::kIdle && (commit_.full() != full_ || no_room)) state_ = State::kIdle;
+  switch (state_) {
+    case State::kIdle:
+      return choose();
+    case State::kStates:
+      return move_states();
+    case State::kSearch:
+      return search();
+    case State::kMove:
+      return append();
+  }
+}
+
+void Cleaner::let_groups_go() {
+  const auto groups = groups_.all();
+  if (group_ < groups.size() && groups[group_]->leaves) from_ = Index{};
+  group_ -= static_cast<std::size_t>(
+      std::ranges::count_if(groups.first(group_), [](const auto& group) { return group->leaves; }));
+}
+
+void Cleaner::renew_budget() {
+  const std::uint64_t now_ns = io_.now_ns();
+  const std::uint64_t elapsed_ns = std::min(now_ns - last_tick_ns_, kPauseNs);
+  last_tick_ns_ = now_ns;
+  const std::uint64_t written = commit_.counters().bytes_written;
+  const std::uint64_t bytes = written - std::exchange(written_seen_, written);
+  const std::uint64_t own = std::min(bytes, moved_bytes_);
+  moved_bytes_ -= own;
+  const std::uint64_t others = bytes - own;
+  const std::uint64_t least = elapsed_ns * kLeastBytesPerS / 1'000'000'000;
+  const std::uint64_t more = least + std::min(3 * others, others / 2 + 2 * least);
+  budget_bytes_ = std::min(budget_bytes_ + static_cast<std::int64_t>(more), kBudgetMax);
+  allowed_bytes_ += more;
+  others_bytes_ += others;
+}
+
+void Cleaner::choose() {
+  if (io_.now_ns() < next_look_ns_) return;
+  next_look_ns_ = io_.now_ns() + kPauseNs;
+  const std::uint64_t allowed = std::exchange(allowed_bytes_, 0);
+  const std::uint64_t all = std::max<std::uint64_t>(allowed + std::exchange(others_bytes_, 0), 1);
+  full_ = commit_.full();
+  // The two kinds take turns: a batch that nobody can repair keeps its segment for ever.
+  std::vector<Epoch> condemned = commit_.log().condemned_segments();
+  chosen_ =
+      commit_.log().sparse_segments(static_cast<std::uint32_t>(kDensePercent * allowed / all));
+  // Batches that are known as damaged leave by their repair. A search for others reads all indexes.
+  std::erase_if(condemned, [this](Epoch epoch) {
+    const segments::SegmentInfo& segment = *commit_.log().segments().find(epoch);
+    const auto& damage = commit_.obstacles().damage();
+    const auto known =
+        std::distance(damage.lower_bound({epoch, 0}), damage.lower_bound({epoch.next(), 0}));
+    return segment.live_others == 0 && segment.live_batches <= static_cast<std::uint64_t>(known);
+  });
+  if (commit_.obstacles().damage().size() >= kDamagedMax) condemned.clear();
+  evacuates_ = !condemned.empty() && (chosen_.empty() || !evacuates_);
+  if (evacuates_) chosen_ = std::move(condemned);
+  if (!chosen_.empty()) state_ = State::kStates;
+}
+
+void Cleaner::move_states() {
+  const auto chosen = [this](const segments::Location& at) {
+    return at.seq != ChunkSeq{} && is_chosen(at.epoch);
+  };
+  if (!groups_.move_states(chosen) || !peers_.move_records(chosen)) return;  // no room now
+  group_ = 0;
+  from_ = Index{};
+  state_ = State::kSearch;
+}
+
+void Cleaner::search() {
+  moves_.clear();
+  next_ = read_to_ = 0;
+  if (evacuates_ && commit_.obstacles().damage().size() >= kDamagedMax) {
+    state_ = State::kIdle;
+    return;
+  }
+  std::size_t left = kSearchedPerTick;
+  const auto groups = groups_.all();
+  for (; group_ < groups.size() && left > 0 && moves_.size() < kMovesMax; ++group_) {
+    const group::Group& group = *groups[group_];
+    const segments::GroupIndex& log = group.index;
+    std::size_t i = log.position_of(from_).value_or(0);
+    for (; i < log.batch_count() && left > 0 && moves_.size() < kMovesMax; ++i, --left) {
+      const segments::GroupIndex::Entry& entry = log.batch(i);
+      // What is not committed may leave the log by itself.
+      if (entry.first_index > group.raft.commit_index() && !evacuates_) break;
+      if (!is_chosen(entry)) continue;
+      if (entry.folded != 0) {
+        unfold_ahead(i);
+        left = 0;
+        break;
+      }
+      if (!commit_.obstacles().is_damaged(entry)) {
+        moves_.push_back({entry.location, group.id, entry.first_index});
+      }
+    }
+    from_ = i < log.batch_count() && (left == 0 || moves_.size() == kMovesMax)
+                ? log.batch(i).first_index
+                : Index{};
+    if (from_ != Index{}) break;
+  }
+  std::ranges::sort(moves_, {},
+                    [](const Move& move) { return std::pair(move.at.epoch, move.at.offset); });
+  if (!moves_.empty()) {
+    state_ = State::kMove;
+  } else if (group_ == groups.size()) {
+    state_ = State::kIdle;
+  }
+}
+
+/// The search has to wait at this entry of group_. It should not wait again at each of the next.
+void Cleaner::unfold_ahead(std::size_t position) {
+  const auto groups = groups_.all();
+  std::size_t runs = 0, batches = 0, looked_at = 0;
+  for (std::size_t g = group_; g < groups.size(); ++g, position = 0) {
+    const segments::GroupIndex& log = groups[g]->index;
+    for (; position < log.recent_position(); ++position) {
+      if (runs == kRunsAhead || batches >= kMovesMax || ++looked_at > kSearchedPerTick) return;
+      const segments::GroupIndex::Entry& entry = log.batch(position);
+      if (entry.folded == 0 || !is_chosen(entry)) continue;
+      commit_.obstacles().want_unfolded(groups[g]->id, entry);
+      ++runs;
+      batches += entry.folded;
+    }
+  }
+}
+
+/// As far as there is room; the rest waits in the window.
+void Cleaner::append() {
+  while (next_ < read_to_ && append(moves_[next_])) ++next_;
+  if (next_ == read_to_ && budget_bytes_ > 0) read();
+}
+
+void Cleaner::read() {
+  if (next_ == moves_.size()) {
+    state_ = group_ == groups_.all().size() ? State::kIdle : State::kSearch;
+    return;
+  }
+  window_.plan(moves_[next_].at, commit_.log().written_seq());
+  read_to_ = next_ + 1;
+  while (read_to_ < moves_.size() && window_.add(moves_[read_to_].at)) ++read_to_;
+  window_.start();
+}
+
+void Cleaner::on_read(storage::ReadWindow&, int error) {
+  if (stopping_) return;
+  if (storage::is_passing(error)) {
+    read_to_ = next_;  // the next tick tries again (S51)
+    return;
+  }
+  // The segment may have been retired meanwhile. What is still alive in it is missed by append().
+  if (error == 0 || error == ENOENT) return append();
+  on_failure_("reading a segment to clean it failed: " + std::string(std::strerror(error)));
+  next_ = read_to_;
+}
+
+/// False: there is no room now, or the batch has to be read again.
+bool Cleaner::append(const Move& move) {
+  group::Group* const group = groups_.find(move.group);
+  if (group == nullptr) return true;  // deleted
+  const auto position = group->index.position_of(move.first);
+  if (!position) return true;  // trimmed
+  const segments::GroupIndex::Entry& entry = group->index.batch(*position);
+  const bool same = entry.location.epoch == move.at.epoch &&
+                    entry.location.offset == move.at.offset && entry.first_index == move.first;
+  if (!same || entry.folded != 0) return true;
+  const auto bytes = commit_.obstacles().verified(window_, move.group, entry);
+  if (bytes.empty()) {
+    if (commit_.obstacles().is_damaged(entry)) return true;
+    read_to_ = next_;  // the read ended before it
+    return false;
+  }
+  using Use = storage::GroupCommit::Use;
+  const auto room = commit_.make_room(bytes.size(), full_ ? Use::kOwn : Use::kClients);
+  if (room != storage::GroupCommit::Room::kYes) return false;
+  const segments::Location old = entry.location;
+  group->index.move(*position, commit_.append_moved(BatchView::trusted(bytes)).location);
+  commit_.log().release(old, segments::RecordKind::kBatch);
+  moved_bytes_ += bytes.size() + segments::kDescriptorBytes;
+  budget_bytes_ -= static_cast<std::int64_t>(bytes.size() + segments::kDescriptorBytes);
+  return true;
+}
+
+}  // namespace sluice::shard

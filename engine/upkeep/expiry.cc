@@ -1,0 +1,84 @@
+#include "engine/upkeep/expiry.h"
+
+#include <algorithm>
+#include <utility>
+
+namespace sluice::shard {
+namespace {
+
+/// A trim is an entry, a record, and what is remembered of producers.
+bool gives_back_more_than_it_writes(const group::Group& group, Index first) {
+  std::uint64_t written = 1024;
+  for (const segments::Location& at : group.producers_at) written += at.size_bytes;
+  std::uint64_t bytes = 0;
+  for (std::size_t i = 0; i < group.index.batch_count() && bytes <= written; ++i) {
+    const auto& entry = group.index.batch(i);
+    if (entry.folded != 0 ? entry.first_index >= first : entry.last_index() >= first) break;
+    bytes += group.index.batch(i).location.size_bytes;
+  }
+  return bytes > written;
+}
+
+/// No trim drops only entries of the node itself. So the data behind them decides.
+Index first_data_from(const segments::GroupIndex& log, Index from) {
+  for (std::size_t i = log.position_of(from).value_or(0); i < log.batch_count(); ++i) {
+    if (log.batch(i).kind == BatchKind::kData) return std::max(from, log.batch(i).first_index);
+  }
+  return from;
+}
+
+}  // namespace
+
+void Expiry::look_at_resting() {
+  constexpr std::size_t kRounds = 16;
+  const auto look_if_resting = [this](group::Group& group) {
+    if (group.raft.role() == raft::Role::kLeader && group.raft.at_rest()) look_at(group);
+  };
+  for (const GroupId id : std::exchange(awaiting_, {})) {
+    if (group::Group* const group = groups_.find(id)) look_if_resting(*group);
+  }
+  const auto groups = groups_.all();
+  for (std::size_t left = (groups.size() + kRounds - 1) / kRounds; left > 0; --left) {
+    next_ = (next_ + 1) % groups.size();
+    look_if_resting(*groups[next_]);
+  }
+}
+
+void Expiry::await_unfolding(const group::Group& group, Index index) {
+  const auto* const entry = group.index.find(index);
+  if (entry == nullptr || entry->folded == 0 || commit_.obstacles().is_lost(*entry)) return;
+  commit_.obstacles().want_unfolded(group.id, *entry);
+  awaiting_.insert(group.id);
+}
+
+void Expiry::look_at(group::Group& group) {
+  // A newer rule may be among them, and a trim moves the first index soon.
+  if (group.deleted || !group.pending_trims.empty()) return;
+  const Retention rule = group::fill_in(group.retention, Retention::kAsConfigured, configured_);
+  const auto retained = [&](Index last) {
+    return group::first_retained(group.index, last, rule, clock_.time_for(rule.age_ns));
+  };
+  Index first = retained(group.raft.commit_index());
+  // A folded run would go whole or not at all, and may be much of the log. The next look is exact.
+  const bool is_over =
+      rule.bytes != Retention::kAll && group.index.size_bytes() > rule.bytes + rule.bytes / 16;
+  if (is_over) await_unfolding(group, first_data_from(group.index, first));
+  if (const Index limit = group::trim_limit(group); first > limit) {
+    if (first > group.index.first_index() && group::needs_mark(group, first))
+      (void)groups_.propose_mark(group);
+    first = retained(limit.prev());
+  }
+  if (const auto* const entry = group.index.find(first);
+      entry != nullptr && entry->folded != 0 && entry->first_index < first) {
+    // The entries before it need not wait, and a lost one goes only whole.
+    await_unfolding(group, first);
+    first = entry->first_index;
+  }
+  if (first <= group::first_after_trims(group)) return;
+  if (groups_.trim_problem(group, first) != Errc::kOk) return;
+  if (commit_.full() && !gives_back_more_than_it_writes(group, first)) return;
+  // Without room, or while the leadership moves: at the next look.
+  (void)groups_.propose_trim(group, first);
+}
+
+}  // namespace sluice::shard

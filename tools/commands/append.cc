@@ -1,0 +1,209 @@
+// sluice append: each line of a file or of standard input becomes one entry.
+#include <fcntl.h>
+#include <fmt/format.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include <cerrno>
+#include <cstdio>
+#include <cstring>
+#include <memory>
+#include <optional>
+#include <string>
+
+#include "tools/cli/errors.h"
+#include "tools/cli/input_reader.h"
+#include "tools/cli/progress.h"
+#include "tools/client/answers.h"
+#include "tools/client/cluster_name.h"
+#include "tools/client/failed_lines.h"
+#include "tools/client/line_appender.h"
+#include "tools/client/loop.h"
+#include "tools/client/pipe_request.h"
+#include "tools/commands/commands.h"
+
+namespace sluice::tools {
+namespace {
+
+/// Lines above this are not even held: no cluster takes them (Config::batch_bytes_max).
+constexpr std::size_t kLineBytesMax = 16u << 20;
+/// JSON takes up to six characters for a byte.
+constexpr std::size_t kJsonLineBytesMax = 6 * kLineBytesMax;
+
+class InputFile {
+ public:
+  explicit InputFile(const std::string& path) {
+    if (path.empty() || path == "-") return;
+    fd_ = ::open(path.c_str(), O_RDONLY | O_CLOEXEC);
+    if (fd_ < 0) throw Failure(fmt::format("cannot read {}: {}", path, std::strerror(errno)));
+    struct stat info{};
+    if (::fstat(fd_, &info) == 0 && S_ISDIR(info.st_mode))
+      throw Failure(fmt::format("cannot read {}: it is a directory", path));
+    if (S_ISREG(info.st_mode)) size_bytes_ = static_cast<std::uint64_t>(info.st_size);
+  }
+  ~InputFile() {
+    if (fd_ != STDIN_FILENO) ::close(fd_);
+  }
+  InputFile(const InputFile&) = delete;
+  InputFile& operator=(const InputFile&) = delete;
+  [[nodiscard]] int fd() const { return fd_; }
+  /// 0: not known.
+  [[nodiscard]] std::uint64_t size_bytes() const { return size_bytes_; }
+
+ private:
+  int fd_ = STDIN_FILENO;
+  std::uint64_t size_bytes_ = 0;
+};
+
+class Append : public Command, private client::Events {
+ public:
+  const char* name() const override { return "append"; }
+  const char* summary() const override {
+    return "Appends each line of a file or of standard input as one entry, without its newline. "
+           "Prints the number of acknowledged entries and the last index. If some lines are not "
+           "acknowledged, it names them, and the exit status is 1. If the cluster refuses entries "
+           "for longer than --timeout-ms, it stops, and names the line to go on from.";
+  }
+
+  void declare(OptionSet& options) override {
+    cluster_.declare_for_writers(options);
+    declare_group(options, group_);
+    cluster_.declare_timeout(options);
+    cluster_.declare_batch_bytes(options);
+    options.number("if-last", if_last_, {0},
+                   "append only if the last entry of the group has this index (0: the group is "
+                   "empty). If another writer appends at the same time, the command stops "
+                   "(default: no condition)");
+    options.choice(
+        "format", format_, {"raw", "json"},
+        "raw: the line is the entry. json: lines as 'sluice read --format json' prints them, for "
+        "entries with any bytes. In a file of options it counts only under [append]");
+    options.positional("FILE", file_, "file to append; standard input if it is missing or -");
+  }
+
+  int run(const OptionSet& given) override {
+    // At the top of a file of options, `format` is meant for read.
+    json_ = format_ == "json" && given.given_here("format");
+    const InputFile file(file_);
+    try_to_name_cluster(cluster_);
+    ClientLoop loop(cluster_, *this);
+    LineAppender::Options options;
+    if (given.given("if-last")) options.condition = find_condition(loop);
+    options.group = GroupId(group_);
+    options.timeout_ms = cluster_.timeout_ms;
+    lines_ = std::make_unique<LineAppender>(
+        options, [&] { return loop.io().random(); },
+        [&](std::uint64_t line, const client::AppendOutcome& outcome) {
+          failed_.add(line, outcome);
+        });
+    LineInput input(file.fd(), [&] { loop.wake(); }, json_ ? kJsonLineBytesMax : kLineBytesMax);
+    pump(loop, input, file.size_bytes());
+    bar_.clear();
+    failed_.finish();
+    if (input.error() != 0)
+      fmt::print(stderr, "sluice append: reading failed after line {}: {}\n", line_,
+                 std::strerror(input.error()));
+    if (loop.stopped())
+      fmt::print(stderr, "sluice append: stopped by a signal after line {}\n", line_);
+    if (lines_->ended()) say_where_to_go_on();
+    if (failed_.count() > 0 && !loop.refusal().empty())
+      fmt::print(stderr, "sluice append: a node refused or closed a connection{}\n",
+                 loop.refusal());
+    fmt::print("acknowledged {} {}, last index {}\n", lines_->acknowledged(),
+               lines_->acknowledged() == 1 ? "entry" : "entries", lines_->last_index().value());
+    if (!mistake_.empty()) throw Failure(mistake_);
+    return failed_.count() == 0 && input.error() == 0 && !loop.stopped() ? kExitOk : kExitFailure;
+  }
+
+ private:
+  /// Names the entry at --if-last by its term as well.
+  [[nodiscard]] client::Condition find_condition(ClientLoop& loop) {
+    loop.client().log_end(0, {.group = GroupId(group_), .timeout_ms = cluster_.timeout_ms});
+    while (!log_end_ && !loop.stopped()) loop.turn();
+    if (!log_end_) throw Failure("stopped by a signal before anything was appended");
+    if (log_end_->code != Errc::kOk)
+      throw Failure(
+          fmt::format("nothing was appended, because the end of the group is not known: {}{}",
+                      explain(log_end_->code), loop.refusal()));
+    if (log_end_->data_index != Index(if_last_))
+      throw Failure(fmt::format("nothing was appended: the last entry has index {}, not {}",
+                                log_end_->data_index.value(), if_last_));
+    return {client::Condition::Kind::kLastIs, log_end_->data_index, log_end_->data_term};
+  }
+
+  /// The line from which on nothing is in the log. A user who sends the rest later begins there.
+  void say_where_to_go_on() const {
+    const std::uint64_t next = lines_->first_left().value_or(line_ + 1);
+    if (!all_read_)
+      fmt::print(stderr, "sluice append: stopped after line {}: no later line was read\n", line_);
+    if (all_read_ && next == 1) return;  // nothing at all landed, and that was said
+    fmt::print(stderr, "sluice append: go on from line {} (tail -n +{} FILE){}\n", next, next,
+               failed_.unknown() == 0
+                   ? ""
+                   : ", and look at the end of the log for the lines whose outcome is unknown");
+  }
+
+  void pump(ClientLoop& loop, LineInput& input, std::uint64_t size_bytes) {
+    for (bool more = true;;) {
+      if (more && !loop.stopped() && !lines_->ended() && mistake_.empty()) {
+        more = input.take_lines([this] { return lines_->has_room(); },
+                                [this](const LineSplitter::Line& line) { take_line(line); });
+        all_read_ = !more;
+      } else {
+        more = false;
+      }
+      lines_->submit(loop.client());
+      if ((!more || !mistake_.empty()) && lines_->idle()) return;
+      loop.turn();
+      take_cluster_name(cluster_, loop.client());
+      bar_.show("bytes acknowledged or under way", bytes_, size_bytes);
+    }
+  }
+
+  void take_line(const LineSplitter::Line& line) {
+    if (!mistake_.empty()) return;
+    ++line_;
+    bytes_ += line.text.size() + 1;
+    if (line.too_long) {
+      lines_->refuse(line_, Errc::kTooLarge);
+    } else if (!json_) {
+      lines_->add(line_, line.text);
+    } else if (const auto entry = parse_entry_line(line.text)) {
+      lines_->add(line_, entry->data, entry->records, entry->codec);
+    } else {
+      mistake_ = fmt::format("stopped before line {}: {}", line_, entry.error());
+    }
+  }
+
+  void on_append(std::uint64_t tag, const client::AppendOutcome& outcome) override {
+    lines_->on_append(tag, outcome);
+  }
+
+  void on_log_end(std::uint64_t, const client::LogEndOutcome& outcome) override {
+    log_end_ = outcome;
+  }
+
+  ClusterOptions cluster_;
+  std::uint32_t group_ = 0;
+  std::uint64_t if_last_ = 0;
+  std::optional<client::LogEndOutcome> log_end_;
+  std::string file_;
+  std::string format_ = "raw";
+  bool json_ = false;
+  std::string mistake_;  // in a line of JSON: no later line is appended
+  std::unique_ptr<LineAppender> lines_;
+  ProgressBar bar_;
+  std::uint64_t line_ = 0;   // lines taken from the input
+  std::uint64_t bytes_ = 0;  // of these
+  bool all_read_ = false;
+  FailedLines failed_{[this](const std::string& text) {
+    bar_.clear();
+    fmt::print(stderr, "{}\n", text);
+  }};
+};
+
+}  // namespace
+
+std::unique_ptr<Command> make_append_command() { return std::make_unique<Append>(); }
+
+}  // namespace sluice::tools

@@ -1,0 +1,105 @@
+// sluice health: whether a cluster serves, as an exit status for monitoring.
+#include "tools/client/health.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "tools/cli/errors.h"
+#include "tools/cli/json.h"
+#include "tools/cli/sizes.h"
+#include "tools/client/access.h"
+#include "tools/client/members.h"
+#include "tools/commands/commands.h"
+#include "wire/feature_set.h"
+
+namespace sluice::tools {
+namespace {
+
+/// It serves, but one more failure may end that.
+constexpr int kExitDegraded = 3;
+
+bool hides_its_figures(const client::NodeStatus& node) {
+  return node.reachable && has_all(node.features, kAccess) && !node.access.known;
+}
+
+class HealthCommand : public Command {
+ public:
+  const char* name() const override { return "health"; }
+  const char* summary() const override {
+    return "Checks a cluster, for monitoring. Exit status 0: each group has a leader, and all "
+           "nodes are reachable, follow closely, and have room on disks that are not much slower "
+           "than the others. 3: all groups take appends, but there is a problem, such as a missing "
+           "node or damaged entries. 1: a group takes no appends, or no node can be reached.";
+  }
+
+  void declare(OptionSet& options) override {
+    cluster_.declare(options);
+    cluster_.from_operator = true;
+    cluster_.declare_timeout(options);
+    options.number("lag-max", rules_.lag_max, {},
+                   "entries that a node may be behind the leader of a group");
+    options.number("disk-percent-max", rules_.disk_percent_max, {1, 101},
+                   "used part of a disk, in percent, above which it is a problem; 101: never");
+    options.flag("json", json_, "print a JSON object");
+  }
+
+  int run(const OptionSet&) override {
+    AllNodes all = ask_all_nodes(cluster_, /*with_figures=*/true);
+    use_members(all);
+    Health health = judge_health(all.nodes, rules_);
+    const AccessFindings findings = judge_access(all.nodes, cluster_.login);
+    for (const std::string& problem : findings.problems) health.problems.push_back(problem);
+    if (std::ranges::any_of(all.nodes, hides_its_figures)) {
+      health.problems.emplace_back(
+          "disks, certificates and some groups were not checked: the user needs the right 'status' "
+          "on all groups");
+    }
+    // An open cluster may be a choice: what scripts read stays as it is.
+    for (const std::string& note : findings.notes) fmt::print(stderr, "{}\n", note);
+    print(health, all.nodes.size());
+    return !health.serves ? kExitFailure : health.problems.empty() ? kExitOk : kExitDegraded;
+  }
+
+ private:
+  /// Only members count, also those that --cluster leaves out. If no node names them, the given
+  /// addresses have to do, and the answers say what is wrong.
+  void use_members(AllNodes& all) {
+    using State = client::Member::State;
+    if (all.members.empty()) return;
+    std::vector<NodeId> members;
+    for (const client::Member& member : all.members) {
+      if (member.state != State::kRemoved) members.push_back(member.node);
+      if (member.state == State::kVoter) rules_.voters.push_back(member.node);
+    }
+    std::erase_if(all.nodes, [&](const client::NodeStatus& node) {
+      return std::ranges::find(members, node.node) == members.end();
+    });
+  }
+
+  void print(const Health& health, std::size_t nodes) const {
+    if (json_) {
+      Json json;
+      json["healthy"] = health.problems.empty();
+      json["serves"] = health.serves;
+      json["problems"] = health.problems;
+      fmt::print("{}\n", json.dump());
+      return;
+    }
+    if (health.problems.empty()) fmt::print("healthy: {}\n", counted(nodes, "node"));
+    for (const std::string& problem : health.problems) fmt::print("{}\n", problem);
+  }
+
+  ClusterOptions cluster_;
+  HealthRules rules_;
+  bool json_ = false;
+};
+
+}  // namespace
+
+std::unique_ptr<Command> make_health_command() { return std::make_unique<HealthCommand>(); }
+
+}  // namespace sluice::tools

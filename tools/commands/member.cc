@@ -1,0 +1,174 @@
+// sluice member: who belongs to the cluster, and changes of that.
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <cstdio>
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "engine/notice.h"
+#include "tools/cli/errors.h"
+#include "tools/cli/json.h"
+#include "tools/cli/sizes.h"
+#include "tools/cli/table.h"
+#include "tools/client/members.h"
+#include "tools/commands/commands.h"
+
+namespace sluice::tools {
+namespace {
+
+using Change = client::MembersOptions::Change;
+
+const char* state_name(client::Member::State state) {
+  switch (state) {
+    case client::Member::State::kVoter:
+      return "voter";
+    case client::Member::State::kLearner:
+      return "learner";
+    case client::Member::State::kRemoved:
+      return "removed";
+  }
+  return "unknown";
+}
+
+class MemberCommand : public Command {
+ public:
+  const char* name() const override { return "member"; }
+  const char* summary() const override {
+    return "Shows, adds, replaces and removes the nodes of a cluster. 'list' shows them. To add a "
+           "node, run 'sluice serve "
+           "--join': it begins as a learner, which copies the logs and does not vote. 'promote "
+           "NODE' makes a learner a voter. 'replace NODE --by NEW' gives the place of a node to a "
+           "learner. 'remove NODE' removes a node for good. 'move NODE --address HOST:PORT' "
+           "changes the address of a node. Each command waits until all groups have made the "
+           "change. If you interrupt it, the change continues.";
+  }
+
+  void declare(OptionSet& options) override {
+    cluster_.declare(options);
+    cluster_.from_operator = true;
+    cluster_.declare_timeout(options);
+    options.positional("ACTION", action_, "list, promote, replace, remove or move");
+    options.require("ACTION");
+    options.positional("NODE", node_, "the number of a node");
+    options.number("by", by_, {1, 0xFFFF'FFFF},
+                   "replace: the number of the learner that takes its place");
+    options.text("address", address_, "HOST:PORT", "move: where the node listens now");
+    options.flag("no-wait", no_wait_, "do not wait until all groups have made the change");
+    options.flag("json", json_, "list: print a JSON object");
+  }
+
+  int run(const OptionSet& options) override {
+    cluster_.set_patience(options);
+    const client::MembersOptions change = change_asked();
+    if (change.change != Change::kNone && cluster_.cluster_id.empty())
+      throw UsageError("--cluster-id is missing: a change names its cluster");
+    const client::MembersOutcome members = ask_members(cluster_, change);
+    if (change.change == Change::kNone) return show(members);
+    if (!no_wait_ && !wait_for_groups(cluster_, members, [](const std::string& line) {
+          fmt::print(stderr, "{}\n", line);
+        })) {
+      throw Failure("stopped; the change goes on without this command");
+    }
+    say_done(change);
+    return kExitOk;
+  }
+
+ private:
+  [[nodiscard]] client::MembersOptions change_asked() const {
+    client::MembersOptions options{.by = NodeId(by_), .timeout_ms = cluster_.timeout_ms};
+    options.address = address_;
+    const auto set = [&](Change change) { options.change = change; };
+    if (action_ == "promote") {
+      set(Change::kPromote);
+    } else if (action_ == "remove") {
+      set(Change::kRemove);
+    } else if (action_ == "replace") {
+      set(Change::kReplace);
+      if (by_ == 0) throw UsageError("--by is missing: the learner that takes the place");
+    } else if (action_ == "move") {
+      set(Change::kMove);
+      if (address_.empty()) throw UsageError("--address is missing: where the node listens now");
+    } else if (action_ != "list") {
+      throw UsageError(
+          fmt::format("\"{}\" is no action: list, promote, replace, remove or move", action_));
+    }
+    if (options.change == Change::kNone) return options;
+    const auto node = parse_number(node_);
+    if (!node || *node == 0 || *node > 0xFFFF'FFFF)
+      throw UsageError(fmt::format("sluice member {} NODE: name the number of a node", action_));
+    options.node = NodeId(static_cast<std::uint32_t>(*node));
+    return options;
+  }
+
+  [[nodiscard]] int show(const client::MembersOutcome& members) const {
+    std::vector<GroupId> needing;  // the removed nodes
+    const bool some_left = std::ranges::find(members.members, client::Member::State::kRemoved,
+                                             &client::Member::state) != members.members.end();
+    if (some_left) {
+      needing = unsettled_groups(ask_all_nodes(cluster_).nodes, members);
+    }
+    if (json_) {
+      Json all = Json::array();
+      for (const client::Member& member : members.members) {
+        Json& one = all.emplace_back(Json{{"node_id", member.node.value()},
+                                          {"address", member.address},
+                                          {"state", state_name(member.state)}});
+        if (member.state != client::Member::State::kRemoved) continue;
+        Json& groups = one["needed_by_groups"] = Json::array();
+        for (const GroupId group : needing) groups.push_back(group.value());
+      }
+      fmt::print("{}\n", Json{{"revision", members.revision}, {"members", all}}.dump());
+      return kExitOk;
+    }
+    std::vector<std::vector<std::string>> rows{{"NODE", "STATE", "ADDRESS", ""}};
+    for (const client::Member& member : members.members) {
+      const bool is_needed = member.state == client::Member::State::kRemoved && !needing.empty();
+      rows.push_back(
+          {std::to_string(member.node.value()), state_name(member.state), member.address,
+           is_needed ? "keep it running: groups " + ranges_of(needing) + " may need it" : ""});
+    }
+    fmt::print("{}", table_text(rows));
+    return kExitOk;
+  }
+
+  void say_done(const client::MembersOptions& change) const {
+    const std::uint32_t node = change.node.value();
+    constexpr const char* kKeep = ". Keep it running until its log says that it may stop";
+    const char* const how = no_wait_ ? "accepted: " : "";
+    switch (change.change) {
+      case Change::kPromote:
+        fmt::print("{}node {} votes in all groups\n", how, node);
+        break;
+      case Change::kReplace:
+        fmt::print("{}node {} took the place of node {}{}\n", how, by_, node,
+                   no_wait_ ? kKeep : ", which can be stopped and deleted");
+        break;
+      case Change::kRemove:
+        fmt::print("{}node {} left the cluster{}\n", how, node,
+                   no_wait_ ? kKeep : ", and can be stopped and deleted");
+        break;
+      case Change::kMove:
+        fmt::print("{}node {} is expected at {}\n", how, node, address_);
+        break;
+      case Change::kJoin:
+      case Change::kAddGroups:  // sluice group create
+      case Change::kUpgrade:    // sluice upgrade
+      case Change::kNone:
+        break;
+    }
+  }
+
+  ClusterOptions cluster_;
+  std::string action_, node_, address_;
+  std::uint32_t by_ = 0;
+  bool no_wait_ = false;
+  bool json_ = false;
+};
+
+}  // namespace
+
+std::unique_ptr<Command> make_member_command() { return std::make_unique<MemberCommand>(); }
+
+}  // namespace sluice::tools

@@ -1,0 +1,368 @@
+// sluice read: committed entries on standard output.
+#include <fmt/format.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <limits>
+#include <memory>
+#include <optional>
+#include <span>
+#include <string>
+
+#include "engine/client/cursor.h"
+#include "tools/cli/errors.h"
+#include "tools/cli/json.h"
+#include "tools/cli/moment.h"
+#include "tools/cli/output_writer.h"
+#include "tools/cli/text.h"
+#include "tools/cli/usage.h"
+#include "tools/client/access.h"
+#include "tools/client/answers.h"
+#include "tools/client/log_end.h"
+#include "tools/client/loop.h"
+#include "tools/client/status_board.h"
+#include "tools/client/time_search.h"
+#include "tools/commands/commands.h"
+
+namespace sluice::tools {
+namespace {
+
+constexpr std::uint64_t kMs = 1'000'000;
+/// Output that waits for its reader; above it no more is read from the cluster.
+constexpr std::size_t kOutputBytesMax = 8u << 20;
+/// The longest time that a read of --follow waits at a node for a commit.
+constexpr std::uint32_t kFollowWaitMs = 1000;
+/// The pause of --follow after a cluster did not answer.
+constexpr std::uint64_t kRetryNs = 200'000'000;
+
+using client::Cursor;
+
+class Read : public Command, private client::Events {
+ public:
+  const char* name() const override { return "read"; }
+  const char* summary() const override { return "Prints the committed entries of a group."; }
+
+  void declare(OptionSet& options) override {
+    cluster_.declare(options);
+    declare_group(options, group_);
+    options.number("from", from_, {1},
+                   "first index to print (default: the first entry of the log)");
+    options.flag("beyond-end", beyond_end_,
+                 "allow --from to lie beyond the end of the log; with --follow, entries before it "
+                 "that are appended later are left out");
+    options.text("since", since_, "TIME",
+                 "begin with the entries of this time: an age (90s, 30m, 12h, 7d) or a time "
+                 "(2026-12-19T08:30:00+01:00; without an offset it is in UTC)");
+    options.number("count", count_, {}, "largest number of entries to print; 0: all");
+    options.flag("follow", follow_,
+                 "print new entries as they are committed, until a signal stops it");
+    options.choice(
+        "format", format_, {"raw", "json"},
+        "raw: the bytes of each entry and a newline. json: one object on each line, with "
+        "index, term and data (data_base64 if the data is not UTF-8), which 'sluice append "
+        "--format json' takes");
+    options.number("node", node_, {0, 0xFFFF'FFFF}, "read only from this node; 0: from any node");
+    options.choice(
+        "level", level_, {"committed", "linearizable"},
+        "committed: the entries that --node knows to be committed; without --node, those that any "
+        "node knows. linearizable: all entries that were acknowledged before the read, also with "
+        "--node; needs a majority of the nodes");
+    cluster_.declare_timeout(options);
+  }
+
+  int run(const OptionSet& options) override {
+    if (!options.given("from")) from_ = 0;
+    if (!since_.empty()) {
+      if (options.given("from")) throw UsageError("give --from or --since, not both");
+      const std::uint64_t since_ns = moment_of("--since", since_);
+      from_ = first_index_since(cluster_, GroupId(group_), since_ns).value();
+    }
+    if (count_ == 0) count_ = std::numeric_limits<std::uint64_t>::max();
+    ClientLoop loop(cluster_, *this);
+    OutputWriter output(STDOUT_FILENO, [&] { loop.wake(); });
+    output_ = &output;
+    const bool ends = !follow_ && !is_linearizable();
+    begin(ends ? find_end(loop) : std::optional<Index>());
+    if (ends && !leaderless_ && !beyond_end_ && Index(from_) > end_.next())
+      throw Failure(beyond_end(end_));
+    while (!finished(loop)) {
+      if (paused_ && monotonic_ns() >= resume_ns_) paused_ = false;
+      if (!cursor_->asked() && !paused_ && output.pending_bytes() < kOutputBytesMax)
+        ask(loop.client());
+      if (paused_) loop.wake_at(resume_ns_);
+      loop.turn();
+      output.flush();
+    }
+    output.drain();
+    output.check();
+    if (!problem_.empty()) throw Failure(problem_);
+    if (!follow_ && loop.stopped() && !complete())
+      throw Failure(fmt::format("stopped by a signal before index {}", cursor_->next().value()));
+    if (leaderless_ && printed_ < count_)
+      throw Failure(
+          "no leader was there in time: what is committed for certain was printed, but entries "
+          "that "
+          "were acknowledged last may be missing");
+    return kExitOk;
+  }
+
+ private:
+  static constexpr std::uint32_t kAnswerMsMax = 500;  // of a question that is asked again
+  static constexpr std::string_view kNotHeardYet =
+      "the nodes that answer have not heard of this group, or take no part in the cluster: "
+      "'sluice health' says why";
+  static constexpr std::string_view kNoPart =
+      "no node that answers takes part in the cluster: ask another one; 'sluice health' says why";
+
+  [[nodiscard]] bool is_linearizable() const { return level_ == "linearizable"; }
+
+  /// The end of a read without --follow: what was acknowledged before is printed, whichever node
+  /// answers. From one node alone it is what that node knows.
+  [[nodiscard]] Index find_end(ClientLoop& loop) {
+    const std::uint64_t give_up_ns = monotonic_ns() + cluster_.timeout_ms * kMs;
+    LogEnd log_end{GroupId(group_)};
+    while (!loop.stopped()) {
+      const bool settled = log_end.look(node_ == 0 ? ask_all(loop) : ask_one(loop));
+      if (loop.stopped()) break;
+      if (!log_end.reachable() && is_forbidden(board_.nodes()))
+        throw Failure(explain(Errc::kForbidden) + loop.refusal());
+      if (!log_end.reachable()) throw Failure(why_unreachable(loop));
+      const bool known = log_end.group_found();
+      const bool takes_part = log_end.any_takes_part();
+      if (known && (settled || (node_ != 0 && takes_part))) return log_end.end();
+      if (!known && takes_part && is_unknown_group(loop))
+        throw Failure(explain(Errc::kUnknownGroup));
+      if (monotonic_ns() >= give_up_ns) {
+        if (!takes_part) throw Failure(std::string(kNoPart));
+        if (!known) throw Failure(std::string(kNotHeardYet));
+        leaderless_ = true;
+        return log_end.end();
+      }
+      pause(loop, kRetryNs / 4);
+    }
+    throw Failure("stopped by a signal before the end of the log was known");
+  }
+
+  [[nodiscard]] std::string why_unreachable(const ClientLoop& loop) const {
+    if (node_ != 0)
+      return fmt::format("node {} cannot be reached{}: check --node and --cluster", node_,
+                         loop.refusal());
+    return fmt::format("no node can be reached{}: check --cluster and --cluster-id",
+                       loop.refusal());
+  }
+
+  /// The status of each node in --cluster, and of the leader if --cluster does not have it.
+  [[nodiscard]] std::vector<client::NodeStatus> ask_all(ClientLoop& loop) {
+    auto nodes = board_.collect(loop, cluster_.cluster.size(), cluster_.timeout_ms);
+    const NodeId leader = leader_of(nodes);
+    const bool is_there =
+        std::ranges::any_of(nodes, [&](const auto& node) { return node.node == leader; });
+    if (leader == kNoNode || is_there) return nodes;
+    ask_node(loop, leader, std::min(kAnswerMsMax, cluster_.timeout_ms), nodes);
+    return nodes;
+  }
+
+  /// The status of --node, which --cluster need not have.
+  [[nodiscard]] std::vector<client::NodeStatus> ask_one(ClientLoop& loop) {
+    std::vector<client::NodeStatus> nodes;
+    ask_node(loop, NodeId(node_), cluster_.timeout_ms, nodes);
+    return nodes;
+  }
+
+  void ask_node(ClientLoop& loop, NodeId node, std::uint32_t timeout_ms,
+                std::vector<client::NodeStatus>& nodes) {
+    named_status_.reset();
+    loop.client().status(kNamedTag, node, timeout_ms);
+    while (!named_status_ && !loop.stopped()) loop.turn();
+    if (named_status_) nodes.push_back(*named_status_);
+  }
+
+  /// A status may lack a group that is new: a node that has just started hears of it from others.
+  /// It answers a read with kUnknownGroup only once it knows.
+  [[nodiscard]] bool is_unknown_group(ClientLoop& loop) {
+    probe_code_.reset();
+    loop.client().read(kNamedTag, {.group = GroupId(group_),
+                                   .count_max = 1,
+                                   .timeout_ms = std::min(kAnswerMsMax, cluster_.timeout_ms),
+                                   .node = NodeId(node_)});
+    while (!probe_code_ && !loop.stopped()) loop.turn();
+    if (probe_code_ == Errc::kForbidden) throw Failure(explain(Errc::kForbidden));
+    return probe_code_ == Errc::kUnknownGroup;
+  }
+
+  /// The leader that the nodes name.
+  [[nodiscard]] NodeId leader_of(const std::vector<client::NodeStatus>& nodes) const {
+    NodeId leader;
+    Term newest;
+    for (const client::NodeStatus& node : nodes) {
+      for (const client::GroupState& group : node.groups) {
+        const bool says = group.group == GroupId(group_) && group.leader != kNoNode;
+        if (!says || group.term < newest) continue;
+        leader = group.leader;
+        newest = group.term;
+      }
+    }
+    return leader;
+  }
+
+  [[nodiscard]] std::string beyond_end(Index last) const {
+    const std::string text = explain_beyond_end(Index(from_), last, "--from", "--beyond-end");
+    return node_ == 0 ? text : fmt::format("as far as node {} knows, {}", node_, text);
+  }
+
+  void begin(std::optional<Index> end) {
+    client::CursorOptions options;
+    options.group = GroupId(group_);
+    options.from = Index(from_);
+    options.end = end;
+    options.follow = follow_;
+    options.beyond_end = beyond_end_;
+    options.node = NodeId(node_);
+    options.count_max = static_cast<std::uint32_t>(std::min<std::uint64_t>(count_, 10'000));
+    options.timeout_ms = cluster_.timeout_ms;
+    options.wait_ms = std::min(kFollowWaitMs, cluster_.timeout_ms / 2);
+    if (is_linearizable()) options.level = client::ReadLevel::kLinearizable;
+    end_ = end.value_or(Index{});
+    cursor_.emplace(options);
+  }
+
+  static void pause(ClientLoop& loop, std::uint64_t ns) {
+    const std::uint64_t until_ns = monotonic_ns() + ns;
+    while (monotonic_ns() < until_ns && !loop.stopped()) {
+      loop.wake_at(until_ns);
+      loop.turn();
+    }
+  }
+
+  bool finished(const ClientLoop& loop) {
+    if (!problem_.empty() || loop.stopped() || output_->error() != 0) return true;
+    return complete();
+  }
+
+  [[nodiscard]] bool complete() const {
+    return printed_ >= count_ || cursor_->state() == Cursor::State::kEnd;
+  }
+
+  void ask(client::Client& client) {
+    cursor_->ask(client, 0);
+    if (waiting_since_ns_ == 0) waiting_since_ns_ = monotonic_ns();
+  }
+
+  void on_append(std::uint64_t, const client::AppendOutcome&) override {}
+  void on_status(std::uint64_t tag, const client::NodeStatus& status) override {
+    if (tag == kNamedTag) {
+      named_status_ = status;
+    } else {
+      board_.on_status(tag, status);
+    }
+  }
+
+  void on_read(std::uint64_t tag, const client::ReadOutcome& outcome) override {
+    if (tag == kNamedTag) {
+      probe_code_ = outcome.code;
+      return;
+    }
+    const Index next_before = cursor_->next();
+    if (end_ == Index{}) end_ = outcome.commit_index;
+    take_outcome(outcome);
+    if (cursor_->next() != next_before) waiting_since_ns_ = 0;
+    if (!follow_ && problem_.empty() && !complete()) check_progress();
+  }
+
+  /// The end was committed somewhere, so entries up to it must come, unless what knew them is gone.
+  void check_progress() {
+    if (waiting_since_ns_ == 0) return;
+    const std::uint64_t waited_ns = monotonic_ns() - waiting_since_ns_;
+    if (waited_ns < cluster_.timeout_ms * kMs) return;
+    problem_ = fmt::format(
+        "nothing came from index {} on for {} ms, though a node has said that the entries up to "
+        "{} are committed",
+        cursor_->next().value(), cluster_.timeout_ms, end_.value());
+  }
+
+  void take_outcome(const client::ReadOutcome& outcome) {
+    const std::span<const client::Entry> entries = cursor_->take(outcome);
+    if (cursor_->state() == Cursor::State::kTrimmed) {
+      problem_ = fmt::format("index {} was trimmed: the group begins at {} (--from {})",
+                             cursor_->next().value(), cursor_->first_index().value(),
+                             cursor_->first_index().value());
+      return;
+    }
+    if (cursor_->state() == Cursor::State::kFailed) return on_failed(cursor_->code());
+    complained_ = false;
+    for (const client::Entry& entry : entries)
+      if (!entry.internal && printed_ < count_) print(entry);
+  }
+
+  void on_failed(Errc code) {
+    if (code == Errc::kNotLeader) {  // as is_unknown_group() says
+      if (monotonic_ns() - waiting_since_ns_ >= cluster_.timeout_ms * kMs) {
+        if (!follow_) {
+          problem_ = kNotHeardYet;
+          return;
+        }
+        if (!std::exchange(complained_, true))
+          fmt::print(stderr, "sluice read: {}\n", kNotHeardYet);
+      }
+      paused_ = true;
+      resume_ns_ = monotonic_ns() + kRetryNs / 4;
+      return;
+    }
+    if (follow_ && (code == Errc::kUnreachable || code == Errc::kDamaged || is_unknown(code))) {
+      const char* const why =
+          code == Errc::kDamaged ? "an entry waits for its repair" : "no node answers";
+      if (!complained_) fmt::print(stderr, "sluice read: {}; trying on\n", why);
+      complained_ = paused_ = true;
+      resume_ns_ = monotonic_ns() + kRetryNs;
+      return;
+    }
+    if (code == Errc::kConflict) {
+      from_ = cursor_->next().value();
+      problem_ = beyond_end(cursor_->last_index());
+    } else if (code != Errc::kTimeout) {
+      problem_ = explain(code);
+    } else if (is_linearizable()) {
+      problem_ = "no majority of the nodes confirmed the read in time: check that they run";
+    } else {
+      problem_ = "no node answered in time: check that they run";
+    }
+  }
+
+  void print(const client::Entry& entry) {
+    ++printed_;
+    output_->write(format_ == "raw" ? as_text(entry.data) : entry_json(entry).dump());
+    output_->write("\n");
+  }
+
+  ClusterOptions cluster_;
+  std::uint32_t group_ = 0;
+  std::uint64_t from_ = 1;
+  std::string since_;
+  std::uint64_t count_ = 0;
+  bool follow_ = false;
+  bool beyond_end_ = false;
+  std::string format_ = "raw";
+  std::uint32_t node_ = 0;
+  std::string level_ = "committed";
+
+  std::optional<Cursor> cursor_;
+  bool leaderless_ = false;  // end_ may be too low
+  bool paused_ = false;      // until resume_ns_
+  bool complained_ = false;
+  std::uint64_t resume_ns_ = 0;
+  std::uint64_t waiting_since_ns_ = 0;  // asked since then without a new entry; 0: not asked
+  Index end_;                           // without --follow, once it is known
+  std::uint64_t printed_ = 0;
+  std::string problem_;
+  StatusBoard board_;
+  static constexpr std::uint64_t kNamedTag = ~std::uint64_t{0};
+  std::optional<client::NodeStatus> named_status_;  // of ask_node()
+  std::optional<Errc> probe_code_;                  // of is_unknown_group()
+  OutputWriter* output_ = nullptr;
+};
+
+}  // namespace
+
+std::unique_ptr<Command> make_read_command() { return std::make_unique<Read>(); }
+
+}  // namespace sluice::tools

@@ -1,0 +1,83 @@
+// sluice recover: a node goes on alone when a majority of the members is lost for good.
+#include <fmt/format.h>
+
+#include <memory>
+#include <string>
+#include <utility>
+
+#include "engine/config.h"
+#include "engine/engine.h"
+#include "tools/cli/errors.h"
+#include "tools/cli/sizes.h"
+#include "tools/client/members.h"
+#include "tools/commands/commands.h"
+#include "tools/node/descriptors.h"
+#include "tools/node/options.h"
+
+namespace sluice::tools {
+namespace {
+
+class Recover : public Command {
+ public:
+  const char* name() const override { return "recover"; }
+  const char* summary() const override {
+    return "Brings back a cluster that lost a majority of its nodes for good. Makes one stopped "
+           "node (--data-dir) the only member, with the entries that it has. Entries that only the "
+           "lost nodes had are gone, even if they were acknowledged. Then start the node, and add "
+           "others with 'sluice serve --join'. First delete the directories of the lost nodes: if "
+           "one of them starts again, there can be two clusters.";
+  }
+
+  void declare(OptionSet& options) override {
+    options.text("cluster-id", config_.cluster_name, "NAME", "name of the cluster");
+    options.text("data-dir", config_.data_dir, "DIR", "the directory of the node that continues");
+    options.require("cluster-id");
+    options.require("data-dir");
+    options.size("batch-bytes-max", config_.batch_bytes_max, {4096, 16u << 20},
+                 "the value with which the node was started");
+    options.size("segment-bytes", config_.segment_bytes, {1u << 20, 2ull << 30},
+                 "the value with which the node was started; less if the disk is nearly full");
+    options.text("tls-dir", config_.tls_dir, "DIR", "the value with which the node was started");
+    options.flag("accept-data-loss", accepted_, "confirm that acknowledged entries may be missing");
+  }
+
+  int run(const OptionSet&) override {
+    if (!accepted_)
+      throw UsageError(
+          "acknowledged entries may be lost, and the other nodes never come back: "
+          "confirm with --accept-data-loss");
+    config_.listen = "127.0.0.1:0";
+    config_.groups = 0;
+    config_.recover_alone = true;
+    fit_to_batch(config_);
+    raise_descriptor_limit();
+    auto started = Engine::start(config_);
+    if (!started) throw Failure(started.error());
+    const std::unique_ptr<Engine> engine = std::move(*started);
+    ClusterOptions cluster;
+    cluster.cluster = {fmt::format("127.0.0.1:{}", engine->port())};
+    cluster.cluster_id = config_.cluster_name;
+    cluster.login.tls_dir = config_.tls_dir;
+    client::MembersOutcome members = ask_members(cluster, {});
+    members.members = {{engine->node(), cluster.cluster.front(), client::Member::State::kVoter}};
+    const bool done = wait_for_groups(
+        cluster, members, [](const std::string& line) { fmt::print(stderr, "{}\n", line); });
+    engine->request_stop();
+    const std::string problem = engine->wait();
+    if (!problem.empty()) throw Failure(problem);
+    if (!done) throw Failure("stopped before all groups were done: run the command again");
+    fmt::print("node {} is the only member now, with {}. Entries that it did not have are lost\n",
+               engine->node().value(), counted(engine->groups(), "group"));
+    return kExitOk;
+  }
+
+ private:
+  Config config_;
+  bool accepted_ = false;
+};
+
+}  // namespace
+
+std::unique_ptr<Command> make_recover_command() { return std::make_unique<Recover>(); }
+
+}  // namespace sluice::tools

@@ -1,0 +1,144 @@
+// sluice restore: makes the data directory of a new cluster's node from a backup.
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <bit>
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "engine/node/resources.h"
+#include "tools/backup/new_node.h"
+#include "tools/backup/store.h"
+#include "tools/cli/errors.h"
+#include "tools/cli/moment.h"
+#include "tools/cli/sizes.h"
+#include "tools/cli/table.h"
+#include "tools/cli/version.h"
+#include "tools/commands/commands.h"
+#include "tools/node/descriptors.h"
+#include "tools/node/options.h"
+#include "wire/feature_set.h"
+
+namespace sluice::tools {
+namespace {
+
+class RestoreCommand : public Command {
+ public:
+  const char* name() const override { return "restore"; }
+  const char* summary() const override {
+    return "Makes the data directory of a node from a backup. Run it for each node of the new "
+           "cluster, then start them with 'sluice serve --peer ...'. Entries keep their indexes, "
+           "producers and times.";
+  }
+
+  void declare(OptionSet& options) override {
+    options.positional("DIR", directory_, "the directory of 'sluice backup'");
+    options.flag("check", check_,
+                 "write nothing: verify the backup, and list the logs that a restore would make");
+    options.text("cluster-id", config_.cluster_name, "NAME",
+                 "name of the new cluster; it must differ from the old one");
+    options.text("data-dir", config_.data_dir, "DIR", "a new or empty directory for the node");
+    options.number("node-id", node_, {1, 0xFFFF'FFFF}, "number of the node in the new cluster");
+    options.number("shards", config_.shards, {0, kNodeShardsMax},
+                   "number of threads. 0: one for each core within the CPU and memory limits");
+    options.size("segment-bytes", config_.segment_bytes, {1u << 20, 2ull << 30},
+                 "size of a segment file; a multiple of 4096");
+    options.text("to-time", to_time_, "TIME",
+                 "leave out later entries and trims: 2026-12-19T08:30:00+01:00 (default: the end "
+                 "of the backup)");
+    options.list("to-index", to_index_, "GROUP=INDEX,...",
+                 "the last entry of these groups, whatever --to-time says");
+  }
+
+  int run(const OptionSet&) override {
+    if (directory_.empty()) throw UsageError("name the directory of the backup");
+    const backup::Goal goal = chosen_goal();
+    const backup::Manifest manifest = backup::read_manifest(directory_);
+    if (!check_) check_node(manifest);
+    const backup::Plan plan = backup::plan_restore(directory_, manifest, goal);
+    if (check_) {
+      print_plan(manifest, plan);
+    } else {
+      restore(manifest, plan);
+    }
+    return kExitOk;
+  }
+
+ private:
+  [[nodiscard]] backup::Goal chosen_goal() const {
+    backup::Goal goal;
+    if (!to_time_.empty()) goal.time_ns = moment_of("--to-time", to_time_);
+    for (const std::string& text : to_index_) {
+      const std::size_t equals = text.find('=');
+      const auto group = parse_number(text.substr(0, equals));
+      const auto index = parse_number(text.substr(equals + 1));
+      if (equals == std::string::npos || !group || !index || *group > 0xFFFF'FFFF)
+        throw UsageError(fmt::format("--to-index: \"{}\" is not of the form GROUP=INDEX", text));
+      if (!goal.indexes.emplace(static_cast<std::uint32_t>(*group), *index).second)
+        throw UsageError(fmt::format("--to-index names group {} twice", *group));
+    }
+    return goal;
+  }
+
+  void check_node(const backup::Manifest& manifest) {
+    if (config_.cluster_name.empty() || config_.data_dir.empty())
+      throw UsageError("give --cluster-id and --data-dir of the new node, or --check");
+    if (config_.cluster_name == manifest.cluster)
+      throw UsageError(
+          fmt::format("--cluster-id: choose another name than {}, so that no client or node takes "
+                      "the new cluster for the old one",
+                      manifest.cluster));
+    config_.node_id = NodeId(node_);
+    config_.listen = "127.0.0.1:0";  // for problem(): nothing listens
+    if (config_.shards == 0)
+      config_.shards = default_shards(config_, machine_info().cores, own_cgroup_limits()).count;
+    if (const std::string why = config_.problem(); !why.empty()) throw UsageError(why);
+    require_unused();
+  }
+
+  void require_unused() const {
+    if (!backup::is_unused(config_.data_dir))
+      throw Failure(config_.data_dir + " is not empty: a restore overwrites nothing");
+  }
+
+  void restore(const backup::Manifest& manifest, const backup::Plan& plan) {
+    const bool large = plan.batch_bytes_max > config_.batch_bytes_max;
+    if (large) config_.batch_bytes_max = std::bit_ceil(plan.batch_bytes_max);
+    fit_to_batch(config_);
+    raise_descriptor_limit();
+    require_unused();  // the plan may have taken long
+    const std::uint64_t digest = backup::restore_node(directory_, manifest, plan, config_);
+    fmt::print(
+        "restored {} for node {} of cluster {}, on {}; all its nodes need the digest {:016x}\n",
+        counted(plan.logs.size(), "group"), node_, config_.cluster_name,
+        counted(config_.shards, "shard"), digest);
+    if (large)
+      fmt::print("start it with --batch-bytes-max {}\n", size_text(config_.batch_bytes_max));
+  }
+
+  static void print_plan(const backup::Manifest& manifest, const backup::Plan& plan) {
+    std::vector<std::vector<std::string>> rows = {
+        {"GROUP", "FIRST", "LAST", "APPENDED", "SNAPSHOT"}};
+    for (const auto& [group, log] : plan.logs) {
+      rows.push_back({std::to_string(group.value()), std::to_string(log.first.value()),
+                      std::to_string(log.last.value()),
+                      log.time_ns == 0 ? "-" : moment_text(log.time_ns),
+                      log.snapshot_record == 0 ? "-" : std::to_string(log.snapshot_index.value())});
+    }
+    fmt::print("{}verified: a backup of cluster {} up to {}\n", table_text(rows), manifest.cluster,
+               moment_text(manifest.time_ns));
+  }
+
+  std::string directory_, to_time_;
+  std::vector<std::string> to_index_;
+  bool check_ = false;
+  std::uint32_t node_ = 1;
+  Config config_;
+};
+
+}  // namespace
+
+std::unique_ptr<Command> make_restore_command() { return std::make_unique<RestoreCommand>(); }
+
+}  // namespace sluice::tools

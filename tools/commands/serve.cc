@@ -1,0 +1,214 @@
+// sluice serve: one node of a cluster, until a signal stops it.
+#include <fmt/format.h>
+#include <signal.h>
+#include <stdio_ext.h>
+#include <sys/prctl.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <atomic>
+#include <cstdio>
+#include <exception>
+#include <expected>
+#include <memory>
+#include <new>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <utility>
+
+#include "engine/config.h"
+#include "engine/engine.h"
+#include "tools/cli/errors.h"
+#include "tools/cli/sizes.h"
+#include "tools/cli/stop_signal.h"
+#include "tools/cli/usage.h"
+#include "tools/cli/version.h"
+#include "tools/commands/commands.h"
+#include "tools/commands/join.h"
+#include "tools/commands/more_groups.h"
+#include "tools/monitor/node_monitor.h"
+#include "tools/node/descriptors.h"
+#include "tools/node/directory.h"
+#include "tools/node/disk_watch.h"
+#include "tools/node/notices.h"
+#include "tools/node/options.h"
+#include "tools/node/service_manager.h"
+
+namespace sluice::tools {
+namespace {
+
+/// For a node that a benchmark started: it must not outlive it, however that ends. The kernel does
+/// it from here on; a parent that was gone before is seen by its changed id.
+void die_with(std::uint32_t parent) {
+  ::prctl(PR_SET_PDEATHSIG, SIGKILL);
+  if (static_cast<std::uint32_t>(::getppid()) != parent) ::_exit(kExitFailure);
+}
+
+/// A node that ends is as one that was killed: it loses nothing. Nothing here needs memory.
+[[noreturn]] void end_without_memory() {
+  constexpr std::string_view kText =
+      "sluice serve: the memory of this process is used up, so the node ends: raise the limit "
+      "(ulimit -v, MemoryMax=), or choose a smaller --tail-bytes and --connections-max\n";
+  (void)!::write(STDERR_FILENO, kText.data(), kText.size());
+  ::_exit(kExitFailure);
+}
+
+/// "HOST:PORT" with the port that the system chose.
+std::string with_port(const std::string& listen, std::uint16_t port) {
+  return fmt::format("{}:{}", listen.substr(0, listen.rfind(':')), port);
+}
+
+class Serve : public Command {
+ public:
+  const char* name() const override { return "serve"; }
+  const char* summary() const override {
+    return "Runs one node of a cluster. Stops cleanly on SIGTERM and SIGINT, and when its terminal "
+           "closes.";
+  }
+
+  void declare(OptionSet& options) override {
+    node_.declare(options);
+    log_.declare(options);
+    options.text("metrics", metrics_, "HOST:PORT",
+                 "address of an HTTP port without a login: a status page, /metrics for Prometheus, "
+                 "/livez and /readyz (default: no such port)");
+    options.number("die-with-parent", parent_, {}, "");
+    options.hide("die-with-parent");
+  }
+
+  int run(const OptionSet& options) override {
+    if (options.given("die-with-parent")) die_with(parent_);
+    raise_descriptor_limit();
+    std::set_new_handler(end_without_memory);
+    Notices notices(log_);
+    Config config = node_.config();
+    config.program = build_text();
+    config.on_notice = [&notices](const Notice& notice) { notices.take(notice); };
+    try {
+      serve(config, notices);
+    } catch (const UsageError&) {
+      throw;
+    } catch (const std::exception& error) {
+      if (!notices.is_json()) throw;
+      notices.take({Notice::Level::kError, "failed", error.what()});
+      return kExitFailure;
+    }
+    return kExitOk;
+  }
+
+ private:
+  /// It may be right: behind a translated address, or with a node that listens on all.
+  static void compare_addresses(const Config& config, Notices& notices) {
+    const auto own = std::ranges::find(config.peers, config.node_id, &PeerAddress::node);
+    if (own == config.peers.end() || own->address == config.listen) return;
+    notices.take(
+        {Notice::Level::kInfo, "addresses",
+         fmt::format("takes connections at {}, and the other nodes reach it at {} (--peer)",
+                     config.listen, own->address)});
+  }
+
+  /// The number of groups that --groups asks for beyond those that the cluster has; else 0. A node
+  /// cannot create them alone, so it starts with the groups that its directory knows.
+  static std::uint32_t groups_to_ask_for(Config& config) {
+    if (config.groups == 0) return 0;
+    DirectoryState directory;
+    try {
+      directory = look_into_directory(config.data_dir);
+    } catch (const Failure&) {
+      return 0;  // the start says what is wrong with the directory
+    }
+    if (directory.groups == 0 || config.groups <= directory.groups) return 0;
+    const std::uint32_t shards = config.shards != 0 ? config.shards : directory.shards;
+    if (const auto why = groups_problem(config.groups, shards); !why.empty())
+      throw UsageError("--groups: " + why);
+    return std::exchange(config.groups, 0);
+  }
+
+  void serve(Config& config, Notices& notices) {
+    compare_addresses(config, notices);
+    if (node_.trusts_new_directories()) {
+      notices.take(
+          {Notice::Level::kWarning, "options",
+           "--trust-new-directory-of trusts nobody any more: start the node that lost its "
+           "disk with 'sluice serve --join', then run 'sluice member replace OLD --by NEW'"});
+    }
+    std::uint32_t more_groups = groups_to_ask_for(config);
+    if (!node_.seeds().empty()) {
+      const std::uint32_t asked = std::max(config.groups, more_groups);
+      notify_service_manager("STATUS=joins its cluster");
+      join(config, node_.seeds(), node_.address());
+      more_groups = asked > config.groups && config.groups != 0 ? asked : more_groups;
+    }
+    // The signals are blocked before the engine's threads exist; the engine that they stop is
+    // known only later, so a signal that comes before is remembered.
+    std::unique_ptr<Engine> engine;
+    std::atomic<Engine*> running = nullptr;
+    std::atomic<std::uint64_t> asked_ns = 0;
+    const auto on_stop = [&] {
+      asked_ns = monotonic_ns();
+      Engine* const node = running.load();
+      notices.take({Notice::Level::kInfo, "stopping",
+                    node != nullptr
+                        ? "stops on a signal: hands its leaderships to other nodes first"
+                        : "stops on a signal, while it starts"});
+      if (node != nullptr) node->request_stop();
+      notify_service_manager("STOPPING=1\nSTATUS=stops");
+    };
+    // A service has no terminal, and SIGHUP often means "read your configuration again" there.
+    StopSignal stop(on_stop, has_terminal() ? Hangup::kStops : Hangup::kIgnored);
+    notify_service_manager("STATUS=reads its log");
+    config.start_stopped = [&stop] { return stop.stopped(); };
+    std::optional<NodeMonitor> monitor;
+    if (!metrics_.empty()) monitor.emplace(metrics_, config);
+    std::expected<std::unique_ptr<Engine>, std::string> started = Engine::start(config);
+    if (!started && stop.stopped()) return;
+    if (!started) throw Failure(started.error());
+    engine = std::move(*started);
+    running = engine.get();
+    if (monitor) monitor->watch(*engine);
+    if (stop.stopped()) engine->request_stop();
+    announce(config, *engine, notices);
+    notify_service_manager(fmt::format("READY=1\nSTATUS=node {} listens on port {}",
+                                       engine->node().value(), engine->port()));
+    const auto watchdog = feed_watchdog([&engine] { return engine->ping(); });
+    const DiskWatch watch(config.data_dir, config.on_notice);
+    std::optional<MoreGroups> asking;
+    if (more_groups > engine->groups()) {
+      asking.emplace(with_port(config.listen, engine->port()), config.cluster_name, config.tls_dir,
+                     more_groups, config.on_notice);
+    }
+    const std::string problem = engine->wait();
+    if (!problem.empty()) throw Failure(problem);
+    notices.take({Notice::Level::kInfo, "stopped",
+                  fmt::format("stopped after {:.1f} s",
+                              static_cast<double>(monotonic_ns() - asked_ns) / 1e9)});
+  }
+
+  static void announce(const Config& config, const Engine& engine, const Notices& notices) {
+    Notice ready(
+        Notice::Level::kInfo, "ready",
+        fmt::format("node {} of cluster {} listens on {}, {} on {}, fsync {}, version {}",
+                    engine.node().value(), config.cluster_name,
+                    with_port(config.listen, engine.port()), counted(engine.groups(), "group"),
+                    counted(engine.shards(), "shard"), config.fsync.to_string(), build_text()));
+    ready.numbers = {{"node", engine.node().value()}, {"port", engine.port()}};
+    fmt::print("{}\n", notices.is_json() ? json_line(ready) : ready.text);
+    // The node serves without this line, and does not end with an error because of it.
+    if (std::fflush(stdout) != 0) {
+      ::__fpurge(stdout);
+      std::clearerr(stdout);
+    }
+  }
+
+  NodeOptions node_;
+  LogOptions log_;
+  std::string metrics_;
+  std::uint32_t parent_ = 0;
+};
+
+}  // namespace
+
+std::unique_ptr<Command> make_serve_command() { return std::make_unique<Serve>(); }
+
+}  // namespace sluice::tools

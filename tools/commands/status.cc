@@ -1,0 +1,162 @@
+// sluice status: the groups and the disk space of each node.
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <cstdio>
+#include <memory>
+#include <span>
+#include <string>
+#include <vector>
+
+#include "engine/notice.h"
+#include "tools/cli/errors.h"
+#include "tools/cli/json.h"
+#include "tools/cli/sizes.h"
+#include "tools/cli/table.h"
+#include "tools/client/access.h"
+#include "tools/client/answers.h"
+#include "tools/client/damage_report.h"
+#include "tools/client/formats.h"
+#include "tools/client/members.h"
+#include "tools/client/participation.h"
+#include "tools/commands/commands.h"
+#include "tools/monitor/cluster_watch.h"
+
+namespace sluice::tools {
+namespace {
+
+class StatusCommand : public Command {
+ public:
+  const char* name() const override { return "status"; }
+  const char* summary() const override {
+    return "Shows the groups of each node. Exit status 1 if no node can be reached.";
+  }
+
+  void declare(OptionSet& options) override {
+    cluster_.declare(options);
+    cluster_.from_operator = true;
+    cluster_.declare_timeout(options);
+    options.flag("json", json_, "print a JSON array with an object for each node");
+    options.flag(
+        "space", space_,
+        "also show what uses the disk space of each node (default: only if a disk is full)");
+    options.flag("scrub", scrub_,
+                 "also show how far each node has verified its log, and its damaged and repaired "
+                 "batches (default: only if a node has damaged entries)");
+    options.flag("watch", watch_,
+                 "show nodes, leaders, rates, latencies, lag and disks until a signal stops it; "
+                 "with --json as one object on each line");
+    options.number("interval-ms", interval_ms_, {100, 3'600'000},
+                   "time between two views of --watch, in milliseconds");
+  }
+
+  int run(const OptionSet& options) override {
+    if (watch_) {
+      if (!options.given("timeout-ms")) cluster_.timeout_ms = 1000;
+      watch_cluster(cluster_, interval_ms_, json_);
+      return kExitOk;
+    }
+    const AllNodes all = ask_all_nodes(cluster_, /*with_figures=*/true);
+    const std::vector<client::NodeStatus>& nodes = all.nodes;
+    if (json_) {
+      Json list = Json::array();
+      for (const client::NodeStatus& node : nodes) list.push_back(status_json(node));
+      for (const Outsider& outsider : outsiders_of(nodes))
+        list[static_cast<std::size_t>(outsider.node - nodes.data())]["takes_no_part_in"] =
+            ranges_of(outsider.groups);
+      fmt::print("{}\n", list.dump());
+    } else {
+      print_people(nodes);
+      const auto is_full = [](const client::NodeStatus& node) { return node.space.disk_full; };
+      if (space_ || std::ranges::any_of(nodes, is_full)) print_space(nodes);
+      print_scrub(nodes);
+      print_formats(all);
+    }
+    for (const client::NodeStatus& node : nodes)
+      for (const std::string& line : damage_problems(node)) fmt::print(stderr, "{}\n", line);
+    for (const Outsider& outsider : outsiders_of(nodes))
+      if (!abstains(*outsider.node)) fmt::print(stderr, "{}\n", outsider_text(outsider));
+    const AccessFindings findings = judge_access(nodes, cluster_.login);
+    for (const auto* lines : {&findings.problems, &findings.notes})
+      for (const std::string& line : *lines) fmt::print(stderr, "{}\n", line);
+    // At the address of a member, another cluster's node is no mistake of the command line.
+    const std::span given = std::span(nodes).first(cluster_.cluster.size());
+    for (const client::NodeStatus& node : given)
+      if (node.code == Errc::kWrongCluster)
+        throw Failure(fmt::format(
+            "{} belongs to another cluster than {}: list nodes of one cluster", node.address,
+            cluster_.cluster_id.empty() ? "the others" : cluster_.cluster_id));
+    if (all.reachable()) return kExitOk;
+    throw Failure(fmt::format(
+        "no node can be reached{}: check --cluster and --cluster-id, and that the nodes run",
+        all.refusal));
+  }
+
+ private:
+  static void print_people(const std::vector<client::NodeStatus>& nodes) {
+    std::vector<std::vector<std::string>> rows = {{"NODE", "ADDRESS", "FSYNC", "GROUP", "ROLE",
+                                                   "TERM", "LEADER", "FIRST", "LAST", "DURABLE",
+                                                   "COMMIT"}};
+    for (const client::NodeStatus& node : nodes) {
+      const std::string id = node.node == kNoNode ? "?" : std::to_string(node.node.value());
+      if (!node.reachable)
+        rows.push_back({id, node.address, fmt::format("not reachable ({})", code_name(node.code))});
+      if (node.reachable && !node.takes_part)
+        rows.push_back({id, node.address, "takes no part: 'sluice health' says why"});
+      for (const client::GroupState& group : node.groups) {
+        if (!node.takes_part || group.deleted) continue;
+        rows.push_back({id, node.address, node.fsync_policy, std::to_string(group.group.value()),
+                        std::string(role_name(group.role)), std::to_string(group.term.value()),
+                        group.leader == kNoNode ? "-" : std::to_string(group.leader.value()),
+                        std::to_string(group.first_index.value()),
+                        std::to_string(group.last_index.value()),
+                        std::to_string(group.durable_index.value()),
+                        std::to_string(group.commit_index.value())});
+      }
+    }
+    fmt::print("{}", table_text(rows));
+  }
+
+  static void print_formats(const AllNodes& all) {
+    const Formats formats = formats_of(all);
+    if (!formats.begun.empty()) return fmt::print(stderr, "formats: {}\n", formats.begun);
+    if (formats.missing() == 0 || !formats.obstacle.empty()) return;
+    fmt::print(stderr, "formats: 'sluice upgrade' can activate {} (active: {})\n",
+               features_text(formats.missing()), features_text(formats.active));
+  }
+
+  static void print_space(const std::vector<client::NodeStatus>& nodes) {
+    std::vector<std::vector<std::string>> rows = {
+        {"NODE", "RETAINED", "PREPARED", "RESERVE", "DISK", ""}};
+    for (const client::NodeStatus& node : nodes) {
+      if (!node.reachable) continue;
+      const client::SpaceUse& space = node.space;
+      rows.push_back({std::to_string(node.node.value()), size_text(space.retained_bytes),
+                      size_text(space.prepared_bytes), size_text(space.reserve_bytes),
+                      space.disk_full ? "FULL: trim logs, or free some space" : "ok",
+                      space.disk_percent == 0 ? "" : fmt::format("{}% used", space.disk_percent)});
+    }
+    if (rows.size() > 1) fmt::print("\n{}", table_text(rows));
+  }
+
+  void print_scrub(const std::vector<client::NodeStatus>& nodes) const {
+    const auto is_damaged = [](const client::NodeStatus& node) {
+      return node.figures.of(Figure::kBatchesDamaged) != 0;
+    };
+    if (!scrub_ && std::ranges::none_of(nodes, is_damaged)) return;
+    if (const std::string table = scrub_table(nodes); !table.empty()) fmt::print("\n{}", table);
+  }
+
+  ClusterOptions cluster_;
+  bool json_ = false;
+  bool space_ = false;
+  bool scrub_ = false;
+  bool watch_ = false;
+  std::uint32_t interval_ms_ = 1000;
+};
+
+}  // namespace
+
+std::unique_ptr<Command> make_status_command() { return std::make_unique<StatusCommand>(); }
+
+}  // namespace sluice::tools

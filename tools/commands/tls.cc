@@ -1,0 +1,109 @@
+// sluice tls: makes and renews the certificates of a cluster. It talks to no node.
+#include <fmt/format.h>
+
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "engine/tls/context.h"
+#include "tools/certificates/store.h"
+#include "tools/cli/errors.h"
+#include "tools/cli/table.h"
+#include "tools/client/access.h"
+#include "tools/commands/commands.h"
+#include "wire/certificate_name.h"
+
+namespace sluice::tools {
+namespace {
+
+class TlsCommand : public Command {
+ public:
+  const char* name() const override { return "tls"; }
+  const char* summary() const override {
+    return "Makes and renews the certificates of a cluster. 'init' makes an authority, and a "
+           "--tls-dir for each node and for the first admin. 'node NAME' and 'user NAME' make one "
+           "more. 'renew' replaces all certificates and the authority; old and new ones work "
+           "together. 'retire' ends the trust in the old ones. 'list' shows them.";
+  }
+
+  void declare(OptionSet& options) override {
+    options.positional("ACTION", action_, "init, node, user, renew, retire or list");
+    options.require("ACTION");
+    options.positional("NAME", name_, "of the node or the user");
+    options.text("dir", directory_, "DIR", "directory of the authority and of all certificates");
+    options.require("dir");
+    options.number("nodes", nodes_, {1, 12}, "init: number of nodes");
+    options.number("days", days_, {1, 3'650}, "how long new certificates are valid");
+  }
+
+  int run(const OptionSet&) override {
+    const bool issues = action_ == "node" || action_ == "user";
+    check(issues);
+    CertificateStore store(directory_, /*creates=*/action_ == "init");
+    if (issues) {
+      const CertificateStore::Holder holder{action_ == "node", name_};
+      store.issue(holder, days_);
+      show(store, {holder});
+    } else {
+      const char* const advice = change_all(store);
+      show(store, store.holders());
+      fmt::print("{}", advice);
+    }
+    return kExitOk;
+  }
+
+ private:
+  void check(bool issues) const {
+    if (issues && (!is_plain_name(name_) || name_ == kAnonymous)) {
+      throw UsageError(
+          "NAME has 1 to 64 letters, digits, '.', '_', '-' and '@', and is not anonymous");
+    }
+    if (issues) return;
+    if (action_ != "init" && action_ != "renew" && action_ != "retire" && action_ != "list") {
+      throw UsageError(
+          fmt::format("\"{}\" is no action: init, node, user, renew, retire or list", action_));
+    }
+    if (!name_.empty())
+      throw UsageError(fmt::format("'{}' is for all, and takes no NAME", action_));
+  }
+
+  /// Returns what the operator does next.
+  const char* change_all(CertificateStore& store) const {
+    if (action_ == "list") return "";
+    if (action_ == "init") {
+      store.init(nodes_, days_);
+      return "Give each directory to its holder alone. Keep authority.pem off the nodes.\n";
+    }
+    if (action_ == "retire") {
+      store.retire();
+      return "Copy the directories again. Then the old certificates open no connection.\n";
+    }
+    if (store.renew(days_)) {
+      return "Copy the directories, also 'public', in any order. Then run 'sluice tls retire'.\n";
+    }
+    return "The authority stays, since its predecessor is still trusted. Copy the directories, "
+           "also "
+           "'public', and run 'sluice tls retire'.\n";
+  }
+
+  static void show(const CertificateStore& store,
+                   const std::vector<CertificateStore::Holder>& holders) {
+    std::vector<std::vector<std::string>> rows{{"TLS-DIR", "EXPIRES"}};
+    for (const auto& holder : holders) {
+      const std::string directory = store.directory_of(holder);
+      const auto context = tls::Context::open(directory);
+      rows.push_back(
+          {directory, context ? date_text((*context)->loaded()->expires_s) : context.error()});
+    }
+    fmt::print("{}", table_text(rows));
+  }
+
+  std::string action_, name_, directory_;
+  std::uint32_t nodes_ = 3, days_ = 365;
+};
+
+}  // namespace
+
+std::unique_ptr<Command> make_tls_command() { return std::make_unique<TlsCommand>(); }
+
+}  // namespace sluice::tools

@@ -1,0 +1,147 @@
+// sluice tune: finds the settings for this machine by trying them.
+#include <fmt/format.h>
+
+#include <cstdio>
+#include <filesystem>
+#include <memory>
+#include <string>
+
+#include "tools/bench/cluster.h"
+#include "tools/bench/payload.h"
+#include "tools/cli/errors.h"
+#include "tools/cli/files.h"
+#include "tools/cli/json.h"
+#include "tools/cli/output_writer.h"
+#include "tools/cli/sizes.h"
+#include "tools/cli/svg_plot.h"
+#include "tools/commands/commands.h"
+#include "tools/tune/choice.h"
+#include "tools/tune/disk_report.h"
+#include "tools/tune/plot.h"
+#include "tools/tune/report.h"
+#include "tools/tune/run.h"
+
+namespace sluice::tools {
+namespace {
+
+namespace fs = std::filesystem;
+
+class Tune : public Command {
+ public:
+  const char* name() const override { return "tune"; }
+  const char* summary() const override {
+    return "Finds the best settings for this machine. It probes the disk, measures clusters of its "
+           "own with different settings and loads, and writes the best settings to a file for "
+           "--config. It recommends no change that could be noise, and compares the fsync "
+           "policies. Exit status 1: no setting reaches --p99 or --rate. Ctrl-C ends the search "
+           "with the best settings so far. Run nothing else on the machine meanwhile.";
+  }
+  void declare(OptionSet& options) override;
+  int run(const OptionSet& options) override;
+
+ private:
+  void check(const OptionSet& options);
+  void choose(const TuneRun& run);
+  void write() const;
+
+  std::string data_dir_;
+  std::string p99_;
+  bool throughput_ = false;
+  std::uint64_t rate_ = 0;
+  double seconds_ = 180;
+  std::string out_ = "sluice.toml";
+  std::string plot_;
+  bool force_ = false;
+  bool json_ = false;
+  TuneReport report_;
+};
+
+void Tune::declare(OptionSet& options) {
+  options.text("data-dir", data_dir_, "DIR",
+               "directory on the disk to measure; tune creates the data of the nodes there and "
+               "removes it at the end (default: /var/tmp, or the current directory)");
+  options.text("p99", p99_, "DURATION",
+               "choose the highest throughput with a p99 latency of at most this: 500us, 5ms, 1s");
+  options.number("rate", rate_, {1, 1'000'000'000},
+                 "choose the lowest latency with at least so many entries a second; with --p99, "
+                 "both are targets");
+  options.flag("throughput", throughput_, "choose the highest throughput (the default)");
+  options.size("entry-bytes", report_.entry_bytes, {BenchPayload::kHeaderBytes, 1u << 20},
+               "size of an entry");
+  options.number("nodes", report_.nodes, {1, 7}, "number of nodes, all on this machine");
+  options.real("seconds", seconds_, 86'400, "duration of the whole search");
+  options.text(
+      "out", out_, "FILE",
+      "file for the settings (default sluice.toml); the plot gets the same name with .svg");
+  options.text("plot", plot_, "FILE.svg", "another file for the plot");
+  options.flag("force", force_, "overwrite existing files");
+  options.flag("json", json_, "print one JSON object instead of the tables");
+}
+
+void Tune::check(const OptionSet& options) {
+  if (options.given("p99") && throughput_)
+    throw UsageError("--p99 and --throughput: choose one of them");
+  if (options.given("p99")) {
+    const auto limit_ns = parse_duration(p99_);
+    if (!limit_ns || *limit_ns == 0)
+      throw UsageError(
+          fmt::format("--p99: \"{}\" is not a duration: write 500us, 5ms or 1s", p99_));
+    report_.goal.p99_ms_max = ms_of(*limit_ns);
+  }
+  if (options.given("rate") && throughput_)
+    throw UsageError("--rate and --throughput: choose one of them");
+  if (options.given("rate")) report_.goal.entries_per_s_min = static_cast<double>(rate_);
+  if (seconds_ <= 0) throw UsageError("--seconds: choose more than 0");
+  if (plot_.empty()) plot_ = fs::path(out_).replace_extension(".svg");
+  if (plot_ == out_) throw UsageError("--out and --plot name the same file");
+  // Now and not after three minutes.
+  for (const std::string& file : {out_, plot_})
+    if (!force_ && fs::exists(file))
+      throw UsageError(fmt::format("{} exists: name another --out, or use --force", file));
+  for (const std::string& file : {out_, plot_})
+    if (const std::string why = why_not_writable(file); !why.empty())
+      throw UsageError(
+          fmt::format("cannot write {} ({}): name another --out or --plot", file, why));
+}
+
+int Tune::run(const OptionSet& options) {
+  check(options);
+  TuneRun run(report_, data_dir_.empty() ? default_data_dir() : data_dir_, seconds_);
+  run.probe_disk();
+  if (!json_) fmt::print("{}", probe_table(run.report().disk, run.report().probes));
+  flush_output();
+  if (!run.stopped()) run.search();
+  choose(run);
+  write();
+  return is_met(report_) ? kExitOk : kExitFailure;
+}
+
+void Tune::choose(const TuneRun& run) {
+  report_ = run.report();
+  const auto chosen = recommended(report_.results, report_.goal, report_.entry_bytes);
+  if (!chosen && run.stopped()) throw Failure("stopped by a signal before anything was measured");
+  if (!chosen)
+    throw Failure(run.problem().empty()
+                      ? "there was not enough time for a measurement: give more --seconds"
+                      : "nothing could be measured: " + run.problem());
+  report_.chosen = *chosen;
+}
+
+void Tune::write() const {
+  // The files first: they are there even if standard output is full.
+  write_text_file(out_, tune_toml(report_));
+  write_text_file(plot_, svg_of(tune_plot(report_)));
+  if (json_) {
+    fmt::print("{}\n", tune_json(report_).dump());
+  } else {
+    fmt::print("{}", tune_text(report_));
+  }
+  flush_output();
+  fmt::print(stderr, "wrote {} and {}\n", out_, plot_);
+}
+
+}  // namespace
+
+std::unique_ptr<Command> make_tune_command() { return std::make_unique<Tune>(); }
+
+}  // namespace sluice::tools
