@@ -151,8 +151,8 @@ struct Config {
   std::function<void(const Notice&)> on_notice;
 
   /// Engine::start() raises the limit of open files of this process (RLIMIT_NOFILE) as far as it
-  /// may, because a node needs a descriptor for each connection and segment. False: the limit stays
-  /// as it is, for programs that use select(2), and the node accepts fewer connections.
+  /// may, because a node needs a descriptor for each connection. False: the limit stays as it is,
+  /// for programs that use select(2), and the node accepts fewer connections.
   bool raise_open_files = true;
 
   /// Asked often while the node starts, which takes minutes with a large log without summaries. If

@@ -26,7 +26,7 @@ class Engine {
   /// Starts a node: opens or creates the data directory, recovers the log, listens on its port and
   /// starts the threads. When it returns, the node accepts connections.
   ///
-  /// The node needs descriptors for its segments, its peers and each client. It raises
+  /// The node needs a file descriptor for each connection, and about 12 for each thread. It raises
   /// RLIMIT_NOFILE (Config::raise_open_files), and takes as many connections as that limit allows.
   ///
   /// Errors    One line of text with the reason and what to do. Examples: another process uses the
@@ -40,9 +40,8 @@ class Engine {
   /// Stops the node and waits for its threads.
   ///
   /// Thread    Any, except the node's own threads.
-  /// Lifetime  Local clients and subscriptions may live on. While replicas exist, the node runs on,
-  /// and
-  ///           stops with the last of them. In a child process (fork) it leaves the node alone.
+  /// Lifetime  Local clients and subscriptions may live on. The node keeps running until its last
+  ///           replica is destroyed. In a child process (fork) it leaves the node alone.
   virtual ~Engine() = default;
 
   /// Returns the TCP port that the node listens on.
@@ -60,7 +59,7 @@ class Engine {
   /// Thread    Any.
   [[nodiscard]] virtual std::uint32_t groups() const { return 0; }
 
-  /// Returns the number of threads. It is fixed in the data directory.
+  /// Returns the number of threads. It is fixed while the node runs (Config::shards).
   ///
   /// Thread    Any.
   [[nodiscard]] virtual std::uint32_t shards() const = 0;
@@ -89,8 +88,7 @@ class Engine {
   /// Follows the committed entries of a group. Include subscription.h.
   ///
   /// Errors    One line of text: an option is wrong, the group does not exist, the node has
-  /// stopped,
-  ///           or no file descriptor is free.
+  ///           stopped, or no file descriptor is free.
   /// Thread    Any.
   [[nodiscard]] std::expected<std::unique_ptr<Subscription>, std::string> subscribe(
       GroupId group, const SubscribeOptions& options);

@@ -10,8 +10,8 @@
 //   - the stream is the way back by these links from the newest run that leads to the beginning:
 //     chunk 1, or the segment that its last chunk states as oldest. Other chunks are dead
 //   - D = the highest durable_seq in any chunk header. A chunk <= D that is not in the stream is
-//     damage: the node must not start. Above D it is a torn tail: cut there, and with it everything
-//     after
+//     damage: the node must not start. Above D it is a torn tail: it is cut off, and so is
+//     everything after it
 //   - all epochs from the oldest that the last chunk of the stream states up to the newest that the
 //     manifest names must be there, but for those that a link of the stream passes over
 #pragma once

@@ -27,7 +27,7 @@ struct Snapshot {
   std::uint64_t origin = 0;  // of the cluster
   GroupId group = {};
   /// The last entry that the state has. Zeros: the state with which the group began. An index alone
-  /// would not do: after a power failure another entry may stand there (S135).
+  /// would not do: after a power failure another entry may stand there.
   TrimPoint position = {};
   std::uint64_t size_bytes = 0;        // of the content
   std::uint64_t content_checksum = 0;  // sluice::content_checksum()

@@ -15,9 +15,8 @@
 //    acknowledged an entry. A leader that does not know the producer accepts any first sequence.
 //    After it refused the first batch, it would accept the second one.
 // 5. If a sequence was refused for good, the lane refuses the later ones itself, for the same
-// reason.
-//    This gap ends when the caller has the outcome of the refused entry. Then the caller can append
-//    any sequence.
+//    reason. This gap ends when the caller has the outcome of the refused entry. Then the caller
+//    can append any sequence.
 #pragma once
 
 #include <cstddef>

@@ -550,7 +550,7 @@ class Raft {
   std::uint64_t election_elapsed_ = 0;
   std::uint64_t election_timeout_ = 0;
   std::uint64_t ticks_since_leader_ = 0;
-  std::uint64_t hurry_ticks_ = 0;    // that are left since on_node_gone()
+  std::uint64_t hurry_ticks_ = 0;    // ticks left of the fast election after on_node_gone()
   bool made_way_ = false;            // in this hurry
   Patience patience_with_leader_;    // for ticks_since_leader_
   Patience patience_with_majority_;  // for ticks_without_majority_

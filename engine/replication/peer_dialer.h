@@ -12,8 +12,7 @@
 // 3. Each failure doubles the wait before the next dial, from kBackoffNsMin to kBackoffNsMax. The
 //    second half of a wait is random, so that nodes that failed together do not dial together.
 // 4. A node with certificates dials with TLS. Only while the cluster is open does a plain dial
-// follow
-//    a failed handshake: the peer may have no certificate yet.
+//    follow a failed handshake: the peer may have no certificate yet.
 #pragma once
 
 #include <cstdint>

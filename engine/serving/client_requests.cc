@@ -30,7 +30,7 @@ net::Connection::Taken ClientRequests::on_frame(ClientSession& from, const Frame
     from.window.release();
     return Taken::kLater;
   }
-  // Nodes of commit 7d180d2 served version 2 to clients whose hello named no version.
+  // Nodes of 0.1.1 served version 2 to clients whose hello named no version.
   if (from.version < 2 && needs_version_2(frame)) from.version = 2;
   if (frame.kind == FrameKind::kClientAppend) return appends_.on_frame(from, frame);
   if (!frame.batches.empty()) return Taken::kClose;
@@ -56,7 +56,7 @@ net::Connection::Taken ClientRequests::on_frame(ClientSession& from, const Frame
 void ClientRequests::on_progress(group::Group& group) {
   if (!waiting_.of(group).transfers.empty()) transfers_.on_progress(group);
   const Index commit = group.raft.commit_index();
-  // Who has handed over counts as the leader until the next one can be named to the clients.
+  // After a transfer, this node acts as the leader until it can name the next one to its clients.
   const raft::Role role = group.raft.between_leaders() ? raft::Role::kLeader : group.raft.role();
   const std::uint64_t reads = group.raft.reads_answered();
   // Every waiter waits for an entry that was not committed when its request came, or for the read

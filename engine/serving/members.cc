@@ -126,7 +126,7 @@ bool MemberRequests::waits_for_deletions(ClientSession& from) const {
   return false;
 }
 
-/// After a change, commands of 7d180d2 wait until the status has a row for each number. Beyond the
+/// After a change, commands of 0.1.1 wait until the status has a row for each number. Beyond the
 /// numbers that their own nodes allowed, they would wait for ever.
 bool MemberRequests::is_too_old_for(const wire::ClientMembers& request) const {
   const auto members = cluster_.members();

@@ -113,7 +113,7 @@ net::Connection::Taken ClientRequests::on_status(ClientSession& from, const Fram
   RetentionList retentions;
   groups.reserve(groups_.all().size());
   log_kib.reserve(groups_.all().size());
-  // Commands of 7d180d2 wait until each number has a leader with the right members.
+  // Commands of 0.1.1 wait until each number has a leader with the right members.
   std::size_t rows_left =
       kGroupsPerShardMax - std::min<std::size_t>(groups_.all().size(), kGroupsPerShardMax);
   std::uint32_t next = options_.shard.value();

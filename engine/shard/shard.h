@@ -1,10 +1,10 @@
 // One core of a node: its groups, its stream of segments, its sockets, its loop.
 //
-// engine/README.md describes one round of the loop. Nothing here blocks but Io::run_once(), and
-// nothing is shared with other shards but the mailbox.
+// engine/ARCHITECTURE.md describes one round of the loop. Nothing here blocks but Io::run_once().
+// Shards talk to each other through their mailboxes and the counters in NodeFacts.
 //
-// The parts of a shard do not know each other. This class tells one of them what another has found
-// out.
+// This class owns the parts of a shard and wires them together. A part calls the parts that it was
+// given directly. It reports everything else to this class, which passes it on.
 #pragma once
 
 #include <cstdint>
@@ -209,7 +209,7 @@ class Shard : private storage::GroupCommit::Events,
   std::uint64_t last_tick_ns_ = 0;
   std::uint64_t next_expiry_ns_ = 0;
   std::uint64_t tick_ns_ = 0;
-  std::uint64_t disk_blocked_ticks_ = 0;  // so long the disk takes nothing
+  std::uint64_t disk_blocked_ticks_ = 0;  // consecutive ticks with a blocked disk
   bool disk_moved_ = false;               // it was not blocked at some tick since report_states()
   bool disk_was_full_ = false;            // at the last tick
   std::uint64_t groups_seen_ns_ = 0;      // when report_states() looked at all groups

@@ -5,8 +5,7 @@
 //   chunks go to it, or are not durable yet (log.writes_to())   they are durable
 //   an operation uses it (Use)                                  the operation is done
 //   it was used a moment ago                                    kIdleNsMax later, or until more
-//   than
-//                                                               kIdleMax others were used since
+//                                                               than kIdleMax others were used
 #pragma once
 
 #include <cstddef>

@@ -14,8 +14,7 @@ namespace sluice::tools {
 
 /// Answers the two hidden requests, and returns the exit status. std::nullopt: it is none of them.
 ///
-///   --write-man DIR     writes a page for the program and for each command: `cmake --install` does
-///   it
+///   --write-man DIR     writes a page for the program and for each command (`cmake --install`)
 ///   --complete WORD...  prints what can stand in place of the last word: see completion.h
 ///
 /// `program` is the name as users type it, such as "sluice" or "sluice postgres".

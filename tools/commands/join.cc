@@ -70,7 +70,7 @@ void take_identity(Config& config, NodeId node) {
   config.node_id = NodeId(number);
 }
 
-/// 7d180d2 ignored --shards only until the directory knew its cluster. It refused later starts with
+/// 0.1.1 ignored --shards only until the directory knew its cluster. It refused later starts with
 /// another number, so the option may count there.
 void take_shards(Config& config, std::uint32_t shards) {
   take_over(config, config.shards, shards, "--shards",

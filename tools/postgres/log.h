@@ -30,8 +30,7 @@ struct Interrupted : std::runtime_error {
 
 /// Calls block until they are answered, unless they say otherwise. One thread.
 /// Throws  Interrupted, tools::Failure (no such group, an entry that is no record), tools::Stopped
-/// (a
-///         signal).
+///         (a signal).
 class Log {
  public:
   virtual ~Log() = default;
