@@ -2,7 +2,7 @@
 """Keeps the arrows between the folders, by reading the #include lines of every source file.
 
 ALLOWED and TOOLS below say what each folder may include. Nothing includes tools, bench, perf or
-tests. engine/README.md and tools/README.md have pictures of it.
+tests. engine/ARCHITECTURE.md and tools/README.md have pictures of it.
 
 It also refuses clocks, randomness, threads, input and output, and logging in the pure folders wire,
 segments and engine/raft: what they do must follow from what they are given, or the simulator could

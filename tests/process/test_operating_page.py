@@ -1,4 +1,4 @@
-"""The procedures of tools/OPERATING.md, run from the text of the page."""
+"""The procedures of tools/OPERATING.md and of the manuals of bench and tune, run from the text of the pages."""
 
 import json
 import re
@@ -9,11 +9,12 @@ from pathlib import Path
 from harness import page
 from harness.damage import find, flip
 from harness.env import wait_until
-from harness.page_case import SECTIONS, PageCase
+from harness.page_case import PAGES, SECTIONS, PageCase
 
 
 class OperatingPageTest(PageCase):
     def test_each_section_with_commands_has_a_test(self) -> None:
+        self.assertEqual(len(SECTIONS), sum(len(page.sections(path)) for path in PAGES), "two sections have one title")
         texts = [path.read_text(encoding="utf-8") for path in page.ROOT.glob("tests/*/test_*.py")]
         tests = "".join(text for text in texts if "OPERATING.md" in text)
         self.assertEqual([title for title, text in SECTIONS.items()

@@ -1,4 +1,5 @@
-"""The base of tests that follow tools/OPERATING.md. Each machine of the page is a port and a directory here."""
+"""The base of tests that follow tools/OPERATING.md and the manuals of bench and tune. Each machine of a page is a port and
+a directory here."""
 
 import collections
 import contextlib
@@ -13,7 +14,8 @@ from .case import ProcessTest
 from .env import BINARY, die_with_parent, free_port, seconds
 from .node import DEFAULT_OPTIONS, Node
 
-SECTIONS = page.sections("tools/OPERATING.md")
+PAGES = "tools/OPERATING.md", "tools/bench/README.md", "tools/tune/README.md"
+SECTIONS = {title: text for path in PAGES for title, text in page.sections(path).items()}
 
 
 class PageCase(ProcessTest):
