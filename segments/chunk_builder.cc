@@ -8,7 +8,7 @@
 namespace sluice::segments {
 namespace {
 
-constexpr std::size_t kChecksumOffset = 8;
+constexpr std::size_t kRecordChecksumOffset = 8;
 
 constexpr std::size_t padded(std::size_t bytes) { return (bytes + 7) & ~std::size_t{7}; }
 
@@ -58,7 +58,7 @@ ChunkBuilder::Closed ChunkBuilder::close(const Stamp& stamp) {
                      static_cast<std::uint32_t>(records_bytes_),
                      static_cast<std::uint32_t>(descriptors_.size()), stamp.shard.value(), 0);
   const std::uint64_t sum =
-      header_checksum(std::as_bytes(std::span(&header, 1)), kChecksumOffset, descriptors);
+      header_checksum(std::as_bytes(std::span(&header, 1)), kRecordChecksumOffset, descriptors);
   header.mutate_checksum(sum);
   std::memcpy(chunk.data(), &header, sizeof header);
   buffer_ = {};

@@ -10,9 +10,9 @@
 namespace sluice::segments {
 namespace {
 
-constexpr std::uint32_t kMagic = 0x4C554C53;  // "SLUL"
-constexpr std::uint8_t kVersion = 1;
-constexpr std::size_t kChecksumOffset = 8;
+constexpr std::uint32_t kManifestMagic = 0x4C554C53;  // "SLUL"
+constexpr std::uint8_t kManifestVersion = 1;
+constexpr std::size_t kManifestChecksumOffset = 8;
 static_assert(sizeof(ManifestHeader) == 80);
 
 }  // namespace
@@ -20,11 +20,12 @@ static_assert(sizeof(ManifestHeader) == 80);
 void write_manifest(std::span<std::byte> block, const Options& options, const Manifest& manifest) {
   SLUICE_CHECK(block.size() == kBlockBytes);
   SLUICE_CHECK(manifest.kept < manifest.first);
-  ManifestHeader header(kMagic, kVersion, 0, 0, 0, options.directory.high, options.directory.low,
-                        manifest.counter, manifest.kept.value(), manifest.first.value(),
-                        manifest.last.value(), manifest.durable_seq.value(), options.shard.value(),
-                        0);
-  header.mutate_checksum(header_checksum(std::as_bytes(std::span(&header, 1)), kChecksumOffset));
+  ManifestHeader header(kManifestMagic, kManifestVersion, 0, 0, 0, options.directory.high,
+                        options.directory.low, manifest.counter, manifest.kept.value(),
+                        manifest.first.value(), manifest.last.value(), manifest.durable_seq.value(),
+                        options.shard.value(), 0);
+  header.mutate_checksum(
+      header_checksum(std::as_bytes(std::span(&header, 1)), kManifestChecksumOffset));
   std::ranges::fill(block, std::byte{0});
   std::memcpy(block.data(), &header, sizeof header);
 }
@@ -33,9 +34,9 @@ Result<Manifest> read_manifest(std::span<const std::byte> file, const Options& o
   if (file.size() < kBlockBytes) return fail(Errc::kTruncated);
   ManifestHeader header;
   std::memcpy(&header, file.data(), sizeof header);
-  if (header.magic() != kMagic) return fail(Errc::kBadMagic);
-  if (header.version() != kVersion) return fail(Errc::kBadVersion);
-  if (header_checksum(file.first(sizeof header), kChecksumOffset) != header.checksum()) {
+  if (header.magic() != kManifestMagic) return fail(Errc::kBadMagic);
+  if (header.version() != kManifestVersion) return fail(Errc::kBadVersion);
+  if (header_checksum(file.first(sizeof header), kManifestChecksumOffset) != header.checksum()) {
     return fail(Errc::kBadChecksum);
   }
   if (DirectoryId{header.directory_high(), header.directory_low()} != options.directory ||

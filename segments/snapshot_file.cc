@@ -11,9 +11,9 @@
 namespace sluice::segments {
 namespace {
 
-constexpr std::uint32_t kMagic = 0x54554C53;  // "SLUT"
-constexpr std::uint8_t kVersion = 1;
-constexpr std::size_t kChecksumOffset = 8;
+constexpr std::uint32_t kSnapshotMagic = 0x54554C53;  // "SLUT"
+constexpr std::uint8_t kSnapshotVersion = 1;
+constexpr std::size_t kSnapshotChecksumOffset = 8;
 constexpr std::string_view kSuffix = ".snapshot";
 constexpr std::size_t kGroupDigits = 8, kIndexDigits = 16;
 
@@ -41,10 +41,11 @@ std::uint64_t take_hex(std::string_view digits) {
 void write_snapshot_header(std::span<std::byte> block, const Snapshot& snapshot) {
   SLUICE_CHECK(block.size() == kSnapshotContentOffset && is_sound(snapshot));
   const TrimPoint& at = snapshot.position;
-  SnapshotHeader header(kMagic, kVersion, 0, 0, 0, snapshot.origin, at.prev_index.value(),
-                        at.prev_term.value(), at.prev_checksum, snapshot.size_bytes,
-                        snapshot.content_checksum, snapshot.group.value(), 0);
-  header.mutate_checksum(header_checksum(std::as_bytes(std::span(&header, 1)), kChecksumOffset));
+  SnapshotHeader header(kSnapshotMagic, kSnapshotVersion, 0, 0, 0, snapshot.origin,
+                        at.prev_index.value(), at.prev_term.value(), at.prev_checksum,
+                        snapshot.size_bytes, snapshot.content_checksum, snapshot.group.value(), 0);
+  header.mutate_checksum(
+      header_checksum(std::as_bytes(std::span(&header, 1)), kSnapshotChecksumOffset));
   std::ranges::fill(block, std::byte{0});
   std::memcpy(block.data(), &header, sizeof header);
 }
@@ -53,9 +54,9 @@ Result<Snapshot> read_snapshot_header(std::span<const std::byte> file) {
   SnapshotHeader header;
   if (file.size() < sizeof header) return fail(Errc::kTruncated);
   std::memcpy(&header, file.data(), sizeof header);
-  if (header.magic() != kMagic) return fail(Errc::kBadMagic);
-  if (header.version() != kVersion) return fail(Errc::kBadVersion);
-  if (header_checksum(file.first(sizeof header), kChecksumOffset) != header.checksum()) {
+  if (header.magic() != kSnapshotMagic) return fail(Errc::kBadMagic);
+  if (header.version() != kSnapshotVersion) return fail(Errc::kBadVersion);
+  if (header_checksum(file.first(sizeof header), kSnapshotChecksumOffset) != header.checksum()) {
     return fail(Errc::kBadChecksum);
   }
   const Snapshot snapshot{

@@ -8,6 +8,7 @@
 #include "engine/client/append_sender.h"
 #include "engine/client/client_io.h"
 #include "engine/client/connection.h"
+#include "engine/client/constants.h"
 #include "engine/client/login.h"
 #include "engine/client/outbox.h"
 #include "engine/client/requests.h"
@@ -18,9 +19,7 @@ namespace sluice::client {
 namespace {
 
 constexpr std::uint64_t kTickNs = 10'000'000;
-constexpr std::uint32_t kBatchBytesLeast = 128;
 constexpr std::uint64_t kInflightBytesLeast = 64u << 10;
-constexpr std::uint32_t kBatchBytesMost = 16u << 20;  // what a cluster may allow at most
 
 /// Gets the outcomes that nobody wants any more.
 struct Nobody final : Events {

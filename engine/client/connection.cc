@@ -4,6 +4,7 @@
 #include <cstring>
 #include <utility>
 
+#include "engine/client/constants.h"
 #include "engine/tls/scram.h"
 #include "engine/tls/stream.h"
 #include "wire/check.h"
@@ -13,11 +14,8 @@ namespace {
 
 constexpr std::size_t kReceiveBytes = 64u << 10;
 constexpr std::size_t kReceiveBytesKept = 4u << 20;  // a larger buffer is given back when empty
-/// More than this no node may allow for a batch, whatever it says.
-constexpr std::size_t kBatchBytesMost = 16u << 20;
-constexpr std::size_t kSlicesMax = 1024;  // IOV_MAX
+constexpr std::size_t kSlicesMax = 1024;             // IOV_MAX
 
-constexpr std::uint64_t kMillisecond = 1'000'000;
 constexpr std::uint64_t kPauseMinNs = 20 * kMillisecond;
 constexpr std::uint64_t kPauseMaxNs = 500 * kMillisecond;
 constexpr std::uint64_t kDialTimeoutNs = 1000 * kMillisecond;

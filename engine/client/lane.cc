@@ -4,14 +4,11 @@
 #include <optional>
 
 #include "engine/client/append_rules.h"
+#include "engine/client/constants.h"
 #include "wire/check.h"
 
 namespace sluice::client {
 namespace {
-
-constexpr std::uint64_t kMillisecond = 1'000'000;
-/// A connection is not suspected for less silence than this, however short the time-out was.
-constexpr std::uint64_t kSilenceMinNs = 1000 * kMillisecond;
 
 /// Passes by itself, here or on another node.
 bool is_passing(Errc code) {

@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "engine/client/append_rules.h"
+#include "engine/client/constants.h"
 #include "engine/client/requests.h"
 #include "wire/batch.h"
 #include "wire/feature_set.h"
@@ -12,10 +13,8 @@
 namespace sluice::client {
 namespace {
 
-constexpr std::uint64_t kPauseNs = 20'000'000;
-
 /// Another node, or the same one later, may say something else.
-bool is_passing(Errc code) {
+bool is_worth_asking_again(Errc code) {
   switch (code) {
     case Errc::kOk:
     case Errc::kTooLarge:
@@ -179,7 +178,7 @@ bool Requests::on_read_reply(Connection& connection, const FrameView& frame) {
   }
   if (request->read.node == kNoNode) {
     // A cluster that has just started does not know yet that all of its members are new enough.
-    if (is_passing(outcome.code) || outcome.code == Errc::kVersionInactive) {
+    if (is_worth_asking_again(outcome.code) || outcome.code == Errc::kVersionInactive) {
       request->code = outcome.code;
       if (outcome.code == Errc::kVersionInactive) want_proof(*request, false);
       ++request->attempt;
@@ -330,7 +329,7 @@ bool Requests::on_trim_reply(Connection& connection, const FrameView& frame) {
   if (!request) return true;
 
   const auto code = static_cast<Errc>(reply.code());
-  if (!is_passing(code)) {
+  if (!is_worth_asking_again(code)) {
     end(*request, code);
     ended_.back().first_index = Index(reply.first_index());
     return true;
@@ -381,7 +380,7 @@ bool Requests::on_log_end_reply(Connection& connection, const FrameView& frame) 
   if (!request) return true;
 
   const auto code = static_cast<Errc>(reply.code());
-  if (is_passing(code)) {
+  if (is_worth_asking_again(code)) {
     ask_leader_again(*request, connection, code, NodeId(reply.leader_id()));
     return true;
   }
@@ -437,7 +436,7 @@ bool Requests::on_members_reply(Connection& connection, const FrameView& frame) 
   Request* const request = find(connection, reply.request_id(), Request::Kind::kMembers);
   if (!request) return true;
   const auto code = static_cast<Errc>(reply.code());
-  if (is_passing(code)) {
+  if (is_worth_asking_again(code)) {
     request->message = reply.message() != nullptr ? reply.message()->str() : "";
     ask_leader_again(*request, connection, code, NodeId(reply.leader_id()));
     return true;
@@ -462,8 +461,8 @@ void Requests::on_append_reply(Connection& connection, const wire::ClientAppendR
     Request* const request = find(connection, result->request_id(), Request::Kind::kEpoch);
     if (!request) continue;
     const AppendOutcome outcome = outcome_of(*result);
-    const bool again =
-        outcome.status != Status::kOk && !is_unknown(outcome.code) && is_passing(outcome.code);
+    const bool again = outcome.status != Status::kOk && !is_unknown(outcome.code) &&
+                       is_worth_asking_again(outcome.code);
     if (again) {
       ask_leader_again(*request, connection, outcome.code, outcome.leader);
     } else {

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "engine/client/append_rules.h"
+#include "engine/client/constants.h"
 #include "wire/batch.h"
 #include "wire/check.h"
 #include "wire/feature_set.h"
@@ -13,9 +14,6 @@
 namespace sluice::client {
 namespace {
 
-constexpr std::uint64_t kMillisecond = 1'000'000;
-constexpr std::uint64_t kPauseNs = 20 * kMillisecond;
-constexpr std::uint64_t kSilenceMinNs = 1000 * kMillisecond;
 /// A node that does not hear from a majority for so long: another one may.
 constexpr std::uint64_t kConfirmMsMax = 500;
 /// The `first` of a ClientTrim that deletes the group (wire/README.md).

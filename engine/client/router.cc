@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "engine/client/constants.h"
 #include "wire/checksum.h"
 
 namespace sluice::client {
@@ -14,8 +15,6 @@ constexpr std::uint32_t kShardsMax = 1024;
 constexpr flatbuffers::uoffset_t kMembersMax = 64;
 /// After this many answers without the right leader, the client asks the next node in the list.
 constexpr std::uint32_t kDenialsMax = 3;
-/// A smaller batch has no room for an entry. A node that names such a limit is not a Sluice node.
-constexpr std::uint32_t kBatchBytesLeast = 128;
 
 }  // namespace
 

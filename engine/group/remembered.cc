@@ -30,7 +30,7 @@ constexpr std::size_t kVersion3Bytes = 32;
 
 constexpr std::size_t padded(std::size_t bytes) { return (bytes + 7) & ~std::size_t{7}; }
 
-void put(std::vector<std::byte>& out, std::span<const std::byte> bytes) {
+void put_bytes(std::vector<std::byte>& out, std::span<const std::byte> bytes) {
   out.insert(out.end(), bytes.begin(), bytes.end());
   out.resize(padded(out.size()));
 }
@@ -48,9 +48,9 @@ std::vector<std::byte> encode_members(const Membership& members) {
                              members.retention.bytes,
                              members.retention.age_ns};
   std::vector<std::byte> out;
-  put(out, std::as_bytes(std::span(&header, 1)));
-  put(out, configuration);
-  put(out, catalogue);
+  put_bytes(out, std::as_bytes(std::span(&header, 1)));
+  put_bytes(out, configuration);
+  put_bytes(out, catalogue);
   return out;
 }
 

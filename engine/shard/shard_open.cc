@@ -4,6 +4,7 @@
 
 #include "engine/group/rewrite.h"
 #include "engine/io/blocking.h"
+#include "engine/shard/common/units.h"
 #include "engine/shard/inbound/gate.h"
 #include "engine/shard/shard.h"
 #include "engine/storage/last_writes.h"
@@ -11,7 +12,6 @@
 
 namespace sluice::shard {
 namespace {
-constexpr std::uint64_t kNsPerMs = 1'000'000;
 
 /// It takes the others to bring it back, and they must be a majority without it. An operator who
 /// accepts a loss means a known one, and no new damage.

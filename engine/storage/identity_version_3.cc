@@ -16,7 +16,7 @@ constexpr std::uint32_t kIdentityMagic = 0x49554C53;  // "SLUI"
 constexpr std::size_t kHeaderBytes = sizeof(Identity) + sizeof(IdentityTail);
 static_assert(sizeof(Identity) == 112 && kHeaderBytes == 160);
 
-bool is_new(std::span<const std::byte> bytes) {
+bool is_version_3(std::span<const std::byte> bytes) {
   return bytes.size() >= kHeaderBytes &&
          std::memcmp(bytes.data(), &kIdentityMagic, sizeof kIdentityMagic) == 0 &&
          bytes[segments::kHeaderVersionOffset] == kNewVersion;
@@ -36,7 +36,7 @@ void encode_node_record(const NodeRecord& record, std::span<std::byte> out) {
 }
 
 Result<NodeRecord> decode_node_record(std::span<const std::byte> bytes) {
-  if (!is_new(bytes)) {
+  if (!is_version_3(bytes)) {
     auto old = decode_identity(bytes);
     if (!old) return fail(old.error());
     return NodeRecord{.identity = std::move(*old)};

@@ -11,9 +11,9 @@
 namespace sluice::storage {
 namespace {
 
-constexpr std::uint32_t kMagic = 0x4D554C53;  // "SLUM"
-constexpr std::uint8_t kVersion = 1;
-constexpr std::size_t kChecksumOffset = 8;
+constexpr std::uint32_t kMembersMagic = 0x4D554C53;  // "SLUM"
+constexpr std::uint8_t kMembersVersion = 1;
+constexpr std::size_t kMembersChecksumOffset = 8;
 constexpr std::size_t kBytesMax = 64u << 10;
 constexpr const char* kName = "members";
 
@@ -24,10 +24,10 @@ std::optional<MembersFile> decode_members(std::span<const std::byte> bytes) {
   if (bytes.size() < sizeof header) return std::nullopt;
   std::memcpy(&header, bytes.data(), sizeof header);
   const auto rest = bytes.subspan(sizeof header);
-  const bool sound =
-      header.magic() == kMagic && header.version() == kVersion &&
-      header.size_bytes() == rest.size() &&
-      header.checksum() == header_checksum(bytes.first(sizeof header), kChecksumOffset, rest);
+  const bool sound = header.magic() == kMembersMagic && header.version() == kMembersVersion &&
+                     header.size_bytes() == rest.size() &&
+                     header.checksum() ==
+                         header_checksum(bytes.first(sizeof header), kMembersChecksumOffset, rest);
   if (!sound) return std::nullopt;
   return MembersFile{.groups = header.groups(), .catalogue = {rest.begin(), rest.end()}};
 }
@@ -61,9 +61,10 @@ std::expected<std::optional<MembersFile>, std::string> read_members(io::Io& io,
 }
 
 void MembersWriter::write(std::uint32_t groups, std::span<const std::byte> catalogue) {
-  Members header(kMagic, kVersion, 0, 0, 0, static_cast<std::uint32_t>(catalogue.size()), groups);
+  Members header(kMembersMagic, kMembersVersion, 0, 0, 0,
+                 static_cast<std::uint32_t>(catalogue.size()), groups);
   const auto raw = std::as_bytes(std::span(&header, 1));
-  header.mutate_checksum(header_checksum(raw, kChecksumOffset, catalogue));
+  header.mutate_checksum(header_checksum(raw, kMembersChecksumOffset, catalogue));
   std::vector<std::byte> bytes(raw.begin(), raw.end());
   bytes.insert(bytes.end(), catalogue.begin(), catalogue.end());
   file_.write(kName, std::move(bytes));

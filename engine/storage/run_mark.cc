@@ -14,10 +14,10 @@
 namespace sluice::storage {
 namespace {
 
-constexpr std::uint32_t kMagic = 0x52554C53;  // "SLUR"
-constexpr std::uint8_t kVersion = 1;
+constexpr std::uint32_t kRunMarkMagic = 0x52554C53;  // "SLUR"
+constexpr std::uint8_t kRunMarkVersion = 1;
 constexpr std::uint8_t kRunning = 1, kWeak = 2, kUnproven = 4;
-constexpr std::size_t kChecksumOffset = 8;
+constexpr std::size_t kRunMarkChecksumOffset = 8;
 
 std::string failed(const std::string& what, int error) {
   return what + " failed: " + std::strerror(error);
@@ -79,9 +79,10 @@ std::string RunMark::read(const std::string& path, bool& exists) {
   if (filled == 0) return {};
   Run last;
   std::memcpy(&last, block_, sizeof last);
-  const bool sound =
-      filled >= sizeof last && last.magic() == kMagic && last.version() == kVersion &&
-      last.checksum() == header_checksum(std::as_bytes(std::span(&last, 1)), kChecksumOffset);
+  const bool sound = filled >= sizeof last && last.magic() == kRunMarkMagic &&
+                     last.version() == kRunMarkVersion &&
+                     last.checksum() == header_checksum(std::as_bytes(std::span(&last, 1)),
+                                                        kRunMarkChecksumOffset);
   constexpr std::uint8_t kRunningWeakly = kRunning | kWeak;
   const bool lost_power =
       (last.flags() & kRunningWeakly) == kRunningWeakly && last.boot_id() != io_.boot_id();
@@ -93,8 +94,8 @@ std::string RunMark::read(const std::string& path, bool& exists) {
 
 void RunMark::encode(bool running, bool unproven) {
   const int flags = (running ? kRunning : 0) | (weak_ ? kWeak : 0) | (unproven ? kUnproven : 0);
-  Run run(kMagic, kVersion, static_cast<std::uint8_t>(flags), 0, 0, io_.boot_id());
-  run.mutate_checksum(header_checksum(std::as_bytes(std::span(&run, 1)), kChecksumOffset));
+  Run run(kRunMarkMagic, kRunMarkVersion, static_cast<std::uint8_t>(flags), 0, 0, io_.boot_id());
+  run.mutate_checksum(header_checksum(std::as_bytes(std::span(&run, 1)), kRunMarkChecksumOffset));
   static_assert(sizeof run <= sizeof block_);
   std::memset(block_, 0, sizeof block_);
   std::memcpy(block_, &run, sizeof run);

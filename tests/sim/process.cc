@@ -7,13 +7,13 @@
 
 namespace sluice::sim {
 namespace {
-constexpr std::int64_t kMillion = 1'000'000;
+constexpr std::int64_t kPartsPerMillion = 1'000'000;
 constexpr Time kGhostMax = 100 * kMs;  // how long a killed process's port stays taken
 }  // namespace
 
 std::uint64_t Clock::at(Time now) const {
   const auto signed_now = static_cast<std::int64_t>(now / 1000);  // us: no overflow in 100 days
-  const auto drift = signed_now * rate_ppm / kMillion * 1000;
+  const auto drift = signed_now * rate_ppm / kPartsPerMillion * 1000;
   return base + static_cast<std::uint64_t>(static_cast<std::int64_t>(now) + drift);
 }
 
@@ -21,12 +21,12 @@ Time Clock::when(std::uint64_t shown) const {
   if (shown <= base) return 0;
   const std::uint64_t elapsed = shown - base;
   // First guess, then up to where it is true.
-  auto guess =
-      static_cast<Time>(static_cast<std::int64_t>(elapsed) / (kMillion + rate_ppm) * kMillion);
+  auto guess = static_cast<Time>(static_cast<std::int64_t>(elapsed) /
+                                 (kPartsPerMillion + rate_ppm) * kPartsPerMillion);
   const std::uint64_t step = 1000;
   const std::uint64_t rest = shown > at(guess) ? shown - at(guess) : 0;
-  guess +=
-      rest * static_cast<std::uint64_t>(kMillion) / static_cast<std::uint64_t>(kMillion + rate_ppm);
+  guess += rest * static_cast<std::uint64_t>(kPartsPerMillion) /
+           static_cast<std::uint64_t>(kPartsPerMillion + rate_ppm);
   while (at(guess) < shown) guess += step;
   return guess;
 }

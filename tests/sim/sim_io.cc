@@ -46,7 +46,7 @@ void take_back([[maybe_unused]] std::span<std::byte> buffer) {
 #endif
 }
 
-std::uint64_t hash_of(std::span<const iovec> slices) {
+std::uint64_t hash_of_slices(std::span<const iovec> slices) {
   std::uint64_t hash = slices.size();
   for (const iovec& slice : slices) {
     hash = hash * 31 + checksum({static_cast<const std::byte*>(slice.iov_base), slice.iov_len});
@@ -386,7 +386,7 @@ void SimIo::dispatch(Op& op) {
       lend(op.buffer);
       return do_recv(op);
     case Kind::kSend:
-      op.sent_hash = hash_of(op.slices);
+      op.sent_hash = hash_of_slices(op.slices);
       return later(op, kSyscall, &SimIo::do_send);
   }
 }
@@ -475,7 +475,7 @@ void SimIo::do_send(Op& op) {
     };
     return;
   }
-  if (hash_of(op.slices) != op.sent_hash) {
+  if (hash_of_slices(op.slices) != op.sent_hash) {
     world_.report("a buffer was changed while it was being sent");
   }
   std::size_t wanted = 0;

@@ -9,7 +9,7 @@
 namespace sluice::tools {
 namespace {
 
-constexpr std::uint64_t kRetryNs = 10'000'000;
+constexpr std::uint64_t kReadAgainNs = 10'000'000;
 
 }  // namespace
 
@@ -58,7 +58,7 @@ void BenchConsumer::on_read(std::uint64_t tag, const client::ReadOutcome& outcom
   }
   if (cursor.state() == client::Cursor::State::kFailed) {
     follow(group, {expected, kNoNode});
-    if (to_retry_.empty()) retry_ns_ = now_ns + kRetryNs;
+    if (to_retry_.empty()) retry_ns_ = now_ns + kReadAgainNs;
     to_retry_.push_back(group);
     return;
   }

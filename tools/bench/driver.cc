@@ -11,7 +11,6 @@
 namespace sluice::tools {
 namespace {
 
-constexpr std::uint64_t kSecondNs = 1'000'000'000;
 /// A cluster that acknowledged nothing for so long stands still.
 constexpr std::uint64_t kStandstillNs = kSecondNs;
 

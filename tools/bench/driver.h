@@ -23,6 +23,8 @@
 
 namespace sluice::tools {
 
+inline constexpr std::uint64_t kSecondNs = 1'000'000'000;
+
 class BenchDriver {
  public:
   struct Options {

@@ -16,7 +16,6 @@
 namespace sluice::tools {
 namespace {
 
-constexpr std::uint64_t kSecondNs = 1'000'000'000;
 constexpr std::uint64_t kRecycleNsMax = 30 * kSecondNs;
 /// Kept while filling, beyond what the load itself keeps: what is trimmed is given back a moment
 /// later.

@@ -15,9 +15,9 @@
 namespace sluice::tools {
 namespace {
 
-class Asker : private client::Events {
+class NameAsker : private client::Events {
  public:
-  explicit Asker(ClusterOptions& options) : options_(options), loop_(options, *this) {}
+  explicit NameAsker(ClusterOptions& options) : options_(options), loop_(options, *this) {}
 
   /// Asks until a node answers or the time is over, and at least once.
   void ask(std::uint32_t patience_ms) {
@@ -62,13 +62,13 @@ class Asker : private client::Events {
 }  // namespace
 
 void name_cluster(ClusterOptions& options) {
-  if (options.cluster_id.empty()) Asker(options).ask(options.timeout_ms);
+  if (options.cluster_id.empty()) NameAsker(options).ask(options.timeout_ms);
   if (options.cluster_id.empty())
     throw Failure("no node can be reached: check --cluster, and that the nodes run");
 }
 
 void try_to_name_cluster(ClusterOptions& options) {
-  if (options.cluster_id.empty()) Asker(options).ask(/*patience_ms=*/0);
+  if (options.cluster_id.empty()) NameAsker(options).ask(/*patience_ms=*/0);
 }
 
 void take_cluster_name(ClusterOptions& options, const client::Client& client) {

@@ -20,7 +20,7 @@ namespace {
 using std::chrono::milliseconds;
 
 constexpr int kTriesMax = 50;
-constexpr milliseconds kPause{100};
+constexpr milliseconds kJoinPause{100};
 /// The kernel closes the socket of a killed process a moment after its end.
 constexpr int kListenTriesMax = 30;
 
@@ -41,7 +41,7 @@ void check_listen(const std::string& listen) {
   if (!endpoint) return;  // the start says what is wrong with it
   auto listener = (*io)->listen(*endpoint, error);
   for (int i = 0; i < kListenTriesMax && !listener && error == EADDRINUSE; ++i) {
-    std::this_thread::sleep_for(kPause);
+    std::this_thread::sleep_for(kJoinPause);
     listener = (*io)->listen(*endpoint, error);
   }
   if (!listener)
@@ -110,7 +110,7 @@ void join(Config& config, const std::vector<std::string>& seeds, const std::stri
   const auto own = [&] { return std::ranges::find(members.members, node, &client::Member::node); };
   // The node that answers may not have heard of this one yet.
   for (int tries = 0; tries < kTriesMax && own() == members.members.end(); ++tries) {
-    std::this_thread::sleep_for(kPause);
+    std::this_thread::sleep_for(kJoinPause);
     members = ask_members(cluster, {.timeout_ms = options.timeout_ms});
   }
   take_identity(config, node);

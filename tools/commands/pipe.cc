@@ -28,9 +28,9 @@ namespace sluice::tools {
 namespace {
 
 /// An entry of 16 MiB, every byte of it escaped as \u0000, and the fields around it.
-constexpr std::size_t kLineBytesMax = 100u << 20;
+constexpr std::size_t kRequestBytesMax = 100u << 20;
 /// Answers that wait for their reader; above it no more requests are taken.
-constexpr std::size_t kOutputBytesMax = 16u << 20;
+constexpr std::size_t kAnswerBytesMax = 16u << 20;
 
 class Pipe : public Command, private client::Events {
  public:
@@ -63,7 +63,7 @@ class Pipe : public Command, private client::Events {
     output_ = &output;
     client_ = &loop.client();
     {
-      LineInput input(STDIN_FILENO, [&] { loop.wake(); }, kLineBytesMax);
+      LineInput input(STDIN_FILENO, [&] { loop.wake(); }, kRequestBytesMax);
       pump(loop, input);
       if (input.error() != 0)
         throw Failure(fmt::format("reading failed: {}", std::strerror(input.error())));
@@ -98,7 +98,7 @@ class Pipe : public Command, private client::Events {
 
   [[nodiscard]] bool has_room() const {
     return pending_ < inflight_max_ && inflight_bytes_ < inflight_bytes_max_ &&
-           output_->pending_bytes() < kOutputBytesMax;
+           output_->pending_bytes() < kAnswerBytesMax;
   }
 
   void take_line(const LineSplitter::Line& line) {

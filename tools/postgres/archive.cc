@@ -9,7 +9,7 @@ namespace sluice::postgres {
 namespace {
 
 /// Records of one answer.
-constexpr std::uint32_t kReadAhead = 10'000;
+constexpr std::uint32_t kArchiveReadAhead = 10'000;
 
 /// The part of a record that the newest timeline has. The rest was given up when a server took
 /// over: no archive gets it, and no recovery asks for it.
@@ -32,7 +32,7 @@ Unarchived find_unarchived(Log& log, WalReader& reader, Lsn needed_from, const A
   std::string name;
   std::optional<std::vector<std::byte>> file;
   for (Index next = reader.first()->index(); next <= last.index();) {
-    const std::vector<LogRecord> records = log.read(next, kReadAhead);
+    const std::vector<LogRecord> records = log.read(next, kArchiveReadAhead);
     if (records.empty()) break;
     next = records.back().index().next();
     for (const LogRecord& record : records) {

@@ -12,7 +12,7 @@
 namespace sluice::postgres {
 namespace {
 
-constexpr std::uint32_t kReadAhead = 1000;
+constexpr std::uint32_t kBackupsReadAhead = 1000;
 
 void read_files(const std::filesystem::path& directory, const BackupReceiver& to) {
   std::vector<std::filesystem::path> files;
@@ -79,7 +79,7 @@ void read_backup(Log& log, const LogRecord& backup, const BackupReceiver& to) {
   Index next(end.begin_index());
   std::uint64_t size_bytes = 0;
   while (next < backup.index()) {
-    const std::vector<LogRecord> records = log.read(next, kReadAhead);
+    const std::vector<LogRecord> records = log.read(next, kBackupsReadAhead);
     if (records.empty()) break;
     for (const LogRecord& record : records) {
       next = record.index().next();

@@ -4,11 +4,9 @@
 #include <cstdint>
 #include <utility>
 
-namespace sluice::shard {
-namespace {
-constexpr std::uint64_t kNsPerMs = 1'000'000;
-}  // namespace
+#include "engine/shard/common/units.h"
 
+namespace sluice::shard {
 using replication::PeerLink;
 
 PeerLink* Links::find(NodeId node) const {

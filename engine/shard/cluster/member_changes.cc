@@ -3,14 +3,9 @@
 #include <algorithm>
 
 #include "engine/catalogue/next_step.h"
+#include "engine/shard/cluster/node_list.h"
 
 namespace sluice::shard {
-namespace {
-bool contains(const std::vector<NodeId>& nodes, NodeId node) {
-  return std::ranges::find(nodes, node) != nodes.end();
-}
-}  // namespace
-
 const MemberChanges::Standing& MemberChanges::standing_of(const group::Group& group) const {
   static const Standing kNone;
   return group.position < changes_.size() ? changes_[group.position].standing : kNone;

@@ -5,25 +5,14 @@
 #include <string>
 #include <utility>
 
+#include "engine/shard/cluster/node_list.h"
+#include "engine/shard/common/units.h"
+
 namespace sluice::shard {
 namespace {
 
-constexpr std::uint64_t kNsPerMs = 1'000'000;
 constexpr std::uint64_t kFileRetryNs = 5'000'000'000;
 constexpr std::uint64_t kFoundingNsMax = 3'000'000'000;  // until people are told what it waits for
-
-bool contains(const std::vector<NodeId>& nodes, NodeId node) {
-  return std::ranges::find(nodes, node) != nodes.end();
-}
-
-/// "2, 3"; "none"
-std::string list(const std::vector<NodeId>& nodes) {
-  std::string text;
-  for (const NodeId node : nodes) {
-    text += (text.empty() ? "" : ", ") + std::to_string(node.value());
-  }
-  return text.empty() ? "none" : text;
-}
 
 /// Who joined founds nothing: it copies first. Who has a log has taken part, unless it is restored.
 bool takes_part_at_start(const ShardOptions& options, bool has_log) {

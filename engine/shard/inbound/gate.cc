@@ -9,7 +9,7 @@
 
 namespace sluice::shard {
 namespace {
-constexpr std::uint64_t kLookNs = 1'000'000'000;
+constexpr std::uint64_t kGateLookNs = 1'000'000'000;
 /// A client takes a second of silence for a dead node. So it hears earlier that it has to ask
 /// again.
 constexpr std::uint64_t kChangeNsMax = 600'000'000;
@@ -31,7 +31,7 @@ void Gate::tick(Connections& all) {
   if (keeper_) keeper_->advance();
   follow_policy(all);
   if (io_.now_ns() < next_look_ns_) return;
-  next_look_ns_ = io_.now_ns() + kLookNs;
+  next_look_ns_ = io_.now_ns() + kGateLookNs;
   for (const auto& each : all.all()) {
     if (!each || each->client() == nullptr || each->ends()) continue;
     access::Guest& guest = *each->guest;

@@ -7,20 +7,12 @@
 #include <vector>
 
 #include "engine/net/frames.h"
+#include "engine/shard/cluster/node_list.h"
 #include "wire/checksum.h"
 
 namespace sluice::shard {
 
-namespace {
-/// "1, 2, 3"
-std::string list(std::span<const NodeId> nodes) {
-  std::string text;
-  for (const NodeId node : nodes) {
-    text += (text.empty() ? "" : ", ") + std::to_string(node.value());
-  }
-  return text;
-}
-}  // namespace
+namespace {}  // namespace
 
 std::string HelloRules::name() const { return "node " + std::to_string(identity_.node.value()); }
 
