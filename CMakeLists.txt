@@ -33,17 +33,12 @@ option(SLUICE_TESTS "Build the test suite" ${PROJECT_IS_TOP_LEVEL})
 option(SLUICE_BENCH "Build the micro-benchmarks" ${PROJECT_IS_TOP_LEVEL})
 set(SLUICE_SANITIZE "" CACHE STRING "Empty, 'address' (with undefined) or 'thread'")
 
-# For a machine that builds everything once, such as CI: a third of the processor time. Not the default,
-# as a missing #include does not show, and a change of one file compiles its neighbours too.
-option(SLUICE_COLD_BUILD "Compile up to 16 files as one, and precompile the headers of tests" OFF)
-set(CMAKE_UNITY_BUILD_BATCH_SIZE 16)
-# Also for who embeds the project: without cmake/compile_together the files do not compile as one.
-set(CMAKE_UNITY_BUILD OFF)
-# Without a sanitizer the engine is compiled file by file, as it is shipped. So each #include is checked,
-# and tests/guards counts the instructions of the real program. SLUICE_COLD_BUILD=ALL gives that up.
-if(SLUICE_COLD_BUILD AND (SLUICE_SANITIZE OR SLUICE_COLD_BUILD STREQUAL "ALL"))
-  set(CMAKE_UNITY_BUILD ON)
-endif()
+# A compiler spends most of its time on headers and their templates, so the files of a library are
+# compiled as one. Without this, the compiler checks each file's #include lines, and clangd and
+# clang-tidy find each file in compile_commands.json.
+option(SLUICE_UNITY "Compile the source files of each library together" ON)
+set(CMAKE_UNITY_BUILD ${SLUICE_UNITY})
+set(CMAKE_UNITY_BUILD_BATCH_SIZE 0)
 
 # A user without a home directory has no place for a cache, and ccache then compiles nothing.
 if(PROJECT_IS_TOP_LEVEL AND NOT CMAKE_CXX_COMPILER_LAUNCHER)
@@ -58,9 +53,6 @@ if(PROJECT_IS_TOP_LEVEL AND NOT CMAKE_CXX_COMPILER_LAUNCHER)
       set(CMAKE_CXX_COMPILER_LAUNCHER ${CCACHE})
     endif()
   endif()
-endif()
-if(SLUICE_COLD_BUILD)
-  list(PREPEND CMAKE_CXX_COMPILER_LAUNCHER ${PROJECT_SOURCE_DIR}/cmake/compile_together)
 endif()
 
 include(cmake/options.cmake)

@@ -4,7 +4,9 @@ target_include_directories(sluice_options INTERFACE ${PROJECT_SOURCE_DIR})
 target_compile_options(sluice_options INTERFACE
   -Wall -Wextra -Wpedantic -Wshadow -Wconversion -Wsign-conversion -Wnon-virtual-dtor
   -Woverloaded-virtual -Werror=return-type -Werror=unused-result
-  -fno-omit-frame-pointer)
+  -fno-omit-frame-pointer
+  # A failed check names its file from the root of the project, and ccache serves all clones.
+  -fmacro-prefix-map=${PROJECT_SOURCE_DIR}/=)
 
 if(SLUICE_SANITIZE)
   # Line numbers are all that a report needs, and a file compiles in two thirds of the time.
@@ -38,3 +40,13 @@ macro(sluice_library_flags)
     string(PREPEND CMAKE_CXX_FLAGS "-O2 -DNDEBUG ")
   endif()
 endmacro()
+
+# For code that handles no entries: options, reports, repair tools. It compiles in half the time.
+function(sluice_cold_code)
+  if(CMAKE_BUILD_TYPE MATCHES "^Rel")
+    foreach(target ${ARGN})
+      # At -O1 g++ 12 sees overflows in std::fill that are not there.
+      target_compile_options(${target} PRIVATE -O1 $<$<CXX_COMPILER_ID:GNU>:-Wno-stringop-overflow>)
+    endforeach()
+  endif()
+endfunction()

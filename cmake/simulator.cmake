@@ -15,11 +15,9 @@ set(states application.cc checked_machine.cc cluster.cc cluster_faults.cc histor
 list(TRANSFORM states PREPEND ${PROJECT_SOURCE_DIR}/tests/sim/states/)
 add_library(sluice_sim_states STATIC EXCLUDE_FROM_ALL ${states})
 target_link_libraries(sluice_sim_states PUBLIC sluice_sim_machines sluice_replica)
-set_target_properties(sluice_sim_states PROPERTIES UNITY_BUILD ON)
 if(NOT SLUICE_SANITIZE)
   target_compile_options(sluice_sim_machines PRIVATE -O2 -g1)  # it is to run many seeds
   target_compile_options(sluice_sim_states PRIVATE -O1 -g1)
-  set_target_properties(sluice_sim_machines PROPERTIES UNITY_BUILD OFF)  # tests/guards measures with it
 endif()
 
 add_library(sluice_public_simulator INTERFACE)

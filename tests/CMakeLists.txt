@@ -1,26 +1,16 @@
-# sluice_test(<name> [NO_PCH] LIBS <target>... SOURCES <file>...): one GoogleTest binary, its cases known
-# to ctest.
+# sluice_test(<name> LIBS <target>... SOURCES <file>...): one GoogleTest binary, its cases known to ctest.
 find_package(GTest REQUIRED)
 include(GoogleTest)
 add_custom_target(sluice_tests)
 
-# Precompiled once, with the flags that most tests have; a test with others has NO_PCH.
-macro(sluice_test_pch)
-  file(WRITE ${CMAKE_CURRENT_BINARY_DIR}/pch.cc "// What CMake hangs the precompiled headers on.\n")
-  add_library(sluice_test_pch STATIC EXCLUDE_FROM_ALL ${CMAKE_CURRENT_BINARY_DIR}/pch.cc)
-  target_link_libraries(sluice_test_pch PRIVATE sluice_options GTest::gtest)
-  target_precompile_headers(sluice_test_pch PRIVATE <gtest/gtest.h> <algorithm> <array> <cstdint>
-    <filesystem> <functional> <map> <memory> <optional> <ranges> <span> <string> <vector>)
-endmacro()
-
 function(sluice_test name)
-  cmake_parse_arguments(arg "NO_PCH" "" "LIBS;SOURCES" ${ARGN})
+  cmake_parse_arguments(arg "" "" "LIBS;SOURCES" ${ARGN})
   add_executable(${name} ${arg_SOURCES})
   target_link_libraries(${name} PRIVATE sluice_options ${arg_LIBS} GTest::gtest GTest::gtest_main)
   add_dependencies(sluice_tests ${name})
-  if(SLUICE_COLD_BUILD AND NOT arg_NO_PCH)
-    target_precompile_headers(${name} REUSE_FROM sluice_test_pch)
-  endif()
+  # Test files repeat the names of their helpers.
+  set_target_properties(${name} PROPERTIES
+    CXX_COMPILER_LAUNCHER "${PROJECT_SOURCE_DIR}/cmake/compile_together;${CMAKE_CXX_COMPILER_LAUNCHER}")
   gtest_discover_tests(${name} DISCOVERY_MODE PRE_TEST PROPERTIES TIMEOUT 300)
 endfunction()
 
@@ -31,10 +21,6 @@ set(SLUICE_PYTHON_SKIPPED "\n(OK|NO TESTS RAN) [(]skipped=[0-9]+[)]\n")
 # Templates of GoogleTest cost the compiler more than the tests cost the processor. At -O1 g++ 12 sees
 # overflows in std::fill that are not there.
 add_compile_options(-O1 -g1 $<$<CXX_COMPILER_ID:GNU>:-Wno-stringop-overflow>)
-if(SLUICE_COLD_BUILD)
-  set(CMAKE_UNITY_BUILD ON)
-  sluice_test_pch()
-endif()
 
 set(SLUICE_TEST_FOLDERS layering wire segments raft model catalogue io storage access group net replication serving
     shard client engine tools postgres sim replica guards fuzz library install manual package process compatibility

@@ -4,38 +4,67 @@ find_package(nlohmann_json REQUIRED GLOBAL)
 find_package(spdlog REQUIRED GLOBAL)
 include(${PROJECT_SOURCE_DIR}/cmake/jemalloc.cmake)
 
-if(SLUICE_COLD_BUILD)
-  set(CMAKE_UNITY_BUILD ON)
-endif()
+# Everything but main(), for the tests.
+add_library(sluice_tools STATIC)
+target_compile_definitions(sluice_tools PRIVATE SLUICE_VERSION="${PROJECT_VERSION}")
+target_link_libraries(sluice_tools PUBLIC sluice_tools_headers)
+add_library(sluice_tools_headers INTERFACE)
+target_link_libraries(sluice_tools_headers
+  INTERFACE sluice_options sluice_engine sluice_client fmt::fmt nlohmann_json::nlohmann_json)
 
-# Everything but main(), for the tests. Lower folders first.
-add_library(sluice_tools STATIC
-  cli/completion.cc cli/config_file.cc cli/files.cc cli/help_format.cc cli/input_reader.cc cli/man_page.cc
-  cli/moment.cc cli/nearest.cc cli/option_set.cc cli/output_writer.cc cli/program.cc cli/progress.cc
-  cli/self_description.cc cli/sizes.cc cli/stop_signal.cc cli/svg_plot.cc cli/table.cc cli/text.cc cli/usage.cc
-  cli/version.cc
-  client/answers.cc client/cluster_name.cc client/failed_lines.cc client/health.cc client/line_appender.cc
-  client/log_end.cc client/loop.cc client/members.cc client/participation.cc client/pipe_id.cc
-  client/pipe_request.cc client/placed_read.cc client/stage_report.cc client/status_board.cc
-  client/damage_report.cc client/login.cc client/time_search.cc
-  client/access.cc certificates/authority.cc certificates/store.cc commands/access.cc commands/tls.cc commands/user.cc
+# sluice_tools_part(<name> <source>...): files of sluice_tools that are compiled as one. Each part pays
+# for nlohmann's templates once, and only `options` for those of CLI11 and toml++.
+function(sluice_tools_part name)
+  add_library(sluice_tools_${name} OBJECT ${ARGN})
+  target_link_libraries(sluice_tools_${name} PRIVATE sluice_tools_headers)
+  target_sources(sluice_tools PRIVATE $<TARGET_OBJECTS:sluice_tools_${name}>)
+endfunction()
+
+sluice_tools_part(options
+  cli/completion.cc cli/config_file.cc cli/help_format.cc cli/man_page.cc cli/nearest.cc cli/option_set.cc
+  cli/program.cc cli/self_description.cc)
+# What entries pass through.
+sluice_tools_part(entries
+  cli/input_reader.cc cli/output_writer.cc cli/text.cc
+  client/failed_lines.cc client/formats.cc client/line_appender.cc client/loop.cc client/pipe_id.cc
+  client/pipe_request.cc client/placed_read.cc
+  commands/append.cc commands/pipe.cc commands/read.cc)
+sluice_tools_part(load
+  bench/consumer.cc bench/consumers.cc bench/driver.cc bench/load.cc bench/local.cc bench/loop.cc bench/measure.cc
+  bench/segment_watch.cc bench/verify.cc bench/warm_up.cc)
+sluice_tools_part(backup
+  backup/copier.cc backup/copy_place.cc backup/file.cc backup/format.cc backup/log_restorer.cc backup/new_node.cc
+  backup/plan.cc backup/remote.cc backup/snapshots.cc backup/store.cc backup/stream.cc backup/taker.cc
+  commands/backup.cc commands/copy.cc commands/restore.cc)
+sluice_tools_part(admin
+  cli/files.cc cli/moment.cc cli/progress.cc cli/sizes.cc cli/stop_signal.cc cli/table.cc cli/usage.cc
+  certificates/authority.cc certificates/store.cc
+  client/access.cc client/answers.cc client/cluster_name.cc client/damage_report.cc client/health.cc client/log_end.cc
+  client/login.cc client/members.cc client/participation.cc client/stage_report.cc client/status_board.cc
+  client/time_search.cc
+  commands/access.cc commands/group.cc commands/health.cc commands/leader.cc commands/member.cc commands/status.cc
+  commands/tls.cc commands/trim.cc commands/upgrade.cc commands/user.cc)
+sluice_tools_part(node
   node/descriptors.cc node/directory.cc node/disk_watch.cc node/inspect_directory.cc node/inspect_report.cc
   node/inspect_start.cc node/notices.cc node/options.cc node/service_manager.cc
-  bench/cluster.cc bench/compare.cc bench/driver.cc bench/load.cc bench/local.cc bench/loop.cc
-  bench/measure.cc bench/nodes.cc bench/report.cc bench/run.cc bench/segment_watch.cc
-  bench/consumer.cc bench/consumers.cc bench/figures.cc bench/runs.cc bench/settings.cc bench/verify.cc bench/warm_up.cc
-  commands/doctor.cc doctor/directory_facts.cc doctor/disk_findings.cc doctor/facts.cc doctor/findings.cc
-  backup/copier.cc backup/copy_place.cc backup/file.cc backup/format.cc backup/log_restorer.cc
-  backup/new_node.cc backup/plan.cc backup/remote.cc backup/store.cc backup/stream.cc backup/taker.cc
-  backup/snapshots.cc commands/backup.cc commands/copy.cc commands/restore.cc
-  monitor/cluster_watch.cc monitor/http_server.cc monitor/node_monitor.cc monitor/overview.cc
-  monitor/page_feed.cc monitor/process_metrics.cc
-  tune/disk_facts.cc tune/disk_probe.cc tune/disk_report.cc tune/report.cc tune/result.cc
-  tune/run.cc tune/search.cc tune/choice.cc tune/plot.cc tune/verdict.cc
-  commands/append.cc commands/bench.cc commands/group.cc commands/health.cc commands/inspect.cc commands/join.cc commands/leader.cc commands/member.cc commands/more_groups.cc commands/pipe.cc commands/read.cc commands/recover.cc
-  commands/serve.cc commands/status.cc commands/trim.cc commands/tune.cc commands/upgrade.cc client/formats.cc)
-set_source_files_properties(cli/version.cc PROPERTIES COMPILE_DEFINITIONS
-                                                      SLUICE_VERSION="${PROJECT_VERSION}")
+  doctor/directory_facts.cc doctor/disk_findings.cc doctor/facts.cc doctor/findings.cc
+  monitor/cluster_watch.cc monitor/http_server.cc monitor/node_monitor.cc monitor/overview.cc monitor/page_feed.cc
+  monitor/process_metrics.cc
+  commands/doctor.cc commands/inspect.cc commands/join.cc commands/more_groups.cc commands/recover.cc commands/serve.cc)
+sluice_tools_part(reports
+  cli/svg_plot.cc
+  bench/cluster.cc bench/compare.cc bench/figures.cc bench/nodes.cc bench/report.cc bench/run.cc bench/runs.cc
+  bench/settings.cc
+  tune/choice.cc tune/disk_facts.cc tune/disk_probe.cc tune/disk_report.cc tune/plot.cc tune/report.cc tune/result.cc
+  tune/run.cc tune/search.cc tune/verdict.cc
+  commands/bench.cc commands/tune.cc)
+sluice_cold_code(sluice_tools_options sluice_tools_admin sluice_tools_node sluice_tools_reports)
+target_link_libraries(sluice_tools_options PRIVATE CLI11::CLI11 tomlplusplus::tomlplusplus)
+target_link_libraries(sluice_tools_node PRIVATE spdlog::spdlog)
+target_link_libraries(sluice_tools PRIVATE tomlplusplus::tomlplusplus spdlog::spdlog)
+
+# It stands alone, because each commit changes it.
+target_sources(sluice_tools PRIVATE cli/version.cc)
 # Looked up by each build: results name the commit that measured them.
 add_custom_target(sluice_commit
   COMMAND ${CMAKE_COMMAND} -DSOURCE_DIR=${PROJECT_SOURCE_DIR}

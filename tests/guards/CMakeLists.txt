@@ -10,7 +10,6 @@ endif()
 find_package(CLI11 REQUIRED)
 find_package(nlohmann_json REQUIRED)
 find_package(Python3 REQUIRED COMPONENTS Interpreter)
-set(CMAKE_UNITY_BUILD OFF)  # what is measured is compiled as it is shipped
 add_executable(sluice_guards main.cc calm_run.cc meter.cc metered_io.cc)
 target_link_libraries(sluice_guards PRIVATE sluice_sim_world CLI11::CLI11
                                             nlohmann_json::nlohmann_json)

@@ -4,7 +4,6 @@ find_package(Boost REQUIRED COMPONENTS context)
 find_package(Python3 REQUIRED COMPONENTS Interpreter)
 if(NOT SLUICE_SANITIZE)
   add_compile_options(-O2)  # it is to run many seeds
-  set(CMAKE_UNITY_BUILD OFF)  # tests/guards measures with it
 endif()
 add_library(sluice_sim_world STATIC
   checks.cc checks_disk.cc checks_messages.cc decay.cc member_checks.cc

@@ -1,5 +1,5 @@
 # The simulator's own parts are tested, too: a disk that never loses anything finds nothing.
-sluice_test(sim_model_test NO_PCH LIBS sluice_sim_world
+sluice_test(sim_model_test LIBS sluice_sim_world
   SOURCES world_test.cc sim_io_test.cc process_test.cc network_test.cc disk_test.cc
           disk_fault_test.cc durability_test.cc scenario_test.cc shrink.cc
           acknowledgements_test.cc)
