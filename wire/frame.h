@@ -30,6 +30,7 @@ static_assert(sizeof(wire::FrameHeader) == kFrameHeaderBytes);
 /// Upper bound for an envelope, whatever its kind.
 inline constexpr std::uint32_t kEnvelopeBytesMax = 1u << 20;
 
+/// The kinds 19, 20, 27, 28 and 29 are reserved (wire/README.md, "Reserved numbers").
 enum class FrameKind : std::uint8_t {
   kHello = 1,
   kHelloReply = 2,

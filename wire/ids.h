@@ -41,7 +41,7 @@ class Position {
   std::uint64_t value_ = 0;
 };
 
-/// One replicated log. Groups of a cluster are numbered 0 to N-1.
+/// One replicated log. Groups of a cluster are numbered 0 to N-1. 2^32 - 2 is reserved.
 using GroupId = Id<struct GroupTag, std::uint32_t>;
 /// A member of the cluster, from 1. 0 means "none" (no leader known, no vote given).
 using NodeId = Id<struct NodeTag, std::uint32_t>;

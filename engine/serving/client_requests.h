@@ -93,7 +93,6 @@ class ClientRequests {
   Taken on_status(ClientSession& from, const FrameView& frame);
   Taken tell_figures(ClientSession& to, std::uint64_t request_id);
   [[nodiscard]] std::uint8_t disk_percent() const;
-  static Taken refuse_appends(ClientSession& from, const FrameView& frame);
 
   Options options_;
   group::Groups& groups_;

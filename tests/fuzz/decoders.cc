@@ -104,8 +104,6 @@ void envelopes(const FrameView& frame) {
                                 envelope<ClientStatusReplySample>,
                                 envelope<ClientTransferSample>,
                                 envelope<ClientTransferReplySample>,
-                                envelope<ClientClusterSample>,
-                                envelope<ClientClusterReplySample>,
                                 envelope<ClientAccessSample>,
                                 envelope<ClientAccessReplySample>,
                                 envelope<ClientLoginSample>,
@@ -113,9 +111,6 @@ void envelopes(const FrameView& frame) {
                                 envelope<ClientFetchSample>,
                                 envelope<ClientFetchReplySample>,
                                 envelope<PeerStatesSample>,
-                                envelope<ClientReadManySample>,
-                                envelope<ClientReadManyReplySample>,
-                                envelope<ClientCancelSample>,
                                 envelope<PeerRepairSample>};
   for (const auto read : kRead) read(frame);
 }
@@ -192,18 +187,6 @@ void snapshot_header(std::span<const std::byte> bytes) {
   const auto snapshot = segments::read_snapshot_header(bytes);
   if (!snapshot) return;
   SLUICE_CHECK(segments::snapshot_file_bytes(snapshot->size_bytes) >= snapshot->size_bytes);
-}
-
-template <class Sample>
-void system_log(std::span<const std::byte> bytes) {
-  const auto table = Sample::kRead(bytes);
-  Touch touch;
-  if (table) Sample::touch(**table, touch);
-}
-/// A state's bytes may be taken for a change, and those of one log for the other.
-void system_logs(std::span<const std::byte> bytes) {
-  system_log<test::ClusterStateSample>(bytes);
-  system_log<test::ClusterChangeSample>(bytes);
 }
 
 void certificate_name(std::span<const std::byte> bytes) {
@@ -387,8 +370,6 @@ std::vector<Bytes> envelope_seeds() {
           ClientStatusReplySample::build(),
           ClientTransferSample::build(),
           ClientTransferReplySample::build(),
-          ClientClusterSample::build(),
-          ClientClusterReplySample::build(),
           ClientAccessSample::build(),
           ClientAccessReplySample::build(),
           ClientLoginSample::build(),
@@ -396,9 +377,6 @@ std::vector<Bytes> envelope_seeds() {
           ClientFetchSample::build(),
           ClientFetchReplySample::build(),
           PeerStatesSample::build(),
-          ClientReadManySample::build(),
-          ClientReadManyReplySample::build(),
-          ClientCancelSample::build(),
           PeerRepairSample::build()};
 }
 
@@ -495,10 +473,6 @@ std::vector<Bytes> snapshot_header_seeds() {
   Bytes block(segments::kSnapshotContentOffset);
   segments::write_snapshot_header(block, {.origin = 1, .position = {Index(2), Term(3), 4}});
   return {block};
-}
-
-std::vector<Bytes> system_logs_seeds() {
-  return {test::ClusterStateSample::build(), test::ClusterChangeSample::build()};
 }
 
 std::vector<Bytes> certificate_name_seeds() {
@@ -648,7 +622,6 @@ constexpr std::array kDecoders = {
     Decoder{"segment_header", segment_header, segment_header_seeds},
     Decoder{"snapshot_header", snapshot_header, snapshot_header_seeds},
     Decoder{"summary", summary, summary_seeds},
-    Decoder{"system_logs", system_logs, system_logs_seeds},
     Decoder{"users", fuzz::users, fuzz::users_seeds},
 };
 

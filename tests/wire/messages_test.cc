@@ -38,10 +38,8 @@ using Samples = ::testing::Types<
     HelloSample, HelloReplySample, PeerMessagesSample, ClientAppendSample, ClientAppendReplySample,
     ClientReadSample, ClientReadReplySample, ClientTrimSample, ClientTrimReplySample,
     ClientStatusSample, ClientStatusReplySample, ClientTransferSample, ClientTransferReplySample,
-    ClientClusterSample, ClientClusterReplySample, ClientAccessSample, ClientAccessReplySample,
-    ClientLoginSample, ClientLoginReplySample, ClientFetchSample, ClientFetchReplySample,
-    PeerStatesSample, ClientReadManySample, ClientReadManyReplySample, ClientCancelSample,
-    PeerRepairSample>;
+    ClientAccessSample, ClientAccessReplySample, ClientLoginSample, ClientLoginReplySample,
+    ClientFetchSample, ClientFetchReplySample, PeerStatesSample, PeerRepairSample>;
 TYPED_TEST_SUITE(Envelope, Samples);
 
 TYPED_TEST(Envelope, RoundTripThroughAFrame) {

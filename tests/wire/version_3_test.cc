@@ -1,5 +1,5 @@
-// What version 3 adds besides the envelopes, which messages_test.cc has: the system logs, pieces of
-// large contents, names in certificates. And that no node takes any of it yet.
+// What version 3 adds besides the envelopes, which messages_test.cc has: pieces of large contents,
+// names in certificates, and reserved numbers.
 #include <gtest/gtest.h>
 
 #include "tests/wire/version_3_samples.h"
@@ -9,131 +9,6 @@
 
 namespace sluice::test {
 namespace {
-
-template <class Sample>
-class SystemLog : public ::testing::Test {
- protected:
-  /// Reads all that the table hands out, if it is let pass. True if it was.
-  static bool touch_if_valid(const Bytes& bytes) {
-    const auto table = Sample::kRead(bytes);
-    if (!table) return false;
-    Touch touch;
-    Sample::touch(**table, touch);
-    return true;
-  }
-};
-using Samples = ::testing::Types<ClusterStateSample, ClusterChangeSample>;
-TYPED_TEST_SUITE(SystemLog, Samples);
-
-TYPED_TEST(SystemLog, GoldenBytes) {
-  const Bytes golden = from_hex(TypeParam::kGolden);
-  EXPECT_EQ(to_hex(TypeParam::build()), to_hex(golden));
-  const auto table = TypeParam::kRead(golden);
-  ASSERT_TRUE(table);
-  TypeParam::expect(**table);
-}
-
-TYPED_TEST(SystemLog, EachLengthCutIsRefusedOrReadsTheSame) {
-  const Bytes good = TypeParam::build();
-  for (std::size_t length = 0; length < good.size(); ++length) {
-    const Bytes cut = first(good, length);
-    const auto table = TypeParam::kRead(cut);
-    if (table) TypeParam::expect(**table);
-    EXPECT_TRUE(!table || length >= good.size() / 2) << length;
-  }
-}
-
-TYPED_TEST(SystemLog, S59_EachByteSetToAnythingIsRefusedOrStaysInside) {
-  const Bytes good = TypeParam::build();
-  std::size_t refused = 0;
-  for (std::size_t at = 0; at < good.size(); ++at) {
-    for (int value = 0; value < 256; value += 3) {
-      Bytes bad = good;
-      bad[at] = static_cast<std::byte>(value);
-      refused += !this->touch_if_valid(bad);
-    }
-  }
-  EXPECT_GT(refused, 0u);
-}
-
-TYPED_TEST(SystemLog, S59_MutationsStayInside) {
-  const Bytes good = TypeParam::build();
-  Random random(3);
-  for (int round = 0; round < 20'000; ++round) {
-    Bytes bad = good;
-    for (std::size_t n = 1 + random.below(4); n > 0; --n) {
-      bad[random.below(bad.size())] = random.byte();
-    }
-    this->touch_if_valid(bad);
-  }
-}
-
-// --- what a change may not say -------------------------------------------------------------------
-
-struct NodeValues {
-  std::uint32_t number = 1;
-  wire::NodeState state = wire::NodeState::Serves;
-  const char* addresses = "a:1";
-  const char* certificate = nullptr;
-};
-struct GroupValues {
-  std::uint32_t number = 1;
-  std::vector<std::uint32_t> voters{1, 2, 3};
-  std::uint8_t copies = 3;
-};
-
-bool takes_nodes(const std::vector<NodeValues>& values, std::uint8_t version = 3) {
-  return read_cluster_change(envelope_of([&](auto& fbb) {
-           std::vector<flatbuffers::Offset<wire::Node>> nodes;
-           for (const NodeValues& node : values) {
-             nodes.push_back(wire::CreateNodeDirect(fbb, node.number, node.state, node.addresses,
-                                                    nullptr, 1, 0, node.certificate));
-           }
-           fbb.Finish(wire::CreateClusterChangeDirect(fbb, 1, version, &nodes));
-         }))
-      .has_value();
-}
-
-bool takes_groups(const std::vector<GroupValues>& values) {
-  return read_cluster_change(envelope_of([&](auto& fbb) {
-           std::vector<flatbuffers::Offset<wire::Group>> groups;
-           for (const GroupValues& group : values) {
-             groups.push_back(wire::CreateGroupDirect(fbb, group.number, nullptr, 0, &group.voters,
-                                                      &group.voters, group.copies));
-           }
-           fbb.Finish(wire::CreateClusterChangeDirect(fbb, 1, 3, nullptr, &groups));
-         }))
-      .has_value();
-}
-
-TEST(ClusterChange, NodesAreSound) {
-  EXPECT_TRUE(takes_nodes({{}}));
-  EXPECT_TRUE(takes_nodes({{.number = 1}, {.number = 9}}));
-  EXPECT_TRUE(takes_nodes({{.addresses = "a:1,b:2"}}));
-  EXPECT_FALSE(takes_nodes({{.number = 0}}));
-  EXPECT_FALSE(takes_nodes({{.number = 2}, {.number = 2}}));
-  EXPECT_FALSE(takes_nodes({{.number = 2}, {.number = 1}}));
-  EXPECT_FALSE(takes_nodes({{.state = wire::NodeState::Unset}}));
-  EXPECT_FALSE(takes_nodes({{.state = static_cast<wire::NodeState>(4)}}));
-  EXPECT_FALSE(takes_nodes({{.addresses = ""}}));
-  EXPECT_FALSE(takes_nodes({{.addresses = "a:1,"}}));
-  EXPECT_FALSE(takes_nodes({{.certificate = "a/b"}}));
-  EXPECT_FALSE(takes_nodes({{}}, /*version=*/2));
-}
-
-TEST(ClusterChange, GroupsAreSound) {
-  EXPECT_TRUE(takes_groups({{}}));
-  EXPECT_TRUE(takes_groups({{.number = 0}, {.number = 0xFFFFFFFD}}));
-  EXPECT_FALSE(takes_groups({{.number = kClusterLog.value()}}));
-  EXPECT_FALSE(takes_groups({{.number = 0xFFFFFFFF}}));
-  EXPECT_FALSE(takes_groups({{.voters = {}}}));
-  EXPECT_FALSE(takes_groups({{.voters = {0, 1}}}));
-  EXPECT_FALSE(takes_groups({{.voters = {1, 1}}}));
-  EXPECT_FALSE(takes_groups({{.voters = {2, 1}}}));
-  EXPECT_FALSE(takes_groups({{.voters = {1, 2, 3, 4, 5, 6, 7, 8}}}));
-  EXPECT_FALSE(takes_groups({{.copies = 0}}));
-  EXPECT_FALSE(takes_groups({{.copies = 8}}));
-}
 
 // --- large contents ------------------------------------------------------------------------------
 
@@ -183,18 +58,36 @@ TEST(CertificateNames, EachOtherTextIsRefused) {
   EXPECT_FALSE(parse_certificate_name(good + std::string(1, '\0')));
 }
 
-// --- not yet -------------------------------------------------------------------------------------
+// --- reserved numbers ----------------------------------------------------------------------------
 
-// What a released node takes is taken for ever, so this changes with the last part of version 3.
-TEST(Version3, NoNodeTakesItsFrames) {
-  const Bytes envelope = ClientCancelSample::build();
-  for (int kind = static_cast<int>(kClientCluster); kind < 256; ++kind) {
-    if ((kind >= 21 && kind <= 24) || kind == 40) continue;  // of access.fbs
-    if (kind == 33) continue;                                // of repair.fbs
-    Bytes bytes(frame_prefix_bytes(envelope.size()));
-    if (is_of_states(static_cast<FrameKind>(kind))) continue;
-    write_frame_prefix(bytes, static_cast<FrameKind>(kind), envelope, 0);
-    EXPECT_EQ(parse_frame(bytes, bytes.size()).error(), Errc::kBadContent);
+Result<FrameKind> parse_frame_of_kind(int kind) {
+  const Bytes envelope = ClientFetchSample::build();
+  Bytes bytes(frame_prefix_bytes(envelope.size()));
+  write_frame_prefix(bytes, static_cast<FrameKind>(kind), envelope, 0);
+  const auto frame = parse_frame(bytes, bytes.size());
+  if (!frame) return fail(frame.error());
+  return frame->kind;
+}
+
+TEST(ReservedNumbers, FramesOfReservedKindsAreRefused) {
+  EXPECT_EQ(parse_frame_of_kind(25), kClientFetch);
+  for (const int kind : {19, 20, 27, 28, 29}) {
+    EXPECT_EQ(parse_frame_of_kind(kind), fail(Errc::kBadContent)) << kind;
+  }
+}
+
+TEST(ReservedNumbers, NoContentHasAReservedValue) {
+  for (const wire::Content content : wire::EnumValuesContent()) {
+    EXPECT_NE(static_cast<int>(content), 1);
+    EXPECT_NE(static_cast<int>(content), 2);
+  }
+}
+
+// A frame that a released node accepts must be accepted by all later releases.
+TEST(Version3, FramesOfUnassignedKindsAreRefused) {
+  for (int kind = 30; kind < 256; ++kind) {
+    if (kind == 32 || kind == 33 || kind == 40) continue;  // PeerStates, PeerRepair, AccessCopy
+    EXPECT_EQ(parse_frame_of_kind(kind), fail(Errc::kBadContent)) << kind;
   }
   EXPECT_EQ(kVersion, 2);
 }

@@ -27,13 +27,6 @@ struct TunePoint {
   std::string fsync = "always";
   double rate = 0;  // entries/s of an open loop, with `outstanding` as its limit; 0: closed loop
   bool operator==(const TunePoint&) const = default;
-  /// The same but for the load.
-  [[nodiscard]] bool same_knobs(const TunePoint& other) const {
-    TunePoint point = other;
-    point.outstanding = outstanding;
-    point.rate = rate;
-    return *this == point;
-  }
 };
 
 struct TuneResult {

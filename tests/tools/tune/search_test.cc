@@ -17,6 +17,13 @@ TuneResult result(double entries_per_s, double p99_ms, TunePoint point = {}) {
   return {std::move(point), entries_per_s, p99_ms / 2, p99_ms};
 }
 
+/// True if the points differ at most in their load.
+bool same_knobs(const TunePoint& a, TunePoint b) {
+  b.outstanding = a.outstanding;
+  b.rate = a.rate;
+  return a == b;
+}
+
 constexpr double kSecondsEach = 2;
 
 /// A machine: what it does at a point.
@@ -171,7 +178,7 @@ TEST(TuneSearch, LuckInFirstRunsIsFoundOut) {
     return result(point.outstanding * (lucky ? 1500 : 1000), 1, point);
   });
   const TuneResult best = chosen(search, {});
-  EXPECT_TRUE(best.point.same_knobs(TunePoint()));
+  EXPECT_TRUE(same_knobs(best.point, TunePoint()));
   EXPECT_EQ(best.point.outstanding, 4096u);
   EXPECT_EQ(best.runs, kTuneRuns);
 }
@@ -197,7 +204,7 @@ TEST(TuneSearch, ATargetRateIsJudgedInAnOpenLoop) {
   const TuneSearch search = searched(goal, stalling_machine);
   const TuneResult best = chosen(search, goal);
   EXPECT_EQ(best.point.rate, 50'000);
-  EXPECT_TRUE(best.point.same_knobs(TunePoint()));
+  EXPECT_TRUE(same_knobs(best.point, TunePoint()));
   EXPECT_TRUE(reaches_rate(best, goal));
   EXPECT_FALSE(meets(best, goal));
   EXPECT_EQ(policies(medians(search.results()), best).size(), 3u);
@@ -233,7 +240,7 @@ TEST(TuneSearch, WithLittleTimeItStillConfirmsAndComparesThePolicies) {
 TEST(TuneSearch, AFlatMachineKeepsTheDefaults) {
   const TuneResult best =
       chosen(searched({}, [](const TunePoint& point) { return result(1000, 1, point); }), {});
-  EXPECT_TRUE(best.point.same_knobs(TunePoint()));
+  EXPECT_TRUE(same_knobs(best.point, TunePoint()));
 }
 
 TEST(TuneSearch, BeginsWithTheDefaultsAtTheUsualLoad) {
