@@ -110,6 +110,7 @@ std::string tune_text(const TuneReport& report) {
   std::string text =
       fmt::format("\n{}\n{}\n{}{}{}", curve_text(report), points_table(report),
                   batch_verdict(report), policy_verdict(report), target_verdict(report));
+  text += defaults_verdict(report);
   text += fmt::format(
       "{} {}: {} entries/s, p50 {:.3f} ms, p99 {:.3f} ms with {} ({} on this machine, "
       "entries of {} bytes{})\n",
@@ -136,6 +137,7 @@ Json tune_json(const TuneReport& report) {
   json["goal"] = goal_text(report.goal);
   json["met"] = is_met(report);
   json["complete"] = report.complete;
+  json["changes_settings"] = changes_settings(report);
   json["entry_bytes"] = report.entry_bytes;
   json["nodes"] = report.nodes;
   json["disk"] = probe_json(report.disk, report.probes);
@@ -170,6 +172,7 @@ std::string tune_toml(const TuneReport& report) {
       point.rate > 0 ? "" : "closed loop of ", load_text(point), report.seconds_each,
       report.disk.filesystem, report.disk.device.empty() ? "" : " on " + report.disk.device,
       cache_promise(report.disk));
+  if (!changes_settings(report)) text += "# " + defaults_verdict(report) + "\n";
   text += fmt::format(
       "# An append is acknowledged when it is on the stable storage of a majority. The other\n"
       "# policies can be faster and can lose what was acknowledged (sluice serve --help).\n"

@@ -22,6 +22,8 @@ constexpr std::size_t kConfirmRoundsMax = 6;
 constexpr std::size_t kDescentUsual = 7, kConfirmUsual = 8, kBatchesUsual = 6;
 constexpr std::size_t kOthersUsual = (kTunePolicies.size() - 1) * kTuneRuns;
 constexpr std::size_t kClosingUsual = kConfirmUsual + kBatchesUsual + kOthersUsual;
+/// So many settings are tried even if that leaves no time for the fsync policies.
+constexpr std::size_t kDescentLeast = 3;
 
 constexpr std::array<std::uint64_t, 4> kDepths = {1, 2, 4, 8};
 constexpr std::array<std::uint64_t, 4> kBatchBytes = {64u << 10, 256u << 10, 1u << 20, 4u << 20};
@@ -117,6 +119,7 @@ void TuneSearch::enter(Stage stage) {
       return queue_ladder();
     case Stage::kDescent:
       here_ = best();
+      reserved_ = reserve_after_descent();
       knob_ = idle_ = 0;
       direction_ = 1;
       return;
@@ -145,6 +148,24 @@ void TuneSearch::queue_ladder() {
   }
 }
 
+void TuneSearch::shorten_ladder() {
+  if (affordable_ >= left()) return;
+  for (const TuneResult& one : results_) {
+    if (one.entries_per_s == 0) continue;
+    const bool wants_more =
+        goal_.entries_per_s_min > 0 ? !reaches_rate(one, goal_) : meets(one, goal_);
+    skipped_ |= 0 < std::erase_if(queue_, [&](const TunePoint& point) {
+                  return wants_more == (point.outstanding < one.point.outstanding);
+                });
+  }
+}
+
+/// The best settings and the defaults have one run each, unless they are confirmed in an open loop.
+std::size_t TuneSearch::reserve_after_descent() const {
+  const std::size_t confirm = 2 * (final_load(here_).rate > 0 ? kTuneRuns : kTuneRuns - 1);
+  return affordable_ >= kDescentLeast + confirm + kOthersUsual ? confirm + kOthersUsual : confirm;
+}
+
 void TuneSearch::queue_around() {
   TunePoint point = best().point;
   for (const std::uint32_t load : loads_) {
@@ -170,8 +191,11 @@ void TuneSearch::queue_confirm() {
   const TunePoint first = final_load(ranked.front());
   std::vector<TunePoint> points{first, defaults_at(first, entry_bytes_)};
   // The second best may be as good and simpler. An open loop has no lower load to offer.
-  if (confirm_rounds_ == 0 && ranked.size() > 1 && first.rate == 0)
-    points.push_back(ranked[1].point);
+  if (confirm_rounds_ == 0 && ranked.size() > 1 && first.rate == 0) {
+    const bool has_time = affordable_ >= kConfirmUsual + kOthersUsual;
+    if (has_time) points.push_back(ranked[1].point);
+    skipped_ |= !has_time;
+  }
   queue_runs(points);
   if (confirm_rounds_++ > 0) leave_time_for_others();
 }
@@ -222,9 +246,10 @@ bool TuneSearch::queue_step() {
 
 std::optional<TunePoint> TuneSearch::next() {
   while (stage_ != Stage::kDone) {
-    const bool explores =
-        stage_ == Stage::kDescent || (stage_ == Stage::kAround && !queue_.empty());
-    if (explores && affordable_ <= kConfirmUsual + kOthersUsual) {
+    if (stage_ == Stage::kLadder) shorten_ladder();
+    if ((stage_ == Stage::kDescent && affordable_ <= reserved_) ||
+        (stage_ == Stage::kAround && !queue_.empty() &&
+         affordable_ <= kConfirmUsual + kOthersUsual)) {
       skipped_ = true;
       enter(Stage::kConfirm);
     }

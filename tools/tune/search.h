@@ -10,6 +10,9 @@
 //                it follows. A target rate that is in reach is offered in an open loop
 //   5. batches   the chosen point with each smaller batch size, three times each
 //   6. others    the chosen point under the other fsync policies, three times each
+//
+// With little time, the questions count in this order: the load that serves the goal, the settings
+// (2 and 4), the fsync policies (6), and the rest.
 #pragma once
 
 #include <cstdint>
@@ -29,8 +32,8 @@ class TuneSearch {
   TuneSearch(TuneGoal goal, std::uint64_t entry_bytes, std::uint64_t segment_bytes,
              double seconds_each);
 
-  /// Says how many more measurements there is time for. If they are few, the search tries fewer
-  /// settings, so that it still confirms its choice and compares the fsync policies.
+  /// Says how many more measurements there is time for. If they are few, the search leaves out the
+  /// less important ones.
   void set_time_left(std::size_t measurements) { affordable_ = measurements; }
 
   /// Returns the next point to measure; nothing: the search is done. Stays the same until add().
@@ -61,6 +64,10 @@ class TuneSearch {
   /// Unless it was measured before.
   void queue_new(const TunePoint& point);
   void queue_ladder();
+  /// With little time: drops the loads that serve the goal worse than one that was measured.
+  void shorten_ladder();
+  /// The measurements that must remain when the descent ends.
+  [[nodiscard]] std::size_t reserve_after_descent() const;
   void queue_around();
   /// Queues the points in turn until each has kTuneRuns.
   void queue_runs(const std::vector<TunePoint>& points);
@@ -94,7 +101,8 @@ class TuneSearch {
   std::vector<TuneResult> results_;
 
   // Descent.
-  TuneResult here_;  // the best so far
+  TuneResult here_;           // the best so far
+  std::size_t reserved_ = 0;  // measurements for the later stages
   std::size_t knob_ = 0;
   int direction_ = 1;     // 1 up, -1 down
   std::size_t idle_ = 0;  // knobs in a row that did not help

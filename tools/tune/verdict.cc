@@ -114,6 +114,22 @@ std::string target_verdict(const TuneReport& report) {
   return text;
 }
 
+bool changes_settings(const TuneReport& report) {
+  const TunePoint& point = report.results.at(report.chosen).point;
+  return point != TunePoint{.outstanding = point.outstanding, .rate = point.rate};
+}
+
+std::string defaults_verdict(const TuneReport& report) {
+  if (changes_settings(report)) return "";
+  const bool tried = std::ranges::any_of(report.results, [&](const TuneResult& one) {
+    return is_durable(one) && one.point != defaults_at(one.point, report.entry_bytes);
+  });
+  return fmt::format(
+      "nothing new: the file has only default settings, because {}{}\n",
+      tried ? "no other one was better beyond the spread of the runs" : "no other one was measured",
+      report.complete ? "" : "; give more --seconds");
+}
+
 std::string batch_verdict(const TuneReport& report) {
   const TuneResult& chosen = report.results.at(report.chosen);
   const std::vector<TuneResult> sizes = batch_sizes(report.results, chosen);

@@ -24,4 +24,9 @@ namespace sluice::tools {
 /// null if it could be noise.
 [[nodiscard]] Json policies_json(const TuneReport& report);
 
+/// Returns true if the chosen settings are not the defaults of a node.
+[[nodiscard]] bool changes_settings(const TuneReport& report);
+/// One line that says why the file has only defaults; empty if it has others.
+[[nodiscard]] std::string defaults_verdict(const TuneReport& report);
+
 }  // namespace sluice::tools

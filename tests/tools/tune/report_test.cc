@@ -60,6 +60,26 @@ TEST(TuneReport, TheCurveMarksWhatWasChosen) {
   EXPECT_TRUE(drawing[star + 1] == '\n') << curve;
 }
 
+TEST(TuneReport, SaysWhenTheFileHasOnlyDefaults) {
+  TuneReport report = sample();
+  const auto says = [&](const char* words) {
+    return tune_text(report).find(words) != std::string::npos &&
+           tune_toml(report).find(words) != std::string::npos;
+  };
+  EXPECT_TRUE(
+      says("only default settings, because no other one was measured; give more --seconds"));
+  EXPECT_EQ(tune_json(report)["changes_settings"], false);
+
+  report.results.push_back(at(256, 601'000, 4));
+  report.results.back().point.writes_inflight_max = 2;
+  report.complete = true;
+  EXPECT_TRUE(says("because no other one was better beyond the spread of the runs\n"));
+
+  report.chosen = report.results.size() - 1;
+  EXPECT_EQ((tune_text(report) + tune_toml(report)).find("nothing new"), std::string::npos);
+  EXPECT_EQ(tune_json(report)["changes_settings"], true);
+}
+
 TEST(TuneReport, OnePointIsACurve) {
   TuneReport report = sample();
   report.results.resize(1);

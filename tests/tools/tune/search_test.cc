@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <functional>
 #include <map>
+#include <set>
 #include <string>
 
 #include "tools/cli/json.h"
@@ -235,6 +236,42 @@ TEST(TuneSearch, WithLittleTimeItStillConfirmsAndComparesThePolicies) {
   }
   EXPECT_TRUE(search.skipped());
   EXPECT_TRUE(policy_if_loss_is_allowed(medians(search.results()), chosen(search, {}), {}));
+}
+
+TuneSearch searched_within(std::size_t measurements, const TuneGoal& goal) {
+  TuneSearch search(goal, 256, 64u << 20, kSecondsEach);
+  for (std::size_t left = measurements; left > 0; --left) {
+    search.set_time_left(left);
+    if (const auto point = search.next()) search.add(machine(*point));
+  }
+  return search;
+}
+
+TEST(TuneSearch, WithLittleTimeTheSettingsComeFirst) {
+  for (std::size_t measurements = 10; measurements <= 40; ++measurements) {
+    const TuneSearch search = searched_within(measurements, {});
+    const TuneResult best = chosen(search, {});
+    EXPECT_EQ(best.point.outstanding, 4096u) << measurements;
+    EXPECT_EQ(best.point.writes_inflight_max, 2u) << measurements;
+    EXPECT_TRUE(is_confirmed(best)) << measurements;
+    if (measurements < 16) continue;
+    EXPECT_TRUE(policy_if_loss_is_allowed(medians(search.results()), best, {})) << measurements;
+  }
+}
+
+TEST(TuneSearch, WithLittleTimeOnlyLoadsThatCanServeTheGoalAreMeasured) {
+  const auto loads_for = [](const TuneGoal& goal) {
+    const TuneSearch search = searched_within(12, goal);
+    std::set<std::uint32_t> loads;
+    for (const TuneResult& one : search.results())
+      if (one.point.rate == 0) loads.insert(one.point.outstanding);
+    return loads;
+  };
+  using Loads = std::set<std::uint32_t>;
+  EXPECT_EQ(loads_for({}), (Loads{256, 1024, 4096}));
+  EXPECT_EQ(loads_for({.p99_ms_max = 4}), (Loads{256, 1024}));
+  EXPECT_EQ(loads_for({.p99_ms_max = 1}), (Loads{1, 16, 64, 256}));
+  EXPECT_EQ(loads_for({.entries_per_s_min = 50'000}), (Loads{1, 16, 256}));
 }
 
 TEST(TuneSearch, AFlatMachineKeepsTheDefaults) {
