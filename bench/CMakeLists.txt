@@ -13,8 +13,8 @@ endif()
 if(SLUICE_BENCH)
   find_package(CLI11 REQUIRED)
   find_package(nlohmann_json REQUIRED)
-  add_executable(sluice_floor floor/byte_ring.cc floor/disk.cc floor/floor.cc floor/follower.cc
-                              floor/leader.cc floor/uring.cc
+  add_executable(sluice_floor floor/byte_ring.cc floor/client.cc floor/disk.cc floor/floor.cc floor/follower.cc
+                              floor/intake.cc floor/leader.cc floor/link.cc floor/load.cc floor/uring.cc
                               ${PROJECT_SOURCE_DIR}/tools/cli/usage.cc)
   target_link_libraries(sluice_floor PRIVATE sluice_options PkgConfig::URING PkgConfig::XXHASH
                                              fmt::fmt CLI11::CLI11 nlohmann_json::nlohmann_json)

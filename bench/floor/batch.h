@@ -26,7 +26,8 @@ struct BatchHeader {
 };
 static_assert(sizeof(BatchHeader) == 32);
 
-/// The answer of a follower: all entries before `sequence` are on its stable storage.
+/// The answer of a follower: all entries before `sequence` are on its stable storage. The answer of
+/// the leader to a client: they are committed.
 struct Ack {
   std::uint64_t sequence;
 };

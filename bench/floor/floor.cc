@@ -2,9 +2,9 @@
 //
 // One leader and two followers, processes on the loopback interface, each with a disk of its own
 // (see disk.h), do the physical work of a replicated log and nothing else: a checksum at each hop,
-// a durable write on each, a commit when two of three have it. There is no Raft, no client, no
-// recovery. What the engine reaches is reported as a share of this, measured in the same run
-// (perf/compare).
+// a durable write on each, a commit when two of three have it. There is no Raft and no
+// recovery. The leader makes the entries, or with --client a fourth process. What the engine
+// reaches is reported as a share of this, measured in the same run (perf/compare).
 //
 // To see that it works (no figure of a run this short means anything):
 //   build/release/bench/sluice_floor --seconds 1 --data-dir /var/tmp
@@ -32,10 +32,12 @@
 #include <exception>
 #include <functional>
 #include <nlohmann/json.hpp>
+#include <optional>
 #include <string>
 #include <system_error>
 #include <vector>
 
+#include "bench/floor/client.h"
 #include "bench/floor/disk.h"
 #include "bench/floor/follower.h"
 #include "bench/floor/leader.h"
@@ -84,7 +86,7 @@ struct Listener {
   sockaddr_in address{};
 };
 
-/// One of the three.
+/// One of the processes.
 struct Child {
   std::string name;
   pid_t pid = 0;
@@ -153,6 +155,7 @@ Json options_json(const Options& options) {
           {"deeper_bytes", options.deeper_bytes},
           {"parts", options.parts},
           {"poll_us", options.poll_us},
+          {"client", options.client},
           {"rate", options.rate > 0 ? Json(options.rate) : Json()},
           {"file_bytes", options.file_bytes},
           {"data_dir", options.data_dir}};
@@ -173,6 +176,8 @@ void print_table(const Json& result) {
       cpu["leader"].get<double>(), cpu["follower_1"].get<double>(), cpu["follower_2"].get<double>(),
       cpu["machine"].get<double>(), result["writes_per_s"].get<double>(),
       result["entries_per_write"].get<double>());
+  if (cpu.contains("client"))
+    fmt::print("  CPU of the client     {:.3f} us per entry\n", cpu["client"].get<double>());
 }
 
 bool on_tmpfs(const std::string& directory) {
@@ -181,27 +186,47 @@ bool on_tmpfs(const std::string& directory) {
   return info.f_type == TMPFS_MAGIC || info.f_type == RAMFS_MAGIC;
 }
 
-int run(const Options& options, bool as_json) {
-  const bool tmpfs = on_tmpfs(options.data_dir);
+/// Starts the followers, the leader and perhaps a client, in this order.
+std::vector<Child> start_all(const Options& options) {
   const Listener listener;
+  std::optional<Listener> of_client;  // The leader dials when it is ready, and the load begins.
+  if (options.client) of_client.emplace();
   std::vector<Child> children;
-  std::array<pid_t, kFollowers> followers{};
+  std::vector<Load::Process> processes;
   for (std::size_t i = 0; i < kFollowers; ++i) {
     children.push_back(start(fmt::format("follower {}", i + 1), [&] {
       Follower follower(options);
       return follower.run(listener.connect());
     }));
-    followers[i] = children.back().pid;
+    processes.push_back({fmt::format("follower_{}", i + 1), children.back().pid});
   }
   children.push_back(start("leader", [&] {
-    Leader leader(options, followers);
-    std::array<int, kFollowers> sockets{};
-    for (int& socket : sockets) socket = listener.accept();
-    return leader.run(sockets);
+    Leader leader(options);
+    leader.open({listener.accept(), listener.accept()});
+    if (of_client) return leader.serve(of_client->connect());
+    processes.insert(processes.begin(), {"leader", ::getpid()});
+    return leader.run(processes);
   }));
+  if (!of_client) return children;
+  processes.insert(processes.begin(), {"leader", children.back().pid});
+  children.push_back(start("client", [&] {
+    processes.push_back({"client", ::getpid()});
+    return run_client(options, of_client->accept(), processes);
+  }));
+  return children;
+}
+
+int run(const Options& options, bool as_json) {
+  const bool tmpfs = on_tmpfs(options.data_dir);
+  std::vector<Child> children = start_all(options);
   if (!wait_for(children)) return 1;
 
-  Json result = Json::parse(read_all(children[kFollowers].result));
+  Json result = Json::parse(read_all(children.back().result));
+  if (options.client) {
+    result.update(Json::parse(read_all(children[kFollowers].result)));
+    result["writes_per_s"] =
+        result["entries_per_s"].get<double>() / result["entries_per_write"].get<double>();
+  }
   result["followers"] = Json::array();
   for (std::size_t i = 0; i < kFollowers; ++i) {
     const Json follower = Json::parse(read_all(children[i].result));
@@ -272,6 +297,8 @@ int main(int argc, char** argv) {
       ->check(CLI::Range(std::uint64_t{1} << 20, std::uint64_t{1} << 40));
   app.add_option("--data-dir", options.data_dir, "a directory on the disk to measure")
       ->check(CLI::ExistingDirectory);
+  app.add_flag("--client", options.client,
+               "a fourth process makes the entries, and sends them to the leader");
   app.add_flag("--json", as_json, "print one JSON object");
   app.option_defaults()->always_capture_default();
   CLI11_PARSE(app, argc, argv);

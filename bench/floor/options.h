@@ -26,6 +26,8 @@ struct Options {
   double rate = 0;
   /// Size of the file that each process overwrites again and again.
   std::uint64_t file_bytes = 256ull << 20;
+  /// A fourth process makes the entries, and sends them to the leader.
+  bool client = false;
   std::string data_dir;
 };
 
