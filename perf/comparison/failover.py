@@ -21,8 +21,9 @@ def longest_wait_ms(nodes: Nodes) -> float:
                           stderr=subprocess.PIPE, text=True) as load:
         try:
             assert load.stderr is not None
-            if not any("entries/s" in line for line in load.stderr):
+            if not any("then measuring" in line for line in load.stderr):
                 raise process.Failed("sluice bench ended before it measured")
+            time.sleep(1)  # the load runs for a second before the fault
             process.stop([nodes.children[leader]])
             time.sleep(AWAY_S)
             nodes.children[leader] = nodes.start(leader)

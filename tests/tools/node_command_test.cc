@@ -561,7 +561,7 @@ TEST(BenchCommand, ASignalStopsALoadThatRunsInTheNode) {
     Running bench({"bench", "--data-dir", directory + "/d", "--seconds", "600", "--nodes", "1",
                    "--in-process", "--warmup-seconds", "0.1"},
                   directory + "/log");
-    ASSERT_TRUE(bench.wait_for("  measuring ")) << bench.output();
+    ASSERT_TRUE(bench.wait_for("\nmeasuring for")) << bench.output();
     bench.signal(SIGHUP);  // as when the terminal closes
     EXPECT_EQ(bench.wait(), 1);
     EXPECT_NE(bench.output().find("stopped by a signal"), std::string::npos) << bench.output();

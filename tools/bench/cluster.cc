@@ -81,8 +81,9 @@ bool port_is_free(std::uint16_t port) {
   return free;
 }
 
-/// Starts this program once more, with its output in the file `log`. Returns 0 or an errno.
-int spawn_self(std::vector<std::string> arguments, const std::string& log, pid_t& pid) {
+/// Starts `program`, with its output in the file `log`. Returns 0 or an errno.
+int spawn(const std::string& program, std::vector<std::string> arguments, const std::string& log,
+          pid_t& pid) {
   std::vector<char*> argv;
   for (std::string& argument : arguments) argv.push_back(argument.data());
   argv.push_back(nullptr);
@@ -102,8 +103,7 @@ int spawn_self(std::vector<std::string> arguments, const std::string& log, pid_t
   sigemptyset(&none);
   posix_spawnattr_setsigmask(&attributes, &none);
 
-  const int error =
-      ::posix_spawn(&pid, "/proc/self/exe", &files, &attributes, argv.data(), environ);
+  const int error = ::posix_spawn(&pid, program.c_str(), &files, &attributes, argv.data(), environ);
   posix_spawnattr_destroy(&attributes);
   posix_spawn_file_actions_destroy(&files);
   return error;
@@ -193,6 +193,15 @@ void BenchCluster::clear_away() {
   lock_ = -1;
 }
 
+std::vector<std::string> BenchCluster::shard_directories(std::uint32_t shards) const {
+  std::vector<std::string> directories;
+  for (std::uint32_t node = 1; node <= options_.nodes; ++node) {
+    for (std::uint32_t shard = 0; shard < shards; ++shard)
+      directories.push_back(fmt::format("{}/node-{}/shard-{}", directory_, node, shard));
+  }
+  return directories;
+}
+
 bool BenchCluster::disk_is_full(std::uint64_t segment_bytes) const {
   return free_bytes(directory_) < segment_bytes;
 }
@@ -208,8 +217,9 @@ void BenchCluster::start_node(std::uint32_t node, const std::vector<std::string>
   arguments.insert(arguments.end(), peers.begin(), peers.end());
   arguments.insert(arguments.end(), options_.serve_options.begin(), options_.serve_options.end());
   pid_t pid = 0;
+  const std::string program = options_.program.empty() ? "/proc/self/exe" : options_.program;
   const int error =
-      spawn_self(std::move(arguments), fmt::format("{}/node-{}.log", directory_, node), pid);
+      spawn(program, std::move(arguments), fmt::format("{}/node-{}.log", directory_, node), pid);
   if (error != 0)
     throw Failure(fmt::format("cannot start node {}: {}", node, std::strerror(error)));
   pids_.push_back(pid);

@@ -1,4 +1,4 @@
-// The cluster that `sluice bench` starts for itself: processes of this very program on loopback,
+// The cluster that `sluice bench` starts for itself: processes of `sluice serve` on loopback,
 // each with a directory of its own.
 #pragma once
 
@@ -18,6 +18,7 @@ class BenchCluster {
     std::string data_dir;                    // where the run's own directory is made; empty: chosen
     std::uint64_t space_bytes = 0;           // that all nodes need there; 0: not checked
     bool keep = false;                       // leave the directory behind
+    std::string program;                     // of the nodes; empty: this one
     std::vector<std::string> serve_options;  // for every node, as on the command line of serve
   };
 
@@ -33,6 +34,9 @@ class BenchCluster {
   [[nodiscard]] const std::string& name() const { return name_; }
   /// The directory of this run, below Options::data_dir.
   [[nodiscard]] const std::string& directory() const { return directory_; }
+
+  /// The directories of the first `shards` shards of each node.
+  [[nodiscard]] std::vector<std::string> shard_directories(std::uint32_t shards) const;
 
   /// Returns true if the nodes cannot make another segment of this size.
   [[nodiscard]] bool disk_is_full(std::uint64_t segment_bytes) const;

@@ -14,9 +14,10 @@ constexpr std::uint64_t kReadAgainNs = 10'000'000;
 }  // namespace
 
 BenchConsumer::BenchConsumer(std::span<const Start> starts, BenchPayload payload,
-                             std::uint32_t timeout_ms)
+                             std::uint32_t timeout_ms, std::uint64_t first_tag)
     : payload_(std::move(payload)),
       timeout_ms_(timeout_ms),
+      first_tag_(first_tag),
       places_(starts.size()),
       groups_never_at_end_(starts.size()) {
   for (std::size_t group = 0; group < starts.size(); ++group) {
@@ -42,13 +43,13 @@ void BenchConsumer::submit(client::Client& client, std::uint64_t now_ns) {
     to_ask_.insert(to_ask_.end(), to_retry_.begin(), to_retry_.end());
     to_retry_.clear();
   }
-  for (const std::size_t group : to_ask_) places_[group].cursor->ask(client, group);
+  for (const std::size_t group : to_ask_) places_[group].cursor->ask(client, first_tag_ + group);
   to_ask_.clear();
 }
 
 void BenchConsumer::on_read(std::uint64_t tag, const client::ReadOutcome& outcome,
                             std::uint64_t now_ns) {
-  const auto group = static_cast<std::size_t>(tag);
+  const auto group = static_cast<std::size_t>(tag - first_tag_);
   Place& place = places_[group];
   client::Cursor& cursor = *place.cursor;
   Index expected = cursor.next();

@@ -12,29 +12,41 @@
 #include <thread>
 #include <utility>
 
+#include "tools/bench/dialer.h"
 #include "tools/cli/errors.h"
+#include "tools/cli/sizes.h"
 #include "tools/cli/usage.h"
 #include "tools/client/answers.h"
 
 namespace sluice::tools {
 
-/// The thread of one consumer.
+/// A thread with one or more consumers, each with a client.
 class BenchConsumers::Runner : private client::Events {
  public:
-  /// Returns when the thread has its client. Throws what ClientLoop throws.
-  Runner(const ClusterOptions& target, BenchConsumer consumer) : consumer_(std::move(consumer)) {
+  /// Returns when all clients of `target` are connected to `nodes`. Throws Failure, UsageError.
+  Runner(const ClusterOptions& target, const std::vector<NodeId>& nodes, std::uint32_t groups)
+      : clients_(target.clients), groups_(groups) {
     std::promise<void> ready;
     std::future<void> outcome = ready.get_future();
-    thread_ = std::jthread([this, &target, ready = std::move(ready)](
-                               const std::stop_token& stop) mutable { run(target, ready, stop); });
+    thread_ =
+        std::jthread([this, &target, &nodes, ready = std::move(ready)](
+                         const std::stop_token& stop) mutable { run(target, nodes, ready, stop); });
     outcome.get();
   }
 
-  /// Calls `what` with the consumer, between two of its answers.
-  template <class F>
-  auto with(F&& what) {
+  [[nodiscard]] std::uint32_t clients() const { return clients_; }
+  /// Takes a consumer for each client. The tags of consumer n begin at n times the groups.
+  void start(std::vector<BenchConsumer> consumers) {
     const std::lock_guard lock(mutex_);
-    return what(consumer_);
+    consumers_ = std::move(consumers);
+    loop_->wake();
+  }
+
+  /// Calls `what` with each consumer, between two answers.
+  template <class F>
+  void for_each(const F& what) {
+    const std::lock_guard lock(mutex_);
+    for (const BenchConsumer& consumer : consumers_) what(consumer);
   }
   /// Takes no lock, so that the load does not wait for a consumer.
   [[nodiscard]] std::uint64_t received() const { return received_; }
@@ -49,10 +61,14 @@ class BenchConsumers::Runner : private client::Events {
   }
 
  private:
-  void run(const ClusterOptions& target, std::promise<void>& ready, const std::stop_token& stop) {
+  void run(const ClusterOptions& target, const std::vector<NodeId>& nodes,
+           std::promise<void>& ready, const std::stop_token& stop) {
     std::optional<ClientLoop> loop;
     try {
-      loop.emplace(target, static_cast<client::Events&>(*this));
+      loop_ = &loop.emplace(target, static_cast<client::Events&>(*this));
+      dialer_.emplace(*loop, clients_, nodes, target.timeout_ms);
+      for (; !dialer_->done(); loop->turn()) dialer_->submit();
+      dialer_.reset();
     } catch (...) {
       return ready.set_exception(std::current_exception());
     }
@@ -60,22 +76,35 @@ class BenchConsumers::Runner : private client::Events {
     loop->set_tick_ms(100);  // for reads that are tried again
     const std::stop_callback wake(stop, [&loop] { loop->wake(); });
     while (!stop.stop_requested()) {
-      with([&](BenchConsumer& consumer) { consumer.submit(loop->client(), monotonic_ns()); });
+      submit();
       loop->turn();
     }
   }
 
-  void on_append(std::uint64_t, const client::AppendOutcome&) override {}
-  void on_read(std::uint64_t tag, const client::ReadOutcome& outcome) override {
-    with([&](BenchConsumer& consumer) {
-      consumer.measure_from(measured_from_ns_);
-      consumer.on_read(tag, outcome, monotonic_ns());
-      received_ = consumer.received();
-    });
+  void submit() {
+    const std::lock_guard lock(mutex_);
+    const std::uint64_t now_ns = monotonic_ns();
+    for (std::size_t i = 0; i < consumers_.size(); ++i)
+      consumers_[i].submit(loop_->client(i), now_ns);
   }
 
+  void on_append(std::uint64_t, const client::AppendOutcome&) override {}
+  void on_read(std::uint64_t tag, const client::ReadOutcome& outcome) override {
+    if (dialer_) return dialer_->on_read(tag, outcome);
+    const std::lock_guard lock(mutex_);
+    BenchConsumer& consumer = consumers_[tag / groups_];
+    const std::uint64_t before = consumer.received();
+    consumer.measure_from(measured_from_ns_);
+    consumer.on_read(tag, outcome, monotonic_ns());
+    received_ += consumer.received() - before;
+  }
+
+  const std::uint32_t clients_;
+  const std::uint32_t groups_;
+  ClientLoop* loop_ = nullptr;  // on the stack of the thread
+  std::optional<BenchDialer> dialer_;
   std::mutex mutex_;
-  BenchConsumer consumer_;
+  std::vector<BenchConsumer> consumers_;
   std::atomic<std::uint64_t> received_ = 0;
   std::atomic<std::uint64_t> measured_from_ns_ = ~std::uint64_t{0};
   std::jthread thread_;  // the last member, so it ends first
@@ -84,9 +113,10 @@ class BenchConsumers::Runner : private client::Events {
 BenchConsumers::BenchConsumers(BenchLoop& loop, const BenchSettings& settings, std::uint64_t run_id)
     : loop_(loop), settings_(settings), run_id_(run_id), leaders_(settings.report.groups) {
   if (settings.report.consumers == 0) return;
-  loop.wait_ready();
   if (settings.report.consume_at == "follower" && loop.node_ids().size() < 2)
     throw Failure("--consume-at follower: --cluster names only one node");
+  connect();
+  loop.wait_ready();
   for (const client::NodeStatus& node : loop.board().nodes()) {
     for (const client::GroupState& group : node.groups) {
       if (is_leader(group) && group.group.value() < leaders_.size())
@@ -96,6 +126,17 @@ BenchConsumers::BenchConsumers(BenchLoop& loop, const BenchSettings& settings, s
 }
 
 BenchConsumers::~BenchConsumers() = default;
+
+void BenchConsumers::connect() {
+  const BenchReport& asked = settings_.report;
+  loop_.begin_phase("connecting " + counted(asked.consumers, "consumer"));
+  const std::uint32_t threads = std::min(asked.consumers, kThreadsMax);
+  ClusterOptions target = settings_.target;
+  for (std::uint32_t thread = 0; thread < threads; ++thread) {
+    target.clients = (asked.consumers + thread) / threads;
+    runners_.push_back(std::make_unique<Runner>(target, loop_.node_ids(), asked.groups));
+  }
+}
 
 void BenchConsumers::begin_behind(const std::vector<Index>& ends) {
   for (std::size_t group = 0; group < leaders_.size(); ++group)
@@ -116,13 +157,16 @@ std::vector<BenchConsumer::Start> BenchConsumers::starts_of(std::size_t consumer
 
 void BenchConsumers::start() {
   started_ns_ = monotonic_ns();
-  ClusterOptions target = settings_.target;
-  target.clients = 1;
   const BenchReport& asked = settings_.report;
-  for (std::size_t i = 0; i < asked.consumers; ++i) {
-    runners_.push_back(std::make_unique<Runner>(
-        target,
-        BenchConsumer(starts_of(i), BenchPayload(run_id_, asked.entry_bytes), target.timeout_ms)));
+  const BenchPayload payload(run_id_, asked.entry_bytes);
+  std::size_t number = 0;
+  for (const auto& runner : runners_) {
+    std::vector<BenchConsumer> consumers;
+    consumers.reserve(runner->clients());
+    for (std::uint64_t i = 0; i < runner->clients(); ++i)
+      consumers.emplace_back(starts_of(number++), payload, settings_.target.timeout_ms,
+                             i * asked.groups);
+    runner->start(std::move(consumers));
   }
 }
 
@@ -147,8 +191,11 @@ void BenchConsumers::finish(const std::vector<Index>& ends, BenchReport& report)
   const std::uint64_t give_up_ns =
       load_end_ns + std::uint64_t{settings_.target.timeout_ms} * 1'000'000;
   const auto is_behind = [&](const std::unique_ptr<Runner>& runner) {
-    return runner->with([&](const BenchConsumer& consumer) { return consumer.unread(ends) > 0; });
+    std::uint64_t unread = 0;
+    runner->for_each([&](const BenchConsumer& consumer) { unread += consumer.unread(ends); });
+    return unread > 0;
   };
+  loop_.begin_phase("waiting until the consumers have read all entries");
   while (!report.interrupted && monotonic_ns() < give_up_ns &&
          std::ranges::any_of(runners_, is_behind)) {
     loop_.turn();
@@ -157,7 +204,7 @@ void BenchConsumers::finish(const std::vector<Index>& ends, BenchReport& report)
   ConsumedFigures& figures = report.consumed;
   BenchConsumer::CaughtUp slowest;
   for (const auto& runner : runners_) {
-    runner->with([&](const BenchConsumer& consumer) {
+    runner->for_each([&](const BenchConsumer& consumer) {
       figures.latency_ns.merge(consumer.latency_ns());
       figures.missed += consumer.missed();
       figures.unread += consumer.unread(ends);

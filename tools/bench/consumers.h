@@ -1,5 +1,6 @@
-// The consumers of a benchmark. Each has a thread and connections of its own, so that it delays
-// neither the load nor another consumer, except by the cores that they share.
+// The consumers of a benchmark. Each has its own connections. Up to kThreadsMax, each also has its
+// own thread, so that it delays neither the load nor another consumer, except by the cores that
+// they share.
 #pragma once
 
 #include <cstdint>
@@ -14,14 +15,16 @@ namespace sluice::tools {
 
 class BenchConsumers {
  public:
-  /// Asks the nodes who leads each group, and where its log ends. Consumers begin there. `loop` and
-  /// `settings` outlive this. Throws Failure, Stopped.
+  /// Further consumers share the threads: more threads would take the cores from the nodes.
+  static constexpr std::uint32_t kThreadsMax = 64;
+
+  /// Connects the consumers. Asks the nodes who leads each group, and where its log ends: the
+  /// consumers begin there. `loop` and `settings` outlive this. Throws Failure, Stopped.
   BenchConsumers(BenchLoop& loop, const BenchSettings& settings, std::uint64_t run_id);
   ~BenchConsumers();
 
   /// Before start(): the consumers begin behind these indexes instead, one for each group.
   void begin_behind(const std::vector<Index>& ends);
-  /// Throws Failure.
   void start();
   void measure_from(std::uint64_t from_ns);
 
@@ -36,6 +39,7 @@ class BenchConsumers {
  private:
   class Runner;
 
+  void connect();
   [[nodiscard]] std::vector<BenchConsumer::Start> starts_of(std::size_t consumer) const;
 
   BenchLoop& loop_;

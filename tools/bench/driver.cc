@@ -2,7 +2,6 @@
 
 #include <fmt/format.h>
 
-#include <cstdio>
 #include <span>
 
 #include "tools/cli/sizes.h"
@@ -21,7 +20,7 @@ struct Dealer {
 
   void append(std::uint64_t tag, const client::AppendOptions& options,
               std::span<const std::byte> data) {
-    loop.client(load.client_of(tag)).append(tag, options, data);
+    loop.client_to_flush(load.client_of(tag)).append(tag, options, data);
   }
 };
 
@@ -77,7 +76,7 @@ void BenchDriver::drive(const Phase& phase, std::uint64_t until_ns, Histogram& l
       if (disk_full_) break;
     }
     const std::uint64_t since_ns = loop_.turn_ns() - line_ns;
-    if (since_ns < (bar_.visible() ? kSecondNs / 4 : kSecondNs)) continue;
+    if (!loop_.shows_progress() || since_ns < kSecondNs / 4) continue;
     Histogram recent;
     std::uint64_t total = 0;
     at_load([&] {
@@ -139,26 +138,23 @@ void BenchDriver::look_at_disk() {
     disk_full_ = refused || loop_.nodes()->cluster().disk_is_full(options_.segment_bytes);
 }
 
-/// On a terminal one line that is drawn again and again, else a line each second.
 void BenchDriver::show(const Phase& phase, const Histogram& recent, double entries_per_s,
                        std::uint64_t acknowledged) {
-  if (options_.quiet) return;
-  const std::string line = fmt::format(
-      "{:<9} {:>10} entries/s  {:7.1f} MB/s  p50 {:7.2f} ms  p99 {:7.2f} ms", phase.name,
-      with_commas(entries_per_s), entries_per_s * static_cast<double>(options_.entry_bytes) / 1e6,
-      ms_of(recent.percentile(0.5)), ms_of(recent.percentile(0.99)));
-  if (bar_.visible()) {
-    const std::string bar = phase.entries > 0
-                                ? bar_text(acknowledged - phase.entries_before, phase.entries, 12)
-                                : bar_text(loop_.turn_ns() - phase.begin_ns, phase.length_ns, 12);
-    bar_.show_line(fmt::format("{} {}", bar, line));
-  } else {
-    fmt::print(stderr, "  {}\n", line);
+  const std::uint64_t spent_ns = loop_.turn_ns() - phase.begin_ns;
+  if (!phase.awaited.empty()) {
+    return loop_.progress().show_line(fmt::format("{} until {}: {} s of at most {}", phase.name,
+                                                  phase.awaited, spent_ns / kSecondNs,
+                                                  phase.length_ns / kSecondNs));
   }
+  const std::string bar = phase.entries > 0
+                              ? bar_text(acknowledged - phase.entries_before, phase.entries, 12)
+                              : bar_text(spent_ns, phase.length_ns, 12);
+  loop_.progress().show_line(fmt::format("{} {}: {} entries/s, p99 {:.2f} ms", bar, phase.name,
+                                         with_commas(entries_per_s),
+                                         ms_of(recent.percentile(0.99))));
 }
 
 void BenchDriver::drain() {
-  bar_.clear();
   // A rate far above what the cluster takes may have left more behind than it can catch up with.
   const std::uint64_t give_up_ns =
       monotonic_ns() + std::uint64_t{options_.timeout_ms} * (kSecondNs / 1000);
@@ -174,20 +170,18 @@ void BenchDriver::drain() {
 }
 
 void BenchDriver::verify(BenchPayload& payload, BenchReport& report) {
-  if (!options_.quiet)
-    fmt::print(stderr, "reading back {} entries from {}\n",
-               with_commas(static_cast<double>(load_.remembered())),
-               counted(loop_.node_ids().size(), "node"));
+  loop_.begin_phase(fmt::format("reading back {} entries from {}",
+                                with_commas(static_cast<double>(load_.remembered())),
+                                counted(loop_.node_ids().size(), "node")));
   BenchVerify verify(load_.acked(), payload, loop_.node_ids());
   loop_.set_verify(&verify);
-  std::uint64_t line_ns = monotonic_ns();
   while (!verify.done()) {
     verify.submit(loop_.client(), monotonic_ns());
     if (const std::uint64_t due = verify.next_due_ns(); due != 0) loop_.wake_at(due);
     loop_.turn();
-    if (!options_.quiet) show_compared(verify, line_ns);
+    if (loop_.shows_progress())
+      loop_.progress().show("entries read back and compared", verify.checked(), verify.total());
   }
-  bar_.clear();
   loop_.set_verify(nullptr);
   report.verified_entries += verify.checked();
   if (load_.contradicted()) {
@@ -200,15 +194,6 @@ void BenchDriver::verify(BenchPayload& payload, BenchReport& report) {
     report.not_equal = verify.not_equal();
   }
   report.verified = report.problem.empty();
-}
-
-void BenchDriver::show_compared(const BenchVerify& verify, std::uint64_t& line_ns) {
-  if (bar_.visible()) return bar_.show("entries compared", verify.checked(), verify.total());
-  if (loop_.turn_ns() - line_ns < kSecondNs) return;
-  line_ns = loop_.turn_ns();
-  fmt::print(stderr, "  compared {:>14} of {}\n",
-             with_commas(static_cast<double>(verify.checked())),
-             with_commas(static_cast<double>(verify.total())));
 }
 
 }  // namespace sluice::tools

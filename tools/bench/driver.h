@@ -19,7 +19,6 @@
 #include "tools/bench/report.h"
 #include "tools/bench/retention.h"
 #include "tools/cli/histogram.h"
-#include "tools/cli/progress.h"
 
 namespace sluice::tools {
 
@@ -28,20 +27,20 @@ inline constexpr std::uint64_t kSecondNs = 1'000'000'000;
 class BenchDriver {
  public:
   struct Options {
-    std::uint64_t entry_bytes = 0;
     std::uint32_t timeout_ms = 5000;
-    bool quiet = false;                       // write nothing to stderr
     std::optional<BenchRetention> retention;  // none: nothing is trimmed
     std::unique_ptr<BenchLocal> local;        // if the load runs in the node of this process
     std::uint64_t segment_bytes = 0;          // of the run's own nodes; 0: a given cluster
   };
-  /// The phase that the progress bar shows.
+  /// The phase that a terminal shows, with its progress.
   struct Phase {
     std::string_view name;
     std::uint64_t begin_ns = 0;
     std::uint64_t length_ns = 0;
     /// A phase without a length lasts while these entries are acknowledged.
     std::uint64_t entries_before = 0, entries = 0;
+    /// If set, the phase ends with this event, and `length_ns` is only its limit.
+    std::string_view awaited{};
   };
 
   /// `loop` and `load` outlive the driver.
@@ -77,12 +76,10 @@ class BenchDriver {
   void look_at_disk();
   void show(const Phase& phase, const Histogram& recent, double entries_per_s,
             std::uint64_t acknowledged);
-  void show_compared(const BenchVerify& verify, std::uint64_t& line_ns);
 
   BenchLoop& loop_;
   BenchLoad& load_;
   Options options_;
-  ProgressBar bar_;
   std::vector<std::pair<std::size_t, Index>> to_trim_;
   std::uint64_t trimmed_ = 0;
   std::uint64_t acknowledged_seen_ = 0;  // by look_at_disk()

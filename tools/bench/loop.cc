@@ -5,6 +5,7 @@
 #include <algorithm>
 
 #include "tools/cli/errors.h"
+#include "tools/cli/sizes.h"
 #include "tools/client/answers.h"
 
 namespace sluice::tools {
@@ -16,19 +17,56 @@ constexpr std::uint64_t kCheckNs = 200'000'000;
 }  // namespace
 
 BenchLoop::BenchLoop(const BenchSettings& settings, BenchNodes* nodes)
-    : settings_(settings), nodes_(nodes), loop_(settings.target, *this) {
+    : settings_(settings),
+      nodes_(nodes),
+      is_to_flush_(settings.report.clients),
+      loop_(settings.target, *this) {
   loop_.set_tick_ms(100);
 }
 
 void BenchLoop::turn() {
   turn_ns_ = 0;
-  loop_.turn();
+  // ClientLoop::turn() would visit every client.
+  for (const std::size_t number : to_flush_) {
+    loop_.client(number).flush();
+    is_to_flush_[number] = false;
+  }
+  to_flush_.clear();
+  loop_.client().flush();
+  loop_.io().run_once();
   if (loop_.stopped() && !goes_on_) throw Stopped();
   if (settings_.on_turn) settings_.on_turn();
   const std::uint64_t now = monotonic_ns();
   if (nodes_ == nullptr || now - checked_ns_ < kCheckNs) return;
   checked_ns_ = now;
   nodes_->cluster().check_alive();
+  if (segments_) segments_->look();
+}
+
+void BenchLoop::begin_phase(const std::string& line) {
+  if (!settings_.quiet) progress_.begin_phase(line);
+}
+
+void BenchLoop::connect_clients() {
+  const std::uint32_t clients = settings_.target.clients;
+  if (clients == 1) return;
+  begin_phase(fmt::format("connecting {} clients", with_commas(clients)));
+  dialer_.emplace(loop_, clients, node_ids_, settings_.target.timeout_ms);
+  while (!dialer_->done()) {
+    dialer_->submit();
+    turn();
+    if (shows_progress()) progress_.show("clients connected", dialer_->connected(), clients);
+  }
+  dialer_.reset();
+}
+
+void BenchLoop::count_segments() {
+  if (nodes_ != nullptr)
+    segments_.emplace(nodes_->cluster().shard_directories(settings_.report.shards));
+}
+
+std::optional<SegmentCounts> BenchLoop::segment_counts() {
+  return segments_ ? segments_->counts() : std::nullopt;
 }
 
 void BenchLoop::ask_nodes(std::uint32_t timeout_ms) {
@@ -40,7 +78,12 @@ void BenchLoop::wait_ready() {
   for (;;) {
     ask_nodes(/*timeout_ms=*/1000);
     while (!board_.complete()) turn();
-    if (is_ready()) return know_nodes();
+    if (is_ready()) {
+      progress_.clear();
+      return know_nodes();
+    }
+    if (shows_progress())
+      progress_.show_line("waiting until all nodes are up and each group has a leader");
     if (monotonic_ns() > give_up_ns)
       throw Failure(fmt::format(
           "the cluster is not ready after {} s: every node must be reachable and each of the {} "

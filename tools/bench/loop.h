@@ -3,13 +3,17 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <vector>
 
+#include "tools/bench/dialer.h"
 #include "tools/bench/load.h"
 #include "tools/bench/nodes.h"
+#include "tools/bench/segment_count.h"
 #include "tools/bench/settings.h"
 #include "tools/bench/verify.h"
+#include "tools/cli/progress.h"
 #include "tools/cli/usage.h"
 #include "tools/client/loop.h"
 #include "tools/client/status_board.h"
@@ -23,8 +27,14 @@ class BenchLoop : private client::Events {
   /// outlive the loop.
   BenchLoop(const BenchSettings& settings, BenchNodes* nodes);
 
-  [[nodiscard]] client::Client& client(std::size_t number = 0) { return loop_.client(number); }
-  [[nodiscard]] bool has_one_client() const { return settings_.target.clients == 1; }
+  [[nodiscard]] client::Client& client() { return loop_.client(); }
+  /// Returns one of the load's clients. The next turn() sends what it was given.
+  [[nodiscard]] client::Client& client_to_flush(std::size_t number) {
+    if (!is_to_flush_[number]) to_flush_.push_back(number);
+    is_to_flush_[number] = true;
+    return loop_.client(number);
+  }
+  [[nodiscard]] bool has_one_client() const { return settings_.report.clients == 1; }
   [[nodiscard]] BenchNodes* nodes() { return nodes_; }
   /// Node 1, if it runs in this process; else null.
   [[nodiscard]] Engine* own_node() { return nodes_ == nullptr ? nullptr : nodes_->own_node(); }
@@ -47,6 +57,21 @@ class BenchLoop : private client::Events {
   [[nodiscard]] const std::vector<NodeId>& node_ids() const { return node_ids_; }
   /// Position of the node that leads most groups.
   [[nodiscard]] std::size_t main_node() const { return main_node_; }
+
+  /// Connects the load's clients and the idle ones to each node. Precondition: wait_ready(). Throws
+  /// Failure.
+  void connect_clients();
+
+  /// Begins to count the segments of the run's own nodes. Precondition: wait_ready().
+  void count_segments();
+  /// Returns the counts since then; nothing if they are not known.
+  [[nodiscard]] std::optional<SegmentCounts> segment_counts();
+
+  /// Names the phase that begins (ProgressBar::begin_phase()), unless the run is quiet.
+  void begin_phase(const std::string& line);
+  /// The run's one line of progress.
+  [[nodiscard]] ProgressBar& progress() { return progress_; }
+  [[nodiscard]] bool shows_progress() const { return progress_.visible() && !settings_.quiet; }
 
   /// Tells the user if a group of the cluster holds entries: they stay, with others behind them.
   /// Precondition: wait_ready().
@@ -72,6 +97,7 @@ class BenchLoop : private client::Events {
     load_->on_append(tag, outcome, turn_ns());
   }
   void on_read(std::uint64_t tag, const client::ReadOutcome& outcome) override {
+    if (dialer_) return dialer_->on_read(tag, outcome);
     verify_->on_read(tag, outcome, turn_ns());
   }
   void on_status(std::uint64_t tag, const client::NodeStatus& status) override {
@@ -84,6 +110,11 @@ class BenchLoop : private client::Events {
   BenchNodes* const nodes_;
   BenchLoad* load_ = nullptr;
   BenchVerify* verify_ = nullptr;
+  std::optional<BenchDialer> dialer_;  // during connect_clients()
+  std::optional<SegmentCounter> segments_;
+  std::vector<std::size_t> to_flush_;  // clients
+  std::vector<bool> is_to_flush_;      // by client
+  ProgressBar progress_;
   StatusBoard board_;
   std::vector<NodeId> node_ids_;
   std::size_t main_node_ = 0;

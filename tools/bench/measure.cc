@@ -4,12 +4,13 @@
 #include <unistd.h>
 
 #include <algorithm>
-#include <cstdio>
+#include <optional>
 #include <utility>
 
 #include "tools/bench/consumers.h"
 #include "tools/bench/driver.h"
 #include "tools/cli/errors.h"
+#include "tools/cli/sizes.h"
 #include "tools/cli/usage.h"
 #include "tools/client/answers.h"
 
@@ -24,6 +25,7 @@ struct Snapshot {
   std::uint64_t consumers_cpu_ns = 0;
   std::uint64_t acknowledged = 0;
   std::uint64_t consumed = 0;
+  std::optional<SegmentCounts> segments;
 };
 
 std::uint64_t ns_of(double seconds) { return static_cast<std::uint64_t>(seconds * 1e9); }
@@ -40,6 +42,7 @@ Snapshot snapshot(BenchLoop& loop, BenchDriver& driver, const BenchConsumers& co
   (loop.own_node() != nullptr ? now.nodes_cpu_ns : now.client_cpu_ns) +=
       process_cpu_ns(::getpid()) - now.consumers_cpu_ns;
   now.acknowledged = driver.acknowledged();
+  now.segments = loop.segment_counts();
   loop.ask_nodes(timeout_ms);
   return now;
 }
@@ -53,6 +56,10 @@ void report_usage(BenchReport& report, const Snapshot& begin, const Snapshot& en
         static_cast<double>(end.nodes_cpu_ns - begin.nodes_cpu_ns) / 1e3 / entries;
   report.client_cpu_us_per_entry =
       static_cast<double>(end.client_cpu_ns - begin.client_cpu_ns) / 1e3 / entries;
+  if (begin.segments && end.segments) {
+    report.segments = {.created = end.segments->created - begin.segments->created,
+                       .recycled = end.segments->recycled - begin.segments->recycled};
+  }
   report.consumed.entries = end.consumed - begin.consumed;
   report.consumed.cpu_us_per_entry =
       static_cast<double>(end.consumers_cpu_ns - begin.consumers_cpu_ns) / 1e3 /
@@ -90,9 +97,7 @@ BenchDriver::Options driver_options(BenchLoop& loop, BenchLoad& load, const Benc
                                     BenchFilling before) {
   const BenchReport& asked = settings.report;
   BenchDriver::Options options;
-  options.entry_bytes = asked.entry_bytes;
   options.timeout_ms = settings.target.timeout_ms;
-  options.quiet = settings.quiet;
   if (asked.embedded) {
     options.segment_bytes = asked.segment_bytes;
     options.retention.emplace(BenchRetention::Options{.bytes = asked.retain_bytes,
@@ -117,8 +122,8 @@ void build_backlog(BenchDriver& driver, BenchSettings& settings) {
   std::uint64_t& built = report.consumed.backlog_entries;
   std::uint64_t progress_ns = monotonic_ns();
   Histogram ignored;
-  driver.drive({.name = "backlog", .entries_before = before, .entries = wanted}, ~std::uint64_t{0},
-               ignored, [&] {
+  driver.drive({.name = "appending the backlog", .entries_before = before, .entries = wanted},
+               ~std::uint64_t{0}, ignored, [&] {
                  const std::uint64_t now = driver.acknowledged() - before;
                  if (std::exchange(built, now) != now) progress_ns = monotonic_ns();
                  return built >= wanted || monotonic_ns() - progress_ns > patience_ns;
@@ -136,9 +141,10 @@ void run_load(BenchLoop& loop, BenchDriver& driver, BenchLoad& load, BenchConsum
   if (report.backlog_bytes == 0) consumers.start();
   const std::uint64_t start_ns = driver.start();
   const std::uint64_t warm_up_ns = ns_of(settings.warm_up_s);
-  driver.drive({"warm-up", start_ns, warm_up_ns}, start_ns + warm_up_ns, ignored);
+  driver.drive({"warming up", start_ns, warm_up_ns}, start_ns + warm_up_ns, ignored);
   if (report.backlog_bytes > 0) {
     consumers.begin_behind(driver.ends());
+    loop.begin_phase(fmt::format("appending a backlog of {}", size_text(report.backlog_bytes)));
     build_backlog(driver, settings);
     consumers.start();
   }
@@ -147,6 +153,7 @@ void run_load(BenchLoop& loop, BenchDriver& driver, BenchLoad& load, BenchConsum
   // The answers about the nodes' counters come a moment later, while the load goes on: the same
   // moment at the beginning and at the end.
   Histogram& latency = report.latency_ns;
+  loop.begin_phase(fmt::format("measuring for {:g} s", report.seconds));
   const Snapshot begin = snapshot(loop, driver, consumers, timeout_ms);
   consumers.measure_from(begin.at_ns);
   const BenchDriver::Phase measuring{"measuring", begin.at_ns, ns_of(report.seconds)};
@@ -180,10 +187,10 @@ void measure(BenchLoop& loop, BenchSettings& settings, BenchFilling before) {
   BenchLoad load({report.groups, report.outstanding, report.rate, settings.target.timeout_ms,
                   report.producers, run_id, report.clients},
                  payload);
-  if (!settings.quiet)
-    fmt::print(stderr, "warming up for {:g} s, then measuring for {:g} s\n", settings.warm_up_s,
-               report.seconds);
+  loop.connect_clients();
   BenchConsumers consumers(loop, settings, run_id);
+  loop.begin_phase(fmt::format("warming up for {:g} s, then measuring for {:g} s",
+                               settings.warm_up_s, report.seconds));
   BenchDriver driver(loop, load, driver_options(loop, load, settings, std::move(before)));
   run_load(loop, driver, load, consumers, settings);
   report.refused = load.refused();

@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
 #include <cstdint>
 #include <string>
 #include <utility>
@@ -23,12 +24,19 @@ std::uint64_t space_needed(const BenchReport& asked) {
   return asked.nodes * (asked.retain_bytes + kSegmentsEach * asked.shards * asked.segment_bytes);
 }
 
+/// The connections of other nodes count in this limit too.
+std::uint32_t connections_needed(const BenchReport& asked) {
+  constexpr std::uint32_t kForNodesAndOperators = 64;
+  return std::max(Config().connections_max, asked.all_clients() + kForNodesAndOperators);
+}
+
 BenchCluster::Options cluster_options(const BenchSettings& settings) {
   const BenchReport& asked = settings.report;
   (void)fsync_policy(asked.fsync);  // throws before anything is started
   BenchCluster::Options options;
   options.nodes = asked.nodes;
   options.data_dir = settings.data_dir;
+  options.program = asked.node_program;
   options.keep = settings.keep;
   options.space_bytes = space_needed(asked);
   options.serve_options = {fmt::format("--groups={}", asked.groups),
@@ -38,6 +46,7 @@ BenchCluster::Options cluster_options(const BenchSettings& settings) {
                            fmt::format("--segment-bytes={}", asked.segment_bytes),
                            fmt::format("--writes-inflight-max={}", asked.writes_inflight_max),
                            fmt::format("--inflight-bytes-max={}", asked.inflight_bytes_max),
+                           fmt::format("--connections-max={}", connections_needed(asked)),
                            fmt::format("--busy-poll-us={}", asked.busy_poll_us)};
   // A leader that moves would show in the figures.
   options.serve_options.emplace_back("--no-spread-leaders");
@@ -65,6 +74,7 @@ std::unique_ptr<Engine> start_own_node(const BenchSettings& settings, const Benc
   config.segment_bytes = asked.segment_bytes;
   config.writes_inflight_max = asked.writes_inflight_max;
   config.inflight_bytes_max = asked.inflight_bytes_max;
+  config.connections_max = connections_needed(asked);
   config.busy_poll_us = asked.busy_poll_us;
   fit_to_batch(config);
   raise_descriptor_limit();

@@ -43,6 +43,9 @@ Json options_json(const BenchReport& report) {
   options["data_dir"] = report.embedded ? Json(report.data_dir) : Json();
   // Null without the option, so that the report of an older version counts as measured alike.
   options["clients"] = report.clients > 1 ? Json(report.clients) : Json();
+  options["idle_connections"] =
+      report.idle_connections > 0 ? Json(report.idle_connections) : Json();
+  options["node_program"] = report.node_program.empty() ? Json() : Json(report.node_program);
   options["consumers"] = report.consumers > 0 ? Json(report.consumers) : Json();
   options["consume_at"] = report.consumers > 0 ? Json(report.consume_at) : Json();
   options["backlog_bytes"] = report.backlog_bytes > 0 ? Json(report.backlog_bytes) : Json();
@@ -50,10 +53,27 @@ Json options_json(const BenchReport& report) {
 }
 
 std::string load_text(const BenchReport& report, std::string_view rate_unit) {
-  const std::string loop =
-      report.rate > 0 ? fmt::format("open loop of {}{}", with_commas(report.rate), rate_unit)
-                      : fmt::format("closed loop of {} outstanding", report.outstanding);
-  return report.clients > 1 ? fmt::format("{} from {} clients", loop, report.clients) : loop;
+  std::string text = report.rate > 0
+                         ? fmt::format("open loop of {}{}", with_commas(report.rate), rate_unit)
+                         : fmt::format("closed loop of {} outstanding", report.outstanding);
+  if (report.clients > 1) text += fmt::format(" from {} clients", report.clients);
+  if (report.idle_connections > 0)
+    text += " beside " + counted(report.idle_connections, "idle connection");
+  return text;
+}
+
+std::string acknowledged_text(const std::string& fsync) {
+  if (fsync == "always") return "on the stable storage of a majority";
+  if (fsync == "never") return "in the memory of a majority; the operating system writes it later";
+  return fmt::format("in the memory of a majority; synced at least every {}",
+                     fsync.substr(fsync.find('=') + 1));
+}
+
+std::string segments_text(const SegmentCounts& segments) {
+  if (segments.created + segments.recycled == 0)
+    return "no node prepared one during the measurement";
+  return fmt::format("{} recycled, {} new (all nodes, during the measurement)", segments.recycled,
+                     segments.created);
 }
 
 std::string read_back_text(const BenchReport& report) {
@@ -220,6 +240,9 @@ Json bench_json(const BenchReport& report) {
   json["consumers"] = consumers_json(report);
   json["warm_up"] = report.warm_up;
   json["recycled"] = report.recycled;
+  json["segment_files"] = report.segments ? Json{{"new", report.segments->created},
+                                                 {"recycled", report.segments->recycled}}
+                                          : Json();
   json["durable"] = durable_text(report.fsync);
   json["tmpfs"] = report.tmpfs;
   json["verified"] = report.verified;
@@ -256,8 +279,10 @@ std::string bench_table(const BenchReport& report) {
   table += row("CPU per entry",
                fmt::format("{}, client {:.2f} us", nodes_cpu, report.client_cpu_us_per_entry));
   if (!report.warm_up.empty()) table += row("warm-up", report.warm_up);
+  if (report.segments) table += row("segment files", segments_text(*report.segments));
+  if (!report.node_program.empty()) table += row("program of the nodes", report.node_program);
   table += loss_rows(report);
-  table += row("an acknowledgement is", durable_text(report.fsync));
+  table += row("acknowledged when", acknowledged_text(report.fsync));
   table += row("read back", read_back_text(report));
   if (report.verified && !report.problem.empty()) table += row("PROBLEM", report.problem);
   table += stages_table(report.stages);

@@ -27,6 +27,12 @@ struct ConsumedFigures {
   std::optional<double> catch_up_entries_per_s;
 };
 
+/// Segments that the nodes prepared, by the origin of their files.
+struct SegmentCounts {
+  std::uint64_t created = 0;
+  std::uint64_t recycled = 0;
+};
+
 struct BenchReport {
   // The settings.
   bool embedded = true;
@@ -47,15 +53,18 @@ struct BenchReport {
   bool producers = false;
   std::string fsync = "always";  // asked of an embedded cluster; then as the nodes say it
   std::string data_dir;          // of an embedded cluster
+  std::string node_program;      // of an embedded cluster; empty: this program
   bool tmpfs = false;
   std::uint32_t clients = 1;
+  std::uint32_t idle_connections = 0;  // clients that connect to each node, and then do nothing
   std::uint32_t consumers = 0;
   std::string consume_at = "leader";  // or "follower"
   std::uint64_t backlog_bytes = 0;
 
   // The results.
-  std::string warm_up;    // what was done before, for people
-  bool recycled = false;  // the nodes write into segments that they had before
+  std::string warm_up;                    // what was done before, for people
+  bool recycled = false;                  // the nodes write into segments that they had before
+  std::optional<SegmentCounts> segments;  // of all nodes of an embedded cluster, in measured_s
   double measured_s = 0;
   std::uint64_t entries = 0;  // acknowledged in measured_s
   Histogram latency_ns;
@@ -79,6 +88,8 @@ struct BenchReport {
   MachineInfo machine;
   std::string date;  // "2026-12-19T23:40:13Z", of the start
 
+  /// The clients that connect to each node.
+  [[nodiscard]] std::uint32_t all_clients() const { return clients + idle_connections + consumers; }
   [[nodiscard]] double entries_per_s() const {
     return measured_s > 0 ? static_cast<double>(entries) / measured_s : 0;
   }

@@ -1,13 +1,16 @@
 #include "tools/bench/run.h"
 
 #include <fmt/format.h>
+#include <sys/resource.h>
 
+#include <algorithm>
 #include <atomic>
 #include <cstdio>
 #include <exception>
 #include <memory>
 #include <utility>
 
+#include "tools/bench/consumers.h"
 #include "tools/bench/loop.h"
 #include "tools/bench/measure.h"
 #include "tools/bench/nodes.h"
@@ -24,6 +27,27 @@ void describe_setting(BenchReport& report) {
   report.build = build_info();
   report.machine = machine_info();
   report.date = date_now();
+}
+
+/// Raises the limit of open files for many clients. A node needs fewer files than this process, and
+/// raises its own limit. Throws Failure.
+void make_room_for_clients(const BenchSettings& settings) {
+  const BenchReport& asked = settings.report;
+  if (asked.all_clients() == 1) return;
+  raise_descriptor_limit();
+  constexpr std::uint64_t kBesides = 64, kForAThread = 5;
+  const std::uint64_t nodes = asked.embedded ? asked.nodes : settings.target.cluster.size();
+  const std::uint64_t shards = asked.embedded ? std::min(asked.shards, asked.groups) : 1;
+  const std::uint64_t needed =
+      nodes * (shards * (asked.clients + asked.consumers) + asked.idle_connections) +
+      (asked.in_process ? asked.all_clients() : 0) +
+      kForAThread * std::min(asked.consumers, BenchConsumers::kThreadsMax) + kBesides;
+  rlimit limit{};
+  if (::getrlimit(RLIMIT_NOFILE, &limit) != 0 || limit.rlim_cur >= needed) return;
+  throw Failure(fmt::format(
+      "{} clients of {} need {} open files, and the limit is {}: raise it (ulimit -Hn), or choose "
+      "fewer --clients, --idle-connections or --consumers",
+      asked.all_clients(), counted(nodes, "node"), needed, limit.rlim_cur));
 }
 
 /// Says in the settings where the nodes are.
@@ -61,10 +85,11 @@ std::unique_ptr<BenchNodes> start_nodes(BenchSettings& settings) {
 BenchReport run_bench(BenchSettings settings) {
   BenchReport& report = settings.report;
   describe_setting(report);
-  if (report.clients > 1 || report.consumers > 0) raise_descriptor_limit();
+  make_room_for_clients(settings);
   const std::unique_ptr<BenchNodes> nodes = report.embedded ? start_nodes(settings) : nullptr;
   BenchLoop loop(settings, nodes.get());
   loop.wait_ready();
+  loop.count_segments();
   if (!report.embedded && !settings.force) loop.warn_of_entries();
   report.nodes = static_cast<std::uint32_t>(loop.node_ids().size());
   report.fsync = loop.board().nodes().front().fsync_policy;

@@ -1,9 +1,12 @@
 #include "tools/bench/settings.h"
 
 #include <fmt/format.h>
+#include <unistd.h>
 
 #include <algorithm>
+#include <cerrno>
 #include <cstdint>
+#include <cstring>
 
 #include "tools/cli/errors.h"
 #include "tools/cli/sizes.h"
@@ -39,6 +42,15 @@ void check_clients(const BenchReport& report) {
                                  size_text(report.retain_bytes), size_text(report.backlog_bytes)));
 }
 
+void check_node_program(const BenchReport& report) {
+  if (report.node_program.empty()) return;
+  if (!report.embedded || report.in_process)
+    throw UsageError("--node-program goes with neither --cluster nor --in-process");
+  if (::access(report.node_program.c_str(), X_OK) != 0)
+    throw UsageError(fmt::format("--node-program: cannot run {} ({})", report.node_program,
+                                 std::strerror(errno)));
+}
+
 }  // namespace
 
 void check_settings(BenchSettings& settings) {
@@ -56,7 +68,8 @@ void check_settings(BenchSettings& settings) {
                report.outstanding * (report.entry_bytes + kEntryOverheadBytes));
   if (report.seconds <= 0) throw UsageError("--seconds: choose more than 0");
   check_clients(report);
-  settings.target.clients = report.clients;
+  check_node_program(report);
+  settings.target.clients = report.clients + report.idle_connections;
   settings.target.busy_poll_us = report.busy_poll_us;
   settings.target.batch_bytes_max = static_cast<std::uint32_t>(report.batch_bytes_max);
   if (report.entry_bytes + 128 > report.batch_bytes_max)

@@ -3,9 +3,9 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <cstdio>
 #include <optional>
 #include <string>
+#include <string_view>
 #include <utility>
 
 #include "tools/bench/driver.h"
@@ -17,6 +17,7 @@ namespace sluice::tools {
 namespace {
 
 constexpr std::uint64_t kRecycleNsMax = 30 * kSecondNs;
+constexpr std::string_view kAwaited = "the nodes reuse segment files";
 /// Kept while filling, beyond what the load itself keeps: what is trimmed is given back a moment
 /// later.
 constexpr std::uint64_t kSegmentsMore = 2;
@@ -26,14 +27,6 @@ constexpr std::uint64_t kFillEntryBytesMin = 256, kFillEntryBytesMax = 16u << 10
 constexpr std::uint64_t kFillGroupsBytes = 4u << 20;  // entry bytes, summed over the groups
 constexpr std::uint64_t kFillBytesInFlight = 16u << 20;
 
-SegmentWatch watch_of(BenchLoop& loop) {
-  std::vector<std::string> directories;
-  for (std::size_t node = 1; node <= loop.node_ids().size(); ++node)
-    directories.push_back(
-        fmt::format("{}/node-{}/shard-0", loop.nodes()->cluster().directory(), node));
-  return SegmentWatch(std::move(directories));
-}
-
 BenchFilling left_by(const BenchLoad& load, std::uint64_t entry_bytes) {
   BenchFilling left{.groups = {}, .entry_bytes = entry_bytes};
   for (const AckedIndex& acked : load.acked())
@@ -42,10 +35,9 @@ BenchFilling left_by(const BenchLoad& load, std::uint64_t entry_bytes) {
   return left;
 }
 
-/// Appends until `until_ns` at most. Sets report.recycled if each node has recycled a segment.
+/// Appends for kRecycleNsMax at most. Sets report.recycled if each node has recycled a segment.
 /// Compares what was acknowledged and is still there.
-BenchFilling fill(BenchLoop& loop, BenchSettings& settings, SegmentWatch& watch,
-                  std::uint64_t until_ns) {
+BenchFilling fill(BenchLoop& loop, BenchSettings& settings, SegmentWatch& watch) {
   BenchReport& report = settings.report;
   const std::uint64_t run_id = loop.random();
   const std::uint64_t entry_bytes =
@@ -65,24 +57,23 @@ BenchFilling fill(BenchLoop& loop, BenchSettings& settings, SegmentWatch& watch,
        .entry_bytes = entry_bytes,
        .outstanding = outstanding});
   BenchDriver driver(loop, load,
-                     {.entry_bytes = entry_bytes,
-                      .timeout_ms = timeout_ms,
-                      .quiet = settings.quiet,
+                     {.timeout_ms = timeout_ms,
                       .retention = retention,
                       .local = nullptr,
                       .segment_bytes = report.segment_bytes});
   std::optional<std::uint64_t> recycled_ns;
   Histogram ignored;
   const std::uint64_t start_ns = driver.start();
-  driver.drive({"filling", start_ns, until_ns - std::min(start_ns, until_ns)}, until_ns, ignored,
-               [&] {
-                 watch.look();
-                 if (!watch.all_recycled()) return false;
-                 const std::uint64_t now_ns = monotonic_ns();
-                 if (!recycled_ns) recycled_ns = now_ns;
-                 // Nodes never settle if a trim frees more segments than they keep as spares.
-                 return watch.all_settled() || now_ns - *recycled_ns >= *recycled_ns - start_ns;
-               });
+  const BenchDriver::Phase phase{
+      .name = "warming up", .begin_ns = start_ns, .length_ns = kRecycleNsMax, .awaited = kAwaited};
+  driver.drive(phase, start_ns + kRecycleNsMax, ignored, [&] {
+    watch.look();
+    if (!watch.all_recycled()) return false;
+    const std::uint64_t now_ns = monotonic_ns();
+    if (!recycled_ns) recycled_ns = now_ns;
+    // Nodes never settle if a trim frees more segments than they keep as spares.
+    return watch.all_settled() || now_ns - *recycled_ns >= *recycled_ns - start_ns;
+  });
   load.stop();
   driver.drain();
   if (driver.disk_full()) throw Failure(disk_full_text(report));
@@ -94,12 +85,11 @@ BenchFilling fill(BenchLoop& loop, BenchSettings& settings, SegmentWatch& watch,
 }  // namespace
 
 BenchFilling recycle_segments(BenchLoop& loop, BenchSettings& settings) {
-  if (!settings.quiet)
-    fmt::print(stderr, "warming up until segments are recycled, for {} s at most\n",
-               kRecycleNsMax / kSecondNs);
+  loop.begin_phase(
+      fmt::format("warming up until {}, for {} s at most", kAwaited, kRecycleNsMax / kSecondNs));
   const std::uint64_t began_ns = monotonic_ns();
-  SegmentWatch watch = watch_of(loop);
-  BenchFilling left = fill(loop, settings, watch, began_ns + kRecycleNsMax);
+  SegmentWatch watch(loop.nodes()->cluster().shard_directories(1));
+  BenchFilling left = fill(loop, settings, watch);
   std::string reached = "past the first recycled segment";
   if (!watch.all_settled()) reached += ", but new files follow";
   settings.report.warm_up = fmt::format(

@@ -21,6 +21,12 @@ bool ProgressBar::due() {
   return drawn_ = true;
 }
 
+void ProgressBar::begin_phase(const std::string& line) {
+  if (!visible_) return fmt::print(stderr, "{}\n", line);
+  next_ns_ = 0;
+  show_line(line);
+}
+
 void ProgressBar::show_line(const std::string& line) {
   if (!due()) return;
   winsize size{};

@@ -17,6 +17,9 @@ class ProgressBar {
 
   /// stderr is a terminal.
   [[nodiscard]] bool visible() const { return visible_; }
+  /// Names the phase that begins. A terminal shows it until the next line replaces it. A pipe or a
+  /// file gets this line, and no other one.
+  void begin_phase(const std::string& line);
   /// total 0: not known.
   void show(std::string_view what, std::uint64_t done, std::uint64_t total);
   /// A line of the caller's making, cut to the width of the terminal.

@@ -100,6 +100,9 @@ void Bench::declare_cluster(OptionSet& options) {
   options.flag("in-process", asked_.in_process,
                "run the first node and the load on one thread of this process, like a program that "
                "embeds a node; this node must lead every group");
+  options.text(
+      "node-program", asked_.node_program, "FILE",
+      "start the nodes with this 'sluice', such as an older release (default: this program)");
   options.flag("keep", settings_.keep, "keep the data of the nodes");
   options.flag("force", settings_.force,
                "with --cluster: do not warn of groups that hold entries already");
@@ -122,13 +125,15 @@ void Bench::declare_load(OptionSet& options) {
   options.flag("recycle", recycle_, "also fill the nodes first if --warmup-seconds is given");
   options.flag("producer", asked_.producers,
                "append with a producer and sequences, so that each entry lands once");
-  options.number("clients", asked_.clients, {1, 512},
+  options.number("clients", asked_.clients, {1, 10'000},
                  "clients that share the load, each with its own connections and producers");
+  options.number("idle-connections", asked_.idle_connections, {0, 10'000},
+                 "further clients that connect to each node, say hello and then do nothing");
 }
 
 void Bench::declare_consumers(OptionSet& options) {
-  options.number("consumers", asked_.consumers, {0, 64},
-                 "readers beside the load, each with a thread; each reads all entries of all "
+  options.number("consumers", asked_.consumers, {0, 1'000},
+                 "readers beside the load, on up to 64 threads; each reads all entries of all "
                  "groups, and measures the latency from the append until it has the entry");
   options.choice("consume-at", asked_.consume_at, {"leader", "follower"},
                  "the node that the consumers read from");

@@ -3,6 +3,7 @@
 #include <gtest/gtest.h>
 
 #include <string>
+#include <utility>
 
 #include "tests/tools/cli/xml_check.h"
 #include "tools/cli/json.h"
@@ -41,6 +42,29 @@ TEST(BenchReport, WhatANodeDidNotSayIsNotCalledZero) {
   EXPECT_NE(bench_table(report).find("not known (on the node that leads"), std::string::npos);
   report.flushes_per_s = 0;  // fsync=never
   EXPECT_EQ(bench_json(report)["flushes_per_s"], 0.0);
+}
+
+TEST(BenchReport, TheTableSaysWhenAnEntryIsAcknowledged) {
+  for (const auto& [fsync, place] :
+       {std::pair{"always", "on the stable storage of a majority\n"},
+        std::pair{"interval=10ms", "in the memory of a majority; synced at least every 10ms\n"},
+        std::pair{"never",
+                  "in the memory of a majority; the operating system writes it later\n"}}) {
+    BenchReport report;
+    report.fsync = fsync;
+    const std::string table = bench_table(report);
+    EXPECT_NE(table.find(std::string("  acknowledged when     ") + place), std::string::npos)
+        << table;
+  }
+}
+
+TEST(BenchReport, SegmentFilesAreShownOnlyIfTheyWereCounted) {
+  BenchReport report;
+  EXPECT_TRUE(bench_json(report)["segment_files"].is_null());
+  EXPECT_EQ(bench_table(report).find("segment files"), std::string::npos);
+  report.segments = {.created = 2, .recycled = 9};
+  EXPECT_EQ(bench_json(report)["segment_files"], (Json{{"new", 2}, {"recycled", 9}}));
+  EXPECT_NE(bench_table(report).find("9 recycled, 2 new"), std::string::npos);
 }
 
 TEST(BenchReport, APercentileNeedsEnoughEntries) {
