@@ -32,8 +32,12 @@ class Floor:
                 ("--disk-depth=2", "--parts=2", "--deeper-bytes=0"),
                 ("--disk-depth=4", "--parts=4", "--deeper-bytes=0"))))
 
-    def __init__(self, binary, data_dir):
-        self.binary, self.data_dir = binary, data_dir
+    # With a fourth process, polling can take the cores from those that have work.
+    CLIENT_WAYS = (("--disk-depth=2", "--parts=2", "--deeper-bytes=0"),
+                   ("--disk-depth=4", "--parts=4", "--deeper-bytes=0"))
+
+    def __init__(self, binary, data_dir, client=False):
+        self.binary, self.data_dir, self.client = binary, data_dir, client
         self.ways = {}  # by workload
 
     def why_missing(self):
@@ -45,7 +49,7 @@ class Floor:
     def measure(self, workload, rate, seconds, warmup, options):
         command = [self.binary, "--json", f"--entry-bytes={workload.entry_bytes}",
                    f"--seconds={seconds}", f"--warmup-seconds={warmup}",
-                   f"--data-dir={self.data_dir}", *options]
+                   f"--data-dir={self.data_dir}", *options, *(["--client"] if self.client else [])]
         command += [f"--rate={rate:.0f}"] if rate else [f"--outstanding={workload.outstanding}"]
         if workload.batch_bytes_max:
             command.append(f"--batch-bytes-max={workload.batch_bytes_max}")
@@ -58,7 +62,8 @@ class Floor:
             raw = self.measure(workload, rate, 0.5, 0.1, [*way, "--file-bytes=16MiB"])
             return -raw["latency_ms"]["p90"] if rate else raw["entries_per_s"]
         if workload not in self.ways:
-            trials = {way: [merit(way)] for way in self.WAYS}
+            ways = self.WAYS + (self.CLIENT_WAYS if self.client else ())
+            trials = {way: [merit(way)] for way in ways}
             best = sorted(trials, key=trials.get)[-3:]
             for way in best * 2:
                 trials[way].append(merit(way))
@@ -74,7 +79,8 @@ class Floor:
             "latency_ms": raw["latency_ms"], "unsent": raw["unsent"],
             "cpu": {"leader": cpu["leader"], "followers": followers,
                     "servers": cpu["leader"] + sum(followers), "machine": cpu["machine"]},
-            "generator": {"in_process": True, "cpu_us_per_entry": None, "core_share": None},
+            "generator": {"in_process": not self.client, "cpu_us_per_entry": cpu.get("client"),
+                          "core_share": None},
             "rss_bytes": raw["rss_bytes_max"], "durable": not raw["tmpfs"], "details": raw,
         }
 

@@ -1,5 +1,6 @@
 """Processes: starting, counting, and stopping those that were started here, by their ids alone."""
 
+import json
 import os
 import signal
 import socket
@@ -111,6 +112,14 @@ def stop(children):
         child.wait()
 
 
+def problem_in(output: str) -> str | None:
+    """The problem that a report of `sluice bench --json` names."""
+    try:
+        return json.loads(output).get("problem")
+    except (ValueError, AttributeError):
+        return None
+
+
 def run(command, timeout):
     """Its standard output. Raises Failed."""
     try:
@@ -118,7 +127,9 @@ def run(command, timeout):
                               timeout=timeout, check=False)
     except subprocess.TimeoutExpired as error:
         raise Failed(f"{command[0]} does not end") from error
+    except OSError as error:
+        raise Failed(f"cannot run {command[0]}: {error.strerror}") from error
     if done.returncode != 0:
-        last = done.stderr.strip().splitlines()[-3:]
-        raise Failed(f"{os.path.basename(command[0])} failed: {' / '.join(last)}")
+        why = problem_in(done.stdout) or " / ".join(done.stderr.strip().splitlines()[-3:])
+        raise Failed(f"{os.path.basename(command[0])} failed: {why}")
     return done.stdout

@@ -1,0 +1,107 @@
+"""Runs rows and curves (rows.py) in rounds. Each run has new nodes.
+
+A record is {"name", "run", "round", "result"}: the name of its row or curve, and Run.key."""
+
+import json
+import time
+from collections.abc import Callable
+from dataclasses import dataclass, field
+from typing import Any
+
+from . import own, process, recycling
+from .rows import Load, Retention, Run
+from .workloads import Workload
+
+Result = dict[str, Any]
+
+
+@dataclass
+class Programs:
+    sluice: str
+    floor: str
+    baseline: str | None
+    disk_dir: str
+    memory_dir: str
+    seconds: float
+    warmup: float
+    floors: dict[tuple[str, bool], own.Floor] = field(default_factory=dict)
+
+    def measure(self, run: Run) -> Result:
+        """Raises Failed."""
+        binary = self.baseline if run.system == "baseline" and self.baseline else self.sluice
+        if isinstance(run.load, Retention):
+            return recycling.run(binary, self.disk_dir, run.load, self.seconds)
+        if run.system.startswith("floor"):
+            return self.run_floor(run.system, run.load)
+        return self.run_bench(binary, run.load)
+
+    def place(self, load: Load) -> str:
+        return self.memory_dir if load.memory else self.disk_dir
+
+    def run_floor(self, system: str, load: Load) -> Result:
+        floor = self.floors.setdefault((system, load.memory),  # it remembers its best options
+                                       own.Floor(self.floor, self.place(load), system == "floor-client"))
+        workload = Workload(load.outstanding, load.entry_bytes, batch_bytes_max=load.batch_bytes_max)
+        return floor.run(workload, None, self.seconds, self.warmup)
+
+    def run_bench(self, binary: str, load: Load) -> Result:
+        usual = vars(Load())
+        options = [f"--{name.replace('_', '-')}={value}" for name, value in vars(load).items()
+                   if not isinstance(value, bool) and (value != usual[name] or name == "outstanding")]
+        options += ["--in-process"] if load.in_process else []
+        # The `sluice bench` of 0.2.0 has no idle connections, and few clients and consumers.
+        driven = (load.clients > 1 or load.idle_connections + load.consumers > 0) and \
+            "--idle-connections" not in process.run([binary, "bench", "--help"], 20)
+        program = [self.sluice, "bench", f"--node-program={binary}"] if driven else [binary, "bench"]
+        raw = json.loads(process.run(
+            [*program, "--json", f"--seconds={self.seconds}", f"--warmup-seconds={self.warmup}", "--recycle",
+             f"--data-dir={self.place(load)}", *options], own.run_timeout(self.seconds)))
+        del raw["latency_curve"]
+        consumed = raw["consumers"]["entries_per_s"] * load.consumers if load.consumers else None
+        return {"entries_per_s": raw["entries_per_s"], "latency_ms": raw["latency_ms"],
+                "cpu_us_per_entry": raw["cpu_us_per_entry"] + raw["client_cpu_us_per_entry"],
+                "consumed_per_s": consumed, "driven": driven, "details": raw}
+
+
+@dataclass
+class Rounds:
+    programs: Programs
+    say: Callable[[str], None]
+    save: Callable[["Rounds"], None]
+    records: list[Result] = field(default_factory=list)
+    failures: list[str] = field(default_factory=list)
+    rounds: int = 0  # begun
+
+    def run_one(self, name: str, run: Run) -> None:
+        began = time.monotonic()
+        try:
+            result = self.programs.measure(run)
+        except process.Failed as error:
+            self.failures.append(f"{name}, {run.key}, round {self.rounds}: {error}")
+            self.say(f"  FAILED {self.failures[-1]}")
+            return
+        self.records.append({"name": name, "run": run.key, "round": self.rounds, "result": result})
+        figure = f"{result['new']} new and {result['recycled']} recycled files" if "new" in result \
+            else f"{result['entries_per_s']:,.0f} entries/s"
+        self.say(f"  {name:<16}{run.key}: {figure} ({time.monotonic() - began:.0f} s)")
+
+    def run_all(self, sets: dict[str, list[Run]]) -> None:
+        """Every second round runs each set backwards, so that a drift of the machine favours no side."""
+        for name, runs in sets.items():
+            for run in runs if self.rounds % 2 else reversed(runs):
+                if run.system != "baseline" or self.programs.baseline:
+                    self.run_one(name, run)
+            self.save(self)
+
+    def run(self, repeated: dict[str, list[Run]], once: dict[str, list[Run]], rounds: int,
+            seconds_max: float) -> None:
+        """Begins no further round that would end after `seconds_max`."""
+        end, longest = time.monotonic() + seconds_max, 0.0
+        while self.rounds < rounds and time.monotonic() + 1.1 * longest < end:
+            self.rounds += 1
+            self.say(f"round {self.rounds} of at most {rounds}")
+            began = time.monotonic()
+            self.run_all(repeated)
+            longest = max(longest, time.monotonic() - began)
+            if self.rounds == 1:
+                self.run_all(once)

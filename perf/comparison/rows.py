@@ -1,0 +1,147 @@
+"""The rows and curves that perf/compare measures by default: loads of Sluice, each beside the floor,
+another load or an older program."""
+
+import resource
+from dataclasses import dataclass, replace
+
+RATE, P99, NEW_FILES = "entries_per_s", "latency_ms.p99", "new_share"
+CONSUMED, CPU = "consumed_per_s", "cpu_us_per_entry"
+
+
+@dataclass(frozen=True)
+class Load:
+    outstanding: int = 4096
+    entry_bytes: int = 256
+    groups: int = 1
+    clients: int = 1
+    idle_connections: int = 0
+    consumers: int = 0
+    batch_bytes_max: int | None = None
+    busy_poll_us: int | None = None
+    in_process: bool = False
+    memory: bool = False  # the data is in memory, so the processor is the limit
+
+
+@dataclass(frozen=True)
+class Retention:
+    """A load on nodes that trim by themselves. rate: entries of 1 KiB a second; 0: a closed loop."""
+    retain_mib: int
+    segment_mib: int
+    rate: int = 0
+
+
+@dataclass(frozen=True)
+class Run:
+    """system: sluice, baseline (the older program), floor, or floor-client."""
+    system: str
+    load: Load | Retention
+
+    @property
+    def key(self) -> str:
+        """Names the run in the file of results."""
+        changed = [f"{name}={value}" for name, value in vars(self.load).items()
+                   if value != getattr(type(self.load), name, None)]
+        return " ".join([self.system, *changed])
+
+
+@dataclass(frozen=True)
+class Line:
+    """A figure of Sluice under `load`, divided by that of `against` in the same round if there is one.
+    The median of the rounds has to keep the limit, or with `every_round` each of them."""
+    text: str
+    load: Load | Retention
+    against: Run | None
+    at_least: float | None = None
+    at_most: float | None = None
+    figure: str = RATE
+    every_round: bool = False
+
+
+def runs_of(lines: list[Line]) -> list[Run]:
+    """Each run once, and Sluice between the two runs that it is compared with."""
+    runs = [run for line in lines
+            for run in (line.against, Run("sluice", line.load), Run("baseline", line.load)) if run]
+    return list(dict.fromkeys(runs))
+
+
+def beside_floor(size: str, load: Load) -> list[Line]:
+    floor = Run("floor", load)
+    return [Line(f"4,096 x {size}, disk: share of the floor", load, floor, at_least=0.95),
+            Line(f"4,096 x {size}, disk: p99, times the floor's", load, floor, at_most=1.2, figure=P99)]
+
+
+def beside_baseline(text: str, load: Load, at_least: float | None, figure: str = RATE) -> Line:
+    return Line(f"{text}, times the baseline's", load, Run("baseline", load), at_least, figure=figure)
+
+
+def new_files(text: str, load: Retention) -> Line:
+    return Line(f"{text}: share of segments in new files", load, None, at_most=0.02, figure=NEW_FILES)
+
+
+DISK, MEMORY, SMALL = Load(), Load(memory=True), Load(256, 100)
+LIGHT = Load(256, memory=True)
+QUEUE = replace(LIGHT, busy_poll_us=0)
+THOUSAND, DEEP, TEN_THOUSAND = Load(groups=1000), Load(65_536), Load(groups=10_000)
+
+ROWS: dict[str, list[Line]] = {
+    "disk-256": beside_floor("256 B", DISK),
+    "disk-1k": beside_floor("1 KiB", Load(entry_bytes=1024)),
+    "memory": [Line("4,096 x 256 B, memory: share of the floor with a client", MEMORY,
+                    Run("floor-client", MEMORY), at_least=0.85)],
+    "small-entries": [
+        Line("256 x 100 B, disk: share of the floor", SMALL, Run("floor", SMALL), at_least=0.85),
+        Line("256 x 100 B, disk, in process: share of the floor", replace(SMALL, in_process=True),
+             Run("floor", SMALL), at_least=0.95)],
+    "small-batches": [beside_baseline("batches of 4 KiB, memory: entries/s",
+                                      replace(MEMORY, batch_bytes_max=4096), 3)],
+    "groups-1000": [
+        beside_baseline("1,000 groups, disk: processor time of client and nodes", THOUSAND, None, CPU),
+        Line("1,000 groups, disk: in process, times the network", replace(THOUSAND, in_process=True),
+             Run("sluice", THOUSAND), at_least=1)],
+    "groups-deep": [Line("1,000 groups, 65,536 in flight, disk: share of one group",
+                         replace(DEEP, groups=1000), Run("sluice", DEEP), at_least=0.9)],
+    "groups-10000": [
+        Line("10,000 groups, disk: share of the baseline's one group, in every round", TEN_THOUSAND,
+             Run("baseline", DISK), at_least=0.25, every_round=True),
+        beside_baseline("10,000 groups, disk: entries/s", TEN_THOUSAND, 5)],
+    "idle": [Line("256 x 256 B beside 1,000 idle connections, memory: share of none",
+                  replace(LIGHT, idle_connections=1000), Run("sluice", LIGHT), at_least=0.97)],
+    "clients": [beside_baseline("1,000 busy clients, memory: entries/s", replace(MEMORY, clients=1000), 3)],
+    "consumers": [beside_baseline("100 consumers of 256 x 256 B, memory: entries/s of all",
+                                  replace(QUEUE, consumers=100), 2, CONSUMED)],
+    "recycling-fast": [new_files("64 MiB retained in segments of 16 MiB, 4,096 x 1 KiB", Retention(64, 16))],
+    "recycling-slow": [new_files("128 MiB retained in segments of 1 MiB, 4 MB/s", Retention(128, 1, 4000))],
+}
+
+
+@dataclass(frozen=True)
+class Curve:
+    """`load` with each of `counts` as its field `varies`."""
+    title: str
+    load: Load
+    varies: str
+    counts: tuple[int, ...]
+    figure: str = RATE
+
+    def at(self, system: str, count: int) -> Run:
+        return Run(system, replace(self.load, **{self.varies: count}))  # type: ignore[arg-type]
+
+    def runs(self) -> list[Run]:
+        return [self.at(system, count) for count in self.counts for system in ("sluice", "baseline")]
+
+
+def clients_max() -> int:
+    """10,000, or the thousands that the limit of open files allows. A client has three connections."""
+    files = resource.getrlimit(resource.RLIMIT_NOFILE)[1]
+    return 10_000 if files == resource.RLIM_INFINITY else min(10_000, max(1, (files - 100) // 3000) * 1000)
+
+
+def curves(clients: int) -> dict[str, Curve]:
+    """clients: the highest number of connections."""
+    connections = tuple(sorted({1, 10, 100, 1000, clients}))
+    return {
+        "curve-groups": Curve("4,096 x 256 B, disk", DISK, "groups", (1, 10, 100, 1000, 10_000)),
+        "curve-clients": Curve("4,096 x 256 B, memory", MEMORY, "clients", connections),
+        "curve-idle": Curve("256 x 256 B, memory", LIGHT, "idle_connections", connections),
+        "curve-consumers": Curve("256 x 256 B, memory", QUEUE, "consumers", (1, 10, 100, 1000), CONSUMED),
+    }
