@@ -14,6 +14,18 @@ function(sluice_test name)
   gtest_discover_tests(${name} DISCOVERY_MODE PRE_TEST PROPERTIES TIMEOUT 300)
 endfunction()
 
+# sluice_long(<share> [BUILD <target>] TESTS <test>...): tests of this folder that only `tests/run --long`
+# runs. A target that nothing else needs is built when they are chosen.
+function(sluice_long share)
+  cmake_parse_arguments(arg "" "BUILD" "TESTS" ${ARGN})
+  set_property(TEST ${arg_TESTS} APPEND PROPERTY LABELS long-${share})
+  if(arg_BUILD)
+    add_test(NAME build.${arg_BUILD} COMMAND ${CMAKE_COMMAND} --build ${PROJECT_BINARY_DIR} --target ${arg_BUILD})
+    set_tests_properties(build.${arg_BUILD} PROPERTIES FIXTURES_SETUP ${arg_BUILD} LABELS long-${share} RUN_SERIAL ON)
+    set_property(TEST ${arg_TESTS} APPEND PROPERTY FIXTURES_REQUIRED ${arg_BUILD})
+  endif()
+endfunction()
+
 # For SKIP_REGULAR_EXPRESSION: Python's unittest ends with status 0 if it skips. It prints this only if
 # nothing failed. (Python 3.12 says NO TESTS RAN if it skipped all.)
 set(SLUICE_PYTHON_SKIPPED "\n(OK|NO TESTS RAN) [(]skipped=[0-9]+[)]\n")

@@ -15,6 +15,9 @@ function(process_test name test)
     list(APPEND environment SLUICE_BIN=$<TARGET_FILE:sluice>
                             SLUICE_LEDGER=$<$<TARGET_EXISTS:replica_ledger>:$<TARGET_FILE:replica_ledger>>
                             SLUICE_SLOW_APPENDS=$<TARGET_FILE:sluice_slow_appends>)
+    if(NOT SLUICE_SANITIZE)  # an interpreter cannot load a library with a sanitizer
+      list(APPEND environment SLUICE_LIBRARY=$<TARGET_FILE:sluice_shared>)
+    endif()
   endif()
   add_test(NAME process.${name} COMMAND Python3::Interpreter -m unittest -v ${test}
            WORKING_DIRECTORY ${CMAKE_CURRENT_SOURCE_DIR})
@@ -34,7 +37,7 @@ endif()
 
 add_executable(sluice_slow_appends slow_appends.cc)
 target_link_libraries(sluice_slow_appends PRIVATE sluice_tools)
-add_dependencies(sluice_tests sluice_slow_appends)
+add_dependencies(sluice_tests sluice_slow_appends sluice_shared)
 
 if(TARGET sluice-postgres)
   add_dependencies(sluice_tests sluice-postgres)
@@ -64,3 +67,5 @@ foreach(test
     test_reads.LinearizableReadTest.test_the_command_reads_what_lies_on_disk_too)
   process_test(tls.${test} ${test} SLUICE_TEST_TLS=1)
 endforeach()
+
+include(long.cmake OPTIONAL)

@@ -6,6 +6,7 @@ program has all of them, and the environment variable SLUICE_BUG turns one on.
 
 usage: plant.py files                prints the files that have bugs, for CMake
        plant.py copy FILE TO         writes the copy of one
+       plant.py check                sees that each bug fits its file
        plant.py hunt PROGRAM [NAME]  counts the seeds until each bug is found
 """
 
@@ -64,7 +65,7 @@ BUGS = [
 ]
 
 
-def copy(file: str, to: str) -> None:
+def planted(file: str) -> str:
     text = (ROOT / file).read_text()
     for bug in (bug for bug in BUGS if bug.file == file):
         if text.count(bug.right) != 1:
@@ -72,7 +73,7 @@ def copy(file: str, to: str) -> None:
         right = bug.right.removesuffix(";")
         both = f'(PLANTED("{bug.name}") ? ({bug.wrong}) : ({right}))'
         text = text.replace(bug.right, bug.right.replace(right, both))
-    Path(to).write_text(PRELUDE + text)
+    return PRELUDE + text
 
 
 def run(program: str, machine: str, seeds: str, bug: str) -> subprocess.CompletedProcess[str]:
@@ -93,7 +94,9 @@ def main(arguments: list[str]) -> int:
         case ["files"]:
             print(";".join(sorted({bug.file for bug in BUGS})), end="")
         case ["copy", file, to]:
-            copy(file, to)
+            Path(to).write_text(planted(file))
+        case ["check"]:
+            print(f"bugs fit {len([planted(file) for file in {bug.file for bug in BUGS}])} files")
         case ["hunt", program, *names] if set(names) <= {bug.name for bug in BUGS}:
             found = [is_found(program, bug) for bug in BUGS if not names or bug.name in names]
             print(f"{sum(found)} of {len(found)} bugs are found")
