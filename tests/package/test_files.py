@@ -4,9 +4,13 @@ import os
 import re
 import shutil
 import subprocess
+import sys
 import tempfile
 import unittest
 from pathlib import Path
+
+sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
+import links  # noqa: E402
 
 MISSING = [tool for tool in ("dpkg-shlibdeps", "patchelf", "lintian", "systemd-analyze") if not shutil.which(tool)]
 
@@ -47,6 +51,19 @@ class FilesTest(unittest.TestCase):
             for file in files:
                 has_it = [name for name in self.debs if any(path.match(file) for path in (self.folder / name).rglob("*"))]
                 self.assertEqual(has_it, [package], file)
+
+    def test_the_pages_of_the_operator_are_there_and_their_links_work(self) -> None:
+        unpacked = self.folder / "unpacked"
+        unpacked.mkdir()
+        run("tar", "-xzf", *self.folder.glob("*.tar.gz"), "-C", unpacked, "--strip-components", 1, "--wildcards", "*/share/doc")
+        top = {page.name for page in Path(links.ROOT).glob("*.md")} - {"README.md", "CONTRIBUTING.md"}
+        for doc in self.folder / "sluice-tools/usr/share/doc/sluice-tools", unpacked / "share/doc/sluice":
+            found = {str(page.relative_to(doc)): links.LINK.findall(links.text_of(page)) for page in doc.rglob("*.md")}
+            self.assertLessEqual(top | {"SECURITY.md", "tools/OPERATING.md"}, set(found))
+            self.assertLessEqual({"EVENTS.md", "backup/README.md", "../SECURITY.md"}, set(found["tools/OPERATING.md"]))
+            self.assertEqual([(page, link) for page in found for link in found[page]
+                              if "://" not in link and links.is_broken(str(doc / page), link)], [])
+            self.assertIn("state machine (`engine/replica/README.md` in the sources)", (doc / "tools/EVENTS.md").read_text())
 
     def test_systemd_accepts_the_unit_and_finds_it_hardened(self) -> None:
         usr = self.folder / "sluice-tools/usr"

@@ -35,7 +35,7 @@ This package has ${content}.")
   endforeach()
 endmacro()
 
-sluice_deb(tools sluice-tools database "the programs, their man pages and completions" programs manual)
+sluice_deb(tools sluice-tools database "the programs, their manuals and completions" programs manual)
 sluice_deb(server sluice-server database "the systemd service and its user" service)
 sluice_deb(shared libsluice0 libs "the shared library" library)
 sluice_deb(headers libsluice-dev libdevel "the headers and the static library" dev Unspecified)
