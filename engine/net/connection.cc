@@ -66,6 +66,7 @@ void Connection::receive() {
   if (finishing()) begin_ = end_ = 0;
   if (stalled_ && !finishing()) return;
   if (begin_ == end_) begin_ = end_ = 0;
+  if (capacity_ < options_.receive_bytes) make_room(options_.receive_bytes);  // allow_frames()
   // Frames begin at multiples of 8 in the buffer: their sizes are, and so is where it starts.
   const std::span room(buffer_.get() + end_, capacity_ - end_);
   if (tls_) return tls_->recv(recv_, room);

@@ -8,6 +8,7 @@
 // gone(): operations in flight still point into it.
 #pragma once
 
+#include <algorithm>
 #include <cstddef>
 #include <cstdint>
 #include <memory>
@@ -130,8 +131,12 @@ class Connection {
   /// Frames and events go to `owner` from now on. May be called from inside on_frame().
   void hand_to(Owner& owner) { owner_ = &owner; }
 
-  /// Sets the largest frame. It is small until the hello is accepted.
-  void allow_frames(std::size_t bytes_max) { options_.frame_bytes_max = bytes_max; }
+  /// Sets the largest frame, and gives the receive buffer at least its usual size. Both are small
+  /// until the hello is accepted.
+  void allow_frames(std::size_t bytes_max) {
+    options_.frame_bytes_max = bytes_max;
+    options_.receive_bytes = std::max(options_.receive_bytes, Options{}.receive_bytes);
+  }
 
   /// True if bytes came since the last call.
   [[nodiscard]] bool take_received() { return std::exchange(received_, false); }

@@ -5,15 +5,21 @@ import fcntl
 import glob
 import os
 import socket
+import ssl
 import struct
 import subprocess
+import sys
 import termios
 import time
 import unittest
 
 from harness.case import ProcessTest
-from harness.env import BINARY, die_with_parent, seconds, wait_until
+from harness.env import BINARY, allow_open_files, die_with_parent, seconds, wait_until
 from harness.frames import example, receive_frame, text, u16
+from harness.secure_case import SecureCase
+
+sys.path.insert(0, os.path.join(os.path.dirname(__file__), "..", "wire"))
+from foreign.encodings import KINDS, encode_frame  # noqa: E402
 
 HELLO_REPLY, APPEND_REPLY, READ_REPLY, CLOSING = 2, 5, 7, 12
 WRONG_CLUSTER, INVALID_REQUEST, OVERLOADED = 8, 9, 4
@@ -144,6 +150,78 @@ class ConnectionsTest(ProcessTest):
         self.append_ok(cluster.pipe(), "with 200 silent neighbours")
         self.sluice("status", "--cluster", cluster.addresses()[0], check=0)
         self.assertEqual(silent[0].recv(1), b"", "the oldest made way")
+
+
+class BurstTest(SecureCase):
+    """Clients come at once, as after a failover: the node has accepted all before the first one speaks."""
+
+    def setUp(self):
+        super().setUp()
+        allow_open_files(1100)
+
+    def dial(self, node, count):
+        before = node.socket_inodes()
+        connections = []
+        for _ in range(count):
+            connections.append(socket.create_connection(("127.0.0.1", node.port), timeout=seconds(15)))
+            self.addCleanup(connections[-1].close)
+        wait_until(lambda: len(node.socket_inodes() - before) >= count, "the node holds all connections")
+        return connections
+
+    def codes_of_hellos(self, connections, shard=0):
+        hello = encode_frame(KINDS["Hello"], {"role": 2, "shard": shard})
+        for connection in connections:
+            connection.sendall(hello)
+        replies = [receive_frame(connection) for connection in connections]
+        self.assertEqual(replies.count(b""), 0, "connections were closed without an answer")
+        return [u16(reply, 0) for reply in replies]
+
+    def test_a_thousand_clients_are_answered(self):
+        node = self.cluster(size=1).nodes[1]
+        self.assertEqual(self.codes_of_hellos(self.dial(node, 1000)), [0] * 1000)
+
+    def test_a_thousand_clients_are_answered_with_tls(self):
+        node = self.secure_cluster().nodes[1]
+        context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+        context.check_hostname = False
+        context.load_verify_locations(f"{self.operator}/ca.crt")
+        context.load_cert_chain(f"{self.operator}/tls.crt", f"{self.operator}/tls.key")
+        clients = [context.wrap_socket(plain, do_handshake_on_connect=False) for plain in self.dial(node, 1000)]
+        for client in clients:
+            self.addCleanup(client.close)
+            client.setblocking(False)
+            try:
+                client.do_handshake()
+            except ssl.SSLWantReadError:
+                pass  # The first flight has left: all handshakes are under way together.
+        for client in clients:
+            client.settimeout(seconds(15))
+        self.assertEqual(self.codes_of_hellos(clients), [0] * 1000)
+
+    def test_a_hello_may_take_longer_in_a_burst(self):
+        node = self.cluster(size=1).nodes[1]
+        burst = self.dial(node, 100)
+        self.assertEqual(self.codes_of_hellos(burst[50:]), [0] * 50)
+        alone = self.dial(node, 1)[0]
+        self.assertEqual(alone.recv(1), b"", "a later connection has 5 s")
+        self.assertEqual(self.codes_of_hellos(burst[:50]), [0] * 50)
+
+    def test_clients_of_another_thread_pass_a_full_one(self):
+        cluster = self.cluster(size=1, start=False, shards=2, groups=2, connections_max=100)
+        node = cluster.start().nodes[1]
+        for shard in (0, 1):
+            self.assertEqual(self.codes_of_hellos(self.dial(node, 90), shard), [0] * 90)
+
+    def test_s60_silent_connections_give_borrowed_slots_back(self):
+        node = self.cluster(size=1, connections_max=100).nodes[1]
+        silent = self.dial(node, 120)
+        clients = [socket.create_connection(("127.0.0.1", node.port), timeout=seconds(15)) for _ in range(90)]
+        for client in clients:
+            self.addCleanup(client.close)
+        self.assertEqual(self.codes_of_hellos(clients), [0] * 90)
+        for connection in silent[:85]:  # The node has 100 slots for clients, and 25 for newcomers.
+            connection.setblocking(False)
+            self.assertEqual(connection.recv(1), b"")
 
 
 class StartTest(ProcessTest):

@@ -11,7 +11,7 @@ import sys
 import unittest
 from pathlib import Path
 
-from harness.env import TIME_FACTOR, seconds, wait_until
+from harness.env import TIME_FACTOR, allow_open_files, seconds, wait_until
 from harness.load import Load
 from harness.secure_case import SecureCase
 
@@ -128,19 +128,21 @@ class StrangerTest(SecureCase):
         long_frame = encode_frame(KINDS["Hello"], {"cluster_name": "x" * 60_000})
         # Silent; slow in a record; slow in a frame; half-open behind the node's flight.
         beginnings = [b""] * 5 + [hello[:100]] * 3 + [long_frame[:-8], hello]
+        slots = 1024 + 64  # of clients, and those that are reserved for connections without a hello
+        allow_open_files(slots + 200)
         before = node.rss_bytes()
         strangers: collections.deque[socket.socket] = collections.deque()
         self.addCleanup(lambda: [each.close() for each in strangers])
         for i in range(10_000):
             strangers.append(socket.create_connection(("127.0.0.1", node.port), seconds(20), ("127.0.0.2", 0)))
             strangers[-1].sendall(beginnings[i % len(beginnings)])
-            if i % 1000 == 0:
+            if i % 2000 == 0:
                 slow_user = Login(self.operator).wrap(socket.create_connection(("127.0.0.1", node.port), seconds(20)))
-            if i % 1000 == 300:
+            if i % 2000 == slots + 200:
                 with slow_user:
                     slow_user.sendall(encode_frame(KINDS["Hello"], {"role": 2}))
                     self.assertEqual(decode_frame(slow_user.recv(4096))[1]["node_id"], 1)
-            if len(strangers) > 100:
+            if len(strangers) > slots + 30:
                 with strangers.popleft() as oldest, contextlib.suppress(ConnectionResetError):
                     while oldest.recv(4096):  # the node closes it, not this test
                         pass

@@ -33,6 +33,8 @@ struct NodeFacts {
   std::vector<std::atomic<std::uint32_t>> forgotten;
   /// As both copies of the identity have them. Shard 0 changes them, `raised_features` first.
   std::atomic<Features> raised_features{0}, active_features{0};
+  /// The connections that others dialled, on all shards.
+  std::atomic<std::size_t> inbound_count{0};
 };
 
 struct ShardOptions {

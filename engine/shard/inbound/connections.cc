@@ -10,14 +10,18 @@
 namespace sluice::shard {
 namespace {
 constexpr std::uint64_t kHelloNsMax = 5'000'000'000;
+/// In a burst, a TLS handshake waits for all others, on the node and on the clients' machines.
+constexpr std::uint64_t kHelloInBurstNsMax = 30'000'000'000;
+constexpr std::size_t kBurstNewcomersMin = 64;
 constexpr std::size_t kHelloBytesMax = 64u << 10;
-/// Connections whose hello was not accepted yet. They have a bound of their own: whoever dials and
-/// says nothing takes no place of a client, an operator or a peer.
-constexpr std::size_t kNewcomersMax = 64;
+constexpr std::size_t kHelloReceiveBytes = 2u << 10;  // the buffer grows for a larger hello
+/// A newcomer is a connection whose hello was not accepted yet. These slots are reserved for
+/// newcomers, so that operators and peers get in when clients have taken all others.
+constexpr std::size_t kNewcomerSlotsMax = 64;
 
 /// Fewer where the process may open few files.
-std::size_t newcomers_max(const Config& config) {
-  return std::clamp<std::size_t>(config.connections_max / 4, 4, kNewcomersMax);
+std::size_t newcomer_slots(const Config& config) {
+  return std::clamp<std::size_t>(config.connections_max / 4, 4, kNewcomerSlotsMax);
 }
 }  // namespace
 
@@ -78,7 +82,20 @@ void Connections::take_over(net::Connection::Moved& moved) {
   connection.start(moved.received);
 }
 
-/// True if another connection may be accepted. The oldest that has not said hello makes way for it.
+/// A client that has not said hello yet looks like one that never will. So newcomers also borrow
+/// the free slots of clients, and none is closed while the node has room for it. The slots of all
+/// shards count, because every connection arrives at shard 0.
+bool Connections::has_slot(std::size_t newcomers) const {
+  const std::size_t reserved = newcomer_slots(options_.config);
+  if (newcomers < reserved) return true;
+  const std::size_t of_shard = options_.config.connections_max;
+  if (newcomers >= reserved + of_shard) return false;  // bounds their memory
+  const std::size_t inbound_max = of_shard - std::min(of_shard, hellos_.link_count());
+  return options_.node->inbound_count.load() < reserved + options_.identity.shards * inbound_max;
+}
+
+/// True if another connection may be accepted. If no slot is free, the oldest connection that has
+/// not said hello makes way for it.
 bool Connections::make_way() {
   std::size_t newcomers = 0;
   Inbound* oldest = nullptr;
@@ -90,7 +107,8 @@ bool Connections::make_way() {
       oldest = inbound.get();
     }
   }
-  if (newcomers < newcomers_max(options_.config)) return true;
+  if (newcomers >= kBurstNewcomersMin) burst_generation_ = next_generation_;
+  if (has_slot(newcomers)) return true;
   if (gate_ != nullptr) oldest = Gate::least_promising(*this);
   if (oldest != nullptr) oldest->connection->close();
   return oldest != nullptr;
@@ -108,11 +126,13 @@ Inbound& Connections::add(io::Handle socket, const std::string& user) {
   net::Connection::Owner& owner = *this;
   inbound->connection = std::make_unique<net::Connection>(
       io_, socket,
-      net::Connection::Options{.frame_bytes_max = kHelloBytesMax, .receive_bytes = kHelloBytesMax},
+      net::Connection::Options{.frame_bytes_max = kHelloBytesMax,
+                               .receive_bytes = kHelloReceiveBytes},
       owner);
   inbound->connection->tag = inbound->ref.slot;
   if (gate_ != nullptr) gate_->on_accepted(*inbound, socket, user);
   ++count_;
+  ++options_.node->inbound_count;
   *free_slot = std::move(inbound);
   return **free_slot;
 }
@@ -317,6 +337,10 @@ void Connections::on_closing(net::Connection& connection) {
   }
 }
 
+std::uint64_t Connections::hello_ns_max(const Inbound& newcomer) const {
+  return newcomer.ref.generation <= burst_generation_ ? kHelloInBurstNsMax : kHelloNsMax;
+}
+
 void Connections::sweep() {
   const std::uint64_t now = io_.now_ns();
   const std::size_t queued_bytes_max = send_queue_bytes_max(options_.config);
@@ -328,7 +352,8 @@ void Connections::sweep() {
     if (!inbound->ends()) {
       const bool answered = inbound->refused && inbound->queued_bytes() == 0;
       // That goes for a refusal that the other side does not read, too.
-      const bool silent = inbound->is_new() && now - connection.opened_ns() > kHelloNsMax;
+      const bool silent =
+          inbound->is_new() && now - connection.opened_ns() > hello_ns_max(*inbound);
       // Bounded, whatever the other side does (S43): what it does not take is not kept for it.
       const bool overfull =
           inbound->queued_bytes() > queued_bytes_max &&
@@ -340,6 +365,7 @@ void Connections::sweep() {
     if (connection.gone()) {
       inbound.reset();
       --count_;
+      --options_.node->inbound_count;
     }
   }
   client_requests_.connections_memory_bytes = memory_bytes;

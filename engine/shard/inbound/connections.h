@@ -3,7 +3,8 @@
 // PeerRequests or to ClientRequests.
 //
 // What a connection may cost is bounded here, whatever the other side does:
-//   silence      a connection without a hello is closed after 5 s, or when others need its place
+//   silence      a connection without a hello is closed after 5 s (30 s in a burst), or when no
+//                slot is free
 //   few places   clients leave room for nodes and operators (HelloRules)
 //   slow reader  one that does not take its answers is closed when they exceed a bound, or when
 //                others need the memory that they lie in
@@ -157,7 +158,9 @@ class Connections : private net::Connection::Owner {
 
   void accept();
   void on_accepted(Listener& listener, std::int32_t result);
+  [[nodiscard]] bool has_slot(std::size_t newcomers) const;
   [[nodiscard]] bool make_way();
+  [[nodiscard]] std::uint64_t hello_ns_max(const Inbound& newcomer) const;
   Inbound& add(io::Handle socket, const std::string& user = {});
   [[nodiscard]] Inbound& inbound_of(const net::Connection& connection);
   void resume(bool peers);
@@ -182,6 +185,7 @@ class Connections : private net::Connection::Owner {
 
   std::vector<std::unique_ptr<Inbound>> inbounds_;  // by slot; empty slots are free
   std::uint64_t next_generation_ = 1;
+  std::uint64_t burst_generation_ = 0;  // of the last connection that came in a burst
   std::size_t count_ = 0;
   std::size_t resume_from_ = 0;  // the slot whose turn is first
   std::vector<std::unique_ptr<Listener>> listeners_;

@@ -1,9 +1,9 @@
 // Gate: from the first byte of a connection to its hello.
 #include <algorithm>
-#include <map>
 #include <string>
 #include <string_view>
 #include <tuple>
+#include <unordered_map>
 
 #include "engine/net/frames.h"
 #include "engine/shard/inbound/gate.h"
@@ -44,20 +44,22 @@ bool Gate::begins_tls(Inbound& from) {
 
 /// A handshake takes several round trips. A host that opens connections fast must push out its own.
 Inbound* Gate::least_promising(const Connections& all) {
-  std::map<std::string_view, std::size_t> of_host;
-  for (const auto& each : all.all()) {
-    if (each && each->is_silent()) ++of_host[each->guest->host()];
-  }
-  const auto rank = [&](const Inbound& one) {
-    return std::tuple(of_host[one.guest->host()], ~one.ref.generation);
+  struct Host {
+    std::size_t count = 0;
+    Inbound* oldest = nullptr;
+    [[nodiscard]] auto rank() const { return std::tuple(count, ~oldest->ref.generation); }
   };
-  Inbound* worst = nullptr;
+  std::unordered_map<std::string_view, Host> hosts;
+  Host worst;
   for (const auto& each : all.all()) {
-    if (each && each->is_silent() && (worst == nullptr || rank(*each) > rank(*worst))) {
-      worst = each.get();
+    if (!each || !each->is_silent()) continue;
+    Host& host = hosts[each->guest->host()];
+    if (host.count++ == 0 || each->ref.generation < host.oldest->ref.generation) {
+      host.oldest = each.get();
     }
+    if (worst.count == 0 || host.rank() > worst.rank()) worst = host;
   }
-  return worst;
+  return worst.oldest;
 }
 
 Gate::Taken Gate::on_login(Connections& all, Inbound& from, const FrameView& frame) {

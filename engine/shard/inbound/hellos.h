@@ -45,6 +45,8 @@ class Hellos {
   /// nullptr: this node lets everybody in.
   [[nodiscard]] Gate* gate() const { return gate_; }
   [[nodiscard]] bool takes_part() const { return members_.takes_part(); }
+  /// The number of connections that this shard dials. They count in Config::connections_max.
+  [[nodiscard]] std::size_t link_count() const { return members_.links().all().size(); }
 
  private:
   using Taken = net::Connection::Taken;

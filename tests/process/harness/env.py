@@ -3,6 +3,7 @@
 import ctypes
 import os
 import random
+import resource
 import signal
 import socket
 import time
@@ -22,6 +23,12 @@ def die_with_parent():
     """Runs in a child before exec: a killed test leaves no node behind. The kernel watches the
     thread that forked, so processes are started from the main thread only."""
     _libc.prctl(_PR_SET_PDEATHSIG, signal.SIGKILL)
+
+
+def allow_open_files(count: int) -> None:
+    """Raises this process's soft limit, which is often 1,024."""
+    soft, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
+    resource.setrlimit(resource.RLIMIT_NOFILE, (max(soft, count), hard))
 
 
 def seconds(value):

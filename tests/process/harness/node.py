@@ -108,6 +108,16 @@ class Node:
                     return int(line.split()[1]) * 1024
         raise AssertionError("no VmRSS")
 
+    def socket_inodes(self):
+        """The sockets that the process has open."""
+        links = set()
+        for descriptor in os.scandir(f"/proc/{self.process.pid}/fd"):
+            try:
+                links.add(os.readlink(descriptor.path))
+            except FileNotFoundError:  # closed meanwhile
+                continue
+        return {link for link in links if link.startswith("socket:")}
+
     def log(self):
         try:
             size = os.path.getsize(self.log_path)
