@@ -53,13 +53,18 @@ class Arguments {
 using Command = std::function<void(TalkingCluster&, Arguments&)>;
 
 const std::map<std::string, Command, std::less<>> kCommands = {
-    {"wait", [](TalkingCluster& c, Arguments&) { c.wait(); }},
-    {"deliver",  // [FROM TO]
+    {"wait", [](TalkingCluster& c, Arguments& a) { c.wait(a.node_or_all(c)); }},  // [NODE]
+    {"deliver",                                                                   // [FROM TO]
      [](TalkingCluster& c, Arguments& a) {
        const std::uint32_t from = a.node_or_all(c);
        c.deliver(from, from == 0 ? 0 : a.node(c));
      }},
     {"write", [](TalkingCluster& c, Arguments& a) { c.write(a.node_or_all(c)); }},  // [NODE]
+    {"write-up-to",                                                                 // NODE INDEX
+     [](TalkingCluster& c, Arguments& a) {
+       const std::uint32_t id = a.node(c);
+       c.write_up_to(id, Index(a.number()));
+     }},
     {"elect", [](TalkingCluster& c, Arguments&) { c.elect(); }},
     {"settle", [](TalkingCluster& c, Arguments&) { c.settle(); }},
     {"append",  // NODE TEXT

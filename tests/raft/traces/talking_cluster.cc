@@ -71,13 +71,13 @@ void TalkingCluster::link(std::uint32_t id, bool up) {
 
 // --- what a trace can ask for --------------------------------------------------------------------
 
-void TalkingCluster::wait() {
-  say("Time passes.");
+void TalkingCluster::wait(std::uint32_t only) {
+  say(only == 0 ? "Time passes." : fmt::format("Time passes for node {}.", only));
   const std::size_t lines = lines_.size();
   const std::size_t letters = on_their_way_.size();
   for (std::uint32_t ticks = 0; ticks < kTicksMax; ++ticks) {
     for (std::uint32_t id = 1; id <= size(); ++id) {
-      if (!at(id).raft) continue;
+      if (!at(id).raft || (only != 0 && id != only)) continue;
       at(id).raft->tick();
       follow_up(id);
     }
@@ -148,7 +148,19 @@ void TalkingCluster::write(std::uint32_t id) {
     if (lines_.size() == lines) say("No disk has anything to write.");
     return;
   }
-  if (!at(id).raft) return;
+  if (at(id).raft) finish_writes(id, at(id).raft->log().last_index());
+}
+
+void TalkingCluster::write_up_to(std::uint32_t id, Index last) {
+  const Raft& raft = raft_of(id);
+  if (last <= raft.durable_index() || last < raft.log().first_index() ||
+      last > raft.log().last_index()) {
+    throw std::runtime_error("this entry does not wait for the disk");
+  }
+  finish_writes(id, last);
+}
+
+void TalkingCluster::finish_writes(std::uint32_t id, Index last) {
   Raft& raft = *at(id).raft;
   const HardState state = raft.hard_state();
   std::string written;
@@ -158,17 +170,16 @@ void TalkingCluster::write(std::uint32_t id) {
   }
   const LogView& log = raft.log();
   const Index first = std::max(raft.durable_index().next(), log.first_index());
-  if (raft.durable_index() < log.last_index()) {
+  if (raft.durable_index() < last) {
     if (!written.empty()) written += ", ";
-    written += first > log.last_index() ? "the new beginning of its log"
-               : first == log.last_index()
-                   ? fmt::format("entry {}", first.value())
-                   : fmt::format("entries {} to {}", first.value(), log.last_index().value());
+    written += first > last    ? "the new beginning of its log"
+               : first == last ? fmt::format("entry {}", first.value())
+                               : fmt::format("entries {} to {}", first.value(), last.value());
   }
   if (written.empty()) return;
   say(fmt::format("The disk of node {} now has: {}.", id, written));
   raft.on_hard_state_durable(state);
-  raft.on_durable(log.last_index(), log.last_term());
+  raft.on_durable(last, log.known_term(last));
   follow_up(id);
 }
 

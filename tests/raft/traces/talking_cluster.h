@@ -25,13 +25,17 @@ class TalkingCluster {
   /// Nodes 1 to `nodes`, with empty logs and connections to each other.
   explicit TalkingCluster(std::uint32_t nodes);
 
-  /// Time passes for all nodes until one of them does something.
-  void wait();
+  /// Time passes for all nodes until one of them does something. With `only`, the timers of the
+  /// other nodes stand still: a trace chooses who times out first.
+  void wait(std::uint32_t only = 0);
   /// Delivers the messages that are on their way now; only those from one node to another, if both
   /// are given.
   void deliver(std::uint32_t from = 0, std::uint32_t to = 0);
   /// The disk of a node, or of all, finishes what it was given.
   void write(std::uint32_t id = 0);
+  /// The disk of a node finishes its entries up to `last`. Later entries stay in memory.
+  /// Errors: the node is stopped, or `last` is not an entry that waits for the disk.
+  void write_up_to(std::uint32_t id, Index last);
   /// Elects the first leader, without a description of each step.
   void elect();
   /// Writes and delivers until nothing is left to do.
@@ -86,6 +90,7 @@ class TalkingCluster {
   [[nodiscard]] Raft& raft_of(std::uint32_t id);
   [[nodiscard]] bool can_talk(std::uint32_t a, std::uint32_t b);
   void run(std::uint32_t id);
+  void finish_writes(std::uint32_t id, Index last);
   void link(std::uint32_t id, bool up);
   void receive(std::uint32_t to, NodeId from, const Message& message);
   void receive_entries(std::uint32_t to, NodeId from, const Entries& entries);
