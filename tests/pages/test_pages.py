@@ -125,10 +125,12 @@ class ConceptsCommandsTest(unittest.TestCase):
                 line = f"sluice serve {span}" if span.startswith("--") else span
                 parts = re.fullmatch(r"(sluice(?: [a-z]+)+)((?: --\S+(?: \w+)?)*)", line)
                 self.assertTrue(parts, "neither a command, nor an option, nor a link")
-                command = parts[1].split()[1:]
-                done = subprocess.run([os.environ["SLUICE_BIN"], *command, "--help"], capture_output=True, text=True,
+                _, command, *actions = parts[1].split()
+                done = subprocess.run([os.environ["SLUICE_BIN"], command, "--help"], capture_output=True, text=True,
                                       timeout=60, check=True)
-                self.assertRegex(done.stdout, rf"(?i)usage: {parts[1]}\b")
+                self.assertRegex(done.stdout, rf"(?i)usage: sluice {command}\b")
+                for action in actions:
+                    self.assertRegex(done.stdout, rf"'{action}\b")
                 for word in parts[2].split():
                     self.assertRegex(done.stdout, rf"(?<![\w-]){word}(?![\w-])")
 
