@@ -95,6 +95,11 @@ class BenchProgressTest(BenchCase):
         for phase, beginning in zip(phases, beginnings):
             self.assertTrue(phase.startswith(beginning), phases)
 
+    def test_only_the_end_of_the_filling_is_read_back(self):
+        said = self.bench("--nodes", 1, "--retain", "24MiB", "--seconds", 0.2, "--warmup-seconds", 0.1, "--recycle").stderr
+        entries = int(re.search(rb"reading back ([\d,]+) entries", said)[1].replace(b",", b""))
+        self.assertTrue(0 < entries <= 1025, said)  # 16 MiB in entries of 16 KiB
+
     def test_a_terminal_gets_one_line_that_is_rewritten(self):
         ours, theirs = pty.openpty()
         with subprocess.Popen([BINARY, *self.line(*self.LOAD, "--json")], stdout=subprocess.DEVNULL, stderr=theirs,

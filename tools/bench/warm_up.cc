@@ -26,6 +26,15 @@ constexpr std::uint64_t kSegmentsMore = 2;
 constexpr std::uint64_t kFillEntryBytesMin = 256, kFillEntryBytesMax = 16u << 10;
 constexpr std::uint64_t kFillGroupsBytes = 4u << 20;  // entry bytes, summed over the groups
 constexpr std::uint64_t kFillBytesInFlight = 16u << 20;
+/// The nodes have so much in memory. To read all entries back from disk would take seconds.
+constexpr std::uint64_t kFillComparedBytes = 16u << 20;
+
+/// Leaves only the newest entries of each group to be compared.
+void forget_older(BenchLoad& load, std::uint64_t entry_bytes) {
+  const std::uint64_t kept = kFillComparedBytes / entry_bytes / load.acked().size() + 1;
+  for (AckedIndex& acked : load.acked())
+    if (acked.count() > kept) acked.forget_below(Index(acked.last().value() + 1 - kept));
+}
 
 BenchFilling left_by(const BenchLoad& load, std::uint64_t entry_bytes) {
   BenchFilling left{.groups = {}, .entry_bytes = entry_bytes};
@@ -36,7 +45,7 @@ BenchFilling left_by(const BenchLoad& load, std::uint64_t entry_bytes) {
 }
 
 /// Appends for kRecycleNsMax at most. Sets report.recycled if each node has recycled a segment.
-/// Compares what was acknowledged and is still there.
+/// Compares the newest entries.
 BenchFilling fill(BenchLoop& loop, BenchSettings& settings, SegmentWatch& watch) {
   BenchReport& report = settings.report;
   const std::uint64_t run_id = loop.random();
@@ -77,9 +86,11 @@ BenchFilling fill(BenchLoop& loop, BenchSettings& settings, SegmentWatch& watch)
   load.stop();
   driver.drain();
   if (driver.disk_full()) throw Failure(disk_full_text(report));
+  BenchFilling left = left_by(load, entry_bytes);
+  forget_older(load, entry_bytes);
   driver.verify(payload, report);
   report.recycled = recycled_ns && report.problem.empty();
-  return left_by(load, entry_bytes);
+  return left;
 }
 
 }  // namespace

@@ -8,7 +8,8 @@
 // zeros, and small commits into them are slower. The filling gives up at twice the time that the
 // first recycled segment took, or after 30 s. It watches the first shard of each node.
 //
-// What the filling leaves is read back and compared, and gives way to the load itself as that grows
+// The newest entries of the filling are read back from each node, so no follower is behind when the
+// load begins. What the filling leaves gives way to the load itself as that grows
 // (retention.h). If it were trimmed at once, the nodes would unlink what they have no use for, and
 // make it anew in the middle of the measurement.
 #pragma once
