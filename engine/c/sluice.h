@@ -50,7 +50,7 @@ enum {
 };
 #define SLUICE_FOREVER UINT32_MAX
 
-/* Returns the version of the library: "0.2.0". */
+/* Returns the version of the library: "0.3.0". */
 const char* sluice_version(void);
 /* Returns "too_large", "fenced" and so on. */
 const char* sluice_code_name(int code);

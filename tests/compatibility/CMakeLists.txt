@@ -1,68 +1,67 @@
 add_subdirectory(programs)
-
-# One test for each release that left a store.
 if(NOT TARGET sluice)
   return()
 endif()
 find_package(Python3 REQUIRED COMPONENTS Interpreter)
-file(GLOB stores CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/stores/*.tar.xz)
-foreach(store ${stores})
-  get_filename_component(release ${store} NAME_WE)
-  set(test StoreTest.test_${release})
-  add_test(NAME compatibility.${test} COMMAND Python3::Interpreter -m unittest -v test_stores.${test}
-           WORKING_DIRECTORY ${CMAKE_CURRENT_SOURCE_DIR})
-  # Nodes remember their ports, so two of these cannot run at the same time.
-  set_tests_properties(compatibility.${test} PROPERTIES LABELS process PROCESSORS 2 TIMEOUT 600
-                       RESOURCE_LOCK golden_ports)
-  set_property(TEST compatibility.${test} PROPERTY ENVIRONMENT PYTHONDONTWRITEBYTECODE=1
-               SLUICE_BIN=$<TARGET_FILE:sluice> SLUICE_TEST_DIR=${CMAKE_CURRENT_BINARY_DIR}/data)
-endforeach()
 
-# The command lines of a release, against today's nodes.
-add_test(NAME compatibility.CommandLineTest
-         COMMAND Python3::Interpreter -m unittest -v test_command_lines
-         WORKING_DIRECTORY ${CMAKE_CURRENT_SOURCE_DIR})
-set_tests_properties(compatibility.CommandLineTest PROPERTIES LABELS process PROCESSORS 2 TIMEOUT 300)
-set_property(TEST compatibility.CommandLineTest PROPERTY ENVIRONMENT PYTHONDONTWRITEBYTECODE=1
-             SLUICE_BIN=$<TARGET_FILE:sluice> SLUICE_TEST_DIR=${CMAKE_CURRENT_BINARY_DIR}/data)
-
-# The program of each release beside today's. A release never changes, so it is built once.
+# The program of each release is a fixture: only the tests that need it build it, once.
 set(releases_directory ${CMAKE_CURRENT_BINARY_DIR}/releases)
-set(programs)
-# Processor time for 7d180d2: 116 s with clang 19, 166 s with g++ 12.
-find_program(release_compiler NAMES clang++-19 ${CMAKE_CXX_COMPILER} NO_CACHE REQUIRED)
-foreach(store ${stores})
-  get_filename_component(release ${store} NAME_WE)
-  execute_process(COMMAND git -C ${PROJECT_SOURCE_DIR} cat-file -e "${release}^{tree}"
-                  RESULT_VARIABLE absent OUTPUT_QUIET ERROR_QUIET)
-  if(absent)
-    message(STATUS "The history has no commit ${release}: tests with the programs of releases are skipped")
-    set(releases_directory "")
-    set(programs)
-    break()
+set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS releases.txt)
+file(STRINGS releases.txt releases REGEX "^[0-9]")
+list(GET releases -1 newest)
+foreach(line ${releases})
+  string(REGEX MATCH "^([^ ]+) (.+)" _ ${line})
+  set(release ${CMAKE_MATCH_1})
+  set(label_${release} long-${release})
+  if(line STREQUAL newest)
+    set(label_${release} long-mixed)
   endif()
-  add_custom_command(OUTPUT ${releases_directory}/${release}
-    COMMAND ${CMAKE_COMMAND} -E env CXX=${release_compiler}
-            ${CMAKE_CURRENT_SOURCE_DIR}/build_release ${release} ${releases_directory}/${release}
-    COMMENT "Building sluice of release ${release}" VERBATIM)
-  list(APPEND programs ${releases_directory}/${release})
+  set(build compatibility.build_${release})
+  add_test(NAME ${build} COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/build_release ${release} ${releases_directory}/${release})
+  set_tests_properties(${build} PROPERTIES FIXTURES_SETUP release_${release} LABELS ${label_${release}} PROCESSORS 2
+                       TIMEOUT 1800 SKIP_RETURN_CODE 77)
 endforeach()
-add_custom_target(sluice_releases ALL DEPENDS ${programs})
-add_dependencies(sluice_tests sluice_releases)
 
-set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS test_releases.py)
-file(STRINGS test_releases.py lines REGEX "^(class [A-Za-z0-9]+Test\\(|    def test_)")
-foreach(line ${lines})
-  if(line MATCHES "^class ([A-Za-z0-9]+)")
-    set(class ${CMAKE_MATCH_1})
-  elseif(line MATCHES "def (test_[a-z0-9_]+)")
-    set(test ${class}.${CMAKE_MATCH_1})
-    add_test(NAME compatibility.${test} COMMAND Python3::Interpreter -m unittest -v test_releases.${test}
-             WORKING_DIRECTORY ${CMAKE_CURRENT_SOURCE_DIR})
-    set_tests_properties(compatibility.${test} PROPERTIES LABELS process PROCESSORS 2 TIMEOUT 300
-                         SKIP_REGULAR_EXPRESSION "no programs of releases")
-    set_property(TEST compatibility.${test} PROPERTY ENVIRONMENT PYTHONDONTWRITEBYTECODE=1
-                 SLUICE_BIN=$<TARGET_FILE:sluice> SLUICE_TEST_DIR=${CMAKE_CURRENT_BINARY_DIR}/data
-                 SLUICE_RELEASES=${releases_directory})
-  endif()
-endforeach()
+# compatibility_tests(<module> [WITH_RELEASE] [PROPERTIES <name> <value>...]): one test for each method.
+# WITH_RELEASE: each needs the programs of the release in its name.
+function(compatibility_tests module)
+  cmake_parse_arguments(arg WITH_RELEASE "" PROPERTIES ${ARGN})
+  set(environment PYTHONDONTWRITEBYTECODE=1 SLUICE_BIN=$<TARGET_FILE:sluice> CXX=${CMAKE_CXX_COMPILER}
+      SLUICE_TEST_DIR=${CMAKE_CURRENT_BINARY_DIR}/data SLUICE_RELEASES=${releases_directory}
+      SLUICE_BUILD=${PROJECT_BINARY_DIR} PYTHONPATH=${PROJECT_SOURCE_DIR}/engine/python
+      SLUICE_LIBRARY=$<TARGET_FILE:sluice_shared>)
+  set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${module}.py)
+  file(STRINGS ${module}.py lines REGEX "^(class [A-Za-z0-9]+Test\\(|    def test_)")
+  foreach(line ${lines})
+    if(line MATCHES "^class ([A-Za-z0-9]+)")
+      set(class ${CMAKE_MATCH_1})
+    elseif(line MATCHES "def (test_[a-z0-9_]+)")
+      set(test ${class}.${CMAKE_MATCH_1})
+      add_test(NAME compatibility.${test} COMMAND Python3::Interpreter -m unittest -v ${module}.${test}
+               WORKING_DIRECTORY ${CMAKE_CURRENT_SOURCE_DIR})
+      set_tests_properties(compatibility.${test} PROPERTIES LABELS process PROCESSORS 2 TIMEOUT 300
+                           ENVIRONMENT "${environment}" ${arg_PROPERTIES})
+      if(arg_WITH_RELEASE)
+        if(NOT test MATCHES "_([0-9]+)_([0-9]+)_([0-9]+)")
+          message(FATAL_ERROR "${module}.${test}: its name must have the release that it needs")
+        endif()
+        set(release ${CMAKE_MATCH_1}.${CMAKE_MATCH_2}.${CMAKE_MATCH_3})
+        set_tests_properties(compatibility.${test} PROPERTIES FIXTURES_REQUIRED release_${release}
+                             LABELS ${label_${release}} SKIP_REGULAR_EXPRESSION "the history lacks release")
+      endif()
+    endif()
+  endforeach()
+endfunction()
+
+# Nodes remember their ports, so two stores cannot be open at the same time.
+compatibility_tests(test_stores PROPERTIES RESOURCE_LOCK golden_ports TIMEOUT 600)
+compatibility_tests(test_command_lines)
+compatibility_tests(test_releases WITH_RELEASE)
+
+# An interpreter cannot load a library with a sanitizer, and other programs would need it too.
+if(NOT SLUICE_SANITIZE)
+  add_dependencies(sluice_tests sluice_programs sluice_archive sluice_shared sluice_simulator)
+  compatibility_tests(test_secure_store PROPERTIES RESOURCE_LOCK golden_ports)
+  compatibility_tests(test_examples PROPERTIES TIMEOUT 600)
+  compatibility_tests(test_sessions WITH_RELEASE)
+endif()

@@ -1,6 +1,6 @@
 """The directories of a cluster that a release left, and what a store must print.
 
-An archive has, for each state (`clean`: all nodes ended by SIGTERM; `killed`: by SIGKILL under load):
+An archive of make_store.py has, for each state (`clean`: all nodes ended by SIGTERM; `killed`: by SIGKILL under load):
 
   STATE/n1 ...                      the data directories
   expected/STATE/groupG.raw, .json  what `sluice read --format raw` and `json` printed
@@ -9,11 +9,14 @@ An archive has, for each state (`clean`: all nodes ended by SIGTERM; `killed`: b
 
 import json
 import os
+import socket
 import sys
+import tarfile
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "process"))
 
 from harness.cluster import Cluster  # noqa: E402
+from harness.env import wait_until  # noqa: E402
 from harness.node import Node  # noqa: E402
 
 CLUSTER_ID = "golden"
@@ -32,7 +35,8 @@ def expected_path(directory, state, group, form):
 class GoldenCluster(Cluster):
     """Nodes `numbers` in directory/nN. `founding`: the options with which release 0.1 starts each time."""
 
-    def __init__(self, directory, numbers, binary, founding=None, name=CLUSTER_ID):
+    def __init__(self, directory, numbers, binary, founding=None, name=CLUSTER_ID, first_port=FIRST_PORT):
+        self.first_port = first_port
         self.directory = directory
         self.name = name
         self.binary = binary
@@ -42,12 +46,31 @@ class GoldenCluster(Cluster):
 
     def node(self, number, options=None):
         data_dir = os.path.join(self.directory, f"n{number}")
-        port = FIRST_PORT + number
+        port = self.first_port + number
         node = Node(number, port, data_dir, data_dir + ".log", {
             "cluster-id": self.name, "data-dir": data_dir, "listen": f"127.0.0.1:{port}",
             **({"node-id": number, **options} if options else {}), **SIZES})
         node.binary = self.binary
         return node
+
+
+def claim_port(port: int) -> socket.socket:
+    """Waits until no other test owns a port of free_port()'s range. It is ours until the result is closed."""
+    claim = socket.socket(socket.AF_UNIX)
+
+    def claimed() -> bool:
+        try:
+            claim.bind(f"\0sluice-test-port-{port}")
+        except OSError:
+            return False
+        return True
+    wait_until(claimed, f"no other test owns port {port}", 300)
+    return claim
+
+
+def unpack(name: str, directory: str) -> None:
+    with tarfile.open(os.path.join(os.path.dirname(os.path.abspath(__file__)), "stores", f"{name}.tar.xz")) as archive:
+        archive.extractall(directory)
 
 
 def founders(numbers, groups):

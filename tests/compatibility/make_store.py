@@ -1,4 +1,4 @@
-"""Makes the store of a release: python3 make_store.py SLUICE stores/COMMIT.tar.xz
+"""Makes the store of a release: python3 make_store.py SLUICE stores/RELEASE.tar.xz
 
 SLUICE is the program that this release built. A program without epochs (release 0.1) gets a shorter story.
 """

@@ -6,6 +6,7 @@ import os
 import subprocess
 import sys
 from collections.abc import Iterable
+from pathlib import Path
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "process"))
 
@@ -19,14 +20,21 @@ from harness.pipe import Pipe  # noqa: E402
 TODAY = BINARY
 
 
+def in_history(release: str) -> bool:
+    here = Path(__file__).resolve().parent
+    commits = dict(line.split() for line in (here / "releases.txt").read_text().splitlines() if not line.startswith("#"))
+    found = subprocess.run(["git", "-C", here, "cat-file", "-e", commits[release] + "^{tree}"], capture_output=True)
+    return found.returncode == 0
+
+
 class ReleaseCase(ProcessTest):
-    def release(self, commit: str) -> str:
-        """The program of this release. SLUICE_RELEASES names the folder that has them all."""
-        folder = os.environ.get("SLUICE_RELEASES")
-        if not folder:
-            self.skipTest("no programs of releases: they are built from the history (git fetch --unshallow)")
-        program = os.path.join(folder, commit)
-        self.assertTrue(os.access(program, os.X_OK), f"{program} is missing: build the target sluice_releases")
+    def release(self, name: str) -> str:
+        """The program of this release. SLUICE_RELEASES has a folder for each, from build_release."""
+        program = os.path.join(os.environ["SLUICE_RELEASES"], name, "sluice")
+        if not os.path.exists(program):
+            if not in_history(name):
+                self.skipTest(f"the history lacks release {name} (git fetch --unshallow)")
+            self.fail(f"{program} is missing: build_release makes it")
         return program
 
     def cluster_of(self, program: str, **options: object) -> Cluster:

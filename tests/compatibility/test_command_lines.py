@@ -5,6 +5,7 @@ import os
 import re
 import subprocess
 import sys
+from unittest import mock
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 sys.path.insert(0, os.path.join(HERE, "..", "process"))
@@ -17,7 +18,7 @@ class Command:
     def __init__(self, line, number):
         self.line, self.number = line, number
         self.input, self.output = [], []
-        self.status = None
+        self.statuses = []
         self.stop_after = None
 
 
@@ -35,7 +36,7 @@ def read_commands(path):
             elif kind == ">":
                 commands[-1].output.append(rest)
             elif kind == "exit":
-                commands[-1].status = int(rest)
+                commands[-1].statuses = [int(status) for status in rest.split(" or ")]
             elif kind == "stop":
                 commands[-1].stop_after = int(rest.split()[1])
             else:
@@ -69,19 +70,35 @@ def why_not(lines, patterns):
 
 
 class CommandLineTest(ProcessTest):
-    def test_8933200(self):
-        self.run_lines_of("8933200")
+    def test_0_1_0(self):
+        self.run_lines_of("0.1.0")
 
-    def test_7d180d2(self):
-        self.run_lines_of("7d180d2")
+    def test_0_1_1(self):
+        self.run_lines_of("0.1.1")
 
-    def run_lines_of(self, release):
-        cluster = self.cluster(name="orders", groups=16)
+    def test_0_2_0(self):
+        self.run_lines_of("0.2.0")
+
+    def test_0_2_0_secure(self):
+        tls = os.path.join(self.directory, "tls")
+        self.sluice("tls", "init", "--dir", tls, check=0)
+        cluster = self.cluster(name="orders", groups=16, start=False)
+        for node in cluster.nodes.values():
+            node.options["tls-dir"] = f"{tls}/node-{node.id}"
+        cluster._control = cluster.start().pipe("--tls-dir", f"{tls}/user-operator")
+        self.enterContext(mock.patch.dict(os.environ, SLUICE_TLS_DIR=f"{tls}/user-operator"))
+        self.run_lines_of("0.2.0-secure", cluster)
+
+    def run_lines_of(self, release, cluster=None):
+        cluster = cluster or self.cluster(name="orders", groups=16)
         cluster.wait_until_equal(range(16))
         events = os.path.join(self.directory, "events.txt")
         with open(events, "w", encoding="utf-8") as file:
             file.write("placed\npaid\nsent\n")
-        names = {"cluster": ",".join(cluster.addresses()), "events": events,
+        password = os.path.join(self.directory, "password")
+        with open(password, "w", encoding="utf-8") as file:
+            file.write("not for other eyes\n")
+        names = {"cluster": ",".join(cluster.addresses()), "events": events, "password": password,
                  "directory": self.directory, "nobody": f"127.0.0.1:{free_port()}"}
         for command in read_commands(os.path.join(HERE, "command_lines", f"{release}.txt")):
             with self.subTest(line=command.number, command=command.line):
@@ -96,7 +113,7 @@ class CommandLineTest(ProcessTest):
         done = subprocess.run(arguments, input=given, capture_output=True, timeout=seconds(60),
                               preexec_fn=die_with_parent)
         said = done.stdout.decode() + done.stderr.decode()
-        self.assertEqual(done.returncode, command.status, said)
+        self.assertIn(done.returncode, command.statuses, said)
         if command.output:
             self.assertEqual(why_not(done.stdout.decode().splitlines(), command.output), "", said)
 

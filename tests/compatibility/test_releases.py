@@ -1,4 +1,7 @@
-"""The program of each release beside today's: as a client, as a node, and in an upgrade."""
+"""The program of each release beside today's: as a client, as a node, and in an upgrade.
+
+The name of each test has the release that it needs: CMakeLists.txt takes its fixture and its label from there.
+"""
 
 import json
 import os
@@ -41,8 +44,8 @@ class ClientsTest(ReleaseCase):
                             "--outstanding", 8, "--json")
         self.assertIn("entries_per_s", done.stdout)
 
-    def test_clients_of_8933200_at_todays_nodes(self):
-        old = self.release("8933200")
+    def test_clients_of_0_1_0_at_todays_nodes(self):
+        old = self.release("0.1.0")
         cluster = self.use(old, TODAY)
         for name in ((), NAMED):  # in version 2 this index deletes the group
             self.command(old, cluster, "trim", *name, "--group", 1, "--first", 2**64 - 1, status=1)
@@ -50,17 +53,32 @@ class ClientsTest(ReleaseCase):
         self.assertEqual(self.command(old, cluster, "read", "--group", 1, *PATIENT).stdout, "four\n")
         self.bench(old, TODAY)
 
-    def test_clients_of_7d180d2_at_todays_nodes(self):
-        old = self.release("7d180d2")
+    def test_clients_of_0_1_1_at_todays_nodes(self):
+        old = self.release("0.1.1")
         self.operate(old, self.use(old, TODAY, *NAMED))
         self.bench(old, TODAY, *NAMED)
 
-    def test_running_clients_follow_a_node_to_other_numbers_of_threads(self):
+    def test_clients_of_0_2_0_at_todays_nodes(self):
+        old = self.release("0.2.0")
+        cluster = self.use(old, TODAY, *NAMED)
+        self.back_up(old, cluster)
+        self.operate(old, cluster)
+        self.bench(old, TODAY, *NAMED)
+
+    def test_running_clients_of_0_1_0_follow_a_node_to_other_numbers_of_threads(self):
+        self.follow_threads(self.release("0.1.0"))
+
+    def test_running_clients_of_0_1_1_follow_a_node_to_other_numbers_of_threads(self):
+        self.follow_threads(self.release("0.1.1"), *NAMED)
+
+    def test_running_clients_of_0_2_0_follow_a_node_to_other_numbers_of_threads(self):
+        self.follow_threads(self.release("0.2.0"), *NAMED)
+
+    def follow_threads(self, old, *name):
         cluster = self.cluster_of(TODAY, size=1, groups=6, shards=4, disk_reserve_bytes=1 << 20)
         self.command(TODAY, cluster, "upgrade", *NAMED, *PATIENT)
         # One group each: no connection to another shard can tell them the new number.
-        pipes = {3: self.pipe_of(self.release("8933200"), cluster),
-                 2: self.pipe_of(self.release("7d180d2"), cluster, *NAMED), 5: cluster.pipe()}
+        pipes = {3: self.pipe_of(old, cluster, *name), 2: self.pipe_of(old, cluster, *name), 5: cluster.pipe()}
         node = cluster.nodes[1]
         for shards in (2, 3, None):
             for group, pipe in pipes.items():
@@ -71,13 +89,31 @@ class ClientsTest(ReleaseCase):
                 node.start(timeout_s=90)
         self.check(cluster, range(6))
 
-    def test_todays_clients_at_nodes_of_8933200(self):
-        self.use(TODAY, self.release("8933200"))
-        self.bench(TODAY, self.release("8933200"))
+    def test_todays_clients_at_nodes_of_0_1_0(self):
+        self.use(TODAY, self.release("0.1.0"))
+        self.bench(TODAY, self.release("0.1.0"))
 
-    def test_todays_clients_at_nodes_of_7d180d2(self):
-        self.operate(TODAY, self.use(TODAY, self.release("7d180d2")))
-        self.bench(TODAY, self.release("7d180d2"))
+    def test_todays_clients_at_nodes_of_0_1_1(self):
+        self.operate(TODAY, self.use(TODAY, self.release("0.1.1")))
+        self.bench(TODAY, self.release("0.1.1"))
+
+    def test_todays_clients_at_nodes_of_0_2_0(self):
+        old = self.release("0.2.0")
+        cluster = self.use(TODAY, old)
+        self.back_up(TODAY, cluster)
+        self.operate(TODAY, cluster)
+        self.bench(TODAY, old)
+
+    def back_up(self, client, cluster):
+        """`client` takes a backup of the cluster of use(), and today's program makes a new cluster from it."""
+        backup = os.path.join(self.directory, "backup")
+        self.command(client, cluster, "backup", backup, *PATIENT)
+        new = self.cluster(size=1, name="restored", start=False)
+        subprocess.run([TODAY, "restore", backup, "--cluster-id", new.name, "--node-id", "1", "--data-dir",
+                        new.nodes[1].directory, "--shards", "1", "--segment-bytes", "8MiB"],
+                       check=True, timeout=seconds(60), preexec_fn=die_with_parent)
+        self.assertEqual(self.command(client, new.start(), "read", "--group", 1, "--level", "linearizable",
+                                      *PATIENT).stdout, "four\n")
 
     def operate(self, client, cluster):
         """The commands that came with version 2."""
@@ -93,8 +129,8 @@ class ClientsTest(ReleaseCase):
         run("member", "remove", 3)
         self.assertEqual(run("read", "--group", 1), "four\n")
 
-    def test_8933200_reads_a_log_of_version_2(self):
-        old = self.release("8933200")
+    def test_0_1_0_reads_a_log_of_version_2(self):
+        old = self.release("0.1.0")
         cluster = self.cluster(size=2)
         cluster.wait_until_equal()
         followed = self.follow(old, cluster)
@@ -152,8 +188,8 @@ class RollingTest(ReleaseCase):
             self.assertEqual(self.command(old, cluster, "read", "--group", group, *PATIENT).stdout.splitlines(),
                              [entry["data"] for entry in logs[1] if not entry.get("internal")])
 
-    def test_from_8933200(self):
-        old = self.release("8933200")
+    def test_from_0_1_0(self):
+        old = self.release("0.1.0")
         cluster = self.begin(old)
         first = cluster.nodes[1]
         self.change_program(cluster, first, TODAY, GROUPS)
@@ -171,8 +207,8 @@ class RollingTest(ReleaseCase):
         wait_until(lambda: cluster.control.ask(epoch)["ok"], "version 2 is active")
         self.end(old, cluster)
 
-    def test_beside_7d180d2_the_number_of_threads_stays(self):
-        cluster = self.cluster_of(self.release("7d180d2"), groups=2, shards=2)
+    def test_beside_0_1_1_the_number_of_threads_stays(self):
+        cluster = self.cluster_of(self.release("0.1.1"), groups=2, shards=2)
         cluster.wait_until_equal(GROUPS)
         node = cluster.nodes[1]
         self.assertEqual(node.stop(), 0)
@@ -184,8 +220,8 @@ class RollingTest(ReleaseCase):
         self.assertIn("--shards 1 is not used", cluster.join(shards=1).log())
         cluster.wait_until_equal(GROUPS)
 
-    def test_shards_beside_join_keep_what_7d180d2_accepted(self):
-        old = self.release("7d180d2")
+    def test_shards_beside_join_keep_what_0_1_1_accepted(self):
+        old = self.release("0.1.1")
         cluster = self.cluster_of(old, size=1, shards=2, disk_reserve_bytes=1 << 20)
         cluster.wait_for_leader()
         node = cluster.join(binary=old, shards=1)
@@ -200,15 +236,65 @@ class RollingTest(ReleaseCase):
         node.start()
         self.assertRegex(node.log(), "--shards 1 is not used.*a later start copies the logs")
 
-    def test_from_7d180d2_with_nodes_put_back(self):
-        old = self.release("7d180d2")
+    def test_from_0_1_1_with_nodes_put_back(self):
+        self.upgrade_and_go_back(self.release("0.1.1"))
+
+    def test_from_0_2_0_with_nodes_put_back(self):
+        self.upgrade_and_go_back(self.release("0.2.0"))
+
+    def upgrade_and_go_back(self, old):
         cluster = self.begin(old, *NAMED)
         for number, program in ((1, TODAY), (2, TODAY), (1, old), (3, TODAY), (1, TODAY), (2, old), (2, TODAY)):
             self.change_program(cluster, cluster.nodes[number], program, GROUPS)
         self.end(old, cluster)
 
-    def test_a_store_of_7d180d2_gets_summaries_and_the_way_back_stays(self):
-        old = self.release("7d180d2")
+    def test_all_nodes_go_back_to_0_2_0(self):
+        old = self.release("0.2.0")
+        cluster = self.begin(old, *NAMED)
+        for program in TODAY, old:
+            for node in cluster.nodes.values():
+                self.change_program(cluster, node, program, GROUPS)
+        self.end(old, cluster)
+
+    def test_todays_node_replaces_a_lost_one_of_0_2_0(self):
+        old = self.release("0.2.0")
+        cluster = self.begin(old, *NAMED)
+        cluster.forget(3)
+        self.command(old, cluster, "member", "replace", 3, "--by", cluster.join(shards=1).id, *NAMED, *PATIENT)
+        cluster.nodes[1].kill()  # a majority needs both versions now
+        self.wait_for_loads()
+        cluster.nodes[1].start()
+        cluster._control = None
+        self.end(old, cluster)
+
+    def test_a_secure_cluster_with_a_node_of_0_2_0(self):
+        old = self.release("0.2.0")
+        tls = os.path.join(self.directory, "tls")
+        self.sluice("tls", "init", "--dir", tls, check=0)
+        self.sluice("tls", "user", "shop", "--dir", tls, check=0)
+        operator, shop = (("--tls-dir", f"{tls}/user-{name}", *NAMED) for name in ("operator", "shop"))
+        cluster = self.cluster(start=False, groups=2)
+        for node in cluster.nodes.values():
+            node.options["tls-dir"] = f"{tls}/node-{node.id}"
+        cluster.nodes[3].binary = old
+        cluster._control = cluster.start().pipe(*operator)
+        cluster.wait_until_equal(GROUPS)
+        self.command(TODAY, cluster, "user", "add", "shop", "--rights", "read,append", "--on", 1, *operator, *PATIENT)
+        for program in old, TODAY:
+            self.load_through(self.pipe_of(program, cluster, *shop), 1)
+        for node in cluster.nodes.values():
+            self.command(TODAY, cluster, "leader", "transfer", "--group", 1, "--to", node.id, *operator, *PATIENT)
+            self.wait_for_loads()
+            refused = self.command(TODAY, cluster, "read", "--group", 0, "--node", node.id, *shop, *PATIENT, status=1)
+            self.assertIn("right", refused.stderr)
+            node.kill()
+            self.wait_for_loads()
+            node.start()
+            self.wait_until_caught_up(cluster, node, 1)
+        self.check(cluster, GROUPS)
+
+    def test_a_store_of_0_1_1_gets_summaries_and_the_way_back_stays(self):
+        old = self.release("0.1.1")
         cluster = self.cluster_of(old, size=1, **SMALL)
         node = cluster.nodes[1]
         for round_, program in enumerate((TODAY, old, TODAY)):
@@ -223,8 +309,8 @@ class RollingTest(ReleaseCase):
         for program in old, TODAY:
             subprocess.run([program, "inspect", node.directory], check=True, capture_output=True)
 
-    def test_the_way_back_stays_when_the_only_old_founder_leaves(self):
-        old = self.release("7d180d2")
+    def test_the_way_back_stays_when_the_only_founder_of_0_1_1_leaves(self):
+        old = self.release("0.1.1")
         cluster = self.cluster(start=False)
         cluster.nodes[3].binary = old
         cluster.start().wait_until_equal()
@@ -235,8 +321,8 @@ class RollingTest(ReleaseCase):
         nodes = json.loads(self.command(TODAY, cluster, "status", "--json", *PATIENT).stdout)
         self.assertEqual([node["formats"]["raised"] for node in nodes], [[], []])
 
-    def test_sluice_upgrade_ends_the_way_back_to_7d180d2(self):
-        old = self.release("7d180d2")
+    def test_sluice_upgrade_ends_the_way_back_to_0_1_1(self):
+        old = self.release("0.1.1")
         cluster = self.begin(old, *NAMED)
 
         def run(program, *arguments, **more):
@@ -268,7 +354,7 @@ class RollingTest(ReleaseCase):
         self.assertEqual(first.stop(), 0)
         first.binary = old
         first.spawn()
-        wait_until(lambda: not first.running(), "7d180d2 refuses the directory")
+        wait_until(lambda: not first.running(), "0.1.1 refuses the directory")
         self.assertEqual(first.process.returncode, 1)
         joined = subprocess.run([old, "serve", *NAMED, "--join", cluster.nodes[2].address, "--listen", first.address,
                                  "--data-dir", os.path.join(self.directory, "joined")],

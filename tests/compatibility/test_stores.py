@@ -1,16 +1,15 @@
-"""What released versions stored opens, whole, and goes on. One archive for each release in stores/."""
+"""What released versions stored opens, whole, and goes on. The archives are in stores/."""
 
-import glob
+import itertools
 import json
 import os
-import tarfile
+import shutil
 import unittest
+from pathlib import Path
 
 import golden  # first: it finds the harness
 from harness.case import ProcessTest
 from harness.env import BINARY, wait_until
-
-STORES = os.path.join(os.path.dirname(os.path.abspath(__file__)), "stores")
 
 
 class StoreTest(ProcessTest):
@@ -106,22 +105,115 @@ class StoreTest(ProcessTest):
         else:
             self.assertEqual(old[:len(want)], want, f"group {group}")
 
-
-def test_of(release):
-    def test(self):
-        with tarfile.open(os.path.join(STORES, f"{release}.tar.xz")) as archive:
-            archive.extractall(self.directory)
+    def check_release(self, release):
+        golden.unpack(release, self.directory)
         self.story = golden.load_description(self.directory)
         for state in self.story["printed"]:
             with self.subTest(state):
                 self.check_store(state)
             self.store.close()
-    return test
+
+    def test_0_1_0(self):
+        self.check_release("0.1.0")
+
+    def test_0_1_1(self):
+        self.check_release("0.1.1")
 
 
-for path in glob.glob(os.path.join(STORES, "*.tar.xz")):
-    name = os.path.basename(path).split(".")[0]
-    setattr(StoreTest, f"test_{name}", test_of(name))
+class IndexedStoreTest(ProcessTest):
+    """The store of 0.2.0, which has summaries and digests. The README.txt in its archive describes it."""
+
+    NODES = (1, 2, 4)
+    GROUPS = (0, 1, 2, 3, 4, 6, 7, 8, 9)
+    DELETED = 5
+    FIRST_PORT = 21400
+
+    def setUp(self):
+        super().setUp()
+        for number in (*self.NODES, 3):
+            self.enterContext(golden.claim_port(self.FIRST_PORT + number))
+        golden.unpack("0.2.0", self.directory)
+        self.store = self.nodes_in("nodes", self.NODES)
+        self.on = ("--cluster", ",".join(self.store.addresses()), "--timeout-ms", 30_000)
+
+    def nodes_in(self, folder, numbers):
+        self.clusters.append(golden.GoldenCluster(os.path.join(self.directory, folder), numbers, BINARY,
+                                                  first_port=self.FIRST_PORT))
+        return self.clusters[-1]
+
+    def expected(self, name):
+        return Path(self.directory, "expected", name).read_bytes()
+
+    def read(self, group, form, node):
+        return self.sluice("read", *self.on, "--group", group, "--format", form, "--level", "linearizable",
+                           "--node", node, check=0).stdout
+
+    def start(self):
+        for node in self.store.nodes.values():
+            self.sluice("inspect", node.directory, check=0)
+        self.store.start().wait_until_equal(self.GROUPS)
+
+    def stop(self):
+        for node in self.store.nodes.values():
+            self.assertEqual(node.stop(), 0, node.log())
+            # A repair from the other nodes would hide that this one cannot read its own files.
+            self.assertNotRegex(Path(node.log_path).read_text(), "damaged|other committed entries")
+
+    def assert_producers_are_known(self):
+        pipe = self.store.pipe()
+        for retry in json.loads(self.expected("retries.json")):
+            answer = pipe.ask({**retry["request"], "timeout_ms": 30_000})
+            self.assertEqual((answer["ok"], answer.get("index")), (True, retry["index"]), answer)
+        fenced = pipe.append("never", group=2, producer=21, epoch=1, sequence=15, timeout_ms=30_000)
+        self.assertEqual(fenced.get("code"), "fenced", fenced)
+
+    def check_store(self):
+        self.start()
+        self.assert_producers_are_known()  # before the reads, which show that the retries added nothing
+        for group, form, node in itertools.product(self.GROUPS, golden.FORMATS, self.NODES):
+            self.assertTrue(self.read(group, form, node) == self.expected(f"group{group}.{form}"),
+                            f"group {group}, node {node}, {form}")
+        self.assert_one_clear_line(self.sluice("read", *self.on, "--group", self.DELETED, check=1).stderr)
+        members = json.loads(self.sluice("member", "list", *self.on, "--json", check=0).stdout)["members"]
+        self.assertEqual({member["node_id"]: member["state"] for member in members},
+                         {1: "voter", 2: "voter", 3: "removed", 4: "voter"})
+        for group in self.GROUPS:
+            self.sluice("append", *self.on, "--cluster-id", self.store.name, "--group", group, stdin=b"goes on\n",
+                        check=0)
+        self.stop()
+        self.start()
+        for group, node in zip(self.GROUPS, itertools.cycle(self.NODES)):
+            got, want = self.read(group, "raw", node), self.expected(f"group{group}.raw") + b"goes on\n"
+            if group == 4:  # its limit of bytes may have taken more from the beginning
+                want = want[-max(len(got), 256 << 9):]
+            self.assertTrue(got == want, f"group {group}, node {node}")
+
+    def test_0_2_0_as_stored(self):
+        self.check_store()
+        removed = self.nodes_in("removed", [3]).start().nodes[3]
+        wait_until(lambda: "was removed from the cluster" in removed.log(), "node 3 is refused")
+        self.sluice("read", "--cluster", removed.address, "--timeout-ms", 1000, check=1)
+        self.stop()
+
+    def test_0_2_0_without_its_index(self):
+        indexes = list(Path(self.directory).glob("nodes/n*/shard-*/index"))
+        self.assertEqual(len(indexes), 4)
+        for index in indexes:
+            shutil.rmtree(index)
+        self.check_store()
+        self.stop()
+
+
+class ListTest(unittest.TestCase):
+    def test_each_release_has_a_store_command_lines_and_programs(self):
+        here = Path(__file__).parent
+        lines = (here / "releases.txt").read_text().splitlines()
+        for name in (line.split()[0] for line in lines if not line.startswith("#")):
+            for pattern in f"stores/{name}.tar.xz", f"command_lines/{name}.txt", f"programs/{name}*":
+                self.assertTrue(list(here.glob(pattern)), f"{pattern} is missing")
+            for tests in "test_stores.py", "test_command_lines.py", "test_releases.py":
+                self.assertRegex((here / tests).read_text(), rf"def test_\w*{name.replace('.', '_')}", tests)
+
 
 if __name__ == "__main__":
     unittest.main()

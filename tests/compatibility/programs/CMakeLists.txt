@@ -1,4 +1,5 @@
 # Programs as the users of each release wrote them. They stay as they are, and must build and work.
+# The folder 0.2.0 is a project of its own, which ../test_examples.py builds on an installed Sluice.
 if(NOT TARGET sluice_engine)
   return()
 endif()
@@ -15,10 +16,10 @@ function(program_of release) # LIBRARIES...
   set_tests_properties(compatibility.ProgramOf_${release} PROPERTIES TIMEOUT 120)
 endfunction()
 
-program_of(8933200 sluice_engine sluice_client sluice_forms_0_1)
-program_of(7d180d2 sluice::engine sluice::client)
+program_of(0.1.0 sluice_engine sluice_client sluice_forms_0_1)
+program_of(0.1.1 sluice::engine sluice::client)
 # It names the fields that its release had, and leaves out those that came later.
-target_compile_options(program_8933200 PRIVATE -Wno-missing-field-initializers)
+target_compile_options(program_0.1.0 PRIVATE -Wno-missing-field-initializers)
 
 add_library(program_forms OBJECT forms.cc)
 target_link_libraries(program_forms PRIVATE sluice_engine sluice_client sluice_forms_0_1)

@@ -1,0 +1,25 @@
+# The examples as a project of somebody else: on an installed Sluice, or on one from a git URL.
+cmake_minimum_required(VERSION 3.25)
+project(examples LANGUAGES C CXX)
+
+if(SLUICE_URL)
+  include(FetchContent)
+  FetchContent_Declare(sluice GIT_REPOSITORY ${SLUICE_URL} GIT_TAG main)
+  FetchContent_MakeAvailable(sluice)
+else()
+  find_package(sluice 0.2 REQUIRED)
+endif()
+
+add_executable(map map.cc)
+target_link_libraries(map PRIVATE sluice::engine)
+add_executable(work_queue work_queue.cc)
+target_link_libraries(work_queue PRIVATE sluice::client)
+add_executable(hello hello.c)
+target_link_libraries(hello PRIVATE sluice::shared)
+if(NOT SLUICE_URL)
+  find_package(sluice QUIET COMPONENTS simulator)
+endif()
+if(TARGET sluice::simulator)  # it needs Boost.Context
+  add_executable(simulation simulation.cc)
+  target_link_libraries(simulation PRIVATE sluice::simulator)
+endif()

@@ -1,0 +1,56 @@
+"""The examples of a release, unchanged, on today's library. SLUICE_BUILD is the build directory."""
+
+import os
+import subprocess
+import sys
+import unittest
+from pathlib import Path
+
+from releases import ProcessTest, die_with_parent, seconds  # first: it finds the harness
+from harness.env import free_port
+
+EXAMPLES = Path(__file__).resolve().parent / "programs/0.2.0"
+
+
+class ExamplesTest(ProcessTest):
+    def setUp(self):
+        super().setUp()
+        self.address = self.cluster(1, groups=5).addresses()[0]
+
+    def sh(self, *command, stdin="", status=0):
+        done = subprocess.run([*map(str, command)], cwd=self.directory, input=stdin, text=True, capture_output=True,
+                              timeout=seconds(500), preexec_fn=die_with_parent)
+        self.assertEqual(done.returncode, status, f"{command}: {done.stdout}{done.stderr}")
+        return done
+
+    def run_map(self, *program):
+        node = (*program, 1, "data", f"127.0.0.1:{free_port()}")
+        self.assertEqual(self.sh(*node, stdin="a=1\na=2\na\n").stdout, "was \nwas 1\nis 2\n")
+        self.assertEqual(self.sh(*node, stdin="a\n").stdout, "is 2\n", "after a restart")
+
+    def run_queue(self, *program):
+        self.sh(*program, self.address, "put", stdin="".join(f"{job}\n" for job in range(20)))
+        with subprocess.Popen([*program, self.address, "work"], cwd=self.directory, stdout=subprocess.PIPE, text=True,
+                              preexec_fn=die_with_parent) as worker:
+            done = [worker.stdout.readline() for _ in range(20)]
+            worker.kill()
+        self.assertCountEqual(done, [f"done {job}\n" for job in range(20)])
+
+    def test_c_and_cpp_of_0_2_0(self):
+        """Their CMakeLists.txt has find_package(sluice 0.2 REQUIRED)."""
+        self.sh("cmake", "--install", os.environ["SLUICE_BUILD"], "--prefix", "prefix")
+        self.sh("cmake", "-S", EXAMPLES, "-B", "build", "-G", "Ninja", f"-DCMAKE_PREFIX_PATH={self.directory}/prefix")
+        self.sh("cmake", "--build", "build", "-j2")
+        self.run_map("build/map")
+        self.run_queue("build/work_queue")
+        self.assertEqual(self.sh("build/hello", self.address).stdout, "hello\n")
+        simulated = self.sh("build/simulation", status=1)
+        self.assertIn("fails:", simulated.stdout + simulated.stderr)
+
+    def test_python_of_0_2_0(self):
+        self.run_map(sys.executable, EXAMPLES / "map.py")
+        self.run_queue(sys.executable, EXAMPLES / "work_queue.py")
+
+
+if __name__ == "__main__":
+    unittest.main()
