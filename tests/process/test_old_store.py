@@ -80,7 +80,7 @@ class OldStoreTest(ProcessTest):
         self.assert_all_is_there()
         self.append_next(pipe, SEQUENCES + 2)
 
-    @unittest.skipUnless(OLD_BINARY, "SLUICE_OLD_BIN names no sluice of version 0.1")
+    @unittest.skipUnless(os.path.exists(OLD_BINARY), "SLUICE_OLD_BIN names no sluice of release 0.1.0")
     def test_s105_one_node_after_the_other_is_upgraded(self):
         old = self.nodes.nodes[3]
         old.binary = OLD_BINARY
