@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
-"""Checks the table of known failures in tests/README.md: each number that a test carries (S47_...) is
-listed, and each test, fault and planted bug that a row names exists. Prints what is wrong; exit status
-1 if there is something."""
+"""Checks the table of known failures in tests/README.md: each number that a test (S47_...), a comment
+or a page carries is listed, and each test, fault and planted bug that a row names exists. Prints what is
+wrong; exit status 1 if there is something."""
 
 import re
 import sys
@@ -9,7 +9,7 @@ from pathlib import Path
 
 TESTS = Path(__file__).resolve().parent
 PAGE = TESTS / "README.md"
-ROW = re.compile(r"^\| ([\d, ]+) \| ")
+ROW = re.compile(r"^\| (S\d+(?:, S\d+)*) \| ")
 # Not S5_4_2: that is a section of the Raft paper.
 NUMBER = re.compile(r"(?<![A-Za-z0-9])[Ss](\d{1,3})(?=_[A-Za-z]|[^\w]|$)")
 TEST_FILE = re.compile(r"`([a-z]+(?:/[a-z]+)*/(?:test_\w+|\w+_test))`")
@@ -23,6 +23,13 @@ def code():
             yield path
 
 
+def product():
+    """The sources and pages of the libraries and the commands."""
+    for folder in ("wire", "segments", "engine", "tools"):
+        yield from sorted(path for path in (TESTS.parent / folder).rglob("*") if path.suffix in {".cc", ".h", ".fbs", ".md"})
+    yield from sorted(TESTS.parent.glob("*.md"))
+
+
 def names():
     """Of faults and planted bugs."""
     for file in ("sim/planted_bugs.py", "model/planted_bugs.py", "sim/scenario.cc"):
@@ -31,11 +38,11 @@ def names():
 
 def problems():
     rows = [line for line in PAGE.read_text("utf-8").splitlines() if ROW.match(line)]
-    listed = {int(number) for row in rows for number in ROW.match(row).group(1).split(",")}
-    for path in code():
+    listed = {int(number) for row in rows for number in NUMBER.findall(ROW.match(row).group(1))}
+    for path in (*code(), *product()):
         used = {int(number) for number in NUMBER.findall(path.read_text("utf-8") + " " + path.stem)}
         for number in sorted(used - listed):
-            yield f"{path.relative_to(TESTS)}: S{number} is not listed"
+            yield f"{path.relative_to(TESTS.parent)}: S{number} is not listed"
     known = set(names())
     for row in rows:
         number = ROW.match(row).group(1)
