@@ -224,7 +224,21 @@ TEST_F(ClientSilence, RoomThatOthersLeaveAtAConnectionIsUsed) {
   EXPECT_EQ(a.appends.size(), 3u) << "once nobody waits for the others";
 }
 
-TEST_F(ClientSilence, IfAllAreSilentItWaits) {
+TEST_F(ClientSilence, IfAllAreSilentItWaitsForTheTimeOut) {
+  start();
+  settle_on_a();
+  produce(2, 10'000);
+  flush(9'900);
+  for (const FakeNode* node : {&a, &b, &c}) {
+    ASSERT_FALSE(node->appends.empty()) << "each node was tried";
+    EXPECT_EQ(node->appends.front().entries, Strings{"p2"});
+  }
+  EXPECT_EQ(events.outcome(2), "none");
+  io.run_ms(1'200);
+  EXPECT_EQ(events.outcome(2), "unknown timeout");
+}
+
+TEST_F(ClientSilence, AfterTwoSilentNodesTheThirdGetsTheEntry) {
   start();
   settle_on_a();
   produce(2, 10'000);

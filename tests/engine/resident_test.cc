@@ -45,7 +45,8 @@ struct Resident : Heard {
   }
   void await() {
     std::unique_lock lock(mutex);
-    changed.wait(lock, [this] { return finished; });
+    ASSERT_TRUE(changed.wait_for(lock, std::chrono::seconds(60), [this] { return finished; }))
+        << "the events did not come";
   }
 
   std::function<void(LocalClient&)> turn;
@@ -125,9 +126,13 @@ TEST(ResidentTest, ATurnComesAtTheTimeThatWasAskedFor) {
   Nodes nodes({});
   Resident events;
   std::vector<std::uint64_t> wanted;
+  std::size_t early_turns = 0;
   events.turn = [&](LocalClient& own) {
+    if (!wanted.empty() && now_ns() < wanted.back()) {
+      ++early_turns;
+      return;
+    }
     if (wanted.size() == 3) return events.done();
-    if (!wanted.empty() && now_ns() < wanted.back()) return;
     wanted.push_back(now_ns() + 3'000'000);
     own.turn_at(wanted.back() + 3'600'000'000'000);
     own.turn_at(wanted.back());
@@ -135,6 +140,8 @@ TEST(ResidentTest, ATurnComesAtTheTimeThatWasAskedFor) {
   auto client = open(*nodes.node(0), events);
   events.await();
   client->close();
+  EXPECT_EQ(wanted.size(), 3u);
+  EXPECT_EQ(early_turns, 0u);
 }
 
 TEST(ResidentTest, ATurnAtTimeZeroComesAtOnce) {

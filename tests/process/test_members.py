@@ -3,6 +3,7 @@
 import json
 import os
 import shutil
+import signal
 import subprocess
 import time
 import unittest
@@ -68,15 +69,29 @@ class MembersTest(ProcessTest):
         lost = 3
         self.lose(cluster, lost)
         new = cluster.join()
-        for wait_s in (0.01, 0.05, 0.1):
-            command = subprocess.Popen(
-                [BINARY, "member", "replace", str(lost), "--by", str(new.id), "--cluster",
-                 ",".join(cluster.addresses()), "--cluster-id", cluster.name],
-                stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL, preexec_fn=die_with_parent)
-            time.sleep(wait_s)
-            command.kill()
-            command.wait()
-        self.member(cluster, "replace", lost, "--by", new.id)
+        founders = ",".join(cluster.nodes[number].address for number in (1, 2))
+
+        def left():
+            """What the list says of the lost node, once the change is accepted."""
+            listed = json.loads(self.sluice("member", "list", "--json", "--cluster", founders, check=0).stdout)
+            return next((one for one in listed["members"] if one["node_id"] == lost and one["state"] == "removed"), None)
+
+        def killed_in_the_middle():
+            """The new node stands still, so the change cannot end. The leader refuses it if it has noticed that."""
+            new.resume()
+            cluster.wait_until_equal(range(GROUPS))
+            new.pause()
+            with subprocess.Popen([BINARY, "member", "replace", str(lost), "--by", str(new.id), "--cluster", founders,
+                                   "--cluster-id", cluster.name], stderr=subprocess.PIPE, text=True,
+                                  preexec_fn=die_with_parent) as command:
+                waits = "groups are done" in command.stderr.readline()
+                command.kill()
+            return waits and command.returncode == -signal.SIGKILL
+        cluster._control = None
+        wait_until(killed_in_the_middle, "the command waits for the groups", 60)
+        self.assertTrue(left()["needed_by_groups"], "the change has not ended")
+        new.resume()
+        wait_until(lambda: not left()["needed_by_groups"], "all groups have made the change", 60)
         cluster._control = None
         cluster.wait_until_equal(range(GROUPS))
         cluster.nodes[1].kill()  # the new node is needed for a majority now
