@@ -42,6 +42,14 @@ std::optional<bool> holds_ring(const fs::path& process) {
   return holds;
 }
 
+/// They can be off for the machine, or for one process (PR_SET_THP_DISABLE).
+std::optional<bool> has_huge_pages(const fs::path& process) {
+  const auto mode = read_text_file("/sys/kernel/mm/transparent_hugepage/enabled");
+  if (!mode) return std::nullopt;
+  const auto status = read_text_file(process / "status");
+  return !mode->contains("[never]") && !(status && status->contains("THP_enabled:\t0"));
+}
+
 /// `id` 0: this process.
 ProcessFacts process_facts(int id) {
   const fs::path process = fs::path("/proc") / (id == 0 ? "self" : std::to_string(id));
@@ -49,6 +57,7 @@ ProcessFacts process_facts(int id) {
   const std::optional<bool> holds = id == 0 ? std::nullopt : holds_ring(process);
   facts.has_ring =
       holds ? *holds : io::make_io({.backend = io::Backend::kUring}, facts.ring_error).has_value();
+  facts.has_huge_pages = has_huge_pages(process);
   cpu_set_t cores;
   if (::sched_getaffinity(id, sizeof cores, &cores) == 0)
     facts.cores = static_cast<std::uint32_t>(CPU_COUNT(&cores));

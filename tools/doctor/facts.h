@@ -32,6 +32,8 @@ struct ProcessFacts {
   std::uint32_t cores = 1;
   ProcessLimits limits;
   CgroupLimits cgroup;
+  /// False: the kernel gives this process no transparent huge pages. Empty: it does not say.
+  std::optional<bool> has_huge_pages;
 };
 
 struct ClockFacts {

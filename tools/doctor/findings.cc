@@ -72,6 +72,15 @@ Finding judge_memory(const ProcessFacts& facts, const Config& config) {
           "raise the limit (MemoryMax=, MemoryHigh=, --memory), or lower --tail-bytes"};
 }
 
+Finding judge_huge_pages(const ProcessFacts& facts) {
+  using enum Finding::Level;
+  if (!facts.has_huge_pages) return {kUnknown, "the kernel does not say if it has them"};
+  if (*facts.has_huge_pages) return {kOk, "transparent huge pages are available"};
+  return {kWarning, "transparent huge pages are off", "large writes take up to half as long again",
+          "write madvise to /sys/kernel/mm/transparent_hugepage/enabled, and do not disable them "
+          "for this process"};
+}
+
 Finding judge_cores(const ProcessFacts& facts, const Config& config) {
   using enum Finding::Level;
   std::string text = counted(config.shards, "thread") + " on " + counted(facts.cores, "core");
@@ -193,6 +202,7 @@ std::vector<Finding> judge_machine(const MachineFacts& facts, Config config) {
   add("io_uring", judge_ring(facts.process, config));
   add("open_files", judge_open_files(facts.process, config));
   add("memory", judge_memory(facts.process, config));
+  add("huge_pages", judge_huge_pages(facts.process));
   add("cores", judge_cores(facts.process, config));
   add("threads", judge_tasks(facts.process, config));
   add("clock", judge_clock(facts.clock));
