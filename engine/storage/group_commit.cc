@@ -169,8 +169,9 @@ void GroupCommit::pump() {
     return;
   }
   if (!log_.chunk_open() || log_.chunk_empty()) return;
-  const bool deep =
-      log_.chunk_bytes() >= options_.deep_bytes && writes_inflight_ < options_.writes_inflight_max;
+  const bool large = log_.chunk_bytes() >= options_.deep_bytes;
+  if (large && writes_inflight_ >= WriteDepth::kShallow) depth_.on_contended();
+  const bool deep = large && writes_inflight_ < depth_.depth();
   if (writes_inflight_ == 0 || deep) close_and_write();
 }
 
@@ -245,6 +246,7 @@ void GroupCommit::on_chunk_written(Write& write) {
   counters_.write_ns += taken_ns;
   counters_.bytes_written += write.chunk.bytes.size();
   files_.on_chunk_written(write.chunk.bytes.size(), write.submitted_ns, now_ns);
+  depth_.on_written(write.chunk.bytes.size(), now_ns);
   ++counters_.chunks_written;
   if (write.durable) ++counters_.flushes;
   if (write.has_batches) stages_.disk_ns.record(now_ns - write.submitted_ns);

@@ -2,7 +2,8 @@
 //
 // Records go into the open chunk. If no write is in flight, the chunk is written at the end of the
 // loop's round. Otherwise it collects records until the writes complete, or until it is large
-// enough to be written beside them (deep_bytes). There is no timer: chunks grow with the load.
+// enough to be written beside them (deep_bytes, write_depth.h). There is no timer: chunks grow with
+// the load.
 //
 // A chunk is stable when the node may act upon it: acknowledge it, or count it for a majority. All
 // chunks before it are stable then, too. The fsync policy says when that is:
@@ -33,6 +34,7 @@
 #include "engine/storage/stage_times.h"
 #include "engine/storage/stall_watch.h"
 #include "engine/storage/tail.h"
+#include "engine/storage/write_depth.h"
 #include "segments/segment_log.h"
 
 namespace sluice::storage {
@@ -214,6 +216,8 @@ class GroupCommit : private SegmentPreparer::Events {
   std::uint64_t write_ns_ = 0;  // mean of the latest writes
   bool failed_ = false;         // a write or a sync: for good
   bool stopping_ = false;       // may hold together with failed_
+
+  WriteDepth depth_{options_.writes_inflight_max};
 
   SegmentSync sync_;
   std::uint64_t sync_began_ns_ = 0;
