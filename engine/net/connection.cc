@@ -13,6 +13,8 @@ constexpr std::uint64_t kStuckNs = 200'000'000;
 constexpr std::uint64_t kSlowNs = 1'000'000'000;
 constexpr std::uint64_t kSilentNs = 10'000'000'000;
 constexpr std::uint64_t kFinishNsMax = 2'000'000'000;
+/// A receive buffer grows beyond this only for a frame that needs it.
+constexpr std::size_t kGrownBytesMax = 1u << 20;
 }  // namespace
 
 Connection::Connection(io::Io& io, io::Handle socket, Options options, Owner& owner)
@@ -88,6 +90,11 @@ void Connection::on_received(std::int32_t result) {
   last_received_ns_ = io_.now_ns();
   if (finishing()) return receive();
   end_ += static_cast<std::size_t>(result);
+  // More is likely to wait in the socket. A larger buffer takes it in fewer rounds.
+  const bool is_filled = end_ == capacity_ && static_cast<std::size_t>(result) >= capacity_ / 2;
+  if (is_filled && 2 * capacity_ <= std::min(kGrownBytesMax, options_.frame_bytes_max)) {
+    make_room(2 * capacity_);
+  }
   parse();
 }
 

@@ -13,6 +13,9 @@ namespace {
 constexpr std::size_t kRequestsPerFrameMax = 8192;
 constexpr std::size_t kControlsPerFrameMax = 8192;
 constexpr std::size_t kQueuedBytesMax = 1u << 20;
+/// Further frames join a send until it has this size. A small limit for batches makes the frames
+/// small, and one frame in each round of the loop would leave most entries waiting.
+constexpr std::size_t kSendBytes = 1u << 20;
 constexpr std::size_t kProbesMax = 64;
 /// Followers wait behind a large frame only for a leader that they have heard on this connection
 /// (engine/raft/backlog.cc). So the first frame has heartbeats in the place of large batches.
@@ -206,8 +209,12 @@ void PeerLink::stage_queued() {
 
 void PeerLink::pump() {
   if (!up() || !connection_->can_gather()) return;
-  make_frame();
-  if (up()) send_frame();  // the link may have been closed meanwhile
+  do {
+    make_frame();
+    if (!up()) return;  // the link may have been closed meanwhile
+    stage_frame();
+  } while (passed_over_ != nullptr && connection_->out().queued_bytes() < kSendBytes);
+  connection_->pump();
 }
 
 // --- one frame -------------------------------------------------------------------------------
@@ -404,7 +411,7 @@ std::size_t PeerLink::stage_log_start(const group::Group& group, const segments:
   return envelope_.GetSize();
 }
 
-void PeerLink::send_frame() {
+void PeerLink::stage_frame() {
   const bool has_messages =
       !frame_.requests.empty() || !vote_requests_.empty() || !controls_.empty();
   const bool beats = std::exchange(beat_due_, false);
@@ -417,7 +424,6 @@ void PeerLink::send_frame() {
     frame_.last.queued_ns = io_.now_ns();
     probes_.push_back(frame_.last);
   }
-  connection_->pump();
 }
 
 void PeerLink::stage_messages() {

@@ -180,7 +180,7 @@ class PeerLink : private PeerDialer::Events,
   void add_heartbeats();
   void add_request(group::Group& group, const raft::AppendRequest& request, Index last,
                    std::size_t batch_bytes);
-  void send_frame();
+  void stage_frame();
   void stage_queued();
   void stage_messages();
   /// In frames of its own. Returns their size in bytes.
