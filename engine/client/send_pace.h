@@ -63,8 +63,11 @@ class SendPace {
   /// time of an answer.
   [[nodiscard]] static bool has_turn(std::uint64_t queued_ns, const PortLoad& port,
                                      std::uint64_t now_ns) {
-    return port.inflight_batches < kPortBatchesMax ||
-           now_ns >= queued_ns + kAnswerTimesMax * port.answer_ns;
+    return port.inflight_batches < kPortBatchesMax || now_ns >= turn_ns(queued_ns, port);
+  }
+  /// The latest time of that turn.
+  [[nodiscard]] static std::uint64_t turn_ns(std::uint64_t queued_ns, const PortLoad& port) {
+    return queued_ns + kAnswerTimesMax * port.answer_ns;
   }
 
   /// True if a connection takes further batches.

@@ -146,6 +146,8 @@ Errc LocalClientImpl::begin_epoch(std::uint64_t tag, const LocalEpoch& epoch) {
 Errc LocalClientImpl::log_end(std::uint64_t tag, const LocalLogEnd& question) {
   const Result<ShardQueue*> queue = queue_for(question.group, nullptr, 0);
   if (!queue) return queue.error();
+  // Entries of an earlier turn may still wait for their pace. The question comes after them.
+  if (options_.shard) (void)make_place(**queue, groups_[question.group.value()]);
   if ((*queue)->free.empty()) return Errc::kOverloaded;
   const std::uint32_t number = (*queue)->free.back();
   (*queue)->free.pop_back();
@@ -190,7 +192,10 @@ std::uint32_t LocalClientImpl::open_batch(ShardQueue& queue, const BatchBuilder:
   batch.question = nullptr;
   OfGroup& group = groups_[options.group.value()];
   group.open = number;
-  if (!std::exchange(group.gathering, true)) gathering_.push_back(options.group);
+  if (!std::exchange(group.gathering, true)) {
+    gathering_.push_back(options.group);
+    if (options_.shard) group.queued_ns = queue.port.now_ns;
+  }
   return number;
 }
 
@@ -237,6 +242,10 @@ void LocalClientImpl::hand_over(ShardQueue& queue, std::uint32_t number) {
   open.builder.reset();
   groups_[open.group.value()].open = kNoBatch;
   queue.batches[number].bytes = open.buffer.first(size_bytes);
+  if (options_.shard) {
+    open.handed_ns = queue.port.now_ns;
+    ++load_.inflight_batches;
+  }
   submit(queue, number);
 }
 
@@ -253,6 +262,28 @@ void LocalClientImpl::flush() {
   }
   gathering_.clear();
   for (const auto& queue : queues_) ring(*queue);
+}
+
+/// After each turn of a client that is at home in a shard. Like the lanes of the network's client,
+/// further groups wait for answers, and their batches grow meanwhile.
+void LocalClientImpl::flush_at_pace() {
+  ShardQueue& queue = *queues_.front();
+  auto next = gathering_.begin();
+  for (; next != gathering_.end(); ++next) {
+    OfGroup& of = groups_[next->value()];
+    if (of.open != kNoBatch) {
+      if (!client::SendPace::has_turn(of.queued_ns, load_, queue.port.now_ns)) break;
+      hand_over(queue, of.open);
+    }
+    of.gathering = false;
+  }
+  gathering_.erase(gathering_.begin(), next);
+  // The answers may never come: the other groups may have no majority.
+  queue.port.flush_at_ns =
+      gathering_.empty()
+          ? 0
+          : client::SendPace::turn_ns(groups_[gathering_.front().value()].queued_ns, load_);
+  ring(queue);
 }
 
 /// Says that batches were handed over. A shard that is at home here looks into the queue anyway

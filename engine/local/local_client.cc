@@ -136,7 +136,7 @@ void LocalClientImpl::on_turn() noexcept {
     shard_thread_.store(std::this_thread::get_id(), std::memory_order_relaxed);
     (void)deliver_all();
     if (!silent_) events_.on_turn(*this);
-    flush();
+    flush_at_pace();
   } else if (sleeping_.exchange(false)) {
     const std::uint64_t one = 1;
     (void)!::write(wake_fd_, &one, sizeof one);

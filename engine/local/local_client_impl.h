@@ -15,6 +15,7 @@
 #include <utility>
 #include <vector>
 
+#include "engine/client/send_pace.h"
 #include "engine/local/local_client.h"
 #include "engine/local/local_host.h"
 #include "engine/local/shard_queue.h"
@@ -65,6 +66,7 @@ class LocalClientImpl final : public LocalClient, private serving::LocalPort::Ev
     std::uint32_t open = kNoBatch;    // number of the batch that gathers
     std::uint32_t newest = kNoBatch;  // of the batches with a producer that were not heard of
     bool gathering = false;           // in gathering_
+    std::uint64_t queued_ns = 0;      // since when
   };
 
   // local_client.cc
@@ -107,6 +109,7 @@ class LocalClientImpl final : public LocalClient, private serving::LocalPort::Ev
   GatheredBatch& begin(ShardQueue& queue, const LocalAppend& where);
   GatheredBatch& begin(ShardQueue& queue, const LocalEpochAppend& where);
   void hand_over(ShardQueue& queue, std::uint32_t number);
+  void flush_at_pace();
   static void submit(ShardQueue& queue, std::uint32_t number);
   void ring(ShardQueue& queue);
 
@@ -116,6 +119,7 @@ class LocalClientImpl final : public LocalClient, private serving::LocalPort::Ev
   std::size_t deliver_all();
   std::size_t report(ShardQueue& queue, const serving::LocalBatch& batch);
   std::size_t report_log_end(GatheredBatch& gathered);
+  void note_answer(const ShardQueue& queue, const serving::LocalBatch& batch);
   void forget(ShardQueue& queue, std::uint32_t number);
   std::size_t refuse_rest(ShardQueue& queue);
 
@@ -129,6 +133,7 @@ class LocalClientImpl final : public LocalClient, private serving::LocalPort::Ev
   std::vector<std::unique_ptr<ShardQueue>> queues_;  // by shard; one alone if a shard is home
   std::vector<OfGroup> groups_;
   std::vector<GroupId> gathering_;  // that may have an open batch
+  client::PortLoad load_;           // of the batches that were handed over
   std::size_t pending_ = 0;
   bool delivering_ = false;
   bool close_asked_ = false;

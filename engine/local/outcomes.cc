@@ -67,6 +67,7 @@ std::size_t LocalClientImpl::deliver_all() {
       LocalBatch& batch = *queue->port.answered.front();
       count += report(*queue, batch);
       queue->port.answered.pop();
+      if (options_.shard) note_answer(*queue, batch);
       release(*queue, batch);
     }
     if (closed) count += refuse_rest(*queue);
@@ -106,6 +107,15 @@ std::size_t LocalClientImpl::report_log_end(GatheredBatch& gathered) {
   ++gathered.reported;
   if (!silent_) events_.on_log_end(gathered.tags.front(), outcome_of(gathered.question.answer));
   return 1;
+}
+
+void LocalClientImpl::note_answer(const ShardQueue& queue, const LocalBatch& batch) {
+  if (batch.question != nullptr) return;
+  constexpr std::uint64_t kAnswersOfMean = 8;
+  const std::uint64_t taken_ns =
+      queue.port.now_ns - queue.gathered[number_of(queue, batch)].handed_ns;
+  load_.answer_ns = (load_.answer_ns * (kAnswersOfMean - 1) + taken_ns) / kAnswersOfMean;
+  --load_.inflight_batches;
 }
 
 void LocalClientImpl::forget(ShardQueue& queue, std::uint32_t number) {

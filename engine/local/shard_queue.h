@@ -53,6 +53,7 @@ struct GatheredBatch {
   // Only while `buffer` is from the heap, for a large entry.
   std::unique_ptr<std::uint64_t[]> large;
   std::span<std::byte> pooled;
+  std::uint64_t handed_ns = 0;  // when it was handed over, at home in a shard
 };
 
 /// The queue to one shard, with a fixed pool of batches.

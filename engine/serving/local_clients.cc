@@ -128,6 +128,7 @@ bool LocalClients::turn() {
     if (!called && !port->turn_due_) continue;
     port->turn_due_ = false;
     any = true;
+    port->now_ns = io_.now_ns();
     port->events_.on_turn();
   }
   if (any) arm();
@@ -139,6 +140,7 @@ void LocalClients::arm() {
   std::uint64_t next_ns = kNever;
   for (const LocalPort* port : ports_) {
     if (port->turn_at_ns != 0) next_ns = std::min(next_ns, port->turn_at_ns);
+    if (port->flush_at_ns != 0) next_ns = std::min(next_ns, port->flush_at_ns);
   }
   if (next_ns == kNever || (timer_.pending() && timer_ns_ <= next_ns)) return;
   if (timer_.pending()) {
@@ -151,9 +153,11 @@ void LocalClients::arm() {
 
 void LocalClients::on_timer(std::int32_t) {
   for (LocalPort* port : ports_) {
-    if (port->turn_at_ns == 0 || port->turn_at_ns > io_.now_ns()) continue;
-    port->turn_at_ns = 0;
-    port->turn_due_ = true;
+    for (std::uint64_t* at_ns : {&port->turn_at_ns, &port->flush_at_ns}) {
+      if (*at_ns == 0 || *at_ns > io_.now_ns()) continue;
+      *at_ns = 0;
+      port->turn_due_ = true;
+    }
   }
   arm();
 }

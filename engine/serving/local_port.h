@@ -70,6 +70,10 @@ class LocalPort {
   /// A client on the shard's own thread wants on_turn() at this time of Io::now_ns(). 0: it does
   /// not.
   std::uint64_t turn_at_ns = 0;
+  /// Likewise, but for the client's own work: a turn for it does not use up `turn_at_ns`.
+  std::uint64_t flush_at_ns = 0;
+  /// The time of the current on_turn(), for a client on the shard's own thread.
+  std::uint64_t now_ns = 0;
   /// The shard has answered every batch that it took, and takes no more.
   std::atomic<bool> closed{false};
 

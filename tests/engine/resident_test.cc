@@ -329,5 +329,44 @@ TEST(ResidentTest, CloseFromAnotherThreadIsTheEndOfTheEvents) {
   EXPECT_EQ(client->pending(), 0u);
 }
 
+TEST(ResidentTest, AQuestionComesAfterEntriesThatWaitForTheirPace) {
+  constexpr std::uint32_t kGroups = 200, kLast = kGroups - 1;
+  Nodes nodes({.groups = kGroups});
+  await_leadership(*nodes.node(0), kGroups);
+  Resident events;
+  std::uint64_t next = 0;
+  const auto append_to_all = [&] {
+    for (std::uint32_t group = 0; group < kGroups; ++group) {
+      ASSERT_EQ(events.client->append(next++, {.group = GroupId(group)}, bytes_of("x")), Errc::kOk);
+    }
+  };
+  // The first round tells the client how long an answer takes. The second one is paced.
+  int turns_of_second_round = 0;
+  std::optional<Index> end;
+  const auto end_if_complete = [&] {
+    if (end && events.outcomes.size() == 2 * kGroups) events.done();
+  };
+  events.turn = [&](LocalClient& own) {
+    if (next == 0) append_to_all();
+    if (events.outcomes.size() < kGroups) return;
+    if (++turns_of_second_round == 1) {
+      append_to_all();
+      own.call();
+    } else if (turns_of_second_round == 2) {
+      ASSERT_EQ(own.log_end(next, {.group = GroupId(kLast)}), Errc::kOk);
+    }
+  };
+  events.append = [&](std::uint64_t, const client::AppendOutcome&) { end_if_complete(); };
+  events.log_end = [&](const client::LogEndOutcome& outcome) {
+    end = outcome.data_index;
+    end_if_complete();
+  };
+  auto client = open(*nodes.node(0), events);
+  events.await();
+  client->close();
+  for (std::uint64_t tag = 0; tag < next; ++tag) ASSERT_EQ(events.status(tag), Status::kOk);
+  EXPECT_EQ(end, Index(events.index(kGroups + kLast)));
+}
+
 }  // namespace
 }  // namespace sluice

@@ -59,7 +59,7 @@ ALLOWED = {
                  "wire/result.h"],
     # Both clients have the same outcomes and rules.
     "engine/local": ["engine/shard/common/", *BELOW_SHARD, "engine/client/outcome.h",
-                     "engine/client/append_rules.h"],
+                     "engine/client/append_rules.h", "engine/client/send_pace.h"],
     # It implements Engine::replicate() and Engine::subscribe().
     "engine/replica": ["engine/state/", "engine/shard/common/mailbox.h", "engine/client/future.h", "engine/engine.h",
                        "engine/config.h", *BELOW_STORAGE],
