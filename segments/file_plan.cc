@@ -344,7 +344,8 @@ FileStep FilePlan::retire_step() {
   if (phase_ == 1) return sync_directory();
   const Retired& retired = retiring_.front();
   const std::string name = segment_name(retired.epoch);
-  const std::size_t spares_max = std::max(options_.spare_segments_max, options_.reserve_segments);
+  const std::size_t spares_max =
+      std::max(options_.spare_segments_max, options_.reserve_segments) + spares_of_trim_;
   const std::size_t prepared = wanted_ ? 0 : 1;
   if (!retired.reusable || spares_.size() + prepared >= spares_max) {
     retired_as_.clear();

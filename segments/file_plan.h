@@ -71,6 +71,10 @@ class FilePlan {
   void prepare(Epoch epoch);
   /// A chunk waits for the segment: it is made from any spare, and before this process takes over.
   void hurry() { hurried_ = true; }
+  /// The log has so many segments. Retention lets it exceed its limit by a sixteenth and then frees
+  /// that at once. As spares these files take no more space than before, and the log grows into
+  /// them again.
+  void note_log_size(std::size_t segments) { spares_of_trim_ = segments / 16; }
   /// Unlinks the spares that the reserve does not need.
   void give_back_spares();
 
@@ -181,6 +185,7 @@ class FilePlan {
   bool names_due_ = false;  // the directory's sync of kClean
   std::vector<Epoch> to_sync_;
   std::deque<std::string> spares_;
+  std::size_t spares_of_trim_ = 0;  // kept beyond Options::spare_segments_max
   std::uint64_t next_spare_number_ = 1;
   std::optional<Epoch> wanted_;  // see wants_segment()
   std::deque<Retired> retiring_;

@@ -308,6 +308,7 @@ void SegmentLog::retire_below(Epoch oldest) {
     ++segments_gone_;
     some_died_ = true;  // what it had may have been cut by one that is dead
   }
+  files_->note_log_size(table_.size());
 }
 
 // --- what is alive -----------------------------------------------------------------------------

@@ -148,11 +148,12 @@ void Shard::on_tick(std::int32_t) {
   look_at_load();
   bool unproven = false;
   groups_.tick_awake([&](group::Group& group) {
-    const bool stays_awake = tick(group, passed, expires);
+    const bool stays_awake = tick(group, passed);
     unproven |= group.raft.unproven();
     return stays_awake;
   });
   backlogs_.clear();
+  if (expires || (expiry_.log_has_grown() && takes_part() && !stopping_)) expiry_.look_at_active();
   if (!unproven) run_mark_->note_proven();
   const bool disk_ails = commit_.blocked() || commit_.full() || slow_disk_.is_slow();
   if (!leadership_.hands_over()) leadership_.spread(now, disk_ails);
@@ -185,7 +186,7 @@ void Shard::watch_disk(std::uint64_t passed_ticks) {
 }
 
 /// False: the group is at rest, and needs no ticks.
-bool Shard::tick(group::Group& group, std::uint64_t passed_ticks, bool expires) {
+bool Shard::tick(group::Group& group, std::uint64_t passed_ticks) {
   raft::Raft& raft = group.raft;
   raft.on_storage_blocked(disk_blocked_ticks_ > 0 || upkeep_.holds_back(group.id));
   raft.on_disk_full(disk_was_full_);
@@ -198,7 +199,7 @@ bool Shard::tick(group::Group& group, std::uint64_t passed_ticks, bool expires) 
   const auto& outbox = raft.outbox();
   const bool leads = raft.role() == raft::Role::kLeader;
   const bool settles = leads && members_.settle(group);
-  if (leads && expires) expiry_.look_at(group);
+  if (leads) expiry_.note_active(group);
   const bool speaks = outbox.hard_state_changed || !outbox.vote_requests.empty() ||
                       !outbox.vote_replies.empty() || !outbox.append_replies.empty() ||
                       !outbox.controls.empty();

@@ -113,7 +113,7 @@ class Shard : private storage::GroupCommit::Events,
   // The time.
   void on_tick(std::int32_t result);
   void watch_disk(std::uint64_t passed_ticks);
-  [[nodiscard]] bool tick(group::Group& group, std::uint64_t passed_ticks, bool expires);
+  [[nodiscard]] bool tick(group::Group& group, std::uint64_t passed_ticks);
   void look_at_load();
   void look_at_backlogs();
   void look_at_clocks();

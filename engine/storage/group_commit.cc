@@ -107,7 +107,10 @@ GroupCommit::Room GroupCommit::find_room(std::size_t size_bytes, Use use) {
     return log_.out_of_space() && !has_reserve ? Room::kNoSpace : Room::kLater;
   }
   files_.hurry(false);
-  if (log_.empty_segments() < empty_segments) rollover_ns_ = io_.now_ns();
+  if (log_.empty_segments() < empty_segments) {
+    if (rollover_ns_ != 0) segment_ns_ = io_.now_ns() - rollover_ns_;
+    rollover_ns_ = io_.now_ns();
+  }
   SLUICE_CHECK(log_.fits(size_bytes));
   return Room::kYes;
 }
@@ -285,8 +288,9 @@ void GroupCommit::tick() {
     log_.retry_steps();
     files_.pump();
   }
-  // A trim leaves more spares than a quiet log needs soon.
-  if (io_.now_ns() - rollover_ns_ >= kSpareRestNs) log_.give_back_spares();
+  // A trim leaves more spares than a quiet log needs soon. A slow one still needs them.
+  if (io_.now_ns() - rollover_ns_ >= std::max(kSpareRestNs, 4 * segment_ns_))
+    log_.give_back_spares();
   // Perhaps nobody else asks: other nodes lead, and get the appends, while this disk is full.
   if (stall_.full()) (void)make_room(1);
   sync_if_due();

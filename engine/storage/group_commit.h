@@ -212,6 +212,7 @@ class GroupCommit : private SegmentPreparer::Events {
   bool mark_wanted_ = false;
   std::uint64_t next_retry_ns_ = 0;  // of a full disk
   std::uint64_t rollover_ns_ = 0;    // when the active segment was begun
+  std::uint64_t segment_ns_ = 0;     // how long the one before it lasted
   StallWatch stall_;
   std::uint64_t write_ns_ = 0;  // mean of the latest writes
   bool failed_ = false;         // a write or a sync: for good

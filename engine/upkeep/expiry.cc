@@ -29,6 +29,22 @@ Index first_data_from(const segments::GroupIndex& log, Index from) {
 
 }  // namespace
 
+bool Expiry::log_has_grown() const {
+  return commit_.counters().bytes_written - looked_at_bytes_ >=
+         commit_.log().options().segment_bytes / 2;
+}
+
+void Expiry::look_at_active() {
+  looked_at_bytes_ = commit_.counters().bytes_written;
+  for (const GroupId id : active_) {
+    group::Group* const group = groups_.find(id);
+    if (group == nullptr) continue;
+    group->expiry_due = false;
+    if (group->raft.role() == raft::Role::kLeader) look_at(*group);
+  }
+  active_.clear();
+}
+
 void Expiry::look_at_resting() {
   constexpr std::size_t kRounds = 16;
   const auto look_if_resting = [this](group::Group& group) {

@@ -2,7 +2,10 @@
 #pragma once
 
 #include <cstddef>
+#include <cstdint>
 #include <set>
+#include <utility>
+#include <vector>
 
 #include "engine/group/groups.h"
 #include "engine/group/retention.h"
@@ -17,13 +20,21 @@ class Expiry {
          group::Groups& groups)
       : configured_(configured), clock_(clock), commit_(commit), groups_(groups) {}
 
-  /// Once a second for each group that is awake. Precondition: this node leads it.
-  void look_at(group::Group& group);
+  /// This node leads the group, and its log may have grown.
+  void note_active(group::Group& group) {
+    if (!std::exchange(group.expiry_due, true)) active_.push_back(group.id);
+  }
+  /// True if half a segment was written since look_at_active(). Under load a trim once a second
+  /// would free more files than the node keeps as spares, and it would have to make new ones.
+  [[nodiscard]] bool log_has_grown() const;
+  /// Once a second, and when log_has_grown().
+  void look_at_active();
   /// Groups at rest only get older. Once a second: each has its turn within 16 seconds. One
   /// that has waited for an unfolding has it at once, before its entries are folded again.
   void look_at_resting();
 
  private:
+  void look_at(group::Group& group);
   void await_unfolding(const group::Group& group, Index index);
 
   Retention configured_;
@@ -32,6 +43,8 @@ class Expiry {
   group::Groups& groups_;
   std::size_t next_ = 0;  // the group whose turn is first
   std::set<GroupId> awaiting_;
+  std::vector<GroupId> active_;        // those with Group::expiry_due
+  std::uint64_t looked_at_bytes_ = 0;  // CommitCounters::bytes_written at the last look_at_active()
 };
 
 }  // namespace sluice::shard
