@@ -77,6 +77,7 @@ struct Group {
   bool deleted = false;            // for good: clients find no such group
   bool leaves = false;             // the object is about to be destroyed (Groups::mark_leaving())
   bool due = false;                // in Groups::due_
+  bool trim_sleeps = false;        // in Groups::sleeping_trims_
   bool expiry_due = false;         // its retention is to be looked at (upkeep/expiry.h)
   std::uint32_t links_wanted = 0;  // bit per peer: something may have to be sent
 

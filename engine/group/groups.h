@@ -197,6 +197,12 @@ class Groups {
 
   /// Writes the hard states and trims that waited for room. Cheap if there are none.
   void do_due_work();
+  /// A run or span of the group's index was unfolded. A trim that ends in it sleeps until then.
+  void on_unfolded(Group& group) {
+    if (group.trim_due != Index{}) set_due(group);
+  }
+  /// Once per tick. Some sleeping trims ask again, because an unfolding can be given up.
+  void wake_some_trims();
 
   /// Moves the records of this node's own state out of old segments that nothing else holds.
   void move_old_states();
@@ -295,6 +301,7 @@ class Groups {
   std::vector<Group*> dirty_;
   std::vector<Group*> awake_;
   Ring<Group*> due_;                                    // groups that wait for room
+  Ring<GroupId> sleeping_trims_;                        // groups whose trim waits for an unfolding
   std::vector<segments::GroupIndex::Entry> truncated_;  // batches that the next append() replaces
   Ring<Pending> pending_;
   Ring<PendingState> pending_states_;

@@ -92,12 +92,23 @@ bool Groups::can_begin_at(const Group& group, Index first) {
   return false;
 }
 
+void Groups::wake_some_trims() {
+  constexpr std::size_t kWokenMax = 64;
+  for (std::size_t left = std::min(sleeping_trims_.size(), kWokenMax); left > 0; --left) {
+    Group* const group = find(sleeping_trims_.front());
+    sleeping_trims_.pop_front();
+    if (group == nullptr) continue;
+    group->trim_sleeps = false;
+    if (group->trim_due != Index{}) set_due(*group);
+  }
+}
+
 void Groups::trim(Group& group, Index first) {
   first = std::max(first, std::exchange(group.trim_due, Index{}));
   first = delay_trim(group, first);
   if (!can_begin_at(group, first)) {
     group.trim_due = first;
-    set_due(group);
+    if (!std::exchange(group.trim_sleeps, true)) sleeping_trims_.push_back(group.id);
     return;
   }
   if (const auto* entry = group.index.find(first)) first = entry->first_index;

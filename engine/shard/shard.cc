@@ -161,6 +161,7 @@ void Shard::on_tick(std::int32_t) {
   upgrade_.tick();
   if (!stopping_ && deletions_.tick()) forget_groups();
   if (expires) expiry_.look_at_resting();
+  groups_.wake_some_trims();
   commit_.tick();
   cleaner_.tick();
   upkeep_.tick();

@@ -107,7 +107,9 @@ void SpanReader::finish(Runs runs) {
   }
   const auto position = position_of(job);
   if (!position) return;
-  context_.groups.find(job.group)->index.unfold(*position, runs);
+  group::Group& group = *context_.groups.find(job.group);
+  group.index.unfold(*position, runs);
+  context_.groups.on_unfolded(group);
   unfolded_runs_ += runs.size();
   unfolded_.push_back({job.group, job.span, std::move(runs), context_.io.now_ns()});
   context_.on_readable();

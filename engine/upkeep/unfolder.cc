@@ -96,6 +96,7 @@ void Unfolder::unfold(const segments::RunBatches& batches) {
     return;
   }
   group->index.unfold(*position, batches.entries);
+  context_.groups.on_unfolded(*group);
   run_.unfolded_ns = context_.io.now_ns();
   unfolded_.push_back(run_);
   unfolded_batches_ += run_.entry.folded;

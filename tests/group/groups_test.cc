@@ -189,6 +189,23 @@ TEST(Groups, ACommittedTrimInsideAFoldedRunWaitsForTheUnfolding) {
   EXPECT_EQ(node.group().index.first_index(), Index(4));
 }
 
+TEST(Groups, ATrimThatWaitsForAnUnfoldingAsksAgainWithATickAndNotInEachRound) {
+  LoneNode node;
+  lead_with_run(node);
+  ASSERT_EQ(node.groups().propose_trim(node.group(), Index(4)).answer, Answer::kPlaced);
+  node.commit_all();
+  node.fold(Index(2), Index(5));
+  node.groups().apply_trims(node.group());
+  auto& wanted = node.commit().obstacles().runs();
+  ASSERT_EQ(wanted.size(), 1u);
+  wanted.clear();  // as after a read that failed
+  node.groups().do_due_work();
+  EXPECT_TRUE(wanted.empty());
+  node.groups().wake_some_trims();
+  node.groups().do_due_work();
+  EXPECT_EQ(wanted.size(), 1u);
+}
+
 TEST(Groups, ATrimInsideALostRunEndsBeforeIt) {
   LoneNode node;
   lead_with_run(node);

@@ -140,6 +140,7 @@ class LoneNode {
     const Index first = folded_.front().first_index;
     if (commit().obstacles().runs().erase({group().id, first}) == 0) return false;
     group().index.unfold(*group().index.position_of(first), folded_);
+    groups().on_unfolded(group());
     return true;
   }
 
