@@ -41,6 +41,7 @@ void LogEndRequests::ask(const ClientRef& from, std::uint64_t request_id,
     return reply(from, request_id, {.code = Errc::kOverloaded});
   }
   ++waiter_count_;
+  due_ns_ = std::min(due_ns_, io_.now_ns() + kGiveUpNs);
   waiting.ends.push_back({.client = from,
                           .request_id = request_id,
                           .producer = question.at_any_node ? kNoProducer : question.producer,
@@ -81,13 +82,18 @@ void LogEndRequests::on_forgotten(group::Group& group) {
 }
 
 void LogEndRequests::tick() {
-  if (waiter_count_ == 0) return;
   const std::uint64_t now_ns = io_.now_ns();
+  if (now_ns < due_ns_) return;
+  due_ns_ = ~std::uint64_t{0};
+  if (waiter_count_ == 0) return;
   // Members of version 1 do not answer.
   const Errc why = groups_.active_version() < 2 ? Errc::kVersionInactive : Errc::kTimeout;
   for (const auto& group : groups_.all()) {
     waiter_count_ -= std::erase_if(waiting_.of(*group).ends, [&](const EndWaiter& waiter) {
-      if (now_ns < waiter.wait.give_up_ns) return false;
+      if (now_ns < waiter.wait.give_up_ns) {
+        due_ns_ = std::min(due_ns_, waiter.wait.give_up_ns);
+        return false;
+      }
       reply(waiter.client, waiter.request_id, {.code = why, .leader = group->raft.leader()});
       return true;
     });

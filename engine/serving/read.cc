@@ -303,6 +303,7 @@ void ReadRequests::take_linearizable(ClientSession& from, const wire::ClientRead
   const std::uint32_t timeout_ms = message.timeout_ms() == 0 ? kTimeoutMs : message.timeout_ms();
   const std::uint64_t give_up_ns = now_ns + std::min(timeout_ms, kWaitMsMax) * kNsPerMs;
   ++waiter_count_;
+  waiters_due_ns_ = std::min(waiters_due_ns_, give_up_ns);
   Waiting& waiting = waiting_.of(*group);
   waiting.reads.push_back({.client = from.ref,
                            .request = request,
@@ -419,12 +420,17 @@ void ReadRequests::end_late_reads() {
 void ReadRequests::tick() {
   const std::uint64_t now_ns = io_.now_ns();
   end_late_reads();
+  if (now_ns < waiters_due_ns_) return;
+  waiters_due_ns_ = ~std::uint64_t{0};
   if (waiter_count_ == 0) return;
   // Members of version 1 do not answer.
   const Errc why = groups_.active_version() < 2 ? Errc::kVersionInactive : Errc::kTimeout;
   for (const auto& group : groups_.all()) {
     take_out(*group, [&](const ReadWaiter& waiter) {
-      if (now_ns < waiter.wait.give_up_ns) return false;
+      if (now_ns < waiter.wait.give_up_ns) {
+        waiters_due_ns_ = std::min(waiters_due_ns_, waiter.wait.give_up_ns);
+        return false;
+      }
       if (ClientSession* to = events_.find(waiter.client)) {
         reply(*to, waiter.request, group.get(), why);
       }

@@ -104,10 +104,11 @@ class ReadRequests : private storage::ReadWindow::Events {
   storage::GroupCommit& commit_;
   RequestEvents& events_;
   std::vector<std::unique_ptr<storage::ReadWindow>> windows_;
-  std::vector<GroupId> parked_in_;                   // those with Waiting::listed
-  std::size_t parked_count_ = 0;                     // Waiting::parked of all groups
-  std::uint64_t parked_due_ns_ = ~std::uint64_t{0};  // none of their deadlines is earlier
-  std::size_t waiter_count_ = 0;                     // Waiting::reads of all groups
+  std::vector<GroupId> parked_in_;                    // those with Waiting::listed
+  std::size_t parked_count_ = 0;                      // Waiting::parked of all groups
+  std::uint64_t parked_due_ns_ = ~std::uint64_t{0};   // none of their deadlines is earlier
+  std::size_t waiter_count_ = 0;                      // Waiting::reads of all groups
+  std::uint64_t waiters_due_ns_ = ~std::uint64_t{0};  // none of them gives up earlier
   bool stopping_ = false;
   std::vector<Slice> slices_;  // of the reply at hand
   bool windows_short_ = false;
