@@ -59,7 +59,10 @@ Result<Proposal> Raft::propose(std::uint32_t entry_count, std::uint64_t size_byt
   // With nothing else outstanding even an oversize batch passes, or it never could. Where disks are
   // full, the rest may wait for the trim that comes now.
   if (!fits && total_bytes > 0 && full_node_ == kNoNode) return fail(Errc::kOverloaded);
+  const bool rested = resting_;
   end_leaders_rest();
+  if (rested && rests_early_) heartbeat_elapsed_ = 0;  // the entries stand for the heartbeat
+  proposed_since_rest_ = true;
   if (pause_ticks_ > 0) last_pause_ticks_ = std::exchange(pause_ticks_, 0);
   const Index first_index = log_.last_index().next();
   log_.append(hard_state_.term, entry_count);

@@ -241,6 +241,9 @@ class Raft {
   /// From now on this node sends its followers to rest when nothing happens. The caller watches the
   /// connections then: see on_node_silent().
   void allow_rest() { may_rest_ = true; }
+  /// The thread has so many groups that their ticks and heartbeats count. While that lasts, a
+  /// leader rests as soon as its followers have acknowledged its proposals.
+  void on_many_groups(bool many) { rests_early_ = many; }
   /// Nothing was heard from `node` for so long, or it closed the connection on which its requests
   /// come. A follower that rests listens for its leader again.
   void on_node_silent(NodeId node, std::uint64_t silent_ticks);
@@ -495,6 +498,10 @@ class Raft {
   // transfer.cc
   [[nodiscard]] bool follows_closely(const Peer& peer) const;
   [[nodiscard]] bool is_abreast(const Peer& peer) const;
+  /// A follower that asks for the leadership must have been abreast for so long.
+  [[nodiscard]] std::uint64_t abreast_ticks_min() const {
+    return 4 * std::uint64_t{options_.election_timeout_ticks_min};
+  }
   void tick_transfer();
   void hand_over_if_ready();
   void campaign_at_once(NodeId from, const Control& request);
@@ -505,7 +512,7 @@ class Raft {
 
   // rest.cc
   void rest_if_calm();
-  [[nodiscard]] bool is_calm() const;
+  [[nodiscard]] bool is_calm(bool tells_commit) const;
   void end_leaders_rest();
   void tell_end_of_leadership();
   void rest_under(NodeId leader, const Control& control);
@@ -580,6 +587,7 @@ class Raft {
 
   // In any role: see rest.cc.
   bool may_rest_ = false;
+  bool rests_early_ = false;
   bool resting_ = false;
 
   bool term_lost_ = false;  // until on_term_bound()
@@ -587,6 +595,7 @@ class Raft {
   // As a leader.
   std::uint64_t calm_ticks_ = 0;
   NodeId full_node_;
+  bool proposed_since_rest_ = false;
   bool noop_due_ = false;
   bool log_starts_ = false;
   bool round_under_way_ = false;

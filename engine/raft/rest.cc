@@ -15,6 +15,13 @@
 // A learner may lack entries, because thousands of groups wait for their turn to send it some. It
 // rests where its log ends. Then:
 //   4. Entries or a log start that leave for it end the leader's rest, since they may be lost.
+//
+// Among many groups, most pause between their entries, and ticks and heartbeats would cost more
+// than the entries. So a leader rests early there: with the first tick at which all have
+// acknowledged its proposals, and "rest" tells them of the commit. Then:
+//   5. Only a proposal allows an early rest. A follower that refuses to rest needs a heartbeat, and
+//      would otherwise get the next "rest" in its place, again and again.
+#include <algorithm>
 #include <utility>
 
 #include "engine/raft/raft.h"
@@ -35,14 +42,20 @@ bool awaits_entries(const Progress& progress, Index last) {
 
 /// Once per tick, for a leader.
 void Raft::rest_if_calm() {
-  if (!may_rest_ || !is_calm()) {
+  const bool early = rests_early_ && proposed_since_rest_ && !(crowded_ && expects_entries());
+  if (!may_rest_ || !is_calm(/*tells_commit=*/early)) {
     calm_ticks_ = 0;
     return;
   }
-  if (++calm_ticks_ < options_.election_timeout_ticks_min) return;
+  if (!early && ++calm_ticks_ < options_.election_timeout_ticks_min) return;
   resting_ = true;
+  proposed_since_rest_ = false;
+  pause_ticks_ = options_.heartbeat_ticks;  // no ticks count this pause
   for (Peer& peer : peers_) {
     if (!peer.progress.link_up()) continue;
+    // Few ticks pass between early rests, and this one has kept up.
+    if (early && is_abreast(peer))
+      peer.abreast_ticks = std::max(peer.abreast_ticks, abreast_ticks_min());
     const Index held = peer.progress.held_index();
     say(peer.id, {.kind = Control::Kind::kRest, .term = hard_state_.term, .index = held});
     // It stands for a heartbeat that is due, which would end the rest again.
@@ -52,7 +65,8 @@ void Raft::rest_if_calm() {
 
 /// Nothing is under way, and each voter that can be reached has everything. Who cannot be reached
 /// keeps nobody awake: when it comes back, on_link_up() does.
-bool Raft::is_calm() const {
+/// tells_commit: the followers need not have heard yet that everything is committed.
+bool Raft::is_calm(bool tells_commit) const {
   const Index last = log_.last_index();
   if (commit_index_ != last || durable_index_ != last || joint_) return false;
   if (unproven_ || noop_due_ || configuration_due_ || round_under_way_) return false;
@@ -68,9 +82,9 @@ bool Raft::is_calm() const {
     if (peers_[i].declines_ticks > 0) return false;
     if (!progress.link_up()) continue;
     if (disk_full_ && !progress.disk_full()) return false;  // it leads better
-    const bool has_everything = progress.state() == Progress::State::kReplicate &&
-                                progress.counted_index() == last &&
-                                progress.commit_sent() == last && progress.inflight_requests() == 0;
+    const bool has_everything =
+        progress.state() == Progress::State::kReplicate && progress.counted_index() == last &&
+        (tells_commit || progress.commit_sent() == last) && progress.inflight_requests() == 0;
     if (!has_everything && peers_[i].seats == 0 && awaits_entries(progress, last)) continue;
     if (!has_everything) return false;
     reached |= NodeSet{1} << i;

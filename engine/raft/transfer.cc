@@ -108,7 +108,7 @@ void Raft::ask_leadership() {
 void Raft::offer_leadership(const Peer& to) {
   if (role_ != Role::kLeader) return;
   // Time does not pass at rest, and whoever rests has everything.
-  if (!resting_ && to.abreast_ticks < 4 * std::uint64_t{options_.election_timeout_ticks_min}) {
+  if (!resting_ && to.abreast_ticks < abreast_ticks_min()) {
     return;
   }
   (void)transfer_leadership(to.id);

@@ -189,10 +189,14 @@ void Shard::watch_disk(std::uint64_t passed_ticks) {
 /// False: the group is at rest, and needs no ticks.
 bool Shard::tick(group::Group& group, std::uint64_t passed_ticks) {
   raft::Raft& raft = group.raft;
-  raft.on_storage_blocked(disk_blocked_ticks_ > 0 || upkeep_.holds_back(group.id));
+  // A group that gets no further tick would keep a blockage of a moment (watch_disk()).
+  const bool sleeps = raft.at_rest() && raft.role() != raft::Role::kLeader;
+  const bool blocked = disk_blocked_ticks_ >= (sleeps ? election_ticks(options_.config) : 1);
+  raft.on_storage_blocked(blocked || upkeep_.holds_back(group.id));
   raft.on_disk_full(disk_was_full_);
   // A state machine at a follower proposes its next command only when it has heard of the commit.
   raft.on_crowded(crowded_ && group.state == nullptr);
+  raft.on_many_groups(groups_.all().size() >= options_.many_groups);
   backlogs_.tell(group.id, raft);
   if (!stopping_ && takes_part()) {
     for (std::uint64_t i = 0; i < passed_ticks; ++i) raft.tick();

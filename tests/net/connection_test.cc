@@ -57,5 +57,23 @@ TEST_F(ConnectionTest, SmallAndLargeFramesArriveWholeHoweverTheStreamIsCut) {
   EXPECT_TRUE(received_ == sent) << received_.size() << " frames";
 }
 
+TEST_F(ConnectionTest, AReceiveThatFillsTheBufferMakesItGrowUpToTheLargestFrame) {
+  constexpr std::array<std::byte, 8> kEnvelope{};
+  constexpr std::size_t kFrames = 1500, kFrameBytes = frame_prefix_bytes(kEnvelope.size());
+  std::vector<std::byte> stream(kFrames * kFrameBytes);
+  for (std::size_t at = 0; at < stream.size(); at += kFrameBytes) {
+    write_frame_prefix(std::span(stream).subspan(at), FrameKind::kPeerMessages, kEnvelope, 0);
+  }
+  ASSERT_EQ(::send(static_cast<int>(client_), stream.data(), stream.size(), MSG_NOSIGNAL),
+            std::ssize(stream));
+  ::shutdown(static_cast<int>(client_), SHUT_WR);
+  Connection connection(*io_, std::exchange(server_, io::Handle::kNone),
+                        {.frame_bytes_max = 4096, .receive_bytes = 1024}, *this);
+  connection.start();
+  while (!connection.gone()) io_->run_once();
+  EXPECT_EQ(received_.size(), kFrames);
+  EXPECT_EQ(connection.memory_bytes(), 4096u);
+}
+
 }  // namespace
 }  // namespace sluice::net

@@ -276,5 +276,80 @@ TEST(RaftRest, ADiskThatIsSlowForAMomentKeepsNobodyAwake) {
   }));
 }
 
+// --- among many groups
+// -----------------------------------------------------------------------------
+
+TEST(RaftRest, AmongManyGroupsOneMessageTellsOfTheCommitAndEndsTheTicks) {
+  RestingLab lab(3);
+  const std::uint32_t leader = lab.rest();
+  lab.at(leader).on_many_groups(true);
+  for (int i = 0; i < 3; ++i) {
+    ASSERT_TRUE(lab.propose(leader));
+    EXPECT_EQ(lab.tick(), 2u) << "one for each follower, and no answer";
+    EXPECT_TRUE(lab.all_rest());
+    EXPECT_EQ(lab.at(lab.follower()).commit_index(), lab.at(leader).log().last_index());
+  }
+}
+
+TEST(RaftRest, NoEarlyRestBeforeEachFollowerHasAcknowledged) {
+  RestingLab lab(3);
+  const std::uint32_t leader = lab.rest();
+  lab.at(leader).on_many_groups(true);
+  const std::uint32_t slow = lab.follower();
+  lab.stall(slow);
+  ASSERT_TRUE(lab.propose(leader));
+  lab.run(3);
+  EXPECT_FALSE(lab.at(leader).at_rest());
+  lab.unstall(slow);
+  lab.settle();
+  lab.tick();
+  EXPECT_TRUE(lab.all_rest());
+}
+
+TEST(RaftRest, AFollowerThatRefusesAnEarlyRestGetsAHeartbeat) {
+  RestingLab lab(3);
+  const std::uint32_t leader = lab.rest();
+  Raft& raft = lab.at(leader);
+  raft.on_many_groups(true);
+  ASSERT_TRUE(lab.propose(leader));
+  lab.tick();
+  ASSERT_TRUE(raft.at_rest());
+  const NodeId follower(lab.follower());
+  const Index last = raft.log().last_index();
+  raft.step(follower, AppendReply{.term = raft.term(),
+                                  .rejected = true,
+                                  .rejected_index = last,
+                                  .hint_index = last,
+                                  .hint_term = raft.term()});
+  raft.tick();
+  EXPECT_FALSE(raft.at_rest());
+  EXPECT_TRUE(raft.append_due(follower));
+}
+
+TEST(RaftRest, ALeaderThatDiesAfterAnEarlyRestIsReplaced) {
+  RestingLab lab(3);
+  const std::uint32_t old = lab.rest();
+  lab.at(old).on_many_groups(true);
+  ASSERT_TRUE(lab.propose(old));
+  lab.tick();
+  lab.stop(old);
+  for (std::uint32_t id = 1; id <= 3; ++id) {
+    if (id != old) lab.at(id).on_node_silent(NodeId(old), kTicksMin);
+  }
+  EXPECT_TRUE(lab.run_until([&] { return lab.leader() != 0; }, 2 * kTicksMin));
+}
+
+TEST(RaftRest, ACrowdedLeaderThatExpectsEntriesDoesNotRestBetweenThem) {
+  RestingLab lab(3);
+  const std::uint32_t leader = lab.elect();
+  lab.at(leader).on_crowded(true);
+  for (int i = 0; i < 10; ++i) {
+    lab.at(leader).on_many_groups(i >= 2);  // it has seen a pause by then
+    ASSERT_TRUE(lab.propose(leader));
+    lab.tick();
+    EXPECT_FALSE(lab.at(leader).at_rest());
+  }
+}
+
 }  // namespace
 }  // namespace sluice::raft

@@ -365,5 +365,19 @@ TEST_F(PeerLinkTest, AFollowerCutsInsideAFoldedRunAfterTheUnfolding) {
   EXPECT_EQ(index.last_term(), Term(2));
 }
 
+TEST_F(PeerLinkTest, BatchesThatNeedSeveralFramesLeaveInOneSend) {
+  constexpr std::size_t kBatches = 10, kEntryBytes = 20'000;
+  send_what_is_due();
+  raft().step(kPeer, raft::AppendReply{.term = raft().term(), .match_index = Index(4)});
+  for (std::size_t i = 0; i < kBatches; ++i) {
+    while (node_.propose(kEntryBytes).answer != group::Proposed::Answer::kPlaced) node_.write();
+  }
+  sent_.clear();
+  const std::size_t sends = io_.sends_begun;
+  send_what_is_due();
+  EXPECT_GT(sent_.size(), kBatches * kEntryBytes);
+  EXPECT_EQ(io_.sends_begun, sends + 1);
+}
+
 }  // namespace
 }  // namespace sluice::replication

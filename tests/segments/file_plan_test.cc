@@ -203,6 +203,17 @@ TEST_F(FilePlanTest, RetiredSegmentsBecomeSparesUpToABound) {
                                "unlink 0000000000000004.segment", "sync ."}));
 }
 
+TEST_F(FilePlanTest, ALargeLogKeepsTheSparesThatOneTrimOfItsRetentionFrees) {
+  options_.spare_segments_max = 2;  // with the prepared one
+  FilePlan files = plan();
+  for (std::uint64_t epoch = 3; epoch < 23; ++epoch) {
+    files.retire({.epoch = Epoch(epoch), .file_bytes = options_.segment_bytes});
+  }
+  files.note_log_size(160);
+  (void)all(files);
+  EXPECT_EQ(files.spare_count(), 1u + 160 / 16);
+}
+
 TEST_F(FilePlanTest, AFileOfAnotherSizeIsNotReused) {
   FilePlan files = plan();
   files.retire({.epoch = Epoch(3), .file_bytes = options_.segment_bytes - kBlockBytes});

@@ -80,6 +80,8 @@ class Node {
   LocalWorkload* local = nullptr;
   /// See ShardOptions::founds_with_features.
   bool founds_with_features = true;
+  /// Its groups rest as those of a shard with many do (ShardOptions::many_groups).
+  bool rests_early = false;
   /// For good: not started again (its disk lied where nobody could tell).
   bool final = false;
   /// Its disk was exchanged for an empty one: whatever it says, the others refuse it (S56).

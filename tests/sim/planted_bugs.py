@@ -1409,6 +1409,44 @@ REST = (
         unit_test="AGroupWithoutTicksIsWokenWhenItsEntriesLeave",
     ),
     PlantedBug(
+        "early-rest-before-the-commit",
+        ("own",),
+        "A leader rests when its followers have everything, although its own disk lags: the group is "
+        "at rest with entries under way.",
+        (
+            Edit(
+                "engine/raft/rest.cc",
+                "  if (commit_index_ != last || durable_index_ != last || joint_) return false;\n",
+                "  if ((!tells_commit && (commit_index_ != last || durable_index_ != last)) || joint_) return false;\n",
+            ),
+        ),
+    ),
+    PlantedBug(
+        "early-rest-without-the-commit",
+        ("own",),
+        "A follower rests without taking the commit index from the message: its readers wait for ever.",
+        (
+            Edit(
+                "engine/raft/rest.cc",
+                "  if (commit_index_ < last) commit_to(last);\n",
+                "",
+            ),
+        ),
+    ),
+    PlantedBug(
+        "early-rest-again-and-again",
+        ("own",),
+        "A leader rests early without a new proposal: a follower that refuses never gets a heartbeat.",
+        (
+            Edit(
+                "engine/raft/rest.cc",
+                "  proposed_since_rest_ = false;\n",
+                "",
+            ),
+        ),
+        unit_test="AFollowerThatRefusesAnEarlyRestGetsAHeartbeat",
+    ),
+    PlantedBug(
         "silence-of-a-node-not-noticed",
         ("S19",),
         "Groups at rest take a dead node's silence for calm: they have no leader for ever.",

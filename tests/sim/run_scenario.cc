@@ -164,6 +164,7 @@ void Run::make_nodes() {
         std::make_unique<Node>(world_, network_, *machines_[i], std::move(config), checks_));
     if (scenario_.locals) nodes_.back()->local = &local_;
     nodes_.back()->founds_with_features = scenario_.upgrades;
+    nodes_.back()->rests_early = scenario_.rests_early;
     checks_.add(*nodes_.back());
   }
 }

@@ -136,6 +136,7 @@ class Drawer {
     s.full_disks = !s.liveness && Random(s.seed, "full disks").below(3) == 0;
     s.passing = !s.liveness && Random(s.seed, "passing").below(4) == 0;
     s.upgrades = Random(s.seed, "upgrades").coin();
+    s.rests_early = Random(s.seed, "rests early").coin();
     // So few that they push each other out.
     Random places(s.seed, "producers_max");
     if (places.below(3) == 0) s.producers_max = static_cast<std::uint32_t>(places.between(2, 6));
@@ -604,6 +605,7 @@ void for_settings(S& s, F&& field) {
   field("passing", s.passing);
   field("threads", s.threads);
   field("upgrades", s.upgrades);
+  field("rests_early", s.rests_early);
   field("full_disks", s.full_disks);
   field("retain_ms", s.retain_ms);
   field("retain_kib", s.retain_kib);

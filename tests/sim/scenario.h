@@ -91,11 +91,12 @@ struct Scenario {
   bool locals = false;                 // clients in the nodes' processes, one a shard
   bool brief = false;                  // their producers hear late, end soon, and others begin
   bool transfers = false;              // clients move leaderships
-  bool spread = false;      // nodes ask for the leaderships of the groups that prefer them
-  bool full_disks = false;  // in the end every disk is full, until logs are trimmed
-  bool passing = false;     // groups are created and deleted (passing_groups.h)
-  bool threads = false;     // nodes have other numbers of shards, and starts change them
-  bool upgrades = true;     // the new cluster activates the features by itself
+  bool spread = false;       // nodes ask for the leaderships of the groups that prefer them
+  bool full_disks = false;   // in the end every disk is full, until logs are trimmed
+  bool passing = false;      // groups are created and deleted (passing_groups.h)
+  bool threads = false;      // nodes have other numbers of shards, and starts change them
+  bool rests_early = false;  // as among many groups
+  bool upgrades = true;      // the new cluster activates the features by itself
   std::uint32_t retain_ms = 0, retain_kib = 0;  // how much of a log stays; 0: no bound
   std::uint32_t scrub_ms = 0;                   // the period of scrubbing; 0: as by default
   std::uint32_t wrong_clock = 0;                // the node whose clock is wrong, from 1; 0: none

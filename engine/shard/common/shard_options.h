@@ -64,6 +64,8 @@ struct ShardOptions {
   std::uint64_t identity_counter = 0;  // storage::NodeRecord::counter, at the start
   /// False: a new cluster waits for `sluice upgrade`, as one that an older program founded.
   bool founds_with_features = true;
+  /// From this number of groups on a shard, they rest between their entries (engine/raft/rest.cc).
+  std::uint32_t many_groups = 64;
   AccessStart access{};
 };
 

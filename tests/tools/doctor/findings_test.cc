@@ -15,8 +15,11 @@ class DoctorTest : public testing::Test {
  protected:
   void SetUp() override {
     config_ = {};
-    facts_.process = {
-        .has_ring = true, .cores = 4, .limits = {.descriptors = 65'536}, .cgroup = {}};
+    facts_.process = {.has_ring = true,
+                      .cores = 4,
+                      .limits = {.descriptors = 65'536},
+                      .cgroup = {},
+                      .has_huge_pages = true};
     facts_.clock = {.is_synchronised = true, .source = "tsc"};
     facts_.listen = AddressFacts{.address = "a:7000"};
     facts_.peers = {{.address = "a:7000"}, {.address = "b:7000"}};
@@ -91,6 +94,13 @@ TEST_F(DoctorTest, LimitsAndTheirRemedies) {
   EXPECT_EQ(found(), "cores warns");
   facts_.process.cgroup.tasks = 20;
   EXPECT_EQ(found(), "threads warns");
+}
+
+TEST_F(DoctorTest, HugePages) {
+  facts_.process.has_huge_pages = false;
+  EXPECT_EQ(found(), "huge_pages warns");
+  facts_.process.has_huge_pages.reset();
+  EXPECT_EQ(found(), "huge_pages unknown");
 }
 
 TEST_F(DoctorTest, ClocksAndAddresses) {
