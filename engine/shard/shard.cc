@@ -223,15 +223,15 @@ void Shard::look_at_load() {
 }
 
 void Shard::look_at_backlogs() {
-  for (const auto& inbound : connections_.all()) {
-    if (inbound && inbound->peer() != nullptr) backlogs_.look_at(*inbound->peer(), io_.now_ns());
+  for (Inbound* const inbound : connections_.active()) {
+    if (inbound->peer() != nullptr) backlogs_.look_at(*inbound->peer(), io_.now_ns());
   }
 }
 
 void Shard::compare_disks() {
   slow_disk_.look(commit_.counters(), members_.voters().voters);
-  for (const auto& inbound : connections_.all()) {
-    if (inbound && inbound->peer() != nullptr) inbound->peer()->write_us = slow_disk_.write_us();
+  for (Inbound* const inbound : connections_.active()) {
+    if (inbound->peer() != nullptr) inbound->peer()->write_us = slow_disk_.write_us();
   }
   leadership_.relieve(slow_disk_);
 }
@@ -363,7 +363,7 @@ void Shard::on_peer_silent(const replication::PeerSession& session) {
 }
 
 void Shard::on_members() {
-  hellos_.tell_members(connections_.all());
+  hellos_.tell_members(connections_);
   const std::string why = options_.access.node->problem_with(members_.catalogue()->access);
   if (!why.empty()) fail(why);
 }

@@ -5,11 +5,15 @@ import os
 import shutil
 import signal
 import subprocess
+import sys
 import time
 import unittest
 
 from harness.case import ProcessTest
 from harness.env import BINARY, die_with_parent, free_port, wait_until
+
+sys.path.insert(0, os.path.join(os.path.dirname(__file__), "..", "wire"))
+from foreign.client import Connection  # noqa: E402
 
 ELECTIONS_S = 3  # several election time-outs (harness/node.py)
 GROUPS = 3
@@ -42,6 +46,14 @@ class MembersTest(ProcessTest):
         self.assertEqual(len(cluster.nodes), 3)
         cluster._control = None
         self.check(cluster, range(GROUPS))
+
+    def test_an_idle_client_hears_of_a_new_member(self):
+        cluster = self.cluster(size=1)
+        cluster.wait_for_leader()
+        idle = Connection(cluster.addresses()[0], 0, cluster.name)
+        self.addCleanup(idle.close)
+        new = cluster.join()
+        self.assertIn(new.id, idle.receive("HelloReply")[0]["member_nodes"])
 
     def test_a_cluster_grows_from_one_node_to_five_and_shrinks_to_three(self):
         cluster = self.cluster(size=1, groups=GROUPS)

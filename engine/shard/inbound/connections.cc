@@ -99,12 +99,12 @@ bool Connections::has_slot(std::size_t newcomers) const {
 bool Connections::make_way() {
   std::size_t newcomers = 0;
   Inbound* oldest = nullptr;
-  for (const auto& inbound : inbounds_) {
-    if (!inbound || !inbound->is_new() || inbound->connection->closing()) continue;
+  for (Inbound* const inbound : active_) {
+    if (!inbound->is_new() || inbound->connection->closing()) continue;
     ++newcomers;
     if (!inbound->is_silent()) continue;
     if (oldest == nullptr || inbound->ref.generation < oldest->ref.generation) {
-      oldest = inbound.get();
+      oldest = inbound;
     }
   }
   if (newcomers >= kBurstNewcomersMin) burst_generation_ = next_generation_;
@@ -119,6 +119,7 @@ Inbound& Connections::add(io::Handle socket, const std::string& user) {
   if (free_slot == inbounds_.end()) {
     inbounds_.emplace_back();
     free_slot = inbounds_.end() - 1;
+    active_.reserve(inbounds_.capacity());  // so activate() moves nothing under a loop
   }
   auto inbound = std::make_unique<Inbound>();
   inbound->ref = {.slot = static_cast<std::uint32_t>(free_slot - inbounds_.begin()),
@@ -133,6 +134,7 @@ Inbound& Connections::add(io::Handle socket, const std::string& user) {
   if (gate_ != nullptr) gate_->on_accepted(*inbound, socket, user);
   ++count_;
   ++options_.node->inbound_count;
+  activate(*inbound);
   *free_slot = std::move(inbound);
   return **free_slot;
 }
@@ -146,8 +148,9 @@ Inbound& Connections::inbound_of(const net::Connection& connection) {
 }
 
 replication::PeerSession* Connections::session_of(NodeId peer, GroupId group) {
-  for (const auto& inbound : inbounds_) {
-    replication::PeerSession* session = inbound ? inbound->peer() : nullptr;
+  // Nodes are always active, so they gather at the front.
+  for (Inbound* const inbound : active_) {
+    replication::PeerSession* session = inbound->peer();
     if (session != nullptr && session->peer == peer && session->lane.carries(group) &&
         !inbound->connection->closing()) {
       return session;
@@ -168,6 +171,7 @@ serving::ClientSession* Connections::find_client(const serving::ClientRef& ref) 
   if (ref.slot >= inbounds_.size()) return nullptr;
   Inbound* inbound = inbounds_[ref.slot].get();
   if (inbound == nullptr || inbound->ref.generation != ref.generation) return nullptr;
+  activate(*inbound);
   return inbound->ends() ? nullptr : inbound->client();
 }
 
@@ -181,6 +185,7 @@ std::size_t Connections::client_count() const {
 
 Taken Connections::on_frame(net::Connection& connection, const FrameView& frame) {
   Inbound& from = inbound_of(connection);
+  activate(from);
   if (from.refused) return Taken::kLater;  // until it is closed: one refusal is enough
   if (from.is_new()) return hellos_.on_frame(*this, from, frame);
   if (replication::PeerSession* peer = from.peer()) {
@@ -216,11 +221,14 @@ void Connections::on_sent(net::Connection& connection) {
   if (connection.stalled()) events_.on_room();
 }
 
-void Connections::repeat_welcome(Inbound& client) { hellos_.repeat_welcome(client); }
+void Connections::repeat_welcome(Inbound& client) {
+  activate(client);
+  hellos_.repeat_welcome(client);
+}
 
 void Connections::flush() {
-  for (const auto& inbound : inbounds_) {
-    if (!inbound || inbound->ends()) continue;
+  for (Inbound* const inbound : active_) {
+    if (inbound->ends()) continue;
     if (replication::PeerSession* peer = inbound->peer()) peer_requests_.flush(*peer);
     if (serving::ClientSession* client = inbound->client()) client_requests_.flush(*client);
     inbound->connection->pump();
@@ -228,25 +236,27 @@ void Connections::flush() {
 }
 
 void Connections::resume(bool peers) {
-  const std::size_t count = inbounds_.size();
-  for (std::size_t i = 0; i < count; ++i) {
-    Inbound* inbound = inbounds_[(resume_from_ + i) % count].get();
-    if (inbound == nullptr || (inbound->peer() != nullptr) != peers) continue;
+  // A frame may make further clients active.
+  const std::size_t count = active_.size();
+  for (std::size_t i = 0, at = count == 0 ? 0 : resume_from_ % count; i < count; ++i) {
+    Inbound* const inbound = active_[at];
+    if (++at == count) at = 0;
+    if ((inbound->peer() != nullptr) != peers) continue;
     if (inbound->connection->stalled()) inbound->connection->resume();
   }
 }
 
 void Connections::resume_clients() {
   resume(/*peers=*/false);
-  if (!inbounds_.empty()) resume_from_ = (resume_from_ + 1) % inbounds_.size();
+  ++resume_from_;
 }
 
 // --- they are watched ----------------------------------------------------------------------------
 
 void Connections::tick(std::uint32_t passed_ticks) {
   if (accept_due_) accept();
-  for (const auto& inbound : inbounds_) {
-    if (!inbound || inbound->peer() == nullptr) continue;
+  for (Inbound* const inbound : active_) {
+    if (inbound->peer() == nullptr) continue;
     inbound->peer()->heard = false;
     watch(*inbound, passed_ticks);
   }
@@ -284,8 +294,8 @@ void Connections::cut_off_slow_readers(
   for (const auto& link : links) {
     if (is_in_the_way(link->connection())) link->connection()->close();
   }
-  for (const auto& inbound : inbounds_) {
-    if (inbound && is_in_the_way(inbound->connection.get())) finish_slow_reader(*inbound);
+  for (Inbound* const inbound : active_) {
+    if (is_in_the_way(inbound->connection.get())) finish_slow_reader(*inbound);
   }
 }
 
@@ -298,14 +308,13 @@ void Connections::close_lost() {
 
 void Connections::cut_off_slowest_of_windows() {
   Inbound* slowest = nullptr;
-  for (const auto& inbound : inbounds_) {
-    if (!inbound) continue;
+  for (Inbound* const inbound : active_) {
     net::Connection& connection = *inbound->connection;
     const bool is_in_the_way =
         !inbound->ends() && connection.send_is_stuck() && connection.out().refers_to_counted();
     if (!is_in_the_way) continue;
     if (slowest == nullptr || connection.last_sent_ns() < slowest->connection->last_sent_ns()) {
-      slowest = inbound.get();
+      slowest = inbound;
     }
   }
   if (slowest != nullptr) finish_slow_reader(*slowest);
@@ -330,6 +339,7 @@ void Connections::finish(Inbound& inbound, Errc code, const char* why) {
 
 void Connections::on_closing(net::Connection& connection) {
   Inbound& inbound = inbound_of(connection);
+  activate(inbound);
   if (gate_ != nullptr) gate_->on_closing(inbound);
   if (serving::ClientSession* client = inbound.client()) client_requests_.on_closing(*client);
   if (const replication::PeerSession* peer = inbound.peer()) {
@@ -341,39 +351,48 @@ std::uint64_t Connections::hello_ns_max(const Inbound& newcomer) const {
   return newcomer.ref.generation <= burst_generation_ ? kHelloInBurstNsMax : kHelloNsMax;
 }
 
+void Connections::close_if_due(Inbound& inbound, std::size_t queued_bytes_max) {
+  net::Connection& connection = *inbound.connection;
+  if (connection.finish_is_late()) connection.close();
+  if (inbound.ends()) return;
+  const bool answered = inbound.refused && inbound.queued_bytes() == 0;
+  // That goes for a refusal that the other side does not read, too.
+  const bool silent =
+      inbound.is_new() && io_.now_ns() - connection.opened_ns() > hello_ns_max(inbound);
+  // Bounded, whatever the other side does (S43): what it does not take is not kept for it.
+  const bool overfull =
+      inbound.queued_bytes() > queued_bytes_max &&
+      (connection.send_is_stuck() || inbound.queued_bytes() > 4 * queued_bytes_max);
+  if (overfull) finish(inbound, Errc::kOverloaded, "too many answers wait to be read");
+  if (answered || silent) connection.close();
+}
+
 void Connections::sweep() {
-  const std::uint64_t now = io_.now_ns();
   const std::size_t queued_bytes_max = send_queue_bytes_max(options_.config);
-  std::uint64_t memory_bytes = 0;
-  for (auto& inbound : inbounds_) {
-    if (!inbound) continue;
-    net::Connection& connection = *inbound->connection;
-    if (connection.finish_is_late()) connection.close();
-    if (!inbound->ends()) {
-      const bool answered = inbound->refused && inbound->queued_bytes() == 0;
-      // That goes for a refusal that the other side does not read, too.
-      const bool silent =
-          inbound->is_new() && now - connection.opened_ns() > hello_ns_max(*inbound);
-      // Bounded, whatever the other side does (S43): what it does not take is not kept for it.
-      const bool overfull =
-          inbound->queued_bytes() > queued_bytes_max &&
-          (connection.send_is_stuck() || inbound->queued_bytes() > 4 * queued_bytes_max);
-      if (overfull) finish(*inbound, Errc::kOverloaded, "too many answers wait to be read");
-      if (answered || silent) connection.close();
-    }
-    memory_bytes += connection.memory_bytes();
-    if (connection.gone()) {
-      inbound.reset();
+  for (Inbound* const inbound : active_) close_if_due(*inbound, queued_bytes_max);
+  // A pass of its own, because a connection that closes looks for others in the list.
+  std::size_t kept = 0;
+  for (Inbound* const inbound : active_) {
+    const bool gone = inbound->connection->gone();
+    const std::size_t bytes = gone ? 0 : inbound->connection->memory_bytes();
+    client_requests_.connections_memory_bytes +=
+        bytes - std::exchange(inbound->counted_bytes, bytes);
+    if (gone) {
+      inbounds_[inbound->ref.slot].reset();
       --count_;
       --options_.node->inbound_count;
+    } else if (inbound->is_idle()) {
+      inbound->active = false;
+    } else {
+      active_[kept++] = inbound;
     }
   }
-  client_requests_.connections_memory_bytes = memory_bytes;
+  active_.resize(kept);
 }
 
 bool Connections::all_sent() const {
-  return std::ranges::none_of(
-      inbounds_, [](const auto& inbound) { return inbound && inbound->queued_bytes() > 0; });
+  return std::ranges::none_of(active_,
+                              [](const Inbound* inbound) { return inbound->queued_bytes() > 0; });
 }
 
 void Connections::stop() {

@@ -8,6 +8,9 @@
 //   few places   clients leave room for nodes and operators (HelloRules)
 //   slow reader  one that does not take its answers is closed when they exceed a bound, or when
 //                others need the memory that they lie in
+//
+// A round of the loop visits only the active connections. An idle client leaves their list, and
+// returns with its next frame, with an answer for it (find_client()), or with its end.
 #pragma once
 
 #include <algorithm>
@@ -16,6 +19,7 @@
 #include <memory>
 #include <span>
 #include <string>
+#include <utility>
 #include <variant>
 #include <vector>
 
@@ -44,6 +48,8 @@ struct Inbound {
   ShardId asked_shard{};                   // by its hello
   bool refused = false;                    // its hello: to be closed when the reply has left
   std::shared_ptr<access::Guest> guest{};  // nullptr: the shard has no Gate
+  bool active = false;                     // in Connections::active()
+  std::size_t counted_bytes = 0;           // its memory, when it was last active
 
   [[nodiscard]] bool is_new() const { return session.index() == 0; }
   /// It has not said hello. (One that waits until its hello can be judged has a frame in stock.)
@@ -56,6 +62,12 @@ struct Inbound {
   }
   [[nodiscard]] serving::ClientSession* client() {
     return std::get_if<serving::ClientSession>(&session);
+  }
+
+  /// A client that waits for no room, and has nothing to be sent.
+  [[nodiscard]] bool is_idle() const {
+    return std::holds_alternative<serving::ClientSession>(session) && !ends() &&
+           !connection->stalled() && queued_bytes() == 0;
   }
 
   /// Bytes that the other side has not taken yet.
@@ -110,6 +122,8 @@ class Connections : private net::Connection::Owner {
   void sweep();
 
   [[nodiscard]] std::span<const std::unique_ptr<Inbound>> all() const { return inbounds_; }
+  /// All but idle clients.
+  [[nodiscard]] std::span<Inbound* const> active() const { return active_; }
   /// See replication::PeerSessions.
   [[nodiscard]] replication::PeerSession* session_of(NodeId peer, GroupId group);
   /// Closes the connections that this node dialled.
@@ -163,7 +177,11 @@ class Connections : private net::Connection::Owner {
   [[nodiscard]] std::uint64_t hello_ns_max(const Inbound& newcomer) const;
   Inbound& add(io::Handle socket, const std::string& user = {});
   [[nodiscard]] Inbound& inbound_of(const net::Connection& connection);
+  void activate(Inbound& inbound) {
+    if (!std::exchange(inbound.active, true)) active_.push_back(&inbound);
+  }
   void resume(bool peers);
+  void close_if_due(Inbound& inbound, std::size_t queued_bytes_max);
   void watch(Inbound& peer, std::uint32_t passed_ticks);
   void cut_off_slowest_of_windows();
   void finish_slow_reader(Inbound& reader);
@@ -184,10 +202,11 @@ class Connections : private net::Connection::Owner {
   Events& events_;
 
   std::vector<std::unique_ptr<Inbound>> inbounds_;  // by slot; empty slots are free
+  std::vector<Inbound*> active_;
   std::uint64_t next_generation_ = 1;
   std::uint64_t burst_generation_ = 0;  // of the last connection that came in a burst
   std::size_t count_ = 0;
-  std::size_t resume_from_ = 0;  // the slot whose turn is first
+  std::size_t resume_from_ = 0;  // the place in active_ whose turn is first
   std::vector<std::unique_ptr<Listener>> listeners_;
   bool accept_due_ = false;  // accepting failed; again with the next tick
   bool stopping_ = false;

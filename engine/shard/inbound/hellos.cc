@@ -120,16 +120,16 @@ Taken Hellos::refuse(Inbound& from, const HelloVerdict& verdict,
 
 // --- news of the members -------------------------------------------------------------------------
 
-void Hellos::tell_members(std::span<const std::unique_ptr<Inbound>> all) {
+void Hellos::tell_members(Connections& all) {
   // A peer may have left group 0 before it heard why.
   if (options_.shard == ShardId(0)) {
-    for (const auto& inbound : all) {
+    for (const auto& inbound : all.all()) {
       if (inbound && inbound->peer() != nullptr) tell_members(*inbound);
     }
   }
   // Clients need to find those that came.
-  for (const auto& inbound : all) {
-    if (inbound && inbound->client() != nullptr) repeat_welcome(*inbound);
+  for (const auto& inbound : all.all()) {
+    if (inbound && inbound->client() != nullptr) all.repeat_welcome(*inbound);
   }
 }
 

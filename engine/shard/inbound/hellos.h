@@ -38,7 +38,7 @@ class Hellos {
                                                 const FrameView& frame);
 
   /// The members changed: nodes and clients that are connected hear of it.
-  void tell_members(std::span<const std::unique_ptr<Inbound>> all);
+  void tell_members(Connections& all);
   /// Sends a client another HelloReply, if its version allows that.
   void repeat_welcome(Inbound& client);
 
