@@ -86,6 +86,15 @@ class LoadClient final : public client::Events {
     options.batch_bytes_max = shape_.batch_bytes_max;
     for (std::size_t i = 0; i < kNodes; ++i) options.nodes.push_back(address(i));
     std::string what;
+    std::vector<std::unique_ptr<client::Client>> idle;
+    while (number_ == 0 && idle.size() < shape_.idle) {
+      auto made = client::Client::make(options, io, *this, what);
+      if (!made) return fail(what);
+      for (std::size_t i = 0; i < kNodes; ++i) (*made)->status_at(0, i, kTimeoutMs);
+      (*made)->flush();
+      while ((*made)->pending() > 0) io.run_once();
+      idle.push_back(std::move(*made));
+    }
     auto made = client::Client::make(std::move(options), io, *this, what);
     if (!made) return fail(what);
     client_ = made->get();
@@ -131,6 +140,10 @@ class LoadClient final : public client::Events {
       client_->trim(0, GroupId(0), outcome.index, kTimeoutMs);
     }
     append();
+  }
+
+  void on_status(std::uint64_t, const client::NodeStatus& outcome) override {
+    if (outcome.code != Errc::kOk) fail("an idle client has no connection");
   }
 
   void fail(const std::string& what) {
@@ -218,7 +231,7 @@ class CalmRun {
       config.peers.push_back({NodeId(static_cast<std::uint32_t>(j + 1)), address(j)});
     }
     config.shards = 1;
-    config.groups = shape_.groups;
+    config.groups = shape_.groups + shape_.idle;
     config.pin = false;
     config.segment_bytes = shape_.segment_bytes;
     config.tail_bytes = 0;  // as little as there may be
@@ -394,6 +407,7 @@ std::string Shape::name() const {
   std::string text = std::to_string(outstanding) + "x" + std::to_string(entry_bytes);
   if (clients > 1) text += "-of-" + std::to_string(clients);
   if (groups > 1) text += "-in-" + std::to_string(groups);
+  if (idle > 0) text += "-beside-" + std::to_string(idle);
   if (numbered) text += "-numbered";
   if (trim_every != 0) text += "-trimmed";
   if (slow) text += "-slow";

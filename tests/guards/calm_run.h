@@ -16,6 +16,7 @@ struct Shape {
   std::uint32_t groups = 1;       // which the entries of a client go to in turn
   std::uint32_t outstanding = 1;  // entries without an answer, of all clients; a multiple of them
   std::uint32_t entry_bytes = 100;
+  std::uint32_t idle = 0;     // further groups, and further clients of each node, that do nothing
   bool numbered = false;      // by a producer each
   std::uint64_t warm_up = 0;  // entries acknowledged before anything counts
   std::uint64_t window = 0;   // entries that count; 0 with away_for: until it has caught up

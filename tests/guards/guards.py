@@ -27,10 +27,11 @@ PARTIES = ("leader", "followers", "clients")
 FOLLOWERS = 2
 
 # Shapes whose instructions are counted: a run under callgrind takes seconds for each party.
-# With each, the entries that count. In the last three, each client waits for one entry, as the sessions
-# of a database wait for their commits.
+# With each, the entries that count. In the second line, each client waits for one entry, as the sessions
+# of a database wait for their commits. In the third, groups and connections must cost nothing by their number.
 INSTRUCTION_SHAPES = {"16x100": 16384, "256x100": 16384, "256x100-of-16": 16384,
-                      "1x100": 512, "16x100-of-16": 2048, "64x100-of-64": 4096}
+                      "1x100": 512, "16x100-of-16": 2048, "64x100-of-64": 4096,
+                      "4096x256-in-1000": 65536, "16x100-beside-500": 16384}
 
 COUNT_TOLERANCE = 0.04  # the simulator's seed alone makes up to 3 %
 INSTRUCTION_TOLERANCE = 0.03

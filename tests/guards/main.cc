@@ -4,6 +4,7 @@
 #include <CLI/CLI.hpp>
 #include <cstdio>
 #include <cstdlib>
+#include <cstring>
 #include <map>
 #include <nlohmann/json.hpp>
 #include <string>
@@ -70,10 +71,12 @@ std::vector<Shape> shape_of(const std::string& name) {
   const int read = std::sscanf(name.c_str(), "%ux%u", &shape.outstanding, &shape.entry_bytes);
   const auto number_after = [&name](const char* word, std::uint32_t& number) {
     const std::size_t at = name.find(word);
-    if (at != std::string::npos) number = static_cast<std::uint32_t>(std::atoi(&name[at] + 4));
+    if (at != std::string::npos)
+      number = static_cast<std::uint32_t>(std::atoi(&name[at] + std::strlen(word)));
   };
   number_after("-of-", shape.clients);
   number_after("-in-", shape.groups);
+  number_after("-beside-", shape.idle);
   shape.numbered = name.ends_with("-numbered");
   if (name.ends_with("-behind")) be_behind(shape);
   const bool sound = read == 2 && shape.clients > 0 && shape.groups > 0 &&
