@@ -21,6 +21,15 @@
 #endif
 
 namespace sluice::sim {
+
+/// What the address sanitizer wants to know of a change of stacks: `leave` before, `arrive` after.
+/// (fake_stack: where it keeps the frames that it watches beyond their function's return.)
+struct StackSide {
+  void* fake_stack = nullptr;
+  const void* bottom = nullptr;
+  std::size_t size_bytes = 0;
+};
+
 namespace {
 
 #ifdef SLUICE_SIM_ASAN
@@ -29,21 +38,13 @@ constexpr std::size_t kStackBytes = std::size_t{1} << 20;
 constexpr std::size_t kStackBytes = std::size_t{256} << 10;
 #endif
 
-/// What the address sanitizer wants to know of a change of stacks: `leave` before, `arrive` after.
-/// (fake_stack: where it keeps the frames that it watches beyond their function's return.)
-struct Side {
-  void* fake_stack = nullptr;
-  const void* bottom = nullptr;
-  std::size_t size_bytes = 0;
-};
-
-void leave([[maybe_unused]] Side& from, [[maybe_unused]] const Side& to) {
+void leave([[maybe_unused]] StackSide& from, [[maybe_unused]] const StackSide& to) {
 #ifdef SLUICE_SIM_ASAN
   __sanitizer_start_switch_fiber(&from.fake_stack, to.bottom, to.size_bytes);
 #endif
 }
 
-void arrive([[maybe_unused]] Side& here, [[maybe_unused]] Side& came_from) {
+void arrive([[maybe_unused]] StackSide& here, [[maybe_unused]] StackSide& came_from) {
 #ifdef SLUICE_SIM_ASAN
   __sanitizer_finish_switch_fiber(here.fake_stack, &came_from.bottom, &came_from.size_bytes);
 #endif
@@ -95,7 +96,7 @@ class Fiber::Stack {
 
   Fiber* fiber_ = nullptr;
   boost::context::fiber inside_, outside_;  // each empty while it runs
-  Side inside_side_, outside_side_;
+  StackSide inside_side_, outside_side_;
 };
 
 /// Kept for ever, and so never unwound; still reachable, so not a leak.
