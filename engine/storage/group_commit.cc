@@ -11,7 +11,7 @@ namespace {
 
 constexpr std::uint64_t kRetrySpaceNs = 1'000'000'000;
 constexpr std::uint32_t kIdleTicksBeforeMark = 10;
-constexpr std::uint64_t kSpareRestNs = 10'000'000'000;
+constexpr std::uint64_t kSpareRestNsMin = 10'000'000'000, kSpareRestNsMax = 600'000'000'000;
 
 /// Empty segments that entries leave to the node's own records and to restarts, on a full disk.
 std::uint32_t kept_for_own_records(const segments::Options& options) {
@@ -289,7 +289,7 @@ void GroupCommit::tick() {
     files_.pump();
   }
   // A trim leaves more spares than a quiet log needs soon. A slow one still needs them.
-  if (io_.now_ns() - rollover_ns_ >= std::max(kSpareRestNs, 4 * segment_ns_))
+  if (io_.now_ns() - rollover_ns_ >= std::clamp(4 * segment_ns_, kSpareRestNsMin, kSpareRestNsMax))
     log_.give_back_spares();
   // Perhaps nobody else asks: other nodes lead, and get the appends, while this disk is full.
   if (stall_.full()) (void)make_room(1);
