@@ -92,7 +92,7 @@ void Connection::on_received(std::int32_t result) {
   end_ += static_cast<std::size_t>(result);
   // More is likely to wait in the socket. A larger buffer takes it in fewer rounds.
   const bool is_filled = end_ == capacity_ && static_cast<std::size_t>(result) >= capacity_ / 2;
-  if (is_filled && 2 * capacity_ <= std::min(kGrownBytesMax, options_.frame_bytes_max)) {
+  if (grows_ && is_filled && 2 * capacity_ <= std::min(kGrownBytesMax, options_.frame_bytes_max)) {
     make_room(2 * capacity_);
   }
   parse();

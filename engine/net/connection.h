@@ -138,6 +138,10 @@ class Connection {
     options_.receive_bytes = std::max(options_.receive_bytes, Options{}.receive_bytes);
   }
 
+  /// From now on the receive buffer grows when a receive fills it. For the few connections of
+  /// nodes: it never shrinks.
+  void let_buffer_grow() { grows_ = true; }
+
   /// True if bytes came since the last call.
   [[nodiscard]] bool take_received() { return std::exchange(received_, false); }
   /// True if a part of a frame came since the last call of take_received(), and the rest is on its
@@ -184,6 +188,7 @@ class Connection {
   bool stalled_ = false;
   bool received_ = false;  // since take_received()
   bool parsing_ = false;
+  bool grows_ = false;
   std::uint64_t opened_ns_ = 0;
   std::uint64_t send_began_ns_ = 0;
   std::uint64_t last_sent_ns_ = 0;

@@ -69,6 +69,7 @@ TEST_F(ConnectionTest, AReceiveThatFillsTheBufferMakesItGrowUpToTheLargestFrame)
   ::shutdown(static_cast<int>(client_), SHUT_WR);
   Connection connection(*io_, std::exchange(server_, io::Handle::kNone),
                         {.frame_bytes_max = 4096, .receive_bytes = 1024}, *this);
+  connection.let_buffer_grow();
   connection.start();
   while (!connection.gone()) io_->run_once();
   EXPECT_EQ(received_.size(), kFrames);

@@ -88,6 +88,7 @@ Taken Hellos::take_peer(Connections& all, Inbound& from, const wire::Hello& hell
   // The peer dialled again because it believes the old connection dead. Answers go to the new one.
   for (net::Connection* const connection : replaced) connection->close();
   from.session.emplace<replication::PeerSession>(peer, *from.connection, lane);
+  from.connection->let_buffer_grow();
   return welcome(from);
 }
 
