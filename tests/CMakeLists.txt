@@ -1,13 +1,17 @@
-# sluice_test(<name> LIBS <target>... SOURCES <file>...): one GoogleTest binary, its cases known to ctest.
+# sluice_test(<name> [OPTIMISED] LIBS <target>... SOURCES <file>...): one GoogleTest binary, its cases known
+# to ctest. OPTIMISED is for tests that compute much. The others cost the compiler more than the processor.
 find_package(GTest REQUIRED)
 include(GoogleTest)
 add_custom_target(sluice_tests)
 
 function(sluice_test name)
-  cmake_parse_arguments(arg "" "" "LIBS;SOURCES" ${ARGN})
+  cmake_parse_arguments(arg "OPTIMISED" "" "LIBS;SOURCES" ${ARGN})
   add_executable(${name} ${arg_SOURCES})
   target_link_libraries(${name} PRIVATE sluice_options ${arg_LIBS} GTest::gtest GTest::gtest_main)
   add_dependencies(sluice_tests ${name})
+  if(NOT arg_OPTIMISED)
+    target_compile_options(${name} PRIVATE -O0)
+  endif()
   # Test files repeat the names of their helpers.
   set_target_properties(${name} PROPERTIES
     CXX_COMPILER_LAUNCHER "${PROJECT_SOURCE_DIR}/cmake/compile_together;${CMAKE_CXX_COMPILER_LAUNCHER}")
@@ -30,8 +34,7 @@ endfunction()
 # nothing failed. (Python 3.12 says NO TESTS RAN if it skipped all.)
 set(SLUICE_PYTHON_SKIPPED "\n(OK|NO TESTS RAN) [(]skipped=[0-9]+[)]\n")
 
-# Templates of GoogleTest cost the compiler more than the tests cost the processor. At -O1 g++ 12 sees
-# overflows in std::fill that are not there.
+# At -O1 g++ 12 sees overflows in std::fill that are not there.
 add_compile_options(-O1 -g1 $<$<CXX_COMPILER_ID:GNU>:-Wno-stringop-overflow>)
 
 set(SLUICE_TEST_FOLDERS layering wire segments raft model catalogue io storage access group net replication serving

@@ -5,6 +5,7 @@ endif()
 add_executable(sluice_model
   main.cc search.cc local_steps.cc history.cc node.cc damage.cc damage_rules.cc
   state_fold.cc worlds.cc)
+set_source_files_properties(main.cc PROPERTIES COMPILE_OPTIONS -O0)  # CLI11
 target_link_libraries(sluice_model PRIVATE sluice_raft CLI11::CLI11)
 add_dependencies(sluice_tests sluice_model)
 

@@ -7,7 +7,7 @@ sluice_test(raft_control_test LIBS sluice_raft
   SOURCES full_disk_test.cc log_start_test.cc lost_test.cc membership_test.cc read_index_test.cc
           commit_news_test.cc hole_test.cc rest_test.cc succession_test.cc transfer_test.cc
           unproven_test.cc)
-sluice_test(raft_cluster_test LIBS sluice_raft fmt::fmt
+sluice_test(raft_cluster_test OPTIMISED LIBS sluice_raft fmt::fmt
   SOURCES cluster_test.cc sim_cluster.cc sim_faults.cc sim_checks.cc sim_trace.cc traces/words.cc)
 sluice_test(raft_allocation_test LIBS sluice_raft SOURCES allocation_test.cc)
 

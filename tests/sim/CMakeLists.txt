@@ -11,6 +11,7 @@ add_library(sluice_sim_world STATIC
   run_bottlenecks.cc feature_checks.cc passing_groups.cc)
 target_link_libraries(sluice_sim_world PUBLIC sluice_sim_machines)
 add_executable(sluice_sim main.cc child.cc shrink.cc)
+target_compile_options(sluice_sim PRIVATE -O0)  # CLI11
 target_link_libraries(sluice_sim PRIVATE sluice_sim_world CLI11::CLI11)
 add_dependencies(sluice_tests sluice_sim)
 include(models.cmake)
