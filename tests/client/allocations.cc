@@ -5,17 +5,17 @@
 
 namespace sluice::client {
 namespace {
-std::size_t count = 0;
+std::size_t allocations_counted = 0;
 int not_counted = 0;
 }  // namespace
 
-std::size_t allocation_count() { return count; }
+std::size_t allocation_count() { return allocations_counted; }
 NotCounted::NotCounted() { ++not_counted; }
 NotCounted::~NotCounted() { --not_counted; }
 
 namespace {
 void* counted(std::size_t size) {
-  if (not_counted == 0) ++count;
+  if (not_counted == 0) ++allocations_counted;
   void* const memory = std::malloc(size > 0 ? size : 1);
   if (!memory) throw std::bad_alloc();
   return memory;
