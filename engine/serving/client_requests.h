@@ -68,6 +68,7 @@ class ClientRequests {
   void tick() {
     reads_.tick();
     log_ends_.tick();
+    trims_.tick();
   }
   /// From now on appends and linearizable reads are refused.
   void stop() {

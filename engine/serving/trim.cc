@@ -1,41 +1,74 @@
 #include "engine/serving/trim.h"
 
+#include <algorithm>
 #include <vector>
 
 #include "engine/access/guest.h"
 #include "engine/net/frames.h"
 
 namespace sluice::serving {
+namespace {
+/// Beyond this, trims wait in their sockets.
+constexpr std::size_t kPostponedMax = 16'384;
+/// Each has its turn long before its run is folded again.
+constexpr std::size_t kRetriedPerTick = 2048;
+}  // namespace
 
 using Taken = net::Connection::Taken;
 
 Taken TrimRequests::on_frame(ClientSession& from, const FrameView& frame) {
   const auto envelope = envelope_as<wire::ClientTrim>(frame);
   if (!envelope) return Taken::kClose;
-  const std::uint64_t id = (*envelope)->request_id();
-  const Index first((*envelope)->first_index());
-  group::Group* group = groups_.find(GroupId((*envelope)->group()));
+  Request request{.client = from.ref,
+                  .id = (*envelope)->request_id(),
+                  .group = GroupId((*envelope)->group()),
+                  .first = Index((*envelope)->first_index()),
+                  .retention = std::nullopt};
+  if (const wire::Retention* const rule = (*envelope)->retention()) {
+    request.retention = Retention{rule->bytes(), rule->age_ns()};
+  }
+  const Taken taken = take(from, request);
+  if (taken != Taken::kLater || request.retention || postponed_.size() >= kPostponedMax)
+    return taken;
+  const auto* const entry = groups_.find(request.group)->index.find(request.first);
+  if (entry == nullptr || entry->folded == 0) return taken;
+  postponed_.push_back(request);
+  return Taken::kYes;
+}
+
+void TrimRequests::tick() {
+  for (std::size_t left = std::min(postponed_.size(), kRetriedPerTick); left > 0; --left) {
+    const Request request = postponed_.front();
+    postponed_.pop_front();
+    ClientSession* const from = events_.find(request.client);
+    if (from != nullptr && take(*from, request) == Taken::kLater) postponed_.push_back(request);
+  }
+}
+
+/// kLater only if the shard has the group.
+Taken TrimRequests::take(ClientSession& from, const Request& request) {
+  const std::uint64_t id = request.id;
+  const Index first = request.first;
+  group::Group* group = groups_.find(request.group);
   if (!from.may_write()) {
     reply(from, id, Errc::kWrongCluster);
   } else if (from.version < 2 && first == group::kWholeLog) {
     reply(from, id, Errc::kInvalidRequest);  // in version 1 this is an index beyond the log
   } else if (first == group::kWholeLog &&
-             (group != nullptr ? group->deleted
-                               : groups_.is_deleted(GroupId((*envelope)->group())))) {
+             (group != nullptr ? group->deleted : groups_.is_deleted(request.group))) {
     reply(from, id, Errc::kOk,
           group != nullptr ? group->index.first_index() : Index(1));  // asked again
   } else if (group == nullptr || group->deleted) {
-    reply(from, id, groups_.why_missing(GroupId((*envelope)->group())));
+    reply(from, id, groups_.why_missing(request.group));
   } else if (groups_.awaits_leader(*group)) {
     return Taken::kLater;
   } else if (group->raft.role() != raft::Role::kLeader) {
     reply(from, id, Errc::kNotLeader, Index{}, group->raft.leader());
-  } else if (const wire::Retention* const rule = (*envelope)->retention()) {
+  } else if (request.retention) {
     if (groups_.active_version() < 2) {
       reply(from, id, Errc::kVersionInactive);
     } else {
-      return on_proposed(from, id, *group,
-                         groups_.propose_retention(*group, {rule->bytes(), rule->age_ns()}));
+      return on_proposed(from, id, *group, groups_.propose_retention(*group, *request.retention));
     }
   } else if (first <= group->index.first_index()) {
     reply(from, id, Errc::kOk, group->index.first_index());

@@ -1,15 +1,20 @@
 // Trims: a client gives up the prefix of a log, on every node, or says how much of it stays.
+//
+// A trim that ends inside a folded run is proposed when the run is read from disk. It waits here
+// and not in its socket: thousands of them would hold up the client's appends, with one read each.
 #pragma once
 
 #include <flatbuffers/flatbuffers.h>
 
 #include <cstdint>
+#include <optional>
 
 #include "engine/group/groups.h"
 #include "engine/serving/client_session.h"
 #include "engine/serving/request_events.h"
 #include "engine/serving/waiting.h"
 #include "wire/frame.h"
+#include "wire/ring.h"
 
 namespace sluice::serving {
 
@@ -23,8 +28,19 @@ class TrimRequests {
   void on_committed(group::Group& group);
   /// The entries from `from` on left the group's log.
   void on_truncated(group::Group& group, Index from);
+  /// Once per tick: tries postponed trims again.
+  void tick();
 
  private:
+  struct Request {
+    ClientRef client;
+    std::uint64_t id = 0;
+    GroupId group;
+    Index first;
+    std::optional<Retention> retention;
+  };
+
+  net::Connection::Taken take(ClientSession& from, const Request& request);
   net::Connection::Taken on_proposed(ClientSession& from, std::uint64_t request_id,
                                      group::Group& group, const group::Proposed& proposed);
   void reply(ClientSession& to, std::uint64_t request_id, Errc code, Index first_index = Index{},
@@ -33,6 +49,7 @@ class TrimRequests {
   group::Groups& groups_;
   WaitingClients& waiting_;
   RequestEvents& events_;
+  Ring<Request> postponed_;
   flatbuffers::FlatBufferBuilder envelope_;
 };
 
