@@ -13,8 +13,8 @@ namespace {
 constexpr std::size_t kRequestsPerFrameMax = 8192;
 constexpr std::size_t kControlsPerFrameMax = 8192;
 constexpr std::size_t kQueuedBytesMax = 1u << 20;
-/// Further frames join a send until it has this size. A small limit for batches makes the frames
-/// small, and one frame in each round of the loop would leave most entries waiting.
+/// Further frames join a send while they fit into this size. A small limit for batches makes the
+/// frames small, and one frame in each round of the loop would leave most entries waiting.
 constexpr std::size_t kSendBytes = 1u << 20;
 constexpr std::size_t kProbesMax = 64;
 /// Followers wait behind a large frame only for a leader that they have heard on this connection
@@ -213,7 +213,8 @@ void PeerLink::pump() {
     make_frame();
     if (!up()) return;  // the link may have been closed meanwhile
     stage_frame();
-  } while (passed_over_ != nullptr && connection_->out().queued_bytes() < kSendBytes);
+  } while (passed_over_ != nullptr &&
+           connection_->out().queued_bytes() + options_.batch_bytes_max <= kSendBytes);
   connection_->pump();
 }
 
