@@ -9,7 +9,7 @@
 namespace sluice::segments {
 namespace {
 
-constexpr std::size_t kHeaderChecksumOffset = 8;
+constexpr std::size_t kSegmentChecksumOffset = 8;
 
 }  // namespace
 
@@ -21,7 +21,7 @@ void write_segment_header(std::span<std::byte> block, const Options& options, Ep
                        options.segment_bytes, options.shard.value(), 0, base.seq.value(),
                        base.checksum, base.first_epoch.value());
   header.mutate_checksum(
-      header_checksum(std::as_bytes(std::span(&header, 1)), kHeaderChecksumOffset));
+      header_checksum(std::as_bytes(std::span(&header, 1)), kSegmentChecksumOffset));
   std::ranges::fill(block, std::byte{0});
   std::memcpy(block.data(), &header, sizeof header);
 }
@@ -34,7 +34,7 @@ Result<StreamBase> read_segment_header(std::span<const std::byte> file, const Op
   if (header.magic() != kSegmentMagic) return fail(Errc::kBadMagic);
   if (header.version() != kSegmentVersion) return fail(Errc::kBadVersion);
   const auto header_bytes = block.first(kSegmentHeaderBytes);
-  if (header_checksum(header_bytes, kHeaderChecksumOffset) != header.checksum()) {
+  if (header_checksum(header_bytes, kSegmentChecksumOffset) != header.checksum()) {
     return fail(Errc::kBadChecksum);
   }
   const bool rest_is_zero = std::ranges::all_of(block.subspan(kSegmentHeaderBytes),
@@ -55,7 +55,7 @@ std::uint64_t stated_segment_bytes(std::span<const std::byte> file) {
   const auto& header = *reinterpret_cast<const SegmentHeader*>(file.data());
   const bool valid =
       header.magic() == kSegmentMagic && header.version() == kSegmentVersion &&
-      header_checksum(file.first(kSegmentHeaderBytes), kHeaderChecksumOffset) == header.checksum();
+      header_checksum(file.first(kSegmentHeaderBytes), kSegmentChecksumOffset) == header.checksum();
   return valid ? header.segment_bytes() : 0;
 }
 
