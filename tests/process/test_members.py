@@ -4,16 +4,18 @@ import json
 import os
 import shutil
 import signal
+import socket
 import subprocess
 import sys
 import time
 import unittest
 
 from harness.case import ProcessTest
-from harness.env import BINARY, die_with_parent, free_port, wait_until
+from harness.env import BINARY, die_with_parent, free_port, seconds, wait_until
+from harness.frames import example, receive_frame
 
 sys.path.insert(0, os.path.join(os.path.dirname(__file__), "..", "wire"))
-from foreign.client import Connection  # noqa: E402
+from foreign.encodings import KINDS, decode_frame  # noqa: E402
 
 ELECTIONS_S = 3  # several election time-outs (harness/node.py)
 GROUPS = 3
@@ -50,10 +52,14 @@ class MembersTest(ProcessTest):
     def test_an_idle_client_hears_of_a_new_member(self):
         cluster = self.cluster(size=1)
         cluster.wait_for_leader()
-        idle = Connection(cluster.addresses()[0], 0, cluster.name)
+        idle = socket.create_connection(("127.0.0.1", cluster.nodes[1].port), timeout=seconds(15))
         self.addCleanup(idle.close)
+        idle.sendall(example("hello-reader"))  # of version 2: only those hear of changes
+        receive_frame(idle)
         new = cluster.join()
-        self.assertIn(new.id, idle.receive("HelloReply")[0]["member_nodes"])
+        kind, reply, _ = decode_frame(receive_frame(idle))
+        self.assertEqual(kind, KINDS["HelloReply"])
+        self.assertIn(new.id, reply["member_nodes"])
 
     def test_a_cluster_grows_from_one_node_to_five_and_shrinks_to_three(self):
         cluster = self.cluster(size=1, groups=GROUPS)
