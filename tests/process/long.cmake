@@ -10,3 +10,10 @@ sluice_long(0.1.0 TESTS ${upgrade})
 set_property(TEST ${upgrade} PROPERTY FIXTURES_REQUIRED release_0.1.0)
 set_property(TEST ${upgrade} APPEND PROPERTY ENVIRONMENT
              SLUICE_OLD_BIN=${PROJECT_BINARY_DIR}/tests/compatibility/releases/0.1.0/sluice)
+
+# The longest loads.
+sluice_long(soak TESTS
+  process.SoakTest.test_the_restored_and_the_copied_cluster_equal_the_first
+  process.SpaceTest.test_an_old_log_and_quiet_groups_beside_busy_ones
+  process.SpaceTest.test_one_entry_of_a_quiet_group_does_not_hold_the_segments_of_a_busy_one
+  process.FullDiskTest.test_s36_whichever_disks_are_full_a_trim_alone_brings_service_back)
