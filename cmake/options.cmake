@@ -41,7 +41,7 @@ macro(sluice_library_flags)
   endif()
 endmacro()
 
-# For code that handles no entries: options, reports, repair tools. It compiles in half the time.
+# For code that handles no entries: options, reports, repair tools. It compiles faster.
 function(sluice_cold_code)
   if(CMAKE_BUILD_TYPE MATCHES "^Rel")
     foreach(target ${ARGN})

@@ -1,7 +1,7 @@
 // Decides beside how many writes a chunk may be written before it is full.
 //
 // On most disks a third write only waits behind the other two, and makes all of them smaller. Disks
-// with many queues gain by it. So a log begins with two, and tries the other depth now and then:
+// with many queues may gain. So a log begins with two, and tries the other depth now and then:
 // for one slice of time, which it compares with the slice before. Only slices in which the depth
 // matters are compared, that is with chunks that are ready beside two writes.
 #pragma once
@@ -18,7 +18,7 @@ class WriteDepth {
   static constexpr std::uint64_t kSliceNs = 50'000'000;
   /// Slices between two trials, so that the worse depth gets a fortieth of the time.
   static constexpr std::uint32_t kSlicesPerTrial = 40;
-  /// Slices differ by a tenth anyway. So the depth changes after this many won trials in a row.
+  /// Slices also differ by chance. So the depth changes after this many won trials in a row.
   static constexpr std::uint32_t kWinsNeeded = 3;
   /// The deeper queue must write so much more, because it also makes commits wait longer.
   static constexpr double kGainMin = 1.05;
