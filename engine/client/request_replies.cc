@@ -169,7 +169,8 @@ bool Requests::on_read_reply(Connection& connection, const FrameView& frame) {
     ask_again(*request, request->asked++ == 0 ? 0 : kPauseNs);
     return true;
   }
-  if (outcome.code == Errc::kOk && outcome.commit_index < request->read_end) {
+  const bool tells_commit = outcome.code == Errc::kOk || outcome.code == Errc::kTrimmed;
+  if (tells_commit && outcome.commit_index < request->read_end) {
     // Another node than the one that knew the end, or the same one after a restart.
     request->read.level = ReadLevel::kLinearizable;
     request->read_end = Index{};
@@ -185,7 +186,6 @@ bool Requests::on_read_reply(Connection& connection, const FrameView& frame) {
       ask_again(*request, kPauseNs);
       return true;
     }
-    const bool tells_commit = outcome.code == Errc::kOk || outcome.code == Errc::kTrimmed;
     const bool is_proven =
         request->read.level == ReadLevel::kLinearizable || request->read_end != Index{};
     if (tells_commit && !is_proven && outcome.commit_index < request->group->read_commit) {

@@ -72,6 +72,24 @@ TEST_F(ClientRead, S50_ReadsWithoutANodeNeverGoBack) {
   EXPECT_EQ(events.reads[4].commit, 9u);
 }
 
+TEST_F(ClientRead, S50_ATrimmedAnswerOfARestartedNodeDoesNotTakeTheCommitIndexBack) {
+  int asked = 0;
+  for (FakeNode* node : {&a, &b, &c}) {
+    node->on_read = [node, &asked](int socket, const wire::ClientRead& read) {
+      // The first answer has the end of the log, and no entries. Then the node restarts.
+      const Errc code = asked++ == 0 ? Errc::kOk : Errc::kTrimmed;
+      const bool is_behind = read.level() == wire::ReadLevel::Committed;
+      node->reply_read(socket, read.request_id(), code, is_behind ? 4u : 10u,
+                       code == Errc::kOk ? 1u : 3u, {});
+    };
+  }
+  start();
+  client->read(1, {.level = ReadLevel::kLinearizable});
+  flush(200);
+  EXPECT_EQ(events.reads[1].code, Errc::kTrimmed);
+  EXPECT_EQ(events.reads[1].commit, 10u);
+}
+
 /// `sluice recover` loses entries that were read. Then a majority says where the log ends now.
 TEST_F(ClientRead, ALogThatLostItsEndIsReadAgain) {
   serve(a, 10, {batch(1, {"a"})});
