@@ -63,6 +63,9 @@ find_package(PkgConfig REQUIRED)
 find_package(OpenSSL 3 REQUIRED)
 pkg_check_modules(URING REQUIRED IMPORTED_TARGET liburing)
 pkg_check_modules(XXHASH REQUIRED IMPORTED_TARGET libxxhash)
+# engine/codec loads these two itself. Programs name them all the same, so that packages depend on them.
+pkg_check_modules(CODECS REQUIRED liblz4 libzstd)
+set(SLUICE_LINK_CODECS -Wl,--push-state,--no-as-needed,-llz4,-lzstd,--pop-state)
 if(NOT TARGET fmt::fmt)  # a project that embeds Sluice may build its own
   find_package(fmt REQUIRED)
 endif()

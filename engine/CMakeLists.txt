@@ -1,4 +1,4 @@
-foreach(folder raft catalogue io tls storage access group net replication serving state upkeep shard replica client local)
+foreach(folder raft catalogue io codec tls storage access group net replication serving state upkeep shard replica client local)
   add_subdirectory(${folder})
 endforeach()
 

@@ -16,6 +16,7 @@
 #include <utility>
 #include <vector>
 
+#include "engine/codec/codec.h"
 #include "engine/io/make_io.h"
 #include "engine/local/local_host.h"
 #include "engine/node/gather_figures.h"
@@ -416,6 +417,7 @@ class EngineImpl final : public Engine, public StateHost {
 
 std::expected<std::unique_ptr<Engine>, std::string> Engine::start(const Config& config) {
   if (auto why = config.problem(); !why.empty()) return std::unexpected(std::move(why));
+  (void)codec::problem();  // loads the libraries now, so that no shard waits for that
   auto engine = EngineImpl::make(config);
   if (auto why = engine->start(); !why.empty()) return std::unexpected(std::move(why));
   return engine;

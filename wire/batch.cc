@@ -7,6 +7,7 @@
 
 #include "wire/check.h"
 #include "wire/checksum.h"
+#include "wire/compressed_batch.h"
 
 namespace sluice {
 namespace {
@@ -62,6 +63,9 @@ bool kind_and_flags_make_sense(const wire::BatchHeader& header) {
   const bool second = header.version() >= 2;
   switch (static_cast<BatchKind>(header.kind())) {
     case BatchKind::kData: {
+      if ((header.flags() & ~kFlagCompressionMask) == 0) {
+        return header.flags() != kFlagCompressionMask;
+      }
       const std::uint16_t allowed = second ? kFlagOpaque | kFlagCodecMask : 0;
       const auto codec = static_cast<Codec>((header.flags() & kFlagCodecMask) >> 1);
       return (header.flags() & ~allowed) == 0 && codec <= Codec::kZstd;
@@ -104,6 +108,7 @@ bool entries_fill(std::span<const std::byte> payload, std::uint32_t count) {
 
 /// Entries of their own length each, or records that only the application can tell apart.
 bool payload_makes_sense(BatchView batch) {
+  if (batch.is_compressed()) return compressed_payload_makes_sense(batch);
   if (!batch.is_atomic()) return entries_fill(batch.payload(), batch.entry_count());
   return !batch.payload().empty() && batch.entry_count() <= kAtomicEntriesMax;
 }
@@ -158,6 +163,8 @@ BatchView::Iterator& BatchView::Iterator::operator++() {
 }
 
 BatchView::Iterator BatchView::begin() const {
+  if (header().flags() == 0) return Iterator(payload().data());
+  SLUICE_CHECK(!is_compressed());
   return is_atomic() ? end() : Iterator(payload().data());
 }
 

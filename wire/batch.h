@@ -44,6 +44,9 @@ inline constexpr std::uint32_t kAtomicEntriesMax = 1u << 20;
 inline constexpr std::uint16_t kFlagOpaque = 1u << 0;     // kData
 inline constexpr std::uint16_t kFlagCodecMask = 7u << 1;  // kData
 inline constexpr std::uint16_t kFlagFence = 1u << 4;      // kEpoch
+/// In both versions, for kData without another flag: the Codec of a compressed batch.
+inline constexpr unsigned kFlagCompressionShift = 5;
+inline constexpr std::uint16_t kFlagCompressionMask = 3u << kFlagCompressionShift;
 
 /// What seals a batch: the leader's term, the next index and the link to the batch before.
 struct Seal {
@@ -58,7 +61,8 @@ struct Seal {
 /// Invariants, established by parse() and assumed by everyone else:
 /// 1. magic, version, kind and flags are known; size_bytes == the view's size, multiple of 8
 /// 2. entry_count >= 1 and the entries fill payload_bytes exactly, unless it is atomic: then
-///    entry_count <= kAtomicEntriesMax; the padding is zero
+///    entry_count <= kAtomicEntriesMax; or compressed: then its head is valid, and its stream is
+///    not looked at (compressed_batch.h); the padding is zero
 /// 3. header_checksum and payload_checksum are right
 /// 4. first_index + entry_count and first_sequence + entry_count do not overflow
 /// 5. version 2: a producer has an id up to kProducerIdMax and an epoch
@@ -113,6 +117,13 @@ class BatchView {
   [[nodiscard]] Codec codec() const {
     return static_cast<Codec>((header().flags() & kFlagCodecMask) >> 1);
   }
+  /// The payload has the entries in compressed form. engine/codec makes a plain batch of it.
+  [[nodiscard]] bool is_compressed() const {
+    return (header().flags() & kFlagCompressionMask) != 0;
+  }
+  [[nodiscard]] Codec compression() const {
+    return static_cast<Codec>((header().flags() & kFlagCompressionMask) >> kFlagCompressionShift);
+  }
   /// kEpoch: the producer is remembered until an epoch without this flag begins.
   [[nodiscard]] bool is_fence() const { return (header().flags() & kFlagFence) != 0; }
   /// Entries or, of an atomic batch, the application's bytes; without the padding.
@@ -121,7 +132,7 @@ class BatchView {
   }
 
   /// Forward iteration over the entries' bytes, in order. Valid by invariant 2. An atomic batch has
-  /// none that could be told apart: begin() == end().
+  /// none that could be told apart: begin() == end(). Precondition: the batch is not compressed.
   class Iterator {
    public:
     using value_type = std::span<const std::byte>;

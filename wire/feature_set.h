@@ -21,13 +21,16 @@ inline constexpr Features kAccess = 4;
 inline constexpr Features kRepair = 8;
 /// Nodes have different numbers of shards, and a start changes the number.
 inline constexpr Features kThreads = 16;
+/// Logs have batches that clients compressed.
+inline constexpr Features kCompression = 32;
 
 /// The names that people and scripts read, by the position of the bit.
-inline constexpr std::array<std::string_view, 5> kFeatureNames = {"deleted_groups", "snapshots",
-                                                                  "access", "repair", "threads"};
+inline constexpr std::array<std::string_view, 6> kFeatureNames = {
+    "deleted_groups", "snapshots", "access", "repair", "threads", "compression"};
 
 /// The features of this program.
-inline constexpr Features kFeatures = kForgetsGroups | kSnapshots | kAccess | kRepair | kThreads;
+inline constexpr Features kFeatures =
+    kForgetsGroups | kSnapshots | kAccess | kRepair | kThreads | kCompression;
 
 /// The most shards that a node has.
 inline constexpr std::uint32_t kNodeShardsMax = 64;

@@ -67,7 +67,8 @@ using ChunkSeq = Position<struct ChunkSeqTag>;
 /// with a ProducerEpoch.
 using Epoch = Position<struct EpochTag>;
 
-/// How the payload of an atomic batch is compressed. Nodes do not decompress it.
+/// How a client compresses its batches. For an atomic batch it is a note of the application: nobody
+/// else compresses or decompresses its payload.
 enum class Codec : std::uint8_t { kNone = 0, kLz4 = 1, kZstd = 2 };
 
 inline constexpr NodeId kNoNode{};

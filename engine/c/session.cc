@@ -93,6 +93,11 @@ int sluice_session_open(const sluice_session_options* options, sluice_queue* que
     set_unless_zero(to.client.batch_bytes_max, from.batch_bytes_max);
     set_unless_zero(to.client.inflight_bytes_max, from.inflight_bytes_max);
     set_unless_zero(to.timeout_ms, from.timeout_ms);
+    static_assert(Codec{SLUICE_CODEC_LZ4} == Codec::kLz4 &&
+                  Codec{SLUICE_CODEC_ZSTD} == Codec::kZstd);
+    require(from.compression <= SLUICE_CODEC_ZSTD,
+            "this version of libsluice does not know the codec");
+    to.client.compression = static_cast<Codec>(from.compression);
     if (from.has_offsets_group != 0) to.offsets_group = GroupId(from.offsets_group);
     const auto events = given(queue).queue;
     const auto opened = client::Session::open(std::move(to));

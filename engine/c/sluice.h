@@ -119,6 +119,8 @@ void sluice_queue_free(sluice_queue* queue);
 
 typedef struct sluice_session sluice_session;
 
+enum { SLUICE_CODEC_NONE, SLUICE_CODEC_LZ4, SLUICE_CODEC_ZSTD };
+
 typedef struct sluice_session_options {
   size_t size;
   const char* nodes; /* "host:port,host:port" */
@@ -131,6 +133,7 @@ typedef struct sluice_session_options {
   uint32_t timeout_ms;
   uint32_t batch_bytes_max;
   uint64_t inflight_bytes_max;
+  uint64_t compression; /* SLUICE_CODEC_...; since 0.3.0 */
 } sluice_session_options;
 
 int sluice_session_open(const sluice_session_options* options, sluice_queue* queue,

@@ -59,10 +59,12 @@ bool AppendBatch::grow(BufferPool& buffers, std::size_t entry_bytes) {
   return true;
 }
 
-void AppendBatch::seal(ClusterId cluster) {
+void AppendBatch::seal(ClusterId cluster, Codec compression, codec::Compressor& compressor) {
   if (!sealed()) {
     view_ = builder_->finish();
     builder_.reset();
+    plain_bytes_ = view_.bytes().size();
+    if (compression != Codec::kNone) view_ = compressor.compress(compression, buffer_.bytes());
   }
   if (view_.cluster() == cluster) return;
   // It was opened before the first node said which cluster this is. No send reads it yet.
@@ -86,6 +88,13 @@ void AppendBatch::reset(BufferPool& buffers) {
   unanswered = unreported = unresolved = records = 0;
   condition = {};
   deadline_min_ns = request_id = former_id = load_bytes = 0;
+}
+
+const std::byte* AppendBatch::first_entry(codec::Decompressor& decompressor) const {
+  if (!sealed()) return buffer_.memory.get() + kBatchHeaderBytes;
+  const Result<BatchView> plain = decompressor.plain(view_);
+  SLUICE_CHECK(plain.has_value());
+  return plain->payload().data();
 }
 
 std::span<const std::byte> AppendBatch::entry_at(const std::byte* at) {

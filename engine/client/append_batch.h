@@ -14,6 +14,8 @@
 #include "engine/client/client.h"
 #include "engine/client/intrusive_list.h"
 #include "engine/client/request_table.h"
+#include "engine/codec/compressor.h"
+#include "engine/codec/decompressor.h"
 #include "wire/batch.h"
 #include "wire/ids.h"
 #include "wire/result.h"
@@ -88,16 +90,18 @@ class AppendBatch {
     entry.resolved = true;
     --unresolved;
   }
-  /// Finishes the bytes, in the name of `cluster`. No-op if that was done before.
-  void seal(ClusterId cluster);
+  /// Finishes the bytes, in the name of `cluster`, and compresses them. No-op if that was done
+  /// before.
+  void seal(ClusterId cluster, Codec compression, codec::Compressor& compressor);
   /// Gives the memory back and empties the object.
   void reset(BufferPool& buffers);
 
   [[nodiscard]] bool sealed() const { return !builder_.has_value(); }
-  /// Precondition: sealed.
+  /// As they are sent. Precondition: sealed.
   [[nodiscard]] std::span<const std::byte> bytes() const { return view_.bytes(); }
+  /// The size before compression, which counts for all limits.
   [[nodiscard]] std::size_t size_bytes() const {
-    return sealed() ? view_.bytes().size() : builder_->size_bytes();
+    return sealed() ? plain_bytes_ : builder_->size_bytes();
   }
   [[nodiscard]] Sequence sequence_of(std::size_t entry) const {
     return options_.first_sequence + entry;
@@ -110,7 +114,8 @@ class AppendBatch {
   /// Calls visit(number, bytes) for each entry, sealed or not.
   template <class F>
   void for_each_entry(F&& visit) const {
-    const std::byte* at = buffer_.memory.get() + kBatchHeaderBytes;
+    codec::Decompressor decompressor;  // not in place: a send may still read the batch
+    const std::byte* at = first_entry(decompressor);
     for (std::size_t i = 0; i < entries.size(); ++i) {
       const std::span<const std::byte> data = entry_at(at);
       visit(i, data);
@@ -127,6 +132,7 @@ class AppendBatch {
     unreported += entry.reported ? 0u : 1u;
     unresolved += entry.resolved ? 0u : 1u;
   }
+  [[nodiscard]] const std::byte* first_entry(codec::Decompressor& decompressor) const;
   [[nodiscard]] static std::span<const std::byte> entry_at(const std::byte* at);
   bool grow(BufferPool& buffers, std::size_t entry_bytes);
 
@@ -135,6 +141,7 @@ class AppendBatch {
   std::size_t size_bytes_max_ = 0;
   std::optional<BatchBuilder> builder_;  // until sealed
   BatchView view_;                       // once sealed
+  std::size_t plain_bytes_ = 0;          // likewise
 };
 
 /// Batch objects, recycled with the memory of their bookkeeping, their request ids, and the account
@@ -167,6 +174,11 @@ class BatchPool {
     cost_bytes_ += payload.size() + kEntryCostBytes;
   }
 
+  /// See AppendBatch::seal().
+  void seal(AppendBatch& batch, ClusterId cluster, Codec compression) {
+    batch.seal(cluster, compression, compressor_);
+  }
+
   /// Gives the batch a request id on a connection. A send reads its bytes until end_send().
   void begin_send(AppendBatch& batch, std::size_t connection) {
     batch.request_id = requests_.add(batch, connection);
@@ -196,6 +208,7 @@ class BatchPool {
   void recycle(AppendBatch& batch);
 
   BufferPool buffers_;
+  codec::Compressor compressor_;
   RequestTable<AppendBatch, 0> requests_;
   std::uint64_t cost_bytes_ = 0;
   std::vector<std::unique_ptr<AppendBatch>> all_;

@@ -2,6 +2,7 @@
 #include "engine/client/append_sender.h"
 
 #include "engine/client/append_rules.h"
+#include "engine/client/constants.h"
 #include "engine/client/repack.h"
 #include "wire/check.h"
 
@@ -70,8 +71,21 @@ bool AppendSender::find_route(Lane& lane, std::uint64_t now_ns) {
       !router_.knows_epochs(*route.connection)) {
     return refuse_all(lane, Errc::kVersionInactive);
   }
-  if (route.kind == Route::Kind::kGo) return true;
+  if (route.kind == Route::Kind::kGo &&
+      (lane.group.compression == Codec::kNone || may_compress(lane, now_ns))) {
+    return true;
+  }
   waiting_.push_back(lane);
+  return false;
+}
+
+/// A node of Sluice 0.2 would close the connection. The lane waits, because a new cluster activates
+/// its features a moment after it has begun. It tries the next node, because this one may lag.
+bool AppendSender::may_compress(Lane& lane, std::uint64_t now_ns) {
+  lane.awaits_compression = !lane.connection->takes_compressed;
+  if (!lane.awaits_compression) return true;
+  if (!lane.directed()) router_.on_not_leader(lane.group, *lane.connection, kNoNode);
+  lane.retry_at_ns = now_ns + kPauseNs;
   return false;
 }
 
@@ -138,7 +152,7 @@ std::size_t AppendSender::fill_frame(Connection& connection, Port& port, std::si
     const bool fits = frame_bytes + batch->size_bytes() <= router_.batch_bytes_max();
     if (frame_bytes > 0 && (alone || !fits)) break;
     if (items_.size() >= batches_max) break;
-    frame_bytes += batch->size_bytes();
+    frame_bytes += batch->bytes().size();
     port.lanes.remove(*lane);
     launch(*lane, connection, port, now_ns);
     if (lane->next_unsent() && lane->may_send(router_.batch_bytes_max(), now_ns)) {
@@ -164,7 +178,7 @@ void AppendSender::launch(Lane& lane, Connection& connection, Port& port, std::u
     conditions_.push_back(condition_on_wire(batch.condition, item));
   }
   items_.emplace_back(batch.request_id, lane.key.group.value(),
-                      static_cast<std::uint32_t>(batch.size_bytes()));
+                      static_cast<std::uint32_t>(batch.bytes().size()));
 }
 
 void AppendSender::on_send_over(Connection& connection) {

@@ -13,6 +13,7 @@
 #include "engine/client/outbox.h"
 #include "engine/client/requests.h"
 #include "engine/client/router.h"
+#include "engine/codec/codec.h"
 #include "wire/check.h"
 
 namespace sluice::client {
@@ -243,7 +244,7 @@ class ClientImpl final : public Client, private Connection::Owner, private io::T
     }
     if (frame.kind == FrameKind::kHelloReply) {
       const Result<const wire::HelloReply*> reply = envelope_as<wire::HelloReply>(frame);
-      if (reply) router_.learn_members(**reply);
+      if (reply) router_.on_news(connection, **reply);
       ways_changed_ = true;
       return reply.has_value();
     }
@@ -418,6 +419,10 @@ Result<std::unique_ptr<Client>> Client::make(Options options, io::Io& io, Events
                                              std::string& what) {
   if (options.nodes.empty()) {
     what = "no address of a node given";
+    return fail(Errc::kInvalidRequest);
+  }
+  if (const std::string_view why = codec::problem_with(options.compression); !why.empty()) {
+    what = "compression: " + std::string(why);
     return fail(Errc::kInvalidRequest);
   }
   auto login = Login::open(options.credentials);

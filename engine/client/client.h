@@ -83,6 +83,13 @@ struct Options {
   std::uint64_t inflight_bytes_max = 256u << 20;  // sent or waiting; above it: kOverloaded
   /// If the nodes refuse them, requests end with kForbidden, and last_refusal() says why.
   Credentials credentials{};
+  /// Compresses each batch of entries, on the thread of the client. Readers need no option. A batch
+  /// that does not shrink is sent as it is, and so is an atomic one. All limits count the bytes
+  /// before compression. While the cluster's feature "compression" is not active (sluice upgrade),
+  /// entries wait, and are refused with kVersionInactive at their time-out.
+  Codec compression = Codec::kNone;
+  /// Entries for these groups are not compressed. A session adds its offsets group.
+  std::vector<GroupId> uncompressed_groups{};
 };
 
 struct AppendOptions {
@@ -134,7 +141,7 @@ struct ReadOptions {
   GroupId group{};
   Index from{1};
   std::uint32_t count_max = 1000;
-  std::uint32_t bytes_max = 0;  // 0: the node's limit
+  std::uint32_t bytes_max = 0;  // after decompression; 0: the node's limit
   std::uint32_t timeout_ms = 5000;
   std::uint32_t wait_ms = 0;  // longest wait until the entry at `from` is committed
   NodeId node{};              // kNoNode: any node that is not behind the earlier answers
@@ -178,6 +185,7 @@ struct ReadOutcome {
   NodeId node{};  // the node that answered
   /// With ReadOptions::whole_batches: verified batches (wire/README.md), valid only during the
   /// call. The first one can begin before ReadOptions::from, the last can end behind commit_index.
+  /// Compressed batches stay compressed.
   std::span<const std::byte> batches{};
   std::optional<LogStart> start{};  // likewise, with kTrimmed; empty: an older node
 };
@@ -424,8 +432,8 @@ class Client {
   /// Creates a client and resolves the addresses of Options::nodes. If an address does not resolve,
   /// `what` names it, and the client uses the others and looks this one up again later.
   ///
-  /// Errors    kInvalidRequest: no address resolves, or the credentials cannot be used.
-  ///           The reason is in `what`.
+  /// Errors    kInvalidRequest: no address resolves, or the credentials or the compression cannot
+  ///           be used. The reason is in `what`.
   /// Thread    The thread that runs the Io. Blocks while it resolves.
   /// Lifetime  `events` must outlive the client. If `io` is destroyed first, pending requests get
   ///           no outcome, and the client can only be destroyed.
@@ -577,7 +585,8 @@ class Client {
   ///
   /// Units     `batches`: one batch, or several of at most kCopiesBytesMax.
   /// Errors    One outcome in Events::on_append(). Unless it is ok, it is unknown: the first
-  ///           batches may be in the log. kConflict: the log ends elsewhere.
+  ///           batches may be in the log. kConflict: the log ends elsewhere. kVersionInactive: one
+  ///           is compressed, and the cluster does not take that yet.
   /// Lifetime  `batches` can be released on return.
   virtual void append_copies(std::uint64_t tag, GroupId group, std::span<const std::byte> batches,
                              std::uint32_t timeout_ms);

@@ -4,7 +4,7 @@
 
 #include "engine/client/append_rules.h"
 #include "engine/client/requests.h"
-#include "wire/batch.h"
+#include "wire/compressed_batch.h"
 
 namespace sluice::client {
 
@@ -20,10 +20,11 @@ void Requests::append_copies(std::uint64_t tag, GroupId group, std::span<const s
     const auto batch = BatchView::parse_sealed(rest, rest.size());
     if (!batch) return end(request, Errc::kInvalidRequest);
     const bool too_many = batches.size() > kCopiesBytesMax && batch->size_bytes() < batches.size();
-    if (too_many || batch->size_bytes() > router_.batch_bytes_max()) {
+    if (too_many || plain_size_bytes(*batch) > router_.batch_bytes_max()) {
       return end(request, Errc::kTooLarge);
     }
     request.first = batch->first_index();
+    request.has_compressed |= batch->is_compressed();
     rest = rest.subspan(batch->size_bytes());
   }
   dispatch(request);

@@ -377,7 +377,11 @@ bool Lane::expire(std::uint64_t now_ns, std::vector<Connection*>& suspects) {
     }
     batch->deadline_min_ns = deadline_min_ns;
   }
-  if (has_producer() && refused) forgo(*refused);
+  if (has_producer() && refused) {
+    // After a gap the caller would append the later entries again, to no avail.
+    if (connection && awaits_compression) refuse_unsent(Errc::kVersionInactive);
+    forgo(*refused);
+  }
   return any;
 }
 
@@ -415,6 +419,8 @@ void Lane::expire_refused(AppendBatch& batch, PendingEntry& entry) {
     outcome.leader = group.named;
   } else if (entry.code == Errc::kNoSpace) {
     outcome.full_node = group.full;
+  } else if (entry.code == Errc::kOk && connection && awaits_compression) {
+    outcome.code = Errc::kVersionInactive;
   } else if (entry.code == Errc::kOk) {
     outcome.code = connection ? Errc::kOverloaded : Errc::kUnreachable;
   }

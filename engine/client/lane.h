@@ -88,7 +88,8 @@ class Lane {
   std::uint64_t used_ns = 0;         // when something was appended last
   std::uint64_t queued_ns = 0;       // at its connection
   std::uint64_t retry_at_ns = 0;
-  std::uint32_t redirects = 0;  // in a row
+  std::uint32_t redirects = 0;      // in a row
+  bool awaits_compression = false;  // the node that it chose last does not have the feature active
   std::size_t size_hint_bytes = 0;
   SendPace pace;
 
@@ -116,6 +117,10 @@ class Lane {
                   Codec codec, const PendingEntry& entry) {
     pool_.set_atomic(batch, payload, records, codec, entry);
     load_bytes_ += batch.load_bytes;
+  }
+  /// Finishes the bytes of an unsent batch.
+  void seal(AppendBatch& batch, ClusterId cluster) {
+    pool_.seal(batch, cluster, group.compression);
   }
   /// Ends a batch. Precondition: AppendSender counts it as sent no longer.
   void drop(AppendBatch& batch);

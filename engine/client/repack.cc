@@ -80,7 +80,7 @@ AppendBatch* next_to_send(Lane& lane, const Router& router, std::uint64_t now_ns
     if (whole && batch->size_bytes() <= router.batch_bytes_max()) {
       if (!lane.may_send(router.batch_bytes_max(), now_ns)) return nullptr;
       absorb_rest(lane, router, *batch);
-      batch->seal(router.cluster());
+      lane.seal(*batch, router.cluster());
       lane.size_hint_bytes = std::min(batch->size_bytes(), kHintBytesMax);
       return batch;
     }

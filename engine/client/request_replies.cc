@@ -26,6 +26,7 @@ bool is_worth_asking_again(Errc code) {
     case Errc::kTooManyFences:
     case Errc::kVersionInactive:
     case Errc::kForbidden:
+    case Errc::kBadContent:  // of a compressed batch, which all nodes have with the same bytes
       return false;
     default:
       return true;
@@ -211,11 +212,13 @@ bool Requests::on_read_reply(Connection& connection, const FrameView& frame) {
 }
 
 /// Cuts the entries that were asked for out of whole batches. False: they are not what they claim.
+/// The entries end before a batch that cannot be decompressed. A read that begins there fails.
 bool Requests::collect_entries(const ReadOptions& read, std::span<const std::byte> batches,
-                               ReadOutcome& outcome) const {
+                               ReadOutcome& outcome) {
+  decompressor_.clear();
   Index expected(0);  // of the next batch; 0: this is the first
   while (!batches.empty()) {
-    const Result<BatchView> batch = BatchView::parse_sealed(batches, batches.size());
+    Result<BatchView> batch = BatchView::parse_sealed(batches, batches.size());
     if (!batch || batch->group() != read.group || batch->cluster() != router_.cluster()) {
       return false;
     }
@@ -237,6 +240,14 @@ bool Requests::collect_entries(const ReadOptions& read, std::span<const std::byt
                                  .codec = batch->codec(),
                                  .time_ns = batch->header().timestamp_ns()});
       continue;
+    }
+    if (batch->is_compressed()) {
+      const Result<BatchView> plain = decompressor_.plain(*batch);
+      if (!plain) {
+        if (outcome.entries.empty()) outcome.code = plain.error();
+        break;
+      }
+      batch = plain;
     }
     Index index = batch->first_index();
     for (const std::span<const std::byte> data : *batch) {

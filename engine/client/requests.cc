@@ -166,7 +166,8 @@ void Requests::dispatch(Request& request) {
   if (way.kind == Route::Kind::kWait) return;
   const bool knows_epochs = router_.knows_epochs(*way.connection);
   if (!knows_epochs) want_proof(request, false);
-  if (needs_version_2(request) && !knows_epochs) {
+  if ((needs_version_2(request) && !knows_epochs) ||
+      (request.has_compressed && !way.connection->takes_compressed)) {
     return end(request, Errc::kVersionInactive);
   }
   request.connection = way.connection;

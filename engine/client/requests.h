@@ -15,6 +15,7 @@
 #include "engine/client/intrusive_list.h"
 #include "engine/client/request_table.h"
 #include "engine/client/router.h"
+#include "engine/codec/decompressor.h"
 #include "wire/messages_generated.h"
 
 namespace sluice::client {
@@ -57,6 +58,7 @@ struct Request {
   bool wants_proof = false;       // kRead: its level was raised, see want_proof()
   Index read_end;                 // kRead: what a linearizable answer without entries said; 0: none
   Index first;                    // kTrim; kCopies: of the last batch
+  bool has_compressed = false;    // among the copies
   std::vector<std::byte> copies;  // kCopies
   std::optional<Retention> retention;  // kTrim: instead of `first`
   SnapshotOptions snapshot;            // kSnapshot
@@ -174,7 +176,7 @@ class Requests {
   bool on_access_reply(Connection& connection, const FrameView& frame);
   void ask_leader_again(Request& request, Connection& connection, Errc code, NodeId leader);
   [[nodiscard]] bool collect_entries(const ReadOptions& read, std::span<const std::byte> batches,
-                                     ReadOutcome& outcome) const;
+                                     ReadOutcome& outcome);
 
   ClientIo& io_;
   Router& router_;
@@ -191,6 +193,7 @@ class Requests {
   std::vector<Ended> ended_, handed_out_;  // both keep their memory
   std::vector<Request*> due_;              // scratch
   ReadOutcome read_outcome_;               // its vector is kept
+  codec::Decompressor decompressor_;       // has the data of its compressed batches
   std::exception_ptr thrown_;              // by the caller's on_read(), for deliver()
   std::size_t calls_open_ = 0;
   std::size_t epochs_open_ = 0;  // and copies: their answers are those of appends

@@ -4,7 +4,9 @@
 #include <utility>
 
 #include "engine/client/constants.h"
+#include "engine/codec/codec.h"
 #include "wire/checksum.h"
+#include "wire/feature_set.h"
 
 namespace sluice::client {
 namespace {
@@ -22,6 +24,9 @@ Router::Router(const Options& options, std::vector<io::Endpoint> endpoints, Clie
                Connection::Owner& owner, std::shared_ptr<Login> login)
     : cluster_name_(options.cluster_name),
       from_operator_(options.from_operator),
+      decompresses_(codec::problem().empty()),
+      compression_(options.compression),
+      uncompressed_groups_(options.uncompressed_groups),
       io_(io),
       owner_(owner),
       login_(std::move(login)),
@@ -40,6 +45,7 @@ GroupRoute& Router::group(GroupId id) {
   if (is_new) {
     at->second.group = id;
     at->second.guess = id.value() % addresses_.size();
+    if (std::ranges::count(uncompressed_groups_, id) == 0) at->second.compression = compression_;
   }
   return at->second;
 }
@@ -155,6 +161,7 @@ void Router::write_hello(Connection& connection, SendBuffer& out) {
   hello.add_version(kVersion);
   hello.add_from_operator(from_operator_);
   hello.add_knows_forbidden(true);
+  hello.add_features(decompresses_ ? kCompression : 0);
   envelope.Finish(hello.Finish());
   connection.names_cluster = !cluster_name_.empty();
 }
@@ -190,7 +197,7 @@ Errc Router::on_hello(Connection& connection, const wire::HelloReply& reply) {
   address.version = reply.version();
   address.asked = true;
   address.failed_ns = 0;
-  learn_members(reply);
+  on_news(connection, reply);
   if (!connection.names_cluster && !cluster_name_.empty()) connection.dial_again();
   return Errc::kOk;
 }
@@ -201,6 +208,11 @@ void Router::learn_cluster(const wire::HelloReply& reply) {
   if (!cluster_name_.empty() || reply.cluster_name() == nullptr) return;
   std::string name = reply.cluster_name()->str();
   if (cluster_id_of(name) == cluster_) cluster_name_ = std::move(name);
+}
+
+void Router::on_news(Connection& connection, const wire::HelloReply& reply) {
+  connection.takes_compressed = has_all(reply.active_features(), kCompression);
+  learn_members(reply);
 }
 
 void Router::learn_members(const wire::HelloReply& reply) {

@@ -31,6 +31,7 @@ struct GroupRoute {
   NodeId full;                // the last node that was named because its disk is full
   std::size_t guess = 0;      // the address to try while no leader is known
   std::uint32_t denials = 0;  // answers in a row that named no leader, or a wrong one
+  Codec compression{};        // of its batches
   Index read_commit;          // the highest that a read without `node` has shown
 };
 
@@ -97,8 +98,8 @@ class Router {
 
   void write_hello(Connection& connection, SendBuffer& out);
   [[nodiscard]] Errc on_hello(Connection& connection, const wire::HelloReply& reply);
-  /// A node tells the members in its first reply, and again when they change.
-  void learn_members(const wire::HelloReply& reply);
+  /// A node tells the members and the features in its first reply, and again when they change.
+  void on_news(Connection& connection, const wire::HelloReply& reply);
   void on_lost(Connection& connection, Errc why);
   /// The node at the other end said why it closes or refuses this connection.
   void note_refusal(const Connection& connection, std::string_view message);
@@ -138,9 +139,13 @@ class Router {
   [[nodiscard]] bool is_ours(const wire::HelloReply& reply) const;
   Errc refuse_cluster();
   void learn_cluster(const wire::HelloReply& reply);
+  void learn_members(const wire::HelloReply& reply);
 
   std::string cluster_name_;
   const bool from_operator_;
+  const bool decompresses_;  // otherwise the nodes do it
+  const Codec compression_;
+  const std::vector<GroupId> uncompressed_groups_;
   ClientIo& io_;
   Connection::Owner& owner_;
   std::shared_ptr<Login> login_;

@@ -238,7 +238,10 @@ GatheredBatch& LocalClientImpl::begin(ShardQueue& queue, const LocalEpochAppend&
 /// Finishes a batch, which hashes its payload: the one time that it is hashed on this node.
 void LocalClientImpl::hand_over(ShardQueue& queue, std::uint32_t number) {
   GatheredBatch& open = queue.gathered[number];
-  const std::size_t size_bytes = open.builder->finish().size_bytes();
+  std::size_t size_bytes = open.builder->finish().size_bytes();
+  if (options_.compression != Codec::kNone) {
+    size_bytes = compressor_.compress(options_.compression, open.buffer).size_bytes();
+  }
   open.builder.reset();
   groups_[open.group.value()].open = kNoBatch;
   queue.batches[number].bytes = open.buffer.first(size_bytes);

@@ -11,6 +11,7 @@
 #include <string>
 #include <utility>
 
+#include "engine/codec/codec.h"
 #include "engine/local/local_client_impl.h"
 #include "wire/check.h"
 
@@ -42,6 +43,9 @@ std::string problem_of(const LocalOptions& options, const LocalNode& node) {
     return "LocalOptions::batch_bytes * batches: choose at most 4 GiB (" +
            std::to_string(kBufferBytesMax / options.batch_bytes) + " batches of " +
            std::to_string(options.batch_bytes) + " bytes)";
+  }
+  if (const std::string_view why = codec::problem_with(options.compression); !why.empty()) {
+    return "LocalOptions::compression: " + std::string(why);
   }
   return {};
 }

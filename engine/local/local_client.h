@@ -88,6 +88,9 @@ struct LocalOptions {
   /// entries needs one, and so does each append_atomic(), begin_epoch() and log_end(). A buffer
   /// that was never used costs only address space.
   std::uint32_t batches = 256;
+  /// Compresses each batch on the home thread, as client::Options::compression does. Until the
+  /// feature "compression" is active, a batch that it compressed is refused with kVersionInactive.
+  Codec compression = Codec::kNone;
 };
 
 struct LocalAppend {

@@ -16,6 +16,7 @@
 #include <vector>
 
 #include "engine/client/send_pace.h"
+#include "engine/codec/compressor.h"
 #include "engine/local/local_client.h"
 #include "engine/local/local_host.h"
 #include "engine/local/shard_queue.h"
@@ -147,6 +148,7 @@ class LocalClientImpl final : public LocalClient, private serving::LocalPort::Ev
 
   const bool takes_large_;  // entries above LocalOptions::batch_bytes
   const char* why_invalid_ = "";
+  codec::Compressor compressor_;
 };
 
 }  // namespace sluice

@@ -16,7 +16,7 @@ namespace sluice::replica {
   return {position.index, position.term, position.checksum};
 }
 
-/// Adds the entries of clients from the index `from` on.
+/// Adds the entries of clients from the index `from` on. Precondition: `batch` is not compressed.
 inline void list_entries(BatchView batch, Index from, std::vector<LogEntry>& entries) {
   if (batch.kind() != BatchKind::kData) return;
   const bool numbered = batch.producer() != kNoProducer;

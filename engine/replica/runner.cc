@@ -148,13 +148,16 @@ void Runner::apply(const state::Delivery& delivery) {
   for (const BatchView& batch : delivery.batches) {
     SLUICE_CHECK(batch.first_index() == position_.index.next());
     SLUICE_CHECK(batch.previous_checksum() == position_.checksum);
-    list_entries(batch, Index{}, entries_);
+    const Result<BatchView> plain = decompressor_.plain(batch);
+    if (!plain) throw std::runtime_error(codec::explain(batch, plain.error()));
+    list_entries(*plain, Index{}, entries_);
     position_ = {batch.last_index(), batch.term(), batch.header_checksum()};
     if (batch.kind() == BatchKind::kData && &batch != &delivery.batches.back()) continue;
     if (!entries_.empty()) machine_->apply(entries_, *this);
     applied_ = position_.index.value();
     requests_.on_applied(entries_);
     entries_.clear();
+    decompressor_.clear();
     between_batches();
   }
 }

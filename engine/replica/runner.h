@@ -11,6 +11,7 @@
 #include <string_view>
 #include <vector>
 
+#include "engine/codec/decompressor.h"
 #include "engine/config.h"
 #include "engine/replica/requests.h"
 #include "engine/replica/sleeper.h"
@@ -86,6 +87,7 @@ class Runner final : private Replies {
   std::optional<Term> led_;  // as on_role() was told; 0: a follower
   std::vector<state::Lease> deliveries_;
   std::vector<LogEntry> entries_;
+  codec::Decompressor decompressor_;
 };
 
 }  // namespace sluice::replica

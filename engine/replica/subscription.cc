@@ -14,6 +14,7 @@
 #include <utility>
 #include <vector>
 
+#include "engine/codec/decompressor.h"
 #include "engine/replica/entries.h"
 #include "engine/replica/state_host.h"
 #include "engine/shard/common/mailbox.h"
@@ -36,13 +37,20 @@ class EventWaker final : public io::Waker {
 class Pinned {
  public:
   using Total = std::shared_ptr<std::atomic<std::uint64_t>>;
-  Pinned(state::Lease lease, Total total) : lease_(std::move(lease)), total_(std::move(total)) {
-    *total_ += lease_->memory_bytes;
+  Pinned(state::Lease lease, codec::Decompressor::Memory plain, std::uint64_t size_bytes,
+         Total total)
+      : lease_(std::move(lease)),
+        plain_(std::move(plain)),
+        size_bytes_(size_bytes),
+        total_(std::move(total)) {
+    *total_ += size_bytes_;
   }
-  ~Pinned() { *total_ -= lease_->memory_bytes; }
+  ~Pinned() { *total_ -= size_bytes_; }
 
  private:
   state::Lease lease_;
+  codec::Decompressor::Memory plain_;
+  std::uint64_t size_bytes_;
   Total total_;
 };
 
@@ -63,11 +71,10 @@ class PortSubscription final : public Subscription {
     pin_.reset();
     while (entries_.empty()) {
       if (current_) port_->give_back(current_);
+      if (failure_ != Errc::kOk) return fail(failure_);
       if (taken_ < deliveries_.size() || take_deliveries()) {
         current_ = std::move(deliveries_[taken_++]);
-        for (const BatchView batch : current_->batches) {
-          replica::list_entries(batch, port_->from, entries_);
-        }
+        list_current();
         continue;
       }
       if (end_ != Errc::kOk) return fail(end_);
@@ -82,8 +89,10 @@ class PortSubscription final : public Subscription {
   Result<Pin> pin() override {
     if (!current_) return fail(Errc::kInvalidRequest);
     if (Pin known = pin_.lock()) return known;
-    if (*pinned_bytes_ + current_->memory_bytes > pin_bytes_max_) return fail(Errc::kOverloaded);
-    Pin made = std::make_shared<const Pinned>(current_.share(), pinned_bytes_);
+    const std::uint64_t size_bytes = current_->memory_bytes + decompressor_.size_bytes();
+    if (*pinned_bytes_ + size_bytes > pin_bytes_max_) return fail(Errc::kOverloaded);
+    Pin made = std::make_shared<const Pinned>(current_.share(), decompressor_.share(), size_bytes,
+                                              pinned_bytes_);
     pin_ = made;
     return made;
   }
@@ -91,6 +100,19 @@ class PortSubscription final : public Subscription {
   int descriptor() const override { return descriptor_; }
 
  private:
+  /// The entries end before a batch that cannot be decompressed, and so does the subscription.
+  void list_current() {
+    decompressor_.clear();
+    for (const BatchView batch : current_->batches) {
+      const Result<BatchView> plain = decompressor_.plain(batch);
+      if (!plain) {
+        failure_ = plain.error();
+        return;
+      }
+      replica::list_entries(*plain, port_->from, entries_);
+    }
+  }
+
   /// False: there are none, and the descriptor will tell of the next ones.
   bool take_deliveries() {
     deliveries_.clear();
@@ -114,8 +136,10 @@ class PortSubscription final : public Subscription {
   std::vector<state::Lease> deliveries_;
   std::size_t taken_ = 0;
   Errc end_ = Errc::kOk;
+  Errc failure_ = Errc::kOk;  // of a decompression
   // What next() returned last.
   state::Lease current_;
+  codec::Decompressor decompressor_;
   std::vector<LogEntry> entries_;
   std::weak_ptr<const void> pin_;
 };

@@ -7,6 +7,7 @@
 //
 // Entries are not copied: they lie where the node has received them, or has read them from disk. A
 // slow subscriber never delays an append. It falls behind, and then gets its entries from disk.
+// next() decompresses compressed batches into memory of the subscription.
 //
 // Threads: one thread at a time uses a subscription. It may outlive its Engine.
 #pragma once
@@ -30,7 +31,7 @@ struct SubscribeOptions {
   /// Memory that the node fills ahead of next(); at least 1. The last batch can exceed it.
   std::uint64_t credit_bytes = std::uint64_t{8} << 20;
   /// Memory that all pins of this subscription may hold. A batch from disk holds its read buffer:
-  /// 1 MiB, or more for a larger entry.
+  /// 1 MiB, or more for a larger entry. A compressed one also holds its entries.
   std::uint64_t pin_bytes_max = std::uint64_t{64} << 20;
 };
 
@@ -43,7 +44,8 @@ class Subscription {
   /// Units     `timeout_ms`: milliseconds; 0 does not wait.
   /// Errors    They are final, and come after all entries before them.
   ///           kTrimmed: the next entry is gone. kUnknownGroup: the group was deleted.
-  ///           kShuttingDown: the node has stopped.
+  ///           kShuttingDown: the node has stopped. kIo: the next entry is compressed, and liblz4
+  ///           or libzstd is missing. kBadContent: it cannot be decompressed.
   /// Lifetime  The entries and their data are valid until the next call.
   [[nodiscard]] virtual Result<std::span<const LogEntry>> next(std::uint32_t timeout_ms) = 0;
 

@@ -32,7 +32,13 @@ Taken AppendRequests::on_frame(ClientSession& from, const FrameView& frame) {
     if (condition != nullptr && condition->item() < cursor.item) condition = nullptr;
     const auto bytes = frame.batches.subspan(cursor.offset, item.batch_bytes());
     const BatchView batch = BatchView::trusted(bytes);
-    if (const Errc problem = problem_of(from, item, batch); problem != Errc::kOk) {
+    Errc problem = problem_of(from, item, batch);
+    // A batch that waits for room is decompressed once: item_offset is behind the last such batch.
+    if (batch.is_compressed() && problem == Errc::kOk && cursor.item_offset <= cursor.offset) {
+      problem = problem_of_compressed(batch);
+      cursor.item_offset = cursor.offset + item.batch_bytes();
+    }
+    if (problem != Errc::kOk) {
       refuse(from.ref, item.request_id(), 0, batch.entry_count(), problem);
     } else {
       const Taken taken = append(from.ref, item.request_id(), from.connection.writable(bytes),
@@ -86,7 +92,8 @@ Taken AppendRequests::append(const ClientRef& from, std::uint64_t request_id,
   const BatchView batch = BatchView::trusted(batch_bytes);
   const std::uint32_t count = batch.entry_count();
   group::Group* group = groups_.find_log(batch.group());
-  if (batch.version() > groups_.active_version()) {
+  if (batch.version() > groups_.active_version() ||
+      (batch.is_compressed() && !options_.takes_compressed())) {
     refuse(from, request_id, 0, count, Errc::kVersionInactive);
   } else if (group == nullptr) {
     refuse(from, request_id, 0, count, groups_.why_missing(batch.group()));
@@ -258,9 +265,13 @@ void AppendRequests::refuse_conflict(const ClientRef& from, group::Group& group,
 }
 
 /// The client cut its batches anew for the retry. The entries that are not in the log yet make a
-/// batch of their own.
+/// batch of their own, which is not compressed.
 Taken AppendRequests::append_rest(const ClientRef& from, group::Group& group,
                                   std::uint64_t request_id, BatchView batch, std::uint32_t known) {
+  decompressor_.clear();
+  const Result<BatchView> plain = decompressor_.plain(batch);
+  SLUICE_CHECK(plain.has_value());  // it was verified, or compressed in this process
+  batch = *plain;
   scratch_.resize(batch.size_bytes() / sizeof(std::uint64_t));
   BatchBuilder builder(std::as_writable_bytes(std::span(scratch_)),
                        {.cluster = batch.cluster(),

@@ -11,9 +11,12 @@
 #include <flatbuffers/flatbuffers.h>
 
 #include <cstdint>
+#include <functional>
 #include <span>
+#include <utility>
 #include <vector>
 
+#include "engine/codec/decompressor.h"
 #include "engine/group/groups.h"
 #include "engine/serving/client_session.h"
 #include "engine/serving/request_events.h"
@@ -27,12 +30,14 @@ class AppendRequests {
   struct Options {
     ClusterId cluster;
     std::uint32_t batch_bytes_max = 0;
+    /// True once the feature is active.
+    std::function<bool()> takes_compressed = [] { return false; };
   };
 
   AppendRequests(io::Io& io, Options options, group::Groups& groups, WaitingClients& waiting,
                  storage::StageTimes& stages, RequestEvents& events)
       : io_(io),
-        options_(options),
+        options_(std::move(options)),
         groups_(groups),
         waiting_(waiting),
         stages_(stages),
@@ -97,6 +102,9 @@ class AppendRequests {
                     BatchView batch, std::uint32_t known);
   void answer_known(const ClientRef& from, group::Group& group, std::uint64_t request_id);
 
+  // append_compressed.cc
+  [[nodiscard]] Errc problem_of_compressed(BatchView batch);
+
   // append_copy.cc
   Taken append_copy(const ClientRef& from, group::Group& group, std::uint64_t request_id,
                     std::span<std::byte> batch_bytes);
@@ -117,6 +125,7 @@ class AppendRequests {
   std::uint64_t redirected_ns_ = 0;
   std::vector<group::ProducerTable::Known> known_;  // of the retry at hand
   std::vector<std::uint64_t> scratch_;              // aligned to 8: the rest of another batch
+  codec::Decompressor decompressor_;
   flatbuffers::FlatBufferBuilder envelope_;
 };
 

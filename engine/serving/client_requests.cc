@@ -15,7 +15,11 @@ ClientRequests::ClientRequests(io::Io& io, Options options, group::Groups& group
       commit_(commit),
       cluster_(cluster),
       events_(events),
-      appends_(io, {.cluster = options_.cluster, .batch_bytes_max = options_.batch_bytes_max},
+      appends_(io,
+               {.cluster = options_.cluster,
+                .batch_bytes_max = options_.batch_bytes_max,
+                .takes_compressed =
+                    [&cluster] { return has_all(cluster.features().active, kCompression); }},
                groups, waiting_, commit.stages(), events),
       reads_(io, options_.batch_bytes_max, groups, waiting_, commit, events),
       trims_(groups, waiting_, events),

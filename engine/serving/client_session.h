@@ -23,6 +23,8 @@ struct ClientSession {
   bool names_cluster = false;
   /// The version that its hello named, or 2 once it has sent a request of that version.
   std::uint8_t version = kVersion;
+  /// Its hello named the feature compression. Other clients get plain batches.
+  bool decompresses = false;
 
   /// Results of appends. They gather while a send is in flight, and leave in one frame.
   std::vector<wire::AppendResult> append_results{};

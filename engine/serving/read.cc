@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "engine/net/frames.h"
+#include "wire/compressed_batch.h"
 #include "wire/version_1.h"
 
 namespace sluice::serving {
@@ -202,6 +203,11 @@ std::span<const ReadRequests::Slice> ReadRequests::gather(const group::Group& gr
     if (!slices_.empty() && bytes > request.bytes_max) break;
     const Slice slice = slice_of(group, entry, window);
     if (slice.bytes.empty()) break;
+    // The limit is for the reader's memory, so a batch counts with its size after decompression.
+    if (const BatchView batch = BatchView::trusted(slice.bytes); batch.is_compressed()) {
+      bytes += std::max(plain_size_bytes(batch), slice.bytes.size()) - slice.bytes.size();
+      if (!slices_.empty() && bytes > request.bytes_max) break;
+    }
     slices_.push_back(slice);
   }
   return slices_;
@@ -220,6 +226,11 @@ ReadRequests::Slice ReadRequests::slice_of(const group::Group& group,
 
 void ReadRequests::reply(ClientSession& to, const ReadRequest& request, const group::Group* group,
                          Errc code, std::span<const Slice> batches) {
+  if (!to.decompresses && !batches.empty()) {
+    const auto plain = decompress(request, batches);
+    if (!plain) return begin_reply(to, request, group, plain.error(), 0);
+    batches = *plain;
+  }
   if (to.version < 2 && !batches.empty()) return reply_in_version_1(to, request, group, batches);
   std::size_t batch_bytes = 0;
   for (const Slice& slice : batches) batch_bytes += slice.bytes.size();
@@ -244,7 +255,8 @@ void ReadRequests::reply_in_version_1(ClientSession& to, const ReadRequest& requ
     if (const auto head = batch.head(); !head.empty()) {
       std::ranges::copy(head, to.connection.out().stage(head.size()).begin());
     }
-    if (!batch.rest().empty()) send(to, {batch.rest(), slice.tail_seq, slice.window});
+    if (!batch.rest().empty())
+      send(to, {batch.rest(), slice.tail_seq, slice.window, slice.decompressed});
   }
 }
 
@@ -279,7 +291,9 @@ void ReadRequests::begin_reply(ClientSession& to, const ReadRequest& request,
 }
 
 void ReadRequests::send(ClientSession& to, const Slice& slice) {
-  if (slice.window == nullptr) {
+  if (slice.decompressed) {
+    std::ranges::copy(slice.bytes, to.connection.out().stage(slice.bytes.size()).begin());
+  } else if (slice.window == nullptr) {
     to.connection.out().append_pinned(slice.bytes, commit_.tail(), slice.tail_seq);
   } else {
     to.connection.out().append_counted(slice.bytes, slice.window->references);

@@ -19,6 +19,7 @@
 #include <utility>
 #include <vector>
 
+#include "engine/codec/decompressor.h"
 #include "engine/group/groups.h"
 #include "engine/serving/client_session.h"
 #include "engine/serving/request_events.h"
@@ -64,6 +65,7 @@ class ReadRequests : private storage::ReadWindow::Events {
     std::span<const std::byte> bytes;
     ChunkSeq tail_seq;
     storage::ReadWindow* window = nullptr;
+    bool decompressed = false;  // it lies in neither, and is copied when it is sent
   };
 
   [[nodiscard]] ReadRequest parse(const wire::ClientRead& request) const;
@@ -92,6 +94,9 @@ class ReadRequests : private storage::ReadWindow::Events {
              std::span<const Slice> batches = {});
   void reply_in_version_1(ClientSession& to, const ReadRequest& request, const group::Group* group,
                           std::span<const Slice> batches);
+  [[nodiscard]] Result<std::span<const Slice>> decompress(
+      const ReadRequest& request,
+      std::span<const Slice> batches);  // read_plain.cc
   void begin_reply(ClientSession& to, const ReadRequest& request, const group::Group* group,
                    Errc code, std::size_t batch_bytes);
   void send(ClientSession& to, const Slice& slice);
@@ -111,6 +116,8 @@ class ReadRequests : private storage::ReadWindow::Events {
   std::uint64_t waiters_due_ns_ = ~std::uint64_t{0};  // none of them gives up earlier
   bool stopping_ = false;
   std::vector<Slice> slices_;  // of the reply at hand
+  std::vector<Slice> plain_slices_;
+  codec::Decompressor decompressor_;
   bool windows_short_ = false;
   std::uint64_t answered_ = 0, answered_bytes_ = 0;
   flatbuffers::FlatBufferBuilder envelope_;

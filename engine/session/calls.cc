@@ -46,6 +46,7 @@ Batch copy_entries(std::span<const client::Entry> entries, const Offset& offset)
 
 Outcome<void> Calls::open(client::Options options, std::uint32_t timeout_ms) {
   timeout_ms_ = timeout_ms;
+  compresses_ = options.compression != Codec::kNone;
   int error = 0;
   auto made_io = io::make_io({.submission_entries = 256, .completion_entries = 2048}, error);
   if (!made_io) return refusal(Errc::kIo, io::explain_io_error(error));
@@ -73,6 +74,8 @@ std::unexpected<Error> Calls::explain(GroupId group, Errc code, bool unknown) co
     why = "the entry does not fit into batch_bytes_max of the client or of the cluster";
   } else if (code == Errc::kNoSpace) {
     why = "a disk is full: trim logs, or add space";
+  } else if (code == Errc::kVersionInactive && compresses_) {
+    why = "the cluster does not take compressed batches yet (sluice upgrade activates them)";
   } else if (code == Errc::kInvalidRequest) {
     why = client_->why_invalid();
   } else {

@@ -79,6 +79,7 @@ class Calls final : private client::Events {
   void on_trim(std::uint64_t tag, const client::TrimOutcome& outcome) override;
   void on_log_end(std::uint64_t tag, const client::LogEndOutcome& outcome) override;
 
+  bool compresses_ = false;
   std::uint32_t timeout_ms_ = 0;
   std::unique_ptr<io::Io> io_;
   std::unique_ptr<client::Client> client_;

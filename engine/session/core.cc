@@ -10,7 +10,9 @@ constexpr std::uint64_t kTickNs = 20'000'000;
 }  // namespace
 
 Outcome<void> Core::open(const client::SessionOptions& options) {
-  if (auto opened = calls_.open(options.client, options.timeout_ms); !opened) return opened;
+  client::Options client = options.client;
+  if (options.offsets_group) client.uncompressed_groups.push_back(*options.offsets_group);
+  if (auto opened = calls_.open(std::move(client), options.timeout_ms); !opened) return opened;
   waker_ = calls_.io().make_waker();
   if (options.offsets_group) offsets_.emplace(calls_, *options.offsets_group);
   return {};

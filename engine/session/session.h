@@ -26,11 +26,11 @@
 namespace sluice::client {
 
 struct SessionOptions {
-  /// Nodes and credentials. `inflight_bytes_max` bounds all calls without an outcome, each with its
-  /// data and 512 bytes. Above it a call fails at once, with kOverloaded.
+  /// Nodes, credentials and compression. `inflight_bytes_max` bounds all calls without an outcome,
+  /// each with its data and 512 bytes. Above it a call fails at once, with kOverloaded.
   Options client{};
   /// The group in which consumers keep offsets and owners. It must serve nothing else, and all
-  /// consumers of a name need the same one. Sessions trim it.
+  /// consumers of a name need the same one. Sessions trim it, and never compress it.
   std::optional<GroupId> offsets_group{};
   /// How long the session tries a request, from 1. An append can wait as long for its turn.
   std::uint32_t timeout_ms = 10'000;

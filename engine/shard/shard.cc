@@ -166,6 +166,7 @@ void Shard::on_tick(std::int32_t) {
   cleaner_.tick();
   upkeep_.tick();
   groups_.set_active_version(peer_directories_.active_version());
+  hellos_.tell_features(connections_);
   client_requests_.tick();
   states_.tick();
   if (gate_) gate_->tick(connections_);

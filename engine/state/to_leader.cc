@@ -50,7 +50,7 @@ Taken ToLeader::take(std::span<std::byte> bytes) {
   const auto batch = BatchView::parse(bytes, context_.config.batch_bytes_max);
   const bool valid = batch && batch->size_bytes() == bytes.size() &&
                      batch->cluster() == context_.cluster() &&
-                     batch->producer_epoch() != kNoEpoch &&
+                     batch->producer_epoch() != kNoEpoch && !batch->is_compressed() &&
                      (batch->kind() == BatchKind::kData || batch->kind() == BatchKind::kEpoch);
   if (!valid) return Taken::kClose;
   group::Group* const group = led(batch->group());

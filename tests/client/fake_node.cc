@@ -2,6 +2,7 @@
 
 #include <gtest/gtest.h>
 
+#include "engine/codec/decompressor.h"
 #include "tests/client/allocations.h"
 #include "wire/checksum.h"
 
@@ -144,7 +145,10 @@ void FakeNode::on_hello(int socket, const wire::Hello& hello) {
   hello_sockets.push_back(socket);
   peers_[socket].shard = ShardId(hello.shard());
   peers_[socket].names_cluster = !hello_names.back().empty();
-  if (!greets) return;
+  if (greets) greet(socket);
+}
+
+void FakeNode::greet(int socket) {
   flatbuffers::FlatBufferBuilder envelope;
   const auto message = envelope.CreateString("");
   const auto name = envelope.CreateString(cluster);
@@ -155,13 +159,14 @@ void FakeNode::on_hello(int socket, const wire::Hello& hello) {
   reply.add_cluster_name(name);
   reply.add_cluster(cluster_id_of(cluster).value());
   reply.add_node_id(id.value());
-  reply.add_shard(hello.shard());
+  reply.add_shard(peers_[socket].shard.value());
   reply.add_shards(shards);
   reply.add_groups(groups);
   reply.add_batch_bytes_max(batch_bytes_max);
   reply.add_fsync_policy(policy);
   reply.add_version(version);
   reply.add_active_version(version);
+  reply.add_active_features(active_features);
   envelope.Finish(reply.Finish());
   send_frame(socket, FrameKind::kHelloReply, envelope);
 }
@@ -193,7 +198,8 @@ void FakeNode::on_append_frame(int socket, const FrameView& frame) {
                       .epoch = batch->producer_epoch(),
                       .kind = batch->kind(),
                       .fence = batch->is_fence(),
-                      .records = batch->is_atomic() ? batch->entry_count() : 0};
+                      .records = batch->is_atomic() ? batch->entry_count() : 0,
+                      .compression = batch->compression()};
     if ((*table)->conditions() != nullptr) {
       for (const wire::AppendCondition* condition : *(*table)->conditions()) {
         if (condition->item() == number) received.condition = *condition;
@@ -201,7 +207,9 @@ void FakeNode::on_append_frame(int socket, const FrameView& frame) {
     }
     ++number;
     EXPECT_EQ(received.shard.value(), received.group.value() % shards);
-    for (const auto entry : *batch) received.entries.push_back(text_of(entry));
+    codec::Decompressor decompressor;
+    const BatchView plain = decompressor.plain(*batch).value();
+    for (const auto entry : plain) received.entries.push_back(text_of(entry));
     if (batch->is_atomic()) received.entries.push_back(text_of(batch->payload()));
     if (on_append) {
       on_append(received);

@@ -12,6 +12,7 @@
 
 #include "tests/client/fake_io.h"
 #include "wire/batch.h"
+#include "wire/feature_set.h"
 #include "wire/frame.h"
 
 namespace sluice::client {
@@ -32,6 +33,7 @@ struct Received {
   bool fence = false;
   std::uint32_t records = 0;  // of an atomic batch, whose payload is the one entry; else 0
   std::optional<wire::AppendCondition> condition{};
+  Codec compression{};
 
   [[nodiscard]] std::uint32_t count() const {
     return records == 0 ? static_cast<std::uint32_t>(entries.size()) : records;
@@ -57,6 +59,7 @@ class FakeNode final : public FakePeer {
   bool greets = true;
   Errc hello_code = Errc::kOk;
   std::uint8_t version = kVersion;
+  Features active_features = kFeatures;
 
   // What arrived, unless the handlers below take it.
   std::vector<Received> appends;
@@ -94,6 +97,8 @@ class FakeNode final : public FakePeer {
   void send_frame(int socket, FrameKind kind, flatbuffers::FlatBufferBuilder& envelope,
                   std::span<const std::byte> batches = {});
   void send_raw(int socket, std::span<const std::byte> bytes) { io_.peer_sends(socket, bytes); }
+  /// Sends a HelloReply, as after each hello.
+  void greet(int socket);
   /// Breaks all connections.
   void hang_up();
 

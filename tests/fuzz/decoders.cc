@@ -17,6 +17,8 @@
 #include <string_view>
 
 #include "engine/catalogue/catalogue.h"
+#include "engine/codec/compressor.h"
+#include "engine/codec/decompressor.h"
 #include "engine/group/producer_checkpoint.h"
 #include "engine/group/remembered.h"
 #include "engine/session/ledger.h"
@@ -49,6 +51,7 @@
 #include "wire/certificate_name.h"
 #include "wire/check.h"
 #include "wire/checksum.h"
+#include "wire/compressed_batch.h"
 #include "wire/frame.h"
 #include "wire/version_1.h"
 
@@ -118,7 +121,12 @@ void envelopes(const FrameView& frame) {
 void batch(std::span<const std::byte> bytes) {
   const auto batch = BatchView::parse(bytes, 1u << 20);
   if (!batch) return;
-  for (const auto entry : *batch) touch_all(entry);
+  static codec::Decompressor decompressor;
+  decompressor.clear();
+  const auto plain = decompressor.plain(*batch);
+  if (!plain) return;
+  SLUICE_CHECK(plain->size_bytes() <= kExpansionMax * bytes.size());
+  for (const auto entry : *plain) touch_all(entry);
   touch_all(batch->payload());
   SLUICE_CHECK(batch->last_index() >= batch->first_index());
 }
@@ -353,6 +361,21 @@ std::vector<Bytes> batch_seeds() {
   return {batch_seed({.group = GroupId(1)}), batch_seed({.producer = ProducerId(7),
                                                          .first_sequence = Sequence(1),
                                                          .epoch = ProducerEpoch(2)})};
+}
+
+std::vector<Bytes> compressed_batch_seeds() {
+  std::vector<Bytes> seeds;
+  for (const Codec compression : {Codec::kLz4, Codec::kZstd}) {
+    for (const int count : {20, 2000}) {
+      Bytes memory(1u << 16);
+      BatchBuilder builder(memory, {});
+      for (int i = 0; i < count; ++i)
+        SLUICE_CHECK(builder.append(text("entry " + std::to_string(i % 9))));
+      builder.finish();
+      seeds.push_back(copy(codec::Compressor().compress(compression, memory).bytes()));
+    }
+  }
+  return seeds;
 }
 
 std::vector<Bytes> envelope_seeds() {
@@ -602,6 +625,7 @@ constexpr std::array kDecoders = {
     Decoder{"catalogue", catalogue, catalogue_seeds},
     Decoder{"certificate_name", certificate_name, certificate_name_seeds},
     Decoder{"chunk", chunk, chunk_seeds},
+    Decoder{"compressed_batch", batch, compressed_batch_seeds},
     Decoder{"config_file", config_file, config_file_seeds},
     Decoder{"configuration", configuration, configuration_seeds},
     Decoder{"digest", digest, digest_seeds},

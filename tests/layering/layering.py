@@ -24,7 +24,7 @@ SOURCE_SUFFIXES = {".h", ".cc", ".cpp", ".hpp", ".c"}
 
 BELOW_STORAGE = ["engine/io/", "segments/", "wire/"]
 BELOW_GROUP = ["engine/storage/", "engine/catalogue/", "engine/raft/", *BELOW_STORAGE]
-BELOW_REQUESTS = ["engine/access/", "engine/tls/", "engine/group/", "engine/net/", *BELOW_GROUP]
+BELOW_REQUESTS = ["engine/access/", "engine/codec/", "engine/tls/", "engine/group/", "engine/net/", *BELOW_GROUP]
 BELOW_STATE = ["engine/replication/", "engine/serving/", *BELOW_REQUESTS]
 BELOW_SHARD = ["engine/state/", "engine/upkeep/", *BELOW_STATE]
 BELOW_NODE = ["engine/shard/", "engine/shard/inbound/", "engine/shard/cluster/", "engine/shard/common/", *BELOW_SHARD]
@@ -40,6 +40,7 @@ ALLOWED = {
     # config.h is a struct of values (see FILES below): storage takes its fsync policy from it, the
     # shard all of its options.
     "engine/storage": [*BELOW_STORAGE, "engine/config.h"],
+    "engine/codec": ["wire/"],
     "engine/tls": ["engine/io/", "wire/"],
     "engine/access": ["engine/tls/", "engine/storage/small_file.h", "engine/io/", "engine/config.h", "wire/"],
     "engine/group": BELOW_GROUP,
@@ -53,7 +54,7 @@ ALLOWED = {
     "engine/shard/inbound": ["engine/shard/cluster/", "engine/shard/common/", *BELOW_SHARD, *OPTIONS],
     "engine/shard": [*BELOW_NODE, *OPTIONS],
     "engine/node": [*BELOW_NODE, *OPTIONS],
-    "engine/client": ["wire/", "engine/tls/", "engine/io/"],
+    "engine/client": ["wire/", "engine/codec/", "engine/tls/", "engine/io/"],
     "engine/session": ["engine/client/", "engine/io/", "wire/"],
     "engine/c": ["engine/session/", "engine/client/", "engine/replica/", "engine/engine.h", "engine/config.h",
                  "wire/result.h"],
@@ -62,7 +63,7 @@ ALLOWED = {
                      "engine/client/append_rules.h", "engine/client/send_pace.h"],
     # It implements Engine::replicate() and Engine::subscribe().
     "engine/replica": ["engine/state/", "engine/shard/common/mailbox.h", "engine/client/future.h", "engine/engine.h",
-                       "engine/config.h", *BELOW_STORAGE],
+                       "engine/config.h", "engine/codec/", *BELOW_STORAGE],
     "engine": ["engine/replica/", "engine/local/", "engine/node/", *BELOW_NODE],
 }
 
@@ -101,6 +102,8 @@ LIBRARIES = {
     "flatbuffers/": {"wire", "segments", "engine/catalogue", "engine/storage", "engine/net", "engine/replication",
                      "engine/serving", "engine/state", "engine/upkeep", "engine/shard", "engine/shard/inbound",
                      "engine/shard/cluster", "engine/client"},
+    "lz4.h": {"engine/codec"},
+    "zstd.h": {"engine/codec"},
     "openssl/": {"engine/tls"},
     "liburing": {"engine/io"},
     "fmt/": {"engine/client", "engine/node", "engine"},

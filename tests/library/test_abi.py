@@ -47,7 +47,9 @@ class AbiTest(ProcessTest):
         self.assertEqual(lib.sluice_session_open(options, queue, session), INVALID)
         self.assertIn(b"this version", lib.sluice_last_error())
         self.assertEqual(lib.sluice_session_open(None, queue, session), INVALID)
-        options.later = 0
+        options.later, options.compression = 0, 256
+        self.assertEqual(lib.sluice_session_open(options, queue, session), INVALID)
+        options.compression = 0
         self.assertEqual(lib.sluice_session_open(options, queue, session), 0)
         lib.sluice_session_free(session)
         options.size, options.cluster_name = 16, b"lies behind the end of an older struct"

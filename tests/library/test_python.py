@@ -5,6 +5,7 @@ import os
 import subprocess
 import sys
 from collections.abc import Sequence
+from pathlib import Path
 from typing import Any, BinaryIO
 
 import sluice
@@ -50,6 +51,24 @@ class PythonTest(ProcessTest):
     def start(self, **options: Any) -> sluice.Node:
         return self.enterContext(sluice.Node(self.directory + "/node", cluster_name="python", listen=self.address,
                                              shards=1, pin=False, segment_bytes=8 << 20, **options))
+
+    def test_compression(self) -> None:
+        self.assertRaises(ValueError, sluice.Session, [self.address], compression="gzip")
+        name, entries = "long name " * 25, [b"%d " % i * 200 for i in range(500)]
+        with sluice.Session([self.address], offsets_group=2, timeout=60, compression="zstd") as session:
+            for future in [session.submit(0, entry) for entry in entries]:
+                future.result()
+            consumer, seen = session.consumer(0, name, count_max=64), []
+            while len(seen) < len(entries):
+                batch = consumer.next()
+                seen += [entry.data for entry in batch.entries]
+                consumer.commit(batch)
+        self.assertEqual(seen, entries)
+        self.assertEqual(self.session.read(0, count_max=1).entries[0].data, entries[0])
+        self.node.close()
+        stored = b"".join(file.read_bytes() for file in Path(self.directory, "node").rglob("*") if file.is_file())
+        self.assertFalse(entries[7] in stored)
+        self.assertGreaterEqual(stored.count(name.encode()), 8, "the offsets group is not compressed")
 
     def test_appends_reads_and_consumers(self) -> None:
         session, consumer = self.session, self.session.consumer(0, "mäil")

@@ -26,8 +26,8 @@ inline std::string payload_of(std::uint64_t sequence, std::size_t size_bytes) {
 
 /// A network client of a node that is alone.
 struct Outsider : client::Events {
-  explicit Outsider(const Engine& engine) {
-    client::Options options;
+  explicit Outsider(const Engine& engine, Codec compression = Codec::kNone) {
+    client::Options options{.compression = compression};
     options.nodes = {"127.0.0.1:" + std::to_string(engine.port())};
     int error = 0;
     std::string why;
@@ -51,8 +51,9 @@ struct Outsider : client::Events {
 
 /// Appends entries with the sequences from `first` on, and returns the last index.
 inline Index append(const Engine& engine, GroupId group, std::uint64_t count,
-                    std::size_t size_bytes, std::uint64_t first = 1) {
-  Outsider outsider(engine);
+                    std::size_t size_bytes, std::uint64_t first = 1,
+                    Codec compression = Codec::kNone) {
+  Outsider outsider(engine, compression);
   for (std::uint64_t sequence = first; sequence < first + count; ++sequence) {
     outsider.client->append(0, {group, ProducerId(7), Sequence(sequence), kPatienceMs},
                             bytes_of(payload_of(sequence, size_bytes)));

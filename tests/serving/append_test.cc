@@ -9,7 +9,9 @@
 #include <string>
 #include <vector>
 
+#include "engine/codec/compressor.h"
 #include "engine/serving/client_requests.h"
+#include "tests/codec/samples.h"
 #include "tests/serving/fixture.h"
 #include "tests/serving/lone_cluster.h"
 
@@ -25,13 +27,16 @@ struct Item {
   std::vector<std::string> entries{"entry"};
   std::uint32_t records = 0;  // an atomic batch of so many
   std::optional<wire::AppendCondition> condition{};
+  Codec compression{};
 };
 
 class AppendTest : public ServingTest {
  protected:
   void SetUp() override {
     node_.lead();
-    appends_.emplace(node_.io(), AppendRequests::Options{group::LoneNode::kCluster, kBatchBytesMax},
+    appends_.emplace(node_.io(),
+                     AppendRequests::Options{group::LoneNode::kCluster, kBatchBytesMax,
+                                             [this] { return takes_compressed_; }},
                      node_.groups(), waiting_, node_.commit().stages(), events());
     node_.groups().set_active_version(2);
     client_.session.names_cluster = true;
@@ -57,7 +62,7 @@ class AppendTest : public ServingTest {
   /// Builds the frame of these items; `change` may damage its batches.
   template <class F>
   Taken send(const std::vector<Item>& items, F&& change) {
-    std::vector<std::uint64_t> words(kBatchBytesMax / 8 * items.size());
+    std::vector<std::uint64_t> words(2 * kBatchBytesMax / 8 * items.size());
     const auto room = std::as_writable_bytes(std::span(words));
     std::vector<wire::AppendItem> announced;
     std::vector<wire::AppendCondition> conditions;
@@ -72,7 +77,11 @@ class AppendTest : public ServingTest {
       } else {
         for (const auto& entry : item.entries) EXPECT_TRUE(builder.append(bytes(entry)));
       }
-      const std::uint32_t batch_bytes = builder.finish().size_bytes();
+      std::uint32_t batch_bytes = builder.finish().size_bytes();
+      if (item.compression != Codec::kNone) {
+        batch_bytes =
+            codec::Compressor().compress(item.compression, room.subspan(size)).size_bytes();
+      }
       const auto number = static_cast<std::uint32_t>(announced.size());
       announced.emplace_back(number, 0u, batch_bytes);
       if (item.condition) {
@@ -108,9 +117,45 @@ class AppendTest : public ServingTest {
   }
   [[nodiscard]] Index last_index() { return node_.group().index.last_index(); }
 
+  bool takes_compressed_ = false;
   Client& client_ = add_client();
   std::optional<AppendRequests> appends_;
 };
+
+// --- compressed batches --------------------------------------------------------------------------
+
+const Item kCompressed{.entries = {std::string(1000, 'a'), "b"}, .compression = Codec::kLz4};
+
+TEST_F(AppendTest, ACompressedBatchWaitsForTheFeatureAndIsStoredAsItCame) {
+  EXPECT_EQ(code(append(kCompressed)), Errc::kVersionInactive);
+  takes_compressed_ = true;
+  const wire::AppendResult result = append(kCompressed);
+  EXPECT_EQ(code(result), Errc::kOk);
+  EXPECT_EQ(result.count(), 2u);
+  EXPECT_LT(node_.group().index.find(last_index())->location.size_bytes, 200u);
+}
+
+TEST_F(AppendTest, ABatchThatDoesNotDecompressNeverEntersTheLog) {
+  takes_compressed_ = true;
+  const Index before = last_index();
+  const auto spoil_second = [](auto& items, std::span<std::byte> batches) {
+    test::spoil_stream(batches.subspan(items[0].batch_bytes()));
+  };
+  EXPECT_EQ(send({kCompressed, kCompressed}, spoil_second), Taken::kYes);
+  ASSERT_EQ(results().size(), 1u);
+  EXPECT_EQ(results()[0].request_id(), 1u);
+  EXPECT_EQ(code(results()[0]), Errc::kInvalidRequest);
+  EXPECT_EQ(last_index(), before + 2);
+}
+
+TEST_F(AppendTest, TheLargestBatchIsMeasuredAfterDecompression) {
+  takes_compressed_ = true;
+  Item item{.entries = {std::string(kBatchBytesMax - kBatchHeaderBytes - 4, 'a')},
+            .compression = Codec::kZstd};
+  EXPECT_EQ(code(append(item)), Errc::kOk);
+  item.entries[0] += 'a';
+  EXPECT_EQ(code(append(item)), Errc::kTooLarge);
+}
 
 // --- frames --------------------------------------------------------------------------------------
 

@@ -11,6 +11,7 @@
 #include <utility>
 #include <vector>
 
+#include "engine/codec/compressor.h"
 #include "engine/io/blocking.h"
 #include "engine/serving/client_requests.h"
 #include "tests/serving/fixture.h"
@@ -100,10 +101,55 @@ class ReadTest : public ServingTest {
     while (!reads_->gone()) node_.io().run_once();
   }
 
+  /// Commits a compressed batch with one entry, and returns its size.
+  std::size_t commit_compressed(std::size_t entry_bytes) {
+    std::vector<std::byte> bytes(BatchBuilder::size_for(entry_bytes));
+    BatchBuilder builder(bytes, {.cluster = group::LoneNode::kCluster});
+    EXPECT_TRUE(builder.append(std::vector<std::byte>(entry_bytes)));
+    builder.finish();
+    bytes.resize(codec::Compressor().compress(Codec::kLz4, bytes).size_bytes());
+    EXPECT_EQ(node_.groups().propose(node_.group(), bytes).answer,
+              group::Proposed::Answer::kPlaced);
+    node_.commit_all();
+    return bytes.size();
+  }
+
   Waiting& waiting() { return waiting_.of(node_.group()); }
 
   std::optional<ReadRequests> reads_;
 };
+
+TEST_F(ReadTest, OnlyAClientThatSaidSoGetsCompressedBatchesAndTheLimitCountsPlainBytes) {
+  constexpr std::size_t kEntryBytes = kBatchBytesMax * 2 / 5;
+  std::size_t small_bytes = 0;
+  for (int i = 0; i < 3; ++i) small_bytes = commit_compressed(kEntryBytes);
+  open(3);
+  clients_[0].session.decompresses = true;
+  clients_[2].session.version = 1;
+  for (std::size_t i = 0; i < 3; ++i) {
+    ASSERT_EQ(ask(i, Index(3)), Taken::kYes);
+    EXPECT_EQ(sent(i)->batch_bytes,
+              2 * (i == 0 ? small_bytes : BatchBuilder::size_for(kEntryBytes)));
+  }
+}
+
+TEST_F(ReadTest, ABackupThatCannotDecompressGetsTheBatchesBeforeAndThenAnError) {
+  commit_compressed(1000);
+  open(1);
+  const auto back_up = [&](std::uint64_t from) {
+    flatbuffers::FlatBufferBuilder envelope;
+    envelope.Finish(wire::CreateClientRead(envelope, 1, 0, from, 0, 0, 0,
+                                           wire::ReadLevel::Committed, 0,
+                                           /*with_start=*/true));
+    const auto bytes = std::as_bytes(std::span(envelope.GetBufferPointer(), envelope.GetSize()));
+    EXPECT_EQ(
+        reads_->on_frame(clients_[0].session, {FrameKind::kClientRead, bytes, {}, bytes.size()}),
+        Taken::kYes);
+    return sent(0).value();
+  };
+  EXPECT_EQ(back_up(2).batch_bytes, BatchBuilder::size_for(100));
+  EXPECT_EQ(back_up(3).code, Errc::kBadVersion);
+}
 
 TEST_F(ReadTest, AWindowIsKeptForItsReaderUntilTheReplyLeft) {
   restart();

@@ -14,20 +14,25 @@ namespace sluice::sim {
 /// Names one entry of the workload, in the whole run.
 using Uid = std::uint64_t;
 
+/// In a Uid: the entry repeats one word, so it can be compressed.
+inline constexpr Uid kRepeatingUid = Uid{1} << 39;
+
 namespace payload {
 
 /// The words that follow the uid, one after the other. A run makes and compares millions of
 /// entries, so they come eight bytes at a time.
 class Words {
  public:
-  Words(Uid uid, std::size_t size_bytes) : state_(uid * 0x9E3779B97F4A7C15 + size_bytes) {}
+  Words(Uid uid, std::size_t size_bytes)
+      : state_(uid * 0x9E3779B97F4A7C15 + size_bytes), repeats_((uid & kRepeatingUid) != 0) {}
   std::uint64_t next() {
-    state_ = state_ * 6364136223846793005 + 1442695040888963407;
+    if (!repeats_) state_ = state_ * 6364136223846793005 + 1442695040888963407;
     return state_ ^ state_ >> 32;  // an LCG's low bits repeat soon
   }
 
  private:
   std::uint64_t state_;
+  bool repeats_;
 };
 
 }  // namespace payload

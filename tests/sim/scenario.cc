@@ -75,6 +75,8 @@ class Drawer {
       draw_faults();
       if (options_.damage) draw_damage();
       draw_threads();
+      scenario_.compression =
+          scenario_.upgrades && Random(scenario_.seed, "compression").below(3) == 0;
     }
     return std::move(scenario_);
   }
@@ -604,6 +606,7 @@ void for_settings(S& s, F&& field) {
   field("spread", s.spread);
   field("passing", s.passing);
   field("threads", s.threads);
+  field("compression", s.compression);
   field("upgrades", s.upgrades);
   field("rests_early", s.rests_early);
   field("full_disks", s.full_disks);

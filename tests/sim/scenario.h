@@ -96,6 +96,7 @@ struct Scenario {
   bool passing = false;      // groups are created and deleted (passing_groups.h)
   bool threads = false;      // nodes have other numbers of shards, and starts change them
   bool rests_early = false;  // as among many groups
+  bool compression = false;  // all clients but the first compress their batches
   bool upgrades = true;      // the new cluster activates the features by itself
   std::uint32_t retain_ms = 0, retain_kib = 0;  // how much of a log stays; 0: no bound
   std::uint32_t scrub_ms = 0;                   // the period of scrubbing; 0: as by default

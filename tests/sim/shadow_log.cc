@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "engine/codec/decompressor.h"
 #include "engine/group/groups.h"
 
 namespace sluice::sim {
@@ -45,7 +46,11 @@ void ShadowLog::append(GroupId group, BatchView view, Term committed_in, const s
   Index index = batch.first;
   batch.producer = view.producer();
   if (batch.data) {
-    std::vector<std::span<const std::byte>> entries(view.begin(), view.end());
+    codec::Decompressor decompressor;
+    const Result<BatchView> plain = decompressor.plain(view);
+    if (!plain)
+      return world_.report(who + " committed " + at(group, index) + ", which does not decompress");
+    std::vector<std::span<const std::byte>> entries(plain->begin(), plain->end());
     if (view.is_atomic()) entries = {view.payload()};
     for (const auto entry : entries) {
       const auto uid = uid_of(entry);

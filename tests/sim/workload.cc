@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "engine/io/blocking.h"
 #include "tests/sim/sim_io.h"
 
 namespace sluice::sim {
@@ -21,10 +22,10 @@ WorkloadClient::WorkloadClient(World& world, Network& network, Machine& machine,
       network_(network),
       machine_(machine),
       shadow_(shadow),
-      options_(options),
+      options_(std::move(options)),
       addresses_(std::move(addresses)),
       random_(world.random_for("workload", machine.number)),
-      sessions_(options.groups) {
+      sessions_(options_.groups) {
   for (std::uint32_t i = 0; i < options_.producers; ++i) {
     Producer producer;
     producer.id = ProducerId(machine.number * 100 + i + 1);
@@ -32,7 +33,7 @@ WorkloadClient::WorkloadClient(World& world, Network& network, Machine& machine,
     producers_.push_back(std::move(producer));
   }
   for (std::uint32_t i = 0; i < options_.writers; ++i) {
-    writers_.emplace_back(world, shadow, machine.name, machine.number, GroupId(i % options.groups),
+    writers_.emplace_back(world, shadow, machine.name, machine.number, GroupId(i % options_.groups),
                           ProducerId(i + 1));
   }
 }
@@ -47,10 +48,20 @@ void WorkloadClient::start() {
   process_->spawn([this](SimIo& io) { main(io); });
 }
 
+/// After an early fault a new cluster can stay without its features, and would refuse every entry.
+Codec WorkloadClient::await_compression(SimIo& io) const {
+  if (options_.compression == Codec::kNone) return Codec::kNone;
+  for (int left = 200; left > 0 && !options_.has_compression(); --left) {
+    (void)io::run_blocking(io, [&](io::Completion& c) { io.timer(c, io.now_ns() + 10 * kMs); });
+  }
+  return options_.has_compression() ? options_.compression : Codec::kNone;
+}
+
 void WorkloadClient::main(SimIo& io) {
   std::string what;
   client::Options options{.nodes = addresses_, .cluster_name = "sim"};
   options.batch_bytes_max = std::max(options.batch_bytes_max, 2 * options_.entry_bytes_max);
+  options.compression = await_compression(io);
   auto made = client::Client::make(options, io, *this, what);
   if (!made) {
     world_.report(machine_.name + ": " + what);
@@ -166,7 +177,10 @@ GroupId WorkloadClient::any_group() {
   return GroupId(static_cast<std::uint32_t>(random_.below(options_.groups)));
 }
 
-Uid WorkloadClient::next_uid() { return (std::uint64_t{machine_.number} << 48) + next_uid_++; }
+Uid WorkloadClient::next_uid() {
+  const bool repeats = options_.compression != Codec::kNone && next_uid_ % 4 != 0;
+  return (std::uint64_t{machine_.number} << 48) + (repeats ? kRepeatingUid : 0) + next_uid_++;
+}
 
 std::span<const std::byte> WorkloadClient::payload(Uid uid, std::uint32_t size_bytes) {
   buffer_.resize(size_bytes);

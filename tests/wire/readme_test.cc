@@ -8,6 +8,7 @@
 #include "tests/wire/messages_samples.h"
 #include "wire/batch.h"
 #include "wire/checksum.h"
+#include "wire/compressed_batch.h"
 
 namespace sluice::test {
 namespace {
@@ -90,6 +91,19 @@ TEST(WireReadme, BatchAtomic) {
                                 .epoch = ProducerEpoch(2)});
   ASSERT_TRUE(builder.set_atomic(bytes_of("one,two,three"), 3));
   EXPECT_EQ(to_hex(example("batch-atomic")), to_hex(builder.finish().bytes()));
+}
+
+TEST(WireReadme, BatchCompressed) {
+  Bytes buffer(256);
+  BatchBuilder builder(buffer, {.cluster = cluster_id_of("demo"),
+                                .group = GroupId(3),
+                                .producer = ProducerId(7),
+                                .first_sequence = Sequence(1)});
+  for (int i = 0; i < 16; ++i) ASSERT_TRUE(builder.append(bytes_of("sluice")));
+  builder.finish();
+  const Bytes block = from_hex("af 06 00 00 00 73 6c 75 69 63 65 0a 00 7e 50 6c 75 69 63 65");
+  EXPECT_EQ(to_hex(example("batch-compressed")),
+            to_hex(replace_by_stream(buffer, Codec::kLz4, block).bytes()));
 }
 
 TEST(WireReadme, Append) {

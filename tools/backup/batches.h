@@ -6,8 +6,10 @@
 #include <span>
 #include <vector>
 
+#include "engine/codec/decompressor.h"
 #include "segments/record.h"
-#include "wire/batch.h"
+#include "tools/cli/errors.h"
+#include "wire/compressed_batch.h"
 
 namespace sluice::tools::backup {
 
@@ -35,6 +37,13 @@ using Point = segments::TrimPoint;
   for (; !bytes.empty(); bytes = bytes.subspan(all.back().size_bytes()))
     all.push_back(BatchView::trusted(bytes));
   return all;
+}
+
+/// Returns the batch without its compression. Throws Failure.
+[[nodiscard]] inline BatchView plain_form(BatchView batch, codec::Decompressor& decompressor) {
+  const Result<BatchView> plain = decompressor.plain(batch);
+  if (!plain) throw Failure(codec::explain(batch, plain.error()));
+  return *plain;
 }
 
 /// The place of a batch in another log.

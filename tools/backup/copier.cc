@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <cstdio>
+#include <utility>
 
 namespace sluice::tools::backup {
 
@@ -13,8 +14,8 @@ std::uint64_t Copier::step(Index end) {
   const Remote::Piece piece = source_.cluster.read(source_.group, next_);
   if (piece.batches.empty()) skip_trimmed(piece);
   fresh_ &= piece.batches.empty();
-  Bytes copies;
-  Point tip = tip_, source_tip = source_tip_;
+  std::vector<BatchView> originals;
+  Point source_tip = source_tip_;
   Index next = next_;
   std::uint64_t entries = 0;
   for (const BatchView batch : batches_in(piece.batches)) {
@@ -27,25 +28,49 @@ std::uint64_t Copier::step(Index end) {
       throw Failure(fmt::format(
           "index {} lies inside a batch of group {}: give --from {} or --from {}", next.value(),
           source_.group.value(), batch.first_index().value(), batch.last_index().value() + 1));
-    if (copies.empty()) time_ns_ = time_of(batch);
+    if (originals.empty()) time_ns_ = time_of(batch);
     next = batch.last_index().next();
     source_tip = end_of(batch);
     if (!is_of_clients(batch)) continue;
+    originals.push_back(batch);
+    if (batch.kind() == BatchKind::kData) entries += batch.entry_count();
+  }
+  if (!originals.empty()) {
+    sure_ = false;
+    Remote::Copied copied = append(originals);
+    if (copied == Remote::Copied::kOnlyPlain) copied = append_plain(std::move(originals));
+    if (copied != Remote::Copied::kYes) return 0;
+    sure_ = true;
+  }
+  source_tip_ = source_tip;
+  next_ = next;
+  return entries;
+}
+
+Remote::Copied Copier::append(std::span<const BatchView> originals) {
+  Bytes copies;
+  Point tip = tip_;
+  for (const BatchView batch : originals) {
     tip = end_of(reseal(batch,
                         {target_cluster_, target_.group, tip.prev_term, tip,
                          sequence_of_copy(batch), time_of(batch)},
                         copies));
-    if (batch.kind() == BatchKind::kData) entries += batch.entry_count();
   }
-  if (!copies.empty()) {
-    sure_ = false;
-    if (!target_.cluster.append_copies(target_.group, copies)) return 0;
-    sure_ = true;
-  }
-  tip_ = tip;
-  source_tip_ = source_tip;
-  next_ = next;
-  return entries;
+  const Remote::Copied copied = target_.cluster.append_copies(target_.group, copies);
+  if (copied == Remote::Copied::kYes) tip_ = tip;
+  return copied;
+}
+
+/// They fit into one request, because the source limits an answer by its size after decompression.
+Remote::Copied Copier::append_plain(std::vector<BatchView> originals) {
+  if (!std::exchange(told_plain_, true))
+    fmt::print(stderr,
+               "group {}: --to gets the entries without compression until 'sluice upgrade' has run "
+               "there\n",
+               source_.group.value());
+  codec::Decompressor decompressor;
+  for (BatchView& batch : originals) batch = plain_form(batch, decompressor);
+  return append(originals);
 }
 
 void Copier::skip_trimmed(const Remote::Piece& trimmed) {

@@ -5,6 +5,8 @@
 
 #include <cstdint>
 #include <optional>
+#include <span>
+#include <vector>
 
 #include "tools/backup/copy_place.h"
 
@@ -31,6 +33,8 @@ class Copier {
   [[nodiscard]] std::uint64_t time_ns() const { return time_ns_; }
 
  private:
+  [[nodiscard]] Remote::Copied append(std::span<const BatchView> originals);
+  [[nodiscard]] Remote::Copied append_plain(std::vector<BatchView> originals);
   void find_place();
   void skip_trimmed(const Remote::Piece& trimmed);
 
@@ -42,6 +46,7 @@ class Copier {
   Point source_tip_;    // the end of the last batch of the source that is done
   bool sure_ = false;   // the target ends at tip_, as far as is known
   bool fresh_ = false;  // it is empty, and begins wherever the source does
+  bool told_plain_ = false;
   std::uint64_t time_ns_ = 0;
 };
 

@@ -77,7 +77,7 @@ bool is_copy_of(BatchView copy, BatchView original) {
   const auto content = [](BatchView batch) {
     const wire::BatchHeader& header = batch.header();
     return std::tuple(header.kind(), header.producer(), header.timestamp_ns(), header.entry_count(),
-                      header.payload_checksum());
+                      plain_checksum(batch));
   };
   return content(copy) == content(original) && copy.first_sequence() == sequence_of_copy(original);
 }

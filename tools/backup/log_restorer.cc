@@ -15,8 +15,10 @@
 namespace sluice::tools::backup {
 namespace {
 
-/// The first `count` entries of a batch, unsealed.
+/// The first `count` entries of a batch, unsealed and not compressed.
 BatchView first_entries(BatchView batch, std::uint64_t count, Bytes& buffer) {
+  codec::Decompressor decompressor;
+  batch = plain_form(batch, decompressor);
   buffer.resize(batch.size_bytes());
   BatchBuilder builder(buffer, {.producer = batch.producer(), .epoch = batch.producer_epoch()});
   for (auto entry = batch.begin(); builder.entry_count() < count; ++entry)

@@ -24,12 +24,13 @@ void mark_directory(io::Io& io, const std::string& data_dir, const storage::Rest
     throw Failure(fmt::format("cannot write into {}: {}", data_dir, std::strerror(-result)));
 }
 
-/// The logs may have marks and deleted groups, which older programs would misread.
+/// The logs may have marks, deleted groups and compressed batches, which older programs would
+/// misread.
 void require_features(io::Io& io, const std::string& data_dir,
-                      const storage::DirectoryIdentity& identity) {
-  constexpr Features kUsed = kForgetsGroups | kSnapshots;
+                      const storage::DirectoryIdentity& identity, const Plan& plan) {
+  const Features used = kForgetsGroups | kSnapshots | (plan.has_compressed ? kCompression : 0);
   Bytes block(storage::kIdentityBytes);
-  storage::encode_node_record({.identity = identity, .counter = 1, .features = {kUsed, kUsed}},
+  storage::encode_node_record({.identity = identity, .counter = 1, .features = {used, used}},
                               block);
   for (const char* name : {"/identity.a", "/identity.b"}) {
     if (const auto result = storage::replace_file(io, data_dir + name, block); result < 0)
@@ -97,7 +98,7 @@ std::uint64_t restore_node(const std::string& directory, const Manifest& manifes
                                               config.shards);
   if (!opened) throw Failure(opened.error());
   mark_directory(io, config.data_dir, {});
-  require_features(io, config.data_dir, opened->identity);
+  require_features(io, config.data_dir, opened->identity, plan);
 
   shard::ShardOptions options;
   options.config = config;

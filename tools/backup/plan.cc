@@ -157,8 +157,11 @@ Plan plan_restore(const std::string& directory, const Manifest& manifest, const 
     planners.try_emplace(record.group, record.group, goal)
         .first->second.take(number, record, time_is_over);
     if (record.kind != Record::Kind::kBatches) return true;
-    for (const BatchView batch : batches_in(record.bytes))
-      plan.batch_bytes_max = std::max(plan.batch_bytes_max, batch.size_bytes());
+    for (const BatchView batch : batches_in(record.bytes)) {
+      plan.batch_bytes_max = std::max({plan.batch_bytes_max, batch.size_bytes(),
+                                       static_cast<std::uint32_t>(plain_size_bytes(batch))});
+      plan.has_compressed |= batch.is_compressed();
+    }
     return true;
   });
   for (const auto& [group, index] : goal.indexes) {

@@ -26,10 +26,11 @@ struct LogPlan {
 };
 
 struct Plan {
-  std::map<GroupId, LogPlan> logs;  // other groups are deleted
-  std::uint32_t numbers = 0;        // as in Manifest
-  std::uint64_t records = 0;        // later ones are not needed
-  std::uint32_t batch_bytes_max = 0;
+  std::map<GroupId, LogPlan> logs;    // other groups are deleted
+  std::uint32_t numbers = 0;          // as in Manifest
+  std::uint64_t records = 0;          // later ones are not needed
+  std::uint32_t batch_bytes_max = 0;  // also after decompression
+  bool has_compressed = false;
 };
 
 /// Throws Failure if the backup is damaged, or does not have the goal.

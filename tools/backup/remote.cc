@@ -229,13 +229,16 @@ void Remote::wait_for(GroupId group, Index index) {
   await();
 }
 
-bool Remote::append_copies(GroupId group, std::span<const std::byte> batches) {
+Remote::Copied Remote::append_copies(GroupId group, std::span<const std::byte> batches) {
   loop_.client().append_copies(0, group, batches, timeout_ms_);
   await();
   if (code_ == Errc::kConflict || code_ == Errc::kLeadershipLost || code_ == Errc::kUnknownGroup)
-    return false;
+    return Copied::kInDoubt;
+  if (code_ == Errc::kVersionInactive &&
+      std::ranges::any_of(batches_in(batches), &BatchView::is_compressed))
+    return Copied::kOnlyPlain;
   check(code_, group);
-  return true;
+  return Copied::kYes;
 }
 
 void Remote::throttle(std::size_t bytes) {

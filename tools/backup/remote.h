@@ -59,8 +59,12 @@ class Remote : private client::Events {
   [[nodiscard]] client::SnapshotPiece read_snapshot(client::SnapshotOptions options);
   /// Returns when `index` is committed, or after half a second.
   void wait_for(GroupId group, Index index);
-  /// Returns false if the caller must look again where the log ends.
-  [[nodiscard]] bool append_copies(GroupId group, std::span<const std::byte> batches);
+  enum class Copied : std::uint8_t {
+    kYes,
+    kInDoubt,    // look where the log ends
+    kOnlyPlain,  // the cluster takes no compressed batches yet
+  };
+  [[nodiscard]] Copied append_copies(GroupId group, std::span<const std::byte> batches);
 
   void pause(std::uint64_t ns);
   [[nodiscard]] std::uint64_t wall_ns() { return loop_.io().wall_ns(); }

@@ -55,7 +55,7 @@ std::string explain(Errc code) {
     case Errc::kVersionInactive:
       return "a node of the cluster may not support this yet: upgrade all nodes, and let all of "
              "them "
-             "run at the same time once";
+             "run at the same time once; compression also needs 'sluice upgrade'";
     case Errc::kForbidden:
       return "the login failed, or the user does not have this right: check --tls-dir and --user, "
              "or ask an admin for 'sluice user grant'";
@@ -72,6 +72,8 @@ std::string explain(Errc code) {
     case Errc::kDamaged:
       return "the entry is damaged on the node's disk: try again, or read from another node; "
              "'sluice health' says if it can be repaired";
+    case Errc::kBadContent:
+      return "the batch of this entry cannot be decompressed";
     default:
       return fmt::format("failed: {}", code_name(code));
   }

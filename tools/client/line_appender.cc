@@ -19,9 +19,11 @@ client::AppendOutcome refused_with(Errc code) {
 Errc as_refusal(Errc code) { return is_unknown(code) ? Errc::kUnreachable : code; }
 
 /// The line is not at fault: others before it are, or the cluster forgot the producer.
-bool lands_in_next_epoch(Errc code) {
+/// kVersionInactive: the next begin() finds that the cluster has no epochs. But nothing that this
+/// command does activates compression.
+bool lands_in_next_epoch(Errc code, bool compresses) {
   return code == Errc::kSequenceGap || code == Errc::kUnknownProducer ||
-         code == Errc::kVersionInactive;
+         (code == Errc::kVersionInactive && !compresses);
 }
 
 /// Only this line is at fault. Every other failure has lasted for a whole time-out, in which the
@@ -107,7 +109,8 @@ void LineAppender::on_append(std::uint64_t tag, const client::AppendOutcome& out
     const bool follows =
         outcome.status == client::Status::kRefused && outcome.code == Errc::kSequenceGap;
     if (follows) return fail(line, refused_with(as_refusal(*ended_)));
-  } else if (outcome.status == client::Status::kRefused && lands_in_next_epoch(outcome.code)) {
+  } else if (outcome.status == client::Status::kRefused &&
+             lands_in_next_epoch(outcome.code, options_.compresses)) {
     // Only a line that is in no log may go out again.
     waiting_.push_back(line);
     return;

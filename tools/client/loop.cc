@@ -59,6 +59,17 @@ void ClusterOptions::declare_batch_bytes(OptionSet& options) {
                "largest batch to send; an entry must fit in it; the cluster may allow less");
 }
 
+void ClusterOptions::declare_compression(OptionSet& options) {
+  options.choice("compression", compression, {"none", "lz4", "zstd"},
+                 "compress each batch; lz4 is faster, zstd saves more. Readers need no option. A "
+                 "cluster from before version 0.3 needs 'sluice upgrade' first");
+}
+
+Codec codec_named(const std::string& name) {
+  if (name == "none") return Codec::kNone;
+  return name == "lz4" ? Codec::kLz4 : Codec::kZstd;
+}
+
 void declare_group(OptionSet& options, std::uint32_t& group) {
   options.number("group", group, {0, kGroupNumbersMax - 1}, "number of the log, from 0");
 }
@@ -74,6 +85,7 @@ ClientLoop::ClientLoop(const ClusterOptions& options, client::Events& events)
   wanted.from_operator = options.from_operator;
   wanted.batch_bytes_max = options.batch_bytes_max;
   wanted.inflight_bytes_max = options.inflight_bytes_max;
+  wanted.compression = codec_named(options.compression);
   wanted.credentials = options.login.credentials();
   if (const auto login = client::Login::open(wanted.credentials); !login)
     throw UsageError(login.error());

@@ -22,6 +22,7 @@ struct ClusterOptions {
   std::string cluster_id;
   std::uint32_t timeout_ms = 5000;
   std::uint32_t batch_bytes_max = 1u << 20;
+  std::string compression = "none";
   std::uint64_t inflight_bytes_max = client::Options().inflight_bytes_max;  // of appends; no option
   std::uint32_t busy_poll_us = 0;  // of the loop (engine/io/busy_poll.h); likewise
   bool from_operator = false;      // as in client::Options; likewise
@@ -38,6 +39,7 @@ struct ClusterOptions {
   void declare_for_changes(OptionSet& options);
   void declare_timeout(OptionSet& options);
   void declare_batch_bytes(OptionSet& options);
+  void declare_compression(OptionSet& options);
   /// Whoever gives --timeout-ms wants an answer by then.
   void set_patience(const OptionSet& options) {
     if (options.given("timeout-ms")) patience_ms = timeout_ms;
@@ -46,6 +48,9 @@ struct ClusterOptions {
  private:
   void declare_nodes(OptionSet& options);
 };
+
+/// Precondition: `name` is a value of --compression.
+[[nodiscard]] Codec codec_named(const std::string& name);
 
 /// Marks an option that holds a group's number.
 void declare_group(OptionSet& options, std::uint32_t& group);

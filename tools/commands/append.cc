@@ -70,6 +70,7 @@ class Append : public Command, private client::Events {
     declare_group(options, group_);
     cluster_.declare_timeout(options);
     cluster_.declare_batch_bytes(options);
+    cluster_.declare_compression(options);
     options.number("if-last", if_last_, {0},
                    "append only if the last entry of the group has this index (0: the group is "
                    "empty). If another writer appends at the same time, the command stops "
@@ -91,6 +92,7 @@ class Append : public Command, private client::Events {
     if (given.given("if-last")) options.condition = find_condition(loop);
     options.group = GroupId(group_);
     options.timeout_ms = cluster_.timeout_ms;
+    options.compresses = cluster_.compression != "none";
     lines_ = std::make_unique<LineAppender>(
         options, [&] { return loop.io().random(); },
         [&](std::uint64_t line, const client::AppendOutcome& outcome) {

@@ -47,6 +47,7 @@ class Pipe : public Command, private client::Events {
     cluster_.declare_for_writers(options);
     cluster_.declare_timeout(options);
     cluster_.declare_batch_bytes(options);
+    cluster_.declare_compression(options);
     options.number("to-group", to_group_, {0, 0xFFFF'FFFF},
                    "the group that takes lines of 'sluice read --format json'");
     options.size("inflight-bytes-max", inflight_bytes_max_, {1u << 16, 128u << 20},

@@ -17,7 +17,8 @@ set(CPACK_PACKAGE_FILE_NAME sluice-${CPACK_PACKAGE_VERSION}-linux-${CPACK_SLUICE
 
 set(same "(= ${CPACK_PACKAGE_VERSION})")
 set(CPACK_DEBIAN_SERVER_PACKAGE_DEPENDS "sluice-tools ${same}, systemd | systemd-standalone-sysusers")
-set(CPACK_DEBIAN_HEADERS_PACKAGE_DEPENDS "libfmt-dev, libssl-dev, liburing-dev, libxxhash-dev, pkgconf")
+set(CPACK_DEBIAN_HEADERS_PACKAGE_DEPENDS
+    "libfmt-dev, liblz4-dev, libssl-dev, liburing-dev, libxxhash-dev, libzstd-dev, pkgconf")
 if(CPACK_COMPONENTS_ALL MATCHES "library")
   string(APPEND CPACK_DEBIAN_HEADERS_PACKAGE_DEPENDS ", libsluice0 ${same}")
 endif()

@@ -16,6 +16,8 @@ from ._convert import Path, batch_of, check, index_of, milliseconds, number, off
 from ._events import Handle
 from .values import Batch, Data, Error, Fenced, Offset
 
+CODECS = ("none", "lz4", "zstd")  # by their numbers in sluice.h
+
 
 class ConsumerBase:
     def __init__(self, session: object, handle: Handle) -> None:
@@ -90,12 +92,15 @@ class SessionBase(Generic[C]):
     def __init__(self, nodes: str | Iterable[str], *, cluster_name: str | None = None,
                  offsets_group: int | None = None, timeout: float = 10.0, tls_dir: Path | None = None,
                  user: str | None = None, password: str | None = None, batch_bytes_max: int = 1 << 20,
-                 inflight_bytes_max: int = 256 << 20) -> None:
+                 inflight_bytes_max: int = 256 << 20, compression: Literal["none", "lz4", "zstd"] = "none") -> None:
         """`nodes` are "host:port" of some nodes. The session connects with its first call.
 
         Consumers need an `offsets_group` that serves nothing else. `tls_dir` has ca.crt, and also
-        tls.crt and tls.key unless you log in with `user` and `password`.
+        tls.crt and tls.key unless you log in with `user` and `password`. `compression` is for
+        appends: every session reads compressed entries.
         """
+        if compression not in CODECS:
+            raise ValueError(f"compression must be 'none', 'lz4' or 'zstd', not {compression!r}")
         options = _abi.SessionOptions(
             nodes=text("nodes", nodes if isinstance(nodes, str) else ",".join(nodes)),
             cluster_name=text("cluster_name", cluster_name), tls_dir=text("tls_dir", tls_dir),
@@ -103,7 +108,8 @@ class SessionBase(Generic[C]):
             has_offsets_group=offsets_group is not None, offsets_group=number("offsets_group", offsets_group or 0, 32),
             timeout_ms=milliseconds("timeout", timeout),
             batch_bytes_max=number("batch_bytes_max", batch_bytes_max, 32, 1),
-            inflight_bytes_max=number("inflight_bytes_max", inflight_bytes_max, 64, 1))
+            inflight_bytes_max=number("inflight_bytes_max", inflight_bytes_max, 64, 1),
+            compression=CODECS.index(compression))
         self._handle = Handle("session", lib.sluice_session_free)
         check(lib.sluice_session_open(options, self._handle.dispatcher.queue, self._handle.pointer))
         self._closer = weakref.finalize(self, self._handle.close_and_wait)

@@ -150,7 +150,7 @@ void HelloRules::reply(net::SendQueue& out, const HelloVerdict& verdict, Reply o
       options.to_peer ? &directory : nullptr, options.shard.value(), identity_.shards,
       config_.groups, config_.batch_bytes_max, policy, kVersion, options.active_version, node_list,
       address_list, members_->revision, options.to_peer ? &founding : nullptr, released, program,
-      kFeatures));
+      kFeatures, options.active_features));
   net::stage_frame(out, FrameKind::kHelloReply, envelope, 0);
 }
 

@@ -68,6 +68,7 @@ class HelloRules {
     ShardId shard{};       // that the hello asked for
     bool to_peer = false;  // whose hello was accepted
     std::uint8_t active_version = 1;
+    Features active_features = 0;
     replication::FoundingWord founding{};  // for a peer
     std::vector<std::uint8_t> released{};  // for a removed node: see wire::HelloReply
   };

@@ -46,6 +46,7 @@ Taken Hellos::on_frame(Connections& all, Inbound& from, const FrameView& frame) 
   if (hello.role() == wire::Role::Peer) return take_peer(all, from, hello);
   from.session.emplace<serving::ClientSession>(from.ref, *from.connection,
                                                HelloRules::names_cluster(hello), hello.version());
+  from.client()->decompresses = hello.version() >= 2 && has_all(hello.features(), kCompression);
   return welcome(from);
 }
 
@@ -99,6 +100,7 @@ Taken Hellos::welcome(Inbound& from) {
                {.shard = from.asked_shard,
                 .to_peer = from.peer() != nullptr,
                 .active_version = groups_.active_version(),
+                .active_features = members_.features().active,
                 .founding = members_.founding_word()});
   if (from.peer() != nullptr && options_.shard == ShardId(0)) tell_members(from);
   return Taken::kYes;
@@ -134,10 +136,21 @@ void Hellos::tell_members(Connections& all) {
   }
 }
 
+void Hellos::tell_features(Connections& all) {
+  const Features active = members_.features().active;
+  if (std::exchange(features_told_, active) == active) return;
+  for (const auto& inbound : all.all()) {
+    const serving::ClientSession* const client = inbound ? inbound->client() : nullptr;
+    if (client != nullptr && client->decompresses) all.repeat_welcome(*inbound);
+  }
+}
+
 void Hellos::repeat_welcome(Inbound& client) {
   if (client.version < 2 || client.ends()) return;
   rules_.reply(client.connection->out(), {},
-               {.shard = client.asked_shard, .active_version = groups_.active_version()});
+               {.shard = client.asked_shard,
+                .active_version = groups_.active_version(),
+                .active_features = members_.features().active});
 }
 
 /// Only its shard 0 may spread them.

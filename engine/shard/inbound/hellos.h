@@ -39,7 +39,10 @@ class Hellos {
 
   /// The members changed: nodes and clients that are connected hear of it.
   void tell_members(Connections& all);
-  /// Sends a client another HelloReply, if its version allows that.
+  /// Once per tick. If features became active, clients that may wait for compression hear of it.
+  void tell_features(Connections& all);
+  /// Sends a client another HelloReply, if its version allows that. Call it through Connections,
+  /// which makes an idle client active.
   void repeat_welcome(Inbound& client);
 
   /// nullptr: this node lets everybody in.
@@ -64,6 +67,7 @@ class Hellos {
   Gate* gate_;
   std::function<void(const std::string&)> on_forgotten_;
   HelloRules rules_;
+  Features features_told_ = 0;
 };
 
 }  // namespace sluice::shard

@@ -1,4 +1,5 @@
-// Starts a node in DIRECTORY, appends a line to it, and reads the line with the client library.
+// Starts a node in DIRECTORY, appends a line and a compressed one, and reads them with the client
+// library.
 #include <sluice/client.h>
 #include <sluice/engine.h>
 #include <sluice/uring_io.h>
@@ -16,7 +17,7 @@ struct Reader : sluice::client::Events {
   void on_read(std::uint64_t, const sluice::client::ReadOutcome& outcome) override {
     answered = true;
     for (const auto& entry : outcome.entries) {
-      line.assign(reinterpret_cast<const char*>(entry.data.data()), entry.data.size());
+      line.append(reinterpret_cast<const char*>(entry.data.data()), entry.data.size());
     }
   }
   bool answered = false;
@@ -51,13 +52,17 @@ int main(int, char** arguments) {
   if (!io) return fail("no io_uring: " + std::to_string(error));
   Reader reader;
   std::string what;
-  const auto client = sluice::client::Client::make(
-      {.nodes = {"127.0.0.1:" + std::to_string((*engine)->port())}, .cluster_name = "consumer"},
-      **io, reader, what);
+  const auto client =
+      sluice::client::Client::make({.nodes = {"127.0.0.1:" + std::to_string((*engine)->port())},
+                                    .cluster_name = "consumer",
+                                    .compression = sluice::Codec::kZstd},
+                                   **io, reader, what);
   if (!client) return fail(what);
-  (*client)->read(1, {.from = index});
-  (*client)->flush();
-  while (!reader.answered) (*io)->run_once();
-  std::printf("%s\n", reader.line.c_str());
-  return reader.line == "a line" ? 0 : 1;
+  const std::string long_line(1000, 'x');
+  (*client)->append(1, {.timeout_ms = 60'000}, std::as_bytes(std::span(long_line)));
+  for ((*client)->flush(); (*client)->pending() > 0;) (*io)->run_once();
+  (*client)->read(2, {.from = index});
+  for ((*client)->flush(); !reader.answered;) (*io)->run_once();
+  std::printf("%.6s\n", reader.line.c_str());
+  return reader.line == "a line" + long_line ? 0 : 1;
 }

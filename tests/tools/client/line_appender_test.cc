@@ -97,6 +97,15 @@ TEST_F(LineAppenderTest, LinesLandInOrderWithTheirSequences) {
   EXPECT_EQ(lines.last_index(), Index(5));
 }
 
+TEST_F(LineAppenderTest, ItEndsIfTheClusterTakesNoCompressedBatches) {
+  LineAppender lines = make({.compresses = true});
+  lines.add(1, "one");
+  submit(lines);
+  lines.on_append(client_.appends.front().tag, refused_with(Errc::kVersionInactive));
+  EXPECT_TRUE(lines.ended());
+  EXPECT_EQ(failed_.at(1), Errc::kVersionInactive);
+}
+
 TEST_F(LineAppenderTest, ALineThatIsTooLargeIsReportedAndTheOthersGoOnInOrder) {
   LineAppender lines = make();
   const std::string big(11, 'x');

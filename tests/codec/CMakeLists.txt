@@ -1,0 +1,1 @@
+sluice_test(codec_test LIBS sluice_codec SOURCES codec_test.cc)
