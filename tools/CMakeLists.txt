@@ -30,8 +30,9 @@ sluice_tools_part(entries
   client/pipe_request.cc client/placed_read.cc
   commands/append.cc commands/pipe.cc commands/read.cc)
 sluice_tools_part(load
-  bench/consumer.cc bench/consumers.cc bench/dialer.cc bench/driver.cc bench/load.cc bench/local.cc bench/loop.cc
-  bench/measure.cc bench/segment_count.cc bench/segment_watch.cc bench/verify.cc bench/warm_up.cc)
+  bench/consumer.cc bench/consumers.cc bench/dialer.cc bench/driver.cc bench/json_events.cc bench/load.cc
+  bench/local.cc bench/loop.cc bench/measure.cc bench/segment_count.cc bench/segment_watch.cc
+  bench/verify.cc bench/warm_up.cc)
 sluice_tools_part(backup
   backup/copier.cc backup/copy_place.cc backup/file.cc backup/format.cc backup/log_restorer.cc backup/new_node.cc
   backup/plan.cc backup/remote.cc backup/snapshots.cc backup/store.cc backup/stream.cc backup/taker.cc

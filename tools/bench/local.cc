@@ -34,12 +34,13 @@ struct Appender {
 
 BenchLocal::BenchLocal(Engine& engine, BenchLoad& load, std::uint64_t entry_bytes,
                        std::uint32_t outstanding, std::uint32_t groups,
-                       std::uint64_t batch_bytes_max)
+                       std::uint64_t batch_bytes_max, Codec compression)
     : load_(load) {
   const std::uint64_t batch_bytes =
       std::min(batch_bytes_max, std::max(kBatchBytes, BatchBuilder::size_for(entry_bytes)));
   LocalOptions options;
   options.shard = ShardId(0);
+  options.compression = compression;
   options.batch_bytes = static_cast<std::uint32_t>(batch_bytes / 8 * 8);
   options.batches = static_cast<std::uint32_t>(std::min<std::uint64_t>(outstanding, kBatchesMax)) +
                     std::min<std::uint32_t>(groups, 32'768);

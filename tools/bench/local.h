@@ -19,7 +19,7 @@ class BenchLocal : private LocalEvents {
  public:
   /// Moves in with shard 0 of `engine`, which must be its only one. Throws Failure.
   BenchLocal(Engine& engine, BenchLoad& load, std::uint64_t entry_bytes, std::uint32_t outstanding,
-             std::uint32_t groups, std::uint64_t batch_bytes_max);
+             std::uint32_t groups, std::uint64_t batch_bytes_max, Codec compression);
   /// Entries without an outcome get theirs.
   ~BenchLocal() override;
 

@@ -7,6 +7,7 @@
 #include "tools/cli/errors.h"
 #include "tools/cli/sizes.h"
 #include "tools/client/answers.h"
+#include "wire/feature_set.h"
 
 namespace sluice::tools {
 namespace {
@@ -126,6 +127,14 @@ bool BenchLoop::is_ready() {
   std::vector<bool> led(settings_.report.groups);
   for (const client::NodeStatus& node : board_.nodes()) {
     if (!node.reachable) return false;
+    if (settings_.report.compression != "none" && !has_all(node.active_features, kCompression)) {
+      // New nodes activate their features a moment after their start.
+      if (settings_.report.embedded && has_all(node.features, kCompression)) return false;
+      throw Failure(
+          fmt::format("--compression: node {} does not take compressed batches: it needs version "
+                      "0.3 and 'sluice upgrade'",
+                      node.node.value()));
+    }
     // With a node in this process: if another one leads, the load cannot append.
     if (own_node() != nullptr && node.node != NodeId(1)) continue;
     for (const client::GroupState& group : node.groups)

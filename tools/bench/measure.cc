@@ -76,6 +76,11 @@ void report_node(BenchReport& report, const client::NodeStatus& begin,
   if (to.flushes < from.flushes) return;  // it was started again
   const auto flushes = static_cast<double>(to.flushes - from.flushes);
   report.flushes_per_s = flushes / report.measured_s;
+  if (to.entries_appended > from.entries_appended) {
+    report.written_bytes_per_entry =
+        static_cast<double>(to.bytes_written - from.bytes_written) /
+        static_cast<double>(to.entries_appended - from.entries_appended);
+  }
   if (flushes == 0) return;
   report.entries_per_flush =
       static_cast<double>(to.entries_appended - from.entries_appended) / flushes;
@@ -108,7 +113,8 @@ BenchDriver::Options driver_options(BenchLoop& loop, BenchLoad& load, const Benc
   }
   if (Engine* const node = loop.own_node())
     options.local = std::make_unique<BenchLocal>(*node, load, asked.entry_bytes, asked.outstanding,
-                                                 asked.groups, asked.batch_bytes_max);
+                                                 asked.groups, asked.batch_bytes_max,
+                                                 codec_named(asked.compression));
   return options;
 }
 
@@ -183,7 +189,7 @@ void measure(BenchLoop& loop, BenchSettings& settings, BenchFilling before) {
   BenchReport& report = settings.report;
   report.verified = false;  // until then it was about the warm-up
   const std::uint64_t run_id = loop.random();
-  BenchPayload payload(run_id, report.entry_bytes);
+  BenchPayload payload(run_id, report.entry_bytes, report.content == "json");
   BenchLoad load({report.groups, report.outstanding, report.rate, settings.target.timeout_ms,
                   report.producers, run_id, report.clients},
                  payload);

@@ -5,16 +5,20 @@
 #include <cstddef>
 #include <cstdint>
 #include <cstring>
+#include <memory>
 #include <optional>
 #include <span>
 #include <vector>
+
+#include "tools/bench/json_events.h"
 
 namespace sluice::tools {
 
 /// Entry `number` of a run: the moment when it was due, its number, a check of both that depends on
 /// the run's id, then bytes that look random. The tail is a window into one random block, which
 /// begins at a place that the number chooses: no two windows of neighbours are equal, and making
-/// one costs a copy.
+/// one costs a copy. With `json`, the block has events in JSON. Then the windows follow each other
+/// in a large block, because a codec would find the overlaps of random ones.
 class BenchPayload {
  public:
   struct Header {
@@ -24,14 +28,12 @@ class BenchPayload {
   };
   static constexpr std::size_t kHeaderBytes = sizeof(Header);
 
-  BenchPayload(std::uint64_t run_id, std::size_t entry_bytes)
-      : run_id_(run_id), block_(kStarts + entry_bytes), entry_(entry_bytes) {
-    std::uint64_t state = run_id;
-    for (std::byte& byte : block_) {
-      state = mix(state + 0x9E3779B97F4A7C15);
-      byte = static_cast<std::byte>(state >> 56);
-    }
-  }
+  BenchPayload(std::uint64_t run_id, std::size_t entry_bytes, bool json = false)
+      : run_id_(run_id),
+        json_(json),
+        block_(std::make_shared<const Block>(json ? json_events(run_id, kJsonStarts + entry_bytes)
+                                                  : random_block(run_id, kStarts + entry_bytes))),
+        entry_(entry_bytes) {}
 
   /// The bytes of entry `number`, which is below 2^32; valid until the next call.
   [[nodiscard]] std::span<const std::byte> entry(std::uint64_t number, std::uint64_t due_ns = 0) {
@@ -59,13 +61,25 @@ class BenchPayload {
   }
 
  private:
+  using Block = std::vector<std::byte>;
   static constexpr std::size_t kStarts = 16'384;
+  static constexpr std::size_t kJsonStarts = 2'097'143;  // a prime: no size repeats a window early
+
+  [[nodiscard]] static Block random_block(std::uint64_t state, std::size_t size_bytes) {
+    Block block(size_bytes);
+    for (std::byte& byte : block) {
+      state = mix(state + 0x9E3779B97F4A7C15);
+      byte = static_cast<std::byte>(state >> 56);
+    }
+    return block;
+  }
 
   [[nodiscard]] std::uint32_t check_of(std::uint64_t due_ns, std::uint32_t number) const {
     return static_cast<std::uint32_t>(mix(mix(run_id_ ^ due_ns) + number));
   }
   [[nodiscard]] const std::byte* tail_of(std::uint64_t number) const {
-    return block_.data() + mix(number) % kStarts;
+    return block_->data() +
+           (json_ ? number * (entry_.size() - kHeaderBytes) % kJsonStarts : mix(number) % kStarts);
   }
 
   /// The finaliser of SplitMix64 (Steele, Lea, Flood 2014).
@@ -76,7 +90,8 @@ class BenchPayload {
   }
 
   std::uint64_t run_id_;
-  std::vector<std::byte> block_;
+  bool json_;
+  std::shared_ptr<const Block> block_;  // consumers have copies of this object
   std::vector<std::byte> entry_;
 };
 

@@ -45,6 +45,8 @@ Json options_json(const BenchReport& report) {
   options["clients"] = report.clients > 1 ? Json(report.clients) : Json();
   options["idle_connections"] =
       report.idle_connections > 0 ? Json(report.idle_connections) : Json();
+  options["content"] = report.content != "random" ? Json(report.content) : Json();
+  options["compression"] = report.compression != "none" ? Json(report.compression) : Json();
   options["node_program"] = report.node_program.empty() ? Json() : Json(report.node_program);
   options["consumers"] = report.consumers > 0 ? Json(report.consumers) : Json();
   options["consume_at"] = report.consumers > 0 ? Json(report.consume_at) : Json();
@@ -59,6 +61,13 @@ std::string load_text(const BenchReport& report, std::string_view rate_unit) {
   if (report.clients > 1) text += fmt::format(" from {} clients", report.clients);
   if (report.idle_connections > 0)
     text += " beside " + counted(report.idle_connections, "idle connection");
+  return text;
+}
+
+std::string entries_text(const BenchReport& report) {
+  std::string text = fmt::format("{}, compression {}", report.content, report.compression);
+  if (report.written_bytes_per_entry)
+    text += fmt::format("; a node writes {:.0f} bytes for each", *report.written_bytes_per_entry);
   return text;
 }
 
@@ -234,6 +243,7 @@ Json bench_json(const BenchReport& report) {
     curve.push_back({{"share", 1 - 1 / point.x}, {"ms", point.y}});
   json["flushes_per_s"] = known_json(report.flushes_per_s);
   json["entries_per_flush"] = known_json(report.entries_per_flush);
+  json["written_bytes_per_entry"] = known_json(report.written_bytes_per_entry);
   json["stages"] = stages_json(report.stages);
   json["cpu_us_per_entry"] = known_json(report.cpu_us_per_entry);
   json["client_cpu_us_per_entry"] = report.client_cpu_us_per_entry;
@@ -280,6 +290,8 @@ std::string bench_table(const BenchReport& report) {
                fmt::format("{}, client {:.2f} us", nodes_cpu, report.client_cpu_us_per_entry));
   if (!report.warm_up.empty()) table += row("warm-up", report.warm_up);
   if (report.segments) table += row("segment files", segments_text(*report.segments));
+  if (report.content != "random" || report.compression != "none")
+    table += row("entries", entries_text(report));
   if (!report.node_program.empty()) table += row("program of the nodes", report.node_program);
   table += loss_rows(report);
   table += row("acknowledged when", acknowledged_text(report.fsync));

@@ -51,6 +51,8 @@ struct BenchReport {
   double rate = 0;                                     // 0: closed loop
   double seconds = 10;
   bool producers = false;
+  std::string content = "random";  // or "json"
+  std::string compression = "none";
   std::string fsync = "always";  // asked of an embedded cluster; then as the nodes say it
   std::string data_dir;          // of an embedded cluster
   std::string node_program;      // of an embedded cluster; empty: this program
@@ -73,8 +75,9 @@ struct BenchReport {
   std::uint64_t unsent = 0;  // open loop: were due, and the cluster was too far behind to send them
   std::optional<double> flushes_per_s;  // of the node that leads most groups, if it answered
   std::optional<double> entries_per_flush;
-  StageCounts stages;                      // of the same node, while it was measured
-  std::optional<double> cpu_us_per_entry;  // all nodes of an embedded cluster
+  std::optional<double> written_bytes_per_entry;  // with headers and padding
+  StageCounts stages;                             // of the same node, while it was measured
+  std::optional<double> cpu_us_per_entry;         // all nodes of an embedded cluster
   double client_cpu_us_per_entry = 0;
   ConsumedFigures consumed;
   bool verified = false;   // what was acknowledged was read back from all nodes, equal

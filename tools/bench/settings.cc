@@ -70,6 +70,7 @@ void check_settings(BenchSettings& settings) {
   check_clients(report);
   check_node_program(report);
   settings.target.clients = report.clients + report.idle_connections;
+  settings.target.compression = report.compression;
   settings.target.busy_poll_us = report.busy_poll_us;
   settings.target.batch_bytes_max = static_cast<std::uint32_t>(report.batch_bytes_max);
   if (report.entry_bytes + 128 > report.batch_bytes_max)

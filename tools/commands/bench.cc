@@ -111,6 +111,11 @@ void Bench::declare_cluster(OptionSet& options) {
 void Bench::declare_load(OptionSet& options) {
   options.size("entry-bytes", asked_.entry_bytes, {BenchPayload::kHeaderBytes, 15u << 20},
                "size of an entry");
+  options.choice(
+      "content", asked_.content, {"random", "json"},
+      "of the entries: random bytes, or events in JSON that lz4 shrinks about 2.7 times; "
+      "with --compression the default is json");
+  settings_.target.declare_compression(options);
   options.number("outstanding", asked_.outstanding, {1, 1'000'000},
                  "number of unanswered entries at any time; with --rate it is the limit, and the "
                  "default is 65536");
@@ -157,6 +162,8 @@ int Bench::run(const OptionSet& options) {
   if (asked_.rate > 0 && !options.given("outstanding")) asked_.outstanding = 0;
   if (!options.given("retain"))
     asked_.retain_bytes = std::max(asked_.retain_bytes, 2 * asked_.backlog_bytes);
+  asked_.compression = settings_.target.compression;
+  if (asked_.compression != "none" && !options.given("content")) asked_.content = "json";
   check_settings(settings_);
   const Json before = compare_.empty() ? Json() : read_report(compare_);
   if (const std::string why = plot_.empty() ? "" : why_not_writable(plot_); !why.empty())

@@ -33,7 +33,8 @@ class Tune : public Command {
     return "Finds the best settings for this machine. It probes the disk, measures clusters of its "
            "own with different settings and loads, and writes the best settings to a file for "
            "--config. It recommends no change that could be noise, and compares the fsync "
-           "policies. Exit status 1: no setting reaches --p99 or --rate. Ctrl-C ends the search "
+           "policies and the codecs of --compression. Exit status 1: no setting reaches --p99 or "
+           "--rate. Ctrl-C ends the search "
            "with the best settings so far. Run nothing else on the machine meanwhile.";
   }
   void declare(OptionSet& options) override;
@@ -112,6 +113,7 @@ int Tune::run(const OptionSet& options) {
   flush_output();
   if (!run.stopped()) run.search();
   choose(run);
+  report_.codecs = run.compare_codecs(report_.results[report_.chosen].point);
   write();
   return is_met(report_) ? kExitOk : kExitFailure;
 }

@@ -164,4 +164,13 @@ std::optional<TuneResult> policy_if_loss_is_allowed(const std::vector<TuneResult
   return all[taken];
 }
 
+std::optional<TuneResult> best_codec(const std::vector<TuneResult>& codecs, const TuneGoal& goal) {
+  if (codecs.size() != kTuneCodecs.size() || !std::ranges::all_of(codecs, is_confirmed)) return {};
+  TuneResult best = codecs.front();
+  for (const TuneResult& one : codecs) {
+    if (beats(one, best, goal)) best = one;
+  }
+  return best;
+}
+
 }  // namespace sluice::tools

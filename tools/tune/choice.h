@@ -51,4 +51,9 @@ namespace sluice::tools {
 [[nodiscard]] std::optional<TuneResult> policy_if_loss_is_allowed(
     const std::vector<TuneResult>& results, const TuneResult& chosen, const TuneGoal& goal);
 
+/// The codec to take for entries like JSON, of results in the order of kTuneCodecs. It must beat
+/// the best one before it. Nothing if one is missing or not confirmed.
+[[nodiscard]] std::optional<TuneResult> best_codec(const std::vector<TuneResult>& codecs,
+                                                   const TuneGoal& goal);
+
 }  // namespace sluice::tools

@@ -107,9 +107,9 @@ std::string curve_text(const TuneReport& report) {
 
 std::string tune_text(const TuneReport& report) {
   const TuneResult& chosen = report.results.at(report.chosen);
-  std::string text =
-      fmt::format("\n{}\n{}\n{}{}{}", curve_text(report), points_table(report),
-                  batch_verdict(report), policy_verdict(report), target_verdict(report));
+  std::string text = fmt::format("\n{}\n{}\n{}{}{}{}", curve_text(report), points_table(report),
+                                 batch_verdict(report), policy_verdict(report),
+                                 compression_verdict(report), target_verdict(report));
   text += defaults_verdict(report);
   text += fmt::format(
       "{} {}: {} entries/s, p50 {:.3f} ms, p99 {:.3f} ms with {} ({} on this machine, "
@@ -149,6 +149,9 @@ Json tune_json(const TuneReport& report) {
   json["policies"] = policies_json(report);
   const auto lossy = policy_if_loss_is_allowed(report.results, chosen, report.goal);
   json["fsync_if_loss_is_allowed"] = lossy ? Json(lossy->point.fsync) : Json();
+  json["codecs"] = codecs_json(report);
+  const auto codec = best_codec(report.codecs, report.goal);
+  json["compression"] = codec ? Json(codec->point.compression) : Json();
   return json;
 }
 

@@ -22,6 +22,7 @@ struct TuneReport {
   std::vector<ProbeResult> probes;
   std::vector<TuneResult> results;  // one for each point
   std::size_t chosen = 0;           // position in `results`
+  std::vector<TuneResult> codecs;   // the chosen point with entries of JSON and each of kTuneCodecs
 };
 
 /// "p99 at most 5 ms" or "most throughput".

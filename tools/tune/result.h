@@ -14,6 +14,8 @@ namespace sluice::tools {
 
 /// The fsync policies that are compared, the safest first.
 inline constexpr std::array<const char*, 3> kTunePolicies = {"always", "interval=10ms", "never"};
+/// The values of --compression that are compared, with entries of JSON.
+inline constexpr std::array<const char*, 3> kTuneCodecs = {"none", "lz4", "zstd"};
 /// So many runs confirm a result: they have a median and a spread.
 inline constexpr std::uint32_t kTuneRuns = 3;
 /// A batch must be so much larger than its only entry.
@@ -26,6 +28,7 @@ struct TunePoint {
   std::uint32_t outstanding = 256;
   std::string fsync = "always";
   double rate = 0;  // entries/s of an open loop, with `outstanding` as its limit; 0: closed loop
+  std::string compression = "none";
   bool operator==(const TunePoint&) const = default;
 };
 

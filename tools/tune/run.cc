@@ -23,6 +23,9 @@ namespace {
 
 constexpr double kMeasureSMin = 0.2, kMeasureSMax = 2.5;
 constexpr double kProbeSMax = 0.4;
+constexpr std::size_t kCodecRuns = kTuneCodecs.size() * kTuneRuns;
+/// With less time, the codecs get only what the search leaves over.
+constexpr double kReservesForCodecsS = 60;
 
 /// An acknowledged entry is missing: the search must stop.
 struct NotEqual : Failure {
@@ -68,7 +71,7 @@ double TuneRun::left_s() const {
   const double budget_s = std::max(0.0, seconds_ - seconds_since(began_ns_));
   if (measured_ == 0) return budget_s;
   const double each_s = seconds_since(search_began_ns_) / static_cast<double>(measured_);
-  return std::min(budget_s, each_s * static_cast<double>(search_->left()));
+  return std::min(budget_s, each_s * static_cast<double>(search_->left() + codec_runs_left_));
 }
 
 void TuneRun::search() {
@@ -77,13 +80,37 @@ void TuneRun::search() {
                                          report_.seconds_each);
   search_began_ns_ = monotonic_ns();
   std::optional<TunePoint> point = search_->next();
-  while (point && affordable() > 0 && try_point(*point)) {
-    search_->set_time_left(affordable());
+  if (seconds_ >= kReservesForCodecsS) codec_runs_left_ = kCodecRuns;
+  while (point && affordable() > 0) {
+    now_ =
+        fmt::format("{}: {}, batch {}, depth {}, window {}, fsync {}", search_->stage_name(),
+                    load_text(*point), size_text(point->batch_bytes_max),
+                    point->writes_inflight_max, size_text(point->inflight_bytes_max), point->fsync);
+    const std::optional<TuneResult> result = try_point(*point, "random");
+    if (!result) break;
+    search_->add(*result);
+    search_->set_time_left(affordable() - std::min(affordable(), codec_runs_left_));
     point = search_->next();
   }
   report_.complete = !point && !search_->skipped();
   bar_.clear();
   report_.results = medians(search_->results());
+}
+
+std::vector<TuneResult> TuneRun::compare_codecs(TunePoint point) {
+  // Fewer runs prove nothing. The estimate may be a little off, so a start needs most of the time.
+  if (stopped_ || affordable() < kCodecRuns * 2 / 3) return {};
+  std::vector<TuneResult> runs;
+  while (runs.size() < kCodecRuns) {
+    codec_runs_left_ = kCodecRuns - runs.size() - 1;
+    point.compression = kTuneCodecs[runs.size() % kTuneCodecs.size()];
+    now_ = fmt::format("entries of JSON: {}, compression {}", load_text(point), point.compression);
+    const std::optional<TuneResult> result = try_point(point, "json");
+    if (!result) break;
+    runs.push_back(*result);
+  }
+  bar_.clear();
+  return medians(runs);
 }
 
 std::size_t TuneRun::affordable() const {
@@ -92,22 +119,19 @@ std::size_t TuneRun::affordable() const {
   return static_cast<std::size_t>(std::max(0.0, seconds_ - seconds_since(began_ns_)) / each_s);
 }
 
-bool TuneRun::try_point(const TunePoint& point) {
-  now_ = fmt::format("{}: {}, batch {}, depth {}, window {}, fsync {}", search_->stage_name(),
-                     load_text(point), size_text(point.batch_bytes_max), point.writes_inflight_max,
-                     size_text(point.inflight_bytes_max), point.fsync);
+std::optional<TuneResult> TuneRun::try_point(const TunePoint& point, const char* content) {
   try {
-    const TuneResult result = measure(point);
-    search_->add(result);
+    const TuneResult result = measure(point, content);
     ++measured_;
     if (!bar_.visible())
       fmt::print(stderr, "  {}: {} entries/s, p99 {:.3f} ms; about {:.0f} s left\n", now_,
                  with_commas(result.entries_per_s), result.p99_ms, left_s());
+    return result;
   } catch (const Stopped&) {
     stopped_ = true;
-    return false;
+    return {};
   } catch (const OutOfTime&) {
-    return false;
+    return {};
   } catch (const NotEqual&) {
     throw;
   } catch (const Failure& failure) {
@@ -115,12 +139,11 @@ bool TuneRun::try_point(const TunePoint& point) {
     problem_ = failure.what();
     bar_.clear();
     fmt::print(stderr, "  {}: {}\n", now_, problem_);
-    search_->add({.point = point});
+    return TuneResult{.point = point};
   }
-  return true;
 }
 
-TuneResult TuneRun::measure(const TunePoint& point) {
+TuneResult TuneRun::measure(const TunePoint& point, const char* content) {
   BenchSettings settings;
   BenchReport& asked = settings.report;
   asked.nodes = report_.nodes;
@@ -131,6 +154,8 @@ TuneResult TuneRun::measure(const TunePoint& point) {
   asked.writes_inflight_max = point.writes_inflight_max;
   asked.inflight_bytes_max = point.inflight_bytes_max;
   asked.fsync = point.fsync;
+  asked.content = content;
+  asked.compression = point.compression;
   asked.seconds = report_.seconds_each;
   settings.data_dir = data_dir_;
   settings.recycle = false;

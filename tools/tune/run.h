@@ -4,7 +4,9 @@
 #include <cstddef>
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <string>
+#include <vector>
 
 #include "tools/cli/progress.h"
 #include "tools/tune/report.h"
@@ -22,6 +24,9 @@ class TuneRun {
   /// Throws Failure if what a cluster acknowledged did not read back equal.
   void search();
 
+  /// Measures the point with entries of JSON and each codec, if there is time. Throws likewise.
+  [[nodiscard]] std::vector<TuneResult> compare_codecs(TunePoint point);
+
   /// The results so far, without a chosen point.
   [[nodiscard]] const TuneReport& report() const { return report_; }
   /// A signal ended the probes or the search.
@@ -32,9 +37,9 @@ class TuneRun {
  private:
   /// Returns how many more measurements of average length there is time for.
   [[nodiscard]] std::size_t affordable() const;
-  /// Measures it and tells the search. False: a signal came, or the time is over.
-  [[nodiscard]] bool try_point(const TunePoint& point);
-  [[nodiscard]] TuneResult measure(const TunePoint& point);
+  /// Returns nothing if a signal came, or if the time is over. `content` is that of bench.
+  [[nodiscard]] std::optional<TuneResult> try_point(const TunePoint& point, const char* content);
+  [[nodiscard]] TuneResult measure(const TunePoint& point, const char* content);
   void show(const std::string& what, double progress, double left_s);
   [[nodiscard]] double left_s() const;
 
@@ -46,7 +51,8 @@ class TuneRun {
   const std::uint64_t began_ns_;
   std::uint64_t search_began_ns_ = 0;
   std::size_t measured_ = 0;
-  std::string now_;  // what is being measured
+  std::size_t codec_runs_left_ = 0;  // the search leaves time for them
+  std::string now_;                  // what is being measured
   std::string problem_;
   bool stopped_ = false;
 };

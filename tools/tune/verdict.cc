@@ -173,4 +173,30 @@ Json policies_json(const TuneReport& report) {
   return all;
 }
 
+std::string compression_verdict(const TuneReport& report) {
+  const std::optional<TuneResult> best = best_codec(report.codecs, report.goal);
+  if (!best) return "whether compression pays is not known: give more --seconds\n\n";
+  std::vector<std::vector<std::string>> rows{{"COMPRESSION", "ENTRIES/S", "P99 MS", "GAIN"}};
+  for (const TuneResult& one : report.codecs)
+    rows.push_back(compared_row(one.point.compression, one, report.codecs.front()));
+  const std::string& codec = best->point.compression;
+  return fmt::format("{}for entries like JSON, compression {}\n\n", table_text(rows),
+                     codec == "none" ? "does not pay in speed here; it still saves disk space"
+                                     : "pays: give the clients --compression " + codec);
+}
+
+Json codecs_json(const TuneReport& report) {
+  Json all = Json::array();
+  if (!best_codec(report.codecs, report.goal)) return all;
+  for (const TuneResult& one : report.codecs) {
+    const auto [entries_per_s, p99] = proven_change(one, report.codecs.front());
+    all.push_back({{"compression", one.point.compression},
+                   {"entries_per_s", one.entries_per_s},
+                   {"p99_ms", one.p99_ms},
+                   {"entries_per_s_change", entries_per_s ? Json(*entries_per_s) : Json()},
+                   {"p99_change", p99 ? Json(*p99) : Json()}});
+  }
+  return all;
+}
+
 }  // namespace sluice::tools

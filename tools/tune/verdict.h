@@ -1,4 +1,5 @@
-// The conclusions of `sluice tune` in words: the target, the batch size and the fsync policy.
+// The conclusions of `sluice tune` in words: the target, the batch size, the fsync policy and
+// compression.
 #pragma once
 
 #include <string>
@@ -23,6 +24,11 @@ namespace sluice::tools {
 /// [{"fsync":..,"can_lose":..,"met":..,"entries_per_s_change":..,"p99_change":..},...]. A change is
 /// null if it could be noise.
 [[nodiscard]] Json policies_json(const TuneReport& report);
+
+/// The codecs side by side, and whether one of them pays.
+[[nodiscard]] std::string compression_verdict(const TuneReport& report);
+/// [{"compression":..,"entries_per_s":..,"p99_ms":..,"entries_per_s_change":..,"p99_change":..},...]
+[[nodiscard]] Json codecs_json(const TuneReport& report);
 
 /// Returns true if the chosen settings are not the defaults of a node.
 [[nodiscard]] bool changes_settings(const TuneReport& report);

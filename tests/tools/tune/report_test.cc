@@ -48,6 +48,28 @@ class DirectoryTest : public testing::Test {
   std::string directory_;
 };
 
+TEST(TuneCodecs, OnePaysOnlyIfItGainsMoreThanNoise) {
+  const auto with = [](std::array<double, 3> entries_per_s, std::uint32_t runs = kTuneRuns) {
+    TuneReport report = sample();
+    for (std::size_t i = 0; i < kTuneCodecs.size(); ++i) {
+      TuneResult& one = report.codecs.emplace_back(at(256, entries_per_s[i], 4));
+      one.point.compression = kTuneCodecs[i];
+      one.runs = runs;
+    }
+    return report;
+  };
+  const TuneReport pays = with({100'000, 160'000, 162'000});
+  EXPECT_TRUE(tune_text(pays).contains("pays: give the clients --compression lz4"));
+  EXPECT_EQ(tune_json(pays)["compression"], "lz4");
+  EXPECT_NEAR(tune_json(pays)["codecs"][1]["entries_per_s_change"].get<double>(), 0.6, 1e-9);
+  EXPECT_EQ(tune_json(with({100'000, 90'000, 130'000}))["compression"], "zstd");
+  EXPECT_TRUE(tune_text(with({100'000, 102'000, 70'000})).contains("does not pay"));
+  for (const TuneReport& unknown : {sample(), with({100'000, 160'000, 160'000}, 2)}) {
+    EXPECT_TRUE(tune_text(unknown).contains("whether compression pays is not known"));
+    EXPECT_TRUE(tune_json(unknown)["compression"].is_null());
+  }
+}
+
 TEST(TuneReport, TheCurveMarksWhatWasChosen) {
   const std::string curve = curve_text(sample());
   const std::string above_axis = curve.substr(0, curve.find('+'));
