@@ -145,6 +145,13 @@ class EngineImpl final : public Engine, public StateHost {
                  "trusted_again trusts nobody any more: a node whose disk was replaced "
                  "joins under a new number (sluice member replace)"));
     }
+    // This loads the libraries, so that no shard waits for that.
+    if (const std::string_view why = codec::problem(); !why.empty() && config_.on_notice) {
+      config_.on_notice(Notice(Notice::Level::kWarning, "no_codecs",
+                               std::string(why) +
+                                   "; as a leader this node refuses compressed batches, and "
+                                   "its subscriptions and replicas end at the first one"));
+    }
     const auto cores = allowed_cores();
     const DefaultShards fitting =
         default_shards(config_, static_cast<std::uint32_t>(cores.size()), own_cgroup_limits());
@@ -417,7 +424,6 @@ class EngineImpl final : public Engine, public StateHost {
 
 std::expected<std::unique_ptr<Engine>, std::string> Engine::start(const Config& config) {
   if (auto why = config.problem(); !why.empty()) return std::unexpected(std::move(why));
-  (void)codec::problem();  // loads the libraries now, so that no shard waits for that
   auto engine = EngineImpl::make(config);
   if (auto why = engine->start(); !why.empty()) return std::unexpected(std::move(why));
   return engine;

@@ -42,6 +42,8 @@ class OperatingPageTest(PageCase):
         wait_until(lambda: self.shell(health).wait() == 3, "health misses a node")
         self.serve(re.sub(r"--(peer|groups) \S+", "", self.first_start))  # "later starts need neither"
         wait_until(lambda: self.shell(health).wait() == 0, "the cluster is healthy")
+        with self.section("Compression"):
+            self.assertIn("100000 entries", self.step("append").replace(",", ""))
         self.orders.close()
         self.type(health, statuses=(1,))
 
