@@ -11,6 +11,7 @@ namespace {
 
 constexpr std::size_t kSendBytesMax = 4u << 20;
 constexpr std::size_t kSendPiecesMax = 1000;
+constexpr std::uint64_t kRedialNs = 1000 * kMillisecond;
 
 }  // namespace
 
@@ -67,12 +68,12 @@ bool AppendSender::find_route(Lane& lane, std::uint64_t now_ns) {
     return refuse_all(lane, route.code);
   }
   lane.connection = route.connection;
-  if (route.kind == Route::Kind::kGo && lane.has_epoch() &&
-      !router_.knows_epochs(*route.connection)) {
-    return refuse_all(lane, Errc::kVersionInactive);
-  }
-  if (route.kind == Route::Kind::kGo &&
-      (lane.group.compression == Codec::kNone || may_compress(lane, now_ns))) {
+  if (route.kind != Route::Kind::kGo) {
+    // The reason of the wait outlasts the new dial after Connection::confirm_hello().
+    if (now_ns >= lane.retry_at_ns + kRedialNs) lane.awaits_compression = false;
+  } else if (lane.has_epoch() && !router_.knows_epochs(*route.connection)) {
+    if (route.connection->confirm_hello(now_ns)) return refuse_all(lane, Errc::kVersionInactive);
+  } else if (lane.group.compression == Codec::kNone || may_compress(lane, now_ns)) {
     return true;
   }
   waiting_.push_back(lane);
@@ -84,6 +85,7 @@ bool AppendSender::find_route(Lane& lane, std::uint64_t now_ns) {
 bool AppendSender::may_compress(Lane& lane, std::uint64_t now_ns) {
   lane.awaits_compression = !lane.connection->takes_compressed;
   if (!lane.awaits_compression) return true;
+  (void)lane.connection->confirm_hello(now_ns);
   if (!lane.directed()) router_.on_not_leader(lane.group, *lane.connection, kNoNode);
   lane.retry_at_ns = now_ns + kPauseNs;
   return false;

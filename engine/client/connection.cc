@@ -275,6 +275,9 @@ void Connection::stop() {
 }
 
 void Connection::check_time(std::uint64_t now_ns) {
+  if (std::exchange(hello_doubted_, false) && ready() && answers_due_ == 0) {
+    return lose(Errc::kConnectionLost);
+  }
   // on_found() goes on with the address that is known.
   const bool slow_names = found_.pending() && endpoint_.size_bytes != 0 && coming() &&
                           now_ns >= dialled_ns_ + kLookupNs;
@@ -298,6 +301,13 @@ void Connection::expect() {
 void Connection::expect_no_more() {
   SLUICE_CHECK(answers_due_ > 0);
   --answers_due_;
+}
+
+/// A machine that loses power closes no connection. Only a send would find that out, and none
+/// leaves while the requests are held back. If an answer is due, silent() finds it out.
+bool Connection::confirm_hello(std::uint64_t now_ns) {
+  hello_doubted_ = answers_due_ == 0 && now_ns >= quiet_since_ns_ + kSilenceNs;
+  return !hello_doubted_;
 }
 
 bool Connection::silent(std::uint64_t now_ns) const {

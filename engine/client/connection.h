@@ -92,6 +92,9 @@ class Connection {
   void expect_no_more();
   /// An answer that was to come later is overdue: as silent as one that was due at once.
   void suspect() { asked_ = true; }
+  /// Call it before a request is held back because the node's hello lacks a version or a feature.
+  /// False: the hello may be outdated, and the next check_time() gives the connection up.
+  [[nodiscard]] bool confirm_hello(std::uint64_t now_ns);
 
   [[nodiscard]] State state() const { return state_; }
   [[nodiscard]] bool ready() const { return state_ == State::kReady; }
@@ -162,6 +165,7 @@ class Connection {
   std::uint64_t dialled_ns_ = 0;
   std::uint64_t quiet_since_ns_ = 0;
   std::uint64_t moved_ns_ = 0;
+  bool hello_doubted_ = false;     // by confirm_hello(), since the last check_time()
   bool asked_ = false;             // an answer is due, or was since the last receive
   std::uint32_t answers_due_ = 0;  // that somebody still waits for
 

@@ -168,7 +168,8 @@ void Requests::dispatch(Request& request) {
   if (!knows_epochs) want_proof(request, false);
   if ((needs_version_2(request) && !knows_epochs) ||
       (request.has_compressed && !way.connection->takes_compressed)) {
-    return end(request, Errc::kVersionInactive);
+    if (way.connection->confirm_hello(io_.now_ns())) end(request, Errc::kVersionInactive);
+    return;
   }
   request.connection = way.connection;
   waiting_.remove(request);

@@ -101,6 +101,44 @@ TEST_F(ClientCompression, EntriesLeaveWhenANodeSaysThatTheFeatureIsActive) {
   EXPECT_EQ(a.append_frames + b.append_frames, 0u);
 }
 
+// The nodes lose power, and activate the feature after their start. The old connections stay open.
+TEST_F(ClientCompression, S42_AHalfOpenConnectionHoldsNoEntryBackForever) {
+  a.active_features = b.active_features = c.active_features = 0;
+  start({.compression = Codec::kLz4});
+  append(1, text(1), {.timeout_ms = 3000});
+  flush(200);
+  for (FakeNode* node : {&a, &b, &c}) {
+    node->active_features = kCompression;
+    node->on_append = [node](const Received& batch) { node->ok(batch, 1); };
+  }
+  flush(1200);
+  EXPECT_EQ(events.outcome(1), "ok 1");
+}
+
+TEST_F(ClientCompression, TheCallerHearsWhyAlsoWhileTheClientDialsAgain) {
+  a.active_features = b.active_features = c.active_features = 0;
+  start({.compression = Codec::kLz4});
+  constexpr std::uint32_t kEntries = 300;
+  for (std::uint32_t tag = 1; tag <= kEntries; ++tag)
+    append(tag, text(tag), {.timeout_ms = 100 + 10 * tag});
+  flush(3200);
+  for (std::uint32_t tag = 1; tag <= kEntries; ++tag)
+    ASSERT_EQ(events.outcome(tag), "refused version_inactive") << tag;
+  EXPECT_GT(a.hellos, 1u);
+  EXPECT_LE(a.hellos, 5u) << "one dial a second at most";
+}
+
+TEST_F(ClientCompression, S42_CopiesAreNotRefusedForAnOutdatedHello) {
+  a.active_features = b.active_features = c.active_features = 0;
+  start();
+  settle_on_a();
+  flush(1500);
+  a.active_features = b.active_features = c.active_features = kCompression;
+  client->append_copies(2, GroupId(0), compressed(1, 4), 1000);
+  flush(300);
+  EXPECT_EQ(a.append_frames + b.append_frames + c.append_frames, 2u);
+}
+
 TEST_F(ClientCompression, AReadBeginsAndEndsInsideOfBatches) {
   a.on_read = [&](int socket, const wire::ClientRead& read) {
     a.reply_read(socket, read.request_id(), Errc::kOk, 9, 1,

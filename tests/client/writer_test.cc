@@ -281,6 +281,19 @@ TEST_F(ClientWriter, S105_ANodeThatDoesNotKnowEpochsGetsNone) {
   EXPECT_TRUE(a.appends.empty());
 }
 
+// The nodes lost power and have a newer program now. The old connections stay open.
+TEST_F(ClientWriter, S42_AnOutdatedHelloRefusesNoEpoch) {
+  for (FakeNode* node : {&a, &b, &c}) node->version = 1;
+  start();
+  settle();
+  flush(1500);
+  for (FakeNode* node : {&a, &b, &c}) node->version = kVersion;
+  write(1, 0);
+  client->begin_epoch(2, {.producer = kWriter, .epoch = kEpoch});
+  flush(300);
+  EXPECT_EQ(a.appends.size() + b.appends.size() + c.appends.size(), 2u);
+}
+
 TEST_F(ClientWriter, TheEndOfALogComesFromItsLeader) {
   start();
   settle();
