@@ -47,7 +47,7 @@ sluice_tools_part(admin
   commands/tls.cc commands/trim.cc commands/upgrade.cc commands/user.cc)
 sluice_tools_part(node
   node/descriptors.cc node/directory.cc node/disk_watch.cc node/inspect_directory.cc node/inspect_report.cc
-  node/inspect_start.cc node/notices.cc node/options.cc node/service_manager.cc
+  node/inspect_start.cc node/notices.cc node/options.cc node/service_manager.cc node/stop_deadline.cc
   doctor/directory_facts.cc doctor/disk_findings.cc doctor/facts.cc doctor/findings.cc
   monitor/cluster_watch.cc monitor/http_server.cc monitor/node_monitor.cc monitor/overview.cc monitor/page_feed.cc
   monitor/process_metrics.cc

@@ -5,6 +5,8 @@
 #include <string>
 #include <utility>
 
+#include "wire/printable.h"
+
 namespace sluice {
 
 NoticeThread::NoticeThread(Receiver receiver)
@@ -19,13 +21,14 @@ NoticeThread::~NoticeThread() {
   thread_.join();
 }
 
-void NoticeThread::add(const Notice& notice) {
+void NoticeThread::add(Notice notice) {
+  notice.text = printable(notice.text, kNoticeBytesMax);
   const std::lock_guard lock(mutex_);
   if (waiting_.size() >= kWaitingMax) {
     ++left_out_;
     return;
   }
-  waiting_.push_back(notice);
+  waiting_.push_back(std::move(notice));
   ++added_;
   changed_.notify_all();
 }

@@ -24,10 +24,11 @@ class NoticeThread {
   NoticeThread(const NoticeThread&) = delete;
   NoticeThread& operator=(const NoticeThread&) = delete;
 
+  /// Escapes and bounds the text, which may quote a client or a peer (wire/printable.h).
   /// If kWaitingMax notices wait already, this one is left out, and a later notice counts it.
   ///
   /// Thread    Any. Does not wait for the receiver.
-  void add(const Notice& notice);
+  void add(Notice notice);
 
   /// Waits until all notices so far are reported, or until the time-out. So what the program writes
   /// next comes behind them.

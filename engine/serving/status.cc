@@ -7,6 +7,7 @@
 #include "engine/access/guest.h"
 #include "engine/net/frames.h"
 #include "engine/serving/client_requests.h"
+#include "wire/printable.h"
 
 namespace sluice::serving {
 namespace {
@@ -36,7 +37,7 @@ class RetentionList {
 auto peers_of(flatbuffers::FlatBufferBuilder& out, const ClusterView& cluster) {
   std::vector<flatbuffers::Offset<wire::PeerStatus>> peers;
   for (const PeerView& peer : cluster.peers()) {
-    const auto refusal = out.CreateString(peer.refusal);
+    const auto refusal = out.CreateString(printable(peer.refusal, kNoticeBytesMax));
     peers.push_back(wire::CreatePeerStatus(out, peer.node.value(), peer.connected, refusal));
   }
   return out.CreateVector(peers);

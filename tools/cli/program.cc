@@ -18,6 +18,7 @@
 #include "tools/cli/nearest.h"
 #include "tools/cli/output_writer.h"
 #include "tools/cli/self_description.h"
+#include "wire/printable.h"
 
 namespace sluice::tools {
 namespace {
@@ -41,9 +42,11 @@ std::vector<Subcommand> declare_all(CLI::App& app, const Program& program) {
   return all;
 }
 
-/// One line, whatever a library wrote.
+/// One line, whatever a library or another machine wrote.
 int report(const std::string& who, std::string what, int status) {
-  std::ranges::replace(what, '\n', ' ');
+  constexpr std::size_t kLineBytesMax = 16u << 10;
+  std::ranges::replace_if(what, [](char c) { return c == '\n' || c == '\t'; }, ' ');
+  what = printable(what, kLineBytesMax);
   // Not by fmt::print(), which throws if stderr is gone.
   (void)std::fputs(fmt::format("{}: {}\n", who, what).c_str(), stderr);
   return status;

@@ -5,9 +5,16 @@
 #include <algorithm>
 #include <cstddef>
 
+#include "wire/printable.h"
+
 namespace sluice::tools {
 
-std::string table_text(const std::vector<std::vector<std::string>>& rows) {
+std::string table_text(const std::vector<std::vector<std::string>>& cells) {
+  // A cell may have text from another machine.
+  auto rows = cells;
+  for (auto& row : rows) {
+    for (std::string& cell : row) cell = printable(cell, std::string::npos);
+  }
   std::vector<std::size_t> widths;
   for (const auto& row : rows) {
     widths.resize(std::max(widths.size(), row.size()));

@@ -7,6 +7,7 @@
 
 #include <algorithm>
 #include <atomic>
+#include <chrono>
 #include <cstdio>
 #include <exception>
 #include <expected>
@@ -34,6 +35,7 @@
 #include "tools/node/notices.h"
 #include "tools/node/options.h"
 #include "tools/node/service_manager.h"
+#include "tools/node/stop_deadline.h"
 
 namespace sluice::tools {
 namespace {
@@ -145,7 +147,9 @@ class Serve : public Command {
     std::unique_ptr<Engine> engine;
     std::atomic<Engine*> running = nullptr;
     std::atomic<std::uint64_t> asked_ns = 0;
+    const std::chrono::milliseconds stop_time_max(60'000 + 2 * config.election_timeout_ms);
     const auto on_stop = [&] {
+      set_stop_deadline(stop_time_max);
       asked_ns = monotonic_ns();
       Engine* const node = running.load();
       notices.take({Notice::Level::kInfo, "stopping",
@@ -179,6 +183,7 @@ class Serve : public Command {
                      more_groups, config.on_notice);
     }
     const std::string problem = engine->wait();
+    set_stop_deadline(stop_time_max);
     if (!problem.empty()) throw Failure(problem);
     notices.take({Notice::Level::kInfo, "stopped",
                   fmt::format("stopped after {:.1f} s",

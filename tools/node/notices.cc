@@ -1,15 +1,21 @@
 #include "tools/node/notices.h"
 
 #include <fmt/format.h>
+#include <poll.h>
 #include <spdlog/async_logger.h>
 #include <spdlog/details/thread_pool.h>
-#include <spdlog/sinks/stdout_sinks.h>
+#include <spdlog/sinks/base_sink.h>
 #include <spdlog/spdlog.h>
+#include <unistd.h>
 
+#include <atomic>
+#include <cerrno>
+#include <climits>
 #include <csignal>
 
 #include "tools/cli/json.h"
 #include "tools/cli/version.h"
+#include "wire/printable.h"
 
 namespace sluice::tools {
 namespace {
@@ -44,6 +50,39 @@ std::shared_ptr<spdlog::details::thread_pool> start_writer() {
 
 }  // namespace
 
+/// Standard error. It waits for a slow reader, but only for a short time once the log ends.
+class Notices::Sink final : public spdlog::sinks::base_sink<std::mutex> {
+ public:
+  void end_soon() { end_ = std::chrono::steady_clock::now() + kEndTimeMax; }
+
+ private:
+  using Time = std::chrono::steady_clock::time_point;
+  static constexpr std::chrono::seconds kEndTimeMax{2};
+  static constexpr int kLookMs = 100;
+
+  void sink_it_(const spdlog::details::log_msg& message) override {
+    spdlog::memory_buf_t line;
+    formatter_->format(message, line);
+    std::string_view rest(line.data(), line.size());
+    while (!rest.empty()) {
+      const bool is_late = std::chrono::steady_clock::now() >= end_.load();
+      pollfd log{STDERR_FILENO, POLLOUT, 0};
+      if (::poll(&log, 1, is_late ? 0 : kLookMs) != 1) {
+        if (is_late) return;
+        continue;
+      }
+      // A writable pipe takes PIPE_BUF bytes without blocking.
+      const ssize_t done =
+          ::write(STDERR_FILENO, rest.data(), std::min<std::size_t>(rest.size(), PIPE_BUF));
+      if (done < 0 && errno != EINTR && errno != EAGAIN) return;
+      if (done > 0) rest.remove_prefix(static_cast<std::size_t>(done));
+    }
+  }
+  void flush_() override {}
+
+  std::atomic<Time> end_ = Time::max();
+};
+
 void LogOptions::declare(OptionSet& options) {
   options.choice("log-level", level, {"debug", "info", "warning", "error"},
                  "write log lines of this level and above, to standard error");
@@ -52,19 +91,18 @@ void LogOptions::declare(OptionSet& options) {
 }
 
 Notices::Notices(const LogOptions& options)
-    : writer_(start_writer()),
+    : sink_(std::make_shared<Sink>()),
+      writer_(start_writer()),
       logger_(std::make_shared<spdlog::async_logger>(
-          "sluice", std::make_shared<spdlog::sinks::stderr_sink_mt>(), writer_,
-          spdlog::async_overflow_policy::overrun_oldest)),
+          "sluice", sink_, writer_, spdlog::async_overflow_policy::overrun_oldest)),
       json_(options.format == "json") {
   logger_->set_level(spdlog::level::from_str(options.level));
   // %v is the line of take(); a JSON object goes on with the fields of the notice.
   logger_->set_pattern(json_ ? R"({"time":"%Y-%m-%dT%H:%M:%S.%e%z","level":"%l",%v})"
                              : "%Y-%m-%dT%H:%M:%S.%e%z %l %v");
-  logger_->flush_on(spdlog::level::debug);
 }
 
-Notices::~Notices() = default;
+Notices::~Notices() { sink_->end_soon(); }
 
 bool Notices::repeats(const Notice& notice) {
   if (!notice.event.empty()) return false;
@@ -77,9 +115,11 @@ bool Notices::repeats(const Notice& notice) {
   return false;
 }
 
-void Notices::take(const Notice& notice) {
+void Notices::take(Notice notice) {
   const spdlog::level::level_enum level = level_of(notice.level);
-  if (!logger_->should_log(level) || repeats(notice)) return;
+  if (!logger_->should_log(level)) return;
+  notice.text = printable(notice.text, kNoticeBytesMax);
+  if (repeats(notice)) return;
   logger_->log(level, "{}", json_ ? fields_json(notice) : notice.line());
 }
 

@@ -30,16 +30,21 @@ struct LogOptions {
 class Notices {
  public:
   explicit Notices(const LogOptions& options);
+  /// Waits two seconds at most for the reader of the last lines.
   ~Notices();
 
-  void take(const Notice& notice);
+  /// Writes one line, whatever the text has (wire/printable.h).
+  void take(Notice notice);
   [[nodiscard]] bool is_json() const { return json_; }
 
  private:
+  class Sink;
+
   [[nodiscard]] bool repeats(const Notice& notice);
 
   // Whoever reads standard error may stand still. The threads of the node do not wait for that:
   // lines wait in memory, and the oldest are dropped.
+  std::shared_ptr<Sink> sink_;
   std::shared_ptr<spdlog::details::thread_pool> writer_;
   std::shared_ptr<spdlog::logger> logger_;
   const bool json_;
