@@ -13,6 +13,7 @@
 #include <unistd.h>
 
 #include <array>
+#include <atomic>
 #include <cerrno>
 #include <cstring>
 #include <deque>
@@ -34,6 +35,7 @@ class HttpServer::Loop {
 
   ~Loop() {
     if (thread_.joinable()) {
+      ends_ = true;
       SLUICE_CHECK(::eventfd_write(quit_, 1) == 0);
       thread_.join();
     }
@@ -66,7 +68,8 @@ class HttpServer::Loop {
         this);
     event_base_once(
         base_, quit_, EV_READ,
-        [](int, short, void* self) { static_cast<Loop*>(self)->ends_ = true; }, this, nullptr);
+        [](int, short, void* self) { event_base_loopbreak(static_cast<Loop*>(self)->base_); }, this,
+        nullptr);
     std::string chosen = port();
     thread_ = std::thread([this] {
       while (!ends_ && event_base_loop(base_, EVLOOP_ONCE) == 0) sweep();
@@ -77,6 +80,7 @@ class HttpServer::Loop {
  private:
   static constexpr std::size_t kConnectionsMax = 32;
   static constexpr int kRequestBytesMax = 32 << 10;
+  static constexpr std::size_t kUnreadBytesMax = std::size_t{2} * kRequestBytesMax;
   static constexpr int kSilenceSecondsMax = 10;
 
   [[nodiscard]] std::string port() const {
@@ -94,32 +98,48 @@ class HttpServer::Loop {
   bufferevent* admit() {
     bufferevent* const connection = bufferevent_socket_new(base_, -1, BEV_OPT_CLOSE_ON_FREE);
     if (connection == nullptr) return nullptr;
-    bufferevent_setwatermark(connection, EV_READ, 0, std::size_t{2} * kRequestBytesMax);
     bufferevent_incref(connection);
     connections_.push_back(connection);
-    if (connections_.size() > kConnectionsMax) {
-      ::shutdown(bufferevent_getfd(connections_.front()), SHUT_RDWR);
-      evconnlistener_disable(listener_);
-    }
+    if (connections_.size() > kConnectionsMax) evconnlistener_disable(listener_);
     return connection;
   }
 
-  /// Closes the connections that libevent is done with: it has cleared their callbacks.
+  /// True if libevent is done with the connection: it has cleared the callbacks.
+  static bool is_closed(bufferevent* connection) {
+    bufferevent_event_cb on_event = nullptr;
+    bufferevent_getcb(connection, nullptr, nullptr, &on_event, nullptr);
+    return on_event == nullptr;
+  }
+
+  /// Works in every state of a request, also while libevent does not read the socket.
+  static void close(bufferevent* connection) {
+    if (!is_closed(connection))
+      bufferevent_trigger_event(connection, BEV_EVENT_READING | BEV_EVENT_ERROR, 0);
+  }
+
+  /// Runs after each round of the loop, in which a connection reads a few KiB at most. libevent has
+  /// no limit for the size line of a chunk, or for pipelined requests. A watermark cannot replace
+  /// this check: libevent spins if a full buffer has no whole line.
   void sweep() {
     std::erase_if(connections_, [](bufferevent* connection) {
-      bufferevent_event_cb on_event = nullptr;
-      bufferevent_getcb(connection, nullptr, nullptr, &on_event, nullptr);
-      if (on_event == nullptr) bufferevent_decref(connection);
-      return on_event == nullptr;
+      if (evbuffer_get_length(bufferevent_get_input(connection)) > kUnreadBytesMax)
+        close(connection);
+      const bool is_done = is_closed(connection);
+      if (is_done) bufferevent_decref(connection);
+      return is_done;
     });
-    if (connections_.size() <= kConnectionsMax) evconnlistener_enable(listener_);
+    for (; connections_.size() > kConnectionsMax; connections_.pop_front()) {
+      close(connections_.front());
+      bufferevent_decref(connections_.front());
+    }
+    evconnlistener_enable(listener_);
   }
 
   void answer(evhttp_request* request) {
     const char* const path = evhttp_uri_get_path(evhttp_request_get_evhttp_uri(request));
     HttpAnswer answer;
     try {
-      answer = handler_(path != nullptr ? path : "");
+      answer = ends_ ? HttpAnswer{503, "stops\n"} : handler_(path != nullptr ? path : "");
     } catch (const std::exception& error) {
       answer = {500, fmt::format("{}\n", error.what())};
     }
@@ -136,7 +156,7 @@ class HttpServer::Loop {
 
   Handler handler_;
   int quit_ = -1;  // eventfd
-  bool ends_ = false;
+  std::atomic<bool> ends_ = false;
   event_base* base_ = nullptr;
   evhttp* http_ = nullptr;
   evconnlistener* listener_ = nullptr;    // belongs to http_
