@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "engine/tls/openssl.h"
+#include "engine/tls/trust.h"
 
 namespace sluice::tls {
 namespace {
@@ -33,13 +34,20 @@ int read_file(const std::string& path, std::string& text) {
   return error;
 }
 
-bool configure(SSL_CTX* ssl) {
+bool configure(SSL_CTX* ssl, Trust& trust) {
+  SSL_CTX_set_cert_verify_callback(
+      ssl,
+      [](X509_STORE_CTX* check, void* by) {
+        return static_cast<Trust*>(by)->verify(*check) ? 1 : 0;
+      },
+      &trust);
   SSL_CTX_set_verify(ssl, SSL_VERIFY_PEER, nullptr);
   SSL_CTX_set_max_cert_list(ssl, kChainBytesMax);
   SSL_CTX_set_mode(ssl, SSL_MODE_NO_AUTO_CHAIN);
   // No session is resumed: each connection shows a certificate that is valid now.
   SSL_CTX_set_session_cache_mode(ssl, SSL_SESS_CACHE_OFF);
-  return SSL_CTX_set_num_tickets(ssl, 0) == 1 &&
+  return trust.add_anchors_to(*SSL_CTX_get_cert_store(ssl)) &&
+         SSL_CTX_set_num_tickets(ssl, 0) == 1 &&
          SSL_CTX_set_min_proto_version(ssl, TLS1_3_VERSION) == 1 &&
          SSL_CTX_set_ciphersuites(
              ssl, "TLS_AES_128_GCM_SHA256:TLS_AES_256_GCM_SHA384:TLS_CHACHA20_POLY1305_SHA256") ==
@@ -47,7 +55,8 @@ bool configure(SSL_CTX* ssl) {
 }
 
 /// Judges the own certificate as the other side will. Returns the earliest end in its chain.
-std::expected<std::uint64_t, std::string> verify_own(SSL_CTX* ssl, X509* own, int purpose) {
+std::expected<std::uint64_t, std::string> verify_own(SSL_CTX* ssl, const Trust& trust, X509* own,
+                                                     int purpose) {
   STACK_OF(X509)* between = nullptr;
   SSL_CTX_get0_chain_certs(ssl, &between);
   const Owned<X509_STORE_CTX> check(X509_STORE_CTX_new());
@@ -55,7 +64,7 @@ std::expected<std::uint64_t, std::string> verify_own(SSL_CTX* ssl, X509* own, in
       X509_STORE_CTX_set_purpose(check.get(), purpose) != 1) {
     return std::unexpected(take_error());
   }
-  if (X509_verify_cert(check.get()) != 1) {
+  if (!trust.verify(*check)) {
     return std::unexpected(X509_verify_cert_error_string(X509_STORE_CTX_get_error(check.get())));
   }
   std::uint64_t end_s = end_of(*own);
@@ -96,12 +105,13 @@ std::expected<Context::Files, std::string> Context::read() const {
 }
 
 std::expected<Context::Loaded, std::string> Context::load(const Files& files) {
-  Loaded loaded{.ssl = {SSL_CTX_new(TLS_method()), SSL_CTX_free}};
+  auto parsed = Trust::parse(files.authorities);
+  if (!parsed) return std::unexpected(parsed.error());
+  const auto trust = std::make_shared<Trust>(std::move(*parsed));
+  // The deleter keeps `trust` alive for OpenSSL.
+  Loaded loaded{.ssl = {SSL_CTX_new(TLS_method()), [trust](SSL_CTX* old) { SSL_CTX_free(old); }}};
   SSL_CTX* const ssl = loaded.ssl.get();
-  if (ssl == nullptr || !configure(ssl)) return std::unexpected("OpenSSL: " + take_error());
-  const auto authorities = certificates_in(files.authorities);
-  if (authorities.empty()) return std::unexpected("ca.crt has no certificate");
-  for (const auto& each : authorities) X509_STORE_add_cert(SSL_CTX_get_cert_store(ssl), each.get());
+  if (ssl == nullptr || !configure(ssl, *trust)) return std::unexpected("OpenSSL: " + take_error());
   if (files.chain.empty() && files.keys.empty()) return loaded;
 
   const auto chain = certificates_in(files.chain);
@@ -121,8 +131,8 @@ std::expected<Context::Loaded, std::string> Context::load(const Files& files) {
     taken = taken && SSL_CTX_add1_chain_cert(ssl, chain[i].get()) == 1;
   }
   if (!taken) return std::unexpected("tls.crt cannot be used: " + take_error());
-  auto end_s = verify_own(ssl, own, X509_PURPOSE_SSL_CLIENT);
-  if (end_s && loaded.name->is_node) end_s = verify_own(ssl, own, X509_PURPOSE_SSL_SERVER);
+  auto end_s = verify_own(ssl, *trust, own, X509_PURPOSE_SSL_CLIENT);
+  if (end_s && loaded.name->is_node) end_s = verify_own(ssl, *trust, own, X509_PURPOSE_SSL_SERVER);
   if (!end_s) return std::unexpected("tls.crt is not valid with ca.crt: " + end_s.error());
   loaded.expires_s = *end_s;
   return loaded;

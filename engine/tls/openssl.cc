@@ -35,6 +35,10 @@ std::vector<Owned<EVP_PKEY>> keys_in(std::string_view pem) {
   return all_in(pem, PEM_read_bio_PrivateKey);
 }
 
+std::vector<Owned<X509_CRL>> revocation_lists_in(std::string_view pem) {
+  return all_in(pem, PEM_read_bio_X509_CRL);
+}
+
 std::optional<Name> name_in(const X509& certificate) {
   const Owned<GENERAL_NAMES> names(static_cast<GENERAL_NAMES*>(
       X509_get_ext_d2i(&certificate, NID_subject_alt_name, nullptr, nullptr)));

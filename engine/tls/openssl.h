@@ -20,6 +20,7 @@ struct Free {
   void operator()(EVP_PKEY* object) const { EVP_PKEY_free(object); }
   void operator()(GENERAL_NAMES* object) const { GENERAL_NAMES_free(object); }
   void operator()(X509* object) const { X509_free(object); }
+  void operator()(X509_CRL* object) const { X509_CRL_free(object); }
   void operator()(X509_EXTENSION* object) const { X509_EXTENSION_free(object); }
   void operator()(X509_STORE_CTX* object) const { X509_STORE_CTX_free(object); }
 };
@@ -29,6 +30,7 @@ using Owned = std::unique_ptr<T, Free>;
 /// All of them in a PEM text, in its order. A key with a passphrase counts as none.
 [[nodiscard]] std::vector<Owned<X509>> certificates_in(std::string_view pem);
 [[nodiscard]] std::vector<Owned<EVP_PKEY>> keys_in(std::string_view pem);
+[[nodiscard]] std::vector<Owned<X509_CRL>> revocation_lists_in(std::string_view pem);
 
 /// Nothing, unless the certificate has exactly one name of Sluice (wire/certificate_name.h).
 [[nodiscard]] std::optional<Name> name_in(const X509& certificate);

@@ -12,7 +12,7 @@ set(decoders
   wire/version_1.cc wire/compressed_batch.cc
   engine/codec/compressor.cc engine/codec/decompressor.cc engine/codec/libraries.cc
   wire/access_state.cc engine/access/changes.cc engine/access/needs.cc engine/access/rights.cc
-  engine/tls/context.cc engine/tls/openssl.cc engine/tls/scram.cc engine/tls/session.cc
+  engine/tls/context.cc engine/tls/openssl.cc engine/tls/scram.cc engine/tls/session.cc engine/tls/trust.cc
   tools/certificates/authority.cc
   segments/chunk_builder.cc segments/chunk_check.cc segments/manifest.cc
   segments/segment_header.cc segments/snapshot_file.cc segments/summary.cc
