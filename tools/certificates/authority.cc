@@ -116,10 +116,23 @@ Authority Authority::successor() const {
   Authority next = create(origin_);
   const std::string name = subject_field(*next.certificates_[kOwn], NID_commonName);
   auto bridge = draft(next.key_.get(), origin_, name, kAuthorityDays);
-  sign(bridge.get(), of_authority(), certificates_[kOwn].get(), key_.get());
+  const auto& signer = certificates_[link_key_ ? kLink : has_predecessor() ? kBridge : kOwn];
+  EVP_PKEY* const signing_key = (link_key_ ? link_key_ : key_).get();
+  sign(bridge.get(), of_authority(), signer.get(), signing_key);
   next.certificates_.push_back(std::move(bridge));
-  must(next.certificates_.emplace_back(X509_dup(certificates_[kOwn].get())) != nullptr);
+  const auto& predecessor = certificates_[has_predecessor() ? kPredecessor : kOwn];
+  must(next.certificates_.emplace_back(X509_dup(predecessor.get())) != nullptr);
+  if (has_predecessor()) {
+    must(next.certificates_.emplace_back(X509_dup(signer.get())) != nullptr);
+    must(EVP_PKEY_up_ref(signing_key) == 1);
+    next.link_key_.reset(signing_key);
+  }
   return next;
+}
+
+void Authority::forget_predecessor() {
+  certificates_.resize(1);
+  link_key_.reset();
 }
 
 Authority Authority::parse(const std::string& pem) {
@@ -127,9 +140,13 @@ Authority Authority::parse(const std::string& pem) {
   found.certificates_ = tls::certificates_in(pem);
   auto keys = tls::keys_in(pem);
   const std::size_t count = found.certificates_.size();
-  if (keys.size() == 1 && (count == 1 || count == 3) &&
-      X509_check_private_key(found.certificates_[kOwn].get(), keys[0].get()) == 1) {
+  const auto fits = [&](std::size_t certificate, std::size_t key) {
+    return X509_check_private_key(found.certificates_[certificate].get(), keys[key].get()) == 1;
+  };
+  const bool has_link = keys.size() == 2 && count == 4 && fits(kLink, 1);
+  if ((has_link || (keys.size() == 1 && (count == 1 || count == 3))) && fits(kOwn, 0)) {
     found.key_ = std::move(keys[0]);
+    if (has_link) found.link_key_ = std::move(keys[1]);
     const std::string id = subject_field(*found.certificates_[kOwn], NID_organizationalUnitName);
     std::from_chars(id.data(), id.data() + id.size(), found.origin_, 16);
   }
@@ -138,7 +155,7 @@ Authority Authority::parse(const std::string& pem) {
 }
 
 std::string Authority::pem() const {
-  std::string text = pem_of(key_);
+  std::string text = pem_of(key_) + (link_key_ ? pem_of(link_key_) : "");
   for (const auto& each : certificates_) text += pem_of(each);
   return text;
 }
@@ -159,12 +176,23 @@ Authority::Issued Authority::issue(bool is_node, const std::string& name,
         {NID_ext_key_usage, is_node ? "serverAuth,clientAuth" : "clientAuth"},
         {NID_subject_alt_name, "URI:" + certificate_uri({origin_, role, name})}},
        certificates_[kOwn].get(), key_.get());
-  return {pem_of(made) + (has_predecessor() ? pem_of(certificates_[kBridge]) : ""), pem_of(key)};
+  std::string chain = pem_of(made);
+  if (has_predecessor()) chain += pem_of(certificates_[kBridge]);
+  if (link_key_) chain += pem_of(certificates_[kLink]);
+  return {chain, pem_of(key)};
 }
 
 bool Authority::has_signed(const std::string& chain) const {
   const auto all = tls::certificates_in(chain);
   return !all.empty() && X509_verify(all.front().get(), key_.get()) == 1;
+}
+
+std::string revocations_of(const std::string& pem) {
+  std::string text;
+  for (const auto& list : tls::revocation_lists_in(pem)) {
+    text += written_by([&](BIO* out) { return PEM_write_bio_X509_CRL(out, list.get()); });
+  }
+  return text;
 }
 
 }  // namespace sluice::tools

@@ -3,6 +3,10 @@
 // A renewed authority also has a *bridge*: its own key, signed by its predecessor. New certificates
 // carry the bridge, so who trusts only the predecessor accepts them. Who has the new files trusts
 // both. So the machines may get their new files in any order.
+//
+// Further renewals without a retirement replace the authority too. The first renewed one stays as
+// the *link*, and signs their bridges. So all certificates lead to the same predecessor, in at most
+// two steps.
 #pragma once
 
 #include <cstdint>
@@ -35,18 +39,23 @@ class Authority {
 
   [[nodiscard]] Authority successor() const;
   [[nodiscard]] bool has_predecessor() const { return certificates_.size() > 1; }
-  void forget_predecessor() { certificates_.resize(1); }
+  /// Also forgets the link.
+  void forget_predecessor();
   /// True if the first certificate of the text has this authority's own signature.
   [[nodiscard]] bool has_signed(const std::string& chain) const;
 
  private:
-  static constexpr std::size_t kOwn = 0, kBridge = 1, kPredecessor = 2;
+  static constexpr std::size_t kOwn = 0, kBridge = 1, kPredecessor = 2, kLink = 3;
 
   [[nodiscard]] static Authority create(std::uint64_t origin);
 
   std::uint64_t origin_ = 0;
   tls::Owned<EVP_PKEY> key_;
+  tls::Owned<EVP_PKEY> link_key_;  // nullptr: there is no link
   std::vector<tls::Owned<X509>> certificates_;
 };
+
+/// Returns the revocation lists of a PEM text, and nothing else of it.
+[[nodiscard]] std::string revocations_of(const std::string& pem);
 
 }  // namespace sluice::tools

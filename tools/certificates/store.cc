@@ -50,6 +50,12 @@ void put_file(const fs::path& path, const std::string& text, mode_t mode) {
   throw Failure(fmt::format("cannot write {}: {}", path.string(), std::strerror(error)));
 }
 
+/// The revocation lists that an operator has added stay.
+void put_trusted(const fs::path& place, const Authority& authority) {
+  const std::string revocations = revocations_of(read_text_file(place / "ca.crt").value_or(""));
+  put_file(place / "ca.crt", authority.trusted() + revocations, kPublic);
+}
+
 }  // namespace
 
 CertificateStore::CertificateStore(fs::path directory, bool creates)
@@ -81,16 +87,13 @@ void CertificateStore::issue(const Holder& holder, std::uint32_t days) {
   issue(load(), holder, days);
 }
 
-bool CertificateStore::renew(std::uint32_t days) {
-  Authority authority = load();
-  const bool replaces = !authority.has_predecessor();
-  if (replaces) authority = authority.successor();
+void CertificateStore::renew(std::uint32_t days) {
+  const Authority authority = load().successor();
   save(authority);
   for (const Holder& holder : holders()) issue(authority, holder, days);
-  return replaces;
 }
 
-void CertificateStore::retire() {
+bool CertificateStore::retire() {
   Authority authority = load();
   for (const Holder& holder : holders()) {
     const fs::path chain = directory_of(holder) / "tls.crt";
@@ -98,10 +101,13 @@ void CertificateStore::retire() {
       throw Failure(fmt::format("{} is not renewed: run 'sluice tls renew' again", chain.string()));
     }
   }
+  const bool was_renewed = authority.has_predecessor();
   authority.forget_predecessor();
-  for (const Holder& holder : holders())
-    put_file(directory_of(holder) / "ca.crt", authority.trusted(), kPublic);
-  save(authority);
+  for (const Holder& holder : holders()) put_trusted(directory_of(holder), authority);
+  // authority.pem comes last, so that the next try after a crash still has something to retire.
+  put_trusted(directory_ / "public", authority);
+  put_file(directory_ / "authority.pem", authority.pem(), kSecret);
+  return was_renewed;
 }
 
 std::vector<CertificateStore::Holder> CertificateStore::holders() const {
@@ -131,14 +137,14 @@ Authority CertificateStore::load() const {
 
 void CertificateStore::save(const Authority& authority) {
   put_file(directory_ / "authority.pem", authority.pem(), kSecret);
-  put_file(directory_ / "public" / "ca.crt", authority.trusted(), kPublic);
+  put_trusted(directory_ / "public", authority);
 }
 
 void CertificateStore::issue(const Authority& authority, const Holder& holder,
                              std::uint32_t days) const {
   const fs::path place = directory_of(holder);
   const Authority::Issued issued = authority.issue(holder.is_node, holder.name, days);
-  put_file(place / "ca.crt", authority.trusted(), kPublic);
+  put_trusted(place, authority);
   // For a moment there are both keys, so that one of them fits the certificate.
   const auto old_key = read_text_file(place / "tls.key");
   put_file(place / "tls.key", issued.key + old_key.value_or(""), kSecret);

@@ -34,11 +34,11 @@ class CertificateStore {
   void init(std::uint32_t nodes, std::uint32_t days);
   /// A new key and certificate.
   void issue(const Holder& holder, std::uint32_t days);
-  /// A new authority, and new certificates for all. False: the last renewal was not retired, so its
-  /// authority stays.
-  bool renew(std::uint32_t days);
-  /// Nobody trusts the authority before the last renewal any more.
-  void retire();
+  /// A new authority, and new certificates for all.
+  void renew(std::uint32_t days);
+  /// Nobody trusts the certificates from before the last renewal any more. False: that was so
+  /// already, or there was no renewal.
+  bool retire();
 
   [[nodiscard]] std::vector<Holder> holders() const;
   [[nodiscard]] std::filesystem::path directory_of(const Holder& holder) const;

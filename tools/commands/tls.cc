@@ -1,6 +1,7 @@
 // sluice tls: makes and renews the certificates of a cluster. It talks to no node.
 #include <fmt/format.h>
 
+#include <filesystem>
 #include <memory>
 #include <string>
 #include <vector>
@@ -23,7 +24,8 @@ class TlsCommand : public Command {
     return "Makes and renews the certificates of a cluster. 'init' makes an authority, and a "
            "--tls-dir for each node and for the first admin. 'node NAME' and 'user NAME' make one "
            "more. 'renew' replaces all certificates and the authority; old and new ones work "
-           "together. 'retire' ends the trust in the old ones. 'list' shows them.";
+           "together. 'retire' ends the trust in all certificates from before the last 'renew'. "
+           "'list' shows them.";
   }
 
   void declare(OptionSet& options) override {
@@ -42,8 +44,12 @@ class TlsCommand : public Command {
     CertificateStore store(directory_, /*creates=*/action_ == "init");
     if (issues) {
       const CertificateStore::Holder holder{action_ == "node", name_};
+      const bool replaces = std::filesystem::exists(store.directory_of(holder) / "tls.crt");
       store.issue(holder, days_);
       show(store, {holder});
+      if (replaces) {
+        fmt::print(stderr, "The earlier certificate stays valid: 'renew' and 'retire' end that.\n");
+      }
     } else {
       const char* const advice = change_all(store);
       show(store, store.holders());
@@ -75,15 +81,16 @@ class TlsCommand : public Command {
       return "Give each directory to its holder alone. Keep authority.pem off the nodes.\n";
     }
     if (action_ == "retire") {
-      store.retire();
-      return "Copy the directories again. Then the old certificates open no connection.\n";
+      if (!store.retire()) {
+        return "Nothing was retired: no renewal is pending, and the certificates of this authority "
+               "stay valid. To end one, run 'sluice tls renew' first.\n";
+      }
+      return "Retired all certificates from before the last 'sluice tls renew'. Later ones stay "
+             "valid, and so do open connections.\n"
+             "Copy the directories again. Then the old certificates open no connection.\n";
     }
-    if (store.renew(days_)) {
-      return "Copy the directories, also 'public', in any order. Then run 'sluice tls retire'.\n";
-    }
-    return "The authority stays, since its predecessor is still trusted. Copy the directories, "
-           "also "
-           "'public', and run 'sluice tls retire'.\n";
+    store.renew(days_);
+    return "Copy the directories, also 'public', in any order. Then run 'sluice tls retire'.\n";
   }
 
   static void show(const CertificateStore& store,
