@@ -1,6 +1,11 @@
 // Login, and the part of Connection that comes before the hello.
 #include "engine/client/login.h"
 
+#include <array>
+#include <cerrno>
+#include <cstring>
+#include <filesystem>
+#include <fstream>
 #include <utility>
 
 #include "engine/client/connection.h"
@@ -9,6 +14,41 @@
 #include "wire/certificate_name.h"
 
 namespace sluice::client {
+namespace {
+
+constexpr std::string_view kByteOrderMark = "\xEF\xBB\xBF";
+constexpr std::size_t kPasswordBytesMax = 1024;
+
+/// Version 0.2.0 stored the byte order mark of a file as a part of the password.
+tls::Password password_of(const std::string& line) {
+  const std::string plain(without_byte_order_mark(line));
+  return tls::Password(plain, plain == line ? "" : line);
+}
+
+}  // namespace
+
+std::string_view without_byte_order_mark(std::string_view line) {
+  return line.substr(line.starts_with(kByteOrderMark) ? kByteOrderMark.size() : 0);
+}
+
+bool can_be_read_again(const std::string& path) {
+  std::error_code unknown;
+  return std::filesystem::is_regular_file(path, unknown);
+}
+
+std::expected<std::string, std::string> read_password_line(const std::string& path) {
+  std::ifstream file(path);
+  if (!file) return std::unexpected("cannot read " + path + ": " + std::strerror(errno));
+  std::array<char, kByteOrderMark.size() + kPasswordBytesMax + sizeof "\r"> buffer{};
+  std::string line;
+  if (file.getline(buffer.data(), buffer.size())) {
+    line.assign(buffer.data(), static_cast<std::size_t>(file.gcount()) - (file.eof() ? 0 : 1));
+  }
+  if (line.ends_with('\r')) line.pop_back();
+  if (!line.empty() && without_byte_order_mark(line).size() <= kPasswordBytesMax) return line;
+  return std::unexpected("the first line of " + path + " must be a password of 1 to " +
+                         std::to_string(kPasswordBytesMax) + " bytes");
+}
 
 std::expected<std::shared_ptr<Login>, std::string> Login::open(const Credentials& credentials) {
   if (credentials.user.empty() != credentials.password.empty()) {
@@ -24,7 +64,7 @@ std::expected<std::shared_ptr<Login>, std::string> Login::open(const Credentials
   auto certificates = tls::Context::open(credentials.tls_dir);
   if (!certificates) return std::unexpected(certificates.error());
   return std::make_shared<Login>(std::move(*certificates), credentials.user,
-                                 tls::Password(credentials.password));
+                                 password_of(credentials.password));
 }
 
 void Connection::begin_tls() {
@@ -61,6 +101,9 @@ bool Connection::on_login_reply(const FrameView& frame) {
   const std::string message = flatbuffers::GetString((*reply)->message());
   if (code == Errc::kVersionInactive) {
     scram_.reset();  // the cluster is open, and has no users
+  } else if (code == Errc::kForbidden && scram_->may_try_again(login_->password)) {
+    dial_again();
+    return true;
   } else if (code != Errc::kOk) {
     problem_ = message;
     lose(code == Errc::kForbidden ? code : Errc::kUnreachable);

@@ -4,6 +4,7 @@
 #include <expected>
 #include <memory>
 #include <string>
+#include <string_view>
 
 #include "engine/client/client.h"
 #include "engine/tls/context.h"
@@ -20,5 +21,12 @@ struct Login {
   [[nodiscard]] static std::expected<std::shared_ptr<Login>, std::string> open(
       const Credentials& credentials);
 };
+
+/// Returns the first line of a password file as it is, with a byte order mark if it has one.
+/// Blocks. Errors  one line for people.
+[[nodiscard]] std::expected<std::string, std::string> read_password_line(const std::string& path);
+/// False for a pipe, which can be read only once.
+[[nodiscard]] bool can_be_read_again(const std::string& path);
+[[nodiscard]] std::string_view without_byte_order_mark(std::string_view line);
 
 }  // namespace sluice::client

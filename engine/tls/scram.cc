@@ -90,13 +90,20 @@ std::string make_nonce() {
 
 const access::Verifier& Password::verifier(const access::Salt& salt, std::uint32_t iterations) {
   if (verifier_.salt == salt && verifier_.iterations == iterations) return verifier_;
+  const std::string& text = uses_fallback(salt) ? fallback_ : text_;
   Key salted{};
-  SLUICE_CHECK(PKCS5_PBKDF2_HMAC(text_.data(), static_cast<int>(text_.size()), salt.data(),
+  SLUICE_CHECK(PKCS5_PBKDF2_HMAC(text.data(), static_cast<int>(text.size()), salt.data(),
                                  sizeof salt, static_cast<int>(iterations), EVP_sha256(),
                                  sizeof salted, salted.data()) == 1);
   client_key_ = hmac(salted, "Client Key");
   verifier_ = {iterations, salt, sha256(client_key_), hmac(salted, "Server Key")};
   return verifier_;
+}
+
+bool Password::fall_back(const access::Salt& salt) {
+  if (fallback_.empty()) return false;
+  if (refused_.insert(salt).second) verifier_ = {};
+  return true;
 }
 
 access::Verifier Password::new_verifier() {
@@ -121,6 +128,8 @@ std::optional<std::string> ScramClient::last(std::string_view message, Password&
       iterations < access::kIterationsLeast || iterations > access::kIterationsMax) {
     return std::nullopt;
   }
+  salt_ = salt;
+  used_fallback_ = password.uses_fallback(salt);
   const access::Verifier& keys = password.verifier(salt, iterations);
   const std::string bare = "c=biws,r=" + nonce;
   const std::string all = first_bare_ + "," + std::string(message) + "," + bare;

@@ -4,6 +4,7 @@
 
 #include <cstdint>
 #include <optional>
+#include <set>
 #include <span>
 #include <string>
 #include <string_view>
@@ -23,7 +24,9 @@ void fill_random(std::span<std::uint8_t> bytes);
 /// A password, and its keys for the salt that was used last.
 class Password {
  public:
-  explicit Password(std::string text) : text_(std::move(text)) {}
+  /// `fallback` is another form in which it may have been stored; empty: there is none.
+  explicit Password(std::string text, std::string fallback = {})
+      : text_(std::move(text)), fallback_(std::move(fallback)) {}
   [[nodiscard]] const access::Verifier& verifier(const access::Salt& salt,
                                                  std::uint32_t iterations);
   /// With a random salt.
@@ -31,8 +34,15 @@ class Password {
   /// Belongs to the last verifier.
   [[nodiscard]] const access::Key& client_key() const { return client_key_; }
 
+  [[nodiscard]] bool uses_fallback(const access::Salt& salt) const {
+    return refused_.contains(salt);
+  }
+  /// The text was refused with this salt, so verifier() uses the fallback. False: there is none.
+  [[nodiscard]] bool fall_back(const access::Salt& salt);
+
  private:
-  std::string text_;
+  std::string text_, fallback_;
+  std::set<access::Salt> refused_;
   access::Verifier verifier_;
   access::Key client_key_{};
 };
@@ -49,9 +59,16 @@ class ScramClient {
   [[nodiscard]] bool accepts(std::string_view message) const {
     return sent_last() && message == expected_;
   }
+  /// The server refused the last message. True if a new login would try another form of the
+  /// password.
+  [[nodiscard]] bool may_try_again(Password& password) const {
+    return sent_last() && !used_fallback_ && password.fall_back(salt_);
+  }
 
  private:
   std::string nonce_, first_bare_, expected_;
+  access::Salt salt_{};
+  bool used_fallback_ = false;
 };
 
 class ScramServer {

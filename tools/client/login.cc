@@ -2,16 +2,31 @@
 
 #include <fmt/format.h>
 
-#include <array>
 #include <cstdlib>
 #include <filesystem>
-#include <fstream>
 #include <map>
 #include <mutex>
 
+#include "engine/client/login.h"
 #include "tools/cli/errors.h"
 
 namespace sluice::tools {
+namespace {
+
+/// A pipe is read once. A file that is being replaced keeps its last password.
+std::string read_password(const std::string& path) {
+  static std::mutex mutex;
+  static std::map<std::string, std::string> known;
+  const std::lock_guard lock(mutex);
+  std::string& password = known[path];
+  if (!password.empty() && !client::can_be_read_again(path)) return password;
+  const auto line = client::read_password_line(path);
+  if (line) password = *line;
+  if (password.empty()) throw UsageError(line.error());
+  return password;
+}
+
+}  // namespace
 
 void LoginOptions::declare(OptionSet& options, const std::string& prefix) {
   reads_environment_ = prefix.empty();
@@ -57,24 +72,15 @@ std::vector<std::string> LoginOptions::arguments() const {
   return words;
 }
 
-std::string read_password(const std::string& path) {
-  constexpr std::size_t kBytesMax = 1024;
-  static std::mutex mutex;
-  static std::map<std::string, std::string> known;
-  const std::lock_guard lock(mutex);
-  std::string& password = known[path];
-  if (!password.empty()) return password;
-  std::ifstream file(path);
-  if (!file) throw UsageError(fmt::format("cannot read {}: {}", path, std::strerror(errno)));
-  std::array<char, kBytesMax + 1> line{};
-  if (file.getline(line.data(), line.size())) {
-    password.assign(line.data(), static_cast<std::size_t>(file.gcount()) - (file.eof() ? 0 : 1));
-  }
-  if (password.ends_with('\r')) password.pop_back();
-  if (password.empty()) {
+std::string read_new_password(const std::string& path) {
+  const std::string line = read_password(path);
+  if (line.starts_with("\xFF\xFE") || line.starts_with("\xFE\xFF")) {
     throw UsageError(
-        fmt::format("the first line of {} must be a password of 1 to {} bytes", path, kBytesMax));
+        fmt::format("{} begins with the byte order mark of UTF-16: save it as UTF-8", path));
   }
+  std::string password(client::without_byte_order_mark(line));
+  if (password.empty())
+    throw UsageError(fmt::format("the first line of {} has only a byte order mark", path));
   return password;
 }
 

@@ -28,7 +28,7 @@ struct LoginOptions {
   bool reads_environment_ = false;
 };
 
-/// Returns the first line of a file. A file is read once, so it may be a pipe. Throws UsageError.
-[[nodiscard]] std::string read_password(const std::string& path);
+/// Returns the first line of a file or a pipe, without a byte order mark. Throws UsageError.
+[[nodiscard]] std::string read_new_password(const std::string& path);
 
 }  // namespace sluice::tools

@@ -80,6 +80,21 @@ std::vector<std::string> user_row(const client::AccessOutcome::User& user) {
           rights.empty() ? "-" : rights};
 }
 
+/// In the mode `both`, everybody keeps the rights of anonymous.
+void warn_of_anonymous(const client::AccessOptions& change, const client::AccessOutcome& outcome) {
+  const bool removes = change.change == AccessChangeKind::kRemove;
+  if (outcome.mode != AccessMode::kBoth || (!removes && change.change != AccessChangeKind::kRevoke))
+    return;
+  for (const client::AccessOutcome::User& user : outcome.users) {
+    if (user.name != kAnonymous || user.grants.empty()) continue;
+    if (!removes && access::combine(user.grants, change.grants) == user.grants) continue;
+    fmt::print(stderr,
+               "{} still has the rights of anonymous, until 'sluice user revoke anonymous' or "
+               "'sluice access secure'\n",
+               change.user);
+  }
+}
+
 class UserCommand : public Command {
  public:
   const char* name() const override { return "user"; }
@@ -136,9 +151,11 @@ class UserCommand : public Command {
     if (!password_file_.empty()) {
       if (no_password_)
         throw UsageError("--new-password-file and --no-password exclude each other");
-      change.password = read_password(password_file_);
+      change.password = read_new_password(password_file_);
     }
-    show(ask_access(cluster_, change));
+    const client::AccessOutcome outcome = ask_access(cluster_, change);
+    show(outcome);
+    warn_of_anonymous(change, outcome);
     return kExitOk;
   }
 
