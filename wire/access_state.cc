@@ -29,7 +29,7 @@ auto put(Builder& out, const User& user, bool with_secrets) {
       with_secrets && from.iterations != 0 ? out.CreateVector(keys.data(), keys.size()) : 0;
   return wire::CreateAccessUser(out, name, list, user.limits.bytes_per_s,
                                 user.limits.requests_per_s, user.limits.connections,
-                                from.iterations, verifier);
+                                from.iterations, verifier, with_secrets ? user.added : 0);
 }
 
 auto put(Builder& out, const State& state, bool with_secrets) {
@@ -66,6 +66,7 @@ bool take(const wire::AccessUser& from, User& user) {
   if (from.name() == nullptr || !is_plain_name(from.name()->string_view())) return false;
   user.name = from.name()->str();
   user.limits = {from.bytes_per_s(), from.requests_per_s(), from.connections()};
+  user.added = from.added();
   if (from.grants() != nullptr) {
     if (from.grants()->size() > kGrantsMax) return false;
     for (const wire::AccessGrant* grant : *from.grants()) {

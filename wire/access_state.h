@@ -39,6 +39,7 @@ struct User {
   std::vector<Grant> grants{};  // in a State: by rising `first`, without overlaps
   UserLimits limits{};
   Verifier verifier{};
+  std::uint64_t added = 0;  // the revision that added it; 0: not known
   bool operator==(const User&) const = default;
 };
 

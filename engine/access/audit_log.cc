@@ -5,6 +5,7 @@
 #include <unistd.h>
 
 #include <algorithm>
+#include <array>
 #include <cerrno>
 #include <cstdio>
 #include <cstring>
@@ -15,8 +16,14 @@
 namespace sluice::access {
 namespace {
 
-/// Less than half of the smallest log. Admins alone fill the second half of the queue.
-constexpr std::size_t kQueueBytesMax = 448u << 10;
+/// Of one write: less than half of the smallest log.
+constexpr std::size_t kWriteBytesMax = 448u << 10;
+/// It is large, because a full disk needs trims before the log can be written again.
+constexpr std::uint64_t kQueueBytesMax = 32u << 20;
+/// At its rate, one user needs half of this time to fill a file. That is about 100 lines per second
+/// with the default size.
+constexpr std::uint64_t kSecondsPerLog = 4096;
+constexpr std::uint64_t kBytesPerSLeast = 4096;
 constexpr std::size_t kValueBytesMax = 4096;
 
 void add_field(std::string& out, std::string_view name, std::string_view value) {
@@ -57,37 +64,75 @@ std::string AuditLog::text_of(const Line& line) const {
   return text + "}\n";
 }
 
+/// A burst of changes is larger, so that one command can move or delete many thousand groups.
+Meter& AuditLog::rate_of(Source source, std::string_view user) {
+  const bool is_stranger = source == Source::kStranger;
+  const std::uint64_t bytes_per_s =
+      std::max(bytes_max_ / kSecondsPerLog, kBytesPerSLeast) / (is_stranger ? 10 : 1);
+  const std::uint64_t burst_bytes = bytes_max_ / (source == Source::kAdmin ? 8 : 32);
+  return rates_
+      .try_emplace({source, std::string(is_stranger ? "" : user)}, bytes_per_s,
+                   burst_bytes / bytes_per_s * 1'000'000'000)
+      .first->second;
+}
+
+/// Changes alone fill the second half of the queue.
+std::uint64_t AuditLog::queue_bytes_max() const { return std::min(bytes_max_ / 2, kQueueBytesMax); }
+
+bool AuditLog::admits_change(std::string_view user) {
+  const std::lock_guard lock(mutex_);
+  return queue_.size() < queue_bytes_max() &&
+         rate_of(Source::kAdmin, user).admits(io::clock_ns(CLOCK_MONOTONIC));
+}
+
+void AuditLog::reserve(const Line& line) {
+  const std::size_t size_bytes = text_of(line).size();
+  const std::lock_guard lock(mutex_);
+  rate_of(Source::kAdmin, line.user).charge(size_bytes, io::clock_ns(CLOCK_MONOTONIC));
+}
+
+void AuditLog::release(const Line& line) {
+  const std::size_t size_bytes = text_of(line).size();
+  const std::lock_guard lock(mutex_);
+  rate_of(Source::kAdmin, line.user).refund(size_bytes);
+}
+
 void AuditLog::add(const Line& line) {
   const std::lock_guard lock(mutex_);
-  bool has_room = queue_.size() < kQueueBytesMax;
-  if (line.source != Source::kAdmin) {
-    Meter& rate = rates_.at(static_cast<std::size_t>(line.source));
-    const std::uint64_t now_ns = io::clock_ns(CLOCK_MONOTONIC);
-    has_room = queue_.size() < kQueueBytesMax / 2 && rate.admits(now_ns);
-    if (has_room) rate.charge(1, now_ns);
-  }
-  if (has_room) {
-    queue_ += text_of(line);
-  } else {
+  const std::uint64_t now_ns = io::clock_ns(CLOCK_MONOTONIC);
+  Meter* const rate = line.source < Source::kFailure ? &rate_of(line.source, line.user) : nullptr;
+  const bool is_crowded = line.source != Source::kAdmin && queue_.size() >= queue_bytes_max() / 2;
+  if (is_crowded || (rate != nullptr && !rate->admits(now_ns))) {
     ++dropped_;
+    return;
   }
+  const std::string text = text_of(line);
+  if (rate != nullptr) rate->charge(text.size(), now_ns);
+  queue_ += text;
 }
 
 std::string AuditLog::flush() {
   std::unique_lock lock(mutex_);
+  const std::uint64_t now_ns = io::clock_ns(CLOCK_MONOTONIC);
+  std::erase_if(rates_, [&](const auto& rate) { return rate.second.is_idle(now_ns); });
   if (dropped_ > 0 && was_written_) {
     const std::string count = std::to_string(std::exchange(dropped_, 0));
     queue_ += text_of({Source::kAdmin, "dropped", "", "", "", count});
   }
-  if (queue_.empty() && was_written_) return {};
-  const std::string text = queue_;
-  lock.unlock();
-  std::string_view rest = text;
-  const int error = write(rest);
-  was_written_ = error == 0;
-  lock.lock();
-  queue_.erase(0, text.size() - rest.size());  // the rest waits for the next try
-  return error == 0 ? "" : "cannot write the audit log " + path_ + ": " + std::strerror(error);
+  for (std::size_t left = queue_.size(); left > 0 || !was_written_;) {
+    // A piece ends with a line, because the file may be rotated after it.
+    const std::size_t size = left <= kWriteBytesMax ? left : queue_.rfind('\n', kWriteBytesMax) + 1;
+    const std::string piece = queue_.substr(0, size);
+    lock.unlock();
+    std::string_view rest = piece;
+    const int error = write(rest);
+    lock.lock();
+    queue_.erase(0, size - rest.size());  // the rest waits for the next try
+    left -= size - rest.size();
+    was_written_ = error == 0;
+    if (error != 0) return "cannot write the audit log " + path_ + ": " + std::strerror(error);
+  }
+  return {};
 }
 
 /// Removes the written bytes from `text`. Returns 0 or errno. The file is opened each time, so

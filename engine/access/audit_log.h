@@ -1,12 +1,12 @@
 // The audit log: a JSON line for each login, refusal and administrative act (SECURITY.md).
 //
-// A shard only queues a line, so a slow disk stops no request. Everything is bounded: the file, the
-// queue, and the lines a second that others than admins can cause. Dropped lines are counted in a
-// line of their own.
+// A shard only queues a line, and another thread writes it. The file, the queue and the rate of
+// each user are bounded. A change above these bounds waits before it begins, so its line is never
+// dropped. Other lines are dropped, and counted in a line of their own.
 #pragma once
 
-#include <array>
 #include <cstdint>
+#include <map>
 #include <mutex>
 #include <optional>
 #include <string>
@@ -20,8 +20,16 @@ namespace sluice::access {
 
 class AuditLog {
  public:
-  /// Each but kAdmin has a rate of its own, so a flood of one does not hide the others.
-  enum class Source : std::uint8_t { kStranger, kLogin, kRefusal, kTrim, kAdmin };
+  enum class Source : std::uint8_t {
+    // These are dropped above their rate. Each user has a rate for each of them, so a flood hides
+    // no other lines. All strangers share one.
+    kStranger,
+    kLogin,
+    kRefusal,
+    // These have no rate here: see reserve().
+    kFailure,  // a request that changed nothing; dropped if the file cannot be written for long
+    kAdmin,    // a change that was made, or may have been; never dropped
+  };
 
   struct Line {
     Source source{};
@@ -33,27 +41,29 @@ class AuditLog {
   AuditLog(std::string path, std::uint64_t bytes_max, NodeId node)
       : path_(std::move(path)), bytes_max_(bytes_max), node_(node) {}
 
-  /// Any thread.
+  /// False: a change by this user has to wait. Any thread, like the next three.
+  [[nodiscard]] bool admits_change(std::string_view user);
+  /// A change begins. Its user pays now for the line that add() gets later.
+  void reserve(const Line& line);
+  /// The reserved line will not come.
+  void release(const Line& line);
   void add(const Line& line);
   /// Writes the queue durably. Blocks; one thread at a time. Returns why it cannot, for people.
   [[nodiscard]] std::string flush();
 
  private:
-  static constexpr std::uint64_t kLinesPerS = 100, kBurstNs = 10'000'000'000;
-
+  [[nodiscard]] std::uint64_t queue_bytes_max() const;
+  [[nodiscard]] Meter& rate_of(Source source, std::string_view user);
   [[nodiscard]] std::string text_of(const Line& line) const;
   [[nodiscard]] int write(std::string_view& text) const;
 
   const std::string path_;
   const std::uint64_t bytes_max_;
   const NodeId node_;
-  std::array<Meter, 4> rates_{{{10, 10 * kBurstNs},
-                               {kLinesPerS, kBurstNs},
-                               {kLinesPerS, kBurstNs},
-                               {kLinesPerS, kBurstNs}}};
   bool was_written_ = false;
 
   std::mutex mutex_;
+  std::map<std::pair<Source, std::string>, Meter> rates_;  // in bytes; only those in recent use
   std::string queue_;
   std::uint64_t dropped_ = 0;
 };

@@ -89,7 +89,7 @@ std::expected<State, std::string> apply(const State& now, const Change& change, 
   }
   State next = now;
   auto user = std::ranges::lower_bound(next.users, name, {}, &User::name);
-  if (!exists) user = next.users.insert(user, User{name});
+  if (!exists) user = next.users.insert(user, User{.name = name, .added = now.mark.revision + 1});
   change_user(*user, change);
   if (change.kind == kRevoke && stays_admin(*user, change)) {
     return std::unexpected(name + " is admin there, which includes every right: revoke that too");

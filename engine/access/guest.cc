@@ -1,24 +1,55 @@
 #include "engine/access/guest.h"
 
 #include <algorithm>
+#include <cstring>
 
 namespace sluice::access {
 namespace {
-constexpr std::size_t kActsMax = 256, kReadGroupsMax = 256;
+constexpr std::size_t kActsMax = 65'536, kReadGroupsMax = 256;
+constexpr std::string_view kUnknown = "unknown";
 using Source = AuditLog::Source;
 }  // namespace
 
 Guest::~Guest() {
-  for (OpenAct& act : acts_) note_once(act, "unknown");
+  for (auto& [id, act] : acts_) note_once(act, std::nullopt);
+}
+
+void Guest::on_password(const State& state) {
+  proof.name = login.user();
+  by_password = true;
+  seen_ = {state.mark.revision, state.find(proof.name)->verifier.salt};
+}
+
+std::string Guest::export_login() const {
+  if (!by_password) return {};
+  return std::string(reinterpret_cast<const char*>(&seen_), sizeof seen_) + proof.name;
+}
+
+void Guest::import_login(std::string_view bytes) {
+  if (bytes.size() <= sizeof seen_) return;
+  std::memcpy(&seen_, bytes.data(), sizeof seen_);
+  proof.name = bytes.substr(sizeof seen_);
+  by_password = true;
+}
+
+/// False if `user` only has the name of the user in seen_. A node can miss the states in between.
+bool Guest::is_known(const User& user, std::uint64_t revision) const {
+  if (user.added != 0) return user.added <= seen_.revision;
+  // Version 0.2.0 has written this user. A removal and an addition take two revisions, and then
+  // look like a new password. A certificate fits the later user too.
+  return !by_password || revision <= seen_.revision + 1 || user.verifier.salt == seen_.salt;
 }
 
 bool Guest::follow(const Policy& policy) {
   // A password proves nothing about a later user of the same name.
   const bool is_open = policy.state.mark.is_open();
   if (is_open && std::exchange(by_password, false)) proof = {};
-  const bool is_user = !proof.is_node && policy.state.find(proof.name) != nullptr;
-  const bool was_user = std::exchange(is_user_, is_user) || by_password;
-  if (was_user && !is_user && !is_open) return false;
+  const User* const user = proof.is_node ? nullptr : policy.state.find(proof.name);
+  const std::uint64_t revision = policy.state.mark.revision;
+  const bool was_user = is_user_ || by_password;
+  if (was_user && !is_open && (user == nullptr || !is_known(*user, revision))) return false;
+  is_user_ = user != nullptr;
+  if (is_user_) seen_ = {revision, user->verifier.salt};
   auto next = rights_of(policy.state, proof);
   if (!next) return false;
   const auto may_read = [&](GroupId group) { return allows(*next, Act::kRead, group); };
@@ -33,53 +64,66 @@ bool Guest::follow(const Policy& policy) {
 
 Errc Guest::check(const Request& request) {
   if (allows(rights_, request.act, request.group)) return Errc::kOk;
-  note(Source::kRefusal, request, code_name(Errc::kForbidden));
+  audit_.add(line_of(Source::kRefusal, request, code_name(Errc::kForbidden)));
   return forbidden;
 }
 
 bool Guest::may_append(GroupId group) { return check({Act::kAppend, 0, group}) == Errc::kOk; }
+
+bool Guest::may_begin(const Request& request) const {
+  return !need_of(request.act).is_audited || !allows(rights_, request.act, request.group) ||
+         audit_.admits_change(rights_.user);
+}
 
 void Guest::begin(const Request& request) {
   if (request.act == Act::kRead && request.group && read_.size() < kReadGroupsMax) {
     read_.insert(*request.group);
   }
   if (!need_of(request.act).is_audited) return;
+  audit_.reserve(line_of(Source::kAdmin, request, kUnknown));
   if (acts_.size() == kActsMax) {
-    note_once(acts_.front(), "unknown");
+    note_once(acts_.begin()->second, std::nullopt);
     acts_.erase(acts_.begin());
   }
   // Acts with one id could swap their outcomes. Each stays until an answer with this id has come.
-  const auto twin = std::ranges::find(acts_, request.id, &OpenAct::id);
-  const bool has_twin = twin != acts_.end();
-  if (has_twin) note_once(*twin, "unknown");
-  acts_.push_back({request});
-  if (has_twin) note_once(acts_.back(), "unknown");
+  const auto twin = acts_.lower_bound(request.id);
+  const bool has_twin = twin != acts_.end() && twin->first == request.id;
+  if (has_twin) note_once(twin->second, std::nullopt);
+  OpenAct& act = acts_.emplace(request.id, OpenAct{request})->second;
+  if (has_twin) note_once(act, std::nullopt);
 }
 
 void Guest::on_answer(std::uint64_t request_id, Errc code) {
-  const auto act = std::ranges::find(acts_, request_id, &OpenAct::id);
-  if (act == acts_.end()) return;
-  if (code != Errc::kNotLeader) note_once(*act, code_name(code));  // otherwise the leader notes it
+  const auto act = acts_.lower_bound(request_id);
+  if (act == acts_.end() || act->first != request_id) return;
+  if (code != Errc::kNotLeader) {
+    note_once(act->second, code);
+  } else if (!act->second.is_noted) {  // the leader notes it
+    audit_.release(line_of(Source::kAdmin, act->second.request, kUnknown));
+  }
   acts_.erase(act);
 }
 
-void Guest::note_once(OpenAct& open, std::string_view outcome) const {
+void Guest::note_once(OpenAct& open, std::optional<Errc> code) const {
   if (std::exchange(open.is_noted, true)) return;
-  const bool is_of_admin = need_of(open.request.act).rights == Grant::kAdmin;
-  note(is_of_admin ? Source::kAdmin : Source::kTrim, open.request, outcome);
+  const Source source = code && is_refused(*code) ? Source::kFailure : Source::kAdmin;
+  audit_.add(line_of(source, open.request, code ? code_name(*code) : kUnknown));
 }
 
-void Guest::note(Source source, const Request& request, std::string_view outcome) const {
+AuditLog::Line Guest::line_of(Source source, const Request& request,
+                              std::string_view outcome) const {
   // A refused client does not choose how long its lines are.
   const std::size_t detail_max = source == Source::kRefusal ? 100 : std::string_view::npos;
-  audit_.add({source, need_of(request.act).name, rights_.user, address_, outcome,
-              std::string_view(request.detail).substr(0, detail_max), request.group});
+  return {source,       need_of(request.act).name,
+          rights_.user, address_,
+          outcome,      std::string_view(request.detail).substr(0, detail_max),
+          request.group};
 }
 
 void Guest::note_login(Errc code, std::string_view user, std::string_view detail) const {
-  const bool is_known = code == Errc::kOk && user != kAnonymous;
+  const bool is_user = code == Errc::kOk && user != kAnonymous;
   constexpr std::size_t kDetailBytesMax = 200;  // a refusal can quote the hello
-  audit_.add({is_known ? Source::kLogin : Source::kStranger, "login", user, address_,
+  audit_.add({is_user ? Source::kLogin : Source::kStranger, "login", user, address_,
               code_name(code), detail.substr(0, kDetailBytesMax)});
 }
 

@@ -3,13 +3,13 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <map>
 #include <memory>
 #include <optional>
 #include <set>
 #include <string>
 #include <string_view>
 #include <utility>
-#include <vector>
 
 #include "engine/access/needs.h"
 #include "engine/access/node_access.h"
@@ -30,8 +30,15 @@ class Guest {
     return std::string_view(address_).substr(0, address_.rfind(':'));
   }
 
+  /// The password of the user in `login` was right in this state.
+  void on_password(const State& state);
+  /// What on_password() has noted, for the shard that takes the connection over. Empty: nothing.
+  [[nodiscard]] std::string export_login() const;
+  void import_login(std::string_view bytes);
+
   /// Takes the rights of `proof` from a policy. False: the connection must end. That is also so if
-  /// its user was removed, or has lost the right to a group where a read may still wait.
+  /// its user was removed, even if the name is in use again, or has lost the right to a group where
+  /// a read may still wait.
   [[nodiscard]] bool follow(const Policy& policy);
   [[nodiscard]] const Rights& rights() const { return rights_; }
   [[nodiscard]] UserLimits limits() const { return allowance_ ? allowance_->limits : UserLimits{}; }
@@ -39,6 +46,8 @@ class Guest {
   /// Returns kOk, or the code of the refusal, which it notes.
   [[nodiscard]] Errc check(const Request& request);
   [[nodiscard]] bool may_append(GroupId group);
+  /// False: the audit log has no room for the line of this request yet, so it has to wait.
+  [[nodiscard]] bool may_begin(const Request& request) const;
   /// An allowed request begins. If it is audited, on_answer() writes its line.
   void begin(const Request& request);
   void on_answer(std::uint64_t request_id, Errc code);
@@ -62,23 +71,31 @@ class Guest {
   std::uint64_t frame_begun_ns = 0;
 
  private:
+  /// The last state that had the user of this connection.
+  struct Seen {
+    std::uint64_t revision = 0;
+    Salt salt{};  // of the user's password
+  };
   struct OpenAct {
     Request request;
     bool is_noted = false;
-    [[nodiscard]] std::uint64_t id() const { return request.id; }
   };
 
-  void note(AuditLog::Source source, const Request& request, std::string_view outcome) const;
-  void note_once(OpenAct& open, std::string_view outcome) const;
+  [[nodiscard]] bool is_known(const User& user, std::uint64_t revision) const;
+  [[nodiscard]] AuditLog::Line line_of(AuditLog::Source source, const Request& request,
+                                       std::string_view outcome) const;
+  /// No code: the outcome is unknown.
+  void note_once(OpenAct& open, std::optional<Errc> code) const;
 
   AuditLog& audit_;
   const std::string address_;
   Rights rights_;
-  bool is_user_ = false;                  // the last policy had a user of this name
-  std::shared_ptr<Allowance> allowance_;  // nullptr: no limits
-  std::uint64_t paid_bytes_ = 0;          // of answers
-  std::vector<OpenAct> acts_;             // audited and unanswered
-  std::set<GroupId> read_;                // bounded; if it is full, any group may have been read
+  Seen seen_;
+  bool is_user_ = false;                        // the last policy had a user of this name
+  std::shared_ptr<Allowance> allowance_;        // nullptr: no limits
+  std::uint64_t paid_bytes_ = 0;                // of answers
+  std::multimap<std::uint64_t, OpenAct> acts_;  // audited and unanswered, by their ids
+  std::set<GroupId> read_;  // bounded; if it is full, any group may have been read
 };
 
 }  // namespace sluice::access

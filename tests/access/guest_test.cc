@@ -26,6 +26,29 @@ class GuestTest : public ::testing::Test {
     return {state};
   }
 
+  /// The state after one more change of anna. A password is only its salt here.
+  static State after(const State& now, AccessChangeKind kind, std::uint8_t password = 0) {
+    Change change{.kind = kind, .token = 1, .user = {"anna"}};
+    if (password != 0) change.user.verifier = {.iterations = kIterationsLeast, .salt = {password}};
+    State next = apply(now, change, {.name = "operator"}).value();
+    ++next.mark.revision;
+    return decode_copy(encode(Copy{next})).value().current;
+  }
+  static State with_anna() {
+    return after(policy(AccessMode::kSecure, false).state, AccessChangeKind::kAdd, 1);
+  }
+  static State with_another_anna(std::uint8_t password) {
+    return after(after(with_anna(), AccessChangeKind::kRemove), AccessChangeKind::kAdd, password);
+  }
+  static State as_of_0_2_0(State state) {
+    for (User& user : state.users) user.added = 0;
+    return state;
+  }
+  static void log_in(Guest& guest, const State& state) {
+    ASSERT_TRUE(guest.login.first("n,,n=anna,r=x", state, "y"));
+    guest.on_password(state);
+  }
+
   Words outcomes() {
     EXPECT_EQ(audit_.flush(), "");
     const std::string key = R"("outcome":")";
@@ -58,6 +81,66 @@ TEST_F(GuestTest, APasswordDoesNotCountForALaterUserOfItsName) {
   EXPECT_TRUE(guest_.follow(policy(AccessMode::kOpen, false)));
   EXPECT_TRUE(guest_.follow(policy(AccessMode::kBoth, true)));
   EXPECT_EQ(guest_.rights().user, kAnonymous);
+}
+
+TEST_F(GuestTest, AUserWhoWasAddedAgainIsAnotherOneAlsoIfTheRemovalWasMissed) {
+  log_in(guest_, with_anna());
+  EXPECT_TRUE(guest_.follow({with_anna()}));
+  EXPECT_FALSE(guest_.follow({with_another_anna(2)}));
+
+  Guest by_certificate(audit_, "127.0.0.1:2");
+  by_certificate.proof.name = "anna";
+  EXPECT_TRUE(by_certificate.follow({with_anna()}));
+  EXPECT_FALSE(by_certificate.follow({with_another_anna(0)}));
+}
+
+TEST_F(GuestTest, ALoginDoesNotCountForAUserWhoWasAddedBeforeTheHello) {
+  log_in(guest_, with_anna());
+  for (const bool is_replaced : {false, true}) {
+    Guest on_another_shard(audit_, "127.0.0.1:1");
+    on_another_shard.import_login(guest_.export_login());
+    EXPECT_EQ(on_another_shard.proof.name, "anna");
+    EXPECT_EQ(on_another_shard.follow({is_replaced ? with_another_anna(2) : with_anna()}),
+              !is_replaced);
+  }
+  EXPECT_FALSE(guest_.follow({with_another_anna(2)}));
+}
+
+TEST_F(GuestTest, NewPasswordsLeaveAConnectionOpenAlsoIfOneWasMissed) {
+  constexpr auto kPassword = AccessChangeKind::kPassword;
+  log_in(guest_, with_anna());
+  EXPECT_TRUE(guest_.follow({after(after(with_anna(), kPassword, 2), kPassword, 3)}));
+}
+
+TEST_F(GuestTest, AmongUsersThatVersion020WroteAMissedChangeOfThePasswordEndsAConnection) {
+  using enum AccessChangeKind;
+  log_in(guest_, with_anna());
+  State state = as_of_0_2_0(after(after(with_anna(), kLimits), kLimits));
+  EXPECT_TRUE(guest_.follow({state}));
+  state = after(state, kPassword, 2);
+  EXPECT_TRUE(guest_.follow({state}));
+  EXPECT_FALSE(guest_.follow({as_of_0_2_0(after(after(state, kRemove), kAdd, 3))}));
+}
+
+TEST_F(GuestTest, EachOfManyPipelinedChangesGetsItsOutcome) {
+  constexpr std::uint64_t kCount = 600;
+  for (std::uint64_t id = 1; id <= kCount; ++id) guest_.begin({Act::kTrim, id, GroupId(1)});
+  for (std::uint64_t id = 1; id <= kCount; ++id) guest_.on_answer(id, Errc::kOk);
+  EXPECT_EQ(outcomes(), Words(kCount, "ok"));
+}
+
+TEST_F(GuestTest, OnlyChangesWithALineMakeTheNextOneWait) {
+  guest_.proof.name = "anna";
+  ASSERT_TRUE(guest_.follow(policy(AccessMode::kSecure, true)));
+  const Request transfer{Act::kTransfer, 5, GroupId(1)};
+  for (const Errc answer : {Errc::kNotLeader, Errc::kInvalidRequest}) {
+    for (int i = 0; i < 5000; ++i) {
+      guest_.begin(transfer);
+      guest_.on_answer(5, answer);
+    }
+    EXPECT_EQ(guest_.may_begin(transfer), answer == Errc::kNotLeader);
+  }
+  EXPECT_TRUE(guest_.may_begin({Act::kRead, 6, GroupId(1)}));
 }
 
 TEST_F(GuestTest, AnActNeverGetsTheAnswerOfAnotherWithItsId) {

@@ -121,6 +121,74 @@ class UsersTest(SecureCase):
         for path in filter(Path.is_file, Path(cluster.nodes[1].directory).glob("*/*")):
             self.assertFalse(b"anna" in path.read_bytes(), f"{path} has a user")
 
+    def test_a_byte_order_mark_is_no_part_of_a_password(self) -> None:
+        self.secure_cluster(groups=2, shards=2)
+        plain, marked = self.password_file("secret"), self.password_file("\ufeffsecret\r")
+        public, read = self.tls / "public", ("read", "--group", 1, "--user", "anna", "--password-file")
+        self.admin("user", "add", "anna", "--new-password-file", marked, "--rights", "read", "--on", "all")
+        for file in (plain, marked):
+            self.run_as(public, *read, file)
+        # Only the first mark is removed. So this stores what version 0.2.0 stored for `marked`.
+        change = ("user", "password", "anna", "--new-password-file")
+        self.admin(*change, self.password_file("\ufeff\ufeffsecret"))
+        self.run_as(public, *read, marked)
+        self.run_as(public, *read, "/dev/stdin", stdin=Path(marked).read_bytes())
+        self.assertIn("password is wrong", self.run_as(public, *read, self.password_file("\ufeffother"), check=1))
+        self.assertIn("byte order mark", self.admin(*change, self.password_file("\ufeff"), check=2))
+        Path(marked).write_text("secret\n", encoding="utf-16")
+        self.assertIn("UTF-16", self.admin(*change, marked, check=2))
+
+    def test_a_paused_node_closes_the_connections_of_a_user_who_was_added_again(self) -> None:
+        cluster = self.secure_cluster(3, groups=2, shards=2)
+        password, paused = self.password_file("old"), cluster.nodes[cluster.follower()]
+        for name in ("bob", "stays"):
+            self.admin("user", "add", name, "--new-password-file", password, "--rights", "read", "--on", "all")
+        self.admin("access", "secure")  # ends when all members have stored the users
+        logins = [Login(self.tls / "public", name, "old") for name in ("stays", "bob")] + [Login(self.certificate("bob"))]
+        stays, *of_bob = [Connection(paused.address, 1, cluster.name, login) for login in logins]
+        for connection in (stays, *of_bob):
+            self.addCleanup(connection.close)
+        paused.pause()
+        running = [node for node in cluster.nodes.values() if node is not paused]
+        wait_until(lambda: all(f"lost the connection to node {paused.id}" in node.log() for node in running),
+                   "no change can wait in a socket of the paused node")
+        others = ",".join(node.address for node in running)
+        new = ("--new-password-file", self.password_file("new"))
+        for change in (("remove", "bob"), ("add", "bob", *new, "--rights", "read", "--on", "all"),
+                       ("password", "stays", *new)):
+            self.sluice("user", *change, "--cluster", others, "--cluster-id", cluster.name, "--tls-dir", self.operator,
+                        "--timeout-ms", int(seconds(20_000)), check=0)
+        paused.resume()
+        self.admin("access", "secure")
+        for connection in of_bob:
+            self.assertRaises(ConnectionError, connection.ask, "ClientStatus")
+        self.assertEqual(stays.ask("ClientStatus")[0]["node_id"], paused.id)
+
+    def test_a_flood_of_changes_waits_and_loses_no_line(self) -> None:
+        cluster = self.secure_cluster(audit_bytes_max="2MiB")
+        self.admin("user", "add", "shop", "--rights", "admin", "--on", 0)
+        flood = Connection(cluster.addresses()[0], 0, cluster.name, Login(self.certificate("shop")))
+        self.addCleanup(flood.close)
+        flood._socket.sendall(b"".join(encode_frame(KINDS["ClientTrim"], {"request_id": number, "first_index": 1})
+                                       for number in range(1, 3001)))
+        answered = 1500  # most of a burst
+        for _ in range(answered):
+            self.assertEqual(flood.receive("ClientTrimReply")[0]["code"], 0)
+        self.admin("user", "add", "not-delayed")
+        self.wait_for_audit(detail="add not-delayed")
+        self.assertTrue(answered <= len(self.audit(event="trim", outcome="ok")) < 3000)
+        self.assertEqual(self.audit(event="dropped"), [])
+
+    def test_the_text_of_a_client_or_a_node_stays_one_line(self) -> None:
+        cluster = self.cluster(1)
+        node, forged = cluster.nodes[1], "x\ninfo forged\x1b[2J\x9b"
+        self.assertRaises(Refused, Connection, node.address, 0, forged + "y" * 9000)
+        wait_until(lambda: "refused a connection" in node.log(), "the node logs the refusal")
+        self.assertIn(r"x\x0ainfo forged\x1b[2J\xc2\x9byyy", node.log())
+        self.assertLess(max(map(len, node.log().split("\n"))), 2200)
+        error = self.sluice("read", "--cluster", node.address, "--cluster-id", forged, check=1).stderr.decode()
+        self.assertTrue(error.rstrip("\n").isprintable(), error)
+
     def test_limits_slow_down_and_drop_nothing(self) -> None:
         cluster = self.secure_cluster()
         login = Login(self.certificate("shop"))

@@ -73,7 +73,8 @@ Gate::Taken Gate::on_request(Connections& all, Inbound& from, const FrameView& f
     guest.pay_for_answers(from.connection->total_out_bytes(), io_.now_ns());
     // An admin can always lift its own limits.
     const bool is_free = is_of_access && access::allows(guest.rights(), request->act);
-    if (!is_free && !guest.pay_for_request(frame.size_bytes, io_.now_ns())) {
+    if (!guest.may_begin(*request) ||
+        (!is_free && !guest.pay_for_request(frame.size_bytes, io_.now_ns()))) {
       show_life(all, from);
       return Taken::kLater;
     }

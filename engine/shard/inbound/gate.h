@@ -29,8 +29,8 @@ class Gate {
                                                   serving::ClientRequests& requests);
 
   // Before the hello is accepted (gate_login.cc).
-  /// `user` has logged in on shard 0; empty: nobody.
-  void on_accepted(Inbound& from, io::Handle socket, const std::string& user);
+  /// `login` is from Guest::export_login() on shard 0, or empty.
+  void on_accepted(Inbound& from, io::Handle socket, const std::string& login);
   /// The first bytes are no frame. True if they begin TLS.
   [[nodiscard]] bool begins_tls(Inbound& from);
   [[nodiscard]] Taken on_login(Connections& all, Inbound& from, const FrameView& frame);

@@ -24,17 +24,15 @@ HelloVerdict next_of_login(access::Guest& guest, const access::Policy& policy,
   const auto answer = is_last ? guest.login.last(message, policy.state)
                               : guest.login.first(message, policy.state, tls::make_nonce());
   if (!answer) return {Errc::kForbidden, "the user or the password is wrong"};
-  if (is_last) guest.proof.name = guest.login.user();
-  guest.by_password = is_last;
+  if (is_last) guest.on_password(policy.state);
   return {Errc::kOk, *answer};
 }
 
 }  // namespace
 
-void Gate::on_accepted(Inbound& from, io::Handle socket, const std::string& user) {
+void Gate::on_accepted(Inbound& from, io::Handle socket, const std::string& login) {
   from.guest = std::make_shared<access::Guest>(*node_.audit(), io_.peer_address(socket));
-  from.guest->proof.name = user;
-  from.guest->by_password = !user.empty();
+  from.guest->import_login(login);
 }
 
 bool Gate::begins_tls(Inbound& from) {
@@ -116,6 +114,9 @@ HelloVerdict Gate::judge(const Connections& all, Inbound& from, const wire::Hell
   if (!guest.follow(*policy_)) {
     if (guest.proof.name.empty()) {
       return {Errc::kForbidden, "this cluster needs TLS, with a certificate or a password"};
+    }
+    if (policy_->state.find(guest.proof.name) != nullptr && guest.by_password) {
+      return {Errc::kForbidden, "the user was changed during the login: log in again"};
     }
     return {Errc::kForbidden, "the cluster has no user " + guest.proof.name};
   }

@@ -38,7 +38,7 @@ Taken Hellos::on_frame(Connections& all, Inbound& from, const FrameView& frame) 
   if (const ShardId to = HelloRules::shard_for(hello, options_.identity.shards);
       to != options_.shard) {
     auto moved = from.connection->release();
-    if (from.guest && from.guest->by_password) moved.user = from.guest->proof.name;
+    if (from.guest) moved.user = from.guest->export_login();
     options_.hand_over(to, std::move(moved));
     return Taken::kMoved;
   }
