@@ -96,7 +96,9 @@ struct Config {
   /// copies the logs (tools/OPERATING.md, "Threads"). 0: the number in the data directory; for a
   /// new one, as many as the cores and the limits of the process allow.
   std::uint32_t shards = 0;
-  /// Binds thread i to core (first_core + i) mod cores.
+  /// Binds thread i to core (first_core + i) mod cores, if the node has these cores to itself: it
+  /// has a thread for each core that it may use, and no CPU quota below that. `cores_are_reserved`,
+  /// or a `first_core` other than 0, says that it has them anyway.
   bool pin = true;
   std::uint32_t first_core = 0;
 
@@ -180,6 +182,9 @@ struct Config {
   /// The node reads and verifies its whole log once in this time, and repairs what is damaged: 1 s
   /// to a year. 0: it finds damage only when somebody reads the entries.
   std::uint64_t scrub_period_ns = std::uint64_t{14} * 24 * 3600 * 1'000'000'000;
+
+  /// No other node uses the cores from `first_core` on: see `pin`.
+  bool cores_are_reserved = false;
 
   /// Returns an empty string if the configuration is valid, otherwise one line that says what to
   /// change.

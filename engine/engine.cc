@@ -153,8 +153,9 @@ class EngineImpl final : public Engine, public StateHost {
                                    "its subscriptions and replicas end at the first one"));
     }
     const auto cores = allowed_cores();
-    const DefaultShards fitting =
-        default_shards(config_, static_cast<std::uint32_t>(cores.size()), own_cgroup_limits());
+    const auto core_count = static_cast<std::uint32_t>(cores.size());
+    const CgroupLimits cgroup = own_cgroup_limits();
+    const DefaultShards fitting = default_shards(config_, core_count, cgroup);
     if (auto why = problem_before_open(fitting.count); !why.empty()) return why;
     auto made = choose_io(config_);
     if (!made) return made.error();
@@ -168,7 +169,8 @@ class EngineImpl final : public Engine, public StateHost {
     if (made->notice && config_.on_notice) config_.on_notice(*made->notice);
     if (config_.shards == 0) tell_of_threads(fitting);
     auto why = node_->prepare_streams(free_bytes(config_.data_dir));
-    if (why.empty()) why = start_threads(cores);
+    const bool pins = pins_threads(config_, node_->shards(), core_count, cgroup);
+    if (why.empty()) why = start_threads(pins ? cores : std::vector<int>{});
     if (notices_) notices_->drain(kNoticesOfStart);
     return why;
   }
@@ -326,7 +328,7 @@ class EngineImpl final : public Engine, public StateHost {
 
   /// A shard's thread: its ring, its shard, its loop.
   void run_shard(ShardId id, int core) {
-    if (config_.pin && core >= 0) pin_this_thread(core);
+    if (core >= 0) pin_this_thread(core);
     pthread_setname_np(pthread_self(), ("shard-" + std::to_string(id.value())).c_str());
     int error = 0;
     const std::uint64_t busy_poll_ns = std::uint64_t{config_.busy_poll_us} * 1'000;

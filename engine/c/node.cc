@@ -53,6 +53,7 @@ constexpr Setting kSettings[] = {
     {"busy_poll_us", set_field<&Config::busy_poll_us>},
     {"catch_up_bytes_per_s_min", set_field<&Config::catch_up_bytes_per_s_min>},
     {"connections_max", set_field<&Config::connections_max>},
+    {"cores_are_reserved", set_field<&Config::cores_are_reserved>},
     {"disk_reserve_bytes", set_field<&Config::disk_reserve_bytes>},
     {"election_timeout_ms", set_field<&Config::election_timeout_ms>},
     {"first_core", set_field<&Config::first_core>},

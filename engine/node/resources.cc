@@ -104,6 +104,14 @@ DefaultShards default_shards(const Config& config, std::uint32_t cores,
   return chosen;
 }
 
+bool pins_threads(const Config& config, std::uint32_t shards, std::uint32_t cores,
+                  const CgroupLimits& cgroup) {
+  if (!config.pin) return false;
+  if (config.cores_are_reserved || config.first_core != 0) return true;
+  const bool shares_time = cgroup.cores && *cgroup.cores < cores;
+  return !shares_time && shards >= std::min(cores, kNodeShardsMax);
+}
+
 std::string memory_problem(const Config& config, std::uint32_t shards,
                            const ProcessLimits& limits) {
   const std::uint64_t needed = memory_needed(config, shards);

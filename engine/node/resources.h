@@ -37,6 +37,11 @@ struct DefaultShards {
 [[nodiscard]] DefaultShards default_shards(const Config& config, std::uint32_t cores,
                                            const CgroupLimits& cgroup);
 
+/// True if the threads are bound to cores. Nodes that share a machine would all choose the same
+/// ones.
+[[nodiscard]] bool pins_threads(const Config& config, std::uint32_t shards, std::uint32_t cores,
+                                const CgroupLimits& cgroup);
+
 /// Empty, or one line that says which limit is too low for this node.
 [[nodiscard]] std::string memory_problem(const Config& config, std::uint32_t shards,
                                          const ProcessLimits& limits);

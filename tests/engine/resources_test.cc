@@ -28,6 +28,26 @@ TEST(DefaultShards, FollowTheLimitsOfAContainer) {
   EXPECT_EQ(default_shards(config, 200, {}).count, 64u);
 }
 
+TEST(Resources, ThreadsArePinnedOnlyToCoresThatTheNodeHasToItself) {
+  Config config;
+  const auto pins = [&](std::uint32_t shards, std::uint32_t cores, std::optional<double> quota) {
+    return pins_threads(config, shards, cores, {.memory_bytes = {}, .cores = quota, .tasks = {}});
+  };
+  EXPECT_TRUE(pins(8, 8, {}));
+  EXPECT_TRUE(pins(4, 4, 4)) << "a cpuset with a quota of its size";
+  EXPECT_TRUE(pins(64, 200, {}));
+  EXPECT_FALSE(pins(1, 8, 1));
+  EXPECT_FALSE(pins(8, 8, 7.5));
+  EXPECT_FALSE(pins(2, 8, {})) << "other nodes would choose cores 0 and 1 too";
+  config.first_core = 2;
+  EXPECT_TRUE(pins(2, 8, 2));
+  config.first_core = 0;
+  config.cores_are_reserved = true;
+  EXPECT_TRUE(pins(2, 8, 2));
+  config.pin = false;
+  EXPECT_FALSE(pins(8, 8, {}));
+}
+
 TEST(Resources, MemoryThatTheMachineLacksIsNamedWithTheOption) {
   Config config;
   config.tail_bytes = 1024 * kGiB;

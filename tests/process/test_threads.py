@@ -27,6 +27,18 @@ class ThreadsTest(ProcessTest):
         node.options["shards"] = shards
         node.start(timeout_s=90)
 
+    def test_a_node_that_may_share_its_cores_binds_no_thread(self):
+        cores = os.sched_getaffinity(0)
+        node = self.cluster(1, start=False).nodes[1]
+        del node.options["no-pin"]
+        for options, expected in (({}, cores), ({"first-core": 0}, {min(cores)})):
+            node.options |= options
+            node.start()
+            thread, = [task for task in Path(f"/proc/{node.process.pid}/task").iterdir()
+                       if (task / "comm").read_text() == "shard-0\n"]
+            self.assertEqual(os.sched_getaffinity(int(thread.name)), expected)
+            node.kill()
+
     def refusal(self, node, shards, **options):
         """The last line of a start that must fail."""
         before = node.options

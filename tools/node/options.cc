@@ -114,9 +114,13 @@ void NodeOptions::declare_identity(OptionSet& options) {
       "io", io_, {"auto", "uring", "epoll"},
       "interface to the kernel. auto: as the environment variable SLUICE_IO says; else "
       "io_uring where it is allowed, and epoll elsewhere. epoll needs more processor time");
-  options.flag("no-pin", no_pin_, "do not bind each thread to a core");
+  options.flag("no-pin", no_pin_,
+               "never bind threads to cores. By default a node does so if it has a thread for each "
+               "core that it may use, and no lower CPU quota");
   options.number("first-core", config_.first_core, {0, 4095},
-                 "core of the first thread; the other threads use the next cores");
+                 "bind the first thread to this core, and the other threads to the next ones. Give "
+                 "each node of a machine its own");
+  options_ = &options;
 }
 
 void NodeOptions::declare_access(OptionSet& options) {
@@ -195,6 +199,7 @@ Config NodeOptions::unchecked_config() const {
   config.node_id = NodeId(node_id_);
   if (io_ != "auto") config.io_backend = io_ == "uring" ? IoBackend::kUring : IoBackend::kEpoll;
   config.pin = !no_pin_;
+  config.cores_are_reserved = options_ != nullptr && options_->given("first-core");
   config.spread_leaders = !no_spread_leaders_;
   config.fsync = fsync_policy(fsync_);
   if (!retain_age_.empty()) {

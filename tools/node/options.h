@@ -33,6 +33,7 @@ class NodeOptions {
   void declare_bounds(OptionSet& options);
   void declare_times(OptionSet& options);
 
+  const OptionSet* options_ = nullptr;
   Config config_;
   std::uint32_t node_id_ = 0;
   std::vector<std::string> peers_;
