@@ -20,10 +20,16 @@ Taken TransferRequests::on_frame(ClientSession& from, const FrameView& frame) {
     reply(from, id, Errc::kWrongCluster, kNoNode);
     return Taken::kYes;
   }
+  if (group == nullptr && old_leader != kNoNode && groups_.is_deleted(wanted)) {
+    // The status shows each node as the leader of a deleted group (status.cc), so an old client
+    // asks to move it. That is done already, but the client prints the node that the answer names.
+    const NodeId successor = voter_beside(old_leader, new_leader);
+    const Errc problem = new_leader == kNoNode ? Errc::kOverloaded : Errc::kInvalidRequest;
+    reply(from, id, successor != kNoNode ? Errc::kOk : problem, successor);
+    return Taken::kYes;
+  }
   if (group == nullptr) {
-    // Whoever moves all leaderships away from a node is done with a deleted group.
-    const bool is_done = old_leader != kNoNode && groups_.is_deleted(wanted);
-    reply(from, id, is_done ? Errc::kOk : groups_.why_missing(wanted), kNoNode);
+    reply(from, id, groups_.why_missing(wanted), kNoNode);
     return Taken::kYes;
   }
   // Another transfer is under way: its end decides what is left to do.
@@ -42,6 +48,16 @@ Taken TransferRequests::on_frame(ClientSession& from, const FrameView& frame) {
     waiting_.of(*group).transfers.push_back({from.ref, id});
   }
   return Taken::kYes;
+}
+
+/// Returns `wanted` if it votes. Without one: a voter other than `old`, connected if possible.
+NodeId TransferRequests::voter_beside(NodeId old, NodeId wanted) const {
+  NodeId found = kNoNode;
+  for (const NodeId voter : cluster_.voters().voters) {
+    const bool fits = wanted == kNoNode ? voter != old : voter == wanted;
+    if (fits && (found == kNoNode || !cluster_.reaches(found))) found = voter;
+  }
+  return found;
 }
 
 /// `to`: kNoNode is whoever follows closely.

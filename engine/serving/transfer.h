@@ -28,6 +28,7 @@ class TransferRequests {
   void on_forgotten(group::Group& group);
 
  private:
+  [[nodiscard]] NodeId voter_beside(NodeId old, NodeId wanted) const;
   [[nodiscard]] Errc begin(group::Group& group, NodeId to);
   void reply(ClientSession& to, std::uint64_t request_id, Errc code, NodeId leader);
 

@@ -1,7 +1,15 @@
 """A deleted group costs one bit: no place among the groups, no memory, no leader."""
 
+import os
+import sys
+from unittest import mock
+
 from harness.case import ProcessTest
 from harness.env import wait_until
+
+sys.path.insert(0, os.path.join(os.path.dirname(__file__), "..", "wire"))
+from foreign.client import Connection  # noqa: E402
+from foreign.encodings import KINDS, TABLES  # noqa: E402
 
 GROUPS_OF_A_SHARD = 16_384
 
@@ -29,6 +37,26 @@ class DeletedGroupsTest(ProcessTest):
         cluster.nodes[1].start()
         wait_until(lambda: self.living(cluster) == [[0, *range(6, 16_389)]], "the others are there again")
         self.assertEqual(self.ask(cluster, "read", "--group", 16_388, "--from", index).stdout, b"last\n")
+
+    @mock.patch.dict(KINDS, {"ClientTransfer": 15, "ClientTransferReply": 16})
+    @mock.patch.dict(TABLES, {15: ("ClientTransfer", "request_id:u64 group:u32 from:u32 to:u32"),
+                              16: ("ClientTransferReply", "request_id:u64 code:u16 leader_id:u32")})
+    def test_the_transfer_of_a_deleted_group_names_a_real_node(self):
+        """Version 0.1.1 asks for it, and prints the node."""
+        cluster = self.cluster(groups=2)
+        self.ask(cluster, "upgrade")
+        self.ask(cluster, "group", "delete", 1)
+        connection = Connection(cluster.nodes[1].address, 0, cluster.name)
+        self.addCleanup(connection.close)
+
+        def transfer(**fields):
+            reply = connection.ask("ClientTransfer", group=1, **fields)[0]
+            return reply["code"], reply["leader_id"]
+
+        wait_until(lambda: transfer(to=9) == (2, 0), "the node has forgotten the group")
+        self.assertIn(transfer(**{"from": 1}), ((0, 2), (0, 3)))
+        self.assertEqual(transfer(**{"from": 1, "to": 3}), (0, 3))
+        self.assertEqual(transfer(**{"from": 1, "to": 9}), (9, 0))
 
     def test_nodes_that_were_away_or_are_new_forget_them_too(self):
         cluster = self.cluster(groups=5, shards=2)

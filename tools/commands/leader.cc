@@ -88,7 +88,10 @@ class Leader : public Command, private client::Events {
     std::map<std::uint32_t, std::uint64_t> by_node;
     std::vector<std::pair<std::uint32_t, client::TransferOutcome>> failed;
     for (const auto& [group, outcome] : outcomes_) {
-      if (outcome.code == Errc::kOk) {
+      // The group was deleted meanwhile.
+      const bool is_ok = outcome.code == Errc::kOk;
+      if (outcome.code == Errc::kUnknownGroup || (is_ok && outcome.leader == kNoNode)) continue;
+      if (is_ok) {
         ++by_node[outcome.leader.value()];
       } else {
         failed.emplace_back(group, outcome);
