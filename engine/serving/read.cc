@@ -15,6 +15,9 @@ namespace {
 constexpr std::size_t kReadWindows = 4;
 constexpr std::size_t kReadWindowBytes = 1u << 20;
 constexpr std::size_t kParkedMax = 4096;
+/// Parked reads get their answers within so many rounds. Measured with 100 readers on two cores:
+/// 13 reads in a turn gain nothing, and with 2 the readers' latency rises.
+constexpr std::size_t kTurns = 32, kReadsPerTurnMin = 4;
 constexpr std::uint32_t kWaitMsMax = 60'000;
 constexpr std::uint32_t kTimeoutMs = 1000;  // of a linearizable read that names none
 constexpr std::uint64_t kNsPerMs = 1'000'000;
@@ -71,7 +74,8 @@ ReadRequests::ReadRequests(io::Io& io, std::uint32_t batch_bytes_max, group::Gro
 }
 
 bool ReadRequests::gone() const {
-  return std::ranges::none_of(windows_, [](const auto& window) { return window->reading(); });
+  return !turn_.pending() &&
+         std::ranges::none_of(windows_, [](const auto& window) { return window->reading(); });
 }
 
 Taken ReadRequests::on_frame(ClientSession& from, const FrameView& frame) {
@@ -105,6 +109,8 @@ Taken ReadRequests::take_read(ClientSession& from, const ReadRequest& request) {
     reply(from, request, nullptr, groups_.why_missing(request.group));
   } else if (request.from < group->index.first_index()) {
     reply(from, request, group, Errc::kTrimmed);
+  } else if (waits_for_turn(from, *group, request)) {
+    park(from.ref, *group, request, io_.now_ns());
   } else if (request.from <= group->raft.commit_index()) {
     return serve(from, *group, request);
   } else if (request.wait_ms == 0 || parked_count_ + waiter_count_ >= kParkedMax) {
@@ -403,14 +409,50 @@ void ReadRequests::unpark_everywhere(Ends&& ends) {
 
 void ReadRequests::on_committed(group::Group& group) {
   Waiting& waiting = waiting_.of(group);
-  if (waiting.parked.empty()) return;
-  unpark(waiting, [&](const ParkedRead& parked) {
+  if (waiting.parked.empty() || waiting.reads_per_turn != 0) return;
+  const std::size_t per_turn =
+      std::max(kReadsPerTurnMin, (waiting.parked.size() + kTurns - 1) / kTurns);
+  if (answer_parked(group, per_turn)) return;
+  waiting.reads_per_turn = static_cast<std::uint32_t>(per_turn);
+  taking_turns_.push_back(group.id);
+  if (!turn_.pending()) io_.timer(turn_, io_.now_ns());
+}
+
+/// Answers the oldest parked reads whose entries are committed. False: more of them are left.
+bool ReadRequests::answer_parked(group::Group& group, std::size_t count_max) {
+  std::size_t count = 0;
+  unpark(waiting_.of(group), [&](const ParkedRead& parked) {
     if (parked.request.from > group.raft.commit_index()) return false;
+    if (++count > count_max) return false;
     if (ClientSession* to = events_.find(parked.client)) {
       reply_from_memory(*to, group, parked.request);
     }
     return true;
   });
+  return count <= count_max;
+}
+
+void ReadRequests::on_turn(std::int32_t) {
+  std::erase_if(taking_turns_, [&](GroupId id) {
+    group::Group& group = *groups_.find(id);
+    if (!answer_parked(group, waiting_.of(group).reads_per_turn)) return false;
+    waiting_.of(group).reads_per_turn = 0;
+    return true;
+  });
+  if (!taking_turns_.empty()) io_.timer(turn_, io_.now_ns());
+}
+
+/// A reader at the end of the log does not overtake those that take turns. A reader that is further
+/// behind does, because its reply cannot grow.
+bool ReadRequests::waits_for_turn(const ClientSession& from, const group::Group& group,
+                                  const ReadRequest& request) {
+  if (waiting_.of(group).reads_per_turn == 0 || request.wait_ms == 0) return false;
+  if (from.queued_bytes() > 0 || parked_count_ + waiter_count_ >= kParkedMax) return false;
+  const auto position = group.index.position_of(request.from);
+  if (!position) return false;
+  const std::span<const Slice> batches = gather(group, request, *position, nullptr);
+  return !batches.empty() &&
+         BatchView::trusted(batches.back().bytes).last_index() >= group.raft.commit_index();
 }
 
 // --- ends --------------------------------------------------------------------------------------
@@ -462,6 +504,7 @@ void ReadRequests::on_forgotten(group::Group& group) {
   };
   take_out(group, refuse);
   unpark(waiting_.of(group), refuse);
+  if (std::exchange(waiting_.of(group).reads_per_turn, 0) != 0) std::erase(taking_turns_, group.id);
   if (std::exchange(waiting_.of(group).listed, false)) std::erase(parked_in_, group.id);
 }
 

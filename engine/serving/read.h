@@ -4,6 +4,10 @@
 // socket (kLater), so a connection has one such read at a time. A read beyond the commit index is
 // parked until something commits there or its time is over.
 //
+// If a commit finds many parked reads, they take turns: each round of the loop answers a part of
+// them, in the order of their arrival. Appends go on between the turns, and a reply has all that
+// was committed until its turn. So a node that is short of time sends fewer and larger frames.
+//
 // A linearizable read first waits until this node has committed all that was acknowledged before
 // the read came. All such reads of a group share one question to its leader (Waiting::
 // ask_read_index()). From then on it is a read like others, with one difference: its request has
@@ -50,7 +54,7 @@ class ReadRequests : private storage::ReadWindow::Events {
 
   /// True if a read found every window in use since the last call.
   [[nodiscard]] bool take_windows_short() { return std::exchange(windows_short_, false); }
-  /// True if no read from disk is under way.
+  /// True if no read from disk and no turn is under way.
   [[nodiscard]] bool gone() const;
 
   /// Since the start, for monitors.
@@ -80,6 +84,10 @@ class ReadRequests : private storage::ReadWindow::Events {
   void unpark(Waiting& waiting, Ends&& ends);
   template <class Ends>
   void unpark_everywhere(Ends&& ends);
+  [[nodiscard]] bool waits_for_turn(const ClientSession& from, const group::Group& group,
+                                    const ReadRequest& request);
+  [[nodiscard]] bool answer_parked(group::Group& group, std::size_t count_max);
+  void on_turn(std::int32_t);
   void end_late_reads();
   void reply_from_memory(ClientSession& to, const group::Group& group, const ReadRequest& request);
   Taken serve(ClientSession& from, const group::Group& group, const ReadRequest& request);
@@ -114,6 +122,8 @@ class ReadRequests : private storage::ReadWindow::Events {
   std::uint64_t parked_due_ns_ = ~std::uint64_t{0};   // none of their deadlines is earlier
   std::size_t waiter_count_ = 0;                      // Waiting::reads of all groups
   std::uint64_t waiters_due_ns_ = ~std::uint64_t{0};  // none of them gives up earlier
+  std::vector<GroupId> taking_turns_;                 // those with Waiting::reads_per_turn
+  io::Completion turn_{io::Completion::bind<&ReadRequests::on_turn>(this)};
   bool stopping_ = false;
   std::vector<Slice> slices_;  // of the reply at hand
   std::vector<Slice> plain_slices_;

@@ -102,8 +102,9 @@ struct Waiting {
   std::vector<ReadWaiter> reads;  // likewise
   std::vector<TransferWaiter> transfers;
   std::vector<ParkedRead> parked;
-  bool listed = false;          // among the groups that may have parked reads (ReadRequests)
-  bool read_index_due = false;  // Raft was not asked yet for some of `ends` and `reads`
+  std::uint32_t reads_per_turn = 0;  // while parked reads take turns (ReadRequests); otherwise 0
+  bool listed = false;               // among the groups that may have parked reads (ReadRequests)
+  bool read_index_due = false;       // Raft was not asked yet for some of `ends` and `reads`
 
   /// Asks Raft one question for all who wait and were not asked for yet.
   void ask_read_index(raft::Raft& raft) {

@@ -316,6 +316,83 @@ TEST_F(ReadTest, AReadWaitsForItsEntryToCommit) {
   EXPECT_EQ(waiting().parked.size(), 0u);
 }
 
+/// Many readers wait at the end of the log, and a batch commits.
+class ReadTurnsTest : public ReadTest {
+ protected:
+  static constexpr std::size_t kReaders = 80;
+  static constexpr std::uint32_t kWaitMs = 60'000;
+
+  void SetUp() override {
+    ReadTest::SetUp();
+    open(kReaders);
+    first_ = node_.group().raft.commit_index().next();
+    for (std::size_t i = 0; i < kReaders; ++i) ASSERT_EQ(ask(i, first_, kWaitMs), Taken::kYes);
+    ASSERT_EQ(node_.propose().answer, group::Proposed::Answer::kPlaced);
+    ASSERT_EQ(node_.propose().answer, group::Proposed::Answer::kPlaced);
+    node_.commit_all();
+    reads_->on_committed(node_.group());
+  }
+  /// The number of readers, from the first one on, that have a reply.
+  std::size_t answered() {
+    const auto waits = std::ranges::find_if(
+        clients_, [](Client& client) { return !client.connection.out().has_gathered(); });
+    return static_cast<std::size_t>(waits - clients_.begin());
+  }
+
+  Index first_;
+};
+
+TEST_F(ReadTurnsTest, EachRoundAnswersTheNextPart) {
+  const std::size_t part = answered();
+  ASSERT_GT(part, 0u);
+  ASSERT_LT(part, kReaders / 2);
+  for (std::size_t expected = part; expected < kReaders; expected += part) {
+    EXPECT_EQ(answered(), expected);
+    EXPECT_EQ(waiting().parked.size(), kReaders - expected);
+    node_.io().run_once();
+  }
+  EXPECT_EQ(answered(), kReaders);
+  EXPECT_TRUE(reads_->gone());
+}
+
+TEST_F(ReadTurnsTest, AReaderThatComesBackIsLastAndGetsAllThatIsCommittedThen) {
+  ASSERT_TRUE(sent(0));
+  EXPECT_EQ(ask(0, first_, kWaitMs), Taken::kYes);
+  EXPECT_FALSE(sent(0));
+  EXPECT_EQ(waiting().parked.back().client, clients_[0].session.ref);
+  finish_reads();
+  EXPECT_EQ(sent(0).value().batch_bytes, 2 * node_.batch_bytes().size());
+}
+
+TEST_F(ReadTurnsTest, AReadThatMayNotWaitOrCannotGrowTakesNoTurn) {
+  ASSERT_TRUE(sent(0));
+  EXPECT_EQ(ask(0, first_), Taken::kYes);
+  EXPECT_EQ(sent(0).value().batch_bytes, 2 * node_.batch_bytes().size());
+
+  flatbuffers::FlatBufferBuilder envelope;
+  envelope.Finish(
+      wire::CreateClientRead(envelope, 1, 0, first_.value(), 0, /*bytes_max=*/1, kWaitMs));
+  const auto bytes = std::as_bytes(std::span(envelope.GetBufferPointer(), envelope.GetSize()));
+  EXPECT_EQ(
+      reads_->on_frame(clients_[0].session, {FrameKind::kClientRead, bytes, {}, bytes.size()}),
+      Taken::kYes);
+  EXPECT_EQ(sent(0).value().batch_bytes, node_.batch_bytes().size());
+}
+
+TEST_F(ReadTurnsTest, TheTurnsEndWithTheConnections) {
+  const std::size_t part = answered();
+  for (Client& client : clients_) reads_->on_closing(client.session);
+  finish_reads();
+  EXPECT_EQ(answered(), part);
+}
+
+TEST_F(ReadTurnsTest, TheTurnsEndWithTheGroup) {
+  reads_->on_forgotten(node_.group());
+  finish_reads();
+  EXPECT_EQ(sent(kReaders - 1).value().code, Errc::kUnknownGroup);
+  EXPECT_EQ(waiting().reads_per_turn, 0u);
+}
+
 TEST_F(ReadTest, AReadThatWaitedLongEnoughIsAnsweredWithoutBatches) {
   open(1);
   const Index commit_index = node_.group().raft.commit_index();
