@@ -98,6 +98,30 @@ LogStart to_start(const wire::LogStart& told) {
   return start;
 }
 
+/// Adds the entries of a plain batch that `read` asked for. They are written in place: a copy of
+/// a temporary Entry waits for the stores of its fields, which took most of this loop's time.
+void add_entries(const ReadOptions& read, BatchView batch, ReadOutcome& outcome) {
+  const Index first = std::max(batch.first_index(), read.from);
+  const Index last = std::min(batch.last_index(), outcome.commit_index);
+  if (first > last) return;
+  std::vector<Entry>& entries = outcome.entries;
+  std::size_t count = last - first + 1;
+  if (read.count_max != 0) count = std::min(count, read.count_max - entries.size());
+  const Term term = batch.term();
+  const bool internal = batch.kind() != BatchKind::kData;
+  const std::uint64_t time_ns = batch.header().timestamp_ns();
+  BatchView::Iterator data = batch.begin();
+  for (Index at = batch.first_index(); at < first; at = at.next()) ++data;
+  for (std::size_t i = 0; i < count; ++i, ++data) {
+    Entry& entry = entries.emplace_back();
+    entry.index = first + i;
+    entry.term = term;
+    entry.internal = internal;
+    if (!internal) entry.data = *data;
+    entry.time_ns = time_ns;
+  }
+}
+
 }  // namespace
 
 bool Requests::on_frame(Connection& connection, const FrameView& frame) {
@@ -249,20 +273,7 @@ bool Requests::collect_entries(const ReadOptions& read, std::span<const std::byt
       }
       batch = plain;
     }
-    Index index = batch->first_index();
-    for (const std::span<const std::byte> data : *batch) {
-      const Index at = index;
-      index = index.next();
-      if (at < read.from) continue;
-      const bool enough = read.count_max != 0 && outcome.entries.size() >= read.count_max;
-      if (at > outcome.commit_index || enough) break;
-      const bool internal = batch->kind() != BatchKind::kData;
-      outcome.entries.push_back({.index = at,
-                                 .term = batch->term(),
-                                 .internal = internal,
-                                 .data = internal ? std::span<const std::byte>() : data,
-                                 .time_ns = batch->header().timestamp_ns()});
-    }
+    add_entries(read, *batch, outcome);
   }
   return true;
 }
