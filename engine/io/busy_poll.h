@@ -8,6 +8,10 @@
 // load: while most of its waiting time is in waits that fit into the window. Otherwise it polls
 // briefly. It is idle, and sleeps at once, if its last wait was long or only for a timer.
 //
+// A thread that sends or receives large batches has many entries in flight. If its waits are long,
+// a slower part, usually a disk, has a queue: an earlier wake-up only makes the entries wait longer
+// there. So such a thread polls briefly, and only while most of its waiting time is in brief waits.
+//
 // A thread that yields to a computing program gets its core back only after that one's time slice,
 // some milliseconds later. A sleeping thread gets it at once. So polling stops while it loses more
 // than a small share of the time in this way.
@@ -29,7 +33,8 @@ class BusyPoll {
   /// Returns the time to poll in the wait that begins now, in ns.
   [[nodiscard]] std::uint64_t window_ns() const {
     if (!worked_ || waited_ns_ > kBusyWindows * brief_ns_ || debt_ns_ > kDebtNsMax) return 0;
-    return credit_ns_ >= kSteadyWindows * window_ns_ ? window_ns_ : brief_ns_;
+    if (bulk_waits_ > 0) return brief_credit_.is_steady(brief_ns_) ? brief_ns_ : 0;
+    return credit_.is_steady(window_ns_) ? window_ns_ : brief_ns_;
   }
   /// Records that the polling of this wait took `polled_ns`. Call it before on_waited().
   void on_polled(std::uint64_t polled_ns) {
@@ -39,9 +44,11 @@ class BusyPoll {
   }
   /// Records that the wait took `waited_ns`, with polling and sleep.
   void on_waited(std::uint64_t waited_ns) {
-    credit_ns_ = waited_ns <= window_ns_
-                     ? std::min(credit_ns_ + waited_ns, kCreditWindowsMax * window_ns_)
-                     : credit_ns_ - std::min(credit_ns_, waited_ns);
+    // A wait that ended in a sleep includes the wake-up, which polling would have saved.
+    const bool was_brief = waited_ns <= brief_ns_ + std::min(brief_ns_, kWakeNs);
+    credit_.add(waited_ns, waited_ns <= window_ns_, window_ns_);
+    brief_credit_.add(waited_ns, was_brief, brief_ns_);
+    if (bulk_waits_ > 0) --bulk_waits_;
     debt_ns_ -= std::min(debt_ns_, waited_ns);
     waited_ns_ = waited_ns;
     worked_ = false;
@@ -49,8 +56,32 @@ class BusyPoll {
   /// Records a completion that is not a timer. Otherwise an idle thread with frequent ticks would
   /// poll between them all the time.
   void on_completion() { worked_ = true; }
+  /// Records the result of a send or a receive.
+  void on_transferred(std::int32_t bytes) {
+    if (bytes >= kBulkBytes) bulk_waits_ = kBulkWaits;
+  }
 
  private:
+  /// The time of the waits that fitted into a window, less that of the others.
+  class Credit {
+   public:
+    void add(std::uint64_t waited_ns, bool fitted, std::uint64_t window_ns) {
+      ns_ = fitted ? std::min(ns_ + waited_ns, kCreditWindowsMax * window_ns)
+                   : ns_ - std::min(ns_, waited_ns);
+    }
+    [[nodiscard]] bool is_steady(std::uint64_t window_ns) const {
+      return ns_ >= kSteadyWindows * window_ns;
+    }
+
+   private:
+    std::uint64_t ns_ = 0;
+  };
+
+  static constexpr std::uint64_t kWakeNs = 40'000;
+  /// More than one entry of 4 KiB with its headers. Such a transfer counts for the next kBulkWaits
+  /// waits, which cover a few commits.
+  static constexpr std::int32_t kBulkBytes = 5 << 10;
+  static constexpr std::uint32_t kBulkWaits = 16;
   /// Measured with the same window in each wait: 20 and 50 us gain less.
   static constexpr std::uint64_t kBriefNs = 100'000;
   /// A thread that waited longer than this many brief windows is idle. A disk write takes a few of
@@ -67,8 +98,9 @@ class BusyPoll {
   static constexpr std::uint64_t kWindowNsMax = 1ull << 60;  // kBusyWindows of it fit
 
   std::uint64_t window_ns_, brief_ns_;
-  std::uint64_t credit_ns_ = 0;  // time of the waits that fitted, less that of the others
-  std::uint64_t debt_ns_ = 0;    // time to wait until the losses are a small share again
+  Credit credit_, brief_credit_;
+  std::uint32_t bulk_waits_ = 0;  // further waits for which a large transfer counts
+  std::uint64_t debt_ns_ = 0;     // time to wait until the losses are a small share again
   std::uint64_t waited_ns_ = 0;
   bool worked_ = false;
 };

@@ -112,6 +112,8 @@ void EpollIo::settle(Completion& completion, std::int32_t result) {
     result = dialer_.end(id, result);
   } else if (what == Kind::kOpenDirectory || what == Kind::kOpenInUse) {
     result = on_opened(completion, result);
+  } else if (what == Kind::kRecv || what == Kind::kSend || what == Kind::kSendMessage) {
+    busy_poll_.on_transferred(result);
   }
   make_ready(completion, result);
 }

@@ -125,7 +125,7 @@ class SystemIo : public Io {
     kOpenInUse,      // the new descriptor gets a shared lock, for in_use()
     kSendMessage,    // a send of several slices
     kConnect,        // detail: its id in dialer_
-    kAccept,         // this one and the next two are kPlain for a ring
+    kAccept,         // kPlain for a ring
     kRecv,
     kSend,
   };

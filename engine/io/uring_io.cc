@@ -73,6 +73,10 @@ std::int32_t UringIo::settle(Completion& completion, std::int32_t result) {
       return on_opened(completion, result);
     case Kind::kSendMessage:
       free_slots_.push_back(static_cast<std::uint32_t>(detail));
+      [[fallthrough]];
+    case Kind::kRecv:
+    case Kind::kSend:
+      ring_->on_transferred(result);
       return result;
     case Kind::kConnect:
       return dialer_.end(detail, result);

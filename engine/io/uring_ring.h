@@ -51,6 +51,8 @@ class Ring {
   static constexpr std::uint64_t kNobody = 0;
   /// Takes one. Requires ready() > 0.
   [[nodiscard]] Done take_completion();
+  /// Tells BusyPoll the result of a send or a receive.
+  void on_transferred(std::int32_t bytes) { busy_poll_.on_transferred(bytes); }
 
  private:
   explicit Ring(std::uint64_t busy_poll_ns) : busy_poll_(busy_poll_ns) {}

@@ -35,7 +35,7 @@ bool UringIo::connects_on(Completion& completion, std::int32_t result) {
 }
 
 void UringIo::recv(Completion& completion, Handle socket, std::span<std::byte> buffer) {
-  io_uring_sqe& sqe = begin(completion, Kind::kPlain);
+  io_uring_sqe& sqe = begin(completion, Kind::kRecv);
   io_uring_prep_recv(&sqe, descriptor(socket), buffer.data(),
                      std::min(buffer.size(), kTransferBytesMax), 0);
   name(sqe, completion);
@@ -43,7 +43,7 @@ void UringIo::recv(Completion& completion, Handle socket, std::span<std::byte> b
 
 void UringIo::send(Completion& completion, Handle socket, std::span<const iovec> slices) {
   if (slices.size() == 1) {
-    io_uring_sqe& sqe = begin(completion, Kind::kPlain);
+    io_uring_sqe& sqe = begin(completion, Kind::kSend);
     io_uring_prep_send(&sqe, descriptor(socket), slices[0].iov_base,
                        std::min(slices[0].iov_len, kTransferBytesMax), MSG_NOSIGNAL);
     name(sqe, completion);

@@ -3,10 +3,14 @@
 
 #include <sched.h>
 #include <sys/resource.h>
+#include <sys/socket.h>
+#include <unistd.h>
 
 #include <algorithm>
+#include <cerrno>
 #include <ctime>
 #include <thread>
+#include <vector>
 
 #include "tests/io/fixture.h"
 
@@ -119,6 +123,41 @@ TEST(BusyPollRule, ARareStallOfAnyLengthDoesNotStopPolling) {
     wait_beside_another(poll, 250 * kUs, stall == 0 ? 60'000 * kMs : 4 * kMs);
     for (int i = 0; i < 2'000; ++i) ASSERT_GT(wait_for_work(poll, 250 * kUs), 0u);
   }
+}
+
+/// A wait that a receive of so many bytes ends. Returns the window of the next one.
+std::uint64_t wait_for_bytes(BusyPoll& poll, std::uint64_t ns, std::int32_t bytes) {
+  wait_for_work(poll, ns);
+  poll.on_transferred(bytes);
+  return poll.window_ns();
+}
+
+TEST(BusyPollRule, LargeBatchesThatWaitForADiskGetNoPolling) {
+  BusyPoll poll = under_steady_load();
+  const auto commit = [&] {
+    return std::max({wait_for_bytes(poll, 30 * kUs, 13'000), wait_for_work(poll, 250 * kUs),
+                     wait_for_bytes(poll, 50 * kUs, 100)});
+  };
+  for (int i = 0; i < 100; ++i) ASSERT_EQ(commit(), 0u);
+}
+
+TEST(BusyPollRule, SingleEntriesThatWaitForADiskGetTheWholeWindow) {
+  BusyPoll poll = under_steady_load();
+  for (const std::int32_t bytes : {300, 4'400, -ECONNRESET}) {
+    for (int i = 0; i < 100; ++i) ASSERT_EQ(wait_for_bytes(poll, 250 * kUs, bytes), kWholeNs);
+  }
+}
+
+TEST(BusyPollRule, ItFollowsChangesOfTheLoad) {
+  BusyPoll poll(kWholeNs);
+  const auto window_after = [&](std::uint64_t wait_ns, std::int32_t bytes) {
+    for (int i = 0; i < 20; ++i) wait_for_bytes(poll, wait_ns, bytes);
+    return poll.window_ns();
+  };
+  EXPECT_EQ(window_after(250 * kUs, 13'000), 0u);
+  EXPECT_EQ(window_after(60 * kUs, 13'000), kBriefNs) << "the disk has become fast";
+  EXPECT_EQ(window_after(250 * kUs, 13'000), 0u);
+  EXPECT_EQ(window_after(250 * kUs, 300), kWholeNs) << "one entry at a time";
 }
 
 std::uint64_t thread_cpu_ns() {
@@ -244,6 +283,19 @@ TEST_F(BusyPollTest, BesideAComputingThreadFewWaitsLoseTheCore) {
   }
   EXPECT_LT(lost, kWaits / 4);
   EXPECT_EQ(::sched_setaffinity(0, sizeof all, &all), 0);
+}
+
+TEST_F(BusyPollTest, AThreadThatReceivedALargeBatchSleepsInALongWait) {
+  make_busy(kForEver);
+  int sockets[2];
+  ASSERT_EQ(::socketpair(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK, 0, sockets), 0);
+  std::vector<std::byte> batch(16 << 10);
+  ASSERT_EQ(::write(sockets[0], batch.data(), batch.size()), std::ssize(batch));
+  Op received;
+  io_->recv(received.completion, Handle{sockets[1]}, batch);
+  EXPECT_EQ(await(received), std::ssize(batch));
+  EXPECT_GT(wait_60_ms(*io_).sleeps, 0);
+  for (const int socket : sockets) io_->close(Handle{socket});
 }
 
 TEST_F(BusyPollTest, WithoutAWindowABusyThreadSleeps) {
