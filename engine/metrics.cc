@@ -42,9 +42,6 @@ constexpr Metric kMetrics[] = {
     {Figure::kPeerMissing, "peer_missing", "1 if there is no connection to the node.", "peer"},
     {Figure::kMajorityMissing, "majority_missing", "1 if it reaches no majority of the voters."},
     {Figure::kFounding, "founding", "1 while a new cluster waits for its nodes."},
-    {Figure::kLagEntries, "peer_lag_entries", "Committed here as leader, missing there.", "peer"},
-    {Figure::kLagBytes, "peer_lag_bytes", "Estimated size of the missing entries.", "peer"},
-    {Figure::kLagNs, "peer_lag_seconds", "Least age of the oldest missing entry.", "peer"},
     {Figure::kUncommittedBytes, "uncommitted_bytes", "Batches that wait for a majority."},
     {Figure::kChunksWritten, "disk_writes_total", "Group commits."},
     {Figure::kBytesWritten, "disk_written_bytes_total", "Size of the group commits."},
@@ -68,6 +65,26 @@ constexpr Metric kMetrics[] = {
     {Figure::kScrubBytes, "scrub_pass_bytes", "Segments that the current pass has to verify."},
     {Figure::kScrubBytesDone, "scrub_pass_done_bytes", "Segments that it has verified."},
     {Figure::kScrubAgeNs, "scrub_age_seconds", "Since the last whole pass began, or the start."},
+    {Figure::kPeersRefused, "peers_refused", "1 if this node and another one refuse each other."},
+    {Figure::kGroupsUnproven, "groups_unproven",
+     "Groups that may lack entries after a power loss."},
+    {Figure::kGroupsCutShort, "groups_cut_short",
+     "Groups that may have lost acknowledged entries."},
+    {Figure::kGroupsMissing, "groups_missing", "1 if its threads have no room for all groups."},
+    {Figure::kDiskHung, "disk_hung", "1 if the disk completes no operation."},
+    {Figure::kDiskSlow, "disk_slow", "1 if the disk is much slower than those of a majority."},
+    {Figure::kDescriptorsMissing, "descriptors_missing", "1 if it cannot open a file or socket."},
+    {Figure::kSlotsMissing, "connections_full", "1 if a thread accepts no further client."},
+    {Figure::kClockErrorNs, "clock_error_seconds", "Distance to the clocks of a majority, or 0."},
+    {Figure::kAccessProblem, "access_problem", "1 if new certificates or the audit log fail."},
+    {Figure::kCertificateEndsSoon, "certificate_expires_soon", "1 if it is time to renew it."},
+    {Figure::kCertificateExpired, "certificate_expired", "1 if no new connection succeeds."},
+};
+
+constexpr Metric kLagMetrics[] = {
+    {Figure::kLagEntries, "peer_lag_entries", "Committed here as leader, missing there.", "peer"},
+    {Figure::kLagBytes, "peer_lag_bytes", "Estimated size of the missing entries.", "peer"},
+    {Figure::kLagNs, "peer_lag_seconds", "Least age of the oldest missing entry.", "peer"},
 };
 
 /// Only kDamagedGroupsMax groups get these series.
@@ -103,6 +120,29 @@ std::string metric_text(const Metric& metric, const Figures::Values& values) {
                 : fmt::format(" {}\n", value);
   }
   return text;
+}
+
+/// Only leaders know a lag. So while a group has none, a lag of 0 is unknown, and has no series.
+std::string lags_text(const Figures& figures) {
+  std::string text;
+  for (const Metric& metric : kLagMetrics) {
+    Figures::Values values = figures.values(metric.figure);
+    if (figures.of(Figure::kGroupsLeaderless) != 0) {
+      std::erase_if(values, [&](const auto& peer) {
+        return figures.of(Figure::kLagEntries, peer.first) == 0;
+      });
+    }
+    text += metric_text(metric, values);
+  }
+  return text;
+}
+
+/// Nanoseconds since 1970 could not hold the end of each certificate.
+std::string certificate_end_text(const Figures& figures) {
+  constexpr std::string_view kName = "certificate_expiry_time_seconds";
+  const std::string head = metric_head(kName, "gauge", "When its certificate expires, since 1970.");
+  const std::uint64_t end_s = figures.of(Figure::kCertificateEndS);
+  return end_s == 0 ? head : fmt::format("{}sluice_{} {}\n", head, kName, end_s);
 }
 
 /// Each code is there from the start, because rate() misses the first value of a new series.
@@ -174,6 +214,8 @@ std::string prometheus_text(const Figures& figures) {
   for (const Metric& metric : kMetrics) text += metric_text(metric, figures.values(metric.figure));
   text += metric_text({Figure::kGroupBytes, "group_log_bytes", "The largest logs.", "group"},
                       largest_groups(figures));
+  text += lags_text(figures);
+  text += certificate_end_text(figures);
   text += damaged_groups_text(figures);
   text += refusals_text(figures);
   text += metric_head("stage_duration_seconds", "histogram", "Time of each stage of a commit.");

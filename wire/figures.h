@@ -51,6 +51,8 @@ enum class Figure : std::uint16_t {
   kDiffersFrom = 120,       // by group: the first committed entry that another node has differently
   kScrubBytes = 121,        // that the current pass of scrubbing has to read
   kScrubBytesDone = 122,
+  kGroupsUnproven = 130,  // after a power failure, its vote does not count yet
+  kGroupsCutShort = 131,  // this node began to lead them after a majority had lost power
 
   // States. From here on the node has the maximum of its shards.
   kNode = 1000,
@@ -68,6 +70,19 @@ enum class Figure : std::uint16_t {
   kWriteNs = 1012,       // mean of the latest writes, or the age of one that hangs
   kPeersRefused = 1013,  // 1: this node and another one refuse each other
   kScrubAgeNs = 1014,    // since the last complete pass of scrubbing began
+  kDiskHung = 1020,
+  kDiskSlow = 1021,  // 1: much slower than those of a majority
+  kDescriptorsMissing = 1022,
+  kSlotsMissing = 1023,   // 1: a shard has no connection slot for another client
+  kGroupsMissing = 1024,  // 1: a shard has no room for all groups of the cluster
+  kClockErrorNs = 1025,   // distance to the clocks of a majority; 0: they agree
+  kAccessProblem = 1026,  // 1: AccessStatus::problem has a text
+  // Only a node with a certificate has these.
+  kCertificateEndS = 1027,  // since 1970
+  kCertificateEndsSoon = 1028,
+  kCertificateExpired = 1029,
+  kValidVoterConnected = 1030,  // 1: another voter with a valid certificate is connected
+  kPeerExpired = 1031,          // by node: 1 if it is connected, and its certificate has expired
 };
 
 inline constexpr std::uint32_t kLargestGroups = 20;
@@ -80,6 +95,10 @@ class Figures {
   void add(Figure figure, std::uint64_t value, std::uint32_t label = 0) {
     std::uint64_t& own = all_[figure][label];
     own = figure < Figure::kNode ? own + value : std::max(own, value);
+  }
+  /// Replaces the value.
+  void set(Figure figure, std::uint64_t value, std::uint32_t label = 0) {
+    all_[figure][label] = value;
   }
   /// Adds those of another shard.
   void add(const Figures& other) {

@@ -2,8 +2,11 @@
 
 #include <algorithm>
 #include <cstddef>
+#include <cstdlib>
 #include <functional>
 #include <vector>
+
+#include "engine/access/node_access.h"
 
 namespace sluice::shard {
 namespace {
@@ -56,7 +59,9 @@ Figures Meter::read() {
   read_clients(figures);
   read_members(figures);
   read_groups(figures);
+  read_conditions(figures);
   parts_.upkeep.read(figures);
+  read_lost_runs(figures);
   read_ns_ = parts_.io.now_ns();
   return figures;
 }
@@ -113,9 +118,62 @@ void Meter::read_members(Figures& figures) const {
   figures.add(Figure::kFounding, !members.takes_part() && !removed);
 }
 
+/// The states that the log has a warning for, and that no other figure shows.
+void Meter::read_conditions(Figures& figures) const {
+  const Config& config = parts_.options.config;
+  const std::uint64_t blocked_ms = parts_.disk_blocked_ticks * config.tick_ms;
+  const std::uint64_t patience_ms = std::max(1'000ull, 3ull * config.election_timeout_ms);
+  figures.add(Figure::kDiskHung, blocked_ms >= patience_ms && !parts_.commit.full());
+  figures.add(Figure::kDiskSlow, parts_.slow_disk.is_slow());
+  figures.add(Figure::kDescriptorsMissing,
+              parts_.connections.accept_failed() || parts_.commit.files().open_refused());
+  figures.add(Figure::kSlotsMissing, !parts_.hellos.has_slot(parts_.connections));
+  const GroupId next = parts_.groups.next_id();
+  figures.add(Figure::kGroupsMissing, parts_.groups.all().size() >= kGroupsPerShardMax &&
+                                          next.value() < config.groups &&
+                                          !parts_.groups.is_deleted(next));
+  figures.add(Figure::kGroupsCutShort, parts_.reporter.groups_with_possible_loss());
+  figures.add(Figure::kClockErrorNs, static_cast<std::uint64_t>(std::abs(parts_.clock.error_ns())));
+  const auto& protection = parts_.options.access.node;
+  figures.add(Figure::kAccessProblem, protection && !protection->status().problem.empty());
+  std::vector<NodeId> connected;
+  for (const auto& link : parts_.members.links().all()) {
+    if (link->is_first() && link->up()) connected.push_back(link->peer());
+  }
+  parts_.certificates.read(connected, parts_.members.voters().voters, figures);
+}
+
+/// Adds the runs and spans that cannot be unfolded, and that no repair has on its list. They lie in
+/// damaged segments. A span counts as one batch for each of its runs.
+void Meter::read_lost_runs(Figures& figures) const {
+  if (parts_.commit.log().condemned_segments().empty()) return;
+  storage::Obstacles& obstacles = parts_.commit.obstacles();
+  for (const auto& group : parts_.groups.all()) {
+    const segments::GroupIndex& log = group->index;
+    const std::uint32_t id = group->id.value();
+    for (std::size_t i = 0; i < log.recent_position(); ++i) {
+      const segments::GroupIndex::Entry& run = log.batch(i);
+      if (!obstacles.is_lost(run)) continue;
+      const auto is_this = [&](const auto& listed) {
+        return listed.second.entry.header_checksum == run.header_checksum;
+      };
+      if (std::ranges::any_of(obstacles.damage(), is_this)) continue;
+      figures.add(Figure::kBatchesDamaged, run.folded);
+      figures.add(Figure::kBatchesLost, run.folded);
+      const std::uint64_t named = figures.of(Figure::kDamagedFirst, id);
+      if (named == 0 && figures.values(Figure::kDamagedFirst).size() >= kLargestGroups) continue;
+      const std::uint64_t first = std::max(run.first_index, log.first_index()).value();
+      const std::uint64_t last = run.last_index().value();
+      figures.set(Figure::kDamagedFirst, named == 0 ? first : std::min(named, first), id);
+      figures.set(Figure::kDamagedLast, std::max(figures.of(Figure::kDamagedLast, id), last), id);
+    }
+  }
+}
+
 void Meter::read_groups(Figures& figures) {
   const Lags before = std::exchange(lags_, {});
   std::uint64_t led = 0, leaderless = 0, at_rest = 0, behind = 0, uncommitted = 0, bytes = 0;
+  std::uint64_t unproven = 0;
   std::vector<std::pair<std::uint64_t, GroupId>> sizes;
   sizes.reserve(parts_.groups.all().size());
   for (const auto& group : parts_.groups.all()) {
@@ -124,6 +182,7 @@ void Meter::read_groups(Figures& figures) {
     sizes.emplace_back(group->index.size_bytes(), group->id);
     bytes += group->index.size_bytes();
     at_rest += raft.at_rest();
+    unproven += raft.unproven() && !raft.abstains();
     leaderless += raft.leader() == kNoNode;
     behind += raft.leader() != kNoNode && lacks_committed(*group);
     if (raft.role() != raft::Role::kLeader) continue;
@@ -138,6 +197,7 @@ void Meter::read_groups(Figures& figures) {
   figures.add(Figure::kGroupsLeaderless, leaderless);
   figures.add(Figure::kGroupsAtRest, at_rest);
   figures.add(Figure::kGroupsBehind, behind);
+  figures.add(Figure::kGroupsUnproven, unproven);
   figures.add(Figure::kUncommittedBytes, uncommitted);
   figures.add(Figure::kLogBytes, bytes);
   const group::LogCounters& counters = parts_.groups.counters();

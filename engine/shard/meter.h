@@ -8,6 +8,8 @@
 #include "engine/shard/cluster/leadership.h"
 #include "engine/shard/cluster/members.h"
 #include "engine/shard/inbound/connections.h"
+#include "engine/shard/inbound/hellos.h"
+#include "engine/upkeep/cluster_clock.h"
 #include "engine/upkeep/upkeep.h"
 #include "wire/figures.h"
 
@@ -26,6 +28,12 @@ class Meter {
     serving::ClientRequests& requests;
     const Connections& connections;
     const upkeep::Upkeep& upkeep;
+    const Hellos& hellos;
+    const Reporter& reporter;
+    const CertificateWatch& certificates;
+    const SlowDisk& slow_disk;
+    const ClusterClock& clock;
+    const std::uint64_t& disk_blocked_ticks;  // in a row
   };
   explicit Meter(const Parts& parts) : parts_(parts), start_ns_(parts.io.now_ns()) {}
 
@@ -44,6 +52,8 @@ class Meter {
   void read_storage(Figures& figures) const;
   void read_clients(Figures& figures) const;
   void read_members(Figures& figures) const;
+  void read_conditions(Figures& figures) const;
+  void read_lost_runs(Figures& figures) const;
   void read_groups(Figures& figures);
   void read_lag(const group::Group& group, NodeId peer, const Lags& before, Figures& figures);
 

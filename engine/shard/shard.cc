@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "engine/access/node_access.h"
 #include "engine/replication/outbox.h"
 #include "engine/shard/inbound/gate.h"
 
@@ -144,6 +145,7 @@ void Shard::on_tick(std::int32_t) {
     if (commit_.full() && options_.on_full_disk) options_.on_full_disk();
     connections_.close_lost();
   }
+  if (gate_ && now >= next_certificate_ns_ && !stopping_) look_at_certificate(now);
   look_at_backlogs();
   look_at_load();
   bool unproven = false;
@@ -235,6 +237,18 @@ void Shard::compare_disks() {
     if (inbound->peer() != nullptr) inbound->peer()->write_us = slow_disk_.write_us();
   }
   leadership_.relieve(slow_disk_);
+}
+
+void Shard::look_at_certificate(std::uint64_t now_ns) {
+  constexpr std::uint64_t kSecondNs = 1'000'000'000;
+  next_certificate_ns_ = now_ns + kSecondNs;
+  const tls::Context* const context = options_.access.node->certificates();
+  if (context == nullptr) return;
+  const auto own = context->loaded();
+  auto news = certificates_.look({own->warns_s, own->expires_s}, io_.wall_ns() / kSecondNs);
+  if (news && options_.shard == ShardId(0)) reporter_.tell_now(std::move(*news));
+  Hellos::tell_certificate(connections_, own->expires_s);
+  leadership_.leave_if_expired();
 }
 
 void Shard::look_at_clocks() {
@@ -344,6 +358,7 @@ void Shard::on_link_refused(NodeId peer, const std::string& why) {
 bool Shard::on_replies(NodeId peer, replication::Lane lane, const wire::PeerMessages& messages) {
   if (messages.arriving()) backlogs_.hear(peer, lane);
   if (messages.write_us() != 0) slow_disk_.hear(peer, messages.write_us());
+  if (messages.certificate_end_s() != 0) certificates_.hear(peer, messages.certificate_end_s());
   if (messages.features() != nullptr) upgrade_.hear(peer, *messages.features());
   if (messages.deleted() != nullptr && !deletions_.hear(messages)) return false;
   return members_.hear(messages) && peer_requests_.on_replies(peer, messages);

@@ -118,6 +118,7 @@ class Shard : private storage::GroupCommit::Events,
   void look_at_backlogs();
   void look_at_clocks();
   void compare_disks();
+  void look_at_certificate(std::uint64_t now_ns);
   void report_states(std::uint64_t now_ns);
   void wake_all();
   void forget_groups();
@@ -187,6 +188,7 @@ class Shard : private storage::GroupCommit::Events,
   Release release_{options_, members_, reporter_};
   Upgrade upgrade_{io_, options_, members_, peer_directories_, *this, reporter_};
   Deletions deletions_{options_, members_, groups_, *this};
+  CertificateWatch certificates_;
   Leadership leadership_;
   ClusterClock clock_;
   Expiry expiry_;
@@ -202,12 +204,14 @@ class Shard : private storage::GroupCommit::Events,
   state::States states_{state_context()};
   upkeep::Upkeep upkeep_;
   Meter meter_{{io_, options_, commit_, groups_, members_, leadership_, client_requests_,
-                connections_, upkeep_}};
+                connections_, upkeep_, hellos_, reporter_, certificates_, slow_disk_, clock_,
+                disk_blocked_ticks_}};
 
   io::Completion tick_{io::Completion::bind<&Shard::on_tick>(this)};
   io::Completion wake_{io::Completion::bind<&Shard::on_wake>(this)};
   std::uint64_t last_tick_ns_ = 0;
   std::uint64_t next_expiry_ns_ = 0;
+  std::uint64_t next_certificate_ns_ = 0;
   std::uint64_t tick_ns_ = 0;
   std::uint64_t disk_blocked_ticks_ = 0;  // consecutive ticks with a blocked disk
   bool disk_moved_ = false;               // it was not blocked at some tick since report_states()

@@ -1,2 +1,2 @@
-add_library(sluice_tls STATIC context.cc openssl.cc scram.cc session.cc stream.cc trust.cc)
+add_library(sluice_tls STATIC context.cc expiry.cc openssl.cc scram.cc session.cc stream.cc trust.cc)
 target_link_libraries(sluice_tls PUBLIC sluice_wire sluice_io OpenSSL::SSL)

@@ -11,6 +11,7 @@
 #include <filesystem>
 #include <vector>
 
+#include "engine/tls/expiry.h"
 #include "engine/tls/openssl.h"
 #include "engine/tls/trust.h"
 
@@ -135,6 +136,7 @@ std::expected<Context::Loaded, std::string> Context::load(const Files& files) {
   if (end_s && loaded.name->is_node) end_s = verify_own(ssl, *trust, own, X509_PURPOSE_SSL_SERVER);
   if (!end_s) return std::unexpected("tls.crt is not valid with ca.crt: " + end_s.error());
   loaded.expires_s = *end_s;
+  loaded.warns_s = warning_time(chain, certificates_in(files.authorities), *end_s);
   return loaded;
 }
 

@@ -33,6 +33,7 @@ class Context {
     std::shared_ptr<ssl_ctx_st> ssl{};
     std::optional<Name> name{};   // nothing: there is no tls.crt
     std::uint64_t expires_s = 0;  // the earliest end in its chain, since 1970
+    std::uint64_t warns_s = 0;    // from then on, that end is near (expiry.h)
   };
 
   /// Reads the files, and checks that the certificate is valid now. Blocks.

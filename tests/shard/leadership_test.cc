@@ -118,6 +118,51 @@ TEST_F(LeadershipTest, ASilentSuccessorDoesNotKeepTheNodeForEver) {
   EXPECT_TRUE(leadership.hand_over(Leadership::kHandOverNsMax + 1, 0));
 }
 
+/// This node leads, and both others follow closely. Its certificate ends at second 1,000.
+class ExpiredLeaderTest : public LeadershipTest {
+ protected:
+  static constexpr NodeId kThird{3};
+
+  void SetUp() override {
+    members_ = {.self = kSelf, .voters = {kSelf, kOther, kThird}};
+    node_.win_votes();
+    node_.groups().propose_noop(node_.group());
+    for (const NodeId node : {kOther, kThird}) node_.replicate_to(node);
+  }
+  NodeId successor_at(std::uint64_t now_s) {
+    (void)certificates_.look({.end_s = 1'000}, now_s);
+    leadership_.leave_if_expired();
+    return raft_.transfer_to();
+  }
+
+  raft::Raft& raft_ = add_group_of_three();
+  CertificateWatch certificates_;
+  Leadership leadership_{{.members = members_, .certificates = &certificates_}, node_.groups()};
+};
+
+TEST_F(ExpiredLeaderTest, ItHandsOverToAValidNodeOnly) {
+  certificates_.hear(kOther, 1'001);
+  EXPECT_EQ(successor_at(1'000), kNoNode) << "one ends next, and the other has not told";
+  certificates_.hear(kThird, 9'000);
+  EXPECT_EQ(successor_at(999), kNoNode) << "its own is valid";
+  EXPECT_EQ(successor_at(1'000), kThird);
+}
+
+TEST_F(ExpiredLeaderTest, ItKeepsTheGroupWhileTheValidNodeIsAway) {
+  certificates_.hear(kOther, 900);
+  certificates_.hear(kThird, 9'000);
+  raft_.on_link_down(kThird);
+  EXPECT_EQ(successor_at(1'000), kNoNode);
+}
+
+TEST_F(ExpiredLeaderTest, ANodeThatStopsPassesAnExpiredOneOver) {
+  certificates_.hear(kOther, 900);  // the preferred node of the group
+  ASSERT_EQ(successor_at(950), kNoNode);
+  leadership_.begin_hand_over(1);
+  EXPECT_FALSE(leadership_.hand_over(1, 0));
+  EXPECT_EQ(raft_.transfer_to(), kThird);
+}
+
 /// Group 1 of this shard prefers the second of the voters, which is this node here.
 class SpreadTest : public LeadershipTest {
  protected:
@@ -164,6 +209,17 @@ TEST_F(SpreadTest, ItRespectsAnOperatorForLong) {
   leadership_.on_given_away(node_.group());
   EXPECT_EQ(pass(Leadership::kCalmSecondsMax - 1, 1), 0u);
   EXPECT_GT(pass(3, 1), 0u);
+}
+
+TEST_F(SpreadTest, ItDoesNotAskWithAnExpiredCertificate) {
+  CertificateWatch certificates;
+  (void)certificates.look({.end_s = 1'000}, 1'000);
+  Leadership expired({.members = members_, .certificates = &certificates}, node_.groups());
+  for (std::uint32_t i = 0; i < 3 * Leadership::kCalmSecondsMin; ++i) {
+    follow(raft_, 1);
+    expired.spread(now_ns_ += kSecondNs, false);
+    EXPECT_EQ(asked(raft_), 0u);
+  }
 }
 
 TEST_F(SpreadTest, OthersDoNotAsk) {

@@ -9,7 +9,31 @@ constexpr std::uint64_t kLookPauseNs = 1'000'000'000;
 
 /// The leadership is on its way from this node, or to it.
 bool moves(const raft::Raft& raft) { return raft.between_leaders() || raft.takes_over(); }
+
+/// Unlike group::hand_over(), it asks no other node than one of `nodes`, and none with a full disk:
+/// such a node would give the leadership back. True if the transfer has begun.
+bool hand_to_one_of(const std::vector<NodeId>& nodes, group::Group& group) {
+  raft::Raft& raft = group.raft;
+  for (std::size_t i = 0; i < nodes.size(); ++i) {
+    const NodeId node = nodes[(group.position + i) % nodes.size()];
+    const raft::Progress* const progress = raft.progress(node);
+    if (progress == nullptr || progress->disk_full()) continue;
+    if (progress->next_index() > raft.commit_index() && raft.transfer_leadership(node)) return true;
+  }
+  return false;
+}
 }  // namespace
+
+bool Leadership::has_expired() const {
+  return options_.certificates != nullptr && options_.certificates->has_expired();
+}
+
+group::Members Leadership::without_expired(group::Members members) const {
+  if (options_.certificates == nullptr) return members;
+  std::erase_if(members.voters,
+                [this](NodeId node) { return options_.certificates->has_expired(node); });
+  return members;
+}
 
 // --- before the node stops -------------------------------------------------------------------
 
@@ -42,7 +66,9 @@ bool Leadership::settle(group::Group& group) {
   raft::Raft& raft = group.raft;
   if (moves(raft)) return false;
   if (raft.role() != raft::Role::kLeader) return true;
-  const Result<void> asked = group::hand_over(group, options_.members);
+  const group::Members valid = without_expired(options_.members);
+  const Result<void> asked =
+      group::hand_over(group, valid.voters.empty() ? options_.members : valid);
   if (asked) groups_.mark_dirty(group);
   return !asked && !may_find_successor(raft);
 }
@@ -61,6 +87,7 @@ bool Leadership::may_find_successor(const raft::Raft& raft) const {
 void Leadership::spread(std::uint64_t now_ns, bool disk_blocked) {
   if (!options_.spread || options_.members.voters.size() == 1 || now_ns < next_look_ns_) return;
   next_look_ns_ = now_ns + kLookPauseNs;
+  const bool is_unfit = disk_blocked || has_expired();
   const auto groups = groups_.all();
   watches_.resize(groups.size());
   group::Group* asked = nullptr;
@@ -68,7 +95,7 @@ void Leadership::spread(std::uint64_t now_ns, bool disk_blocked) {
     const std::size_t at = (next_ + i) % groups.size();
     group::Group& group = *groups[at];
     if (group::preferred_node(group.id, options_.members) != options_.members.self) continue;
-    if (!wants(group, watches_[at], disk_blocked) || asked != nullptr) continue;
+    if (!wants(group, watches_[at], is_unfit) || asked != nullptr) continue;
     group.raft.ask_leadership();
     groups_.mark_dirty(group);
     asked = &group;
@@ -85,18 +112,38 @@ void Leadership::relieve(const SlowDisk& disk) {
     return;
   }
   if (relief_wait_s_ > 0 && --relief_wait_s_ > 0) return;
-  group::Members faster = options_.members;
+  group::Members faster = without_expired(options_.members);
+  const bool some_expired = faster.voters.size() < options_.members.voters.size();
   std::erase_if(faster.voters, [&](NodeId node) { return !disk.is_outrun_by(node); });
   if (faster.voters.empty()) return;
   bool asked = false;
   for (const auto& group : groups_.all()) {
-    if (group->raft.role() != raft::Role::kLeader || !group::hand_over(*group, faster)) continue;
+    if (group->raft.role() != raft::Role::kLeader) continue;
+    const bool begun = some_expired ? hand_to_one_of(faster.voters, *group)
+                                    : group::hand_over(*group, faster).has_value();
+    if (!begun) continue;
     groups_.mark_dirty(*group);
     asked = true;
   }
   // Appends wait during a transfer, so one that fails is repeated less and less often.
   relief_wait_s_ = relief_pause_s_ =
       asked ? std::clamp(2 * relief_pause_s_, 2u, kCalmSecondsMax) : 0;
+}
+
+void Leadership::leave_if_expired() {
+  constexpr std::uint32_t kPauseSecondsMax =
+      8;  // new clients wait, and so do appends in a transfer
+  if (!has_expired() || (expiry_wait_s_ > 0 && --expiry_wait_s_ > 0)) return;
+  std::vector<NodeId> valid = options_.members.voters;
+  std::erase_if(valid, [this](NodeId node) { return !options_.certificates->may_succeed(node); });
+  bool asked = false;
+  for (const auto& group : groups_.all()) {
+    if (group->raft.role() != raft::Role::kLeader || !hand_to_one_of(valid, *group)) continue;
+    groups_.mark_dirty(*group);
+    asked = true;
+  }
+  expiry_wait_s_ = expiry_pause_s_ =
+      asked ? std::clamp(2 * expiry_pause_s_, 1u, kPauseSecondsMax) : 0;
 }
 
 void Leadership::on_given_away(const group::Group& group) {

@@ -1,5 +1,6 @@
-// Moves the leaderships of a shard's groups on purpose: to the other nodes before this one stops or
-// while its disk is slow, and back to where they belong when a node was away.
+// Moves the leaderships of a shard's groups on purpose: to the other nodes before this one stops,
+// while its disk is slow or its certificate has expired, and back to where they belong when a node
+// was away.
 //
 // Every group has a preferred node, and the preferred nodes are spread evenly. A node asks the
 // leader of a group for which it is preferred to hand over, unless its disk is slow. Nobody else
@@ -12,6 +13,7 @@
 
 #include "engine/group/groups.h"
 #include "engine/group/successor.h"
+#include "engine/shard/cluster/certificate_watch.h"
 #include "engine/shard/cluster/slow_disk.h"
 #include "wire/ids.h"
 
@@ -22,6 +24,7 @@ class Leadership {
   struct Options {
     const group::Members& members;  // outlives this, and may change
     bool spread = true;
+    const CertificateWatch* certificates = nullptr;  // outlives this
   };
 
   /// A group moves to its preferred node when that has followed one leader for so long.
@@ -48,6 +51,9 @@ class Leadership {
   void spread(std::uint64_t now_ns, bool disk_blocked);
   /// Once a second: while `disk` is slow, gives the leaderships to nodes with faster disks.
   void relieve(const SlowDisk& disk);
+  /// Once a second: while the certificate of this node has expired, gives the leaderships to nodes
+  /// with valid ones. Without such a node it keeps them, for the connections that are open.
+  void leave_if_expired();
   /// An operator takes the leadership of this group from this node.
   void on_given_away(const group::Group& group);
   /// See Groups::mark_leaving().
@@ -62,6 +68,8 @@ class Leadership {
     std::uint32_t led_s = 0;                     // it has led for so long
   };
 
+  [[nodiscard]] bool has_expired() const;
+  [[nodiscard]] group::Members without_expired(group::Members members) const;
   [[nodiscard]] bool settle(group::Group& group);
   [[nodiscard]] bool may_find_successor(const raft::Raft& raft) const;
   [[nodiscard]] bool wants(const group::Group& group, Watch& watch, bool disk_blocked) const;
@@ -71,8 +79,9 @@ class Leadership {
   std::vector<Watch> watches_;  // by Group::position
   std::size_t next_ = 0;        // the group whose turn is first
   std::uint64_t next_look_ns_ = 0;
-  std::uint32_t relief_wait_s_ = 0;   // until relieve() tries again
-  std::uint32_t relief_pause_s_ = 0;  // the whole of that wait
+  std::uint32_t relief_wait_s_ = 0;                       // until relieve() tries again
+  std::uint32_t relief_pause_s_ = 0;                      // the whole of that wait
+  std::uint32_t expiry_wait_s_ = 0, expiry_pause_s_ = 0;  // the same for leave_if_expired()
 
   std::vector<group::Group*> leaving_;  // groups that are not handed over yet
   std::uint64_t deadline_ns_ = 0;       // 0: the node is not about to stop

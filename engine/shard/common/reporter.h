@@ -46,6 +46,8 @@ class Reporter {
   /// The leader of `term` was elected without a majority that kept its logs. Told once.
   void on_possible_loss(GroupId group, Term term);
 
+  [[nodiscard]] std::size_t groups_with_possible_loss() const { return losses_told_.size(); }
+
   /// True if it is time to report the states, and then to call tell().
   [[nodiscard]] bool due(std::uint64_t now_ns) const {
     return options_.tell != nullptr && now_ns >= next_ns_;

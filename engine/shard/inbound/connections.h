@@ -50,6 +50,7 @@ struct Inbound {
   std::shared_ptr<access::Guest> guest{};  // nullptr: the shard has no Gate
   bool active = false;                     // in Connections::active()
   std::size_t counted_bytes = 0;           // its memory, when it was last active
+  std::uint64_t certificate_told_s = 0;    // see Hellos::tell_certificate()
 
   [[nodiscard]] bool is_new() const { return session.index() == 0; }
   /// It has not said hello. (One that waits until its hello can be judged has a frame in stock.)

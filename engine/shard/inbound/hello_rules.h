@@ -76,6 +76,9 @@ class HelloRules {
   /// hears the id of the data directory: whoever knows it could pose as this node.
   void reply(net::SendQueue& out, const HelloVerdict& verdict, Reply options) const;
 
+  /// True if a client that is no operator would get a connection slot.
+  [[nodiscard]] bool has_slot(Load load) const { return judge_load(load, false).code == Errc::kOk; }
+
  private:
   [[nodiscard]] HelloVerdict judge_peer(const wire::Hello& hello, bool takes_part) const;
   [[nodiscard]] HelloVerdict judge_load(Load load, bool from_operator) const;

@@ -145,6 +145,18 @@ void Hellos::tell_features(Connections& all) {
   }
 }
 
+void Hellos::tell_certificate(Connections& all, std::uint64_t end_s) {
+  for (Inbound* const inbound : all.active()) {
+    if (inbound->peer() == nullptr || inbound->version < 2 || inbound->ends()) continue;
+    if (std::exchange(inbound->certificate_told_s, end_s) == end_s) continue;
+    flatbuffers::FlatBufferBuilder envelope;
+    wire::PeerMessagesBuilder messages(envelope);
+    messages.add_certificate_end_s(end_s);
+    envelope.Finish(messages.Finish());
+    net::stage_frame(inbound->connection->out(), FrameKind::kPeerMessages, envelope, 0);
+  }
+}
+
 void Hellos::repeat_welcome(Inbound& client) {
   if (client.version < 2 || client.ends()) return;
   rules_.reply(client.connection->out(), {},

@@ -41,6 +41,8 @@ class Hellos {
   void tell_members(Connections& all);
   /// Once per tick. If features became active, clients that may wait for compression hear of it.
   void tell_features(Connections& all);
+  /// Tells the nodes that are connected when the certificate of this one ends, unless they know it.
+  static void tell_certificate(Connections& all, std::uint64_t end_s);
   /// Sends a client another HelloReply, if its version allows that. Call it through Connections,
   /// which makes an idle client active.
   void repeat_welcome(Inbound& client);
@@ -48,6 +50,9 @@ class Hellos {
   /// nullptr: this node lets everybody in.
   [[nodiscard]] Gate* gate() const { return gate_; }
   [[nodiscard]] bool takes_part() const { return members_.takes_part(); }
+  [[nodiscard]] bool has_slot(const Connections& all) const {
+    return rules_.has_slot({all.client_count(), members_.links().extra_count()});
+  }
   /// The number of connections that this shard dials. They count in Config::connections_max.
   [[nodiscard]] std::size_t link_count() const { return members_.links().all().size(); }
 
