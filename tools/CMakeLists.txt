@@ -42,13 +42,14 @@ sluice_tools_part(admin
   certificates/authority.cc certificates/store.cc
   client/access.cc client/answers.cc client/cluster_name.cc client/damage_report.cc client/health.cc client/log_end.cc
   client/login.cc client/members.cc client/participation.cc client/stage_report.cc client/status_board.cc
-  client/time_search.cc
+  client/conditions.cc client/time_search.cc
   commands/access.cc commands/group.cc commands/health.cc commands/leader.cc commands/member.cc commands/status.cc
   commands/tls.cc commands/trim.cc commands/upgrade.cc commands/user.cc)
 sluice_tools_part(node
   node/descriptors.cc node/directory.cc node/disk_watch.cc node/inspect_directory.cc node/inspect_report.cc
   node/inspect_start.cc node/notices.cc node/options.cc node/service_manager.cc node/stop_deadline.cc
   doctor/directory_facts.cc doctor/disk_findings.cc doctor/facts.cc doctor/findings.cc
+  doctor/start_facts.cc doctor/start_findings.cc node/inspect_files.cc
   monitor/cluster_watch.cc monitor/http_server.cc monitor/node_monitor.cc monitor/overview.cc monitor/page_feed.cc
   monitor/process_metrics.cc
   commands/doctor.cc commands/inspect.cc commands/join.cc commands/more_groups.cc commands/recover.cc commands/serve.cc)

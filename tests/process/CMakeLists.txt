@@ -16,7 +16,7 @@ function(process_test name test)
                             SLUICE_LEDGER=$<$<TARGET_EXISTS:replica_ledger>:$<TARGET_FILE:replica_ledger>>
                             SLUICE_SLOW_APPENDS=$<TARGET_FILE:sluice_slow_appends>)
     if(NOT SLUICE_SANITIZE)  # an interpreter cannot load a library with a sanitizer
-      list(APPEND environment SLUICE_LIBRARY=$<TARGET_FILE:sluice_shared>)
+      list(APPEND environment SLUICE_LIBRARY=$<TARGET_FILE:sluice_shared> SLUICE_FAULTS=$<TARGET_FILE:sluice_faults>)
     endif()
   endif()
   add_test(NAME process.${name} COMMAND Python3::Interpreter -m unittest -v ${test}
@@ -37,7 +37,9 @@ endif()
 
 add_executable(sluice_slow_appends slow_appends.cc)
 target_link_libraries(sluice_slow_appends PRIVATE sluice_tools)
-add_dependencies(sluice_tests sluice_slow_appends sluice_shared)
+add_library(sluice_faults MODULE faults.cc)
+target_link_libraries(sluice_faults PRIVATE ${CMAKE_DL_LIBS})
+add_dependencies(sluice_tests sluice_slow_appends sluice_shared sluice_faults)
 
 if(TARGET sluice-postgres)
   add_dependencies(sluice_tests sluice-postgres)

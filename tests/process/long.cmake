@@ -4,6 +4,27 @@ sluice_long(filesystems TESTS process.FullDiskTest.test_s36_where_files_are_copi
 sluice_long(patroni TESTS process.PatroniTest.test_the_leader_is_lost_under_load
             process.PatroniTest.test_a_former_leader_keeps_no_wal_for_the_receiver)
 
+sluice_long(conditions TESTS
+  process.NodeConditionTest.test_a_node_cannot_start_and_is_refused_without_its_directory
+  process.NodeConditionTest.test_a_new_cluster_lacks_a_node
+  process.NodeConditionTest.test_two_followers_do_not_reach_each_other
+  process.NodeConditionTest.test_a_thread_hangs
+  process.NodeConditionTest.test_a_follower_lags
+  process.NodeConditionTest.test_a_clock_is_wrong
+  process.NodeConditionTest.test_clients_take_all_connection_slots
+  process.NodeConditionTest.test_a_node_has_no_descriptors
+  process.NodeConditionTest.test_a_node_has_too_few_threads_for_the_groups
+  process.DiskConditionTest.test_a_disk_hangs
+  process.DiskConditionTest.test_the_only_disk_hangs
+  process.DiskConditionTest.test_a_disk_is_slow
+  process.DiskConditionTest.test_disks_fill
+  process.DamageConditionTest.test_an_entry_is_damaged_on_more_and_more_nodes
+  process.DamageConditionTest.test_a_node_has_cut_its_log
+  process.DamageConditionTest.test_nodes_lose_power
+  process.DamageConditionTest.test_a_node_has_other_committed_entries
+  process.CertificateConditionTest.test_the_audit_log_cannot_be_written
+  process.CertificateConditionTest.test_nodes_whose_certificates_expire_together_keep_their_groups)
+
 # ../compatibility/CMakeLists.txt has the fixture.
 set(upgrade process.OldStoreTest.test_s105_one_node_after_the_other_is_upgraded)
 sluice_long(0.1.0 TESTS ${upgrade})

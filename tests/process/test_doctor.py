@@ -3,13 +3,15 @@
 import json
 import os
 import resource
+import shutil
 import socket
 import subprocess
 import unittest
 from pathlib import Path
 
 from harness.case import ProcessTest
-from harness.env import BINARY, die_with_parent, seconds
+from harness.damage import flip
+from harness.env import BINARY, die_with_parent, seconds, wait_until
 from harness.no_uring import without_uring
 
 
@@ -36,6 +38,11 @@ class DoctorTest(ProcessTest):
                 ("io_uring", (without_uring(BINARY, self.directory),), {"io": "uring"}),
                 ("open_files", ("prlimit", "--nofile=40", BINARY), {"shards": 2}),
                 ("memory", (BINARY,), {"tail-bytes": "1024GiB", "shards": 64}),
+                ("directory", (BINARY,), {"data-dir": Path(self.directory, "not/mounted")}),
+                ("certificates", (BINARY,), {"tls-dir": Path(self.directory, "missing")}),
+                ("audit_log", (BINARY,), {"audit-log": Path(self.directory, "missing/audit.log")}),
+                ("audit_log", (BINARY,), {"audit-log": self.directory}),
+                ("node_files", (BINARY,), {"peer": []}),
                 ("metrics_port", (BINARY,), {"metrics": address}),
                 ("port", (BINARY,), {"listen": address})):
             node.options = good | options
@@ -48,6 +55,60 @@ class DoctorTest(ProcessTest):
         taken.close()
         self.assertEqual(self.doctor("--listen", address)["port"], "warning", "a port for outgoing connections")
         self.assertIn(b"HOST:PORT", self.sluice("doctor", "--listen", "7000", check=2).stderr)
+
+    def test_it_and_inspect_find_the_files_and_options_that_stop_a_used_node(self) -> None:
+        tls, other = Path(self.directory, "tls"), Path(self.directory, "other")
+        for place in tls, other:
+            self.sluice("tls", "init", "--dir", place, "--nodes", 1, check=0)
+        node = self.cluster(size=1, start=False, segment_bytes=1 << 20, batch_bytes_max=64 << 10).nodes[1]
+        data = Path(node.directory)
+        good = node.options = node.options | {"tls-dir": tls / "node-1", "audit-log": data / "own.log"}
+
+        def failures() -> list[str]:
+            levels = self.doctor(*node.arguments()[2:])
+            return [check for check in ("node_files", "certificates", "audit_log") if levels[check] == "failure"]
+        self.assertEqual(failures(), [])
+        node.start()
+        wait_until((data / "members").exists, "the node has stored its members")
+        first_members = (data / "members").read_bytes()
+        login = ("--cluster", node.address, "--cluster-id", "demo", "--tls-dir", tls / "user-operator")
+        self.sluice("user", "add", "shop", *login, "--timeout-ms", 20_000, check=0)
+        wait_until(lambda: (data / "members").read_bytes() != first_members, "it has stored the mark of the users")
+        self.assertEqual(failures(), [])
+        self.assertEqual(node.stop(), 0)
+        keyless = shutil.copytree(tls / "node-1", tls / "keyless", ignore=shutil.ignore_patterns("tls.key"))
+        for check, options in (*(("certificates", {"tls-dir": place})
+                                 for place in ([], keyless, tls / "user-operator", tls / "public", other / "node-1")),
+                               ("node_files", {"cluster-id": "another"}),
+                               ("node_files", {"node-id": 2, "peer": []}),
+                               ("node_files", {"peer": [*good["peer"], "2=127.0.0.1:1"]})):
+            node.options = good | options
+            self.assertEqual(failures(), [check], options)
+            self.sluice(*node.arguments()[1:], check=1)
+
+        node.options = good
+        whole = shutil.copytree(data, f"{data}.whole")
+        for name, damage in (("members", lambda: flip(data / "members", 20)),
+                             ("members", lambda: (data / "members").write_bytes(b"")),
+                             ("access", lambda: flip(data / "access", 20)),
+                             ("run", (data / "shard-0/run").mkdir),
+                             ("restored", (lambda: (data / "members").rename(data / "restored")))):
+            damage()
+            report = json.loads(self.sluice("inspect", data, "--json", check=1).stdout)
+            self.assertRegex(report["damage"][0], f"/{name} ")
+            self.assertEqual((report["damaged"], report["shards"][0]["start"]), (True, "refuses"))
+            self.assertEqual(failures(), ["node_files"], name)
+            self.assertIn(name.encode(), self.sluice(*node.arguments()[1:], check=1).stderr)
+            shutil.rmtree(data)
+            shutil.copytree(whole, data)
+
+        flip(data / "identity.a", 20)
+        self.assertIn(b"identity.a is missing or unusable", self.sluice("inspect", data, check=0).stdout)
+        self.assertEqual(failures(), [])
+        (data / "access").unlink()
+        self.assertIn(b"lets no user in", self.sluice("inspect", data, check=1).stdout)
+        node.start()
+        self.sluice("read", *login, "--timeout-ms", 500, check=1)
 
     def test_it_reads_the_file_of_a_node_and_looks_at_its_process(self) -> None:
         node = self.cluster(size=1, io="epoll").nodes[1]

@@ -140,7 +140,8 @@ class MonitorTest(CopiesCase):
         for name in re.findall(r"# TYPE (?:sluice_)?(\w+)", text):
             self.assertIn(f"`{name}`", PAGE)
         for name in re.findall(r"sluice_(?!copy)\w+", (FOLDER / "alerts.yml").read_text()):
-            self.assertRegex(text, rf"\n{name}\b")
+            # Only a node with a certificate has values of it (test_conditions.py).
+            self.assertRegex(text, rf"\n# TYPE {name} " if "certificate" in name else rf"\n{name}\b")
         self.promtool("test", "rules", ROOT / "tests/process/data/alerts_test.yml")
 
         config = Path(shutil.copy(FOLDER / "alerts.yml", self.directory)).with_name("prometheus.yml")

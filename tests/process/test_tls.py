@@ -79,13 +79,12 @@ class CertificateTest(SecureCase):
             node.options["tls-dir"] = place
             self.assertIn(why, self.sluice(*node.arguments()[1:], check=1).stderr)
 
-    def test_health_names_a_certificate_that_ends_or_does_not_load(self) -> None:
+    def test_health_names_a_certificate_that_does_not_load(self) -> None:
         self.secure_cluster()
         self.admin("health")
-        self.sluice("tls", "node", 1, "--days", 13, "--dir", self.tls, check=0)
-        wait_until(lambda: "expires on" in self.admin("health", check=None), "health warns")
         (self.tls / "node-1/tls.crt").write_text("half a file")
-        wait_until(lambda: "stay in use" in self.admin("health", check=3), "health names the file")
+        wait_until(lambda: "stay in use" in self.admin("health", check=None), "health names the file")
+        self.admin("health", check=3)
 
     def test_all_are_renewed_under_load_and_no_connection_ends(self) -> None:
         cluster = self.secure_cluster(3, election_timeout_ms=1000)

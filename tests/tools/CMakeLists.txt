@@ -13,7 +13,7 @@ sluice_test(tools_test
           bench/retention_test.cc bench/runs_test.cc bench/segment_count_test.cc bench/segment_watch_test.cc
           bench/payload_test.cc bench/verify_test.cc
           node/disk_watch_test.cc tune/report_test.cc tune/search_test.cc monitor/overview_test.cc
-          tune/choice_test.cc)
+          monitor/readiness_test.cc tune/choice_test.cc)
 
 # Runs the binary itself.
 sluice_test(tools_command_test LIBS sluice_tools

@@ -23,10 +23,24 @@ struct AccessWaiter : client::Events {
   std::optional<client::AccessOutcome> outcome;
 };
 
-void judge_expiry(const std::string& whose, std::uint64_t expires_s, AccessFindings& findings) {
+/// Only the node knows the lifetime of its certificate. One of 0.2.0 does not judge it.
+std::uint64_t warning_time_of(const client::NodeStatus& node) {
   constexpr std::uint64_t kWarningS = 14ull * 86'400;
+  const std::uint64_t end_s = node.access.expires_s;
+  // Each newer node has this figure, with any value.
+  const bool is_older =
+      !node.figures.empty() && node.figures.values(Figure::kAccessProblem).empty();
+  if (is_older) return end_s - std::min(end_s, kWarningS);
+  // Just after a renewal, the figures can be those of the old certificate.
+  const bool ends_soon = node.figures.of(Figure::kCertificateEndsSoon) != 0 &&
+                         node.figures.of(Figure::kCertificateEndS) == end_s;
+  return ends_soon ? 0 : end_s;
+}
+
+void judge_expiry(const std::string& whose, std::uint64_t warns_s, std::uint64_t expires_s,
+                  AccessFindings& findings) {
   const auto now_s = static_cast<std::uint64_t>(std::time(nullptr));
-  if (expires_s == 0 || expires_s > now_s + kWarningS) return;
+  if (expires_s == 0 || now_s < warns_s) return;
   findings.problems.push_back(fmt::format("the certificate of {} {} on {}: run 'sluice tls renew'",
                                           whose, expires_s > now_s ? "expires" : "expired",
                                           date_text(expires_s)));
@@ -76,14 +90,15 @@ AccessFindings judge_access(const std::vector<client::NodeStatus>& nodes,
   for (const client::NodeStatus& node : nodes) {
     is_exposed |= node.access.exposed;
     is_between |= node.access.mode == AccessMode::kBoth;
-    judge_expiry(name_of(node), node.access.expires_s, findings);
+    judge_expiry(name_of(node), warning_time_of(node), node.access.expires_s, findings);
     if (!node.access.problem.empty()) {
       findings.problems.push_back(fmt::format("{}: {}", name_of(node), node.access.problem));
     }
   }
   if (const std::string own = login.credentials().tls_dir; !own.empty()) {
     const auto context = tls::Context::open(own);
-    if (context) judge_expiry(own, (*context)->loaded()->expires_s, findings);
+    const auto loaded = context ? (*context)->loaded() : nullptr;
+    if (loaded) judge_expiry(own, loaded->warns_s, loaded->expires_s, findings);
   }
   if (is_between) {
     findings.problems.push_back(

@@ -9,8 +9,10 @@
 
 #include "tools/cli/sizes.h"
 #include "tools/client/answers.h"
+#include "tools/client/conditions.h"
 #include "tools/client/damage_report.h"
 #include "tools/client/participation.h"
+#include "wire/feature_set.h"
 
 namespace sluice::tools {
 namespace {
@@ -106,15 +108,40 @@ std::string refusal_problem(const client::NodeStatus& node) {
   return problem;
 }
 
+std::string link_problem(const client::NodeStatus& node,
+                         const std::vector<client::NodeStatus>& nodes) {
+  std::string peers;
+  for (const NodeId peer : unconnected_peers(node, nodes))
+    peers += fmt::format("{}node {}", peers.empty() ? "" : ", ", peer.value());
+  if (peers.empty()) return "";
+  return fmt::format(
+      "{} has no connection to {}: check the network, and the addresses in 'sluice member list'",
+      name_of(node), peers);
+}
+
+/// The node was asked for its figures, and has not answered.
+bool withheld_figures(const client::NodeStatus& node) {
+  return node.takes_part && node.access.known && has_all(node.features, kRepair) &&
+         node.figures.empty();
+}
+
 std::string problem_of(const client::NodeStatus& node, const std::vector<client::NodeStatus>& nodes,
                        const Leaders& leaders, std::uint64_t lag_max) {
-  if (!node.reachable)
-    return fmt::format("{} is not reachable ({})", name_of(node), code_name(node.code));
+  if (!node.reachable) {
+    const bool has_expired = std::ranges::any_of(
+        nodes, [&](const client::NodeStatus& other) { return is_expired_for(other, node.node); });
+    return fmt::format("{} is not reachable ({}){}", name_of(node), code_name(node.code),
+                       has_expired ? ": its certificate has expired. Run 'sluice tls renew'" : "");
+  }
   if (!node.takes_part)
     return fmt::format("{} takes no part in the cluster{}", name_of(node),
                        reason_apart(node, nodes));
-  const std::string refusal = refusal_problem(node);
-  return refusal.empty() ? lag_problem(node, leaders, lag_max) : refusal;
+  for (const std::string& problem :
+       {refusal_problem(node), link_problem(node, nodes), lag_problem(node, leaders, lag_max)}) {
+    if (!problem.empty()) return problem;
+  }
+  if (!withheld_figures(node)) return "";
+  return fmt::format("{} did not answer in time, so its damage is not known", name_of(node));
 }
 
 }  // namespace
@@ -141,9 +168,14 @@ Health judge_health(const std::vector<client::NodeStatus>& nodes, const HealthRu
   const auto is_full = [](const client::NodeStatus& node) { return node.space.disk_full; };
   const auto full = static_cast<std::size_t>(
       std::ranges::count_if(nodes, [&](const auto& node) { return votes(node) && is_full(node); }));
+  const auto writers = static_cast<std::size_t>(std::ranges::count_if(
+      nodes, [&](const auto& node) { return votes(node) && !cannot_write(node); }));
   if (reached > voters / 2 && reached - full <= voters / 2) {
     health.serves = false;
     health.problems.push_back("no majority has room for entries, so appends are refused");
+  } else if (reached > voters / 2 && writers <= voters / 2) {
+    health.serves = false;
+    health.problems.push_back("no majority has a disk that writes, so appends wait");
   }
   judge_disks(nodes, rules, health);
   const Leaders leaders = leaders_of(nodes);
@@ -157,6 +189,8 @@ Health judge_health(const std::vector<client::NodeStatus>& nodes, const HealthRu
   for (const client::NodeStatus& node : nodes) {
     for (std::string& problem : damage_problems(node))
       health.problems.push_back(std::move(problem));
+    for (NodeCondition& condition : conditions_of(node))
+      health.problems.push_back(std::move(condition.problem));
   }
   for (const Outsider& outsider : outsiders) {
     // If the node knows the reason itself, another line gives it.

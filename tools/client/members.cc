@@ -13,6 +13,7 @@
 #include "tools/cli/sizes.h"
 #include "tools/cli/usage.h"
 #include "tools/client/answers.h"
+#include "tools/client/conditions.h"
 #include "tools/client/participation.h"
 #include "tools/client/status_board.h"
 #include "wire/feature_set.h"
@@ -74,7 +75,7 @@ class StatusAsker : private client::Events {
                  .members = {},
                  .refusal = {}};
     if (all.reachable()) add_others(all.nodes);
-    look_again(all.nodes);
+    look_again(all.nodes, /*at_links=*/with_figures);
     spread_deletions(all.nodes);
     if (with_figures) add_figures(all.nodes);
     if (members_) all.members = members_->members;
@@ -83,7 +84,7 @@ class StatusAsker : private client::Events {
   }
 
  private:
-  void look_again(std::vector<client::NodeStatus>& nodes) {
+  void look_again(std::vector<client::NodeStatus>& nodes, bool at_links) {
     constexpr int kLooksMax = 10, kLooksOfUnreachableMax = 3;
     constexpr std::uint64_t kPauseNs = 200'000'000;
     for (int looks = 0; looks < kLooksMax && !loop_.stopped(); ++looks) {
@@ -91,6 +92,8 @@ class StatusAsker : private client::Events {
       for (std::size_t i = 0; i < nodes.size(); ++i) {
         const bool closed = !nodes[i].reachable && nodes[i].code == Errc::kUnreachable;
         if (closed && looks < kLooksOfUnreachableMax) again.push_back(i);
+        // A node that has just started is dialled a moment later.
+        if (at_links && !unconnected_peers(nodes[i], nodes).empty()) again.push_back(i);
       }
       for (const Outsider& outsider : outsiders_of(nodes))
         again.push_back(static_cast<std::size_t>(outsider.node - nodes.data()));

@@ -33,7 +33,8 @@ class HealthCommand : public Command {
     return "Checks a cluster, for monitoring. Exit status 0: each group has a leader, and all "
            "nodes are reachable, follow closely, and have room on disks that are not much slower "
            "than the others. 3: all groups take appends, but there is a problem, such as a missing "
-           "node or damaged entries. 1: a group takes no appends, or no node can be reached.";
+           "node, damaged entries, or a certificate that expires soon. 1: a group takes no "
+           "appends, or no node can be reached.";
   }
 
   void declare(OptionSet& options) override {
@@ -51,6 +52,8 @@ class HealthCommand : public Command {
     AllNodes all = ask_all_nodes(cluster_, /*with_figures=*/true);
     use_members(all);
     Health health = judge_health(all.nodes, rules_);
+    if (!all.reachable() && !all.refusal.empty())
+      health.problems.push_back("no node accepts the connection" + all.refusal);
     const AccessFindings findings = judge_access(all.nodes, cluster_.login);
     for (const std::string& problem : findings.problems) health.problems.push_back(problem);
     if (std::ranges::any_of(all.nodes, hides_its_figures)) {

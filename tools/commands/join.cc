@@ -105,13 +105,18 @@ void join(Config& config, const std::vector<std::string>& seeds, const std::stri
     options.address = address;
     options.token = random_token();
   }
-  client::MembersOutcome members = ask_members(cluster, options);
+  // A request hears only the signals that come while it waits.
+  const auto ask = [&](const client::MembersOptions& request) {
+    if (config.start_stopped && config.start_stopped()) throw Failure("stopped while it joined");
+    return ask_members(cluster, request);
+  };
+  client::MembersOutcome members = ask(options);
   const NodeId node = begun.node == kNoNode ? members.node : begun.node;
   const auto own = [&] { return std::ranges::find(members.members, node, &client::Member::node); };
   // The node that answers may not have heard of this one yet.
   for (int tries = 0; tries < kTriesMax && own() == members.members.end(); ++tries) {
     std::this_thread::sleep_for(kJoinPause);
-    members = ask_members(cluster, {.timeout_ms = options.timeout_ms});
+    members = ask({.timeout_ms = options.timeout_ms});
   }
   take_identity(config, node);
   if (begun.node == kNoNode && !may_have_own_shards(config, members))

@@ -136,12 +136,6 @@ class Serve : public Command {
            "disk with 'sluice serve --join', then run 'sluice member replace OLD --by NEW'"});
     }
     std::uint32_t more_groups = groups_to_ask_for(config);
-    if (!node_.seeds().empty()) {
-      const std::uint32_t asked = std::max(config.groups, more_groups);
-      notify_service_manager("STATUS=joins its cluster");
-      join(config, node_.seeds(), node_.address());
-      more_groups = asked > config.groups && config.groups != 0 ? asked : more_groups;
-    }
     // The signals are blocked before the engine's threads exist; the engine that they stop is
     // known only later, so a signal that comes before is remembered.
     std::unique_ptr<Engine> engine;
@@ -161,10 +155,18 @@ class Serve : public Command {
     };
     // A service has no terminal, and SIGHUP often means "read your configuration again" there.
     StopSignal stop(on_stop, has_terminal() ? Hangup::kStops : Hangup::kIgnored);
-    notify_service_manager("STATUS=reads its log");
     config.start_stopped = [&stop] { return stop.stopped(); };
     std::optional<NodeMonitor> monitor;
     if (!metrics_.empty()) monitor.emplace(metrics_, config);
+    if (!node_.seeds().empty()) {
+      const std::uint32_t asked = std::max(config.groups, more_groups);
+      notify_service_manager("STATUS=joins its cluster");
+      if (monitor) monitor->set_joining(true);
+      join(config, node_.seeds(), node_.address());
+      if (monitor) monitor->set_joining(false);
+      more_groups = asked > config.groups && config.groups != 0 ? asked : more_groups;
+    }
+    notify_service_manager("STATUS=reads its log");
     std::expected<std::unique_ptr<Engine>, std::string> started = Engine::start(config);
     if (!started && stop.stopped()) return;
     if (!started) throw Failure(started.error());

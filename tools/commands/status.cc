@@ -15,6 +15,7 @@
 #include "tools/cli/table.h"
 #include "tools/client/access.h"
 #include "tools/client/answers.h"
+#include "tools/client/conditions.h"
 #include "tools/client/damage_report.h"
 #include "tools/client/formats.h"
 #include "tools/client/members.h"
@@ -72,8 +73,10 @@ class StatusCommand : public Command {
       print_scrub(nodes);
       print_formats(all);
     }
-    for (const client::NodeStatus& node : nodes)
+    for (const client::NodeStatus& node : nodes) {
       for (const std::string& line : damage_problems(node)) fmt::print(stderr, "{}\n", line);
+      for (const NodeCondition& one : conditions_of(node)) fmt::print(stderr, "{}\n", one.problem);
+    }
     for (const Outsider& outsider : outsiders_of(nodes))
       if (!abstains(*outsider.node)) fmt::print(stderr, "{}\n", outsider_text(outsider));
     const AccessFindings findings = judge_access(nodes, cluster_.login);

@@ -60,8 +60,9 @@ void look_for_node(const std::string& data_dir, DataDirFacts& facts) {
 DataDirFacts directory_facts(io::Io& io, const std::string& data_dir) {
   std::error_code error;
   fs::path path = fs::absolute(data_dir, error).lexically_normal();
-  while (!fs::exists(path, error) && path.has_relative_path()) path = path.parent_path();
   DataDirFacts facts;
+  facts.lacks_parent = !fs::exists((path / "").parent_path().parent_path(), error);
+  while (!fs::exists(path, error) && path.has_relative_path()) path = path.parent_path();
   facts.path = path;
   if (::eaccess((path / ".").c_str(), R_OK | W_OK | X_OK) != 0) facts.error = errno;
   if (const fs::space_info space = fs::space(path, error); !error) {

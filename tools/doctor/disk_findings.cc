@@ -17,6 +17,10 @@ Finding judge_access(const DataDirFacts& facts) {
     return {kOk, fmt::format("a node runs in {}: the limits are those of its process {}",
                              facts.path, facts.node_process)};
   }
+  if (facts.lacks_parent) {
+    return {kFailure, "the parent of the data directory does not exist in " + facts.path,
+            "the node does not start", "mount its disk, or create the parent (mkdir -p)"};
+  }
   if (facts.error == 0) return {kOk, "this user can write in " + facts.path};
   return {kFailure,
           fmt::format("this user cannot write in {}: {}", facts.path, std::strerror(facts.error)),

@@ -124,6 +124,10 @@ MachineFacts machine_facts(const Config& config, const std::string& metrics_addr
   if (!made) throw Failure(io::explain_io_error(error));
   MachineFacts facts;
   if (!config.data_dir.empty()) facts.directory = directory_facts(**made, config.data_dir);
+  if (facts.directory) facts.store = store_facts(**made, config.data_dir);
+  if (!config.tls_dir.empty()) facts.certificates = certificate_facts(config.tls_dir);
+  if (!config.audit_log.empty() || (facts.certificates && facts.directory))
+    facts.audit = audit_facts(config);
   facts.process = process_facts(facts.directory ? facts.directory->node_process : 0);
   facts.clock = clock_facts();
   if (!config.listen.empty()) facts.listen = address_facts(**made, config.listen, /*is_own=*/true);

@@ -10,15 +10,17 @@
 #include "engine/io/io.h"
 #include "engine/node/cgroup.h"
 #include "engine/node/resources.h"
+#include "tools/node/inspect_files.h"
 #include "tools/tune/disk_facts.h"
 
 namespace sluice::tools {
 
 struct DataDirFacts {
-  std::string path;          // the data directory, or the nearest one above it that exists
-  int error = 0;             // why this user cannot write there
-  std::uint32_t shards = 0;  // 0: it has no log yet
-  int node_process = 0;      // of the node that runs there; 0: none
+  std::string path;           // the data directory, or the nearest one above it that exists
+  int error = 0;              // why this user cannot write there
+  bool lacks_parent = false;  // a start makes the directory, but none above it
+  std::uint32_t shards = 0;   // 0: it has no log yet
+  int node_process = 0;       // of the node that runs there; 0: none
   std::uint64_t used_bytes = 0, available_bytes = 0;  // of the filesystem
   DiskFacts disk;
   std::optional<io::FileTraits> traits;
@@ -51,16 +53,43 @@ struct AddressFacts {
   bool is_ephemeral = false;  // outgoing connections may take this port
 };
 
+/// The small files of a data directory that has been used.
+struct StoreFacts {
+  storage::DirectoryIdentity identity;
+  bool shards_may_change = false;
+  NodeFiles files;
+};
+
+struct CertificateFacts {
+  std::string problem{};  // why a node cannot start with them
+  std::uint64_t origin = 0, expires_s = 0;
+  bool ends_soon = false;
+};
+
+struct AuditFacts {
+  std::string path;
+  int error = 0, rename_error = 0;
+};
+
 struct MachineFacts {
   ProcessFacts process;
   ClockFacts clock;
   std::optional<DataDirFacts> directory;
   std::optional<AddressFacts> listen, metrics;
   std::vector<AddressFacts> peers;
+  std::optional<StoreFacts> store;
+  std::optional<CertificateFacts> certificates;
+  std::optional<AuditFacts> audit;
 };
 
 /// Takes no lock, and writes only to a file without a name.
 [[nodiscard]] DataDirFacts directory_facts(io::Io& io, const std::string& data_dir);
+
+// These change no file (start_facts.cc).
+/// Nothing: the directory is new.
+[[nodiscard]] std::optional<StoreFacts> store_facts(io::Io& io, const std::string& data_dir);
+[[nodiscard]] CertificateFacts certificate_facts(const std::string& tls_dir);
+[[nodiscard]] AuditFacts audit_facts(const Config& config);
 
 /// Leaves out the directory and the port if `config` has none. Connects to nobody. Throws Failure.
 [[nodiscard]] MachineFacts machine_facts(const Config& config, const std::string& metrics_address);

@@ -211,6 +211,9 @@ std::vector<Finding> judge_machine(const MachineFacts& facts, Config config) {
                            : Finding{Finding::Level::kUnknown, "give --listen"});
   if (facts.metrics) add("metrics_port", judge_port(*facts.metrics, facts));
   add("names", judge_names(facts));
+  add("node_files", directory ? judge_store(facts.store, config) : no_directory);
+  add("certificates", judge_certificates(facts, config));
+  add("audit_log", judge_audit_log(facts.audit, config));
   return findings;
 }
 

@@ -33,4 +33,9 @@ struct Finding {
 [[nodiscard]] Finding judge_space(const DataDirFacts& facts, const Config& config);
 [[nodiscard]] Finding judge_write_cache(const DataDirFacts& facts);
 
+// The checks of start_findings.cc, likewise.
+[[nodiscard]] Finding judge_store(const std::optional<StoreFacts>& facts, const Config& config);
+[[nodiscard]] Finding judge_certificates(const MachineFacts& facts, const Config& config);
+[[nodiscard]] Finding judge_audit_log(const std::optional<AuditFacts>& facts, const Config& config);
+
 }  // namespace sluice::tools

@@ -2,8 +2,20 @@
 groups:
   - name: sluice
     rules:
+      # No node of the job has an open log: all are down, hang or start, or their targets are gone. An outage that is
+      # older than a day keeps this alert and the next one alive through ALERTS, as long as Prometheus has the targets.
+      - alert: SluiceClusterDown
+        expr: >
+          (count by (job) (last_over_time(sluice_groups[1d]))
+           or count by (job) (ALERTS{alertname="SluiceClusterDown"} and on (job) up))
+          unless count by (job) (sluice_groups)
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "No node of {{ $labels.job }} serves. Start the nodes, and run sluice health."
+
       - alert: SluiceNodeDown
-        expr: up == 0 and on (job, instance) last_over_time(sluice_build_info[1d])
+        expr: up == 0 and on (job, instance) (last_over_time(sluice_build_info[1d]) or ALERTS{alertname="SluiceNodeDown"})
         for: 2m
         labels: {severity: warning}
         annotations:
@@ -29,6 +41,13 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} has no connection to node {{ $labels.peer }}."
+
+      - alert: SluicePeerRefused
+        expr: sluice_peers_refused == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} and another node refuse each other. Run sluice health."
 
       - alert: SluiceLeadersChangeOften
         expr: sum by (job) (increase(sluice_leader_changes_total[15m])) / max by (job) (sluice_groups) > 8
@@ -58,8 +77,17 @@ groups:
         annotations:
           summary: "The disk of {{ $labels.instance }} is 85 % full, or will be full within four hours."
 
+      - alert: SluiceDiskHangs
+        expr: sluice_disk_hung == 1
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "The disk of {{ $labels.instance }} completes no operation."
+
       - alert: SluiceDiskSlow
-        expr: rate(sluice_disk_flush_seconds_total[5m]) / rate(sluice_disk_flushes_total[5m]) > 0.1 or sluice_disk_write_seconds > 30
+        expr: >
+          rate(sluice_disk_flush_seconds_total[5m]) / rate(sluice_disk_flushes_total[5m]) > 0.1
+          or sluice_disk_write_seconds > 30 or (sluice_disk_write_seconds and sluice_disk_slow == 1)
         for: 10m
         labels: {severity: warning}
         annotations:
@@ -80,11 +108,52 @@ groups:
           summary: "{{ $labels.instance }} keeps refusing requests as {{ $labels.code }}."
 
       - alert: SluiceConnectionsRunOut
-        expr: sluice_client_connections / sluice_connections_limit > 0.9
+        expr: sluice_client_connections / sluice_connections_limit > 0.9 or sluice_connections_full == 1
         for: 5m
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} has few free connections. Raise --connections-max."
+
+      - alert: SluiceDescriptorsMissing
+        expr: sluice_descriptors_missing == 1
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} cannot open files or accept connections. Raise its limit of open files."
+
+      - alert: SluiceGroupsMissing
+        expr: sluice_groups_missing == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has too few threads for all groups. Start it with more --shards."
+
+      - alert: SluiceClockWrong
+        expr: sluice_clock_error_seconds > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The clock of {{ $labels.instance }} is wrong by {{ $value | humanizeDuration }}."
+
+      - alert: SluiceCertificateExpires
+        expr: sluice_certificate_expires_soon == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The certificate of {{ $labels.instance }} expires soon. Run sluice tls renew."
+
+      - alert: SluiceCertificateExpired
+        expr: sluice_certificate_expired == 1
+        labels: {severity: critical}
+        annotations:
+          summary: "The certificate of {{ $labels.instance }} has expired. Run sluice tls renew."
+
+      - alert: SluiceAccessProblem
+        expr: sluice_access_problem == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} cannot load its new certificates, or write its audit log. Run sluice health."
 
       - alert: SluiceDiskRots
         expr: increase(sluice_repaired_batches_total[1h]) > 0
@@ -112,6 +181,20 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} lost the end of its log, and does not vote. Its log says why."
+
+      - alert: SluiceUnproven
+        expr: sluice_groups_unproven > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} lost power, and its vote does not count yet. Start the other voters."
+
+      # The metric stays until the node restarts, so the alert ends after an hour.
+      - alert: SluiceEntriesLost
+        expr: sluice_groups_cut_short > 0 unless sluice_groups_cut_short == sluice_groups_cut_short offset 1h
+        labels: {severity: critical}
+        annotations:
+          summary: "A majority lost power: {{ $value }} groups led by {{ $labels.instance }} may lack acknowledged entries."
 
       - alert: SluiceLogsDiffer
         expr: sluice_logs_differ == 1

@@ -34,7 +34,8 @@ HttpAnswer NodeMonitor::answer(std::string_view path) {
   if (path == "/metrics") return metrics();
   if (path == "/") return {200, kStatusPage, "text/html; charset=utf-8"};
   if (path == "/status.json")
-    return engine_ != nullptr ? feed_->newest() : HttpAnswer{503, "opens its log\n"};
+    return engine_ != nullptr ? feed_->newest()
+                              : HttpAnswer{503, fmt::format("{}\n", start_step())};
   if (path != "/livez" && path != "/readyz")
     return {404, "here are /, /metrics, /livez and /readyz\n"};
   const Readiness::Verdict verdict = look();
@@ -47,7 +48,7 @@ Readiness::Verdict NodeMonitor::look() {
   constexpr std::uint64_t kFreshNs = 100'000'000;
   constexpr std::uint32_t kAnswerMsMax = 4000;
   Engine* const engine = engine_;
-  if (engine == nullptr) return {false, "opens its log"};
+  if (engine == nullptr) return {false, start_step()};
   if (monotonic_ns() >= fresh_until_ns_) {
     figures_ = engine->figures(kAnswerMsMax);
     fresh_until_ns_ = monotonic_ns() + kFreshNs;

@@ -16,9 +16,11 @@ namespace sluice::tools {
 
 class NodeMonitor {
  public:
-  /// Answers from now on, while the node still opens its log. Throws as HttpServer does.
+  /// Answers from now on, while the node still joins or opens its log. Throws as HttpServer does.
   NodeMonitor(const std::string& address, const Config& config);
 
+  /// The node waits for an answer of its cluster, or has one.
+  void set_joining(bool joins) { joins_ = joins; }
   /// The node runs. It outlives the monitor.
   void watch(Engine& engine);
 
@@ -26,10 +28,14 @@ class NodeMonitor {
   [[nodiscard]] HttpAnswer answer(std::string_view path);
   [[nodiscard]] HttpAnswer metrics();
   [[nodiscard]] Readiness::Verdict look();
+  [[nodiscard]] std::string_view start_step() const {
+    return joins_ ? "joins its cluster" : "opens its log";
+  }
 
   const Config config_;
   std::optional<PageFeed> feed_;  // made before engine_ is set
   std::atomic<Engine*> engine_ = nullptr;
+  std::atomic<bool> joins_ = false;
   Readiness readiness_;
   Result<Figures> figures_ = fail(Errc::kShuttingDown);
   std::uint64_t fresh_until_ns_ = 0;

@@ -8,6 +8,7 @@
 #include "tools/cli/moment.h"
 #include "tools/cli/sizes.h"
 #include "tools/cli/table.h"
+#include "tools/client/conditions.h"
 #include "tools/client/stage_report.h"
 
 namespace sluice::tools {
@@ -50,9 +51,22 @@ void add_rates(const Figures& before, const Figures& now, NodeOverview& row,
   row.disk_p99_ms = percentile_ms(disk, 0.99);
 }
 
-std::string_view node_state(const client::NodeStatus& node, double lag_seconds) {
+bool lacks_link(const client::NodeStatus& node, const Readings& all) {
+  return std::ranges::any_of(all, [&](const auto& other) {
+    return other.second.reachable && other.second.figures.of(Figure::kRemoved) == 0 &&
+           node.figures.of(Figure::kPeerMissing, other.first.value()) != 0;
+  });
+}
+
+std::string_view node_state(NodeId id, const Readings& all, double lag_seconds) {
+  const client::NodeStatus& node = all.at(id);
   constexpr double kLagSecondsMax = 5;
   const Figures& figures = node.figures;
+  const bool has_expired = figures.of(Figure::kCertificateExpired) != 0 ||
+                           std::ranges::any_of(all, [id](const auto& other) {
+                             return is_expired_for(other.second, id);
+                           });
+  if (has_expired) return "certificate expired";
   if (!node.reachable) return code_name(node.code);
   if (figures.empty()) return "older version";
   if (figures.of(Figure::kRemoved) != 0) return "removed";
@@ -63,7 +77,12 @@ std::string_view node_state(const client::NodeStatus& node, double lag_seconds) 
   if (!figures.values(Figure::kDiffersFrom).empty()) return "log differs";
   if (figures.of(Figure::kGroupsAbstaining) != 0) return "abstains";
   if (figures.of(Figure::kBatchesDamaged) != 0) return "damaged";
-  return lag_seconds > kLagSecondsMax ? "behind" : "ok";
+  if (const auto conditions = conditions_of(node); !conditions.empty()) return conditions[0].name;
+  if (figures.of(Figure::kDiskSlow) != 0) return "disk slow";
+  if (lacks_link(node, all)) return "link down";
+  if (lag_seconds > kLagSecondsMax) return "behind";
+  if (figures.of(Figure::kCertificateEndsSoon) != 0) return "certificate expires";
+  return figures.of(Figure::kAccessProblem) != 0 ? "access problem" : "ok";
 }
 
 NodeOverview node_overview(NodeId id, const Readings& all) {
@@ -78,13 +97,17 @@ NodeOverview node_overview(NodeId id, const Readings& all) {
   row.disk_free_bytes = node.figures.of(Figure::kDiskFreeBytes);
   row.disk_bytes = node.figures.of(Figure::kDiskBytes);
   row.log_bytes = node.figures.of(Figure::kLogBytes);
+  std::uint64_t groups = 0, led = 0;
   for (const auto& [leader_id, leader] : all) {
+    groups = std::max(groups, leader.figures.of(Figure::kGroups));
+    led += leader.figures.of(Figure::kGroupsLed);
     row.lag_entries += leader.figures.of(Figure::kLagEntries, id.value());
     row.lag_bytes += leader.figures.of(Figure::kLagBytes, id.value());
     row.lag_seconds =
         std::max(row.lag_seconds, ms_of(leader.figures.of(Figure::kLagNs, id.value())) / 1000);
   }
-  row.state = node_state(node, row.lag_seconds);
+  row.lag_is_known = groups > 0 && led >= groups;
+  row.state = node_state(id, all, row.lag_seconds);
   return row;
 }
 
@@ -109,8 +132,9 @@ Overview overview_of(const Readings& before, const Readings& now) {
     return std::ranges::count(overview.nodes, state, &NodeOverview::state);
   };
   const bool all_led = overview.groups > 0 && overview.groups_led == overview.groups;
-  // With full disks a group keeps its leader, and may still lack a majority that can write.
-  const auto full = with("disk full");
+  // With full or hung disks a group keeps its leader, and may still lack a majority that can write.
+  const auto full =
+      std::ranges::count_if(now, [](const auto& one) { return cannot_write(one.second); });
   const auto down =
       std::ranges::count_if(now, [](const auto& one) { return !one.second.reachable; });
   if (all_led && (full == 0 || 2 * (full + down) < std::ssize(now)))
@@ -125,6 +149,7 @@ std::string overview_json(const Overview& overview) {
   Json nodes = Json::array();
   for (const NodeOverview& row : overview.nodes) {
     const auto measured = [&](std::uint64_t value) { return row.measured ? Json(value) : Json(); };
+    const auto lag = [&](auto value) { return row.lag_is_known ? Json(value) : Json(); };
     nodes.push_back({{"node", row.node.value()},
                      {"address", row.address},
                      {"program", row.program},
@@ -134,9 +159,9 @@ std::string overview_json(const Overview& overview) {
                      {"disk_free_bytes", measured(row.disk_free_bytes)},
                      {"disk_bytes", measured(row.disk_bytes)},
                      {"log_bytes", measured(row.log_bytes)},
-                     {"lag_entries", row.lag_entries},
-                     {"lag_bytes", row.lag_bytes},
-                     {"lag_seconds", row.lag_seconds},
+                     {"lag_entries", lag(row.lag_entries)},
+                     {"lag_bytes", lag(row.lag_bytes)},
+                     {"lag_seconds", lag(row.lag_seconds)},
                      {"entries_per_s", known(row.entries_per_s)},
                      {"written_bytes_per_s", known(row.written_bytes_per_s)},
                      {"read_bytes_per_s", known(row.read_bytes_per_s)},
@@ -170,7 +195,8 @@ std::string overview_text(const Overview& overview) {
   for (const NodeOverview& row : overview.nodes) {
     const std::string id = std::to_string(row.node.value());
     states.push_back({id, row.address, row.state,
-                      row.lag_entries == 0
+                      !row.lag_is_known ? "-"
+                      : row.lag_entries == 0
                           ? "0"
                           : fmt::format("{} ({}, {:.0f} s)", row.lag_entries,
                                         rounded_size(row.lag_bytes), row.lag_seconds)});

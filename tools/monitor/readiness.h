@@ -24,6 +24,14 @@ class Readiness {
     if (node.of(Figure::kRemoved) != 0) return {false, "was removed from the cluster"};
     if (node.of(Figure::kPeersRefused) != 0 && node.of(Figure::kMajorityMissing) != 0)
       return {false, "is refused by other nodes: see its log"};
+    // While it leads, or if no other node is better, its open connections are all that serves.
+    const bool has_expired = node.of(Figure::kCertificateExpired) != 0;
+    const bool has_left =
+        node.of(Figure::kGroupsLed) == 0 && node.of(Figure::kValidVoterConnected) != 0;
+    has_left_ = has_expired && (has_left_ || has_left);
+    if (has_left_ || (has_expired && node.of(Figure::kMajorityMissing) != 0))
+      return {false, "has an expired certificate"};
+    if (has_expired) return {true, "serves its open connections with an expired certificate"};
     const bool founds = node.of(Figure::kFounding) != 0;
     // Later elections do not count: they would take all nodes out of service at once.
     caught_up_ |=
@@ -37,6 +45,7 @@ class Readiness {
  private:
   std::uint64_t connect_ns_;
   bool caught_up_ = false;
+  bool has_left_ = false;  // it has given its leaderships away because of its certificate
 };
 
 }  // namespace sluice::tools

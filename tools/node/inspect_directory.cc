@@ -21,11 +21,11 @@
 #include "engine/storage/index_files.h"
 #include "engine/storage/lost_end.h"
 #include "engine/storage/manifest_file.h"
-#include "engine/storage/members_file.h"
 #include "segments/names.h"
 #include "segments/recovery.h"
 #include "segments/replay.h"
 #include "tools/cli/errors.h"
+#include "tools/node/inspect_files.h"
 #include "tools/node/inspect_start.h"
 #include "wire/checksum.h"
 
@@ -121,11 +121,22 @@ void conclude(const segments::Options& options, std::vector<segments::SegmentSca
 }
 
 /// As a start decides it (engine/shard/shard_open.cc).
-bool can_rejoin(io::Io& io, const std::string& data_dir, const storage::OpenDirectory& opened) {
-  const auto file = storage::read_members(io, data_dir);
-  if (!has_all(opened.features.active, kRepair) || !file || !*file) return false;
-  const auto members = catalogue::decode((*file)->catalogue);
-  return members && members->with(catalogue::State::kVoter).size() >= 3;
+bool can_rejoin(const NodeFiles& files, const storage::OpenDirectory& opened) {
+  return has_all(opened.features.active, kRepair) && files.members &&
+         files.members->with(catalogue::State::kVoter).size() >= 3;
+}
+
+/// A node stores the number of groups before it writes a new group.
+void check_group_count(const NodeFiles& files, DirectoryFacts& facts) {
+  for (const ShardFacts& shard : facts.shards) {
+    if (!files.members || shard.groups.empty()) continue;
+    const std::uint32_t last = shard.groups.back().group.value();
+    if (last < std::max(files.groups, 1u)) continue;
+    return facts.damage.push_back(fmt::format(
+        "{}/members is older than the log, which has group {}; delete it, and start this node once "
+        "with --join and the address of another one",
+        facts.path, last));
+  }
 }
 
 std::optional<std::string> read_lost_mark(io::Io& io, const std::string& directory) {
@@ -139,7 +150,8 @@ std::optional<std::string> read_lost_mark(io::Io& io, const std::string& directo
 }
 
 ShardFacts inspect_shard(io::Io& io, const std::string& data_dir,
-                         const storage::OpenDirectory& opened, ShardId shard) {
+                         const storage::OpenDirectory& opened, const NodeFiles& files,
+                         ShardId shard) {
   const storage::DirectoryIdentity& identity = opened.identity;
   ShardFacts facts;
   facts.shard = shard;
@@ -208,8 +220,7 @@ ShardFacts inspect_shard(io::Io& io, const std::string& data_dir,
   }
   conclude(options, scans, std::move(others), manifest, replay, facts);
   if (is_refused) return facts;
-  foresee_start(io, {directory, names, options, manifest, scans, can_rejoin(io, data_dir, opened)},
-                facts);
+  foresee_start(io, {directory, names, options, manifest, scans, can_rejoin(files, opened)}, facts);
   return facts;
 }
 
@@ -225,8 +236,15 @@ DirectoryFacts inspect_directory(const std::string& path) {
   DirectoryFacts facts;
   facts.path = path;
   facts.identity = opened->identity;
+  const NodeFiles files = check_node_files(**ring, path, facts.identity);
+  facts.damage = files.damage;
+  facts.notes = files.notes;
   for (std::uint32_t shard = 0; shard < facts.identity.shards; ++shard)
-    facts.shards.push_back(inspect_shard(**ring, path, *opened, ShardId(shard)));
+    facts.shards.push_back(inspect_shard(**ring, path, *opened, files, ShardId(shard)));
+  check_group_count(files, facts);
+  if (!facts.damage.empty()) {
+    for (ShardFacts& shard : facts.shards) shard.start = StartAction::kRefuses;
+  }
   if (opened->lock != io::Handle::kNone) (*ring)->close(opened->lock);
   return facts;
 }

@@ -152,7 +152,8 @@ std::string shard_text(const ShardFacts& shard) {
 }  // namespace
 
 bool DirectoryFacts::damaged() const {
-  return std::ranges::any_of(shards, [](const ShardFacts& shard) { return !shard.damage.empty(); });
+  return !damage.empty() ||
+         std::ranges::any_of(shards, [](const ShardFacts& shard) { return !shard.damage.empty(); });
 }
 
 bool DirectoryFacts::torn_tail() const {
@@ -167,6 +168,8 @@ Json inspect_json(const DirectoryFacts& facts) {
   json["directory_id"] = storage::to_hex(facts.identity.directory);
   json["torn_tail"] = facts.torn_tail();
   json["damaged"] = facts.damaged();
+  json["damage"] = facts.damage;
+  json["notes"] = facts.notes;
   json["shards"] = Json::array();
   for (const ShardFacts& shard : facts.shards) json["shards"].push_back(shard_json(shard));
   return json;
@@ -178,6 +181,8 @@ std::string inspect_text(const DirectoryFacts& facts) {
                   facts.identity.node.value(), facts.identity.cluster_name,
                   storage::to_hex(facts.identity.directory), facts.identity.shards);
   for (const ShardFacts& shard : facts.shards) text += shard_text(shard);
+  for (const std::string& note : facts.notes) text += note + "\n";
+  for (const std::string& damage : facts.damage) text += fmt::format("DAMAGE: {}\n", damage);
   if (!facts.damaged()) return text + "no damage\n";
   const StartAction worst = std::ranges::max_element(facts.shards, {}, &ShardFacts::start)->start;
   return text + fmt::format("DAMAGED: {}\n", words_of(worst).meaning);

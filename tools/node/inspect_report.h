@@ -76,6 +76,7 @@ struct DirectoryFacts {
   std::string path;
   storage::DirectoryIdentity identity;
   std::vector<ShardFacts> shards;
+  std::vector<std::string> damage, notes;  // of the files outside the logs (inspect_files.h)
 
   [[nodiscard]] bool damaged() const;
   [[nodiscard]] bool torn_tail() const;

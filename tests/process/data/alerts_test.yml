@@ -55,6 +55,26 @@ tests:
       - {series: 'sluice_logs_differ{job="sick"}', values: '1x30'}
       - {series: 'sluice_scrub_age_seconds{job="well"}', values: '2000000x30'}
       - {series: 'sluice_scrub_age_seconds{job="sick"}', values: '3000000x30'}
+      - {series: 'sluice_peers_refused{job="well"}', values: '0x29 1'}
+      - {series: 'sluice_peers_refused{job="sick"}', values: '1x30'}
+      - {series: 'sluice_disk_hung{job="well"}', values: '0x29 1'}
+      - {series: 'sluice_disk_hung{job="sick"}', values: '1x30'}
+      - {series: 'sluice_descriptors_missing{job="well"}', values: '0x29 1'}
+      - {series: 'sluice_descriptors_missing{job="sick"}', values: '1x30'}
+      - {series: 'sluice_groups_missing{job="well"}', values: '0x30'}
+      - {series: 'sluice_groups_missing{job="sick"}', values: '1x30'}
+      - {series: 'sluice_clock_error_seconds{job="well"}', values: '0x30'}
+      - {series: 'sluice_clock_error_seconds{job="sick"}', values: '1x30'}
+      - {series: 'sluice_certificate_expires_soon{job="well"}', values: '0x30'}
+      - {series: 'sluice_certificate_expires_soon{job="sick"}', values: '1x30'}
+      - {series: 'sluice_certificate_expired{job="well"}', values: '0x30'}
+      - {series: 'sluice_certificate_expired{job="sick"}', values: '1x30'}
+      - {series: 'sluice_access_problem{job="well"}', values: '0x29 1'}
+      - {series: 'sluice_access_problem{job="sick"}', values: '1x30'}
+      - {series: 'sluice_groups_unproven{job="well"}', values: '0x29 1'}
+      - {series: 'sluice_groups_unproven{job="sick"}', values: '1x30'}
+      - {series: 'sluice_groups_cut_short{job="well"}', values: '0x30'}
+      - {series: 'sluice_groups_cut_short{job="sick"}', values: '1x30'}
     promql_expr_test:
       - expr: count by (job, alertname) (ALERTS{alertstate="firing"})
         eval_time: 30m
@@ -78,3 +98,40 @@ tests:
           - {labels: '{job="sick",alertname="SluiceScrubOverdue"}', value: 1}
           - {labels: '{job="sick",alertname="SluiceConnectionsRunOut"}', value: 1}
           - {labels: '{job="sick",alertname="SluiceCopyLags"}', value: 1}
+          - {labels: '{job="sick",alertname="SluicePeerRefused"}', value: 1}
+          - {labels: '{job="sick",alertname="SluiceDiskHangs"}', value: 1}
+          - {labels: '{job="sick",alertname="SluiceDescriptorsMissing"}', value: 1}
+          - {labels: '{job="sick",alertname="SluiceGroupsMissing"}', value: 1}
+          - {labels: '{job="sick",alertname="SluiceClockWrong"}', value: 1}
+          - {labels: '{job="sick",alertname="SluiceCertificateExpires"}', value: 1}
+          - {labels: '{job="sick",alertname="SluiceCertificateExpired"}', value: 1}
+          - {labels: '{job="sick",alertname="SluiceAccessProblem"}', value: 1}
+          - {labels: '{job="sick",alertname="SluiceUnproven"}', value: 1}
+          - {labels: '{job="sick",alertname="SluiceEntriesLost"}', value: 1}
+
+  # An outage of all nodes. Prometheus keeps the targets of `down`, and loses those of `gone`. A copy is no cluster.
+  - interval: 1m
+    input_series:
+      - {series: 'up{job="down",instance="a"}', values: '1x5 0x1500 1x10'}
+      - {series: 'sluice_build_info{job="down",instance="a"}', values: '1x5 stale _x1500 1x10'}
+      - {series: 'sluice_groups{job="down",instance="a"}', values: '1x5 stale _x1500 1x10'}
+      - {series: 'up{job="gone",instance="a"}', values: '1x5 stale'}
+      - {series: 'sluice_groups{job="gone",instance="a"}', values: '1x5 stale'}
+      - {series: 'up{job="copy",instance="a"}', values: '1x5 0x30 stale'}
+      - {series: 'sluice_build_info{job="copy",instance="a"}', values: '1x5 stale'}
+      - {series: 'sluice_groups_cut_short{job="lost",instance="a"}', values: '1x1520'}
+    promql_expr_test:
+      - expr: count by (job, alertname) (ALERTS{alertstate="firing",severity="critical"})
+        eval_time: 10m
+        exp_samples:
+          - {labels: '{job="down",alertname="SluiceClusterDown"}', value: 1}
+          - {labels: '{job="gone",alertname="SluiceClusterDown"}', value: 1}
+          - {labels: '{job="lost",alertname="SluiceEntriesLost"}', value: 1}
+      - expr: count by (job, alertname) (ALERTS{alertstate="firing"})
+        eval_time: 25h
+        exp_samples:
+          - {labels: '{job="down",alertname="SluiceClusterDown"}', value: 1}
+          - {labels: '{job="down",alertname="SluiceNodeDown"}', value: 1}
+      - expr: ALERTS
+        eval_time: 25h10m
+        exp_samples: []

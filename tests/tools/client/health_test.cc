@@ -5,6 +5,8 @@
 #include <string>
 #include <vector>
 
+#include "wire/feature_set.h"
+
 namespace sluice::tools {
 namespace {
 
@@ -53,6 +55,16 @@ TEST(Health, ALostNodeNeedsAttentionAndALostMajorityEndsTheService) {
   health = judge_health(nodes, {});
   EXPECT_FALSE(health.serves);
   EXPECT_EQ(health.problems.front(), "1 of 3 voting nodes are reached: that is no majority");
+}
+
+TEST(Health, ANodeThatDoesNotTellItsFiguresIsNotCalledHealthy) {
+  std::vector<client::NodeStatus> nodes = well();
+  nodes[1].features = kFeatures;
+  nodes[1].access.known = true;
+  EXPECT_EQ(judge_health(nodes, {}).problems,
+            Problems{"node 2 (host:2) did not answer in time, so its damage is not known"});
+  nodes[1].figures.add(Figure::kShards, 1);
+  EXPECT_EQ(judge_health(nodes, {}).problems, Problems());
 }
 
 TEST(Health, DamagedEntriesAreNamedWithTheWayOut) {

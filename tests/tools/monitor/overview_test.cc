@@ -8,7 +8,7 @@
 namespace sluice::tools {
 namespace {
 
-/// One letter for each node: o(k), f(ull) or d(own). The only group has a leader.
+/// One letter for each node: o(k), f(ull), h(ung) or d(own). The only group has a leader.
 Overview overview_with(std::string_view states) {
   Readings readings;
   for (const char state : states) {
@@ -20,6 +20,7 @@ Overview overview_with(std::string_view states) {
     }
     node.figures.add(Figure::kGroups, 1);
     node.figures.add(Figure::kDiskFull, state == 'f');
+    node.figures.add(Figure::kDiskHung, state == 'h');
   }
   return overview_of({}, readings);
 }
@@ -31,6 +32,24 @@ TEST(Overview, AMajorityMustBeAbleToWrite) {
   EXPECT_EQ(overview_with("off").health, "unavailable");
   EXPECT_EQ(overview_with("ofd").health, "unavailable");
   EXPECT_EQ(overview_with("ooofd").health, "degraded");
+  EXPECT_EQ(overview_with("ooh").nodes[2].state, "disk hangs");
+  EXPECT_EQ(overview_with("ooh").health, "degraded");
+  EXPECT_EQ(overview_with("ofh").health, "unavailable");
+  EXPECT_EQ(overview_with("h").health, "unavailable");
+}
+
+TEST(Overview, ALagIsKnownOnlyIfTheLeadersOfAllGroupsAnswer) {
+  Readings readings;
+  client::NodeStatus& leader = readings[NodeId(1)];
+  leader.reachable = true;
+  leader.figures.add(Figure::kGroups, 2);
+  readings[NodeId(2)].code = Errc::kUnreachable;
+  for (const char* lag : {"null", "null", "0"}) {
+    const Overview overview = overview_of({}, readings);
+    EXPECT_TRUE(overview_json(overview).contains(std::string("\"lag_entries\":") + lag));
+    EXPECT_EQ(overview_text(overview).contains("unreachable  -"), lag[0] == 'n');
+    leader.figures.add(Figure::kGroupsLed, 1);
+  }
 }
 
 TEST(Overview, ANameCannotControlTheTerminal) {

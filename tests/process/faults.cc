@@ -1,0 +1,61 @@
+// A library for LD_PRELOAD that gives a node with --io epoll the faults of a machine. Each fault
+// lasts while its file is in the directory $SLUICE_FAULT_DIR (harness/faults.py).
+#include <dlfcn.h>
+#include <sys/epoll.h>
+#include <sys/prctl.h>
+#include <sys/syscall.h>
+#include <sys/uio.h>
+#include <unistd.h>
+
+#include <array>
+#include <cstdio>
+#include <cstdlib>
+#include <ctime>
+#include <string_view>
+
+namespace {
+
+/// The allocator reads the clock, so nothing here allocates.
+bool has_fault(const char* name) {
+  const char* const directory = std::getenv("SLUICE_FAULT_DIR");
+  if (directory == nullptr) return false;
+  std::array<char, 4096> path{};
+  (void)std::snprintf(path.data(), path.size(), "%s/%s", directory, name);
+  return ::access(path.data(), F_OK) == 0;
+}
+
+void hang_while(const char* fault) {
+  while (has_fault(fault)) ::usleep(10'000);
+}
+
+template <class Function>
+Function* original(const char* name) {
+  return reinterpret_cast<Function*>(::dlsym(RTLD_NEXT, name));
+}
+
+}  // namespace
+
+#pragma GCC visibility push(default)
+extern "C" {
+
+ssize_t pwritev2(int file, const iovec* parts, int count, off_t offset, int flags) {
+  static auto* const next = original<decltype(pwritev2)>("pwritev2");
+  hang_while("disk_hangs");
+  if (has_fault("disk_is_slow")) ::usleep(250'000);
+  return next(file, parts, count, offset, flags);
+}
+
+int epoll_wait(int set, epoll_event* events, int count, int timeout_ms) {
+  std::array<char, 16> thread{};
+  ::prctl(PR_GET_NAME, thread.data());
+  if (std::string_view(thread.data()).starts_with("shard-")) hang_while("thread_hangs");
+  return ::epoll_pwait(set, events, count, timeout_ms, nullptr);
+}
+
+int clock_gettime(clockid_t clock, timespec* time) noexcept {
+  const auto result = static_cast<int>(::syscall(SYS_clock_gettime, clock, time));
+  if (result == 0 && clock == CLOCK_REALTIME && has_fault("clock_is_ahead")) time->tv_sec += 3'600;
+  return result;
+}
+}
+#pragma GCC visibility pop

@@ -1,0 +1,61 @@
+#include "tools/client/conditions.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+
+#include "tools/cli/sizes.h"
+#include "tools/client/participation.h"
+
+namespace sluice::tools {
+
+std::vector<NodeCondition> conditions_of(const client::NodeStatus& node) {
+  const Figures& figures = node.figures;
+  const std::string name = name_of(node);
+  std::vector<NodeCondition> found;
+  const auto add = [&](Figure figure, std::string_view condition, std::string problem) {
+    if (figures.of(figure) != 0) found.push_back({condition, std::move(problem)});
+  };
+  add(Figure::kDiskHung, "disk hangs",
+      fmt::format("the disk of {} completes no operation: check the disk", name));
+  add(Figure::kGroupsUnproven, "lost power",
+      fmt::format("{} lost power, and its vote does not count in {} until a leader has brought it "
+                  "up to date: start the other voters",
+                  name, counted(figures.of(Figure::kGroupsUnproven), "group")));
+  add(Figure::kGroupsMissing, "lacks groups",
+      fmt::format("{} has too few threads for all groups: start it with more --shards", name));
+  add(Figure::kDescriptorsMissing, "no descriptors",
+      fmt::format("{} cannot open files or accept connections: raise its limit of open files",
+                  name));
+  add(Figure::kSlotsMissing, "no free slots",
+      fmt::format("{} accepts no further clients: raise --connections-max, or its limit of open "
+                  "files",
+                  name));
+  add(Figure::kClockErrorNs, "clock wrong",
+      fmt::format("the clock of {} differs from those of the other nodes by {} s: set it", name,
+                  figures.of(Figure::kClockErrorNs) / 1'000'000'000));
+  return found;
+}
+
+bool cannot_write(const client::NodeStatus& node) {
+  return node.space.disk_full || node.figures.of(Figure::kDiskFull) != 0 ||
+         node.figures.of(Figure::kDiskHung) != 0;
+}
+
+bool is_expired_for(const client::NodeStatus& other, NodeId node) {
+  return other.figures.of(Figure::kPeerExpired, node.value()) != 0;
+}
+
+std::vector<NodeId> unconnected_peers(const client::NodeStatus& node,
+                                      const std::vector<client::NodeStatus>& nodes) {
+  std::vector<NodeId> unconnected;
+  for (const client::PeerState& peer : node.peers) {
+    if (!node.takes_part || peer.connected || !peer.refusal.empty()) continue;
+    const auto other = std::ranges::find(nodes, peer.node, &client::NodeStatus::node);
+    if (other != nodes.end() && other->reachable && other->takes_part)
+      unconnected.push_back(peer.node);
+  }
+  return unconnected;
+}
+
+}  // namespace sluice::tools

@@ -1,0 +1,32 @@
+// The states of one node that stop or endanger the service, apart from damage (damage_report.h).
+// tools/monitor/README.md has the table of all conditions.
+#pragma once
+
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "engine/client/client.h"
+
+namespace sluice::tools {
+
+struct NodeCondition {
+  std::string_view name;  // for a table: "disk hangs"
+  std::string problem;    // one line with the node and the way out
+};
+
+/// Returns the conditions that the node's figures show, the worst first.
+[[nodiscard]] std::vector<NodeCondition> conditions_of(const client::NodeStatus& node);
+
+/// True if the disk of the node is full, or hangs.
+[[nodiscard]] bool cannot_write(const client::NodeStatus& node);
+
+/// True if `other` is connected to `node`, and knows that its certificate has expired.
+[[nodiscard]] bool is_expired_for(const client::NodeStatus& other, NodeId node);
+
+/// Returns the nodes that take part and answer, and that `node` has no connection to. A refusal is
+/// another condition.
+[[nodiscard]] std::vector<NodeId> unconnected_peers(const client::NodeStatus& node,
+                                                    const std::vector<client::NodeStatus>& nodes);
+
+}  // namespace sluice::tools

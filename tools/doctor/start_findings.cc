@@ -1,0 +1,99 @@
+// The checks of the files that a start reads or opens.
+#include <fmt/chrono.h>
+#include <fmt/format.h>
+
+#include <cstring>
+#include <ctime>
+
+#include "tools/doctor/findings.h"
+
+namespace sluice::tools {
+namespace {
+
+Finding no_start(std::string text, std::string remedy) {
+  return {Finding::Level::kFailure, std::move(text), "the node does not start", std::move(remedy)};
+}
+
+/// With only some options of a node, one that is missing means nothing.
+bool has_all_options(const Config& config) {
+  return !config.cluster_name.empty() && !config.listen.empty() && !config.data_dir.empty();
+}
+
+}  // namespace
+
+Finding judge_store(const std::optional<StoreFacts>& facts, const Config& config) {
+  if (facts && !facts->files.damage.empty()) {
+    return {Finding::Level::kFailure, facts->files.damage.front(),
+            "the node does not start, or serves nobody",
+            "stop the node, and run 'sluice inspect'. See \"Files are missing or damaged\" in "
+            "OPERATING.md"};
+  }
+  if ((!facts || !facts->files.members) && config.peers.empty() && has_all_options(config)) {
+    return no_start("the directory does not name the members of a cluster",
+                    "mount its disk. For a new node, give --peer or --join");
+  }
+  if (!facts) return {Finding::Level::kOk, "the directory is new"};
+  const storage::DirectoryIdentity& own = facts->identity;
+  const std::string whose =
+      fmt::format("the directory is of node {} of cluster {}", own.node.value(), own.cluster_name);
+  // A seed of --join has no number. With that option, the node ignores --node-id and --shards.
+  const bool joins = !config.peers.empty() && config.peers.back().node == kNoNode;
+  if ((!config.cluster_name.empty() && config.cluster_name != own.cluster_name) ||
+      (config.node_id != kNoNode && config.node_id != own.node && !joins)) {
+    return no_start(whose, "correct --data-dir, --cluster-id or --node-id");
+  }
+  if (config.shards != own.shards && !facts->shards_may_change && !joins) {
+    return no_start(fmt::format("the directory was made with --shards {}", own.shards),
+                    "start it with that number until 'sluice upgrade'");
+  }
+  for (const PeerAddress& peer : config.peers) {
+    const auto& members = facts->files.members;
+    if (!members || peer.node == kNoNode) continue;
+    if (members->find(peer.node) != nullptr || members->was_removed(peer.node)) continue;
+    return no_start(fmt::format("--peer names node {}, which is no member", peer.node.value()),
+                    "leave --peer out");
+  }
+  return {Finding::Level::kOk, whose};
+}
+
+Finding judge_certificates(const MachineFacts& facts, const Config& config) {
+  using enum Finding::Level;
+  const AccessMark mark = facts.store ? facts.store->files.access : AccessMark{};
+  if (!facts.certificates) {
+    if (mark.is_open()) return {kOk, "not needed without --tls-dir"};
+    if (!has_all_options(config)) return {kUnknown, "give --tls-dir"};
+    return no_start("the nodes of this cluster use TLS", "give --tls-dir");
+  }
+  const CertificateFacts& own = *facts.certificates;
+  if (!own.problem.empty()) {
+    return no_start(own.problem,
+                    "give --tls-dir a directory of 'sluice tls node' that this user may read");
+  }
+  if (!mark.is_open() && mark.origin != own.origin) {
+    return no_start("the certificate is of another cluster", "use one of this cluster's authority");
+  }
+  const std::string text = fmt::format("the certificate expires on {:%F %R} UTC",
+                                       fmt::gmtime(static_cast<std::time_t>(own.expires_s)));
+  if (!own.ends_soon) return {kOk, text};
+  return {kWarning, text, "then no new connection to the node succeeds, and it does not start",
+          "run 'sluice tls renew'"};
+}
+
+Finding judge_audit_log(const std::optional<AuditFacts>& facts, const Config& config) {
+  using enum Finding::Level;
+  if (!facts) return {kOk, "none without --audit-log, or --tls-dir and --data-dir"};
+  const std::string cost = "the node serves, and the lines of the audit log are lost";
+  const std::string remedy = "give --audit-log a file in a directory that this user may write";
+  if (facts->error != 0) {
+    std::string text = fmt::format("cannot write {}: {}", facts->path, std::strerror(facts->error));
+    if (!config.audit_log.empty()) return no_start(std::move(text), remedy);
+    return {kWarning, std::move(text), cost, remedy};
+  }
+  if (facts->rename_error == 0) return {kOk, facts->path + " can be written"};
+  return {kWarning,
+          fmt::format("cannot rename {} when it is full: {}", facts->path,
+                      std::strerror(facts->rename_error)),
+          cost, remedy};
+}
+
+}  // namespace sluice::tools

@@ -1,0 +1,28 @@
+// Checks the files of a data directory that belong to the whole node, as a start reads them.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "engine/catalogue/catalogue.h"
+#include "engine/io/io.h"
+#include "engine/storage/identity.h"
+#include "wire/access_mark.h"
+
+namespace sluice::tools {
+
+struct NodeFiles {
+  std::vector<std::string> damage;  // with each of them the node does not start, or cannot serve
+  std::vector<std::string> notes;   // a start deals with them
+  std::optional<catalogue::Catalogue> members;  // nothing: the file is missing or damaged
+  std::uint32_t groups = 0;                     // that it names
+  AccessMark access;                            // the newest that the files have
+};
+
+/// Takes no lock and changes nothing. A node replaces these files atomically, so it may be running.
+[[nodiscard]] NodeFiles check_node_files(io::Io& io, const std::string& data_dir,
+                                         const storage::DirectoryIdentity& identity);
+
+}  // namespace sluice::tools
