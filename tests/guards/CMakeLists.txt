@@ -27,4 +27,5 @@ if(CMAKE_BUILD_TYPE MATCHES "Rel")
   add_test(NAME guards.InstructionsAreAsAccepted COMMAND ${guards} instructions ${files})
   set_tests_properties(guards.InstructionsAreAsAccepted PROPERTIES SKIP_RETURN_CODE 77
                                                                    TIMEOUT 600)
+  sluice_long(instructions TESTS guards.InstructionsAreAsAccepted)
 endif()

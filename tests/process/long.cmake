@@ -38,3 +38,8 @@ sluice_long(soak TESTS
   process.SpaceTest.test_an_old_log_and_quiet_groups_beside_busy_ones
   process.SpaceTest.test_one_entry_of_a_quiet_group_does_not_hold_the_segments_of_a_busy_one
   process.FullDiskTest.test_s36_whichever_disks_are_full_a_trim_alone_brings_service_back)
+
+# Faults and mistakes around PostgreSQL. The suite keeps the main paths, test_postgres.py.
+sluice_long(postgres-faults TESTS ${tests_of_test_postgres_faults} ${tests_of_test_postgres_connection})
+sluice_long(postgres-restores TESTS ${tests_of_test_postgres_archive} ${tests_of_test_postgres_check}
+            ${tests_of_test_postgres_restore})
