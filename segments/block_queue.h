@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "wire/check.h"
+#include "wire/prefetch.h"
 #include "wire/ring.h"
 
 namespace sluice::segments {
@@ -32,6 +33,13 @@ class BlockQueue {
   [[nodiscard]] T& operator[](std::size_t i) { return const_cast<T&>(at(i)); }
   [[nodiscard]] const T& front() const { return at(0); }
   [[nodiscard]] const T& back() const { return end_[-1]; }
+
+  /// Asks for the memory of the last value and of the next one.
+  void prefetch_end() const {
+    if (end_ == nullptr) return;
+    prefetch_line(end_ - 1);
+    prefetch_line(end_);
+  }
 
   void push_back(const T& value) {
     if (end_place_ == 0 || end_place_ == kBlockValues) {

@@ -71,15 +71,26 @@ void FilePlan::retire(const SegmentInfo& segment) {
       {segment.epoch, segment.file_bytes == options_.segment_bytes && !segment.damaged});
 }
 
-void FilePlan::give_back_spares() {
-  if (task_ != Task::kNone) return;  // it may be about one of these files
+std::size_t FilePlan::empty_segments_max(bool recycles) const {
+  if (!recycles) return options_.reserve_segments;
+  return std::max(options_.spare_segments_max, options_.reserve_segments) + spares_of_trim_;
+}
+
+std::size_t FilePlan::surplus_spares(bool recycles) const {
+  const std::size_t empty = spares_.size() + (wanted_ ? 0 : 1);
+  return std::min(spares_.size(), empty - std::min(empty, empty_segments_max(recycles)));
+}
+
+std::size_t FilePlan::give_back_spares(std::size_t count_max) {
+  if (task_ != Task::kNone) return 0;  // it may be about one of these files
   if (out_of_space_) give_up_unfinished();
-  const std::size_t prepared = wanted_ ? 0 : 1;
-  while (!spares_.empty() && spares_.size() + prepared > options_.reserve_segments) {
+  const std::size_t count = std::min(count_max, surplus_spares(/*recycles=*/false));
+  for (std::size_t i = 0; i < count; ++i) {
     rubbish_.push_back(std::move(spares_.back()));
     spares_.pop_back();
     names_due_ = true;
   }
+  return count;
 }
 
 FilePlan::Task FilePlan::choose() const {
@@ -344,10 +355,8 @@ FileStep FilePlan::retire_step() {
   if (phase_ == 1) return sync_directory();
   const Retired& retired = retiring_.front();
   const std::string name = segment_name(retired.epoch);
-  const std::size_t spares_max =
-      std::max(options_.spare_segments_max, options_.reserve_segments) + spares_of_trim_;
-  const std::size_t prepared = wanted_ ? 0 : 1;
-  if (!retired.reusable || spares_.size() + prepared >= spares_max) {
+  const std::size_t empty = spares_.size() + (wanted_ ? 0 : 1);
+  if (!retired.reusable || (!keeps_retired_ && empty >= empty_segments_max(/*recycles=*/true))) {
     retired_as_.clear();
     return {.kind = Kind::kUnlink, .name = name};
   }

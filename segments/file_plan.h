@@ -75,8 +75,13 @@ class FilePlan {
   /// that at once. As spares these files take no more space than before, and the log grows into
   /// them again.
   void note_log_size(std::size_t segments) { spares_of_trim_ = segments / 16; }
-  /// Unlinks the spares that the reserve does not need.
-  void give_back_spares();
+  /// While `keeps`, every retired file that can be reused becomes a spare, however many there are.
+  /// The caller then gives them back at its own pace.
+  void keep_retired(bool keeps) { keeps_retired_ = keeps; }
+  /// Spares beyond the reserve. `recycles`: and beyond those that are kept for the next segments.
+  [[nodiscard]] std::size_t surplus_spares(bool recycles) const;
+  /// Unlinks up to `count_max` spares that the reserve does not need. Returns how many.
+  std::size_t give_back_spares(std::size_t count_max = ~std::size_t{0});
 
   /// What this process has written so far takes its place in the stream: behind segment `kept`,
   /// instead of whatever follows that one. Chunks up to `durable_seq` are on stable storage.
@@ -171,6 +176,7 @@ class FilePlan {
   bool give_up_unfinished();
   void give_up_found();
   bool give_up_spare();
+  [[nodiscard]] std::size_t empty_segments_max(bool recycles) const;
   void end_task();
 
   const Options& options_;
@@ -185,6 +191,7 @@ class FilePlan {
   bool names_due_ = false;  // the directory's sync of kClean
   std::vector<Epoch> to_sync_;
   std::deque<std::string> spares_;
+  bool keeps_retired_ = false;
   std::size_t spares_of_trim_ = 0;  // kept beyond Options::spare_segments_max
   std::uint64_t next_spare_number_ = 1;
   std::optional<Epoch> wanted_;  // see wants_segment()

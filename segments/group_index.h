@@ -135,6 +135,7 @@ class GroupIndex {
   /// Of all kept batches.
   [[nodiscard]] std::uint64_t size_bytes() const { return bytes_; }
   [[nodiscard]] const TimeIndex& times() const { return times_; }
+  void prefetch_end() const { entries_.prefetch_end(); }
 
  private:
   [[nodiscard]] static TrimPoint end_of(const Entry& entry) {

@@ -550,9 +550,16 @@ void SegmentLog::retry_steps() {
 }
 bool SegmentLog::out_of_space() const { return files_->out_of_space(); }
 
-void SegmentLog::give_back_spares() {
-  files_->give_back_spares();
+std::size_t SegmentLog::give_back_spares(std::size_t count_max) {
+  const std::size_t count = files_->give_back_spares(count_max);
   count_empty_segments();
+  return count;
+}
+
+void SegmentLog::keep_retired(bool keeps) { files_->keep_retired(keeps); }
+
+std::size_t SegmentLog::surplus_spares(bool recycles) const {
+  return files_->surplus_spares(recycles);
 }
 
 SpaceUse SegmentLog::space_use() const {

@@ -300,7 +300,10 @@ class SegmentLog {
   [[nodiscard]] std::uint32_t empty_segments() const { return empty_segments_; }
   [[nodiscard]] SpaceUse space_use() const;
   /// Unlinks the spares that the reserve does not need: another stream may lack the space.
-  void give_back_spares();
+  std::size_t give_back_spares(std::size_t count_max = ~std::size_t{0});
+  /// As in FilePlan.
+  void keep_retired(bool keeps);
+  [[nodiscard]] std::size_t surplus_spares(bool recycles) const;
 
   [[nodiscard]] static std::string segment_name(Epoch epoch);  // "%016x.segment"
 

@@ -288,9 +288,7 @@ void GroupCommit::tick() {
     log_.retry_steps();
     files_.pump();
   }
-  // A trim leaves more spares than a quiet log needs soon. A slow one still needs them.
-  if (io_.now_ns() - rollover_ns_ >= std::clamp(4 * segment_ns_, kSpareRestNsMin, kSpareRestNsMax))
-    log_.give_back_spares();
+  shed_spares();
   // Perhaps nobody else asks: other nodes lead, and get the appends, while this disk is full.
   if (stall_.full()) (void)make_room(1);
   sync_if_due();
@@ -300,6 +298,19 @@ void GroupCommit::tick() {
   const bool unmarked = last_record_seq_ > log_.marked_seq() &&
                         log_.durable_seq() >= last_record_seq_ && writes_inflight_ == 0;
   if (unmarked && idle_ticks_ >= kIdleTicksBeforeMark) mark_wanted_ = true;
+}
+
+/// A trim leaves more spares than a quiet log needs soon. A slow one still needs them.
+void GroupCommit::shed_spares() {
+  const std::uint64_t now_ns = io_.now_ns();
+  const bool recycles =
+      now_ns - rollover_ns_ < std::clamp(4 * segment_ns_, kSpareRestNsMin, kSpareRestNsMax);
+  const bool busy = idle_ticks_ < kIdleTicksBeforeMark && !stall_.full() && !log_.out_of_space();
+  log_.keep_retired(busy);
+  const std::size_t surplus = log_.surplus_spares(recycles);
+  const std::size_t count = busy ? unlinks_.allowed(surplus, now_ns) : surplus;
+  if (count == 0 && (recycles || busy)) return;
+  if (log_.give_back_spares(count) > 0) unlinks_.on_unlinked(now_ns);
 }
 
 bool GroupCommit::quiet() const {

@@ -34,6 +34,7 @@
 #include "engine/storage/stage_times.h"
 #include "engine/storage/stall_watch.h"
 #include "engine/storage/tail.h"
+#include "engine/storage/unlink_pace.h"
 #include "engine/storage/write_depth.h"
 #include "segments/segment_log.h"
 
@@ -187,6 +188,7 @@ class GroupCommit : private SegmentPreparer::Events {
   void on_chunk_written(Write& write);
   void on_interval_over(std::int32_t result);
   void sync_if_due();
+  void shed_spares();
   void begin_sync();
   void sync_next_segment();
   void on_synced(std::int32_t result);
@@ -207,7 +209,8 @@ class GroupCommit : private SegmentPreparer::Events {
   std::uint64_t open_entries_ = 0;    // in the open chunk
   std::vector<std::unique_ptr<Write>> writes_;
   std::uint32_t writes_inflight_ = 0;
-  ChunkSeq last_record_seq_;      // newest chunk that is not empty
+  ChunkSeq last_record_seq_;  // newest chunk that is not empty
+  UnlinkPace unlinks_{options_.segments.segment_bytes};
   std::uint32_t idle_ticks_ = 0;  // since the last write began or completed
   bool mark_wanted_ = false;
   std::uint64_t next_retry_ns_ = 0;  // of a full disk

@@ -214,6 +214,22 @@ TEST_F(FilePlanTest, ALargeLogKeepsTheSparesThatOneTrimOfItsRetentionFrees) {
   EXPECT_EQ(files.spare_count(), 1u + 160 / 16);
 }
 
+TEST_F(FilePlanTest, ABusyLogKeepsTheFilesOfALargeTrimAndGivesThemBackOneByOne) {
+  FilePlan files = plan();
+  files.keep_retired(true);
+  for (std::uint64_t epoch = 3; epoch < 23; ++epoch) {
+    files.retire({.epoch = Epoch(epoch), .file_bytes = options_.segment_bytes});
+  }
+  const auto is_unlink = [](const std::string& step) { return step.starts_with("unlink"); };
+  EXPECT_EQ(std::ranges::count_if(all(files), is_unlink), 0);
+  EXPECT_EQ(files.spare_count(), 20u);
+  EXPECT_EQ(files.surplus_spares(/*recycles=*/true), 19u);
+
+  EXPECT_EQ(files.give_back_spares(1), 1u);
+  EXPECT_EQ(std::ranges::count_if(all(files), is_unlink), 1);
+  EXPECT_EQ(files.spare_count(), 19u);
+}
+
 TEST_F(FilePlanTest, AFileOfAnotherSizeIsNotReused) {
   FilePlan files = plan();
   files.retire({.epoch = Epoch(3), .file_bytes = options_.segment_bytes - kBlockBytes});
