@@ -165,6 +165,7 @@ void AppendQueue::forget_idle_lanes(std::uint64_t now_ns) {
 
 bool AppendQueue::on_reply(Connection& connection, const wire::ClientAppendReply& reply) {
   if (!reply.results()) return true;
+  sender_.note_crowd(connection, reply.crowded());
   // Each result is about another batch, and thousands of them are in no cache.
   const auto& results = *reply.results();
   const std::size_t number = connection.place().number;

@@ -44,6 +44,14 @@ class AppendSender {
   /// The send reads its batches no longer.
   void on_send_over(Connection& connection);
 
+  void note_crowd(const Connection& connection, bool crowded) {
+    port_of(connection).crowded = crowded_ = crowded;
+  }
+  /// The last answer came from a crowded node, and no connection was lost since.
+  [[nodiscard]] bool is_in_crowd() const { return crowded_; }
+  /// Lanes that check_time() visits.
+  [[nodiscard]] std::size_t active_count() const { return active_.size(); }
+
   /// All entries of this batch that the node was asked for have their answer.
   void end_request(AppendBatch& batch);
   /// Takes a batch out of its lane: nobody waits for it.
@@ -94,6 +102,7 @@ class AppendSender {
   BatchPool& batches_;
   std::vector<Connection*>& to_pump_;
 
+  bool crowded_ = false;
   ActiveLanes active_;  // that have batches
   Places fresh_;
   Places waiting_;

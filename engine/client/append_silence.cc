@@ -15,6 +15,7 @@ constexpr std::uint64_t kDrainNs = 100'000'000;
 }  // namespace
 
 void AppendSender::on_lost(Connection& connection, Errc why) {
+  note_crowd(connection, false);
   for (Lane* lane = active_.front(); lane;) {
     Lane* const next = ActiveLanes::after(*lane);
     if (lane->connection == &connection) {

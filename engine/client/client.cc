@@ -20,6 +20,10 @@ namespace sluice::client {
 namespace {
 
 constexpr std::uint64_t kTickNs = 10'000'000;
+/// A tick visits each open request and each busy lane, and most of them are in no cache. So many
+/// of them get fewer ticks, as do the many clients of a crowded node.
+constexpr std::uint64_t kTickNsPerVisit = 20'000;
+constexpr std::uint64_t kTickNsMax = 50'000'000;
 constexpr std::uint64_t kInflightBytesLeast = 64u << 10;
 
 /// Gets the outcomes that nobody wants any more.
@@ -336,7 +340,10 @@ class ClientImpl final : public Client, private Connection::Owner, private io::T
       reads_first_ = false;
       return;
     }
-    io_.set_tick(tick_, kTickNs);
+    const std::uint64_t visits = sender_.active_count() + requests_.open();
+    io_.set_tick(tick_, sender_.is_in_crowd()
+                            ? kTickNsMax
+                            : std::clamp(visits * kTickNsPerVisit, kTickNs, kTickNsMax));
   }
 
   void on_soon(std::int32_t) { on_handler_end(); }

@@ -18,6 +18,7 @@ struct PortLoad {
   std::uint64_t inflight_bytes = 0;
   std::uint32_t inflight_batches = 0;
   std::uint64_t answer_ns = 0;  // average time until an answer
+  bool crowded = false;         // as the node's last answer said
 };
 
 /// The pace of one lane.
@@ -46,7 +47,7 @@ class SendPace {
                                const BatchSplit::Surroundings& place, const PortLoad& port,
                                std::uint64_t now_ns) const {
     const bool large = batch.size_bytes >= std::min(kLargeBatchBytes, place.batch_bytes_max / 2);
-    if (inflight >= kSmallBatchesInflightMax && !large) return false;
+    if (inflight >= (port.crowded ? 1 : kSmallBatchesInflightMax) && !large) return false;
     return !may_grow(batch, load_bytes, inflight, place, port, now_ns);
   }
 
@@ -77,7 +78,7 @@ class SendPace {
 
  private:
   /// With this many batches of a lane in flight, its next one waits for an answer or until it is
-  /// large: kLargeBatchBytes, or half of what a node takes.
+  /// large: kLargeBatchBytes, or half of what a node takes. At a crowded node one is enough.
   static constexpr std::size_t kSmallBatchesInflightMax = 4;
   static constexpr std::size_t kLargeBatchBytes = 32u << 10;
   /// With this many batches in flight on a connection, further lanes wait.

@@ -1,6 +1,8 @@
 // AppendRequests: from a client's batch to its place in a log.
 #include "engine/serving/append.h"
 
+#include <utility>
+
 #include "engine/access/guest.h"
 
 namespace sluice::serving {
@@ -20,7 +22,7 @@ Taken AppendRequests::on_frame(ClientSession& from, const FrameView& frame) {
   // The whole frame is verified before any of it takes effect (S81), and once: it may wait for
   // room.
   if (!cursor.begun && !verify(**envelope, frame.batches)) return Taken::kClose;
-  cursor.begun = true;
+  if (!std::exchange(cursor.begun, true)) crowd_.note(from.appended_ns, io_.now_ns());
   flatbuffers::uoffset_t next_condition = 0;
   for (; cursor.item < items.size(); ++cursor.item) {
     const wire::AppendItem& item = *items.Get(cursor.item);

@@ -19,6 +19,7 @@
 #include "engine/codec/decompressor.h"
 #include "engine/group/groups.h"
 #include "engine/serving/client_session.h"
+#include "engine/serving/crowd.h"
 #include "engine/serving/request_events.h"
 #include "engine/serving/waiting.h"
 #include "wire/frame.h"
@@ -122,6 +123,7 @@ class AppendRequests {
   storage::StageTimes& stages_;
   RequestEvents& events_;
   bool stopping_ = false;
+  Crowd crowd_;
   std::uint64_t redirected_ns_ = 0;
   std::vector<group::ProducerTable::Known> known_;  // of the retry at hand
   std::vector<std::uint64_t> scratch_;              // aligned to 8: the rest of another batch

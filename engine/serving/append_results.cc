@@ -88,7 +88,8 @@ void AppendRequests::flush(ClientSession& to) {
   envelope_.Clear();
   const std::size_t count = std::min(to.append_results.size(), kResultsPerFrameMax);
   const auto results = envelope_.CreateVectorOfStructs(to.append_results.data(), count);
-  envelope_.Finish(wire::CreateClientAppendReply(envelope_, results));
+  envelope_.Finish(
+      wire::CreateClientAppendReply(envelope_, results, crowd_.is_there(io_.now_ns())));
   net::stage_frame(to.connection.out(), FrameKind::kClientAppendReply, envelope_, 0);
   to.sending_ns = std::exchange(to.answers_ns, 0);
   to.append_results.erase(to.append_results.begin(),

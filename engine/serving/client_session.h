@@ -36,6 +36,7 @@ struct ClientSession {
   std::uint64_t refusal_ns = 0;
   /// Its user. nullptr: this node checks no rights.
   access::Guest* guest = nullptr;
+  std::uint64_t appended_ns = 0;  // for Crowd
 
   /// A client that names no cluster may have taken this node for one of another cluster, so it
   /// only reads. Version 1 has no such rule: its client compares the ids in the answers to its

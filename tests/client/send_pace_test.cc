@@ -52,6 +52,15 @@ TEST(SendPace, ASmallBatchWaitsWhileFourAreInFlight) {
   EXPECT_TRUE(leaves(8 * kKiB, 4, 16 * kKiB));
 }
 
+TEST(SendPace, AtACrowdedNodeASmallBatchWaitsForTheOneBefore) {
+  const auto leaves = [&](std::size_t size_bytes) {
+    return SendPace().may_leave(batch_of(size_bytes), size_bytes, 1, kAlone,
+                                {.answer_ns = kMs, .crowded = true}, kMs);
+  };
+  EXPECT_FALSE(leaves(32 * kKiB - 1));
+  EXPECT_TRUE(leaves(32 * kKiB));
+}
+
 TEST(SendPace, ARestOfTheLoadWaitsForHalfOfTheTimeBetweenAnswers) {
   const SendPace pace;
   const auto leaves = [&](std::size_t size_bytes, std::uint64_t now_ns) {

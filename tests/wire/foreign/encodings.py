@@ -48,7 +48,7 @@ TABLES = {
     2: ("HelloReply", "code:u16 message:string cluster_name:string cluster:u64 node_id:u32 - "
                       "shard:u32 shards:u32 groups:u32 batch_bytes_max:u32"),
     4: ("ClientAppend", "items:[AppendItem]"),
-    5: ("ClientAppendReply", "results:[AppendResult]"),
+    5: ("ClientAppendReply", "results:[AppendResult] crowded:bool"),
     6: ("ClientRead", "request_id:u64 group:u32 from_index:u64 count_max:u32 bytes_max:u32 "
                       "wait_ms:u32"),
     7: ("ClientReadReply", "request_id:u64 code:u16 commit_index:u64 first_index:u64 leader_id:u32 "
