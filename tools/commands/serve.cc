@@ -32,6 +32,7 @@
 #include "tools/node/descriptors.h"
 #include "tools/node/directory.h"
 #include "tools/node/disk_watch.h"
+#include "tools/node/huge_heap.h"
 #include "tools/node/notices.h"
 #include "tools/node/options.h"
 #include "tools/node/service_manager.h"
@@ -127,6 +128,14 @@ class Serve : public Command {
     return std::exchange(config.groups, 0);
   }
 
+  static std::uint32_t groups_at_start(const Config& config) {
+    try {
+      return std::max(config.groups, look_into_directory(config.data_dir).groups);
+    } catch (const Failure&) {
+      return 0;  // the start says what is wrong with the directory
+    }
+  }
+
   void serve(Config& config, Notices& notices) {
     compare_addresses(config, notices);
     if (node_.trusts_new_directories()) {
@@ -136,6 +145,7 @@ class Serve : public Command {
            "disk with 'sluice serve --join', then run 'sluice member replace OLD --by NEW'"});
     }
     std::uint32_t more_groups = groups_to_ask_for(config);
+    if (std::max(more_groups, groups_at_start(config)) >= kHugeHeapGroupsMin) use_huge_heap();
     // The signals are blocked before the engine's threads exist; the engine that they stop is
     // known only later, so a signal that comes before is remembered.
     std::unique_ptr<Engine> engine;
