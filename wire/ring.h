@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "wire/check.h"
+#include "wire/prefetch.h"
 
 namespace sluice {
 
@@ -30,6 +31,9 @@ class Ring {
   [[nodiscard]] T& back() { return (*this)[count_ - 1]; }
   [[nodiscard]] const T& front() const { return (*this)[0]; }
   [[nodiscard]] const T& back() const { return (*this)[count_ - 1]; }
+
+  /// Asks for the memory of the front, where the first value of an empty ring goes too.
+  void prefetch() const { prefetch_line(slots_.data() + head_); }
 
   void push_back(T value) {
     if (count_ == slots_.size()) resize(slots_.empty() ? 8 : 2 * slots_.size());

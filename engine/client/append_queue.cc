@@ -4,8 +4,8 @@
 #include <bit>
 
 #include "engine/client/append_rules.h"
-#include "engine/client/prefetch.h"
 #include "wire/check.h"
+#include "wire/prefetch.h"
 
 namespace sluice::client {
 namespace {

@@ -86,6 +86,12 @@ struct Group {
   std::uint64_t reads_seen = 0;  // Raft::reads_answered()
   raft::Role role_seen = raft::Role::kFollower;
 
+  /// Raft has something to say, or those who wait for this group have something to hear.
+  [[nodiscard]] bool has_news() {
+    return raft.commit_index() != commit_seen || raft.role() != role_seen || leader_awaited ||
+           !raft.outbox().empty();
+  }
+
   /// Its deletion is in the log, and perhaps committed. What is appended now would go with it.
   [[nodiscard]] bool is_being_deleted() const {
     return std::ranges::any_of(pending_trims,

@@ -151,7 +151,9 @@ void Groups::append(Group& group, BatchView batch) {
     group.catalogues.push_back(
         {batch.last_index(), std::make_shared<const catalogue::Catalogue>(std::move(*catalogue))});
   }
-  mark_dirty(group);
+  if (batch.kind() != BatchKind::kData || group.raft.role() == raft::Role::kLeader) {
+    mark_dirty(group);
+  }
 }
 
 void Groups::truncate(Group& group, Index from) {
@@ -228,10 +230,13 @@ void Groups::on_chunks_stable(ChunkSeq stable, ChunkSeq durable) {
     mark_dirty(*pending.group);
   }
   while (!pending_.empty() && pending_.front().seq <= stable) {
+    if (are_cold()) {
+      fetch_ahead(0, pending_.size(), [this](std::size_t at) { return pending_[at].group; });
+    }
     const Pending pending = pending_.front();
     pending_.pop_front();
     pending.group->raft.on_durable(pending.last_index, pending.term);
-    mark_dirty(*pending.group);
+    mark_dirty_if_news(*pending.group);
   }
 }
 

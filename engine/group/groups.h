@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "engine/group/deleted_groups.h"
+#include "engine/group/fetch_ahead.h"
 #include "engine/group/group.h"
 #include "engine/group/refusals.h"
 #include "engine/group/remembered.h"
@@ -146,6 +147,7 @@ class Groups {
 
   /// Puts a sealed batch into the stream. Raft has it in its view of the log already.
   /// Precondition: make_room() said yes for its size; group.index.continues(batch).
+  /// A follower's batch of data does not mark the group dirty.
   void append(Group& group, BatchView batch);
 
   /// Raft dropped the entries from `from` on, where a batch begins. append() of the batch that
@@ -218,10 +220,27 @@ class Groups {
     group.dirty = true;
     dirty_.push_back(&group);
   }
+  /// After a step of Raft that leaves nothing new to send to a follower. Most such steps only count
+  /// a copy or take a batch, and need no visit.
+  void mark_dirty_if_news(Group& group) {
+    if (group.has_news()) return mark_dirty(group);
+    if (!group.raft.at_rest()) note_awake(group);
+  }
+  /// Loops over groups should use fetch_ahead().
+  [[nodiscard]] bool are_cold() const { return groups_.size() >= kColdGroupsMin; }
+  /// The same for the items of a message, each of which has a group().
+  template <class Items>
+  void fetch_ahead_of(const Items& items, std::size_t i) {
+    if (!are_cold() || has_gaps_) return;
+    fetch_ahead(i, items.size(), [&](std::size_t at) {
+      return find(GroupId(items.Get(static_cast<std::uint32_t>(at))->group()));
+    });
+  }
   /// Calls visit(group) once for each dirty group, also for those that become dirty meanwhile.
   template <class F>
   void drain_dirty(F&& visit) {
     for (std::size_t i = 0; i < dirty_.size(); ++i) {
+      if (are_cold()) fetch_ahead(i, dirty_.size(), [this](std::size_t at) { return dirty_[at]; });
       dirty_[i]->dirty = false;
       visit(*dirty_[i]);
     }
@@ -241,6 +260,7 @@ class Groups {
   void tick_awake(F&& tick) {
     std::size_t kept = 0;
     for (std::size_t i = 0; i < awake_.size(); ++i) {
+      if (are_cold()) fetch_ahead(i, awake_.size(), [this](std::size_t at) { return awake_[at]; });
       Group* const group = awake_[i];
       group->awake = tick(*group);
       if (group->awake) awake_[kept++] = group;

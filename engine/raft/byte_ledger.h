@@ -22,6 +22,7 @@ class ByteLedger {
   void add(Index last_index, std::uint64_t size_bytes);
   /// Everything up to `index` is committed.
   void commit(Index index);
+  void prefetch() const { batches_.prefetch(); }
   /// Everything from `from` on was dropped.
   void truncate_from(Index from);
 

@@ -33,6 +33,7 @@
 #include "engine/raft/progress.h"
 #include "engine/raft/random.h"
 #include "wire/ids.h"
+#include "wire/prefetch.h"
 #include "wire/result.h"
 
 namespace sluice::raft {
@@ -91,6 +92,10 @@ struct Outbox {
   bool members_changed = false;
   std::vector<NodeId> new_members;
   void clear();
+  [[nodiscard]] bool empty() const {
+    return append_replies.empty() && controls.empty() && vote_requests.empty() &&
+           vote_replies.empty() && !hard_state_changed && !members_changed && new_members.empty();
+  }
 };
 
 /// What to send next to one follower. The caller takes batches from `next_index` on, as many as it
@@ -375,6 +380,17 @@ class Raft {
   }
   /// Bytes of batches in the log that are not committed yet (S52).
   [[nodiscard]] std::uint64_t uncommitted_bytes() const { return uncommitted_.total_bytes(); }
+
+  /// Asks for the memory outside of this object that most steps need.
+  void prefetch_parts() const {
+    if (role_ == Role::kLeader) {
+      for (const Peer& peer : peers_) prefetch_object(peer);
+      prefetch_line(outbox_.controls.data());
+    } else {
+      prefetch_line(outbox_.append_replies.data());
+    }
+    uncommitted_.prefetch();
+  }
 
  private:
   friend class Invariants;

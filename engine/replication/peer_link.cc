@@ -16,6 +16,8 @@ constexpr std::size_t kQueuedBytesMax = 1u << 20;
 /// Further frames join a send while they fit into this size. A small limit for batches makes the
 /// frames small, and one frame in each round of the loop would leave most entries waiting.
 constexpr std::size_t kSendBytes = 1u << 20;
+/// So many groups in the queue have left the nearest cache since their visit.
+constexpr std::size_t kColdWantedMin = 64;
 constexpr std::size_t kProbesMax = 64;
 /// Followers wait behind a large frame only for a leader that they have heard on this connection
 /// (engine/raft/backlog.cc). So the first frame has heartbeats in the place of large batches.
@@ -247,7 +249,9 @@ void PeerLink::make_frame() {
 }
 
 void PeerLink::gather_waiting() {
+  const bool are_cold = wanted_.size() >= kColdWantedMin;
   for (std::size_t left = wanted_.size(); left > 0; --left) {
+    if (are_cold) group::fetch_ahead(0, left, [this](std::size_t at) { return wanted_[at]; });
     group::Group& group = *wanted_.front();
     wanted_.pop_front();
     group.links_wanted &= ~options_.bit;

@@ -65,7 +65,9 @@ bool PeerRequests::take_vote_requests(NodeId from, const wire::PeerMessages& mes
 
 bool PeerRequests::take_controls(NodeId from, const wire::PeerMessages& messages) {
   if (messages.controls() == nullptr) return true;
+  std::size_t item = 0;
   for (const wire::Control* control : *messages.controls()) {
+    groups_.fetch_ahead_of(*messages.controls(), item++);
     group::Group* group = groups_.find(GroupId(control->group()));
     if (group == nullptr) continue;
     // A kind that this version does not know is left alone.
@@ -135,6 +137,7 @@ Taken PeerRequests::take_append_requests(PeerSession& from, const wire::PeerMess
   if (messages.append_requests() != nullptr) {
     const auto& requests = *messages.append_requests();
     for (; cursor.item < requests.size(); ++cursor.item) {
+      groups_.fetch_ahead_of(requests, cursor.item);
       const wire::AppendRequest& request = *requests.Get(cursor.item);
       const bool fits = request.batch_bytes() <= batches.size() - cursor.offset;
       if (!fits || request.batch_bytes() % 8 != 0) return Taken::kClose;
@@ -222,8 +225,13 @@ bool PeerRequests::take_batch(NodeId from, group::Group& group, const raft::Appe
   }
   const raft::BatchInfo info{batch.term(), batch.first_index(), batch.entry_count(),
                              batch.size_bytes(), configuration ? &*configuration : nullptr};
+  const bool knew_leader = group.raft.leader() == from;
   const auto decision = group.raft.step(from, request, std::span(&info, 1));
-  groups_.mark_dirty(group);
+  if (knew_leader && !decision.truncate_from) {
+    groups_.mark_dirty_if_news(group);
+  } else {
+    groups_.mark_dirty(group);
+  }
   if (!decision.accepted) return false;
   if (decision.truncate_from) {
     groups_.truncate(group, *decision.truncate_from);
@@ -308,7 +316,9 @@ bool PeerRequests::take_vote_replies(NodeId from, const wire::PeerMessages& mess
 
 bool PeerRequests::take_append_replies(NodeId from, const wire::PeerMessages& messages) {
   if (messages.append_replies() == nullptr) return true;
+  std::size_t item = 0;
   for (const wire::AppendReply* reply : *messages.append_replies()) {
+    groups_.fetch_ahead_of(*messages.append_replies(), item++);
     group::Group* group = groups_.find(GroupId(reply->group()));
     if (group == nullptr) {
       if (groups_.is_deleted(GroupId(reply->group()))) continue;
@@ -319,7 +329,11 @@ bool PeerRequests::take_append_replies(NodeId from, const wire::PeerMessages& me
         raft::AppendReply{Term(reply->term()), reply->rejected() != 0, Index(reply->match_index()),
                           Index(reply->rejected_index()), Index(reply->hint_index()),
                           Term(reply->hint_term()), reply->disk_full() != 0});
-    groups_.mark_dirty(*group);
+    if (group->raft.append_due(from)) {
+      groups_.mark_dirty(*group);
+    } else {
+      groups_.mark_dirty_if_news(*group);
+    }
   }
   return true;
 }

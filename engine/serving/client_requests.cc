@@ -58,7 +58,8 @@ net::Connection::Taken ClientRequests::on_frame(ClientSession& from, const Frame
 }
 
 void ClientRequests::on_progress(group::Group& group) {
-  if (!waiting_.of(group).transfers.empty()) transfers_.on_progress(group);
+  const Waiting& waiting = waiting_.of(group);
+  if (!waiting.transfers.empty()) transfers_.on_progress(group);
   const Index commit = group.raft.commit_index();
   // After a transfer, this node acts as the leader until it can name the next one to its clients.
   const raft::Role role = group.raft.between_leaders() ? raft::Role::kLeader : group.raft.role();
@@ -67,14 +68,14 @@ void ClientRequests::on_progress(group::Group& group) {
   // index.
   if (commit == group.commit_seen && role == group.role_seen && reads == group.reads_seen) return;
   if (std::exchange(group.commit_seen, commit) != commit) {
-    appends_.on_committed(group);
-    trims_.on_committed(group);
+    if (!waiting.appends.empty() || !waiting.retries.empty()) appends_.on_committed(group);
+    if (!waiting.trims.empty()) trims_.on_committed(group);
     members_.on_committed(group);
     reads_.on_committed(group);
   }
   group.reads_seen = reads;
-  reads_.on_read_index(group);
-  log_ends_.on_read_index(group);
+  if (!waiting.reads.empty()) reads_.on_read_index(group);
+  if (!waiting.ends.empty()) log_ends_.on_read_index(group);
   const bool led = std::exchange(group.role_seen, role) == raft::Role::kLeader;
   if (led && role != raft::Role::kLeader) {
     appends_.on_stepped_down(group);

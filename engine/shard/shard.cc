@@ -104,15 +104,17 @@ void Shard::look_after(group::Group& group) {
     group.hard_state_due = true;
     outbox.hard_state_changed = false;
   }
-  groups_.write_hard_state(group);
+  if (group.hard_state_due) groups_.write_hard_state(group);
   if (raft.noop_due()) groups_.propose_noop(group);
   const bool may_have_lost = raft.may_have_lost_entries() && !raft.noop_due();
   if (may_have_lost) reporter_.on_possible_loss(group.id, raft.term());
   if (raft.configuration_due() != nullptr) groups_.propose_configuration(group);
   if (outbox.members_changed) members_.on_configuration(group);
   const auto links = members_.links().all();
-  replication::queue_messages(group, links, *this, commit_.full());
-  outbox.clear();
+  if (!outbox.empty()) {
+    replication::queue_messages(group, links, *this, commit_.full());
+    outbox.clear();
+  }
   if (raft.role() == raft::Role::kLeader) replication::queue_entries(group, links);
 
   groups_.apply_trims(group);

@@ -34,7 +34,7 @@ OPTIONS = ["engine/config.h", "engine/notice.h"]
 ALLOWED = {
     "wire": [],
     "segments": ["wire/"],
-    "engine/raft": ["wire/ids.h", "wire/check.h", "wire/result.h", "wire/ring.h"],
+    "engine/raft": ["wire/ids.h", "wire/check.h", "wire/result.h", "wire/ring.h", "wire/prefetch.h"],
     "engine/catalogue": ["engine/raft/configuration.h", "engine/config.h", "wire/"],
     "engine/io": ["wire/check.h", "wire/result.h"],
     # config.h is a struct of values (see FILES below): storage takes its fsync policy from it, the
