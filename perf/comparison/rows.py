@@ -18,6 +18,8 @@ class Load:
     consumers: int = 0
     batch_bytes_max: int | None = None
     busy_poll_us: int | None = None
+    content: str = "random"
+    compression: str = "none"
     in_process: bool = False
     memory: bool = False  # the data is in memory, so the processor is the limit
 
@@ -61,7 +63,9 @@ def runs_of(lines: list[Line]) -> list[Run]:
     """Each run once, and Sluice between the two runs that it is compared with."""
     runs = [run for line in lines
             for run in (line.against, Run("sluice", line.load), Run("baseline", line.load)) if run]
-    return list(dict.fromkeys(runs))
+    # 0.2.0 has no entries of JSON.
+    return [run for run in dict.fromkeys(runs)
+            if run.system != "baseline" or getattr(run.load, "content", "random") == "random"]
 
 
 def beside_floor(size: str, load: Load) -> list[Line]:
@@ -79,7 +83,7 @@ def new_files(text: str, load: Retention) -> Line:
 
 
 DISK, MEMORY, SMALL = Load(), Load(memory=True), Load(256, 100)
-LIGHT = Load(256, memory=True)
+LIGHT, JSON = Load(256, memory=True), Load(content="json")
 QUEUE = replace(LIGHT, busy_poll_us=0)
 THOUSAND, DEEP, TEN_THOUSAND = Load(groups=1000), Load(65_536), Load(groups=10_000)
 
@@ -109,6 +113,8 @@ ROWS: dict[str, list[Line]] = {
     "clients": [beside_baseline("1,000 busy clients, memory: entries/s", replace(MEMORY, clients=1000), 3)],
     "consumers": [beside_baseline("100 consumers of 256 x 256 B, memory: entries/s of all",
                                   replace(QUEUE, consumers=100), 2, CONSUMED)],
+    "compression": [Line("4,096 x 256 B of JSON, disk: entries/s with lz4, times those without",
+                         replace(JSON, compression="lz4"), Run("sluice", JSON), at_least=1.6)],
     "recycling-fast": [new_files("64 MiB retained in segments of 16 MiB, 4,096 x 1 KiB", Retention(64, 16))],
     "recycling-slow": [new_files("128 MiB retained in segments of 1 MiB, 4 MB/s", Retention(128, 1, 4000))],
 }
