@@ -1,5 +1,6 @@
 #include "segments/chunk_builder.h"
 
+#include <algorithm>
 #include <cstring>
 
 #include "wire/check.h"
@@ -32,7 +33,7 @@ std::span<const std::byte> ChunkBuilder::add(const Identity& identity,
   const std::uint32_t offset = next_offset();
   const auto record = buffer_.subspan(offset, padded(bytes.size()));
   if (!bytes.empty()) std::memcpy(record.data(), bytes.data(), bytes.size());
-  std::memset(record.data() + bytes.size(), 0, record.size() - bytes.size());
+  if (record.size() > bytes.size()) std::ranges::fill(record.subspan(bytes.size()), std::byte{0});
   const std::uint64_t sum = is_batch(identity.kind) ? identity.checksum : checksum(record);
   descriptors_.emplace_back(
       sum, identity.term.value(), identity.first_index.value(), identity.entry_count,

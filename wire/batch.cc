@@ -1,6 +1,7 @@
 #include "wire/batch.h"
 
 #include <algorithm>
+#include <array>
 #include <bit>
 #include <cstring>
 #include <limits>
@@ -37,7 +38,11 @@ wire::BatchHeader& header_of(std::span<std::byte> bytes) {
 }
 
 std::uint64_t checksum_of_header(std::span<const std::byte> batch) {
-  return header_checksum(batch.first(kBatchHeaderBytes), kHeaderChecksumOffset);
+  // As header_checksum(), with sizes that the compiler knows.
+  std::array<std::byte, kBatchHeaderBytes> header;
+  std::memcpy(header.data(), batch.data(), header.size());
+  std::memset(header.data() + kHeaderChecksumOffset, 0, sizeof(std::uint64_t));
+  return checksum(header);
 }
 
 /// Size of the batch that the header at the front claims, once that size can be true.
@@ -114,8 +119,10 @@ bool payload_makes_sense(BatchView batch) {
 }
 
 bool padding_is_zero(std::span<const std::byte> batch) {
-  const auto padding = batch.subspan(kBatchHeaderBytes + header_of(batch).payload_bytes());
-  return std::ranges::all_of(padding, [](std::byte b) { return b == std::byte{0}; });
+  const std::size_t padding = batch.size() - kBatchHeaderBytes - header_of(batch).payload_bytes();
+  std::uint64_t last = 0;  // little-endian, as all numbers here
+  std::memcpy(&last, batch.data() + batch.size() - sizeof last, sizeof last);
+  return padding == 0 || last >> (8 * (sizeof last - padding)) == 0;
 }
 
 }  // namespace

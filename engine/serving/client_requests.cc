@@ -70,8 +70,8 @@ void ClientRequests::on_progress(group::Group& group) {
   if (std::exchange(group.commit_seen, commit) != commit) {
     if (!waiting.appends.empty() || !waiting.retries.empty()) appends_.on_committed(group);
     if (!waiting.trims.empty()) trims_.on_committed(group);
-    members_.on_committed(group);
-    reads_.on_committed(group);
+    if (group.id == GroupId(0)) members_.on_committed(group);
+    if (!waiting.parked.empty()) reads_.on_committed(group);
   }
   group.reads_seen = reads;
   if (!waiting.reads.empty()) reads_.on_read_index(group);

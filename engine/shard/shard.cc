@@ -117,7 +117,9 @@ void Shard::look_after(group::Group& group) {
   }
   if (raft.role() == raft::Role::kLeader) replication::queue_entries(group, links);
 
-  groups_.apply_trims(group);
+  if (!group.pending_trims.empty() || raft.leader_begins_at() != Index{} || group.deleted) {
+    groups_.apply_trims(group);
+  }
   if (!group.catalogues.empty()) members_.follow(group);
   client_requests_.on_progress(group);
   if (group.leader_awaited && !raft.between_leaders()) {
