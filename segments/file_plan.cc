@@ -71,20 +71,20 @@ void FilePlan::retire(const SegmentInfo& segment) {
       {segment.epoch, segment.file_bytes == options_.segment_bytes && !segment.damaged});
 }
 
-std::size_t FilePlan::empty_segments_max(bool recycles) const {
-  if (!recycles) return options_.reserve_segments;
-  return std::max(options_.spare_segments_max, options_.reserve_segments) + spares_of_trim_;
+bool FilePlan::has_enough_spares() const {
+  return spares_.size() + (wanted_ ? 0 : 1) >=
+         std::max(options_.spare_segments_max, options_.reserve_segments) + spares_of_trim_;
 }
 
-std::size_t FilePlan::surplus_spares(bool recycles) const {
+std::size_t FilePlan::surplus_spares() const {
   const std::size_t empty = spares_.size() + (wanted_ ? 0 : 1);
-  return std::min(spares_.size(), empty - std::min(empty, empty_segments_max(recycles)));
+  return std::min(spares_.size(), empty - std::min<std::size_t>(empty, options_.reserve_segments));
 }
 
 std::size_t FilePlan::give_back_spares(std::size_t count_max) {
   if (task_ != Task::kNone) return 0;  // it may be about one of these files
   if (out_of_space_) give_up_unfinished();
-  const std::size_t count = std::min(count_max, surplus_spares(/*recycles=*/false));
+  const std::size_t count = std::min(count_max, surplus_spares());
   for (std::size_t i = 0; i < count; ++i) {
     rubbish_.push_back(std::move(spares_.back()));
     spares_.pop_back();
@@ -102,7 +102,12 @@ FilePlan::Task FilePlan::choose() const {
   if (wants_segment() && !spares_.empty() && (hurried_ || reserve_is_whole())) {
     return Task::kPrepare;
   }
-  if (!retiring_.empty()) return Task::kRetire;
+  if (!retiring_.empty()) {
+    // Not before a stub, which stands for files that are gone.
+    const bool waits = unlinks_allowed_ == 0 && retiring_.front().reusable && has_enough_spares() &&
+                       !spares_.empty() && !stub_;
+    if (!waits) return Task::kRetire;
+  }
   if (stub_) return Task::kStub;
   // Retiring comes first: it may yield a spare, and on a full disk it is the only way to get one.
   // A start takes over before it makes the reserve: its zeros take long.
@@ -355,8 +360,7 @@ FileStep FilePlan::retire_step() {
   if (phase_ == 1) return sync_directory();
   const Retired& retired = retiring_.front();
   const std::string name = segment_name(retired.epoch);
-  const std::size_t empty = spares_.size() + (wanted_ ? 0 : 1);
-  if (!retired.reusable || (!keeps_retired_ && empty >= empty_segments_max(/*recycles=*/true))) {
+  if (!retired.reusable || has_enough_spares()) {
     retired_as_.clear();
     return {.kind = Kind::kUnlink, .name = name};
   }
@@ -366,6 +370,7 @@ FileStep FilePlan::retire_step() {
 
 FilePlan::Event FilePlan::retire_done() {
   if (phase_++ == 0) return Event::kNone;
+  if (retired_as_.empty() && unlinks_allowed_ > 0) --unlinks_allowed_;
   if (!retired_as_.empty()) spares_.push_back(std::exchange(retired_as_, {}));
   // The next spare may be tried at once.
   if (reserve_is_whole()) out_of_space_ = spare_given_up_ = false;

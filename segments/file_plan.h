@@ -75,11 +75,12 @@ class FilePlan {
   /// that at once. As spares these files take no more space than before, and the log grows into
   /// them again.
   void note_log_size(std::size_t segments) { spares_of_trim_ = segments / 16; }
-  /// While `keeps`, every retired file that can be reused becomes a spare, however many there are.
-  /// The caller then gives them back at its own pace.
-  void keep_retired(bool keeps) { keeps_retired_ = keeps; }
-  /// Spares beyond the reserve. `recycles`: and beyond those that are kept for the next segments.
-  [[nodiscard]] std::size_t surplus_spares(bool recycles) const;
+  /// So many more retired files may be unlinked only because there are enough spares. The others
+  /// wait under their names. Until the first call there is no limit.
+  void allow_unlinks(std::size_t count) { unlinks_allowed_ = count; }
+  [[nodiscard]] std::size_t retiring_count() const { return retiring_.size(); }
+  /// Spares beyond the reserve.
+  [[nodiscard]] std::size_t surplus_spares() const;
   /// Unlinks up to `count_max` spares that the reserve does not need. Returns how many.
   std::size_t give_back_spares(std::size_t count_max = ~std::size_t{0});
 
@@ -176,7 +177,7 @@ class FilePlan {
   bool give_up_unfinished();
   void give_up_found();
   bool give_up_spare();
-  [[nodiscard]] std::size_t empty_segments_max(bool recycles) const;
+  [[nodiscard]] bool has_enough_spares() const;
   void end_task();
 
   const Options& options_;
@@ -191,7 +192,7 @@ class FilePlan {
   bool names_due_ = false;  // the directory's sync of kClean
   std::vector<Epoch> to_sync_;
   std::deque<std::string> spares_;
-  bool keeps_retired_ = false;
+  std::size_t unlinks_allowed_ = ~std::size_t{0};
   std::size_t spares_of_trim_ = 0;  // kept beyond Options::spare_segments_max
   std::uint64_t next_spare_number_ = 1;
   std::optional<Epoch> wanted_;  // see wants_segment()

@@ -556,11 +556,9 @@ std::size_t SegmentLog::give_back_spares(std::size_t count_max) {
   return count;
 }
 
-void SegmentLog::keep_retired(bool keeps) { files_->keep_retired(keeps); }
-
-std::size_t SegmentLog::surplus_spares(bool recycles) const {
-  return files_->surplus_spares(recycles);
-}
+void SegmentLog::allow_unlinks(std::size_t count) { files_->allow_unlinks(count); }
+std::size_t SegmentLog::retiring_count() const { return files_->retiring_count(); }
+std::size_t SegmentLog::surplus_spares() const { return files_->surplus_spares(); }
 
 SpaceUse SegmentLog::space_use() const {
   SpaceUse use;

@@ -302,8 +302,9 @@ class SegmentLog {
   /// Unlinks the spares that the reserve does not need: another stream may lack the space.
   std::size_t give_back_spares(std::size_t count_max = ~std::size_t{0});
   /// As in FilePlan.
-  void keep_retired(bool keeps);
-  [[nodiscard]] std::size_t surplus_spares(bool recycles) const;
+  void allow_unlinks(std::size_t count);
+  [[nodiscard]] std::size_t retiring_count() const;
+  [[nodiscard]] std::size_t surplus_spares() const;
 
   [[nodiscard]] static std::string segment_name(Epoch epoch);  // "%016x.segment"
 

@@ -47,8 +47,8 @@ class AppendSender {
   void note_crowd(const Connection& connection, bool crowded) {
     port_of(connection).crowded = crowded_ = crowded;
   }
-  /// The last answer came from a crowded node, and no connection was lost since.
-  [[nodiscard]] bool is_in_crowd() const { return crowded_; }
+  /// Entries are open, the last answer came from a crowded node, and no connection was lost since.
+  [[nodiscard]] bool is_in_crowd() const { return crowded_ && !active_.empty(); }
   /// Lanes that check_time() visits.
   [[nodiscard]] std::size_t active_count() const { return active_.size(); }
 

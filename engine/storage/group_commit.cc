@@ -11,6 +11,10 @@ namespace {
 
 constexpr std::uint64_t kRetrySpaceNs = 1'000'000'000;
 constexpr std::uint32_t kIdleTicksBeforeMark = 10;
+/// No segment is prepared while these are unlinked.
+constexpr std::size_t kSparesAtOnceMax = 4;
+/// A stream without space says so once a second.
+constexpr std::uint64_t kSpaceWantedNs = 2'000'000'000;
 constexpr std::uint64_t kSpareRestNsMin = 10'000'000'000, kSpareRestNsMax = 600'000'000'000;
 
 /// Empty segments that entries leave to the node's own records and to restarts, on a full disk.
@@ -288,7 +292,7 @@ void GroupCommit::tick() {
     log_.retry_steps();
     files_.pump();
   }
-  shed_spares();
+  give_back_files();
   // Perhaps nobody else asks: other nodes lead, and get the appends, while this disk is full.
   if (stall_.full()) (void)make_room(1);
   sync_if_due();
@@ -300,17 +304,31 @@ void GroupCommit::tick() {
   if (unmarked && idle_ticks_ >= kIdleTicksBeforeMark) mark_wanted_ = true;
 }
 
-/// A trim leaves more spares than a quiet log needs soon. A slow one still needs them.
-void GroupCommit::shed_spares() {
+void GroupCommit::give_back_spares() {
+  space_wanted_ns_ = io_.now_ns() + kSpaceWantedNs;
+  (void)log_.give_back_spares(kSparesAtOnceMax);
+  give_back_files();
+}
+
+/// The files of a large trim, and spares. A trim leaves more of those than a quiet log needs soon.
+/// A slow one still needs them.
+void GroupCommit::give_back_files() {
   const std::uint64_t now_ns = io_.now_ns();
-  const bool recycles =
+  if (stall_.full() || log_.out_of_space()) short_of_space_ns_ = now_ns + kSpaceWantedNs;
+  const bool writes = idle_ticks_ < kIdleTicksBeforeMark || writes_inflight_ > 0;
+  const bool paced = writes && now_ns >= std::max(space_wanted_ns_, short_of_space_ns_);
+  const bool keeps_spares =
+      now_ns >= space_wanted_ns_ &&
       now_ns - rollover_ns_ < std::clamp(4 * segment_ns_, kSpareRestNsMin, kSpareRestNsMax);
-  const bool busy = idle_ticks_ < kIdleTicksBeforeMark && !stall_.full() && !log_.out_of_space();
-  log_.keep_retired(busy);
-  const std::size_t surplus = log_.surplus_spares(recycles);
-  const std::size_t count = busy ? unlinks_.allowed(surplus, now_ns) : surplus;
-  if (count == 0 && (recycles || busy)) return;
-  if (log_.give_back_spares(count) > 0) unlinks_.on_unlinked(now_ns);
+  const std::size_t spares = keeps_spares ? 0 : log_.surplus_spares();
+  std::size_t count = ~std::size_t{0};
+  if (paced) count = unlinks_.allowed(log_.retiring_count() + spares, now_ns);
+  if (paced && count > 0) unlinks_.on_unlinked(now_ns);
+  // What was allowed stays so until it is used.
+  if (!std::exchange(unlinks_paced_, paced) || count > 0) log_.allow_unlinks(count);
+  if (count == 0) return;
+  if (!keeps_spares) (void)log_.give_back_spares(std::min(count, kSparesAtOnceMax));
+  if (log_.retiring_count() + spares > 0) files_.pump();
 }
 
 bool GroupCommit::quiet() const {

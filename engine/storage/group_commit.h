@@ -116,10 +116,7 @@ class GroupCommit : private SegmentPreparer::Events {
   [[nodiscard]] ChunkSeq next_seq() const { return log_.last_seq().next(); }
 
   /// Removes the spare files that the reserve does not need: another stream lacks the space.
-  void give_back_spares() {
-    log_.give_back_spares();
-    files_.pump();
-  }
+  void give_back_spares();
 
   /// Once per round of the loop, after everything was appended: writes the open chunk if it may.
   void pump();
@@ -188,7 +185,7 @@ class GroupCommit : private SegmentPreparer::Events {
   void on_chunk_written(Write& write);
   void on_interval_over(std::int32_t result);
   void sync_if_due();
-  void shed_spares();
+  void give_back_files();
   void begin_sync();
   void sync_next_segment();
   void on_synced(std::int32_t result);
@@ -211,6 +208,9 @@ class GroupCommit : private SegmentPreparer::Events {
   std::uint32_t writes_inflight_ = 0;
   ChunkSeq last_record_seq_;  // newest chunk that is not empty
   UnlinkPace unlinks_{options_.segments.segment_bytes};
+  bool unlinks_paced_ = false;
+  // Until when another stream, or this one, counts as short of space.
+  std::uint64_t space_wanted_ns_ = 0, short_of_space_ns_ = 0;
   std::uint32_t idle_ticks_ = 0;  // since the last write began or completed
   bool mark_wanted_ = false;
   std::uint64_t next_retry_ns_ = 0;  // of a full disk

@@ -214,20 +214,26 @@ TEST_F(FilePlanTest, ALargeLogKeepsTheSparesThatOneTrimOfItsRetentionFrees) {
   EXPECT_EQ(files.spare_count(), 1u + 160 / 16);
 }
 
-TEST_F(FilePlanTest, ABusyLogKeepsTheFilesOfALargeTrimAndGivesThemBackOneByOne) {
-  FilePlan files = plan();
-  files.keep_retired(true);
+TEST_F(FilePlanTest, TheFilesOfALargeTrimWaitForTheirTurnAndAreReusedMeanwhile) {
+  FilePlan files = plan({.spares = {"spare-1", "spare-2"}});
+  files.allow_unlinks(0);
   for (std::uint64_t epoch = 3; epoch < 23; ++epoch) {
     files.retire({.epoch = Epoch(epoch), .file_bytes = options_.segment_bytes});
   }
   const auto is_unlink = [](const std::string& step) { return step.starts_with("unlink"); };
   EXPECT_EQ(std::ranges::count_if(all(files), is_unlink), 0);
-  EXPECT_EQ(files.spare_count(), 20u);
-  EXPECT_EQ(files.surplus_spares(/*recycles=*/true), 19u);
+  EXPECT_EQ(files.retiring_count(), 20u);
 
-  EXPECT_EQ(files.give_back_spares(1), 1u);
+  files.allow_unlinks(1);
   EXPECT_EQ(std::ranges::count_if(all(files), is_unlink), 1);
-  EXPECT_EQ(files.spare_count(), 19u);
+  EXPECT_EQ(files.retiring_count(), 19u);
+
+  for (std::uint64_t epoch = 30; epoch < 35; ++epoch) {
+    files.prepare(Epoch(epoch));
+    const auto makes = [](const std::string& step) { return step.starts_with("create"); };
+    EXPECT_EQ(std::ranges::count_if(all(files), makes), 0);
+  }
+  EXPECT_EQ(files.retiring_count(), 15u) << "five segments came from two spares and these files";
 }
 
 TEST_F(FilePlanTest, AFileOfAnotherSizeIsNotReused) {

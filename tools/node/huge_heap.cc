@@ -6,6 +6,7 @@
 
 #include <atomic>
 #include <cstdlib>
+#include <cstring>
 #include <string>
 #include <string_view>
 
@@ -33,8 +34,14 @@ bool use_huge_heap() {
   const auto control = reinterpret_cast<decltype(&mallctl)>(::dlsym(RTLD_DEFAULT, "mallctl"));
   if (control == nullptr) return false;
   if (usual_hooks != nullptr) return true;
+  // Before 5.3, the usual hook needs the arena that it is about to make.
+  const char* version = "";
+  std::size_t size = sizeof version;
+  if (control("version", &version, &size, nullptr, 0) != 0 || ::strverscmp(version, "5.3") < 0) {
+    return false;
+  }
   unsigned arenas = 0;
-  std::size_t size = sizeof arenas;
+  size = sizeof arenas;
   if (control("opt.narenas", &arenas, &size, nullptr, 0) != 0) return false;
   size = sizeof(extent_hooks_t*);
   if (control("arena.0.extent_hooks", &usual_hooks, &size, nullptr, 0) != 0) return false;

@@ -11,7 +11,7 @@ namespace sluice::tools {
 
 inline constexpr std::uint32_t kHugeHeapGroupsMin = 2048;
 
-/// For memory that the process takes from now on. False: its allocator is not jemalloc, or
+/// For memory that the process takes from now on. False: its allocator is not jemalloc 5.3, or
 /// MALLOC_CONF says what to do with huge pages. Call it before other threads allocate.
 bool use_huge_heap();
 
