@@ -230,6 +230,7 @@ TEST_F(FilePlanTest, TheFilesOfALargeTrimWaitForTheirTurnAndAreReusedMeanwhile) 
 
   for (std::uint64_t epoch = 30; epoch < 35; ++epoch) {
     files.prepare(Epoch(epoch));
+    files.hurry();
     const auto makes = [](const std::string& step) { return step.starts_with("create"); };
     EXPECT_EQ(std::ranges::count_if(all(files), makes), 0);
   }
