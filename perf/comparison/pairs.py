@@ -13,6 +13,8 @@ from .rows import Load, Retention, Run
 from .workloads import Workload
 
 Result = dict[str, Any]
+# A quarter of the defaults. To fill those and to read them back would take four fifths of each run.
+SHORT_FILL = ("--retain=64MiB", "--segment-bytes=16MiB")
 
 
 @dataclass
@@ -55,7 +57,7 @@ class Programs:
         program = [self.sluice, "bench", f"--node-program={binary}"] if driven else [binary, "bench"]
         raw = json.loads(process.run(
             [*program, "--json", f"--seconds={self.seconds}", f"--warmup-seconds={self.warmup}", "--recycle",
-             f"--data-dir={self.place(load)}", *options], own.run_timeout(self.seconds)))
+             *SHORT_FILL, f"--data-dir={self.place(load)}", *options], own.run_timeout(self.seconds)))
         del raw["latency_curve"]
         consumed = raw["consumers"]["entries_per_s"] * load.consumers if load.consumers else None
         return {"entries_per_s": raw["entries_per_s"], "latency_ms": raw["latency_ms"],

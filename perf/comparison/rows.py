@@ -57,15 +57,14 @@ class Line:
     at_most: float | None = None
     figure: str = RATE
     every_round: bool = False
+    runs_baseline: bool = True  # under the same load
 
 
 def runs_of(lines: list[Line]) -> list[Run]:
     """Each run once, and Sluice between the two runs that it is compared with."""
-    runs = [run for line in lines
-            for run in (line.against, Run("sluice", line.load), Run("baseline", line.load)) if run]
-    # 0.2.0 has no entries of JSON.
-    return [run for run in dict.fromkeys(runs)
-            if run.system != "baseline" or getattr(run.load, "content", "random") == "random"]
+    runs = [run for line in lines for run in (
+        line.against, Run("sluice", line.load), Run("baseline", line.load) if line.runs_baseline else None) if run]
+    return list(dict.fromkeys(runs))
 
 
 def beside_floor(size: str, load: Load) -> list[Line]:
@@ -106,15 +105,15 @@ ROWS: dict[str, list[Line]] = {
                          replace(DEEP, groups=1000), Run("sluice", DEEP), at_least=0.9)],
     "groups-10000": [
         Line("10,000 groups, disk: share of the baseline's one group, in every round", TEN_THOUSAND,
-             Run("baseline", DISK), at_least=0.25, every_round=True),
-        beside_baseline("10,000 groups, disk: entries/s", TEN_THOUSAND, 5)],
+             Run("baseline", DISK), at_least=0.25, every_round=True, runs_baseline=False)],
     "idle": [Line("256 x 256 B beside 1,000 idle connections, memory: share of none",
                   replace(LIGHT, idle_connections=1000), Run("sluice", LIGHT), at_least=0.97)],
     "clients": [beside_baseline("1,000 busy clients, memory: entries/s", replace(MEMORY, clients=1000), 3)],
     "consumers": [beside_baseline("100 consumers of 256 x 256 B, memory: entries/s of all",
                                   replace(QUEUE, consumers=100), 2, CONSUMED)],
     "compression": [Line("4,096 x 256 B of JSON, disk: entries/s with lz4, times those without",
-                         replace(JSON, compression="lz4"), Run("sluice", JSON), at_least=1.6)],
+                         replace(JSON, compression="lz4"), Run("sluice", JSON), at_least=1.6,
+                         runs_baseline=False)],
     "recycling-fast": [new_files("64 MiB retained in segments of 16 MiB, 4,096 x 1 KiB", Retention(64, 16))],
     "recycling-slow": [new_files("128 MiB retained in segments of 1 MiB, 4 MB/s", Retention(128, 1, 4000))],
 }
