@@ -90,6 +90,8 @@ class Connection {
   /// latest in on_lost().
   void expect();
   void expect_no_more();
+  /// Reads that the node may answer late. Each finds out by itself if the connection is dead.
+  std::uint32_t waiting_reads = 0;
   /// An answer that was to come later is overdue: as silent as one that was due at once.
   void suspect() { asked_ = true; }
   /// Call it before a request is held back because the node's hello lacks a version or a feature.

@@ -33,6 +33,7 @@ const char* rule_of(Request::Kind kind) {
 
 /// A change that one node may have made is not refused, whatever other nodes said afterwards.
 Errc code_at_deadline(const Request& request) {
+  if (request.held_by_hello && !request.may_be_taken) return Errc::kVersionInactive;
   using Kind = Request::Kind;
   const bool changes = request.kind == Kind::kTrim || request.kind == Kind::kMembers ||
                        request.kind == Kind::kAccess;
@@ -168,9 +169,11 @@ void Requests::dispatch(Request& request) {
   if (!knows_epochs) want_proof(request, false);
   if ((needs_version_2(request) && !knows_epochs) ||
       (request.has_compressed && !way.connection->takes_compressed)) {
+    request.held_by_hello = true;
     if (way.connection->confirm_hello(io_.now_ns())) end(request, Errc::kVersionInactive);
     return;
   }
+  request.held_by_hello = false;
   request.connection = way.connection;
   waiting_.remove(request);
   ready_.push_back(request);
@@ -297,6 +300,7 @@ void Requests::fill(Connection& connection, SendBuffer& out) {
       inflight_.push_back(*request);
       encode(*request, out);
       if (request->waits_ns == 0) connection.expect();
+      if (request->waits_ns != 0) ++connection.waiting_reads;
     }
     request = next;
   }
@@ -404,6 +408,7 @@ void Requests::take_out(Request& request) {
     ids_.remove(request.id);
     inflight_.remove(request);
     if (request.waits_ns == 0) request.connection->expect_no_more();
+    if (request.waits_ns != 0) --request.connection->waiting_reads;
   } else if (ready_.contains(request)) {
     ready_.remove(request);
   } else {

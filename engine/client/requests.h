@@ -77,6 +77,7 @@ struct Request {
   std::uint32_t attempt = 0;       // kRead: how many nodes were asked in vain
   std::uint32_t asked = 0;         // how often it was asked again at once
   Errc code = Errc::kUnreachable;  // how it ends if nothing better happens
+  bool held_by_hello = false;      // the last node that it was routed to lacks what it needs
   bool may_be_taken = false;       // a node got it and did not refuse it
 };
 

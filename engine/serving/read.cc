@@ -435,8 +435,12 @@ bool ReadRequests::answer_parked(group::Group& group, std::size_t count_max) {
 void ReadRequests::on_turn(std::int32_t) {
   std::erase_if(taking_turns_, [&](GroupId id) {
     group::Group& group = *groups_.find(id);
-    if (!answer_parked(group, waiting_.of(group).reads_per_turn)) return false;
-    waiting_.of(group).reads_per_turn = 0;
+    Waiting& waiting = waiting_.of(group);
+    // Turns need not end under steady appends, and further readers may come.
+    const auto due = static_cast<std::uint32_t>((waiting.parked.size() + kTurns - 1) / kTurns);
+    waiting.reads_per_turn = std::max(waiting.reads_per_turn, due);
+    if (!answer_parked(group, waiting.reads_per_turn)) return false;
+    waiting.reads_per_turn = 0;
     return true;
   });
   if (!taking_turns_.empty()) io_.timer(turn_, io_.now_ns());
@@ -467,7 +471,12 @@ void ReadRequests::end_late_reads() {
       return false;
     }
     if (ClientSession* to = events_.find(parked.client)) {
-      reply(*to, parked.request, groups_.find(parked.request.group), Errc::kOk);
+      group::Group* const group = groups_.find(parked.request.group);
+      if (group != nullptr && parked.request.from <= group->raft.commit_index()) {
+        reply_from_memory(*to, *group, parked.request);  // it has waited for its turn
+      } else {
+        reply(*to, parked.request, group, Errc::kOk);
+      }
     }
     return true;
   });

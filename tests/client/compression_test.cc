@@ -128,6 +128,23 @@ TEST_F(ClientCompression, TheCallerHearsWhyAlsoWhileTheClientDialsAgain) {
   EXPECT_LE(a.hellos, 5u) << "one dial a second at most";
 }
 
+TEST_F(ClientCompression, AConnectionWithAWaitingReadIsNotDialledAgain) {
+  a.active_features = b.active_features = c.active_features = 0;
+  start({.compression = Codec::kLz4});
+  ReadOptions read;
+  read.from = Index(1);
+  read.node = a.id;
+  read.wait_ms = 5000;
+  read.timeout_ms = 10'000;
+  client->read(9, read);
+  flush(200);
+  const auto hellos = a.hellos;
+  append(1, text(1), {.timeout_ms = 3000});
+  flush(3200);
+  EXPECT_EQ(events.outcome(1), "refused version_inactive");
+  EXPECT_EQ(a.hellos, hellos);
+}
+
 TEST_F(ClientCompression, S42_CopiesAreNotRefusedForAnOutdatedHello) {
   a.active_features = b.active_features = c.active_features = 0;
   start();
