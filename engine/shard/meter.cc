@@ -143,11 +143,16 @@ void Meter::read_conditions(Figures& figures) const {
   parts_.certificates.read(connected, parts_.members.voters().voters, figures);
 }
 
-/// Adds the runs and spans that cannot be unfolded, and that no repair has on its list. They lie in
-/// damaged segments. A span counts as one batch for each of its runs.
+/// Adds the runs and spans that cannot be unfolded, and that no repair has on its list. A span
+/// counts as one batch for each of its runs.
 void Meter::read_lost_runs(Figures& figures) const {
-  if (parts_.commit.log().condemned_segments().empty()) return;
   storage::Obstacles& obstacles = parts_.commit.obstacles();
+  bool has_any = false;
+  obstacles.forget_lost([&](Epoch) {
+    has_any = true;
+    return false;  // it forgets none
+  });
+  if (!has_any) return;
   for (const auto& group : parts_.groups.all()) {
     const segments::GroupIndex& log = group->index;
     const std::uint32_t id = group->id.value();
@@ -159,7 +164,8 @@ void Meter::read_lost_runs(Figures& figures) const {
       };
       if (std::ranges::any_of(obstacles.damage(), is_this)) continue;
       figures.add(Figure::kBatchesDamaged, run.folded);
-      figures.add(Figure::kBatchesLost, run.folded);
+      // No other member was asked for them, so one may have them.
+      if (parts_.members.links().all().empty()) figures.add(Figure::kBatchesLost, run.folded);
       const std::uint64_t named = figures.of(Figure::kDamagedFirst, id);
       if (named == 0 && figures.values(Figure::kDamagedFirst).size() >= kLargestGroups) continue;
       const std::uint64_t first = std::max(run.first_index, log.first_index()).value();

@@ -336,6 +336,8 @@ void Shard::on_link_down(NodeId peer, replication::Lane lane) {
   // Before the cluster begins, connections are closed to say hello anew.
   if (!stopping_ && takes_part()) reporter_.on_link_down(peer);
   clock_.forget(peer);
+  const auto is_up = [](const replication::PeerLink& link) { return link.up(); };
+  if (!members_.links().any_to(peer, is_up)) certificates_.hear(peer, 0);
   slow_disk_.hear(peer, 0);
   for (const auto& group : groups_.all()) {
     if (!lane.carries(group->id)) continue;

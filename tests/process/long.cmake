@@ -19,6 +19,7 @@ sluice_long(conditions TESTS
   process.DiskConditionTest.test_a_disk_is_slow
   process.DiskConditionTest.test_disks_fill
   process.DamageConditionTest.test_an_entry_is_damaged_on_more_and_more_nodes
+  process.DamageConditionTest.test_health_advises_no_trim_of_entries_that_another_node_may_have
   process.DamageConditionTest.test_a_node_has_cut_its_log
   process.DamageConditionTest.test_nodes_lose_power
   process.DamageConditionTest.test_a_node_has_other_committed_entries

@@ -79,6 +79,7 @@ class NodeConditionTest(ConditionCase):
         links[one].refuses, links[other].refuses = {other}, {one}
         self.nodes[one].start()
         self.assert_row("Two nodes cannot reach each other", f"has no connection to node {other}")
+        self.assertIn(f"has no connection to node {other}", self.ask("status").stderr.decode())
 
     def test_a_thread_hangs(self) -> None:
         faults = with_faults(self.prepare().nodes[3])
@@ -237,8 +238,7 @@ class DamageConditionTest(ConditionCase):
         self.nodes[3].start()
         self.assert_row("No node has an intact copy of an entry", "no other node has")
 
-    def test_a_segment_and_its_summary_are_damaged(self) -> None:
-        self.begin_filled(1)
+    def damage_a_segment_and_its_summary(self) -> None:
         self.stop_all()
         node = self.nodes[1]
         segment, at = find(node, b"entry-025-")
@@ -246,7 +246,19 @@ class DamageConditionTest(ConditionCase):
         flip(segment, at)
         flip(summary_of(segment), summary_of(segment).stat().st_size - 20)
         self.assertLess(segment, used_segments(node.directory)[-1])
-        node.start()
+        self.own.start()
+
+    def test_health_advises_no_trim_of_entries_that_another_node_may_have(self) -> None:
+        self.begin_filled(2)
+        self.damage_a_segment_and_its_summary()
+        wait_until(lambda: self.has_event("entries_unrepairable"), "node 1 gives the entries up")
+        wait_until(lambda: "has damaged entries" in self.health()[1], "health names the entries")
+        self.assertNotIn("trim", self.health()[1])
+        self.assertEqual(scrape(self.ports[1])["unrepairable_batches"], 0)
+
+    def test_a_segment_and_its_summary_are_damaged(self) -> None:
+        self.begin_filled(1)
+        self.damage_a_segment_and_its_summary()
         self.assert_row("No node has an intact copy of an entry", "no other node has")
         damaged, = json.loads(self.ask("status", "--json").stdout)[0]["damage"]["entries"]
         wait_until(lambda: self.ask("read", "--timeout-ms", 1000, check=1).stdout.count(b"\n") == damaged["first_index"] - 2,
@@ -344,18 +356,21 @@ class CertificateConditionTest(ConditionCase, SecureCase):
         self.sluice("tls", "node", number, "--days", days, "--dir", self.tls, check=0)
         wait_until(lambda: self.end_of(number) != before, f"node {number} has its new certificate")
 
-    def expire(self, *numbers: int) -> None:
+    def shorten(self, *numbers: int) -> None:
         """A node loads no certificate that has expired. So a busy machine needs one that lasts longer."""
-        for lifetime_s in 3, 10, 40:
-            end_s = int(time.time()) + lifetime_s
-            for number in numbers:
-                self.sign(number, end_s - 3600, end_s + number % 2)  # as in `tls init`, a second may pass
-            wait_until(lambda: time.time() > end_s + 1, "the certificates end", 60)
-            with contextlib.suppress(AssertionError):
-                wait_until(lambda: all(scrape(self.ports[number])["certificate_expired"] for number in numbers),
-                           "the nodes have these certificates", 3)
+        for lifetime_s in 3 * len(numbers), 20, 50:
+            # As in `tls init`, the ends differ by a second.
+            first_s = int(time.time()) + lifetime_s
+            ends_s = {number: first_s + number % 2 for number in numbers}
+            for number, end_s in ends_s.items():
+                self.sign(number, end_s - 3600, end_s)
+
+            def are_loaded() -> bool:
+                return all(self.end_of(number) == end_s for number, end_s in ends_s.items())
+            wait_until(lambda: are_loaded() or time.time() > first_s + 1, "the nodes load them, or it is too late", 60)
+            if are_loaded():
                 return
-        self.fail("the nodes do not say that their certificates have expired")
+        self.fail("the nodes do not load their certificates")
 
     def wait_for_readiness(self, number: int, status: int, why: str) -> None:
         wait_until(lambda: get(self.ports[number], "/readyz") == (status, why + "\n"), f"node {number} {why}")
@@ -387,12 +402,13 @@ class CertificateConditionTest(ConditionCase, SecureCase):
         self.begin_secure(3, groups=3)
         for group in range(3):
             wait_until(lambda: self.ask("leader", "transfer", "--group", group, "--to", 1).returncode == 0, "node 1 leads")
-        self.expire(1)
+        self.shorten(1)
+        self.assert_row("The certificate of a node has expired", "its certificate has expired")
+        self.assertIn(b"its certificate has expired", self.ask("status", check=0).stderr)
         self.wait_for_readiness(1, 503, "has an expired certificate")
         self.assertEqual((scrape(self.ports[1])["groups_led"], get(self.ports[1], "/livez")[0]), (0, 200))
         for group in range(3):
             self.ask("append", "--group", group, "--timeout-ms", 20_000, stdin=b"of a new client", check=0)
-        self.assert_row("The certificate of a node has expired", "its certificate has expired")
         self.renew(1, days=365)
         self.wait_for_readiness(1, 200, "serves")
 
@@ -400,8 +416,9 @@ class CertificateConditionTest(ConditionCase, SecureCase):
         self.begin_secure(3, groups=3, no_spread_leaders=None, election_timeout_ms=2000)
         for group in range(3):
             self.append_ok(self.own.control, f"before in {group}", group, timeout_ms=30_000)
+        self.shorten(1, 2, 3)
+        self.own.wait_until_equal(range(3))
         before = {group: self.own.group_status(group)[1]["term"] for group in range(3)}
-        self.expire(1, 2, 3)
         self.assert_row("The certificates of all nodes have expired", "certificate has expired")
         for number in self.nodes:
             self.wait_for_readiness(number, 200, "serves its open connections with an expired certificate")
@@ -413,6 +430,9 @@ class CertificateConditionTest(ConditionCase, SecureCase):
         for number in 1, 3:
             self.wait_for_readiness(number, 503, "has an expired certificate")
         self.ask("append", "--group", 2, "--timeout-ms", 20_000, stdin=b"of a new client", check=0)
+        self.nodes[2].kill()
+        for number in 1, 3:
+            self.wait_for_readiness(number, 200, "serves its open connections with an expired certificate")
 
 
 if __name__ == "__main__":

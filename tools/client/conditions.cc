@@ -58,4 +58,29 @@ std::vector<NodeId> unconnected_peers(const client::NodeStatus& node,
   return unconnected;
 }
 
+std::string link_problem(const client::NodeStatus& node,
+                         const std::vector<client::NodeStatus>& nodes) {
+  std::string peers;
+  for (const NodeId peer : unconnected_peers(node, nodes))
+    peers += fmt::format("{}node {}", peers.empty() ? "" : ", ", peer.value());
+  if (peers.empty()) return "";
+  return fmt::format(
+      "{} has no connection to {}: check the network, and the addresses in 'sluice member list'",
+      name_of(node), peers);
+}
+
+bool is_known_as_expired(const client::NodeStatus& node,
+                         const std::vector<client::NodeStatus>& nodes) {
+  return std::ranges::any_of(
+      nodes, [&](const client::NodeStatus& other) { return is_expired_for(other, node.node); });
+}
+
+std::string absence_problem(const client::NodeStatus& node,
+                            const std::vector<client::NodeStatus>& nodes) {
+  return fmt::format("{} is not reachable ({}){}", name_of(node), code_name(node.code),
+                     is_known_as_expired(node, nodes)
+                         ? ": its certificate has expired. Run 'sluice tls renew'"
+                         : "");
+}
+
 }  // namespace sluice::tools

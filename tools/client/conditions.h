@@ -29,4 +29,15 @@ struct NodeCondition {
 [[nodiscard]] std::vector<NodeId> unconnected_peers(const client::NodeStatus& node,
                                                     const std::vector<client::NodeStatus>& nodes);
 
+/// Returns a line that names the unconnected_peers(); empty if there are none.
+[[nodiscard]] std::string link_problem(const client::NodeStatus& node,
+                                       const std::vector<client::NodeStatus>& nodes);
+
+/// True if is_expired_for() holds for one of `nodes`.
+[[nodiscard]] bool is_known_as_expired(const client::NodeStatus& node,
+                                       const std::vector<client::NodeStatus>& nodes);
+/// Returns the line for a node that is not reachable.
+[[nodiscard]] std::string absence_problem(const client::NodeStatus& node,
+                                          const std::vector<client::NodeStatus>& nodes);
+
 }  // namespace sluice::tools

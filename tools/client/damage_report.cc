@@ -37,7 +37,11 @@ std::string damaged_entries_problem(const client::NodeStatus& node) {
       });
   const std::string found = fmt::format("{} has damaged entries ({})", name_of(node), where);
   const std::uint64_t lost = figures.of(Figure::kBatchesLost);
-  if (lost == 0) return found + ": it fetches them from the other nodes. Start those that are down";
+  if (lost == 0) {
+    return found +
+           ": it fetches them from the other nodes. Start those that are down. If all run and this "
+           "lasts, replace this node";
+  }
   return fmt::format(
       "{}, and no other node has {} of these {} batches: reads of them fail. Give them up (sluice "
       "trim), or restore a backup",

@@ -108,17 +108,6 @@ std::string refusal_problem(const client::NodeStatus& node) {
   return problem;
 }
 
-std::string link_problem(const client::NodeStatus& node,
-                         const std::vector<client::NodeStatus>& nodes) {
-  std::string peers;
-  for (const NodeId peer : unconnected_peers(node, nodes))
-    peers += fmt::format("{}node {}", peers.empty() ? "" : ", ", peer.value());
-  if (peers.empty()) return "";
-  return fmt::format(
-      "{} has no connection to {}: check the network, and the addresses in 'sluice member list'",
-      name_of(node), peers);
-}
-
 /// The node was asked for its figures, and has not answered.
 bool withheld_figures(const client::NodeStatus& node) {
   return node.takes_part && node.access.known && has_all(node.features, kRepair) &&
@@ -127,12 +116,7 @@ bool withheld_figures(const client::NodeStatus& node) {
 
 std::string problem_of(const client::NodeStatus& node, const std::vector<client::NodeStatus>& nodes,
                        const Leaders& leaders, std::uint64_t lag_max) {
-  if (!node.reachable) {
-    const bool has_expired = std::ranges::any_of(
-        nodes, [&](const client::NodeStatus& other) { return is_expired_for(other, node.node); });
-    return fmt::format("{} is not reachable ({}){}", name_of(node), code_name(node.code),
-                       has_expired ? ": its certificate has expired. Run 'sluice tls renew'" : "");
-  }
+  if (!node.reachable) return absence_problem(node, nodes);
   if (!node.takes_part)
     return fmt::format("{} takes no part in the cluster{}", name_of(node),
                        reason_apart(node, nodes));

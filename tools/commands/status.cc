@@ -76,6 +76,10 @@ class StatusCommand : public Command {
     for (const client::NodeStatus& node : nodes) {
       for (const std::string& line : damage_problems(node)) fmt::print(stderr, "{}\n", line);
       for (const NodeCondition& one : conditions_of(node)) fmt::print(stderr, "{}\n", one.problem);
+      const bool is_shut_out = !node.reachable && is_known_as_expired(node, nodes);
+      const std::string line =
+          is_shut_out ? absence_problem(node, nodes) : link_problem(node, nodes);
+      if (!line.empty()) fmt::print(stderr, "{}\n", line);
     }
     for (const Outsider& outsider : outsiders_of(nodes))
       if (!abstains(*outsider.node)) fmt::print(stderr, "{}\n", outsider_text(outsider));

@@ -106,7 +106,7 @@ NodeOverview node_overview(NodeId id, const Readings& all) {
     row.lag_seconds =
         std::max(row.lag_seconds, ms_of(leader.figures.of(Figure::kLagNs, id.value())) / 1000);
   }
-  row.lag_is_known = groups > 0 && led >= groups;
+  row.lag_is_known = row.lag_entries != 0 || (groups > 0 && led >= groups);
   row.state = node_state(id, all, row.lag_seconds);
   return row;
 }

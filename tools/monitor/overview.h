@@ -22,7 +22,7 @@ struct NodeOverview {
   std::uint64_t leads = 0, clients = 0, disk_free_bytes = 0, disk_bytes = 0, log_bytes = 0;
   std::uint64_t lag_entries = 0, lag_bytes = 0;  // as the leaders see it
   double lag_seconds = 0;
-  bool lag_is_known = false;  // false: the leader of a group is missing, so the lag may be larger
+  bool lag_is_known = false;  // false: it would be 0, but the leader of a group is missing
   // Between the two readings. Empty: nothing was measured.
   std::optional<double> entries_per_s, written_bytes_per_s, read_bytes_per_s, refusals_per_s;
   std::optional<double> commit_p50_ms, commit_p99_ms, disk_p99_ms;

@@ -26,9 +26,8 @@ class Readiness {
       return {false, "is refused by other nodes: see its log"};
     // While it leads, or if no other node is better, its open connections are all that serves.
     const bool has_expired = node.of(Figure::kCertificateExpired) != 0;
-    const bool has_left =
-        node.of(Figure::kGroupsLed) == 0 && node.of(Figure::kValidVoterConnected) != 0;
-    has_left_ = has_expired && (has_left_ || has_left);
+    has_left_ = has_expired && node.of(Figure::kValidVoterConnected) != 0 &&
+                (has_left_ || node.of(Figure::kGroupsLed) == 0);
     if (has_left_ || (has_expired && node.of(Figure::kMajorityMissing) != 0))
       return {false, "has an expired certificate"};
     if (has_expired) return {true, "serves its open connections with an expired certificate"};

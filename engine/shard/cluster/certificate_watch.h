@@ -26,7 +26,7 @@ class CertificateWatch {
     std::uint64_t warns_s = 0, end_s = 0;
   };
 
-  /// The certificate of `peer` ends then.
+  /// The certificate of `peer` ends then. 0: not known any more.
   void hear(NodeId peer, std::uint64_t end_s) { peer_ends_s_[peer] = end_s; }
   /// Once a second, on a node with a certificate. Returns a line for the log if the state is new.
   [[nodiscard]] std::optional<Notice> look(Own own, std::uint64_t now_s);

@@ -79,7 +79,8 @@ TEST(Health, DamagedEntriesAreNamedWithTheWayOut) {
       "node 2 (host:2) has damaged entries (10 to 20 of group 0, 11 to 21 of group 1, 12 to 22 of "
       "group 2, 13 to 23 of group 3, 14 to 24 of group 4, and more groups)";
   EXPECT_EQ(judge_health(nodes, {}).problems,
-            Problems{named + ": it fetches them from the other nodes. Start those that are down"});
+            Problems{named + ": it fetches them from the other nodes. Start those that are down. "
+                             "If all run and this lasts, replace this node"});
   figures.add(Figure::kBatchesLost, 2);
   const Health health = judge_health(nodes, {});
   EXPECT_TRUE(health.serves);

@@ -38,7 +38,7 @@ TEST(Overview, AMajorityMustBeAbleToWrite) {
   EXPECT_EQ(overview_with("h").health, "unavailable");
 }
 
-TEST(Overview, ALagIsKnownOnlyIfTheLeadersOfAllGroupsAnswer) {
+TEST(Overview, ALagOfZeroIsKnownOnlyIfTheLeadersOfAllGroupsAnswer) {
   Readings readings;
   client::NodeStatus& leader = readings[NodeId(1)];
   leader.reachable = true;
@@ -50,6 +50,9 @@ TEST(Overview, ALagIsKnownOnlyIfTheLeadersOfAllGroupsAnswer) {
     EXPECT_EQ(overview_text(overview).contains("unreachable  -"), lag[0] == 'n');
     leader.figures.add(Figure::kGroupsLed, 1);
   }
+  leader.figures.set(Figure::kGroupsLed, 1);
+  leader.figures.add(Figure::kLagEntries, 7, 2);
+  EXPECT_TRUE(overview_json(overview_of({}, readings)).contains("\"lag_entries\":7"));
 }
 
 TEST(Overview, ANameCannotControlTheTerminal) {

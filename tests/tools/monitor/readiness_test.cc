@@ -19,7 +19,9 @@ TEST(Readiness, AnExpiredNodeIsReadyUntilAValidOneHasItsGroups) {
   EXPECT_TRUE(is_ready_with(node, {kCertificateExpired}));
   EXPECT_TRUE(is_ready_with(node, {kCertificateExpired, kValidVoterConnected, kGroupsLed}));
   EXPECT_FALSE(is_ready_with(node, {kCertificateExpired, kValidVoterConnected}));
-  EXPECT_FALSE(is_ready_with(node, {kCertificateExpired, kGroupsLed})) << "it won an election";
+  EXPECT_FALSE(is_ready_with(node, {kCertificateExpired, kValidVoterConnected, kGroupsLed}))
+      << "it won an election";
+  EXPECT_TRUE(is_ready_with(node, {kCertificateExpired, kGroupsLed})) << "the valid node is gone";
   EXPECT_TRUE(is_ready_with(node, {kValidVoterConnected})) << "it has a new certificate";
   EXPECT_FALSE(is_ready_with(node, {kCertificateExpired, kMajorityMissing}));
 }
