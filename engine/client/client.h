@@ -67,6 +67,9 @@ struct Credentials {
   std::string tls_dir{};
   std::string user{};  // for a login by password; empty: the certificate names the user
   std::string password{};
+  /// A file whose first line is the password. Each new connection reads it again if it is a regular
+  /// file, and keeps the last password if that fails. `password`, if set, is the first one.
+  std::string password_file{};
 };
 
 struct Options {

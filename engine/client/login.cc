@@ -51,7 +51,13 @@ std::expected<std::string, std::string> read_password_line(const std::string& pa
 }
 
 std::expected<std::shared_ptr<Login>, std::string> Login::open(const Credentials& credentials) {
-  if (credentials.user.empty() != credentials.password.empty()) {
+  std::string password = credentials.password;
+  if (password.empty() && !credentials.password_file.empty()) {
+    const auto line = read_password_line(credentials.password_file);
+    if (!line) return std::unexpected(line.error());
+    password = *line;
+  }
+  if (credentials.user.empty() != password.empty()) {
     return std::unexpected("a login needs a user and a password; a certificate needs neither");
   }
   if (!credentials.user.empty() && !is_plain_name(credentials.user)) {
@@ -63,13 +69,25 @@ std::expected<std::shared_ptr<Login>, std::string> Login::open(const Credentials
   }
   auto certificates = tls::Context::open(credentials.tls_dir);
   if (!certificates) return std::unexpected(certificates.error());
-  return std::make_shared<Login>(std::move(*certificates), credentials.user,
-                                 password_of(credentials.password));
+  std::error_code unknown;  // The program may change its working directory later.
+  return std::make_shared<Login>(
+      std::move(*certificates), credentials.user, password_of(password), password,
+      std::filesystem::absolute(credentials.password_file, unknown).string());
+}
+
+/// Files that are being replaced may be empty, or not fit each other. Then the old ones serve once
+/// more.
+void Login::refresh() {
+  (void)certificates->refresh();
+  if (!can_be_read_again(password_file)) return;
+  const auto line = read_password_line(password_file);
+  if (!line || *line == password_line) return;
+  password_line = *line;
+  password = password_of(password_line);
 }
 
 void Connection::begin_tls() {
-  // Files that are being replaced may not fit each other: then the old ones serve once more.
-  (void)login_->certificates->refresh();
+  login_->refresh();
   tls_ = std::make_unique<tls::Stream>(io_.inner(), socket_, *login_->certificates,
                                        tls::Side::kClient);
   if (login_->user.empty()) return;

@@ -16,6 +16,11 @@ struct Login {
   std::shared_ptr<tls::Context> certificates;
   std::string user;  // empty: the certificate names it
   tls::Password password;
+  std::string password_line;  // that `password` was made of
+  std::string password_file;  // empty: there is none
+
+  /// Reads the files again. Blocks.
+  void refresh();
 
   /// nullptr: the client comes without TLS. Errors  one line for people.
   [[nodiscard]] static std::expected<std::shared_ptr<Login>, std::string> open(

@@ -138,6 +138,20 @@ class UsersTest(SecureCase):
         Path(marked).write_text("secret\n", encoding="utf-16")
         self.assertIn("UTF-16", self.admin(*change, marked, check=2))
 
+    def test_a_running_client_reads_its_password_file_again(self) -> None:
+        cluster = self.secure_cluster()
+        node, file = cluster.nodes[1], self.password_file("first")
+        self.admin("user", "add", "anna", "--new-password-file", file, "--rights", "read", "--on", "all")
+        pipe = cluster.pipe("--tls-dir", self.tls / "public", "--user", "anna", "--password-file", file)
+        self.assertTrue(pipe.read(timeout_ms=20_000)["ok"])
+        self.admin("user", "password", "anna", "--new-password-file", self.password_file("second"))
+        for content in ("second\n", ""):  # an empty file is being replaced
+            Path(file).write_text(content)
+            node.kill()
+            node.start()
+            answer = pipe.read(timeout_ms=20_000)
+            self.assertTrue(answer["ok"], answer)
+
     def test_a_paused_node_closes_the_connections_of_a_user_who_was_added_again(self) -> None:
         cluster = self.secure_cluster(3, groups=2, shards=2)
         password, paused = self.password_file("old"), cluster.nodes[cluster.follower()]

@@ -40,7 +40,8 @@ void LoginOptions::declare(OptionSet& options, const std::string& prefix) {
   options.text(prefix + "user", user, "NAME",
                help("log in with a password, as this user", "SLUICE_USER"));
   options.text(prefix + "password-file", password_file, "FILE",
-               help("its first line is the password", "SLUICE_PASSWORD_FILE"));
+               help("its first line is the password; it is read again for each connection",
+                    "SLUICE_PASSWORD_FILE"));
 }
 
 LoginOptions LoginOptions::with_defaults() const {
@@ -57,7 +58,8 @@ LoginOptions LoginOptions::with_defaults() const {
 
 client::Credentials LoginOptions::credentials() const {
   const LoginOptions all = with_defaults();
-  return {all.tls_dir, all.user, all.password_file.empty() ? "" : read_password(all.password_file)};
+  return {all.tls_dir, all.user, all.password_file.empty() ? "" : read_password(all.password_file),
+          all.password_file};
 }
 
 std::vector<std::string> LoginOptions::arguments() const {
