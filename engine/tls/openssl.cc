@@ -39,6 +39,15 @@ std::vector<Owned<X509_CRL>> revocation_lists_in(std::string_view pem) {
   return all_in(pem, PEM_read_bio_X509_CRL);
 }
 
+std::size_t count_revocation_lists(std::string_view pem) {
+  constexpr std::string_view kBegin = "-----BEGIN X509 CRL";
+  std::size_t count = 0;
+  for (auto at = pem.find(kBegin); at != std::string_view::npos; at = pem.find(kBegin, at + 1)) {
+    ++count;
+  }
+  return count;
+}
+
 std::optional<Name> name_in(const X509& certificate) {
   const Owned<GENERAL_NAMES> names(static_cast<GENERAL_NAMES*>(
       X509_get_ext_d2i(&certificate, NID_subject_alt_name, nullptr, nullptr)));

@@ -45,14 +45,6 @@ std::expected<BlockCounts, std::string> count_blocks(std::string_view pem) {
   return counts;
 }
 
-std::size_t occurrences(std::string_view text, std::string_view part) {
-  std::size_t count = 0;
-  for (auto at = text.find(part); at != std::string_view::npos; at = text.find(part, at + 1)) {
-    ++count;
-  }
-  return count;
-}
-
 bool has_issuer_among(X509& certificate, const std::vector<Owned<X509>>& all) {
   if (X509_self_signed(&certificate, /*verify_signature=*/0) == 1) return false;
   return std::ranges::any_of(all, [&](const Owned<X509>& other) {
@@ -78,9 +70,8 @@ std::expected<Trust, std::string> Trust::parse(std::string_view pem) {
   if (certificates.empty()) return std::unexpected("ca.crt has no certificate");
   Trust trust;
   trust.revocations_ = revocation_lists_in(pem);
-  // The second count includes a list that does not begin at the start of a line.
   if (trust.revocations_.size() != counts->revocation_lists ||
-      trust.revocations_.size() != occurrences(pem, "-----BEGIN X509 CRL")) {
+      trust.revocations_.size() != count_revocation_lists(pem)) {
     return std::unexpected("ca.crt has a damaged or indented X509 CRL");
   }
   for (const auto& each : certificates) {

@@ -1,7 +1,10 @@
 """Which certificates are trusted: after `tls renew` and `tls retire`, and with an own ca.crt."""
 
+import calendar
 import itertools
+import re
 import shutil
+import time
 import unittest
 from pathlib import Path
 
@@ -50,7 +53,8 @@ class RenewalTest(TrustCase):
             self.assertEqual(self.problem((judge / "ca.crt").read_text(), holder), "", judge)
         self.assertEqual(*[(copy / "tls.crt").read_text().count("BEGIN") for copy in (copies[2], copies[4])])
         shutil.rmtree(self.tls / "node-2")
-        self.assertIn("open no connection", self.run_tls("retire"))
+        made = re.search("before the authority of (.*) UTC", self.run_tls("retire")).group(1)
+        self.assertAlmostEqual(calendar.timegm(time.strptime(made, "%Y-%m-%d %H:%M")), time.time(), delta=600)
         for trusted in ("public", "node-1", "user-operator"):
             valid = [not self.problem((self.tls / trusted / "ca.crt").read_text(), copy) for copy in copies]
             self.assertEqual(valid, [False] * 4 + [True])
@@ -76,13 +80,20 @@ class RenewalTest(TrustCase):
         self.secure_cluster()
         stolen, authority = self.keep("node-2", "stolen"), self.tls / "authority.pem"
         self.run_as(stolen, "user", "list")
-        with open(self.tls / "node-1/ca.crt", "a") as file:
-            file.write(self.revocation(stolen / "tls.crt", authority, authority))
+        revocation = self.revocation(stolen / "tls.crt", authority, authority)
+        for holder in ("node-1", "public"):
+            with open(self.tls / holder / "ca.crt", "a") as file:
+                file.write(revocation)
         wait_until(lambda: "revoked" in self.run_as(stolen, "user", "list", check=None), "the node refuses it")
         self.wait_for_audit(detail="TLS failed: its certificate is refused: certificate revoked")
         self.admin("user", "list")
         self.run_tls("renew")
-        self.assertIn("revoked", self.problem((self.tls / "node-1/ca.crt").read_text(), stolen))
+        self.run_tls("node", "4")
+        for holder in ("node-1", "node-4"):
+            self.assertIn("revoked", self.problem((self.tls / holder / "ca.crt").read_text(), stolen))
+        with open(self.tls / "node-4/ca.crt", "a") as file:
+            file.write(" " + revocation)
+        self.assertIn(b"indented X509 CRL", self.sluice("tls", "renew", "--dir", self.tls, check=1).stderr)
 
 
 class OwnAuthorityTest(TrustCase):

@@ -160,6 +160,10 @@ std::string Authority::pem() const {
   return text;
 }
 
+std::uint64_t Authority::made_s() const {
+  return tls::end_of(*certificates_[kOwn]) - std::uint64_t{kAuthorityDays} * 86'400;
+}
+
 std::string Authority::trusted() const {
   return pem_of(certificates_[kOwn]) +
          (has_predecessor() ? pem_of(certificates_[kPredecessor]) : "");
@@ -187,9 +191,11 @@ bool Authority::has_signed(const std::string& chain) const {
   return !all.empty() && X509_verify(all.front().get(), key_.get()) == 1;
 }
 
-std::string revocations_of(const std::string& pem) {
+std::optional<std::string> revocations_of(const std::string& pem) {
+  const auto lists = tls::revocation_lists_in(pem);
+  if (lists.size() != tls::count_revocation_lists(pem)) return std::nullopt;
   std::string text;
-  for (const auto& list : tls::revocation_lists_in(pem)) {
+  for (const auto& list : lists) {
     text += written_by([&](BIO* out) { return PEM_write_bio_X509_CRL(out, list.get()); });
   }
   return text;

@@ -10,6 +10,7 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -32,6 +33,8 @@ class Authority {
   [[nodiscard]] std::string pem() const;
 
   [[nodiscard]] std::uint64_t origin() const { return origin_; }
+  /// When it was made, in seconds since 1970.
+  [[nodiscard]] std::uint64_t made_s() const;
   /// The content of ca.crt.
   [[nodiscard]] std::string trusted() const;
   /// Precondition: is_plain_name(name).
@@ -55,7 +58,7 @@ class Authority {
   std::vector<tls::Owned<X509>> certificates_;
 };
 
-/// Returns the revocation lists of a PEM text, and nothing else of it.
-[[nodiscard]] std::string revocations_of(const std::string& pem);
+/// Returns the revocation lists of a PEM text, and nothing else of it. Nothing: one is damaged.
+[[nodiscard]] std::optional<std::string> revocations_of(const std::string& pem);
 
 }  // namespace sluice::tools

@@ -50,10 +50,18 @@ void put_file(const fs::path& path, const std::string& text, mode_t mode) {
   throw Failure(fmt::format("cannot write {}: {}", path.string(), std::strerror(error)));
 }
 
-/// The revocation lists that an operator has added stay.
+/// The revocation lists that an operator has added stay. A new holder gets those of `public`.
 void put_trusted(const fs::path& place, const Authority& authority) {
-  const std::string revocations = revocations_of(read_text_file(place / "ca.crt").value_or(""));
-  put_file(place / "ca.crt", authority.trusted() + revocations, kPublic);
+  const fs::path path = place / "ca.crt";
+  const fs::path old = fs::exists(path) ? path : place.parent_path() / "public" / "ca.crt";
+  const auto revocations = revocations_of(read_text_file(old).value_or(""));
+  if (!revocations) {
+    throw Failure(
+        fmt::format("{} has a damaged or indented X509 CRL: fix or remove it, and run this "
+                    "command again",
+                    old.string()));
+  }
+  put_file(path, authority.trusted() + *revocations, kPublic);
 }
 
 }  // namespace
@@ -93,7 +101,7 @@ void CertificateStore::renew(std::uint32_t days) {
   for (const Holder& holder : holders()) issue(authority, holder, days);
 }
 
-bool CertificateStore::retire() {
+std::optional<std::uint64_t> CertificateStore::retire() {
   Authority authority = load();
   for (const Holder& holder : holders()) {
     const fs::path chain = directory_of(holder) / "tls.crt";
@@ -107,7 +115,7 @@ bool CertificateStore::retire() {
   // authority.pem comes last, so that the next try after a crash still has something to retire.
   put_trusted(directory_ / "public", authority);
   put_file(directory_ / "authority.pem", authority.pem(), kSecret);
-  return was_renewed;
+  return was_renewed ? std::optional(authority.made_s()) : std::nullopt;
 }
 
 std::vector<CertificateStore::Holder> CertificateStore::holders() const {

@@ -9,6 +9,7 @@
 
 #include <cstdint>
 #include <filesystem>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -36,9 +37,9 @@ class CertificateStore {
   void issue(const Holder& holder, std::uint32_t days);
   /// A new authority, and new certificates for all.
   void renew(std::uint32_t days);
-  /// Nobody trusts the certificates from before the last renewal any more. False: that was so
-  /// already, or there was no renewal.
-  bool retire();
+  /// Nobody trusts the certificates from before the newest authority any more. Returns when that
+  /// was made, in seconds since 1970. Nothing: no renewal was pending.
+  std::optional<std::uint64_t> retire();
 
   [[nodiscard]] std::vector<Holder> holders() const;
   [[nodiscard]] std::filesystem::path directory_of(const Holder& holder) const;

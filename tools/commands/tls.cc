@@ -51,7 +51,7 @@ class TlsCommand : public Command {
         fmt::print(stderr, "The earlier certificate stays valid: 'renew' and 'retire' end that.\n");
       }
     } else {
-      const char* const advice = change_all(store);
+      const std::string advice = change_all(store);
       show(store, store.holders());
       fmt::print("{}", advice);
     }
@@ -74,19 +74,21 @@ class TlsCommand : public Command {
   }
 
   /// Returns what the operator does next.
-  const char* change_all(CertificateStore& store) const {
+  std::string change_all(CertificateStore& store) const {
     if (action_ == "list") return "";
     if (action_ == "init") {
       store.init(nodes_, days_);
       return "Give each directory to its holder alone. Keep authority.pem off the nodes.\n";
     }
     if (action_ == "retire") {
-      if (!store.retire()) {
+      const auto renewed_s = store.retire();
+      if (!renewed_s) {
         return "Nothing was retired: no renewal is pending, and the certificates of this authority "
                "stay valid. To end one, run 'sluice tls renew' first.\n";
       }
-      return "Retired all certificates from before the last 'sluice tls renew'. Later ones stay "
-             "valid, and so do open connections.\n"
+      // Not "before the last renewal": version 0.2.0 could renew and keep the authority.
+      return "Retired all certificates from before the authority of " + date_text(*renewed_s) +
+             ". Later ones stay valid, and so do open connections.\n"
              "Copy the directories again. Then the old certificates open no connection.\n";
     }
     store.renew(days_);
