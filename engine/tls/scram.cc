@@ -100,10 +100,12 @@ const access::Verifier& Password::verifier(const access::Salt& salt, std::uint32
   return verifier_;
 }
 
-bool Password::fall_back(const access::Salt& salt) {
+bool Password::on_refused(const access::Salt& salt, bool was_fallback) {
   if (fallback_.empty()) return false;
-  if (refused_.insert(salt).second) verifier_ = {};
-  return true;
+  // The earlier refusal may have been that of an older password.
+  const bool changes = was_fallback ? refused_.erase(salt) > 0 : refused_.insert(salt).second;
+  if (changes) verifier_ = {};
+  return !was_fallback;
 }
 
 access::Verifier Password::new_verifier() {

@@ -37,8 +37,9 @@ class Password {
   [[nodiscard]] bool uses_fallback(const access::Salt& salt) const {
     return refused_.contains(salt);
   }
-  /// The text was refused with this salt, so verifier() uses the fallback. False: there is none.
-  [[nodiscard]] bool fall_back(const access::Salt& salt);
+  /// One form was refused with this salt, so verifier() uses the other one next. True if that is
+  /// the fallback.
+  [[nodiscard]] bool on_refused(const access::Salt& salt, bool was_fallback);
 
  private:
   std::string text_, fallback_;
@@ -62,7 +63,7 @@ class ScramClient {
   /// The server refused the last message. True if a new login would try another form of the
   /// password.
   [[nodiscard]] bool may_try_again(Password& password) const {
-    return sent_last() && !used_fallback_ && password.fall_back(salt_);
+    return sent_last() && password.on_refused(salt_, used_fallback_);
   }
 
  private:
