@@ -109,7 +109,7 @@ bool pins_threads(const Config& config, std::uint32_t shards, std::uint32_t core
   if (!config.pin) return false;
   if (config.cores_are_reserved || config.first_core != 0) return true;
   const bool shares_time = cgroup.cores && *cgroup.cores < cores;
-  return !shares_time && shards >= std::min(cores, kNodeShardsMax);
+  return !shares_time && shards >= cores;
 }
 
 std::string memory_problem(const Config& config, std::uint32_t shards,

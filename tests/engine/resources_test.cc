@@ -35,7 +35,7 @@ TEST(Resources, ThreadsArePinnedOnlyToCoresThatTheNodeHasToItself) {
   };
   EXPECT_TRUE(pins(8, 8, {}));
   EXPECT_TRUE(pins(4, 4, 4)) << "a cpuset with a quota of its size";
-  EXPECT_TRUE(pins(64, 200, {}));
+  EXPECT_FALSE(pins(64, 200, {}));
   EXPECT_FALSE(pins(1, 8, 1));
   EXPECT_FALSE(pins(8, 8, 7.5));
   EXPECT_FALSE(pins(2, 8, {})) << "other nodes would choose cores 0 and 1 too";
