@@ -68,8 +68,7 @@ class MetricsPortTest(ProcessTest):
 
     def test_random_requests_leave_the_port_and_the_stop_working(self) -> None:
         self.node.start()
-        descriptors = f"/proc/{self.node.process.pid}/fd"
-        before = len(os.listdir(descriptors))
+        before = len(self.node.socket_inodes())
         draw = random.Random(int(os.environ.get("SLUICE_SEED", "1")))
         held: collections.deque[socket.socket] = collections.deque()
         for number in range(1000):
@@ -84,7 +83,7 @@ class MetricsPortTest(ProcessTest):
             if number % 4 == 0:
                 self.assertEqual(get(self.port, "/livez")[0], 200)
         self.assertEqual(get(self.port, "/livez")[0], 200)
-        self.assertLess(len(os.listdir(descriptors)), before + 40)
+        wait_until(lambda: len(self.node.socket_inodes()) <= before + 32, "at most 32 connections are open", 5)
         self.send(b"GET / HTTP/1.1\r\n\r\n" * 2000)  # and reads no answer
         self.assertEqual(self.node.stop(), 0)
 

@@ -93,6 +93,7 @@ class Serve : public Command {
     } catch (const UsageError&) {
       throw;
     } catch (const std::exception& error) {
+      set_stop_deadline(std::chrono::minutes(1));  // nobody may read the error
       if (!notices.is_json()) throw;
       notices.take({Notice::Level::kError, "failed", error.what()});
       return kExitFailure;
