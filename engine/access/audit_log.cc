@@ -79,10 +79,14 @@ Meter& AuditLog::rate_of(Source source, std::string_view user) {
 /// Changes alone fill the second half of the queue.
 std::uint64_t AuditLog::queue_bytes_max() const { return std::min(bytes_max_ / 2, kQueueBytesMax); }
 
+bool AuditLog::has_room(bool for_admin) {
+  const std::lock_guard lock(mutex_);
+  return queue_.size() < queue_bytes_max() + (for_admin ? queue_bytes_max() / 2 : 0);
+}
+
 bool AuditLog::admits_change(std::string_view user) {
   const std::lock_guard lock(mutex_);
-  return queue_.size() < queue_bytes_max() &&
-         rate_of(Source::kAdmin, user).admits(io::clock_ns(CLOCK_MONOTONIC));
+  return rate_of(Source::kAdmin, user).admits(io::clock_ns(CLOCK_MONOTONIC));
 }
 
 void AuditLog::reserve(const Line& line) {

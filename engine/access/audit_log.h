@@ -1,8 +1,8 @@
 // The audit log: a JSON line for each login, refusal and administrative act (SECURITY.md).
 //
 // A shard only queues a line, and another thread writes it. The file, the queue and the rate of
-// each user are bounded. A change above these bounds waits before it begins, so its line is never
-// dropped. Other lines are dropped, and counted in a line of their own.
+// each user are bounded. A change waits for its rate before it begins, and a full queue refuses it,
+// so its line is never dropped. Other lines are dropped, and counted in a line of their own.
 #pragma once
 
 #include <cstdint>
@@ -41,7 +41,10 @@ class AuditLog {
   AuditLog(std::string path, std::uint64_t bytes_max, NodeId node)
       : path_(std::move(path)), bytes_max_(bytes_max), node_(node) {}
 
-  /// False: a change by this user has to wait. Any thread, like the next three.
+  /// False: a change must be refused, because the queue is full. Admins of the cluster have a
+  /// reserve. Any thread, like the next four.
+  [[nodiscard]] bool has_room(bool for_admin);
+  /// False: a change by this user has to wait.
   [[nodiscard]] bool admits_change(std::string_view user);
   /// A change begins. Its user pays now for the line that add() gets later.
   void reserve(const Line& line);

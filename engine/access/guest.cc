@@ -70,6 +70,10 @@ Errc Guest::check(const Request& request) {
 
 bool Guest::may_append(GroupId group) { return check({Act::kAppend, 0, group}) == Errc::kOk; }
 
+bool Guest::has_room_for(const Request& request) const {
+  return !need_of(request.act).is_audited || audit_.has_room(rights_.on_all(Grant::kAdmin));
+}
+
 bool Guest::may_begin(const Request& request) const {
   return !need_of(request.act).is_audited || !allows(rights_, request.act, request.group) ||
          audit_.admits_change(rights_.user);

@@ -46,7 +46,9 @@ class Guest {
   /// Returns kOk, or the code of the refusal, which it notes.
   [[nodiscard]] Errc check(const Request& request);
   [[nodiscard]] bool may_append(GroupId group);
-  /// False: the audit log has no room for the line of this request yet, so it has to wait.
+  /// False: the audit log cannot keep the line of this request.
+  [[nodiscard]] bool has_room_for(const Request& request) const;
+  /// False: the user is at its rate of audit lines, so the request has to wait.
   [[nodiscard]] bool may_begin(const Request& request) const;
   /// An allowed request begins. If it is audited, on_answer() writes its line.
   void begin(const Request& request);

@@ -23,7 +23,7 @@ class AuditLogTest : public ::testing::Test {
   std::size_t change_until_it_waits(const std::string& user, Source source = Source::kAdmin) {
     const AuditLog::Line line{source, "trim", user, "127.0.0.1:1", "ok", "first 7"};
     std::size_t count = 0;
-    for (; count < 100'000 && log_.admits_change(user); ++count) {
+    for (; count < 100'000 && log_.has_room(false) && log_.admits_change(user); ++count) {
       log_.reserve(line);
       log_.add(line);
     }
@@ -77,17 +77,18 @@ TEST_F(AuditLogTest, StrangersShareOneRateWhateverTheySend) {
   EXPECT_LT(lines_with("login"), 100u);
 }
 
-TEST_F(AuditLogTest, ChangesAreKeptWhileTheFileCannotBeWrittenAndWaitAtTheEndOfTheQueue) {
+TEST_F(AuditLogTest, ChangesAreKeptWhileTheFileCannotBeWrittenUntilTheQueueIsFull) {
   std::filesystem::remove(directory_);
   for (const char* user : {"a", "b", "c", "d"}) change_until_it_waits(user, Source::kFailure);
   EXPECT_NE(log_.flush(), "");
   std::size_t count = 0;
   for (const char* user : {"kept1", "kept2", "kept3"}) count += change_until_it_waits(user);
   EXPECT_GT(count, 3000u) << "failed requests leave room for changes";
-  EXPECT_FALSE(log_.admits_change("another"));
+  EXPECT_FALSE(log_.has_room(/*for_admin=*/false));
+  EXPECT_TRUE(log_.has_room(/*for_admin=*/true));
   std::filesystem::create_directory(directory_);
   EXPECT_EQ(lines_with("kept"), count);
-  EXPECT_TRUE(log_.admits_change("another"));
+  EXPECT_TRUE(log_.has_room(/*for_admin=*/false));
 }
 
 }  // namespace

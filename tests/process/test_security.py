@@ -1,5 +1,6 @@
 """Users, rights, limits and modes, with the procedures of SECURITY.md."""
 
+import contextlib
 import json
 import os
 import re
@@ -21,7 +22,7 @@ from foreign.client import Client, Connection, Refused  # noqa: E402
 from foreign.encodings import KINDS, TABLES, encode_frame  # noqa: E402
 from foreign.login import Login  # noqa: E402
 
-INVALID_REQUEST, FORBIDDEN = 9, 17
+OVERLOADED, INVALID_REQUEST, FORBIDDEN = 4, 9, 17
 CLIENT_MEMBERS, ADD_GROUPS = 17, 6
 NO_RIGHT = "does not have this right"
 
@@ -192,6 +193,32 @@ class UsersTest(SecureCase):
         self.wait_for_audit(detail="add not-delayed")
         self.assertTrue(answered <= len(self.audit(event="trim", outcome="ok")) < 3000)
         self.assertEqual(self.audit(event="dropped"), [])
+
+    def test_an_audit_log_that_cannot_be_written_refuses_trims_at_last_and_holds_up_nothing(self) -> None:
+        place = Path(self.directory, "audit")
+        place.mkdir()
+        cluster = self.secure_cluster(audit_log=place / "log", audit_bytes_max="1MiB")
+        place.rename(place.with_name("away"))
+        codes = []
+        for name in "abcdef":  # 700 trims fit into the burst of each
+            self.admin("user", "add", name, "--rights", "read,trim", "--on", 0)
+            connection = Connection(cluster.addresses()[0], 0, cluster.name, Login(self.certificate(name)))
+            self.addCleanup(connection.close)
+            connection._socket.sendall(b"".join(encode_frame(KINDS["ClientTrim"], {"request_id": number, "first_index": 1})
+                                                for number in range(1, 701)))
+            codes += [connection.receive("ClientTrimReply")[0]["code"] for _ in range(700)]
+        self.assertEqual(set(codes), {0, OVERLOADED})
+        self.assertEqual(connection.ask("ClientRead", from_index=1)[0]["code"], 0)
+        self.admin("user", "remove", "a")
+        place.mkdir()
+
+        def has_the_last_line() -> bool:
+            with contextlib.suppress(FileNotFoundError):  # before the first write, and during a rotation
+                return "remove a" in (place / "log").read_text()
+            return False
+
+        wait_until(has_the_last_line, "the log is written")
+        self.assertEqual("".join(path.read_text() for path in place.iterdir()).count('"event":"trim"'), codes.count(0))
 
     def test_the_text_of_a_client_or_a_node_stays_one_line(self) -> None:
         cluster = self.cluster(1)

@@ -83,7 +83,10 @@ Gate::Taken Gate::on_request(Connections& all, Inbound& from, const FrameView& f
   Taken taken{};
   // AppendRequests checks each batch, and answers it.
   if (request->act != access::Act::kAppend && guest.check(*request) != Errc::kOk) {
-    taken = refuse(all, from, frame.kind, request->id);
+    taken = refuse(all, from, frame.kind, request->id, guest.forbidden);
+  } else if (is_new && !guest.has_room_for(*request)) {
+    // That can last, and a request that waits holds up the appends of its connection.
+    taken = refuse(all, from, frame.kind, request->id, Errc::kOverloaded);
   } else {
     if (is_new) guest.begin(*request);
     taken = is_of_access ? on_access(from, frame) : requests_.on_frame(*from.client(), frame);
@@ -102,13 +105,14 @@ void Gate::show_life(Connections& all, Inbound& to) {
   to.guest->waive(connection.total_out_bytes());
 }
 
-Gate::Taken Gate::refuse(Connections& all, Inbound& from, FrameKind kind, std::uint64_t id) {
+Gate::Taken Gate::refuse(Connections& all, Inbound& from, FrameKind kind, std::uint64_t id,
+                         Errc code) {
   from.client()->window.release();
   if (kind == FrameKind::kClientMembers) {
-    requests_.members().refuse(*from.client(), id, from.guest->forbidden);
+    requests_.members().refuse(*from.client(), id, code);
     return Taken::kYes;
   }
-  const std::vector<std::byte> frame = access::refusal_of(kind, id, from.guest->forbidden);
+  const std::vector<std::byte> frame = access::refusal_of(kind, id, code);
   if (frame.empty()) {
     all.finish(from, Errc::kForbidden, "the user has no right on any group");
   } else {

@@ -64,7 +64,8 @@ class Gate {
   void follow_policy(Connections& all);
   [[nodiscard]] HelloVerdict judge(const Connections& all, Inbound& from, const wire::Hello& hello);
   void show_life(Connections& all, Inbound& to);
-  [[nodiscard]] Taken refuse(Connections& all, Inbound& from, FrameKind kind, std::uint64_t id);
+  [[nodiscard]] Taken refuse(Connections& all, Inbound& from, FrameKind kind, std::uint64_t id,
+                             Errc code);
   [[nodiscard]] Taken on_access(Inbound& from, const FrameView& frame);
 
   io::Io& io_;
