@@ -101,8 +101,8 @@ class DigestTest(ProcessTest):
         self.restart()
         self.trim(1, ENTRIES - 9)
         self.node.kill()
-        self.node.start()
         oldest = used_segments(self.node.directory)[0]
+        self.node.start()
         wait_until(lambda: not oldest.exists(), "the oldest segment is gone", 60)
         self.restart()
         self.assert_reads(0)
