@@ -65,12 +65,18 @@ class Links {
   /// Gives up the links to all nodes but these, and outdated ones. Calls on_left(link) for each.
   template <class F>
   void keep(std::span<const NodeId> needed, F&& on_left) {
-    for (auto& link : links_) {
-      const bool is_needed = std::ranges::find(needed, link->peer()) != needed.end();
-      if (is_needed && link->lane().shards == shards_of(link->peer())) continue;
+    const auto stays = [&](const replication::PeerLink& link) {
+      return std::ranges::find(needed, link.peer()) != needed.end() &&
+             link.lane().shards == shards_of(link.peer());
+    };
+    // Whoever hears of a link that goes down may look at all links, so none moves yet.
+    for (const auto& link : links_) {
+      if (stays(*link)) continue;
       link->stop();
       on_left(*link);
-      leaving_.push_back(std::move(link));
+    }
+    for (auto& link : links_) {
+      if (!stays(*link)) leaving_.push_back(std::move(link));
     }
     std::erase(links_, nullptr);
   }
