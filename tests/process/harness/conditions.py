@@ -81,7 +81,8 @@ class ConditionCase(ProcessTest):
         """Waits until the cluster is healthy. A row must not hold now, and its event must come later."""
         def is_well() -> bool:
             self.well = self.scrapes()
-            return all("\nsluice_groups_leaderless 0\n" in text and not re.search(r"peer_missing\{.*\} 1", text)
+            return all("\nsluice_groups_leaderless 0\n" in text and "\nsluice_ready 1\n" in text
+                       and not re.search(r"peer_missing\{.*\} 1", text)
                        for text in self.well.values()) and self.health()[0] == 0
         wait_until(is_well, "the cluster is healthy", 60, 0.1)
         self.log_sizes = {number: Path(node.log_path).stat().st_size for number, node in self.nodes.items()}
