@@ -1,6 +1,11 @@
 # Tests that need the packages of `tools/install-deps long`, or the program of a release. `tests/run --long` runs them.
 sluice_long(filesystems TESTS process.FullDiskTest.test_s36_where_files_are_copied_on_write
-            process.FullDiskTest.test_a_disk_with_large_sectors_works_and_the_node_says_that_it_is_slower)
+            process.FullDiskTest.test_a_disk_with_large_sectors_works_and_the_node_says_that_it_is_slower
+            # These need no package. They vary the full disks of the suite.
+            process.FullDiskTest.test_s36_likewise_on_a_filesystem_in_memory
+            process.FullDiskTest.test_s36_where_every_disk_is_full_service_resumes_with_the_room
+            process.FullDiskTest.test_s36_restarts_on_full_disks_leave_room_for_a_trim
+            process.FullDiskTest.test_s36_a_trim_commits_through_a_follower_without_room_for_what_is_before_it)
 sluice_long(patroni TESTS process.PatroniTest.test_the_leader_is_lost_under_load
             process.PatroniTest.test_a_former_leader_keeps_no_wal_for_the_receiver)
 
@@ -39,6 +44,20 @@ sluice_long(soak TESTS
   process.SpaceTest.test_an_old_log_and_quiet_groups_beside_busy_ones
   process.SpaceTest.test_one_entry_of_a_quiet_group_does_not_hold_the_segments_of_a_busy_one
   process.FullDiskTest.test_s36_whichever_disks_are_full_a_trim_alone_brings_service_back)
+
+# Loads that take all of the processor, or wait for half a minute.
+sluice_long(loads TESTS
+  process.BenchTest.test_the_embedded_cluster_measures_and_verifies
+  process.BenchScaleTest.test_idle_connections_take_slots_of_a_given_cluster
+  process.BenchScaleTest.test_it_counts_new_and_recycled_segment_files
+  process.TuneTest.test_a_target_out_of_reach_is_a_failure_with_the_closest_result
+  process.TuneTest.test_an_interrupt_ends_it_with_what_it_has
+  process.OperatingPageTest.test_measurements
+  process.KillTest.test_follower
+  process.KillTest.test_leader
+  process.MemoryTest.test_a_follower_that_stands_still
+  process.StrangerTest.test_ten_thousand_that_never_log_in_take_little_memory_and_no_place
+  process.LostClientsTest.test_s60_clients_that_vanished_give_their_places_back_and_idle_ones_keep_them)
 
 # Faults and mistakes around PostgreSQL. The suite keeps the main paths, test_postgres.py.
 sluice_long(postgres-faults TESTS ${tests_of_test_postgres_faults} ${tests_of_test_postgres_connection})
