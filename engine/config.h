@@ -186,6 +186,10 @@ struct Config {
   /// No other node uses the cores from `first_core` on: see `pin`.
   bool cores_are_reserved = false;
 
+  /// With `recover_alone`: the node must be the only voter, and keeps the entries after unreadable
+  /// ones too. Only for the one start by `sluice salvage`.
+  bool salvage = false;
+
   /// Returns an empty string if the configuration is valid, otherwise one line that says what to
   /// change.
   ///

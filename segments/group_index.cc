@@ -66,13 +66,19 @@ bool GroupIndex::fold(const Entry& run) {
 }
 
 void GroupIndex::unfold(std::size_t i, std::span<const Entry> batches) {
+  SLUICE_CHECK(batch(i).folded == batches.size());
+  replace(i, batches);
+}
+
+void GroupIndex::replace(std::size_t i, std::span<const Entry> parts) {
   const Entry run = batch(i);
-  SLUICE_CHECK(run.folded != 0 && run.folded == batches.size());
-  SLUICE_CHECK(batches.front().first_index == run.first_index);
-  SLUICE_CHECK(end_of(batches.back()) == end_of(run));
+  SLUICE_CHECK(run.folded != 0 && parts.front().first_index == run.first_index);
+  SLUICE_CHECK(end_of(parts.back()) == end_of(run));
+  for (const Entry& part : parts) bytes_ += part.location.size_bytes;
+  bytes_ -= run.location.size_bytes;
   const auto first = old_->begin() + static_cast<std::ptrdiff_t>(i);
-  *first = batches.front();
-  if (batches.size() > 1) old_->insert(first + 1, batches.begin() + 1, batches.end());
+  *first = parts.front();
+  if (parts.size() > 1) old_->insert(first + 1, parts.begin() + 1, parts.end());
   note_old();
 }
 

@@ -42,6 +42,8 @@ class GroupIndex {
     /// its size is their sum, its offset is a place in the summary, and its chunk is 0.
     std::uint16_t folded = 0;
     [[nodiscard]] Index last_index() const { return first_index + (entry_count - 1); }
+    /// True for a part of a run whose batches are unknown (batch_search.h).
+    [[nodiscard]] bool is_gap() const { return folded != 0 && !spans && location.offset == 0; }
     /// Precondition: it is no span.
     [[nodiscard]] std::uint32_t batches() const { return folded == 0 ? 1 : folded; }
     [[nodiscard]] Epoch last_epoch() const {
@@ -82,6 +84,8 @@ class GroupIndex {
   bool fold(const Entry& run);
   /// Replaces folded entry `i` by the entries of its batches. Changes positions.
   void unfold(std::size_t i, std::span<const Entry> batches);
+  /// The same for parts among which a gap may be.
+  void replace(std::size_t i, std::span<const Entry> parts);
   /// The same for a span. fold() may fold some of its runs, and then return false.
   bool fold(const Entry& span, std::span<const Run> runs);
   void unfold(std::size_t i, std::span<const Run> runs);

@@ -8,7 +8,8 @@
 // from the newest trim on, or the log is damaged.
 //
 // A run of a summary counts like one large batch, and so does a span of a digest. It is unfolded
-// only if a cut, the trim or a move ends inside of it.
+// only if a cut, the trim or a move ends inside of it. A gap (batch_search.h) is divided there
+// instead: each of these records has the checksum of the batch at which it begins.
 #pragma once
 
 #include <cstdint>
@@ -67,10 +68,11 @@ struct PeerState {
 /// Of each batch or run it keeps little more than the index does while the node runs (S84).
 class Replay {
  public:
-  /// Reads the batches of a folded entry. If it fails, the results of finish() mean nothing.
+  /// Reads the batches of a folded entry. A gap may be among them. If it fails, the whole entry is
+  /// a gap.
   using Unfold = std::function<Result<RunBatches>(const GroupIndex::Entry& run)>;
 
-  /// The same for the runs of a span.
+  /// Reads the runs of a span. If it fails, the results of finish() mean nothing.
   using UnfoldSpan =
       std::function<Result<std::vector<GroupIndex::Run>>(GroupId, const GroupIndex::Entry& span)>;
 

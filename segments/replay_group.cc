@@ -3,6 +3,8 @@
 #include <iterator>
 #include <utility>
 
+#include "segments/batch_search.h"
+
 namespace sluice::segments {
 namespace {
 constexpr std::uint64_t kSecond = 1'000'000'000;
@@ -27,8 +29,17 @@ std::vector<Replay::Building::Held> Replay::Building::parts_of(const Held& folde
     }
     return all;
   }
-  const auto batches = replay.unfold_(folded.entry);
+  const GroupIndex::Entry& run = folded.entry;
+  const auto batches = replay.unfold_(run);
+  const auto add_gap = [&](const GroupIndex::Entry& gap) {
+    add_part(gap, folded.facts, folded.largest_bytes);
+  };
+  if (!batches) add_gap(gap_in(run, run.first_index, run.last_index(), run.header_checksum));
   for (std::size_t i = 0; batches && i < batches->entries.size(); ++i) {
+    if (batches->entries[i].is_gap()) {
+      add_gap(batches->entries[i]);
+      continue;
+    }
     add_part(batches->entries[i], batches->facts[i], batches->entries[i].location.size_bytes);
     all.back().facts.stamp_s = folded.facts.stamp_s;
   }
@@ -37,7 +48,8 @@ std::vector<Replay::Building::Held> Replay::Building::parts_of(const Held& folde
 
 /// Returns what a cut at `from` leaves of it.
 std::vector<Replay::Building::Held> Replay::Building::cut_one(const Held& held, Index from,
-                                                              Epoch by) {
+                                                              Epoch by,
+                                                              std::uint64_t previous_checksum) {
   if (held.entry.last_index() < from) return {held};
   // The trimmed runs of a span are not cut, and need not keep segment `by`.
   const bool has_trimmed = held.entry.spans && held.entry.first_index <= trim.prev_index;
@@ -45,17 +57,23 @@ std::vector<Replay::Building::Held> Replay::Building::cut_one(const Held& held, 
     note_cut(by, held.entry);
     return {};
   }
+  if (held.entry.is_gap()) {
+    note_cut(by, held.entry);
+    Held rest = held;
+    rest.entry = gap_in(held.entry, held.entry.first_index, from.prev(), previous_checksum);
+    return {rest};
+  }
   std::vector<Held> left;
   for (const Held& part : parts_of(held)) {
     if (held.entry.spans && !part.entry.moved && part.entry.last_index() <= trim.prev_index)
       continue;
-    std::ranges::copy(cut_one(part, from, by), std::back_inserter(left));
+    std::ranges::copy(cut_one(part, from, by, previous_checksum), std::back_inserter(left));
   }
   return left;
 }
 
 void Replay::Building::add(const Held& held) {
-  cut(held.entry.first_index, held.entry.location.epoch);
+  cut(held.entry.first_index, held.entry.location.epoch, held.previous_checksum);
   log.push_back(held);
 }
 
@@ -65,17 +83,17 @@ void Replay::Building::add_moved(const Held& held) {
 }
 
 /// The entries from `from` on are replaced by something in segment `by`.
-void Replay::Building::cut(Index from, Epoch by) {
+void Replay::Building::cut(Index from, Epoch by, std::uint64_t previous_checksum) {
   while (!log.empty() && log.back().entry.last_index() >= from) {
     const Held held = log.back();
     log.pop_back();
-    for (const Held& part : cut_one(held, from, by)) log.push_back(part);
+    for (const Held& part : cut_one(held, from, by, previous_checksum)) log.push_back(part);
   }
   state.others.erase(state.others.lower_bound(from), state.others.end());
   if (moved_last < from) return;
   moved_last = Index{};
   for (const Held& held : std::exchange(moved, {})) {
-    for (const Held& part : cut_one(held, from, by)) add_moved(part);
+    for (const Held& part : cut_one(held, from, by, previous_checksum)) add_moved(part);
   }
 }
 
@@ -103,9 +121,33 @@ bool Replay::Building::take_unmoved(const Held& held, const Places& newer, Take&
     }
   }
   if (covered >= last) return true;
+  if (held.entry.is_gap()) return take_rest_of_gap(held, newer, take);
   return held.entry.folded != 0 && std::ranges::all_of(parts_of(held), [&](const Held& part) {
            return take_unmoved(part, newer, take);
          });
+}
+
+/// The same for a gap. The trim and the newer places tell the checksums at the ends of its parts.
+template <class Take>
+bool Replay::Building::take_rest_of_gap(const Held& gap, const Places& newer, Take&& take) const {
+  const Index last = gap.entry.last_index();
+  const bool is_trimmed = trim.prev_index >= gap.entry.first_index;
+  Index next = is_trimmed ? trim.prev_index.next() : gap.entry.first_index;
+  Held part = gap;
+  if (is_trimmed) part.previous_checksum = trim.prev_checksum;
+  const auto take_to = [&](Index end, std::uint64_t checksum) {
+    if (end < next) return true;
+    part.entry = gap_in(gap.entry, next, end, checksum);
+    return take(part);
+  };
+  auto at = newer.upper_bound(next);
+  if (at != newer.begin() && std::prev(at)->second.entry.last_index() >= next) --at;
+  for (; at != newer.end() && at->first <= last; ++at) {
+    if (!take_to(at->first.prev(), at->second.previous_checksum)) return false;
+    next = at->second.entry.last_index().next();
+    part.previous_checksum = at->second.entry.header_checksum;
+  }
+  return take_to(last, gap.entry.header_checksum);
 }
 
 bool Replay::Building::append(const Held& held) {

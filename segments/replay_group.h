@@ -37,9 +37,10 @@ struct Replay::Building {
 
   void add(const Held& held);
   void add_moved(const Held& held);
-  void cut(Index from, Epoch by);
+  /// `previous_checksum`: of the batch before `from`.
+  void cut(Index from, Epoch by, std::uint64_t previous_checksum = 0);
   void begin_at(const TrimPoint& point);
-  /// The batches of a run, or the runs of a span. None if they cannot be read.
+  /// The batches of a run, or the runs of a span. Of a span that cannot be read: none.
   [[nodiscard]] std::vector<Held> parts_of(const Held& folded) const;
   [[nodiscard]] bool finish();
 
@@ -51,9 +52,12 @@ struct Replay::Building {
     Epoch& oldest = cuts.try_emplace(by, from).first->second;
     oldest = std::min(oldest, from);
   }
-  [[nodiscard]] std::vector<Held> cut_one(const Held& held, Index from, Epoch by);
+  [[nodiscard]] std::vector<Held> cut_one(const Held& held, Index from, Epoch by,
+                                          std::uint64_t previous_checksum);
   template <class Take>
   [[nodiscard]] bool take_unmoved(const Held& held, const Places& newer, Take&& take) const;
+  template <class Take>
+  [[nodiscard]] bool take_rest_of_gap(const Held& gap, const Places& newer, Take&& take) const;
   [[nodiscard]] bool append(const Held& held);
 };
 

@@ -57,6 +57,7 @@ SegmentLog::SegmentLog(Options options, StreamEnd end)
       durable_seq_(end.durable_seq),
       marked_seq_(end.durable_seq),
       last_checksum_(end.last_chunk_checksum),
+      held_to_(end.held_to),
       next_epoch_(end.last_epoch.next()),
       base_{end.last_seq, end.last_chunk_checksum, next_epoch_},
       rewrite_from_(end.rewrite_from),
@@ -333,6 +334,9 @@ void SegmentLog::release_cut(GroupId group, const GroupIndex::Entry& batch) {
 }
 
 Epoch SegmentLog::oldest_epoch() const {
+  if (holds_segments() && !table_.empty() && table_.front().epoch <= held_to_) {
+    return table_.front().epoch;
+  }
   const Epoch oldest =
       table_.oldest_alive(active_ ? active_->epoch : prepared_.value_or(next_epoch_));
   // What is written again lies in the first segment of this process when the chunk counts.
@@ -386,6 +390,11 @@ std::uint64_t SegmentLog::dead_bytes_allowed(std::uint64_t share) const {
 bool SegmentLog::has_chunks(Epoch epoch) const {
   const SegmentInfo* const segment = table_.find(epoch);
   return segment != nullptr && segment->has_chunks();
+}
+
+void SegmentLog::end_hold() {
+  held_to_ = Epoch{};
+  some_died_ = true;
 }
 
 void SegmentLog::condemn(Epoch epoch) {
@@ -461,7 +470,7 @@ void SegmentLog::leave_stub_if_due() {
 }
 
 bool SegmentLog::may_lose_records(const SegmentInfo& segment) const {
-  if (!segment.dead() || segment.first_seq == ChunkSeq{}) return false;
+  if (!segment.dead() || segment.first_seq == ChunkSeq{} || segment.epoch <= held_to_) return false;
   if (segment.last_seq > durable_seq_ || segment.died_in > durable_seq_) return false;
   if (segment.cut_from == Epoch{}) return true;
   // Nothing that it cut may come back.

@@ -114,6 +114,9 @@ struct StreamEnd {
   /// on (segments/shorten.h). 0: nothing.
   Epoch rewrite_from = {};
   std::vector<DeadSpan> dead_spans = {};
+  /// The segments up to this one keep their dead records, until SegmentLog::end_hold(): a cut has
+  /// left batches there that are in no log, and may be the only copy. 0: none.
+  Epoch held_to = {};
 };
 
 /// What holds the disk space of a stream.
@@ -223,6 +226,10 @@ class SegmentLog {
     if (batch.spans) return dead_spans_.push_back({group, batch});
     release(batch.location, RecordKind::kBatch, batch.batches());
   }
+  /// Counts in a part of a run that is about to be released (GroupIndex::replace()).
+  void count_part(const GroupIndex::Entry& part) {
+    table_.count_in(part.location.epoch, RecordKind::kBatch, part.location.size_bytes);
+  }
   /// Whoever takes one from here has to release its runs.
   [[nodiscard]] std::vector<DeadSpan>& dead_spans() { return dead_spans_; }
   /// The same for a batch that was cut by the record that was appended last.
@@ -244,6 +251,10 @@ class SegmentLog {
   /// released, they go. On a full disk: those that fit behind each other into what is left of the
   /// active segment, and leave most of it.
   [[nodiscard]] std::vector<Epoch> sparse_segments(std::uint32_t alive_percent) const;
+
+  /// See StreamEnd::held_to.
+  [[nodiscard]] bool holds_segments() const { return held_to_ != Epoch{}; }
+  void end_hold();
 
   /// See SegmentInfo::damaged. Does nothing if the segment has no records any more.
   void condemn(Epoch epoch);
@@ -366,6 +377,7 @@ class SegmentLog {
   std::uint32_t empty_segments_ = 0;
   bool reserve_is_short_ = false;
   std::uint64_t segments_gone_ = 0;
+  Epoch held_to_;
   Epoch next_epoch_;
 
   const StreamBase base_;     // of the start: chunks and segments behind it are this process's

@@ -11,6 +11,7 @@ void shorten(const Options& options, Verdict& verdict) {
   for (auto at = end.segments.rbegin(); at != end.segments.rend(); ++at) {
     live_bytes += at->live_bytes;
     if (at->epoch < end.oldest_epoch || live_bytes > options.segment_bytes / 4) break;
+    if (at->epoch <= end.held_to) break;
     // A start has verified only the segments that it has read.
     if ((at->summarized || at->damaged) && !at->dead()) break;
     from = at->epoch;

@@ -55,9 +55,9 @@ int main(int argc, char** argv) {
                    make_bench_command,   make_tune_command,    make_trim_command,
                    make_leader_command,  make_member_command,  make_group_command,
                    make_tls_command,     make_access_command,  make_user_command,
-                   make_upgrade_command, make_recover_command, make_inspect_command,
-                   make_doctor_command,  make_backup_command,  make_restore_command,
-                   make_copy_command},
+                   make_upgrade_command, make_recover_command, make_salvage_command,
+                   make_inspect_command, make_doctor_command,  make_backup_command,
+                   make_restore_command, make_copy_command},
       .others = {{"postgres",
                   "Keeps the log of a PostgreSQL server, so that no commit is lost with its "
                   "machine."}}};

@@ -83,6 +83,7 @@ enum class Figure : std::uint16_t {
   kCertificateExpired = 1029,
   kValidVoterConnected = 1030,  // 1: another voter with a valid certificate is connected
   kPeerExpired = 1031,          // by node: 1 if it is connected, and its certificate has expired
+  kIndexUnwritable = 1032,      // 1: summaries or other files of index/ cannot be written
 };
 
 inline constexpr std::uint32_t kLargestGroups = 20;

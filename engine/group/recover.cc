@@ -8,7 +8,10 @@
 #include "engine/storage/disk_traits.h"
 #include "engine/storage/lost_end.h"
 #include "engine/storage/manifest_file.h"
+#include "engine/storage/run_search.h"
+#include "engine/storage/small_file.h"
 #include "segments/names.h"
+#include "segments/number_file.h"
 #include "segments/shorten.h"
 
 namespace sluice::group {
@@ -34,13 +37,15 @@ class Recovery {
         directory_(directory),
         options_(options),
         how_(how),
-        index_(io, directory, options) {}
+        index_(io, directory, options),
+        search_(io, directory, options, index_) {}
 
   std::expected<Recovered, std::string> run() {
     if (const auto result = storage::repair_manifest(io_, directory_, options_); result < 0) {
       return std::unexpected(failed("repairing the manifest of " + directory_, -result));
     }
     lost_ = storage::has_lost_mark(io_, directory_);
+    if (lost_) mark_ = storage::read_lost_mark(io_, directory_);
     if (how_.uses_digests) usable_digests_ = index_.digests();
     for (;;) {
       Recovered recovered;
@@ -63,11 +68,11 @@ class Recovery {
     unreadable_digests_.clear();
     segments::Replay replay(unfold_, unfold_span_);
     if (lost_) replay.tolerate_breaks();
-    auto found =
-        storage::read_stream(io_,
-                             {directory_, names_, options_, manifest_, recovered.direct,
-                              how_.keeps_index, distrusted_, how_.stopped, usable_digests_},
-                             index_, replay);
+    auto found = storage::read_stream(
+        io_,
+        {directory_, names_, options_, manifest_, recovered.direct, how_.keeps_index, distrusted_,
+         how_.stopped, usable_digests_, ignored_},
+        index_, replay);
     if (!found) return std::unexpected(found.error());
     if (distrust_digests(found->outdated_digests)) return true;
     digests_ = std::move(found->digests);
@@ -85,10 +90,18 @@ class Recovery {
     }
     if (distrust_digests(unreadable_digests_)) return true;
     if (!unreadable_.empty()) return on_unreadable_runs();
+    if (ignore_summaries_of_unknown_producers(recovered)) return true;
 
+    if (any_broken) {
+      if (auto why = hold_segments(verdict.end); !why.empty())
+        return std::unexpected(std::move(why));
+    }
+    verdict.end.held_to = mark_.held_to;
     if (how_.rewrites && !any_broken) segments::shorten(options_, verdict);
     recovered.bytes_read = found->bytes_read;
     recovered.peers = replay.peers();
+    add_copy_of_peers(recovered);
+    recovered.blank = found->blank;
     recovered.deleted = replay.deleted();
     recovered.end = std::move(verdict.end);
     recovered.torn_tail = verdict.torn_tail;
@@ -135,6 +148,33 @@ class Recovery {
     return {};
   }
 
+  /// With a table that lacks batches, the node would append their retries again as a leader. So
+  /// such a gap is damage of unknown content. False: there is none.
+  bool ignore_summaries_of_unknown_producers(const Recovered& recovered) {
+    bool any = false;
+    for (const auto& [id, group] : recovered.groups) {
+      ignored_.insert(group.unknown_producers.begin(), group.unknown_producers.end());
+      any |= !group.unknown_producers.empty();
+    }
+    return any;
+  }
+
+  /// The batches of a broken log are voided, and no file that was set aside has them.
+  std::string hold_segments(const segments::StreamEnd& end) {
+    if (mark_.held_to >= end.segments.back().epoch) return {};
+    mark_.held_to = end.segments.back().epoch;
+    const auto result = storage::write_lost_mark(io_, directory_, mark_);
+    return result < 0 ? failed("writing " + storage::lost_mark_path(directory_), -result) : "";
+  }
+
+  void add_copy_of_peers(Recovered& recovered) {
+    recovered.peers_file = segments::read_peers(
+        storage::read_small_file(io_, storage::peers_path(directory_)), options_);
+    for (const segments::PeerDirectory& peer : recovered.peers_file) {
+      recovered.peers.try_emplace(peer.node, segments::PeerState{peer.directory, peer.version, {}});
+    }
+  }
+
   /// Before the start takes over: a later manifest would name the epochs of such summaries again.
   std::string tidy_index(Recovered& recovered) {
     if (!how_.keeps_index) return {};
@@ -142,7 +182,7 @@ class Recovery {
     const std::set<Epoch> present = index_.summaries();
     for (const segments::SegmentInfo& segment : recovered.end.segments) {
       // One that this start did not use may have chunks that it has cut.
-      const bool is_usable = segment.summarized || !distrusted_.contains(segment.epoch);
+      const bool is_usable = segment.summarized || !ignored_.contains(segment.epoch);
       if (segment.has_chunks() && is_usable && present.contains(segment.epoch)) {
         recovered.summaries.insert(segment.epoch);
       }
@@ -167,13 +207,10 @@ class Recovery {
     return !digests_.empty();
   }
 
+  /// The next reading makes these summaries anew, if their segments are intact.
   Again on_unreadable_runs() {
-    const std::size_t before = distrusted_.size();
     distrusted_.insert(unreadable_.begin(), unreadable_.end());
-    if (distrusted_.size() > before) return true;
-    return std::unexpected("the disk does not return what was written to " +
-                           storage::index_directory(directory_) + "/" +
-                           segments::summary_name(*unreadable_.begin()));
+    return true;
   }
 
   /// `scans`: none if the chunks are sound, and the batches of a group are not.
@@ -183,22 +220,28 @@ class Recovery {
     if (!may_salvage(scans)) {
       return std::unexpected("the log in " + directory_ +
                              " is damaged, and the node will not guess: " + first_of(damage) +
-                             "; see 'sluice inspect'. Then " + storage::way_out_of_loss());
+                             "; see 'sluice inspect'. Then " + way_out());
     }
     if (!std::exchange(read_twice_, true)) return true;
     read_twice_ = false;  // the next cut needs two readings too
     if (cuts_++ == 0) loss_ = first_of(damage);
     lost_ = true;
-    auto result = storage::write_lost_mark(io_, directory_, loss_);
+    mark_.reason = loss_;
+    auto result = storage::write_lost_mark(io_, directory_, mark_);
     if (result >= 0 && !scans.empty()) {
-      result = storage::cut_stream(io_, directory_, options_, *manifest_,
-                                   segments::plan_salvage(options_, scans, *manifest_));
+      result = storage::cut_stream(io_, directory_, options_, *manifest_, scans);
     }
     // Those of the segments that stay are still good.
     if (how_.uses_digests) usable_digests_ = index_.digests();
     if (result >= 0) return true;
     return std::unexpected("the log in " + directory_ + " is damaged: " + loss_ + "; " +
                            failed("setting its end aside", -result));
+  }
+
+  [[nodiscard]] std::string way_out() const {
+    if (!how_.is_only_voter) return storage::way_out_of_loss();
+    return "bring the files back (is a disk not mounted?), restore a backup, or keep what is "
+           "readable with 'sluice salvage'";
   }
 
   /// Not if a person has to look: at a disk that is not mounted, or a file that is not of this log.
@@ -220,13 +263,16 @@ class Recovery {
   const segments::Options& options_;
   const RecoverOptions& how_;
   storage::IndexFiles index_;
+  storage::RunSearch search_;
   std::optional<segments::Manifest> manifest_;
   std::vector<std::string> names_;
 
   std::set<Epoch> unreadable_;  // summaries, in this reading
   std::set<Epoch> distrusted_;  // in an earlier one
+  std::set<Epoch> ignored_;
   const segments::Replay::Unfold unfold_ = [this](const segments::GroupIndex::Entry& run) {
     auto batches = index_.run(run);
+    if (!batches && distrusted_.contains(run.location.epoch)) batches = search_.parts_of(run);
     if (!batches) unreadable_.insert(run.location.epoch);
     return batches;
   };
@@ -246,6 +292,7 @@ class Recovery {
   bool read_twice_ = false;
   bool lost_ = false;
   std::string loss_;
+  storage::LostMark mark_;
 };
 
 }  // namespace

@@ -32,12 +32,16 @@ struct RecoverOptions {
   bool salvages = false;
   /// Asked often. True: recover() ends with storage::kStoppedInStart. May be empty.
   std::function<bool()> stopped = {};
+  /// Only for the text of an error.
+  bool is_only_voter = false;
 };
 
 struct Recovered {
   segments::StreamEnd end;
-  std::map<GroupId, RecoveredGroup> groups;     // those that the log speaks of
-  std::map<NodeId, segments::PeerState> peers;  // those that were met
+  std::map<GroupId, RecoveredGroup> groups;  // those that the log speaks of
+  /// Those that were met. One that only the file of the peers names has no location.
+  std::map<NodeId, segments::PeerState> peers;
+  std::vector<segments::PeerDirectory> peers_file;
   std::map<GroupId, segments::DeletedPage> deleted;
   bool torn_tail = false;
   std::uint32_t batch_bytes_max = 0;           // of the largest batch in a log
@@ -47,6 +51,7 @@ struct Recovered {
   std::set<Epoch> summaries;                   // the segments that have one, final or not
   std::vector<segments::DigestTable> digests;  // all that are left, by epoch
   std::vector<std::byte> scrub_file;
+  Epoch blank;  // as storage::FoundStream has it
 
   /// This start or an earlier one has cut the stream, and the node has not caught up since.
   bool lost = false;

@@ -103,6 +103,9 @@ void replay_producers(const segments::GroupState& state, const GroupSources& sou
     if (!has_producers || entry.last_index() <= known) return;
     const auto run = sources.unfold(entry);
     for (std::size_t k = 0; run && k < run->entries.size(); ++k) {
+      if (run->entries[k].is_gap() && run->entries[k].last_index() > known) {
+        group.unknown_producers.push_back(entry.location.epoch);
+      }
       add(run->entries[k], run->facts[k]);
     }
     group.unfolded_bytes += entry.location.size_bytes;

@@ -26,6 +26,8 @@ struct RecoveredGroup {
   Retention retention;
   bool has_state = false;
   bool deleted = false;
+  /// Segments with gaps whose producers the table lacks.
+  std::vector<Epoch> unknown_producers;
   bool broken = false;  // as segments::GroupState has it; see Groups::void_log()
   std::vector<raft::ConfigurationAt> configurations;  // as raft::Options has them
   std::vector<CatalogueAt> catalogues;

@@ -7,6 +7,7 @@
 
 #include "engine/access/node_access.h"
 #include "engine/io/blocking.h"
+#include "engine/node/going_alone.h"
 #include "engine/node/reshard.h"
 #include "engine/storage/members_file.h"
 #include "engine/storage/other_streams.h"
@@ -59,6 +60,9 @@ std::string NodeStart::open_data(std::uint32_t shards_default) {
 }
 
 std::string NodeStart::prepare_streams(std::optional<std::uint64_t> free_bytes) {
+  if (config_.recover_alone) {
+    if (auto why = take_back_streams(io_, shard_options(ShardId(0))); !why.empty()) return why;
+  }
   if (config_.shards == identity_.shards) return {};
   const auto record = reshard(io_, shard_options(ShardId(0)), next_stream_, free_bytes);
   if (!record) return record.error();
@@ -123,6 +127,12 @@ std::string NodeStart::open_members() {
       return "data directory " + config_.data_dir +
              " does not name the members of its cluster: name them with --peer once";
     }
+  }
+  if (const auto voters = members.with(catalogue::State::kVoter);
+      config_.salvage && voters != std::vector{identity_.node}) {
+    return "node " + std::to_string(identity_.node.value()) +
+           " is not the only voter: the cluster has the voters " + text_of(voters) +
+           ". Start it, or replace it. If the others are lost for good, use 'sluice recover'";
   }
   if (config_.recover_alone) members = catalogue::left_alone(std::move(members), identity_.node);
   // Each node would give them the voters that it knows.

@@ -16,6 +16,7 @@
 #include "engine/storage/other_streams.h"
 #include "engine/storage/record_reader.h"
 #include "engine/storage/run_mark.h"
+#include "engine/storage/run_search.h"
 #include "segments/names.h"
 #include "wire/checksum.h"
 
@@ -167,17 +168,19 @@ class Resharding {
     }
     const segments::Options files = segment_options(old_);
     storage::IndexFiles index(io_, directory_of(old_), files);
+    storage::RunSearch search(io_, directory_of(old_), files, index);
     for (const auto& [epoch, entries] : by_segment) {
       if (is_stopped()) return storage::kStoppedInStart;
       std::vector<Entry> batches;
       for (const Entry* const entry : entries) {
         if (entry->folded == 0) {
           batches.push_back(*entry);
-        } else if (const auto run = index.run(*entry)) {
-          batches.insert(batches.end(), run->entries.begin(), run->entries.end());
-        } else {
-          return damaged(segments::summary_name(epoch));
+          continue;
         }
+        auto run = index.run(*entry);
+        if (!run) run = search.parts_of(*entry);
+        if (run->entries.front().is_gap()) return damaged(segments::segment_name(epoch));
+        batches.insert(batches.end(), run->entries.begin(), run->entries.end());
       }
       std::ranges::sort(batches, {}, [](const Entry& entry) { return entry.location.offset; });
       for (const Entry& entry : batches) {

@@ -19,6 +19,7 @@ PeerDirectories::PeerDirectories(storage::GroupCommit& commit,
     peer.directory = state.directory;
     peer.version = state.version;
     peer.at = state.at;
+    peer.version_due = state.at.seq == ChunkSeq{};  // only the copy has it
   }
 }
 
@@ -30,6 +31,7 @@ void PeerDirectories::set_members(std::vector<NodeId> founders, std::vector<Node
 PeerDirectories::Answer PeerDirectories::meet(NodeId node, DirectoryId directory,
                                               std::uint8_t version, Features features) {
   if (!has_all(features, required_)) return Answer::kOlder;
+  if (doubts(node)) return Answer::kLater;
   Peer& peer = peers_[node];
   if (!peer.directory) {
     peer.directory = directory;
@@ -54,6 +56,25 @@ PeerDirectories::Answer PeerDirectories::meet(NodeId node, DirectoryId directory
   // The version alone keeps nobody out: on a full disk it waits (write_due_records()).
   if (peer.version_due && !write(node, peer)) version_waits_ = true;
   return commit_.log().durable_seq() >= peer.counts_from ? Answer::kSame : Answer::kLater;
+}
+
+void PeerDirectories::vouch(NodeId node, DirectoryId directory) {
+  if (!doubts(node)) return;
+  Peer& peer = peers_[node];
+  peer.directory = directory;
+  peer.write_due = true;
+}
+
+std::vector<segments::PeerDirectory> PeerDirectories::all() const {
+  std::vector<segments::PeerDirectory> all;
+  for (const auto& [node, peer] : peers_) all.push_back({node, *peer.directory, peer.version});
+  return all;
+}
+
+bool PeerDirectories::are(std::span<const segments::PeerDirectory> peers) const {
+  return std::ranges::equal(peers_, peers, [](const auto& own, const auto& other) {
+    return segments::PeerDirectory{own.first, *own.second.directory, own.second.version} == other;
+  });
 }
 
 bool PeerDirectories::write(NodeId node, Peer& peer) {

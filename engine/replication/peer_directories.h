@@ -15,6 +15,9 @@
 // batches of a version are written when all members can read them, which does not change again
 // (S105).
 //
+// A cut of the stream can take these records. So they have a copy in a file (upkeep/peer_copy.h).
+// If that is lost too, the shard meets no peer for the first time that has never taken part.
+//
 // What it cannot tell: a peer that was never met before, and an old copy of the same directory.
 #pragma once
 
@@ -55,6 +58,18 @@ class PeerDirectories {
   /// speaks, and the features of its program. Writes down what is new.
   [[nodiscard]] Answer meet(NodeId peer, DirectoryId directory, std::uint8_t version,
                             Features features = 0);
+
+  /// True while the stream has lost its end: a peer without a record may have had one. meet() says
+  /// kLater of it, until vouch() names its directory.
+  void set_forgetful(bool forgetful) { forgetful_ = forgetful; }
+  /// The peer says that it takes part in the cluster. One that has lost its disk does not.
+  void vouch(NodeId peer, DirectoryId directory);
+  /// True if the peer waits for vouch().
+  [[nodiscard]] bool doubts(NodeId peer) const { return forgetful_ && !peers_.contains(peer); }
+
+  [[nodiscard]] std::vector<segments::PeerDirectory> all() const;
+  /// True if all() would return these. It allocates nothing.
+  [[nodiscard]] bool are(std::span<const segments::PeerDirectory> peers) const;
 
   /// From now on a peer without these features is kOlder.
   void require(Features features) { required_ = features; }
@@ -112,6 +127,7 @@ class PeerDirectories {
   std::vector<NodeId> founders_, joined_;  // that are members now
   std::map<NodeId, Peer> peers_;
   Features required_ = 0;
+  bool forgetful_ = false;
   bool version_waits_ = false;  // one of them offered a version, and there was no room for it
 };
 

@@ -40,6 +40,11 @@ void tell_of_start(const ShardOptions& options, const group::Recovered& recovere
          segments::SegmentLog::segment_name(segment.epoch) +
              " is damaged or missing; its entries move to a new segment");
   }
+  if (recovered.blank != Epoch{}) {
+    tell(Notice::Level::kWarning, "segment_damaged",
+         segments::SegmentLog::segment_name(recovered.blank) +
+             " is damaged or missing; it was never written, and a new segment replaces it");
+  }
   if (!recovered.loss.empty()) {
     tell(Notice::Level::kError, "end_lost",
          "the log is damaged, and what was there is not known: " + recovered.loss +
@@ -64,7 +69,9 @@ std::expected<std::unique_ptr<Shard>, std::string> Shard::open(io::Io& io, Optio
                       .keeps_index = true,
                       .uses_digests = true,
                       .salvages = can_rejoin(options),
-                      .stopped = stopped});
+                      .stopped = stopped,
+                      .is_only_voter = options.members->with(catalogue::State::kVoter) ==
+                                       std::vector{options.identity.node}});
   if (!recovered) return std::unexpected(recovered.error());
   for (const auto& [id, group] : recovered->groups) {
     const bool ours = id.value() % options.identity.shards == options.shard.value();
@@ -88,6 +95,7 @@ std::expected<std::unique_ptr<Shard>, std::string> Shard::open(io::Io& io, Optio
   for (const auto& [id, group] : recovered->groups) {
     if (group.broken) broken.push_back(id);
   }
+  shard->peer_directories_.set_forgetful(recovered->lost);
   shard->make_groups(std::move(*recovered));
   std::string why = shard->void_logs(broken);
   if (why.empty()) why = shard->write_first_chunk();
@@ -198,7 +206,11 @@ upkeep::Context Shard::upkeep_context() {
           .can_rejoin = [this] { return can_rejoin(options_); },
           .tell = [this](Notice notice) { reporter_.tell_now(std::move(notice)); },
           .on_readable = [this] { resume_ = true; },
-          .on_rejoined = [this] { group_maker_.end_abstention(); },
+          .on_rejoined =
+              [this] {
+                group_maker_.end_abstention();
+                peer_directories_.set_forgetful(false);
+              },
           .fail = [this](const std::string& why) { fail(why); }};
 }
 
@@ -236,7 +248,7 @@ std::string Shard::run_start() {
   if (commit_.log().cannot_begin()) {
     return "no space for a first segment in " + directory_of(options_) +
            "; free some space on that disk" +
-           (upkeep_.rejoins() ? " (the files *.cut there may go)" : "") +
+           (upkeep_.rejoins() ? " (move the files *.cut to another disk)" : "") +
            ", or name a smaller --segment-bytes";
   }
   if (commit_.files().open_refused()) {

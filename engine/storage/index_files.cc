@@ -53,7 +53,7 @@ Result<std::vector<segments::GroupIndex::Run>> IndexFiles::runs(
 
 Result<segments::RunBatches> IndexFiles::run(const segments::GroupIndex::Entry& folded) {
   Result<segments::RunBatches> batches = fail(Errc::kIo);
-  if (!open(segments::summary_name(folded.location.epoch))) return batches;
+  if (folded.is_gap() || !open(segments::summary_name(folded.location.epoch))) return batches;
   for (int reads = 0; reads < kIndexReadsMax && !batches; ++reads) {
     std::vector<std::byte> bytes;
     (void)append(bytes, folded.location.offset, segments::run_bytes_max(folded.folded));
@@ -83,7 +83,7 @@ std::int32_t IndexFiles::keep_only(const std::set<Epoch>& summaries, const std::
   close();
   int error = 0;
   const auto names = io_.list_directory(directory_.c_str(), error);
-  if (!names) return error == ENOENT ? 0 : -error;
+  if (!names) return error == ENOENT || error == ENOTDIR ? 0 : -error;
   for (const std::string& name : *names) {
     const auto epoch = segments::parse_summary_name(name);
     const auto last = segments::parse_digest_name(name);

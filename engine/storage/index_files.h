@@ -1,6 +1,6 @@
 // The files in DIR/shard-N/index/: summaries of segments, their digests, the producers' checkpoint,
-// and how far scrubbing has come. All can be made again from the segments. Blocking; for start-up
-// and tools.
+// how far scrubbing has come, and the record of a clean stop. An intact stream needs none of them.
+// Blocking; for start-up and tools.
 #pragma once
 
 #include <cstddef>
@@ -21,6 +21,7 @@ namespace sluice::storage {
 
 inline constexpr const char* kProducersFileName = "producers";
 inline constexpr const char* kScrubFileName = "scrub";
+inline constexpr const char* kCleanStopFileName = "stopped";
 
 [[nodiscard]] std::string index_directory(const std::string& shard_directory);
 

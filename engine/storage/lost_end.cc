@@ -4,6 +4,7 @@
 #include <array>
 #include <cerrno>
 #include <iterator>
+#include <string_view>
 
 #include "engine/io/blocking.h"
 #include "engine/storage/manifest_file.h"
@@ -15,6 +16,7 @@ namespace sluice::storage {
 namespace {
 
 constexpr const char* kCutSuffix = ".cut";
+constexpr std::string_view kHeldWords = "\nheld: the segments up to ";
 
 std::string directory_above(const std::string& path) { return path.substr(0, path.rfind('/')); }
 
@@ -23,9 +25,9 @@ bool file_exists(io::Io& io, const std::string& path) {
   return io.file_size(path.c_str(), error) || error != ENOENT;
 }
 
-/// The copy is for people. If it cannot be written, as on a full disk, the node starts without it.
-void keep(io::Io& io, const std::string& path, std::span<const std::byte> bytes) {
-  if (replace_file(io, path, bytes) >= 0) return;
+/// False: it cannot be written, as on a full disk.
+bool keep(io::Io& io, const std::string& path, std::span<const std::byte> bytes) {
+  if (replace_file(io, path, bytes) >= 0) return true;
   const std::string directory = directory_above(path);
   int error = 0;
   const auto names = io.list_directory(directory.c_str(), error);
@@ -34,18 +36,28 @@ void keep(io::Io& io, const std::string& path, std::span<const std::byte> bytes)
     if (!unfinished.starts_with(path + ".")) continue;
     (void)io::run_blocking(io, [&](io::Completion& c) { io.unlink(c, unfinished.c_str()); });
   }
+  return false;
 }
 
 /// The copy of an earlier start stays: that one may have changed the file since.
-std::int32_t keep_copy(io::Io& io, const std::string& path) {
-  if (file_exists(io, path + kCutSuffix)) return 0;
+bool keep_copy(io::Io& io, const std::string& path) {
+  if (file_exists(io, path + kCutSuffix)) return true;
   int error = 0;
   const auto size = io.file_size(path.c_str(), error);
-  if (!size) return -error;
   SegmentImage image(io, /*direct=*/false);
-  error = image.read(path, *size, [&](std::span<const std::byte>) { return *size; });
-  if (error == 0) keep(io, path + kCutSuffix, image.bytes());
-  return -error;
+  return size && image.read(path, *size, [&](std::span<const std::byte>) { return *size; }) == 0 &&
+         keep(io, path + kCutSuffix, image.bytes());
+}
+
+/// For the same reason, the file does not replace such a copy.
+std::int32_t set_aside(io::Io& io, const std::string& path) {
+  const std::string cut = path + kCutSuffix;
+  int error = 0;
+  const bool has_copy = io.file_size(cut.c_str(), error).has_value();
+  const auto result = io::run_blocking(io, [&](io::Completion& c) {
+    has_copy ? io.unlink(c, path.c_str()) : io.rename(c, path.c_str(), cut.c_str());
+  });
+  return result == -ENOENT ? 0 : result;
 }
 
 std::int32_t write_zero_blocks(io::Io& io, const std::string& path,
@@ -68,6 +80,8 @@ std::int32_t write_zero_blocks(io::Io& io, const std::string& path,
 
 }  // namespace
 
+std::string peers_path(const std::string& shard_directory) { return shard_directory + ".peers"; }
+
 std::string lost_mark_path(const std::string& shard_directory) { return shard_directory + ".lost"; }
 
 bool has_lost_mark(io::Io& io, const std::string& shard_directory) {
@@ -83,35 +97,51 @@ std::vector<std::string> cut_files_in(const std::vector<std::string>& names) {
   return cut;
 }
 
-std::int32_t write_lost_mark(io::Io& io, const std::string& shard_directory,
-                             const std::string& reason) {
-  const std::string line = reason + "\n";
+LostMark read_lost_mark(io::Io& io, const std::string& shard_directory) {
+  const std::vector<std::byte> file = read_small_file(io, lost_mark_path(shard_directory));
+  const std::string_view text(reinterpret_cast<const char*>(file.data()), file.size());
+  LostMark mark{std::string(text.substr(0, text.find('\n')))};
+  std::erase_if(mark.reason, [](char c) { return c < ' ' || c > '~'; });
+  if (const std::size_t at = text.find(kHeldWords); at != std::string_view::npos) {
+    const std::string_view rest = text.substr(at + kHeldWords.size());
+    mark.held_to = segments::parse_segment_name(rest.substr(0, rest.find('\n'))).value_or(Epoch{});
+  }
+  return mark;
+}
+
+std::int32_t write_lost_mark(io::Io& io, const std::string& shard_directory, const LostMark& mark) {
+  std::string text = mark.reason;
+  if (mark.held_to != Epoch{}) text.append(kHeldWords).append(segments::segment_name(mark.held_to));
+  text += "\n";
   const auto result =
-      replace_file(io, lost_mark_path(shard_directory), std::as_bytes(std::span(line)));
+      replace_file(io, lost_mark_path(shard_directory), std::as_bytes(std::span(text)));
   return result < 0 ? result : io::sync_directory(io, directory_above(shard_directory));
 }
 
 std::int32_t cut_stream(io::Io& io, const std::string& shard_directory,
                         const segments::Options& options, const segments::Manifest& found,
-                        const segments::Salvage& salvage) {
-  std::int32_t result = 0;
+                        std::vector<segments::SegmentScan> scans) {
+  const auto path_of = [&](Epoch epoch) {
+    return shard_directory + "/" + segments::segment_name(epoch);
+  };
   if (const std::string path = shard_directory + "/manifest" + kCutSuffix; !file_exists(io, path)) {
     std::array<std::byte, segments::kBlockBytes> block{};
     segments::write_manifest(block, options, found);
-    keep(io, path, block);
+    (void)keep(io, path, block);  // only people read it
   }
+  segments::Salvage salvage = segments::plan_salvage(options, scans, found);
+  // Without a copy, the whole segment is set aside. That takes no space.
+  while (!salvage.cut_offsets.empty() && !keep_copy(io, path_of(salvage.last))) {
+    std::ranges::find(scans, salvage.last, &segments::SegmentScan::epoch)->header = Errc::kIo;
+    salvage = segments::plan_salvage(options, scans, found);
+  }
+  std::int32_t result = io::sync_directory(io, shard_directory);
   for (std::size_t i = 0; i < salvage.dropped.size() && result >= 0; ++i) {
-    const std::string from = shard_directory + "/" + segments::segment_name(salvage.dropped[i]);
-    const std::string to = from + kCutSuffix;
-    result =
-        io::run_blocking(io, [&](io::Completion& c) { io.rename(c, from.c_str(), to.c_str()); });
-    if (result == -ENOENT) result = 0;
+    result = set_aside(io, path_of(salvage.dropped[i]));
   }
-  const std::string last = shard_directory + "/" + segments::segment_name(salvage.last);
-  if (result >= 0 && !salvage.cut_offsets.empty()) result = keep_copy(io, last);
   if (result >= 0) result = io::sync_directory(io, shard_directory);
   if (result >= 0 && !salvage.cut_offsets.empty()) {
-    result = write_zero_blocks(io, last, salvage.cut_offsets);
+    result = write_zero_blocks(io, path_of(salvage.last), salvage.cut_offsets);
   }
   if (result >= 0) result = make_manifest(io, shard_directory, options, salvage.manifest);
   return result < 0 ? result : io::sync_directory(io, directory_above(shard_directory));

@@ -3,6 +3,7 @@
 //   DIR/shard-N.lost        exists while the node must not vote; it has the reason, for people
 //   DIR/shard-N/NAME.cut    files and the manifest as they were found, kept until the node has all
 //                           entries again
+//   DIR/shard-N.peers       a copy of the peers' records, which a cut cannot take
 //
 // The mark is durable before anything else changes. So after a crash between any two steps the next
 // start abstains too, whatever it makes of the files.
@@ -16,19 +17,28 @@
 
 namespace sluice::storage {
 
+struct LostMark {
+  std::string reason;
+  Epoch held_to = {};  // as segments::StreamEnd has it
+};
+
+[[nodiscard]] std::string peers_path(const std::string& shard_directory);
 [[nodiscard]] std::string lost_mark_path(const std::string& shard_directory);
 /// True also if that cannot be told.
 [[nodiscard]] bool has_lost_mark(io::Io& io, const std::string& shard_directory);
 /// Those of `names` that cut_stream() has left.
 [[nodiscard]] std::vector<std::string> cut_files_in(const std::vector<std::string>& names);
 
+/// Blocks. What cannot be read stays empty.
+[[nodiscard]] LostMark read_lost_mark(io::Io& io, const std::string& shard_directory);
+
 // These block. They return 0 or -errno.
 [[nodiscard]] std::int32_t write_lost_mark(io::Io& io, const std::string& shard_directory,
-                                           const std::string& reason);
-/// Precondition: the mark is written.
+                                           const LostMark& mark);
+/// Precondition: the mark is written. `scans`: of all segments.
 [[nodiscard]] std::int32_t cut_stream(io::Io& io, const std::string& shard_directory,
                                       const segments::Options& options,
                                       const segments::Manifest& found,
-                                      const segments::Salvage& salvage);
+                                      std::vector<segments::SegmentScan> scans);
 
 }  // namespace sluice::storage

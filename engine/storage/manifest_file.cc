@@ -97,8 +97,8 @@ std::int32_t repair_manifest(io::Io& io, const std::string& shard_directory,
 
 std::string way_out_of_loss() {
   return "bring the files back (is a disk not mounted?), or replace this node: start a new one "
-         "with "
-         "'sluice serve --join', then 'sluice member replace'";
+         "with 'sluice serve --join', then 'sluice member replace'. If it is the only voter, run "
+         "'sluice salvage'";
 }
 
 }  // namespace sluice::storage

@@ -21,4 +21,17 @@ std::span<const std::byte> Obstacles::verified(const ReadWindow& window, GroupId
   return {};
 }
 
+Obstacles::Damaged& Obstacles::add_gap(GroupId group, const Entry& gap) {
+  const Place place(gap.location.epoch, kFirstGap | gaps_added_++);
+  return damage_.try_emplace(place, Damaged{group, gap}).first->second;
+}
+
+Obstacles::Damaged* Obstacles::find_gap(const Entry& gap) {
+  if (!gap.is_gap()) return nullptr;
+  for (auto& [place, damaged] : gaps_in(gap.location.epoch)) {
+    if (damaged.entry.header_checksum == gap.header_checksum) return &damaged;
+  }
+  return nullptr;
+}
+
 }  // namespace sluice::storage

@@ -6,6 +6,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <map>
+#include <ranges>
 #include <set>
 #include <span>
 #include <utility>
@@ -33,14 +34,14 @@ class Obstacles {
     return entry.folded == 0 && damage_.contains({entry.location.epoch, entry.location.offset});
   }
 
-  /// True if the entry is a run that can never be unfolded: its segment and its summary are
-  /// damaged.
+  /// True if the entry is a gap or a span that nobody should wait for: no repair is in sight.
   [[nodiscard]] bool is_lost(const Entry& run) const {
     return run.folded != 0 && lost_runs_.contains({run.location.epoch, run.header_checksum});
   }
 
   // For those who remove the obstacles.
   void give_up(const Entry& run) { lost_runs_.insert({run.location.epoch, run.header_checksum}); }
+  void take_up(const Entry& run) { lost_runs_.erase({run.location.epoch, run.header_checksum}); }
   /// Forgets the lost runs of the segments for which is_gone(epoch) is true.
   template <class F>
   void forget_lost(F&& is_gone) {
@@ -51,16 +52,34 @@ class Obstacles {
     Entry entry;
     // What the other members have answered: one bit for each link.
     std::uint32_t damaged_at = 0, lacked_at = 0;
-    bool read_again = false;  // from this node's disk
-    bool told = false;        // the operator has heard of it
-    bool told_lost = false;   // and that nobody has it
+    bool read_again = false;      // from this node's disk
+    bool told = false;            // the operator has heard of it
+    bool told_lost = false;       // and that nobody has it
+    std::uint64_t shrunk_ns = 0;  // of a gap: when it was found, or became shorter
+
+    void shrink_to(const Entry& gap, std::uint64_t now_ns) {
+      entry = gap;
+      damaged_at = lacked_at = 0;
+      told_lost = false;
+      shrunk_ns = now_ns;
+    }
   };
   using Place = std::pair<Epoch, std::uint32_t>;  // with the offset in the segment
   [[nodiscard]] std::map<Place, Damaged>& damage() { return damage_; }
+  /// Gaps are in damage() too. Their places have numbers that are no offsets.
+  [[nodiscard]] auto gaps_in(Epoch epoch) {
+    return std::ranges::subrange(damage_.lower_bound({epoch, kFirstGap}),
+                                 damage_.lower_bound({epoch.next(), 0}));
+  }
+  Damaged& add_gap(GroupId group, const Entry& gap);
+  [[nodiscard]] Damaged* find_gap(const Entry& gap);
   /// Runs that somebody waits for, by their first index.
   [[nodiscard]] std::set<std::pair<GroupId, Index>>& runs() { return runs_; }
 
  private:
+  static constexpr std::uint32_t kFirstGap = 1u << 31;  // no segment is larger
+
+  std::uint32_t gaps_added_ = 0;
   std::set<std::pair<GroupId, Index>> runs_;
   std::map<Place, Damaged> damage_;
   std::set<std::pair<Epoch, std::uint64_t>> lost_runs_;  // with the last checksum

@@ -53,15 +53,17 @@ bool has_manifest(io::Io& io, const std::string& directory) {
   });
 }
 
+/// Not the files that a cut has set aside: after `sluice recover` they are the operator's.
 bool is_of_stream(const std::string& name) {
   return segments::parse_segment_name(name) || segments::parse_spare_name(name) ||
          segments::parse_unfinished_spare_name(name) || name == "run" ||
-         (name.starts_with("run.") && name.ends_with(".tmp")) || !cut_files_in({name}).empty();
+         (name.starts_with("run.") && name.ends_with(".tmp"));
 }
 
 bool is_of_index(const std::string& name) {
-  return segments::parse_summary_name(name) || name == kProducersFileName ||
-         name == kScrubFileName || name.ends_with(".tmp");
+  return segments::parse_summary_name(name) || segments::parse_digest_name(name) ||
+         name == kProducersFileName || name == kScrubFileName || name == kCleanStopFileName ||
+         name.ends_with(".tmp");
 }
 
 /// What stays is tried again at the next start.
@@ -106,6 +108,7 @@ std::int32_t remove_other_streams(io::Io& io, const std::string& data_dir,
   if (const auto result = io::sync_directory(io, data_dir); result < 0) return result;
   for (const std::uint32_t stream : others) {
     const std::string directory = shard_directory(data_dir, ShardId(stream));
+    (void)unlink_file(io, peers_path(directory));
     remove_files(io, index_directory(directory), is_of_index);
     remove_files(io, directory, is_of_stream);
   }

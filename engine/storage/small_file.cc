@@ -40,15 +40,33 @@ std::int32_t replace_file(io::Io& io, const std::string& path, std::span<const s
       io, [&](io::Completion& c) { io.rename(c, temporary.c_str(), path.c_str()); });
 }
 
+std::vector<std::byte> read_small_file(io::Io& io, const std::string& path) {
+  const auto handle = io::run_blocking(
+      io, [&](io::Completion& c) { io.open(c, path.c_str(), {.read_only = true}); });
+  if (handle < 0) return {};
+  const auto file = static_cast<io::Handle>(handle);
+  std::vector<std::byte> bytes(64u << 10);
+  std::size_t filled = 0;
+  std::int32_t got = 1;
+  while (got > 0 && filled < bytes.size()) {
+    got = io::run_blocking(
+        io, [&](io::Completion& c) { io.read(c, file, std::span(bytes).subspan(filled), filled); });
+    if (got > 0) filled += static_cast<std::size_t>(got);
+  }
+  io.close(file);
+  bytes.resize(got < 0 ? 0 : filled);
+  return bytes;
+}
+
 std::int32_t remove_temporaries(io::Io& io, const std::string& directory) {
   int error = 0;
   const auto names = io.list_directory(directory.c_str(), error);
   if (!names) return -error;
   for (const std::string& name : *names) {
-    const bool is_ours = name.starts_with("identity.") || name.starts_with("members.") ||
-                         name.starts_with("access.") ||
-                         name.find(".manifest.") != std::string::npos ||
-                         name.find(".lost.") != std::string::npos;
+    const bool is_ours =
+        name.starts_with("identity.") || name.starts_with("members.") ||
+        name.starts_with("access.") || name.find(".manifest.") != std::string::npos ||
+        name.find(".peers.") != std::string::npos || name.find(".lost.") != std::string::npos;
     if (!is_ours || !name.ends_with(kTemporary)) continue;
     const std::string path = directory + "/" + name;
     const auto gone = io::run_blocking(io, [&](io::Completion& c) { io.unlink(c, path.c_str()); });

@@ -5,6 +5,7 @@
 #include <cstdint>
 #include <span>
 #include <string>
+#include <vector>
 
 #include "engine/io/io.h"
 
@@ -15,6 +16,9 @@ namespace sluice::storage {
 /// Returns 0 or -errno.
 [[nodiscard]] std::int32_t replace_file(io::Io& io, const std::string& path,
                                         std::span<const std::byte> bytes);
+
+/// Returns up to 64 KiB of the file. Empty: it is missing or unreadable.
+[[nodiscard]] std::vector<std::byte> read_small_file(io::Io& io, const std::string& path);
 
 /// A name beside `path` that nobody used before.
 [[nodiscard]] std::string temporary_name(io::Io& io, const std::string& path);

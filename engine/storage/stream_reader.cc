@@ -8,6 +8,7 @@
 #include "engine/storage/segment_image.h"
 #include "segments/known_damage.h"
 #include "segments/names.h"
+#include "segments/number_file.h"
 #include "segments/summary_builder.h"
 
 namespace sluice::storage {
@@ -30,8 +31,7 @@ class StreamReader {
   std::expected<FoundStream, std::string> run() {
     std::set<Epoch> epochs, summaries = index_.summaries();
     std::erase_if(summaries, [&](Epoch epoch) {
-      return files_.distrusted.contains(epoch) ||
-             (files_.manifest && !files_.manifest->counts(epoch));
+      return files_.ignored.contains(epoch) || (files_.manifest && !files_.manifest->counts(epoch));
     });
     for (const std::string& name : files_.names) {
       if (const auto epoch = segments::parse_segment_name(name)) epochs.insert(*epoch);
@@ -51,7 +51,9 @@ class StreamReader {
         return std::unexpected(std::move(why));
       }
     }
+    const Epoch blank = excuse_blank_segment();
     FoundStream found{judge(), {}, image_.bytes_read()};
+    found.blank = blank;
     // As a rule, the segment of such a summary was retired. So it counts only if a file is missed.
     if (!found.verdict && add_missing(summaries)) found.verdict = judge();
     std::ranges::reverse(digests_);
@@ -104,6 +106,7 @@ class StreamReader {
     if (!digest || (link_ && link_->seq != digest->segments.back().summary.last_seq)) return;
     for (const segments::Digest::Segment& segment : digest->segments) {
       const Summary& summary = segment.summary;
+      if (files_.distrusted.contains(summary.epoch)) return;
       int error = 0;
       const auto size =
           io_.file_size(path_of(segments::segment_name(summary.epoch)).c_str(), error);
@@ -129,7 +132,7 @@ class StreamReader {
     return "asking for the size of " + path_of(name) + " failed: " + std::strerror(error);
   }
   [[nodiscard]] std::expected<segments::Verdict, std::vector<segments::Damage>> judge() const {
-    return segments::judge(files_.options, scans_, others_, files_.manifest);
+    return segments::judge(files_.options, scans_, others_, manifest_);
   }
 
   std::string add_other(const std::string& name) {
@@ -149,7 +152,8 @@ class StreamReader {
     if (!size) return size_problem(name, error);
     // The newest chunks are read in any case: the start may write them again (segments/shorten.h).
     const bool is_final = summary && summary->sealed && (!link_ || link_->seq == summary->last_seq);
-    if (is_final && summary->file_bytes == *size && has_newer_chunks_) {
+    if (is_final && summary->file_bytes == *size && has_newer_chunks_ &&
+        !files_.distrusted.contains(epoch)) {
       replay_.add(*summary);
       add_scan(segments::scan_of(*summary));
       return {};
@@ -204,7 +208,10 @@ class StreamReader {
 
   /// Writes the final summary of the first `count` chunks, and uses it in their place.
   bool summarize(const segments::SegmentBytes& bytes, std::size_t count, SegmentScan& scan) {
-    if (!files_.writes_summaries || scan.header != Errc::kOk) return false;
+    if (!files_.writes_summaries || scan.header != Errc::kOk ||
+        files_.ignored.contains(scan.epoch)) {
+      return false;
+    }
     segments::SummaryBuilder builder(scan.epoch, scan.base, scan.file_bytes);
     for (const FoundChunk& chunk : std::span(scan.chunks).first(count)) {
       builder.add(bytes.at(chunk.offset, chunk.size_bytes));
@@ -231,6 +238,28 @@ class StreamReader {
     scans_.push_back(std::move(scan));
   }
 
+  /// A file without chunks can have lost them, and a vote among them. Only the record of a clean
+  /// stop proves that the prepared segment had none. Then damage there takes nothing, and the file
+  /// goes. Returns its epoch, or 0.
+  Epoch excuse_blank_segment() {
+    if (!manifest_) return {};
+    const auto stop = segments::read_clean_stop(index_.read(kCleanStopFileName), files_.options);
+    if (!stop || !stop->holds_for(*manifest_)) return {};
+    const Epoch epoch = stop->last_epoch.next();
+    const auto scan = std::ranges::find(scans_, epoch, &SegmentScan::epoch);
+    if (scan == scans_.end() && !manifest_->counts(epoch)) return {};
+    if (scan != scans_.end()) {
+      // Another segment under this name is not ours to remove (S41).
+      const bool is_other = scan->header == Errc::kDamaged || scan->header == Errc::kWrongIdentity;
+      const bool is_intact = scan->header == Errc::kOk && !scan->open_end;
+      if (is_other || is_intact || !scan->chunks.empty()) return {};
+      scans_.erase(scan);
+    }
+    scans_.push_back({.name = segments::segment_name(epoch), .epoch = epoch});
+    manifest_->durable_seq = std::max(manifest_->durable_seq, stop->last_seq);
+    return epoch;
+  }
+
   bool add_missing(const std::set<Epoch>& epochs) {
     const std::size_t before = scans_.size();
     for (const Epoch epoch : epochs) {
@@ -245,6 +274,7 @@ class StreamReader {
 
   io::Io& io_;
   const StreamFiles& files_;
+  std::optional<segments::Manifest> manifest_ = files_.manifest;
   IndexFiles& index_;
   segments::Replay& replay_;
   SegmentImage image_;

@@ -26,12 +26,14 @@ struct StreamFiles {
   bool direct = false;
   /// Old segments without a summary get one, so their batches need not stay in memory.
   bool writes_summaries = false;
-  /// These summaries have a damaged run.
+  /// These summaries have a damaged run. They count only if their segment is damaged too.
   std::set<Epoch> distrusted = {};
   /// Asked often. True: the result is kStoppedInStart. May be empty.
   std::function<bool()> stopped = {};
   /// These digests may stand for their summaries, by their last segment.
   std::set<Epoch> digests = {};
+  /// These summaries do not count at all.
+  std::set<Epoch> ignored = {};
 };
 
 struct FoundStream {
@@ -41,6 +43,8 @@ struct FoundStream {
   std::vector<segments::DigestTable> digests = {};  // that were used, by epoch
   /// Those of them that have chunks which are not in the stream. Then `replay` is of no use.
   std::set<Epoch> outdated_digests = {};
+  /// A segment that is damaged or missing, and was never written. 0: there is none.
+  Epoch blank = {};
 };
 
 /// Gives the records and the summaries to `replay`.

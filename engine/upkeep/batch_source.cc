@@ -71,6 +71,7 @@ wire::Finding BatchSource::look_up(Job& job, const wire::RepairItem& item) {
   const GroupId group(item.group());
   const auto* const entry = find(item);
   if (entry != nullptr && entry->folded != 0) {
+    if (obstacles.find_gap(*entry) != nullptr || obstacles.is_lost(*entry)) return Finding::Damaged;
     obstacles.want_unfolded(group, *entry);
     return Finding::Later;
   }

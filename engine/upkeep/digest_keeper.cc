@@ -67,6 +67,10 @@ void DigestKeeper::note_damage(Epoch epoch) {
   if (Stored* const digest = stored_with(epoch)) digest->damaged = true;
 }
 
+void DigestKeeper::on_files_removed() {
+  for (auto& [last, digest] : stored_) digest.damaged = true;
+}
+
 void DigestKeeper::discard(Epoch epoch) {
   if (const Stored* const digest = stored_with(epoch)) {
     files_.remove(files_.path_of(segments::digest_name(digest->table.last)));

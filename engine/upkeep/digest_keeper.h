@@ -38,6 +38,8 @@ class DigestKeeper {
   /// Nothing: the digest is damaged. It is made anew, and Context::on_readable() follows.
   [[nodiscard]] std::optional<Source> source_of(Epoch epoch);
   void note_damage(Epoch epoch);
+  /// Somebody has removed the files.
+  void on_files_removed();
   /// The next start reads the summaries instead.
   void discard(Epoch epoch);
 

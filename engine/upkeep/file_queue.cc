@@ -32,6 +32,12 @@ void FileQueue::begin() {
 void FileQueue::on_done(std::int32_t result) {
   const Job job = std::move(jobs_.front());
   jobs_.pop_front();
+  if (!job.removes) error_ = result < 0 ? -result : 0;
+  if (int error = 0; !job.removes && result == -ENOENT) {
+    const bool is_made = io_.make_directory(directory_.c_str(), error).has_value();
+    was_removed_ |= is_made;
+    error_ = is_made ? 0 : error;
+  }
   if (!jobs_.empty()) begin();
   if (job.done) job.done(result >= 0 || (job.removes && result == -ENOENT));
 }

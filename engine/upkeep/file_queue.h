@@ -7,6 +7,7 @@
 #include <deque>
 #include <functional>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "engine/io/io.h"
@@ -29,6 +30,11 @@ class FileQueue {
     return directory_ + "/" + name;
   }
   [[nodiscard]] bool idle() const { return jobs_.empty(); }
+  /// The errno of the last write. 0: it has succeeded.
+  [[nodiscard]] int error() const { return error_; }
+  /// True, once, if a write has found that somebody removed the directory or its files. The
+  /// directory is there again.
+  [[nodiscard]] bool take_removal() { return std::exchange(was_removed_, false); }
 
  private:
   struct Job {
@@ -45,6 +51,8 @@ class FileQueue {
   io::Io& io_;
   std::string directory_;
   std::deque<Job> jobs_;  // the first is under way
+  int error_ = 0;
+  bool was_removed_ = false;
   storage::FileReplacer replacer_;
   io::Completion removed_{io::Completion::bind<&FileQueue::on_done>(this)};
 };

@@ -4,6 +4,7 @@
 
 #include "engine/storage/index_files.h"
 #include "segments/names.h"
+#include "segments/number_file.h"
 
 namespace sluice::upkeep {
 namespace {
@@ -22,6 +23,7 @@ constexpr std::uint64_t kActiveBytesPerS = 256u << 10;
 /// So many bytes of log are written for each byte of a checkpoint.
 constexpr std::uint64_t kLogPerCheckpoint = 32;
 constexpr std::uint64_t kRetryPauseNsMax = 30 * kSecondNs;
+constexpr std::uint64_t kUncheckedBytesAtStopMax = 64u << 10;
 constexpr std::size_t kCheckpointBytesPerTick = 256u << 10;
 
 }  // namespace
@@ -132,7 +134,14 @@ void IndexKeeper::write_checkpoint() {
     const std::uint64_t due_bytes =
         std::max(log_.options().segment_bytes, kLogPerCheckpoint * checkpoint_bytes_);
     const bool waits = !files_.idle() || context_.io.now_ns() < next_checkpoint_ns_;
-    if (unchecked_bytes_ < due_bytes || waits) return;
+    if ((unchecked_bytes_ < due_bytes && !checkpoint_is_missing_) || waits) return;
+  }
+  continue_checkpoint();
+}
+
+void IndexKeeper::continue_checkpoint() {
+  if (!checkpoint_) {
+    checkpoint_is_missing_ = false;
     unchecked_bytes_ = unsettled_bytes_ = 0;
     checkpoint_.emplace();
     checkpoint_next_ = GroupId{};
@@ -158,7 +167,12 @@ void IndexKeeper::write_checkpoint() {
   }
   checkpoint_bytes_ = checkpoint_->size_bytes();
   if (checkpoint_has_tables_) {
-    files_.write(storage::kProducersFileName, std::move(*checkpoint_).finish(log_.options()));
+    files_.write(storage::kProducersFileName, std::move(*checkpoint_).finish(log_.options()),
+                 [this](bool succeeded) {
+                   if (succeeded) return;
+                   checkpoint_is_missing_ = true;
+                   next_checkpoint_ns_ = context_.io.now_ns() + kRetryPauseNsMax / 8;
+                 });
   }
   checkpoint_.reset();
   // Groups without a leader, as just after a start, have their tables of an old place.
@@ -196,9 +210,28 @@ void IndexKeeper::discard(Epoch epoch) {
   files_.remove(files_.path_of(segments::summary_name(epoch)));
 }
 
+void IndexKeeper::on_files_removed() {
+  snapshot_.reset();
+  snapshot_seq_ = ChunkSeq{};
+  checkpoint_is_missing_ = true;
+}
+
 void IndexKeeper::finish() {
   remove_summaries();
   if (context_.commit.full()) return;
+  if (active_ && active_->last_seq() <= log_.durable_seq()) {
+    const Epoch first_epoch = log_.segments().find(active_->epoch())->base.first_epoch;
+    files_.write(storage::kCleanStopFileName,
+                 segments::write_clean_stop(log_.options(),
+                                            {first_epoch, active_->epoch(), active_->last_seq()}));
+  }
+  // The next start tolerates a gap only if it needs none of its producers.
+  if (checkpoint_ || unchecked_bytes_ > kUncheckedBytesAtStopMax) {
+    checkpoint_.reset();
+    do {
+      continue_checkpoint();
+    } while (checkpoint_);
+  }
   if (active_) sealed_.push_back(std::move(*std::exchange(active_, std::nullopt)));
   for (const segments::SummaryBuilder& builder : sealed_) {
     if (log_.has_chunks(builder.epoch()) && builder.last_seq() <= log_.durable_seq()) {

@@ -37,6 +37,9 @@ class IndexKeeper {
   /// The next start reads the segment instead.
   void discard(Epoch epoch);
 
+  /// Somebody has removed the files.
+  void on_files_removed();
+
   /// The stream has ended, and all of it is durable.
   void finish();
   /// Begins no further write.
@@ -53,6 +56,7 @@ class IndexKeeper {
   void write_sealed();
   void write_active();
   void write_checkpoint();
+  void continue_checkpoint();
   void fold();
   void remove_summaries();
 
@@ -79,6 +83,7 @@ class IndexKeeper {
   GroupId checkpoint_next_;
   std::uint64_t unchecked_bytes_, checkpoint_bytes_ = 0;
   bool checkpoint_has_tables_ = false;
+  bool checkpoint_is_missing_ = false;
   std::uint64_t unsettled_bytes_ = 0;  // of logs whose commit index was not known yet
   std::uint64_t next_checkpoint_ns_ = 0, checkpoint_pause_ns_ = 0;
 };

@@ -124,7 +124,7 @@ std::string Rejoin::what_is_awaited() const {
 }
 
 void Rejoin::follow() {
-  bool is_whole = context_.has_all_groups(), all_are_led = true;
+  bool is_whole = context_.has_all_groups();
   for (const auto& group : context_.groups.all()) {
     raft::Raft& raft = group->raft;
     if (raft.awaits_term_bound()) {
@@ -132,31 +132,53 @@ void Rejoin::follow() {
       raft.on_term_bound(bound != bounds_.end() ? bound->second : Term{});
       context_.groups.mark_dirty(*group);
     }
+    old_terms_.try_emplace(group->id, raft.term());
     is_whole &= !raft.unproven() && raft.durable_hard_state() == raft.hard_state();
-    all_are_led &= raft.leader() != kNoNode;
   }
-  // Leaders have all that is committed, and the entries need the room of their old copies.
-  if (all_are_led && context_.commit.full()) remove_cut_files();
   if (is_whole) return remove_mark();
+  if (context_.commit.full() && !context_.config.recover_alone) make_room();
   remind(
       "no leader has given it all entries yet. If a majority abstains, committed entries may be "
       "gone; to go on with what is left, start these nodes with --accept-data-loss");
+}
+
+/// The entries need the room of their old copies. A leader stays for as long as nothing fails, so
+/// this node begins the new term itself.
+void Rejoin::make_room() {
+  const auto groups = context_.groups.all();
+  const auto is_led = [](const auto& group) { return group->raft.leader() != kNoNode; };
+  const bool keeps_any = !cut_files_.empty() || context_.commit.log().holds_segments();
+  if (!keeps_any || !context_.has_all_groups() || !std::ranges::all_of(groups, is_led)) return;
+  bool all_are_new = true;
+  for (const auto& group : groups) {
+    raft::Raft& raft = group->raft;
+    if (raft.term() > old_terms_.at(group->id)) continue;
+    all_are_new = false;
+    // A refusal from a later term does nothing but move this node there.
+    raft.step(raft.leader(), raft::VoteReply{.term = raft.term().next()});
+    context_.groups.mark_dirty(*group);
+  }
+  if (all_are_new) remove_cut_files();
 }
 
 void Rejoin::remove_cut_files() {
   for (const std::string& name : std::exchange(cut_files_, {})) {
     files_.remove(context_.directory + "/" + name);
   }
+  if (!context_.commit.log().holds_segments()) return;
+  context_.commit.log().end_hold();
+  context_.commit.write_mark();
 }
 
 /// If the removal does not last, the next start abstains again.
 void Rejoin::remove_mark() {
   phase_ = Phase::kRemoving;
   context_.on_rejoined();
-  remove_cut_files();
+  if (!context_.config.recover_alone) remove_cut_files();
   files_.remove(storage::lost_mark_path(context_.directory), [this](bool) {
     phase_ = Phase::kDone;
     bounds_.clear();
+    old_terms_.clear();
     context_.tell(
         {Notice::Level::kInfo, "rejoined", "its logs are up to date, and it votes again"});
   });

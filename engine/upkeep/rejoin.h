@@ -6,6 +6,10 @@
 //      (raft::Raft::abstains()).
 //   3. When leaders have given all groups their entries again, the mark and the cut files go.
 //
+// The cut files may be the only copy of entries. Only a full disk lets them go earlier, and only
+// when each group has a leader of a new term: a majority has elected it without this node, so it
+// has all that is committed. After `sluice recover` they stay.
+//
 // The answer of a member that has lost its terms too proves nothing. Every majority that has
 // elected a leader must have a voter whose answer counts. Otherwise the shard waits for an
 // operator. With Config::accept_data_loss it asks nobody, and its vote counts if all voters agree:
@@ -50,6 +54,7 @@ class Rejoin {
   [[nodiscard]] NodeId unheard_among(const std::vector<NodeId>& nodes) const;
   [[nodiscard]] std::string what_is_awaited() const;
   void follow();
+  void make_room();
   void remove_cut_files();
   void remove_mark();
   [[nodiscard]] std::vector<GroupId> abstaining() const;
@@ -64,6 +69,7 @@ class Rejoin {
   std::map<std::pair<NodeId, replication::Lane>, Answer> parts_;
   std::map<NodeId, Answer> answers_;  // of the nodes that have answered on all lanes
   std::map<GroupId, Term> bounds_;
+  std::map<GroupId, Term> old_terms_;  // in which the groups began to follow
 };
 
 }  // namespace sluice::upkeep

@@ -5,6 +5,8 @@
 #include <string>
 #include <utility>
 
+#include "engine/upkeep/run_finder.h"
+
 namespace sluice::upkeep {
 namespace {
 
@@ -51,6 +53,10 @@ bool Repairer::is_in_log(const Damaged& damaged) const {
   const auto* const entry =
       group != nullptr ? group->index.find(damaged.entry.first_index) : nullptr;
   const segments::Location& at = damaged.entry.location;
+  if (damaged.entry.is_gap()) {
+    return entry != nullptr && entry->is_gap() && entry->location.epoch == at.epoch &&
+           entry->header_checksum == damaged.entry.header_checksum;
+  }
   return entry != nullptr && entry->location.epoch <= at.epoch && at.epoch <= entry->last_epoch() &&
          (entry->folded != 0 || entry->location.offset == at.offset);
 }
@@ -95,6 +101,10 @@ void Repairer::review() {
     const bool may_come = !damaged.read_again || (may_have_it & ~absent) != 0;
     if (damaged.entry.last_index() > committed && may_come && !has_older_voter) {
       lower_to(holes, damaged.group, damaged.entry.first_index);
+    }
+    // Readers and trims wait for a gap only while it shrinks.
+    if (damaged.entry.is_gap() && (!may_come || reviewed_ns_ - damaged.shrunk_ns >= kAbsentNs)) {
+      context_.commit.obstacles().give_up(damaged.entry);
     }
     // If a majority has it damaged, another leader would do no better.
     const bool may_block =
@@ -193,7 +203,8 @@ bool Repairer::choose() {
     if (!at->second.told) break;  // the next review names it first
     if (asked_.size() == wire::kRepairItemsMax || bytes >= context_.config.batch_bytes_max) break;
     asked_.push_back(at->first);
-    bytes += at->second.entry.location.size_bytes;
+    const segments::GroupIndex::Entry& entry = at->second.entry;
+    bytes += entry.location.size_bytes / (entry.is_gap() ? entry.entry_count : 1);
     next_ = {at->first.first, at->first.second + 1};
   }
   if (!asked_.empty()) return true;
@@ -211,8 +222,11 @@ void Repairer::ask() {
   std::vector<wire::RepairItem> items;
   for (const Place& place : asked_) {
     const Damaged& damaged = all.at(place);
-    items.emplace_back(damaged.entry.first_index.value(), damaged.entry.header_checksum,
-                       damaged.group.value(), wire::Finding::Asked, 0, 0);
+    const bool is_gap = damaged.entry.is_gap();
+    const Index index = is_gap ? damaged.entry.last_index() : damaged.entry.first_index;
+    items.emplace_back(index.value(), damaged.entry.header_checksum, damaged.group.value(),
+                       wire::Finding::Asked, 0, 0);
+    if (is_gap) continue;
     // It has to be unfolded when the answer is here.
     if (const group::Group* const group = context_.groups.find(damaged.group)) {
       if (const auto* const entry = group->index.find(damaged.entry.first_index)) {
@@ -261,11 +275,12 @@ bool Repairer::on_answer(NodeId from, const Message& answer) {
     if (!batch) continue;
     const Taken taken = take(damaged, *batch);
     waits |= taken == Taken::kLater;
-    if (taken != Taken::kRepaired) continue;
+    if (taken != Taken::kRepaired && taken != Taken::kShrunk) continue;
     repaired = true;
-    repaired_[damaged.group].add(damaged.entry);
+    const segments::GroupIndex& log = context_.groups.find(damaged.group)->index;
+    repaired_[damaged.group].add(*log.find(batch->first_index()));
     ++repaired_count_;
-    all.erase(at);
+    if (taken == Taken::kRepaired) all.erase(at);
   }
   awaited_ = kNoNode;
   next_ask_ns_ = 0;
@@ -282,10 +297,11 @@ bool Repairer::on_answer(NodeId from, const Message& answer) {
   return true;
 }
 
-Repairer::Taken Repairer::take(const Damaged& damaged, BatchView batch) {
+Repairer::Taken Repairer::take(Damaged& damaged, BatchView batch) {
   if (!is_in_log(damaged) || batch.header_checksum() != damaged.entry.header_checksum) {
     return Taken::kObsolete;
   }
+  if (damaged.entry.is_gap()) return take_end_of_gap(damaged, batch);
   segments::GroupIndex& index = context_.groups.find(damaged.group)->index;
   const std::size_t position = *index.position_of(damaged.entry.first_index);
   const segments::GroupIndex::Entry entry = index.batch(position);
@@ -300,6 +316,29 @@ Repairer::Taken Repairer::take(const Damaged& damaged, BatchView batch) {
   repaired_seq_ = location.seq;
   commit.log().release(damaged.group, entry);
   return Taken::kRepaired;
+}
+
+Repairer::Taken Repairer::take_end_of_gap(Damaged& damaged, BatchView batch) {
+  group::Group& group = *context_.groups.find(damaged.group);
+  const segments::GroupIndex::Entry gap = *group.index.find(damaged.entry.first_index);
+  storage::GroupCommit& commit = context_.commit;
+  if (commit.make_room(batch.size_bytes(), storage::GroupCommit::Use::kFollowing) !=
+      storage::GroupCommit::Room::kYes) {
+    return Taken::kLater;
+  }
+  std::vector<segments::GroupIndex::Entry> parts;
+  if (batch.first_index() > gap.first_index) {
+    parts.push_back(segments::gap_in(gap, gap.first_index, batch.first_index().prev(),
+                                     batch.previous_checksum()));
+  }
+  parts.push_back({batch.first_index(), batch.header_checksum(), batch.term(),
+                   commit.append_moved(batch).location, batch.entry_count(), batch.kind(),
+                   /*moved=*/true});
+  repaired_seq_ = parts.back().location.seq;
+  const auto rest = replace_run(context_, group, gap, parts);
+  if (!rest) return Taken::kRepaired;
+  damaged.shrink_to(*rest, context_.io.now_ns());
+  return Taken::kShrunk;
 }
 
 }  // namespace sluice::upkeep

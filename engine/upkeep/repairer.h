@@ -4,6 +4,9 @@
 // A batch counts only if the index still names its checksum at the damaged place. So a late answer
 // cannot undo what a new leader has put there, and it does not matter who has sent it.
 //
+// Of a gap (segments/batch_search.h) only the last checksum is known. So its batches are fetched
+// from the end: each one names the checksum of the one before.
+//
 // The list is not stored. The damaged bytes stay until they are replaced, so after a restart the
 // next reader or the scrubber finds them again.
 #pragma once
@@ -36,7 +39,7 @@ class Repairer {
  private:
   using Place = storage::Obstacles::Place;
   using Damaged = storage::Obstacles::Damaged;
-  enum class Taken : std::uint8_t { kRepaired, kLater, kObsolete };
+  enum class Taken : std::uint8_t { kRepaired, kShrunk, kLater, kObsolete };
   struct Range {
     Index first, last;
     std::uint64_t batches = 0;
@@ -51,7 +54,8 @@ class Repairer {
             const char* what) const;
   [[nodiscard]] bool choose();
   void ask();
-  [[nodiscard]] Taken take(const Damaged& damaged, BatchView batch);
+  [[nodiscard]] Taken take(Damaged& damaged, BatchView batch);
+  [[nodiscard]] Taken take_end_of_gap(Damaged& damaged, BatchView batch);
 
   Context& context_;
   BatchSource& own_source_;

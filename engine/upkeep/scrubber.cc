@@ -16,6 +16,8 @@ constexpr double kIdleBytesPerS = 32 << 20, kScrubBytesPerSMax = 128 << 20;
 constexpr double kPassShare = 0.8;
 constexpr std::int64_t kCreditBytesMax = 2 << 20;
 constexpr std::uint64_t kSavePauseNs = 60 * kSecondNs;
+/// Each try reads a whole segment.
+constexpr std::uint64_t kUnwrittenPauseNs = 5 * kSecondNs;
 
 /// The file has the epoch of the next segment, and its complement as a check.
 using Place = std::array<std::uint64_t, 2>;
@@ -49,6 +51,7 @@ void Scrubber::tick() {
     // The cleaner takes only sealed segments, and the next chunk begins a new one.
     if (log_.active_is_damaged() && !context_.commit.full()) context_.commit.write_mark();
   }
+  make_unwritten_summary();
   if (!pass_ && context_.config.scrub_period_ns != 0 && now_ns >= next_pass_ns_) begin_pass();
   renew_credit();
   advance();
@@ -57,14 +60,37 @@ void Scrubber::tick() {
 void Scrubber::check_now(Epoch epoch, Done done) { urgent_.push_back({epoch, std::move(done)}); }
 
 void Scrubber::find_missing_summaries() {
-  if (!urgent_.empty() || context_.commit.full()) return;
-  std::erase_if(without_summary_, [this](Epoch epoch) { return !log_.has_chunks(epoch); });
+  std::erase_if(damaged_, [this](const auto& each) { return !log_.has_chunks(each.first); });
+  std::erase_if(unwritten_, [this](Epoch epoch) { return !log_.has_chunks(epoch); });
+  if (!urgent_.empty() || stores_ || context_.commit.full()) return;
   const segments::SegmentTable& table = log_.segments();
   for (std::size_t i = 0; i < table.size() && !keeper_.builds(table.at(i).epoch); ++i) {
     const Epoch epoch = table.at(i).epoch;
-    if (!table.at(i).summarized && log_.has_chunks(epoch) && !without_summary_.contains(epoch)) {
-      check_now(epoch, {});
+    if (!table.at(i).summarized && log_.has_chunks(epoch) && !damaged_.contains(epoch)) {
+      unwritten_.insert(epoch);
     }
+  }
+}
+
+/// One at a time, so that no reader waits behind many.
+void Scrubber::make_unwritten_summary() {
+  if (unwritten_.empty() || !urgent_.empty() || stores_ || context_.commit.full() ||
+      context_.io.now_ns() < next_write_ns_) {
+    return;
+  }
+  check_now(unwritten_.extract(unwritten_.begin()).value(), {});
+}
+
+std::optional<std::uint64_t> Scrubber::damage_in(Epoch epoch) const {
+  const auto found = damaged_.find(epoch);
+  return found != damaged_.end() ? std::optional(found->second) : std::nullopt;
+}
+
+void Scrubber::on_files_removed() {
+  next_write_ns_ = 0;
+  const segments::SegmentTable& table = log_.segments();
+  for (std::size_t i = 0; i < table.size(); ++i) {
+    if (table.at(i).summarized && table.at(i).has_chunks()) unwritten_.insert(table.at(i).epoch);
   }
 }
 
@@ -81,7 +107,7 @@ void Scrubber::begin_pass() {
     pass_->last = table.at(i).epoch;
     pass_->bytes += table.at(i).file_bytes;
   }
-  without_summary_.clear();
+  damaged_.clear();
 }
 
 void Scrubber::end_pass() {
@@ -119,7 +145,7 @@ void Scrubber::renew_credit() {
 void Scrubber::advance() {
   if (stopping_ || stores_ || !gone()) return;
   if (check_ && check_->state() != SegmentCheck::State::kReading) return end_check();
-  if (credit_bytes_ <= 0 || (!check_ && !begin_check())) return;
+  if (credit_bytes_ <= 0 || (!check_ && !begin_check()) || check_->pauses()) return;
   const std::size_t bytes = check_->step();
   credit_bytes_ -= static_cast<std::int64_t>(bytes);
   bytes_read_ += bytes;
@@ -156,6 +182,10 @@ void Scrubber::end_check() {
   const std::unique_ptr<SegmentCheck> check = std::move(check_);
   if (check->state() == State::kPostponed) return;
   const Epoch epoch = check->epoch();
+  // A disk can return wrong bytes once. The next check is of the same segment.
+  const bool has_wrong_bytes = check->state() == State::kDamaged && !check->is_unreadable();
+  if (has_wrong_bytes && std::exchange(suspect_, epoch) != epoch) return;
+  if (suspect_ == epoch) suspect_ = Epoch{};
   // What was read of a segment that is gone meanwhile means nothing.
   const segments::SegmentInfo* const segment =
       log_.has_chunks(epoch) ? log_.segments().find(epoch) : nullptr;
@@ -178,15 +208,19 @@ void Scrubber::end_check() {
     log_.condemn(epoch);
   }
   const bool is_damaged = segment != nullptr && check->state() == State::kDamaged;
-  if (is_damaged) without_summary_.insert(epoch);
+  if (is_damaged) damaged_[epoch] = check->offset();
   const bool has_summary = segment != nullptr && !is_damaged && !keeper_.builds(epoch) &&
                            check->summary().last_seq() == segment->last_seq;
   if (done) done(has_summary ? &check->summary() : nullptr);
+  if (has_summary && check_is_urgent_) unwritten_.insert(epoch);
   if (!has_summary || context_.commit.full()) return;
   stores_ = true;
+  unwritten_.erase(epoch);
   keeper_.store(check->summary(), [this, epoch](bool succeeded) {
     stores_ = false;
-    if (!succeeded) without_summary_.insert(epoch);
+    if (succeeded) return;
+    unwritten_.insert(epoch);
+    next_write_ns_ = context_.io.now_ns() + kUnwrittenPauseNs;
   });
 }
 

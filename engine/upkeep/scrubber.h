@@ -11,7 +11,9 @@
 #include <cstdint>
 #include <deque>
 #include <functional>
+#include <map>
 #include <memory>
+#include <optional>
 #include <set>
 #include <span>
 
@@ -34,6 +36,12 @@ class Scrubber {
   using Done = std::function<void(const segments::SummaryBuilder*)>;
   /// Checks the segment, and writes its summary anew if it can.
   void check_now(Epoch epoch, Done done);
+  /// The offset at which a check of this pass has found the segment too damaged for a summary.
+  [[nodiscard]] std::optional<std::uint64_t> damage_in(Epoch epoch) const;
+  /// Somebody has removed the summaries.
+  void on_files_removed();
+  /// True if a summary is missing or damaged, and could not be written yet.
+  [[nodiscard]] bool owes_summaries() const { return !unwritten_.empty(); }
   /// Somebody reads old entries, so the disk is not idle.
   void note_reader() { reader_ns_ = context_.io.now_ns(); }
   void read(Figures& figures) const;
@@ -55,6 +63,7 @@ class Scrubber {
   };
 
   void find_missing_summaries();
+  void make_unwritten_summary();
   void begin_pass();
   void end_pass();
   void renew_credit();
@@ -69,7 +78,10 @@ class Scrubber {
   segments::SegmentLog& log_;
 
   std::deque<Urgent> urgent_;
-  std::set<Epoch> without_summary_;  // a check could not make it
+  std::map<Epoch, std::uint64_t> damaged_;  // for damage_in()
+  Epoch suspect_;                           // one check has found wrong bytes in it
+  std::set<Epoch> unwritten_;               // their summaries are due, from next_write_ns_ on
+  std::uint64_t next_write_ns_ = 0;
   std::uint64_t next_look_ns_;
   std::unique_ptr<SegmentCheck> check_;
   bool check_is_urgent_ = false;

@@ -1,6 +1,7 @@
 #include "engine/upkeep/segment_check.h"
 
 #include <algorithm>
+#include <cerrno>
 #include <cstring>
 #include <utility>
 
@@ -15,6 +16,8 @@ namespace {
 constexpr std::size_t kCheckPieceBytes = 256u << 10;
 /// No configuration writes a larger chunk.
 constexpr std::uint64_t kAnyChunkBytesMax = 32u << 20;
+constexpr std::uint32_t kCheckErrorsMax = 4;
+constexpr std::uint64_t kErrorPauseNs = 100 * kMillisecondNs;
 
 }  // namespace
 
@@ -59,17 +62,34 @@ std::size_t SegmentCheck::step() {
 void SegmentCheck::on_opened(std::int32_t result) {
   if (result >= 0) {
     file_ = static_cast<io::Handle>(result);
+    errors_ = 0;
   } else {
-    state_ = storage::is_passing(-result) ? State::kPostponed : State::kDamaged;
+    on_error(-result);
   }
   on_step_();
+}
+
+/// Only an error that lasts is damage.
+void SegmentCheck::on_error(int error) {
+  if (storage::is_passing(error)) {
+    state_ = State::kPostponed;
+  } else if (++errors_ == kCheckErrorsMax || error == ENOENT) {
+    state_ = State::kDamaged;
+  } else {
+    next_try_ns_ = context_.io.now_ns() + (kErrorPauseNs << errors_);
+  }
 }
 
 void SegmentCheck::on_read(std::int32_t result) {
   // A file that ends inside a block has no further chunk.
   const std::size_t bytes =
       static_cast<std::size_t>(std::max(result, 0)) / segments::kBlockBytes * segments::kBlockBytes;
-  if (bytes == 0) state_ = storage::is_passing(-result) ? State::kPostponed : State::kDamaged;
+  if (result < 0) {
+    on_error(-result);
+    return on_step_();
+  }
+  errors_ = 0;
+  if (bytes == 0) state_ = State::kDamaged;
   filled_ += bytes;
   while (state_ == State::kReading && take_next()) {
   }

@@ -33,6 +33,11 @@ class SegmentCheck {
   std::size_t step();
   [[nodiscard]] bool busy() const { return opened_.pending() || read_.pending(); }
 
+  /// True after an error, until the operation may be repeated.
+  [[nodiscard]] bool pauses() const { return context_.io.now_ns() < next_try_ns_; }
+  /// True if errors that lasted have ended the check, and not wrong bytes.
+  [[nodiscard]] bool is_unreadable() const { return state_ == State::kDamaged && errors_ != 0; }
+
   [[nodiscard]] State state() const { return state_; }
   [[nodiscard]] Epoch epoch() const { return segment_.epoch; }
   /// Of the next chunk, or of the first damage.
@@ -42,6 +47,7 @@ class SegmentCheck {
  private:
   void on_opened(std::int32_t result);
   void on_read(std::int32_t result);
+  void on_error(int error);
   /// False: it needs more bytes, or has ended.
   [[nodiscard]] bool take_next();
 
@@ -56,6 +62,8 @@ class SegmentCheck {
   std::size_t filled_ = 0;
 
   State state_ = State::kReading;
+  std::uint32_t errors_ = 0;  // of the current operation
+  std::uint64_t next_try_ns_ = 0;
   std::uint64_t offset_ = 0;
   std::optional<std::uint64_t> first_damage_;
   ChunkSeq next_seq_;

@@ -12,7 +12,9 @@ namespace {
 constexpr std::uint64_t kUnfoldedNs = 10 * kSecondNs, kCrowdedNs = 100 * kMillisecondNs;
 constexpr std::size_t kRefoldedPerTick = 1u << 16;  // batches
 constexpr std::size_t kUsualBytesOfBatch = 24;
-constexpr std::uint32_t kRunFailuresMax = 3;
+constexpr std::size_t kRemadeMax = 4;
+constexpr std::uint64_t kRemadeNs = 60 * kSecondNs;
+constexpr std::uint64_t kGapBlocksNsMax = 20 * kSecondNs;
 
 /// A follower that is behind in all groups needs the runs of a whole segment at one time.
 std::size_t unfolded_batches_max(const segments::Options& options) {
@@ -21,28 +23,31 @@ std::size_t unfolded_batches_max(const segments::Options& options) {
 
 }  // namespace
 
-Unfolder::Unfolder(Context& context, IndexKeeper& keeper, Scrubber& scrubber, SpanReader& spans)
+Unfolder::Unfolder(Context& context, IndexKeeper& keeper, Scrubber& scrubber, SpanReader& spans,
+                   RunFinder& finder)
     : context_(context),
       keeper_(keeper),
       scrubber_(scrubber),
       spans_(spans),
+      finder_(finder),
       reader_(context, [this](std::span<const std::byte> bytes) { on_read(bytes); }),
       batches_max_(unfolded_batches_max(context.commit.log().options())) {}
 
 void Unfolder::pump() {
   do {
     if (!reader_.may_read() || unfolded_batches_ >= 2 * batches_max_ || !choose()) return;
-  } while (unfold_remade());
+  } while (unfold_remade(run_));
   scrubber_.note_reader();
   read((run_.entry.folded + 2u) * kUsualBytesOfBatch);
 }
 
 /// False: the run has to be read.
-bool Unfolder::unfold_remade() {
-  const segments::Location& at = run_.entry.location;
-  if (at.epoch != remade_epoch_ || at.offset > remade_.size()) return false;
-  const auto batches = segments::read_run(std::span(remade_).subspan(at.offset), run_.entry);
-  if (batches) unfold(*batches);
+bool Unfolder::unfold_remade(const Run& run) {
+  const segments::Location& at = run.entry.location;
+  const auto remade = std::ranges::find(remade_, at.epoch, &Remade::epoch);
+  if (remade == remade_.end() || at.offset > remade->file.size()) return false;
+  const auto batches = segments::read_run(std::span(remade->file).subspan(at.offset), run.entry);
+  if (batches) unfold(run, *batches);
   return batches.has_value();
 }
 
@@ -59,13 +64,38 @@ bool Unfolder::choose() {
       spans_.want(id, first);
       continue;
     }
-    const auto failed = failures_.find(entry->location.epoch);
-    if (failed != failures_.end() && failed->second.awaits_check) continue;
-    if (context_.commit.obstacles().is_lost(*entry)) continue;
+    if (entry->is_gap()) {
+      on_gap_wanted(*group, *entry);
+      continue;
+    }
+    if (const auto others = waiting_.find(entry->location.epoch); others != waiting_.end()) {
+      others->second.emplace(id, first);
+      continue;
+    }
     run_ = {id, *entry};
     return true;
   }
   return false;
+}
+
+/// A new leader waits if its batch replaces a part of a gap, and no node has the gap's batches any
+/// more. Then only a cut of the stream lets the node go on.
+void Unfolder::on_gap_wanted(const group::Group& group, const segments::GroupIndex::Entry& gap) {
+  const Epoch epoch = gap.location.epoch;
+  const storage::Obstacles::Damaged* const known = context_.commit.obstacles().find_gap(gap);
+  if (known == nullptr) {  // the start has made it
+    run_ = {group.id, gap};
+    return on_failure();
+  }
+  const raft::Raft& raft = group.raft;
+  const bool blocks = gap.last_index() > raft.commit_index() && raft.term() > gap.term &&
+                      raft.leader() != kNoNode && raft.leader() != context_.self &&
+                      context_.io.now_ns() - known->shrunk_ns >= kGapBlocksNsMax;
+  if (!blocks || !context_.can_rejoin || !context_.can_rejoin()) return;
+  keeper_.discard(epoch);
+  context_.fail(segments::segment_name(epoch) + " in " + context_.directory +
+                " and its summary are both damaged, and a leader replaces entries there; start the "
+                "node again, and it gets the entries from there on from the other nodes");
 }
 
 void Unfolder::read(std::size_t size_bytes) {
@@ -76,77 +106,70 @@ void Unfolder::read(std::size_t size_bytes) {
 
 void Unfolder::on_read(std::span<const std::byte> bytes) {
   const auto batches = segments::read_run(bytes, run_.entry);
-  if (batches) return unfold(*batches);
+  if (batches) return unfold(run_, *batches);
   const std::size_t most = segments::run_bytes_max(run_.entry.folded);
   if (batches.error() == Errc::kTruncated && asked_bytes_ < most) return read(most);
   on_failure();
 }
 
-void Unfolder::unfold(const segments::RunBatches& batches) {
-  failures_.erase(run_.entry.location.epoch);
+void Unfolder::unfold(Run run, const segments::RunBatches& batches) {
   // The log may have been trimmed or cut during the read.
-  group::Group* const group = context_.groups.find(run_.group);
+  group::Group* const group = context_.groups.find(run.group);
   const auto position =
-      group != nullptr ? group->index.position_of(run_.entry.first_index) : std::nullopt;
+      group != nullptr ? group->index.position_of(run.entry.first_index) : std::nullopt;
   if (!position) return;
   const auto& entry = group->index.batch(*position);
-  if (entry.spans || entry.folded != run_.entry.folded ||
-      entry.header_checksum != run_.entry.header_checksum ||
-      entry.location.epoch != run_.entry.location.epoch) {
+  if (entry.spans || entry.is_gap() || entry.folded != run.entry.folded ||
+      entry.header_checksum != run.entry.header_checksum ||
+      entry.location.epoch != run.entry.location.epoch) {
     return;
   }
   group->index.unfold(*position, batches.entries);
   context_.groups.on_unfolded(*group);
-  run_.unfolded_ns = context_.io.now_ns();
-  unfolded_.push_back(run_);
-  unfolded_batches_ += run_.entry.folded;
+  run.unfolded_ns = context_.io.now_ns();
+  unfolded_.push_back(run);
+  unfolded_batches_ += run.entry.folded;
   context_.on_readable();
 }
 
-/// The summary is made anew from its segment. If that does not help, both are damaged.
 void Unfolder::on_failure() {
   reader_.close();
   const Epoch epoch = run_.entry.location.epoch;
   if (!context_.commit.log().has_records(epoch)) return;
-  Failures& failures = failures_[epoch];
-  if (++failures.count < kRunFailuresMax) {
-    failures.awaits_check = true;
-    return scrubber_.check_now(epoch,
-                               [this, epoch](const auto* summary) { on_checked(epoch, summary); });
+  if (const auto offset = scrubber_.damage_in(epoch)) {
+    return finder_.want(run_.group, run_.entry, *offset);
   }
-  const std::string what = segments::segment_name(epoch) + " in " + context_.directory +
-                           " and its summary are both damaged; ";
-  if (context_.can_rejoin && context_.can_rejoin()) {
-    keeper_.discard(epoch);
-    return context_.fail(
-        what + "start the node again, and it gets the entries from there on from the other nodes");
+  if (!waiting_.contains(epoch)) {
+    scrubber_.check_now(epoch, [this, epoch](const auto* summary) { on_checked(epoch, summary); });
   }
-  // The summary is all that lets the node start, and serve its other entries.
-  failures.count = 0;
-  context_.commit.obstacles().give_up(run_.entry);
-  Notice notice(Notice::Level::kError, "entries_unrepairable",
-                what + "entries " + std::to_string(run_.entry.first_index.value()) + " to " +
-                    std::to_string(run_.entry.last_index().value()) +
-                    " cannot be read until they are trimmed");
-  notice.groups = std::to_string(run_.group.value());
-  context_.tell(std::move(notice));
+  waiting_[epoch].emplace(run_.group, run_.entry.first_index);
 }
 
+/// The runs are unfolded at once: other summaries may soon take the place of this one.
 void Unfolder::on_checked(Epoch epoch, const segments::SummaryBuilder* summary) {
-  failures_[epoch].awaits_check = false;
-  if (summary == nullptr) return;
-  remade_epoch_ = epoch;
-  remade_ = summary->build(context_.commit.log().options(), /*sealed=*/true).file;
+  if (summary != nullptr) {
+    if (remade_.size() == kRemadeMax) remade_.pop_front();
+    remade_.push_back({epoch, summary->build(context_.commit.log().options(), /*sealed=*/true).file,
+                       context_.io.now_ns()});
+  }
+  const auto runs = std::move(waiting_.extract(epoch).mapped());
+  for (const auto& [id, first] : runs) {
+    const group::Group* const group = context_.groups.find(id);
+    const auto* const entry = group != nullptr ? group->index.find(first) : nullptr;
+    if (entry == nullptr || entry->folded == 0 || entry->spans || entry->location.epoch != epoch) {
+      continue;
+    }
+    if (unfold_remade({id, *entry})) continue;
+    finder_.want(id, *entry, scrubber_.damage_in(epoch).value_or(0));
+  }
 }
 
 void Unfolder::tick() {
   reader_.tick();
   context_.commit.obstacles().forget_lost(
       [this](Epoch epoch) { return !context_.commit.log().has_records(epoch); });
-  if (!remade_.empty() && !context_.commit.log().has_records(remade_epoch_)) {
-    remade_ = std::vector<std::byte>();
-  }
   const std::uint64_t now_ns = context_.io.now_ns();
+  if (!remade_.empty() && now_ns - remade_.front().made_ns >= kRemadeNs) remade_.pop_front();
   for (std::size_t batches = 0; !unfolded_.empty() && batches < kRefoldedPerTick;) {
     const Run& run = unfolded_.front();
     if (now_ns - run.unfolded_ns < (unfolded_batches_ > batches_max_ ? kCrowdedNs : kUnfoldedNs)) {

@@ -1,11 +1,15 @@
 // Reads the runs that readers wait for from the summaries, and folds them again after a while.
 // Spans are passed on to the SpanReader.
+//
+// A summary that does not give a run proves nothing about the segment. The scrubber makes it anew,
+// and the run comes from memory. Only if the segment is damaged too, the RunFinder searches it.
 #pragma once
 
 #include <cstddef>
 #include <cstdint>
 #include <deque>
 #include <map>
+#include <set>
 #include <span>
 #include <utility>
 #include <vector>
@@ -13,6 +17,7 @@
 #include "engine/upkeep/context.h"
 #include "engine/upkeep/index_keeper.h"
 #include "engine/upkeep/index_reader.h"
+#include "engine/upkeep/run_finder.h"
 #include "engine/upkeep/scrubber.h"
 #include "engine/upkeep/span_reader.h"
 #include "segments/summary_run.h"
@@ -21,7 +26,8 @@ namespace sluice::upkeep {
 
 class Unfolder {
  public:
-  Unfolder(Context& context, IndexKeeper& keeper, Scrubber& scrubber, SpanReader& spans);
+  Unfolder(Context& context, IndexKeeper& keeper, Scrubber& scrubber, SpanReader& spans,
+           RunFinder& finder);
 
   /// Begins to read a run of Obstacles::runs(), unless a read is under way.
   void pump();
@@ -37,16 +43,19 @@ class Unfolder {
     segments::GroupIndex::Entry entry;
     std::uint64_t unfolded_ns = 0;
   };
-  struct Failures {
-    std::uint32_t count = 0;
-    bool awaits_check = false;
+  /// A summary that was made anew. The disk may not take it.
+  struct Remade {
+    Epoch epoch;
+    std::vector<std::byte> file;
+    std::uint64_t made_ns = 0;
   };
 
   [[nodiscard]] bool choose();
-  [[nodiscard]] bool unfold_remade();
+  [[nodiscard]] bool unfold_remade(const Run& run);
+  void on_gap_wanted(const group::Group& group, const segments::GroupIndex::Entry& gap);
   void read(std::size_t size_bytes);
   void on_read(std::span<const std::byte> bytes);
-  void unfold(const segments::RunBatches& batches);
+  void unfold(Run run, const segments::RunBatches& batches);
   void on_failure();
   void on_checked(Epoch epoch, const segments::SummaryBuilder* summary);
 
@@ -54,15 +63,15 @@ class Unfolder {
   IndexKeeper& keeper_;
   Scrubber& scrubber_;
   SpanReader& spans_;
+  RunFinder& finder_;
   IndexReader reader_;
   const std::size_t batches_max_;  // that stay unfolded for long
 
   Run run_;                      // the last one that was chosen
   std::size_t asked_bytes_ = 0;  // of it
-  std::map<Epoch, Failures> failures_;
-  /// The last summary that was made anew, since a full disk may not take it.
-  Epoch remade_epoch_;
-  std::vector<std::byte> remade_;
+  /// The runs that wait for a check of their segment, by their first index.
+  std::map<Epoch, std::set<std::pair<GroupId, Index>>> waiting_;
+  std::deque<Remade> remade_;  // oldest first
 
   std::deque<Run> unfolded_;  // oldest first
   std::size_t unfolded_batches_ = 0;

@@ -1,5 +1,7 @@
 #include "engine/upkeep/upkeep.h"
 
+#include <cerrno>
+#include <cstring>
 #include <utility>
 
 #include "engine/storage/index_files.h"
@@ -8,8 +10,10 @@
 #include "engine/upkeep/digest_keeper.h"
 #include "engine/upkeep/file_queue.h"
 #include "engine/upkeep/index_keeper.h"
+#include "engine/upkeep/peer_copy.h"
 #include "engine/upkeep/rejoin.h"
 #include "engine/upkeep/repairer.h"
+#include "engine/upkeep/run_finder.h"
 #include "engine/upkeep/scrubber.h"
 #include "engine/upkeep/span_reader.h"
 #include "engine/upkeep/unfolder.h"
@@ -39,23 +43,27 @@ struct Upkeep::Parts {
         scrubber(context, files, keeper, recovered.scrub_file),
         digests(context, files, keeper, scrubber, recovered.digests),
         spans(context, digests),
-        unfolder(context, keeper, scrubber, spans),
+        finder(context),
+        unfolder(context, keeper, scrubber, spans, finder),
         source(context, [this, &context](
                             const Message& own) { (void)repairer.on_answer(context.self, own); }),
         repairer(context, source),
         chains(context),
-        rejoin(context, files, recovered.lost, recovered.cut_files) {}
+        rejoin(context, files, recovered.lost, recovered.cut_files),
+        peers(context, recovered.peers_file) {}
 
   FileQueue files;
   IndexKeeper keeper;
   Scrubber scrubber;
   DigestKeeper digests;
   SpanReader spans;
+  RunFinder finder;
   Unfolder unfolder;
   BatchSource source;
   Repairer repairer;
   ChainCheck chains;
   Rejoin rejoin;
+  PeerCopy peers;
 };
 
 Upkeep::Upkeep(Context context, const group::Recovered& recovered)
@@ -74,16 +82,42 @@ void Upkeep::unfold() {
 
 void Upkeep::tick() {
   if (stopping_) return;
+  watch_files();
   parts_->keeper.tick();
   parts_->digests.tick();
   parts_->spans.tick();
   parts_->unfolder.tick();
   parts_->scrubber.tick();
+  parts_->finder.tick();
   parts_->repairer.tick();
   parts_->source.tick();
   parts_->chains.tick();
   parts_->rejoin.tick();
+  parts_->peers.tick();
   holds_any_ = !context_.commit.obstacles().damage().empty();
+}
+
+void Upkeep::watch_files() {
+  if (parts_->files.take_removal()) {
+    parts_->keeper.on_files_removed();
+    parts_->scrubber.on_files_removed();
+    parts_->digests.on_files_removed();
+  }
+  const bool lacks_room = context_.commit.full() && parts_->scrubber.owes_summaries();
+  files_error_ = lacks_room ? ENOSPC : parts_->files.error();
+  const bool fails = files_error_ != 0;
+  if (fails == files_error_told_ || (fails && context_.io.now_ns() < next_files_notice_ns_)) return;
+  files_error_told_ = fails;
+  const std::string directory = storage::index_directory(context_.directory);
+  if (!fails) {
+    return context_.tell(
+        {Notice::Level::kInfo, "index_writable", "writes into " + directory + " again"});
+  }
+  next_files_notice_ns_ = context_.io.now_ns() + 60 * kSecondNs;
+  context_.tell({Notice::Level::kWarning, "index_unwritable",
+                 "cannot write into " + directory + ": " + std::strerror(files_error_) +
+                     ". No entry is lost, but starts and reads of old entries are slower, and the "
+                     "node needs more memory"});
 }
 
 bool Upkeep::on_frame(NodeId from, replication::Lane lane, const FrameView& frame) {
@@ -127,6 +161,7 @@ bool Upkeep::holds(GroupId group) const { return parts_->repairer.holds_back(gro
 bool Upkeep::rejoins() const { return parts_->rejoin.is_under_way(); }
 
 void Upkeep::read(Figures& figures) const {
+  figures.add(Figure::kIndexUnwritable, files_error_ != 0);
   parts_->scrubber.read(figures);
   parts_->repairer.read(figures);
   parts_->chains.read(figures);
@@ -139,6 +174,7 @@ void Upkeep::stop() {
   parts_->scrubber.stop();
   parts_->digests.stop();
   parts_->spans.stop();
+  parts_->finder.stop();
   parts_->unfolder.stop();
   parts_->source.stop();
 }
@@ -149,7 +185,8 @@ void Upkeep::end(bool clean) {
 
 bool Upkeep::gone() const {
   return parts_->files.idle() && parts_->scrubber.gone() && parts_->digests.gone() &&
-         parts_->spans.gone() && parts_->unfolder.gone() && parts_->source.gone();
+         parts_->spans.gone() && parts_->unfolder.gone() && parts_->source.gone() &&
+         parts_->finder.gone() && parts_->peers.gone();
 }
 
 }  // namespace sluice::upkeep

@@ -41,10 +41,14 @@ class Upkeep {
   struct Parts;
 
   void unfold();
+  void watch_files();
   [[nodiscard]] bool holds(GroupId group) const;
 
   Context context_;
   std::unique_ptr<Parts> parts_;
+  int files_error_ = 0;  // errno: why the files of index/ cannot be written
+  bool files_error_told_ = false;
+  std::uint64_t next_files_notice_ns_ = 0;
   bool holds_any_ = false;
   bool stopping_ = false;
 };

@@ -1471,7 +1471,7 @@ STARTS = (
         (
             Edit(
                 "engine/storage/stream_reader.cc",
-                "judge(files_.options, scans_, others_, files_.manifest)",
+                "judge(files_.options, scans_, others_, manifest_)",
                 "judge(files_.options, scans_, others_)",
             ),
         ),
@@ -1941,8 +1941,8 @@ UPKEEP = (
         (
             Edit(
                 "engine/upkeep/repairer.cc",
-                "commit.append_moved(batch)",
-                "commit.append_batch(batch)",
+                "location = commit.append_moved(batch)",
+                "location = commit.append_batch(batch)",
             ),
         ),
         DAMAGE,
@@ -1993,11 +1993,89 @@ UPKEEP = (
         (
             Edit(
                 "engine/upkeep/unfolder.cc",
-                "++failures.count < kRunFailuresMax",
-                "++failures.count > kRunFailuresMax",
+                "  if (!waiting_.contains(epoch)) {",
+                "  if (!waiting_.contains(epoch)) return context_.fail(\"a run is unreadable\");\n  {",
             ),
         ),
         DAMAGE,
+    ),
+    PlantedBug(
+        "gap-is-never-fetched",
+        ("own",),
+        "A node waits for a gap to be unfolded, as for any run: its batches stay damaged.",
+        (
+            Edit(
+                "engine/upkeep/repairer.cc",
+                "  if (damaged.entry.is_gap()) return take_end_of_gap(damaged, batch);\n",
+                "",
+            ),
+        ),
+        DAMAGE,
+    ),
+    PlantedBug(
+        "parts-of-a-run-are-not-counted",
+        ("own",),
+        "The batches that a search finds do not count as alive: their segment is freed under them.",
+        (
+            Edit(
+                "engine/upkeep/run_finder.cc",
+                "    if (part.location.epoch == run.location.epoch) log.count_part(part);\n",
+                "",
+            ),
+        ),
+        DAMAGE,
+    ),
+    PlantedBug(
+        "clean-stop-is-not-read",
+        ("own",),
+        "A start cuts its log, and gives up its vote, for damage in a segment that was never written.",
+        (
+            Edit(
+                "engine/storage/stream_reader.cc",
+                "const Epoch blank = excuse_blank_segment();",
+                "const Epoch blank;",
+            ),
+        ),
+        DAMAGE,
+    ),
+    PlantedBug(
+        "any-clean-stop-counts",
+        ("own",),
+        "The stop of an earlier process passes for proof that a damaged segment has no vote.",
+        (
+            Edit(
+                "engine/storage/stream_reader.cc",
+                "!stop || !stop->holds_for(*manifest_)",
+                "!stop",
+            ),
+        ),
+        unit_test="OnlyTheRecordOfThisProcessesStopProvesThatASegmentIsBlank",
+    ),
+    PlantedBug(
+        "cut-files-go-early",
+        ("own",),
+        "A node deletes what it has set aside when it follows again, and not when it has caught up.",
+        (
+            Edit(
+                "engine/upkeep/rejoin.cc",
+                "  if (is_whole) return remove_mark();\n",
+                "  remove_cut_files();\n  if (is_whole) return remove_mark();\n",
+            ),
+        ),
+        DAMAGE,
+    ),
+    PlantedBug(
+        "cut-forgets-the-peers",
+        ("S56",),
+        "After a cut, a node does not know the directories of its peers.",
+        (
+            Edit(
+                "engine/group/recover.cc",
+                "    add_copy_of_peers(recovered);\n",
+                "",
+            ),
+        ),
+        unit_test="ACutDoesNotForgetThePeers",
     ),
     PlantedBug(
         "rejoin-in-an-old-term",

@@ -25,6 +25,7 @@ namespace sluice::tools {
 [[nodiscard]] std::unique_ptr<Command> make_user_command();
 [[nodiscard]] std::unique_ptr<Command> make_upgrade_command();
 [[nodiscard]] std::unique_ptr<Command> make_recover_command();
+[[nodiscard]] std::unique_ptr<Command> make_salvage_command();
 [[nodiscard]] std::unique_ptr<Command> make_inspect_command();
 [[nodiscard]] std::unique_ptr<Command> make_backup_command();
 [[nodiscard]] std::unique_ptr<Command> make_restore_command();

@@ -1,6 +1,9 @@
 // sluice recover: a node goes on alone when a majority of the members is lost for good.
+// sluice salvage: the only voter goes on with what is readable in its damaged log.
 #include <fmt/format.h>
 
+#include <algorithm>
+#include <array>
 #include <memory>
 #include <string>
 #include <utility>
@@ -12,22 +15,22 @@
 #include "tools/client/members.h"
 #include "tools/commands/commands.h"
 #include "tools/node/descriptors.h"
+#include "tools/node/inspect_directory.h"
 #include "tools/node/options.h"
 
 namespace sluice::tools {
 namespace {
 
-class Recover : public Command {
- public:
-  const char* name() const override { return "recover"; }
-  const char* summary() const override {
-    return "Brings back a cluster that lost a majority of its nodes for good. Makes one stopped "
-           "node (--data-dir) the only member, with the entries that it has. Entries that only the "
-           "lost nodes had are gone, even if they were acknowledged. Then start the node, and add "
-           "others with 'sluice serve --join'. First delete the directories of the lost nodes: if "
-           "one of them starts again, there can be two clusters.";
-  }
+/// Prints what has become of the entries that a cut had set aside.
+void print_loss(const Notice& notice) {
+  constexpr std::array<std::string_view, 4> kEvents{"end_lost", "entries_taken_back",
+                                                    "entries_dropped", "notices_left_out"};
+  if (std::ranges::find(kEvents, notice.event) != kEvents.end()) fmt::print("{}\n", notice.line());
+}
 
+/// What both commands share: one start of the node as the only member.
+class GoingAlone : public Command {
+ public:
   void declare(OptionSet& options) override {
     options.text("cluster-id", config_.cluster_name, "NAME", "name of the cluster");
     options.text("data-dir", config_.data_dir, "DIR", "the directory of the node that continues");
@@ -41,14 +44,17 @@ class Recover : public Command {
     options.flag("accept-data-loss", accepted_, "confirm that acknowledged entries may be missing");
   }
 
-  int run(const OptionSet&) override {
-    if (!accepted_)
-      throw UsageError(
-          "acknowledged entries may be lost, and the other nodes never come back: "
-          "confirm with --accept-data-loss");
+ protected:
+  struct Alone {
+    NodeId node;
+    std::uint32_t groups = 0;
+  };
+
+  Alone go_alone() {
     config_.listen = "127.0.0.1:0";
     config_.groups = 0;
     config_.recover_alone = true;
+    config_.on_notice = print_loss;
     fit_to_batch(config_);
     raise_descriptor_limit();
     auto started = Engine::start(config_);
@@ -66,18 +72,69 @@ class Recover : public Command {
     const std::string problem = engine->wait();
     if (!problem.empty()) throw Failure(problem);
     if (!done) throw Failure("stopped before all groups were done: run the command again");
-    fmt::print("node {} is the only member now, with {}. Entries that it did not have are lost\n",
-               engine->node().value(), counted(engine->groups(), "group"));
-    return kExitOk;
+    return {engine->node(), engine->groups()};
   }
 
- private:
   Config config_;
   bool accepted_ = false;
+};
+
+class Recover : public GoingAlone {
+ public:
+  const char* name() const override { return "recover"; }
+  const char* summary() const override {
+    return "Brings back a cluster that lost a majority of its nodes for good. Makes one stopped "
+           "node (--data-dir) the only member, with the entries that it has, also in files that a "
+           "start has set aside. Entries that only the "
+           "lost nodes had are gone, even if they were acknowledged. Then start the node, and add "
+           "others with 'sluice serve --join'. First delete the directories of the lost nodes: if "
+           "one of them starts again, there can be two clusters.";
+  }
+
+  int run(const OptionSet&) override {
+    if (!accepted_)
+      throw UsageError(
+          "acknowledged entries may be lost, and the other nodes never come back: "
+          "confirm with --accept-data-loss");
+    const Alone alone = go_alone();
+    fmt::print("node {} is the only member now, with {}. Entries that it did not have are lost\n",
+               alone.node.value(), counted(alone.groups, "group"));
+    return kExitOk;
+  }
+};
+
+class Salvage : public GoingAlone {
+ public:
+  const char* name() const override { return "salvage"; }
+  const char* summary() const override {
+    return "Lets a stopped node (--data-dir) that is the only voter start again with a damaged "
+           "log. "
+           "Keeps each readable entry at its index, and names those that are lost. Removes the "
+           "learners. Refuses a node that has other voters: they have its entries.";
+  }
+
+  int run(const OptionSet&) override {
+    if (!accepted_) {
+      throw UsageError("unreadable entries will be lost: confirm with --accept-data-loss");
+    }
+    config_.salvage = true;
+    const Alone alone = go_alone();
+    for (const ShardFacts& shard : inspect_directory(config_.data_dir).shards) {
+      for (const DamagedEntries& each : shard.damaged_entries) {
+        fmt::print(
+            "group {}: entries {} to {} are damaged: reads of them fail until they are trimmed\n",
+            each.group.value(), each.first.value(), each.last.value());
+      }
+    }
+    fmt::print("node {} can start again, with {}\n", alone.node.value(),
+               counted(alone.groups, "group"));
+    return kExitOk;
+  }
 };
 
 }  // namespace
 
 std::unique_ptr<Command> make_recover_command() { return std::make_unique<Recover>(); }
+std::unique_ptr<Command> make_salvage_command() { return std::make_unique<Salvage>(); }
 
 }  // namespace sluice::tools

@@ -54,6 +54,15 @@ Taken Hellos::take_peer(Connections& all, Inbound& from, const wire::Hello& hell
   if (all.stopping()) return Taken::kClose;
   const NodeId peer(hello.node_id());
   const DirectoryId directory{hello.directory_id()->high(), hello.directory_id()->low()};
+  if (hello.founding() != nullptr && hello.founding()->takes_part() != 0) {
+    directories_.vouch(peer, directory);
+  }
+  if (directories_.doubts(peer)) {
+    return refuse(from, {Errc::kWrongIdentity,
+                         "node " + std::to_string(options_.identity.node.value()) +
+                             " has cut its log, and accepts node " + std::to_string(peer.value()) +
+                             " only with a data directory that has taken part in the cluster"});
+  }
   switch (directories_.meet(peer, directory, hello.version(), hello.features())) {
     case PeerDirectories::Answer::kOther:
       return refuse(

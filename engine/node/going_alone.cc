@@ -1,0 +1,63 @@
+#include "engine/node/going_alone.h"
+
+#include <utility>
+
+#include "engine/group/take_back.h"
+#include "engine/storage/last_writes.h"
+
+namespace sluice::shard {
+namespace {
+
+void tell_of_entries(const ShardOptions& options, Notice::Level level, std::string_view event,
+                     GroupId group, const segments::IndexRange& range, const std::string& what) {
+  Notice notice(level, event,
+                "entries " + std::to_string(range.first.value()) + " to " +
+                    std::to_string(range.last.value()) + " are " + what);
+  notice.groups = std::to_string(group.value());
+  notice.numbers = {{"first", range.first.value()}, {"last", range.last.value()}};
+  options.on_notice(notice);
+}
+
+void tell_of_stream(const ShardOptions& options, const group::TakenBack& report) {
+  if (report.damage.empty() || !options.on_notice) return;
+  options.on_notice({Notice::Level::kError, "end_lost",
+                     "the log in " + directory_of(options) + " was cut: " + report.damage +
+                         ". Entries after the last readable one of a group are lost without a "
+                         "trace. The files *.cut stay until you delete them"});
+  for (const group::TakenBack::Log& log : report.logs) {
+    if (log.taken) {
+      tell_of_entries(options, Notice::Level::kInfo, "entries_taken_back", log.group, *log.taken,
+                      log.lost.empty() ? "taken back" : "taken back, except the lost ones");
+    }
+    for (const segments::IndexRange& range : log.lost) {
+      tell_of_entries(options, Notice::Level::kError, "entries_dropped", log.group, range,
+                      std::string("lost: they are not readable") +
+                          (log.has_state ? ", and the group's state machine lacks them" : ""));
+    }
+    if (log.dropped) {
+      tell_of_entries(options, Notice::Level::kError, "entries_dropped", log.group, *log.dropped,
+                      "dropped: the first one is not readable, so the others continue no log");
+    }
+  }
+}
+
+}  // namespace
+
+std::string take_back_streams(io::Io& io, ShardOptions options) {
+  const Config& config = options.config;
+  for (std::uint32_t shard = 0; shard < options.identity.shards; ++shard) {
+    options.shard = ShardId(shard);
+    const std::string directory = directory_of(options);
+    auto why = storage::wait_for_last_writes(io, directory, config.start_stopped);
+    if (!why.empty()) return why;
+    const auto report = group::take_back(
+        io, directory, segment_options(options),
+        {.producers_max = producers_max(options), .stopped = config.start_stopped},
+        config.salvage ? segments::Holes::kAreSkipped : segments::Holes::kEndTheLog);
+    if (!report) return report.error();
+    tell_of_stream(options, *report);
+  }
+  return {};
+}
+
+}  // namespace sluice::shard
