@@ -115,6 +115,20 @@ TEST_F(MemberChangesTest, AVoterLeavesOnlyWhenAMajorityOfTheOthersAnswersForTheG
   EXPECT_EQ(now().voters, (std::vector{kSelf, kSecond}));
 }
 
+TEST_F(MemberChangesTest, AVoterLeavesOnlyWhenAMajorityOfTheOthersHasCaughtUp) {
+  for (int i = 0; i < 3; ++i) turn({kSecond, kThird});
+  ASSERT_EQ(node_.propose(100).answer, group::Proposed::Answer::kPlaced);
+  while (node_.group().raft.commit_index() < node_.group().index.last_index()) turn({kThird});
+  change({.kind = catalogue::Change::Kind::kRemove, .node = kThird});
+  for (int i = 0; i < 8; ++i) turn({kThird});
+  EXPECT_FALSE(now().joint());
+  EXPECT_EQ(now().voters, (std::vector{kSelf, kSecond, kThird}));
+  EXPECT_EQ(waits_for(), kSecond);
+
+  for (int i = 0; i < 8; ++i) turn({kSecond, kThird});
+  EXPECT_EQ(now().voters, (std::vector{kSelf, kSecond}));
+}
+
 TEST_F(MemberChangesTest, AGroupRestsWhileTheNewNodeWaitsForItsEntries) {
   raft::Raft& raft = node_.group().raft;
   for (int i = 0; i < 4; ++i) turn({kSecond, kThird, kNew});

@@ -59,13 +59,9 @@ void MemberChanges::take_step(group::Group& group, const catalogue::Catalogue& w
           !group::hold_trimmed_part(group, step.voters))
         break;
       if (!contains(step.voters, voters.self) && hands_over(group, voters, change)) break;
-      // The joint configuration would commit nothing, and could not be undone.
-      if (!std::ranges::is_permutation(step.voters, now.configuration.voters)) {
-        const auto answering = std::ranges::count_if(step.voters, [&](NodeId node) {
-          return node == voters.self || answers_(node, group.id);
-        });
-        if (2 * answering <= std::ssize(step.voters)) break;
-      }
+      if (!std::ranges::is_permutation(step.voters, now.configuration.voters) &&
+          !majority_has_caught_up(group, change, step.voters, voters.self))
+        break;
       // Refused while another change, or the leader's first entry, is under way: again with the
       // next tick.
       (void)group.raft.change_members(step.voters, step.learners, wanted.revision);
@@ -109,6 +105,30 @@ bool MemberChanges::write_recovered(group::Group& group, const catalogue::Catalo
   const bool written = !all.empty() && all.back().catalogue->revision == wanted.revision;
   if (!written) (void)groups_.propose_catalogue(group, wanted);
   return !written || all.back().index > group.raft.commit_index();
+}
+
+/// Without such a majority, the joint configuration would commit nothing for as long as the others
+/// copy, and could not be undone. Any of them may complete it, so the next tick looks at all again.
+bool MemberChanges::majority_has_caught_up(const group::Group& group, Change& change,
+                                           const std::vector<NodeId>& voters, NodeId self) {
+  const auto is_current = [&](NodeId node) {
+    const raft::Progress* const progress = group.raft.progress(node);
+    return progress != nullptr && progress->counted_index() >= group.raft.commit_index();
+  };
+  std::size_t count = 0;
+  NodeId copying;
+  for (const NodeId node : voters) {
+    if (node != self && !answers_(node, group.id)) continue;
+    if (node == self || is_current(node) || has_caught_up(group, change, node)) {
+      ++count;
+    } else {
+      copying = node;
+    }
+  }
+  if (2 * count > voters.size()) return true;
+  change.standing.waits_for = copying;
+  change.waits_since_revision = 0;
+  return false;
 }
 
 /// A learner has caught up when it got in less than an election time-out what was committed before:

@@ -60,7 +60,7 @@ class MemberChanges {
   struct Change {
     Term term{};
     Standing standing{};
-    std::vector<CatchUp> catch_ups{};  // of learners that are waited for
+    std::vector<CatchUp> catch_ups{};  // of the nodes that are waited for
     // When it was decided whom to wait for. While both are the same, so is the decision.
     std::uint64_t waits_since_revision = 0;
     Index waits_since_configuration{};
@@ -73,6 +73,8 @@ class MemberChanges {
                                  Change& change);
   [[nodiscard]] bool hands_over(group::Group& group, const group::Members& voters, Change& change);
   [[nodiscard]] bool write_recovered(group::Group& group, const catalogue::Catalogue& wanted);
+  [[nodiscard]] bool majority_has_caught_up(const group::Group& group, Change& change,
+                                            const std::vector<NodeId>& voters, NodeId self);
   [[nodiscard]] bool has_caught_up(const group::Group& group, Change& change, NodeId node);
 
   io::Io& io_;
