@@ -236,10 +236,6 @@ void Meter::read_lag(const group::Group& group, NodeId peer, const Lags& before,
   if (lag.lacked <= held) lag = {commit, now_ns, lag.lacked_ns};
   lags_.emplace_hint(lags_.end(), std::pair(group.id, peer), lag);
 
-  // A start learns only when a span begins and ends. The next reading has the times of its runs.
-  if (const auto* const next = group.index.find(held.next()); next != nullptr && next->spans) {
-    parts_.commit.obstacles().want_unfolded(group.id, *next);
-  }
   const std::uint64_t wall_ns = parts_.io.wall_ns();
   const std::uint64_t stamp_ns = group.index.times().latest_stamp_of(held.next(), wall_ns);
   const std::uint64_t age_ns =
