@@ -17,7 +17,7 @@ set(decoders
   segments/chunk_builder.cc segments/chunk_check.cc segments/manifest.cc
   segments/segment_header.cc segments/snapshot_file.cc segments/summary.cc
   segments/summary_builder.cc segments/summary_run.cc segments/group_index.cc segments/time_index.cc
-  segments/digest.cc segments/digest_builder.cc
+  segments/digest.cc segments/digest_builder.cc segments/number_file.cc
   engine/group/producer_checkpoint.cc
   engine/catalogue/catalogue.cc engine/group/producer_snapshot.cc engine/group/producer_table.cc
   engine/group/remembered.cc engine/storage/identity.cc engine/storage/identity_version_3.cc

@@ -31,6 +31,7 @@
 #include "segments/chunk_check.h"
 #include "segments/digest_builder.h"
 #include "segments/manifest.h"
+#include "segments/number_file.h"
 #include "segments/segment_header.h"
 #include "segments/snapshot_file.h"
 #include "segments/summary.h"
@@ -182,6 +183,11 @@ void digest(std::span<const std::byte> bytes) {
     index.unfold(0, *runs);
     SLUICE_CHECK(index.fold(span, *runs));
   }
+}
+
+void number_file(std::span<const std::byte> bytes) {
+  (void)segments::read_clean_stop(bytes, kSegment);
+  (void)segments::read_peers(bytes, kSegment);
 }
 
 void producer_checkpoint(std::span<const std::byte> bytes) {
@@ -479,6 +485,12 @@ std::vector<Bytes> digest_seeds() {
   return {builder.build(kSegment)};
 }
 
+std::vector<Bytes> number_file_seeds() {
+  const segments::PeerDirectory peer{NodeId(2), {5, 6}, 2};
+  return {segments::write_clean_stop(kSegment, {Epoch(1), Epoch(2), ChunkSeq(3)}),
+          segments::write_peers(kSegment, std::span(&peer, 1))};
+}
+
 std::vector<Bytes> producer_checkpoint_seeds() {
   group::ProducerTable producers(8);
   producers.add({.producer = {ProducerId(7)},
@@ -635,6 +647,7 @@ constexpr std::array kDecoders = {
     Decoder{"login", fuzz::login, fuzz::login_seeds},
     Decoder{"manifest", manifest, manifest_seeds},
     Decoder{"members_file", members_file, members_file_seeds},
+    Decoder{"number_file", number_file, number_file_seeds},
     Decoder{"offsets", offsets, offsets_seeds},
     Decoder{"pipe_request", pipe_request, pipe_request_seeds},
     Decoder{"postgres_history", postgres_history, postgres_history_seeds},

@@ -44,6 +44,9 @@ sluice_long(soak TESTS
   process.SpaceTest.test_an_old_log_and_quiet_groups_beside_busy_ones
   process.SpaceTest.test_one_entry_of_a_quiet_group_does_not_hold_the_segments_of_a_busy_one
   process.FullDiskTest.test_s36_whichever_disks_are_full_a_trim_alone_brings_service_back)
+set(large process.LargeLogTest.test_a_start_with_damage_in_ten_gigabytes_reads_little_and_loses_nothing)
+sluice_long(soak TESTS ${large})
+set_property(TEST ${large} PROPERTY TIMEOUT 900)
 
 # Loads that take all of the processor, or wait for half a minute.
 sluice_long(loads TESTS

@@ -1,11 +1,13 @@
 """Logs of many segments, whose summaries a node joins into digests."""
 
+import time
 import unittest
 from pathlib import Path
 
 from harness.case import ProcessTest
 from harness.damage import SMALL, find, flip, is_whole, overwrite, summary_of, used_segments, zero_chunk_header
 from harness.env import wait_until
+from harness.metrics import scrape, with_metrics
 
 GROUPS = (0, 1)
 ENTRIES = 600
@@ -83,6 +85,29 @@ class DigestTest(ProcessTest):
             path.unlink(missing_ok=True)
         self.check(self.own, GROUPS)
         self.assertNotIn("damaged", self.node.log())
+
+    def test_a_change_of_threads_leaves_no_digest_behind(self):
+        self.fill()
+        self.node.options["shards"] = 2
+        self.restart()
+        self.assertEqual(list(Path(self.node.directory).glob("shard-0*")), [])
+
+    def test_a_scrape_reads_no_digest_for_a_node_that_lags(self):
+        own = self.cluster(start=False, tail_bytes=1 << 20, scrub_period="off", **SMALL)
+        ports = with_metrics(own)
+        own.start().wait_until_equal()
+        away = own.follower()
+        own.nodes[away].kill()
+        for i in range(200):
+            self.append_ok(own.control, f"{i}".ljust(55_000, "."), timeout_ms=30_000)
+        node = own.nodes[own.wait_for_leader()]
+        digest = wait_until(lambda: digests(node), "a digest is written")[0]
+        whole = digest.read_bytes()
+        flip(digest, len(whole) - 20)  # the node makes it anew when it reads its runs
+        until = time.monotonic() + 1
+        while time.monotonic() < until:
+            scrape(ports[node.id])
+        self.assertNotEqual(digest.read_bytes(), whole)
 
     def test_trimmed_spans_give_their_segments_back_without_another_append(self):
         self.fill()

@@ -8,12 +8,14 @@ import ctypes
 import os
 import re
 import shlex
+import shutil
 import subprocess
 import threading
 import time
 import unittest
 
 from harness.case import ProcessTest
+from harness.damage import find, zero_chunk_header
 from harness.env import seconds, wait_until
 from harness.history import History
 
@@ -406,6 +408,23 @@ class FullDiskTest(ProcessTest):
     def test_s36_where_files_are_copied_on_write(self):
         """btrfs: without the attribute that the node sets, overwriting would need free blocks."""
         self.run_with_filler([mount_btrfs], lead_first=False)
+
+    def test_a_node_without_room_for_its_entries_deletes_the_cut_files_in_a_new_term(self):
+        cluster = self.start_cluster((mount_tmpfs,))
+        node = cluster.nodes[NODE]
+        for i in range(150):
+            self.append_ok(cluster.control, f"entry-{i:03d}".ljust(50_000, "."), timeout_ms=30_000)
+        cluster.wait_until_equal()
+        node.kill()
+        cluster.wait_for_leader(but_not=(NODE,))
+        term = max(one["term"] for one in cluster.group_status().values())
+        zero_chunk_header(*find(node, b"entry-020."))
+        shutil.rmtree(os.path.join(node.directory, "shard-0/index"))
+        self.fill(256 << 10)
+        node.start()
+        wait_until(lambda: "votes again" in node.log(), "the node has caught up", 60)
+        self.assertGreater(cluster.group_status()[NODE]["term"], term)
+        self.check(cluster)
 
     def test_a_disk_with_large_sectors_works_and_the_node_says_that_it_is_slower(self):
         cluster = self.start_cluster([mount_large_sectors])

@@ -97,6 +97,8 @@ class OperatingPageTest(PageCase):
         with self.section("The majority is lost"):
             self.assertEqual(self.orders.nodes[1].stop(), 0)
             self.step("recover")
+        with self.section("The only voter is damaged"):
+            self.assertIn("can start again", self.step("salvage"))
             self.orders.nodes[1].start()
         self.assert_serves()
         self.check(self.orders)

@@ -53,6 +53,7 @@ void Checks::on_step(Node& node, shard::Shard& shard) {
                        ? 0
                        : shard.groups().all().front()->id.value() %
                              static_cast<std::uint32_t>(node.shards().size()));
+  if (!shard.groups().all().empty()) check_cut_files(node, shard, id);
   if (++shard_seen(node, id).steps % kStepsPerBoundsCheck == 0) check_bounds(node, shard);
 }
 

@@ -116,6 +116,7 @@ class Checks final : public Node::Watcher {
     ChunkSeq verified;  // the disk model holds every chunk up to here
     ChunkSeq marked;    // and a chunk in it says that every chunk up to here was durable
     std::uint64_t steps = 0;
+    bool keeps_cut_files = false;
   };
 
   [[nodiscard]] static std::string number(auto id) { return std::to_string(id.value()); }
@@ -126,6 +127,8 @@ class Checks final : public Node::Watcher {
   /// The batch with this index. Inside a folded run it is the one that some log had with the run's
   /// term, without a place.
   [[nodiscard]] std::optional<Entry> batch_at(const group::Group& group, Index index) const;
+  [[nodiscard]] static bool has_cut_files(Node& node, ShardId id);
+  void check_cut_files(Node& node, shard::Shard& shard, ShardId id);
   void check_rejoin(Node& node, const group::Group& group, Seen& was);
   void check_group(Node& node, shard::Shard& shard, const group::Group& group);
   void check_terms(Node& node, const group::Group& group, Seen& was);

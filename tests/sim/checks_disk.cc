@@ -26,8 +26,8 @@ void Checks::on_recovered(Node& node, shard::Shard& shard) {
     was.awaits_term = group->raft.awaits_term_bound();
     was.has_lost |= was.awaits_term;
     if (was.awaits_term) was.acknowledged.on_loss();
-    if (was.awaits_term && !node.machine().disk->has_failed()) {
-      violated(node, group->id, "gave up the end of its log, though its disk is sound");
+    if (was.awaits_term && !node.machine().disk->has_failed_anywhere()) {
+      violated(node, group->id, "gave up the end of its log, though durable records prove it");
     }
     if (was.awaits_term) {
       was.owed_index =
@@ -109,7 +109,22 @@ void Checks::on_recovered(Node& node, shard::Shard& shard) {
   if (!groups.empty()) {
     const ShardId id = shard_of(groups.front()->id, node.shards().size());
     shard_seen(node, id).marked = shard.commit().log().marked_seq();
+    shard_seen(node, id).keeps_cut_files = shard.rejoins() && has_cut_files(node, id);
   }
+}
+
+bool Checks::has_cut_files(Node& node, ShardId id) {
+  return node.machine().disk->size(node.directory_of(id) + "/manifest.cut").has_value();
+}
+
+/// They may be the only copy until the node has caught up. Only a full disk lets them go earlier.
+void Checks::check_cut_files(Node& node, shard::Shard& shard, ShardId id) {
+  bool& keeps = shard_seen(node, id).keeps_cut_files;
+  keeps = keeps && !shard.commit().full() &&
+          std::ranges::any_of(shard.groups().all(),
+                              [](const auto& group) { return group->raft.abstains(); });
+  if (!keeps || has_cut_files(node, id)) return;
+  world_.report(node.name() + " has deleted what it set aside, before it has caught up");
 }
 
 /// The bytes of a batch, from whoever has them: in memory (a quorum without the leader may commit

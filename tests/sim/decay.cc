@@ -1,11 +1,15 @@
 #include "tests/sim/decay.h"
 
 #include <algorithm>
+#include <cstddef>
 
+#include "engine/group/producer_checkpoint.h"
 #include "engine/storage/identity.h"
 #include "engine/storage/index_files.h"
+#include "engine/storage/manifest_file.h"
 #include "segments/digest.h"
 #include "segments/names.h"
+#include "segments/number_file.h"
 #include "segments/summary_run.h"
 
 namespace sluice::sim {
@@ -68,6 +72,22 @@ std::vector<Entry> batches_of(Node& node, ShardId shard, const Entry& run) {
   return batches ? std::move(batches->entries) : std::vector<Entry>{};
 }
 
+/// The record of the last process that took over, if it is durable.
+std::optional<segments::CleanStop> clean_stop_of(Node& node, ShardId shard) {
+  const std::string directory = node.directory_of(shard);
+  const std::string path = storage::index_directory(directory) + "/" + storage::kCleanStopFileName;
+  const std::vector<std::byte> file = from_offset(node, path, 0);
+  const segments::Options options{
+      .cluster = {}, .directory = node.directory_id(), .shard = node.stream_of(shard)};
+  const auto stop = segments::read_clean_stop(file, options);
+  for (const std::string_view copy : segments::kManifestNames) {
+    const auto manifest = segments::read_manifest(
+        from_offset(node, storage::manifest_path(directory, copy), 0), options);
+    if (!stop || !manifest || manifest->first != stop->first_epoch) return std::nullopt;
+  }
+  return node.machine().disk->is_durable(path, 0, file.size()) ? stop : std::nullopt;
+}
+
 }  // namespace
 
 std::optional<Entry> find_batch(Node& node, const group::Group& group, Index index) {
@@ -95,6 +115,59 @@ std::string Decay::strike_digest(Node& node, ShardId shard, Epoch epoch) {
   return node.name() + ": " + path + " at " + std::to_string(offset);
 }
 
+/// Only before the durable checkpoint of the producers: a start has to know those of later batches.
+std::string Decay::strike_both(Node& node, ShardId shard, GroupId group, const Entry& batch) {
+  Disk& disk = *node.machine().disk;
+  const segments::Options& options = node.shards()[shard.value()]->commit().log().options();
+  const std::string path =
+      storage::index_directory(node.directory_of(shard)) + "/" + storage::kProducersFileName;
+  const std::vector<std::byte> file = from_offset(node, path, 0);
+  const auto checkpoint = group::read_producer_checkpoint(file, options);
+  if (!checkpoint.contains(group) || checkpoint.at(group).index < batch.last_index() ||
+      !disk.is_durable(path, 0, file.size())) {
+    return {};
+  }
+  const Epoch epoch = batch.location.epoch;
+  const std::string summary = summary_path(node, shard, epoch);
+  const auto front = segments::read_summary(from_offset(node, summary, 0), options, epoch);
+  if (!front) return {};
+  for (const segments::SummaryItem& item : front->items) {
+    if (item.batch_count() != 0 && GroupId(item.group()) == group)
+      disk.flip(summary, item.offset());
+  }
+  const std::string segment = node.directory_of(shard) + "/" + segments::segment_name(epoch);
+  disk.flip(segment, batch.location.offset + random_.below(kBatchHeaderBytes));
+  return node.name() + ": " + segment + " at " + std::to_string(batch.location.offset) +
+         ", and its runs";
+}
+
+std::string Decay::remove_index(Node& node, ShardId shard) {
+  Disk& disk = *node.machine().disk;
+  const std::string directory = storage::index_directory(node.directory_of(shard));
+  for (const std::string& name : disk.list(directory).value_or(std::vector<std::string>{})) {
+    (void)disk.unlink(directory + "/" + name);
+  }
+  without_index_.insert(node.id());
+  return node.name() + ": all files of " + directory + " are removed";
+}
+
+std::string Decay::strike_stopped(Node& node) {
+  if (node.has_process() || node.replaced || node.final || without_index_.contains(node.id())) {
+    return {};
+  }
+  Disk& disk = *node.machine().disk;
+  const auto stop = clean_stop_of(node, ShardId(0));
+  if (!stop) return {};
+  const std::string path =
+      node.directory_of(ShardId(0)) + "/" + segments::segment_name(stop->last_epoch.next());
+  if (!disk.size(path)) return {};
+  // After the fields that tell this segment from another one.
+  disk.flip(path, random_.between(segments::kSegmentHeaderBytes, segments::kBlockBytes - 1));
+  hits_.try_emplace({node.id(), node.stream_of(ShardId(0)), stop->last_epoch.next()},
+                    Hit::kSegment);
+  return node.name() + ": " + path + ", which is blank";
+}
+
 std::string Decay::strike(std::span<const std::unique_ptr<Node>> nodes) {
   const GroupId id(static_cast<std::uint32_t>(random_.below(groups_)));
   std::vector<const group::Group*> replicas;
@@ -113,6 +186,14 @@ std::string Decay::strike(std::span<const std::unique_ptr<Node>> nodes) {
   const std::size_t victim = random_.below(nodes.size());
   Node& node = *nodes[victim];
   const ShardId shard(id.value() % node.shard_count());
+  const bool is_untouched = std::ranges::none_of(
+      hits_, [&](const auto& hit) { return std::get<NodeId>(hit.first) == node.id(); });
+  if (without_index_.contains(node.id())) {
+    return random_.below(20) == 0 ? remove_index(node, shard) : "";
+  }
+  if (is_untouched && without_index_.empty() && random_.below(20) == 0) {
+    return remove_index(node, shard);
+  }
   if (const Entry& entry = *replicas[victim]->index.find(index); entry.spans && random_.coin()) {
     return strike_digest(node, shard, entry.last_epoch());
   }
@@ -125,10 +206,15 @@ std::string Decay::strike(std::span<const std::unique_ptr<Node>> nodes) {
     return {};
   }
   Disk& disk = *node.machine().disk;
-  const Hit hit = hits_
-                      .try_emplace({node.id(), node.stream_of(shard), epoch},
-                                   random_.below(4) == 0 ? Hit::kSummary : Hit::kSegment)
-                      .first->second;
+  const auto [known, is_first] = hits_.try_emplace(
+      {node.id(), node.stream_of(shard), epoch},
+      random_.pick({Hit::kSummary, Hit::kSegment, Hit::kSegment, Hit::kBoth, Hit::kBoth}));
+  const Hit hit = known->second;
+  if (hit == Hit::kBoth) {
+    std::string what = batch.kind == BatchKind::kData ? strike_both(node, shard, id, batch) : "";
+    if (what.empty() && is_first) hits_.erase(known);
+    return what;
+  }
   const std::string path = hit == Hit::kSummary
                                ? summary_path(node, shard, epoch)
                                : node.directory_of(shard) + "/" + segments::segment_name(epoch);
@@ -145,7 +231,7 @@ std::string Decay::still_in_use(std::span<const std::unique_ptr<Node>> nodes) co
     for (const auto& node : nodes) {
       const ShardId shard(stream.value() - node->stream_of(ShardId(0)).value());
       shard::Shard* const running = node->id() == id ? running_shard(*node, shard) : nullptr;
-      if (hit == Hit::kSegment && running != nullptr &&
+      if (hit != Hit::kSummary && running != nullptr &&
           running->commit().log().has_records(epoch)) {
         return node->name() + "'s " + segments::segment_name(epoch);
       }

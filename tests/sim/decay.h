@@ -1,11 +1,13 @@
 // Rot on the disks of all nodes, at different places. Each batch is only ever hit on one node, and
-// only while the summary of its segment is intact. So nothing may be lost, and no node may stop.
+// only while the front of its segment's summary is intact. So nothing may be lost, and no node may
+// stop or give up its vote.
 #pragma once
 
 #include <cstdint>
 #include <map>
 #include <memory>
 #include <optional>
+#include <set>
 #include <span>
 #include <string>
 #include <tuple>
@@ -31,17 +33,28 @@ class Decay {
   /// hit; empty if it has found no such batch.
   std::string strike(std::span<const std::unique_ptr<Node>> nodes);
 
+  /// Flips a bit of a prepared segment, if the node is down after a clean stop. Returns the same.
+  std::string strike_stopped(Node& node);
+
   /// A segment that was hit, and in which its node still has records. Empty: there is none.
   [[nodiscard]] std::string still_in_use(std::span<const std::unique_ptr<Node>> nodes) const;
 
  private:
-  enum class Hit : std::uint8_t { kSegment, kSummary };
+  enum class Hit : std::uint8_t {
+    kSegment,
+    kSummary,
+    kBoth,  // headers of batches, and their runs in the summary
+  };
 
   std::string strike_digest(Node& node, ShardId shard, Epoch epoch);
+  std::string strike_both(Node& node, ShardId shard, GroupId group,
+                          const segments::GroupIndex::Entry& batch);
+  std::string remove_index(Node& node, ShardId shard);
 
   Random random_;
   std::uint32_t groups_;
   std::map<std::tuple<NodeId, ShardId, Epoch>, Hit> hits_;
+  std::set<NodeId> without_index_;  // nothing else hits these nodes
 };
 
 }  // namespace sluice::sim

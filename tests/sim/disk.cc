@@ -591,7 +591,7 @@ std::optional<std::string> Disk::rot(std::string_view suffix) {
 void Disk::flip(const std::string& path, std::uint64_t offset) {
   const auto id = find(path);
   if (!id || offset >= files_[*id]->size) return;
-  has_failed_ = true;
+  has_flips_ = true;
   std::vector<std::byte> byte = peek(path, offset, 1);
   byte.front() ^= std::byte{1} << random_.below(8);
   store_page(*files_[*id], offset / kPageBytes, offset % kPageBytes, byte, true);

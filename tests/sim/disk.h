@@ -135,7 +135,9 @@ class Disk {
   /// Did it ever lie (lose, misplace or damage something without being told to stop)?
   [[nodiscard]] bool has_lied() const { return has_lied_; }
   /// False: every read has returned what was written.
-  [[nodiscard]] bool has_failed() const { return has_failed_ || has_lied_; }
+  [[nodiscard]] bool has_failed() const { return has_failed_ || has_lied_ || has_flips_; }
+  /// False: nothing but flip() has damaged it.
+  [[nodiscard]] bool has_failed_anywhere() const { return has_failed_ || has_lied_; }
   /// Reads so far that got the bytes of another place.
   [[nodiscard]] std::uint64_t misdirected_reads() const { return misdirected_reads_; }
   [[nodiscard]] std::size_t files_open() const;
@@ -215,7 +217,7 @@ class Disk {
   std::vector<Sync> syncs_;
   std::uint64_t next_id_ = 1;
   std::uint64_t pages_in_use_ = 0;
-  bool has_lied_ = false, has_failed_ = false;
+  bool has_lied_ = false, has_failed_ = false, has_flips_ = false;
   bool tampered_ = false, lied_otherwise_ = false;
   std::uint64_t misdirected_reads_ = 0;
 };

@@ -69,6 +69,7 @@ class Node {
 
   /// Of the last start that came so far.
   [[nodiscard]] std::uint32_t shard_count() const { return identity_.shards; }
+  [[nodiscard]] DirectoryId directory_id() const { return identity_.directory; }
   [[nodiscard]] ShardId stream_of(ShardId shard) const { return identity_.stream_of(shard); }
   [[nodiscard]] std::string directory_of(ShardId shard) const {
     return storage::shard_directory(config_.data_dir, stream_of(shard));

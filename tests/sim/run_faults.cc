@@ -144,8 +144,13 @@ void Run::end(const Fault& fault) {
   if (faults_over_ || !exists(fault)) return;
   Link& link = network_.link(fault.a, fault.b);
   switch (fault.kind) {
-    case FaultKind::kKill:
     case FaultKind::kStop:
+      if (std::ranges::count(scenario_.faults, FaultKind::kDecay, &Fault::kind) != 0) {
+        const std::string what = decay_.strike_stopped(node(fault.a));
+        if (!what.empty()) world_.trace("fault", what);
+      }
+      [[fallthrough]];
+    case FaultKind::kKill:
       return start(node(fault.a));
     case FaultKind::kPower:
     case FaultKind::kTamper:

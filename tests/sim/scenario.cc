@@ -312,6 +312,11 @@ class Drawer {
                           .until = down + random.between(1, 200) * kMs,
                           .a = node});
     }
+    if (s.liars == 0) {
+      const Time at = random.between(s.faults_end / 4, s.faults_end / 2);
+      s.faults.push_back(
+          {.kind = FaultKind::kStop, .at = at, .until = at + kSecond, .a = random.below(s.nodes)});
+    }
     std::ranges::stable_sort(s.faults, {}, &Fault::at);
   }
 
