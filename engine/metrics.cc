@@ -73,6 +73,7 @@ constexpr Metric kMetrics[] = {
     {Figure::kGroupsMissing, "groups_missing", "1 if its threads have no room for all groups."},
     {Figure::kDiskHung, "disk_hung", "1 if the disk completes no operation."},
     {Figure::kDiskSlow, "disk_slow", "1 if the disk is much slower than those of a majority."},
+    {Figure::kIndexUnwritable, "index_unwritable", "1 if it cannot write summaries of segments."},
     {Figure::kDescriptorsMissing, "descriptors_missing", "1 if it cannot open a file or socket."},
     {Figure::kSlotsMissing, "connections_full", "1 if a thread accepts no further client."},
     {Figure::kClockErrorNs, "clock_error_seconds", "Distance to the clocks of a majority, or 0."},

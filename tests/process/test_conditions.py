@@ -267,6 +267,18 @@ class DamageConditionTest(ConditionCase):
         self.note_well()
         self.ask("read", check=0)
 
+    def test_the_index_cannot_be_written(self) -> None:
+        self.begin(1, scrub_period="1s")
+        index = Path(self.nodes[1].directory, "shard-0/index")
+        self.nodes[1].pause()  # it would make the folder again
+        index.rename(index.with_name("away"))
+        index.write_text("no folder")
+        self.nodes[1].resume()
+        self.append_ok(self.own.control, "without a summary", timeout_ms=30_000)
+        self.assert_row("Summaries cannot be written", "cannot write into")
+        index.unlink()
+        self.note_well()
+
     def test_a_node_has_cut_its_log(self) -> None:
         self.begin_filled(3)
         node = self.nodes[1]

@@ -92,8 +92,10 @@ class DerivedFilesTest(LimitsCase):
 
     def test_summaries_that_cannot_be_written_are_reported_and_cost_no_entry(self):
         index = self.restarted()
+        self.node.pause()  # it would make the folder again
         away = index.rename(index.with_name("away"))
         index.write_text("no folder")
+        self.node.resume()
         self.assert_has()
         wait_until(lambda: "cannot write into" in self.node.log(), "the node reports it")
         self.node.kill()

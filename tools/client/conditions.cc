@@ -27,6 +27,9 @@ std::vector<NodeCondition> conditions_of(const client::NodeStatus& node) {
   add(Figure::kDescriptorsMissing, "no descriptors",
       fmt::format("{} cannot open files or accept connections: raise its limit of open files",
                   name));
+  add(Figure::kIndexUnwritable, "index unwritable",
+      fmt::format("{} cannot write into a folder index/ of its data directory: its log says why",
+                  name));
   add(Figure::kSlotsMissing, "no free slots",
       fmt::format("{} accepts no further clients: raise --connections-max, or its limit of open "
                   "files",

@@ -93,6 +93,13 @@ groups:
         annotations:
           summary: "A flush on {{ $labels.instance }} takes {{ $value | humanizeDuration }}."
 
+      - alert: SluiceIndexUnwritable
+        expr: sluice_index_unwritable == 1
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} cannot write the summaries of its segments. Its log says why."
+
       - alert: SluiceCommitsSlow
         expr: histogram_quantile(0.99, rate(sluice_stage_duration_seconds_bucket{stage="commit"}[5m])) > 0.5
         for: 10m

@@ -61,6 +61,8 @@ tests:
       - {series: 'sluice_disk_hung{job="sick"}', values: '1x30'}
       - {series: 'sluice_descriptors_missing{job="well"}', values: '0x29 1'}
       - {series: 'sluice_descriptors_missing{job="sick"}', values: '1x30'}
+      - {series: 'sluice_index_unwritable{job="well"}', values: '0x29 1'}
+      - {series: 'sluice_index_unwritable{job="sick"}', values: '1x30'}
       - {series: 'sluice_groups_missing{job="well"}', values: '0x30'}
       - {series: 'sluice_groups_missing{job="sick"}', values: '1x30'}
       - {series: 'sluice_clock_error_seconds{job="well"}', values: '0x30'}
@@ -101,6 +103,7 @@ tests:
           - {labels: '{job="sick",alertname="SluicePeerRefused"}', value: 1}
           - {labels: '{job="sick",alertname="SluiceDiskHangs"}', value: 1}
           - {labels: '{job="sick",alertname="SluiceDescriptorsMissing"}', value: 1}
+          - {labels: '{job="sick",alertname="SluiceIndexUnwritable"}', value: 1}
           - {labels: '{job="sick",alertname="SluiceGroupsMissing"}', value: 1}
           - {labels: '{job="sick",alertname="SluiceClockWrong"}', value: 1}
           - {labels: '{job="sick",alertname="SluiceCertificateExpires"}', value: 1}
