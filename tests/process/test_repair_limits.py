@@ -135,9 +135,13 @@ class KnownEndTest(LimitsCase):
         self.node.start()
         self.assertEqual(self.read(0), list(range(4, ENTRIES, 2)))
         lost = self.indexes[45]
-        done = self.ask("read", "--group", 1, "--timeout-ms", 3000)
-        self.assertEqual((done.returncode, done.stdout.decode().split()), (1, self.lines[1:45:2]))
-        damage = json.loads(self.ask("status", "--json").stdout)[0]["damage"]
+
+        def named_damage():
+            done = self.ask("read", "--group", 1, "--timeout-ms", 500)
+            damage = json.loads(self.ask("status", "--json").stdout)[0]["damage"]
+            self.assertEqual(done.returncode, 1)
+            return done.stdout.decode().split() == self.lines[1:45:2] and damage["unrepairable_batches"] and damage
+        damage = wait_until(named_damage, "reads end before the batch, and the status names it")
         self.assertEqual((damage["unrepairable_batches"], damage["entries"]),
                          (1, [{"group": 1, "first_index": lost, "last_index": lost}]))
         self.assertEqual(self.ask("read", "--group", 1, "--from", lost + 1).stdout.decode().split(), self.lines[47::2])
