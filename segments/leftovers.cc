@@ -53,31 +53,61 @@ void link_loose(LeftLog& left) {
   }
 }
 
+/// Of two, the one of the later term has replaced the other.
 const LeftBatch* successor_of(const LeftLog& left, const TrimPoint& end) {
-  const auto continues = [&](const LeftBatch& batch) {
-    return batch.entry.first_index == end.prev_index.next() &&
-           batch.previous_checksum == end.prev_checksum && batch.entry.term >= end.prev_term;
+  const LeftBatch* best = nullptr;
+  const auto consider = [&](const LeftBatch& batch) {
+    const bool continues = batch.entry.first_index == end.prev_index.next() &&
+                           batch.previous_checksum == end.prev_checksum &&
+                           batch.entry.term >= end.prev_term;
+    if (continues && (best == nullptr || batch.entry.term > best->entry.term)) best = &batch;
   };
-  const auto at = left.batches.find(end.prev_index.next());
-  if (at != left.batches.end()) return continues(at->second) ? &at->second : nullptr;
-  const auto loose = left.successors.find(end.prev_checksum);
-  if (loose == left.successors.end()) return nullptr;
-  const LeftBatch& batch = left.loose.at(loose->second);
-  return continues(batch) ? &batch : nullptr;
+  if (const auto at = left.batches.find(end.prev_index.next()); at != left.batches.end()) {
+    consider(at->second);
+  }
+  if (const auto at = left.successors.find(end.prev_checksum); at != left.successors.end()) {
+    consider(left.loose.at(at->second));
+  }
+  return best;
 }
 
-/// The end of what stays of `kept`: a newer leader may have replaced its last batches.
-TrimPoint common_end(const GroupIndex& kept, const LeftLog& left,
-                     const std::function<std::optional<std::uint64_t>(Index)>& checksum_at) {
+/// Sets plan.end to the end of what stays of `kept`: a later leader may have replaced its last
+/// batches. But a still later one may have sent them after the cut (Raft, figure 8). Then they are
+/// in a newer segment, and the node has reached that leader's term.
+void find_common_end(const GroupIndex& kept, Term kept_term, const LeftLog& left,
+                     const std::function<std::optional<std::uint64_t>(Index)>& checksum_at,
+                     Continuation& plan) {
+  plan.end = {kept.last_index(), kept.last_term(), kept.last_checksum()};
   for (auto at = left.batches.lower_bound(kept.first_index());
        at != left.batches.end() && at->first <= kept.last_index(); ++at) {
-    if (kept.find(at->first)->term >= at->second.entry.term) continue;
+    const GroupIndex::Entry &own = *kept.find(at->first), &other = at->second.entry;
+    if (own.term >= other.term) continue;
+    if (own.location.epoch > other.location.epoch && kept_term > other.term) {
+      plan.dropped = IndexRange{at->first, left.batches.rbegin()->second.entry.last_index()};
+      return;
+    }
     const Index before = at->first.prev();
-    if (before == kept.start().prev_index) return kept.start();
-    if (checksum_at(before) != at->second.previous_checksum) break;
-    return {before, kept.find(before)->term, at->second.previous_checksum};
+    const bool is_start = before == kept.start().prev_index;
+    if (!is_start && checksum_at(before) != at->second.previous_checksum) {
+      plan.doubtful = kept.last_index();
+      return;
+    }
+    plan.replaced = IndexRange{at->first, kept.last_index()};
+    plan.end = is_start ? kept.start()
+                        : TrimPoint{before, kept.find(before)->term, at->second.previous_checksum};
+    return;
   }
-  return {kept.last_index(), kept.last_term(), kept.last_checksum()};
+}
+
+/// Loose batches that no chain reaches still show how far the log went.
+std::optional<IndexRange> rest_after(const LeftLog& left, Index first, Term term) {
+  Index last;
+  const auto consider = [&](const LeftBatch& batch) {
+    if (batch.entry.term >= term) last = std::max(last, batch.entry.last_index());
+  };
+  for (const auto& [index, batch] : left.batches) consider(batch);
+  for (const auto& [checksum, batch] : left.loose) consider(batch);
+  return last >= first ? std::optional(IndexRange{first, last}) : std::nullopt;
 }
 
 bool begins_anew(const GroupIndex& kept, const std::optional<TrimPoint>& trim) {
@@ -86,11 +116,12 @@ bool begins_anew(const GroupIndex& kept, const std::optional<TrimPoint>& trim) {
   return entry == nullptr || entry->term != trim->prev_term;
 }
 
+/// 0 for the trim that deletes its group: the record of the deletion counts instead.
 Index target_of(BatchView trim) {
   const auto entry = *trim.begin();
   std::uint64_t first = 0;
   if (entry.size() == sizeof first) std::memcpy(&first, entry.data(), sizeof first);
-  return Index(first);
+  return Index(first == ~std::uint64_t{0} ? 0 : first);
 }
 
 }  // namespace
@@ -106,10 +137,12 @@ void Leftovers::add(const Options& options, const SegmentBytes& file) {
     while (chunk != scan.chunks.end() && chunk->offset + chunk->size_bytes <= at.offset) ++chunk;
     const bool is_valid = chunk != scan.chunks.end() && chunk->valid && chunk->offset < at.offset;
     const auto bytes = file.at(at.offset, at.size_bytes);
-    const LeftBatch batch{found.entry, found.previous_checksum, files_,
-                          is_valid || BatchView::parse_sealed(bytes, bytes.size())};
+    LeftBatch batch{found.entry, found.previous_checksum, files_,
+                    is_valid || BatchView::parse_sealed(bytes, bytes.size())};
     // A node reads the payloads of the other kinds.
     if (!batch.intact && found.entry.kind != BatchKind::kData) return;
+    if (found.entry.kind == BatchKind::kTrim)
+      batch.trim_target = target_of(BatchView::trusted(bytes));
     LeftLog& log = logs[found.group];
     if (is_valid) return put_left(log.batches, batch);
     LeftBatch& known = log.loose.try_emplace(found.entry.header_checksum, batch).first->second;
@@ -122,12 +155,6 @@ void Leftovers::add(const Options& options, const SegmentBytes& file) {
 
 void Leftovers::add(const Record& record) {
   switch (record.kind) {
-    case RecordKind::kBatch:
-    case RecordKind::kMoved:
-      if (const auto batch = BatchView::trusted(record.bytes); batch.kind() == BatchKind::kTrim) {
-        logs[record.group].trim_asked = std::max(logs[record.group].trim_asked, target_of(batch));
-      }
-      return;
     case RecordKind::kHardState:
       logs[record.group].term = std::max(logs[record.group].term, hard_state_of(record).term);
       return;
@@ -151,37 +178,62 @@ void Leftovers::add(const Record& record) {
         deleted[record.group].bits[i] |= std::to_integer<std::uint8_t>(record.bytes[i]);
       }
       return;
+    case RecordKind::kBatch:
+    case RecordKind::kMoved:
     case RecordKind::kPeer:
     case RecordKind::kStub:
       return;
   }
 }
 
-Continuation continue_log(const GroupIndex& kept, LeftLog& left, Holes holes,
+Continuation continue_log(const GroupIndex& kept, Term kept_term, LeftLog& left, Holes holes,
                           const std::function<std::optional<std::uint64_t>(Index)>& checksum_at) {
   link_loose(left);
+  Index trim_asked;
+  for (const auto& [first, batch] : left.batches)
+    trim_asked = std::max(trim_asked, batch.trim_target);
   Continuation plan;
-  if (begins_anew(kept, left.trim)) plan.start = left.trim;
-  TrimPoint end = plan.end = plan.start ? *plan.start : common_end(kept, left, checksum_at);
-  for (;;) {
+  if (begins_anew(kept, left.trim)) {
+    plan.start = plan.end = *left.trim;
+  } else {
+    find_common_end(kept, kept_term, left, checksum_at, plan);
+  }
+  if (plan.dropped) return plan;
+  const Index log_first = plan.start ? plan.start->prev_index.next() : kept.first_index();
+  for (TrimPoint end = plan.end;;) {
     const LeftBatch* next = successor_of(left, end);
     if (next == nullptr) {
       const auto after =
           std::find_if(left.batches.upper_bound(end.prev_index), left.batches.end(),
                        [&](const auto& each) { return each.second.entry.term >= end.prev_term; });
-      if (after == left.batches.end()) return plan;
-      next = &after->second;
-      const IndexRange hole{std::max(end.prev_index.next(), left.trim_asked), after->first.prev()};
-      const bool is_empty = plan.batches.empty() && (plan.start || kept.batch_count() == 0);
-      if (is_empty || after->first <= left.trim_asked) {
-        // The record of the trim is lost, or no entry before the hole is left.
-        plan.batches.clear();
-        plan.lost.clear();
-        plan.start = plan.end = {hole.last, next->entry.term, next->previous_checksum};
-      } else if (holes == Holes::kEndTheLog) {
-        plan.dropped = {end.prev_index.next(), left.batches.rbegin()->second.entry.last_index()};
+      if (after == left.batches.end()) {
+        plan.dropped = rest_after(left, end.prev_index.next(), end.prev_term);
         return plan;
       }
+      next = &after->second;
+      IndexRange hole{end.prev_index.next(), after->first.prev()};
+      const bool is_later = next->entry.term > end.prev_term;
+      if (is_later && hole.first > hole.last && !plan.batches.empty()) {
+        // It names another predecessor, so the last batch was replaced.
+        hole.first = plan.batches.back().entry.first_index;
+        plan.batches.pop_back();
+      }
+      const bool is_empty = hole.first == log_first;
+      if (is_empty || after->first <= trim_asked) {
+        // No entry before the hole is left, or the record of the trim is lost.
+        if (!is_empty) plan.trimmed = IndexRange{log_first, hole.last};
+        plan.batches.clear();
+        plan.lost.clear();
+        plan.doubtful = Index{};
+        plan.start = plan.end = TrimPoint{hole.last, next->entry.term, next->previous_checksum};
+      } else if (is_later && hole.first <= hole.last) {
+        plan.doubtful = hole.first.prev();
+      }
+      if (holes == Holes::kEndTheLog && !is_empty && after->first > trim_asked) {
+        plan.dropped = rest_after(left, hole.first, end.prev_term);
+        return plan;
+      }
+      hole.first = std::max(hole.first, trim_asked);
       if (hole.first <= hole.last) plan.lost.push_back(hole);
     }
     plan.batches.push_back(*next);

@@ -19,6 +19,7 @@ struct LeftBatch {
   std::uint64_t previous_checksum = 0;
   std::uint32_t file = 0;  // counts the calls of Leftovers::add()
   bool intact = false;     // false: its payload is damaged
+  Index trim_target = {};  // of a trim: the log may begin there
 };
 
 /// The leftovers of one group.
@@ -32,7 +33,6 @@ struct LeftLog {
   std::map<std::uint64_t, std::uint64_t> successors;
   std::optional<TrimPoint> trim;                   // the newest
   std::vector<std::vector<std::byte>> remembered;  // the pieces that belong to it
-  Index trim_asked;                                // the highest target of a trim among the batches
   Term term;                                       // the highest of all records
 };
 
@@ -67,6 +67,13 @@ struct Continuation {
   std::vector<IndexRange> lost;
   /// The first entry that is not readable, and the last readable one after it.
   std::optional<IndexRange> dropped;
+  /// Entries of the log that a later leader had replaced.
+  std::optional<IndexRange> replaced;
+  /// Entries that go because a trim among the batches asks for it.
+  std::optional<IndexRange> trimmed;
+  /// A later term begins in the hole after this entry. Its leader may have replaced this entry, and
+  /// some before it. 0: there is no such hole.
+  Index doubtful;
 };
 
 enum class Holes : std::uint8_t {
@@ -74,9 +81,10 @@ enum class Holes : std::uint8_t {
   kAreSkipped,
 };
 
+/// `kept_term`: of the hard state that belongs to `kept`.
 /// `checksum_at` returns the checksum of the batch of `kept` that ends at an index, if it can.
 [[nodiscard]] Continuation continue_log(
-    const GroupIndex& kept, LeftLog& left, Holes holes,
+    const GroupIndex& kept, Term kept_term, LeftLog& left, Holes holes,
     const std::function<std::optional<std::uint64_t>(Index)>& checksum_at);
 
 }  // namespace sluice::segments

@@ -96,7 +96,9 @@ class Recovery {
       if (auto why = hold_segments(verdict.end); !why.empty())
         return std::unexpected(std::move(why));
     }
-    verdict.end.held_to = mark_.held_to;
+    // A mark that cannot be read may name any segment.
+    const bool holds_all = lost_ && mark_.reason.empty() && !verdict.end.segments.empty();
+    verdict.end.held_to = holds_all ? verdict.end.segments.back().epoch : mark_.held_to;
     if (how_.rewrites && !any_broken) segments::shorten(options_, verdict);
     recovered.bytes_read = found->bytes_read;
     recovered.peers = replay.peers();
@@ -106,6 +108,7 @@ class Recovery {
     recovered.end = std::move(verdict.end);
     recovered.torn_tail = verdict.torn_tail;
     recovered.lost = lost_;
+    recovered.goes_alone = mark_.goes_alone;
     recovered.loss = loss_;
     recovered.cut_files = storage::cut_files_in(names_);
     if (auto why = tidy_index(recovered); !why.empty()) return std::unexpected(std::move(why));

@@ -55,7 +55,8 @@ struct Recovered {
 
   /// This start or an earlier one has cut the stream, and the node has not caught up since.
   bool lost = false;
-  std::string loss;  // the damage, if this start has cut it; for people
+  bool goes_alone = false;  // as storage::LostMark has it
+  std::string loss;         // the damage, if this start has cut it; for people
   std::vector<std::string> cut_files;
 };
 

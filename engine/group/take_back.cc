@@ -4,6 +4,7 @@
 #include <cerrno>
 #include <cstring>
 #include <map>
+#include <set>
 #include <utility>
 
 #include "engine/group/stream_writer.h"
@@ -23,6 +24,7 @@ using segments::LeftBatch;
 
 /// Such a batch fits into the smallest limit for batches.
 constexpr std::uint64_t kFillerEntriesMax = 1000;
+constexpr const char* kUnknownDamage = "an earlier start has found damage";
 
 /// Without a manifest, all segments that are there count.
 std::int32_t make_up_manifest(io::Io& io, const std::string& directory,
@@ -79,16 +81,24 @@ class TakingBack {
 
   std::string write(segments::Holes holes, std::vector<TakenBack::Log>& logs) {
     std::map<GroupId, Continuation> plans;
+    std::set<Epoch> to_keep;
     for (auto& [id, left] : left_.logs) {
       if (is_deleted(id)) continue;
       const segments::GroupIndex& log = kept_of(id).index;
-      Continuation plan = segments::continue_log(
-          log, left, holes, [&](Index index) { return checksum_at(log, index); });
+      Continuation plan =
+          segments::continue_log(log, kept_of(id).hard_state.term, left, holes,
+                                 [&](Index index) { return checksum_at(log, index); });
+      for (const auto& [first, batch] : left.batches) {
+        if (plan.dropped && first >= plan.dropped->first)
+          to_keep.insert(batch.entry.location.epoch);
+      }
       left.batches.clear();
       if (auto why = prepare(id, plan); !why.empty()) return why;
-      if (!plan.batches.empty() || plan.dropped) logs.push_back(report_of(id, plan));
+      if (!plan.batches.empty() || plan.dropped || plan.doubtful != Index{})
+        logs.push_back(report_of(id, plan));
       plans.emplace(id, std::move(plan));
     }
+    if (auto why = begin(to_keep); !why.empty()) return why;
     StreamWriter writer(io_, directory_, options_);
     write_states(plans, writer);
     std::string why = write_batches(plans, writer);
@@ -98,6 +108,22 @@ class TakingBack {
   }
 
  private:
+  /// `to_keep` have batches that are dropped. A held segment among them would be freed.
+  std::string begin(const std::set<Epoch>& to_keep) {
+    for (const Epoch epoch : to_keep) {
+      if (storage::keep_segment(io_, directory_, epoch)) continue;
+      return "cannot copy " + segments::segment_name(epoch) + " in " + directory_ +
+             "; free some space on that disk";
+    }
+    storage::LostMark mark = storage::read_lost_mark(io_, directory_);
+    if (mark.reason.empty()) mark.reason = kUnknownDamage;
+    mark.held_to = kept_.end.held_to;
+    mark.goes_alone = true;
+    const auto result = storage::write_lost_mark(io_, directory_, mark);
+    if (result >= 0) return {};
+    return "cannot write " + storage::lost_mark_path(directory_) + ": " + std::strerror(-result);
+  }
+
   std::string load(std::size_t file) {
     if (std::exchange(loaded_, file) == file) return {};
     const std::string path = directory_ + "/" + files_[file];
@@ -159,8 +185,10 @@ class TakingBack {
     return {};
   }
 
-  [[nodiscard]] TakenBack::Log report_of(GroupId id, const Continuation& plan) const {
-    TakenBack::Log log{id, std::nullopt, plan.lost, plan.dropped, kept_of(id).has_state};
+  [[nodiscard]] TakenBack::Log report_of(GroupId id, Continuation& plan) const {
+    std::vector<LeftBatch> batches = std::exchange(plan.batches, {});
+    TakenBack::Log log{id, std::nullopt, plan, kept_of(id).has_state};
+    plan.batches = std::move(batches);
     log.has_state |= std::ranges::any_of(kept_of(id).pending_trims, &PendingTrim::is_mark);
     if (!plan.batches.empty()) {
       log.taken = {plan.batches.front().entry.first_index, plan.batches.back().entry.last_index()};
@@ -285,7 +313,7 @@ std::expected<TakenBack, std::string> take_back(io::Io& io, const std::string& d
   if (!kept) return std::unexpected(kept.error());
   if (!kept->lost) return TakenBack{};
   TakenBack report{storage::read_lost_mark(io, directory).reason, {}};
-  if (report.damage.empty()) report.damage = "an earlier start has cut it";
+  if (report.damage.empty()) report.damage = kUnknownDamage;
   TakingBack work(io, directory, options, how, *kept);
   std::string why = work.read();
   if (why.empty()) why = work.write(holes, report.logs);

@@ -2,7 +2,7 @@
 // (segments/leftovers.h). Blocks; for start-up.
 //
 // It only appends, and changes none of the files that were set aside. So after a crash it can run
-// again, and goes on where it has stopped.
+// again, and goes on where it has stopped. Until then the mark keeps the node from starting.
 #pragma once
 
 #include <expected>
@@ -19,9 +19,8 @@ struct TakenBack {
   struct Log {
     GroupId group;
     std::optional<segments::IndexRange> taken;
-    std::vector<segments::IndexRange> lost;       // as segments::Continuation has them
-    std::optional<segments::IndexRange> dropped;  // likewise
-    bool has_state = false;                       // the group has a state machine
+    segments::Continuation plan;  // without its batches
+    bool has_state = false;       // the group has a state machine
   };
 
   std::string damage;     // for people; empty: the stream was not cut

@@ -27,17 +27,28 @@ void tell_of_stream(const ShardOptions& options, const group::TakenBack& report)
   for (const group::TakenBack::Log& log : report.logs) {
     if (log.taken) {
       tell_of_entries(options, Notice::Level::kInfo, "entries_taken_back", log.group, *log.taken,
-                      log.lost.empty() ? "taken back" : "taken back, except the lost ones");
+                      log.plan.lost.empty() ? "taken back" : "taken back, except the lost ones");
     }
-    for (const segments::IndexRange& range : log.lost) {
+    for (const segments::IndexRange& range : log.plan.lost) {
       tell_of_entries(options, Notice::Level::kError, "entries_dropped", log.group, range,
                       std::string("lost: they are not readable") +
                           (log.has_state ? ", and the group's state machine lacks them" : ""));
     }
-    if (log.dropped) {
-      tell_of_entries(options, Notice::Level::kError, "entries_dropped", log.group, *log.dropped,
-                      "dropped: the first one is not readable, so the others continue no log");
-    }
+    const auto tell_dropped = [&](const std::optional<segments::IndexRange>& range,
+                                  const char* why) {
+      if (!range) return;
+      tell_of_entries(options, Notice::Level::kError, "entries_dropped", log.group, *range,
+                      std::string("dropped: ") + why);
+    };
+    tell_dropped(log.plan.replaced, "a later leader had replaced them");
+    tell_dropped(log.plan.trimmed, "a trim had asked for it");
+    tell_dropped(log.plan.dropped, "they do not continue the log");
+    if (log.plan.doubtful == Index{}) continue;
+    Notice notice(Notice::Level::kWarning, "entries_dropped",
+                  "entry " + std::to_string(log.plan.doubtful.value()) +
+                      " and some before it may be ones that a later leader had replaced");
+    notice.groups = std::to_string(log.group.value());
+    options.on_notice(notice);
   }
 }
 

@@ -73,6 +73,10 @@ std::expected<std::unique_ptr<Shard>, std::string> Shard::open(io::Io& io, Optio
                       .is_only_voter = options.members->with(catalogue::State::kVoter) ==
                                        std::vector{options.identity.node}});
   if (!recovered) return std::unexpected(recovered.error());
+  if (recovered->goes_alone && !options.config.recover_alone) {
+    return std::unexpected("'sluice recover' or 'sluice salvage' has changed the log in " +
+                           directory + ", and did not finish: run that command again");
+  }
   for (const auto& [id, group] : recovered->groups) {
     const bool ours = id.value() % options.identity.shards == options.shard.value();
     if (!ours || id.value() >= options.config.groups) {

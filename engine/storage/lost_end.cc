@@ -17,6 +17,7 @@ namespace {
 
 constexpr const char* kCutSuffix = ".cut";
 constexpr std::string_view kHeldWords = "\nheld: the segments up to ";
+constexpr std::string_view kAloneWords = "\nalone: sluice recover or salvage has begun";
 
 std::string directory_above(const std::string& path) { return path.substr(0, path.rfind('/')); }
 
@@ -58,6 +59,21 @@ std::int32_t set_aside(io::Io& io, const std::string& path) {
     has_copy ? io.unlink(c, path.c_str()) : io.rename(c, path.c_str(), cut.c_str());
   });
   return result == -ENOENT ? 0 : result;
+}
+
+/// The files of an earlier cut may have entries that the log has gone on without.
+std::int32_t rename_old_cut_files(io::Io& io, const std::string& directory) {
+  int error = 0;
+  const auto names = io.list_directory(directory.c_str(), error);
+  const std::vector<std::string> old = names ? cut_files_in(*names) : std::vector<std::string>{};
+  for (const std::string& name : old) {
+    const std::string from = directory + "/" + name;
+    const std::string to = from.substr(0, from.rfind(kCutSuffix)) + ".kept";
+    const auto result =
+        io::run_blocking(io, [&](io::Completion& c) { io.rename(c, from.c_str(), to.c_str()); });
+    if (result < 0) return result;
+  }
+  return old.empty() ? 0 : io::sync_directory(io, directory);
 }
 
 std::int32_t write_zero_blocks(io::Io& io, const std::string& path,
@@ -106,11 +122,21 @@ LostMark read_lost_mark(io::Io& io, const std::string& shard_directory) {
     const std::string_view rest = text.substr(at + kHeldWords.size());
     mark.held_to = segments::parse_segment_name(rest.substr(0, rest.find('\n'))).value_or(Epoch{});
   }
+  mark.goes_alone = text.contains(kAloneWords);
   return mark;
 }
 
+bool keep_segment(io::Io& io, const std::string& shard_directory, Epoch epoch) {
+  return keep_copy(io, shard_directory + "/" + segments::segment_name(epoch)) &&
+         io::sync_directory(io, shard_directory) >= 0;
+}
+
 std::int32_t write_lost_mark(io::Io& io, const std::string& shard_directory, const LostMark& mark) {
+  if (!has_lost_mark(io, shard_directory)) {
+    if (const auto renamed = rename_old_cut_files(io, shard_directory); renamed < 0) return renamed;
+  }
   std::string text = mark.reason;
+  if (mark.goes_alone) text.append(kAloneWords);
   if (mark.held_to != Epoch{}) text.append(kHeldWords).append(segments::segment_name(mark.held_to));
   text += "\n";
   const auto result =

@@ -3,6 +3,7 @@
 //   DIR/shard-N.lost        exists while the node must not vote; it has the reason, for people
 //   DIR/shard-N/NAME.cut    files and the manifest as they were found, kept until the node has all
 //                           entries again
+//   DIR/shard-N/NAME.kept   such files that an operator has left there until a new cut
 //   DIR/shard-N.peers       a copy of the peers' records, which a cut cannot take
 //
 // The mark is durable before anything else changes. So after a crash between any two steps the next
@@ -20,6 +21,9 @@ namespace sluice::storage {
 struct LostMark {
   std::string reason;
   Epoch held_to = {};  // as segments::StreamEnd has it
+  /// `sluice recover` or `salvage` has begun to change the logs, so they fit no other node any
+  /// more.
+  bool goes_alone = false;
 };
 
 [[nodiscard]] std::string peers_path(const std::string& shard_directory);
@@ -31,6 +35,9 @@ struct LostMark {
 
 /// Blocks. What cannot be read stays empty.
 [[nodiscard]] LostMark read_lost_mark(io::Io& io, const std::string& shard_directory);
+
+/// Blocks. Copies a segment to NAME.cut, unless that exists. False: there is no copy.
+[[nodiscard]] bool keep_segment(io::Io& io, const std::string& shard_directory, Epoch epoch);
 
 // These block. They return 0 or -errno.
 [[nodiscard]] std::int32_t write_lost_mark(io::Io& io, const std::string& shard_directory,

@@ -21,8 +21,7 @@ Rejoin::Rejoin(Context& context, FileQueue& files, bool lost, std::vector<std::s
       cut_files_(std::move(cut_files)),
       number_(lost ? context.io.random() : 0),
       next_reminder_ns_(context.io.now_ns() + kFirstReminderNs) {
-  const bool is_waived = context.config.accept_data_loss || context.config.recover_alone;
-  if (lost && is_waived) phase_ = Phase::kFollowing;
+  if (lost && accepts_loss()) phase_ = Phase::kFollowing;
 }
 
 void Rejoin::tick() {
@@ -136,7 +135,7 @@ void Rejoin::follow() {
     is_whole &= !raft.unproven() && raft.durable_hard_state() == raft.hard_state();
   }
   if (is_whole) return remove_mark();
-  if (context_.commit.full() && !context_.config.recover_alone) make_room();
+  if (context_.commit.full() && !accepts_loss()) make_room();
   remind(
       "no leader has given it all entries yet. If a majority abstains, committed entries may be "
       "gone; to go on with what is left, start these nodes with --accept-data-loss");
@@ -158,13 +157,18 @@ void Rejoin::make_room() {
     raft.step(raft.leader(), raft::VoteReply{.term = raft.term().next()});
     context_.groups.mark_dirty(*group);
   }
-  if (all_are_new) remove_cut_files();
+  if (!all_are_new) return;
+  remove_cut_files();
+  end_hold();
 }
 
 void Rejoin::remove_cut_files() {
   for (const std::string& name : std::exchange(cut_files_, {})) {
     files_.remove(context_.directory + "/" + name);
   }
+}
+
+void Rejoin::end_hold() {
   if (!context_.commit.log().holds_segments()) return;
   context_.commit.log().end_hold();
   context_.commit.write_mark();
@@ -174,7 +178,8 @@ void Rejoin::remove_cut_files() {
 void Rejoin::remove_mark() {
   phase_ = Phase::kRemoving;
   context_.on_rejoined();
-  if (!context_.config.recover_alone) remove_cut_files();
+  if (!accepts_loss()) remove_cut_files();
+  end_hold();
   files_.remove(storage::lost_mark_path(context_.directory), [this](bool) {
     phase_ = Phase::kDone;
     bounds_.clear();

@@ -8,7 +8,8 @@
 //
 // The cut files may be the only copy of entries. Only a full disk lets them go earlier, and only
 // when each group has a leader of a new term: a majority has elected it without this node, so it
-// has all that is committed. After `sluice recover` they stay.
+// has all that is committed. If an operator has accepted a loss, no leader proves that, and they
+// stay.
 //
 // The answer of a member that has lost its terms too proves nothing. Every majority that has
 // elected a leader must have a voter whose answer counts. Otherwise the shard waits for an
@@ -54,8 +55,12 @@ class Rejoin {
   [[nodiscard]] NodeId unheard_among(const std::vector<NodeId>& nodes) const;
   [[nodiscard]] std::string what_is_awaited() const;
   void follow();
+  [[nodiscard]] bool accepts_loss() const {
+    return context_.config.accept_data_loss || context_.config.recover_alone;
+  }
   void make_room();
   void remove_cut_files();
+  void end_hold();
   void remove_mark();
   [[nodiscard]] std::vector<GroupId> abstaining() const;
   void remind(const std::string& why);

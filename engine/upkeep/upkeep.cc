@@ -27,6 +27,15 @@ std::uint64_t bytes_behind_checkpoint(const group::Recovered& recovered) {
   return bytes;
 }
 
+/// The node must not lead or acknowledge past a gap, whether somebody reads it or not.
+void want_gaps(const group::Recovered& recovered, storage::Obstacles& obstacles) {
+  for (const auto& [id, group] : recovered.groups) {
+    for (std::size_t i = 0; i < group.index.recent_position(); ++i) {
+      if (group.index.batch(i).is_gap()) obstacles.want_unfolded(id, group.index.batch(i));
+    }
+  }
+}
+
 std::vector<NodeId> nodes_in(const wire::PeerRepair& table) {
   std::vector<NodeId> nodes;
   if (table.nodes() == nullptr) return nodes;
@@ -67,7 +76,9 @@ struct Upkeep::Parts {
 };
 
 Upkeep::Upkeep(Context context, const group::Recovered& recovered)
-    : context_(std::move(context)), parts_(std::make_unique<Parts>(context_, recovered)) {}
+    : context_(std::move(context)), parts_(std::make_unique<Parts>(context_, recovered)) {
+  want_gaps(recovered, context_.commit.obstacles());
+}
 
 Upkeep::~Upkeep() = default;
 

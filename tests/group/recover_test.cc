@@ -130,6 +130,14 @@ TEST_F(DamagedStreamTest, ASecondCutKeepsTheCopyOfTheFirst) {
   EXPECT_EQ(start().value().groups.at(GroupId(0)).index.last_checksum(), checksum_);
 }
 
+TEST_F(DamagedStreamTest, TheFilesOfAnEarlierRejoinDoNotCountForANewCut) {
+  end();
+  write(path_of(9) + ".cut", std::vector<std::byte>(8));
+  damage(2, 20);
+  ASSERT_TRUE(start(/*salvages=*/true));
+  EXPECT_TRUE(fs::exists(path_of(9) + ".kept") && !fs::exists(path_of(9) + ".cut"));
+}
+
 /// The first batch has moved after the damage, so the others form no chain after the cut.
 TEST_F(DamagedStreamTest, TheSegmentsOfABrokenLogAreHeldAndGiveItsBatchesBack) {
   make_batch();
@@ -149,6 +157,7 @@ TEST_F(DamagedStreamTest, TheSegmentsOfABrokenLogAreHeldAndGiveItsBatchesBack) {
   const auto report = take_back(stream_.io(), stream_.root(), options_, {.producers_max = 1},
                                 segments::Holes::kEndTheLog);
   ASSERT_TRUE(report) << report.error();
+  EXPECT_TRUE(start().value().goes_alone) << "it must not rejoin with this log";
   EXPECT_EQ(report->logs.at(0).taken, (segments::IndexRange{Index(1), Index(3)}));
   EXPECT_EQ(start().value().groups.at(GroupId(0)).index.last_checksum(), checksum_);
 }

@@ -249,8 +249,13 @@ class LostEndTest(RepairCase):
             node.kill()
             self.assertIsNotNone(inspect(node.directory)[1]["lost_end"])
             node.options["accept-data-loss"] = None
+        aside = [sorted(Path(node.directory).rglob("*.cut")) for node in cut]
         for node in cut:
             node.start()
+        wait_until(lambda: not any(Path(node.directory, "shard-0.lost").exists() for node in cut), "both vote again", 60)
+        self.own.wait_until_equal(GROUPS)
+        for path in aside[0] + aside[1]:
+            path.unlink()  # no leader has proven that they are not the only copy, so they have stayed
         self.assert_heals(1, 2)
 
     def test_the_last_node_recovers_with_a_cut_log(self):

@@ -186,6 +186,9 @@ class GoingAloneTest(LimitsCase):
             self.node.start()
             self.stop(1)
         aside = self.cut_files()
+        with Path(self.node.directory, "shard-0.lost").open("a") as mark:
+            mark.write("alone: sluice recover or salvage has begun\n")  # as an interrupted run leaves it
+        self.assertIn(b"run that command again", self.sluice(*self.node.arguments()[1:], check=1).stderr)
         said = self.go_alone("recover").stdout.decode()
         self.assertRegex(said, rf"group 1: entries {self.indexes[101]} to \d+ are dropped")
         self.assertNotRegex(said, "group 0: .* dropped")

@@ -144,7 +144,7 @@ class LeftAfterACut : public DamagedRun {
       const auto epoch = parse_segment_name(name);
       if (epoch) left.add(stream_.options(), Scanned(stream_.disk(), *epoch).bytes);
     }
-    return continue_log(kept_, left.logs[kSearched], holes,
+    return continue_log(kept_, kept_term_, left.logs[kSearched], holes,
                         [&](Index index) { return kept_.find(index)->header_checksum; });
   }
   [[nodiscard]] static std::vector<std::uint64_t> indexes_of(const Continuation& plan) {
@@ -154,6 +154,7 @@ class LeftAfterACut : public DamagedRun {
   }
 
   GroupIndex kept_;
+  Term kept_term_{1};
 };
 
 TEST_F(LeftAfterACut, TheChainLeadsThroughDamagedChunksAndPayloads) {
@@ -201,6 +202,32 @@ TEST_F(LeftAfterACut, TheyReplaceOlderBatchesThatTheCutHasBroughtBack) {
   ++older.header_checksum;
   kept_.append(older, 0);
   EXPECT_EQ(indexes_of(plan(Holes::kEndTheLog)), (std::vector<std::uint64_t>{1, 2, 3, 4, 5}));
+}
+
+TEST_F(LeftAfterACut, TheyDoNotReplaceOlderBatchesThatALaterLeaderHasSentSince) {
+  kept_ = GroupIndex();
+  Entry older = stream_.index().batch(0);
+  older.term = Term(1);
+  older.location.epoch = Epoch(9);
+  ++older.header_checksum;
+  kept_.append(older, 0);
+  EXPECT_EQ(plan(Holes::kEndTheLog).replaced, (IndexRange{Index(1), Index(1)})) << "it has moved";
+  kept_term_ = Term(3);
+  const Continuation found = plan(Holes::kEndTheLog);
+  EXPECT_TRUE(found.batches.empty());
+  EXPECT_EQ(found.dropped, (IndexRange{Index(1), Index(5)}));
+}
+
+TEST(Leftovers, ABatchThatItsSuccessorDoesNotNameIsLost) {
+  LeftLog left;
+  for (std::uint64_t i = 1; i <= 3; ++i) {
+    left.batches[Index(i)] = {.entry = {Index(i), i, Term(i == 3 ? 2 : 1), {}, 1},
+                              .previous_checksum = i == 3 ? 77 : i - 1};
+  }
+  const Continuation plan = continue_log(GroupIndex(), Term{}, left, Holes::kAreSkipped, {});
+  ASSERT_EQ(plan.batches.size(), 2u);
+  EXPECT_EQ(plan.lost, (Ranges{{Index(2), Index(2)}}));
+  EXPECT_EQ(plan.doubtful, Index(1));
 }
 
 TEST(NumberFile, EachChangeOfAFileIsNoticed) {

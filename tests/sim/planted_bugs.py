@@ -2065,6 +2065,32 @@ UPKEEP = (
         DAMAGE,
     ),
     PlantedBug(
+        "broken-log-is-not-held",
+        ("own",),
+        "The segments with the batches of a broken log are freed, although no other file has them.",
+        (
+            Edit(
+                "segments/segment_log.cc",
+                "      held_to_(end.held_to),\n",
+                "",
+            ),
+        ),
+        unit_test="TheSegmentsOfABrokenLogAreHeldAndGiveItsBatchesBack",
+    ),
+    PlantedBug(
+        "leftovers-of-a-higher-term-always-win",
+        ("own",),
+        "`sluice recover` replaces committed entries by those that a later leader had replaced.",
+        (
+            Edit(
+                "segments/leftovers.cc",
+                "kept_term > other.term",
+                "kept_term < other.term",
+            ),
+        ),
+        unit_test="TheyDoNotReplaceOlderBatchesThatALaterLeaderHasSentSince",
+    ),
+    PlantedBug(
         "cut-forgets-the-peers",
         ("S56",),
         "After a cut, a node does not know the directories of its peers.",
