@@ -32,7 +32,7 @@ struct RecoverOptions {
   bool salvages = false;
   /// Asked often. True: recover() ends with storage::kStoppedInStart. May be empty.
   std::function<bool()> stopped = {};
-  /// Only for the text of an error.
+  /// An error then names `sluice salvage`.
   bool is_only_voter = false;
 };
 

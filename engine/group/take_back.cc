@@ -1,10 +1,8 @@
 #include "engine/group/take_back.h"
 
 #include <algorithm>
-#include <cerrno>
 #include <cstring>
 #include <map>
-#include <set>
 #include <utility>
 
 #include "engine/group/stream_writer.h"
@@ -13,7 +11,6 @@
 #include "engine/storage/record_reader.h"
 #include "engine/storage/segment_image.h"
 #include "segments/names.h"
-#include "segments/segment_header.h"
 #include "wire/check.h"
 
 namespace sluice::group {
@@ -44,6 +41,23 @@ std::int32_t make_up_manifest(io::Io& io, const std::string& directory,
       {.counter = 1, .kept = newest, .first = newest.next(), .last = newest});
 }
 
+bool is_among(const std::map<GroupId, segments::DeletedPage>& pages, GroupId id) {
+  const auto page = pages.find(segments::DeletedPage::first_of(id));
+  return page != pages.end() && page->second.has(id);
+}
+
+/// True for a batch of data that is not in its log, and was neither trimmed nor deleted. Index and
+/// term tell a batch from all others (Raft §5.3), and a salvage changes neither.
+bool lacks_data(const Recovered& kept, GroupId id, const segments::GroupIndex::Entry& batch) {
+  if (batch.kind != BatchKind::kData || is_among(kept.deleted, id)) return false;
+  const auto group = kept.groups.find(id);
+  if (group == kept.groups.end()) return true;
+  const segments::GroupIndex& log = group->second.index;
+  if (batch.last_index() < log.first_index()) return false;
+  const auto* const own = log.find(batch.last_index());
+  return own == nullptr || own->term != batch.term;
+}
+
 /// Each step returns what is wrong, or nothing.
 class TakingBack {
  public:
@@ -65,13 +79,9 @@ class TakingBack {
       }
     }
     for (const std::string& name : kept_.cut_files) {
-      const auto epoch = segments::parse_segment_name(name.substr(0, name.rfind('.')));
-      if (epoch) names[*epoch] = name;
+      if (const auto epoch = storage::epoch_of_cut_file(name)) names[*epoch] = name;
     }
     for (const auto& [epoch, name] : names) {
-      int error = 0;
-      // A summary stands for a held segment that is missing.
-      if (!io_.file_size((directory_ + "/" + name).c_str(), error) && error == ENOENT) continue;
       files_.push_back(name);
       if (auto why = load(files_.size() - 1); !why.empty()) return why;
       left_.add(options_, {epoch, image_.bytes()});
@@ -81,24 +91,19 @@ class TakingBack {
 
   std::string write(segments::Holes holes, std::vector<TakenBack::Log>& logs) {
     std::map<GroupId, Continuation> plans;
-    std::set<Epoch> to_keep;
     for (auto& [id, left] : left_.logs) {
       if (is_deleted(id)) continue;
       const segments::GroupIndex& log = kept_of(id).index;
       Continuation plan =
           segments::continue_log(log, kept_of(id).hard_state.term, left, holes,
                                  [&](Index index) { return checksum_at(log, index); });
-      for (const auto& [first, batch] : left.batches) {
-        if (plan.dropped && first >= plan.dropped->first)
-          to_keep.insert(batch.entry.location.epoch);
-      }
       left.batches.clear();
       if (auto why = prepare(id, plan); !why.empty()) return why;
       if (!plan.batches.empty() || plan.dropped || plan.doubtful != Index{})
         logs.push_back(report_of(id, plan));
       plans.emplace(id, std::move(plan));
     }
-    if (auto why = begin(to_keep); !why.empty()) return why;
+    if (auto why = begin(); !why.empty()) return why;
     StreamWriter writer(io_, directory_, options_);
     write_states(plans, writer);
     std::string why = write_batches(plans, writer);
@@ -107,14 +112,21 @@ class TakingBack {
     return why.empty() ? writer.failure() : why;
   }
 
- private:
-  /// `to_keep` have batches that are dropped. A held segment among them would be freed.
-  std::string begin(const std::set<Epoch>& to_keep) {
-    for (const Epoch epoch : to_keep) {
-      if (storage::keep_segment(io_, directory_, epoch)) continue;
-      return "cannot copy " + segments::segment_name(epoch) + " in " + directory_ +
-             "; free some space on that disk";
+  /// For a stream whose cut is over: the logs have gone on without these entries.
+  [[nodiscard]] std::vector<TakenBack::LeftOut> left_out() const {
+    std::vector<TakenBack::LeftOut> all;
+    for (const auto& [id, left] : left_.logs) {
+      for (const auto& [first, batch] : left.batches) {
+        if (!lacks_data(kept_, id, batch.entry)) continue;
+        if (all.empty() || all.back().group != id) all.push_back({id, {first, first}});
+        all.back().range.last = batch.entry.last_index();
+      }
     }
+    return all;
+  }
+
+ private:
+  std::string begin() {
     storage::LostMark mark = storage::read_lost_mark(io_, directory_);
     if (mark.reason.empty()) mark.reason = kUnknownDamage;
     mark.held_to = kept_.end.held_to;
@@ -126,24 +138,11 @@ class TakingBack {
 
   std::string load(std::size_t file) {
     if (std::exchange(loaded_, file) == file) return {};
-    const std::string path = directory_ + "/" + files_[file];
-    int error = 0;
-    if (const auto size = io_.file_size(path.c_str(), error)) {
-      error = image_.read(path, *size, [&](std::span<const std::byte> first_block) {
-        const std::uint64_t stated = segments::stated_segment_bytes(first_block);
-        return std::min(*size, stated != 0 ? stated : std::uint64_t{2} << 30);
-      });
-    }
-    if (error == ECANCELED) return storage::kStoppedInStart;
-    return error == 0 ? "" : "reading " + path + " failed: " + std::strerror(error);
+    return image_.read_segment(directory_ + "/" + files_[file]);
   }
 
   [[nodiscard]] bool is_deleted(GroupId id) const {
-    const auto has_it = [id](const auto& pages) {
-      const auto page = pages.find(segments::DeletedPage::first_of(id));
-      return page != pages.end() && page->second.has(id);
-    };
-    return has_it(kept_.deleted) || has_it(left_.deleted);
+    return is_among(kept_.deleted, id) || is_among(left_.deleted, id);
   }
 
   [[nodiscard]] const RecoveredGroup& kept_of(GroupId id) const {
@@ -304,21 +303,50 @@ class TakingBack {
 std::expected<TakenBack, std::string> take_back(io::Io& io, const std::string& directory,
                                                 const segments::Options& options,
                                                 RecoverOptions how, segments::Holes holes) {
-  if (const auto result = make_up_manifest(io, directory, options); result < 0) {
+  how.keeps_index = how.uses_digests = true;
+  // The error sends the only voter to `sluice salvage`, which keeps more.
+  how.salvages = holes == segments::Holes::kAreSkipped || !how.is_only_voter ||
+                 storage::has_lost_mark(io, directory);
+  if (const auto result = how.salvages ? make_up_manifest(io, directory, options) : 0; result < 0) {
     return std::unexpected("cannot write a manifest for " + directory + ": " +
                            std::strerror(-result));
   }
-  how.keeps_index = how.uses_digests = how.salvages = true;
   const auto kept = recover(io, directory, options, how);
   if (!kept) return std::unexpected(kept.error());
-  if (!kept->lost) return TakenBack{};
-  TakenBack report{storage::read_lost_mark(io, directory).reason, {}};
-  if (report.damage.empty()) report.damage = kUnknownDamage;
+  TakenBack report;
+  if (!kept->lost && holes == segments::Holes::kEndTheLog) return report;
   TakingBack work(io, directory, options, how, *kept);
-  std::string why = work.read();
-  if (why.empty()) why = work.write(holes, report.logs);
-  if (!why.empty()) return std::unexpected(std::move(why));
+  if (auto why = work.read(); !why.empty()) return std::unexpected(std::move(why));
+  if (!kept->lost) {
+    report.left_out = work.left_out();
+    return report;
+  }
+  report.damage = storage::read_lost_mark(io, directory).reason;
+  if (report.damage.empty()) report.damage = kUnknownDamage;
+  if (auto why = work.write(holes, report.logs); !why.empty()) {
+    return std::unexpected(std::move(why));
+  }
   return report;
+}
+
+std::string keep_held_segments(io::Io& io, const std::string& directory,
+                               const segments::Options& options, const Recovered& kept,
+                               const std::function<bool()>& stopped) {
+  storage::SegmentImage image(io, /*direct=*/false, stopped);
+  for (const segments::SegmentInfo& segment : kept.end.segments) {
+    if (segment.epoch > kept.end.held_to || !segment.has_chunks()) continue;
+    const std::string name = segments::segment_name(segment.epoch);
+    if (auto why = image.read_segment(directory + "/" + name); !why.empty()) return why;
+    bool is_needed = false;
+    segments::find_batches(options, {segment.epoch, image.bytes()}, 0,
+                           [&](const segments::FoundBatch& batch) {
+                             is_needed |= lacks_data(kept, batch.group, batch.entry);
+                           });
+    if (!is_needed || storage::keep_segment(io, directory, segment.epoch)) continue;
+    return "cannot copy " + name + " in " + directory +
+           ", which may be the only copy of entries; free some space on that disk";
+  }
+  return {};
 }
 
 }  // namespace sluice::group

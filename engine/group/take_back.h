@@ -6,6 +6,7 @@
 #pragma once
 
 #include <expected>
+#include <functional>
 #include <optional>
 #include <string>
 #include <vector>
@@ -23,17 +24,33 @@ struct TakenBack {
     bool has_state = false;       // the group has a state machine
   };
 
+  struct LeftOut {
+    GroupId group;
+    segments::IndexRange range;
+  };
+
   std::string damage;     // for people; empty: the stream was not cut
   std::vector<Log> logs;  // those that have changed, or have lost entries
+  /// With Holes::kAreSkipped, if the stream is not cut any more: entries that only the files of an
+  /// earlier cut have. They cannot return, because new entries have their indexes.
+  std::vector<LeftOut> left_out;
 };
 
 /// Cuts the stream first if it has damage of unknown content. With Holes::kAreSkipped, no-ops take
-/// the indexes of lost entries, and the batches after them get new checksums.
-/// Errors  for people, one line.
+/// the indexes of lost entries, and the batches after them get new checksums. The stream of the
+/// only voter is not cut without that. Errors  for people, one line.
 [[nodiscard]] std::expected<TakenBack, std::string> take_back(io::Io& io,
                                                               const std::string& directory,
                                                               const segments::Options& options,
                                                               RecoverOptions how,
                                                               segments::Holes holes);
+
+/// For a node that accepts a loss: no leader will prove that its held segments (StreamEnd::held_to)
+/// may go. So it copies those with entries that the logs lack to *.cut.
+/// Returns what is wrong, in one line for people, or nothing.
+[[nodiscard]] std::string keep_held_segments(io::Io& io, const std::string& directory,
+                                             const segments::Options& options,
+                                             const Recovered& kept,
+                                             const std::function<bool()>& stopped = {});
 
 }  // namespace sluice::group

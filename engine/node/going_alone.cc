@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "engine/group/other_voter.h"
 #include "engine/group/take_back.h"
 #include "engine/storage/last_writes.h"
 
@@ -52,10 +53,50 @@ void tell_of_stream(const ShardOptions& options, const group::TakenBack& report)
   }
 }
 
+std::string left_out_text(const std::vector<group::TakenBack::LeftOut>& all) {
+  const auto& [group, range] = all.front();
+  return "nothing is salvaged: the log has gone on without entries " +
+         std::to_string(range.first.value()) + " to " + std::to_string(range.last.value()) +
+         " of group " + std::to_string(group.value()) +
+         (all.size() > 1 ? " (and entries of other groups)" : "") +
+         ", after 'sluice recover' or --accept-data-loss. They are in the files *.cut, but new "
+         "entries have their indexes. The node can start as it is";
+}
+
 }  // namespace
 
-std::string take_back_streams(io::Io& io, ShardOptions options) {
+/// The groups follow the catalogue one by one, so a removed node can still vote in some.
+std::expected<std::string, std::string> other_voters(io::Io& io, ShardOptions options,
+                                                     const catalogue::Catalogue& members) {
+  const NodeId self = options.identity.node;
+  for (const NodeId voter : members.with(catalogue::State::kVoter)) {
+    if (voter != self) return "node " + std::to_string(voter.value()) + " is a voter";
+  }
+  if (members.members.size() == 1 && members.founders == std::vector{self}) return "";
+  for (std::uint32_t shard = 0; shard < options.identity.shards; ++shard) {
+    options.shard = ShardId(shard);
+    group::VoterSources sources{
+        self,
+        members,
+        {},
+        {.producers_max = producers_max(options), .stopped = options.config.start_stopped}};
+    for (std::uint32_t id = shard; id < options.config.groups; id += options.identity.shards) {
+      sources.groups.emplace_back(id);
+    }
+    const auto other =
+        group::find_other_voter(io, directory_of(options), segment_options(options), sources);
+    if (!other) return std::unexpected(other.error());
+    if (!*other) continue;
+    return "node " + std::to_string((*other)->node.value()) + " still votes in group " +
+           std::to_string((*other)->group.value());
+  }
+  return "";
+}
+
+std::string take_back_streams(io::Io& io, ShardOptions options, bool is_only_voter) {
   const Config& config = options.config;
+  bool any_is_cut = false;
+  std::vector<group::TakenBack::LeftOut> left_out;
   for (std::uint32_t shard = 0; shard < options.identity.shards; ++shard) {
     options.shard = ShardId(shard);
     const std::string directory = directory_of(options);
@@ -63,12 +104,16 @@ std::string take_back_streams(io::Io& io, ShardOptions options) {
     if (!why.empty()) return why;
     const auto report = group::take_back(
         io, directory, segment_options(options),
-        {.producers_max = producers_max(options), .stopped = config.start_stopped},
+        {.producers_max = producers_max(options),
+         .stopped = config.start_stopped,
+         .is_only_voter = is_only_voter},
         config.salvage ? segments::Holes::kAreSkipped : segments::Holes::kEndTheLog);
     if (!report) return report.error();
     tell_of_stream(options, *report);
+    any_is_cut |= !report->damage.empty();
+    left_out.insert(left_out.end(), report->left_out.begin(), report->left_out.end());
   }
-  return {};
+  return any_is_cut || left_out.empty() ? "" : left_out_text(left_out);
 }
 
 }  // namespace sluice::shard

@@ -2,6 +2,7 @@
 // set aside (engine/group/take_back.h), and notices name the entries that are lost.
 #pragma once
 
+#include <expected>
 #include <string>
 
 #include "engine/io/io.h"
@@ -9,7 +10,13 @@
 
 namespace sluice::shard {
 
+/// Names the other voters that the catalogue or a group has, for people. Empty: this node is the
+/// only voter. Blocks, and changes no file. `options.members` is not used.
+/// Errors  one line for people.
+[[nodiscard]] std::expected<std::string, std::string> other_voters(
+    io::Io& io, ShardOptions options, const catalogue::Catalogue& members);
+
 /// Blocks. Returns what is wrong, in one line for people, or nothing.
-[[nodiscard]] std::string take_back_streams(io::Io& io, ShardOptions options);
+[[nodiscard]] std::string take_back_streams(io::Io& io, ShardOptions options, bool is_only_voter);
 
 }  // namespace sluice::shard

@@ -61,7 +61,8 @@ std::string NodeStart::open_data(std::uint32_t shards_default) {
 
 std::string NodeStart::prepare_streams(std::optional<std::uint64_t> free_bytes) {
   if (config_.recover_alone) {
-    if (auto why = take_back_streams(io_, shard_options(ShardId(0))); !why.empty()) return why;
+    auto why = take_back_streams(io_, shard_options(ShardId(0)), was_only_voter_);
+    if (!why.empty()) return why;
   }
   if (config_.shards == identity_.shards) return {};
   const auto record = reshard(io_, shard_options(ShardId(0)), next_stream_, free_bytes);
@@ -128,13 +129,6 @@ std::string NodeStart::open_members() {
              " does not name the members of its cluster: name them with --peer once";
     }
   }
-  if (const auto voters = members.with(catalogue::State::kVoter);
-      config_.salvage && voters != std::vector{identity_.node}) {
-    return "node " + std::to_string(identity_.node.value()) +
-           " is not the only voter: the cluster has the voters " + text_of(voters) +
-           ". Start it, or replace it. If the others are lost for good, use 'sluice recover'";
-  }
-  if (config_.recover_alone) members = catalogue::left_alone(std::move(members), identity_.node);
   // Each node would give them the voters that it knows.
   if (groups != 0 && config_.groups > std::max(groups, members.groups)) {
     return "the cluster has " + std::to_string(std::max(groups, members.groups)) + " groups, not " +
@@ -146,8 +140,24 @@ std::string NodeStart::open_members() {
   if (config_.groups > members.groups) {
     if (auto why = groups_problem(config_.groups, config_.shards); !why.empty()) return why;
   }
+  if (config_.recover_alone) {
+    if (auto why = leave_alone(members); !why.empty()) return why;
+  }
   members_are_new_ = !*stored || groups != config_.groups || config_.recover_alone;
   members_ = std::make_shared<const catalogue::Catalogue>(std::move(members));
+  return {};
+}
+
+std::string NodeStart::leave_alone(catalogue::Catalogue& members) {
+  const auto others = other_voters(io_, shard_options(ShardId(0)), members);
+  if (!others) return others.error();
+  was_only_voter_ = others->empty();
+  if (config_.salvage && !was_only_voter_) {
+    return "node " + std::to_string(identity_.node.value()) + " is not the only voter: " + *others +
+           ". Start the other voters, and start or replace this node. If they are lost for good, "
+           "use 'sluice recover'";
+  }
+  members = catalogue::left_alone(std::move(members), identity_.node);
   return {};
 }
 

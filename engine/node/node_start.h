@@ -55,6 +55,7 @@ class NodeStart {
   [[nodiscard]] std::string open_data(std::uint32_t shards_default);
   [[nodiscard]] std::string open_members();
   [[nodiscard]] std::string list_problem(const catalogue::Catalogue& members) const;
+  [[nodiscard]] std::string leave_alone(catalogue::Catalogue& members);
   [[nodiscard]] std::string open_access();
   [[nodiscard]] std::string bind();
   [[nodiscard]] int bind(const io::Endpoint& endpoint);
@@ -67,6 +68,7 @@ class NodeStart {
   std::uint32_t next_stream_ = 0;
   std::shared_ptr<const catalogue::Catalogue> members_;
   bool members_are_new_ = false;  // the directory has others, or none
+  bool was_only_voter_ = false;   // before Config::recover_alone made it so
   std::uint64_t restored_digest_ = 0;
   std::shared_ptr<NodeFacts> facts_;
   bool founds_ = false;     // the members are those of Config::peers

@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "engine/group/rewrite.h"
+#include "engine/group/take_back.h"
 #include "engine/io/blocking.h"
 #include "engine/shard/common/units.h"
 #include "engine/shard/inbound/gate.h"
@@ -89,6 +90,11 @@ std::expected<std::unique_ptr<Shard>, std::string> Shard::open(io::Io& io, Optio
     return std::unexpected("the log in " + directory + " holds batches of " +
                            std::to_string(recovered->batch_bytes_max) +
                            " bytes; start the node with --batch-bytes-max of at least that");
+  }
+  if (options.config.accept_data_loss || options.config.recover_alone) {
+    auto why =
+        group::keep_held_segments(io, directory, segment_options(options), *recovered, stopped);
+    if (!why.empty()) return std::unexpected(std::move(why));
   }
   tell_of_start(options, *recovered);
   const bool weak = options.config.fsync.kind != FsyncPolicy::Kind::kAlways;

@@ -68,7 +68,8 @@ std::int32_t rename_old_cut_files(io::Io& io, const std::string& directory) {
   const std::vector<std::string> old = names ? cut_files_in(*names) : std::vector<std::string>{};
   for (const std::string& name : old) {
     const std::string from = directory + "/" + name;
-    const std::string to = from.substr(0, from.rfind(kCutSuffix)) + ".kept";
+    std::string to = from.substr(0, from.rfind(kCutSuffix)) + ".kept";
+    while (io.file_size(to.c_str(), error)) to += ".kept";  // of a still earlier cut
     const auto result =
         io::run_blocking(io, [&](io::Completion& c) { io.rename(c, from.c_str(), to.c_str()); });
     if (result < 0) return result;
@@ -107,10 +108,14 @@ bool has_lost_mark(io::Io& io, const std::string& shard_directory) {
 std::vector<std::string> cut_files_in(const std::vector<std::string>& names) {
   std::vector<std::string> cut;
   std::ranges::copy_if(names, std::back_inserter(cut), [](const std::string& name) {
-    const std::string stem = name.substr(0, name.rfind(kCutSuffix));
-    return stem != name && (stem == "manifest" || segments::parse_segment_name(stem));
+    return name == std::string("manifest") + kCutSuffix || epoch_of_cut_file(name);
   });
   return cut;
+}
+
+std::optional<Epoch> epoch_of_cut_file(const std::string& name) {
+  if (!name.ends_with(kCutSuffix)) return std::nullopt;
+  return segments::parse_segment_name(name.substr(0, name.rfind(kCutSuffix)));
 }
 
 LostMark read_lost_mark(io::Io& io, const std::string& shard_directory) {

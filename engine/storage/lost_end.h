@@ -10,6 +10,7 @@
 // start abstains too, whatever it makes of the files.
 #pragma once
 
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -32,6 +33,8 @@ struct LostMark {
 [[nodiscard]] bool has_lost_mark(io::Io& io, const std::string& shard_directory);
 /// Those of `names` that cut_stream() has left.
 [[nodiscard]] std::vector<std::string> cut_files_in(const std::vector<std::string>& names);
+/// Nothing: this is no segment that was set aside.
+[[nodiscard]] std::optional<Epoch> epoch_of_cut_file(const std::string& name);
 
 /// Blocks. What cannot be read stays empty.
 [[nodiscard]] LostMark read_lost_mark(io::Io& io, const std::string& shard_directory);

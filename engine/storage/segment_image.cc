@@ -2,10 +2,13 @@
 
 #include <algorithm>
 #include <cerrno>
+#include <cstring>
 
 #include "engine/io/blocking.h"
 #include "engine/storage/segment_preparer.h"
+#include "engine/storage/stream_reader.h"
 #include "segments/chunk_builder.h"
+#include "segments/segment_header.h"
 
 namespace sluice::storage {
 namespace {
@@ -32,6 +35,20 @@ int SegmentImage::read(const std::string& path, std::uint64_t file_bytes, const 
   io_.close(file);
   bytes_read_ += filled_;
   return error;
+}
+
+std::string SegmentImage::read_segment(const std::string& path) {
+  filled_ = 0;
+  int error = 0;
+  if (const auto size = io_.file_size(path.c_str(), error)) {
+    error = read(path, *size, [&](std::span<const std::byte> first_block) {
+      const std::uint64_t stated = segments::stated_segment_bytes(first_block);
+      return std::min(*size, stated != 0 ? stated : std::uint64_t{2} << 30);
+    });
+  }
+  if (error == 0 || error == ENOENT) return {};
+  if (error == ECANCELED) return kStoppedInStart;
+  return "reading " + path + " failed: " + std::strerror(error);
 }
 
 /// Goes on at filled_, a multiple of a block or the file's end.

@@ -24,6 +24,9 @@ class SegmentImage {
   using Wanted = std::function<std::uint64_t(std::span<const std::byte> first_block)>;
   /// Blocks that the disk cannot read become zeros. Returns 0 or errno; ECANCELED if stopped.
   [[nodiscard]] int read(const std::string& path, std::uint64_t file_bytes, const Wanted& wanted);
+  /// Reads all of a segment, whatever its state. A missing file is empty. Returns what is wrong, in
+  /// one line for people, or nothing.
+  [[nodiscard]] std::string read_segment(const std::string& path);
 
   [[nodiscard]] std::span<const std::byte> bytes() const { return buffer_.span().first(filled_); }
   /// The end of the last block that became zeros. 0: there is none.

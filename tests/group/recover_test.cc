@@ -153,6 +153,11 @@ TEST_F(DamagedStreamTest, TheSegmentsOfABrokenLogAreHeldAndGiveItsBatchesBack) {
   stream_.write_mark();
   EXPECT_EQ(stream_.commit().log().oldest_epoch(), Epoch(1));
   stream_.end();
+  const std::string copy = path_of(1) + ".cut", away = path_of(1) + ".away";
+  fs::rename(copy, away);
+  EXPECT_EQ(keep_held_segments(stream_.io(), stream_.root(), options_, start().value()), "");
+  EXPECT_TRUE(fs::exists(copy)) << "a node that accepts the loss would free the segment";
+  fs::rename(away, copy);
 
   const auto report = take_back(stream_.io(), stream_.root(), options_, {.producers_max = 1},
                                 segments::Holes::kEndTheLog);

@@ -189,6 +189,7 @@ class GoingAloneTest(LimitsCase):
         with Path(self.node.directory, "shard-0.lost").open("a") as mark:
             mark.write("alone: sluice recover or salvage has begun\n")  # as an interrupted run leaves it
         self.assertIn(b"run that command again", self.sluice(*self.node.arguments()[1:], check=1).stderr)
+        self.assertEqual(inspect(self.node.directory)[1]["start"], "refuses")
         said = self.go_alone("recover").stdout.decode()
         self.assertRegex(said, rf"group 1: entries {self.indexes[101]} to \d+ are dropped")
         self.assertNotRegex(said, "group 0: .* dropped")
@@ -197,6 +198,31 @@ class GoingAloneTest(LimitsCase):
         self.assert_takes_appends()
         self.assert_has(missing=range(101, ENTRIES, 2))
         self.assertEqual(self.cut_files(), aside)
+        self.stop(1)
+        self.assertRegex(self.go_alone("salvage", check=1).stderr.decode(),
+                         rf"gone on without entries {self.indexes[103]} to {self.indexes[129]} of group 1")
+
+    def test_salvage_refuses_while_a_removed_node_votes_in_a_group(self):
+        self.own = self.cluster(2, groups=2, **SMALL)
+        self.nodes, self.node = self.own.nodes, self.own.nodes[1]
+        self.own.wait_until_equal(GROUPS)
+        self.stop(1)
+        directory = Path(self.node.directory)
+        before = shutil.copytree(directory, directory.with_name("before"))
+        self.node.start()
+        self.sluice("member", "remove", 2, "--cluster", ",".join(self.own.addresses()), "--cluster-id", self.own.name,
+                    check=0)
+        self.own.forget(2)
+        self.stop(1)
+        shutil.copy(directory / "members", before)  # the catalogue has changed, and no group has yet
+        self.go_alone("salvage")
+        shutil.rmtree(directory)
+        before.rename(directory)
+        segment = used_segments(directory)[0]
+        zero_chunk_header(segment, chunks(segment)[0].start)
+        shutil.rmtree(directory / "shard-0/index")
+        self.assertIn(b"node 2 still votes in group 0", self.go_alone("salvage", check=1).stderr)
+        self.assertEqual(self.cut_files(), [])
 
     def test_salvage_keeps_each_readable_entry_at_its_index(self):
         self.fill(size=1)
@@ -205,6 +231,7 @@ class GoingAloneTest(LimitsCase):
             self.lose_batch_header(entry)
         shutil.rmtree(Path(self.node.directory, "shard-0/index"))
         self.assertIn(b"'sluice salvage'", self.sluice(*self.node.arguments()[1:], check=1).stderr)
+        self.assertIn(b"'sluice salvage'", self.go_alone("recover", check=1).stderr)
         for manifest in Path(self.node.directory).glob("shard-0.manifest.*"):
             manifest.unlink()
         said = self.go_alone("salvage").stdout.decode()

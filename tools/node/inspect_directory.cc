@@ -196,6 +196,9 @@ ShardFacts inspect_shard(io::Io& io, const std::string& data_dir,
     facts.damage.push_back(fmt::format("{} cannot be read: {}", directory, error.message()));
     return facts;
   }
+  if (storage::read_lost_mark(io, directory).goes_alone) {
+    facts.damage.emplace_back("'sluice recover' or 'sluice salvage' did not finish; run it again");
+  }
   const bool is_refused = !facts.damage.empty();
   std::ranges::sort(segment_paths);
   std::ranges::sort(facts.cut_files);
