@@ -1,5 +1,7 @@
 #include "engine/group/successor.h"
 
+#include <algorithm>
+
 namespace sluice::group {
 namespace {
 
@@ -15,7 +17,24 @@ bool is_close(const raft::Raft& raft, NodeId node) {
          progress->next_index() > raft.commit_index();
 }
 
+bool has_expired(const Members& members, NodeId node) {
+  return std::ranges::find(members.expired, node) != members.expired.end();
+}
+
+/// Asks any valid voter that follows closely and has room on its disk.
+bool hand_to_valid(raft::Raft& raft, const Members& members) {
+  return std::ranges::any_of(members.voters, [&](NodeId node) {
+    const raft::Progress* const progress = raft.progress(node);
+    return progress != nullptr && !progress->disk_full() && !has_expired(members, node) &&
+           raft.transfer_leadership(node).has_value();
+  });
+}
+
 }  // namespace
+
+bool Members::shuns(NodeId node) const {
+  return has_expired(*this, node) && !has_expired(*this, self);
+}
 
 NodeId preferred_node(GroupId group, const Members& members) {
   return members.voters[place_of(group, members)];
@@ -27,11 +46,14 @@ Result<void> hand_over(Group& group, const Members& members) {
   const std::size_t first = place_of(group.id, members);
   for (std::size_t i = first; i < first + count; ++i) {
     const NodeId node = members.voters[i % count];
+    if (has_expired(members, node)) continue;
     // One that is about to stop may have declined before.
     if (is_close(raft, node) && raft.transfer_leadership(node)) return {};
   }
   const NodeId closest = raft.successor();
-  return closest == kNoNode ? fail(Errc::kOverloaded) : raft.transfer_leadership(closest);
+  if (has_expired(members, closest) && hand_to_valid(raft, members)) return {};
+  if (closest == kNoNode || members.shuns(closest)) return fail(Errc::kOverloaded);
+  return raft.transfer_leadership(closest);
 }
 
 }  // namespace sluice::group

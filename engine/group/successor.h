@@ -16,6 +16,11 @@ struct Members {
   NodeId self;
   std::vector<NodeId> voters;  // in ascending order, this node among them
   std::uint32_t shards = 1;
+  /// The nodes whose certificates have expired, so that no new client reaches them.
+  std::vector<NodeId> expired{};
+
+  /// True if new clients reach this node, and would not reach `node`.
+  [[nodiscard]] bool shuns(NodeId node) const;
 };
 
 /// The node that should lead a group while all is well. All members find the same one.
@@ -26,8 +31,8 @@ struct Members {
 
 /// Begins to hand over the leadership of a group that this node leads. Of the followers that are
 /// close behind the preferred node is asked, or the next one in order. So the groups of one leader
-/// go to different nodes. Errors  as Raft::transfer_leadership(). kOverloaded: nobody follows
-/// closely.
+/// go to different nodes. An expired node is asked last, and only by another expired one.
+/// Errors  as Raft::transfer_leadership(). kOverloaded: nobody follows closely.
 [[nodiscard]] Result<void> hand_over(Group& group, const Members& members);
 
 }  // namespace sluice::group

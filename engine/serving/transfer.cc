@@ -62,6 +62,7 @@ NodeId TransferRequests::voter_beside(NodeId old, NodeId wanted) const {
 
 /// `to`: kNoNode is whoever follows closely.
 Errc TransferRequests::begin(group::Group& group, NodeId to) {
+  if (cluster_.voters().shuns(to)) return Errc::kOverloaded;
   if (group.raft.noop_due()) groups_.propose_noop(group);
   const Result<void> begun = to == kNoNode ? group::hand_over(group, cluster_.voters())
                                            : group.raft.transfer_leadership(to);

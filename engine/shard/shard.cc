@@ -252,6 +252,7 @@ void Shard::look_at_certificate(std::uint64_t now_ns) {
   auto news = certificates_.look({own->warns_s, own->expires_s}, io_.wall_ns() / kSecondNs);
   if (news && options_.shard == ShardId(0)) reporter_.tell_now(std::move(*news));
   Hellos::tell_certificate(connections_, own->expires_s);
+  members_.set_expired(certificates_.expired_nodes(options_.identity.node));
   leadership_.leave_if_expired();
 }
 

@@ -421,6 +421,11 @@ class CertificateConditionTest(ConditionCase, SecureCase):
         self.assertEqual((scrape(self.ports[1])["groups_led"], get(self.ports[1], "/livez")[0]), (0, 200))
         for group in range(3):
             self.ask("append", "--group", group, "--timeout-ms", 20_000, stdin=b"of a new client", check=0)
+        self.assertIn(b"certificate has expired", self.ask("leader", "transfer", "--group", 0, "--to", 1, check=1).stderr)
+        for old, new in (2, 3), (3, 2):
+            moved = wait_until(lambda: (done := self.ask("leader", "transfer", "--from", old)).returncode == 0 and done,
+                               f"node {new} takes the groups")
+            self.assertNotIn(b"node 1 took", moved.stdout)
         self.renew(1, days=365)
         self.wait_for_readiness(1, 200, "serves")
 

@@ -131,6 +131,7 @@ class ExpiredLeaderTest : public LeadershipTest {
   }
   NodeId successor_at(std::uint64_t now_s) {
     (void)certificates_.look({.end_s = 1'000}, now_s);
+    members_.expired = certificates_.expired_nodes(kSelf);
     leadership_.leave_if_expired();
     return raft_.transfer_to();
   }
@@ -161,6 +162,28 @@ TEST_F(ExpiredLeaderTest, ANodeThatStopsPassesAnExpiredOneOver) {
   leadership_.begin_hand_over(1);
   EXPECT_FALSE(leadership_.hand_over(1, 0));
   EXPECT_EQ(raft_.transfer_to(), kThird);
+}
+
+TEST_F(ExpiredLeaderTest, ANodeThatStopsWaitsAWhileForAValidOneThatIsBehind) {
+  certificates_.hear(kOther, 900);
+  ASSERT_EQ(successor_at(950), kNoNode);
+  raft_.on_link_down(kThird);
+  raft_.on_link_up(kThird);
+  leadership_.begin_hand_over(1);
+  EXPECT_FALSE(leadership_.hand_over(1, 0));
+  EXPECT_EQ(raft_.transfer_to(), kNoNode);
+  EXPECT_FALSE(leadership_.hand_over(1 + Leadership::kHandOverNsMax / 2, 0));
+  EXPECT_EQ(raft_.transfer_to(), kOther);
+}
+
+TEST_F(ExpiredLeaderTest, OnlyANodeThatStopsOrHasExpiredHandsOverToAnExpiredOne) {
+  certificates_.hear(kOther, 900);
+  ASSERT_EQ(successor_at(950), kNoNode);
+  raft_.on_link_down(kThird);
+  EXPECT_EQ(group::hand_over(node_.group(), members_).error(), Errc::kOverloaded);
+  ASSERT_EQ(successor_at(1'000), kNoNode);
+  EXPECT_TRUE(group::hand_over(node_.group(), members_));
+  EXPECT_EQ(raft_.transfer_to(), kOther);
 }
 
 /// Group 1 of this shard prefers the second of the voters, which is this node here.

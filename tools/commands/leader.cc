@@ -114,11 +114,11 @@ class Leader : public Command, private client::Events {
         return fmt::format("{} is no member of the cluster", node);
       case Errc::kOverloaded:
         return to_ != 0 ? fmt::format(
-                              "{} does not follow closely: it is down, stopping or behind "
-                              "(see sluice status)",
+                              "{} does not follow closely: it is down, stopping or behind, or its "
+                              "certificate has expired (see sluice status)",
                               node)
-                        : "no other node follows closely: all are down, stopping or behind (see "
-                          "sluice status)";
+                        : "no other node follows closely: all are down, stopping or behind, or "
+                          "their certificates have expired (see sluice status)";
       case Errc::kTimeout:
         return fmt::format("{} did not take over in time: try again", node);
       default:

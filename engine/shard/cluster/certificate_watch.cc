@@ -47,6 +47,15 @@ bool CertificateWatch::has_expired(NodeId peer) const {
   return end_of(peer) != 0 && end_of(peer) <= now_s_;
 }
 
+std::vector<NodeId> CertificateWatch::expired_nodes(NodeId self) const {
+  std::vector<NodeId> nodes;
+  if (has_expired()) nodes.push_back(self);
+  for (const auto& [peer, end_s] : peer_ends_s_) {
+    if (has_expired(peer)) nodes.push_back(peer);
+  }
+  return nodes;
+}
+
 bool CertificateWatch::may_succeed(NodeId peer) const {
   return end_of(peer) >= now_s_ + kSuccessorValidS;
 }

@@ -9,6 +9,7 @@
 #include <map>
 #include <optional>
 #include <span>
+#include <vector>
 
 #include "engine/notice.h"
 #include "wire/figures.h"
@@ -34,6 +35,8 @@ class CertificateWatch {
   // As of the last look.
   [[nodiscard]] bool has_expired() const { return state_ == State::kExpired; }
   [[nodiscard]] bool has_expired(NodeId peer) const;
+  /// Returns all nodes that have expired. `self` is this one.
+  [[nodiscard]] std::vector<NodeId> expired_nodes(NodeId self) const;
   /// False also for a peer that has not told its end, as one of 0.2.0.
   [[nodiscard]] bool may_succeed(NodeId peer) const;
   /// Adds nothing on a node without a certificate.

@@ -50,8 +50,9 @@ void Leadership::begin_hand_over(std::uint64_t now_ns) {
 
 bool Leadership::hand_over(std::uint64_t now_ns, std::uint64_t redirected_ns) {
   if (now_ns >= deadline_ns_) return true;
+  const bool is_late = now_ns + kHandOverNsMax / 2 >= deadline_ns_;
   std::erase_if(leaving_, [&](group::Group* group) {
-    if (!settle(*group)) return false;
+    if (!settle(*group, is_late)) return false;
     if (group->raft.role() != raft::Role::kLeader) handed_over_ns_ = now_ns;
     return true;
   });
@@ -62,15 +63,25 @@ bool Leadership::hand_over(std::uint64_t now_ns, std::uint64_t redirected_ns) {
 }
 
 /// True if there is nothing more to do for this group.
-bool Leadership::settle(group::Group& group) {
+bool Leadership::settle(group::Group& group, bool is_late) {
   raft::Raft& raft = group.raft;
   if (moves(raft)) return false;
   if (raft.role() != raft::Role::kLeader) return true;
-  const group::Members valid = without_expired(options_.members);
-  const Result<void> asked =
-      group::hand_over(group, valid.voters.empty() ? options_.members : valid);
+  Result<void> asked = group::hand_over(group, options_.members);
+  if (!asked && options_.members.shuns(raft.successor())) {
+    // An expired leader serves the connected clients, which is better than none.
+    if (!is_late && reaches_valid_voter(raft)) return false;
+    asked = raft.transfer_leadership(raft.successor());
+  }
   if (asked) groups_.mark_dirty(group);
   return !asked && !may_find_successor(raft);
+}
+
+bool Leadership::reaches_valid_voter(const raft::Raft& raft) const {
+  return std::ranges::any_of(options_.members.voters, [&](NodeId node) {
+    const raft::Progress* progress = raft.progress(node);
+    return progress != nullptr && progress->link_up() && !options_.members.shuns(node);
+  });
 }
 
 /// Who has just been elected does not know yet who follows closely.

@@ -70,7 +70,8 @@ class Leadership {
 
   [[nodiscard]] bool has_expired() const;
   [[nodiscard]] group::Members without_expired(group::Members members) const;
-  [[nodiscard]] bool settle(group::Group& group);
+  [[nodiscard]] bool settle(group::Group& group, bool is_late);
+  [[nodiscard]] bool reaches_valid_voter(const raft::Raft& raft) const;
   [[nodiscard]] bool may_find_successor(const raft::Raft& raft) const;
   [[nodiscard]] bool wants(const group::Group& group, Watch& watch, bool disk_blocked) const;
 

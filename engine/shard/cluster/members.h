@@ -72,6 +72,8 @@ class Members : public serving::ClusterView {
            groups_.all().size() < kGroupsPerShardMax;
   }
 
+  /// See group::Members::expired.
+  void set_expired(std::vector<NodeId> nodes) { voters_.expired = std::move(nodes); }
   /// From shard 0.
   void hear_news(const Mailbox::News& news);
   /// From a peer. False: it makes no sense.
