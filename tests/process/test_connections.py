@@ -144,6 +144,18 @@ class ConnectionsTest(ProcessTest):
         self.assertIn("--connections-max", self.assert_one_clear_line(refused.stderr))
         self.sluice("status", "--cluster", address, check=0)
 
+    def test_health_does_not_miss_the_slot_that_it_holds(self):
+        cluster = self.cluster(size=1, connections_max=16)
+        node = cluster.nodes[1]
+        clients = []
+        while not (greeted := self.greet(node))[1]:
+            clients.append(greeted[0])
+        self.assertIn(b"accepts no further clients", self.sluice("health", "--cluster", node.address, check=3).stdout)
+        clients[0].shutdown(socket.SHUT_WR)
+        while receive_frame(clients[0]):
+            pass
+        self.sluice("health", "--cluster", node.address, "--cluster-id", cluster.name, check=0)
+
     def test_s60_silent_connections_take_nobodys_place(self):
         cluster = self.cluster(size=1, connections_max=16)
         silent = [self.connect(cluster.nodes[1]) for _ in range(200)]

@@ -47,6 +47,7 @@ struct Inbound {
   std::uint8_t version = 1;                // that its hello named
   ShardId asked_shard{};                   // by its hello
   bool refused = false;                    // its hello: to be closed when the reply has left
+  bool from_operator = false;              // its hello says so
   std::shared_ptr<access::Guest> guest{};  // nullptr: the shard has no Gate
   bool active = false;                     // in Connections::active()
   std::size_t counted_bytes = 0;           // its memory, when it was last active

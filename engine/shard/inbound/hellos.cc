@@ -1,5 +1,6 @@
 #include "engine/shard/inbound/hellos.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "engine/net/frames.h"
@@ -31,6 +32,8 @@ Taken Hellos::on_frame(Connections& all, Inbound& from, const FrameView& frame) 
   const HelloRules::Load load{.clients = all.client_count(),
                               .extra_links = members_.links().extra_count()};
   const HelloVerdict verdict = rules_.judge(hello, load, takes_part, is_trusted);
+  has_turned_away_ =
+      !rules_.has_slot(load) && (has_turned_away_ || verdict.code == Errc::kOverloaded);
   if (verdict.code != Errc::kOk) {
     return refuse(from, verdict,
                   verdict.was_removed ? members_.settled_groups() : std::vector<std::uint8_t>{});
@@ -46,8 +49,18 @@ Taken Hellos::on_frame(Connections& all, Inbound& from, const FrameView& frame) 
   if (hello.role() == wire::Role::Peer) return take_peer(all, from, hello);
   from.session.emplace<serving::ClientSession>(from.ref, *from.connection,
                                                HelloRules::names_cluster(hello), hello.version());
+  from.from_operator = hello.from_operator();
   from.client()->decompresses = hello.version() >= 2 && has_all(hello.features(), kCompression);
   return welcome(from);
+}
+
+bool Hellos::has_slot(const Connections& all) const {
+  const auto counts = [this](const auto& inbound) {
+    return inbound && inbound->client() != nullptr && !inbound->connection->closing() &&
+           (has_turned_away_ || !inbound->from_operator);
+  };
+  return rules_.has_slot({static_cast<std::size_t>(std::ranges::count_if(all.all(), counts)),
+                          members_.links().extra_count()});
 }
 
 Taken Hellos::take_peer(Connections& all, Inbound& from, const wire::Hello& hello) {

@@ -50,9 +50,9 @@ class Hellos {
   /// nullptr: this node lets everybody in.
   [[nodiscard]] Gate* gate() const { return gate_; }
   [[nodiscard]] bool takes_part() const { return members_.takes_part(); }
-  [[nodiscard]] bool has_slot(const Connections& all) const {
-    return rules_.has_slot({all.client_count(), members_.links().extra_count()});
-  }
+  /// For monitoring. The connections of operators count only after a client was turned away:
+  /// otherwise `health` would report the last slot, which it holds itself, as missing.
+  [[nodiscard]] bool has_slot(const Connections& all) const;
   /// The number of connections that this shard dials. They count in Config::connections_max.
   [[nodiscard]] std::size_t link_count() const { return members_.links().all().size(); }
 
@@ -73,6 +73,7 @@ class Hellos {
   std::function<void(const std::string&)> on_forgotten_;
   HelloRules rules_;
   Features features_told_ = 0;
+  bool has_turned_away_ = false;  // a client, and no later one found a free slot
 };
 
 }  // namespace sluice::shard
