@@ -90,6 +90,7 @@ int sluice_session_open(const sluice_session_options* options, sluice_queue* que
     set_unless_zero(to.client.credentials.tls_dir, from.tls_dir);
     set_unless_zero(to.client.credentials.user, from.user);
     set_unless_zero(to.client.credentials.password, from.password);
+    set_unless_zero(to.client.credentials.password_file, from.password_file);
     set_unless_zero(to.client.batch_bytes_max, from.batch_bytes_max);
     set_unless_zero(to.client.inflight_bytes_max, from.inflight_bytes_max);
     set_unless_zero(to.timeout_ms, from.timeout_ms);

@@ -134,6 +134,8 @@ typedef struct sluice_session_options {
   uint32_t batch_bytes_max;
   uint64_t inflight_bytes_max;
   uint64_t compression; /* SLUICE_CODEC_...; since 0.3.0 */
+  /* Its first line is the password. Each new connection reads it again. Since 0.3.0. */
+  const char* password_file;
 } sluice_session_options;
 
 int sluice_session_open(const sluice_session_options* options, sluice_queue* queue,

@@ -92,12 +92,14 @@ class SessionBase(Generic[C]):
     def __init__(self, nodes: str | Iterable[str], *, cluster_name: str | None = None,
                  offsets_group: int | None = None, timeout: float = 10.0, tls_dir: Path | None = None,
                  user: str | None = None, password: str | None = None, batch_bytes_max: int = 1 << 20,
-                 inflight_bytes_max: int = 256 << 20, compression: Literal["none", "lz4", "zstd"] = "none") -> None:
+                 inflight_bytes_max: int = 256 << 20, compression: Literal["none", "lz4", "zstd"] = "none",
+                 password_file: Path | None = None) -> None:
         """`nodes` are "host:port" of some nodes. The session connects with its first call.
 
         Consumers need an `offsets_group` that serves nothing else. `tls_dir` has ca.crt, and also
-        tls.crt and tls.key unless you log in with `user` and `password`. `compression` is for
-        appends: every session reads compressed entries.
+        tls.crt and tls.key unless you log in with `user` and `password`. Or the password is the first line
+        of `password_file`, which each new connection reads again. `compression` is for appends:
+        every session reads compressed entries.
         """
         if compression not in CODECS:
             raise ValueError(f"compression must be 'none', 'lz4' or 'zstd', not {compression!r}")
@@ -105,6 +107,7 @@ class SessionBase(Generic[C]):
             nodes=text("nodes", nodes if isinstance(nodes, str) else ",".join(nodes)),
             cluster_name=text("cluster_name", cluster_name), tls_dir=text("tls_dir", tls_dir),
             user=text("user", user), password=text("password", password),
+            password_file=text("password_file", password_file),
             has_offsets_group=offsets_group is not None, offsets_group=number("offsets_group", offsets_group or 0, 32),
             timeout_ms=milliseconds("timeout", timeout),
             batch_bytes_max=number("batch_bytes_max", batch_bytes_max, 32, 1),

@@ -1,0 +1,47 @@
+"""The Python package in a cluster with certificates and users."""
+
+from pathlib import Path
+from typing import BinaryIO
+
+import sluice
+from harness.env import free_port, wait_until
+from harness.secure_case import SecureCase
+
+
+class Nothing(sluice.StateMachine):
+    def apply(self, entry: sluice.Entry) -> None:
+        pass
+
+    def freeze(self) -> bytes:
+        return b"-"
+
+    def restore(self, snapshot: BinaryIO, position: sluice.Position) -> None:
+        pass
+
+
+class SecureTest(SecureCase):
+    def test_a_session_follows_its_password_file(self) -> None:
+        node, file = self.secure_cluster().nodes[1], Path(self.password_file("\ufefffirst"))
+        self.admin("user", "add", "anna", "--new-password-file", file, "--rights", "append", "--on", "all")
+        login = {"tls_dir": self.tls / "public", "user": "anna", "timeout": 60}
+        self.assertRaisesRegex(sluice.Error, "cannot read", sluice.Session, node.address, password_file="none", **login)
+        with sluice.Session(node.address, password_file=file, **login) as session:
+            first = session.append(0, "one")
+            file.write_text("second\n")
+            self.admin("user", "password", "anna", "--new-password-file", file)
+            node.kill()
+            node.start()
+            self.assertGreater(session.append(0, "two"), first)
+
+    def test_the_trims_of_state_machines_take_nothing_of_a_rate_of_audit_lines(self) -> None:
+        address, directory = f"127.0.0.1:{free_port()}", Path(self.directory, "node")
+        with sluice.Node(directory, cluster_name="secure", listen=address, node_id=1, peers={1: address}, groups=3,
+                         shards=1, pin=False, segment_bytes=8 << 20, tls_dir=self.tls / "node-1") as node:
+            replica = node.replicate(1, Nothing(), keep_bytes=1, timeout=60)
+            first = replica.propose("one").index
+            replica.propose("two")
+            replica.snapshot()
+            wait_until(lambda: replica.status().first_index > first, "the log is trimmed")
+            with sluice.Session(address, tls_dir=self.operator, timeout=60) as session:
+                session.trim(2, session.append(2, "one"))
+        self.assertEqual((directory / "audit.log").read_text().count('"event":"trim"'), 1, "that of the session")
