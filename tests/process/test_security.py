@@ -14,6 +14,7 @@ from pathlib import Path
 from unittest import mock
 
 from harness.env import BINARY, free_port, seconds, wait_until
+from harness.frames import receive_frame
 from harness.load import Load
 from harness.secure_case import SecureCase
 
@@ -193,6 +194,26 @@ class UsersTest(SecureCase):
         self.wait_for_audit(detail="add not-delayed")
         self.assertTrue(answered <= len(self.audit(event="trim", outcome="ok")) < 3000)
         self.assertEqual(self.audit(event="dropped"), [])
+
+    def test_trims_that_wait_hold_up_neither_their_connection_nor_another_one_of_the_user(self) -> None:
+        cluster = self.secure_cluster(audit_bytes_max="1MiB")
+        self.admin("user", "add", "shop", "--rights", "read,trim", "--on", 0)
+        login = Login(self.certificate("shop"))
+        flood, other = (Connection(cluster.addresses()[0], 0, cluster.name, login) for _ in range(2))
+        for connection in flood, other:
+            self.addCleanup(connection.close)
+        trims = b"".join(encode_frame(KINDS["ClientTrim"], {"request_id": number, "first_index": 1})
+                         for number in range(1, 4001))  # the burst, and two minutes at the rate
+        flood._socket.sendall(trims + encode_frame(KINDS["ClientRead"], {"request_id": 5000, "from_index": 1}))
+        answered = 0
+        while (kind := receive_frame(flood._socket)[5]) != KINDS["ClientReadReply"]:
+            answered += kind == KINDS["ClientTrimReply"]
+            self.assertLess(answered, 2000, "the read waits behind the trims")
+        self.assertEqual(other.ask("ClientTrim", first_index=1)[0]["code"], 0)
+        for number in range(answered + 1, answered + 4):
+            self.assertEqual(flood.receive("ClientTrimReply")[0]["request_id"], number)
+        self.admin("user", "revoke", "shop", "--rights", "trim", "--on", 0)
+        wait_until(lambda: flood.receive("ClientTrimReply")[0]["code"] != 0, "a trim that has waited needs the right")
 
     def test_an_audit_log_that_cannot_be_written_refuses_trims_at_last_and_holds_up_nothing(self) -> None:
         place = Path(self.directory, "audit")

@@ -30,6 +30,8 @@ std::unique_ptr<Gate> Gate::make(io::Io& io, const ShardOptions& options, const 
 void Gate::tick(Connections& all) {
   if (keeper_) keeper_->advance();
   follow_policy(all);
+  waiting_trims_.serve_in_turn(
+      [&](Key key, Trims::Trim& trim) { return serve_waiting(all, key, trim); });
   if (io_.now_ns() < next_look_ns_) return;
   next_look_ns_ = io_.now_ns() + kGateLookNs;
   for (const auto& each : all.all()) {
@@ -73,27 +75,61 @@ Gate::Taken Gate::on_request(Connections& all, Inbound& from, const FrameView& f
     guest.pay_for_answers(from.connection->total_out_bytes(), io_.now_ns());
     // An admin can always lift its own limits.
     const bool is_free = is_of_access && access::allows(guest.rights(), request->act);
-    if (!guest.may_begin(*request) ||
+    const Key key(from.ref.slot, from.ref.generation);
+    const bool is_trim = frame.kind == FrameKind::kClientTrim;
+    const bool waits = !guest.may_begin(*request) || (is_trim && waiting_trims_.has_some_of(key));
+    if ((waits && !(is_trim && waiting_trims_.has_room(key, frame))) ||
         (!is_free && !guest.pay_for_request(frame.size_bytes, io_.now_ns()))) {
       show_life(all, from);
       return Taken::kLater;
     }
+    if (waits) {
+      waiting_trims_.add(key, frame);
+      return Taken::kYes;
+    }
     guest.frame_begun_ns = io_.now_ns();
   }
-  Taken taken{};
-  // AppendRequests checks each batch, and answers it.
-  if (request->act != access::Act::kAppend && guest.check(*request) != Errc::kOk) {
-    taken = refuse(all, from, frame.kind, request->id, guest.forbidden);
-  } else if (is_new && !guest.has_room_for(*request)) {
-    // That can last, and a request that waits holds up the appends of its connection.
-    taken = refuse(all, from, frame.kind, request->id, Errc::kOverloaded);
-  } else {
-    if (is_new) guest.begin(*request);
-    taken = is_of_access ? on_access(from, frame) : requests_.on_frame(*from.client(), frame);
-  }
+  const Taken taken = serve(all, from, frame, *request, is_new);
   if (taken != Taken::kLater) guest.frame_begun_ns = 0;
   guest.pay_for_answers(from.connection->total_out_bytes(), io_.now_ns());
   return taken;
+}
+
+/// Checks the rights, and calls the handler. `is_new`: the handler has not put this request off.
+Gate::Taken Gate::serve(Connections& all, Inbound& from, const FrameView& frame,
+                        const access::Request& request, bool is_new) {
+  access::Guest& guest = *from.guest;
+  // AppendRequests checks each batch, and answers it.
+  if (request.act != access::Act::kAppend && guest.check(request) != Errc::kOk) {
+    return refuse(all, from, frame.kind, request.id, guest.forbidden);
+  }
+  // That can last, and a request that waits holds up others of its connection.
+  if (is_new && !guest.has_room_for(request)) {
+    return refuse(all, from, frame.kind, request.id, Errc::kOverloaded);
+  }
+  if (is_new) guest.begin(request);
+  return frame.kind == FrameKind::kClientAccess ? on_access(from, frame)
+                                                : requests_.on_frame(*from.client(), frame);
+}
+
+Gate::Trims::Served Gate::serve_waiting(Connections& all, Key key, Trims::Trim& trim) {
+  using Served = Trims::Served;
+  if (all.find_client({.slot = key.first, .generation = key.second}) == nullptr) {
+    return Served::kConnectionGone;
+  }
+  Inbound& from = *all.all()[key.first];
+  if (all.stopping() || (!policy_->is_sure && !from.guest->proof.is_node) ||
+      from.queued_bytes() > send_queue_bytes_max(options_.config) / 2) {
+    return Served::kLater;
+  }
+  const access::Request request = access::request_in(trim.frame()).value();
+  if (!trim.is_begun && !from.guest->may_begin(request)) {
+    show_life(all, from);
+    return Served::kLater;
+  }
+  const bool is_new = !std::exchange(trim.is_begun, true);
+  return serve(all, from, trim.frame(), request, is_new) == Taken::kLater ? Served::kLater
+                                                                          : Served::kYes;
 }
 
 /// A client that hears nothing connects anew and repeats its requests, and the user pays for both.

@@ -11,8 +11,10 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <utility>
 
 #include "engine/access/guest.h"
+#include "engine/access/waiting_trims.h"
 #include "engine/shard/inbound/access_keeper.h"
 #include "engine/shard/inbound/connections.h"
 #include "engine/shard/inbound/hello_rules.h"
@@ -53,6 +55,9 @@ class Gate {
   [[nodiscard]] bool gone() const { return !keeper_ || keeper_->gone(); }
 
  private:
+  using Key = std::pair<std::uint32_t, std::uint64_t>;  // slot and generation of a connection
+  using Trims = access::WaitingTrims<Key>;
+
   Gate(io::Io& io, const ShardOptions& options, const Members& members,
        serving::ClientRequests& requests)
       : io_(io),
@@ -63,6 +68,9 @@ class Gate {
 
   void follow_policy(Connections& all);
   [[nodiscard]] HelloVerdict judge(const Connections& all, Inbound& from, const wire::Hello& hello);
+  [[nodiscard]] Taken serve(Connections& all, Inbound& from, const FrameView& frame,
+                            const access::Request& request, bool is_new);
+  [[nodiscard]] Trims::Served serve_waiting(Connections& all, Key key, Trims::Trim& trim);
   void show_life(Connections& all, Inbound& to);
   [[nodiscard]] Taken refuse(Connections& all, Inbound& from, FrameKind kind, std::uint64_t id,
                              Errc code);
@@ -76,6 +84,7 @@ class Gate {
   std::optional<AccessKeeper> keeper_;
   std::shared_ptr<const access::Policy> policy_;
   std::uint64_t generation_ = 0;  // of it
+  Trims waiting_trims_;
   std::uint64_t next_look_ns_ = 0;
 };
 
