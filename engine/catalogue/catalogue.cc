@@ -304,7 +304,7 @@ std::vector<std::byte> encode(const Catalogue& catalogue) {
   out.Finish(wire::CreateCatalogue(out, catalogue.revision, founder_list,
                                    catalogue.last_node.value(), member_list, catalogue.groups,
                                    range_list, catalogue.groups_token,
-                                   mark == AccessMark{} ? nullptr : &access));
+                                   mark == AccessMark{} ? nullptr : &access, catalogue.founding));
   const auto bytes = std::as_bytes(std::span(out.GetBufferPointer(), out.GetSize()));
   return {bytes.begin(), bytes.end()};
 }
@@ -337,6 +337,7 @@ Result<Catalogue> decode(std::span<const std::byte> bytes) {
   }
   catalogue.groups = stored->groups();
   catalogue.groups_token = stored->groups_token();
+  catalogue.founding = stored->founding();
   if (const wire::AccessMark* const mark = stored->access()) {
     catalogue.access = {mark->revision(), mark->term(), mark->attempt(), mark->origin(),
                         static_cast<AccessMode>(mark->mode())};

@@ -52,6 +52,7 @@ struct Catalogue {
   std::vector<GroupRange> ranges{};
   std::uint64_t groups_token = 0;  // of the request that made the newest groups
   AccessMark access{};             // of the users and rights that count
+  std::uint64_t founding = 0;      // identifies the cluster (README.md); 0: not known
 
   /// nullptr: it never belonged to the cluster, or was removed long ago.
   [[nodiscard]] const Member* find(NodeId node) const;

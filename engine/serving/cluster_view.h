@@ -31,6 +31,10 @@ class ClusterView {
   virtual ~ClusterView() = default;
   /// The members of the cluster, as far as this node knows.
   [[nodiscard]] virtual std::shared_ptr<const catalogue::Catalogue> members() const = 0;
+  /// The same with Catalogue::founding, if this node knows it.
+  [[nodiscard]] virtual catalogue::Catalogue with_founding(catalogue::Catalogue members) const {
+    return members;
+  }
   /// There is a connection to this node, or it is this one.
   [[nodiscard]] virtual bool reaches(NodeId node) const = 0;
   /// This node, and who may lead.

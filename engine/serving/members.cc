@@ -83,7 +83,7 @@ Taken MemberRequests::change(ClientSession& from, std::uint64_t request_id, grou
   change.shards = options_.shards;
   change.shards_fewest = cluster_.shards_fewest();
   change.groups_forgotten = cluster_.groups_forgotten();
-  const auto changed = catalogue::apply(*now, change);
+  const auto changed = catalogue::apply(cluster_.with_founding(*now), change);
   if (!changed) {
     if (change.kind == catalogue::Change::Kind::kAddGroups && waits_for_deletions(from))
       return Taken::kLater;
@@ -209,7 +209,7 @@ void MemberRequests::reply(ClientSession& to, std::uint64_t request_id, const An
 
 void MemberRequests::send(ClientSession& to, std::uint64_t request_id, const Answer& answer) {
   const auto members = cluster_.members();
-  const auto bytes = catalogue::encode(*members);
+  const auto bytes = catalogue::encode(cluster_.with_founding(*members));
   envelope_.Clear();
   const auto message = envelope_.CreateString(answer.message);
   const auto encoded =

@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "engine/catalogue/catalogue.h"
 #include "tools/cli/usage.h"
 #include "tools/client/answers.h"
 #include "tools/client/members.h"
@@ -16,6 +17,11 @@ constexpr std::uint32_t kStatusMsMax = 2000;  // then the next node is asked
 constexpr std::size_t kQuestionsMax = 256;    // at once
 constexpr std::uint64_t kAgainNs = 20'000'000;
 constexpr std::uint64_t kProbeTags = std::uint64_t{1} << 32;  // plus the group
+
+std::uint64_t founding_of(const client::MembersOutcome& members) {
+  const auto decoded = catalogue::decode(members.catalogue);
+  return decoded ? decoded->founding : 0;
+}
 }  // namespace
 
 Remote::Remote(const ClusterOptions& cluster, std::string option, std::uint64_t bytes_per_s)
@@ -46,6 +52,7 @@ Remote::Survey Remote::survey() {
         continue;
       Survey found{
           std::string(loop_.client().cluster_name()), members_.groups, {}, status_, {member.node}};
+      found.founding = founding_of(members_);
       for (const client::Member& other : members_.members) {
         if (other.state == member.state && other.node != member.node)
           found.voters.push_back(other.node);

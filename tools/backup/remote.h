@@ -34,6 +34,7 @@ class Remote : private client::Events {
     std::vector<GroupId> groups;  // those that exist
     client::NodeStatus node;      // the one that told it
     std::vector<NodeId> voters;   // this node first
+    std::uint64_t founding = 0;   // two foundings never share it; 0: the nodes do not know it
   };
   [[nodiscard]] Survey survey();
   /// False if a member that answers is too old for append_copies().

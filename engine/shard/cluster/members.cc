@@ -194,6 +194,11 @@ std::uint64_t Members::founders_checksum(bool founded) const {
   return sum == 0 || founded ? sum : sum ^ options_.restored_digest;
 }
 
+catalogue::Catalogue Members::with_founding(catalogue::Catalogue members) const {
+  if (members.founding == 0 && founding_.takes_part()) members.founding = founders_checksum(true);
+  return members;
+}
+
 replication::FoundingWord Members::founding_word() const {
   return {.directories = founders_checksum(founding_.takes_part()), .takes_part = takes_part()};
 }

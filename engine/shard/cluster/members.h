@@ -106,6 +106,7 @@ class Members : public serving::ClusterView {
   [[nodiscard]] std::shared_ptr<const catalogue::Catalogue> members() const override {
     return catalogue_;
   }
+  [[nodiscard]] catalogue::Catalogue with_founding(catalogue::Catalogue members) const override;
   [[nodiscard]] bool reaches(NodeId node) const override {
     return node == options_.identity.node ||
            links_.any_to(node, [](const replication::PeerLink& link) { return link.up(); });
