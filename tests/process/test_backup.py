@@ -218,6 +218,40 @@ class BackupTest(CopiesCase):
                 self.refused(f"{file} is damaged", "restore", self.store, "--check")
             file.write_bytes(good)
 
+    def test_a_namesake_is_refused_although_no_checksum_joins_the_logs(self) -> None:
+        source, namesake = self.cluster(1), self.cluster(1)
+        self.lines(source, 0, "old")
+        self.backup(source)
+        for cluster in (source, namesake):
+            self.lines(cluster, 0, "a", "b", "c")
+            self.trim(cluster, 0, self.lines(cluster, 0, "kept"))
+        before = {file: file.read_bytes() for file in self.store.iterdir()}
+        self.refused("another cluster with the name", "backup", self.store, *at(namesake))
+        self.assertEqual({file: file.read_bytes() for file in self.store.iterdir()}, before)
+        source.nodes[1].kill()
+        self.assertNotIn("cannot tell", self.backup(source.start()))
+
+    def test_a_backup_without_an_identity_gets_that_of_its_own_cluster(self) -> None:
+        def manifest() -> dict:
+            return json.loads((self.store / "manifest").read_text().splitlines()[0])
+
+        def forget_identity() -> None:
+            line = json.dumps({key: value for key, value in manifest().items() if key != "founding"}) + "\n"
+            (self.store / "manifest").write_text(f"{line}{wire.checksum(line.encode()):016x}\n")
+        source, namesake = self.cluster(1), self.cluster(1)
+        self.lines(source, 0, "old")
+        self.backup(source)
+        own = manifest()["founding"]
+        forget_identity()
+        self.refused("does not continue", "backup", self.store, *at(namesake))
+        self.lines(source, 0, "new")
+        self.assertNotIn("cannot tell", self.backup(source))
+        self.assertEqual(manifest()["founding"], own)
+        forget_identity()
+        self.lines(source, 0, "in no backup")
+        self.trim(source, 0, self.lines(source, 0, "kept"))
+        self.assertIn("cannot tell", self.backup(source))
+
     def test_a_node_does_not_start_from_half_a_restore(self) -> None:
         source = self.cluster(1)
         self.lines(source, 0, "entry")

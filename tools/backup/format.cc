@@ -114,6 +114,7 @@ std::string encode_manifest(const Manifest& manifest) {
                {"numbers", manifest.numbers}, {"whole_parts", manifest.whole_parts},
                {"only", Json::array()},       {"parts", Json::array()},
                {"logs", Json::array()}};
+  if (manifest.founding != 0) json["founding"] = manifest.founding;
   for (const GroupId group : manifest.only) json["only"].push_back(group.value());
   for (const Manifest::Part& part : manifest.parts)
     json["parts"].push_back({{"bytes", part.size_bytes}, {"checksum", part.checksum}});
@@ -139,6 +140,7 @@ Result<Manifest> decode_manifest(std::string_view text) try {
   Manifest manifest;
   manifest.cluster = base64_decode(json.at("cluster_base64").get<std::string>()).value_or("");
   manifest.origin = whole(json.at("origin"));
+  if (json.contains("founding")) manifest.founding = whole(json.at("founding"));
   manifest.time_ns = whole(json.at("time_ns"));
   manifest.numbers = group_in(json.at("numbers")).value();
   manifest.whole_parts = whole(json.at("whole_parts"));

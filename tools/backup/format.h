@@ -66,6 +66,8 @@ struct Manifest {
   std::size_t whole_parts = 0;
   std::uint64_t time_ns = 0;
   std::uint32_t numbers = 0;  // of groups that were ever created
+
+  std::uint64_t founding = 0;  // as in Remote::Survey; version 0.2.0 writes none
 };
 
 [[nodiscard]] std::string encode_manifest(const Manifest& manifest);

@@ -28,9 +28,11 @@ std::uint64_t Taker::run(const std::vector<GroupId>& only) {
   survey_ = source_.survey();
   match_cluster(only);
   take_groups(kNoCut);
+  adopt_founding();
   std::uint64_t cut_ns = began_ns;
   for (const auto& [group, log] : manifest_.logs) cut_ns = std::max(cut_ns, log.time_ns);
   survey_ = source_.survey();
+  match_founding();
   take_groups(cut_ns);
   manifest_.time_ns = cut_ns;
   manifest_.numbers = survey_.numbers;
@@ -46,16 +48,40 @@ void Taker::match_cluster(const std::vector<GroupId>& only) {
     for (const GroupId group : only) (void)source_.end(group);
     manifest_.cluster = survey_.name;
     manifest_.only = only;
+    manifest_.founding = survey_.founding;
     store_.write_manifest();
   }
   if (manifest_.cluster != survey_.name || (origin != 0 && origin != manifest_.origin) ||
       manifest_.numbers > survey_.numbers)
     throw Failure(fmt::format("the backup is of another cluster, named {}: begin a new directory",
                               manifest_.cluster));
+  match_founding();
   if (!only.empty() && only != manifest_.only)
     throw UsageError(
         fmt::format("--only: this backup has {}; begin a new directory for others",
                     manifest_.only.empty() ? "all groups" : "groups " + ranges_of(manifest_.only)));
+}
+
+void Taker::match_founding() const {
+  if (manifest_.founding == 0 || survey_.founding == 0 || manifest_.founding == survey_.founding)
+    return;
+  throw Failure(
+      fmt::format("this cluster does not continue the backup: that is of another cluster with the "
+                  "name {}. Begin a new directory",
+                  manifest_.cluster));
+}
+
+/// It follows the comparison of the logs, so that a refused cluster leaves no identity behind.
+void Taker::adopt_founding() {
+  const bool is_proven = is_linked_ || (manifest_.founding != 0 && survey_.founding != 0);
+  if (!is_proven && manifest_.whole_parts > 0 && !manifest_.logs.empty()) {
+    bar_.clear();
+    fmt::print(stderr,
+               "cannot tell if this is the cluster of the earlier runs: {} no identity, and no log "
+               "joins them. If the cluster was founded again, begin a new directory\n",
+               manifest_.founding == 0 ? "they recorded" : "its nodes know");
+  }
+  if (manifest_.founding == 0) manifest_.founding = survey_.founding;
 }
 
 void Taker::take_groups(std::uint64_t cut_ns) {
@@ -87,18 +113,22 @@ void Taker::compare_ends(GroupId group, Index end) {
   if (end > own.prev_index) return;
   const Bytes last = source_.read(group, end, 1).batches;
   if (!last.empty() && end_of(BatchView::trusted(last)) != own) refuse_other_history(group, own);
+  is_linked_ |= !last.empty();
 }
 
 void Taker::take_group(GroupId group, Index end, std::uint64_t cut_ns) {
   const auto [at, is_new] = manifest_.logs.try_emplace(group, Manifest::Log{.first = Index(1)});
   if (is_new) store_.add({.kind = Record::Kind::kStart, .group = group});
   const Manifest::Log& log = at->second;
+  const Point earlier_end = log.end;
   if (cut_ns == kNoCut && (log.end.prev_index < end || log.start_has_state)) take_snapshot(group);
   // The log must reach its snapshot, whatever the end and the cut are.
   while (log.end.prev_index < end || log.end.prev_index.next() < Index(log.snapshot_next)) {
     bar_.show(fmt::format("entries of group {}", group.value()), log.end.prev_index.value(),
               end.value());
     const Remote::Piece piece = source_.read(group, log.end.prev_index.next());
+    is_linked_ |= earlier_end != Point{} && !piece.batches.empty() &&
+                  follows(BatchView::trusted(piece.batches), earlier_end);
     if (piece.batches.empty()) {
       begin_anew(group, piece);
       if (log.lacks_snapshot()) take_snapshot(group);

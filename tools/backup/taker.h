@@ -29,6 +29,8 @@ class Taker {
 
  private:
   void match_cluster(const std::vector<GroupId>& only);
+  void match_founding() const;
+  void adopt_founding();
   void take_groups(std::uint64_t cut_ns);
   void compare_ends(GroupId group, Index end);
   void take_group(GroupId group, Index end, std::uint64_t cut_ns);
@@ -46,6 +48,7 @@ class Taker {
   Remote::Survey survey_;
   std::set<NodeId> silent_;  // Each question to these nodes would cost a time-out.
   std::uint64_t entries_ = 0;
+  bool is_linked_ = false;  // a checksum has shown that a log continues an earlier run
   ProgressBar bar_;
 };
 
