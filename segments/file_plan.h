@@ -72,9 +72,10 @@ class FilePlan {
   /// A chunk waits for the segment: it is made from any spare, and before this process takes over.
   void hurry() { hurried_ = true; }
   /// The log has so many segments. Retention lets it exceed its limit by a sixteenth and then frees
-  /// that at once. As spares these files take no more space than before, and the log grows into
-  /// them again.
-  void note_log_size(std::size_t segments) { spares_of_trim_ = segments / 16; }
+  /// that at once, and the cleaner frees up to an eighth more. Where writes are padded, these bytes
+  /// lie in more files than their share. As spares the files take no more space than before, and
+  /// the log grows into them again.
+  void note_log_size(std::size_t segments) { spares_of_trim_ = segments / 4; }
   /// So many more retired files may be unlinked only because there are enough spares. The others
   /// wait under their names. Until the first call there is no limit.
   void allow_unlinks(std::size_t count) { unlinks_allowed_ = count; }

@@ -47,7 +47,7 @@ struct Options {
   /// Each chunk has this room; multiple of kBlockBytes, at least batch_bytes_max + 2 * kBlockBytes.
   std::uint32_t chunk_bytes_max = (1u << 20) + 2 * kBlockBytes;
   /// Empty segments that are kept when old ones retire, the prepared one included. More than this,
-  /// the reserve and a sixteenth of the log are unlinked.
+  /// the reserve and a quarter of the log are unlinked.
   std::uint32_t spare_segments_max = 4;
   /// Empty segments that are kept ready behind the active one, the prepared one included. At least
   /// 1. On a full disk they are the reserve (engine/storage/README.md).

@@ -209,9 +209,9 @@ TEST_F(FilePlanTest, ALargeLogKeepsTheSparesThatOneTrimOfItsRetentionFrees) {
   for (std::uint64_t epoch = 3; epoch < 23; ++epoch) {
     files.retire({.epoch = Epoch(epoch), .file_bytes = options_.segment_bytes});
   }
-  files.note_log_size(160);
+  files.note_log_size(40);
   (void)all(files);
-  EXPECT_EQ(files.spare_count(), 1u + 160 / 16);
+  EXPECT_EQ(files.spare_count(), 1u + 40 / 4);
 }
 
 TEST_F(FilePlanTest, TheFilesOfALargeTrimWaitForTheirTurnAndAreReusedMeanwhile) {
