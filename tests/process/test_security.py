@@ -212,8 +212,14 @@ class UsersTest(SecureCase):
         self.assertEqual(other.ask("ClientTrim", first_index=1)[0]["code"], 0)
         for number in range(answered + 1, answered + 4):
             self.assertEqual(flood.receive("ClientTrimReply")[0]["request_id"], number)
+        flood._socket.sendall(encode_frame(KINDS["ClientTrim"], {"request_id": 5001, "first_index": 2**64 - 1}) +
+                              encode_frame(KINDS["ClientRead"], {"request_id": 5002, "from_index": 1}))
         self.admin("user", "revoke", "shop", "--rights", "trim", "--on", 0)
-        wait_until(lambda: flood.receive("ClientTrimReply")[0]["code"] != 0, "a trim that has waited needs the right")
+        # Nothing passes a deletion, so all earlier answers come before that of the read.
+        rest = [flood.receive("ClientTrimReply")[0] for _ in range(answered + 4, 4002)]
+        self.assertNotEqual(rest[-2]["code"], 0, "a trim that has waited needs the right")
+        self.assertEqual(rest[-1]["request_id"], 5001)
+        self.assertEqual(flood.receive("ClientReadReply")[0]["request_id"], 5002)
 
     def test_an_audit_log_that_cannot_be_written_refuses_trims_at_last_and_holds_up_nothing(self) -> None:
         place = Path(self.directory, "audit")

@@ -30,8 +30,12 @@ std::unique_ptr<Gate> Gate::make(io::Io& io, const ShardOptions& options, const 
 void Gate::tick(Connections& all) {
   if (keeper_) keeper_->advance();
   follow_policy(all);
-  waiting_trims_.serve_in_turn(
-      [&](Key key, Trims::Trim& trim) { return serve_waiting(all, key, trim); });
+  // Every other tick leaves a user's audit rate to its requests that wait in their sockets.
+  serves_trims_ = !serves_trims_;
+  if (serves_trims_) {
+    waiting_trims_.serve_in_turn(
+        [&](Key key, Trims::Trim& trim) { return serve_waiting(all, key, trim); });
+  }
   if (io_.now_ns() < next_look_ns_) return;
   next_look_ns_ = io_.now_ns() + kGateLookNs;
   for (const auto& each : all.all()) {
@@ -76,8 +80,11 @@ Gate::Taken Gate::on_request(Connections& all, Inbound& from, const FrameView& f
     // An admin can always lift its own limits.
     const bool is_free = is_of_access && access::allows(guest.rights(), request->act);
     const Key key(from.ref.slot, from.ref.generation);
-    const bool is_trim = frame.kind == FrameKind::kClientTrim;
-    const bool waits = !guest.may_begin(*request) || (is_trim && waiting_trims_.has_some_of(key));
+    // A trim names its index, so later appends may pass it. They may not pass a change of
+    // retention or a deletion, and no change passes another one.
+    const bool is_trim = request->act == access::Act::kTrim;
+    const bool waits = !guest.may_begin(*request) || (access::need_of(request->act).is_audited &&
+                                                      waiting_trims_.has_some_of(key));
     if ((waits && !(is_trim && waiting_trims_.has_room(key, frame))) ||
         (!is_free && !guest.pay_for_request(frame.size_bytes, io_.now_ns()))) {
       show_life(all, from);

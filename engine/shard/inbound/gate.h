@@ -85,6 +85,7 @@ class Gate {
   std::shared_ptr<const access::Policy> policy_;
   std::uint64_t generation_ = 0;  // of it
   Trims waiting_trims_;
+  bool serves_trims_ = false;  // in this tick
   std::uint64_t next_look_ns_ = 0;
 };
 
