@@ -44,9 +44,11 @@ Result<void> hand_over(Group& group, const Members& members) {
   raft::Raft& raft = group.raft;
   const std::size_t count = members.voters.size();
   const std::size_t first = place_of(group.id, members);
+  const bool some_are_valid =
+      std::ranges::any_of(members.voters, [&](NodeId node) { return !has_expired(members, node); });
   for (std::size_t i = first; i < first + count; ++i) {
     const NodeId node = members.voters[i % count];
-    if (has_expired(members, node)) continue;
+    if (some_are_valid && has_expired(members, node)) continue;
     // One that is about to stop may have declined before.
     if (is_close(raft, node) && raft.transfer_leadership(node)) return {};
   }
