@@ -89,6 +89,8 @@ int sluice_session_open(const sluice_session_options* options, sluice_queue* que
     set_unless_zero(to.client.cluster_name, from.cluster_name);
     set_unless_zero(to.client.credentials.tls_dir, from.tls_dir);
     set_unless_zero(to.client.credentials.user, from.user);
+    require(from.password == nullptr || from.password_file == nullptr,
+            "set password or password_file, not both");
     set_unless_zero(to.client.credentials.password, from.password);
     set_unless_zero(to.client.credentials.password_file, from.password_file);
     set_unless_zero(to.client.batch_bytes_max, from.batch_bytes_max);
