@@ -65,6 +65,10 @@ void FilePlan::take_over(Epoch kept, ChunkSeq durable_seq) {
   list_due_ = takes_over_ = true;
 }
 
+std::size_t FilePlan::reusable_count() const {
+  return static_cast<std::size_t>(std::ranges::count_if(retiring_, &Retired::reusable));
+}
+
 void FilePlan::retire(const SegmentInfo& segment) {
   // A file of another size (the option was changed between two runs) is of no use either.
   retiring_.push_back(

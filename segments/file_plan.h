@@ -80,6 +80,8 @@ class FilePlan {
   /// wait under their names. Until the first call there is no limit.
   void allow_unlinks(std::size_t count) { unlinks_allowed_ = count; }
   [[nodiscard]] std::size_t retiring_count() const { return retiring_.size(); }
+  /// Those of them that are whole segments, and so can become spares.
+  [[nodiscard]] std::size_t reusable_count() const;
   /// Spares beyond the reserve.
   [[nodiscard]] std::size_t surplus_spares() const;
   /// Unlinks up to `count_max` spares that the reserve does not need. Returns how many.

@@ -576,7 +576,7 @@ SpaceUse SegmentLog::space_use() const {
   }
   if (prepared_) use.prepared_bytes = options_.segment_bytes;
   use.retained_bytes -= use.prepared_bytes;
-  use.reserve_bytes = files_->spare_count() * options_.segment_bytes;
+  use.reserve_bytes = (files_->spare_count() + files_->reusable_count()) * options_.segment_bytes;
   return use;
 }
 

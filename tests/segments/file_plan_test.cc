@@ -223,6 +223,7 @@ TEST_F(FilePlanTest, TheFilesOfALargeTrimWaitForTheirTurnAndAreReusedMeanwhile) 
   const auto is_unlink = [](const std::string& step) { return step.starts_with("unlink"); };
   EXPECT_EQ(std::ranges::count_if(all(files), is_unlink), 0);
   EXPECT_EQ(files.retiring_count(), 20u);
+  EXPECT_EQ(files.reusable_count(), 20u);
 
   files.allow_unlinks(1);
   EXPECT_EQ(std::ranges::count_if(all(files), is_unlink), 1);
