@@ -30,14 +30,17 @@ class Floor:
             *((*way, f"--poll-us={poll_us}") for poll_us in (100, 400) for way in (
                 ("--disk-depth=4",),
                 ("--disk-depth=2", "--parts=2", "--deeper-bytes=0"),
-                ("--disk-depth=4", "--parts=4", "--deeper-bytes=0"))))
+                ("--disk-depth=4", "--parts=4", "--deeper-bytes=0"))),
+            # Like Sluice: more parts than writes, so that the next write is always ready.
+            *(("--disk-depth=2", f"--parts={parts}", "--deeper-bytes=0") for parts in (4, 8)))
 
     # With a fourth process, polling can take the cores from those that have work.
     CLIENT_WAYS = (("--disk-depth=2", "--parts=2", "--deeper-bytes=0"),
                    ("--disk-depth=4", "--parts=4", "--deeper-bytes=0"))
 
-    def __init__(self, binary, data_dir, client=False):
+    def __init__(self, binary, data_dir, client=False, options=()):
         self.binary, self.data_dir, self.client = binary, data_dir, client
+        self.options = options  # of the runs that count
         self.ways = {}  # by workload
 
     def why_missing(self):
@@ -71,7 +74,7 @@ class Floor:
         return self.ways[workload]
 
     def run(self, workload, rate, seconds, warmup):
-        raw = self.measure(workload, rate, seconds, warmup, self.best_way(workload, rate))
+        raw = self.measure(workload, rate, seconds, warmup, [*self.best_way(workload, rate), *self.options])
         cpu = raw["cpu_us_per_entry"]
         followers = [cpu["follower_1"], cpu["follower_2"]]
         return {

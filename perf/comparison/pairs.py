@@ -15,6 +15,7 @@ from .workloads import Workload
 Result = dict[str, Any]
 # A quarter of the defaults. To fill those and to read them back would take four fifths of each run.
 SHORT_FILL = ("--retain=64MiB", "--segment-bytes=16MiB")
+SHORT_FILE = ("--file-bytes=96MiB",)  # the floor overwrites as much of the disk as those segments take
 
 
 @dataclass
@@ -42,7 +43,7 @@ class Programs:
 
     def run_floor(self, system: str, load: Load) -> Result:
         floor = self.floors.setdefault((system, load.memory),  # it remembers its best options
-                                       own.Floor(self.floor, self.place(load), system == "floor-client"))
+                                       own.Floor(self.floor, self.place(load), system == "floor-client", SHORT_FILE))
         workload = Workload(load.outstanding, load.entry_bytes, batch_bytes_max=load.batch_bytes_max)
         return floor.run(workload, None, self.seconds, self.warmup)
 

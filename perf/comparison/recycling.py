@@ -73,11 +73,10 @@ def watch(files: Files, load: "subprocess.Popen[bytes]", seconds: float,
 
 def count(nodes: Nodes, files: Files, rate: int, seconds: float) -> dict[str, float]:
     nodes.leader()
-    with appending(nodes, 0) as load:
-        if not watch(files, load, FILL_S_MAX, lambda: files.recycled >= 3):
-            raise process.Failed(f"no segments were recycled within {FILL_S_MAX} s")
+    # The log is filled at the same rate: slower writes have more padding, and so need more segments.
     with appending(nodes, rate) as load:
-        watch(files, load, 2 * seconds)  # the spares of the filling are used up
+        if not watch(files, load, FILL_S_MAX, lambda: files.recycled >= max(3, files.new // 2)):
+            raise process.Failed(f"retention did not become steady within {FILL_S_MAX} s")
         files.new = files.recycled = 0
         watch(files, load, 4 * seconds)
     if files.new + files.recycled == 0:
