@@ -43,6 +43,7 @@ class BatchSearch {
   BatchSearch(ChunkSeq seq, std::uint64_t intact_to) : seq_(seq), intact_to_(intact_to) {}
 
   void add(FoundBatch batch);
+  [[nodiscard]] bool has(std::uint64_t checksum) const { return by_checksum_.contains(checksum); }
 
   /// Returns the batches of a run or a gap, with at most one gap among them.
   ///   previous_checksum  of the batch before the run

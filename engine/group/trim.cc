@@ -111,12 +111,16 @@ void Groups::trim(Group& group, Index first) {
     if (!std::exchange(group.trim_sleeps, true)) sleeping_trims_.push_back(group.id);
     return;
   }
-  if (const auto* entry = group.index.find(first)) first = entry->first_index;
+  if (const auto* entry = group.index.find(first)) {
+    // The rest of the trim is due again when a repair has shortened the gap.
+    if (entry->is_gap() && entry->first_index < first) group.trim_due = first;
+    first = entry->first_index;
+  }
   if (first <= group.index.first_index()) return;
   group.producers.forget_committed(group.raft.commit_index());
   const auto snapshot = snapshot_below(group, first);
   if (commit_.make_room(snapshot.size() + kTrimRecordBytes) != storage::GroupCommit::Room::kYes) {
-    group.trim_due = first;
+    group.trim_due = std::max(group.trim_due, first);
     set_due(group);
     return;
   }

@@ -185,7 +185,7 @@ Taken PeerRequests::take_append(PeerSession& from, const wire::AppendRequest& re
         groups_.mark_dirty(*group);
         return Taken::kYes;
     }
-    if (splits_run(*group, *batch)) return keep_waiting(from, *group, rest);
+    if (splits_run(*group, rest, *batch)) return keep_waiting(from, *group, rest);
     if (!links(*group, rest, *batch)) {
       events_.on_log_damaged(
           "group " + std::to_string(group->id.value()) + " contradicts its leader before index " +
@@ -261,8 +261,14 @@ bool PeerRequests::follows(const group::Group& group, const raft::AppendRequest&
 }
 
 /// True if the batch would replace a part of a folded run, which is unfolded then.
-bool PeerRequests::splits_run(const group::Group& group, BatchView batch) {
+bool PeerRequests::splits_run(const group::Group& group, const raft::AppendRequest& request,
+                              BatchView batch) {
   if (batch.first_index() > group.index.last_index()) return false;
+  // Raft refuses these. They must not wait: a gap may never unfold.
+  if (request.term < group.raft.term() ||
+      !group.raft.log().has(request.prev_index, request.prev_term)) {
+    return false;
+  }
   const auto* const entry = group.index.find(batch.first_index());
   if (entry == nullptr || entry->folded == 0 || entry->first_index == batch.first_index() ||
       group.raft.log().has(batch.last_index(), batch.term())) {

@@ -67,7 +67,8 @@ class PeerRequests {
                                 const raft::AppendRequest& request, BatchView batch);
   [[nodiscard]] bool follows(const group::Group& group, const raft::AppendRequest& request,
                              BatchView batch) const;
-  [[nodiscard]] bool splits_run(const group::Group& group, BatchView batch);
+  [[nodiscard]] bool splits_run(const group::Group& group, const raft::AppendRequest& request,
+                                BatchView batch);
   [[nodiscard]] static bool links(const group::Group& group, const raft::AppendRequest& request,
                                   BatchView batch);
 

@@ -320,6 +320,7 @@ void Shard::start() {
   }
   groups_.set_active_version(peer_directories_.active_version());
   members_.start();
+  upkeep_.start();
   for (const auto& group : groups_.all()) groups_.mark_dirty(*group);
   last_tick_ns_ = io_.now_ns();
   io_.timer(tick_, last_tick_ns_ + tick_ns_);

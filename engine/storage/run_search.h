@@ -2,7 +2,7 @@
 // (segments/batch_search.h). Blocks; for start-up.
 #pragma once
 
-#include <optional>
+#include <map>
 #include <string>
 #include <utility>
 
@@ -22,14 +22,13 @@ class RunSearch {
   [[nodiscard]] segments::RunBatches parts_of(const segments::GroupIndex::Entry& run);
 
  private:
-  void read(Epoch epoch);
+  [[nodiscard]] segments::BatchSearch read(Epoch epoch);
 
   io::Io& io_;
   std::string directory_;
   const segments::Options& options_;
   IndexFiles& index_;
-  Epoch epoch_;  // of found_
-  std::optional<segments::BatchSearch> found_;
+  std::map<Epoch, segments::BatchSearch> found_;
 };
 
 }  // namespace sluice::storage

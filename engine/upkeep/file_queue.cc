@@ -14,6 +14,11 @@ void FileQueue::write(std::string name, std::vector<std::byte> bytes, Done done)
   add({std::move(name), false, std::move(bytes), std::move(done)});
 }
 
+void FileQueue::make_directory() {
+  int error = 0;
+  (void)io_.make_directory(directory_.c_str(), error);  // if it fails, so will the write
+}
+
 void FileQueue::remove(std::string path, Done done) {
   add({std::move(path), true, {}, std::move(done)});
 }

@@ -24,6 +24,8 @@ class FileQueue {
 
   /// Durably. A crash leaves the old content or the new one.
   void write(std::string name, std::vector<std::byte> bytes, Done done = {});
+  /// For writes that get no second try. Blocks.
+  void make_directory();
   /// Not durably.
   void remove(std::string path, Done done = {});
   [[nodiscard]] std::string path_of(const std::string& name) const {

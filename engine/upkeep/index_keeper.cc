@@ -219,6 +219,7 @@ void IndexKeeper::on_files_removed() {
 void IndexKeeper::finish() {
   remove_summaries();
   if (context_.commit.full()) return;
+  files_.make_directory();
   if (active_ && active_->last_seq() <= log_.durable_seq()) {
     const Epoch first_epoch = log_.segments().find(active_->epoch())->base.first_epoch;
     files_.write(storage::kCleanStopFileName,

@@ -32,9 +32,17 @@ void Repairer::Range::add(const segments::GroupIndex::Entry& entry) {
   ++batches;
 }
 
+void Repairer::expect(GroupId group, const segments::GroupIndex::Entry& gap) {
+  context_.commit.obstacles().want_unfolded(group, gap);
+  expected_.push_back({group, gap});
+}
+
 void Repairer::tick() {
   const std::size_t count = context_.commit.obstacles().damage().size();
-  if (count == 0 && reviewed_count_ == 0 && repaired_.empty() && holes_.empty()) return;
+  if (count == 0 && reviewed_count_ == 0 && repaired_.empty() && holes_.empty() &&
+      expected_.empty()) {
+    return;
+  }
   const std::uint64_t now_ns = context_.io.now_ns();
   const bool is_news = count != reviewed_count_ && now_ns - reviewed_ns_ >= 100 * kMillisecondNs;
   if (is_news || now_ns >= next_review_ns_) review();
@@ -61,6 +69,19 @@ bool Repairer::is_in_log(const Damaged& damaged) const {
          (entry->folded != 0 || entry->location.offset == at.offset);
 }
 
+std::map<GroupId, Index> Repairer::expected_holes() {
+  std::erase_if(expected_, [this](const Damaged& gap) {
+    return !is_in_log(gap) || context_.commit.obstacles().find_gap(gap.entry) != nullptr;
+  });
+  std::map<GroupId, Index> holes;
+  for (const Damaged& gap : expected_) {
+    if (gap.entry.last_index() <= context_.groups.find(gap.group)->raft.commit_index()) continue;
+    lower_to(holes, gap.group, gap.entry.first_index);
+    next_review_ns_ = reviewed_ns_ + 100 * kMillisecondNs;
+  }
+  return holes;
+}
+
 void Repairer::review() {
   auto& all = context_.commit.obstacles().damage();
   std::erase_if(all, [this](const auto& each) { return !is_in_log(each.second); });
@@ -81,7 +102,7 @@ void Repairer::review() {
     has_older_voter |= link->up() && !context_.can_ask(*link);
   }
   std::map<GroupId, Range> found, lost;
-  std::map<GroupId, Index> holes;
+  std::map<GroupId, Index> holes = expected_holes();
   const std::set<GroupId> held_before = std::exchange(held_back_, {});
   damaged_.clear();
   lost_count_ = 0;

@@ -27,6 +27,8 @@ class Repairer {
   Repairer(Context& context, BatchSource& own_source)
       : context_(context), own_source_(own_source) {}
 
+  /// A gap that the start has made. It is a hole for Raft already while its segment is searched.
+  void expect(GroupId group, const segments::GroupIndex::Entry& gap);
   void tick();
   /// False: nonsense.
   [[nodiscard]] bool on_answer(NodeId from, const Message& answer);
@@ -47,6 +49,7 @@ class Repairer {
   };
 
   void review();
+  [[nodiscard]] std::map<GroupId, Index> expected_holes();
   [[nodiscard]] std::uint32_t absent_peers();
   void tell_raft(std::map<GroupId, Index> holes);
   [[nodiscard]] bool is_in_log(const Damaged& damaged) const;
@@ -61,6 +64,7 @@ class Repairer {
   BatchSource& own_source_;
   std::uint64_t next_review_ns_ = 0, reviewed_ns_ = 0;
   std::size_t reviewed_count_ = 0;
+  std::vector<Damaged> expected_;  // gaps that are not among the obstacles yet
   std::set<GroupId> held_back_;
   std::map<GroupId, Index> holes_;  // as Raft knows them
   ChunkSeq repaired_seq_;           // the chunk with the last repair

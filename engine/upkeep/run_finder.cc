@@ -71,7 +71,7 @@ bool RunFinder::look_at_gaps(Epoch epoch, Segment& segment) {
     any = true;
     if (reads_again)
       segment.wanted.emplace(std::pair(group->id, gap->last_index()), gap->first_index);
-    resolve(*group, Entry(*gap), segment);
+    if (segment.found.has(gap->header_checksum)) resolve(*group, Entry(*gap), segment);
   }
   return any;
 }

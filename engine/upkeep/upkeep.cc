@@ -28,10 +28,10 @@ std::uint64_t bytes_behind_checkpoint(const group::Recovered& recovered) {
 }
 
 /// The node must not lead or acknowledge past a gap, whether somebody reads it or not.
-void want_gaps(const group::Recovered& recovered, storage::Obstacles& obstacles) {
+void want_gaps(const group::Recovered& recovered, Repairer& repairer) {
   for (const auto& [id, group] : recovered.groups) {
     for (std::size_t i = 0; i < group.index.recent_position(); ++i) {
-      if (group.index.batch(i).is_gap()) obstacles.want_unfolded(id, group.index.batch(i));
+      if (group.index.batch(i).is_gap()) repairer.expect(id, group.index.batch(i));
     }
   }
 }
@@ -77,10 +77,12 @@ struct Upkeep::Parts {
 
 Upkeep::Upkeep(Context context, const group::Recovered& recovered)
     : context_(std::move(context)), parts_(std::make_unique<Parts>(context_, recovered)) {
-  want_gaps(recovered, context_.commit.obstacles());
+  want_gaps(recovered, parts_->repairer);
 }
 
 Upkeep::~Upkeep() = default;
+
+void Upkeep::start() { parts_->repairer.tick(); }
 
 void Upkeep::on_chunk_closed(const segments::ChunkWrite& chunk) {
   parts_->keeper.on_chunk_closed(chunk);

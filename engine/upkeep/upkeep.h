@@ -15,6 +15,8 @@ class Upkeep {
   Upkeep(Context context, const group::Recovered& recovered);
   ~Upkeep();
 
+  /// When the groups are made, before they get their first message.
+  void start();
   /// For each chunk, in their order.
   void on_chunk_closed(const segments::ChunkWrite& chunk);
   /// At the end of each round, when the readers have said what they lack.

@@ -90,6 +90,13 @@ class DerivedFilesTest(LimitsCase):
         wait_until(lambda: all(path.exists() for path in summaries), "the summaries are back")
         self.assertNotIn("damaged", self.node.log())
 
+    def test_a_stop_is_recorded_though_the_folder_was_removed_just_before(self):
+        index = self.restarted()
+        self.assert_takes_appends()
+        index.rename(index.with_name("away"))
+        self.stop(1)
+        self.assertTrue((index / "stopped").exists())
+
     def test_summaries_that_cannot_be_written_are_reported_and_cost_no_entry(self):
         index = self.restarted()
         self.node.pause()  # it would make the folder again

@@ -139,6 +139,8 @@ bool MemberChanges::majority_has_caught_up(const group::Group& group, Change& ch
 bool MemberChanges::has_caught_up(const group::Group& group, Change& change, NodeId node) {
   const raft::Progress* const progress = group.raft.progress(node);
   if (progress == nullptr) return false;
+  // Until a leader has committed in its own term, its commit index can be far behind.
+  if (!group.raft.log().has(group.raft.commit_index(), group.raft.term())) return false;
   if (!group::hold_trimmed_part(group, std::span(&node, 1))) return false;
   auto round = std::ranges::find(change.catch_ups, node, &CatchUp::node);
   if (round == change.catch_ups.end())
