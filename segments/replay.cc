@@ -15,8 +15,8 @@ namespace sluice::segments {
 
 void Replay::Segment::note_stamp(std::uint64_t ns) {
   constexpr std::uint64_t kSecond = 1'000'000'000;
-  const std::uint64_t before = stamps.empty() ? 0 : stamps.back().ns;
-  const bool same = !stamps.empty() && (ns > before ? ns - before : before - ns) < kSecond;
+  // The index gets whole seconds. Another rounding here would add to that error.
+  const bool same = !stamps.empty() && stamps.back().ns / kSecond == ns / kSecond;
   if (!same) stamps.push_back({facts.size(), ns});
 }
 
