@@ -6,13 +6,15 @@ import ctypes
 import io
 import itertools
 import logging
-from collections.abc import Callable
+import traceback
+from collections.abc import AsyncGenerator, Callable, Coroutine
 from typing import Any
 
 from . import _abi
 from ._abi import lib
 from ._convert import check, entries_of, number, sized
 from ._events import callback
+from ._hooks import check_methods, data_of, finished, refusal, write_result
 from .machine import Frozen, Position, StateMachine
 
 BUFFER_BYTES = 256 << 10
@@ -24,6 +26,7 @@ class SnapshotFile(io.RawIOBase):
     def __init__(self, handle: int, writes: bool) -> None:
         self._handle = handle
         self._writes = writes
+        self.done_bytes = 0
 
     def readable(self) -> bool:
         return not self._writes and not self.closed
@@ -31,14 +34,19 @@ class SnapshotFile(io.RawIOBase):
     def writable(self) -> bool:
         return self._writes and not self.closed
 
+    def tell(self) -> int:
+        return self.done_bytes
+
     def readinto(self, buffer: Any) -> int:
         room, count = (ctypes.c_char * len(buffer)).from_buffer(buffer), ctypes.c_size_t()
         check(lib.sluice_snapshot_read(self._handle if self.readable() else None, room, len(room), count))
+        self.done_bytes += count.value
         return count.value
 
     def write(self, data: Any) -> int:
         piece, size = sized(data[:BUFFER_BYTES])
         check(lib.sluice_snapshot_write(self._handle if self.writable() else None, piece, size))
+        self.done_bytes += size
         return size
 
 
@@ -50,22 +58,36 @@ class Bridge:
     """It must live until its replica is freed. Each public method is the function of that name in C."""
 
     def __init__(self, machine: StateMachine) -> None:
+        check_methods(machine)
         self.machine = machine
+        self.failure = ""  # the exception of the last call on the machine's thread
+        self._has_entries = False
+        self._warnings: set[str] = set()
         self.keys = itertools.count(1)
-        self.frozen: dict[int, Frozen] = {}
+        self.frozen: dict[int, tuple[Frozen, bool]] = {}
         self.reads: dict[int, Callable[[], None]] = {}
         self.functions = _abi.Machine(**{name: kind(self._guarded(getattr(self, name)))
                                          for name, kind in _abi.MACHINE_FUNCTIONS.items()})
         self.look_function = _abi.Look(self._guarded(self.look))
 
-    @staticmethod
-    def _guarded(method: Callable[..., None]) -> Callable[..., int]:
+    def _warn_once(self, text: str) -> None:
+        if text not in self._warnings:
+            self._warnings.add(text)
+            logging.getLogger("sluice").warning("%s: %s", type(self.machine).__name__, text)
+
+    def _guarded(self, method: Callable[..., None]) -> Callable[..., int]:
+        on_machine_thread = method.__name__ not in ("write", "release")
+
         def call(_user: object, *arguments: object) -> int:
             before, callback.inside = getattr(callback, "inside", False), True
             try:
+                if on_machine_thread:
+                    self.failure = ""
                 method(*arguments)
                 return 0
-            except BaseException:
+            except BaseException as error:
+                if on_machine_thread:
+                    self.failure = "".join(traceback.format_exception_only(error)).strip()
                 logging.getLogger("sluice").exception("%s() of a state machine failed", method.__name__)
                 return 1
             finally:
@@ -73,39 +95,63 @@ class Bridge:
         return call
 
     def apply(self, entries: Any, count: int, after: Any, replies: int) -> None:
-        for i, reply in enumerate(self.machine.apply_batch(entries_of(entries, count), position_at(after))):
+        self._has_entries = True
+        results = self.machine.apply_batch(entries_of(entries, count), position_at(after))
+        if isinstance(results, (Coroutine, AsyncGenerator)) or (isinstance(results, str) and results):
+            raise refusal("apply_batch()", results, "return a list of replies")
+        for i, reply in enumerate(results):
             if reply is not None:
-                check(lib.sluice_reply(replies, i, *sized(reply)))
+                data = data_of("apply()", reply, "return bytes, str or None")
+                check(lib.sluice_reply(replies, i, data, len(data)))
 
     def freeze(self, out: Any) -> None:
         state = self.machine.freeze()
+        if not callable(state):
+            state = data_of("freeze()", state, "return bytes, str or a function")
         out[0] = key = next(self.keys)
-        self.frozen[key] = state if callable(state) else sized(state)[0]
+        self.frozen[key] = state, self._has_entries
 
     def write(self, key: int, writer: int) -> None:
-        state = self.frozen[key]
-        with io.BufferedWriter(SnapshotFile(writer, writes=True), BUFFER_BYTES) as file:
-            if callable(state):
-                state(file)
-            else:
-                file.write(sized(state)[0])
+        state, has_entries = self.frozen[key]
+        raw = SnapshotFile(writer, writes=True)
+        with io.BufferedWriter(raw, BUFFER_BYTES) as file:
+            result = state(file) if callable(state) else state
+            if not write_result(result, file, raw.done_bytes if file.closed else file.tell()):
+                self._warn_once("the snapshot function wrote to its file and also returned data; "
+                                "the snapshot has only what it wrote")
+        if raw.done_bytes == 0 and has_entries:
+            self._warn_once("the snapshot is empty although entries were applied, and it will replace them; "
+                            "check freeze() unless the state is empty")
 
     def release(self, key: int) -> None:
         del self.frozen[key]
 
     def restore(self, position: Any, reader: int) -> None:
-        with io.BufferedReader(SnapshotFile(reader, writes=False), BUFFER_BYTES) as file:
-            self.machine.restore(file, position_at(position))
+        raw = SnapshotFile(reader, writes=False)
+        with io.BufferedReader(raw, BUFFER_BYTES) as file:
+            restore: Callable[..., object] = self.machine.restore
+            result = finished("restore()", restore(file, position_at(position)))
+        self._has_entries |= raw.done_bytes > 0
+        if result is None or result is self.machine or isinstance(result, int):
+            return
+        if isinstance(result, StateMachine):
+            raise refusal("restore()", result, "change this machine, not make another one")
+        self._warn_once(f"restore() returned an object of type {type(result).__name__}, which is not used; "
+                        "it must change the machine itself")
 
     def open(self, out: Any) -> None:
-        held = self.machine.open()
+        held = finished("open()", self.machine.open())
+        self._has_entries = held.index != 0
         out[0] = _abi.Position(*(number("a position", part, 64) for part in (held.index, held.term, held.checksum)))
 
     def clear(self) -> None:
-        self.machine.clear()
+        clear: Callable[[], object] = self.machine.clear
+        finished("clear()", clear())
+        self._has_entries = False
 
     def on_role(self, is_leader: int, term: int) -> None:
-        self.machine.on_role(bool(is_leader), term)
+        on_role: Callable[[bool, int], object] = self.machine.on_role
+        finished("on_role()", on_role(bool(is_leader), term))
 
     def look(self, key: int) -> None:
         self.reads[key]()

@@ -9,7 +9,7 @@ from typing import BinaryIO, Union
 
 from .values import Data, Entry
 
-# The bytes of a snapshot, or a function that writes them to a file.
+# The bytes of a snapshot, or a function that gets a file. It writes them there, or returns or yields them.
 Frozen = Union[Data, Callable[[BinaryIO], object]]
 
 
@@ -26,7 +26,7 @@ class StateMachine(abc.ABC):
     """One thread calls all methods and runs all reads, so the class needs no lock.
 
     An exception stops the replica. Every replica gets the same entries, so answer a bad command with a
-    reply, and do not raise.
+    reply, and do not raise. No method may be async, and only apply_batch() may yield.
     """
 
     @abc.abstractmethod

@@ -71,9 +71,11 @@ class Replica(Generic[M]):
     def status(self) -> ReplicaStatus:
         state = _abi.ReplicaState()
         self._handle.call(lib.sluice_replica_status, state)
+        problem = state.problem.decode(errors="replace")
+        if problem and self._bridge.failure:
+            problem = f"{problem}: {self._bridge.failure}"
         return ReplicaStatus(("starting", "restoring", "running", "stopped")[state.phase], state.leader,
-                             state.applied_index, state.commit_index, state.first_index, state.snapshot_index,
-                             state.problem.decode(errors="replace"))
+                             state.applied_index, state.commit_index, state.first_index, state.snapshot_index, problem)
 
     def close(self) -> None:
         """Waits for the machine's current call. Open requests fail."""

@@ -1,0 +1,97 @@
+"""The results of a state machine's functions. Each one is used, or refused."""
+
+from __future__ import annotations
+
+import inspect
+import io
+from collections.abc import AsyncGenerator, Coroutine, Generator, Iterator
+from typing import Any, BinaryIO, TypeVar
+
+from ._convert import sized
+from .machine import StateMachine
+
+T = TypeVar("T")
+# Such an object runs its code only when it is awaited or iterated.
+LAZY = (Coroutine, AsyncGenerator, Generator, map, filter)
+
+
+def check_methods(machine: StateMachine) -> None:
+    """Refuses methods that a call would not run. Otherwise restore() would fail only after the log is trimmed."""
+    names = ["apply_batch", "freeze", "restore", "open", "clear", "on_role"]
+    if getattr(getattr(machine, "apply_batch", None), "__func__", None) is StateMachine.apply_batch:
+        names.append("apply")  # another apply_batch() may run it in its own way
+    for name in names:
+        method = getattr(machine, name, None)
+        if inspect.iscoroutinefunction(method) or inspect.isasyncgenfunction(method):
+            raise TypeError(f"{name}() of a state machine cannot be async: it runs on a thread without an event loop")
+        if inspect.isgeneratorfunction(method) and name != "apply_batch":
+            raise TypeError(f"{name}() of a state machine cannot yield: it must do its work before it returns")
+
+
+def refusal(name: str, result: object, expected: str) -> TypeError:
+    if isinstance(result, Coroutine):
+        result.close()
+    return TypeError(f"{name} returned an object of type {type(result).__name__}: it must {expected}")
+
+
+def finished(name: str, result: T) -> T:
+    """Raises if the call has only prepared its work, as a decorated `async def` does."""
+    if isinstance(result, LAZY):
+        raise refusal(name, result, "do its work before it returns, without async or yield")
+    return result
+
+
+def is_data(value: Any) -> bool:
+    if isinstance(value, (bytes, str)):
+        return True
+    try:
+        memoryview(value).release()
+    except TypeError:
+        return False
+    return True
+
+
+def data_of(name: str, result: Any, expected: str) -> bytes:
+    try:
+        return sized(result)[0]
+    except TypeError:
+        raise refusal(name, result, expected) from None
+
+
+def write_result(result: Any, file: BinaryIO, written_bytes: int) -> bool:
+    """Adds what a snapshot function has returned to the `written_bytes` that it wrote itself.
+
+    Returns False if it leaves out data: beside a written snapshot, data may be only a note, such as a digest.
+    """
+    name, expected = "the snapshot function", "write to its file, or return or yield bytes, without async"
+    if isinstance(result, (Coroutine, AsyncGenerator)):
+        raise refusal(name, result, expected)
+    if isinstance(result, Iterator) and not isinstance(result, io.IOBase):
+        return write_pieces(result, file)
+    if written_bytes > 0:
+        pieces = result if isinstance(result, (list, tuple)) else [result]
+        return sum(len(sized(piece)[0]) for piece in pieces if is_data(piece)) in (0, written_bytes)
+    if is_data(result):
+        file.write(sized(result)[0])
+    elif isinstance(result, (list, tuple)):
+        write_pieces(iter(result), file)
+    elif not (result is None or result is file or isinstance(result, bool) or result == 0):
+        raise refusal(name, result, expected)
+    return True
+
+
+def write_pieces(pieces: Iterator[Any], file: BinaryIO) -> bool:
+    while True:
+        before = file.tell()
+        try:
+            piece = next(pieces)
+        except StopIteration as end:
+            if is_data(end.value):
+                file.write(sized(end.value)[0])
+                return True
+            return file.closed or write_result(end.value, file, file.tell())
+        if is_data(piece):
+            file.write(sized(piece)[0])
+        # The items of map(file.write, rows) are counts.
+        elif piece is not None and not (isinstance(piece, int) and piece == file.tell() - before):
+            raise TypeError(f"the snapshot function yielded an object of type {type(piece).__name__}, not bytes")

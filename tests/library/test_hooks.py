@@ -1,0 +1,136 @@
+"""The results of a Python state machine's functions are used or refused."""
+
+import functools
+import io
+
+import sluice
+from harness.case import ProcessTest
+from harness.env import free_port, wait_until
+
+
+class Rows(sluice.StateMachine):
+    """`write` gets the file and a copy of the rows."""
+
+    def __init__(self, write=lambda file, rows: file.writelines(rows)):
+        self.rows, self.write = [], write
+
+    def apply(self, entry):
+        self.rows.append(entry.data)
+
+    def freeze(self):
+        return functools.partial(self.write, rows=list(self.rows))
+
+    def restore(self, snapshot, position):
+        self.rows = [snapshot.read()]
+
+
+def rows_with(**methods):
+    return type("Changed", (Rows,), methods)()
+
+
+async def coroutine(*_, **__):
+    pass
+
+
+async def async_generator(*_, **__):
+    yield b"ab"
+
+
+def generator(*_):
+    yield b"ab"
+
+
+def decorated(function):
+    return lambda *arguments: function(*arguments)
+
+
+class HooksTest(ProcessTest):
+    def start(self):
+        address = self.address = getattr(self, "address", None) or f"127.0.0.1:{free_port()}"
+        self.node = self.enterContext(sluice.Node(
+            self.directory + "/node", cluster_name="hooks", listen=address, node_id=1, peers={1: address}, groups=12,
+            shards=1, pin=False, segment_bytes=8 << 20, fsync="never", busy_poll_us=0))
+
+    def fill(self, machines):
+        """Runs each machine on a group of its own, with the rows "a" and "b"."""
+        replicas = [self.node.replicate(group, machine, keep_bytes=1, timeout=60)
+                    for group, machine in enumerate(machines)]
+        for future in [replica.submit(row) for replica in replicas for row in "ab"]:
+            future.result()
+        return replicas
+
+    def assert_rows_survive_a_restart(self, count):
+        self.node.close()
+        self.start()
+        replicas = [self.node.replicate(group, Rows(), timeout=60) for group in range(count)]
+        self.assertEqual([replica.read(lambda m: b"".join(m.rows)) for replica in replicas], [b"ab"] * count)
+
+    def assert_stops(self, replica, reason):
+        self.assertIn(reason, wait_until(lambda: replica.status().problem, "the replica has stopped"))
+
+    def test_a_snapshot_function_may_write_return_or_yield(self):
+        def writes_and_yields(file, rows):
+            file.writelines(rows[:1])
+            yield from rows[1:]
+
+        def returns_from_a_generator(file, rows):
+            yield
+            return b"".join(rows)
+
+        def closes(file, rows):
+            with io.TextIOWrapper(file) as text:
+                return text.write(b"".join(rows).decode())
+
+        writers = [lambda file, rows: b"".join(rows), lambda file, rows: b"".join(rows).decode(),
+                   lambda file, rows: rows, lambda file, rows: (bytearray(row) for row in rows),
+                   lambda file, rows: map(file.write, rows), lambda file, rows: [file.write(row) for row in rows],
+                   lambda file, rows: file.writelines(rows) or b"".join(rows),
+                   writes_and_yields, returns_from_a_generator, closes]
+        self.start()
+        with self.assertNoLogs("sluice", "WARNING"):
+            for replica in self.fill(map(Rows, writers)):
+                replica.snapshot()
+        self.assert_rows_survive_a_restart(len(writers))
+
+    def test_other_results_fail_the_snapshot_and_keep_the_log(self):
+        writers = [coroutine, async_generator, lambda file, rows: {"rows": rows}, lambda file, rows: iter([rows]),
+                   lambda file, rows: io.BytesIO(b"ab"), lambda file, rows: lambda: rows]
+        self.start()
+        with self.assertLogs("sluice", "ERROR") as logs:
+            for replica in self.fill(map(Rows, writers)):
+                self.assertRaises(sluice.Error, replica.snapshot)
+            self.assert_rows_survive_a_restart(len(writers))
+        self.assertIn("TypeError: the snapshot function returned an object of type coroutine", "".join(logs.output))
+
+    def test_a_doubtful_snapshot_is_reported(self):
+        self.start()
+        with self.assertLogs("sluice", "WARNING") as logs:
+            for replica in self.fill([Rows(lambda file, rows: None), Rows(lambda file, rows: file.write(b"x") and "ok")]):
+                replica.snapshot()
+        self.assertIn("the snapshot is empty", "".join(logs.output))
+        self.assertIn("also returned data", "".join(logs.output))
+
+    def test_a_method_that_would_not_run_is_refused(self):
+        self.start()
+        for name in "apply", "apply_batch", "freeze", "restore", "open", "clear", "on_role":
+            for method in [coroutine, async_generator] + [generator] * (name != "apply_batch"):
+                self.assertRaisesRegex(TypeError, name, self.node.replicate, 0, rows_with(**{name: method}))
+        self.assertEqual(self.node.replicate(0, rows_with(apply_batch=generator), timeout=60).propose("x").data, b"ab")
+
+    def test_a_decorated_one_stops_the_replica(self):
+        self.start()
+        restores = [decorated(coroutine), decorated(async_generator), decorated(generator), lambda *_: Rows()]
+        for replica in self.fill(Rows() for _ in restores):
+            replica.snapshot()
+            replica.close()
+        cases = [("restore", {"restore": restore}) for restore in restores]
+        cases += [(name, {name: decorated(coroutine)}) for name in ("open", "on_role", "freeze")]
+        cases += [("clear", {"clear": decorated(coroutine), "open": lambda _: sluice.Position(1, 1, 1)})]
+        with self.assertLogs("sluice", "ERROR"):
+            replicas = [self.node.replicate(group, rows_with(**methods)) for group, (_, methods) in enumerate(cases)]
+            for replica, (name, _) in zip(replicas, cases):
+                self.assert_stops(replica, f"TypeError: {name}() returned")
+            replica = self.node.replicate(len(cases), rows_with(apply_batch=lambda *_: "x"), timeout=60)
+            self.assertRaises(sluice.Error, replica.propose, "x")
+            self.assert_stops(replica, "a list of replies")
+            self.node.close()
