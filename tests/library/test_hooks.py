@@ -1,11 +1,18 @@
-"""The results of a Python state machine's functions are used or refused."""
+"""The results of a Python state machine's functions are used or refused, and its thread keeps its state."""
 
+import contextvars
+import decimal
 import functools
 import io
+import threading
+import weakref
+from concurrent.futures import ThreadPoolExecutor
 
 import sluice
 from harness.case import ProcessTest
 from harness.env import free_port, wait_until
+
+NODE = dict(cluster_name="python", node_id=1, groups=12, shards=1, pin=False, segment_bytes=8 << 20, busy_poll_us=0)
 
 
 class Rows(sluice.StateMachine):
@@ -47,9 +54,7 @@ def decorated(function):
 class HooksTest(ProcessTest):
     def start(self):
         address = self.address = getattr(self, "address", None) or f"127.0.0.1:{free_port()}"
-        self.node = self.enterContext(sluice.Node(
-            self.directory + "/node", cluster_name="hooks", listen=address, node_id=1, peers={1: address}, groups=12,
-            shards=1, pin=False, segment_bytes=8 << 20, fsync="never", busy_poll_us=0))
+        self.node = self.enterContext(sluice.Node(self.directory + "/node", listen=address, peers={1: address}, **NODE))
 
     def fill(self, machines):
         """Runs each machine on a group of its own, with the rows "a" and "b"."""
@@ -97,8 +102,9 @@ class HooksTest(ProcessTest):
                    lambda file, rows: io.BytesIO(b"ab"), lambda file, rows: lambda: rows]
         self.start()
         with self.assertLogs("sluice", "ERROR") as logs:
-            for replica in self.fill(map(Rows, writers)):
-                self.assertRaises(sluice.Error, replica.snapshot)
+            with ThreadPoolExecutor(len(writers)) as pool:  # the pause after a failed snapshot doubles
+                for attempt in [pool.submit(replica.snapshot) for replica in self.fill(map(Rows, writers))]:
+                    self.assertRaises(sluice.Error, attempt.result)
             self.assert_rows_survive_a_restart(len(writers))
         self.assertIn("TypeError: the snapshot function returned an object of type coroutine", "".join(logs.output))
 
@@ -134,3 +140,24 @@ class HooksTest(ProcessTest):
             self.assertRaises(sluice.Error, replica.propose, "x")
             self.assert_stops(replica, "a list of replies")
             self.node.close()
+
+    def test_the_thread_keeps_its_state_until_the_replica_is_closed(self):
+        local, variable, alive = threading.local(), contextvars.ContextVar("variable"), weakref.WeakSet()
+
+        def open(_):
+            local.value = Rows()
+            variable.set(Rows())
+            alive.update([local.value, variable.get()])
+            decimal.getcontext().prec = 4
+            return sluice.Position()
+
+        def describe(*_):
+            return f"{local.value in alive} {variable.get() in alive} {decimal.Decimal(1) / 3}"
+
+        self.start()
+        for _ in range(2):
+            replica = self.node.replicate(0, rows_with(open=open, apply=describe), timeout=60)
+            self.assertEqual(replica.propose("x").data, b"True True 0.3333")
+            self.assertEqual(replica.read(describe), "True True 0.3333")
+            replica.close()
+            self.assertEqual(len(alive), 0)

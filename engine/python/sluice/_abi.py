@@ -98,6 +98,7 @@ FUNCTIONS: dict[str, tuple[Any, ...]] = {
     "code_name": (c_char_p, c_int),
     "last_error": (c_char_p,),
     "queue_new": (c_int, c_size_t, OUT),
+    "queue_descriptor": (c_int, c_void_p),
     "poll": (c_size_t, c_void_p, POINTER(POINTER(Event)), c_size_t, u32),
     "event_free": (None, POINTER(Event)),
     "session_open": (c_int, POINTER(SessionOptions), c_void_p, OUT),

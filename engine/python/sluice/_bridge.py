@@ -6,6 +6,7 @@ import ctypes
 import io
 import itertools
 import logging
+import threading
 import traceback
 from collections.abc import AsyncGenerator, Callable, Coroutine
 from typing import Any
@@ -13,8 +14,9 @@ from typing import Any
 from . import _abi
 from ._abi import lib
 from ._convert import check, entries_of, number, sized
-from ._events import callback
+from ._events import in_callback
 from ._hooks import check_methods, data_of, finished, refusal, write_result
+from ._threads import ThreadState, pause_if_killed
 from .machine import Frozen, Position, StateMachine
 
 BUFFER_BYTES = 256 << 10
@@ -55,12 +57,13 @@ def position_at(pointer: Any) -> Position:
 
 
 class Bridge:
-    """It must live until its replica is freed. Each public method is the function of that name in C."""
+    """It must live until its replica is freed. The methods from apply() on are the functions of C."""
 
     def __init__(self, machine: StateMachine) -> None:
         check_methods(machine)
         self.machine = machine
         self.failure = ""  # the exception of the last call on the machine's thread
+        self._thread_state: ThreadState | None = None
         self._has_entries = False
         self._warnings: set[str] = set()
         self.keys = itertools.count(1)
@@ -69,6 +72,11 @@ class Bridge:
         self.functions = _abi.Machine(**{name: kind(self._guarded(getattr(self, name)))
                                          for name, kind in _abi.MACHINE_FUNCTIONS.items()})
         self.look_function = _abi.Look(self._guarded(self.look))
+
+    def free(self) -> None:
+        """Runs after the replica is freed."""
+        if self._thread_state is not None:
+            self._thread_state.free()
 
     def _warn_once(self, text: str) -> None:
         if text not in self._warnings:
@@ -79,19 +87,24 @@ class Bridge:
         on_machine_thread = method.__name__ not in ("write", "release")
 
         def call(_user: object, *arguments: object) -> int:
-            before, callback.inside = getattr(callback, "inside", False), True
+            thread = threading.get_ident()
+            is_outermost = thread not in in_callback
+            in_callback.setdefault(thread, self if on_machine_thread else None)
             try:
                 if on_machine_thread:
                     self.failure = ""
+                    pause_if_killed(True)
                 method(*arguments)
                 return 0
             except BaseException as error:
                 if on_machine_thread:
-                    self.failure = "".join(traceback.format_exception_only(error)).strip()
+                    self.failure = "".join(traceback.format_exception_only(type(error), error)).strip()
                 logging.getLogger("sluice").exception("%s() of a state machine failed", method.__name__)
                 return 1
             finally:
-                callback.inside = before
+                if is_outermost:
+                    pause_if_killed(False)
+                    in_callback.pop(thread, None)
         return call
 
     def apply(self, entries: Any, count: int, after: Any, replies: int) -> None:
@@ -140,6 +153,7 @@ class Bridge:
                         "it must change the machine itself")
 
     def open(self, out: Any) -> None:
+        self._thread_state = ThreadState()
         held = finished("open()", self.machine.open())
         self._has_entries = held.index != 0
         out[0] = _abi.Position(*(number("a position", part, 64) for part in (held.index, held.term, held.checksum)))

@@ -7,24 +7,62 @@ import itertools
 import os
 import threading
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from concurrent.futures import Future
 from typing import Any, TypeVar
 
 from ._abi import FOREVER, Event, lib
 from ._convert import check, error_of
+from ._threads import gevent_module, refuse_eventlet, sleep_through, start_in_c, start_native
 from .values import Closed, Error
 
 T = TypeVar("T")
 REQUESTS_MAX = 1 << 20
+PAUSE_S = 0.002
 
-# `inside` is true while a thread of Sluice runs the user's code. Waiting there could last for ever.
-callback = threading.local()
+# The threads of Sluice that run the user's code now, by threading.get_ident(). Each value is the object that
+# makes no progress meanwhile. A threading.local would be shared by all greenlets if gevent patches after the import.
+in_callback: dict[int, object] = {}
+os.register_at_fork(after_in_child=in_callback.clear)
 
 
 def refuse_in_callback() -> None:
-    if getattr(callback, "inside", False):
-        raise RuntimeError("a callback or a state machine cannot wait for Sluice: use submit()")
+    if threading.get_ident() in in_callback:
+        raise RuntimeError("a callback or a state machine cannot wait for Sluice: "
+                           "use submit() and add_done_callback()")
+
+
+class Request(Future[T]):
+    """A future that refuses a wait on a thread that it needs for its result."""
+
+    def __init__(self, handle: Handle) -> None:
+        super().__init__()
+        self._needs = handle.needs
+        self.set_running_or_notify_cancel()  # a request cannot be taken back
+
+    def refuse_deadlock(self) -> None:
+        if in_callback.get(threading.get_ident()) in self._needs and not self.done():
+            refuse_in_callback()
+
+    def result(self, timeout: float | None = None) -> T:
+        if timeout is None or timeout > 0:
+            self.refuse_deadlock()
+        return super().result(timeout)
+
+    def exception(self, timeout: float | None = None) -> BaseException | None:
+        if timeout is None or timeout > 0:
+            self.refuse_deadlock()
+        return super().exception(timeout)
+
+    # concurrent.futures.wait() and as_completed() call no method of a future: they add themselves to this list.
+    @property
+    def _waiters(self) -> list[Any]:
+        self.refuse_deadlock()
+        return self._waiter_list
+
+    @_waiters.setter
+    def _waiters(self, waiters: list[Any]) -> None:
+        self._waiter_list = waiters
 
 
 def wait(begin: Callable[[], Future[T]]) -> T:
@@ -38,10 +76,17 @@ class Dispatcher:
 
     @classmethod
     def get(cls) -> Dispatcher:
+        refuse_eventlet()
         with cls._lock:
-            if cls._own is None:
-                cls._own = cls()
-            return cls._own
+            if cls._own is not None:
+                return cls._own
+            own = cls._own = cls()
+        try:  # outside the lock, because gevent runs other greenlets in start()
+            threading.Thread(target=own._run, name="sluice-events", daemon=True).start()
+        except RuntimeError:
+            cls._own = None
+            raise
+        return own
 
     @classmethod
     def forget_parent(cls) -> None:
@@ -52,15 +97,18 @@ class Dispatcher:
         self.tags = itertools.count()
         self.open: dict[int, tuple[Future[Any], Callable[[Event], Any], Handle]] = {}
         check(lib.sluice_queue_new(REQUESTS_MAX, self.queue))
-        threading.Thread(target=self._run, name="sluice-events", daemon=True).start()
 
     def _run(self) -> None:
-        callback.inside = True
+        in_callback[threading.get_ident()] = self
+        green = gevent_module("gevent.socket")
         events = (ctypes.POINTER(Event) * 256)()
-        while True:
-            for i in range(lib.sluice_poll(self.queue, events, len(events), FOREVER)):
+        while self is Dispatcher._own:  # a greenlet also exists in a child process
+            if green:
+                green.wait_read(lib.sluice_queue_descriptor(self.queue))
+            for i in range(lib.sluice_poll(self.queue, events, len(events), 0 if green else FOREVER)):
                 self._resolve(events[i].contents)
                 lib.sluice_event_free(events[i])
+        in_callback.pop(threading.get_ident(), None)
 
     def _resolve(self, event: Event) -> None:
         future, convert = self.open[event.tag][:2]
@@ -81,10 +129,13 @@ os.register_at_fork(after_in_child=Dispatcher.forget_parent)
 class Handle:
     """An object of the C library. No call uses it while or after it is freed."""
 
-    def __init__(self, kind: str, free: Callable[[Any], None]) -> None:
+    def __init__(self, kind: str, free: Callable[[Any], None], machine: object = None) -> None:
+        """`machine` is the value in `in_callback` of a thread that answers the requests."""
         self.pointer = ctypes.c_void_p()
         self.dispatcher = Dispatcher.get()
+        self.needs = (self.dispatcher,) if machine is None else (self.dispatcher, machine)
         self._kind = kind
+        self._freeing = False
         self._free = free
         self._lock = threading.RLock()  # a signal handler may call the object again
 
@@ -101,8 +152,7 @@ class Handle:
             check(function(self.pointer, *arguments))
 
     def submit(self, convert: Callable[[Event], T], function: Any, *arguments: Any) -> Future[T]:
-        future: Future[T] = Future()
-        future.set_running_or_notify_cancel()  # a request cannot be taken back
+        future: Future[T] = Request(self)
         tag = next(self.dispatcher.tags)
         self.dispatcher.open[tag] = future, convert, self
         try:
@@ -113,15 +163,46 @@ class Handle:
         return future
 
     def close(self) -> None:
+        """Is for an object that is freed without a wait."""
         if self.inherited:
             return
         with self._lock:
             pointer, self.pointer = self.pointer, ctypes.c_void_p()
         self._free(pointer)
 
-    def close_and_wait(self) -> None:
-        """Also waits a while for the callbacks of its futures, so that the end of the program loses none."""
-        self.close()
-        deadline = time.monotonic() + (0 if self.inherited or getattr(callback, "inside", False) else 10)
+    def closing(self, then: Callable[[], None] = lambda: None) -> Iterator[float]:
+        """Frees the object on a new thread, and yields pauses until that is done.
+
+        `then` follows on that thread, unless Python cannot start one.
+        A wait in C would block signal handlers and other greenlets. The caller may give up, and begin again later.
+        It also waits a while for the callbacks of the futures, so that the end of the program loses none.
+        """
+        if self.inherited:
+            return
+        self._begin_free(then)
+        while self._freeing:
+            yield PAUSE_S
+        deadline = time.monotonic() + (0 if threading.get_ident() in in_callback else 10)
         while time.monotonic() < deadline and any(each[2] is self for each in self.dispatcher.open.copy().values()):
-            time.sleep(0.002)
+            yield PAUSE_S
+
+    def close_and_wait(self) -> None:
+        sleep_through(self.closing())
+
+    def _begin_free(self, then: Callable[[], None]) -> None:
+        def free(after: Callable[[], None] = lambda: None) -> None:
+            try:
+                self._free(pointer)
+                after()
+            finally:
+                self._freeing = False
+
+        with self._lock:
+            if not self.pointer:
+                return
+            pointer, self.pointer, self._freeing = self.pointer, ctypes.c_void_p(), True
+        try:
+            start_native(lambda: free(then))
+        except RuntimeError:
+            if not start_in_c(free):
+                free()

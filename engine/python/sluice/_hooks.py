@@ -72,7 +72,7 @@ def write_result(result: Any, file: BinaryIO, written_bytes: int) -> bool:
         pieces = result if isinstance(result, (list, tuple)) else [result]
         return sum(len(sized(piece)[0]) for piece in pieces if is_data(piece)) in (0, written_bytes)
     if is_data(result):
-        file.write(sized(result)[0])
+        file.write(data_of(name, result, expected))
     elif isinstance(result, (list, tuple)):
         write_pieces(iter(result), file)
     elif not (result is None or result is file or isinstance(result, bool) or result == 0):

@@ -13,7 +13,7 @@ from typing import Generic, Literal, TypeVar
 from . import _abi
 from ._abi import lib
 from ._convert import Path, batch_of, check, index_of, milliseconds, number, offsets_of, sized, text
-from ._events import Handle
+from ._events import Handle, Request
 from .values import Batch, Data, Error, Fenced, Offset
 
 CODECS = ("none", "lz4", "zstd")  # by their numbers in sluice.h
@@ -48,7 +48,7 @@ class ConsumerBase:
 
     def _unless_lost(self, batch: Batch) -> Future[Batch]:
         """The future has `batch` if the consumer still owns its log, and else the next one."""
-        result: Future[Batch] = Future()
+        result: Future[Batch] = Request(self._handle)
 
         def forward(other: Future[Batch]) -> None:
             if other.exception():
@@ -153,6 +153,10 @@ class SessionBase(Generic[C]):
         handle = Handle("consumer", lib.sluice_consumer_free)
         self._handle.call(lib.sluice_consumer_open, options, handle.pointer)
         return self._consumer_class(self, handle)
+
+    def _closing(self) -> Iterator[float]:
+        self._closer.detach()  # after Ctrl-C, the end of the program does not wait again
+        return self._handle.closing()
 
     def _append(self, group: int, data: Data) -> Future[int]:
         return self._handle.submit(index_of, lib.sluice_append, number("group", group, 32), *sized(data))

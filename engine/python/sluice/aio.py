@@ -9,10 +9,11 @@ import asyncio
 import concurrent.futures
 import contextlib
 import logging
-from collections.abc import AsyncIterator, Callable
+from collections.abc import AsyncIterator, Callable, Iterable
 from typing import Generic, TypeVar
 
 from . import replica
+from ._events import Request, refuse_in_callback
 from ._requests import ConsumerBase, SessionBase
 from .machine import StateMachine
 from .values import Batch, Closed, Data, Error, Offset, Reply
@@ -21,12 +22,29 @@ M = TypeVar("M", bound=StateMachine)
 T = TypeVar("T")
 
 
+def _refuse_deadlock(future: concurrent.futures.Future[T]) -> None:
+    """A callback may have started an event loop on its thread."""
+    if isinstance(future, Request):
+        future.refuse_deadlock()
+
+
+def _wrap(future: concurrent.futures.Future[T], loop: asyncio.AbstractEventLoop | None = None) -> asyncio.Future[T]:
+    _refuse_deadlock(future)
+    return asyncio.wrap_future(future, loop=loop)
+
+
+async def _sleep_through(pauses: Iterable[float]) -> None:
+    for seconds in pauses:
+        await asyncio.sleep(seconds)
+
+
 class Consumer(ConsumerBase):
     _watched: concurrent.futures.Future[Batch] | None = None
     _wake: Callable[[], object]
 
     async def next(self, timeout: float | None = None) -> Batch:
         with self._next() as future:
+            _refuse_deadlock(future)
             loop, ready = asyncio.get_running_loop(), asyncio.Event()
             self._wake = lambda: loop.call_soon_threadsafe(ready.set)
             if self._watched is not future:  # one callback, however often the wait ends early
@@ -44,10 +62,10 @@ class Consumer(ConsumerBase):
             self._wake()
 
     async def commit(self, done: Batch | Offset) -> None:
-        await asyncio.wrap_future(self._commit(done))
+        await _wrap(self._commit(done))
 
     async def logs(self) -> list[int]:
-        return await asyncio.wrap_future(self._logs())
+        return await _wrap(self._logs())
 
     async def __aiter__(self) -> AsyncIterator[Batch]:
         while True:
@@ -81,25 +99,25 @@ class Session(SessionBase[Consumer]):
     def submit(self, group: int, data: Data) -> asyncio.Future[int]:
         """Takes the entry inside this call, so entries have the order of the calls."""
         loop = asyncio.get_running_loop()
-        return asyncio.wrap_future(self._append(group, data), loop=loop)
+        return _wrap(self._append(group, data), loop)
 
     async def read(self, group: int, from_index: int = 0, count_max: int = 1000) -> Batch:
-        return await asyncio.wrap_future(self._read(group, from_index, count_max))
+        return await _wrap(self._read(group, from_index, count_max))
 
     async def end(self, group: int) -> int:
-        return await asyncio.wrap_future(self._end(group))
+        return await _wrap(self._end(group))
 
     async def trim(self, group: int, first: int) -> int:
-        return await asyncio.wrap_future(self._trim(group, first))
+        return await _wrap(self._trim(group, first))
 
     async def offsets(self, name: str) -> dict[int, int]:
-        return await asyncio.wrap_future(self._offsets(name))
+        return await _wrap(self._offsets(name))
 
     async def forget(self, name: str) -> None:
-        await asyncio.wrap_future(self._forget(name))
+        await _wrap(self._forget(name))
 
     async def close(self) -> None:
-        await asyncio.to_thread(self._closer)
+        await _sleep_through(self._closing())
 
     async def __aenter__(self) -> Session:
         return self
@@ -115,16 +133,17 @@ class Replica(Generic[M]):
         self._blocking = blocking
 
     async def propose(self, command: Data) -> Reply:
-        return await asyncio.wrap_future(self._blocking.submit(command))
+        return await _wrap(self._blocking.submit(command))
 
     async def read(self, function: Callable[[M], T], *, stale: bool = False) -> T:
-        return (await asyncio.wrap_future(self._blocking._read(function, stale))).result()
+        return (await _wrap(self._blocking._read(function, stale))).result()
 
     async def snapshot(self) -> int:
-        return await asyncio.wrap_future(self._blocking._snapshot())
+        return await _wrap(self._blocking._snapshot())
 
     def status(self) -> replica.ReplicaStatus:
         return self._blocking.status()
 
     async def close(self) -> None:
-        await asyncio.to_thread(self._blocking.close)
+        refuse_in_callback()
+        await _sleep_through(self._blocking._closing())

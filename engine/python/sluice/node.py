@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import contextlib
 import ctypes
 import logging
 import os
@@ -15,9 +16,10 @@ from . import _abi
 from ._abi import lib
 from ._convert import Path, check, milliseconds, number, text
 from ._events import Handle, refuse_in_callback, wait
+from ._threads import call_blocking
 from .machine import StateMachine
 from .replica import Replica
-from .values import Error
+from .values import Closed, Error
 
 M = TypeVar("M", bound=StateMachine)
 
@@ -50,7 +52,7 @@ class Node:
         self._handle = Handle("node", lib.sluice_node_free)
         self._replicas: set[Replica[Any]] = set()
         self._stopped: Future[None] = Future()
-        check(lib.sluice_node_start(options, self._handle.pointer))
+        call_blocking(lambda: check(lib.sluice_node_start(options, self._handle.pointer)))
         self.port: int = lib.sluice_node_port(self._handle.pointer)
         threading.Thread(target=self._watch, name="sluice-node", daemon=True).start()
         # It refers to the node, so it runs only in close() or at exit: behind younger sessions.
@@ -75,9 +77,10 @@ class Node:
         wait(lambda: self._stopped)
 
     def close(self) -> None:
-        """Closes the replicas, hands the leaderships over, and stops."""
+        """Closes the replicas, hands the leaderships over, and stops. After Ctrl-C, call it again."""
         refuse_in_callback()
-        self._closer()
+        self._closer.detach()  # after Ctrl-C, the end of the program does not wait again
+        self._close()
 
     def __enter__(self) -> Node:
         return self
@@ -87,7 +90,7 @@ class Node:
 
     def _watch(self) -> None:
         try:
-            check(lib.sluice_node_wait(self._handle.pointer))
+            call_blocking(lambda: check(lib.sluice_node_wait(self._handle.pointer)))
             self._stopped.set_result(None)
         except Error as error:
             self._stopped.set_exception(error)
@@ -95,8 +98,11 @@ class Node:
     def _close(self) -> None:
         if self._handle.inherited:
             return
-        for replica in list(self._replicas):
-            replica.close()
-        lib.sluice_node_stop(self._handle.pointer)
-        self._stopped.exception()
+        try:
+            for replica in list(self._replicas):
+                replica.close()
+        finally:  # also after Ctrl-C, the node stops in order
+            with contextlib.suppress(Closed):
+                self._handle.call(lambda node: lib.sluice_node_stop(node) or 0)
+            self._stopped.exception()
         self._handle.close()

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import ctypes
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from concurrent.futures import Future
 from dataclasses import dataclass
 from typing import Any, Generic, TypeVar
@@ -13,6 +13,7 @@ from ._abi import lib
 from ._bridge import Bridge
 from ._convert import index_of, sized
 from ._events import Handle, refuse_in_callback, wait
+from ._threads import sleep_through
 from .machine import StateMachine
 from .values import Data, Error, Reply
 
@@ -37,7 +38,7 @@ class Replica(Generic[M]):
     def __init__(self, node: Handle, options: _abi.ReplicaOptions, machine: M, running: set[Replica[Any]]) -> None:
         self._machine = machine
         self._bridge = Bridge(machine)
-        self._handle = Handle("replica", lib.sluice_replica_free)
+        self._handle = Handle("replica", lib.sluice_replica_free, self._bridge)
         self._running = running
         running.add(self)  # the library calls the bridge, also if the user drops the replica
         try:
@@ -80,7 +81,10 @@ class Replica(Generic[M]):
     def close(self) -> None:
         """Waits for the machine's current call. Open requests fail."""
         refuse_in_callback()
-        self._handle.close_and_wait()
+        sleep_through(self._closing())
+
+    def _closing(self) -> Iterator[float]:
+        yield from self._handle.closing(self._bridge.free)
         self._running.discard(self)
 
     def _snapshot(self) -> Future[int]:

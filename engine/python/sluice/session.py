@@ -10,6 +10,7 @@ from concurrent.futures import Future
 
 from ._events import refuse_in_callback, wait
 from ._requests import ConsumerBase, SessionBase
+from ._threads import sleep_through
 from .values import Batch, Closed, Data, Error, Offset
 
 
@@ -97,8 +98,8 @@ class Session(SessionBase[Consumer]):
         wait(lambda: self._forget(name))
 
     def close(self) -> None:
-        """Closes the consumers, and waits for the requests so far."""
-        self._closer()
+        """Closes the consumers, and waits for the requests so far. Ctrl-C ends only the wait."""
+        sleep_through(self._closing())
 
     def __enter__(self) -> Session:
         return self
