@@ -19,7 +19,8 @@ LeftBatches::iterator reaching(LeftBatches& batches, Index index) {
   return overlaps ? std::prev(at) : at;
 }
 
-/// A batch cuts those that cannot be in one log with it. So a moved batch cuts nothing.
+/// A batch cuts those that cannot be in one log with it. So a moved batch cuts nothing, nor does
+/// one to which a salvage has given a new checksum.
 void put_left(LeftBatches& batches, const LeftBatch& batch) {
   const auto at = reaching(batches, batch.entry.first_index);
   if (at != batches.end()) {
@@ -28,6 +29,10 @@ void put_left(LeftBatches& batches, const LeftBatch& batch) {
       if (!at->second.intact) at->second = batch;
       return;
     }
+    const bool is_resealed = other.term == batch.entry.term &&
+                             other.first_index == batch.entry.first_index &&
+                             other.entry_count == batch.entry.entry_count;
+    if (is_resealed) return;
     if (other.first_index <= batch.entry.last_index() || other.term < batch.entry.term) {
       batches.erase(at, batches.end());
     }
@@ -71,9 +76,16 @@ const LeftBatch* successor_of(const LeftLog& left, const TrimPoint& end) {
   return best;
 }
 
-/// Sets plan.end to the end of what stays of `kept`: a later leader may have replaced its last
-/// batches. But a still later one may have sent them after the cut (Raft, figure 8). Then they are
-/// in a newer segment, and the node has reached that leader's term.
+/// A folded entry has no offset. The cut file of its segment has it too, so it was replaced there.
+bool is_written_before(const GroupIndex::Entry& own, const GroupIndex::Entry& left) {
+  if (own.last_epoch() != left.location.epoch) return own.last_epoch() < left.location.epoch;
+  return own.folded != 0 || own.location.offset < left.location.offset;
+}
+
+/// Sets plan.end to the end of what stays of `kept`. Where the two differ, the log that was written
+/// later counts, whatever its terms: a leader can replace entries by older ones (Raft, figure 8).
+/// If a leader has sent the end of `kept` after the cut, it is in a newer segment, and the node has
+/// reached that leader's term.
 void find_common_end(const GroupIndex& kept, Term kept_term, const LeftLog& left,
                      const std::function<std::optional<std::uint64_t>(Index)>& checksum_at,
                      Continuation& plan) {
@@ -81,8 +93,10 @@ void find_common_end(const GroupIndex& kept, Term kept_term, const LeftLog& left
   for (auto at = left.batches.lower_bound(kept.first_index());
        at != left.batches.end() && at->first <= kept.last_index(); ++at) {
     const GroupIndex::Entry &own = *kept.find(at->first), &other = at->second.entry;
-    if (own.term >= other.term) continue;
-    if (own.location.epoch > other.location.epoch && kept_term > other.term) {
+    const GroupIndex::Entry& last = *kept.find(kept.last_index());
+    if (own.term == other.term) continue;
+    if (own.term > other.term && !is_written_before(last, other)) continue;
+    if (last.last_epoch() > other.location.epoch && kept_term > other.term) {
       plan.dropped = IndexRange{at->first, left.batches.rbegin()->second.entry.last_index()};
       return;
     }

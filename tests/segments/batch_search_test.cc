@@ -218,6 +218,21 @@ TEST_F(LeftAfterACut, TheyDoNotReplaceOlderBatchesThatALaterLeaderHasSentSince) 
   EXPECT_EQ(found.dropped, (IndexRange{Index(1), Index(5)}));
 }
 
+TEST_F(LeftAfterACut, TheyReplaceBatchesOfALaterTermThatWereWrittenBeforeThem) {
+  kept_ = GroupIndex();
+  Entry stale = stream_.index().batch(0);
+  stale.term = kept_term_ = Term(3);
+  stale.location.offset = 8;
+  ++stale.header_checksum;
+  kept_.append(stale, 0);
+  EXPECT_EQ(indexes_of(plan(Holes::kEndTheLog)), (std::vector<std::uint64_t>{1, 2, 3, 4, 5}));
+
+  Entry sent{Index(2), 77, Term(4), {ChunkSeq(9), Epoch(9), 8192, 128}, 1};
+  kept_term_ = sent.term;
+  kept_.append(sent, 0);
+  EXPECT_TRUE(plan(Holes::kEndTheLog).batches.empty()) << "a leader has gone on from there";
+}
+
 TEST(Leftovers, ABatchThatItsSuccessorDoesNotNameIsLost) {
   LeftLog left;
   for (std::uint64_t i = 1; i <= 3; ++i) {
