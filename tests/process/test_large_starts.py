@@ -2,6 +2,7 @@
 
 import os
 import shutil
+import struct
 import subprocess
 import time
 import unittest
@@ -19,6 +20,18 @@ ENTRY_BYTES = 32_768
 def figure(node, file, name):
     lines = Path(f"/proc/{node.process.pid}/{file}").read_text().splitlines()
     return next(int(line.split()[1]) for line in lines if line.startswith(name + ":"))
+
+
+def data_indexes(segment):
+    """The indexes of the first and the last large batch in the file (BatchHeader in wire/format.fbs)."""
+    data, found = segment.read_bytes(), []
+    at = data.find(b"SLUB")
+    while at >= 0:
+        index, size_bytes = struct.unpack_from("<48xQ32xI", data, at)
+        if size_bytes > ENTRY_BYTES:
+            found.append(index)
+        at = data.find(b"SLUB", at + size_bytes)
+    return found[0], found[-1]
 
 
 class LargeCase(ProcessTest):
@@ -73,6 +86,7 @@ class LargeLogTest(LargeCase):
         node = cluster.nodes[1]
         self.grow(cluster, LOG_BYTES)
         damaged = self.segments(node)[0], self.segments(node)[-6]
+        ranges = [data_indexes(segment) for segment in damaged]
         for segment in damaged:
             flip(segment, BLOCK_BYTES + 40)
             flip(summary_of(segment), summary_of(segment).stat().st_size - 20)
@@ -86,12 +100,11 @@ class LargeLogTest(LargeCase):
         self.assertLess(figure(node, "io", "read_bytes"), 1 << 30)
         self.assertLess(figure(node, "status", "VmHWM") * 1024, 400 << 20)
 
-        count = (64 << 20) // ENTRY_BYTES
-        for segment in damaged:
-            index = max(1, (int(segment.stem, 16) - 2) * count * 98 // 100)
-            done = self.sluice("read", "--cluster", node.address, "--from", index, "--count", 3 * count, "--format", "json",
-                               timeout_s=120, check=0)
-            self.assertEqual(done.stdout.count(b"\n"), 3 * count)
+        for segment, (first, last) in zip(damaged, ranges):
+            done = self.sluice("read", "--cluster", node.address, "--from", first, "--count", last - first,
+                               "--format", "json", timeout_s=120, check=0)
+            self.assertEqual(done.stdout.count(b"\n"), last - first)
+            self.assertIn(f"{segment.name} is damaged", node.log())
         self.assertNotIn("no other node has them", node.log())
 
 
