@@ -217,6 +217,20 @@ TEST(Groups, ATrimInsideALostRunEndsBeforeIt) {
   EXPECT_EQ(node.group().index.first_index(), Index(2));
 }
 
+TEST(Groups, ATrimInsideALostGapGoesOnAfterItsRepair) {
+  LoneNode node;
+  lead_with_run(node);
+  node.commit().obstacles().give_up(node.lose(Index(2), Index(5)));
+  ASSERT_EQ(node.groups().propose_trim(node.group(), Index(4)).answer, Answer::kPlaced);
+  node.commit_all();
+  node.groups().apply_trims(node.group());
+  node.groups().do_due_work();
+  EXPECT_EQ(node.group().index.first_index(), Index(2));
+  node.find_lost();
+  node.groups().do_due_work();
+  EXPECT_EQ(node.group().index.first_index(), Index(4));
+}
+
 TEST(Groups, ATrimDropsAWholeRunWithoutUnfoldingIt) {
   LoneNode node;
   lead_with_run(node);

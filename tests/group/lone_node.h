@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "engine/group/groups.h"
+#include "segments/batch_search.h"
 #include "tests/storage/stream_on_disk.h"
 #include "wire/batch.h"
 
@@ -23,6 +24,7 @@ class LoneNode {
   static constexpr std::uint32_t kChunkBytesMax = 64u << 10;
 
   LoneNode() { start(); }
+  explicit LoneNode(std::unique_ptr<io::Io> io) : stream_(std::move(io)) { start(); }
 
   /// A new process. What the one before wrote is on the disk, and not in the tail.
   void start() {
@@ -133,7 +135,28 @@ class LoneNode {
       run.entry_count += batch.entry_count;
       ++run.folded;
     }
+    run.location.offset = 8;  // in the summary
     ASSERT_TRUE(index.fold(run));
+  }
+  /// Makes these batches a gap, as a start would that finds none of them.
+  segments::GroupIndex::Entry lose(Index first, Index last) {
+    fold(first, last);
+    segments::GroupIndex& index = group().index;
+    const auto run = *index.find(first);
+    const auto gap = segments::gap_in(run, first, last, run.header_checksum);
+    commit().log().count_part(gap);
+    index.replace(*index.position_of(first), std::span(&gap, 1));
+    commit().log().release(group().id, run);
+    return gap;
+  }
+  /// Puts the batches in the place of that gap.
+  void find_lost() {
+    segments::GroupIndex& index = group().index;
+    const auto gap = *index.find(folded_.front().first_index);
+    for (const auto& batch : folded_) commit().log().count_part(batch);
+    index.replace(*index.position_of(gap.first_index), folded_);
+    commit().log().release(group().id, gap);
+    groups().on_unfolded(group());
   }
   /// Unfolds that run. False: nobody has asked for it.
   [[nodiscard]] bool unfold_if_wanted() {

@@ -89,6 +89,15 @@ INSTANTIATE_TEST_SUITE_P(Policies, PeerDirectoriesTest,
                                          FsyncPolicy::Kind::kNever),
                          [](const auto& kind) { return name_of(kind.param); });
 
+TEST_P(PeerDirectoriesTest, AfterACutOnlyADirectoryThatHasTakenPartIsMet) {
+  peers_->set_forgetful(true);
+  EXPECT_EQ(peers_->meet(kPeer, kNew, kVersion), Answer::kLater);
+  peers_->vouch(kPeer, kOld);
+  EXPECT_EQ(meet(kPeer, kOld), Answer::kSame);
+  peers_->vouch(kPeer, kNew);
+  EXPECT_EQ(meet(kPeer, kNew), Answer::kOther);
+}
+
 TEST_P(PeerDirectoriesTest, S105_AVersionIsWrittenWhenAllOthersHaveOfferedIt) {
   EXPECT_EQ(peers_->active_version(), 1) << "nobody was met";
   ASSERT_EQ(meet(kPeer, kOld, 1), Answer::kSame);

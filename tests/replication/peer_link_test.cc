@@ -365,6 +365,21 @@ TEST_F(PeerLinkTest, AFollowerCutsInsideAFoldedRunAfterTheUnfolding) {
   EXPECT_EQ(index.last_term(), Term(2));
 }
 
+TEST_F(PeerLinkTest, ARefusedBatchThatBeginsInsideAGapDoesNotWaitForItsRepair) {
+  using Taken = net::Connection::Taken;
+  Receiver receiver(io_, *link_->connection(), 16);
+  const segments::GroupIndex& index = receiver.group().index;
+  std::vector<segments::TrimPoint> ends(1);
+  for (const std::uint64_t term : {1u, 3u, 3u, 3u, 3u}) {
+    ASSERT_EQ(receiver.append(Term(term), ends.back()), Taken::kYes);
+    ends.push_back({index.last_index(), index.last_term(), index.last_checksum()});
+  }
+  receiver.node().lose(Index(2), Index(5));
+  EXPECT_EQ(receiver.append(Term(2), {Index(3), Term(2), 77}), Taken::kYes) << "a deposed leader";
+  EXPECT_EQ(receiver.append(Term(4), {Index(3), Term(2), 77}), Taken::kYes) << "another log";
+  EXPECT_EQ(index.find(Index(2))->last_index(), Index(5));
+}
+
 TEST_F(PeerLinkTest, BatchesThatNeedSeveralFramesLeaveInOneSend) {
   constexpr std::size_t kBatches = 10, kEntryBytes = 20'000;
   send_what_is_due();

@@ -129,6 +129,25 @@ TEST_F(MemberChangesTest, AVoterLeavesOnlyWhenAMajorityOfTheOthersHasCaughtUp) {
   EXPECT_EQ(now().voters, (std::vector{kSelf, kSecond}));
 }
 
+TEST_F(MemberChangesTest, TheOldCommitIndexOfANewLeaderProvesNoCatchUp) {
+  raft::Raft& raft = node_.group().raft;
+  for (int i = 0; i < 3; ++i) turn({kSecond, kThird});
+  const Index old = raft.commit_index();
+  ASSERT_EQ(node_.propose(100).answer, group::Proposed::Answer::kPlaced);
+  change({.kind = catalogue::Change::Kind::kRemove, .node = kThird});
+  node_.follow(kThird);
+  node_.win_votes();
+  node_.groups().propose_noop(node_.group());
+  turn({});
+  raft.on_append_sent(kSecond, raft.plan_append(kSecond).value().last_index, 100);
+  raft.step(kSecond, raft::AppendReply{.term = raft.term(), .match_index = old});
+  ASSERT_EQ(raft.progress(kSecond)->counted_index(), old);
+  while (raft.commit_index() < node_.group().index.last_index()) turn({kThird});
+  for (int i = 0; i < 8; ++i) turn({kThird});
+  EXPECT_FALSE(now().joint());
+  EXPECT_EQ(waits_for(), kSecond);
+}
+
 TEST_F(MemberChangesTest, AGroupRestsWhileTheNewNodeWaitsForItsEntries) {
   raft::Raft& raft = node_.group().raft;
   for (int i = 0; i < 4; ++i) turn({kSecond, kThird, kNew});
