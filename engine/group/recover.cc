@@ -45,7 +45,7 @@ class Recovery {
       return std::unexpected(failed("repairing the manifest of " + directory_, -result));
     }
     lost_ = storage::has_lost_mark(io_, directory_);
-    if (lost_) mark_ = storage::read_lost_mark(io_, directory_);
+    if (auto why = lost_ ? read_mark() : ""; !why.empty()) return std::unexpected(std::move(why));
     if (how_.uses_digests) usable_digests_ = index_.digests();
     for (;;) {
       Recovered recovered;
@@ -58,6 +58,23 @@ class Recovery {
  private:
   /// True: the files have to be read again.
   using Again = std::expected<bool, std::string>;
+
+  std::string read_mark() {
+    (void)storage::remove_temporaries(io_, directory_);  // copies that a kill has interrupted
+    mark_ = storage::read_lost_mark(io_, directory_);
+    if (!mark_.reason.empty()) return {};
+    // It may have said that the log fits no other node any more, and may have held any segment.
+    if (!how_.accepts_loss) {
+      return storage::lost_mark_path(directory_) +
+             " is empty or cannot be read, so the state of the log is not known; replace this "
+             "node, or use 'sluice recover' if the other nodes are lost";
+    }
+    const auto manifest = storage::read_manifest(io_, directory_, options_);
+    if (!manifest) return manifest.error();
+    mark_.reason = "an earlier start has found damage";
+    if (*manifest) mark_.held_to = std::max((*manifest)->kept, (*manifest)->last);
+    return {};
+  }
 
   Again read(Recovered& recovered) {
     if (auto why = list(); !why.empty()) return std::unexpected(std::move(why));
@@ -76,12 +93,12 @@ class Recovery {
     if (!found) return std::unexpected(found.error());
     if (distrust_digests(found->outdated_digests)) return true;
     digests_ = std::move(found->digests);
-    if (!found->verdict) return on_damage(found->verdict.error(), found->scans);
+    if (!found->verdict) return on_damage(found->verdict.error(), &found->scans);
     segments::Verdict& verdict = *found->verdict;
     auto states = replay.finish(verdict);
     if (distrust_digests(unreadable_digests_)) return true;
     if (!unreadable_.empty()) return on_unreadable_runs();
-    if (!states) return on_damage(states.error(), {});
+    if (!states) return on_damage(states.error(), nullptr);
     const bool any_broken =
         std::ranges::any_of(*states, [](const auto& each) { return each.second.broken; });
     if (any_broken && distrust_all_digests()) return true;
@@ -96,10 +113,13 @@ class Recovery {
       if (auto why = hold_segments(verdict.end); !why.empty())
         return std::unexpected(std::move(why));
     }
-    // A mark that cannot be read may name any segment.
-    const bool holds_all = lost_ && mark_.reason.empty() && !verdict.end.segments.empty();
-    verdict.end.held_to = holds_all ? verdict.end.segments.back().epoch : mark_.held_to;
-    if (how_.rewrites && !any_broken) segments::shorten(options_, verdict);
+    if (lost_ && how_.accepts_loss && !std::exchange(mark_.keeps_files, true)) {
+      if (auto why = write_mark(); !why.empty()) return std::unexpected(std::move(why));
+    }
+    verdict.end.held_to = mark_.held_to;
+    // After a cut, the place of a batch tells whether it is older than the files that were set
+    // aside.
+    if (how_.rewrites && !lost_) segments::shorten(options_, verdict);
     recovered.bytes_read = found->bytes_read;
     recovered.peers = replay.peers();
     add_copy_of_peers(recovered);
@@ -109,6 +129,7 @@ class Recovery {
     recovered.torn_tail = verdict.torn_tail;
     recovered.lost = lost_;
     recovered.goes_alone = mark_.goes_alone;
+    recovered.keeps_files = mark_.keeps_files;
     recovered.loss = loss_;
     recovered.cut_files = storage::cut_files_in(names_);
     if (auto why = tidy_index(recovered); !why.empty()) return std::unexpected(std::move(why));
@@ -164,8 +185,14 @@ class Recovery {
 
   /// The batches of a broken log are voided, and no file that was set aside has them.
   std::string hold_segments(const segments::StreamEnd& end) {
+    // The newer segments have only what take_back() has copied.
+    if (mark_.goes_alone && cuts_ == 0) return {};
     if (mark_.held_to >= end.segments.back().epoch) return {};
     mark_.held_to = end.segments.back().epoch;
+    return write_mark();
+  }
+
+  std::string write_mark() {
     const auto result = storage::write_lost_mark(io_, directory_, mark_);
     return result < 0 ? failed("writing " + storage::lost_mark_path(directory_), -result) : "";
   }
@@ -216,9 +243,10 @@ class Recovery {
     return true;
   }
 
-  /// `scans`: none if the chunks are sound, and the batches of a group are not.
+  /// `scans`: nullptr if the chunks are sound, and the batches of a group are not. They are empty
+  /// if a cut has set all segments aside, and did not get to write its manifest.
   Again on_damage(const std::vector<segments::Damage>& damage,
-                  const std::vector<segments::SegmentScan>& scans) {
+                  const std::vector<segments::SegmentScan>* scans) {
     if (distrust_all_digests()) return true;
     if (!may_salvage(scans)) {
       return std::unexpected("the log in " + directory_ +
@@ -231,8 +259,8 @@ class Recovery {
     lost_ = true;
     mark_.reason = loss_;
     auto result = storage::write_lost_mark(io_, directory_, mark_);
-    if (result >= 0 && !scans.empty()) {
-      result = storage::cut_stream(io_, directory_, options_, *manifest_, scans);
+    if (result >= 0 && scans != nullptr) {
+      result = storage::cut_stream(io_, directory_, options_, *manifest_, *scans);
     }
     // Those of the segments that stay are still good.
     if (how_.uses_digests) usable_digests_ = index_.digests();
@@ -248,7 +276,7 @@ class Recovery {
   }
 
   /// Not if a person has to look: at a disk that is not mounted, or a file that is not of this log.
-  [[nodiscard]] bool may_salvage(const std::vector<segments::SegmentScan>& scans) const {
+  [[nodiscard]] bool may_salvage(const std::vector<segments::SegmentScan>* scans) const {
     if (!how_.salvages || !manifest_ || cuts_ == kCutsMax) return false;
     const auto is_segment = [](const std::string& name) {
       return segments::parse_segment_name(name).has_value();
@@ -256,9 +284,9 @@ class Recovery {
     const auto is_stranger = [&](const segments::SegmentScan& scan) {
       return scan.header != Errc::kOk && !manifest_->counts(scan.epoch);
     };
-    const bool is_mounted =
-        std::ranges::any_of(names_, is_segment) || !storage::cut_files_in(names_).empty();
-    return is_mounted && std::ranges::none_of(scans, is_stranger);
+    const bool is_mounted = std::ranges::any_of(names_, is_segment) ||
+                            (lost_ && !storage::cut_files_in(names_).empty());
+    return is_mounted && (scans == nullptr || std::ranges::none_of(*scans, is_stranger));
   }
 
   io::Io& io_;

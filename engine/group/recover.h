@@ -34,6 +34,9 @@ struct RecoverOptions {
   std::function<bool()> stopped = {};
   /// An error then names `sluice salvage`.
   bool is_only_voter = false;
+  /// The mark of a cut stream records it (storage::LostMark::keeps_files). Without it, a mark that
+  /// cannot be read is an error.
+  bool accepts_loss = false;
 };
 
 struct Recovered {
@@ -55,8 +58,8 @@ struct Recovered {
 
   /// This start or an earlier one has cut the stream, and the node has not caught up since.
   bool lost = false;
-  bool goes_alone = false;  // as storage::LostMark has it
-  std::string loss;         // the damage, if this start has cut it; for people
+  bool goes_alone = false, keeps_files = false;  // as storage::LostMark has them
+  std::string loss;                              // the damage, if this start has cut it; for people
   std::vector<std::string> cut_files;
 };
 

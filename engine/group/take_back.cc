@@ -89,8 +89,7 @@ class TakingBack {
     return {};
   }
 
-  std::string write(segments::Holes holes, std::vector<TakenBack::Log>& logs) {
-    std::map<GroupId, Continuation> plans;
+  std::string make_plans(segments::Holes holes, std::vector<TakenBack::Log>& logs) {
     for (auto& [id, left] : left_.logs) {
       if (is_deleted(id)) continue;
       const segments::GroupIndex& log = kept_of(id).index;
@@ -101,13 +100,32 @@ class TakingBack {
       if (auto why = prepare(id, plan); !why.empty()) return why;
       if (!plan.batches.empty() || plan.dropped || plan.doubtful != Index{})
         logs.push_back(report_of(id, plan));
-      plans.emplace(id, std::move(plan));
+      plans_.emplace(id, std::move(plan));
     }
+    return {};
+  }
+
+  /// An eighth more is for chunk headers, padding and summaries. The reserve must stay whole.
+  [[nodiscard]] std::uint64_t needed_bytes() const {
+    std::uint64_t bytes = 0;
+    for (const auto& [id, plan] : plans_) {
+      for (const LeftBatch& batch : plan.batches) bytes += batch.entry.location.size_bytes;
+    }
+    if (bytes == 0) return 0;
+    bytes += bytes / 8 + (options_.reserve_segments + 2) * options_.segment_bytes;
+    const std::size_t empty = kept_.end.spares.size() + kept_.end.unused.size();
+    return bytes - std::min(bytes, empty * options_.segment_bytes);
+  }
+
+  std::string write() {
     if (auto why = begin(); !why.empty()) return why;
     StreamWriter writer(io_, directory_, options_);
-    write_states(plans, writer);
-    std::string why = write_batches(plans, writer);
-    if (why.empty()) writer.finish();
+    write_starts(writer);
+    std::string why = write_batches(writer);
+    if (why.empty()) {
+      write_terms(writer);
+      writer.finish();
+    }
     writer.end();
     return why.empty() ? writer.failure() : why;
   }
@@ -195,35 +213,39 @@ class TakingBack {
     return log;
   }
 
-  /// No term is used again, and no log ends in a later term than its hard state has.
-  void write_states(const std::map<GroupId, Continuation>& plans, StreamWriter& writer) {
+  void write_starts(StreamWriter& writer) {
     for (auto& [first, page] : left_.deleted) {
       if (const auto own = kept_.deleted.find(first); own != kept_.deleted.end()) {
         for (std::size_t i = 0; i < page.bits.size(); ++i) page.bits[i] |= own->second.bits[i];
       }
       writer.set_deleted(first, page);
     }
-    for (const auto& [id, plan] : plans) {
-      const segments::LeftLog& left = left_.logs.at(id);
-      Term term = std::max(left.term, plan.end.prev_term);
-      if (!plan.batches.empty()) term = std::max(term, plan.batches.back().entry.term);
+    for (const auto& [id, plan] : plans_) {
+      if (plan.start) writer.begin_log(id, *plan.start, left_.logs.at(id).remembered);
+    }
+  }
+
+  /// No term is used again, and no log ends in a later term than its hard state has. The terms come
+  /// last: a second run would take them for proof that a leader has sent the old end of the log.
+  void write_terms(StreamWriter& writer) {
+    for (const auto& [id, plan] : plans_) {
+      const Term term = std::max(left_.logs.at(id).term, plan.end.prev_term);
       if (term > kept_of(id).hard_state.term) writer.set_hard_state(id, term, kNoNode);
-      if (plan.start) writer.begin_log(id, *plan.start, left.remembered);
     }
   }
 
   /// Each group goes on while its next batch is in the file that is in memory. So most files are
   /// read once.
-  std::string write_batches(std::map<GroupId, Continuation>& plans, StreamWriter& writer) {
+  std::string write_batches(StreamWriter& writer) {
     std::multimap<std::uint32_t, std::pair<GroupId, std::size_t>> waiting;  // by file
-    for (const auto& [id, plan] : plans) {
+    for (const auto& [id, plan] : plans_) {
       if (!plan.batches.empty()) waiting.insert({plan.batches.front().file, {id, 0}});
     }
     while (!waiting.empty() && writer.failure().empty()) {
       const std::uint32_t file = waiting.begin()->first;
       auto [id, next] = waiting.extract(waiting.begin()).mapped();
       if (auto why = load(file); !why.empty()) return why;
-      Continuation& plan = plans.at(id);
+      Continuation& plan = plans_.at(id);
       for (; next < plan.batches.size() && plan.batches[next].file == file; ++next) {
         if (auto why = append(plan.batches[next], plan.end, writer); !why.empty()) return why;
       }
@@ -292,6 +314,7 @@ class TakingBack {
   const RecoveredGroup none_{1};
   storage::IndexFiles index_;
   segments::Leftovers left_;
+  std::map<GroupId, Continuation> plans_;
   std::vector<std::string> files_;
   storage::SegmentImage image_;
   std::optional<std::size_t> loaded_;  // the file in image_
@@ -300,10 +323,10 @@ class TakingBack {
 
 }  // namespace
 
-std::expected<TakenBack, std::string> take_back(io::Io& io, const std::string& directory,
-                                                const segments::Options& options,
-                                                RecoverOptions how, segments::Holes holes) {
-  how.keeps_index = how.uses_digests = true;
+std::expected<TakenBack, std::string> take_back(
+    io::Io& io, const std::string& directory, const segments::Options& options, RecoverOptions how,
+    segments::Holes holes, const std::function<bool(const TakenBack&)>& on_plan) {
+  how.keeps_index = how.uses_digests = how.accepts_loss = true;
   // The error sends the only voter to `sluice salvage`, which keeps more.
   how.salvages = holes == segments::Holes::kAreSkipped || !how.is_only_voter ||
                  storage::has_lost_mark(io, directory);
@@ -323,9 +346,10 @@ std::expected<TakenBack, std::string> take_back(io::Io& io, const std::string& d
   }
   report.damage = storage::read_lost_mark(io, directory).reason;
   if (report.damage.empty()) report.damage = kUnknownDamage;
-  if (auto why = work.write(holes, report.logs); !why.empty()) {
-    return std::unexpected(std::move(why));
-  }
+  std::string why = work.make_plans(holes, report.logs);
+  report.needed_bytes = work.needed_bytes();
+  if (why.empty() && (!on_plan || on_plan(report))) why = work.write();
+  if (!why.empty()) return std::unexpected(std::move(why));
   return report;
 }
 

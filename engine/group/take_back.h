@@ -34,16 +34,19 @@ struct TakenBack {
   /// With Holes::kAreSkipped, if the stream is not cut any more: entries that only the files of an
   /// earlier cut have. They cannot return, because new entries have their indexes.
   std::vector<LeftOut> left_out;
+  std::uint64_t needed_bytes = 0;  // free space on the disk for the copy
 };
 
 /// Cuts the stream first if it has damage of unknown content. With Holes::kAreSkipped, no-ops take
 /// the indexes of lost entries, and the batches after them get new checksums. The stream of the
-/// only voter is not cut without that. Errors  for people, one line.
-[[nodiscard]] std::expected<TakenBack, std::string> take_back(io::Io& io,
-                                                              const std::string& directory,
-                                                              const segments::Options& options,
-                                                              RecoverOptions how,
-                                                              segments::Holes holes);
+/// only voter is not cut without that.
+///
+/// `on_plan` gets the report before the logs change: a second run would not find again what this
+/// one drops. If it returns false, they stay as they are.
+/// Errors  for people, one line.
+[[nodiscard]] std::expected<TakenBack, std::string> take_back(
+    io::Io& io, const std::string& directory, const segments::Options& options, RecoverOptions how,
+    segments::Holes holes, const std::function<bool(const TakenBack&)>& on_plan = {});
 
 /// For a node that accepts a loss: no leader will prove that its held segments (StreamEnd::held_to)
 /// may go. So it copies those with entries that the logs lack to *.cut.

@@ -19,17 +19,22 @@ void tell_of_entries(const ShardOptions& options, Notice::Level level, std::stri
   options.on_notice(notice);
 }
 
-void tell_of_stream(const ShardOptions& options, const group::TakenBack& report) {
-  if (report.damage.empty() || !options.on_notice) return;
+void tell_of_taken(const ShardOptions& options, const group::TakenBack& report) {
+  if (!options.on_notice) return;
+  for (const group::TakenBack::Log& log : report.logs) {
+    if (!log.taken) continue;
+    tell_of_entries(options, Notice::Level::kInfo, "entries_taken_back", log.group, *log.taken,
+                    log.plan.lost.empty() ? "taken back" : "taken back, except the lost ones");
+  }
+}
+
+void tell_of_losses(const ShardOptions& options, const group::TakenBack& report) {
+  if (!options.on_notice) return;
   options.on_notice({Notice::Level::kError, "end_lost",
                      "the log in " + directory_of(options) + " was cut: " + report.damage +
                          ". Entries after the last readable one of a group are lost without a "
                          "trace. The files *.cut stay until you delete them"});
   for (const group::TakenBack::Log& log : report.logs) {
-    if (log.taken) {
-      tell_of_entries(options, Notice::Level::kInfo, "entries_taken_back", log.group, *log.taken,
-                      log.plan.lost.empty() ? "taken back" : "taken back, except the lost ones");
-    }
     for (const segments::IndexRange& range : log.plan.lost) {
       tell_of_entries(options, Notice::Level::kError, "entries_dropped", log.group, range,
                       std::string("lost: they are not readable") +
@@ -63,6 +68,18 @@ std::string left_out_text(const std::vector<group::TakenBack::LeftOut>& all) {
          "entries have their indexes. The node can start as it is";
 }
 
+std::expected<group::TakenBack, std::string> take_back_stream(
+    io::Io& io, const ShardOptions& options, bool is_only_voter,
+    const std::function<bool(const group::TakenBack&)>& on_plan) {
+  const Config& config = options.config;
+  return group::take_back(
+      io, directory_of(options), segment_options(options),
+      {.producers_max = producers_max(options),
+       .stopped = config.start_stopped,
+       .is_only_voter = is_only_voter},
+      config.salvage ? segments::Holes::kAreSkipped : segments::Holes::kEndTheLog, on_plan);
+}
+
 }  // namespace
 
 /// The groups follow the catalogue one by one, so a removed node can still vote in some.
@@ -93,27 +110,42 @@ std::expected<std::string, std::string> other_voters(io::Io& io, ShardOptions op
   return "";
 }
 
-std::string take_back_streams(io::Io& io, ShardOptions options, bool is_only_voter) {
-  const Config& config = options.config;
-  bool any_is_cut = false;
+/// The first pass only plans: a node whose logs have begun to change can neither start nor rejoin.
+std::string take_back_streams(io::Io& io, ShardOptions options, bool is_only_voter,
+                              std::optional<std::uint64_t> free_bytes) {
+  std::vector<ShardId> cut;
+  std::uint64_t needed_bytes = 0;
   std::vector<group::TakenBack::LeftOut> left_out;
   for (std::uint32_t shard = 0; shard < options.identity.shards; ++shard) {
     options.shard = ShardId(shard);
-    const std::string directory = directory_of(options);
-    auto why = storage::wait_for_last_writes(io, directory, config.start_stopped);
+    auto why =
+        storage::wait_for_last_writes(io, directory_of(options), options.config.start_stopped);
     if (!why.empty()) return why;
-    const auto report = group::take_back(
-        io, directory, segment_options(options),
-        {.producers_max = producers_max(options),
-         .stopped = config.start_stopped,
-         .is_only_voter = is_only_voter},
-        config.salvage ? segments::Holes::kAreSkipped : segments::Holes::kEndTheLog);
-    if (!report) return report.error();
-    tell_of_stream(options, *report);
-    any_is_cut |= !report->damage.empty();
-    left_out.insert(left_out.end(), report->left_out.begin(), report->left_out.end());
+    const auto plan =
+        take_back_stream(io, options, is_only_voter, [](const auto&) { return false; });
+    if (!plan) return plan.error();
+    if (!plan->damage.empty()) cut.push_back(options.shard);
+    needed_bytes += plan->needed_bytes;
+    left_out.insert(left_out.end(), plan->left_out.begin(), plan->left_out.end());
   }
-  return any_is_cut || left_out.empty() ? "" : left_out_text(left_out);
+  if (cut.empty() && !left_out.empty()) return left_out_text(left_out);
+  if (free_bytes && *free_bytes < needed_bytes) {
+    return "the copy of the entries in the files *.cut needs " +
+           std::to_string(needed_bytes / 1'000'000 + 1) + " MB of space, and the disk has " +
+           std::to_string(*free_bytes / 1'000'000) +
+           " MB. Free some space, or move the data directory to a larger disk. Do not move these "
+           "files away: their entries would be lost";
+  }
+  for (const ShardId shard : cut) {
+    options.shard = shard;
+    const auto report = take_back_stream(io, options, is_only_voter, [&](const auto& plan) {
+      tell_of_losses(options, plan);
+      return true;
+    });
+    if (!report) return report.error();
+    tell_of_taken(options, *report);
+  }
+  return {};
 }
 
 }  // namespace sluice::shard

@@ -2,7 +2,9 @@
 // set aside (engine/group/take_back.h), and notices name the entries that are lost.
 #pragma once
 
+#include <cstdint>
 #include <expected>
+#include <optional>
 #include <string>
 
 #include "engine/io/io.h"
@@ -16,7 +18,9 @@ namespace sluice::shard {
 [[nodiscard]] std::expected<std::string, std::string> other_voters(
     io::Io& io, ShardOptions options, const catalogue::Catalogue& members);
 
-/// Blocks. Returns what is wrong, in one line for people, or nothing.
-[[nodiscard]] std::string take_back_streams(io::Io& io, ShardOptions options, bool is_only_voter);
+/// Blocks. It changes no log unless the copies of all streams fit into `free_bytes`.
+/// Returns what is wrong, in one line for people, or nothing.
+[[nodiscard]] std::string take_back_streams(io::Io& io, ShardOptions options, bool is_only_voter,
+                                            std::optional<std::uint64_t> free_bytes);
 
 }  // namespace sluice::shard

@@ -59,9 +59,22 @@ std::string NodeStart::open_data(std::uint32_t shards_default) {
          std::strerror(-result);
 }
 
+/// Before a shard removes its mark. Else a crash could leave a changed log without the mark, and
+/// with the old members: the node would vote among them.
+std::string NodeStart::write_members() {
+  std::optional<std::int32_t> result;
+  storage::MembersWriter file(io_, config_.data_dir, [&](std::int32_t done) { result = done; });
+  file.write(config_.groups, catalogue::encode(*members_));
+  while (!result) io_.run_once();
+  if (*result >= 0) return {};
+  return "cannot write the file members in " + config_.data_dir + ": " + std::strerror(-*result) +
+         "; run the command again";
+}
+
 std::string NodeStart::prepare_streams(std::optional<std::uint64_t> free_bytes) {
   if (config_.recover_alone) {
-    auto why = take_back_streams(io_, shard_options(ShardId(0)), was_only_voter_);
+    auto why = take_back_streams(io_, shard_options(ShardId(0)), was_only_voter_, free_bytes);
+    if (why.empty()) why = write_members();
     if (!why.empty()) return why;
   }
   if (config_.shards == identity_.shards) return {};

@@ -56,6 +56,7 @@ class NodeStart {
   [[nodiscard]] std::string open_members();
   [[nodiscard]] std::string list_problem(const catalogue::Catalogue& members) const;
   [[nodiscard]] std::string leave_alone(catalogue::Catalogue& members);
+  [[nodiscard]] std::string write_members();
   [[nodiscard]] std::string open_access();
   [[nodiscard]] std::string bind();
   [[nodiscard]] int bind(const io::Endpoint& endpoint);

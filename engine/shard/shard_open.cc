@@ -62,17 +62,18 @@ std::expected<std::unique_ptr<Shard>, std::string> Shard::open(io::Io& io, Optio
   if (auto why = storage::wait_for_last_writes(io, directory, stopped); !why.empty()) {
     return std::unexpected(std::move(why));
   }
-  auto recovered =
-      group::recover(io, directory, segment_options(options),
-                     {.producers_max = producers_max(options),
-                      .uncommitted_bytes_max = 4 * options.config.uncommitted_bytes_max,
-                      .rewrites = true,
-                      .keeps_index = true,
-                      .uses_digests = true,
-                      .salvages = can_rejoin(options),
-                      .stopped = stopped,
-                      .is_only_voter = options.members->with(catalogue::State::kVoter) ==
-                                       std::vector{options.identity.node}});
+  auto recovered = group::recover(
+      io, directory, segment_options(options),
+      {.producers_max = producers_max(options),
+       .uncommitted_bytes_max = 4 * options.config.uncommitted_bytes_max,
+       .rewrites = true,
+       .keeps_index = true,
+       .uses_digests = true,
+       .salvages = can_rejoin(options),
+       .stopped = stopped,
+       .is_only_voter =
+           options.members->with(catalogue::State::kVoter) == std::vector{options.identity.node},
+       .accepts_loss = options.config.accept_data_loss || options.config.recover_alone});
   if (!recovered) return std::unexpected(recovered.error());
   if (recovered->goes_alone && !options.config.recover_alone) {
     return std::unexpected("'sluice recover' or 'sluice salvage' has changed the log in " +
@@ -91,7 +92,7 @@ std::expected<std::unique_ptr<Shard>, std::string> Shard::open(io::Io& io, Optio
                            std::to_string(recovered->batch_bytes_max) +
                            " bytes; start the node with --batch-bytes-max of at least that");
   }
-  if (options.config.accept_data_loss || options.config.recover_alone) {
+  if (recovered->keeps_files) {
     auto why =
         group::keep_held_segments(io, directory, segment_options(options), *recovered, stopped);
     if (!why.empty()) return std::unexpected(std::move(why));

@@ -18,6 +18,7 @@ namespace {
 constexpr const char* kCutSuffix = ".cut";
 constexpr std::string_view kHeldWords = "\nheld: the segments up to ";
 constexpr std::string_view kAloneWords = "\nalone: sluice recover or salvage has begun";
+constexpr std::string_view kAcceptedWords = "\naccepted: a loss of entries; the files *.cut stay";
 
 std::string directory_above(const std::string& path) { return path.substr(0, path.rfind('/')); }
 
@@ -128,6 +129,7 @@ LostMark read_lost_mark(io::Io& io, const std::string& shard_directory) {
     mark.held_to = segments::parse_segment_name(rest.substr(0, rest.find('\n'))).value_or(Epoch{});
   }
   mark.goes_alone = text.contains(kAloneWords);
+  mark.keeps_files = text.contains(kAcceptedWords);
   return mark;
 }
 
@@ -142,6 +144,7 @@ std::int32_t write_lost_mark(io::Io& io, const std::string& shard_directory, con
   }
   std::string text = mark.reason;
   if (mark.goes_alone) text.append(kAloneWords);
+  if (mark.keeps_files) text.append(kAcceptedWords);
   if (mark.held_to != Epoch{}) text.append(kHeldWords).append(segments::segment_name(mark.held_to));
   text += "\n";
   const auto result =

@@ -25,6 +25,8 @@ struct LostMark {
   /// `sluice recover` or `salvage` has begun to change the logs, so they fit no other node any
   /// more.
   bool goes_alone = false;
+  /// An operator has accepted a loss. So no leader proves that the cut files are not the only copy.
+  bool keeps_files = false;
 };
 
 [[nodiscard]] std::string peers_path(const std::string& shard_directory);

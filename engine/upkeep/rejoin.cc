@@ -14,14 +14,17 @@ constexpr std::uint64_t kFirstReminderNs = 5 * kSecondNs, kReminderPauseNs = 60 
 
 }  // namespace
 
-Rejoin::Rejoin(Context& context, FileQueue& files, bool lost, std::vector<std::string> cut_files)
+Rejoin::Rejoin(Context& context, FileQueue& files, bool lost, std::vector<std::string> cut_files,
+               bool keeps_files)
     : context_(context),
       files_(files),
       phase_(lost ? Phase::kAsking : Phase::kDone),
       cut_files_(std::move(cut_files)),
+      keeps_files_(keeps_files),
       number_(lost ? context.io.random() : 0),
       next_reminder_ns_(context.io.now_ns() + kFirstReminderNs) {
-  if (lost && accepts_loss()) phase_ = Phase::kFollowing;
+  const bool asks_nobody = context.config.accept_data_loss || context.config.recover_alone;
+  if (lost && asks_nobody) phase_ = Phase::kFollowing;
 }
 
 void Rejoin::tick() {
@@ -135,7 +138,7 @@ void Rejoin::follow() {
     is_whole &= !raft.unproven() && raft.durable_hard_state() == raft.hard_state();
   }
   if (is_whole) return remove_mark();
-  if (context_.commit.full() && !accepts_loss()) make_room();
+  if (context_.commit.full() && !keeps_files_) make_room();
   remind(
       "no leader has given it all entries yet. If a majority abstains, committed entries may be "
       "gone; to go on with what is left, start these nodes with --accept-data-loss");
@@ -178,7 +181,7 @@ void Rejoin::end_hold() {
 void Rejoin::remove_mark() {
   phase_ = Phase::kRemoving;
   context_.on_rejoined();
-  if (!accepts_loss()) remove_cut_files();
+  if (!keeps_files_) remove_cut_files();
   end_hold();
   files_.remove(storage::lost_mark_path(context_.directory), [this](bool) {
     phase_ = Phase::kDone;

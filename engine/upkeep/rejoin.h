@@ -9,7 +9,7 @@
 // The cut files may be the only copy of entries. Only a full disk lets them go earlier, and only
 // when each group has a leader of a new term: a majority has elected it without this node, so it
 // has all that is committed. If an operator has accepted a loss, no leader proves that, and they
-// stay.
+// stay, also after a restart without that option.
 //
 // The answer of a member that has lost its terms too proves nothing. Every majority that has
 // elected a leader must have a voter whose answer counts. Otherwise the shard waits for an
@@ -31,8 +31,10 @@ namespace sluice::upkeep {
 
 class Rejoin {
  public:
-  /// `lost`: the shard has the mark. `cut_files`: names in its directory.
-  Rejoin(Context& context, FileQueue& files, bool lost, std::vector<std::string> cut_files);
+  /// `lost`: the shard has the mark. `cut_files`: names in its directory. `keeps_files`: as
+  /// storage::LostMark has it.
+  Rejoin(Context& context, FileQueue& files, bool lost, std::vector<std::string> cut_files,
+         bool keeps_files = false);
 
   void tick();
   void on_question(NodeId from, const Message& question);
@@ -55,9 +57,6 @@ class Rejoin {
   [[nodiscard]] NodeId unheard_among(const std::vector<NodeId>& nodes) const;
   [[nodiscard]] std::string what_is_awaited() const;
   void follow();
-  [[nodiscard]] bool accepts_loss() const {
-    return context_.config.accept_data_loss || context_.config.recover_alone;
-  }
   void make_room();
   void remove_cut_files();
   void end_hold();
@@ -69,6 +68,7 @@ class Rejoin {
   FileQueue& files_;
   Phase phase_;
   std::vector<std::string> cut_files_;
+  const bool keeps_files_;
   std::uint64_t number_ = 0;  // random: an answer to an earlier process must not count
   std::uint64_t next_ask_ns_ = 0, next_reminder_ns_;
   std::map<std::pair<NodeId, replication::Lane>, Answer> parts_;

@@ -58,7 +58,7 @@ struct Upkeep::Parts {
                             const Message& own) { (void)repairer.on_answer(context.self, own); }),
         repairer(context, source),
         chains(context),
-        rejoin(context, files, recovered.lost, recovered.cut_files),
+        rejoin(context, files, recovered.lost, recovered.cut_files, recovered.keeps_files),
         peers(context, recovered.peers_file) {}
 
   FileQueue files;

@@ -8,6 +8,7 @@
 
 #include "engine/group/take_back.h"
 #include "engine/storage/lost_end.h"
+#include "engine/storage/segment_image.h"
 #include "engine/storage/small_file.h"
 #include "segments/names.h"
 #include "segments/number_file.h"
@@ -54,6 +55,10 @@ class DamagedStreamTest : public testing::Test {
   [[nodiscard]] std::expected<Recovered, std::string> start(bool salvages = false) {
     return recover(stream_.io(), stream_.root(), options_,
                    {.producers_max = 1, .salvages = salvages});
+  }
+  [[nodiscard]] std::expected<Recovered, std::string> accept_loss() {
+    return recover(stream_.io(), stream_.root(), options_,
+                   {.producers_max = 1, .accepts_loss = true});
   }
   /// Builds the next batch of the log, and does not write it.
   void make_batch() {
@@ -128,6 +133,47 @@ TEST_F(DamagedStreamTest, ASecondCutKeepsTheCopyOfTheFirst) {
   ASSERT_TRUE(take_back(stream_.io(), stream_.root(), options_, {.producers_max = 1},
                         segments::Holes::kEndTheLog));
   EXPECT_EQ(start().value().groups.at(GroupId(0)).index.last_checksum(), checksum_);
+}
+
+/// A cut can set the segments of an interrupted salvage aside too.
+TEST_F(DamagedStreamTest, ABatchWithANewChecksumCutsNoLeftovers) {
+  for (int i = 0; i < 3; ++i) append();
+  seal_batch(std::as_writable_bytes(std::span(batches_[1])), {Term(1), Index(2), 77, 1});
+  place(2, /*moves=*/false);
+  end();
+  storage::SegmentImage image(stream_.io(), /*direct=*/false);
+  ASSERT_EQ(image.read_segment(path_of(1)), "");
+  segments::Leftovers left;
+  left.add(options_, {Epoch(1), image.bytes()});
+  EXPECT_EQ(left.logs.at(GroupId(0)).batches.size(), 3u);
+}
+
+TEST_F(DamagedStreamTest, TheMarkRemembersThatALossWasAccepted) {
+  end();
+  damage(2, 20);
+  EXPECT_FALSE(start(/*salvages=*/true).value().keeps_files);
+  EXPECT_TRUE(accept_loss().value().keeps_files);
+  EXPECT_TRUE(start().value().keeps_files);
+}
+
+TEST_F(DamagedStreamTest, OnlyAnOperatorGoesOnWithAMarkThatCannotBeRead) {
+  end();
+  std::ofstream(storage::lost_mark_path(stream_.root())).close();
+  const auto refused = start(/*salvages=*/true);
+  ASSERT_FALSE(refused);
+  EXPECT_TRUE(refused.error().contains("cannot be read")) << refused.error();
+  ASSERT_TRUE(accept_loss());
+  EXPECT_GE(start().value().end.held_to, Epoch(1));
+}
+
+TEST_F(DamagedStreamTest, AStartRemovesACopyThatAKillHasInterrupted) {
+  end();
+  damage(2, 20);
+  ASSERT_TRUE(start(/*salvages=*/true));
+  const std::string unfinished = storage::temporary_name(stream_.io(), path_of(1) + ".cut");
+  std::ofstream(unfinished) << "a part";
+  ASSERT_TRUE(start());
+  EXPECT_FALSE(fs::exists(unfinished));
 }
 
 TEST_F(DamagedStreamTest, TheFilesOfAnEarlierRejoinDoNotCountForANewCut) {

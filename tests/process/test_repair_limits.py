@@ -209,6 +209,18 @@ class GoingAloneTest(LimitsCase):
         self.assertRegex(self.go_alone("salvage", check=1).stderr.decode(),
                          rf"gone on without entries {self.indexes[103]} to {self.indexes[129]} of group 1")
 
+    def test_recover_names_the_damaged_entries_that_it_takes_back(self):
+        self.fill(size=3)
+        self.stop(1)
+        for number in 2, 3:
+            self.own.forget(number)
+        flip(*find(self.node, needle(60)))
+        segment, at = find(self.node, needle(40))
+        flip(segment, next(chunk for chunk in chunks(segment) if at in chunk).start + 40)
+        shutil.rmtree(Path(self.node.directory, "shard-0/index"))
+        self.assertIn(f"group 0: entries {self.indexes[60]} to {self.indexes[60]} are damaged",
+                      self.go_alone("recover").stdout.decode())
+
     def test_salvage_refuses_while_a_removed_node_votes_in_a_group(self):
         self.own = self.cluster(2, groups=2, **SMALL)
         self.nodes, self.node = self.own.nodes, self.own.nodes[1]

@@ -3,6 +3,8 @@
 #include <gtest/gtest.h>
 
 #include <array>
+#include <filesystem>
+#include <fstream>
 #include <optional>
 
 #include "engine/net/frames.h"
@@ -12,6 +14,7 @@
 #include "tests/client/fake_io.h"
 #include "tests/group/lone_node.h"
 #include "tests/sim/frame_tap.h"
+#include "tests/storage/full_disk_io.h"
 #include "wire/checksum.h"
 
 namespace sluice::upkeep {
@@ -72,7 +75,7 @@ class UpkeepTest : public testing::Test, private replication::PeerLink::Events {
   }
 
   client::FakeIo io_;
-  group::LoneNode node_;
+  group::LoneNode node_{std::make_unique<storage::FullDiskIo>(storage::StreamOnDisk::make_io())};
   const Config config_{};
   replication::PeerDirectories directories_{
       node_.commit(),
@@ -281,6 +284,22 @@ TEST_F(RepairerTest, AnAnswerWithDamagedBytesIsNonsense) {
   EXPECT_EQ(entry().location.offset, damaged_.location.offset);
 }
 
+TEST_F(UpkeepTest, AGapOfTheStartIsAHoleBeforeItsSegmentIsSearched) {
+  const raft::Raft& raft = node_.group().raft;
+  node_.lead();
+  for (int i = 0; i < 2; ++i) ASSERT_EQ(node_.propose().answer, group::Proposed::Answer::kPlaced);
+  BatchSource source(context_, [](const Message&) {});
+  Repairer repairer(context_, source);
+  repairer.expect(node_.group().id, node_.lose(Index(2), Index(3)));
+  repairer.tick();
+  while (raft.durable_index() < Index(3)) node_.write();
+  EXPECT_EQ(raft.commit_index(), Index(1));
+  node_.find_lost();
+  io_.rest_ms(100);
+  repairer.tick();
+  EXPECT_EQ(raft.commit_index(), Index(3));
+}
+
 // --- a lost end ----------------------------------------------------------------------------------
 
 class RejoinTest : public UpkeepTest {
@@ -368,6 +387,81 @@ TEST_F(RejoinTest, ItWaitsForANodeThatOnlyAPeerKnows) {
   EXPECT_TRUE(asked(kThird));
   answer(kThird, 2, {.number = number_}, {kOwn, kSecond});
   EXPECT_FALSE(raft().awaits_term_bound());
+}
+
+/// A cut has set a file aside. The peers are in term 2.
+class CutFilesTest : public UpkeepTest {
+ protected:
+  CutFilesTest() { std::ofstream(path_) << "the only copy"; }
+
+  void add_group_that_lacks_entries_on_a_full_disk() {
+    node_.lead();
+    ASSERT_EQ(node_.propose(60'000).answer, group::Proposed::Answer::kPlaced);
+    const BatchView filler = BatchView::trusted(node_.batch_bytes());
+    node_.groups().add(std::make_unique<group::Group>(
+        GroupId(1), raft::Options{.self = kOwn, .voters = {kOwn, kSecond, kThird}, .lost = true},
+        raft::HardState{}, raft::LogView{}, segments::GroupIndex{}, group::ProducerTable(1)));
+    static_cast<storage::FullDiskIo&>(node_.io()).is_full = true;
+    storage::GroupCommit& commit = node_.commit();
+    while (!commit.full()) {
+      if (commit.make_room(filler.size_bytes()) == storage::GroupCommit::Room::kYes)
+        commit.append_moved(filler);
+      commit.pump();
+      ASSERT_GT(node_.io().pending(), 0u);
+      node_.io().run_once();
+    }
+  }
+  void learn_terms(bool keeps_files) {
+    rejoin_.emplace(context_, files_, /*lost=*/true, std::vector<std::string>{"manifest.cut"},
+                    keeps_files);
+    rejoin_->tick();
+    const std::array items{wire::RepairItem(2, 0, 1, Finding::Found, 0, 0)};
+    for (const NodeId peer : {kSecond, kThird}) {
+      rejoin_->on_answer(peer, {.number = asked(peer).value().number, .items = items});
+    }
+  }
+  void hear_leader(std::uint32_t group, std::uint64_t term) {
+    node_.groups().find(GroupId(group))->raft.hear(kSecond, {.term = Term(term)});
+  }
+  [[nodiscard]] bool stays_in_a_tick() {
+    rejoin_->tick();
+    while (!files_.idle()) node_.io().run_once();
+    return std::filesystem::exists(path_);
+  }
+
+  const std::string path_ = node_.directory() + "/manifest.cut";
+  FileQueue files_{node_.io(), node_.directory()};
+  std::optional<Rejoin> rejoin_;
+};
+
+TEST_F(CutFilesTest, AFullDiskKeepsThemUntilEachGroupHasALeaderOfANewTerm) {
+  ASSERT_NO_FATAL_FAILURE(add_group_that_lacks_entries_on_a_full_disk());
+  learn_terms(/*keeps_files=*/false);
+  EXPECT_TRUE(stays_in_a_tick()) << "no group has a leader";
+  hear_leader(0, 2);
+  hear_leader(1, 2);
+  EXPECT_TRUE(stays_in_a_tick()) << "this node may have elected the leader of group 1";
+  EXPECT_EQ(node_.group().raft.term(), Term(3));
+  EXPECT_TRUE(stays_in_a_tick()) << "the new term has no leader";
+  hear_leader(1, 3);
+  EXPECT_FALSE(stays_in_a_tick());
+}
+
+TEST_F(CutFilesTest, AFullDiskKeepsThemIfAnEarlierStartHasAcceptedALoss) {
+  ASSERT_NO_FATAL_FAILURE(add_group_that_lacks_entries_on_a_full_disk());
+  learn_terms(/*keeps_files=*/true);
+  EXPECT_TRUE(stays_in_a_tick());
+  hear_leader(0, 2);
+  hear_leader(1, 3);
+  EXPECT_TRUE(stays_in_a_tick());
+}
+
+TEST_F(CutFilesTest, TheyGoWithTheMarkUnlessALossWasAccepted) {
+  for (const bool keeps_files : {true, false}) {
+    learn_terms(keeps_files);
+    EXPECT_EQ(stays_in_a_tick(), keeps_files);
+    EXPECT_FALSE(rejoin_->is_under_way());
+  }
 }
 
 }  // namespace

@@ -2091,6 +2091,188 @@ UPKEEP = (
         unit_test="TheyDoNotReplaceOlderBatchesThatALaterLeaderHasSentSince",
     ),
     PlantedBug(
+        "full-disk-needs-no-new-term",
+        ("own",),
+        "On a full disk the cut files go under a leader that this node may have elected.",
+        (
+            Edit(
+                "engine/upkeep/rejoin.cc",
+                "  if (!all_are_new) return;\n",
+                "  (void)all_are_new;\n",
+            ),
+        ),
+        unit_test="AFullDiskKeepsThemUntilEachGroupHasALeaderOfANewTerm",
+    ),
+    PlantedBug(
+        "full-disk-needs-no-leader",
+        ("own",),
+        "On a full disk the cut files go in a new term that has no leader.",
+        (
+            Edit(
+                "engine/upkeep/rejoin.cc",
+                "std::ranges::all_of(groups, is_led)",
+                "std::ranges::any_of(groups, is_led)",
+            ),
+        ),
+        unit_test="AFullDiskKeepsThemUntilEachGroupHasALeaderOfANewTerm",
+    ),
+    PlantedBug(
+        "cut-files-go-after-an-accepted-loss",
+        ("own",),
+        "A node deletes the only copy of entries that its new leader lacks.",
+        (
+            Edit(
+                "engine/upkeep/rejoin.cc",
+                "if (!keeps_files_) remove_cut_files();",
+                "remove_cut_files();",
+            ),
+        ),
+        unit_test="TheyGoWithTheMarkUnlessALossWasAccepted",
+    ),
+    PlantedBug(
+        "accepted-loss-is-forgotten",
+        ("own",),
+        "A restart without --accept-data-loss deletes the cut files.",
+        (
+            Edit(
+                "engine/storage/lost_end.cc",
+                "  mark.keeps_files = text.contains(kAcceptedWords);\n",
+                "",
+            ),
+        ),
+        unit_test="TheMarkRemembersThatALossWasAccepted",
+    ),
+    PlantedBug(
+        "interrupted-recover-rejoins",
+        ("own",),
+        "A node whose logs `sluice recover` has begun to change starts among its old peers.",
+        (
+            Edit(
+                "engine/group/take_back.cc",
+                "    mark.goes_alone = true;\n",
+                "",
+            ),
+        ),
+        unit_test="AfterACrashAtAnyMomentASecondRunBringsAllEntriesBack",
+    ),
+    PlantedBug(
+        "salvage-holds-its-own-copies",
+        ("own",),
+        "A second run of `sluice salvage` takes what the first has written for leftovers.",
+        (
+            Edit(
+                "engine/group/recover.cc",
+                "    if (mark_.goes_alone && cuts_ == 0) return {};\n",
+                "",
+            ),
+        ),
+        unit_test="ASalvageThatIsRepeatedKeepsTheEntriesAfterAHoleAndHasNamedIt",
+    ),
+    PlantedBug(
+        "resealed-batch-cuts-leftovers",
+        ("own",),
+        "A batch to which a salvage has given a new checksum drops all entries after it.",
+        (
+            Edit(
+                "segments/leftovers.cc",
+                "    if (is_resealed) return;\n",
+                "    (void)is_resealed;\n",
+            ),
+        ),
+        unit_test="ABatchWithANewChecksumCutsNoLeftovers",
+    ),
+    PlantedBug(
+        "own-batch-of-a-higher-term-always-wins",
+        ("own",),
+        "`sluice recover` keeps an entry that a leader had replaced, and drops the committed log.",
+        (
+            Edit(
+                "segments/leftovers.cc",
+                "!is_written_before(last, other)",
+                "!is_written_before(last, last)",
+            ),
+        ),
+        unit_test="CommittedEntriesOfAnOlderTermReplaceAStaleOne",
+    ),
+    PlantedBug(
+        "start-moves-the-end-of-a-cut-log",
+        ("own",),
+        "A stale batch that a start has moved passes for one that a leader has sent after the cut.",
+        (
+            Edit(
+                "engine/group/recover.cc",
+                "how_.rewrites && !lost_",
+                "how_.rewrites && !any_broken",
+            ),
+        ),
+        unit_test="CommittedEntriesOfAnOlderTermReplaceAStaleOne",
+    ),
+    PlantedBug(
+        "recover-writes-the-terms-first",
+        ("own",),
+        "A second run of `sluice recover` takes the term of the first for a leader's.",
+        (
+            Edit(
+                "engine/group/take_back.cc",
+                "    write_starts(writer);\n",
+                "    write_starts(writer);\n    write_terms(writer);\n",
+            ),
+        ),
+        unit_test="ASecondRunDoesNotTakeTheTermOfTheFirstForALeaders",
+    ),
+    PlantedBug(
+        "recover-ignores-the-free-space",
+        ("own",),
+        "`sluice recover` fills the disk, and then the node can neither start nor rejoin.",
+        (
+            Edit(
+                "engine/node/going_alone.cc",
+                "    needed_bytes += plan->needed_bytes;\n",
+                "",
+            ),
+        ),
+        unit_test="WithoutSpaceForTheCopyTheNodeCanStillRejoin",
+    ),
+    PlantedBug(
+        "mark-goes-before-the-members",
+        ("own",),
+        "After a crash in `sluice recover`, the node votes among its old peers with a changed log.",
+        (
+            Edit(
+                "engine/node/node_start.cc",
+                "    if (why.empty()) why = write_members();\n",
+                "",
+            ),
+        ),
+        unit_test="TheNewMembersAreStoredBeforeAShardCanRemoveItsMark",
+    ),
+    PlantedBug(
+        "cut-node-meets-any-directory",
+        ("own",),
+        "After a cut, a node without a record of a peer accepts that peer's empty directory.",
+        (
+            Edit(
+                "engine/replication/peer_directories.cc",
+                "  if (doubts(node)) return Answer::kLater;\n",
+                "",
+            ),
+        ),
+        unit_test="AfterACutOnlyADirectoryThatHasTakenPartIsMet",
+    ),
+    PlantedBug(
+        "voters-change-before-they-catch-up",
+        ("own",),
+        "A joint configuration stops all appends until a lagging voter has copied the log.",
+        (
+            Edit(
+                "engine/shard/cluster/member_changes.cc",
+                "node == self || is_current(node) ||",
+                "node != kNoNode || is_current(node) ||",
+            ),
+        ),
+        unit_test="AVoterLeavesOnlyWhenAMajorityOfTheOthersHasCaughtUp",
+    ),
+    PlantedBug(
         "cut-forgets-the-peers",
         ("S56",),
         "After a cut, a node does not know the directories of its peers.",

@@ -5,95 +5,270 @@
 
 #include "engine/group/stream_writer.h"
 #include "engine/io/blocking.h"
+#include "engine/node/node_start.h"
+#include "engine/storage/lost_end.h"
 #include "engine/storage/manifest_file.h"
+#include "engine/storage/members_file.h"
 #include "segments/names.h"
 #include "tests/sim/lab.h"
 
 namespace sluice::sim {
 namespace {
 
+using segments::Holes;
+
 constexpr const char* kStreamPath = "/data/shard-0";
 constexpr std::uint64_t kStreamBatches = 40;
-constexpr segments::Options kStreamOptions{.cluster = ClusterId(7),
-                                           .directory = {9, 9},
-                                           .shard = ShardId(0),
-                                           .segment_bytes = 128u << 10,
-                                           .chunk_bytes_max = 32u << 10};
+constexpr GroupId kLongLog{0}, kShortLog{1};
 
-/// Writes one log over several segments, and returns its last checksum.
-std::uint64_t write_stream(SimIo& io) {
-  int error = 0;
-  EXPECT_TRUE(io.make_directory("/data", error) && io.make_directory(kStreamPath, error));
-  EXPECT_EQ(storage::make_manifest(io, kStreamPath, kStreamOptions, {.counter = 1}), 0);
-  group::StreamWriter writer(io, kStreamPath, kStreamOptions);
-  writer.set_hard_state(GroupId(0), Term(1), kNoNode);
-  const std::vector<std::byte> entry(8000);
-  std::vector<std::uint64_t> buffer(BatchBuilder::size_for(8000) / 8);
-  const auto bytes = std::as_writable_bytes(std::span(buffer));
-  std::uint64_t checksum = 0;
-  for (std::uint64_t index = 1; index <= kStreamBatches; ++index) {
-    BatchBuilder builder(bytes, {.cluster = kStreamOptions.cluster});
-    EXPECT_TRUE(builder.append(entry));
-    const BatchView batch = builder.finish();
-    seal_batch(bytes, {Term(1), Index(index), checksum, 1});
-    checksum = batch.header_checksum();
-    writer.append(batch);
+class TakeBack : public testing::Test {
+ protected:
+  using Words = std::vector<std::uint64_t>;
+  using Program = std::function<void(SimIo&)>;
+
+  static BatchView view(const Words& batch) {
+    return BatchView::trusted(std::as_bytes(std::span(batch)));
   }
-  writer.finish();
-  writer.end();
-  EXPECT_EQ(writer.failure(), "");
-  return checksum;
-}
-
-std::string take_all_back(SimIo& io) {
-  const auto report = group::take_back(io, kStreamPath, kStreamOptions, {.producers_max = 1},
-                                       segments::Holes::kEndTheLog);
-  return report ? "" : report.error();
-}
-
-TEST(TakeBack, AfterACrashAtAnyMomentASecondRunBringsAllEntriesBack) {
-  int crashes_between_batches = 0;
-  for (std::uint64_t events = 1;; events += 2) {
-    SCOPED_TRACE(events);
-    Lab lab(events);
-    std::uint64_t checksum = 0;
-    lab.run_program([&](SimIo& io) {
-      checksum = write_stream(io);
-      EXPECT_GE(io::sync_directory(io, "/data"), 0);
-      EXPECT_GE(io::sync_directory(io, "/"), 0);
-    });
-    Disk& disk = *lab.machines[0].disk;
-    disk.flip(std::string(kStreamPath) + "/" + segments::segment_name(Epoch(1)),
-              segments::kBlockBytes + 40);
-
-    Process& first = lab.start(0, [](SimIo& io) { EXPECT_EQ(take_all_back(io), ""); });
-    for (std::uint64_t i = 0; i < events && !first.ended(); ++i) lab.world.step();
-    if (first.ended()) break;
-    if (events % 4 == 1) {
-      first.kill();
-    } else {
-      first.power_off();
-      disk.crash();
+  /// A batch with one entry of 8,000 bytes, after `before`.
+  [[nodiscard]] Words batch_after(const Words& before, GroupId group, std::uint64_t term) const {
+    Words buffer(BatchBuilder::size_for(8000) / 8);
+    const auto bytes = std::as_writable_bytes(std::span(buffer));
+    BatchBuilder builder(bytes, {.cluster = options_.cluster, .group = group});
+    EXPECT_TRUE(builder.append(std::vector<std::byte>(8000)));
+    (void)builder.finish();
+    seal_batch(bytes, {Term(term), before.empty() ? Index(1) : view(before).last_index().next(),
+                       before.empty() ? 0 : view(before).header_checksum(), 1});
+    return buffer;
+  }
+  void make_stream(SimIo& io) const {
+    int error = 0;
+    EXPECT_TRUE(io.make_directory("/data", error) && io.make_directory(kStreamPath, error));
+    EXPECT_EQ(storage::make_manifest(io, kStreamPath, options_, {.counter = 1}), 0);
+    EXPECT_GE(io::sync_directory(io, "/data"), 0);
+    EXPECT_GE(io::sync_directory(io, "/"), 0);
+  }
+  void write(SimIo& io, const std::function<void(group::StreamWriter&)>& records) const {
+    group::StreamWriter writer(io, kStreamPath, options_);
+    records(writer);
+    writer.finish();
+    writer.end();
+    EXPECT_EQ(writer.failure(), "");
+  }
+  /// It fills several segments.
+  void append_long_log(group::StreamWriter& writer) {
+    writer.set_hard_state(kLongLog, Term(1), kNoNode);
+    Words batch;
+    for (std::uint64_t i = 0; i < kStreamBatches; ++i) {
+      writer.append(view(batch = batch_after(batch, kLongLog, 1)));
     }
-    lab.run();
-
-    lab.run_program([&](SimIo& io) {
-      const auto between =
-          group::recover(io, kStreamPath, kStreamOptions, {.producers_max = 1, .salvages = true});
-      ASSERT_TRUE(between) << between.error();
-      const auto log = between->groups.find(GroupId(0));
-      if (log != between->groups.end() && log->second.index.batch_count() != 0) {
-        EXPECT_TRUE(between->goes_alone) << "it must not rejoin with this log";
-        crashes_between_batches += log->second.index.last_index() < Index(kStreamBatches);
-      }
-      ASSERT_EQ(take_all_back(io), "");
-      const auto after = group::recover(io, kStreamPath, kStreamOptions, {.producers_max = 1});
-      ASSERT_TRUE(after && after->groups.contains(GroupId(0)));
-      EXPECT_EQ(after->groups.at(GroupId(0)).index.last_checksum(), checksum);
-    });
-    ASSERT_FALSE(HasFailure());
+    long_checksum_ = view(batch).header_checksum();
   }
+  /// `stale` is the last entry of the short log, before the long log. A later leader replaces it by
+  /// two entries of the term `newer`. The damage is between them. Returns the stale batch.
+  Words write_replaced_end(SimIo& io, std::uint64_t stale, std::uint64_t newer) {
+    make_stream(io);
+    const Words first = batch_after({}, kShortLog, 1), old = batch_after(first, kShortLog, stale);
+    const Words second = batch_after(first, kShortLog, newer),
+                third = batch_after(second, kShortLog, newer);
+    short_checksum_ = view(third).header_checksum();
+    write(io, [&](group::StreamWriter& writer) {
+      writer.set_hard_state(kShortLog, Term(stale), kNoNode);
+      writer.append(view(first));
+      writer.append(view(old));
+      writer.finish();
+      append_long_log(writer);
+      writer.set_hard_state(kShortLog, Term(5), kNoNode);
+      writer.append(view(second));
+      writer.append(view(third));
+    });
+    damage(io, Index(1), /*of_chunk=*/true);
+    return old;
+  }
+  /// Flips a bit in the header of a batch of the long log, or in that of the chunk that it begins.
+  void damage(SimIo& io, Index index, bool of_chunk) {
+    const segments::Location at = start(io).groups.at(kLongLog).index.find(index)->location;
+    lab_->machines[0].disk->flip(
+        std::string(kStreamPath) + "/" + segments::segment_name(at.epoch),
+        at.offset - (of_chunk ? at.offset % segments::kBlockBytes : 0) + 40);
+  }
+
+  [[nodiscard]] group::Recovered start(SimIo& io) const {
+    auto found = group::recover(io, kStreamPath, options_,
+                                {.producers_max = 1, .rewrites = true, .salvages = true});
+    EXPECT_TRUE(found) << found.error();
+    return found ? std::move(*found) : group::Recovered{};
+  }
+  void take_back(SimIo& io, Holes holes,
+                 const std::function<bool(const group::TakenBack&)>& on_plan = {}) const {
+    const auto report =
+        group::take_back(io, kStreamPath, options_, {.producers_max = 1}, holes, on_plan);
+    EXPECT_TRUE(report) << report.error();
+  }
+
+  /// Ends `run` by a kill or a power failure, each time a little later. `after` is the next
+  /// process.
+  void crash_at_any_moment(const Program& before, const Program& run, const Program& after,
+                           std::uint64_t step) {
+    for (std::uint64_t round = 0; !HasFailure(); ++round) {
+      SCOPED_TRACE(round);
+      lab_ = std::make_unique<Lab>(round + 1);
+      lab_->run_program(before);
+      Process& first = lab_->start(0, run);
+      for (std::uint64_t i = 0; i <= round * step && !first.ended(); ++i) lab_->world.step();
+      if (first.ended()) return;
+      if (round % 2 == 0) {
+        first.kill();
+      } else {
+        lab_->machines[0].disk->crash();  // while the buffers of its writes are there
+        first.power_off();
+      }
+      lab_->run();
+      lab_->run_program(after);
+    }
+  }
+
+  segments::Options options_{.cluster = ClusterId(7),
+                             .directory = {9, 9},
+                             .shard = ShardId(0),
+                             .segment_bytes = 128u << 10,
+                             .chunk_bytes_max = 32u << 10};
+  std::unique_ptr<Lab> lab_ = std::make_unique<Lab>();
+  std::uint64_t long_checksum_ = 0, short_checksum_ = 0;
+};
+
+TEST_F(TakeBack, AfterACrashAtAnyMomentASecondRunBringsAllEntriesBack) {
+  int crashes_between_batches = 0;
+  const auto before = [&](SimIo& io) {
+    make_stream(io);
+    write(io, [&](group::StreamWriter& writer) { append_long_log(writer); });
+    damage(io, Index(1), /*of_chunk=*/true);
+  };
+  const auto run = [&](SimIo& io) { take_back(io, Holes::kEndTheLog); };
+  const auto after = [&](SimIo& io) {
+    const group::Recovered between = start(io);
+    const auto log = between.groups.find(kLongLog);
+    if (log != between.groups.end() && log->second.index.batch_count() != 0) {
+      EXPECT_TRUE(between.goes_alone) << "it must not rejoin with this log";
+      crashes_between_batches += log->second.index.last_index() < Index(kStreamBatches);
+    }
+    run(io);
+    EXPECT_EQ(start(io).groups.at(kLongLog).index.last_checksum(), long_checksum_);
+  };
+  crash_at_any_moment(before, run, after, 2);
   EXPECT_GT(crashes_between_batches, 0);
+}
+
+/// The first batch of the short log has moved to the end. So the cut breaks that log, and it stays
+/// broken while the long log is copied.
+TEST_F(TakeBack, ASalvageThatIsRepeatedKeepsTheEntriesAfterAHoleAndHasNamedIt) {
+  constexpr Index kHole{10};
+  std::vector<segments::IndexRange> named;
+  std::optional<Epoch> held_to;
+  int crashes_after_the_hole = 0;
+  const auto before = [&](SimIo& io) {
+    named.clear();
+    held_to.reset();
+    make_stream(io);
+    const Words moved = batch_after({}, kShortLog, 1);
+    write(io, [&](group::StreamWriter& writer) {
+      writer.append(view(batch_after(moved, kShortLog, 1)));
+      append_long_log(writer);
+      writer.insert(view(moved));
+    });
+    damage(io, kHole, /*of_chunk=*/false);
+  };
+  const auto run = [&](SimIo& io) {
+    take_back(io, Holes::kAreSkipped, [&](const group::TakenBack& plan) {
+      for (const auto& log : plan.logs)
+        named.insert(named.end(), log.plan.lost.begin(), log.plan.lost.end());
+      if (!held_to) held_to = storage::read_lost_mark(io, kStreamPath).held_to;
+      return true;
+    });
+  };
+  const auto after = [&](SimIo& io) {
+    const group::Recovered between = start(io);
+    crashes_after_the_hole += between.groups.at(kShortLog).broken &&
+                              between.groups.at(kLongLog).index.last_index() > kHole;
+    run(io);
+    const group::Recovered found = start(io);
+    EXPECT_EQ(found.groups.at(kLongLog).index.last_index(), Index(kStreamBatches));
+    EXPECT_EQ(found.groups.at(kShortLog).index.batch_count(), 2u);
+    EXPECT_EQ(found.end.held_to, held_to) << "the copies are no leftovers";
+    ASSERT_FALSE(named.empty());
+    EXPECT_EQ(named.front(), (segments::IndexRange{kHole, kHole}));
+  };
+  crash_at_any_moment(before, run, after, 7);
+  EXPECT_GT(crashes_after_the_hole, 0);
+}
+
+TEST_F(TakeBack, CommittedEntriesOfAnOlderTermReplaceAStaleOne) {
+  lab_->run_program([&](SimIo& io) {
+    write_replaced_end(io, /*stale=*/4, /*newer=*/3);
+    EXPECT_EQ(start(io).end.rewrite_from, Epoch{}) << "the stale batch would pass for a new one";
+    take_back(io, Holes::kEndTheLog);
+    EXPECT_EQ(start(io).groups.at(kShortLog).index.last_checksum(), short_checksum_);
+  });
+}
+
+TEST_F(TakeBack, ASecondRunDoesNotTakeTheTermOfTheFirstForALeaders) {
+  const auto before = [&](SimIo& io) {
+    const Words stale = write_replaced_end(io, /*stale=*/1, /*newer=*/2);
+    ASSERT_TRUE(start(io).lost);
+    write(io, [&](group::StreamWriter& writer) { writer.insert(view(stale)); });  // as the cleaner
+  };
+  const auto run = [&](SimIo& io) { take_back(io, Holes::kEndTheLog); };
+  const auto after = [&](SimIo& io) {
+    run(io);
+    const group::Recovered found = start(io);
+    EXPECT_EQ(found.groups.at(kShortLog).index.last_checksum(), short_checksum_);
+    EXPECT_EQ(found.groups.at(kShortLog).hard_state.term, Term(5));
+  };
+  crash_at_any_moment(before, run, after, 11);
+}
+
+/// The start of `sluice recover` on node 1 of three, with damage in its first chunk.
+class RecoverStart : public TakeBack {
+ protected:
+  void with_node(const std::function<void(SimIo&, shard::NodeStart&)>& program) {
+    Config config;
+    config.node_id = NodeId(1);
+    config.cluster_name = "sim";
+    config.data_dir = "/data";
+    config.listen = "m0:80";
+    config.peers = {{NodeId(1), "m0:80"}, {NodeId(2), "m1:80"}, {NodeId(3), "m1:81"}};
+    config.batch_bytes_max = 24u << 10;
+    config.segment_bytes = options_.segment_bytes;
+    config.recover_alone = true;
+    lab_->run_program([&](SimIo& io) {
+      const auto node = shard::NodeStart::open(io, config, 1);
+      ASSERT_TRUE(node) << node.error();
+      options_ = shard::segment_options((*node)->shard_options(ShardId(0)));
+      write(io, [&](group::StreamWriter& writer) { append_long_log(writer); });
+      damage(io, Index(1), /*of_chunk=*/true);
+      program(io, **node);
+      (*node)->stop_access();
+    });
+  }
+};
+
+TEST_F(RecoverStart, WithoutSpaceForTheCopyTheNodeCanStillRejoin) {
+  with_node([&](SimIo& io, shard::NodeStart& node) {
+    EXPECT_TRUE(node.prepare_streams(kStreamBatches * 8000).contains("MB of space"));
+    EXPECT_FALSE(start(io).goes_alone);
+    EXPECT_EQ(node.prepare_streams(1u << 20), "");
+    EXPECT_EQ(start(io).groups.at(kLongLog).index.last_checksum(), long_checksum_);
+  });
+}
+
+TEST_F(RecoverStart, TheNewMembersAreStoredBeforeAShardCanRemoveItsMark) {
+  with_node([](SimIo&, shard::NodeStart& node) { EXPECT_EQ(node.prepare_streams(), ""); });
+  lab_->machines[0].disk->crash();
+  lab_->run_program([](SimIo& io) {
+    const auto file = storage::read_members(io, "/data");
+    ASSERT_TRUE(file && *file);
+    EXPECT_EQ(catalogue::decode((*file)->catalogue).value().with(catalogue::State::kVoter),
+              std::vector{NodeId(1)});
+  });
 }
 
 }  // namespace

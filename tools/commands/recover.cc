@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <array>
+#include <cstdio>
 #include <memory>
 #include <string>
 #include <utility>
@@ -25,7 +26,19 @@ namespace {
 void print_loss(const Notice& notice) {
   constexpr std::array<std::string_view, 4> kEvents{"end_lost", "entries_taken_back",
                                                     "entries_dropped", "notices_left_out"};
-  if (std::ranges::find(kEvents, notice.event) != kEvents.end()) fmt::print("{}\n", notice.line());
+  if (std::ranges::find(kEvents, notice.event) == kEvents.end()) return;
+  fmt::print("{}\n", notice.line());
+  (void)std::fflush(stdout);  // after a kill, the next run would not print it again
+}
+
+void print_damaged_entries(const std::string& data_dir) {
+  for (const ShardFacts& shard : inspect_directory(data_dir).shards) {
+    for (const DamagedEntries& each : shard.damaged_entries) {
+      fmt::print(
+          "group {}: entries {} to {} are damaged: reads of them fail until they are trimmed\n",
+          each.group.value(), each.first.value(), each.last.value());
+    }
+  }
 }
 
 /// What both commands share: one start of the node as the only member.
@@ -54,7 +67,10 @@ class GoingAlone : public Command {
     config_.listen = "127.0.0.1:0";
     config_.groups = 0;
     config_.recover_alone = true;
-    config_.on_notice = print_loss;
+    config_.on_notice = [this](const Notice& notice) {
+      was_cut_ |= notice.event == "end_lost";
+      print_loss(notice);
+    };
     fit_to_batch(config_);
     raise_descriptor_limit();
     auto started = Engine::start(config_);
@@ -77,6 +93,7 @@ class GoingAlone : public Command {
 
   Config config_;
   bool accepted_ = false;
+  bool was_cut_ = false;  // the thread of the notices sets it, and has ended after go_alone()
 };
 
 class Recover : public GoingAlone {
@@ -97,6 +114,7 @@ class Recover : public GoingAlone {
           "acknowledged entries may be lost, and the other nodes never come back: "
           "confirm with --accept-data-loss");
     const Alone alone = go_alone();
+    if (was_cut_) print_damaged_entries(config_.data_dir);  // it reads the whole log
     fmt::print("node {} is the only member now, with {}. Entries that it did not have are lost\n",
                alone.node.value(), counted(alone.groups, "group"));
     return kExitOk;
@@ -119,13 +137,7 @@ class Salvage : public GoingAlone {
     }
     config_.salvage = true;
     const Alone alone = go_alone();
-    for (const ShardFacts& shard : inspect_directory(config_.data_dir).shards) {
-      for (const DamagedEntries& each : shard.damaged_entries) {
-        fmt::print(
-            "group {}: entries {} to {} are damaged: reads of them fail until they are trimmed\n",
-            each.group.value(), each.first.value(), each.last.value());
-      }
-    }
+    print_damaged_entries(config_.data_dir);
     fmt::print("node {} can start again, with {}\n", alone.node.value(),
                counted(alone.groups, "group"));
     return kExitOk;

@@ -196,7 +196,11 @@ ShardFacts inspect_shard(io::Io& io, const std::string& data_dir,
     facts.damage.push_back(fmt::format("{} cannot be read: {}", directory, error.message()));
     return facts;
   }
-  if (storage::read_lost_mark(io, directory).goes_alone) {
+  const storage::LostMark mark = storage::read_lost_mark(io, directory);
+  if (mark.reason.empty() && storage::has_lost_mark(io, directory)) {
+    facts.damage.push_back(storage::lost_mark_path(directory) + " is empty or cannot be read");
+  }
+  if (mark.goes_alone) {
     facts.damage.emplace_back("'sluice recover' or 'sluice salvage' did not finish; run it again");
   }
   const bool is_refused = !facts.damage.empty();
