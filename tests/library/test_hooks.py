@@ -86,11 +86,16 @@ class HooksTest(ProcessTest):
             with io.TextIOWrapper(file) as text:
                 return text.write(b"".join(rows).decode())
 
+        def returns_its_wrapper(file, rows):
+            file.writelines(rows[:1])
+            text = io.TextIOWrapper(file)
+            text.write(b"".join(rows[1:]).decode())
+            return text
+
         writers = [lambda file, rows: b"".join(rows), lambda file, rows: b"".join(rows).decode(),
                    lambda file, rows: rows, lambda file, rows: (bytearray(row) for row in rows),
                    lambda file, rows: map(file.write, rows), lambda file, rows: [file.write(row) for row in rows],
-                   lambda file, rows: file.writelines(rows) or b"".join(rows),
-                   writes_and_yields, returns_from_a_generator, closes]
+                   writes_and_yields, returns_from_a_generator, closes, returns_its_wrapper]
         self.start()
         with self.assertNoLogs("sluice", "WARNING"):
             for replica in self.fill(map(Rows, writers)):
@@ -98,8 +103,12 @@ class HooksTest(ProcessTest):
         self.assert_rows_survive_a_restart(len(writers))
 
     def test_other_results_fail_the_snapshot_and_keep_the_log(self):
+        def yields_and_returns(file, rows):
+            yield b"header"
+            return "a digest"
+
         writers = [coroutine, async_generator, lambda file, rows: {"rows": rows}, lambda file, rows: iter([rows]),
-                   lambda file, rows: io.BytesIO(b"ab"), lambda file, rows: lambda: rows]
+                   lambda file, rows: io.BytesIO(b"ab"), lambda file, rows: lambda: rows, yields_and_returns]
         self.start()
         with self.assertLogs("sluice", "ERROR") as logs:
             with ThreadPoolExecutor(len(writers)) as pool:  # the pause after a failed snapshot doubles
@@ -111,7 +120,7 @@ class HooksTest(ProcessTest):
     def test_a_doubtful_snapshot_is_reported(self):
         self.start()
         with self.assertLogs("sluice", "WARNING") as logs:
-            for replica in self.fill([Rows(lambda file, rows: None), Rows(lambda file, rows: file.write(b"x") and "ok")]):
+            for replica in self.fill([Rows(lambda file, rows: None), Rows(lambda file, rows: file.write(b"a") and b"b")]):
                 replica.snapshot()
         self.assertIn("the snapshot is empty", "".join(logs.output))
         self.assertIn("also returned data", "".join(logs.output))

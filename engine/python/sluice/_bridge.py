@@ -132,6 +132,7 @@ class Bridge:
             if not write_result(result, file, raw.done_bytes if file.closed else file.tell()):
                 self._warn_once("the snapshot function wrote to its file and also returned data; "
                                 "the snapshot has only what it wrote")
+            del result  # a wrapper of the file writes its rest now
         if raw.done_bytes == 0 and has_entries:
             self._warn_once("the snapshot is empty although entries were applied, and it will replace them; "
                             "check freeze() unless the state is empty")

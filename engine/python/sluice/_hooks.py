@@ -66,11 +66,13 @@ def write_result(result: Any, file: BinaryIO, written_bytes: int) -> bool:
     name, expected = "the snapshot function", "write to its file, or return or yield bytes, without async"
     if isinstance(result, (Coroutine, AsyncGenerator)):
         raise refusal(name, result, expected)
+    if isinstance(result, io.TextIOWrapper) and result.buffer is file:
+        return True
     if isinstance(result, Iterator) and not isinstance(result, io.IOBase):
         return write_pieces(result, file)
     if written_bytes > 0:
         pieces = result if isinstance(result, (list, tuple)) else [result]
-        return sum(len(sized(piece)[0]) for piece in pieces if is_data(piece)) in (0, written_bytes)
+        return not any(sized(piece)[0] for piece in pieces if is_data(piece))
     if is_data(result):
         file.write(data_of(name, result, expected))
     elif isinstance(result, (list, tuple)):
@@ -86,10 +88,10 @@ def write_pieces(pieces: Iterator[Any], file: BinaryIO) -> bool:
         try:
             piece = next(pieces)
         except StopIteration as end:
-            if is_data(end.value):
-                file.write(sized(end.value)[0])
+            if write_result(end.value, file, 1 if file.closed else file.tell()):
                 return True
-            return file.closed or write_result(end.value, file, file.tell())
+            raise TypeError("the snapshot function returned data after it yielded or wrote some: "
+                            "it must yield all of it") from None
         if is_data(piece):
             file.write(sized(piece)[0])
         # The items of map(file.write, rows) are counts.
