@@ -59,6 +59,38 @@ with start_node() as node:
     print(flush=True)
 """]
 
+# Each program leaves close() without Ctrl-C, and then ends. Its node starts only afterwards.
+LEAVERS = ["""
+async def main():
+    session = sluice.aio.Session(address, timeout=600)
+    session.submit(0, "x")
+    closing = asyncio.create_task(session.close())
+    await asyncio.sleep(0)
+    closing.cancel()
+asyncio.run(main())
+print(flush=True)
+""", """
+import signal
+session = sluice.Session(address, timeout=600)
+session.submit(0, "x")
+signal.signal(signal.SIGALRM, lambda *_: sys.exit())
+signal.setitimer(signal.ITIMER_REAL, 0.2)
+try:
+    session.close()
+finally:
+    print(flush=True)
+"""]
+
+# The session opens behind the finalizers of weakref, and closes when no other thread can run any more.
+LATE_CLOSER = """
+import atexit, builtins
+class Owner:
+    def __init__(self): self.session = sluice.Session(address)
+    def __del__(self): self.session.close()
+atexit.register(lambda: setattr(builtins, "owner", Owner()))
+first = sluice.Session(address)
+"""
+
 PATCH = "import gevent.monkey; gevent.monkey.patch_all()\n"
 GREENLETS = """
 import os
@@ -73,7 +105,7 @@ with start_node() as node, sluice.Session(address, offsets_group=2, timeout=60) 
     if os.fork() == 0:
         os._exit(not sluice.Session(address, timeout=60).append(0, "child"))
     assert os.waitpid(-1, 0)[1] == 0
-lost = sluice.Session(address, timeout=600)
+lost = sluice.Session(address, timeout=5)  # the end of the program waits for it
 lost.submit(0, "x")
 with gevent.Timeout(0.01, False):
     lost.close()
@@ -138,6 +170,20 @@ class WaitsTest(ProcessTest):
             errors = process.stderr.read()
             self.assertIn(process.returncode, (0, 1, -signal.SIGINT), errors)
             self.assertIn("KeyboardInterrupt", errors)
+
+    def test_the_end_of_the_program_finishes_a_cancelled_close(self):
+        for program in LEAVERS:
+            process = self.spawn(sys.executable, PRELUDE + program)
+            self.assertEqual(process.stdout.readline(), "\n", program)
+            self.assertRaises(subprocess.TimeoutExpired, process.wait, 0.5)
+            address, directory = process.args[-2:]
+            with sluice.Node(directory, listen=address, peers={1: address}, **NODE):
+                self.assertEqual(process.wait(60), 0)
+                with sluice.Session(address, timeout=60) as session:
+                    self.assertEqual([entry.data for entry in session.read(0)], [b"x"])
+
+    def test_close_returns_in_a_destructor_at_the_end(self):
+        self.assertEqual(self.spawn(sys.executable, PRELUDE + LATE_CLOSER).wait(60), 0)
 
     def test_gevent(self):
         python = next((each for each in (sys.executable, "/usr/bin/python3")

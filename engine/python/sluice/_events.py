@@ -5,6 +5,7 @@ from __future__ import annotations
 import ctypes
 import itertools
 import os
+import sys
 import threading
 import time
 from collections.abc import Callable, Iterator
@@ -170,14 +171,14 @@ class Handle:
             pointer, self.pointer = self.pointer, ctypes.c_void_p()
         self._free(pointer)
 
-    def closing(self, then: Callable[[], None] = lambda: None) -> Iterator[float]:
+    def closing(self, then: Callable[[], object] = lambda: None) -> Iterator[float]:
         """Frees the object on a new thread, and yields pauses until that is done.
 
         `then` follows on that thread, unless Python cannot start one.
         A wait in C would block signal handlers and other greenlets. The caller may give up, and begin again later.
         It also waits a while for the callbacks of the futures, so that the end of the program loses none.
         """
-        if self.inherited:
+        if self.inherited or sys.is_finalizing():  # then no other thread runs Python
             return
         self._begin_free(then)
         while self._freeing:
@@ -189,8 +190,8 @@ class Handle:
     def close_and_wait(self) -> None:
         sleep_through(self.closing())
 
-    def _begin_free(self, then: Callable[[], None]) -> None:
-        def free(after: Callable[[], None] = lambda: None) -> None:
+    def _begin_free(self, then: Callable[[], object]) -> None:
+        def free(after: Callable[[], object] = lambda: None) -> None:
             try:
                 self._free(pointer)
                 after()

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import contextlib
 import ctypes
+import sys
 import threading
 import weakref
 from collections.abc import Iterable, Iterator
@@ -83,6 +84,12 @@ class ConsumerBase:
         return self._handle.submit(lambda event: list(offsets_of(event)), lib.sluice_consumer_logs)
 
 
+def finish_close(handle: Handle) -> None:
+    """Runs at the end of the program. asyncio turns Ctrl-C into a cancellation, and raises it only later."""
+    if not isinstance(getattr(sys, "last_value", None), KeyboardInterrupt):
+        handle.close_and_wait()
+
+
 C = TypeVar("C", bound=ConsumerBase)
 
 
@@ -155,8 +162,11 @@ class SessionBase(Generic[C]):
         return self._consumer_class(self, handle)
 
     def _closing(self) -> Iterator[float]:
-        self._closer.detach()  # after Ctrl-C, the end of the program does not wait again
-        return self._handle.closing()
+        """If the caller is cancelled, the end of the program waits for the open requests."""
+        if self._closer.detach():
+            # It refers to the handle, so it runs only at exit, and never in a garbage collection.
+            self._closer = weakref.finalize(self._handle, finish_close, self._handle)
+        return self._handle.closing(lambda: self._closer.detach())
 
     def _append(self, group: int, data: Data) -> Future[int]:
         return self._handle.submit(index_of, lib.sluice_append, number("group", group, 32), *sized(data))

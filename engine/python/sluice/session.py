@@ -99,7 +99,11 @@ class Session(SessionBase[Consumer]):
 
     def close(self) -> None:
         """Closes the consumers, and waits for the requests so far. Ctrl-C ends only the wait."""
-        sleep_through(self._closing())
+        try:
+            sleep_through(self._closing())
+        except KeyboardInterrupt:
+            self._closer.detach()  # the end of the program does not wait again
+            raise
 
     def __enter__(self) -> Session:
         return self
