@@ -93,7 +93,7 @@ first = sluice.Session(address)
 
 PATCH = "import gevent.monkey; gevent.monkey.patch_all()\n"
 GREENLETS = """
-import os
+import os, signal
 with start_node() as node, sluice.Session(address, offsets_group=2, timeout=60) as session:
     waiting = gevent.spawn(session.consumer(0, "mail").next)
     appends = [gevent.spawn(session.append, 0, "x") for _ in range(20)]
@@ -102,6 +102,12 @@ with start_node() as node, sluice.Session(address, offsets_group=2, timeout=60) 
     replica = node.replicate(1, Count(), timeout=60)
     assert replica.propose("x").data == b"1"
     assert replica.snapshot() and replica.read(lambda machine: machine.count) == 1
+    try:
+        session.submit(0, "x").add_done_callback(lambda _: signal.raise_signal(signal.SIGINT))
+        gevent.sleep(30)
+        sys.exit("Ctrl-C in the greenlet of the callbacks was lost")
+    except KeyboardInterrupt:
+        assert session.append(0, "x")
     if os.fork() == 0:
         os._exit(not sluice.Session(address, timeout=60).append(0, "child"))
     assert os.waitpid(-1, 0)[1] == 0

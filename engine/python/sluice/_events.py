@@ -20,6 +20,7 @@ from .values import Closed, Error
 T = TypeVar("T")
 REQUESTS_MAX = 1 << 20
 PAUSE_S = 0.002
+INTERRUPTS = KeyboardInterrupt, SystemExit
 
 # The threads of Sluice that run the user's code now, by threading.get_ident(). Each value is the object that
 # makes no progress meanwhile. A threading.local would be shared by all greenlets if gevent patches after the import.
@@ -101,22 +102,42 @@ class Dispatcher:
 
     def _run(self) -> None:
         in_callback[threading.get_ident()] = self
-        green = gevent_module("gevent.socket")
+        if gevent_module("gevent"):
+            self._run_as_greenlet()
         events = (ctypes.POINTER(Event) * 256)()
-        while self is Dispatcher._own:  # a greenlet also exists in a child process
-            if green:
-                green.wait_read(lib.sluice_queue_descriptor(self.queue))
-            for i in range(lib.sluice_poll(self.queue, events, len(events), 0 if green else FOREVER)):
+        while self is Dispatcher._own:
+            for i in range(lib.sluice_poll(self.queue, events, len(events), FOREVER)):
                 self._resolve(events[i].contents)
                 lib.sluice_event_free(events[i])
         in_callback.pop(threading.get_ident(), None)
 
-    def _resolve(self, event: Event) -> None:
+    def _run_as_greenlet(self) -> None:
+        """A signal handler may raise anywhere here. Its exception goes to the main greenlet, and the work goes on."""
+        wait_read, hub = gevent_module("gevent.socket").wait_read, gevent_module("gevent").get_hub()
+        taken = (ctypes.POINTER(Event) * 1)()  # null unless an event is unfinished
+        while self is Dispatcher._own:  # a greenlet also exists in a child process
+            try:
+                if not taken[0]:
+                    wait_read(lib.sluice_queue_descriptor(self.queue))
+                for _ in range(256):
+                    if self is not Dispatcher._own or not (taken[0] or lib.sluice_poll(self.queue, taken, 1, 0)):
+                        break
+                    event = taken[0].contents
+                    if event.tag in self.open:
+                        self._resolve(event, passes=INTERRUPTS)
+                    taken[0] = None
+                    lib.sluice_event_free(event)
+            except INTERRUPTS as error:
+                hub.handle_system_error(type(error), error)
+
+    def _resolve(self, event: Event, passes: tuple[type[BaseException], ...] = ()) -> None:
         future, convert = self.open[event.tag][:2]
         try:
             if event.code != 0:
                 raise error_of(event.code, event.message, bool(event.unknown), bool(event.temporary))
             future.set_result(convert(event))
+        except passes:
+            raise
         except BaseException as error:
             # A traceback would keep the event, which is freed now.
             if not future.done():
