@@ -23,7 +23,9 @@ REFUSED_ACTIONS = {sqlite3.SQLITE_TRANSACTION, sqlite3.SQLITE_SAVEPOINT, sqlite3
                    sqlite3.SQLITE_ATTACH, sqlite3.SQLITE_DETACH}
 # Their results can differ between replicas.
 LOCAL_FUNCTIONS = """random randomblob date time datetime julianday unixepoch strftime timediff current_date current_time
-    current_timestamp changes total_changes last_insert_rowid sqlite_version sqlite_source_id""".split()
+    current_timestamp changes total_changes last_insert_rowid sqlite_version sqlite_source_id
+    sqlite_compileoption_get sqlite_compileoption_used sqlite_offset""".split()
+LOCAL_TABLES = {"sluice_position", "dbstat", "sqlite_dbpage", "sqlite_stmt"}
 # Every replica gets these errors alike. Any other one, such as a full disk, must stop this replica.
 STATEMENT_ERRORS = {sqlite3.SQLITE_ERROR, sqlite3.SQLITE_CONSTRAINT, sqlite3.SQLITE_MISMATCH, sqlite3.SQLITE_AUTH,
                     sqlite3.SQLITE_TOOBIG}
@@ -44,7 +46,7 @@ def store_position(db: sqlite3.Connection, position: sluice.Position) -> None:
 
 def authorize(action: int, first: str | None, second: str | None, database: str | None, _: str | None) -> int:
     is_temporary = action == sqlite3.SQLITE_INSERT and database == "temp"
-    is_local = "sluice_position" in (first, second) or "dbstat" in (first, second)
+    is_local = any(name and name.lower() in LOCAL_TABLES for name in (first, second))
     return sqlite3.SQLITE_DENY if action in REFUSED_ACTIONS or is_temporary or is_local else sqlite3.SQLITE_OK
 
 

@@ -54,7 +54,9 @@ class SqliteTest(ProcessTest):
         refused = ["INSERT OR ROLLBACK INTO t VALUES (1, 0)", "INSERT INTO t (n) VALUES (7)", "COMMIT", "VACUUM",
                    "INSERT INTO t VALUES (random(), 0)", "INSERT INTO t VALUES (date('now'), 0)", "nonsense", "\0",
                    "DROP TABLE Sluice_Position", "CREATE TABLE temp.u (n)", "CREATE TEMP VIEW v AS SELECT 1",
-                   "PRAGMA query_only = ON", "ATTACH ':memory:' AS other", "DELETE FROM t; DELETE FROM t"]
+                   "PRAGMA query_only = ON", "ATTACH ':memory:' AS other", "DELETE FROM t; DELETE FROM t",
+                   "INSERT INTO t SELECT count(*) + 9, 0 FROM sqlite_stmt", "CREATE VIRTUAL TABLE s USING DBSTAT",
+                   "INSERT INTO t VALUES (sqlite_compileoption_get(0), 0)"]
         replies = apply(first, 1, "CREATE TABLE t (n UNIQUE, at DEFAULT CURRENT_TIMESTAMP)",
                         "INSERT INTO t VALUES (1, 0)", *refused, "INSERT INTO t VALUES (2, x'ff') RETURNING at")
         self.assertEqual([list(reply) for reply in replies[2:-1]], [["error"]] * len(refused))
