@@ -125,7 +125,7 @@ class Dispatcher:
                     event = taken[0].contents
                     if event.tag in self.open:
                         self._resolve(event, passes=INTERRUPTS)
-                    taken[0] = None
+                    taken[0] = ctypes.POINTER(Event)()
                     lib.sluice_event_free(event)
             except INTERRUPTS as error:
                 hub.handle_system_error(type(error), error)
