@@ -4,6 +4,7 @@
 #include <cstddef>
 #include <cstdlib>
 #include <functional>
+#include <set>
 #include <vector>
 
 #include "engine/access/node_access.h"
@@ -153,16 +154,15 @@ void Meter::read_lost_runs(Figures& figures) const {
     return false;  // it forgets none
   });
   if (!has_any) return;
+  std::set<std::uint64_t> listed;  // checksums
+  for (const auto& [place, damaged] : obstacles.damage())
+    listed.insert(damaged.entry.header_checksum);
   for (const auto& group : parts_.groups.all()) {
     const segments::GroupIndex& log = group->index;
     const std::uint32_t id = group->id.value();
     for (std::size_t i = 0; i < log.recent_position(); ++i) {
       const segments::GroupIndex::Entry& run = log.batch(i);
-      if (!obstacles.is_lost(run)) continue;
-      const auto is_this = [&](const auto& listed) {
-        return listed.second.entry.header_checksum == run.header_checksum;
-      };
-      if (std::ranges::any_of(obstacles.damage(), is_this)) continue;
+      if (!obstacles.is_lost(run) || listed.contains(run.header_checksum)) continue;
       figures.add(Figure::kBatchesDamaged, run.folded);
       // No other member was asked for them, so one may have them.
       if (parts_.members.links().all().empty()) figures.add(Figure::kBatchesLost, run.folded);
