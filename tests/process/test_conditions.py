@@ -246,19 +246,24 @@ class DamageConditionTest(ConditionCase):
         flip(segment, at)
         flip(summary_of(segment), summary_of(segment).stat().st_size - 20)
         self.assertLess(segment, used_segments(node.directory)[-1])
-        self.own.start()
 
     def test_health_advises_no_trim_of_entries_that_another_node_may_have(self) -> None:
-        self.begin_filled(2)
+        self.begin_filled(3, scrub_period="1s")
         self.damage_a_segment_and_its_summary()
-        wait_until(lambda: self.has_event("entries_unrepairable"), "node 1 gives the entries up")
+        flip(*find(self.nodes[2], b"entry-025-"))
+        for number in 1, 2:
+            self.nodes[number].start()
+        wait_until(lambda: self.has_event("entries_damaged"), "node 1 finds the damage")
         wait_until(lambda: "has damaged entries" in self.health()[1], "health names the entries")
         self.assertNotIn("trim", self.health()[1])
         self.assertEqual(scrape(self.ports[1])["unrepairable_batches"], 0)
+        self.nodes[3].start()
+        wait_until(lambda: self.has_event("entries_repaired"), "node 1 fetches them from node 3")
 
     def test_a_segment_and_its_summary_are_damaged(self) -> None:
         self.begin_filled(1)
         self.damage_a_segment_and_its_summary()
+        self.own.start()
         self.assert_row("No node has an intact copy of an entry", "no other node has")
         damaged, = json.loads(self.ask("status", "--json").stdout)[0]["damage"]["entries"]
         wait_until(lambda: self.ask("read", "--timeout-ms", 1000, check=1).stdout.count(b"\n") == damaged["first_index"] - 2,
