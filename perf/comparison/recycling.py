@@ -71,10 +71,12 @@ def watch(files: Files, load: "subprocess.Popen[bytes]", seconds: float,
     return False
 
 
-def count(nodes: Nodes, files: Files, rate: int, seconds: float) -> dict[str, float]:
+def count(nodes: Nodes, files: Files, retention: Retention, seconds: float) -> dict[str, float]:
     nodes.leader()
     # The log is filled at the same rate: slower writes have more padding, and so need more segments.
-    with appending(nodes, rate) as load:
+    with appending(nodes, retention.rate) as load:
+        if retention.rate:  # the cleaner recycles padded segments while the log still grows
+            watch(files, load, 1.5 * retention.retain_mib * 1024 / retention.rate)
         if not watch(files, load, FILL_S_MAX, lambda: files.recycled >= max(3, files.new // 2)):
             raise process.Failed(f"retention did not become steady within {FILL_S_MAX} s")
         files.new = files.recycled = 0
@@ -92,6 +94,6 @@ def run(binary: str, data_dir: str, load: Retention, seconds: float) -> dict[str
                       f"--segment-bytes={load.segment_mib}MiB",
                       f"--batch-bytes-max={min(1024, 64 * load.segment_mib)}KiB")
         try:
-            return count(nodes, files, load.rate, seconds)
+            return count(nodes, files, load, seconds)
         finally:
             process.stop(nodes.children)
