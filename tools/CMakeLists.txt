@@ -34,9 +34,9 @@ sluice_tools_part(load
   bench/local.cc bench/loop.cc bench/measure.cc bench/segment_count.cc bench/segment_watch.cc
   bench/verify.cc bench/warm_up.cc)
 sluice_tools_part(backup
-  backup/copier.cc backup/copy_place.cc backup/file.cc backup/format.cc backup/log_restorer.cc backup/new_node.cc
-  backup/plan.cc backup/remote.cc backup/snapshots.cc backup/store.cc backup/stream.cc backup/taker.cc
-  commands/backup.cc commands/copy.cc commands/restore.cc)
+  backup/copier.cc backup/copy_place.cc backup/file.cc backup/format.cc backup/log_planner.cc
+  backup/log_restorer.cc backup/new_node.cc backup/plan.cc backup/remote.cc backup/snapshots.cc backup/store.cc
+  backup/stream.cc backup/taker.cc commands/backup.cc commands/copy.cc commands/restore.cc)
 sluice_tools_part(admin
   cli/files.cc cli/moment.cc cli/progress.cc cli/sizes.cc cli/stop_signal.cc cli/table.cc cli/usage.cc
   certificates/authority.cc certificates/store.cc
@@ -63,7 +63,7 @@ sluice_tools_part(reports
 sluice_cold_code(sluice_tools_options sluice_tools_admin sluice_tools_node sluice_tools_reports)
 target_link_libraries(sluice_tools_options PRIVATE CLI11::CLI11 tomlplusplus::tomlplusplus)
 target_link_libraries(sluice_tools_node PRIVATE spdlog::spdlog)
-target_link_libraries(sluice_tools PRIVATE tomlplusplus::tomlplusplus spdlog::spdlog)
+target_link_libraries(sluice_tools PRIVATE sluice_session tomlplusplus::tomlplusplus spdlog::spdlog)
 
 # It stands alone, because each commit changes it.
 target_sources(sluice_tools PRIVATE cli/version.cc)

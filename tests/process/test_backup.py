@@ -189,10 +189,13 @@ class BackupTest(CopiesCase):
             return {int(line.split()[1]): line.split()[2] for line in lines if line.startswith(kind + " ")}
         source.start()
         for _ in range(2):
+            in_gap = now()
             last = source.group_status()[source.wait_for_leader()]["last_index"]
             wait_until(lambda: source.group_status()[1]["first_index"] > last + 10, "a trim", 60, 0.1)
             acknowledged = max(journal(old.directory, "reply"))
             self.backup(source)
+        self.refused("--partial", "restore", self.store, "--check", "--to-time", in_gap)  # a rollback
+        self.sluice("restore", self.store, "--check", "--to-time", in_gap, "--partial", check=3)
         self.restore_node(node)
         new.start()
         self.assertGreater(min(wait_until(lambda: journal(node.directory, "reply"), "it serves", 60)), acknowledged)

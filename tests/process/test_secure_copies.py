@@ -32,6 +32,9 @@ class SecureCopiesTest(CopiesCase, SecureCase):
         self.assertIn("on all groups", self.run_as(shop, "backup", self.store, check=1))
         self.assertIn("added 1 entry", self.run_as(shop, "backup", f"{self.store}-1", "--only=1"))
         self.run_as(keeper, "backup", self.store)
+        self.run_as(keeper, "backup", f"{self.store}-2", "--only=0,1")
+        self.assertIn("1 group failed", self.run_as(shop, "backup", f"{self.store}-2", check=1))
+        self.sluice("restore", f"{self.store}-2", "--check", "--except=0", check=0)
 
         other = Path(self.directory, "other-tls")
         self.sluice("tls", "init", "--dir", other, check=0)

@@ -24,6 +24,10 @@ using Point = segments::TrimPoint;
   return batch.first_index() == before.prev_index.next() && batch.term() >= before.prev_term &&
          batch.previous_checksum() == before.prev_checksum;
 }
+/// Returns a start for a log whose earlier batches are lost. Their term is at most this one's.
+[[nodiscard]] inline Point assumed_start(BatchView first) {
+  return {first.first_index().prev(), first.term(), first.previous_checksum()};
+}
 [[nodiscard]] inline std::uint64_t time_of(BatchView batch) {
   return batch.header().timestamp_ns();
 }

@@ -17,6 +17,8 @@ constexpr std::uint32_t kRecordMagic = 0x4B554C53;  // "SLUK"
 constexpr std::size_t kRecordChecksumOffset = 8;
 constexpr std::uint32_t kContentBytesMax = 32u << 20;
 constexpr std::uint32_t kFormat = 1;
+/// Version 0.2.0 must not take a backup for complete if its last run left groups out.
+constexpr std::uint32_t kFormatWithMissed = 2;
 
 struct RecordHeader {
   std::uint32_t magic;
@@ -103,6 +105,17 @@ Result<Record> decode_record(std::span<const std::byte> bytes) {
   return record;
 }
 
+std::vector<GroupId> missed_groups(const Record& end) {
+  std::vector<GroupId> groups;
+  for (std::size_t at = 0; at + sizeof(std::uint32_t) <= end.bytes.size();
+       at += sizeof(std::uint32_t)) {
+    std::uint32_t number = 0;
+    std::memcpy(&number, &end.bytes[at], sizeof number);
+    groups.emplace_back(number);
+  }
+  return groups;
+}
+
 std::uint64_t chained(std::uint64_t before, std::span<const std::byte> record) {
   const std::uint64_t both[] = {before, header_at(record).checksum};
   return content_checksum(both);
@@ -115,6 +128,8 @@ std::string encode_manifest(const Manifest& manifest) {
                {"only", Json::array()},       {"parts", Json::array()},
                {"logs", Json::array()}};
   if (manifest.founding != 0) json["founding"] = manifest.founding;
+  if (!manifest.missed.empty()) json["format"] = kFormatWithMissed;
+  for (const GroupId group : manifest.missed) json["missed"].push_back(group.value());
   for (const GroupId group : manifest.only) json["only"].push_back(group.value());
   for (const Manifest::Part& part : manifest.parts)
     json["parts"].push_back({{"bytes", part.size_bytes}, {"checksum", part.checksum}});
@@ -136,8 +151,12 @@ Result<Manifest> decode_manifest(std::string_view text) try {
   const std::string_view line = text.substr(0, text.find('\n') + 1);
   if (text.substr(line.size()) != checksum_line(line)) return fail(Errc::kBadChecksum);
   const Json json = Json::parse(line);
-  if (whole(json.at("format")) != kFormat) return fail(Errc::kBadVersion);
+  const std::uint64_t format = whole(json.at("format"));
+  if (format != kFormat && format != kFormatWithMissed) return fail(Errc::kBadVersion);
   Manifest manifest;
+  if (format == kFormatWithMissed) {
+    for (const Json& group : json.at("missed")) manifest.missed.push_back(group_in(group));
+  }
   manifest.cluster = base64_decode(json.at("cluster_base64").get<std::string>()).value_or("");
   manifest.origin = whole(json.at("origin"));
   if (json.contains("founding")) manifest.founding = whole(json.at("founding"));

@@ -20,7 +20,7 @@ struct Record {
     kBatches = 2,  // they continue the log
     kPiece = 3,    // of the snapshot at `point`, which has `size_bytes`; `number`: its offset
     kDeleted = 4,  // the group was gone at the time `number`
-    kEnd = 5,      // of a run, which has all entries up to the time `number`
+    kEnd = 5,      // of a run, which has all entries up to the time `number`; missed_groups()
   };
   Kind kind{};
   GroupId group{};
@@ -36,6 +36,8 @@ inline constexpr std::size_t kRecordHeaderBytes = 64;
 [[nodiscard]] Result<std::size_t> record_size(std::span<const std::byte> header);
 /// Verifies one record, and the batches in it. `bytes` is aligned to 8.
 [[nodiscard]] Result<Record> decode_record(std::span<const std::byte> bytes);
+/// Returns the groups that a run left out, rising. Its kEnd has them as `bytes`.
+[[nodiscard]] std::vector<GroupId> missed_groups(const Record& end);
 /// Returns the checksum of a part after one more record.
 [[nodiscard]] std::uint64_t chained(std::uint64_t before, std::span<const std::byte> record);
 
@@ -67,7 +69,8 @@ struct Manifest {
   std::uint64_t time_ns = 0;
   std::uint32_t numbers = 0;  // of groups that were ever created
 
-  std::uint64_t founding = 0;  // as in Remote::Survey; version 0.2.0 writes none
+  std::uint64_t founding = 0;     // as in Remote::Survey; version 0.2.0 writes none
+  std::vector<GroupId> missed{};  // the last run that ended left them out; rising
 };
 
 [[nodiscard]] std::string encode_manifest(const Manifest& manifest);

@@ -48,13 +48,23 @@ LogRestorer::LogRestorer(GroupId group, const LogPlan& plan, Stream& stream,
       stream_(stream),
       data_dir_(data_dir),
       producers_(group::snapshot_producers_max(group::snapshot_bytes_max(stream.options()) -
-                                               group::kMembersBytesMax)) {}
+                                               group::kMembersBytesMax)) {
+  members_.has_state = plan.snapshot_record != 0;
+}
 
 void LogRestorer::take(std::uint64_t number, const Record& record) {
   takes_pieces_ |= number == plan_.snapshot_record;
   if (takes_pieces_) return take_piece(record);
-  if (number == plan_.start_record) return take_start(record);
-  if (number < plan_.start_record || record.kind != Record::Kind::kBatches) return;
+  if (number < plan_.start_record) {
+    if (plan_.follows_damage) take_before_damage(record);
+    return;
+  }
+  if (number == plan_.start_record && !plan_.follows_damage) return take_start(record);
+  if (record.kind != Record::Kind::kBatches) return;
+  if (number == plan_.start_record) {
+    end_ = assumed_start(BatchView::trusted(record.bytes));
+    data_end_ = {end_.prev_index, end_.prev_term};
+  }
   for (const BatchView batch : batches_in(record.bytes)) {
     if (batch.first_index() > plan_.last) return;
     if (batch.last_index() < plan_.first) {
@@ -74,6 +84,20 @@ void LogRestorer::take_start(const Record& record) {
   members_.retention = found->members.retention;
   members_.has_state = found->members.has_state || plan_.snapshot_record != 0;
   data_end_ = found->data_end.value_or(group::DataEnd{end_.prev_index, end_.prev_term});
+}
+
+/// The retention probably still holds. The producers do not: lost entries have advanced them.
+void LogRestorer::take_before_damage(const Record& record) {
+  if (record.kind == Record::Kind::kStart) {
+    group::ProducerTable producers(1);
+    if (const auto found = group::decode_remembered(record.bytes, producers))
+      members_.retention = found->members.retention;
+  }
+  if (record.kind != Record::Kind::kBatches) return;
+  for (const BatchView batch : batches_in(record.bytes)) {
+    if (batch.kind() == BatchKind::kTrim)
+      members_.retention = group::retention_of(batch).value_or(members_.retention);
+  }
 }
 
 void LogRestorer::remember(BatchView batch) {

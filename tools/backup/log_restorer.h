@@ -26,6 +26,7 @@ class LogRestorer {
 
  private:
   void take_start(const Record& record);
+  void take_before_damage(const Record& record);
   void remember(BatchView batch);
   void begin();
   void write(BatchView batch);

@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
 #include <cstring>
 #include <deque>
 #include <map>
@@ -69,11 +70,16 @@ std::uint64_t write_logs(const std::string& directory, const Manifest& manifest,
   };
   std::map<GroupId, LogRestorer> logs;
   for (const auto& [id, log] : plan.logs) logs.try_emplace(id, id, log, stream_of(id), data_dir);
-  read_records(directory, manifest, [&](std::uint64_t number, const Record& record) {
-    if (const auto log = logs.find(record.group); log != logs.end())
-      log->second.take(number, record);
-    return number < plan.records;
-  });
+  read_records(
+      directory, manifest, {0, manifest.whole_parts, plan.wrong_parts},
+      [&](std::uint64_t number, const Record& record) {
+        if (const auto log = logs.find(record.group); log != logs.end())
+          log->second.take(number, record);
+      },
+      [&](const std::string& damage) {
+        if (std::ranges::count(plan.damage, damage) == 0)
+          throw Failure("the backup changed while it was restored: " + damage);
+      });
   std::vector<std::uint64_t> ends{plan.numbers};
   for (auto& [id, log] : logs) ends.insert(ends.end(), {id.value(), log.finish().prev_checksum});
   write_deleted(plan, streams);

@@ -3,138 +3,127 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <utility>
 
-#include "engine/group/groups.h"
-#include "engine/group/state_rules.h"
-#include "tools/backup/store.h"
+#include "tools/backup/log_planner.h"
 #include "tools/cli/errors.h"
 #include "tools/cli/moment.h"
 
 namespace sluice::tools::backup {
 namespace {
 
-/// Follows the records of one group up to its goal.
-class LogPlanner {
+constexpr std::uint64_t kNoTime = ~std::uint64_t{0};
+
+/// Hands each record to the planner of its group.
+class Planner {
  public:
-  LogPlanner(GroupId group, const Goal& goal) : group_(group), goal_ns_(goal.time_ns) {
-    if (!goal.indexes.contains(group)) return;
-    goal_index_ = goal.indexes.at(group);
-    goal_ns_.reset();
-  }
+  Planner(const std::string& directory, const Manifest& manifest, const Goal& goal)
+      : directory_(directory), manifest_(manifest), goal_(goal), unseen_(goal.time_ns) {}
 
-  void take(std::uint64_t number, const Record& record, bool time_is_over) {
-    time_is_over_ |= time_is_over;
-    if (record.kind == Record::Kind::kPiece) return take_piece(number, record);
-    if (reached_) return;
-    if (record.kind == Record::Kind::kStart) return take_start(number, record);
-    if (record.kind == Record::Kind::kDeleted) {
-      deleted_ = !goal_index_ && (!goal_ns_ || record.number <= *goal_ns_);
-      return;
+  /// Throws WrongPart for a part that is not in `wrong_parts`.
+  [[nodiscard]] Plan run(const std::set<std::size_t>& wrong_parts) {
+    plan_.numbers = manifest_.numbers;
+    plan_.wrong_parts = wrong_parts;
+    // It reads beyond the goal: later runs can have earlier entries, of a copy or a wrong clock.
+    read_records(
+        directory_, manifest_, {0, manifest_.whole_parts, wrong_parts},
+        [this](std::uint64_t number, const Record& record) { take(number, record); },
+        [this](const std::string& damage) { take_damage(damage); });
+    if (!plan_.damage.empty()) look_for_victims(wrong_parts);
+    for (const GroupId group : manifest_.missed) (void)planner_of(group);
+    for (const auto& [group, index] : goal_.indexes) {
+      if (!planners_.contains(group))
+        throw Failure(fmt::format("--to-index: the backup has no group {}", group.value()));
     }
-    for (const BatchView batch : batches_in(record.bytes)) {
-      if (!reached_) take_batch(batch);
-    }
-  }
-
-  [[nodiscard]] bool deleted() const { return deleted_; }
-
-  [[nodiscard]] LogPlan finish() {
-    if (goal_index_ && plan_.last != *goal_index_)
-      refuse(fmt::format("it ends at index {}", plan_.last.value()));
-    if (goal_ns_ && start_ != Index{} && !has_time_) end_before_gap();
-    if (snapshots_.empty() && !has_state_) return plan_;
-    // A state needs a snapshot and all entries behind it, or else the whole log.
-    for (const auto& [index, record] : snapshots_) {
-      if (index < start_ || index > plan_.last) continue;
-      plan_.snapshot_index = index;
-      plan_.snapshot_record = record;
-    }
-    if (plan_.snapshot_index < start_)
-      refuse("it has no snapshot of its state for that point. Choose a later one");
-    plan_.first = std::min(plan_.first, plan_.snapshot_index.next());
-    return plan_;
+    check_beginning();
+    for (auto& [group, planner] : planners_) planner.finish(manifest_, plan_);
+    for (auto& [group, log] : plan_.logs) round_first(planners_.at(group), log);
+    return std::move(plan_);
   }
 
  private:
-  /// No entry behind the last gap is early enough.
-  void end_before_gap() {
-    if (!before_gap_.has_goal)
-      refuse(
-          fmt::format("the entries of that time were trimmed before a backup had them. Choose "
-                      "another time, or --to-index {}={} for the entries before them",
-                      group_.value(), before_gap_.plan.last.value()));
-    plan_ = before_gap_.plan;
-    start_ = before_gap_.start;
+  /// Returns nullptr for a group that is left out.
+  LogPlanner* planner_of(GroupId group) {
+    if (goal_.except.contains(group)) return nullptr;
+    auto found = planners_.find(group);
+    if (found == planners_.end())
+      found = planners_.emplace(group, unseen_.for_group(group, goal_)).first;
+    return &found->second;
   }
 
-  void take_start(std::uint64_t number, const Record& record) {
-    group::ProducerTable producers(1);
-    const auto remembered = group::decode_remembered(record.bytes, producers);
-    if (!remembered) refuse("its start needs a newer version of Sluice");
-    if (start_ == Index{} || has_time_) before_gap_ = {plan_, start_, time_is_over_};
-    has_state_ = remembered->members.has_state;
-    end_ = record.point;
-    start_ = end_.prev_index;
-    if (goal_index_ && *goal_index_ < start_)
-      refuse(fmt::format("entries {} to {} were trimmed before a backup had them",
-                         plan_.last.value() + 1, start_.value()));
-    plan_ = {};
-    plan_.start_record = number;
-    plan_.first = start_.next();
-    plan_.last = start_;
-    deleted_ = has_time_ = false;
-    reached_ = goal_index_ == start_;
+  void take(std::uint64_t number, const Record& record) {
+    if (record.kind == Record::Kind::kEnd) return end_run(record);
+    LogPlanner* const planner = planner_of(record.group);
+    if (planner == nullptr) return;
+    planner->take(number, record);
+    if (record.kind != Record::Kind::kBatches) return;
+    for (const BatchView batch : batches_in(record.bytes)) {
+      plan_.batch_bytes_max = std::max({plan_.batch_bytes_max, batch.size_bytes(),
+                                        static_cast<std::uint32_t>(plain_size_bytes(batch))});
+      plan_.has_compressed |= batch.is_compressed();
+      std::uint64_t& earliest_ns = is_of_clients(batch) ? earliest_entry_ns_ : earliest_own_ns_;
+      earliest_ns = std::min(earliest_ns, time_of(batch));
+    }
   }
 
-  void take_batch(BatchView batch) {
-    if (plan_.start_record == 0 || !follows(batch, end_))
-      refuse(fmt::format("its log is broken at index {}", batch.first_index().value()));
-    const bool late = goal_ns_ && time_of(batch) > *goal_ns_;
-    // In a copied log, a no-op or a trim can be newer than the entries behind it.
-    reached_ = late && is_of_clients(batch);
-    time_is_over_ |= late;
-    if (reached_) return;
-    end_ = end_of(batch);
-    if (late) return;
-    has_time_ = true;
-    has_state_ |= batch.kind() == BatchKind::kTrim && group::is_mark(batch);
-    plan_.last = std::min(batch.last_index(), goal_index_.value_or(batch.last_index()));
-    reached_ = goal_index_ == plan_.last;
-    if (batch.is_atomic() && plan_.last < batch.last_index())
-      refuse(fmt::format("indexes {} to {} are one atomic batch", batch.first_index().value(),
-                         batch.last_index().value()));
-    if (is_of_clients(batch)) plan_.time_ns = time_of(batch);
-    if (batch.kind() == BatchKind::kTrim && group::trim_target(batch) <= batch.first_index())
-      plan_.first = std::max(plan_.first, group::trim_target(batch));
+  void end_run(const Record& end) {
+    const std::vector<GroupId> missed = missed_groups(end);
+    for (const GroupId group : missed) (void)planner_of(group);
+    for (auto& [group, planner] : planners_)
+      planner.end_run(end.number, !std::ranges::binary_search(missed, group));
+    unseen_.end_run(end.number, true);
   }
 
-  /// A run may have given up a snapshot before its last piece.
-  void take_piece(std::uint64_t number, const Record& record) {
-    if (record.number == 0) first_piece_ = number;
-    if (record.number + record.bytes.size() == record.size_bytes)
-      snapshots_[record.point.prev_index] = first_piece_;
+  /// A damaged record cannot be trusted to name its group. The checksums of the logs tell later.
+  void take_damage(const std::string& damage) {
+    plan_.damage.push_back(damage);
+    for (auto& [group, planner] : planners_) planner.take_damage();
+    unseen_.take_damage();
   }
 
-  [[noreturn]] void refuse(const std::string& why) const {
-    throw Failure(fmt::format("cannot restore group {}: {}", group_.value(), why));
+  /// The manifest has the end of each log, but it includes a run that has not ended.
+  void look_for_victims(const std::set<std::size_t>& wrong_parts) {
+    for (const auto& [group, log] : manifest_.logs) {
+      if (group.value() < manifest_.numbers) (void)planner_of(group);
+    }
+    read_records(
+        directory_, manifest_, {manifest_.whole_parts, manifest_.parts.size(), wrong_parts},
+        [this](std::uint64_t, const Record& record) {
+          if (const auto found = planners_.find(record.group); found != planners_.end())
+            found->second.take_witness(record);
+        },
+        [](const std::string&) {});
   }
 
-  GroupId group_;
-  std::optional<std::uint64_t> goal_ns_;
-  std::optional<Index> goal_index_;
-  LogPlan plan_;
-  Index start_;  // the backup has the entries behind it
-  Point end_;
-  bool has_time_ = false;  // one of them is not later than the goal
-  bool reached_ = false, has_state_ = false, deleted_ = false;
-  bool time_is_over_ = false;  // a run or a batch was later than the goal
-  struct {
-    LogPlan plan;
-    Index start;
-    bool has_goal = false;
-  } before_gap_;
-  std::uint64_t first_piece_ = 0;
-  std::map<Index, std::uint64_t> snapshots_;  // the record of the first piece of each
+  void check_beginning() {
+    const std::uint64_t earliest_ns =
+        earliest_entry_ns_ != kNoTime ? earliest_entry_ns_ : earliest_own_ns_;
+    if (goal_.time_ns && goal_.indexes.empty() && earliest_ns != kNoTime &&
+        *goal_.time_ns < earliest_ns)
+      plan_.shortfalls.push_back(
+          fmt::format("--to-time: the logs would be empty, because the earliest entry is of {}",
+                      moment_text(earliest_ns)));
+  }
+
+  /// A trim can end within a batch, but a restored log begins with a whole one.
+  void round_first(const LogPlanner& planner, LogPlan& log) const {
+    const std::uint64_t number = planner.record_of_first(log);
+    if (number == 0) return;
+    const Bytes batches = read_content(directory_, manifest_, number);
+    for (const BatchView batch : batches_in(batches)) {
+      if (batch.last_index() < log.first) continue;
+      log.first = std::min(log.first, batch.first_index());
+      return;
+    }
+  }
+
+  const std::string& directory_;
+  const Manifest& manifest_;
+  const Goal& goal_;
+  Plan plan_;
+  std::map<GroupId, LogPlanner> planners_;
+  LogPlanner unseen_;
+  std::uint64_t earliest_entry_ns_ = kNoTime, earliest_own_ns_ = kNoTime;
 };
 
 }  // namespace
@@ -144,34 +133,17 @@ Plan plan_restore(const std::string& directory, const Manifest& manifest, const 
     throw Failure(fmt::format("no backup into {} has ended: run 'sluice backup' again", directory));
   if (goal.time_ns > manifest.time_ns)
     throw Failure(fmt::format("--to-time: the backup ends at {}", moment_text(manifest.time_ns)));
-  Plan plan;
-  plan.numbers = manifest.numbers;
-  std::map<GroupId, LogPlanner> planners;
-  bool time_is_over = false;
-  read_records(directory, manifest, [&](std::uint64_t number, const Record& record) {
-    plan.records = number;
-    if (record.kind == Record::Kind::kEnd) {
-      time_is_over |= goal.time_ns && record.number >= *goal.time_ns;
-      return true;  // later runs can have earlier entries: of a copy, or after a wrong clock
-    }
-    planners.try_emplace(record.group, record.group, goal)
-        .first->second.take(number, record, time_is_over);
-    if (record.kind != Record::Kind::kBatches) return true;
-    for (const BatchView batch : batches_in(record.bytes)) {
-      plan.batch_bytes_max = std::max({plan.batch_bytes_max, batch.size_bytes(),
-                                       static_cast<std::uint32_t>(plain_size_bytes(batch))});
-      plan.has_compressed |= batch.is_compressed();
-    }
-    return true;
-  });
-  for (const auto& [group, index] : goal.indexes) {
-    if (!planners.contains(group))
-      throw Failure(fmt::format("--to-index: the backup has no group {}", group.value()));
+  for (const GroupId group : goal.except) {
+    if (group.value() >= manifest.numbers)
+      throw Failure(fmt::format("--except: the backup has no group {}", group.value()));
   }
-  for (auto& [group, planner] : planners) {
-    if (!planner.deleted()) plan.logs[group] = planner.finish();
+  for (std::set<std::size_t> wrong_parts;;) {
+    try {
+      return Planner(directory, manifest, goal).run(wrong_parts);
+    } catch (const WrongPart& wrong) {
+      wrong_parts.insert(wrong.position);  // the planners have taken its records: begin again
+    }
   }
-  return plan;
 }
 
 }  // namespace sluice::tools::backup

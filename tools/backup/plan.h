@@ -4,9 +4,11 @@
 #include <cstdint>
 #include <map>
 #include <optional>
+#include <set>
 #include <string>
+#include <vector>
 
-#include "tools/backup/format.h"
+#include "tools/backup/store.h"
 
 namespace sluice::tools::backup {
 
@@ -14,11 +16,13 @@ namespace sluice::tools::backup {
 struct Goal {
   std::optional<std::uint64_t> time_ns;
   std::map<GroupId, Index> indexes;  // stronger than the time
+  std::set<GroupId> except;          // they are left out
 };
 
 struct LogPlan {
-  std::uint64_t start_record = 0;  // its kStart
-  Index first;                     // batches that end below it were trimmed
+  std::uint64_t start_record = 0;  // its kStart; 0: it begins at index 1
+  bool follows_damage = false;     // it has no kStart: `start_record` has its first batches
+  Index first;                     // of a batch; those before it were trimmed
   Index last;
   std::uint64_t time_ns = 0;          // of the last entry of a client; 0: none
   std::uint64_t snapshot_record = 0;  // the first piece of its snapshot; 0: none
@@ -28,12 +32,18 @@ struct LogPlan {
 struct Plan {
   std::map<GroupId, LogPlan> logs;    // other groups are deleted
   std::uint32_t numbers = 0;          // as in Manifest
-  std::uint64_t records = 0;          // later ones are not needed
   std::uint32_t batch_bytes_max = 0;  // also after decompression
   bool has_compressed = false;
+  std::set<std::size_t> wrong_parts;  // as in PartRange
+
+  // Sentences for the user.
+  std::vector<std::string> damage;      // in the files, whether the logs need those bytes or not
+  std::vector<std::string> gaps;        // entries of clients that the backup lacks, at any time
+  std::vector<std::string> shortfalls;  // the logs have less than the goal asks for
+  std::vector<std::string> notes;       // other surprises
 };
 
-/// Throws Failure if the backup is damaged, or does not have the goal.
+/// Comes as close to the goal as the backup allows. Throws Failure if the goal makes no sense.
 [[nodiscard]] Plan plan_restore(const std::string& directory, const Manifest& manifest,
                                 const Goal& goal);
 

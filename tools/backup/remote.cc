@@ -129,6 +129,41 @@ std::map<GroupId, client::LogEndOutcome> Remote::ends(std::span<const GroupId> g
   }
 }
 
+std::map<GroupId, client::LogEndOutcome> Remote::ends(std::span<const GroupId> groups,
+                                                      std::map<GroupId, std::string>& failed) {
+  std::map<GroupId, client::LogEndOutcome> found;
+  for (std::size_t at = 0; at < groups.size(); at += kQuestionsMax) {
+    try_ends(groups.subspan(at, std::min(kQuestionsMax, groups.size() - at)));
+    const std::size_t failed_before = failed.size();
+    for (const auto& [group, answer] : ends_) {
+      try {
+        check(answer.code, group);
+        found[group] = answer;
+      } catch (const Failure& why) {
+        failed[group] = why.what();
+      }
+    }
+    // If the whole cluster is gone, this throws, and saves a time-out for each portion.
+    if (failed.size() > failed_before) (void)survey();
+  }
+  return found;
+}
+
+void Remote::try_ends(std::span<const GroupId> groups) {
+  const std::uint64_t give_up_ns = monotonic_ns() + std::uint64_t{timeout_ms_} * 1'000'000;
+  ends_.clear();
+  for (std::vector<GroupId> open(groups.begin(), groups.end());; pause(kAgainNs)) {
+    for (const GroupId group : open)
+      loop_.client().log_end(group.value(), {.group = group, .timeout_ms = timeout_ms_});
+    await();
+    std::erase_if(open, [this](GroupId group) { return ends_.contains(group); });
+    if (!open.empty()) drop_missing(open);
+    if (!open.empty() && monotonic_ns() < give_up_ns) continue;
+    for (const GroupId group : open) ends_[group].code = Errc::kUnreachable;
+    return;
+  }
+}
+
 void Remote::ask_for_ends(std::span<const GroupId> groups) {
   code_ = Errc::kOk;
   for (const GroupId group : groups) {

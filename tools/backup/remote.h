@@ -47,6 +47,9 @@ class Remote : private client::Events {
   /// Every entry that was acknowledged before the call lies at or below these ends. Deleted groups
   /// are left out.
   [[nodiscard]] std::map<GroupId, client::LogEndOutcome> ends(std::span<const GroupId> groups);
+  /// The same, but a group that gives no end does not stop the others. `failed` gets the reason.
+  [[nodiscard]] std::map<GroupId, client::LogEndOutcome> ends(
+      std::span<const GroupId> groups, std::map<GroupId, std::string>& failed);
   [[nodiscard]] client::LogEndOutcome end(GroupId group);
 
   struct Piece {
@@ -68,9 +71,12 @@ class Remote : private client::Events {
   [[nodiscard]] Copied append_copies(GroupId group, std::span<const std::byte> batches);
 
   void pause(std::uint64_t ns);
+  [[nodiscard]] bool stopped() const { return loop_.stopped(); }
   [[nodiscard]] std::uint64_t wall_ns() { return loop_.io().wall_ns(); }
 
  private:
+  /// Fills ends_, with the codes of those that failed. Precondition: at most kQuestionsMax groups.
+  void try_ends(std::span<const GroupId> groups);
   void ask_for_ends(std::span<const GroupId> groups);
   /// Erases the groups that do not exist.
   void drop_missing(std::vector<GroupId>& groups);

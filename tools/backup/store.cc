@@ -3,8 +3,10 @@
 #include <fcntl.h>
 #include <fmt/format.h>
 
+#include <algorithm>
 #include <cerrno>
 #include <cstring>
+#include <expected>
 #include <filesystem>
 #include <utility>
 
@@ -20,23 +22,85 @@ std::string part_path(const std::string& directory, std::size_t position) {
   return fmt::format("{}/{:08}.part", directory, position + 1);
 }
 
-void read_part(const std::string& path, const Manifest::Part& wanted,
-               const std::function<void(const Record&)>& visit) {
-  const File file(path, O_RDONLY);
-  Manifest::Part found;
-  for (Bytes bytes; found.size_bytes < wanted.size_bytes; found.size_bytes += bytes.size()) {
-    bytes.resize(kRecordHeaderBytes);
-    file.read(bytes, found.size_bytes);
-    bytes.resize(record_size(bytes).value_or(kRecordHeaderBytes));
-    file.read(std::span(bytes).subspan(kRecordHeaderBytes), found.size_bytes + kRecordHeaderBytes);
-    const Result<Record> record = decode_record(bytes);
-    if (!record)
-      throw Failure(fmt::format("{} is damaged at byte {} ({})", path, found.size_bytes,
-                                code_name(record.error())));
-    found.checksum = chained(found.checksum, bytes);
-    visit(*record);
+std::string wrong_part_text(const std::string& path) {
+  return path + " is not the part that the manifest names";
+}
+
+class PartReader {
+ public:
+  explicit PartReader(const std::string& path) : path_(path), file_(path, O_RDONLY) {}
+
+  /// The record is valid until the next call. The error is a sentence.
+  [[nodiscard]] std::expected<Record, std::string> record_at(std::uint64_t offset) try {
+    bytes_.assign(kRecordHeaderBytes, std::byte{});
+    file_.read(bytes_, offset);
+    bytes_.resize(record_size(bytes_).value_or(kRecordHeaderBytes));
+    file_.read(std::span(bytes_).subspan(kRecordHeaderBytes), offset + kRecordHeaderBytes);
+    const Result<Record> record = decode_record(bytes_);
+    if (record) return *record;
+    return std::unexpected(
+        fmt::format("{} is damaged at byte {} ({})", path_, offset, code_name(record.error())));
+  } catch (const Failure& why) {
+    return std::unexpected(why.what());
   }
-  if (found != wanted) throw Failure(path + " is not the part that the manifest names");
+  /// Of the last record_at(), with the size that its header claims.
+  [[nodiscard]] const Bytes& bytes() const { return bytes_; }
+
+  /// Returns the offset of the first intact record after the bad one that was just read, or `end`.
+  [[nodiscard]] std::uint64_t skip_damage(std::uint64_t offset, std::uint64_t end) {
+    // Usually the header is intact. Then no entry that looks like a record is mistaken for one.
+    const std::uint64_t claimed = offset + bytes_.size();
+    if (claimed == end || (claimed < end && record_at(claimed))) return claimed;
+    for (std::uint64_t from = offset + 1; from + kRecordHeaderBytes <= end; from += kStepBytes) {
+      Bytes window(std::min<std::uint64_t>(kStepBytes + kRecordHeaderBytes - 1, end - from));
+      try {
+        file_.read(window, from);
+      } catch (const Failure&) {
+        continue;  // a bad sector
+      }
+      for (std::size_t at = 0; at + kRecordHeaderBytes <= window.size(); ++at) {
+        if (record_size(std::span(window).subspan(at)) && record_at(from + at)) return from + at;
+      }
+    }
+    return end;
+  }
+
+ private:
+  static constexpr std::uint64_t kStepBytes = 4096;
+
+  const std::string path_;
+  const File file_;
+  Bytes bytes_;
+};
+
+/// `visit` gets offsets in the part. Returns false if it is another part than the wanted one.
+[[nodiscard]] bool read_part(const std::string& path, const Manifest::Part& wanted,
+                             const OnRecord& visit, const OnDamage& on_damage) {
+  std::optional<PartReader> reader;
+  try {
+    reader.emplace(path);
+  } catch (const Failure& why) {
+    on_damage(why.what());
+    return true;
+  }
+  std::error_code error;
+  const std::uint64_t end =
+      std::min<std::uint64_t>(std::filesystem::file_size(path, error), wanted.size_bytes);
+  Manifest::Part found;
+  bool is_damaged = false;
+  do {
+    if (const auto record = reader->record_at(found.size_bytes)) {
+      visit(found.size_bytes, *record);
+      found = {found.size_bytes + reader->bytes().size(), chained(found.checksum, reader->bytes())};
+    } else {
+      is_damaged = true;
+      on_damage(record.error());
+      found.size_bytes = reader->skip_damage(found.size_bytes, end);
+    }
+  } while (found.size_bytes < end);
+  if (is_damaged && end < wanted.size_bytes && end > 0)
+    on_damage(fmt::format("{} has {} of its {} bytes", path, end, wanted.size_bytes));
+  return is_damaged || found == wanted;
 }
 
 }  // namespace
@@ -54,15 +118,60 @@ Manifest read_manifest(const std::string& directory) {
                             : " is damaged: put manifest.copy in its place"));
 }
 
-void read_records(const std::string& directory, const Manifest& manifest, const OnRecord& visit) {
+void read_records(const std::string& directory, const Manifest& manifest, const PartRange& parts,
+                  const OnRecord& visit, const OnDamage& on_damage) {
   ProgressBar bar;
-  std::uint64_t number = 0;
-  bool more = true;
-  for (std::size_t i = 0; i < manifest.whole_parts && more; ++i) {
-    bar.show("parts read", i, manifest.whole_parts);
-    read_part(part_path(directory, i), manifest.parts[i],
-              [&](const Record& record) { more = more && visit(++number, record); });
+  std::uint64_t first = 1;
+  for (std::size_t i = 0; i < parts.end; first += manifest.parts[i++].size_bytes) {
+    if (i < parts.begin) continue;
+    bar.show("parts read", i, parts.end);
+    const std::string path = part_path(directory, i);
+    const auto numbered = [&](std::uint64_t offset, const Record& record) {
+      visit(first + offset, record);
+    };
+    if (parts.wrong.contains(i)) {
+      on_damage(wrong_part_text(path));
+    } else if (!read_part(path, manifest.parts[i], numbered, on_damage)) {
+      throw WrongPart(wrong_part_text(path), i);
+    }
   }
+}
+
+Bytes read_content(const std::string& directory, const Manifest& manifest, std::uint64_t number) {
+  std::uint64_t offset = number - 1;
+  std::size_t position = 0;
+  while (offset >= manifest.parts.at(position).size_bytes)
+    offset -= manifest.parts[position++].size_bytes;
+  PartReader reader(part_path(directory, position));
+  const auto record = reader.record_at(offset);
+  if (!record) throw Failure(record.error());
+  return {record->bytes.begin(), record->bytes.end()};
+}
+
+std::vector<std::string> find_damage(const std::string& directory, const Manifest& manifest,
+                                     std::size_t parts, const std::function<void()>& check) {
+  ProgressBar bar;
+  std::vector<std::string> found;
+  for (std::size_t i = 0; i < parts; ++i) {
+    bar.show("parts verified", i, parts);
+    const std::string path = part_path(directory, i);
+    if (!read_part(
+            path, manifest.parts[i], [&](std::uint64_t, const Record&) { check(); },
+            [&](const std::string& damage) { found.push_back(damage); }))
+      found.push_back(wrong_part_text(path));
+  }
+  return found;
+}
+
+std::vector<std::string> find_wrong_sizes(const std::string& directory, const Manifest& manifest) {
+  std::vector<std::string> found;
+  for (std::size_t i = 0; i < manifest.parts.size(); ++i) {
+    std::error_code error;
+    const std::string path = part_path(directory, i);
+    if (std::filesystem::file_size(path, error) != manifest.parts[i].size_bytes)
+      found.push_back(path + " is missing or damaged");
+  }
+  return found;
 }
 
 StoreWriter::StoreWriter(std::string directory, std::uint64_t part_bytes)
@@ -75,15 +184,9 @@ StoreWriter::StoreWriter(std::string directory, std::uint64_t part_bytes)
   if (!lock_->try_lock()) throw Failure("another backup writes into " + directory_);
   if (is_unused(directory_, kBeforeManifest)) return;
   manifest_ = read_manifest(directory_);
-  for (std::size_t i = 0; i < manifest_.parts.size(); ++i) {
-    std::error_code error;
-    const std::string path = part_path(directory_, i);
-    if (std::filesystem::file_size(path, error) != manifest_.parts[i].size_bytes)
-      throw Failure(path + " is missing or damaged: bring it back, or begin a new directory");
-  }
 }
 
-void StoreWriter::add(const Record& record) {
+void StoreWriter::add(const Record& record) try {
   if (!file_)
     file_.emplace(part_path(directory_, manifest_.parts.size()), O_WRONLY | O_CREAT | O_TRUNC);
   const Bytes bytes = encode_record(record);
@@ -93,6 +196,8 @@ void StoreWriter::add(const Record& record) {
   const bool ends = record.kind == Record::Kind::kEnd;
   if (ends) manifest_.whole_parts = manifest_.parts.size() + 1;
   if (ends || part_.size_bytes >= part_bytes_) close_part();
+} catch (const Failure& why) {
+  throw StoreFailure(why.what());
 }
 
 void StoreWriter::close_part() {
@@ -100,7 +205,11 @@ void StoreWriter::close_part() {
   file_->sync();
   file_.reset();
   File(directory_, O_RDONLY).sync();
-  read_part(part_path(directory_, manifest_.parts.size()), part_, [](const Record&) {});
+  const std::string path = part_path(directory_, manifest_.parts.size());
+  if (!read_part(
+          path, part_, [](std::uint64_t, const Record&) {},
+          [](const std::string& damage) { throw Failure(damage); }))
+    throw Failure(wrong_part_text(path));
   manifest_.parts.push_back(std::exchange(part_, {}));
   write_manifest();
 }

@@ -8,14 +8,21 @@
 
 #include "engine/group/remembered.h"
 #include "engine/notice.h"
+#include "tools/cli/moment.h"
 
 namespace sluice::tools::backup {
 namespace {
 
 constexpr std::uint64_t kNoCut = ~std::uint64_t{0};
+/// A time that is further ahead of this machine's clock comes from a wrong clock.
+constexpr std::uint64_t kClockSkewNsMax = 10'000'000'000;
+
+struct OtherHistory : Failure {
+  using Failure::Failure;
+};
 
 [[noreturn]] void refuse_other_history(GroupId group, const Point& end) {
-  throw Failure(
+  throw OtherHistory(
       fmt::format("group {} does not continue the backup at index {}: this is another cluster, or "
                   "it has lost entries. Begin a new directory",
                   group.value(), end.prev_index.value()));
@@ -23,21 +30,43 @@ constexpr std::uint64_t kNoCut = ~std::uint64_t{0};
 
 }  // namespace
 
-std::uint64_t Taker::run(const std::vector<GroupId>& only) {
+std::uint64_t Taker::run(const std::vector<GroupId>& only, const std::set<GroupId>& except) {
   const std::uint64_t began_ns = source_.wall_ns();
+  except_ = except;
   survey_ = source_.survey();
+  if (!except.empty() && except.rbegin()->value() >= survey_.numbers)
+    throw Failure(fmt::format("--except: the cluster has no group {}", except.rbegin()->value()));
   match_cluster(only);
   take_groups(kNoCut);
-  adopt_founding();
-  std::uint64_t cut_ns = began_ns;
-  for (const auto& [group, log] : manifest_.logs) cut_ns = std::max(cut_ns, log.time_ns);
+  // This follows the comparison of the logs, so that a refused cluster leaves no identity behind.
+  if (manifest_.founding == 0) manifest_.founding = survey_.founding;
+  std::uint64_t cut_ns = std::max(began_ns, latest_ns_);
+  for (const auto& [group, log] : manifest_.logs) {
+    if (log.time_ns <= began_ns + kClockSkewNsMax) cut_ns = std::max(cut_ns, log.time_ns);
+  }
+  const std::uint64_t now_ns = source_.wall_ns();
   survey_ = source_.survey();
   match_founding();
   take_groups(cut_ns);
+  if (cut_ns > now_ns + kClockSkewNsMax) {
+    bar_.clear();
+    fmt::print(stderr, "an entry has the time {}, which is in the future: check the clocks\n",
+               moment_text(cut_ns));
+    cut_ns = now_ns;  // the backup cannot have the entries up to that time
+  }
+  end_run(cut_ns);
+  return entries_;
+}
+
+void Taker::end_run(std::uint64_t cut_ns) {
   manifest_.time_ns = cut_ns;
   manifest_.numbers = survey_.numbers;
-  store_.add({.kind = Record::Kind::kEnd, .number = cut_ns});
-  return entries_;
+  manifest_.missed.assign(missed_.begin(), missed_.end());
+  std::vector<std::uint32_t> missed;
+  missed.reserve(missed_.size());
+  for (const GroupId group : missed_) missed.push_back(group.value());
+  store_.add(
+      {.kind = Record::Kind::kEnd, .number = cut_ns, .bytes = std::as_bytes(std::span(missed))});
 }
 
 void Taker::match_cluster(const std::vector<GroupId>& only) {
@@ -71,32 +100,49 @@ void Taker::match_founding() const {
                   manifest_.cluster));
 }
 
-/// It follows the comparison of the logs, so that a refused cluster leaves no identity behind.
-void Taker::adopt_founding() {
-  const bool is_proven = is_linked_ || (manifest_.founding != 0 && survey_.founding != 0);
-  if (!is_proven && manifest_.whole_parts > 0 && !manifest_.logs.empty()) {
-    bar_.clear();
-    fmt::print(stderr,
-               "cannot tell if this is the cluster of the earlier runs: {} no identity, and no log "
-               "joins them. If the cluster was founded again, begin a new directory\n",
-               manifest_.founding == 0 ? "they recorded" : "its nodes know");
+/// It comes before the first record of a run. Later the logs would join those of that run.
+void Taker::look_for_link(const std::map<GroupId, client::LogEndOutcome>& ends) {
+  if (has_identities() || manifest_.whole_parts == 0 || manifest_.logs.empty()) return;
+  for (const auto& [group, end] : ends) {
+    if (is_linked(group, end.commit_index)) return;
   }
-  if (manifest_.founding == 0) manifest_.founding = survey_.founding;
+  fmt::print(stderr,
+             "cannot tell if this is the cluster of the earlier runs: {} no identity, and no log "
+             "joins them. If the cluster was founded again, begin a new directory\n",
+             manifest_.founding == 0 ? "they recorded" : "its nodes know");
+}
+
+/// Returns true if a checksum shows that the log continues the backup.
+bool Taker::is_linked(GroupId group, Index end) try {
+  const auto known = manifest_.logs.find(group);
+  if (known == manifest_.logs.end() || known->second.end == Point{}) return false;
+  const Point& own = known->second.end;
+  if (end <= own.prev_index) return compare_ends(group, end);
+  const Bytes next = source_.read(group, own.prev_index.next(), 1).batches;
+  if (!next.empty() && !follows(BatchView::trusted(next), own)) refuse_other_history(group, own);
+  return !next.empty();
+} catch (const NoSuchGroup&) {
+  return false;
+} catch (const Unavailable&) {
+  (void)source_.survey();  // throws if the whole cluster is gone
+  return false;
 }
 
 void Taker::take_groups(std::uint64_t cut_ns) {
-  const auto ends = source_.ends(manifest_.only.empty() ? survey_.groups : manifest_.only);
-  std::set<GroupId> gone;
-  for (const auto& [group, log] : manifest_.logs) {
-    if (!ends.contains(group)) gone.insert(group);
+  std::vector<GroupId> groups = manifest_.only.empty() ? survey_.groups : manifest_.only;
+  for (const GroupId group : groups) {
+    if (except_.contains(group)) missed_.insert(group);
   }
+  std::erase_if(groups, [this](GroupId group) { return missed_.contains(group); });
+  const auto ends = source_.ends(groups, failed_);
+  if (cut_ns == kNoCut) look_for_link(ends);
+  std::set<GroupId> gone;
   for (const auto& [group, end] : ends) {
-    try {
-      if (cut_ns == kNoCut) compare_ends(group, end.commit_index);
-      take_group(group, end.commit_index, cut_ns);
-    } catch (const NoSuchGroup&) {
-      gone.insert(group);
-    }
+    if (!try_group(group, end.commit_index, cut_ns)) gone.insert(group);
+  }
+  for (const auto& [group, why] : failed_) missed_.insert(group);
+  for (const auto& [group, log] : manifest_.logs) {
+    if (!ends.contains(group) && !missed_.contains(group)) gone.insert(group);
   }
   for (const GroupId group : gone) {
     manifest_.logs.erase(group);
@@ -104,31 +150,49 @@ void Taker::take_groups(std::uint64_t cut_ns) {
   }
 }
 
+bool Taker::try_group(GroupId group, Index end, std::uint64_t cut_ns) {
+  try {
+    if (cut_ns == kNoCut) compare_ends(group, end);
+    take_group(group, end, cut_ns);
+  } catch (const NoSuchGroup&) {
+    return false;
+  } catch (const Stopped&) {
+    throw;
+  } catch (const StoreFailure&) {
+    throw;
+  } catch (const OtherHistory& why) {
+    // Without the identities, all other groups may be those of another cluster too.
+    if (!has_identities()) throw;
+    failed_[group] = why.what();
+  } catch (const Failure& why) {
+    failed_[group] = why.what();
+    (void)source_.survey();  // throws if the whole cluster is gone
+  }
+  return true;
+}
+
 /// New batches name the one before them. A log without new batches must end as the backup does.
-void Taker::compare_ends(GroupId group, Index end) {
+bool Taker::compare_ends(GroupId group, Index end) {
   const auto known = manifest_.logs.find(group);
-  if (known == manifest_.logs.end()) return;
+  if (known == manifest_.logs.end()) return false;
   const Point& own = known->second.end;
   if (end < own.prev_index) refuse_other_history(group, own);
-  if (end > own.prev_index) return;
+  if (end > own.prev_index) return false;
   const Bytes last = source_.read(group, end, 1).batches;
   if (!last.empty() && end_of(BatchView::trusted(last)) != own) refuse_other_history(group, own);
-  is_linked_ |= !last.empty();
+  return !last.empty();
 }
 
 void Taker::take_group(GroupId group, Index end, std::uint64_t cut_ns) {
   const auto [at, is_new] = manifest_.logs.try_emplace(group, Manifest::Log{.first = Index(1)});
   if (is_new) store_.add({.kind = Record::Kind::kStart, .group = group});
   const Manifest::Log& log = at->second;
-  const Point earlier_end = log.end;
   if (cut_ns == kNoCut && (log.end.prev_index < end || log.start_has_state)) take_snapshot(group);
   // The log must reach its snapshot, whatever the end and the cut are.
   while (log.end.prev_index < end || log.end.prev_index.next() < Index(log.snapshot_next)) {
     bar_.show(fmt::format("entries of group {}", group.value()), log.end.prev_index.value(),
               end.value());
     const Remote::Piece piece = source_.read(group, log.end.prev_index.next());
-    is_linked_ |= earlier_end != Point{} && !piece.batches.empty() &&
-                  follows(BatchView::trusted(piece.batches), earlier_end);
     if (piece.batches.empty()) {
       begin_anew(group, piece);
       if (log.lacks_snapshot()) take_snapshot(group);
@@ -148,6 +212,7 @@ bool Taker::take_batches(GroupId group, const Bytes& batches, Index end, std::ui
     size += batch.size_bytes();
     log.end = end_of(batch);
     log.time_ns = std::max(log.time_ns, time_of(batch));
+    latest_ns_ = std::max(latest_ns_, time_of(batch));
     if (batch.kind() == BatchKind::kData) entries_ += batch.entry_count();
   }
   if (size > 0)
@@ -171,12 +236,13 @@ void Taker::begin_anew(GroupId group, const Remote::Piece& trimmed) {
   }
   Manifest::Log& log = manifest_.logs.at(group);
   if (start.prev_term < log.end.prev_term) refuse_other_history(group, log.end);
-  if (log.end.prev_index != Index{})
-    fmt::print(stderr, "group {}: entries {} to {} were trimmed before a backup had them\n",
-               group.value(), log.end.prev_index.value() + 1, start.prev_index.value());
   group::ProducerTable producers(1);
   const auto remembered = group::decode_remembered(start.remembered, producers);
   if (!remembered) throw Failure("the cluster is newer than this program: use that of its nodes");
+  const Index data_end = remembered->data_end ? remembered->data_end->last_index : start.prev_index;
+  if (data_end > log.end.prev_index && (log.end != Point{} || manifest_.whole_parts > 0))
+    fmt::print(stderr, "group {}: entries {} to {} were trimmed before a backup had them\n",
+               group.value(), log.end.prev_index.value() + 1, start.prev_index.value());
   log.start_has_state = remembered->members.has_state;
   log.first = start.prev_index.next();
   log.end = {start.prev_index, start.prev_term, start.prev_checksum};

@@ -11,6 +11,7 @@
 #include <cstdint>
 #include <map>
 #include <set>
+#include <string>
 #include <vector>
 
 #include "tools/backup/remote.h"
@@ -25,14 +26,25 @@ class Taker {
       : source_(source), store_(store), manifest_(store.manifest()) {}
 
   /// `only`: rising; empty: as before, or all. Returns the number of new entries of clients.
-  std::uint64_t run(const std::vector<GroupId>& only);
+  /// The run leaves out the groups of `except`, and those that fail.
+  std::uint64_t run(const std::vector<GroupId>& only, const std::set<GroupId>& except);
+  /// Returns the reason for each group that failed.
+  [[nodiscard]] const std::map<GroupId, std::string>& failed() const { return failed_; }
 
  private:
   void match_cluster(const std::vector<GroupId>& only);
   void match_founding() const;
-  void adopt_founding();
+  [[nodiscard]] bool has_identities() const {
+    return manifest_.founding != 0 && survey_.founding != 0;
+  }
+  void look_for_link(const std::map<GroupId, client::LogEndOutcome>& ends);
+  [[nodiscard]] bool is_linked(GroupId group, Index end);
   void take_groups(std::uint64_t cut_ns);
-  void compare_ends(GroupId group, Index end);
+  /// Returns false if the group was deleted.
+  bool try_group(GroupId group, Index end, std::uint64_t cut_ns);
+  void end_run(std::uint64_t cut_ns);
+  /// Returns true if the last batches are the same.
+  bool compare_ends(GroupId group, Index end);
   void take_group(GroupId group, Index end, std::uint64_t cut_ns);
   /// Returns false at the cut.
   bool take_batches(GroupId group, const Bytes& batches, Index end, std::uint64_t cut_ns);
@@ -47,8 +59,11 @@ class Taker {
   Manifest& manifest_;
   Remote::Survey survey_;
   std::set<NodeId> silent_;  // Each question to these nodes would cost a time-out.
+  std::set<GroupId> except_;
+  std::set<GroupId> missed_;  // they exist, and are in except_ or in failed_
+  std::map<GroupId, std::string> failed_;
+  std::uint64_t latest_ns_ = 0;  // of the batches of this run
   std::uint64_t entries_ = 0;
-  bool is_linked_ = false;  // a checksum has shown that a log continues an earlier run
   ProgressBar bar_;
 };
 

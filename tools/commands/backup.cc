@@ -6,6 +6,8 @@
 #include <string>
 #include <vector>
 
+#include "engine/notice.h"
+#include "tools/backup/group_list.h"
 #include "tools/backup/taker.h"
 #include "tools/cli/moment.h"
 #include "tools/cli/sizes.h"
@@ -19,7 +21,9 @@ class BackupCommand : public Command {
   const char* name() const override { return "backup"; }
   const char* summary() const override {
     return "Copies the groups of a running cluster into a directory. A later run adds only what is "
-           "new. The backup has every entry that was acknowledged before the command began.";
+           "new. The backup has every entry that was acknowledged before the command began. If a "
+           "group fails or an earlier file is damaged, it takes the rest, and the exit status is "
+           "1.";
   }
 
   void declare(OptionSet& options) override {
@@ -29,6 +33,10 @@ class BackupCommand : public Command {
     cluster_.declare_timeout(options);
     options.list("only", only_, "GROUP,...",
                  "the groups of a new backup; it remembers them (default: all, also later ones)");
+    options.list("except", except_, "GROUP,...", "leave these groups out of this run");
+    options.choice("verify", verify_, {"all", "new"},
+                   "the files that it reads back. new: those of this run; of the others it checks "
+                   "only the sizes");
     options.size("bytes-per-s", bytes_per_s_, {64u << 10},
                  "highest rate at which it reads from the cluster");
     options.size("part-bytes", part_bytes_, {4096},
@@ -37,22 +45,39 @@ class BackupCommand : public Command {
 
   int run(const OptionSet&) override {
     if (directory_.empty()) throw UsageError("name the directory of the backup");
-    const std::vector<GroupId> only = chosen_groups();
+    const std::set<GroupId> only = backup::groups_of("--only", only_);
+    const std::set<GroupId> except = backup::groups_of("--except", except_);
     backup::Remote source(cluster_, "--cluster", bytes_per_s_);
     backup::StoreWriter store(directory_, part_bytes_);
+    const std::size_t old_parts = store.manifest().parts.size();
+    backup::Taker taker(source, store);
     std::uint64_t entries = 0;
     try {
-      entries = backup::Taker(source, store).run(only);
+      entries = taker.run({only.begin(), only.end()}, except);
     } catch (const backup::Unavailable& why) {
       interrupt(store, why);
     } catch (const Stopped& why) {
       interrupt(store, why);
     }
     const backup::Manifest& manifest = store.manifest();
-    fmt::print("added {} {} ({}, verified): the backup has {} of cluster {} up to {}\n", entries,
+    for (const auto& [group, why] : taker.failed()) fmt::print(stderr, "{}\n", why);
+    const std::vector<std::string> damage = verify(manifest, old_parts, source);
+    for (const std::string& line : damage) fmt::print(stderr, "{}\n", line);
+    fmt::print("added {} {} ({}, {}): the backup has {} of cluster {} up to {}{}\n", entries,
                entries == 1 ? "entry" : "entries", rounded_size(store.added_bytes()),
-               counted(manifest.logs.size(), "group"), manifest.cluster,
-               moment_text(manifest.time_ns));
+               !damage.empty()    ? "after damaged files"
+               : verify_ == "all" ? "verified"
+                                  : "read back",
+               counted(manifest.logs.size() - count_missed(manifest), "group"), manifest.cluster,
+               moment_text(manifest.time_ns),
+               manifest.missed.empty() ? "" : "; left out: " + ranges_of(manifest.missed));
+    if (!damage.empty())
+      throw Failure(
+          "the backup is damaged: bring those files back, or begin a new directory. "
+          "'sluice restore --check' says what can be restored");
+    if (!taker.failed().empty())
+      throw Failure(fmt::format("{} failed. The next run tries again",
+                                counted(taker.failed().size(), "group")));
     return kExitOk;
   }
 
@@ -62,20 +87,27 @@ class BackupCommand : public Command {
     throw Failure(fmt::format("{}. The next run goes on from here", why.what()));
   }
 
-  [[nodiscard]] std::vector<GroupId> chosen_groups() const {
-    std::set<GroupId> groups;
-    for (const std::string& text : only_) {
-      const auto number = parse_number(text);
-      if (!number || *number > 0xFFFF'FFFF)
-        throw UsageError(fmt::format("--only: \"{}\" is not the number of a group", text));
-      groups.emplace(static_cast<std::uint32_t>(*number));
-    }
-    return {groups.begin(), groups.end()};
+  [[nodiscard]] std::vector<std::string> verify(const backup::Manifest& manifest,
+                                                std::size_t old_parts,
+                                                const backup::Remote& source) const {
+    if (verify_ == "new") return backup::find_wrong_sizes(directory_, manifest);
+    return backup::find_damage(directory_, manifest, old_parts, [&source] {
+      if (source.stopped())
+        throw Failure("stopped by a signal. The run has ended, but earlier files are not verified");
+    });
+  }
+
+  /// Returns the number of logs that end before the last run.
+  [[nodiscard]] static std::size_t count_missed(const backup::Manifest& manifest) {
+    std::size_t count = 0;
+    for (const GroupId group : manifest.missed) count += manifest.logs.count(group);
+    return count;
   }
 
   ClusterOptions cluster_;
   std::string directory_;
-  std::vector<std::string> only_;
+  std::vector<std::string> only_, except_;
+  std::string verify_ = "all";
   std::uint64_t bytes_per_s_ = 128u << 20;
   std::uint64_t part_bytes_ = 256u << 20;
 };

@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "engine/node/resources.h"
+#include "tools/backup/group_list.h"
 #include "tools/backup/new_node.h"
 #include "tools/backup/store.h"
 #include "tools/cli/errors.h"
@@ -23,19 +24,23 @@
 namespace sluice::tools {
 namespace {
 
+constexpr int kExitPartial = 3;
+
 class RestoreCommand : public Command {
  public:
   const char* name() const override { return "restore"; }
   const char* summary() const override {
     return "Makes the data directory of a node from a backup. Run it for each node of the new "
            "cluster, then start them with 'sluice serve --peer ...'. Entries keep their indexes, "
-           "producers and times.";
+           "producers and times. If the backup has less than was asked for, it writes nothing, "
+           "unless --partial is given.";
   }
 
   void declare(OptionSet& options) override {
     options.positional("DIR", directory_, "the directory of 'sluice backup'");
     options.flag("check", check_,
-                 "write nothing: verify the backup, and list the logs that a restore would make");
+                 "write nothing: verify the backup, and list its gaps and the logs that a restore "
+                 "would make");
     options.text("cluster-id", config_.cluster_name, "NAME",
                  "name of the new cluster; it must differ from the old one");
     options.text("data-dir", config_.data_dir, "DIR", "a new or empty directory for the node");
@@ -49,6 +54,11 @@ class RestoreCommand : public Command {
                  "of the backup)");
     options.list("to-index", to_index_, "GROUP=INDEX,...",
                  "the last entry of these groups, whatever --to-time says");
+    options.list("except", except_, "GROUP,...",
+                 "leave these groups out: they are deleted in the new cluster");
+    options.flag("partial", partial_,
+                 "if damage or a gap keeps a group from its goal, restore what there is of it. The "
+                 "exit status is 3 then");
   }
 
   int run(const OptionSet&) override {
@@ -57,17 +67,26 @@ class RestoreCommand : public Command {
     const backup::Manifest manifest = backup::read_manifest(directory_);
     if (!check_) check_node(manifest);
     const backup::Plan plan = backup::plan_restore(directory_, manifest, goal);
+    if (check_) print_plan(plan);
+    for (const auto* lines : {&plan.damage, &plan.notes, &plan.shortfalls}) {
+      for (const std::string& line : *lines) fmt::print(stderr, "{}\n", line);
+    }
+    if (!plan.shortfalls.empty() && !partial_)
+      throw Failure(
+          "the backup has less than was asked for. Choose another point, leave groups out with "
+          "--except, or accept the above with --partial");
     if (check_) {
-      print_plan(manifest, plan);
+      print_verdict(manifest, goal, plan);
     } else {
       restore(manifest, plan);
     }
-    return kExitOk;
+    return plan.shortfalls.empty() ? kExitOk : kExitPartial;
   }
 
  private:
   [[nodiscard]] backup::Goal chosen_goal() const {
     backup::Goal goal;
+    goal.except = backup::groups_of("--except", except_);
     if (!to_time_.empty()) goal.time_ns = moment_of("--to-time", to_time_);
     for (const std::string& text : to_index_) {
       const std::size_t equals = text.find('=');
@@ -77,6 +96,8 @@ class RestoreCommand : public Command {
         throw UsageError(fmt::format("--to-index: \"{}\" is not of the form GROUP=INDEX", text));
       if (!goal.indexes.emplace(static_cast<std::uint32_t>(*group), *index).second)
         throw UsageError(fmt::format("--to-index names group {} twice", *group));
+      if (goal.except.contains(GroupId(static_cast<std::uint32_t>(*group))))
+        throw UsageError(fmt::format("--to-index and --except both name group {}", *group));
     }
     return goal;
   }
@@ -117,7 +138,7 @@ class RestoreCommand : public Command {
       fmt::print("start it with --batch-bytes-max {}\n", size_text(config_.batch_bytes_max));
   }
 
-  static void print_plan(const backup::Manifest& manifest, const backup::Plan& plan) {
+  static void print_plan(const backup::Plan& plan) {
     std::vector<std::vector<std::string>> rows = {
         {"GROUP", "FIRST", "LAST", "APPENDED", "SNAPSHOT"}};
     for (const auto& [group, log] : plan.logs) {
@@ -126,13 +147,26 @@ class RestoreCommand : public Command {
                       log.time_ns == 0 ? "-" : moment_text(log.time_ns),
                       log.snapshot_record == 0 ? "-" : std::to_string(log.snapshot_index.value())});
     }
-    fmt::print("{}verified: a backup of cluster {} up to {}\n", table_text(rows), manifest.cluster,
+    fmt::print("{}", table_text(rows));
+    for (const std::string& gap : plan.gaps) fmt::print("gap in {}\n", gap);
+  }
+
+  /// Without other options, --check asks if the whole backup is intact.
+  void print_verdict(const backup::Manifest& manifest, const backup::Goal& goal,
+                     const backup::Plan& plan) const {
+    if (!plan.damage.empty() && !partial_ && !goal.time_ns && goal.indexes.empty() &&
+        goal.except.empty())
+      throw Failure("the backup is damaged, but a restore to its end does not need those bytes");
+    const char* const verdict = !plan.shortfalls.empty() ? "partial"
+                                : !plan.damage.empty()   ? "damaged, but these logs are intact"
+                                                         : "verified";
+    fmt::print("{}: a backup of cluster {} up to {}\n", verdict, manifest.cluster,
                moment_text(manifest.time_ns));
   }
 
   std::string directory_, to_time_;
-  std::vector<std::string> to_index_;
-  bool check_ = false;
+  std::vector<std::string> to_index_, except_;
+  bool check_ = false, partial_ = false;
   std::uint32_t node_ = 1;
   Config config_;
 };

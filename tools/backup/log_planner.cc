@@ -1,0 +1,292 @@
+#include "tools/backup/log_planner.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <iterator>
+
+#include "engine/group/groups.h"
+#include "engine/group/state_rules.h"
+#include "tools/cli/errors.h"
+#include "tools/cli/moment.h"
+
+namespace sluice::tools::backup {
+
+LogPlanner LogPlanner::for_group(GroupId group, const Goal& goal) const {
+  LogPlanner planner = *this;
+  planner.group_ = group;
+  if (goal.indexes.contains(group)) {
+    planner.goal_index_ = goal.indexes.at(group);
+    planner.goal_ns_.reset();
+    planner.run_is_late_ = false;
+    planner.reached_ = planner.damage_is_late_ = planner.goal_index_ == Index{};
+  }
+  return planner;
+}
+
+// --- reading -------------------------------------------------------------------------------------
+
+void LogPlanner::take(std::uint64_t number, const Record& record) {
+  if (record.kind == Record::Kind::kStart) take_start(number, record);
+  if (record.kind == Record::Kind::kBatches && !record.bytes.empty()) take_batches(number, record);
+  if (record.kind == Record::Kind::kPiece) take_piece(number, record);
+  if (record.kind == Record::Kind::kDeleted) deleted_ns_ = record.number;
+}
+
+void LogPlanner::end_run(std::uint64_t time_ns, bool has_group) {
+  has_run_ = true;
+  if (has_group && !deleted_ns_) run_is_late_ = goal_ns_ && time_ns >= *goal_ns_;
+}
+
+void LogPlanner::take_damage() {
+  if (!is_suspect_) damage_is_late_ = goal_is_passed();
+  is_suspect_ = true;
+  first_piece_ = 0;
+}
+
+void LogPlanner::take_witness(const Record& record) {
+  if (record.kind == Record::Kind::kBatches && !record.bytes.empty() &&
+      follows(BatchView::trusted(record.bytes), stretches_.back().end))
+    is_suspect_ = false;
+}
+
+void LogPlanner::take_start(std::uint64_t number, const Record& record) {
+  group::ProducerTable producers(1);
+  const auto remembered = group::decode_remembered(record.bytes, producers);
+  if (!remembered) refuse("its start needs a newer version of Sluice");
+  const Index data_end =
+      remembered->data_end ? remembered->data_end->last_index : record.point.prev_index;
+  const Gap gap = is_suspect_ ? Gap::kDamaged : Gap::kTrimmed;
+  begin_stretch(number, record.point,
+                data_end > stretches_.back().end.prev_index ? gap : Gap::kNone);
+  stretches_.back().has_state = remembered->members.has_state;
+  deleted_ns_.reset();
+}
+
+void LogPlanner::take_batches(std::uint64_t number, const Record& record) {
+  const BatchView first = BatchView::trusted(record.bytes);
+  if (is_suspect_ && first.first_index() > stretches_.back().end.prev_index.next()) {
+    const bool has_state = stretches_.back().has_state;
+    begin_stretch(number, assumed_start(first), Gap::kDamaged);
+    stretches_.back().plan.follows_damage = true;
+    stretches_.back().has_state = has_state;
+  }
+  is_suspect_ = false;
+  if (!reached_) records_[first.first_index()] = number;
+  for (const BatchView batch : batches_in(record.bytes)) {
+    if (!follows(batch, stretches_.back().end))
+      refuse(fmt::format("its log is broken at index {}", batch.first_index().value()));
+    stretches_.back().end = end_of(batch);
+    take_batch(batch);
+  }
+}
+
+void LogPlanner::begin_stretch(std::uint64_t number, const Point& start, Gap gap) {
+  Stretch next{
+      .start = start.prev_index,
+      .end = start,
+      .gap = gap,
+      .gap_is_late = is_suspect_ ? damage_is_late_ : goal_is_passed(),
+      .gap_is_new = has_run_ || stretches_.back().end != Point{},
+      .is_in_time = !reached_ && !goal_ns_ && (!goal_index_ || *goal_index_ >= start.prev_index)};
+  next.plan.start_record = number;
+  next.plan.first = next.start.next();
+  next.plan.last = next.start;
+  stretches_.push_back(next);
+  reached_ |= goal_index_ && *goal_index_ <= next.start;
+  is_suspect_ = false;
+  checkpoints_ = {};
+}
+
+void LogPlanner::take_batch(BatchView batch) {
+  // Sessions neither compress their records nor make atomic batches of them.
+  if (!has_offsets_ && batch.kind() == BatchKind::kData)
+    has_offsets_ = !batch.is_compressed() && !batch.is_atomic() &&
+                   session::Record::decode(*batch.begin()).has_value();
+  is_late_ = goal_ns_ && time_of(batch) > *goal_ns_;
+  // In a copied log, a no-op or a trim can be newer than the entries behind it.
+  reached_ |= is_late_ && is_of_clients(batch);
+  if (reached_ && goal_ns_ && !is_late_ && is_of_clients(batch)) last_early_ = batch.last_index();
+  if (reached_ || is_late_) return;
+
+  Stretch& stretch = stretches_.back();
+  LogPlan& plan = stretch.plan;
+  stretch.is_in_time = true;
+  plan.last = std::min(batch.last_index(), goal_index_.value_or(batch.last_index()));
+  reached_ = goal_index_ == plan.last;
+  if (batch.is_atomic() && plan.last < batch.last_index())
+    refuse(fmt::format("indexes {} to {} are one atomic batch", batch.first_index().value(),
+                       batch.last_index().value()));
+  if (is_of_clients(batch)) plan.time_ns = time_of(batch);
+  if (batch.kind() == BatchKind::kData && has_offsets_ == true) take_offsets(batch);
+  if (batch.kind() != BatchKind::kTrim) return;
+  stretch.has_state |= group::is_mark(batch);
+  if (group::trim_target(batch) > batch.first_index()) return;
+  plan.first = std::max(plan.first, group::trim_target(batch));
+  stretch.start_is_trimmed |= group::trim_target(batch) > stretch.start;
+}
+
+/// A session opens a trimmed offsets group only if it finds a checkpoint, and all records after it.
+void LogPlanner::take_offsets(BatchView batch) {
+  Stretch& stretch = stretches_.back();
+  if (stretch.has_checkpoint || batch.is_compressed() || batch.is_atomic()) return;
+  for (const auto entry : batch) {
+    const auto record = session::Record::decode(entry);
+    if (!record || record->kind != session::Record::Kind::kPart) continue;
+    const auto checkpoint = checkpoints_.take(*record);
+    stretch.has_checkpoint |= checkpoint && checkpoint->index >= stretch.start;
+  }
+}
+
+/// A run may have given up a snapshot before its last piece.
+void LogPlanner::take_piece(std::uint64_t number, const Record& record) {
+  if (record.number == 0) first_piece_ = number;
+  if (first_piece_ != 0 && record.number + record.bytes.size() == record.size_bytes)
+    snapshots_[record.point.prev_index] = first_piece_;
+}
+
+// --- deciding ------------------------------------------------------------------------------------
+
+void LogPlanner::finish(const Manifest& manifest, Plan& plan) {
+  const auto known = manifest.logs.find(group_);
+  if (known != manifest.logs.end() && known->second.end == stretches_.back().end)
+    is_suspect_ = false;
+  if (is_deleted(manifest)) return;
+  if (goal_index_ && !reached_ && !is_suspect_)
+    refuse(fmt::format("it ends at index {}", stretches_.back().end.prev_index.value()));
+  const std::size_t chosen = choose(plan);
+  report_end(chosen, manifest, plan);
+  report_gaps(chosen, plan);
+  plan.logs[group_] = stretches_[chosen].plan;
+}
+
+bool LogPlanner::is_deleted(const Manifest& manifest) const {
+  if (goal_index_) return false;
+  if (deleted_ns_) return !goal_ns_ || (!reached_ && *deleted_ns_ <= *goal_ns_);
+  // The record of its deletion was lost.
+  return is_suspect_ && !goal_ns_ && manifest.whole_parts == manifest.parts.size() &&
+         !manifest.logs.contains(group_) && !std::ranges::binary_search(manifest.missed, group_);
+}
+
+std::size_t LogPlanner::choose(Plan& plan) {
+  for (std::size_t position = stretches_.size() - 1; position > 0; --position) {
+    Stretch& stretch = stretches_[position];
+    if (!stretch.is_in_time) continue;
+    if (!find_snapshot(stretch)) {
+      plan.shortfalls.push_back(
+          named(fmt::format("it has no snapshot of its state for index {}. Choose a later point",
+                            stretch.plan.last.value())));
+      continue;
+    }
+    const bool lacks_checkpoint =
+        has_offsets_ == true && stretch.start != Index{} && !stretch.has_checkpoint;
+    if (goal_ns_ && lacks_checkpoint) continue;
+    if (!stretch.plan.follows_damage) return position;
+    // The entries after the damage are the better choice if nobody needs those before it.
+    if (stretch.plan.last == stretch.start) continue;
+    if (!stretch.start_is_trimmed && !goal_index_ && stretch.plan.snapshot_record == 0) continue;
+    plan.shortfalls.push_back(named(gap_text(position) +
+                                    ". The log begins after them. It may have forgotten producers, "
+                                    "fences and a change of its retention"));
+    return position;
+  }
+  (void)find_snapshot(stretches_.front());  // it has the whole log
+  return 0;
+}
+
+/// A state needs a snapshot and all entries behind it, or else the whole log.
+bool LogPlanner::find_snapshot(Stretch& stretch) const {
+  if (snapshots_.empty() && !stretch.has_state) return true;
+  LogPlan& plan = stretch.plan;
+  for (const auto& [index, record] : snapshots_) {
+    if (index < stretch.start || index > plan.last) continue;
+    if (index == stretch.start && plan.follows_damage) continue;  // its term is not known
+    plan.snapshot_index = index;
+    plan.snapshot_record = record;
+  }
+  plan.first = std::min(plan.first, plan.snapshot_index.next());
+  return plan.snapshot_index >= stretch.start;
+}
+
+/// Says why the log ends before its goal, if it does.
+void LogPlanner::report_end(std::size_t chosen, const Manifest& manifest, Plan& plan) const {
+  const std::uint64_t last = stretches_[chosen].plan.last.value();
+  const auto falls_short = [&](const std::string& why) {
+    plan.shortfalls.push_back(named(fmt::format("{}. The log ends at index {}", why, last)));
+  };
+  // Sessions trim their offsets group. With older offsets, consumers only get entries again.
+  const bool tolerates_trims = goal_ns_ && has_offsets_ == true;
+  bool has_old_offsets = false;
+  for (std::size_t position = chosen + 1; position < stretches_.size(); ++position) {
+    const Stretch& next = stretches_[position];
+    if (!next.is_in_time && (next.gap == Gap::kNone || next.gap_is_late)) continue;
+    if (next.gap != Gap::kDamaged && tolerates_trims) {
+      has_old_offsets = true;
+    } else if (next.gap != Gap::kNone) {
+      std::string advice =
+          fmt::format("--to-index {}={} takes the entries before them", group_.value(), last);
+      if (next.plan.follows_damage && next.is_in_time)
+        advice +=
+            fmt::format(", and {}={} those after them", group_.value(), next.plan.last.value());
+      return falls_short(fmt::format("{} ({})", gap_text(position), advice));
+    }
+  }
+  if (has_old_offsets)
+    plan.notes.push_back(
+        named(fmt::format("the offsets of that time were trimmed before a backup had them. {}",
+                          stretches_[chosen].plan.time_ns == 0
+                              ? "It has no earlier ones, so consumers begin without offsets"
+                              : fmt::format("It gets those of {}, so consumers repeat some entries",
+                                            moment_text(stretches_[chosen].plan.time_ns)))));
+  if (is_suspect_ && !damage_is_late_)
+    return falls_short(fmt::format("the damage may have hit its entries after index {}",
+                                   stretches_.back().end.prev_index.value()));
+  if (last_early_ != Index{})
+    return falls_short(fmt::format(
+        "its times do not rise: an entry after index {1} is later than --to-time, but entry {2} "
+        "is not (choose with --to-index {0}={1} or {0}={2})",
+        group_.value(), last, last_early_.value()));
+  if (goal_is_passed()) return;
+  if (std::ranges::binary_search(manifest.missed, group_))
+    return falls_short("the last run left it out");
+  if (deleted_ns_)
+    plan.notes.push_back(named(fmt::format(
+        "it was deleted between two runs, so no backup has entries after index {}", last)));
+}
+
+void LogPlanner::report_gaps(std::size_t chosen, Plan& plan) const {
+  for (std::size_t position = 1; position < stretches_.size(); ++position) {
+    const Stretch& stretch = stretches_[position];
+    if (stretch.gap == Gap::kDamaged || (stretch.gap == Gap::kTrimmed && stretch.gap_is_new))
+      plan.gaps.push_back(named(gap_text(position)));
+  }
+  const Stretch& stretch = stretches_[chosen];
+  if (goal_ns_ && stretch.gap_is_new && stretch.start != Index{} && !stretch.start_is_trimmed &&
+      has_offsets_ != true && stretch.plan.snapshot_record == 0)
+    plan.notes.push_back(named(fmt::format(
+        "it begins after a gap, at index {}, although the log may have had earlier entries then",
+        stretch.plan.first.value())));
+}
+
+std::uint64_t LogPlanner::record_of_first(const LogPlan& log) const {
+  const auto after = records_.upper_bound(log.first);
+  return log.first > log.last || after == records_.begin() ? 0 : std::prev(after)->second;
+}
+
+std::string LogPlanner::gap_text(std::size_t position) const {
+  const Stretch& stretch = stretches_[position];
+  return fmt::format("entries {} to {} {}", stretches_[position - 1].end.prev_index.value() + 1,
+                     stretch.start.value(),
+                     stretch.gap == Gap::kTrimmed ? "were trimmed before a backup had them"
+                                                  : "are missing after damage");
+}
+
+std::string LogPlanner::named(const std::string& text) const {
+  return fmt::format("group {}: {}", group_.value(), text);
+}
+
+void LogPlanner::refuse(const std::string& why) const {
+  throw Failure("cannot restore " + named(why));
+}
+
+}  // namespace sluice::tools::backup

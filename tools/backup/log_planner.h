@@ -1,0 +1,95 @@
+// Follows the records of one group, and decides which of its entries a restore takes.
+//
+// Gaps and damage cut a group's entries into stretches. A restored log has no holes, so it is the
+// beginning of one stretch. The first stretch starts at index 0, and can be empty.
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "engine/session/checkpoints.h"
+#include "tools/backup/plan.h"
+
+namespace sluice::tools::backup {
+
+class LogPlanner {
+ public:
+  /// It stands for the groups that no record has named yet.
+  explicit LogPlanner(std::optional<std::uint64_t> goal_ns) : goal_ns_(goal_ns) {}
+  /// Returns a copy that follows this group from here on.
+  [[nodiscard]] LogPlanner for_group(GroupId group, const Goal& goal) const;
+
+  void take(std::uint64_t number, const Record& record);
+  /// A run has ended at this time. It may have left the group out.
+  void end_run(std::uint64_t time_ns, bool has_group);
+  /// Records of any group were lost here.
+  void take_damage();
+  /// Takes a record of a run that has not ended. It can prove that damage has spared the group.
+  void take_witness(const Record& record);
+
+  /// Adds the group to `plan`, unless it was deleted. Throws Failure if its goal makes no sense.
+  void finish(const Manifest& manifest, Plan& plan);
+  /// Returns the number of the record that has the first entry of `log`; 0: there is none.
+  [[nodiscard]] std::uint64_t record_of_first(const LogPlan& log) const;
+
+ private:
+  enum class Gap : std::uint8_t { kNone, kTrimmed, kDamaged };  // kNone: no entry of a client
+  struct Stretch {
+    LogPlan plan{.first = Index(1), .last = Index(0), .snapshot_index = Index(0)};
+    Index start{};  // it has the entries after this one
+    Point end{};
+    Gap gap = Gap::kNone;           // before it
+    bool gap_is_late = false;       // the goal lies before the gap
+    bool gap_is_new = false;        // an earlier run could have had its entries
+    bool is_in_time = false;        // it does not begin after the goal
+    bool start_is_trimmed = false;  // a trim up to the goal has deleted all that is before it
+    bool has_state = false;
+    bool has_checkpoint = false;  // of offsets, up to the goal
+  };
+
+  void take_start(std::uint64_t number, const Record& record);
+  void take_batches(std::uint64_t number, const Record& record);
+  void begin_stretch(std::uint64_t number, const Point& start, Gap gap);
+  void take_batch(BatchView batch);
+  void take_offsets(BatchView batch);
+  void take_piece(std::uint64_t number, const Record& record);
+
+  [[nodiscard]] bool goal_is_passed() const { return reached_ || is_late_ || run_is_late_; }
+  [[nodiscard]] bool is_deleted(const Manifest& manifest) const;
+  /// Returns the position of the stretch that is restored.
+  [[nodiscard]] std::size_t choose(Plan& plan);
+  /// Returns false if the stretch has a state, and no snapshot from which it can be rebuilt.
+  [[nodiscard]] bool find_snapshot(Stretch& stretch) const;
+  void report_end(std::size_t chosen, const Manifest& manifest, Plan& plan) const;
+  void report_gaps(std::size_t chosen, Plan& plan) const;
+  [[nodiscard]] std::string gap_text(std::size_t position) const;
+  [[nodiscard]] std::string named(const std::string& text) const;
+  [[noreturn]] void refuse(const std::string& why) const;
+
+  GroupId group_;
+  std::optional<std::uint64_t> goal_ns_;
+  std::optional<Index> goal_index_;
+  std::vector<Stretch> stretches_{Stretch{}};
+  std::map<Index, std::uint64_t> records_;  // of batches, by their first index
+
+  bool reached_ = false;      // no more entries are taken
+  bool is_late_ = false;      // the last batch is later than the goal
+  bool run_is_late_ = false;  // so is the last run that had the group
+  bool has_run_ = false;
+  Index last_early_;  // the last entry of a client that follows the end, and has an earlier time
+  std::optional<std::uint64_t> deleted_ns_;
+
+  bool is_suspect_ = false;      // no record has shown yet that the last damage spared the group
+  bool damage_is_late_ = false;  // the goal lies before that damage
+
+  std::optional<bool> has_offsets_;  // the first entry of a client decides it
+  session::CheckpointReader checkpoints_;
+
+  std::uint64_t first_piece_ = 0;             // of the open snapshot; 0: none
+  std::map<Index, std::uint64_t> snapshots_;  // the record of the first piece of each whole one
+};
+
+}  // namespace sluice::tools::backup
