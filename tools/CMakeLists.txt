@@ -25,7 +25,7 @@ sluice_tools_part(options
   cli/program.cc cli/self_description.cc)
 # What entries pass through.
 sluice_tools_part(entries
-  cli/input_reader.cc cli/output_writer.cc cli/text.cc
+  cli/input_reader.cc cli/output_writer.cc cli/text.cc cli/text_decoder.cc
   client/failed_lines.cc client/formats.cc client/line_appender.cc client/loop.cc client/pipe_id.cc
   client/pipe_request.cc client/placed_read.cc
   commands/append.cc commands/pipe.cc commands/read.cc)

@@ -1,6 +1,7 @@
 // A file or standard input, read by a thread of its own into a bounded buffer, and cut into lines.
 #pragma once
 
+#include <cerrno>
 #include <condition_variable>
 #include <cstddef>
 #include <functional>
@@ -9,6 +10,8 @@
 #include <string_view>
 #include <thread>
 #include <utility>
+
+#include "tools/cli/text_decoder.h"
 
 namespace sluice::tools {
 
@@ -72,9 +75,9 @@ class LineSplitter {
 /// The lines of a file or of standard input, taken as they arrive and while there is room for them.
 class LineInput {
  public:
-  /// As InputReader and LineSplitter.
-  LineInput(int fd, std::function<void()> on_data, std::size_t line_bytes_max)
-      : reader_(fd, std::move(on_data)), splitter_(line_bytes_max) {}
+  /// As InputReader and LineSplitter. With `decodes`, the input passes a TextDecoder.
+  LineInput(int fd, std::function<void()> on_data, std::size_t line_bytes_max, bool decodes = false)
+      : reader_(fd, std::move(on_data)), splitter_(line_bytes_max), decodes_(decodes) {}
 
   /// Calls take(LineSplitter::Line) for each line that is there, while has_room(). False once the
   /// input has ended and all its lines were taken. If it returns true although there is room, then
@@ -86,24 +89,36 @@ class LineInput {
     bool asked = false;
     for (LineSplitter::Line line; has_room();) {
       // Where reading failed, the last line may be a part of one.
-      if (splitter_.next(line, /*at_end=*/!more_ && reader_.error() == 0)) {
+      if (splitter_.next(line, /*at_end=*/!more_ && error() == 0)) {
         take(line);
       } else if (!more_ || asked) {
         return more_;
       } else {
-        more_ = reader_.take(splitter_.buffer());
+        more_ = decodes_ ? take_decoded() : reader_.take(splitter_.buffer());
         asked = true;
       }
     }
     return true;
   }
 
-  /// errno of a failed read, else 0. Meaningful once take_lines() returned false.
-  [[nodiscard]] int error() const { return reader_.error(); }
+  /// errno of a failed read, EILSEQ for invalid UTF-16, else 0. Meaningful once take_lines()
+  /// returned false.
+  [[nodiscard]] int error() const { return is_invalid_ ? EILSEQ : reader_.error(); }
+  [[nodiscard]] bool is_utf16() const { return decoder_.is_utf16(); }
 
  private:
+  [[nodiscard]] bool take_decoded() {
+    std::string piece;
+    const bool more = reader_.take(piece);
+    is_invalid_ = !decoder_.decode(piece, !more && reader_.error() == 0, splitter_.buffer());
+    return more && !is_invalid_;
+  }
+
   InputReader reader_;
   LineSplitter splitter_;
+  const bool decodes_;
+  TextDecoder decoder_;
+  bool is_invalid_ = false;
   bool more_ = true;  // the reader may have more
 };
 

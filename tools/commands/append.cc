@@ -75,16 +75,18 @@ class Append : public Command, private client::Events {
                    "append only if the last entry of the group has this index (0: the group is "
                    "empty). If another writer appends at the same time, the command stops "
                    "(default: no condition)");
-    options.choice(
-        "format", format_, {"raw", "json"},
-        "raw: the line is the entry. json: lines as 'sluice read --format json' prints them, for "
-        "entries with any bytes. In a file of options it counts only under [append]");
+    options.choice("format", format_, {"raw", "text", "json"},
+                   "raw: the line is the entry. text: the same in UTF-8, without a byte order mark "
+                   "and without the CR of CRLF; it also reads UTF-16. json: lines as 'sluice read "
+                   "--format json' prints them, for "
+                   "entries with any bytes. In a file of options it counts only under [append]");
     options.positional("FILE", file_, "file to append; standard input if it is missing or -");
   }
 
   int run(const OptionSet& given) override {
     // At the top of a file of options, `format` is meant for read.
     json_ = format_ == "json" && given.given_here("format");
+    text_ = format_ == "text" && given.given_here("format");
     const InputFile file(file_);
     try_to_name_cluster(cluster_);
     ClientLoop loop(cluster_, *this);
@@ -98,16 +100,18 @@ class Append : public Command, private client::Events {
         [&](std::uint64_t line, const client::AppendOutcome& outcome) {
           failed_.add(line, outcome);
         });
-    LineInput input(file.fd(), [&] { loop.wake(); }, json_ ? kJsonLineBytesMax : kLineBytesMax);
+    LineInput input(
+        file.fd(), [&] { loop.wake(); }, json_ ? kJsonLineBytesMax : kLineBytesMax, json_ || text_);
     pump(loop, input, file.size_bytes());
     bar_.clear();
     failed_.finish();
     if (input.error() != 0)
-      fmt::print(stderr, "sluice append: reading failed after line {}: {}\n", line_,
-                 std::strerror(input.error()));
+      fmt::print(
+          stderr, "sluice append: reading failed after line {}: {}\n", line_,
+          input.error() == EILSEQ ? "the input is not valid UTF-16" : std::strerror(input.error()));
     if (loop.stopped())
       fmt::print(stderr, "sluice append: stopped by a signal after line {}\n", line_);
-    if (lines_->ended()) say_where_to_go_on();
+    if (lines_->ended()) say_where_to_go_on(input.is_utf16());
     if (failed_.count() > 0 && !loop.refusal().empty())
       fmt::print(stderr, "sluice append: a node refused or closed a connection{}\n",
                  loop.refusal());
@@ -134,12 +138,14 @@ class Append : public Command, private client::Events {
   }
 
   /// The line from which on nothing is in the log. A user who sends the rest later begins there.
-  void say_where_to_go_on() const {
+  void say_where_to_go_on(bool is_utf16) const {
     const std::uint64_t next = lines_->first_left().value_or(line_ + 1);
     if (!all_read_)
       fmt::print(stderr, "sluice append: stopped after line {}: no later line was read\n", line_);
     if (all_read_ && next == 1) return;  // nothing at all landed, and that was said
-    fmt::print(stderr, "sluice append: go on from line {} (tail -n +{} FILE){}\n", next, next,
+    fmt::print(stderr, "sluice append: go on from line {} ({}){}\n", next,
+               is_utf16 ? fmt::format("iconv -f UTF-16 -t UTF-8 FILE | tail -n +{}", next)
+                        : fmt::format("tail -n +{} FILE", next),
                failed_.unknown() == 0
                    ? ""
                    : ", and look at the end of the log for the lines whose outcome is unknown");
@@ -168,13 +174,30 @@ class Append : public Command, private client::Events {
     bytes_ += line.text.size() + 1;
     if (line.too_long) {
       lines_->refuse(line_, Errc::kTooLarge);
+    } else if (text_) {
+      lines_->add(line_,
+                  line.text.substr(0, line.text.size() - (line.text.ends_with('\r') ? 1 : 0)));
     } else if (!json_) {
+      if (!has_warned_) warn_of_foreign_text(line.text);
       lines_->add(line_, line.text);
+    } else if (line.text.find_first_not_of(" \t\r") == std::string_view::npos) {
+      return;
     } else if (const auto entry = parse_entry_line(line.text)) {
       lines_->add(line_, entry->data, entry->records, entry->codec);
     } else {
       mistake_ = fmt::format("stopped before line {}: {}", line_, entry.error());
     }
+  }
+
+  void warn_of_foreign_text(std::string_view line) {
+    const std::string_view found = foreign_text_in(line, line_ == 1);
+    if (found.empty()) return;
+    has_warned_ = true;
+    bar_.clear();
+    fmt::print(stderr,
+               "sluice append: the input seems to have {} (line {}). The entries keep these bytes; "
+               "--format text converts them\n",
+               found, line_);
   }
 
   void on_append(std::uint64_t tag, const client::AppendOutcome& outcome) override {
@@ -191,7 +214,8 @@ class Append : public Command, private client::Events {
   std::optional<client::LogEndOutcome> log_end_;
   std::string file_;
   std::string format_ = "raw";
-  bool json_ = false;
+  bool json_ = false, text_ = false;
+  bool has_warned_ = false;
   std::string mistake_;  // in a line of JSON: no later line is appended
   std::unique_ptr<LineAppender> lines_;
   ProgressBar bar_;

@@ -1,0 +1,33 @@
+// Text files as other systems write them: with a byte order mark, or in UTF-16.
+#pragma once
+
+#include <cstdint>
+#include <string>
+#include <string_view>
+
+namespace sluice::tools {
+
+/// Returns "UTF-16 text", "a byte order mark" or "CRLF line ends" if a line shows it, else nothing.
+[[nodiscard]] std::string_view foreign_text_in(std::string_view line, bool is_first);
+
+/// Turns input that arrives in pieces into UTF-8 without a byte order mark. It knows UTF-16 by its
+/// mark, or by a zero in the first two bytes. Other input passes unchanged.
+class TextDecoder {
+ public:
+  /// Appends to `out`. Returns false at invalid UTF-16; `out` then has the text before it.
+  [[nodiscard]] bool decode(std::string_view piece, bool at_end, std::string& out);
+  [[nodiscard]] bool is_utf16() const {
+    return encoding_ == Encoding::kLittle || encoding_ == Encoding::kBig;
+  }
+
+ private:
+  enum class Encoding : std::uint8_t { kUnknown, kBytes, kLittle, kBig };
+
+  void detect(bool at_end);
+  [[nodiscard]] bool decode_utf16(std::string& out);
+
+  Encoding encoding_ = Encoding::kUnknown;
+  std::string held_;  // the beginning of a mark or of a character
+};
+
+}  // namespace sluice::tools
