@@ -94,6 +94,8 @@ class BackupFaultsTest(CopiesCase):
         for content in (b"", good[:100], (self.store / "00000001.part").read_bytes(), None):
             part.unlink() if content is None else part.write_bytes(content)
             self.assertEqual(self.check("--partial", status=3)[0], self.check("--to-time", monday)[0])
+        part.write_bytes((self.store / "00000003.part").read_bytes())
+        self.assertIn(f"{part} is not the part", self.check("--to-time", monday)[1])
         part.write_bytes(good)
 
         self.damage(b"tuesday-1")

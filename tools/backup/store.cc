@@ -131,9 +131,16 @@ void read_records(const std::string& directory, const Manifest& manifest, const 
     };
     if (parts.wrong.contains(i)) {
       on_damage(wrong_part_text(path));
-    } else if (!read_part(path, manifest.parts[i], numbered, on_damage)) {
-      throw WrongPart(wrong_part_text(path), i);
+      continue;
     }
+    try {
+      if (read_part(path, manifest.parts[i], numbered, on_damage)) continue;
+    } catch (const Failure&) {
+      // The visitor may have refused a record because this is the wrong part.
+      const auto ignore = [](const auto&...) {};
+      if (read_part(path, manifest.parts[i], ignore, ignore)) throw;
+    }
+    throw WrongPart(wrong_part_text(path), i);
   }
 }
 
