@@ -24,6 +24,24 @@ with sluice.Session(sys.argv[1], offsets_group=2) as session, session.consumer(1
     print(batch.entries[0].data.decode())
 """
 
+MACHINE = """
+import sys, time, sluice
+class Machine(sluice.StateMachine):
+    def apply(self, entry): pass
+    def freeze(self): return b"state"
+    def restore(self, snapshot, position): snapshot.read()
+with sluice.Node(sys.argv[1], cluster_name=sys.argv[2], listen=sys.argv[3], node_id=1, peers={1: sys.argv[3]},
+                 groups=1, shards=1, pin=False, segment_bytes=8 << 20) as node:
+    replica = node.replicate(0, Machine(), keep_bytes=0)
+    index = replica.propose(b"trimmed").index
+    replica.snapshot()
+    while replica.status().first_index <= index:
+        time.sleep(0.01)
+    print(index, flush=True)
+    for line in sys.stdin:
+        print(replica.propose(line.encode()).index, flush=True)
+"""
+
 
 def now(later_s: int = 0) -> str:
     return (datetime.datetime.now(datetime.timezone.utc) + datetime.timedelta(seconds=later_s)).isoformat()
@@ -99,6 +117,8 @@ class BackupFaultsTest(CopiesCase):
         part.write_bytes(good)
 
         self.damage(b"tuesday-1")
+        self.assertEqual([line[:8] for line in self.check("--to-time", monday)[1].splitlines() if "is a copy" in line],
+                         ["group 1:"])
         self.assertEqual(self.data(self.restored("--to-time", monday), 1), ["monday"])
         new = self.partly_restored()
         self.assertEqual([self.data(new, group) for group in range(3)],
@@ -114,13 +134,14 @@ class BackupFaultsTest(CopiesCase):
         self.backup(source)
         part = self.damage(b"rotten")
         first = self.lines(source, 1, "new")
-        done = self.sluice("backup", self.store, *at(source), check=1)
+        done = self.sluice("backup", self.store, *at(source), "--verify=all", check=1)
         self.assertIn(f"{part} is damaged", done.stderr.decode())
         self.assertIn(b"added 1 entry", done.stdout)
         self.trim(source, 1, first)
-        self.assertNotIn("verified", done.stdout.decode() + self.backup(source, "--verify=new"))
+        self.assertNotIn("verified", done.stdout.decode())
+        self.assertIn("earlier files: only sizes checked", self.backup(source))
         part.unlink()
-        self.refused(f"{part} is missing", "backup", self.store, *at(source), "--verify=new")
+        self.refused(f"{part} is missing", "backup", self.store, *at(source))
         new = self.partly_restored()
         self.lines(new, 1, "it serves")
         self.assertEqual(self.data(new, 1), ["new", "it serves"])
@@ -156,16 +177,21 @@ class BackupFaultsTest(CopiesCase):
         self.lines(source.start(), 0, "right")
         ahead.touch()
         append_until(is_ahead=True)
-        ahead.unlink()
-        append_until(is_ahead=False)
         entries = self.entries(source, 0)
         first = next(entry.index for entry in entries if entry.time_ns > time.time_ns() + 600e9) - 1
-        last = entries[-1].index
-        goal = now()
         self.assertIn("check the clocks", self.backup(source))
+        self.assertIn("the backup ends at", self.check("--to-time", now(600), status=1)[1])
+        goal = now()  # no entry with a right time follows, but a run before the goal has the wrong ones
+        self.backup(source)
+        self.assertIn(f"--to-index 0={first} or 0={entries[-1].index}", self.check("--to-time", goal, status=1)[1])
+
+        ahead.unlink()
+        append_until(is_ahead=False)
+        last = self.entries(source, 0)[-1].index
+        goal = now()
+        self.backup(source)
         self.assertIn(f"--to-index 0={first} or 0={last}", self.check("--to-time", goal, status=1)[1])
         self.assertEqual(self.check("--to-time", goal, "--partial", status=3)[0], {0: (1, first)})
-        self.assertIn("the backup ends at", self.check("--to-time", now(600), status=1)[1])
 
     @unittest.skipUnless(os.environ.get("SLUICE_LIBRARY"), "needs the shared library")
     def test_a_time_in_a_gap_of_an_offsets_group_gets_earlier_offsets(self) -> None:
@@ -183,6 +209,23 @@ class BackupFaultsTest(CopiesCase):
         self.backup(source)
         self.assertIn("consumers repeat some entries", self.check("--to-time", in_gap)[1])
         self.assertEqual(consume(self.restored("--to-time", in_gap), 1), "1")
+
+    @unittest.skipUnless(os.environ.get("SLUICE_LIBRARY"), "needs the shared library")
+    def test_a_snapshot_before_the_earliest_entry_is_restored(self) -> None:
+        source = self.cluster(1, start=False)
+        node = source.nodes[1]
+        machine = self.spawn("-c", MACHINE, node.directory, source.name, node.address, program=sys.executable,
+                             env={**os.environ, "PYTHONPATH": str(ROOT / "engine/python")},
+                             stdin=subprocess.PIPE, stdout=subprocess.PIPE, bufsize=0)
+        trimmed = int(machine.stdout.readline())
+        self.assertIn("added 0 entries", self.backup(source))
+        goal = now()
+        machine.stdin.write(b"later\n")
+        later = int(machine.stdout.readline())
+        self.assertIn("added 1 entry", self.backup(source))
+        logs, _ = self.check("--to-time", goal)
+        self.assertTrue(trimmed <= logs[0][1] < later, logs)
+        self.assertIn("would be empty", self.check("--to-time=2020-12-19T08:30:00Z", "--partial", status=3)[1])
 
     def test_the_warning_of_an_unproven_cluster_comes_before_its_entries(self) -> None:
         source, namesake = self.cluster(1), self.cluster(1, batch_bytes_max=4096)

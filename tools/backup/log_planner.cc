@@ -3,7 +3,6 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <iterator>
 
 #include "engine/group/groups.h"
 #include "engine/group/state_rules.h"
@@ -35,6 +34,11 @@ void LogPlanner::take(std::uint64_t number, const Record& record) {
 
 void LogPlanner::end_run(std::uint64_t time_ns, bool has_group) {
   has_run_ = true;
+  // The entries of a run that ended before the goal are earlier than it, whatever their times say.
+  if (goal_ns_ && time_ns < *goal_ns_) {
+    last_early_ = last_cut_off_;
+    is_late_ = false;
+  }
   if (has_group && !deleted_ns_) run_is_late_ = goal_ns_ && time_ns >= *goal_ns_;
 }
 
@@ -72,13 +76,16 @@ void LogPlanner::take_batches(std::uint64_t number, const Record& record) {
     stretches_.back().has_state = has_state;
   }
   is_suspect_ = false;
-  if (!reached_) records_[first.first_index()] = number;
+  const bool is_needed = !reached_;
   for (const BatchView batch : batches_in(record.bytes)) {
     if (!follows(batch, stretches_.back().end))
       refuse(fmt::format("its log is broken at index {}", batch.first_index().value()));
     stretches_.back().end = end_of(batch);
     take_batch(batch);
   }
+  const Index last = stretches_.back().end.prev_index;
+  if (is_needed && (records_.empty() || records_.back().first < last))
+    records_.emplace_back(last, number);
 }
 
 void LogPlanner::begin_stretch(std::uint64_t number, const Point& start, Gap gap) {
@@ -87,6 +94,7 @@ void LogPlanner::begin_stretch(std::uint64_t number, const Point& start, Gap gap
       .end = start,
       .gap = gap,
       .gap_is_late = is_suspect_ ? damage_is_late_ : goal_is_passed(),
+      .follows_end = reached_,
       .gap_is_new = has_run_ || stretches_.back().end != Point{},
       .is_in_time = !reached_ && !goal_ns_ && (!goal_index_ || *goal_index_ >= start.prev_index)};
   next.plan.start_record = number;
@@ -106,7 +114,10 @@ void LogPlanner::take_batch(BatchView batch) {
   is_late_ = goal_ns_ && time_of(batch) > *goal_ns_;
   // In a copied log, a no-op or a trim can be newer than the entries behind it.
   reached_ |= is_late_ && is_of_clients(batch);
-  if (reached_ && goal_ns_ && !is_late_ && is_of_clients(batch)) last_early_ = batch.last_index();
+  if (reached_ && goal_ns_ && is_of_clients(batch)) {
+    last_cut_off_ = batch.last_index();
+    if (!is_late_) last_early_ = last_cut_off_;
+  }
   if (reached_ || is_late_) return;
 
   Stretch& stretch = stretches_.back();
@@ -217,10 +228,12 @@ void LogPlanner::report_end(std::size_t chosen, const Manifest& manifest, Plan& 
   // Sessions trim their offsets group. With older offsets, consumers only get entries again.
   const bool tolerates_trims = goal_ns_ && has_offsets_ == true;
   bool has_old_offsets = false;
+  bool damage_follows = is_suspect_ && !reached_;
   for (std::size_t position = chosen + 1; position < stretches_.size(); ++position) {
     const Stretch& next = stretches_[position];
+    damage_follows |= next.gap == Gap::kDamaged && !next.follows_end;
     if (!next.is_in_time && (next.gap == Gap::kNone || next.gap_is_late)) continue;
-    if (next.gap != Gap::kDamaged && tolerates_trims) {
+    if (tolerates_trims && !next.plan.follows_damage) {
       has_old_offsets = true;
     } else if (next.gap != Gap::kNone) {
       std::string advice =
@@ -233,7 +246,7 @@ void LogPlanner::report_end(std::size_t chosen, const Manifest& manifest, Plan& 
   }
   if (has_old_offsets)
     plan.notes.push_back(
-        named(fmt::format("the offsets of that time were trimmed before a backup had them. {}",
+        named(fmt::format("the offsets of that time are in a gap of the backup. {}",
                           stretches_[chosen].plan.time_ns == 0
                               ? "It has no earlier ones, so consumers begin without offsets"
                               : fmt::format("It gets those of {}, so consumers repeat some entries",
@@ -243,9 +256,14 @@ void LogPlanner::report_end(std::size_t chosen, const Manifest& manifest, Plan& 
                                    stretches_.back().end.prev_index.value()));
   if (last_early_ != Index{})
     return falls_short(fmt::format(
-        "its times do not rise: an entry after index {1} is later than --to-time, but entry {2} "
-        "is not (choose with --to-index {0}={1} or {0}={2})",
+        "its times are wrong: an entry after index {1} has a time after --to-time, but entry "
+        "{2} was appended before it (choose with --to-index {0}={1} or {0}={2})",
         group_.value(), last, last_early_.value()));
+  // The entries of a copy are older than the runs that take them. A quiet group looks the same.
+  if (goal_ns_ && damage_follows && !has_old_offsets)
+    plan.notes.push_back(named(fmt::format(
+        "damage follows index {}. If this log is a copy, it may lack entries up to --to-time",
+        last)));
   if (goal_is_passed()) return;
   if (std::ranges::binary_search(manifest.missed, group_))
     return falls_short("the last run left it out");
@@ -269,8 +287,9 @@ void LogPlanner::report_gaps(std::size_t chosen, Plan& plan) const {
 }
 
 std::uint64_t LogPlanner::record_of_first(const LogPlan& log) const {
-  const auto after = records_.upper_bound(log.first);
-  return log.first > log.last || after == records_.begin() ? 0 : std::prev(after)->second;
+  const auto found = std::ranges::partition_point(
+      records_, [&](const auto& record) { return record.first < log.first; });
+  return log.first > log.last || found == records_.end() ? 0 : found->second;
 }
 
 std::string LogPlanner::gap_text(std::size_t position) const {

@@ -8,6 +8,7 @@
 #include <map>
 #include <optional>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "engine/session/checkpoints.h"
@@ -43,6 +44,7 @@ class LogPlanner {
     Point end{};
     Gap gap = Gap::kNone;           // before it
     bool gap_is_late = false;       // the goal lies before the gap
+    bool follows_end = false;       // an entry before the gap has ended the restored log
     bool gap_is_new = false;        // an earlier run could have had its entries
     bool is_in_time = false;        // it does not begin after the goal
     bool start_is_trimmed = false;  // a trim up to the goal has deleted all that is before it
@@ -73,13 +75,14 @@ class LogPlanner {
   std::optional<std::uint64_t> goal_ns_;
   std::optional<Index> goal_index_;
   std::vector<Stretch> stretches_{Stretch{}};
-  std::map<Index, std::uint64_t> records_;  // of batches, by their first index
+  std::vector<std::pair<Index, std::uint64_t>> records_;  // of batches, by rising last index
 
   bool reached_ = false;      // no more entries are taken
   bool is_late_ = false;      // the last batch is later than the goal
   bool run_is_late_ = false;  // so is the last run that had the group
   bool has_run_ = false;
-  Index last_early_;  // the last entry of a client that follows the end, and has an earlier time
+  Index last_cut_off_;  // the last entry of a client that follows the end
+  Index last_early_;    // the last such entry that was appended before the goal
   std::optional<std::uint64_t> deleted_ns_;
 
   bool is_suspect_ = false;      // no record has shown yet that the last damage spared the group

@@ -35,8 +35,8 @@ class Planner {
       if (!planners_.contains(group))
         throw Failure(fmt::format("--to-index: the backup has no group {}", group.value()));
     }
-    check_beginning();
     for (auto& [group, planner] : planners_) planner.finish(manifest_, plan_);
+    check_beginning();
     for (auto& [group, log] : plan_.logs) round_first(planners_.at(group), log);
     return std::move(plan_);
   }
@@ -96,6 +96,9 @@ class Planner {
   }
 
   void check_beginning() {
+    for (const auto& [group, log] : plan_.logs) {
+      if (log.snapshot_record != 0) return;  // it has a state, even without entries
+    }
     const std::uint64_t earliest_ns =
         earliest_entry_ns_ != kNoTime ? earliest_entry_ns_ : earliest_own_ns_;
     if (goal_.time_ns && goal_.indexes.empty() && earliest_ns != kNoTime &&

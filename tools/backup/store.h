@@ -64,6 +64,8 @@ class StoreWriter {
   void add(const Record& record);
   /// Keeps the records so far, also if the run does not end.
   void close_part();
+  /// Lets the next run begin. Nothing may be written afterwards.
+  void unlock() { lock_.reset(); }
   [[nodiscard]] std::uint64_t added_bytes() const { return added_bytes_; }
 
  private:

@@ -22,8 +22,7 @@ class BackupCommand : public Command {
   const char* summary() const override {
     return "Copies the groups of a running cluster into a directory. A later run adds only what is "
            "new. The backup has every entry that was acknowledged before the command began. If a "
-           "group fails or an earlier file is damaged, it takes the rest, and the exit status is "
-           "1.";
+           "group fails or it finds a damaged file, it takes the rest, and the exit status is 1.";
   }
 
   void declare(OptionSet& options) override {
@@ -34,9 +33,10 @@ class BackupCommand : public Command {
     options.list("only", only_, "GROUP,...",
                  "the groups of a new backup; it remembers them (default: all, also later ones)");
     options.list("except", except_, "GROUP,...", "leave these groups out of this run");
-    options.choice("verify", verify_, {"all", "new"},
-                   "the files that it reads back. new: those of this run; of the others it checks "
-                   "only the sizes");
+    options.choice(
+        "verify", verify_, {"new", "all"},
+        "the files that it reads back. new: those of this run; of earlier ones it checks "
+        "only the sizes. all: the whole directory");
     options.size("bytes-per-s", bytes_per_s_, {64u << 10},
                  "highest rate at which it reads from the cluster");
     options.size("part-bytes", part_bytes_, {4096},
@@ -59,17 +59,17 @@ class BackupCommand : public Command {
     } catch (const Stopped& why) {
       interrupt(store, why);
     }
+    store.unlock();  // parts never change, and reading all of them can take hours
     const backup::Manifest& manifest = store.manifest();
     for (const auto& [group, why] : taker.failed()) fmt::print(stderr, "{}\n", why);
     const std::vector<std::string> damage = verify(manifest, old_parts, source);
     for (const std::string& line : damage) fmt::print(stderr, "{}\n", line);
-    fmt::print("added {} {} ({}, {}): the backup has {} of cluster {} up to {}{}\n", entries,
+    fmt::print("added {} {} ({}, {}): the backup has {} of cluster {} up to {}{}{}\n", entries,
                entries == 1 ? "entry" : "entries", rounded_size(store.added_bytes()),
-               !damage.empty()    ? "after damaged files"
-               : verify_ == "all" ? "verified"
-                                  : "read back",
+               damage.empty() ? "verified" : "after damaged files",
                counted(manifest.logs.size() - count_missed(manifest), "group"), manifest.cluster,
                moment_text(manifest.time_ns),
+               verify_ == "new" && old_parts > 0 ? " (earlier files: only sizes checked)" : "",
                manifest.missed.empty() ? "" : "; left out: " + ranges_of(manifest.missed));
     if (!damage.empty())
       throw Failure(
@@ -107,7 +107,7 @@ class BackupCommand : public Command {
   ClusterOptions cluster_;
   std::string directory_;
   std::vector<std::string> only_, except_;
-  std::string verify_ = "all";
+  std::string verify_ = "new";
   std::uint64_t bytes_per_s_ = 128u << 20;
   std::uint64_t part_bytes_ = 256u << 20;
 };
