@@ -121,6 +121,13 @@ std::uint64_t chained(std::uint64_t before, std::span<const std::byte> record) {
   return content_checksum(both);
 }
 
+std::uint64_t size_of_parts(const Manifest& manifest, std::size_t count) {
+  std::uint64_t size_bytes = 0;
+  for (const Manifest::Part& part : std::span(manifest.parts).first(count))
+    size_bytes += part.size_bytes;
+  return size_bytes;
+}
+
 std::string encode_manifest(const Manifest& manifest) {
   Json json = {{"format", kFormat},           {"cluster_base64", base64_encode(manifest.cluster)},
                {"origin", manifest.origin},   {"time_ns", manifest.time_ns},

@@ -73,6 +73,9 @@ struct Manifest {
   std::vector<GroupId> missed{};  // the last run that ended left them out; rising
 };
 
+/// Returns the bytes of the first `count` parts.
+[[nodiscard]] std::uint64_t size_of_parts(const Manifest& manifest, std::size_t count);
+
 [[nodiscard]] std::string encode_manifest(const Manifest& manifest);
 /// Errors  kBadChecksum, kBadVersion, kBadContent.
 [[nodiscard]] Result<Manifest> decode_manifest(std::string_view text);

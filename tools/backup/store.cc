@@ -121,12 +121,13 @@ Manifest read_manifest(const std::string& directory) {
 void read_records(const std::string& directory, const Manifest& manifest, const PartRange& parts,
                   const OnRecord& visit, const OnDamage& on_damage) {
   ProgressBar bar;
+  const std::uint64_t total_bytes = size_of_parts(manifest, parts.end);
   std::uint64_t first = 1;
   for (std::size_t i = 0; i < parts.end; first += manifest.parts[i++].size_bytes) {
     if (i < parts.begin) continue;
-    bar.show("parts read", i, parts.end);
     const std::string path = part_path(directory, i);
     const auto numbered = [&](std::uint64_t offset, const Record& record) {
+      bar.show("bytes read", first - 1 + offset, total_bytes);
       visit(first + offset, record);
     };
     if (parts.wrong.contains(i)) {
@@ -159,12 +160,16 @@ std::vector<std::string> find_damage(const std::string& directory, const Manifes
                                      std::size_t parts, const std::function<void()>& check) {
   ProgressBar bar;
   std::vector<std::string> found;
-  for (std::size_t i = 0; i < parts; ++i) {
-    bar.show("parts verified", i, parts);
+  const std::uint64_t total_bytes = size_of_parts(manifest, parts);
+  std::uint64_t done_bytes = 0;
+  const auto visit = [&](std::uint64_t offset, const Record&) {
+    bar.show("bytes verified", done_bytes + offset, total_bytes);
+    check();
+  };
+  for (std::size_t i = 0; i < parts; done_bytes += manifest.parts[i++].size_bytes) {
     const std::string path = part_path(directory, i);
-    if (!read_part(
-            path, manifest.parts[i], [&](std::uint64_t, const Record&) { check(); },
-            [&](const std::string& damage) { found.push_back(damage); }))
+    if (!read_part(path, manifest.parts[i], visit,
+                   [&](const std::string& damage) { found.push_back(damage); }))
       found.push_back(wrong_part_text(path));
   }
   return found;

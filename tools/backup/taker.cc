@@ -55,6 +55,7 @@ std::uint64_t Taker::run(const std::vector<GroupId>& only, const std::set<GroupI
     cut_ns = now_ns;  // the backup cannot have the entries up to that time
   }
   end_run(cut_ns);
+  bar_.clear();
   return entries_;
 }
 
@@ -136,6 +137,12 @@ void Taker::take_groups(std::uint64_t cut_ns) {
   std::erase_if(groups, [this](GroupId group) { return missed_.contains(group); });
   const auto ends = source_.ends(groups, failed_);
   if (cut_ns == kNoCut) look_for_link(ends);
+  indexes_wanted_ = indexes_done_;
+  for (const auto& [group, end] : ends) {
+    const auto known = manifest_.logs.find(group);
+    const Index own = known == manifest_.logs.end() ? Index{} : known->second.end.prev_index;
+    indexes_wanted_ += std::max(end.commit_index, own) - own;
+  }
   std::set<GroupId> gone;
   for (const auto& [group, end] : ends) {
     if (!try_group(group, end.commit_index, cut_ns)) gone.insert(group);
@@ -190,8 +197,8 @@ void Taker::take_group(GroupId group, Index end, std::uint64_t cut_ns) {
   if (cut_ns == kNoCut && (log.end.prev_index < end || log.start_has_state)) take_snapshot(group);
   // The log must reach its snapshot, whatever the end and the cut are.
   while (log.end.prev_index < end || log.end.prev_index.next() < Index(log.snapshot_next)) {
-    bar_.show(fmt::format("entries of group {}", group.value()), log.end.prev_index.value(),
-              end.value());
+    bar_.show(fmt::format("entries, now of group {}", group.value()), indexes_done_,
+              indexes_wanted_);
     const Remote::Piece piece = source_.read(group, log.end.prev_index.next());
     if (piece.batches.empty()) {
       begin_anew(group, piece);
@@ -210,6 +217,7 @@ bool Taker::take_batches(GroupId group, const Bytes& batches, Index end, std::ui
     const bool in_snapshot = batch.first_index() < Index(log.snapshot_next);
     if (!in_snapshot && (batch.first_index() > end || time_of(batch) > cut_ns)) break;
     size += batch.size_bytes();
+    indexes_done_ += batch.entry_count();
     log.end = end_of(batch);
     log.time_ns = std::max(log.time_ns, time_of(batch));
     latest_ns_ = std::max(latest_ns_, time_of(batch));
@@ -243,6 +251,7 @@ void Taker::begin_anew(GroupId group, const Remote::Piece& trimmed) {
   if (data_end > log.end.prev_index && (log.end != Point{} || manifest_.whole_parts > 0))
     fmt::print(stderr, "group {}: entries {} to {} were trimmed before a backup had them\n",
                group.value(), log.end.prev_index.value() + 1, start.prev_index.value());
+  indexes_wanted_ -= std::min(indexes_wanted_, start.prev_index - log.end.prev_index);
   log.start_has_state = remembered->members.has_state;
   log.first = start.prev_index.next();
   log.end = {start.prev_index, start.prev_term, start.prev_checksum};

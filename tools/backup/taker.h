@@ -65,6 +65,7 @@ class Taker {
   std::uint64_t latest_ns_ = 0;  // of the batches of this run
   std::uint64_t entries_ = 0;
   ProgressBar bar_;
+  std::uint64_t indexes_done_ = 0, indexes_wanted_ = 0;  // of all groups, for the bar
 };
 
 }  // namespace sluice::tools::backup
