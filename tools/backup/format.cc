@@ -137,6 +137,12 @@ std::string encode_manifest(const Manifest& manifest) {
   if (manifest.founding != 0) json["founding"] = manifest.founding;
   if (!manifest.missed.empty()) json["format"] = kFormatWithMissed;
   for (const GroupId group : manifest.missed) json["missed"].push_back(group.value());
+  for (const Gap& gap : manifest.gaps) {
+    json["gaps"].push_back({{"group", gap.group.value()},
+                            {"first", gap.first.value()},
+                            {"last", gap.last.value()},
+                            {"offsets", gap.of_offsets}});
+  }
   for (const GroupId group : manifest.only) json["only"].push_back(group.value());
   for (const Manifest::Part& part : manifest.parts)
     json["parts"].push_back({{"bytes", part.size_bytes}, {"checksum", part.checksum}});
@@ -170,6 +176,10 @@ Result<Manifest> decode_manifest(std::string_view text) try {
   manifest.time_ns = whole(json.at("time_ns"));
   manifest.numbers = group_in(json.at("numbers")).value();
   manifest.whole_parts = whole(json.at("whole_parts"));
+  for (const Json& gap : json.value("gaps", Json::array())) {
+    manifest.gaps.push_back({group_in(gap.at("group")), Index(whole(gap.at("first"))),
+                             Index(whole(gap.at("last"))), gap.at("offsets").get<bool>()});
+  }
   for (const Json& group : json.at("only")) manifest.only.push_back(group_in(group));
   for (const Json& part : json.at("parts"))
     manifest.parts.push_back({whole(part.at("bytes")), whole(part.at("checksum"))});

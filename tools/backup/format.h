@@ -41,6 +41,13 @@ inline constexpr std::size_t kRecordHeaderBytes = 64;
 /// Returns the checksum of a part after one more record.
 [[nodiscard]] std::uint64_t chained(std::uint64_t before, std::span<const std::byte> record);
 
+/// Entries that were trimmed before a run had them.
+struct Gap {
+  GroupId group;
+  Index first, last;
+  bool of_offsets = false;  // a restore takes earlier offsets, so no entry is lost
+};
+
 struct Manifest {
   struct Part {
     std::uint64_t size_bytes = 0, checksum = 0;
@@ -71,6 +78,7 @@ struct Manifest {
 
   std::uint64_t founding = 0;     // as in Remote::Survey; version 0.2.0 writes none
   std::vector<GroupId> missed{};  // the last run that ended left them out; rising
+  std::vector<Gap> gaps{};        // those of the newest run, also if it has not ended
 };
 
 /// Returns the bytes of the first `count` parts.

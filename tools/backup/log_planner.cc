@@ -6,6 +6,7 @@
 
 #include "engine/group/groups.h"
 #include "engine/group/state_rules.h"
+#include "tools/backup/offsets_batch.h"
 #include "tools/cli/errors.h"
 #include "tools/cli/moment.h"
 
@@ -107,10 +108,7 @@ void LogPlanner::begin_stretch(std::uint64_t number, const Point& start, Gap gap
 }
 
 void LogPlanner::take_batch(BatchView batch) {
-  // Sessions neither compress their records nor make atomic batches of them.
-  if (!has_offsets_ && batch.kind() == BatchKind::kData)
-    has_offsets_ = !batch.is_compressed() && !batch.is_atomic() &&
-                   session::Record::decode(*batch.begin()).has_value();
+  if (!has_offsets_ && batch.kind() == BatchKind::kData) has_offsets_ = has_offsets(batch);
   is_late_ = goal_ns_ && time_of(batch) > *goal_ns_;
   // In a copied log, a no-op or a trim can be newer than the entries behind it.
   reached_ |= is_late_ && is_of_clients(batch);

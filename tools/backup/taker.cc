@@ -8,6 +8,7 @@
 
 #include "engine/group/remembered.h"
 #include "engine/notice.h"
+#include "tools/backup/offsets_batch.h"
 #include "tools/cli/moment.h"
 
 namespace sluice::tools::backup {
@@ -28,6 +29,11 @@ struct OtherHistory : Failure {
                   group.value(), end.prev_index.value()));
 }
 
+void print_gap(const Gap& gap) {
+  fmt::print(stderr, "group {}: entries {} to {} were trimmed before a backup had them\n",
+             gap.group.value(), gap.first.value(), gap.last.value());
+}
+
 }  // namespace
 
 std::uint64_t Taker::run(const std::vector<GroupId>& only, const std::set<GroupId>& except) {
@@ -37,6 +43,9 @@ std::uint64_t Taker::run(const std::vector<GroupId>& only, const std::set<GroupI
   if (!except.empty() && except.rbegin()->value() >= survey_.numbers)
     throw Failure(fmt::format("--except: the cluster has no group {}", except.rbegin()->value()));
   match_cluster(only);
+  // This run answers for the gaps of an interrupted one.
+  if (manifest_.whole_parts == manifest_.parts.size()) manifest_.gaps.clear();
+  for (const Gap& gap : manifest_.gaps) print_gap(gap);
   take_groups(kNoCut);
   // This follows the comparison of the logs, so that a refused cluster leaves no identity behind.
   if (manifest_.founding == 0) manifest_.founding = survey_.founding;
@@ -221,12 +230,21 @@ bool Taker::take_batches(GroupId group, const Bytes& batches, Index end, std::ui
     log.end = end_of(batch);
     log.time_ns = std::max(log.time_ns, time_of(batch));
     latest_ns_ = std::max(latest_ns_, time_of(batch));
-    if (batch.kind() == BatchKind::kData) entries_ += batch.entry_count();
+    if (batch.kind() != BatchKind::kData) continue;
+    entries_ += batch.entry_count();
+    classify_gaps(batch);
   }
   if (size > 0)
     store_.add(
         {.kind = Record::Kind::kBatches, .group = group, .bytes = std::span(batches).first(size)});
   return size == batches.size();
+}
+
+void Taker::classify_gaps(BatchView data) {
+  if (after_gap_.erase(data.group()) == 0) return;
+  for (Gap& gap : manifest_.gaps) {
+    if (gap.group == data.group()) gap.of_offsets = has_offsets(data);
+  }
 }
 
 void Taker::begin_anew(GroupId group, const Remote::Piece& trimmed) {
@@ -248,9 +266,11 @@ void Taker::begin_anew(GroupId group, const Remote::Piece& trimmed) {
   const auto remembered = group::decode_remembered(start.remembered, producers);
   if (!remembered) throw Failure("the cluster is newer than this program: use that of its nodes");
   const Index data_end = remembered->data_end ? remembered->data_end->last_index : start.prev_index;
-  if (data_end > log.end.prev_index && (log.end != Point{} || manifest_.whole_parts > 0))
-    fmt::print(stderr, "group {}: entries {} to {} were trimmed before a backup had them\n",
-               group.value(), log.end.prev_index.value() + 1, start.prev_index.value());
+  if (data_end > log.end.prev_index && (log.end != Point{} || manifest_.whole_parts > 0)) {
+    manifest_.gaps.push_back({group, log.end.prev_index.next(), start.prev_index});
+    after_gap_.insert(group);
+    print_gap(manifest_.gaps.back());
+  }
   indexes_wanted_ -= std::min(indexes_wanted_, start.prev_index - log.end.prev_index);
   log.start_has_state = remembered->members.has_state;
   log.first = start.prev_index.next();

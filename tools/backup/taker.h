@@ -48,6 +48,7 @@ class Taker {
   void take_group(GroupId group, Index end, std::uint64_t cut_ns);
   /// Returns false at the cut.
   bool take_batches(GroupId group, const Bytes& batches, Index end, std::uint64_t cut_ns);
+  void classify_gaps(BatchView data);
   void begin_anew(GroupId group, const Remote::Piece& trimmed);
   // snapshots.cc
   void take_snapshot(GroupId group);
@@ -62,6 +63,7 @@ class Taker {
   std::set<GroupId> except_;
   std::set<GroupId> missed_;  // they exist, and are in except_ or in failed_
   std::map<GroupId, std::string> failed_;
+  std::set<GroupId> after_gap_;  // no data has followed their last gap yet
   std::uint64_t latest_ns_ = 0;  // of the batches of this run
   std::uint64_t entries_ = 0;
   ProgressBar bar_;

@@ -1,20 +1,24 @@
 // sluice backup: adds the new entries of a running cluster to a directory.
 #include <fmt/format.h>
 
+#include <cstdio>
 #include <memory>
 #include <set>
 #include <string>
 #include <vector>
 
-#include "engine/notice.h"
 #include "tools/backup/group_list.h"
+#include "tools/backup/report.h"
 #include "tools/backup/taker.h"
-#include "tools/cli/moment.h"
 #include "tools/cli/sizes.h"
 #include "tools/commands/commands.h"
 
 namespace sluice::tools {
 namespace {
+
+constexpr const char* kDamaged =
+    "the backup is damaged: bring those files back, or begin a new directory. "
+    "'sluice restore --check' says what can be restored";
 
 class BackupCommand : public Command {
  public:
@@ -41,47 +45,67 @@ class BackupCommand : public Command {
                  "highest rate at which it reads from the cluster");
     options.size("part-bytes", part_bytes_, {4096},
                  "size of a file; a run that is killed loses at most one");
+    options.flag("strict", strict_,
+                 "a gap fails the run: entries were trimmed before a backup had them");
+    options.flag("json", json_, "print a JSON object");
   }
 
-  int run(const OptionSet&) override {
+  int run(const OptionSet& options) override {
     if (directory_.empty()) throw UsageError("name the directory of the backup");
-    const std::set<GroupId> only = backup::groups_of("--only", only_);
-    const std::set<GroupId> except = backup::groups_of("--except", except_);
+    json_ = json_ && options.given_here("json");
+    only_groups_ = backup::groups_of("--only", only_);
+    except_groups_ = backup::groups_of("--except", except_);
     backup::Remote source(cluster_, "--cluster", bytes_per_s_);
+    const backup::RunReport report = take(source);
+    backup::print_run(report, json_);
+    return conclude(report.errors);
+  }
+
+ private:
+  /// One run.
+  [[nodiscard]] backup::RunReport take(backup::Remote& source) const {
     backup::StoreWriter store(directory_, part_bytes_);
     const std::size_t old_parts = store.manifest().parts.size();
     backup::Taker taker(source, store);
-    std::uint64_t entries = 0;
+    backup::RunReport report;
     try {
-      entries = taker.run({only.begin(), only.end()}, except);
+      report.entries = taker.run({only_groups_.begin(), only_groups_.end()}, except_groups_);
     } catch (const backup::Unavailable& why) {
       interrupt(store, why);
     } catch (const Stopped& why) {
       interrupt(store, why);
     }
+    report.added_bytes = store.added_bytes();
+    report.failed = taker.failed();
+    report.has_read_all = verify_ == "all" || old_parts == 0;
     store.unlock();  // parts never change, and reading all of them can take hours
-    const backup::Manifest& manifest = store.manifest();
-    for (const auto& [group, why] : taker.failed()) fmt::print(stderr, "{}\n", why);
-    const std::vector<std::string> damage = verify(manifest, old_parts, source);
-    for (const std::string& line : damage) fmt::print(stderr, "{}\n", line);
-    fmt::print("added {} {} ({}, {}): the backup has {} of cluster {} up to {}{}{}\n", entries,
-               entries == 1 ? "entry" : "entries", rounded_size(store.added_bytes()),
-               damage.empty() ? "verified" : "after damaged files",
-               counted(manifest.logs.size() - count_missed(manifest), "group"), manifest.cluster,
-               moment_text(manifest.time_ns),
-               verify_ == "new" && old_parts > 0 ? " (earlier files: only sizes checked)" : "",
-               manifest.missed.empty() ? "" : "; left out: " + ranges_of(manifest.missed));
-    if (!damage.empty())
-      throw Failure(
-          "the backup is damaged: bring those files back, or begin a new directory. "
-          "'sluice restore --check' says what can be restored");
-    if (!taker.failed().empty())
-      throw Failure(fmt::format("{} failed. The next run tries again",
-                                counted(taker.failed().size(), "group")));
-    return kExitOk;
+    report.damage = verify(store.manifest(), old_parts, source);
+    report.manifest = store.manifest();
+    judge(report);
+    return report;
   }
 
- private:
+  void judge(backup::RunReport& report) const {
+    if (!report.damage.empty()) report.errors.emplace_back(kDamaged);
+    if (!report.failed.empty())
+      report.errors.push_back(fmt::format("{} failed. The next run tries again",
+                                          counted(report.failed.size(), "group")));
+    judge_gaps(backup::count_losses(report.manifest.gaps), report.errors);
+  }
+
+  void judge_gaps(std::size_t count, std::vector<std::string>& errors) const {
+    if (strict_ && count > 0)
+      errors.push_back(
+          fmt::format("--strict: the backup has {}. Run it more often, or keep entries longer",
+                      counted(count, "gap")));
+  }
+
+  static int conclude(const std::vector<std::string>& errors) {
+    std::fflush(stdout);
+    for (const std::string& error : errors) fmt::print(stderr, "sluice backup: {}\n", error);
+    return errors.empty() ? kExitOk : kExitFailure;
+  }
+
   [[noreturn]] static void interrupt(backup::StoreWriter& store, const Failure& why) {
     store.close_part();
     throw Failure(fmt::format("{}. The next run goes on from here", why.what()));
@@ -97,16 +121,11 @@ class BackupCommand : public Command {
     });
   }
 
-  /// Returns the number of logs that end before the last run.
-  [[nodiscard]] static std::size_t count_missed(const backup::Manifest& manifest) {
-    std::size_t count = 0;
-    for (const GroupId group : manifest.missed) count += manifest.logs.count(group);
-    return count;
-  }
-
   ClusterOptions cluster_;
   std::string directory_;
   std::vector<std::string> only_, except_;
+  std::set<GroupId> only_groups_, except_groups_;
+  bool strict_ = false, json_ = false;
   std::string verify_ = "new";
   std::uint64_t bytes_per_s_ = 128u << 20;
   std::uint64_t part_bytes_ = 256u << 20;

@@ -1,0 +1,90 @@
+#include "tools/backup/report.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <cstdio>
+
+#include "engine/notice.h"
+#include "tools/backup/exact_moment.h"
+#include "tools/cli/json.h"
+#include "tools/cli/moment.h"
+#include "tools/cli/sizes.h"
+
+namespace sluice::tools::backup {
+namespace {
+
+void print_json(const Json& json) {
+  fmt::print("{}\n", json.dump(-1, ' ', false, Json::error_handler_t::replace));
+}
+
+void print_problems(const std::vector<std::string>& lines) {
+  for (const std::string& line : lines) fmt::print(stderr, "{}\n", line);
+}
+
+Json groups_json(const std::vector<GroupId>& groups) {
+  Json json = Json::array();
+  for (const GroupId group : groups) json.push_back(group.value());
+  return json;
+}
+
+Json gap_json(const Gap& gap) {
+  return {{"group", gap.group.value()},
+          {"first", gap.first.value()},
+          {"last", gap.last.value()},
+          {"offsets", gap.of_offsets}};
+}
+
+/// The fields that all objects have.
+Json directory_json(const Manifest& manifest, const std::vector<std::string>& errors) {
+  return {{"ok", errors.empty()},
+          {"errors", errors},
+          {"cluster", manifest.cluster},
+          {"time", exact_moment_text(manifest.time_ns)},
+          {"size_bytes", size_of_parts(manifest, manifest.parts.size())}};
+}
+
+/// Returns the number of logs that reach the last run.
+std::size_t count_current(const Manifest& manifest) {
+  std::size_t count = manifest.logs.size();
+  for (const GroupId group : manifest.missed) count -= manifest.logs.count(group);
+  return count;
+}
+
+Json run_json(const RunReport& run) {
+  Json json = directory_json(run.manifest, run.errors);
+  json["groups"] = count_current(run.manifest);
+  json["added_entries"] = run.entries;
+  json["added_bytes"] = run.added_bytes;
+  json["verified"] = run.has_read_all ? "all" : "new";
+  json["damage"] = run.damage;
+  json["left_out"] = groups_json(run.manifest.missed);
+  json["failed"] = Json::array();
+  for (const auto& [group, why] : run.failed)
+    json["failed"].push_back({{"group", group.value()}, {"reason", why}});
+  json["gaps"] = Json::array();
+  for (const Gap& gap : run.manifest.gaps) json["gaps"].push_back(gap_json(gap));
+  return json;
+}
+
+}  // namespace
+
+std::size_t count_losses(const std::vector<Gap>& gaps) {
+  return static_cast<std::size_t>(std::ranges::count(gaps, false, &Gap::of_offsets));
+}
+
+void print_run(const RunReport& run, bool json) {
+  for (const auto& [group, why] : run.failed) fmt::print(stderr, "{}\n", why);
+  print_problems(run.damage);
+  if (json) return print_json(run_json(run));
+  const Manifest& manifest = run.manifest;
+  fmt::print("added {} {} ({}, {}): the backup has {} of cluster {} up to {}{}{}\n", run.entries,
+             run.entries == 1 ? "entry" : "entries", rounded_size(run.added_bytes),
+             run.damage.empty() ? "verified" : "after damaged files",
+             counted(count_current(manifest), "group"), manifest.cluster,
+             moment_text(manifest.time_ns),
+             run.has_read_all ? "" : " (earlier files: only sizes checked)",
+             manifest.missed.empty() ? "" : "; left out: " + ranges_of(manifest.missed));
+}
+
+}  // namespace sluice::tools::backup

@@ -1,0 +1,30 @@
+// What `sluice backup` prints, for people and as JSON (README.md, "JSON").
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <map>
+#include <string>
+#include <vector>
+
+#include "tools/backup/format.h"
+
+namespace sluice::tools::backup {
+
+/// A run that has ended.
+struct RunReport {
+  Manifest manifest;
+  std::uint64_t entries = 0, added_bytes = 0;
+  bool has_read_all = false;              // false: of earlier files it has checked only the sizes
+  std::map<GroupId, std::string> failed;  // with the reason
+  std::vector<std::string> damage;
+  std::vector<std::string> errors;  // with any of these the exit status is 1
+};
+
+/// Returns the number of gaps that have cost entries.
+[[nodiscard]] std::size_t count_losses(const std::vector<Gap>& gaps);
+
+/// Results go to stdout, and the details of failures to stderr. The caller prints the errors.
+void print_run(const RunReport& run, bool json);
+
+}  // namespace sluice::tools::backup
