@@ -1,11 +1,19 @@
 """`sluice backup` over many runs: its reports, compression, expiry and --follow."""
 
+import calendar
 import json
 import os
 import subprocess
+import time
 
 from harness.copies import CopiesCase, at
+from harness.damage import flip
 from harness.env import seconds
+
+
+def moved(moment: str, by_ns: int) -> str:
+    ns = calendar.timegm(time.strptime(moment[:19], "%Y-%m-%dT%H:%M:%S")) * 10**9 + int(moment[20:29]) + by_ns
+    return time.strftime("%Y-%m-%dT%H:%M:%S", time.gmtime(ns // 10**9)) + f".{ns % 10**9:09}Z"
 
 
 class BackupRunsTest(CopiesCase):
@@ -13,6 +21,15 @@ class BackupRunsTest(CopiesCase):
         found = json.loads(self.sluice("backup", self.store, "--json", *options, check=status).stdout)
         self.assertEqual(found["ok"], status == 0)
         return found
+
+    def assert_periods_are_exact(self) -> list[dict]:
+        """A restore takes both ends of each listed period, and refuses the times beside them."""
+        periods = self.report("--list")["restorable"]
+        for period in periods:
+            for end, outwards in (("from", -1), ("to", 1)):
+                self.sluice("restore", self.store, "--check", "--to-time", period[end], check=0)
+                self.sluice("restore", self.store, "--check", "--to-time", moved(period[end], outwards), check=1)
+        return periods
 
     def lose(self, cluster, group: int) -> int:
         """Makes a gap, and returns its last index."""
@@ -62,3 +79,33 @@ class BackupRunsTest(CopiesCase):
         self.assertEqual(run.wait(seconds(30)), 1)
         self.assertEqual([gap["last"] for gap in self.report(*at(source), "--strict", status=1)["gaps"]], [lost])
         self.report(*at(source), "--strict")
+
+    def test_the_list_and_the_verification_need_no_cluster(self) -> None:
+        source = self.cluster(1, groups=3)
+        self.lines(source, 1, "one", "two")
+        runs = [self.report(*at(source))]
+        lost = self.lose(source, 1)
+        runs.append(self.report(*at(source)))
+        self.lines(source, 1, "rotten")
+        runs.append(self.report(*at(source), "--except=2"))
+        source.nodes[1].kill()
+        listed = self.report("--list")
+        self.assertEqual([list(run.values()) for run in listed["runs"]],
+                         [[run[key] for key in ("time", "added_entries", "added_bytes", "left_out")] for run in runs])
+        before, after = self.assert_periods_are_exact()
+        self.assertEqual([before["to"], after["to"]], [run["time"] for run in runs[:2]])
+        self.assertEqual(listed["gaps"], [{"group": 1, "first": lost, "last": lost, "offsets": False,
+                                           "from": moved(before["to"], 1), "to": moved(after["from"], -1)}])
+        self.assertIn(f"from {after['from']} to", self.sluice("backup", self.store, "--list", check=0).stdout.decode())
+        self.report("--list", "--strict", status=1)
+
+        self.refused("--cluster is missing", "backup", self.store, status=2)
+        self.refused("is no backup", "backup", self.store / "missing", "--verify=all")
+        self.assertEqual(self.report("--verify=all")["damage"], [])
+        for file in (self.store / "manifest.copy", *self.store.glob("*.part")):
+            good = file.read_bytes()
+            flip(file, self.random.randrange(len(good)))
+            self.assertIn(str(file), self.report("--verify=all", status=1)["damage"][0])
+            file.write_bytes(good)
+        flip(self.store / "00000002.part", 70)
+        self.assertEqual(self.report("--list", status=1)["restorable"], [before])

@@ -10,6 +10,7 @@
 #include "tools/cli/json.h"
 #include "tools/cli/moment.h"
 #include "tools/cli/sizes.h"
+#include "tools/cli/table.h"
 
 namespace sluice::tools::backup {
 namespace {
@@ -67,6 +68,35 @@ Json run_json(const RunReport& run) {
   return json;
 }
 
+Json period_json(const Period& period) {
+  return {{"from", exact_moment_text(period.from_ns)}, {"to", exact_moment_text(period.to_ns)}};
+}
+
+std::string period_text(const Period& period) {
+  return fmt::format("from {} to {}", exact_moment_text(period.from_ns),
+                     exact_moment_text(period.to_ns));
+}
+
+Json history_json(const Manifest& manifest, const History& history,
+                  const std::vector<std::string>& errors) {
+  Json json = directory_json(manifest, errors);
+  json["damage"] = history.damage;
+  for (const char* list : {"runs", "gaps", "restorable"}) json[list] = Json::array();
+  for (const History::Run& run : history.runs) {
+    json["runs"].push_back({{"time", exact_moment_text(run.time_ns)},
+                            {"entries", run.entries},
+                            {"bytes", run.size_bytes},
+                            {"left_out", groups_json(run.missed)}});
+  }
+  for (const auto& [gap, period] : history.gaps) {
+    json["gaps"].push_back(gap_json(gap));
+    json["gaps"].back().update(period_json(period));
+  }
+  for (const Period& period : history.restorable) json["restorable"].push_back(period_json(period));
+  json["interrupted"] = manifest.whole_parts < manifest.parts.size();
+  return json;
+}
+
 }  // namespace
 
 std::size_t count_losses(const std::vector<Gap>& gaps) {
@@ -85,6 +115,47 @@ void print_run(const RunReport& run, bool json) {
              moment_text(manifest.time_ns),
              run.has_read_all ? "" : " (earlier files: only sizes checked)",
              manifest.missed.empty() ? "" : "; left out: " + ranges_of(manifest.missed));
+}
+
+void print_directory(const DirectoryReport& directory, bool json) {
+  print_problems(directory.damage);
+  const Manifest& manifest = directory.manifest;
+  if (json) {
+    Json object = directory_json(manifest, directory.errors);
+    object["verified"] = directory.is_verified ? "all" : "none";
+    object["damage"] = directory.damage;
+    return print_json(object);
+  }
+  if (directory.is_verified)
+    fmt::print("{}: {} ({}) of cluster {} up to {}\n",
+               directory.damage.empty() ? "verified" : "damaged",
+               counted(manifest.parts.size(), "part"),
+               rounded_size(size_of_parts(manifest, manifest.parts.size())), manifest.cluster,
+               moment_text(manifest.time_ns));
+}
+
+void print_history(const Manifest& manifest, const History& history,
+                   const std::vector<std::string>& errors, bool json) {
+  print_problems(history.damage);
+  if (json) return print_json(history_json(manifest, history, errors));
+  std::vector<std::vector<std::string>> rows = {{"RUN", "ENTRIES", "SIZE", "LEFT OUT"}};
+  for (const History::Run& run : history.runs) {
+    rows.push_back({exact_moment_text(run.time_ns), std::to_string(run.entries),
+                    rounded_size(run.size_bytes),
+                    run.missed.empty() ? "-" : ranges_of(run.missed)});
+  }
+  fmt::print("{}", table_text(rows));
+  if (manifest.whole_parts < manifest.parts.size()) fmt::print("a later run has not ended\n");
+  for (const auto& [gap, period] : history.gaps) {
+    fmt::print("gap in group {}{}: entries {} to {}, {}\n", gap.group.value(),
+               gap.of_offsets ? " (offsets)" : "", gap.first.value(), gap.last.value(),
+               period_text(period));
+  }
+  for (const Period& period : history.restorable)
+    fmt::print("cluster {} can be restored {}\n", manifest.cluster, period_text(period));
+  if (history.restorable.empty())
+    fmt::print("no time has all groups of cluster {}: see 'sluice restore --check'\n",
+               manifest.cluster);
 }
 
 }  // namespace sluice::tools::backup

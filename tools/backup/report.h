@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "tools/backup/format.h"
+#include "tools/backup/history.h"
 
 namespace sluice::tools::backup {
 
@@ -21,10 +22,21 @@ struct RunReport {
   std::vector<std::string> errors;  // with any of these the exit status is 1
 };
 
+/// Work on a directory, without a cluster.
+struct DirectoryReport {
+  Manifest manifest;
+  bool is_verified = false;  // all files were read
+  std::vector<std::string> damage;
+  std::vector<std::string> errors;
+};
+
 /// Returns the number of gaps that have cost entries.
 [[nodiscard]] std::size_t count_losses(const std::vector<Gap>& gaps);
 
 /// Results go to stdout, and the details of failures to stderr. The caller prints the errors.
 void print_run(const RunReport& run, bool json);
+void print_directory(const DirectoryReport& directory, bool json);
+void print_history(const Manifest& manifest, const History& history,
+                   const std::vector<std::string>& errors, bool json);
 
 }  // namespace sluice::tools::backup

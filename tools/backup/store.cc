@@ -186,6 +186,12 @@ std::vector<std::string> find_wrong_sizes(const std::string& directory, const Ma
   return found;
 }
 
+std::optional<std::string> find_damaged_copy(const std::string& directory) {
+  const std::string path = directory + "/manifest.copy";
+  if (const auto text = read_text_file(path); text && decode_manifest(*text)) return std::nullopt;
+  return path + " is missing or damaged: the next run writes it again";
+}
+
 StoreWriter::StoreWriter(std::string directory, std::uint64_t part_bytes)
     : directory_(std::move(directory)), part_bytes_(part_bytes) {
   constexpr std::string_view kBeforeManifest[] = {"LOCK", "manifest.new"};

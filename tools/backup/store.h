@@ -50,6 +50,8 @@ void read_records(const std::string& directory, const Manifest& manifest, const 
 /// The same, but it looks only at the sizes of the files.
 [[nodiscard]] std::vector<std::string> find_wrong_sizes(const std::string& directory,
                                                         const Manifest& manifest);
+/// Returns a sentence if manifest.copy could not replace the manifest. It may be one step older.
+[[nodiscard]] std::optional<std::string> find_damaged_copy(const std::string& directory);
 
 class StoreWriter {
  public:

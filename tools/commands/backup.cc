@@ -31,7 +31,13 @@ class BackupCommand : public Command {
 
   void declare(OptionSet& options) override {
     options.positional("DIR", directory_, "a new or empty directory, or an earlier backup");
-    cluster_.declare(options);
+    options.list("cluster", cluster_.cluster, "HOST:PORT,...",
+                 "addresses of the nodes; if one of them can be reached, it names the others. "
+                 "Without them it takes no backup, and only works on the directory");
+    cluster_.login.declare(options);
+    options.text("cluster-id", cluster_.cluster_id, "NAME",
+                 "name of the cluster; other clusters are refused (default: the cluster of the "
+                 "first node that answers)");
     cluster_.timeout_ms = 30'000;
     cluster_.declare_timeout(options);
     options.list("only", only_, "GROUP,...",
@@ -40,11 +46,14 @@ class BackupCommand : public Command {
     options.choice(
         "verify", verify_, {"new", "all"},
         "the files that it reads back. new: those of this run; of earlier ones it checks "
-        "only the sizes. all: the whole directory");
+        "only the sizes. all: the whole directory, also without --cluster");
     options.size("bytes-per-s", bytes_per_s_, {64u << 10},
                  "highest rate at which it reads from the cluster");
     options.size("part-bytes", part_bytes_, {4096},
                  "size of a file; a run that is killed loses at most one");
+    options.flag("list", list_,
+                 "take no backup: read the directory, and list its runs, its gaps and the times "
+                 "that can be restored");
     options.flag("strict", strict_,
                  "a gap fails the run: entries were trimmed before a backup had them");
     options.flag("json", json_, "print a JSON object");
@@ -55,6 +64,8 @@ class BackupCommand : public Command {
     json_ = json_ && options.given_here("json");
     only_groups_ = backup::groups_of("--only", only_);
     except_groups_ = backup::groups_of("--except", except_);
+    if (list_) return list();
+    if (cluster_.cluster.empty()) return work_alone();
     backup::Remote source(cluster_, "--cluster", bytes_per_s_);
     const backup::RunReport report = take(source);
     backup::print_run(report, json_);
@@ -62,6 +73,45 @@ class BackupCommand : public Command {
   }
 
  private:
+  [[nodiscard]] backup::Manifest ended_manifest() const {
+    backup::Manifest manifest = backup::read_manifest(directory_);
+    if (manifest.whole_parts == 0)
+      throw Failure(
+          fmt::format("no backup into {} has ended: run 'sluice backup' again", directory_));
+    return manifest;
+  }
+
+  [[nodiscard]] int list() const {
+    const backup::Manifest manifest = ended_manifest();
+    const backup::History history = backup::read_history(directory_, manifest);
+    std::vector<std::string> errors;
+    if (!history.damage.empty()) errors.emplace_back(kDamaged);
+    std::vector<backup::Gap> gaps;
+    for (const auto& one : history.gaps) gaps.push_back(one.gap);
+    judge_gaps(backup::count_losses(gaps), errors);
+    backup::print_history(manifest, history, errors, json_);
+    return conclude(errors);
+  }
+
+  /// Without a cluster.
+  [[nodiscard]] int work_alone() const {
+    if (verify_ != "all")
+      throw UsageError(
+          "--cluster is missing: give it here, or as cluster in the file that --config names");
+    if (strict_) throw UsageError("--strict needs --cluster or --list");
+    backup::DirectoryReport report;
+    report.manifest = ended_manifest();
+    report.is_verified = verify_ == "all";
+    if (report.is_verified) {
+      report.damage =
+          backup::find_damage(directory_, report.manifest, report.manifest.parts.size(), [] {});
+      if (const auto copy = backup::find_damaged_copy(directory_)) report.damage.push_back(*copy);
+    }
+    if (!report.damage.empty()) report.errors.emplace_back(kDamaged);
+    backup::print_directory(report, json_);
+    return conclude(report.errors);
+  }
+
   /// One run.
   [[nodiscard]] backup::RunReport take(backup::Remote& source) const {
     backup::StoreWriter store(directory_, part_bytes_);
@@ -125,7 +175,7 @@ class BackupCommand : public Command {
   std::string directory_;
   std::vector<std::string> only_, except_;
   std::set<GroupId> only_groups_, except_groups_;
-  bool strict_ = false, json_ = false;
+  bool list_ = false, strict_ = false, json_ = false;
   std::string verify_ = "new";
   std::uint64_t bytes_per_s_ = 128u << 20;
   std::uint64_t part_bytes_ = 256u << 20;

@@ -1,0 +1,207 @@
+// A time is restorable unless a rule of LogPlanner could refuse it. In doubt it is left out.
+#include "tools/backup/history.h"
+
+#include <algorithm>
+#include <map>
+#include <optional>
+#include <set>
+#include <utility>
+
+#include "engine/group/remembered.h"
+#include "engine/group/state_rules.h"
+#include "tools/backup/offsets_batch.h"
+#include "tools/backup/store.h"
+
+namespace sluice::tools::backup {
+namespace {
+
+constexpr std::uint64_t kForever = ~std::uint64_t{0};
+
+/// Adds the times from `from_ns` on that are before `end_ns`.
+void add_period(std::vector<Period>& periods, std::uint64_t from_ns, std::uint64_t end_ns) {
+  if (from_ns >= end_ns) return;
+  if (periods.empty() || from_ns > periods.back().to_ns || end_ns <= periods.back().from_ns)
+    return periods.push_back({from_ns, end_ns - 1});
+  periods.back() = {std::min(periods.back().from_ns, from_ns),
+                    std::max(periods.back().to_ns, end_ns - 1)};
+}
+
+std::vector<Period> without(Period whole, std::vector<Period> holes) {
+  std::ranges::sort(holes, {}, &Period::from_ns);
+  std::vector<Period> rest;
+  for (const Period& hole : holes) {
+    add_period(rest, whole.from_ns, std::min(hole.from_ns, whole.to_ns + 1));
+    whole.from_ns = std::max(whole.from_ns, hole.to_ns + 1);
+  }
+  add_period(rest, whole.from_ns, whole.to_ns + 1);
+  return rest;
+}
+
+/// Follows one group, and collects the times for which it cannot be restored.
+class LogHistory {
+ public:
+  /// `unknown_ns`: the earliest time at which the group may have had entries.
+  explicit LogHistory(std::uint64_t unknown_ns) : unknown_ns_(unknown_ns) {}
+
+  void take_start(const Record& record, bool follows_run) {
+    group::ProducerTable producers(1);
+    const auto remembered = group::decode_remembered(record.bytes, producers);
+    if (!remembered) throw Failure("the backup needs a newer version of Sluice");
+    start_ = record.point.prev_index;
+    has_state_ = remembered->members.has_state;
+    is_deleted_ = false;
+    const bool lacks_data =
+        (remembered->data_end ? remembered->data_end->last_index : start_) > last_;
+    if (lacks_data && (follows_run || last_ != Index{}))
+      gaps_.push_back({{record.group, last_.next(), start_}, {unknown_ns_, kForever}});
+    if (!hole_ns_ && (lacks_data || (has_state_ && start_ != Index{}))) hole_ns_ = unknown_ns_;
+    last_ = start_;
+  }
+
+  void take_batch(BatchView batch) {
+    if (!has_offsets_ && batch.kind() == BatchKind::kData) has_offsets_ = has_offsets(batch);
+    has_state_ |= batch.kind() == BatchKind::kTrim && group::is_mark(batch);
+    last_ = batch.last_index();
+    last_ns_ = time_of(batch);
+    if (is_of_clients(batch)) {
+      add_period(disorders_, last_ns_, latest_ns_);
+      latest_ns_ = std::max(latest_ns_, last_ns_);
+    }
+    close_hole_if_whole();
+  }
+
+  void take_piece(const Record& record) {
+    if (record.number + record.bytes.size() == record.size_bytes)
+      snapshots_.insert(record.point.prev_index);
+  }
+
+  void take_deletion(std::uint64_t time_ns) {
+    is_deleted_ = true;
+    close_hole(time_ns);
+  }
+
+  void end_run(std::uint64_t time_ns, bool has_group) {
+    close_hole_if_whole();
+    add_period(disorders_, time_ns + 1, latest_ns_);
+    if (has_group) unknown_ns_ = time_ns + 1;
+  }
+
+  void finish(std::uint64_t end_ns, History& history, std::vector<Period>& holes) {
+    close_hole(end_ns + 1);
+    for (History::TimedGap& one : gaps_) {
+      one.gap.of_offsets = has_offsets_ == true;
+      history.gaps.push_back(one);
+    }
+    if (has_offsets_ != true) holes.insert(holes.end(), holes_.begin(), holes_.end());
+    holes.insert(holes.end(), disorders_.begin(), disorders_.end());
+    if (!is_deleted_) add_period(holes, unknown_ns_, kForever);
+  }
+
+ private:
+  /// After a gap a log is whole from its first batch on. A state also needs a snapshot.
+  void close_hole_if_whole() {
+    if (!hole_ns_ || last_ == start_) return;
+    const auto snapshot = snapshots_.lower_bound(start_);
+    const bool has_snapshot = snapshot != snapshots_.end() && *snapshot <= last_;
+    if (has_snapshot || (!has_state_ && snapshots_.empty())) close_hole(last_ns_);
+  }
+
+  void close_hole(std::uint64_t end_ns) {
+    if (!hole_ns_) return;
+    add_period(holes_, *hole_ns_, end_ns);
+    hole_ns_.reset();
+    for (History::TimedGap& one : gaps_) {
+      if (one.period.to_ns == kForever)
+        one.period.to_ns = std::max(end_ns, one.period.from_ns + 1) - 1;
+    }
+  }
+
+  std::uint64_t unknown_ns_;  // the runs so far have the group up to just before this time
+  Index start_, last_;
+  std::uint64_t last_ns_ = 0;
+  std::uint64_t latest_ns_ = 0;  // of the entries of clients
+  bool has_state_ = false, is_deleted_ = false;
+  std::optional<bool> has_offsets_;
+  std::set<Index> snapshots_;
+
+  std::optional<std::uint64_t> hole_ns_;  // the beginning of a hole whose end is not known yet
+  std::vector<Period> holes_;
+  std::vector<Period> disorders_;  // an entry after such a time precedes one before it
+  std::vector<History::TimedGap> gaps_;
+};
+
+class HistoryReader {
+ public:
+  explicit HistoryReader(const Manifest& manifest) : manifest_(manifest) {}
+
+  /// Throws WrongPart for a part that is not in `wrong_parts`.
+  [[nodiscard]] History run(const std::string& directory,
+                            const std::set<std::size_t>& wrong_parts) {
+    read_records(
+        directory, manifest_, {0, manifest_.whole_parts, wrong_parts},
+        [this](std::uint64_t number, const Record& record) { take(number, record); },
+        [this](const std::string& damage) {
+          history_.damage.push_back(damage);
+          add_period(holes_, after_last_run_ns(), kForever);
+        });
+    for (auto& [group, log] : logs_) log.finish(manifest_.time_ns, history_, holes_);
+    const std::uint64_t from_ns = first_entry_ns_ != kForever ? first_entry_ns_ : first_own_ns_;
+    history_.restorable = without({from_ns, manifest_.time_ns}, holes_);
+    return std::move(history_);
+  }
+
+ private:
+  [[nodiscard]] std::uint64_t after_last_run_ns() const {
+    return history_.runs.empty() ? 0 : history_.runs.back().time_ns + 1;
+  }
+
+  LogHistory& log_of(GroupId group) {
+    return logs_.try_emplace(group, after_last_run_ns()).first->second;
+  }
+
+  void take(std::uint64_t number, const Record& record) {
+    if (record.kind == Record::Kind::kEnd) return end_run(number, record);
+    LogHistory& log = log_of(record.group);
+    if (record.kind == Record::Kind::kStart) log.take_start(record, !history_.runs.empty());
+    if (record.kind == Record::Kind::kPiece) log.take_piece(record);
+    if (record.kind == Record::Kind::kDeleted) log.take_deletion(record.number);
+    if (record.kind != Record::Kind::kBatches) return;
+    for (const BatchView batch : batches_in(record.bytes)) {
+      log.take_batch(batch);
+      if (batch.kind() == BatchKind::kData) entries_ += batch.entry_count();
+      std::uint64_t& first_ns = is_of_clients(batch) ? first_entry_ns_ : first_own_ns_;
+      first_ns = std::min(first_ns, time_of(batch));
+    }
+  }
+
+  void end_run(std::uint64_t number, const Record& end) {
+    const std::vector<GroupId> missed = missed_groups(end);
+    for (const GroupId group : missed) (void)log_of(group);
+    for (auto& [group, log] : logs_)
+      log.end_run(end.number, !std::ranges::binary_search(missed, group));
+    const std::uint64_t end_bytes = number - 1 + kRecordHeaderBytes + end.bytes.size();
+    history_.runs.push_back({end.number, std::exchange(entries_, 0),
+                             end_bytes - std::exchange(run_begin_bytes_, end_bytes), missed});
+  }
+
+  const Manifest& manifest_;
+  History history_;
+  std::map<GroupId, LogHistory> logs_;
+  std::vector<Period> holes_;
+  std::uint64_t entries_ = 0, run_begin_bytes_ = 0;  // of the open run
+  std::uint64_t first_entry_ns_ = kForever, first_own_ns_ = kForever;
+};
+
+}  // namespace
+
+History read_history(const std::string& directory, const Manifest& manifest) {
+  for (std::set<std::size_t> wrong_parts;;) {
+    try {
+      return HistoryReader(manifest).run(directory, wrong_parts);
+    } catch (const WrongPart& wrong) {
+      wrong_parts.insert(wrong.position);
+    }
+  }
+}
+
+}  // namespace sluice::tools::backup

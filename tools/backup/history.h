@@ -1,0 +1,38 @@
+// The runs of a backup, its gaps, and the times to which it can be restored.
+#pragma once
+
+#include <cstdint>
+#include <string>
+#include <vector>
+
+#include "tools/backup/format.h"
+
+namespace sluice::tools::backup {
+
+/// Both ends belong to it.
+struct Period {
+  std::uint64_t from_ns = 0, to_ns = 0;
+};
+
+struct History {
+  struct Run {
+    std::uint64_t time_ns = 0;
+    std::uint64_t entries = 0, size_bytes = 0;  // with those of interrupted runs before it
+    std::vector<GroupId> missed{};
+  };
+  struct TimedGap {
+    Gap gap;
+    Period period;  // the group lacks its entries or its state of these times
+  };
+
+  std::vector<Run> runs;
+  std::vector<TimedGap> gaps;
+  /// A restore to any of these times has all groups, and needs no --partial. Rising.
+  std::vector<Period> restorable;
+  std::vector<std::string> damage;
+};
+
+/// Reads and verifies all runs that have ended. Throws Failure.
+[[nodiscard]] History read_history(const std::string& directory, const Manifest& manifest);
+
+}  // namespace sluice::tools::backup
