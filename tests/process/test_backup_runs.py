@@ -31,6 +31,9 @@ class BackupRunsTest(CopiesCase):
                 self.sluice("restore", self.store, "--check", "--to-time", moved(period[end], outwards), check=1)
         return periods
 
+    def manifest(self) -> dict:
+        return json.loads((self.store / "manifest").read_text().splitlines()[0])
+
     def lose(self, cluster, group: int) -> int:
         """Makes a gap, and returns its last index."""
         lost = self.lines(cluster, group, "in no backup")
@@ -109,3 +112,21 @@ class BackupRunsTest(CopiesCase):
             file.write_bytes(good)
         flip(self.store / "00000002.part", 70)
         self.assertEqual(self.report("--list", status=1)["restorable"], [before])
+
+    def test_compressed_and_plain_runs_share_a_directory(self) -> None:
+        source = self.cluster(1, groups=2)
+        added = []
+        for compress, format in (("none", 1), ("zstd", 3), ("none", 3)):
+            self.lines(source, 1, *(f"order {number} was paid and shipped" for number in range(2000)))
+            self.fill(source, 0) if compress == "zstd" else self.lines(source, 0, self.random.randbytes(500).hex())
+            added.append(self.report(*at(source), f"--compress={compress}")["added_bytes"])
+            self.assertEqual(self.manifest()["format"], format)
+        self.assertLess(added[1] * 4, added[0])
+        new = self.restored()
+        for group in (0, 1):
+            self.assert_same(self.entries(new, group), self.entries(source, group))
+        part = self.store / "00000002.part"
+        flip(part, part.stat().st_size - 100)  # in the last record of group 1
+        self.report("--verify=all", status=1)
+        self.sluice("restore", self.store, "--check", check=1)
+        self.sluice("restore", self.store, "--check", "--except=1", check=0)

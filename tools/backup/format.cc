@@ -19,6 +19,8 @@ constexpr std::uint32_t kContentBytesMax = 32u << 20;
 constexpr std::uint32_t kFormat = 1;
 /// Version 0.2.0 must not take a backup for complete if its last run left groups out.
 constexpr std::uint32_t kFormatWithMissed = 2;
+/// Version 0.2.0 would take packed records for damage.
+constexpr std::uint32_t kFormatWithPacked = 3;
 
 struct RecordHeader {
   std::uint32_t magic;
@@ -36,7 +38,10 @@ RecordHeader header_at(std::span<const std::byte> bytes) {
 }
 
 bool makes_sense(const Record& record) {
-  if (record.kind < Record::Kind::kStart || record.kind > Record::Kind::kEnd) return false;
+  if (record.kind < Record::Kind::kStart || record.kind > Record::Kind::kPacked) return false;
+  if (record.kind == Record::Kind::kPacked &&
+      record.size_bytes > kRecordHeaderBytes + kContentBytesMax)
+    return false;
   if (record.point.prev_index == Index{} ? record.point != Point{}
                                          : record.point.prev_term == Term{})
     return false;
@@ -136,6 +141,10 @@ std::string encode_manifest(const Manifest& manifest) {
                {"logs", Json::array()}};
   if (manifest.founding != 0) json["founding"] = manifest.founding;
   if (!manifest.missed.empty()) json["format"] = kFormatWithMissed;
+  if (manifest.has_packed) {
+    json["format"] = kFormatWithPacked;
+    json["packed"] = true;
+  }
   for (const GroupId group : manifest.missed) json["missed"].push_back(group.value());
   for (const Gap& gap : manifest.gaps) {
     json["gaps"].push_back({{"group", gap.group.value()},
@@ -165,9 +174,10 @@ Result<Manifest> decode_manifest(std::string_view text) try {
   if (text.substr(line.size()) != checksum_line(line)) return fail(Errc::kBadChecksum);
   const Json json = Json::parse(line);
   const std::uint64_t format = whole(json.at("format"));
-  if (format != kFormat && format != kFormatWithMissed) return fail(Errc::kBadVersion);
+  if (format < kFormat || format > kFormatWithPacked) return fail(Errc::kBadVersion);
   Manifest manifest;
-  if (format == kFormatWithMissed) {
+  manifest.has_packed = json.value("packed", false);
+  if (format == kFormatWithMissed || json.contains("missed")) {
     for (const Json& group : json.at("missed")) manifest.missed.push_back(group_in(group));
   }
   manifest.cluster = base64_decode(json.at("cluster_base64").get<std::string>()).value_or("");

@@ -21,6 +21,7 @@ struct Record {
     kPiece = 3,    // of the snapshot at `point`, which has `size_bytes`; `number`: its offset
     kDeleted = 4,  // the group was gone at the time `number`
     kEnd = 5,      // of a run, which has all entries up to the time `number`; missed_groups()
+    kPacked = 6,   // `bytes`: a record of `size_bytes`, as a zstd frame. The store unpacks it
   };
   Kind kind{};
   GroupId group{};
@@ -79,6 +80,7 @@ struct Manifest {
   std::uint64_t founding = 0;     // as in Remote::Survey; version 0.2.0 writes none
   std::vector<GroupId> missed{};  // the last run that ended left them out; rising
   std::vector<Gap> gaps{};        // those of the newest run, also if it has not ended
+  bool has_packed = false;        // a part may have records of the kind kPacked
 };
 
 /// Returns the bytes of the first `count` parts.

@@ -10,6 +10,7 @@
 #include <filesystem>
 #include <utility>
 
+#include "tools/backup/packing.h"
 #include "tools/cli/errors.h"
 #include "tools/cli/files.h"
 #include "tools/cli/progress.h"
@@ -36,7 +37,8 @@ class PartReader {
     file_.read(bytes_, offset);
     bytes_.resize(record_size(bytes_).value_or(kRecordHeaderBytes));
     file_.read(std::span(bytes_).subspan(kRecordHeaderBytes), offset + kRecordHeaderBytes);
-    const Result<Record> record = decode_record(bytes_);
+    Result<Record> record = decode_record(bytes_);
+    if (record && record->kind == Record::Kind::kPacked) record = unpack_record(*record, unpacked_);
     if (record) return *record;
     return std::unexpected(
         fmt::format("{} is damaged at byte {} ({})", path_, offset, code_name(record.error())));
@@ -70,7 +72,7 @@ class PartReader {
 
   const std::string path_;
   const File file_;
-  Bytes bytes_;
+  Bytes bytes_, unpacked_;
 };
 
 /// `visit` gets offsets in the part. Returns false if it is another part than the wanted one.
@@ -192,8 +194,8 @@ std::optional<std::string> find_damaged_copy(const std::string& directory) {
   return path + " is missing or damaged: the next run writes it again";
 }
 
-StoreWriter::StoreWriter(std::string directory, std::uint64_t part_bytes)
-    : directory_(std::move(directory)), part_bytes_(part_bytes) {
+StoreWriter::StoreWriter(std::string directory, const PartOptions& options)
+    : directory_(std::move(directory)), options_(options) {
   constexpr std::string_view kBeforeManifest[] = {"LOCK", "manifest.new"};
   make_directory(directory_);
   if (!is_unused(directory_, kBeforeManifest) && !std::filesystem::exists(directory_ + "/manifest"))
@@ -207,13 +209,19 @@ StoreWriter::StoreWriter(std::string directory, std::uint64_t part_bytes)
 void StoreWriter::add(const Record& record) try {
   if (!file_)
     file_.emplace(part_path(directory_, manifest_.parts.size()), O_WRONLY | O_CREAT | O_TRUNC);
-  const Bytes bytes = encode_record(record);
+  Bytes bytes = encode_record(record);
+  if (options_.packs && record.kind != Record::Kind::kEnd) {
+    if (auto packed = pack_record(bytes)) {
+      bytes = *std::move(packed);
+      manifest_.has_packed = true;
+    }
+  }
   file_->write(bytes, part_.size_bytes);
   part_ = {part_.size_bytes + bytes.size(), chained(part_.checksum, bytes)};
   added_bytes_ += bytes.size();
   const bool ends = record.kind == Record::Kind::kEnd;
   if (ends) manifest_.whole_parts = manifest_.parts.size() + 1;
-  if (ends || part_.size_bytes >= part_bytes_) close_part();
+  if (ends || part_.size_bytes >= options_.part_bytes) close_part();
 } catch (const Failure& why) {
   throw StoreFailure(why.what());
 }

@@ -53,10 +53,15 @@ void read_records(const std::string& directory, const Manifest& manifest, const 
 /// Returns a sentence if manifest.copy could not replace the manifest. It may be one step older.
 [[nodiscard]] std::optional<std::string> find_damaged_copy(const std::string& directory);
 
+struct PartOptions {
+  std::uint64_t part_bytes = 256u << 20;
+  bool packs = false;  // records are compressed
+};
+
 class StoreWriter {
  public:
   /// Creates the directory if it is missing, and locks it.
-  StoreWriter(std::string directory, std::uint64_t part_bytes);
+  StoreWriter(std::string directory, const PartOptions& options);
 
   /// Without a cluster in a new directory.
   [[nodiscard]] Manifest& manifest() { return manifest_; }
@@ -72,7 +77,7 @@ class StoreWriter {
 
  private:
   const std::string directory_;
-  const std::uint64_t part_bytes_;
+  const PartOptions options_;
   std::optional<File> lock_, file_;
   Manifest manifest_;
   Manifest::Part part_;  // of file_

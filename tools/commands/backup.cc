@@ -51,6 +51,8 @@ class BackupCommand : public Command {
                  "highest rate at which it reads from the cluster");
     options.size("part-bytes", part_bytes_, {4096},
                  "size of a file; a run that is killed loses at most one");
+    options.choice("compress", compress_, {"none", "zstd"},
+                   "how this run stores its entries. Version 0.2.0 refuses a directory with zstd");
     options.flag("list", list_,
                  "take no backup: read the directory, and list its runs, its gaps and the times "
                  "that can be restored");
@@ -112,9 +114,13 @@ class BackupCommand : public Command {
     return conclude(report.errors);
   }
 
+  [[nodiscard]] backup::PartOptions part_options() const {
+    return {.part_bytes = part_bytes_, .packs = compress_ == "zstd"};
+  }
+
   /// One run.
   [[nodiscard]] backup::RunReport take(backup::Remote& source) const {
-    backup::StoreWriter store(directory_, part_bytes_);
+    backup::StoreWriter store(directory_, part_options());
     const std::size_t old_parts = store.manifest().parts.size();
     backup::Taker taker(source, store);
     backup::RunReport report;
@@ -176,7 +182,7 @@ class BackupCommand : public Command {
   std::vector<std::string> only_, except_;
   std::set<GroupId> only_groups_, except_groups_;
   bool list_ = false, strict_ = false, json_ = false;
-  std::string verify_ = "new";
+  std::string verify_ = "new", compress_ = "none";
   std::uint64_t bytes_per_s_ = 128u << 20;
   std::uint64_t part_bytes_ = 256u << 20;
 };
