@@ -1,5 +1,7 @@
 """Compression beside 0.2.0, which has no compressed batches."""
 
+import subprocess
+
 from releases import TODAY, ReleaseCase, seconds  # first: it finds the harness
 from harness.compression import CompressionCase, events
 from harness.copies import at, to
@@ -24,6 +26,24 @@ class CompressionTest(ReleaseCase, CompressionCase):
         self.assertEqual(self.command(old, cluster, "read", *ON, "--from", last).stdout, LINES[-1] + "\n")
         done = self.command(old, cluster, "backup", self.store, "--timeout-ms", 1000, status=1)
         self.assertIn("bad_version", done.stderr)
+
+    def test_0_2_0_shares_a_backup_until_it_is_compressed_or_expires(self):
+        old = self.release("0.2.0")
+        cluster = self.cluster(1)
+        for name, option in (("compressed", "--compress=zstd"), ("expired", "--keep-runs=2")):
+            self.store = self.store.with_name(name)
+            for program in (old, TODAY, old):
+                self.lines(cluster, 0, "in no backup")
+                self.trim(cluster, 0, self.lines(cluster, 0, "kept"))
+                self.command(program, cluster, "backup", self.store, *ON)
+            self.assertEqual(self.spawn("restore", self.store, "--check", program=old).wait(seconds(60)), 0)
+            self.lines(cluster, 0, *LINES)
+            self.backup(cluster, option)
+            self.assertIn("needs a newer version", self.command(old, cluster, "backup", self.store, *ON, status=1).stderr)
+            refusal = self.spawn("restore", self.store, "--check", program=old, stderr=subprocess.PIPE, text=True)
+            self.assertIn("needs a newer version", refusal.stderr.read())
+            self.assertEqual(refusal.wait(seconds(60)), 1)
+            self.assertEqual(self.data(self.restored(name=name), 0), ["kept", *LINES])
 
     def test_nodes_of_0_2_0_can_come_back_until_the_upgrade(self):
         old = self.release("0.2.0")

@@ -1,14 +1,38 @@
 """`sluice backup` over many runs: its reports, compression, expiry and --follow."""
 
 import calendar
+import fcntl
 import json
 import os
+import shutil
 import subprocess
+import sys
 import time
+import unittest
 
-from harness.copies import CopiesCase, at
+from harness.copies import ROOT, CopiesCase, at
 from harness.damage import flip
 from harness.env import seconds
+
+MACHINE = """
+import sys, time, sluice
+class Counter(sluice.StateMachine):
+    count = 0
+    def apply(self, entry): self.count += 1
+    def freeze(self): return str(self.count).encode().ljust(50_000)
+    def restore(self, snapshot, position): self.count = int(snapshot.read())
+with sluice.Node(sys.argv[1], cluster_name=sys.argv[2], listen=sys.argv[3], node_id=1, peers={1: sys.argv[3]},
+                 groups=1, shards=1, pin=False, segment_bytes=8 << 20) as node:
+    counter = Counter()
+    replica = node.replicate(0, counter, keep_bytes=0)
+    for line in sys.stdin:
+        index = replica.propose(line.encode()).index
+        if "snapshot" in line:
+            replica.snapshot()
+            while replica.status().first_index <= index:
+                time.sleep(0.01)
+        print(counter.count, flush=True)
+"""
 
 
 def moved(moment: str, by_ns: int) -> str:
@@ -33,6 +57,17 @@ class BackupRunsTest(CopiesCase):
 
     def manifest(self) -> dict:
         return json.loads((self.store / "manifest").read_text().splitlines()[0])
+
+    def digest(self, *options: str) -> str:
+        """It differs if a restored log has another start, entry or end."""
+        directory = f"{self.directory}/digest"
+        done = self.sluice("restore", self.store, "--cluster-id=new", "--data-dir", directory, "--shards=1",
+                           "--segment-bytes=8MiB", *options, check=0)
+        shutil.rmtree(directory)
+        return done.stdout.decode().split()[-1]
+
+    def parts(self) -> dict[str, bytes]:
+        return {part.name: part.read_bytes() for part in self.store.glob("*.part")}
 
     def lose(self, cluster, group: int) -> int:
         """Makes a gap, and returns its last index."""
@@ -130,3 +165,104 @@ class BackupRunsTest(CopiesCase):
         self.report("--verify=all", status=1)
         self.sluice("restore", self.store, "--check", check=1)
         self.sluice("restore", self.store, "--check", "--except=1", check=0)
+
+    def test_expiry_changes_no_restore_of_the_runs_that_stay(self) -> None:
+        source = self.cluster(1, groups=4)
+        small = (*at(source), "--part-bytes=16KiB")
+        self.sluice("group", "set", 1, "--retain-age", "30d", *at(source), check=0)
+        self.fill(source, 1)
+        self.lines(source, 0, "never trimmed " * 2000)
+        self.lines(source, 3, "deleted")
+        self.report(*small)
+        self.lose(source, 2)
+        self.sluice("group", "delete", 3, *at(source), check=0)
+        obsolete = self.lines(source, 1, "obsolete " * 3000)
+        self.report(*small)
+        self.trim(source, 1, self.lines(source, 1, *"abc") - 1)  # within a batch
+        times = []
+        for group in (1, 2):
+            self.lines(source, group, "later")
+            times.append(self.report(*small)["time"])
+        digests, before = [self.digest("--to-time", one) for one in times], self.parts()
+
+        self.refused("no length of time", "backup", self.store, "--keep-age=7", status=2)
+        for rules in (["--keep-runs=4"], ["--keep-age=1h"], ["--keep-age=1h", "--keep-runs=1"]):
+            self.assertEqual(self.report(*rules)["expired_runs"], 0)
+        self.assertEqual((self.manifest()["format"], self.parts()), (1, before))
+        expired = self.report("--keep-runs=2", "--part-bytes=16KiB")
+        after = self.parts()
+        self.assertEqual((expired["expired_runs"], self.manifest()["format"]), (2, 3))
+        self.assertEqual(expired["size_bytes"], sum(map(len, after.values())))
+        self.assertEqual([text in b"".join(after.values()) for text in (b"never", b"obsolete", b"deleted")],
+                         [True, False, False])
+        self.assertEqual([self.digest("--to-time", one) for one in times], digests)
+        self.assertEqual(self.assert_periods_are_exact(), [{"from": times[0], "to": times[1]}])
+        self.assertEqual([run["time"] for run in self.report("--list", "--strict")["runs"]], times)
+        self.refused("have expired", "restore", self.store, "--check", "--to-time", moved(times[0], -1))
+        self.refused("expired", "restore", self.store, "--check", f"--to-index=1={obsolete}")
+
+        self.trim(source, 1, self.lines(source, 1, "the last"))
+        self.assertEqual(self.report(*small, "--keep-runs=1", "--compress=zstd")["expired_runs"], 2)
+        new = self.restored()
+        for group in range(3):
+            self.assert_same(self.entries(new, group), self.entries(source, group))
+        self.assert_knows_producers(new, 1)
+        self.assertIn(b"30d", self.sluice("group", "list", *at(new), check=0).stdout)
+        self.assertEqual(new.control.append("x", group=3)["code"], "unknown_group")
+
+    def test_expiry_survives_crashes_and_spares_readers_and_damage(self) -> None:
+        source = self.cluster(1)
+        self.lines(source, 0, "needed " * 1000)  # its part stays as it is
+        small = ("--part-bytes=4KiB", "--keep-runs=1")
+        self.report(*at(source))
+        self.trim(source, 0, self.lines(source, 0, "one") + 1)
+        self.lines(source, 0, "two " * 2000)
+        self.report(*at(source), small[0])
+        self.lines(source, 0, "three")
+        self.report(*at(source))
+        digest, old_parts, old = self.digest(), self.parts(), (self.store / "manifest").read_bytes()
+
+        flip(self.store / "00000001.part", 3000)
+        self.assertIn("00000001.part is damaged", self.report(*small, status=1)["errors"][0])
+        (self.store / "00000001.part").write_bytes(old_parts["00000001.part"])
+        self.assertEqual((self.parts(), (self.store / "manifest").read_bytes()), (old_parts, old))
+
+        reader = os.open(self.store, os.O_RDONLY)
+        fcntl.flock(reader, fcntl.LOCK_SH)
+        self.assertIn(b"reads the directory", self.sluice("backup", self.store, *small, check=0).stderr)
+        os.close(reader)
+        both, new = self.parts(), (self.store / "manifest").read_bytes()
+        self.assertLess(old_parts.items(), both.items())
+        self.assertTrue({f"{part['file']:08}.part" for part in self.manifest()["parts"]} & set(old_parts))
+        for manifest, copy in ((old, old), (new, old), (new, new)):  # the states of expiry.h
+            shutil.rmtree(self.store)
+            self.store.mkdir()
+            for name, content in {**both, "manifest": manifest, "manifest.copy": copy}.items():
+                (self.store / name).write_bytes(content)
+            self.assertEqual(self.digest(), digest)
+            self.report(*small)
+            shutil.copy(self.store / "manifest.copy", self.store / "manifest")
+            self.assertEqual(self.digest(), digest)
+            size = self.report(*at(source), *small)["size_bytes"]
+            self.assertEqual((self.digest(), sum(map(len, self.parts().values()))), (digest, size))
+
+    @unittest.skipUnless(os.environ.get("SLUICE_LIBRARY"), "needs the shared library")
+    def test_expiry_keeps_the_snapshot_of_a_state_machine(self) -> None:
+        def machine(cluster):
+            node = cluster.nodes[1]
+            process = self.spawn("-c", MACHINE, node.directory, cluster.name, node.address, program=sys.executable,
+                                 env={**os.environ, "PYTHONPATH": str(ROOT / "engine/python")},
+                                 stdin=subprocess.PIPE, stdout=subprocess.PIPE, bufsize=0)
+            return lambda command: process.stdin.write(command + b"\n") and int(process.stdout.readline())
+        source, new = (self.cluster(1, name=name, start=False, shards=1) for name in ("old", "new"))
+        propose, times = machine(source), []
+        for command in (b"plain", b"snapshot", b"snapshot", b"plain", b"snapshot"):
+            propose(command)
+            times.append(self.report(*at(source))["time"])
+        periods = self.assert_periods_are_exact()
+        digests = [self.digest("--to-time", one) for one in times[3:]]
+        self.assertGreater(self.report("--keep-runs=2")["freed_bytes"], 50_000)
+        self.assertEqual([self.digest("--to-time", one) for one in times[3:]], digests)
+        self.assertEqual(self.assert_periods_are_exact(), [{"from": times[3], "to": times[3]}, periods[-1]])
+        self.restore_node(new.nodes[1], "--to-time", times[3])
+        self.assertEqual(machine(new)(b"plain"), 5)

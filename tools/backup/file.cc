@@ -52,6 +52,11 @@ bool File::try_lock() const {
   return false;
 }
 
+void File::lock_shared() const {
+  while (::flock(fd_, LOCK_SH) != 0 && errno == EINTR) {
+  }
+}
+
 void File::fail(std::string_view verb) const {
   throw Failure(fmt::format("cannot {} {}: {}", verb, path_, std::strerror(errno)));
 }

@@ -23,6 +23,8 @@ class File {
   void sync() const;
   /// Returns false if another process has the lock.
   [[nodiscard]] bool try_lock() const;
+  /// Waits for a lock that others may have too. A filesystem without locks gives none.
+  void lock_shared() const;
 
  private:
   [[noreturn]] void fail(std::string_view verb) const;

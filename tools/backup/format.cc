@@ -19,8 +19,8 @@ constexpr std::uint32_t kContentBytesMax = 32u << 20;
 constexpr std::uint32_t kFormat = 1;
 /// Version 0.2.0 must not take a backup for complete if its last run left groups out.
 constexpr std::uint32_t kFormatWithMissed = 2;
-/// Version 0.2.0 would take packed records for damage.
-constexpr std::uint32_t kFormatWithPacked = 3;
+/// Version 0.2.0 would take packed records and expired parts for damage.
+constexpr std::uint32_t kFormatWithPackedOrExpired = 3;
 
 struct RecordHeader {
   std::uint32_t magic;
@@ -142,7 +142,7 @@ std::string encode_manifest(const Manifest& manifest) {
   if (manifest.founding != 0) json["founding"] = manifest.founding;
   if (!manifest.missed.empty()) json["format"] = kFormatWithMissed;
   if (manifest.has_packed) {
-    json["format"] = kFormatWithPacked;
+    json["format"] = kFormatWithPackedOrExpired;
     json["packed"] = true;
   }
   for (const GroupId group : manifest.missed) json["missed"].push_back(group.value());
@@ -153,8 +153,16 @@ std::string encode_manifest(const Manifest& manifest) {
                             {"offsets", gap.of_offsets}});
   }
   for (const GroupId group : manifest.only) json["only"].push_back(group.value());
-  for (const Manifest::Part& part : manifest.parts)
+  for (const Manifest::Part& part : manifest.parts) {
     json["parts"].push_back({{"bytes", part.size_bytes}, {"checksum", part.checksum}});
+    if (manifest.oldest_ns != 0) json["parts"].back()["file"] = part.file;
+  }
+  if (manifest.oldest_ns != 0) {
+    json["format"] = kFormatWithPackedOrExpired;
+    json["oldest_ns"] = manifest.oldest_ns;
+    json["oldest_part"] = manifest.oldest_part;
+    json["last_file"] = manifest.last_file;
+  }
   for (const auto& [group, log] : manifest.logs) {
     json["logs"].push_back({{"group", group.value()},
                             {"first", log.first.value()},
@@ -174,7 +182,7 @@ Result<Manifest> decode_manifest(std::string_view text) try {
   if (text.substr(line.size()) != checksum_line(line)) return fail(Errc::kBadChecksum);
   const Json json = Json::parse(line);
   const std::uint64_t format = whole(json.at("format"));
-  if (format < kFormat || format > kFormatWithPacked) return fail(Errc::kBadVersion);
+  if (format < kFormat || format > kFormatWithPackedOrExpired) return fail(Errc::kBadVersion);
   Manifest manifest;
   manifest.has_packed = json.value("packed", false);
   if (format == kFormatWithMissed || json.contains("missed")) {
@@ -191,8 +199,18 @@ Result<Manifest> decode_manifest(std::string_view text) try {
                              Index(whole(gap.at("last"))), gap.at("offsets").get<bool>()});
   }
   for (const Json& group : json.at("only")) manifest.only.push_back(group_in(group));
-  for (const Json& part : json.at("parts"))
-    manifest.parts.push_back({whole(part.at("bytes")), whole(part.at("checksum"))});
+  if (json.contains("oldest_ns")) {
+    manifest.oldest_ns = whole(json.at("oldest_ns"));
+    manifest.oldest_part = whole(json.at("oldest_part"));
+    manifest.last_file = whole(json.at("last_file"));
+    if (manifest.oldest_part >= manifest.whole_parts) return fail(Errc::kBadContent);
+  }
+  for (const Json& part : json.at("parts")) {
+    const std::uint64_t file =
+        manifest.oldest_ns == 0 ? ++manifest.last_file : whole(part.at("file"));
+    if (file > manifest.last_file) return fail(Errc::kBadContent);
+    manifest.parts.push_back({whole(part.at("bytes")), whole(part.at("checksum")), file});
+  }
   for (const Json& log : json.at("logs")) {
     manifest.logs[group_in(log.at("group"))] = {
         Index(whole(log.at("first"))),

@@ -4,6 +4,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <map>
+#include <memory>
 #include <span>
 #include <string>
 #include <string_view>
@@ -52,6 +53,7 @@ struct Gap {
 struct Manifest {
   struct Part {
     std::uint64_t size_bytes = 0, checksum = 0;
+    std::uint64_t file = 0;  // the number in its name; until an expiry its position, plus 1
     bool operator==(const Part&) const = default;
   };
   /// Where the next run goes on.
@@ -81,6 +83,13 @@ struct Manifest {
   std::vector<GroupId> missed{};  // the last run that ended left them out; rising
   std::vector<Gap> gaps{};        // those of the newest run, also if it has not ended
   bool has_packed = false;        // a part may have records of the kind kPacked
+  std::uint64_t last_file = 0;    // the highest number that a part has had
+
+  // The oldest run that has not expired. It has the logs as it saw them, without trimmed entries.
+  std::uint64_t oldest_ns = 0;  // its time; 0: no run has expired
+  std::size_t oldest_part = 0;  // the position of its last part. A kEnd before it has no meaning
+
+  std::shared_ptr<const void> hold{};  // see read_manifest()
 };
 
 /// Returns the bytes of the first `count` parts.

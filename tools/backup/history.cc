@@ -145,7 +145,8 @@ class HistoryReader {
           add_period(holes_, after_last_run_ns(), kForever);
         });
     for (auto& [group, log] : logs_) log.finish(manifest_.time_ns, history_, holes_);
-    const std::uint64_t from_ns = first_entry_ns_ != kForever ? first_entry_ns_ : first_own_ns_;
+    const std::uint64_t first_ns = first_entry_ns_ != kForever ? first_entry_ns_ : first_own_ns_;
+    const std::uint64_t from_ns = manifest_.oldest_ns != 0 ? manifest_.oldest_ns : first_ns;
     history_.restorable = without({from_ns, manifest_.time_ns}, holes_);
     return std::move(history_);
   }

@@ -161,6 +161,7 @@ void LogPlanner::finish(const Manifest& manifest, Plan& plan) {
   if (known != manifest.logs.end() && known->second.end == stretches_.back().end)
     is_suspect_ = false;
   if (is_deleted(manifest)) return;
+  runs_have_expired_ = manifest.oldest_ns != 0;
   if (goal_index_ && !reached_ && !is_suspect_)
     refuse(fmt::format("it ends at index {}", stretches_.back().end.prev_index.value()));
   const std::size_t chosen = choose(plan);
@@ -292,6 +293,10 @@ std::uint64_t LogPlanner::record_of_first(const LogPlan& log) const {
 
 std::string LogPlanner::gap_text(std::size_t position) const {
   const Stretch& stretch = stretches_[position];
+  if (runs_have_expired_ && stretch.gap == Gap::kTrimmed && !stretch.gap_is_new)
+    return fmt::format(
+        "the entries up to {} were trimmed before the oldest run that has not expired",
+        stretch.start.value());
   return fmt::format("entries {} to {} {}", stretches_[position - 1].end.prev_index.value() + 1,
                      stretch.start.value(),
                      stretch.gap == Gap::kTrimmed ? "were trimmed before a backup had them"

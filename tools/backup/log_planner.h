@@ -81,6 +81,7 @@ class LogPlanner {
   bool is_late_ = false;      // the last batch is later than the goal
   bool run_is_late_ = false;  // so is the last run that had the group
   bool has_run_ = false;
+  bool runs_have_expired_ = false;
   Index last_cut_off_;  // the last entry of a client that follows the end
   Index last_early_;    // the last such entry that was appended before the goal
   std::optional<std::uint64_t> deleted_ns_;

@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "tools/backup/exact_moment.h"
 #include "tools/backup/log_planner.h"
 #include "tools/cli/errors.h"
 #include "tools/cli/moment.h"
@@ -96,6 +97,7 @@ class Planner {
   }
 
   void check_beginning() {
+    if (manifest_.oldest_ns != 0) return;  // earlier entries have expired, and so have their times
     for (const auto& [group, log] : plan_.logs) {
       if (log.snapshot_record != 0) return;  // it has a state, even without entries
     }
@@ -136,6 +138,9 @@ Plan plan_restore(const std::string& directory, const Manifest& manifest, const 
     throw Failure(fmt::format("no backup into {} has ended: run 'sluice backup' again", directory));
   if (goal.time_ns > manifest.time_ns)
     throw Failure(fmt::format("--to-time: the backup ends at {}", moment_text(manifest.time_ns)));
+  if (goal.time_ns && *goal.time_ns < manifest.oldest_ns)
+    throw Failure(fmt::format("--to-time: the runs before {} have expired",
+                              exact_moment_text(manifest.oldest_ns)));
   for (const GroupId group : goal.except) {
     if (group.value() >= manifest.numbers)
       throw Failure(fmt::format("--except: the backup has no group {}", group.value()));

@@ -52,6 +52,23 @@ std::size_t count_current(const Manifest& manifest) {
   return count;
 }
 
+void add_expired(const Expired& expired, Json& json) {
+  json["expired_runs"] = expired.runs;
+  json["freed_bytes"] = expired.freed_bytes;
+}
+
+void warn_of_files(const Expired& expired) {
+  if (expired.files_remain)
+    fmt::print(stderr,
+               "another command reads the directory: the next expiry deletes the old files\n");
+}
+
+void print_expired(const Expired& expired, const Manifest& manifest) {
+  if (expired.runs == 0) return fmt::print("no run has expired\n");
+  fmt::print("expired {} ({}): the oldest run is of {}\n", counted(expired.runs, "run"),
+             rounded_size(expired.freed_bytes), exact_moment_text(manifest.oldest_ns));
+}
+
 Json run_json(const RunReport& run) {
   Json json = directory_json(run.manifest, run.errors);
   json["groups"] = count_current(run.manifest);
@@ -59,6 +76,7 @@ Json run_json(const RunReport& run) {
   json["added_bytes"] = run.added_bytes;
   json["verified"] = run.has_read_all ? "all" : "new";
   json["damage"] = run.damage;
+  add_expired(run.expired, json);
   json["left_out"] = groups_json(run.manifest.missed);
   json["failed"] = Json::array();
   for (const auto& [group, why] : run.failed)
@@ -106,6 +124,7 @@ std::size_t count_losses(const std::vector<Gap>& gaps) {
 void print_run(const RunReport& run, bool json) {
   for (const auto& [group, why] : run.failed) fmt::print(stderr, "{}\n", why);
   print_problems(run.damage);
+  warn_of_files(run.expired);
   if (json) return print_json(run_json(run));
   const Manifest& manifest = run.manifest;
   fmt::print("added {} {} ({}, {}): the backup has {} of cluster {} up to {}{}{}\n", run.entries,
@@ -115,17 +134,21 @@ void print_run(const RunReport& run, bool json) {
              moment_text(manifest.time_ns),
              run.has_read_all ? "" : " (earlier files: only sizes checked)",
              manifest.missed.empty() ? "" : "; left out: " + ranges_of(manifest.missed));
+  if (run.expired.runs > 0) print_expired(run.expired, manifest);
 }
 
 void print_directory(const DirectoryReport& directory, bool json) {
   print_problems(directory.damage);
+  if (directory.expired) warn_of_files(*directory.expired);
   const Manifest& manifest = directory.manifest;
   if (json) {
     Json object = directory_json(manifest, directory.errors);
     object["verified"] = directory.is_verified ? "all" : "none";
     object["damage"] = directory.damage;
+    add_expired(directory.expired.value_or(Expired{}), object);
     return print_json(object);
   }
+  if (directory.expired) print_expired(*directory.expired, manifest);
   if (directory.is_verified)
     fmt::print("{}: {} ({}) of cluster {} up to {}\n",
                directory.damage.empty() ? "verified" : "damaged",

@@ -4,9 +4,11 @@
 #include <cstddef>
 #include <cstdint>
 #include <map>
+#include <optional>
 #include <string>
 #include <vector>
 
+#include "tools/backup/expiry.h"
 #include "tools/backup/format.h"
 #include "tools/backup/history.h"
 
@@ -19,6 +21,7 @@ struct RunReport {
   bool has_read_all = false;              // false: of earlier files it has checked only the sizes
   std::map<GroupId, std::string> failed;  // with the reason
   std::vector<std::string> damage;
+  Expired expired;
   std::vector<std::string> errors;  // with any of these the exit status is 1
 };
 
@@ -27,6 +30,7 @@ struct DirectoryReport {
   Manifest manifest;
   bool is_verified = false;  // all files were read
   std::vector<std::string> damage;
+  std::optional<Expired> expired;
   std::vector<std::string> errors;
 };
 

@@ -2,6 +2,7 @@
 
 #include <fcntl.h>
 #include <fmt/format.h>
+#include <unistd.h>
 
 #include <algorithm>
 #include <cerrno>
@@ -14,13 +15,16 @@
 #include "tools/cli/errors.h"
 #include "tools/cli/files.h"
 #include "tools/cli/progress.h"
+#include "tools/cli/sizes.h"
 #include "tools/cli/text.h"
 
 namespace sluice::tools::backup {
 namespace {
 
-std::string part_path(const std::string& directory, std::size_t position) {
-  return fmt::format("{}/{:08}.part", directory, position + 1);
+std::string part_name(std::uint64_t file) { return fmt::format("{:08}.part", file); }
+
+std::string part_path(const std::string& directory, const Manifest::Part& part) {
+  return directory + "/" + part_name(part.file);
 }
 
 std::string wrong_part_text(const std::string& path) {
@@ -88,12 +92,13 @@ class PartReader {
   std::error_code error;
   const std::uint64_t end =
       std::min<std::uint64_t>(std::filesystem::file_size(path, error), wanted.size_bytes);
-  Manifest::Part found;
+  Manifest::Part found{.file = wanted.file};
   bool is_damaged = false;
   do {
     if (const auto record = reader->record_at(found.size_bytes)) {
       visit(found.size_bytes, *record);
-      found = {found.size_bytes + reader->bytes().size(), chained(found.checksum, reader->bytes())};
+      found.size_bytes += reader->bytes().size();
+      found.checksum = chained(found.checksum, reader->bytes());
     } else {
       is_damaged = true;
       on_damage(record.error());
@@ -105,16 +110,28 @@ class PartReader {
   return is_damaged || found == wanted;
 }
 
+std::shared_ptr<const void> hold_parts(const std::string& directory) try {
+  auto file = std::make_shared<const File>(directory, O_RDONLY);
+  file->lock_shared();
+  return file;
+} catch (const Failure&) {
+  return nullptr;  // reading the manifest tells what is wrong
+}
+
 }  // namespace
 
 Manifest read_manifest(const std::string& directory) {
+  auto hold = hold_parts(directory);
   const std::string path = directory + "/manifest";
   const auto text = read_text_file(path);
   if (!text)
     throw Failure(
         fmt::format("{} is no backup: cannot read {}: {}", directory, path, std::strerror(errno)));
   Result<Manifest> manifest = decode_manifest(*text);
-  if (manifest) return *std::move(manifest);
+  if (manifest) {
+    manifest->hold = std::move(hold);
+    return *std::move(manifest);
+  }
   throw Failure(path + (manifest.error() == Errc::kBadVersion
                             ? " needs a newer version of Sluice"
                             : " is damaged: put manifest.copy in its place"));
@@ -127,10 +144,11 @@ void read_records(const std::string& directory, const Manifest& manifest, const 
   std::uint64_t first = 1;
   for (std::size_t i = 0; i < parts.end; first += manifest.parts[i++].size_bytes) {
     if (i < parts.begin) continue;
-    const std::string path = part_path(directory, i);
+    const std::string path = part_path(directory, manifest.parts[i]);
     const auto numbered = [&](std::uint64_t offset, const Record& record) {
       bar.show("bytes read", first - 1 + offset, total_bytes);
-      visit(first + offset, record);
+      if (record.kind != Record::Kind::kEnd || i >= manifest.oldest_part)
+        visit(first + offset, record);
     };
     if (parts.wrong.contains(i)) {
       on_damage(wrong_part_text(path));
@@ -152,10 +170,29 @@ Bytes read_content(const std::string& directory, const Manifest& manifest, std::
   std::size_t position = 0;
   while (offset >= manifest.parts.at(position).size_bytes)
     offset -= manifest.parts[position++].size_bytes;
-  PartReader reader(part_path(directory, position));
+  PartReader reader(part_path(directory, manifest.parts[position]));
   const auto record = reader.record_at(offset);
   if (!record) throw Failure(record.error());
   return {record->bytes.begin(), record->bytes.end()};
+}
+
+std::optional<std::uint64_t> read_run_end(const std::string& directory,
+                                          const Manifest::Part& part) {
+  const std::string path = part_path(directory, part);
+  const File file(path, O_RDONLY);
+  Bytes header(kRecordHeaderBytes);
+  std::uint64_t last = 0;
+  for (;;) {
+    file.read(header, last);
+    const Result<std::size_t> size = record_size(header);
+    if (!size || last + *size >= part.size_bytes) break;
+    last += *size;
+  }
+  PartReader reader(path);
+  const auto record = reader.record_at(last);
+  if (!record) throw Failure(record.error());
+  if (record->kind != Record::Kind::kEnd) return std::nullopt;
+  return record->number;
 }
 
 std::vector<std::string> find_damage(const std::string& directory, const Manifest& manifest,
@@ -169,7 +206,7 @@ std::vector<std::string> find_damage(const std::string& directory, const Manifes
     check();
   };
   for (std::size_t i = 0; i < parts; done_bytes += manifest.parts[i++].size_bytes) {
-    const std::string path = part_path(directory, i);
+    const std::string path = part_path(directory, manifest.parts[i]);
     if (!read_part(path, manifest.parts[i], visit,
                    [&](const std::string& damage) { found.push_back(damage); }))
       found.push_back(wrong_part_text(path));
@@ -181,7 +218,7 @@ std::vector<std::string> find_wrong_sizes(const std::string& directory, const Ma
   std::vector<std::string> found;
   for (std::size_t i = 0; i < manifest.parts.size(); ++i) {
     std::error_code error;
-    const std::string path = part_path(directory, i);
+    const std::string path = part_path(directory, manifest.parts[i]);
     if (std::filesystem::file_size(path, error) != manifest.parts[i].size_bytes)
       found.push_back(path + " is missing or damaged");
   }
@@ -194,6 +231,39 @@ std::optional<std::string> find_damaged_copy(const std::string& directory) {
   return path + " is missing or damaged: the next run writes it again";
 }
 
+PartWriter::PartWriter(const std::string& directory, Manifest& manifest, bool packs)
+    : directory_(directory),
+      manifest_(manifest),
+      packs_(packs),
+      part_{.file = manifest.last_file + 1},
+      file_(part_path(directory, part_), O_WRONLY | O_CREAT | O_TRUNC) {}
+
+std::uint64_t PartWriter::add(const Record& record) {
+  Bytes bytes = encode_record(record);
+  if (packs_ && record.kind != Record::Kind::kEnd) {
+    if (auto packed = pack_record(bytes)) {
+      bytes = *std::move(packed);
+      manifest_.has_packed = true;
+    }
+  }
+  file_.write(bytes, part_.size_bytes);
+  part_.size_bytes += bytes.size();
+  part_.checksum = chained(part_.checksum, bytes);
+  return bytes.size();
+}
+
+void PartWriter::finish() {
+  file_.sync();
+  File(directory_, O_RDONLY).sync();
+  const std::string path = part_path(directory_, part_);
+  if (!read_part(
+          path, part_, [](std::uint64_t, const Record&) {},
+          [](const std::string& damage) { throw Failure(damage); }))
+    throw Failure(wrong_part_text(path));
+  manifest_.parts.push_back(part_);
+  manifest_.last_file = part_.file;
+}
+
 StoreWriter::StoreWriter(std::string directory, const PartOptions& options)
     : directory_(std::move(directory)), options_(options) {
   constexpr std::string_view kBeforeManifest[] = {"LOCK", "manifest.new"};
@@ -201,43 +271,52 @@ StoreWriter::StoreWriter(std::string directory, const PartOptions& options)
   if (!is_unused(directory_, kBeforeManifest) && !std::filesystem::exists(directory_ + "/manifest"))
     throw Failure(directory_ + " is neither empty nor a backup: name another directory");
   lock_.emplace(directory_ + "/LOCK", O_RDWR | O_CREAT);
-  if (!lock_->try_lock()) throw Failure("another backup writes into " + directory_);
+  if (!lock_->try_lock()) throw StoreFailure("another backup writes into " + directory_);
   if (is_unused(directory_, kBeforeManifest)) return;
   manifest_ = read_manifest(directory_);
+  manifest_.hold.reset();  // the lock keeps other expiries away
 }
 
 void StoreWriter::add(const Record& record) try {
-  if (!file_)
-    file_.emplace(part_path(directory_, manifest_.parts.size()), O_WRONLY | O_CREAT | O_TRUNC);
-  Bytes bytes = encode_record(record);
-  if (options_.packs && record.kind != Record::Kind::kEnd) {
-    if (auto packed = pack_record(bytes)) {
-      bytes = *std::move(packed);
-      manifest_.has_packed = true;
-    }
-  }
-  file_->write(bytes, part_.size_bytes);
-  part_ = {part_.size_bytes + bytes.size(), chained(part_.checksum, bytes)};
-  added_bytes_ += bytes.size();
+  if (!part_) part_.emplace(directory_, manifest_, options_.packs);
+  added_bytes_ += part_->add(record);
   const bool ends = record.kind == Record::Kind::kEnd;
   if (ends) manifest_.whole_parts = manifest_.parts.size() + 1;
-  if (ends || part_.size_bytes >= options_.part_bytes) close_part();
+  if (ends || part_->size_bytes() >= options_.part_bytes) close_part();
 } catch (const Failure& why) {
   throw StoreFailure(why.what());
 }
 
 void StoreWriter::close_part() {
-  if (!file_) return;
-  file_->sync();
-  file_.reset();
-  File(directory_, O_RDONLY).sync();
-  const std::string path = part_path(directory_, manifest_.parts.size());
-  if (!read_part(
-          path, part_, [](std::uint64_t, const Record&) {},
-          [](const std::string& damage) { throw Failure(damage); }))
-    throw Failure(wrong_part_text(path));
-  manifest_.parts.push_back(std::exchange(part_, {}));
+  if (!part_) return;
+  part_->finish();
+  part_.reset();
   write_manifest();
+}
+
+bool StoreWriter::delete_unnamed_parts() const {
+  std::set<std::filesystem::path> unnamed;
+  for (const auto& entry : std::filesystem::directory_iterator(directory_)) {
+    const std::filesystem::path name = entry.path().filename();
+    const auto file = parse_number(name.stem().string());
+    if (file && name == part_name(*file)) unnamed.insert(name);
+  }
+  const auto spare = [&](const Manifest& manifest) {
+    for (const Manifest::Part& part : manifest.parts) unnamed.erase(part_name(part.file));
+  };
+  spare(read_manifest(directory_));
+  if (const auto copy = decode_manifest(read_text_file(directory_ + "/manifest.copy").value_or("")))
+    spare(*copy);
+  if (unnamed.empty()) return true;
+  // A reader that comes later finds the present manifest, so the lock need not last.
+  if (!File(directory_, O_RDONLY).try_lock()) return false;
+  File(directory_, O_RDONLY).sync();  // a killed process may have left the manifests unsynced
+  for (const std::filesystem::path& name : unnamed) {
+    const std::string path = directory_ / name;
+    if (::unlink(path.c_str()) != 0)
+      throw Failure(fmt::format("cannot delete {}: {}", path, std::strerror(errno)));
+  }
+  return true;
 }
 
 void StoreWriter::write_manifest() {

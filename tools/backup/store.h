@@ -1,5 +1,6 @@
 // The directory of a backup. A part counts when the manifest names it, and never changes then. The
-// manifest is replaced as a whole. So a crash leaves at most one part that the next run overwrites.
+// manifest is replaced as a whole. So a crash leaves only parts that it does not name. The next
+// run overwrites them, or the next expiry deletes them.
 #pragma once
 
 #include <cstdint>
@@ -14,7 +15,8 @@
 
 namespace sluice::tools::backup {
 
-/// Throws Failure, as everything here.
+/// No expiry deletes a part while the result or a copy of it lives: it holds a shared lock on the
+/// directory. Throws Failure, as everything here.
 [[nodiscard]] Manifest read_manifest(const std::string& directory);
 
 /// All records of a part were intact, but they are not those that the manifest names.
@@ -22,7 +24,7 @@ struct WrongPart : Failure {
   WrongPart(const std::string& text, std::size_t part) : Failure(text), position(part) {}
   std::size_t position;
 };
-/// Nothing more can be added to the backup.
+/// Nothing more can be added to the backup for now.
 struct StoreFailure : Failure {
   using Failure::Failure;
 };
@@ -43,6 +45,10 @@ void read_records(const std::string& directory, const Manifest& manifest, const 
 [[nodiscard]] Bytes read_content(const std::string& directory, const Manifest& manifest,
                                  std::uint64_t number);
 
+/// Returns the time of the run that ends with this part, if one does. It reads little of the part.
+[[nodiscard]] std::optional<std::uint64_t> read_run_end(const std::string& directory,
+                                                        const Manifest::Part& part);
+
 /// Returns a sentence for each damage in the first `parts` parts. It calls `check` now and then.
 [[nodiscard]] std::vector<std::string> find_damage(const std::string& directory,
                                                    const Manifest& manifest, std::size_t parts,
@@ -58,6 +64,26 @@ struct PartOptions {
   bool packs = false;  // records are compressed
 };
 
+/// Writes a part that no manifest names yet.
+class PartWriter {
+ public:
+  /// It takes the next file number of `manifest`, which outlives it.
+  PartWriter(const std::string& directory, Manifest& manifest, bool packs);
+
+  /// Returns the number of bytes that it has written.
+  std::uint64_t add(const Record& record);
+  [[nodiscard]] std::uint64_t size_bytes() const { return part_.size_bytes; }
+  /// Makes the part durable, reads it back, and appends it to the parts of the manifest in memory.
+  void finish();
+
+ private:
+  const std::string directory_;
+  Manifest& manifest_;
+  const bool packs_;
+  Manifest::Part part_;
+  const File file_;
+};
+
 class StoreWriter {
  public:
   /// Creates the directory if it is missing, and locks it.
@@ -71,16 +97,20 @@ class StoreWriter {
   void add(const Record& record);
   /// Keeps the records so far, also if the run does not end.
   void close_part();
+  /// Deletes the parts that neither manifest on disk names. Returns false if a reader prevents it.
+  bool delete_unnamed_parts() const;
   /// Lets the next run begin. Nothing may be written afterwards.
   void unlock() { lock_.reset(); }
   [[nodiscard]] std::uint64_t added_bytes() const { return added_bytes_; }
+  [[nodiscard]] const std::string& directory() const { return directory_; }
+  [[nodiscard]] const PartOptions& options() const { return options_; }
 
  private:
   const std::string directory_;
   const PartOptions options_;
-  std::optional<File> lock_, file_;
+  std::optional<File> lock_;
   Manifest manifest_;
-  Manifest::Part part_;  // of file_
+  std::optional<PartWriter> part_;
   std::uint64_t added_bytes_ = 0;
 };
 

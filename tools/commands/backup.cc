@@ -2,9 +2,11 @@
 #include <fmt/format.h>
 
 #include <cstdio>
+#include <functional>
 #include <memory>
 #include <set>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "tools/backup/group_list.h"
@@ -19,6 +21,14 @@ namespace {
 constexpr const char* kDamaged =
     "the backup is damaged: bring those files back, or begin a new directory. "
     "'sluice restore --check' says what can be restored";
+
+std::uint64_t age_of(std::string_view option, const std::string& text) {
+  const std::uint64_t age_ns = parse_age(text).value_or(0);
+  if (age_ns == 0)
+    throw UsageError(
+        fmt::format("{}: \"{}\" is no length of time, such as 90s, 30m, 12h or 7d", option, text));
+  return age_ns;
+}
 
 class BackupCommand : public Command {
  public:
@@ -53,6 +63,12 @@ class BackupCommand : public Command {
                  "size of a file; a run that is killed loses at most one");
     options.choice("compress", compress_, {"none", "zstd"},
                    "how this run stores its entries. Version 0.2.0 refuses a directory with zstd");
+    options.number("keep-runs", keep_.runs, {0},
+                   "expire all runs but so many of the newest, also without --cluster. Version "
+                   "0.2.0 then refuses the directory. 0: no such rule");
+    options.text("keep-age", keep_age_, "AGE",
+                 "the same, but keep the runs that restore the times of this age: 12h, 30d. With "
+                 "both options a run stays if one of them keeps it (default: no such rule)");
     options.flag("list", list_,
                  "take no backup: read the directory, and list its runs, its gaps and the times "
                  "that can be restored");
@@ -66,10 +82,11 @@ class BackupCommand : public Command {
     json_ = json_ && options.given_here("json");
     only_groups_ = backup::groups_of("--only", only_);
     except_groups_ = backup::groups_of("--except", except_);
+    if (!keep_age_.empty()) keep_.age_ns = age_of("--keep-age", keep_age_);
     if (list_) return list();
     if (cluster_.cluster.empty()) return work_alone();
     backup::Remote source(cluster_, "--cluster", bytes_per_s_);
-    const backup::RunReport report = take(source);
+    const backup::RunReport report = take(source, !keep_.is_everything());
     backup::print_run(report, json_);
     return conclude(report.errors);
   }
@@ -97,7 +114,7 @@ class BackupCommand : public Command {
 
   /// Without a cluster.
   [[nodiscard]] int work_alone() const {
-    if (verify_ != "all")
+    if (verify_ != "all" && keep_.is_everything())
       throw UsageError(
           "--cluster is missing: give it here, or as cluster in the file that --config names");
     if (strict_) throw UsageError("--strict needs --cluster or --list");
@@ -110,6 +127,12 @@ class BackupCommand : public Command {
       if (const auto copy = backup::find_damaged_copy(directory_)) report.damage.push_back(*copy);
     }
     if (!report.damage.empty()) report.errors.emplace_back(kDamaged);
+    if (!keep_.is_everything() && report.errors.empty()) {
+      report.manifest.hold.reset();
+      backup::StoreWriter store(directory_, part_options());
+      report.expired = expire(store, [] {}, report.errors);
+      report.manifest = store.manifest();
+    }
     backup::print_directory(report, json_);
     return conclude(report.errors);
   }
@@ -118,8 +141,17 @@ class BackupCommand : public Command {
     return {.part_bytes = part_bytes_, .packs = compress_ == "zstd"};
   }
 
+  [[nodiscard]] backup::Expired expire(backup::StoreWriter& store,
+                                       const std::function<void()>& check,
+                                       std::vector<std::string>& errors) const try {
+    return backup::expire(store, keep_, check);
+  } catch (const Failure& why) {
+    errors.push_back(fmt::format("the expiry failed: {}", why.what()));
+    return {};
+  }
+
   /// One run.
-  [[nodiscard]] backup::RunReport take(backup::Remote& source) const {
+  [[nodiscard]] backup::RunReport take(backup::Remote& source, bool expires) const {
     backup::StoreWriter store(directory_, part_options());
     const std::size_t old_parts = store.manifest().parts.size();
     backup::Taker taker(source, store);
@@ -134,10 +166,19 @@ class BackupCommand : public Command {
     report.added_bytes = store.added_bytes();
     report.failed = taker.failed();
     report.has_read_all = verify_ == "all" || old_parts == 0;
-    store.unlock();  // parts never change, and reading all of them can take hours
-    report.damage = verify(store.manifest(), old_parts, source);
-    report.manifest = store.manifest();
+    report.manifest = backup::read_manifest(directory_);
+    if (!expires) store.unlock();  // parts never change, and reading all of them can take hours
+    report.damage = verify(report.manifest, old_parts, source);
+    report.manifest.hold.reset();
     judge(report);
+    // The old runs may be the last ones that have all groups.
+    if (expires && report.damage.empty() && report.failed.empty()) {
+      const auto check = [&source] {
+        if (source.stopped()) throw Stopped();
+      };
+      report.expired = expire(store, check, report.errors);
+      report.manifest = store.manifest();
+    }
     return report;
   }
 
@@ -181,6 +222,8 @@ class BackupCommand : public Command {
   std::string directory_;
   std::vector<std::string> only_, except_;
   std::set<GroupId> only_groups_, except_groups_;
+  backup::Keep keep_;
+  std::string keep_age_;
   bool list_ = false, strict_ = false, json_ = false;
   std::string verify_ = "new", compress_ = "none";
   std::uint64_t bytes_per_s_ = 128u << 20;

@@ -1,0 +1,241 @@
+#include "tools/backup/expiry.h"
+
+#include <algorithm>
+#include <chrono>
+#include <map>
+#include <optional>
+#include <string>
+#include <tuple>
+#include <utility>
+#include <vector>
+
+#include "engine/group/remembered.h"
+#include "engine/group/state_rules.h"
+#include "tools/backup/plan.h"
+
+namespace sluice::tools::backup {
+namespace {
+
+/// It has room for the producers of every node. A restore keeps as many as the new node can.
+constexpr std::size_t kRememberedBytesMax = 24u << 20;
+/// Parts below this share of a full one are joined, so that frequent runs leave few files.
+constexpr std::uint64_t kSmallPartsInOne = 64;
+
+struct RunEnd {
+  std::size_t position = 0;  // of its last part
+  std::uint64_t time_ns = 0;
+};
+
+std::vector<RunEnd> find_run_ends(const std::string& directory, const Manifest& manifest) {
+  std::vector<RunEnd> ends;
+  for (std::size_t i = manifest.oldest_part; i < manifest.whole_parts; ++i) {
+    if (const auto time_ns = read_run_end(directory, manifest.parts[i]))
+      ends.push_back({i, *time_ns});
+  }
+  return ends;
+}
+
+std::size_t count_expiring(const std::vector<RunEnd>& runs, const Keep& keep) {
+  if (runs.empty()) return 0;
+  std::size_t count = runs.size() - std::clamp<std::uint64_t>(keep.runs, 1, runs.size());
+  if (keep.age_ns == 0) return count;
+  // A backup that gets no more runs does not age, and one run with a wrong clock ages no other.
+  const std::chrono::nanoseconds clock = std::chrono::system_clock::now().time_since_epoch();
+  const auto now_ns = std::min(runs.back().time_ns, static_cast<std::uint64_t>(clock.count()));
+  const std::uint64_t limit_ns = now_ns - std::min(now_ns, keep.age_ns);
+  // The youngest of the old runs stays: the times just after it need it.
+  std::size_t old = 0;
+  while (old < count && runs[old].time_ns <= limit_ns && runs[old + 1].time_ns <= limit_ns) ++old;
+  return old;
+}
+
+/// Plans a restore to the end of the run whose last part is at `position`.
+Plan plan_up_to(const std::string& directory, Manifest manifest, std::size_t position) {
+  manifest.whole_parts = position + 1;
+  manifest.parts.resize(manifest.whole_parts);
+  Plan plan = plan_restore(directory, manifest, {});
+  if (!plan.damage.empty()) throw Failure(plan.damage.front());
+  return plan;
+}
+
+bool has_same_logs(const Plan& one, const Plan& other) {
+  const auto extent = [](const auto& log) {
+    return std::tuple(log.first, log.second.first, log.second.last, log.second.snapshot_index);
+  };
+  return std::ranges::equal(one.logs, other.logs, {}, extent, extent);
+}
+
+using Output = std::function<void(const Record&)>;
+
+/// Replaces the records of one group that precede its plan with one start.
+class LogCutter {
+ public:
+  explicit LogCutter(const LogPlan& plan) : plan_(plan) {}
+
+  /// True if the record stays as it is.
+  [[nodiscard]] bool keeps(std::uint64_t number, const Record& record) const {
+    if (record.kind == Record::Kind::kPiece)
+      return number >= plan_.snapshot_record || record.point.prev_index > plan_.snapshot_index;
+    if (number < plan_.start_record) return false;
+    if (number == plan_.start_record) return record.point.prev_index.next() >= plan_.first;
+    return record.kind != Record::Kind::kBatches || record.bytes.empty() ||
+           BatchView::trusted(record.bytes).first_index() >= plan_.first;
+  }
+
+  /// Takes each record that does not stay, in order.
+  void cut(std::uint64_t number, const Record& record, const Output& output) {
+    if (number == plan_.start_record) take_start(record);
+    if (number <= plan_.start_record || record.kind != Record::Kind::kBatches) return;
+    std::span<const std::byte> rest = record.bytes;
+    for (const BatchView batch : batches_in(record.bytes)) {
+      if (batch.first_index() >= plan_.first) break;
+      remember(batch);
+      rest = rest.subspan(batch.size_bytes());
+      if (batch.last_index().next() == plan_.first) write_start(batch, output);
+    }
+    if (!rest.empty()) output({.kind = record.kind, .group = record.group, .bytes = rest});
+  }
+
+ private:
+  void take_start(const Record& record) {
+    const auto found = group::decode_remembered(record.bytes, producers_);
+    if (!found) throw Failure("the backup needs a newer version of Sluice");
+    members_.retention = found->members.retention;
+    members_.has_state = found->members.has_state;
+    data_end_ =
+        found->data_end.value_or(group::DataEnd{record.point.prev_index, record.point.prev_term});
+  }
+
+  void remember(BatchView batch) {
+    producers_.add(batch, batch.last_index());
+    if (batch.kind() == BatchKind::kData) data_end_ = {batch.last_index(), batch.term()};
+    if (batch.kind() != BatchKind::kTrim) return;
+    members_.retention = group::retention_of(batch).value_or(members_.retention);
+    members_.has_state |= group::is_mark(batch);
+  }
+
+  void write_start(BatchView last, const Output& output) {
+    const Bytes remembered =
+        group::encode_remembered(members_, producers_, plan_.first, data_end_, kRememberedBytesMax);
+    output({.kind = Record::Kind::kStart,
+            .group = last.group(),
+            .point = end_of(last),
+            .bytes = remembered});
+    producers_ = producers_.empty_copy();
+  }
+
+  const LogPlan plan_;
+  group::Membership members_;
+  group::ProducerTable producers_{
+      group::snapshot_producers_max(kRememberedBytesMax - group::kMembersBytesMax)};
+  group::DataEnd data_end_;
+};
+
+/// Makes the parts and the manifest of the backup without its old runs.
+class Rewriter {
+ public:
+  Rewriter(StoreWriter& store, const RunEnd& oldest, const std::function<void()>& check)
+      : directory_(store.directory()),
+        options_(store.options()),
+        old_(store.manifest()),
+        oldest_(oldest),
+        check_(check),
+        new_(old_) {}
+
+  [[nodiscard]] Manifest run() {
+    const Plan plan = plan_up_to(directory_, old_, oldest_.position);
+    for (const auto& [group, log] : plan.logs) cutters_.try_emplace(group, log);
+    new_.parts.clear();
+    for (std::size_t position = 0; position <= oldest_.position; ++position) take_part(position);
+    close_part();
+    new_.oldest_ns = std::max<std::uint64_t>(oldest_.time_ns, 1);
+    new_.oldest_part = new_.parts.size() - 1;
+    new_.whole_parts = new_.oldest_part + (old_.whole_parts - oldest_.position);
+    for (const Manifest::Part& part : std::span(old_.parts).subspan(oldest_.position + 1))
+      new_.parts.push_back(part);
+    if (!has_same_logs(plan, plan_up_to(directory_, new_, new_.oldest_part)))
+      throw Failure("the new parts do not have the logs of the old ones");
+    return std::move(new_);
+  }
+
+ private:
+  void take_part(std::size_t position) {
+    bool stays = old_.parts[position].size_bytes >= options_.part_bytes / kSmallPartsInOne;
+    if (stays)
+      read(position,
+           [&](std::uint64_t number, const Record& record) { stays &= keeps(number, record); });
+    if (stays) {
+      close_part();
+      return new_.parts.push_back(old_.parts[position]);
+    }
+    const Output output = [this](const Record& record) { write(record); };
+    read(position, [&](std::uint64_t number, const Record& record) {
+      if (record.kind == Record::Kind::kEnd && position < oldest_.position) return;
+      if (keeps(number, record)) return write(record);
+      if (const auto cutter = cutters_.find(record.group); cutter != cutters_.end())
+        cutter->second.cut(number, record, output);
+    });
+  }
+
+  /// The end of an expired run is no reason to write a part again: readers skip it.
+  [[nodiscard]] bool keeps(std::uint64_t number, const Record& record) const {
+    if (record.kind == Record::Kind::kEnd) return true;
+    const auto cutter = cutters_.find(record.group);
+    return cutter != cutters_.end() && cutter->second.keeps(number, record);
+  }
+
+  void read(std::size_t position, const OnRecord& visit) const {
+    read_records(
+        directory_, old_, {position, position + 1},
+        [&](std::uint64_t number, const Record& record) {
+          check_();
+          visit(number, record);
+        },
+        [](const std::string& damage) { throw Failure(damage); });
+  }
+
+  void write(const Record& record) {
+    if (!part_) part_.emplace(directory_, new_, options_.packs || old_.has_packed);
+    part_->add(record);
+    if (part_->size_bytes() >= options_.part_bytes) close_part();
+  }
+
+  void close_part() {
+    if (part_) part_->finish();
+    part_.reset();
+  }
+
+  const std::string& directory_;
+  const PartOptions& options_;
+  const Manifest& old_;
+  const RunEnd oldest_;
+  const std::function<void()>& check_;
+  Manifest new_;
+  std::map<GroupId, LogCutter> cutters_;  // other groups were deleted
+  std::optional<PartWriter> part_;
+};
+
+}  // namespace
+
+Expired expire(StoreWriter& store, const Keep& keep, const std::function<void()>& check) {
+  Manifest& manifest = store.manifest();
+  const std::vector<RunEnd> runs = find_run_ends(store.directory(), manifest);
+  Expired expired{.runs = count_expiring(runs, keep)};
+  if (expired.runs > 0) {
+    const std::uint64_t old_bytes = size_of_parts(manifest, manifest.parts.size());
+    store.delete_unnamed_parts();  // it needs their space
+    try {
+      manifest = Rewriter(store, runs[expired.runs], check).run();
+    } catch (const Failure&) {
+      store.delete_unnamed_parts();  // the next run needs their space
+      throw;
+    }
+    store.write_manifest();
+    expired.freed_bytes =
+        old_bytes - std::min(old_bytes, size_of_parts(manifest, manifest.parts.size()));
+  }
+  expired.files_remain = !store.delete_unnamed_parts();
+  return expired;
+}
+
+}  // namespace sluice::tools::backup
