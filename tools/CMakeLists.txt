@@ -34,7 +34,7 @@ sluice_tools_part(load
   bench/local.cc bench/loop.cc bench/measure.cc bench/segment_count.cc bench/segment_watch.cc
   bench/verify.cc bench/warm_up.cc)
 sluice_tools_part(backup
-  backup/expiry.cc backup/history.cc backup/packing.cc backup/report.cc
+  backup/expiry.cc backup/history.cc backup/packing.cc backup/report.cc commands/backup_follower.cc
   backup/copier.cc backup/copy_place.cc backup/file.cc backup/format.cc backup/log_planner.cc
   backup/log_restorer.cc backup/new_node.cc backup/plan.cc backup/remote.cc backup/snapshots.cc backup/store.cc
   backup/stream.cc backup/taker.cc commands/backup.cc commands/copy.cc commands/restore.cc)

@@ -4,6 +4,7 @@ import calendar
 import fcntl
 import json
 import os
+import re
 import shutil
 import subprocess
 import sys
@@ -12,7 +13,8 @@ import unittest
 
 from harness.copies import ROOT, CopiesCase, at
 from harness.damage import flip
-from harness.env import seconds
+from harness.env import free_port, seconds, wait_until
+from harness.metrics import get
 
 MACHINE = """
 import sys, time, sluice
@@ -266,3 +268,34 @@ class BackupRunsTest(CopiesCase):
         self.assertEqual(self.assert_periods_are_exact(), [{"from": times[3], "to": times[3]}, periods[-1]])
         self.restore_node(new.nodes[1], "--to-time", times[3])
         self.assertEqual(machine(new)(b"plain"), 5)
+
+    def test_follow_outlasts_an_outage_and_its_metrics_show_it(self) -> None:
+        source, port = self.cluster(1), f"127.0.0.1:{free_port()}"
+        self.refused("need --follow", "backup", self.store, *at(source), "--metrics", port, status=2)
+        self.refused("no length of time", "backup", self.store, *at(source), "--follow", "--every=0s", status=2)
+        self.refused("neither empty nor a backup", "backup", source.directory, *at(source), "--follow")
+        self.lines(source, 0, "old")
+        self.report(*at(source))
+        self.lose(source, 0)
+        source.nodes[1].kill()
+        follower = self.spawn("backup", self.store, *at(source), "--follow", "--every=1s", "--metrics", port, "--json",
+                              "--keep-age=1s", "--strict", "--timeout-ms", int(seconds(1000)), stdout=subprocess.PIPE)
+
+        def metric(name: str) -> float:
+            found = re.search(rf"(?m)^sluice_backup_{name} (.+)", get(port, "/metrics")[1])
+            return float(found[1]) if found else -1
+        wait_until(lambda: metric("failing") == 1, "a run fails")
+        self.assertEqual((metric("age_seconds") >= 1, metric("runs_total")), (True, 0))
+        self.lines(source.start(), 0, "new")
+        wait_until(lambda: metric("entries_total") > 0 and metric("failing") == 0, "a run succeeds")
+        wait_until(lambda: metric("age_seconds") < 1, "the backup is young")
+        self.assertEqual(metric("gaps_total"), 1)
+        for name in re.findall(r"sluice_backup_(\w+)", (ROOT / "tools/monitor/alerts.yml").read_text()):
+            self.assertGreaterEqual(metric(name), 0)
+        wait_until(lambda: "oldest_ns" in self.manifest(), "a run expires")
+        before = metric("runs_total")
+        wait_until(lambda: metric("runs_total") > before, "another run")
+        follower.terminate()
+        self.assertEqual(follower.wait(seconds(30)), 1)  # for the gap
+        self.assertEqual(sum(len(json.loads(line)["gaps"]) for line in follower.stdout), 1)
+        self.assertEqual(self.data(self.restored(), 0), ["after the gap", "new"])

@@ -139,7 +139,7 @@ class MonitorTest(CopiesCase):
         self.promtool("check", "metrics", stdin=text)
         for name in re.findall(r"# TYPE (?:sluice_)?(\w+)", text):
             self.assertIn(f"`{name}`", PAGE)
-        for name in re.findall(r"sluice_(?!copy)\w+", (FOLDER / "alerts.yml").read_text()):
+        for name in re.findall(r"sluice_(?!copy|backup)\w+", (FOLDER / "alerts.yml").read_text()):
             # Only a node with a certificate has values of it (test_conditions.py).
             self.assertRegex(text, rf"\n# TYPE {name} " if "certificate" in name else rf"\n{name}\b")
         self.promtool("test", "rules", ROOT / "tests/process/data/alerts_test.yml")

@@ -1,6 +1,7 @@
 // sluice backup: adds the new entries of a running cluster to a directory.
 #include <fmt/format.h>
 
+#include <algorithm>
 #include <cstdio>
 #include <functional>
 #include <memory>
@@ -13,6 +14,7 @@
 #include "tools/backup/report.h"
 #include "tools/backup/taker.h"
 #include "tools/cli/sizes.h"
+#include "tools/commands/backup_follower.h"
 #include "tools/commands/commands.h"
 
 namespace sluice::tools {
@@ -69,6 +71,13 @@ class BackupCommand : public Command {
     options.text("keep-age", keep_age_, "AGE",
                  "the same, but keep the runs that restore the times of this age: 12h, 30d. With "
                  "both options a run stays if one of them keeps it (default: no such rule)");
+    options.flag(
+        "follow", follow_,
+        "repeat the run until a signal stops it, and wait for a cluster that does not answer");
+    options.text("every", every_, "AGE", "with --follow: the time from one run to the next");
+    options.text("metrics", metrics_, "HOST:PORT",
+                 "with --follow: address of /metrics with the age of the backup, for Prometheus "
+                 "(default: no such port)");
     options.flag("list", list_,
                  "take no backup: read the directory, and list its runs, its gaps and the times "
                  "that can be restored");
@@ -79,19 +88,55 @@ class BackupCommand : public Command {
 
   int run(const OptionSet& options) override {
     if (directory_.empty()) throw UsageError("name the directory of the backup");
+    // The common part of a file may have these for other commands.
     json_ = json_ && options.given_here("json");
+    follow_ = follow_ && options.given_here("follow");
+    if (!options.given_here("metrics")) metrics_.clear();
+    check_follow(options);
     only_groups_ = backup::groups_of("--only", only_);
     except_groups_ = backup::groups_of("--except", except_);
     if (!keep_age_.empty()) keep_.age_ns = age_of("--keep-age", keep_age_);
     if (list_) return list();
     if (cluster_.cluster.empty()) return work_alone();
     backup::Remote source(cluster_, "--cluster", bytes_per_s_);
+    if (follow_) return follow(source);
     const backup::RunReport report = take(source, !keep_.is_everything());
     backup::print_run(report, json_);
     return conclude(report.errors);
   }
 
  private:
+  void check_follow(const OptionSet& options) const {
+    if (!follow_ && (options.given_here("every") || !metrics_.empty()))
+      throw UsageError("--every and --metrics need --follow");
+    if (follow_ && (list_ || verify_ == "all"))
+      throw UsageError("--follow excludes --list and --verify all: run them beside it");
+    if (follow_ && cluster_.cluster.empty()) throw UsageError("--follow needs --cluster");
+  }
+
+  [[nodiscard]] int follow(backup::Remote& source) const {
+    BackupFollower follower(source, {.every_ns = age_of("--every", every_),
+                                     .metrics = metrics_,
+                                     .keep = keep_,
+                                     .complete_ns = last_complete_ns()});
+    const std::uint64_t gaps = follower.follow([&](bool expires) {
+      backup::RunReport report = take(source, expires);
+      backup::print_run(report, json_);
+      conclude(report.errors);
+      return report;
+    });
+    std::vector<std::string> errors;
+    judge_gaps(gaps, errors);
+    return conclude(errors);
+  }
+
+  [[nodiscard]] std::uint64_t last_complete_ns() const try {
+    const backup::Manifest manifest = backup::read_manifest(directory_);
+    return std::ranges::includes(except_groups_, manifest.missed) ? manifest.time_ns : 0;
+  } catch (const Failure&) {
+    return 0;  // the directory is new, or the first run says what is wrong
+  }
+
   [[nodiscard]] backup::Manifest ended_manifest() const {
     backup::Manifest manifest = backup::read_manifest(directory_);
     if (manifest.whole_parts == 0)
@@ -205,7 +250,7 @@ class BackupCommand : public Command {
 
   [[noreturn]] static void interrupt(backup::StoreWriter& store, const Failure& why) {
     store.close_part();
-    throw Failure(fmt::format("{}. The next run goes on from here", why.what()));
+    throw backup::Unavailable(fmt::format("{}. The next run goes on from here", why.what()));
   }
 
   [[nodiscard]] std::vector<std::string> verify(const backup::Manifest& manifest,
@@ -223,8 +268,8 @@ class BackupCommand : public Command {
   std::vector<std::string> only_, except_;
   std::set<GroupId> only_groups_, except_groups_;
   backup::Keep keep_;
-  std::string keep_age_;
-  bool list_ = false, strict_ = false, json_ = false;
+  std::string keep_age_, every_ = "1m", metrics_;
+  bool follow_ = false, list_ = false, strict_ = false, json_ = false;
   std::string verify_ = "new", compress_ = "none";
   std::uint64_t bytes_per_s_ = 128u << 20;
   std::uint64_t part_bytes_ = 256u << 20;

@@ -216,6 +216,26 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} has not verified its whole log for {{ $value | humanizeDuration }}."
 
+      - alert: SluiceBackupOld
+        expr: sluice_backup_age_seconds > 2 * sluice_backup_interval_seconds + 600
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The backup at {{ $labels.instance }} is {{ $value | humanizeDuration }} old. Read the log of sluice backup."
+
+      - alert: SluiceBackupFails
+        expr: sluice_backup_failing == 1
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "The runs of the backup at {{ $labels.instance }} fail. Read the log of sluice backup."
+
+      - alert: SluiceBackupGap
+        expr: increase(sluice_backup_gaps_total[1h]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "Entries were trimmed before the backup at {{ $labels.instance }} had them. Run sluice backup --list."
+
       - alert: SluiceCopyLags
         expr: sluice_copy_lag_seconds > 300
         for: 5m

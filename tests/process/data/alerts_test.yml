@@ -43,6 +43,14 @@ tests:
       - {series: 'sluice_client_connections{job="sick"}', values: '95x30'}
       - {series: 'sluice_copy_lag_seconds{job="well"}', values: '1x30'}
       - {series: 'sluice_copy_lag_seconds{job="sick"}', values: '0+60x30'}
+      - {series: 'sluice_backup_age_seconds{job="well"}', values: '3000+60x30'}
+      - {series: 'sluice_backup_age_seconds{job="sick"}', values: '0+60x30'}
+      - {series: 'sluice_backup_interval_seconds{job="well"}', values: '3600x30'}
+      - {series: 'sluice_backup_interval_seconds{job="sick"}', values: '60x30'}
+      - {series: 'sluice_backup_failing{job="well"}', values: '0x28 1 1'}
+      - {series: 'sluice_backup_failing{job="sick"}', values: '1x30'}
+      - {series: 'sluice_backup_gaps_total{job="well"}', values: '2x30'}
+      - {series: 'sluice_backup_gaps_total{job="sick"}', values: '0x10 1x19'}
       - {series: 'sluice_damaged_batches{job="well"}', values: '0x29 3'}
       - {series: 'sluice_damaged_batches{job="sick"}', values: '3x30'}
       - {series: 'sluice_unrepairable_batches{job="well"}', values: '0x30'}
@@ -99,6 +107,9 @@ tests:
           - {labels: '{job="sick",alertname="SluiceLogsDiffer"}', value: 1}
           - {labels: '{job="sick",alertname="SluiceScrubOverdue"}', value: 1}
           - {labels: '{job="sick",alertname="SluiceConnectionsRunOut"}', value: 1}
+          - {labels: '{job="sick",alertname="SluiceBackupOld"}', value: 1}
+          - {labels: '{job="sick",alertname="SluiceBackupFails"}', value: 1}
+          - {labels: '{job="sick",alertname="SluiceBackupGap"}', value: 1}
           - {labels: '{job="sick",alertname="SluiceCopyLags"}', value: 1}
           - {labels: '{job="sick",alertname="SluicePeerRefused"}', value: 1}
           - {labels: '{job="sick",alertname="SluiceDiskHangs"}', value: 1}
