@@ -31,6 +31,9 @@ sluice_long(conditions TESTS
   process.CertificateConditionTest.test_the_audit_log_cannot_be_written
   process.CertificateConditionTest.test_nodes_whose_certificates_expire_together_keep_their_groups)
 
+# It needs `tools/install-deps s3`.
+sluice_long(s3 TESTS ${tests_of_test_backup_s3})
+
 # ../compatibility/CMakeLists.txt has the fixture.
 set(upgrade process.OldStoreTest.test_s105_one_node_after_the_other_is_upgraded)
 sluice_long(0.1.0 TESTS ${upgrade})
