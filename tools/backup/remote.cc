@@ -73,6 +73,12 @@ Remote::Survey Remote::survey() {
   }
 }
 
+AccessMark Remote::access_mark() const {
+  const auto decoded = catalogue::decode(members_.catalogue);
+  if (!decoded) throw Failure("the cluster is newer than this program: use that of its nodes");
+  return decoded->access;
+}
+
 bool Remote::takes_copies() {
   return std::ranges::none_of(members_.members, [this](const client::Member& member) {
     if (member.state == client::Member::State::kRemoved) return false;

@@ -11,6 +11,7 @@
 #include "tools/backup/batches.h"
 #include "tools/cli/errors.h"
 #include "tools/client/loop.h"
+#include "wire/access_mark.h"
 
 namespace sluice::tools::backup {
 
@@ -37,6 +38,8 @@ class Remote : private client::Events {
     std::uint64_t founding = 0;   // two foundings never share it; 0: the nodes do not know it
   };
   [[nodiscard]] Survey survey();
+  /// Returns the mark of the users as of the last survey(). Every user may know it.
+  [[nodiscard]] AccessMark access_mark() const;
   /// False if a member that answers is too old for append_copies().
   [[nodiscard]] bool takes_copies();
   /// Throws if the user may see only some groups: the survey would lack the others.

@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "tools/backup/group_list.h"
+#include "tools/backup/mode_file.h"
 #include "tools/backup/report.h"
 #include "tools/backup/taker.h"
 #include "tools/cli/sizes.h"
@@ -208,6 +209,7 @@ class BackupCommand : public Command {
     } catch (const Stopped& why) {
       interrupt(store, why);
     }
+    backup::record_mode(directory_, store.manifest(), source.access_mark());
     report.added_bytes = store.added_bytes();
     report.failed = taker.failed();
     report.has_read_all = verify_ == "all" || old_parts == 0;

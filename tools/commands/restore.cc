@@ -9,6 +9,7 @@
 
 #include "engine/node/resources.h"
 #include "tools/backup/group_list.h"
+#include "tools/backup/mode_file.h"
 #include "tools/backup/new_node.h"
 #include "tools/backup/store.h"
 #include "tools/cli/errors.h"
@@ -66,7 +67,8 @@ class RestoreCommand : public Command {
     const backup::Goal goal = chosen_goal();
     const backup::Manifest manifest = backup::read_manifest(directory_);
     if (!check_) check_node(manifest);
-    const backup::Plan plan = backup::plan_restore(directory_, manifest, goal);
+    backup::Plan plan = backup::plan_restore(directory_, manifest, goal);
+    note_protection(manifest, plan);
     if (check_) print_plan(plan);
     for (const auto* lines : {&plan.damage, &plan.notes, &plan.shortfalls}) {
       for (const std::string& line : *lines) fmt::print(stderr, "{}\n", line);
@@ -100,6 +102,15 @@ class RestoreCommand : public Command {
         throw UsageError(fmt::format("--to-index and --except both name group {}", *group));
     }
     return goal;
+  }
+
+  void note_protection(const backup::Manifest& manifest, backup::Plan& plan) const {
+    const backup::RecordedMode mode = backup::read_mode(directory_, manifest);
+    if (!mode.damage.empty()) plan.damage.push_back(mode.damage);
+    if (const std::string text = backup::protection_text(mode, manifest); !text.empty())
+      plan.notes.push_back(text +
+                           ". Start the new nodes with --tls-dir, and add the users again. Without "
+                           "--tls-dir the new cluster is open to everybody");
   }
 
   void check_node(const backup::Manifest& manifest) {

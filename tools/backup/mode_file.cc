@@ -1,0 +1,86 @@
+#include "tools/backup/mode_file.h"
+
+#include <fcntl.h>
+#include <fmt/format.h>
+#include <unistd.h>
+
+#include <cerrno>
+#include <cstdio>
+#include <cstring>
+#include <string_view>
+
+#include "tools/backup/file.h"
+#include "tools/cli/errors.h"
+#include "tools/cli/files.h"
+#include "tools/cli/json.h"
+#include "tools/cli/text.h"
+#include "wire/checksum.h"
+
+namespace sluice::tools::backup {
+namespace {
+
+std::string with_checksum(std::string_view line) {
+  return fmt::format("{}{:016x}\n", line, checksum(as_bytes(line)));
+}
+
+std::optional<RecordedMode> decode_mode(std::string_view text, const Manifest& manifest) try {
+  const std::string_view line = text.substr(0, text.find('\n') + 1);
+  if (text != with_checksum(line)) return std::nullopt;
+  const Json json = Json::parse(line);
+  for (const AccessMode mode : {AccessMode::kOpen, AccessMode::kBoth, AccessMode::kSecure}) {
+    if (json.at("mode").get<std::string>() != mode_name(mode)) continue;
+    const AccessMark mark{
+        json.at("revision").get<std::uint64_t>(), json.at("term").get<std::uint64_t>(),
+        json.at("attempt").get<std::uint32_t>(), json.at("origin").get<std::uint64_t>(), mode};
+    // In a copy of the directory, this file can be newer than the manifest.
+    return RecordedMode{mark, json.at("time_ns").get<std::uint64_t>() >= manifest.time_ns};
+  }
+  return std::nullopt;
+} catch (const Json::exception&) {
+  return std::nullopt;
+}
+
+}  // namespace
+
+void record_mode(const std::string& directory, const Manifest& manifest, const AccessMark& mark) {
+  if (mark.revision == 0 && manifest.origin == 0) return;  // nothing suggests a closed cluster
+  const Json json = {
+      {"mode", mode_name(mark.mode)}, {"revision", mark.revision}, {"term", mark.term},
+      {"attempt", mark.attempt},      {"origin", mark.origin},     {"time_ns", manifest.time_ns}};
+  replace_side_file(directory, "mode", as_bytes(with_checksum(json.dump() + "\n")), 0640);
+}
+
+RecordedMode read_mode(const std::string& directory, const Manifest& manifest) {
+  const std::string path = directory + "/mode";
+  const auto text = read_text_file(path);
+  if (!text && errno == ENOENT) return {};
+  if (!text) return {.damage = fmt::format("cannot read {}: {}", path, std::strerror(errno))};
+  return decode_mode(*text, manifest).value_or(RecordedMode{.damage = path + " is damaged"});
+}
+
+std::string protection_text(const RecordedMode& mode, const Manifest& manifest) {
+  if (mode.mark && mode.mark->mode == AccessMode::kSecure) return "the old cluster was secure";
+  if (mode.mark && mode.mark->mode == AccessMode::kBoth)
+    return "the old cluster had TLS and users, in the mode 'both'";
+  if (mode.is_current || (manifest.origin == 0 && mode.damage.empty())) return {};
+  return "the old cluster had certificates, so it was probably secure";
+}
+
+void replace_side_file(const std::string& directory, const std::string& name,
+                       std::span<const std::byte> bytes, mode_t permissions) {
+  const std::string path = directory + "/" + name, temporary = path + ".new";
+  const auto require = [](int result, const std::string& file) {
+    if (result < 0) throw Failure(fmt::format("cannot write {}: {}", file, std::strerror(errno)));
+    return result;
+  };
+  (void)::unlink(temporary.c_str());  // a leftover would keep its permissions
+  ::close(require(::open(temporary.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, permissions),
+                  temporary));
+  const File file(temporary, O_WRONLY | O_NOFOLLOW);
+  file.write(bytes, 0);
+  file.sync();
+  require(std::rename(temporary.c_str(), path.c_str()), path);
+  File(directory, O_RDONLY).sync();
+}
+
+}  // namespace sluice::tools::backup

@@ -1,0 +1,34 @@
+// The file `mode` of a backup. It says how the cluster was protected at the last run, and has no
+// secrets (SECURE.md, "Files").
+#pragma once
+
+#include <sys/types.h>
+
+#include <cstddef>
+#include <optional>
+#include <span>
+#include <string>
+
+#include "tools/backup/format.h"
+#include "wire/access_mark.h"
+
+namespace sluice::tools::backup {
+
+/// Call it when a run has ended, and still has the lock. Throws Failure.
+void record_mode(const std::string& directory, const Manifest& manifest, const AccessMark& mark);
+
+struct RecordedMode {
+  std::optional<AccessMark> mark{};
+  bool is_current = false;  // false: a later run has recorded none, as those of version 0.2.0
+  std::string damage{};     // a sentence
+};
+[[nodiscard]] RecordedMode read_mode(const std::string& directory, const Manifest& manifest);
+
+/// Returns the beginning of a sentence: "the old cluster was secure". Empty: it was open.
+[[nodiscard]] std::string protection_text(const RecordedMode& mode, const Manifest& manifest);
+
+/// Replaces a file beside the manifest, atomically and durably. Throws Failure.
+void replace_side_file(const std::string& directory, const std::string& name,
+                       std::span<const std::byte> bytes, mode_t permissions);
+
+}  // namespace sluice::tools::backup
