@@ -1,10 +1,54 @@
 """What a restored cluster does differently from the old one, and what `restore` says about it."""
 
 import json
+import re
+import subprocess
 from pathlib import Path
 
-from harness.copies import CopiesCase
+from harness.copies import CopiesCase, at
+from harness.env import die_with_parent, seconds, wait_until
+from harness.faults import with_faults
 from harness.secure_case import SecureCase
+
+
+class AgeLimitsTest(CopiesCase):
+    def test_a_restore_names_the_groups_that_expire_and_can_suspend_their_retention(self):
+        source = self.cluster(1, groups=5)
+        ends = {group: self.lines(source, group, "old") for group in (1, 2, 3, 4)}
+        for group, age in {1: "30m", 2: "30d", 4: "all"}.items():
+            self.sluice("group", "set", group, "--retain-age", age, "--retain-bytes=1GiB", *at(source), check=0)
+        self.trim(source, 2, self.lines(source, 2, "kept"))  # only the start of its log has the rule
+        self.backup(source)
+
+        new = self.cluster(1, start=False, name="new", retain_age="20m")
+        node = new.nodes[1]
+        (with_faults(node) / "clock_is_ahead").touch()
+
+        def an_hour_later(*options):
+            done = subprocess.run([node.binary, "restore", self.store, *options], capture_output=True, text=True,
+                                  timeout=seconds(30), preexec_fn=die_with_parent)
+            self.assertEqual(done.returncode, 0, done.stderr)
+            return done.stderr
+
+        self.assertIn(b"groups 1-2: entries expire", self.sluice("restore", self.store, "--check", check=0).stderr)
+        said = an_hour_later("--check")
+        self.assertRegex(said, "^group 1: all its entries are older than its age limit of 30m.*\n"
+                               "group 2: entries expire .*\n.*--suspend-retention\ngroup 3: a --retain-age of the")
+        self.assertNotIn("30m", an_hour_later("--check", f"--to-index=1={ends[1]}"), "the rule came later")
+        sizes = ("--cluster-id=new", "--shards=1", "--segment-bytes=8MiB")
+        self.assertEqual(an_hour_later(*sizes, f"--data-dir={node.directory}-2"), said)
+
+        said = an_hour_later(*sizes, f"--data-dir={node.directory}", "--suspend-retention")
+        self.assertEqual(re.findall(r"--retain-age (\w+)', in groups: (.*)", said),
+                         [("30m", "1"), ("30d", "2"), ("default", "3")])
+        new.start()
+        self.assertEqual([self.data(new, group) for group in (1, 2, 3, 4)], [["old"], ["kept"], ["old"], ["old"]])
+        rows = self.sluice("group", "list", *at(new), check=0).stdout.decode().splitlines()[1:]
+        self.assertEqual([row.split()[5:] for row in rows],
+                         [["default"], ["1GiB", "all"], ["1GiB", "all"], ["default", "all"], ["1GiB", "all"]])
+        self.sluice("group", "set", 1, "--retain-age=30m", *at(new), check=0)
+        wait_until(lambda: new.group_status(1)[1]["first_index"] > ends[1], "the limit applies again")
+        self.assertEqual(self.data(new, 3), ["old"])
 
 
 class SecureRestoreTest(CopiesCase, SecureCase):

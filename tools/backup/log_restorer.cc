@@ -4,6 +4,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <array>
 #include <utility>
 
 #include "engine/group/groups.h"
@@ -133,12 +134,28 @@ void LogRestorer::write(BatchView batch) {
                    sealed);
   stream_.append(content);
   end_ = end_of(content);
+  end_ns_ = time_of(content);
   if (end_.prev_index == plan_.snapshot_index) snapshot_.position = end_;
 }
 
-Point LogRestorer::finish() {
+/// The cluster applies no older rule before this one is committed (upkeep/expiry.cc).
+void LogRestorer::write_rule(const Retention& rule) {
+  std::array<std::byte, group::kRetentionEntryBytes> entry{};
+  group::encode(rule, entry);
+  Bytes buffer(BatchBuilder::size_for(entry.size())), sealed;
+  BatchBuilder builder(buffer, {.kind = BatchKind::kTrim});
+  SLUICE_CHECK(builder.append(entry));
+  const BatchView batch =
+      reseal(builder.finish(),
+             {stream_.options().cluster, group_, end_.prev_term, end_, {}, end_ns_}, sealed);
+  stream_.append(batch);
+  end_ = end_of(batch);
+}
+
+Point LogRestorer::finish(const std::optional<Retention>& rule) {
   if (end_.prev_index != plan_.last) throw Failure("the backup changed while it was restored");
   begin();
+  if (rule) write_rule(*rule);
   if (end_.prev_term != Term{}) stream_.set_term(group_, end_.prev_term);
   if (plan_.snapshot_record != 0) finish_snapshot();
   return end_;

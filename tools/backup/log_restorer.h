@@ -21,8 +21,8 @@ class LogRestorer {
 
   /// Takes each record of the group, in order.
   void take(std::uint64_t number, const Record& record);
-  /// Returns the end of the new log.
-  Point finish();
+  /// Returns the end of the new log. A `rule` becomes its last entry, and needs one before it.
+  Point finish(const std::optional<Retention>& rule);
 
  private:
   void take_start(const Record& record);
@@ -30,6 +30,7 @@ class LogRestorer {
   void remember(BatchView batch);
   void begin();
   void write(BatchView batch);
+  void write_rule(const Retention& rule);
   void take_piece(const Record& record);
   void finish_snapshot();
   [[nodiscard]] std::string snapshot_path() const;
@@ -39,6 +40,7 @@ class LogRestorer {
   Stream& stream_;
   const std::string& data_dir_;
   Point end_;
+  std::uint64_t end_ns_ = 0;  // the time of the last batch that was written
   bool begun_ = false;
 
   // What the trimmed entries leave behind.

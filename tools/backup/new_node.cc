@@ -64,7 +64,8 @@ void write_deleted(const Plan& plan, std::deque<Stream>& streams) {
 
 /// Returns the digest.
 std::uint64_t write_logs(const std::string& directory, const Manifest& manifest, const Plan& plan,
-                         const std::string& data_dir, std::deque<Stream>& streams) {
+                         const std::string& data_dir, std::deque<Stream>& streams,
+                         AgeLimits& ages) {
   const auto stream_of = [&](GroupId id) -> Stream& {
     return streams[id.value() % streams.size()];
   };
@@ -75,13 +76,15 @@ std::uint64_t write_logs(const std::string& directory, const Manifest& manifest,
       [&](std::uint64_t number, const Record& record) {
         if (const auto log = logs.find(record.group); log != logs.end())
           log->second.take(number, record);
+        ages.take(number, record);
       },
       [&](const std::string& damage) {
         if (std::ranges::count(plan.damage, damage) == 0)
           throw Failure("the backup changed while it was restored: " + damage);
       });
   std::vector<std::uint64_t> ends{plan.numbers};
-  for (auto& [id, log] : logs) ends.insert(ends.end(), {id.value(), log.finish().prev_checksum});
+  for (auto& [id, log] : logs)
+    ends.insert(ends.end(), {id.value(), log.finish(ages.suspension_of(id)).prev_checksum});
   write_deleted(plan, streams);
   for (Stream& stream : streams) stream.finish();
   return content_checksum(ends) | 1;
@@ -90,7 +93,7 @@ std::uint64_t write_logs(const std::string& directory, const Manifest& manifest,
 }  // namespace
 
 std::uint64_t restore_node(const std::string& directory, const Manifest& manifest, const Plan& plan,
-                           const Config& config) {
+                           const Config& config, AgeLimits& ages) {
   check_shards(plan, config.shards);
   int error = 0;
   const auto made = io::make_io({}, error);
@@ -115,7 +118,8 @@ std::uint64_t restore_node(const std::string& directory, const Manifest& manifes
     streams.emplace_back(io, storage::shard_directory(config.data_dir, options.shard),
                          shard::segment_options(options));
   }
-  const std::uint64_t digest = write_logs(directory, manifest, plan, config.data_dir, streams);
+  const std::uint64_t digest =
+      write_logs(directory, manifest, plan, config.data_dir, streams, ages);
   streams.clear();
   mark_directory(io, config.data_dir, {digest, plan.numbers});
   io.close(opened->lock);

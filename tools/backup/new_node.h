@@ -5,13 +5,14 @@
 #include <string>
 
 #include "engine/config.h"
+#include "tools/backup/age_limits.h"
 #include "tools/backup/plan.h"
 
 namespace sluice::tools::backup {
 
 /// Of `config` it uses the directory, which must be unused, the names, the shards and the sizes.
-/// Returns the digest of the logs (storage::RestoreMark). Throws Failure.
+/// `ages` gets the records. Returns the digest of the logs (storage::RestoreMark). Throws Failure.
 std::uint64_t restore_node(const std::string& directory, const Manifest& manifest, const Plan& plan,
-                           const Config& config);
+                           const Config& config, AgeLimits& ages);
 
 }  // namespace sluice::tools::backup

@@ -7,7 +7,9 @@
 #include <string>
 #include <vector>
 
+#include "engine/io/clock.h"
 #include "engine/node/resources.h"
+#include "tools/backup/age_limits.h"
 #include "tools/backup/group_list.h"
 #include "tools/backup/mode_file.h"
 #include "tools/backup/new_node.h"
@@ -60,6 +62,9 @@ class RestoreCommand : public Command {
     options.flag("partial", partial_,
                  "if damage or a gap keeps a group from its goal, restore what there is of it. The "
                  "exit status is 3 then");
+    options.flag("suspend-retention", suspends_,
+                 "lift the age limits of the restored groups, until 'sluice group set' sets them "
+                 "again. Otherwise entries that are too old expire at the start");
   }
 
   int run(const OptionSet&) override {
@@ -77,10 +82,14 @@ class RestoreCommand : public Command {
       throw Failure(
           "the backup has less than was asked for. Choose another point, leave groups out with "
           "--except, or accept the above with --partial");
+    backup::AgeLimits ages(plan, suspends_);
     if (check_) {
+      ages.read(directory_, manifest);
+      print_ages(ages);
       print_verdict(manifest, goal, plan);
     } else {
-      restore(manifest, plan);
+      restore(manifest, plan, ages);
+      print_ages(ages);
     }
     return plan.shortfalls.empty() ? kExitOk : kExitPartial;
   }
@@ -134,19 +143,25 @@ class RestoreCommand : public Command {
       throw Failure(config_.data_dir + " is not empty: a restore overwrites nothing");
   }
 
-  void restore(const backup::Manifest& manifest, const backup::Plan& plan) {
+  void restore(const backup::Manifest& manifest, const backup::Plan& plan,
+               backup::AgeLimits& ages) {
     const bool large = plan.batch_bytes_max > config_.batch_bytes_max;
     if (large) config_.batch_bytes_max = std::bit_ceil(plan.batch_bytes_max);
     fit_to_batch(config_);
     raise_descriptor_limit();
     require_unused();  // the plan may have taken long
-    const std::uint64_t digest = backup::restore_node(directory_, manifest, plan, config_);
+    const std::uint64_t digest = backup::restore_node(directory_, manifest, plan, config_, ages);
     fmt::print(
         "restored {} for node {} of cluster {}, on {}; all its nodes need the digest {:016x}\n",
         counted(plan.logs.size(), "group"), node_, config_.cluster_name,
         counted(config_.shards, "shard"), digest);
     if (large)
       fmt::print("start it with --batch-bytes-max {}\n", size_text(config_.batch_bytes_max));
+  }
+
+  static void print_ages(const backup::AgeLimits& ages) {
+    for (const std::string& line : ages.report(io::clock_ns(CLOCK_REALTIME)))
+      fmt::print(stderr, "{}\n", line);
   }
 
   static void print_plan(const backup::Plan& plan) {
@@ -177,7 +192,7 @@ class RestoreCommand : public Command {
 
   std::string directory_, to_time_;
   std::vector<std::string> to_index_, except_;
-  bool check_ = false, partial_ = false;
+  bool check_ = false, partial_ = false, suspends_ = false;
   std::uint32_t node_ = 1;
   Config config_;
 };
