@@ -6,6 +6,7 @@
 #include <cstring>
 #include <functional>
 
+#include "wire/access_export.h"
 #include "wire/access_generated.h"
 #include "wire/certificate_name.h"
 
@@ -113,6 +114,7 @@ bool take(const wire::AccessChange& from, Change& change) {
   change.kind = static_cast<AccessChangeKind>(from.kind());
   change.token = from.token();
   if (change.token == 0) return false;
+  if (change.kind == kExportUsers) return true;
   if (change.kind == AccessChangeKind::kMode) {
     change.mode = static_cast<AccessMode>(from.mode());
     return change.mode >= AccessMode::kOpen && change.mode <= AccessMode::kSecure;
@@ -150,8 +152,8 @@ const User* State::find(std::string_view name) const {
 
 std::vector<std::byte> encode(const Change& change) {
   Builder out;
-  const auto user =
-      change.kind == AccessChangeKind::kMode ? 0 : put(out, change.user, /*with_secrets=*/true);
+  const bool has_user = change.kind != AccessChangeKind::kMode && change.kind != kExportUsers;
+  const auto user = !has_user ? 0 : put(out, change.user, /*with_secrets=*/true);
   return finish(out,
                 wire::CreateAccessChange(out, static_cast<std::uint8_t>(change.kind), change.token,
                                          static_cast<std::uint8_t>(change.mode), user));

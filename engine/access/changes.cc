@@ -4,6 +4,8 @@
 #include <array>
 #include <iterator>
 
+#include "wire/access_export.h"
+
 namespace sluice::access {
 namespace {
 
@@ -112,6 +114,7 @@ std::string describe(const Grant& grant) {
 }
 
 std::string describe(const Change& change) {
+  if (change.kind == kExportUsers) return "export the users with their verifiers";
   constexpr std::array kVerbs = {"",       "mode ",   "add ",   "remove ",
                                  "grant ", "revoke ", "limit ", "password "};
   std::string text = kVerbs.at(static_cast<std::size_t>(change.kind));

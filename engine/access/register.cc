@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "engine/access/changes.h"
+#include "wire/access_export.h"
 #include "wire/check.h"
 
 namespace sluice::access {
@@ -17,6 +18,8 @@ void Register::on_committed(const AccessMark& mark) {
 }
 
 void Register::hear(NodeId peer, const Copy& copy) {
+  // The peer was restored with other users. A cluster has its own in its first catalogue.
+  if (is_restored(copy.current.mark) && copy.current.mark > mark()) return;
   disks_[peer] = marks_of(copy);
   if (!copy.marks_only && marks_of(copy) > marks_of(held_)) held_ = copy;
   on_committed(copy.current.mark);

@@ -5,6 +5,7 @@
 
 #include "engine/client/requests.h"
 #include "engine/tls/scram.h"
+#include "wire/access_export.h"
 #include "wire/access_generated.h"
 #include "wire/access_state.h"
 
@@ -58,8 +59,11 @@ bool Requests::on_access_reply(Connection& connection, const FrameView& frame) {
     return true;
   }
   AccessOutcome outcome;
-  if (code == Errc::kOk) {
-    if (reply.state() == nullptr) return false;
+  if (code == Errc::kOk && reply.state() == nullptr) return false;
+  const auto change = access::decode_change(request->change);
+  if (code == Errc::kOk && change && change->kind == access::kExportUsers) {
+    request->message.assign(reply.state()->begin(), reply.state()->end());
+  } else if (code == Errc::kOk) {
     const auto state = access::decode_state(
         std::as_bytes(std::span(reply.state()->data(), reply.state()->size())));
     if (!state) return false;

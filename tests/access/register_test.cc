@@ -8,6 +8,7 @@
 
 #include "engine/access/access_file.h"
 #include "engine/access/changes.h"
+#include "wire/access_export.h"
 
 namespace sluice::access {
 namespace {
@@ -60,6 +61,19 @@ TEST_F(Registers, TheOfferOfADeposedLeaderNeverBecomesCurrent) {
   talk(0, 2);  // the new leader is lost
   EXPECT_FALSE(nodes_[0].is_behind());
   EXPECT_EQ(nodes_[0].held().current, next(2, "y"));
+}
+
+TEST_F(Registers, RestoredUsersReachOnlyNodesWhoseCatalogueHasThem) {
+  State restored = next(1, "x");
+  restored.mark = restored_mark(restored.mark);
+  nodes_[0] = Register(kNodes[0], Copy{restored});
+  talk(0, 1);
+  EXPECT_EQ(nodes_[1].held(), first_);
+  EXPECT_FALSE(nodes_[1].is_behind());
+  nodes_[2].on_committed(restored.mark);
+  EXPECT_TRUE(nodes_[2].is_behind()) << "the mark does not imply the users";
+  talk(0, 2);
+  EXPECT_EQ(nodes_[2].held().current, restored);
 }
 
 TEST_F(Registers, EachByteOfTheFileIsGuarded) {

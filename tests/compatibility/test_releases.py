@@ -104,6 +104,15 @@ class ClientsTest(ReleaseCase):
         self.operate(TODAY, cluster)
         self.bench(TODAY, old)
 
+    def test_nodes_of_0_2_0_hand_out_no_users(self):
+        tls, backup = os.path.join(self.directory, "tls"), os.path.join(self.directory, "backup")
+        self.sluice("tls", "init", "--dir", tls, check=0)
+        cluster = self.cluster_of(self.release("0.2.0"), size=1, tls_dir=f"{tls}/node-1")
+        run = ("backup", backup, "--tls-dir", f"{tls}/user-operator", *PATIENT)
+        self.assertIn("node 1 is too old", self.command(TODAY, cluster, *run, "--with-users", status=1).stderr)
+        self.command(TODAY, cluster, *run)
+        self.assertIn(b"was secure", self.sluice("restore", backup, "--check", check=0).stderr)
+
     def back_up(self, client, cluster):
         """`client` takes a backup of the cluster of use(), and today's program makes a new cluster from it."""
         backup = os.path.join(self.directory, "backup")

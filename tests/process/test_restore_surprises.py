@@ -1,5 +1,6 @@
 """What a restored cluster does differently from the old one, and what `restore` says about it."""
 
+import datetime
 import json
 import re
 import subprocess
@@ -9,6 +10,8 @@ from harness.copies import CopiesCase, at
 from harness.env import die_with_parent, seconds, wait_until
 from harness.faults import with_faults
 from harness.secure_case import SecureCase
+
+EXPORT = "export the users with their verifiers"
 
 
 class AgeLimitsTest(CopiesCase):
@@ -76,3 +79,83 @@ class SecureRestoreTest(CopiesCase, SecureCase):
         self.assertIn("mode is damaged", self.check(status=1))
         mode.unlink()  # as in a backup of version 0.2.0
         self.assertIn("probably secure", self.check())
+
+    def as_anna(self, tls, *arguments, check=0):
+        return self.run_as(tls / "public", *arguments, "--user=anna", "--password-file", self.password, check=check)
+
+    def test_a_restore_takes_the_newest_users(self):
+        self.secure_cluster(groups=2)
+        self.password = self.password_file("a long random password")
+        self.admin("user", "add", "anna", "--rights=read,append", "--on=1", "--connections=9",
+                   "--new-password-file", self.password)
+        self.admin("user", "add", "gone", "--rights=read", "--on=all")
+        self.run_as(self.operator, "append", "--group=1", stdin=b"secret")
+        self.admin("backup", self.store)
+        self.assertFalse((self.store / "users").exists())
+        earlier = datetime.datetime.now(datetime.timezone.utc).isoformat()
+        self.admin("backup", self.store, "--with-users")
+        self.wait_for_audit(event="change_access", user="operator", outcome="ok", detail=EXPORT)
+        self.admin("user", "remove", "gone")
+        self.admin("backup", self.store)
+        self.assertEqual((self.store / "users").stat().st_mode & 0o777, 0o600)
+        self.assertEqual([file.name for file in self.store.iterdir() if b"anna" in file.read_bytes()], ["users"])
+        users = json.loads(self.admin("user", "list", "--json"))["users"]
+
+        other = Path(self.directory, "other-tls")
+        self.sluice("tls", "init", "--dir", other, check=0)
+        self.operator = other / "user-operator"
+        new = self.cluster(2, start=False, name="new")
+        for node in new.nodes.values():
+            self.restore_node(node, "--to-time", earlier)
+        self.refused("--tls-dir", *new.nodes[1].arguments()[1:])
+        for node in new.nodes.values():
+            node.options["tls-dir"] = other / f"node-{node.id}"
+        found = self.sluice("doctor", "--data-dir", new.nodes[1].directory, "--tls-dir", other / "node-1").stdout
+        self.assertIn(b"the certificate expires on", found)
+        new.start()
+        self.assertEqual(json.loads(self.admin("user", "list", "--json"))["users"], users)
+        self.assertEqual(self.as_anna(other, "read", "--group=1", "--level=linearizable"), "secret\n")
+        self.as_anna(other, "read", "--group=0", check=1)
+        joined = new.join(**{"tls-dir": other / "node-3"})
+        wait_until(lambda: self.sluice("read", "--group=1", "--cluster", joined.address, "--tls-dir", other / "public",
+                                       "--user=anna", "--password-file", self.password).stdout == b"secret\n"
+                   and b"anna" in Path(joined.directory, "access").read_bytes(), "a new node has the users")
+        self.admin("user", "remove", "anna")
+        for node in new.nodes.values():
+            node.kill()
+        new.start()
+        self.assertEqual(self.users(), ["anonymous", "operator"])
+
+    def test_stale_users_need_an_option(self):
+        self.secure_cluster()
+        self.admin("user", "add", "keeper", "--rights=read,status", "--on=all")
+        self.admin("user", "add", "gone")
+        keeper, file = self.certificate("keeper"), self.store / "users"
+        self.assertIn("only an admin", self.run_as(keeper, "backup", self.store, "--with-users", check=1))
+        self.wait_for_audit(event="change_access", user="keeper", outcome="forbidden", detail=EXPORT)
+        self.assertFalse(file.exists())
+        self.admin("backup", self.store, "--with-users")
+        self.run_as(keeper, "backup", self.store)
+        self.assertIn("gets 3 users (admins: operator)", self.check())
+
+        self.admin("user", "remove", "gone")
+        self.assertIn("not the newest users", self.run_as(keeper, "backup", self.store, check=1))
+        self.assertIn("a removed user could return", self.check(status=1))
+        self.assertIn("add the users again", self.check("--partial", status=3))
+        self.assertIn("add the users again", self.check("--users=none"))
+        self.assertRegex(self.check("--users=stale"), "were changed.*\n.*gets 3 users")
+
+        self.admin("backup", self.store)
+        self.assertIn("gets 2 users", self.check())
+        mode = (self.store / "mode").read_bytes()
+        self.admin("backup", self.store)
+        (self.store / "mode").write_bytes(mode)  # as after a run of version 0.2.0
+        self.assertIn("did not record", self.check(status=1))
+
+        file.write_bytes(file.read_bytes().replace(b"keeper", b"keepeR"))
+        self.assertIn("users is damaged", self.check("--users=stale", status=1))
+        self.admin("backup", self.store)
+        self.assertIn("gets 2 users", self.check())
+        self.admin("access", "open", "--forget-users")
+        self.assertIn("has no users", self.admin("backup", self.store, "--with-users"))
+        self.assertNotIn("users", self.check())

@@ -8,6 +8,7 @@
 #include <map>
 #include <vector>
 
+#include "engine/access/access_file.h"
 #include "engine/io/make_io.h"
 #include "engine/shard/common/shard_options.h"
 #include "engine/storage/identity_version_3.h"
@@ -90,10 +91,20 @@ std::uint64_t write_logs(const std::string& directory, const Manifest& manifest,
   return content_checksum(ends) | 1;
 }
 
+/// Returns the new digest. It has the mark, which names the users and is no secret.
+std::uint64_t write_users(io::Io& io, const std::string& data_dir, const access::State& users,
+                          std::uint64_t digest) {
+  if (const std::string why = access::write_file(io, data_dir, {.current = users}); !why.empty())
+    throw Failure(why);
+  const std::vector<std::uint64_t> parts{digest, users.mark.origin, users.mark.revision};
+  return content_checksum(parts) | 1;
+}
+
 }  // namespace
 
 std::uint64_t restore_node(const std::string& directory, const Manifest& manifest, const Plan& plan,
-                           const Config& config, AgeLimits& ages) {
+                           const Config& config, AgeLimits& ages,
+                           const std::optional<access::State>& users) {
   check_shards(plan, config.shards);
   int error = 0;
   const auto made = io::make_io({}, error);
@@ -118,9 +129,9 @@ std::uint64_t restore_node(const std::string& directory, const Manifest& manifes
     streams.emplace_back(io, storage::shard_directory(config.data_dir, options.shard),
                          shard::segment_options(options));
   }
-  const std::uint64_t digest =
-      write_logs(directory, manifest, plan, config.data_dir, streams, ages);
+  std::uint64_t digest = write_logs(directory, manifest, plan, config.data_dir, streams, ages);
   streams.clear();
+  if (users) digest = write_users(io, config.data_dir, *users, digest);
   mark_directory(io, config.data_dir, {digest, plan.numbers});
   io.close(opened->lock);
   return digest;

@@ -9,6 +9,7 @@
 #include "tools/cli/usage.h"
 #include "tools/client/answers.h"
 #include "tools/client/members.h"
+#include "wire/access_export.h"
 
 namespace sluice::tools::backup {
 namespace {
@@ -77,6 +78,24 @@ AccessMark Remote::access_mark() const {
   const auto decoded = catalogue::decode(members_.catalogue);
   if (!decoded) throw Failure("the cluster is newer than this program: use that of its nodes");
   return decoded->access;
+}
+
+std::string Remote::export_users() {
+  // An older leader would only close the connection, and the client would ask until its time-out.
+  for (const client::Member& member : members_.members) {
+    if (member.state != client::Member::State::kVoter) continue;
+    loop_.client().figures(0, member.node, std::min(timeout_ms_, kStatusMsMax));
+    await();
+    if (!status_.figures.empty() && status_.figures.values(Figure::kAccessProblem).empty())
+      throw Failure(fmt::format("node {} is too old to hand them out: upgrade all nodes",
+                                member.node.value()));
+  }
+  loop_.client().access(0, {.change = access::kExportUsers, .timeout_ms = timeout_ms_});
+  await();
+  if (access_.code == Errc::kForbidden)
+    throw Failure("only an admin of all groups gets them, with TLS");
+  check(access_.code);
+  return std::move(access_.message);
 }
 
 bool Remote::takes_copies() {

@@ -40,6 +40,8 @@ class Remote : private client::Events {
   [[nodiscard]] Survey survey();
   /// Returns the mark of the users as of the last survey(). Every user may know it.
   [[nodiscard]] AccessMark access_mark() const;
+  /// Returns an AccessCopy with the verifiers (wire/access_export.h). It follows a survey().
+  [[nodiscard]] std::string export_users();
   /// False if a member that answers is too old for append_copies().
   [[nodiscard]] bool takes_copies();
   /// Throws if the user may see only some groups: the survey would lack the others.
@@ -94,6 +96,9 @@ class Remote : private client::Events {
   void on_members(std::uint64_t, const client::MembersOutcome& outcome) override {
     members_ = outcome;
   }
+  void on_access(std::uint64_t, const client::AccessOutcome& outcome) override {
+    access_ = outcome;
+  }
   void on_snapshot(std::uint64_t, const client::SnapshotPiece& piece) override {
     snapshot_ = piece;
   }
@@ -111,6 +116,7 @@ class Remote : private client::Events {
   client::SnapshotPiece snapshot_;
   client::NodeStatus status_;
   client::MembersOutcome members_;
+  client::AccessOutcome access_;
   std::map<GroupId, client::LogEndOutcome> ends_;
   std::map<GroupId, std::size_t> denials_;  // voters that do not know the group
 };

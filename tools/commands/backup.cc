@@ -8,12 +8,13 @@
 #include <set>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "tools/backup/group_list.h"
-#include "tools/backup/mode_file.h"
 #include "tools/backup/report.h"
 #include "tools/backup/taker.h"
+#include "tools/backup/users_file.h"
 #include "tools/cli/sizes.h"
 #include "tools/commands/backup_follower.h"
 #include "tools/commands/commands.h"
@@ -60,6 +61,9 @@ class BackupCommand : public Command {
         "verify", verify_, {"new", "all"},
         "the files that it reads back. new: those of this run; of earlier ones it checks "
         "only the sizes. all: the whole directory, also without --cluster");
+    options.flag("with-users", with_users_,
+                 "also keep the users, their rights and their password verifiers, in this run and "
+                 "later ones. It needs an admin of all groups");
     options.size("bytes-per-s", bytes_per_s_, {64u << 10},
                  "highest rate at which it reads from the cluster");
     options.size("part-bytes", part_bytes_, {4096},
@@ -209,7 +213,9 @@ class BackupCommand : public Command {
     } catch (const Stopped& why) {
       interrupt(store, why);
     }
-    backup::record_mode(directory_, store.manifest(), source.access_mark());
+    if (std::string why = backup::take_access(directory_, store.manifest(), source, with_users_);
+        !why.empty())
+      report.errors.push_back(std::move(why));
     report.added_bytes = store.added_bytes();
     report.failed = taker.failed();
     report.has_read_all = verify_ == "all" || old_parts == 0;
@@ -271,7 +277,7 @@ class BackupCommand : public Command {
   std::set<GroupId> only_groups_, except_groups_;
   backup::Keep keep_;
   std::string keep_age_, every_ = "1m", metrics_;
-  bool follow_ = false, list_ = false, strict_ = false, json_ = false;
+  bool follow_ = false, list_ = false, strict_ = false, json_ = false, with_users_ = false;
   std::string verify_ = "new", compress_ = "none";
   std::uint64_t bytes_per_s_ = 128u << 20;
   std::uint64_t part_bytes_ = 256u << 20;

@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <bit>
 #include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -11,9 +12,9 @@
 #include "engine/node/resources.h"
 #include "tools/backup/age_limits.h"
 #include "tools/backup/group_list.h"
-#include "tools/backup/mode_file.h"
 #include "tools/backup/new_node.h"
 #include "tools/backup/store.h"
+#include "tools/backup/users_file.h"
 #include "tools/cli/errors.h"
 #include "tools/cli/moment.h"
 #include "tools/cli/sizes.h"
@@ -62,6 +63,10 @@ class RestoreCommand : public Command {
     options.flag("partial", partial_,
                  "if damage or a gap keeps a group from its goal, restore what there is of it. The "
                  "exit status is 3 then");
+    options.choice("users", users_, {"newest", "stale", "none"},
+                   "the users of 'sluice backup --with-users'. newest: those of the last run, "
+                   "whatever --to-time says. stale: also if they were changed after the backup "
+                   "took them. none: leave them out");
     options.flag("suspend-retention", suspends_,
                  "lift the age limits of the restored groups, until 'sluice group set' sets them "
                  "again. Otherwise entries that are too old expire at the start");
@@ -73,7 +78,7 @@ class RestoreCommand : public Command {
     const backup::Manifest manifest = backup::read_manifest(directory_);
     if (!check_) check_node(manifest);
     backup::Plan plan = backup::plan_restore(directory_, manifest, goal);
-    note_protection(manifest, plan);
+    const auto users = backup::plan_access(directory_, manifest, wanted_users(), plan);
     if (check_) print_plan(plan);
     for (const auto* lines : {&plan.damage, &plan.notes, &plan.shortfalls}) {
       for (const std::string& line : *lines) fmt::print(stderr, "{}\n", line);
@@ -88,7 +93,7 @@ class RestoreCommand : public Command {
       print_ages(ages);
       print_verdict(manifest, goal, plan);
     } else {
-      restore(manifest, plan, ages);
+      restore(manifest, plan, ages, users);
       print_ages(ages);
     }
     return plan.shortfalls.empty() ? kExitOk : kExitPartial;
@@ -113,13 +118,9 @@ class RestoreCommand : public Command {
     return goal;
   }
 
-  void note_protection(const backup::Manifest& manifest, backup::Plan& plan) const {
-    const backup::RecordedMode mode = backup::read_mode(directory_, manifest);
-    if (!mode.damage.empty()) plan.damage.push_back(mode.damage);
-    if (const std::string text = backup::protection_text(mode, manifest); !text.empty())
-      plan.notes.push_back(text +
-                           ". Start the new nodes with --tls-dir, and add the users again. Without "
-                           "--tls-dir the new cluster is open to everybody");
+  [[nodiscard]] backup::UsersWanted wanted_users() const {
+    if (users_ == "none") return backup::UsersWanted::kNone;
+    return users_ == "stale" ? backup::UsersWanted::kStale : backup::UsersWanted::kNewest;
   }
 
   void check_node(const backup::Manifest& manifest) {
@@ -143,14 +144,15 @@ class RestoreCommand : public Command {
       throw Failure(config_.data_dir + " is not empty: a restore overwrites nothing");
   }
 
-  void restore(const backup::Manifest& manifest, const backup::Plan& plan,
-               backup::AgeLimits& ages) {
+  void restore(const backup::Manifest& manifest, const backup::Plan& plan, backup::AgeLimits& ages,
+               const std::optional<access::State>& users) {
     const bool large = plan.batch_bytes_max > config_.batch_bytes_max;
     if (large) config_.batch_bytes_max = std::bit_ceil(plan.batch_bytes_max);
     fit_to_batch(config_);
     raise_descriptor_limit();
     require_unused();  // the plan may have taken long
-    const std::uint64_t digest = backup::restore_node(directory_, manifest, plan, config_, ages);
+    const std::uint64_t digest =
+        backup::restore_node(directory_, manifest, plan, config_, ages, users);
     fmt::print(
         "restored {} for node {} of cluster {}, on {}; all its nodes need the digest {:016x}\n",
         counted(plan.logs.size(), "group"), node_, config_.cluster_name,
@@ -191,6 +193,7 @@ class RestoreCommand : public Command {
   }
 
   std::string directory_, to_time_;
+  std::string users_ = "newest";
   std::vector<std::string> to_index_, except_;
   bool check_ = false, partial_ = false, suspends_ = false;
   std::uint32_t node_ = 1;

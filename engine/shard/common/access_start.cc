@@ -11,6 +11,7 @@
 #include "engine/access/register.h"
 #include "engine/storage/identity.h"
 #include "engine/storage/restore_mark.h"
+#include "wire/access_export.h"
 
 namespace sluice::shard {
 namespace {
@@ -50,6 +51,14 @@ std::expected<AccessStart, std::string> start_access(io::Io& io, const Config& c
       founds && (*node)->origin() != 0 && has_never_run(io, config, first_stream);
   if (begins_secure) {
     members.access = {.revision = 1, .origin = (*node)->origin(), .mode = AccessMode::kSecure};
+  }
+  if (AccessMark& mark = stored->current.mark; access::is_restored(mark)) {
+    // Users from a backup belong to the cluster that their node founds, with any authority.
+    if (begins_secure) mark.origin = (*node)->origin();
+    if (!founds && mark > members.access) {
+      return std::unexpected(config.data_dir +
+                             " was restored with users that this cluster does not have: empty it");
+    }
   }
   access::Register users(config.node_id, *stored);
   users.on_committed(members.access);

@@ -1,0 +1,149 @@
+#include "tools/backup/users_file.h"
+
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+
+#include <algorithm>
+#include <cerrno>
+#include <cstring>
+#include <expected>
+#include <filesystem>
+#include <utility>
+#include <vector>
+
+#include "engine/access/access_file.h"
+#include "engine/access/rights.h"
+#include "tools/backup/mode_file.h"
+#include "tools/cli/files.h"
+#include "tools/cli/sizes.h"
+#include "tools/cli/text.h"
+#include "wire/access_export.h"
+
+namespace sluice::tools::backup {
+namespace {
+
+bool has_users_file(const std::string& directory) {
+  std::error_code error;
+  return std::filesystem::exists(std::filesystem::symlink_status(directory + "/users", error));
+}
+
+/// The error is a sentence.
+std::expected<access::State, std::string> read_users(const std::string& directory) {
+  const std::string path = directory + "/users";
+  const auto text = read_text_file(path);
+  if (!text) return std::unexpected(fmt::format("cannot read {}: {}", path, std::strerror(errno)));
+  auto copy = access::decode_file(as_bytes(*text));
+  if (!copy || copy->current.mark.is_open()) return std::unexpected(path + " is damaged");
+  return std::move(copy->current);
+}
+
+/// Users that were taken after the last run are newer than its mark.
+bool are_newest(const access::State& users, const AccessMark& mark) {
+  return users.mark == mark ||
+         (users.mark.origin == mark.origin && users.mark.revision > mark.revision);
+}
+
+/// Returns an empty string if the users are not stale.
+std::string why_stale(const access::State& users, const RecordedMode& mode) {
+  if (!mode.is_current) return "the last run did not record if the users have changed";
+  if (are_newest(users, *mode.mark)) return {};
+  return "the users were changed after the backup took them";
+}
+
+/// Returns their mark. Throws Failure.
+AccessMark take_users(const std::string& directory, Remote& source) {
+  const AccessMark mark = source.access_mark();
+  const auto copy = access::decode_copy(as_bytes(source.export_users()));
+  if (!copy || copy->current.mark.is_open() || !are_newest(copy->current, mark))
+    throw Failure("the leader or the mode changed meanwhile");
+  replace_side_file(directory, "users", access::encode_file(*copy), 0600);
+  return copy->current.mark;
+}
+
+std::string restored_users_text(const access::State& users) {
+  std::vector<std::string> admins;
+  for (const access::User& user : users.users) {
+    if (access::Rights{{}, user.grants}.on_all(Grant::kAdmin)) admins.push_back(user.name);
+  }
+  return fmt::format(
+      "the new cluster is secure, and gets {} (admins: {}). Its nodes start only with --tls-dir{}",
+      counted(users.users.size() - 1, "user"), fmt::join(admins, ", "),  // without anonymous
+      users.mark.mode == AccessMode::kBoth
+          ? ". 'sluice access both' admits clients without a login again"
+          : "");
+}
+
+std::optional<access::State> choose_users(const std::string& directory, const RecordedMode& mode,
+                                          UsersWanted wanted, Plan& plan) {
+  if (wanted == UsersWanted::kNone) return std::nullopt;
+  // A cluster that was opened again has forgotten its users.
+  const bool has_none = !has_users_file(directory) || (mode.is_current && mode.mark->is_open());
+  if (has_none && wanted == UsersWanted::kNewest) return std::nullopt;
+  auto users = read_users(directory);
+  if (!users) {
+    plan.shortfalls.push_back(users.error() + ". --users none or --partial leaves the users out");
+    return std::nullopt;
+  }
+  const std::string stale = why_stale(*users, mode);
+  if (stale.empty()) return *std::move(users);
+  if (wanted == UsersWanted::kNewest) {
+    plan.shortfalls.push_back(stale +
+                              ", so a removed user could return. --users none or --partial leaves "
+                              "the users out, and --users stale takes them");
+    return std::nullopt;
+  }
+  plan.notes.push_back(stale + ": check 'sluice user list' before clients connect");
+  return *std::move(users);
+}
+
+}  // namespace
+
+std::string take_access(const std::string& directory, const Manifest& manifest, Remote& source,
+                        bool is_asked) {
+  AccessMark mark = source.access_mark();
+  // A node that lags must not make stale users look new again.
+  if (!mark.is_open() && has_users_file(directory))
+    mark = std::max(mark, read_mode(directory, manifest).mark.value_or(mark));
+  // This comes first, so that a crash leaves no stale users that look new.
+  record_mode(directory, manifest, mark);
+  if (mark.is_open()) {
+    if (is_asked) fmt::print(stderr, "--with-users: the cluster is open, so it has no users\n");
+    return {};
+  }
+  if (!is_asked) {
+    if (!has_users_file(directory)) return {};
+    if (const auto users = read_users(directory); users && users->mark == mark) return {};
+  }
+  try {
+    if (const AccessMark taken = take_users(directory, source); taken != mark)
+      record_mode(directory, manifest, taken);
+  } catch (const Stopped&) {
+    throw;
+  } catch (const Failure& why) {
+    return fmt::format("the backup has the entries, but not the newest users: {}{}", why.what(),
+                       is_asked ? ""
+                                : ". An earlier run had --with-users: repeat that, or delete " +
+                                      directory + "/users");
+  }
+  return {};
+}
+
+std::optional<access::State> plan_access(const std::string& directory, const Manifest& manifest,
+                                         UsersWanted wanted, Plan& plan) {
+  const RecordedMode mode = read_mode(directory, manifest);
+  if (!mode.damage.empty()) plan.damage.push_back(mode.damage);
+  std::optional<access::State> users = choose_users(directory, mode, wanted, plan);
+  const std::string protection = protection_text(mode, manifest);
+  if (users) {
+    plan.notes.push_back((protection.empty() ? "" : protection + "; ") +
+                         restored_users_text(*users));
+    users->mark = access::restored_mark(users->mark);
+  } else if (!protection.empty()) {
+    plan.notes.push_back(protection +
+                         ". Start the new nodes with --tls-dir, and add the users again. Without "
+                         "--tls-dir the new cluster is open to everybody");
+  }
+  return users;
+}
+
+}  // namespace sluice::tools::backup
