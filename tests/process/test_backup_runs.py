@@ -48,13 +48,15 @@ class BackupRunsTest(CopiesCase):
         self.assertEqual(found["ok"], status == 0)
         return found
 
-    def assert_periods_are_exact(self) -> list[dict]:
+    def assert_periods_are_exact(self, begins_earlier: bool = False) -> list[dict]:
         """A restore takes both ends of each listed period, and refuses the times beside them."""
         periods = self.report("--list")["restorable"]
         for period in periods:
             for end, outwards in (("from", -1), ("to", 1)):
                 self.sluice("restore", self.store, "--check", "--to-time", period[end], check=0)
-                self.sluice("restore", self.store, "--check", "--to-time", moved(period[end], outwards), check=1)
+                works = begins_earlier and period[end] == periods[0]["from"]
+                self.sluice("restore", self.store, "--check", "--to-time", moved(period[end], outwards),
+                            check=0 if works else 1)
         return periods
 
     def manifest(self) -> dict:
@@ -71,11 +73,12 @@ class BackupRunsTest(CopiesCase):
     def parts(self) -> dict[str, bytes]:
         return {part.name: part.read_bytes() for part in self.store.glob("*.part")}
 
-    def lose(self, cluster, group: int) -> int:
-        """Makes a gap, and returns its last index."""
+    def lose(self, cluster, group: int) -> dict:
+        """Makes a gap, and returns it as --json does. Each append begins with the epoch of its producer."""
         lost = self.lines(cluster, group, "in no backup")
-        self.trim(cluster, group, self.lines(cluster, group, "after the gap"))
-        return lost
+        kept = self.lines(cluster, group, "after the gap")
+        self.trim(cluster, group, kept)
+        return {"group": group, "first": lost - 1, "last": kept - 1, "offsets": False}
 
     def test_a_terminal_shows_the_progress_of_the_run(self) -> None:
         source = self.cluster(1, groups=2)
@@ -105,7 +108,7 @@ class BackupRunsTest(CopiesCase):
         self.assertEqual((first["cluster"], first["groups"], first["added_entries"], first["verified"], first["gaps"]),
                          (source.name, 3, 1, "all", []))
         lost = self.lose(source, 1)
-        self.assertEqual(self.report(*at(source))["gaps"], [{"group": 1, "first": lost, "last": lost, "offsets": False}])
+        self.assertEqual(self.report(*at(source))["gaps"], [lost])
         self.lose(source, 1)
         self.assertEqual(self.report(*at(source), "--strict", status=1)["added_entries"], 1)
         self.assertEqual(self.report(*at(source), "--strict", "--except=2")["left_out"], [2])
@@ -117,7 +120,7 @@ class BackupRunsTest(CopiesCase):
         self.assertIn(b"were trimmed", run.stderr.readline())
         run.terminate()
         self.assertEqual(run.wait(seconds(30)), 1)
-        self.assertEqual([gap["last"] for gap in self.report(*at(source), "--strict", status=1)["gaps"]], [lost])
+        self.assertEqual(self.report(*at(source), "--strict", status=1)["gaps"], [lost])
         self.report(*at(source), "--strict")
 
     def test_the_list_and_the_verification_need_no_cluster(self) -> None:
@@ -134,8 +137,7 @@ class BackupRunsTest(CopiesCase):
                          [[run[key] for key in ("time", "added_entries", "added_bytes", "left_out")] for run in runs])
         before, after = self.assert_periods_are_exact()
         self.assertEqual([before["to"], after["to"]], [run["time"] for run in runs[:2]])
-        self.assertEqual(listed["gaps"], [{"group": 1, "first": lost, "last": lost, "offsets": False,
-                                           "from": moved(before["to"], 1), "to": moved(after["from"], -1)}])
+        self.assertEqual(listed["gaps"], [{**lost, "from": moved(before["to"], 1), "to": moved(after["from"], -1)}])
         self.assertIn(f"from {after['from']} to", self.sluice("backup", self.store, "--list", check=0).stdout.decode())
         self.report("--list", "--strict", status=1)
 
@@ -213,13 +215,14 @@ class BackupRunsTest(CopiesCase):
         self.assertEqual(new.control.append("x", group=3)["code"], "unknown_group")
 
     def test_expiry_survives_crashes_and_spares_readers_and_damage(self) -> None:
-        source = self.cluster(1)
+        source = self.cluster(1, groups=2)
         self.lines(source, 0, "needed " * 1000)  # its part stays as it is
+        self.lines(source, 1, "one")
         small = ("--part-bytes=4KiB", "--keep-runs=1")
-        self.report(*at(source))
-        self.trim(source, 0, self.lines(source, 0, "one") + 1)
-        self.lines(source, 0, "two " * 2000)
         self.report(*at(source), small[0])
+        kept = self.lines(source, 1, "two " * 2000)
+        self.report(*at(source), small[0])
+        self.trim(source, 1, kept)
         self.lines(source, 0, "three")
         self.report(*at(source))
         digest, old_parts, old = self.digest(), self.parts(), (self.store / "manifest").read_bytes()
@@ -261,7 +264,7 @@ class BackupRunsTest(CopiesCase):
         for command in (b"plain", b"snapshot", b"snapshot", b"plain", b"snapshot"):
             propose(command)
             times.append(self.report(*at(source))["time"])
-        periods = self.assert_periods_are_exact()
+        periods = self.assert_periods_are_exact(begins_earlier=True)  # a state exists before its first entry
         digests = [self.digest("--to-time", one) for one in times[3:]]
         self.assertGreater(self.report("--keep-runs=2")["freed_bytes"], 50_000)
         self.assertEqual([self.digest("--to-time", one) for one in times[3:]], digests)
@@ -299,3 +302,16 @@ class BackupRunsTest(CopiesCase):
         self.assertEqual(follower.wait(seconds(30)), 1)  # for the gap
         self.assertEqual(sum(len(json.loads(line)["gaps"]) for line in follower.stdout), 1)
         self.assertEqual(self.data(self.restored(), 0), ["after the gap", "new"])
+
+    def test_follow_outlasts_a_write_error_and_ends_with_the_status_of_its_last_run(self) -> None:
+        source, obstacle = self.cluster(1), self.store / "manifest.new"
+        obstacle.mkdir(parents=True)
+        for is_fixed in (False, True):
+            follower = self.spawn("backup", self.store, *at(source), "--follow", "--every=1s", "--json",
+                                  stdout=subprocess.PIPE, stderr=subprocess.PIPE)
+            self.assertIn(b"manifest.new", follower.stderr.readline())
+            if is_fixed:
+                obstacle.rmdir()
+                self.assertTrue(json.loads(follower.stdout.readline())["ok"])
+            follower.terminate()
+            self.assertEqual(follower.wait(seconds(30)), 0 if is_fixed else 1)

@@ -77,6 +77,7 @@ class SecureRestoreTest(CopiesCase, SecureCase):
         self.assertEqual(json.loads(mode.read_text().splitlines()[0])["mode"], "open")
         mode.write_text(mode.read_text().replace("open", "both"))
         self.assertIn("mode is damaged", self.check(status=1))
+        self.refused("mode is damaged", "backup", self.store, "--verify=all")
         mode.unlink()  # as in a backup of version 0.2.0
         self.assertIn("probably secure", self.check())
 
@@ -137,10 +138,17 @@ class SecureRestoreTest(CopiesCase, SecureCase):
         self.admin("backup", self.store, "--with-users")
         self.run_as(keeper, "backup", self.store)
         self.assertIn("gets 3 users (admins: operator)", self.check())
+        for name in ("mode.new", "manifest.new"):  # a run that fails at any of its last writes leaves them current
+            (self.store / name).mkdir()
+            self.run_as(keeper, "backup", self.store, check=1)
+            (self.store / name).rmdir()
+            self.assertIn("gets 3 users", self.check())
 
         self.admin("user", "remove", "gone")
         self.assertIn("not the newest users", self.run_as(keeper, "backup", self.store, check=1))
         self.assertIn("a removed user could return", self.check(status=1))
+        for option in ("--verify=all", "--list"):
+            self.refused("a restore refuses them", "backup", self.store, option)
         self.assertIn("add the users again", self.check("--partial", status=3))
         self.assertIn("add the users again", self.check("--users=none"))
         self.assertRegex(self.check("--users=stale"), "were changed.*\n.*gets 3 users")
@@ -154,7 +162,9 @@ class SecureRestoreTest(CopiesCase, SecureCase):
 
         file.write_bytes(file.read_bytes().replace(b"keeper", b"keepeR"))
         self.assertIn("users is damaged", self.check("--users=stale", status=1))
+        self.refused("users is damaged", "backup", self.store, "--verify=all")
         self.admin("backup", self.store)
+        self.sluice("backup", self.store, "--verify=all", check=0)
         self.assertIn("gets 2 users", self.check())
         self.admin("access", "open", "--forget-users")
         self.assertIn("has no users", self.admin("backup", self.store, "--with-users"))

@@ -4,12 +4,14 @@
 #include <fmt/format.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <cerrno>
 #include <cstdio>
 #include <cstring>
 #include <string_view>
 
 #include "tools/backup/file.h"
+#include "tools/backup/store.h"
 #include "tools/cli/errors.h"
 #include "tools/cli/files.h"
 #include "tools/cli/json.h"
@@ -32,7 +34,7 @@ std::optional<RecordedMode> decode_mode(std::string_view text, const Manifest& m
     const AccessMark mark{
         json.at("revision").get<std::uint64_t>(), json.at("term").get<std::uint64_t>(),
         json.at("attempt").get<std::uint32_t>(), json.at("origin").get<std::uint64_t>(), mode};
-    // In a copy of the directory, this file can be newer than the manifest.
+    // This file is written first, so it can be newer than the manifest.
     return RecordedMode{mark, json.at("time_ns").get<std::uint64_t>() >= manifest.time_ns};
   }
   return std::nullopt;
@@ -42,11 +44,13 @@ std::optional<RecordedMode> decode_mode(std::string_view text, const Manifest& m
 
 }  // namespace
 
-void record_mode(const std::string& directory, const Manifest& manifest, const AccessMark& mark) {
+void record_mode(const std::string& directory, const Manifest& manifest, std::uint64_t time_ns,
+                 const AccessMark& mark) {
   if (mark.revision == 0 && manifest.origin == 0) return;  // nothing suggests a closed cluster
+  time_ns = std::max(time_ns, manifest.time_ns);  // the run may not end, and a clock may go back
   const Json json = {
       {"mode", mode_name(mark.mode)}, {"revision", mark.revision}, {"term", mark.term},
-      {"attempt", mark.attempt},      {"origin", mark.origin},     {"time_ns", manifest.time_ns}};
+      {"attempt", mark.attempt},      {"origin", mark.origin},     {"time_ns", time_ns}};
   replace_side_file(directory, "mode", as_bytes(with_checksum(json.dump() + "\n")), 0640);
 }
 
@@ -67,7 +71,7 @@ std::string protection_text(const RecordedMode& mode, const Manifest& manifest) 
 }
 
 void replace_side_file(const std::string& directory, const std::string& name,
-                       std::span<const std::byte> bytes, mode_t permissions) {
+                       std::span<const std::byte> bytes, mode_t permissions) try {
   const std::string path = directory + "/" + name, temporary = path + ".new";
   const auto require = [](int result, const std::string& file) {
     if (result < 0) throw Failure(fmt::format("cannot write {}: {}", file, std::strerror(errno)));
@@ -81,6 +85,8 @@ void replace_side_file(const std::string& directory, const std::string& name,
   file.sync();
   require(std::rename(temporary.c_str(), path.c_str()), path);
   File(directory, O_RDONLY).sync();
+} catch (const Failure& why) {
+  throw StoreFailure(why.what());
 }
 
 }  // namespace sluice::tools::backup

@@ -5,6 +5,7 @@
 #include <sys/types.h>
 
 #include <cstddef>
+#include <cstdint>
 #include <optional>
 #include <span>
 #include <string>
@@ -14,8 +15,9 @@
 
 namespace sluice::tools::backup {
 
-/// Call it when a run has ended, and still has the lock. Throws Failure.
-void record_mode(const std::string& directory, const Manifest& manifest, const AccessMark& mark);
+/// Call it just before the run of `time_ns` ends. Throws StoreFailure.
+void record_mode(const std::string& directory, const Manifest& manifest, std::uint64_t time_ns,
+                 const AccessMark& mark);
 
 struct RecordedMode {
   std::optional<AccessMark> mark{};
@@ -27,7 +29,7 @@ struct RecordedMode {
 /// Returns the beginning of a sentence: "the old cluster was secure". Empty: it was open.
 [[nodiscard]] std::string protection_text(const RecordedMode& mode, const Manifest& manifest);
 
-/// Replaces a file beside the manifest, atomically and durably. Throws Failure.
+/// Replaces a file beside the manifest, atomically and durably. Throws StoreFailure.
 void replace_side_file(const std::string& directory, const std::string& name,
                        std::span<const std::byte> bytes, mode_t permissions);
 

@@ -287,11 +287,13 @@ void StoreWriter::add(const Record& record) try {
   throw StoreFailure(why.what());
 }
 
-void StoreWriter::close_part() {
+void StoreWriter::close_part() try {
   if (!part_) return;
   part_->finish();
   part_.reset();
   write_manifest();
+} catch (const Failure& why) {
+  throw StoreFailure(why.what());
 }
 
 bool StoreWriter::delete_unnamed_parts() const {
@@ -319,7 +321,7 @@ bool StoreWriter::delete_unnamed_parts() const {
   return true;
 }
 
-void StoreWriter::write_manifest() {
+void StoreWriter::write_manifest() try {
   const std::string text = encode_manifest(manifest_);
   const std::string temporary = directory_ + "/manifest.new";
   for (const char* name : {"/manifest", "/manifest.copy"}) {
@@ -329,6 +331,8 @@ void StoreWriter::write_manifest() {
     std::filesystem::rename(temporary, directory_ + name);
     File(directory_, O_RDONLY).sync();
   }
+} catch (const std::runtime_error& why) {  // also that of the rename
+  throw StoreFailure(why.what());
 }
 
 }  // namespace sluice::tools::backup

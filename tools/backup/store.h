@@ -91,9 +91,9 @@ class StoreWriter {
 
   /// Without a cluster in a new directory.
   [[nodiscard]] Manifest& manifest() { return manifest_; }
+  /// It throws StoreFailure, as do add() and close_part().
   void write_manifest();
   /// Precondition: manifest() describes the backup with this record, and with no later one.
-  /// Throws StoreFailure.
   void add(const Record& record);
   /// Keeps the records so far, also if the run does not end.
   void close_part();

@@ -36,7 +36,8 @@ void print_gap(const Gap& gap) {
 
 }  // namespace
 
-std::uint64_t Taker::run(const std::vector<GroupId>& only, const std::set<GroupId>& except) {
+std::uint64_t Taker::run(const std::vector<GroupId>& only, const std::set<GroupId>& except,
+                         const std::function<void(std::uint64_t time_ns)>& before_end) {
   const std::uint64_t began_ns = source_.wall_ns();
   except_ = except;
   survey_ = source_.survey();
@@ -45,7 +46,10 @@ std::uint64_t Taker::run(const std::vector<GroupId>& only, const std::set<GroupI
   match_cluster(only);
   // This run answers for the gaps of an interrupted one.
   if (manifest_.whole_parts == manifest_.parts.size()) manifest_.gaps.clear();
-  for (const Gap& gap : manifest_.gaps) print_gap(gap);
+  for (const Gap& gap : manifest_.gaps) {
+    print_gap(gap);
+    after_gap_.insert(gap.group);
+  }
   take_groups(kNoCut);
   // This follows the comparison of the logs, so that a refused cluster leaves no identity behind.
   if (manifest_.founding == 0) manifest_.founding = survey_.founding;
@@ -57,14 +61,14 @@ std::uint64_t Taker::run(const std::vector<GroupId>& only, const std::set<GroupI
   survey_ = source_.survey();
   match_founding();
   take_groups(cut_ns);
+  bar_.clear();
   if (cut_ns > now_ns + kClockSkewNsMax) {
-    bar_.clear();
     fmt::print(stderr, "an entry has the time {}, which is in the future: check the clocks\n",
                moment_text(cut_ns));
     cut_ns = now_ns;  // the backup cannot have the entries up to that time
   }
+  before_end(cut_ns);
   end_run(cut_ns);
-  bar_.clear();
   return entries_;
 }
 

@@ -9,6 +9,7 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <set>
 #include <string>
@@ -26,8 +27,10 @@ class Taker {
       : source_(source), store_(store), manifest_(store.manifest()) {}
 
   /// `only`: rising; empty: as before, or all. Returns the number of new entries of clients.
-  /// The run leaves out the groups of `except`, and those that fail.
-  std::uint64_t run(const std::vector<GroupId>& only, const std::set<GroupId>& except);
+  /// The run leaves out the groups of `except`, and those that fail. `before_end` gets the time of
+  /// the run. What it writes is there whenever the run has ended.
+  std::uint64_t run(const std::vector<GroupId>& only, const std::set<GroupId>& except,
+                    const std::function<void(std::uint64_t time_ns)>& before_end);
   /// Returns the reason for each group that failed.
   [[nodiscard]] const std::map<GroupId, std::string>& failed() const { return failed_; }
 

@@ -27,6 +27,11 @@ bool has_users_file(const std::string& directory) {
   return std::filesystem::exists(std::filesystem::symlink_status(directory + "/users", error));
 }
 
+/// A cluster that was opened again has forgotten its users.
+bool has_users(const std::string& directory, const RecordedMode& mode) {
+  return has_users_file(directory) && !(mode.is_current && mode.mark->is_open());
+}
+
 /// The error is a sentence.
 std::expected<access::State, std::string> read_users(const std::string& directory) {
   const std::string path = directory + "/users";
@@ -76,9 +81,7 @@ std::string restored_users_text(const access::State& users) {
 std::optional<access::State> choose_users(const std::string& directory, const RecordedMode& mode,
                                           UsersWanted wanted, Plan& plan) {
   if (wanted == UsersWanted::kNone) return std::nullopt;
-  // A cluster that was opened again has forgotten its users.
-  const bool has_none = !has_users_file(directory) || (mode.is_current && mode.mark->is_open());
-  if (has_none && wanted == UsersWanted::kNewest) return std::nullopt;
+  if (!has_users(directory, mode) && wanted == UsersWanted::kNewest) return std::nullopt;
   auto users = read_users(directory);
   if (!users) {
     plan.shortfalls.push_back(users.error() + ". --users none or --partial leaves the users out");
@@ -98,14 +101,14 @@ std::optional<access::State> choose_users(const std::string& directory, const Re
 
 }  // namespace
 
-std::string take_access(const std::string& directory, const Manifest& manifest, Remote& source,
-                        bool is_asked) {
+std::string take_access(const std::string& directory, const Manifest& manifest,
+                        std::uint64_t time_ns, Remote& source, bool is_asked) {
   AccessMark mark = source.access_mark();
   // A node that lags must not make stale users look new again.
   if (!mark.is_open() && has_users_file(directory))
     mark = std::max(mark, read_mode(directory, manifest).mark.value_or(mark));
   // This comes first, so that a crash leaves no stale users that look new.
-  record_mode(directory, manifest, mark);
+  record_mode(directory, manifest, time_ns, mark);
   if (mark.is_open()) {
     if (is_asked) fmt::print(stderr, "--with-users: the cluster is open, so it has no users\n");
     return {};
@@ -116,7 +119,7 @@ std::string take_access(const std::string& directory, const Manifest& manifest, 
   }
   try {
     if (const AccessMark taken = take_users(directory, source); taken != mark)
-      record_mode(directory, manifest, taken);
+      record_mode(directory, manifest, time_ns, taken);
   } catch (const Stopped&) {
     throw;
   } catch (const Failure& why) {
@@ -126,6 +129,18 @@ std::string take_access(const std::string& directory, const Manifest& manifest, 
                                       directory + "/users");
   }
   return {};
+}
+
+void verify_access(const std::string& directory, const Manifest& manifest,
+                   std::vector<std::string>& damage, std::vector<std::string>& errors) {
+  const RecordedMode mode = read_mode(directory, manifest);
+  if (!mode.damage.empty()) damage.push_back(mode.damage + ": the next run writes it again");
+  if (!has_users(directory, mode)) return;
+  if (const auto users = read_users(directory); !users) {
+    damage.push_back(users.error() + ": the next run of an admin writes it again");
+  } else if (const std::string stale = why_stale(*users, mode); !stale.empty()) {
+    errors.push_back(stale + ", so a restore refuses them: let an admin take the next run");
+  }
 }
 
 std::optional<access::State> plan_access(const std::string& directory, const Manifest& manifest,

@@ -131,6 +131,7 @@ class BackupCommand : public Command {
       return report;
     });
     std::vector<std::string> errors;
+    if (follower.is_failing()) errors.emplace_back("the last run failed");
     judge_gaps(gaps, errors);
     return conclude(errors);
   }
@@ -152,8 +153,9 @@ class BackupCommand : public Command {
 
   [[nodiscard]] int list() const {
     const backup::Manifest manifest = ended_manifest();
-    const backup::History history = backup::read_history(directory_, manifest);
+    backup::History history = backup::read_history(directory_, manifest);
     std::vector<std::string> errors;
+    backup::verify_access(directory_, manifest, history.damage, errors);
     if (!history.damage.empty()) errors.emplace_back(kDamaged);
     std::vector<backup::Gap> gaps;
     for (const auto& one : history.gaps) gaps.push_back(one.gap);
@@ -175,6 +177,7 @@ class BackupCommand : public Command {
       report.damage =
           backup::find_damage(directory_, report.manifest, report.manifest.parts.size(), [] {});
       if (const auto copy = backup::find_damaged_copy(directory_)) report.damage.push_back(*copy);
+      backup::verify_access(directory_, report.manifest, report.damage, report.errors);
     }
     if (!report.damage.empty()) report.errors.emplace_back(kDamaged);
     if (!keep_.is_everything() && report.errors.empty()) {
@@ -206,16 +209,19 @@ class BackupCommand : public Command {
     const std::size_t old_parts = store.manifest().parts.size();
     backup::Taker taker(source, store);
     backup::RunReport report;
+    const auto take_access = [&](std::uint64_t time_ns) {
+      std::string why =
+          backup::take_access(directory_, store.manifest(), time_ns, source, with_users_);
+      if (!why.empty()) report.errors.push_back(std::move(why));
+    };
     try {
-      report.entries = taker.run({only_groups_.begin(), only_groups_.end()}, except_groups_);
+      report.entries =
+          taker.run({only_groups_.begin(), only_groups_.end()}, except_groups_, take_access);
     } catch (const backup::Unavailable& why) {
       interrupt(store, why);
     } catch (const Stopped& why) {
       interrupt(store, why);
     }
-    if (std::string why = backup::take_access(directory_, store.manifest(), source, with_users_);
-        !why.empty())
-      report.errors.push_back(std::move(why));
     report.added_bytes = store.added_bytes();
     report.failed = taker.failed();
     report.has_read_all = verify_ == "all" || old_parts == 0;

@@ -53,7 +53,9 @@ bool BackupFollower::try_run(const Run& run) try {
     expiry_ns_ = began_ns;
   }
   entries_ += report.entries;
-  gaps_ += backup::count_losses(report.manifest.gaps);
+  const std::size_t gaps = backup::count_losses(report.manifest.gaps);
+  if (gaps > 0) gap_ns_ = monotonic_ns();
+  gaps_ += gaps;
   size_bytes_ = backup::size_of_parts(report.manifest, report.manifest.parts.size());
   is_failing_ = !report.errors.empty();
   ++runs_;
@@ -86,7 +88,12 @@ HttpAnswer BackupFollower::answer(std::string_view path) const {
                          double unit = 1) {
     return single_metric(name, help, static_cast<double>(value) / unit);
   };
-  const std::uint64_t complete_ns = complete_ns_;
+  const std::uint64_t complete_ns = complete_ns_, gap_ns = gap_ns_;
+  // The counter would not do for an alert: the first run often finds a gap before the first scrape.
+  const std::string gap_age =
+      gap_ns == 0 ? ""
+                  : metric("sluice_backup_gap_age_seconds", "Time since a run found a gap.",
+                           monotonic_ns() - gap_ns, 1e9);
   return {200,
           metric("sluice_backup_age_seconds",
                  "Time since the beginning of the last run that ended without a failed group.",
@@ -99,7 +106,7 @@ HttpAnswer BackupFollower::answer(std::string_view path) const {
               metric("sluice_backup_gaps_total", "Gaps, except those of offsets groups.", gaps_) +
               metric("sluice_backup_size_bytes", "Size of the backup after the last run.",
                      size_bytes_) +
-              process_metrics(),
+              gap_age + process_metrics(),
           kPrometheusType};
 }
 

@@ -28,6 +28,8 @@ class BackupFollower {
 
   /// Returns the number of gaps that have cost entries. Throws a Failure that waiting cannot fix.
   std::uint64_t follow(const Run& run);
+  /// True if the last run failed. One that a signal has stopped does not count.
+  [[nodiscard]] bool is_failing() const { return is_failing_; }
 
  private:
   /// Returns false if the run did not end.
@@ -45,6 +47,7 @@ class BackupFollower {
 
   std::atomic<std::uint64_t> complete_ns_ = 0;  // of monotonic_ns(), modulo 2^64
   std::atomic<std::uint64_t> runs_ = 0, entries_ = 0, gaps_ = 0, size_bytes_ = 0;
+  std::atomic<std::uint64_t> gap_ns_ = 0;  // of monotonic_ns(), when a run found a gap; 0: never
   std::atomic<bool> is_failing_ = false;
 };
 

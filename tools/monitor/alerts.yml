@@ -231,7 +231,7 @@ groups:
           summary: "The runs of the backup at {{ $labels.instance }} fail. Read the log of sluice backup."
 
       - alert: SluiceBackupGap
-        expr: increase(sluice_backup_gaps_total[1h]) > 0
+        expr: sluice_backup_gap_age_seconds < 3600
         labels: {severity: warning}
         annotations:
           summary: "Entries were trimmed before the backup at {{ $labels.instance }} had them. Run sluice backup --list."

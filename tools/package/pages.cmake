@@ -6,7 +6,8 @@ file(REAL_PATH ${CMAKE_CURRENT_LIST_DIR}/../.. SLUICE_SOURCES)
 file(GLOB SLUICE_PAGES RELATIVE ${SLUICE_SOURCES} ${SLUICE_SOURCES}/*.md)
 list(REMOVE_ITEM SLUICE_PAGES README.md CONTRIBUTING.md)
 list(APPEND SLUICE_PAGES
-  tools/README.md tools/OPERATING.md tools/EVENTS.md tools/backup/README.md tools/bench/README.md
+  tools/README.md tools/OPERATING.md tools/EVENTS.md tools/backup/README.md tools/backup/AGE_LIMITS.md
+  tools/backup/SECURE.md tools/bench/README.md
   tools/monitor/README.md tools/package/README.md tools/postgres/README.md tools/tune/README.md
   perf/README.md wire/README.md)
 # Other files that these pages show or link to.

@@ -49,8 +49,8 @@ tests:
       - {series: 'sluice_backup_interval_seconds{job="sick"}', values: '60x30'}
       - {series: 'sluice_backup_failing{job="well"}', values: '0x28 1 1'}
       - {series: 'sluice_backup_failing{job="sick"}', values: '1x30'}
-      - {series: 'sluice_backup_gaps_total{job="well"}', values: '2x30'}
-      - {series: 'sluice_backup_gaps_total{job="sick"}', values: '0x10 1x19'}
+      - {series: 'sluice_backup_gap_age_seconds{job="well"}', values: '3000+60x30'}
+      - {series: 'sluice_backup_gap_age_seconds{job="sick"}', values: '0+60x30'}
       - {series: 'sluice_damaged_batches{job="well"}', values: '0x29 3'}
       - {series: 'sluice_damaged_batches{job="sick"}', values: '3x30'}
       - {series: 'sluice_unrepairable_batches{job="well"}', values: '0x30'}
