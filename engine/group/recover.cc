@@ -113,7 +113,7 @@ class Recovery {
       if (auto why = hold_segments(verdict.end); !why.empty())
         return std::unexpected(std::move(why));
     }
-    if (lost_ && how_.accepts_loss && !std::exchange(mark_.keeps_files, true)) {
+    if (lost_ && how_.accepts_loss && !how_.only_plans && !std::exchange(mark_.keeps_files, true)) {
       if (auto why = write_mark(); !why.empty()) return std::unexpected(std::move(why));
     }
     verdict.end.held_to = mark_.held_to;
@@ -143,7 +143,8 @@ class Recovery {
     int error = 0;
     auto names = io_.list_directory(directory_.c_str(), error);
     if (!names && error == ENOENT) {
-      return "the log in " + directory_ + " is missing; " + storage::way_out_of_loss();
+      return "the log in " + directory_ + " is missing; " +
+             storage::way_out_of_loss(/*salvage=*/false);
     }
     if (!names) return failed("listing " + directory_, error);
     names_ = std::move(*names);
@@ -270,7 +271,11 @@ class Recovery {
   }
 
   [[nodiscard]] std::string way_out() const {
-    if (!how_.is_only_voter) return storage::way_out_of_loss();
+    if (!how_.is_only_voter) return storage::way_out_of_loss(/*salvage=*/!how_.only_plans);
+    if (how_.salvages) {
+      return "bring the files back (is a disk not mounted?), move away those of another log, or "
+             "restore a backup";
+    }
     return "bring the files back (is a disk not mounted?), restore a backup, or keep what is "
            "readable with 'sluice salvage'";
   }

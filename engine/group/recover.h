@@ -37,6 +37,8 @@ struct RecoverOptions {
   /// The mark of a cut stream records it (storage::LostMark::keeps_files). Without it, a mark that
   /// cannot be read is an error.
   bool accepts_loss = false;
+  /// The caller may still refuse to go on, so the mark does not record the loss yet.
+  bool only_plans = false;
 };
 
 struct Recovered {

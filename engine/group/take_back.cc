@@ -23,22 +23,33 @@ using segments::LeftBatch;
 constexpr std::uint64_t kFillerEntriesMax = 1000;
 constexpr const char* kUnknownDamage = "an earlier start has found damage";
 
-/// Without a manifest, all segments that are there count.
-std::int32_t make_up_manifest(io::Io& io, const std::string& directory,
-                              const segments::Options& options) {
-  if (storage::read_manifest(io, directory, options)) return 0;
+/// Without a manifest, all segments that are there count. The epochs of files that a cut has set
+/// aside are not used again. Returns what is wrong, or nothing.
+std::string make_up_manifest(io::Io& io, const std::string& directory,
+                             const segments::Options& options) {
+  const auto is_lost = storage::manifest_is_lost(io, directory, options);
+  if (!is_lost || !*is_lost) return is_lost ? "" : is_lost.error();
   int error = 0;
   const auto names = io.list_directory(directory.c_str(), error);
-  Epoch newest;
+  Epoch kept, last;
   for (const std::string& name : names.value_or(std::vector<std::string>{})) {
-    newest = std::max(newest, segments::parse_segment_name(name).value_or(Epoch{}));
+    kept = std::max(kept, segments::parse_segment_name(name).value_or(Epoch{}));
+    last = std::max({last, kept, storage::epoch_of_cut_file(name).value_or(Epoch{})});
   }
-  if (newest == Epoch{}) return 0;
-  const auto result = storage::write_lost_mark(io, directory, {"both manifests were lost"});
-  if (result < 0) return result;
-  return storage::make_manifest(
-      io, directory, options,
-      {.counter = 1, .kept = newest, .first = newest.next(), .last = newest});
+  if (last == Epoch{}) {
+    return "the log in " + directory + " is missing; " +
+           storage::way_out_of_loss(/*salvage=*/false);
+  }
+  // The mark of an earlier cut says which segments are held.
+  auto result = storage::has_lost_mark(io, directory)
+                    ? 0
+                    : storage::write_lost_mark(io, directory, {"both manifests were lost"});
+  if (result >= 0) {
+    result = storage::make_manifest(
+        io, directory, options, {.counter = 1, .kept = kept, .first = last.next(), .last = last});
+  }
+  if (result >= 0) return {};
+  return "cannot write a manifest for " + directory + ": " + std::strerror(-result);
 }
 
 bool is_among(const std::map<GroupId, segments::DeletedPage>& pages, GroupId id) {
@@ -148,7 +159,7 @@ class TakingBack {
     storage::LostMark mark = storage::read_lost_mark(io_, directory_);
     if (mark.reason.empty()) mark.reason = kUnknownDamage;
     mark.held_to = kept_.end.held_to;
-    mark.goes_alone = true;
+    mark.goes_alone = mark.keeps_files = true;
     const auto result = storage::write_lost_mark(io_, directory_, mark);
     if (result >= 0) return {};
     return "cannot write " + storage::lost_mark_path(directory_) + ": " + std::strerror(-result);
@@ -326,13 +337,12 @@ class TakingBack {
 std::expected<TakenBack, std::string> take_back(
     io::Io& io, const std::string& directory, const segments::Options& options, RecoverOptions how,
     segments::Holes holes, const std::function<bool(const TakenBack&)>& on_plan) {
-  how.keeps_index = how.uses_digests = how.accepts_loss = true;
+  how.keeps_index = how.uses_digests = how.accepts_loss = how.only_plans = true;
   // The error sends the only voter to `sluice salvage`, which keeps more.
   how.salvages = holes == segments::Holes::kAreSkipped || !how.is_only_voter ||
                  storage::has_lost_mark(io, directory);
-  if (const auto result = how.salvages ? make_up_manifest(io, directory, options) : 0; result < 0) {
-    return std::unexpected("cannot write a manifest for " + directory + ": " +
-                           std::strerror(-result));
+  if (auto why = how.salvages ? make_up_manifest(io, directory, options) : ""; !why.empty()) {
+    return std::unexpected(std::move(why));
   }
   const auto kept = recover(io, directory, options, how);
   if (!kept) return std::unexpected(kept.error());

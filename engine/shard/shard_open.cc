@@ -62,6 +62,8 @@ std::expected<std::unique_ptr<Shard>, std::string> Shard::open(io::Io& io, Optio
   if (auto why = storage::wait_for_last_writes(io, directory, stopped); !why.empty()) {
     return std::unexpected(std::move(why));
   }
+  const bool is_only_voter =
+      options.members->with(catalogue::State::kVoter) == std::vector{options.identity.node};
   auto recovered = group::recover(
       io, directory, segment_options(options),
       {.producers_max = producers_max(options),
@@ -71,13 +73,17 @@ std::expected<std::unique_ptr<Shard>, std::string> Shard::open(io::Io& io, Optio
        .uses_digests = true,
        .salvages = can_rejoin(options),
        .stopped = stopped,
-       .is_only_voter =
-           options.members->with(catalogue::State::kVoter) == std::vector{options.identity.node},
+       .is_only_voter = is_only_voter,
        .accepts_loss = options.config.accept_data_loss || options.config.recover_alone});
   if (!recovered) return std::unexpected(recovered.error());
   if (recovered->goes_alone && !options.config.recover_alone) {
     return std::unexpected("'sluice recover' or 'sluice salvage' has changed the log in " +
                            directory + ", and did not finish: run that command again");
+  }
+  // No leader can send it the rest, and new entries would take the indexes of those set aside.
+  if (recovered->lost && is_only_voter && !options.config.recover_alone) {
+    return std::unexpected("the log in " + directory +
+                           " was cut, and no other voter has its end: run 'sluice salvage'");
   }
   for (const auto& [id, group] : recovered->groups) {
     const bool ours = id.value() % options.identity.shards == options.shard.value();

@@ -199,7 +199,7 @@ std::string adopt_shards(io::Io& io, const std::string& data_dir,
                            return name.ends_with(".segment");
                          });
     if (took_part && !has_log) {
-      return "the log in " + directory + " is missing; " + way_out_of_loss();
+      return "the log in " + directory + " is missing; " + way_out_of_loss(/*salvage=*/false);
     }
     const auto result =
         make_manifest(io, directory, options_of(identity, ShardId(i)), segments::Manifest{});

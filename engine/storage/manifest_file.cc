@@ -70,10 +70,26 @@ std::expected<std::optional<segments::Manifest>, std::string> read_manifest(
         errors[0] != 0 ? std::strerror(errors[0]) : std::string(code_name(newer.error()));
     return std::unexpected("which segments the log in " + shard_directory +
                            " has is not known: both " + path(0) + " and its copy .b are damaged (" +
-                           why + "); " + way_out_of_loss());
+                           why + "); " + way_out_of_loss(/*salvage=*/true));
   }
   if (newer->counter == 0) return std::nullopt;
   return *newer;
+}
+
+std::expected<bool, std::string> manifest_is_lost(io::Io& io, const std::string& shard_directory,
+                                                  const segments::Options& options) {
+  std::string unreadable;
+  for (int reading = 0; reading < 2; ++reading) {
+    for (const std::string_view copy : segments::kManifestNames) {
+      const std::string path = manifest_path(shard_directory, copy);
+      int error = 0;
+      if (read_copy(io, path, options, error)) return false;
+      if (error != 0 && error != ENOENT) unreadable = path + ": " + std::strerror(error);
+    }
+  }
+  if (unreadable.empty()) return true;
+  return std::unexpected("cannot read " + unreadable +
+                         ". If that cannot be mended, move the file away and try again");
 }
 
 std::int32_t repair_manifest(io::Io& io, const std::string& shard_directory,
@@ -95,10 +111,10 @@ std::int32_t repair_manifest(io::Io& io, const std::string& shard_directory,
   return result < 0 ? result : sync_directory(io, parent);
 }
 
-std::string way_out_of_loss() {
+std::string way_out_of_loss(bool salvage) {
   return "bring the files back (is a disk not mounted?), or replace this node: start a new one "
-         "with 'sluice serve --join', then 'sluice member replace'. If it is the only voter, run "
-         "'sluice salvage'";
+         "with 'sluice serve --join', then 'sluice member replace'. If it is the only voter, " +
+         std::string(salvage ? "run 'sluice salvage'" : "restore a backup");
 }
 
 }  // namespace sluice::storage

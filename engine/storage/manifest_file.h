@@ -32,6 +32,12 @@ namespace sluice::storage {
 [[nodiscard]] std::expected<std::optional<segments::Manifest>, std::string> read_manifest(
     io::Io& io, const std::string& shard_directory, const segments::Options& options);
 
+/// True if two readings find both copies missing or with wrong bytes. Blocks; for start-up.
+/// Errors  one line for people: a copy that may be intact cannot be read.
+[[nodiscard]] std::expected<bool, std::string> manifest_is_lost(io::Io& io,
+                                                                const std::string& shard_directory,
+                                                                const segments::Options& options);
+
 /// While one copy is written, the other one may be all that a crash leaves. So before that: syncs
 /// both, as a killed process may have left one in memory alone, and makes a copy anew that is
 /// missing or damaged. Blocks; for start-up. Returns 0 or -errno.
@@ -39,6 +45,7 @@ namespace sluice::storage {
                                            const segments::Options& options);
 
 /// How a node comes back whose log is lost. The end of a line that says what is missing.
-[[nodiscard]] std::string way_out_of_loss();
+/// `salvage`: `sluice salvage` can help the only voter.
+[[nodiscard]] std::string way_out_of_loss(bool salvage);
 
 }  // namespace sluice::storage

@@ -177,7 +177,7 @@ void Rejoin::end_hold() {
   context_.commit.write_mark();
 }
 
-/// If the removal does not last, the next start abstains again.
+/// If the removal does not last, the next start abstains again. `sluice recover` checks it.
 void Rejoin::remove_mark() {
   phase_ = Phase::kRemoving;
   context_.on_rejoined();

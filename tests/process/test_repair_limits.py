@@ -243,6 +243,38 @@ class GoingAloneTest(LimitsCase):
         self.assertIn(b"node 2 still votes in group 0", self.go_alone("salvage", check=1).stderr)
         self.assertEqual(self.cut_files(), [])
 
+    def test_a_salvage_that_was_refused_loses_nothing(self):
+        self.fill(size=1)
+        self.node.kill()
+        self.lose_batch_header(41)
+        directory = Path(self.node.directory)
+        shutil.rmtree(directory / "shard-0/index")
+        refused = self.sluice("salvage", "--accept-data-loss", "--cluster-id", self.own.name, "--data-dir", directory,
+                              "--segment-bytes", SMALL["segment_bytes"], "--batch-bytes-max", 4096, check=1)
+        self.assertIn(b"--batch-bytes-max", refused.stderr)
+        self.assertTrue(self.cut_files())
+        for more in [], ["--accept-data-loss"]:
+            self.assertIn(b"run 'sluice salvage'", self.sluice(*self.node.arguments()[1:], *more, check=1).stderr)
+
+        first, second = sorted(directory.glob("shard-0.manifest.*"))
+        second.unlink()
+        first.unlink()
+        first.mkdir()  # reading fails, which proves no loss
+        self.assertIn(f"cannot read {first}", self.go_alone("salvage", check=1).stderr.decode())
+        first.rmdir()
+        self.go_alone("salvage")
+        self.node.start()
+        self.assert_takes_appends()
+        self.assert_has(missing=(41,))
+        self.assertGreater(max(path.name for path in directory.glob("shard-0/*.segment")),
+                           max(name for name in self.cut_files() if name != "manifest.cut"))
+
+        self.stop(1)
+        shutil.rmtree(directory / "shard-0")
+        said = self.go_alone("salvage", check=1).stderr
+        self.assertIn(b"restore a backup", said)
+        self.assertNotIn(b"'sluice salvage'", said)
+
     def test_salvage_keeps_each_readable_entry_at_its_index(self):
         self.fill(size=1)
         self.node.kill()

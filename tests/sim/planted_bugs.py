@@ -2149,8 +2149,8 @@ UPKEEP = (
         (
             Edit(
                 "engine/group/take_back.cc",
-                "    mark.goes_alone = true;\n",
-                "",
+                "mark.goes_alone = mark.keeps_files = true;",
+                "mark.keeps_files = true;",
             ),
         ),
         unit_test="AfterACrashAtAnyMomentASecondRunBringsAllEntriesBack",

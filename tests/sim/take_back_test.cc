@@ -255,6 +255,7 @@ TEST_F(RecoverStart, WithoutSpaceForTheCopyTheNodeCanStillRejoin) {
   with_node([&](SimIo& io, shard::NodeStart& node) {
     EXPECT_TRUE(node.prepare_streams(kStreamBatches * 8000).contains("MB of space"));
     EXPECT_FALSE(start(io).goes_alone);
+    EXPECT_FALSE(start(io).keeps_files);
     EXPECT_EQ(node.prepare_streams(1u << 20), "");
     EXPECT_EQ(start(io).groups.at(kLongLog).index.last_checksum(), long_checksum_);
   });

@@ -1,12 +1,17 @@
 // sluice recover: a node goes on alone when a majority of the members is lost for good.
 // sluice salvage: the only voter goes on with what is readable in its damaged log.
+#include <fcntl.h>
 #include <fmt/format.h>
+#include <unistd.h>
 
 #include <algorithm>
 #include <array>
+#include <chrono>
 #include <cstdio>
+#include <filesystem>
 #include <memory>
 #include <string>
+#include <thread>
 #include <utility>
 
 #include "engine/config.h"
@@ -39,6 +44,22 @@ void print_damaged_entries(const std::string& data_dir) {
           each.group.value(), each.first.value(), each.last.value());
     }
   }
+}
+
+/// The next start refuses a log that still has the mark of its cut.
+void await_removal_of_marks(const std::string& data_dir) {
+  namespace fs = std::filesystem;
+  const auto is_mark = [](const fs::path& path) { return path.extension() == ".lost"; };
+  const auto deadline = std::chrono::steady_clock::now() + std::chrono::minutes(1);
+  while (std::ranges::any_of(fs::directory_iterator(data_dir), is_mark)) {
+    if (std::chrono::steady_clock::now() > deadline)
+      throw Failure("the node cannot remove its file *.lost: run the command again");
+    std::this_thread::sleep_for(std::chrono::milliseconds(10));
+  }
+  const int handle = ::open(data_dir.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+  const bool is_durable = handle >= 0 && ::fsync(handle) == 0;
+  if (handle >= 0) ::close(handle);
+  if (!is_durable) throw Failure("cannot sync " + data_dir + ": run the command again");
 }
 
 /// What both commands share: one start of the node as the only member.
@@ -84,6 +105,7 @@ class GoingAlone : public Command {
     members.members = {{engine->node(), cluster.cluster.front(), client::Member::State::kVoter}};
     const bool done = wait_for_groups(
         cluster, members, [](const std::string& line) { fmt::print(stderr, "{}\n", line); });
+    if (done) await_removal_of_marks(config_.data_dir);
     engine->request_stop();
     const std::string problem = engine->wait();
     if (!problem.empty()) throw Failure(problem);
