@@ -36,6 +36,9 @@ Taken AppendRequests::on_frame(ClientSession& from, const FrameView& frame) {
     const auto bytes = frame.batches.subspan(cursor.offset, item.batch_bytes());
     const BatchView batch = BatchView::trusted(bytes);
     Errc problem = problem_of(from, item, batch);
+    const bool is_copy = condition != nullptr && condition->condition() == wire::Condition::Copy;
+    if (problem == Errc::kOk && batch.kind() == BatchKind::kNoop && !is_copy)
+      problem = Errc::kInvalidRequest;
     // A batch that waits for room is decompressed once: item_offset is behind the last such batch.
     if (batch.is_compressed() && problem == Errc::kOk && cursor.item_offset <= cursor.offset) {
       problem = problem_of_compressed(batch);
@@ -83,7 +86,12 @@ Errc AppendRequests::problem_of(const ClientSession& from, const wire::AppendIte
   if (!from.may_write()) return Errc::kWrongCluster;
   if (batch.size_bytes() > options_.batch_bytes_max) return Errc::kTooLarge;
   if (batch.cluster() != options_.cluster) return Errc::kWrongCluster;
-  const bool from_clients = batch.kind() == BatchKind::kData || batch.kind() == BatchKind::kEpoch;
+  // Only a copy can have notes (wire/README.md, "Copies"). The caller checks that.
+  const bool is_note = batch.kind() == BatchKind::kNoop && batch.version() == 1 &&
+                       batch.producer() != kNoProducer && batch.entry_count() == 1 &&
+                       (*batch.begin()).empty();
+  const bool from_clients =
+      batch.kind() == BatchKind::kData || batch.kind() == BatchKind::kEpoch || is_note;
   const bool first_is_zero = batch.version() == 1 && batch.producer() != kNoProducer &&
                              batch.first_sequence() == Sequence{};
   const bool valid = from_clients && batch.group() == GroupId(item.group()) && !first_is_zero;

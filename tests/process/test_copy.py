@@ -45,11 +45,16 @@ class CopyTest(CopiesCase):
 
     def test_a_follower_of_an_empty_group_notices_a_gap(self) -> None:
         self.lines(self.source, 1, "its turn is behind that of group 0")
-        follower = self.spawn(*self.copy, "--all", "--follow")
+        port = f"127.0.0.1:{free_port()}"
+        follower = self.spawn(*self.copy, "--all", "--follow", "--metrics", port)
         wait_until(lambda: self.data(self.target, 1), "it copies")
         follower.send_signal(signal.SIGSTOP)
         self.trim(self.source, 0, self.lines(self.source, 0, "lost") + 1)
         follower.send_signal(signal.SIGCONT)
+        wait_until(lambda: scrape(port)["copy_groups_failed"] == 1, "it notices the gap")
+        self.lines(self.source, 1, "more")
+        wait_until(lambda: self.data(self.target, 1)[-1] == "more", "the other group goes on")
+        follower.terminate()
         self.assertEqual(follower.wait(seconds(20)), 1)
 
     def test_a_follower_notices_another_history(self) -> None:
@@ -86,6 +91,71 @@ class CopyTest(CopiesCase):
         self.refused("--to, group 1", *self.copy, "--group=1")
         self.refused("into itself", "copy", *at(self.source), *to(self.source), status=2)
         self.assertEqual(self.data(self.target, 0), ["a", "b", "c", "stranger", "d"])
+
+    def test_its_place_survives_trims_on_both_sides(self) -> None:
+        def empty(cluster) -> None:
+            self.trim(cluster, 0, cluster.wait_until_equal((0,))[0] + 1)
+
+        for line, trimmed in [("a", [self.target]), ("b", [self.source, self.target]), ("c" * 600_000, [self.target])]:
+            self.lines(self.source, 0, line)
+            self.assertIn(b"copied 1,", self.sluice(*self.copy, "--all", check=0).stdout)
+            self.assertEqual(self.data(self.target, 0), [line])
+            for cluster in trimmed:
+                empty(cluster)
+        self.target.nodes[1].kill()
+        self.target.start()
+        self.assertIn(b"copied 0,", self.sluice(*self.copy, "--all", check=0).stdout)
+        self.refused("does not end with a copy", *self.copy, "--group=1", "--to-group=0")
+
+    def test_one_group_does_not_stop_the_others(self) -> None:
+        self.sluice(*self.copy, "--all", check=0)
+        first = self.lines(self.source, 0, "lost") + 1
+        self.trim(self.source, 0, first)
+        self.lines(self.source, 1, "a")
+        self.refused("is not complete: 0", *self.copy, "--all")
+        self.assertEqual(self.data(self.target, 1), ["a"])
+        self.sluice(*self.copy, "--all", "--except=0", check=0)
+        self.refused("--except needs --all", *self.copy, "--except=0", status=2)
+        self.sluice(*self.copy, "--group=0", "--from", first, check=0)
+        self.sluice(*self.copy, "--all", check=0)
+
+    def test_a_gap_in_an_offsets_group_is_no_failure(self) -> None:
+        self.sluice(*self.copy, "--all", check=0)
+        self.trim(self.source, 1, self.lines(self.source, 1, "....SLOF old") + 1)
+        self.lines(self.source, 1, "....SLOF new")
+        self.assertIn(b"group 1 is left out", self.sluice(*self.copy, "--all", check=0).stderr)
+
+    def test_it_refuses_a_cluster_that_was_founded_again(self) -> None:
+        self.lines(self.source, 0, "old")
+        self.sluice(*self.copy, check=0)
+        self.source.nodes[1].kill()
+        shutil.rmtree(self.source.nodes[1].directory)
+        self.source.start()
+        for line in "abc":
+            first = self.lines(self.source, 0, line)
+        self.trim(self.source, 0, first)
+        said = self.sluice(*self.copy, check=1).stderr.decode()
+        self.assertIn("perhaps with the same name", said)
+        self.sluice(*self.copy, "--if-last", said.split("--if-last ")[1].split()[0], "--from", first, check=0)
+        self.sluice(*self.copy, check=0)
+        self.assertEqual(self.data(self.target, 0), ["old", "c"])
+
+    def test_the_lag_grows_whichever_side_is_down(self) -> None:
+        port = f"127.0.0.1:{free_port()}"
+        copied = self.lines(self.source, 1, "a")
+        self.spawn(*self.copy, "--all", "--follow", "--timeout-ms=500", "--metrics", port)
+        wait_until(lambda: self.data(self.target, 1), "it copies")
+        wait_until(lambda: scrape(port)["copy_entries_total"] == 1, "it has the acknowledgement")
+        self.target.nodes[1].kill()
+        for line in "bc":
+            lag = self.lines(self.source, 1, line) - copied
+            wait_until(lambda: scrape(port)["copy_lag_entries"] == lag, "it counts the new entry")
+        late = f"127.0.0.1:{free_port()}"
+        self.spawn(*self.copy, "--all", "--follow", "--timeout-ms=500", "--metrics", late)
+        wait_until(lambda: lag <= scrape(late).get("copy_lag_entries", 0) < 100, "a new command counts them too")
+        self.source.nodes[1].kill()
+        before = scrape(port)["copy_lag_seconds"]
+        wait_until(lambda: scrape(port)["copy_lag_seconds"] > before + 0.2, "the seconds grow")
 
     def test_two_followers_wait_for_the_target_and_double_nothing(self) -> None:
         port = f"127.0.0.1:{free_port()}"

@@ -3,14 +3,28 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <array>
 #include <cstdio>
 #include <utility>
 
+#include "tools/client/copy_notes.h"
+
 namespace sluice::tools::backup {
+namespace {
+
+/// A log forgets the producers that appended least recently. So the founding is noted again after
+/// so many batches.
+constexpr std::uint64_t kBatchesPerFoundingNote = 64;
+
+}  // namespace
 
 std::uint64_t Copier::step(Index end) {
   if (!sure_) find_place();
-  if (!sure_ || next_ > end) return 0;
+  if (!sure_) return 0;
+  if (next_ > end) {
+    (void)note_place();
+    return 0;
+  }
   const Remote::Piece piece = source_.cluster.read(source_.group, next_);
   if (piece.batches.empty()) skip_trimmed(piece);
   fresh_ &= piece.batches.empty();
@@ -35,10 +49,13 @@ std::uint64_t Copier::step(Index end) {
     originals.push_back(batch);
     if (batch.kind() == BatchKind::kData) entries += batch.entry_count();
   }
+  // Only now, because --from may be wrong. The answer also tells if the target takes notes.
+  if (!note_place()) return 0;
   if (!originals.empty()) {
     sure_ = false;
-    Remote::Copied copied = append(originals);
-    if (copied == Remote::Copied::kOnlyPlain) copied = append_plain(std::move(originals));
+    Remote::Copied copied = append(originals, source_tip);
+    if (copied == Remote::Copied::kOnlyPlain)
+      copied = append_plain(std::move(originals), source_tip);
     if (copied != Remote::Copied::kYes) return 0;
     sure_ = true;
   }
@@ -47,22 +64,65 @@ std::uint64_t Copier::step(Index end) {
   return entries;
 }
 
-Remote::Copied Copier::append(std::span<const BatchView> originals) {
+bool Copier::note_place() {
+  if (!note_due_) return true;
+  sure_ = false;
+  const bool has_tip = source_tip_.prev_index.next() == next_;
+  const Remote::Copied copied = append({}, has_tip ? source_tip_ : Point{next_.prev(), Term{}, 0});
+  sure_ = copied == Remote::Copied::kYes || copied == Remote::Copied::kNoNotes;
+  note_due_ = !sure_;
+  return sure_;
+}
+
+Remote::Copied Copier::append(std::span<const BatchView> originals, const Point& source_tip) {
   Bytes copies;
   Point tip = tip_;
+  Index data_index = data_index_;
+  std::uint64_t tip_ns = tip_ns_;
+  const auto add = [&](BatchView batch, Sequence sequence) {
+    tip = end_of(reseal(
+        batch, {target_cluster_, target_.group, tip.prev_term, tip, sequence, tip_ns}, copies));
+  };
+  const auto add_note = [&](ProducerId producer, Sequence sequence) {
+    alignas(8) std::array<std::byte, 128> buffer{};
+    BatchBuilder builder(
+        buffer, {.kind = BatchKind::kNoop, .producer = producer, .first_sequence = sequence});
+    (void)builder.append({});
+    add(builder.finish(), sequence);
+  };
   for (const BatchView batch : originals) {
-    tip = end_of(reseal(batch,
-                        {target_cluster_, target_.group, tip.prev_term, tip,
-                         sequence_of_copy(batch), time_of(batch)},
-                        copies));
+    tip_ns = time_of(batch);
+    add(batch, sequence_of_copy(batch));
+    if (batch.kind() == BatchKind::kData) data_index = tip.prev_index;
   }
-  const Remote::Copied copied = target_.cluster.append_copies(target_.group, copies);
-  if (copied == Remote::Copied::kYes) tip_ = tip;
+  const std::size_t original_bytes = copies.size();
+  if (takes_notes_) {
+    batches_unnamed_ += originals.size();
+    if (origin_.founding != 0 && (note_due_ || batches_unnamed_ >= kBatchesPerFoundingNote)) {
+      add_note(kCopyFounding, founding_note(origin_.founding));
+      batches_unnamed_ = 0;
+    }
+    add_note(kCopyPlace, Sequence(source_tip.prev_index.next().value()));
+    add_note(kCopyCheck, check_note(origin_, data_index, source_tip.prev_checksum));
+  }
+  // A very large batch needs a request of its own.
+  const std::span<const std::byte> all(copies);
+  const std::size_t first_bytes =
+      all.size() > client::kCopiesBytesMax ? original_bytes : all.size();
+  Remote::Copied copied = target_.cluster.append_copies(target_.group, all.first(first_bytes));
+  if (copied == Remote::Copied::kYes && first_bytes < all.size())
+    copied = target_.cluster.append_copies(target_.group, all.subspan(first_bytes));
+  if (copied == Remote::Copied::kNoNotes) takes_notes_ = false;
+  if (copied == Remote::Copied::kYes) {
+    tip_ = tip;
+    tip_ns_ = tip_ns;
+    data_index_ = data_index;
+  }
   return copied;
 }
 
 /// They fit into one request, because the source limits an answer by its size after decompression.
-Remote::Copied Copier::append_plain(std::vector<BatchView> originals) {
+Remote::Copied Copier::append_plain(std::vector<BatchView> originals, const Point& source_tip) {
   if (!std::exchange(told_plain_, true))
     fmt::print(stderr,
                "group {}: --to gets the entries without compression until 'sluice upgrade' has run "
@@ -70,12 +130,12 @@ Remote::Copied Copier::append_plain(std::vector<BatchView> originals) {
                source_.group.value());
   codec::Decompressor decompressor;
   for (BatchView& batch : originals) batch = plain_form(batch, decompressor);
-  return append(originals);
+  return append(originals, source_tip);
 }
 
 void Copier::skip_trimmed(const Remote::Piece& trimmed) {
   if (!fresh_ && last_trimmed_data(trimmed) >= next_)
-    throw Failure(
+    throw PlaceLost(
         fmt::format("entries {1} to {2} of group {0} were trimmed before they were copied. To go "
                     "on without them: --group {0} --from {3}",
                     source_.group.value(), next_.value(), trimmed.first_index.value() - 1,
@@ -86,18 +146,42 @@ void Copier::skip_trimmed(const Remote::Piece& trimmed) {
   next_ = trimmed.first_index;
 }
 
+/// `is_forced`: the operator has said where the copy goes on.
+std::optional<Index> Copier::search_place(const client::LogEndOutcome& end, bool is_forced) {
+  const bool is_other = origin_.founding != 0 && end.producer &&
+                        end.producer->next != founding_note(origin_.founding).next();
+  if (is_other && !is_forced && end.data_index != Index{})
+    throw Failure(fmt::format(
+        "group {0} of --to does not end with a copy from this cluster: it comes from another one, "
+        "perhaps with the same name. Copy into an empty group, or go on with --group {1} --if-last "
+        "{2} --from NEXT",
+        target_.group.value(), source_.group.value(), end.data_index.value()));
+  std::optional<Index> noted;
+  try {
+    if (!is_other) noted = noted_place(source_, origin_, target_, end);
+  } catch (const Unavailable&) {
+    throw;
+  } catch (const Failure&) {
+    if (!is_forced) throw;
+  }
+  note_due_ =
+      takes_notes_ && (!noted || *noted < from_ || (origin_.founding != 0 && !end.producer));
+  if (is_other) return end.data_index == Index{} ? std::optional(Index{}) : std::nullopt;
+  return noted ? noted : find_next_to_copy(source_, target_, end);
+}
+
 /// The last committed batch of a leader has its term. A request that is still under way may land
 /// later; then the next one is refused, and this is done again.
 void Copier::find_place() {
-  const client::LogEndOutcome end = target_.cluster.end(target_.group);
+  const client::LogEndOutcome end = target_.cluster.end_with(target_.group, kCopyFounding);
   const Bytes last = target_.cluster.read(target_.group, end.commit_index, 1).batches;
   if (last.empty()) return;
   const bool begins = next_ == Index{};
-  const std::optional<Index> found = find_next_to_copy(source_, target_, end);
-  const bool known =
-      begins ? from_ != Index{} && if_last_ == end.data_index : end.data_index <= tip_.prev_index;
+  const bool is_forced = from_ != Index{} && if_last_ == end.data_index;
+  const std::optional<Index> found = search_place(end, is_forced);
+  const bool known = begins ? is_forced : end.data_index <= tip_.prev_index;
   if (!found && !known)
-    throw Failure(fmt::format(
+    throw PlaceLost(fmt::format(
         "group {0} of --to does not end with a copy from group {1}: somebody else appends to it, "
         "or the last copied entry was trimmed. To go on: --group {1} --if-last {2} --from NEXT",
         target_.group.value(), source_.group.value(), end.data_index.value()));
@@ -111,6 +195,8 @@ void Copier::find_place() {
   if (begins) fresh_ = found == Index{} && from_ == Index{};
   next_ = std::max({found.value_or(next_), next_, from_, Index(1)});
   tip_ = end_of(BatchView::trusted(last));
+  tip_ns_ = std::max<std::uint64_t>(time_of(BatchView::trusted(last)), 1);
+  data_index_ = end.data_index;
   sure_ = true;
 }
 

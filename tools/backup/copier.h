@@ -16,9 +16,11 @@ class Copier {
  public:
   /// `from`: entries of the source below it are left out; 0: none that it has.
   /// `if_last`: a target whose data ends here takes them, although it ends with no copy.
-  Copier(LogAt source, LogAt target, ClusterId target_cluster, Index from, Index if_last)
+  Copier(LogAt source, Origin origin, LogAt target, ClusterId target_cluster, Index from,
+         Index if_last)
       : source_(source),
         target_(target),
+        origin_(origin),
         target_cluster_(target_cluster),
         from_(from),
         if_last_(if_last) {}
@@ -27,18 +29,29 @@ class Copier {
   /// number of entries. Throws as Remote does, and can go on after Unavailable.
   std::uint64_t step(Index end);
 
+  /// Makes the next step look where the target ends: another command may have moved the copy on.
+  void doubt() { sure_ = false; }
+  /// True if the copy has the entries up to `end`, and the target knows it.
+  [[nodiscard]] bool has_reached(Index end) const { return next_ > end && !note_due_; }
+
   /// The first index of the source that is not copied; 0: not known yet.
   [[nodiscard]] Index next() const { return next_; }
   /// The time of the batch that it read last; 0: none.
   [[nodiscard]] std::uint64_t time_ns() const { return time_ns_; }
 
  private:
-  [[nodiscard]] Remote::Copied append(std::span<const BatchView> originals);
-  [[nodiscard]] Remote::Copied append_plain(std::vector<BatchView> originals);
+  /// Appends the copies, and notes that the source goes on behind `source_tip`.
+  [[nodiscard]] Remote::Copied append(std::span<const BatchView> originals,
+                                      const Point& source_tip);
+  [[nodiscard]] Remote::Copied append_plain(std::vector<BatchView> originals,
+                                            const Point& source_tip);
+  [[nodiscard]] bool note_place();
+  [[nodiscard]] std::optional<Index> search_place(const client::LogEndOutcome& end, bool is_forced);
   void find_place();
   void skip_trimmed(const Remote::Piece& trimmed);
 
   LogAt source_, target_;
+  Origin origin_;
   ClusterId target_cluster_;
   Index from_, if_last_;
   Index next_;
@@ -47,6 +60,11 @@ class Copier {
   bool sure_ = false;   // the target ends at tip_, as far as is known
   bool fresh_ = false;  // it is empty, and begins wherever the source does
   bool told_plain_ = false;
+  Index data_index_;          // the last data of the target
+  std::uint64_t tip_ns_ = 0;  // the time of its last batch
+  bool takes_notes_ = true;
+  bool note_due_ = false;              // the notes of the target do not tell this place
+  std::uint64_t batches_unnamed_ = 0;  // copied since the last note with the founding
   std::uint64_t time_ns_ = 0;
 };
 

@@ -1,10 +1,16 @@
 #include "tools/backup/copy_place.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
+#include <array>
+#include <cstring>
 #include <tuple>
 
 #include "engine/group/remembered.h"
+#include "tools/client/copy_notes.h"
 #include "tools/client/time_search.h"
+#include "wire/checksum.h"
 
 namespace sluice::tools::backup {
 namespace {
@@ -72,6 +78,58 @@ std::optional<Index> find_original(LogAt source, BatchView copy) {
 }
 
 }  // namespace
+
+Sequence check_note(const Origin& origin, Index data_index, std::uint64_t source_checksum) {
+  const std::array<std::uint64_t, 3> facts{origin.cluster.value(), origin.group.value(),
+                                           data_index.value()};
+  const std::uint64_t upper = checksum(std::as_bytes(std::span(facts))) >> 34 | 1u << 30;
+  return Sequence(upper << 32 | (source_checksum & 0xFFFF'FFFF));
+}
+
+std::optional<Index> noted_place(LogAt source, const Origin& origin, LogAt target,
+                                 const client::LogEndOutcome& target_end) {
+  const auto place = target.cluster.end_with(target.group, kCopyPlace).producer;
+  if (!place) return std::nullopt;
+  const auto check = target.cluster.end_with(target.group, kCopyCheck).producer;
+  if (!check || check->last_index != place->last_index.next()) return std::nullopt;
+  const Sequence noted(check->next.value() - 1);
+  const auto check_with = [&](std::uint64_t source_checksum) {
+    return check_note(origin, target_end.data_index, source_checksum);
+  };
+  if (noted != check_with(noted.value()) ||
+      end_of_first(target, check->last_index, target_end.commit_index, 0, is_of_clients))
+    return std::nullopt;
+
+  const Index next(place->next.value() - 1);
+  bool continues = next <= source.cluster.end(source.group).commit_index.next();
+  if (continues && noted != check_with(0)) {
+    const Remote::Piece before = source.cluster.read(source.group, next.prev(), 1);
+    if (!before.batches.empty()) {
+      continues = noted == check_with(BatchView::trusted(before.batches).header_checksum());
+    } else if (before.start && before.start->prev_index == next.prev()) {
+      continues = noted == check_with(before.start->prev_checksum);
+    }
+  }
+  if (!continues)
+    throw Failure(fmt::format(
+        "group {0} does not continue its copy at index {1}: --cluster is another cluster, or it "
+        "has lost entries. To go on: --group {0} --if-last {2} --from NEXT",
+        source.group.value(), next.value(), target_end.data_index.value()));
+  return next;
+}
+
+bool is_offsets_group(LogAt log) {
+  bool is_record = false;  // of engine/session/offsets.fbs
+  end_of_first(log, Index(1), log.cluster.end(log.group).commit_index, 64, [&](BatchView batch) {
+    if (batch.kind() != BatchKind::kData) return false;
+    if (batch.is_atomic()) return true;
+    codec::Decompressor decompressor;
+    const auto entry = *plain_form(batch, decompressor).begin();
+    is_record = entry.size() >= 8 && std::memcmp(entry.data() + 4, "SLOF", 4) == 0;
+    return true;
+  });
+  return is_record;
+}
 
 bool is_copy_of(BatchView copy, BatchView original) {
   const auto content = [](BatchView batch) {

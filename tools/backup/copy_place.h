@@ -1,6 +1,9 @@
-// Finds where a copy goes on. It needs no file: the last copied batch says which one of the source
-// it is. A batch with a producer is known by its producer, sequence and time. A batch without one
-// has no use for its sequence, so its copy has the index of the source there.
+// Finds where a copy goes on. It needs no file. Notes in the target say it, and the target
+// remembers them through trims (wire/README.md, "Copies").
+//
+// Without notes, the last copied batch says which one of the source it is. A batch with a producer
+// is known by its producer, sequence and time. A batch without one has no use for its sequence, so
+// its copy has the index of the source there.
 #pragma once
 
 #include <optional>
@@ -13,6 +16,35 @@ struct LogAt {
   Remote& cluster;
   GroupId group;
 };
+
+/// The copy cannot go on without a gap, or its place is not known.
+struct PlaceLost : Failure {
+  using Failure::Failure;
+};
+
+/// The log from which a copy comes.
+struct Origin {
+  ClusterId cluster;
+  GroupId group;
+  std::uint64_t founding = 0;  // 0: not known
+};
+
+/// The sequence of the note kCopyFounding.
+[[nodiscard]] constexpr Sequence founding_note(std::uint64_t founding) {
+  return Sequence(founding >> 1 | 1);
+}
+/// The sequence of the note kCopyCheck.
+///   data_index  the last data of the target
+///   checksum    of the source's batch before the place; 0: not known
+[[nodiscard]] Sequence check_note(const Origin& origin, Index data_index, std::uint64_t checksum);
+
+/// Returns the place in the notes of the target. Empty: it has none, they are about another log, or
+/// clients have appended after them. Throws Failure if the source has lost copied entries.
+[[nodiscard]] std::optional<Index> noted_place(LogAt source, const Origin& origin, LogAt target,
+                                               const client::LogEndOutcome& target_end);
+
+/// True if the group holds the offsets of consumers.
+[[nodiscard]] bool is_offsets_group(LogAt log);
 
 [[nodiscard]] inline Sequence sequence_of_copy(BatchView original) {
   return original.producer() != kNoProducer ? original.first_sequence()

@@ -14,8 +14,9 @@
 namespace sluice::tools::backup {
 namespace {
 constexpr std::uint32_t kCommitWaitMs = 500;
-constexpr std::uint32_t kStatusMsMax = 2000;  // then the next node is asked
-constexpr std::size_t kQuestionsMax = 256;    // at once
+constexpr std::uint32_t kStatusMsMax = 2000;   // then the next node is asked
+constexpr std::size_t kQuestionsMax = 256;     // at once
+constexpr std::uint32_t kNotesBytesMax = 512;  // a copy adds them to the batches that it read
 constexpr std::uint64_t kAgainNs = 20'000'000;
 constexpr std::uint64_t kProbeTags = std::uint64_t{1} << 32;  // plus the group
 
@@ -240,7 +241,7 @@ Remote::Piece Remote::read(GroupId group, Index from, std::uint32_t count_max) {
   client::ReadOptions options{.group = group,
                               .from = from,
                               .count_max = count_max,
-                              .bytes_max = client::kCopiesBytesMax,
+                              .bytes_max = client::kCopiesBytesMax - kNotesBytesMax,
                               .timeout_ms = timeout_ms_,
                               .whole_batches = true};
   if (bytes_per_s_ != 0)
@@ -296,6 +297,19 @@ void Remote::wait_for(GroupId group, Index index) {
   await();
 }
 
+client::LogEndOutcome Remote::end_with(GroupId group, ProducerId producer) {
+  for (int attempt = 0; attempt < 2; ++attempt) {
+    ends_.clear();
+    loop_.client().log_end(group.value(),
+                           {.group = group, .producer = producer, .timeout_ms = timeout_ms_});
+    await();
+    if (ends_.contains(group)) break;
+    (void)end(group);  // throws if the group does not exist
+  }
+  check(ends_.contains(group) ? ends_.at(group).code : Errc::kUnreachable, group);
+  return ends_.at(group);
+}
+
 Remote::Copied Remote::append_copies(GroupId group, std::span<const std::byte> batches) {
   loop_.client().append_copies(0, group, batches, timeout_ms_);
   await();
@@ -304,6 +318,8 @@ Remote::Copied Remote::append_copies(GroupId group, std::span<const std::byte> b
   if (code_ == Errc::kVersionInactive &&
       std::ranges::any_of(batches_in(batches), &BatchView::is_compressed))
     return Copied::kOnlyPlain;
+  if (code_ == Errc::kInvalidRequest && batches_in(batches).back().kind() == BatchKind::kNoop)
+    return Copied::kNoNotes;
   check(code_, group);
   return Copied::kYes;
 }

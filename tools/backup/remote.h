@@ -68,10 +68,13 @@ class Remote : private client::Events {
   [[nodiscard]] client::SnapshotPiece read_snapshot(client::SnapshotOptions options);
   /// Returns when `index` is committed, or after half a second.
   void wait_for(GroupId group, Index index);
+  /// The end of the log, with the position of a producer without epochs.
+  [[nodiscard]] client::LogEndOutcome end_with(GroupId group, ProducerId producer);
   enum class Copied : std::uint8_t {
     kYes,
     kInDoubt,    // look where the log ends
     kOnlyPlain,  // the cluster takes no compressed batches yet
+    kNoNotes,    // the leader is too old for notes; the batches before them may have landed
   };
   [[nodiscard]] Copied append_copies(GroupId group, std::span<const std::byte> batches);
 

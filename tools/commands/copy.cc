@@ -4,15 +4,18 @@
 #include <algorithm>
 #include <atomic>
 #include <cstdio>
+#include <limits>
 #include <map>
 #include <memory>
 #include <optional>
+#include <set>
 #include <string>
 #include <utility>
 #include <vector>
 
 #include "tools/backup/copier.h"
 #include "tools/cli/moment.h"
+#include "tools/cli/text.h"
 #include "tools/cli/usage.h"
 #include "tools/commands/commands.h"
 #include "tools/monitor/http_server.h"
@@ -35,6 +38,7 @@ class CopyCommand : public Command {
     declare_group(options, group_);
     options.flag("all", all_,
                  "copy each group into the group with its number, and create the missing ones");
+    options.list("except", except_, "GROUP,...", "with --all: leave out these groups");
     options.list("to", to_.cluster, "HOST:PORT,...", "addresses of the nodes that get the copy");
     options.text("to-cluster-id", to_.cluster_id, "NAME", "name of their cluster");
     to_.login.declare(options, "to-");
@@ -60,39 +64,71 @@ class CopyCommand : public Command {
     if (all_ && (options.given_here("group") || options.given_here("to-group") ||
                  options.given_here("from")))
       throw UsageError("--all excludes --group, --to-group and --from");
+    if (!all_ && options.given_here("except")) throw UsageError("--except needs --all");
+    for (const std::string& text : except_) {
+      const auto number = parse_number(text);
+      if (!number || *number > 0xFFFF'FFFF)
+        throw UsageError(fmt::format("--except: '{}' is no number of a group", text));
+      if (all_) left_out_.emplace(static_cast<std::uint32_t>(*number));
+    }
     if (!options.given("to-group")) to_group_ = group_;
     if (!options.given_here("from")) from_ = 0;
     to_.timeout_ms = cluster_.timeout_ms;
     to_.batch_bytes_max = 16u << 20;
     source_.emplace(cluster_, "--cluster", bytes_per_s_);
     target_.emplace(to_, "--to");
-    complete_ns_ = monotonic_ns();
     std::optional<HttpServer> server;
     if (!metrics_.empty())
       server.emplace(metrics_, [this](std::string_view path) { return answer(path); });
     if (follow_) {
       follow();
     } else {
-      find_groups();
+      survey_source();
+      survey_target();
       find_ends();
       while (!copy_round()) report_if_due();
     }
     report();
+    std::vector<std::uint32_t> failed;
+    for (const auto& [group, log] : logs_) {
+      if (!log.problem.empty() && !(follow_ && log.may_pass)) failed.push_back(group.value());
+    }
+    if (!failed.empty())
+      throw Failure(
+          fmt::format("the copy of these groups is not complete: {}", fmt::join(failed, ",")));
     return kExitOk;
   }
 
  private:
   static constexpr std::uint64_t kSecondNs = 1'000'000'000;
+  static constexpr std::uint64_t kSurveyNs = 5 * kSecondNs;
 
+  struct Log {
+    std::optional<backup::Copier> copier;  // empty until the target has answered
+    std::optional<Index> end;              // of the source, at end_ns
+    std::uint64_t end_ns = 0;
+    bool end_is_new = false;
+    std::uint64_t whole_ns = 0;  // the copy has all entries from before this time; 0: not known
+    std::string problem;         // why it stands still, with --all
+    bool may_pass = false;
+    std::uint64_t retry_ns = 0;
+
+    [[nodiscard]] Index next() const { return copier ? copier->next() : Index{}; }
+  };
+
+  /// The source comes first in each round, so that the lag is right while the target is down.
   void follow() try {
     std::string trouble;
     for (std::uint64_t survey_ns = 0;; report_if_due()) {
       try {
-        if (survey_ns == 0 || (all_ && monotonic_ns() > survey_ns + 5 * kSecondNs)) {
-          find_groups();
-          survey_ns = monotonic_ns();
-        }
+        const bool surveys = !trouble.empty() || monotonic_ns() >= survey_ns;
+        if (surveys) survey_source();
         find_ends();
+        measure_lag();
+        if (surveys) {
+          survey_target();
+          survey_ns = monotonic_ns() + kSurveyNs;
+        }
         if (copy_round()) wait_for_entries();
         trouble.clear();
       } catch (const backup::Unavailable& why) {
@@ -106,88 +142,192 @@ class CopyCommand : public Command {
     measure_lag();
   }
 
-  void find_groups() {
-    const backup::Remote::Survey source = source_->survey(), target = target_->survey();
-    if (source.name == target.name && (all_ || group_ == to_group_))
+  void survey_source() {
+    backup::Remote::Survey source = source_->survey();
+    if (source.founding == 0) source.founding = surveyed_.founding;
+    if (surveyed_.founding != 0 && source.founding != surveyed_.founding)
+      throw Failure("--cluster does not continue its copy: it was founded again under its name");
+    if (all_) source_->require_all_groups(source);
+    surveyed_ = std::move(source);
+    if (!all_) {
+      logs_.try_emplace(GroupId(group_));
+      return;
+    }
+    for (const GroupId group : surveyed_.groups) {
+      if (left_out_.contains(group)) continue;
+      const auto [at, is_new] = logs_.try_emplace(group);
+      if (is_new) at->second.whole_ns = surveyed_ns_;  // it did not exist then
+    }
+    surveyed_ns_ = monotonic_ns();
+  }
+
+  void survey_target() {
+    const backup::Remote::Survey target = target_->survey();
+    if (surveyed_.name == target.name && (all_ || group_ == to_group_))
       throw UsageError(fmt::format("both clusters are named {}: a log cannot be copied into itself",
-                                   source.name));
+                                   target.name));
     if (!target_->takes_copies())
       throw Failure("--to: a node is too old to take copies: upgrade it");
-    if (all_) {
-      source_->require_all_groups(source);
-      target_->add_groups(target.numbers, source);
+    if (all_) target_->add_groups(target.numbers, surveyed_);
+    for (auto& [group, log] : logs_) {
+      if (log.copier) continue;
+      log.copier.emplace(backup::LogAt{*source_, group},
+                         backup::Origin{cluster_id_of(surveyed_.name), group, surveyed_.founding},
+                         backup::LogAt{*target_, all_ ? group : GroupId(to_group_)},
+                         cluster_id_of(target.name), Index(from_), Index(if_last_));
     }
-    groups_ = all_ ? source.groups : std::vector{GroupId(group_)};
-    for (const GroupId group : groups_) {
-      copiers_.try_emplace(group, backup::LogAt{*source_, group},
-                           backup::LogAt{*target_, all_ ? group : GroupId(to_group_)},
-                           cluster_id_of(target.name), Index(from_), Index(if_last_));
+  }
+
+  /// Runs `work` for one group. With --all its failure does not stop the others, unless `clusters`
+  /// are down.
+  template <class Work>
+  void attempt(GroupId group, std::initializer_list<backup::Remote*> clusters, Work work) {
+    try {
+      work();
+    } catch (const Stopped&) {
+      throw;
+    } catch (const Failure& why) {
+      if (!all_) throw;
+      const bool may_pass = dynamic_cast<const backup::Unavailable*>(&why) != nullptr;
+      if (may_pass) {
+        for (backup::Remote* cluster : clusters) (void)cluster->survey();
+      }
+      Log& log = logs_.at(group);
+      if (log.problem != why.what())
+        fmt::print(stderr, "sluice copy: group {} stands still: {}\n", group.value(), why.what());
+      log.problem = why.what();
+      log.may_pass = may_pass;
+      log.retry_ns = follow_ ? monotonic_ns() + kSurveyNs : ~std::uint64_t{0};
+      if (log.copier) log.copier->doubt();
     }
   }
 
   void find_ends() {
     const std::uint64_t now_ns = monotonic_ns();
-    if (all_) {
-      ends_ = source_->ends(groups_);
-    } else {
-      ends_.insert_or_assign(GroupId(group_), source_->end(GroupId(group_)));
+    const auto find = [&](std::span<const GroupId> groups) {
+      const auto ends =
+          all_ ? source_->ends(groups) : std::map{std::pair{groups[0], source_->end(groups[0])}};
+      for (const GroupId group : groups) {
+        if (!ends.contains(group)) {
+          logs_.erase(group);  // it was deleted
+          continue;
+        }
+        Log& log = logs_.at(group);
+        log.end = ends.at(group).commit_index;
+        log.end_ns = now_ns;
+        log.end_is_new = true;
+      }
+    };
+    std::vector<GroupId> groups;
+    for (const auto& [group, log] : logs_) {
+      if (!log.may_pass || now_ns >= log.retry_ns) groups.push_back(group);
     }
-    ends_ns_ = now_ns;
-    std::erase_if(copiers_, [this](const auto& one) {
-      return !std::ranges::binary_search(groups_, one.first);
-    });
-    for (const auto& [group, end] : ends_) {
-      if (std::max(copiers_.at(group).next(), Index(from_)) > end.commit_index.next())
-        throw Failure(fmt::format("group {} ends at index {}, before --from or the end of its copy",
-                                  group.value(), end.commit_index.value()));
+    try {
+      find(groups);
+    } catch (const backup::Unavailable&) {
+      if (!all_) throw;
+      (void)source_->survey();
+      for (const GroupId group : groups) attempt(group, {&*source_}, [&] { find({&group, 1}); });
     }
   }
 
-  /// Gives each group one step. Returns true if all have reached their ends.
+  /// Gives each group one step. Returns true if all have reached their ends, or stand still.
   bool copy_round() {
-    for (auto at = ends_.begin(); at != ends_.end();) {
+    bool done = true;
+    for (auto at = logs_.begin(); at != logs_.end();) {
       const GroupId group = at->first;
-      try {
-        backup::Copier& copier = copiers_.at(group);
-        if (copier.next() <= at->second.commit_index)
-          copied_ += copier.step(at->second.commit_index);
-        ++at;
-      } catch (const backup::NoSuchGroup&) {
-        if (!all_) throw;
-        // It was deleted, or it is so new that a node has not made it yet.
-        const bool deleted = source_->ends({&group, 1}).empty();
-        if (!deleted && !std::ranges::binary_search(target_->survey().groups, group)) throw;
-        at = deleted ? ends_.erase(at) : std::next(at);
+      Log& log = at->second;
+      bool stays = true;
+      if (log.end && monotonic_ns() >= log.retry_ns) {
+        attempt(group, {&*source_, &*target_}, [&] {
+          stays = step(group, log);
+          done &= !stays || log.copier->has_reached(*log.end);
+          log.problem.clear();
+          log.may_pass = false;
+        });
       }
+      at = stays ? std::next(at) : logs_.erase(at);
     }
     measure_lag();
-    return lag_entries_ == 0;
+    return done;
+  }
+
+  /// Returns false if the group needs no copy any more.
+  bool step(GroupId group, Log& log) try {
+    // A step can read beyond the end.
+    if (std::exchange(log.end_is_new, false) &&
+        std::max(log.next(), Index(from_)) > log.end->next())
+      throw Failure(fmt::format("group {} ends at index {}, before --from or the end of its copy",
+                                group.value(), log.end->value()));
+    if (!log.problem.empty() || !log.copier->has_reached(*log.end))
+      copied_ += log.copier->step(*log.end);
+    return true;
+  } catch (const backup::PlaceLost&) {
+    if (!all_ || !backup::is_offsets_group({*source_, group})) throw;
+    fmt::print(stderr,
+               "group {} is left out: it has offsets of consumers, which a copy cannot use\n",
+               group.value());
+    left_out_.insert(group);
+    return false;
+  } catch (const backup::NoSuchGroup&) {
+    if (!all_) throw;
+    // It was deleted, or it is so new that a node has not made it yet.
+    if (source_->ends({&group, 1}).empty()) return false;
+    if (!std::ranges::binary_search(target_->survey().groups, group)) throw;
+    return true;
   }
 
   /// No request waits for several groups, so they are asked in turn: a thousand a second at most.
   void wait_for_entries() {
-    if (all_) return source_->pause(std::max<std::uint64_t>(groups_.size(), 100) * 1'000'000);
-    source_->wait_for(GroupId(group_), copiers_.at(GroupId(group_)).next());
+    if (all_) return source_->pause(std::max<std::uint64_t>(logs_.size(), 100) * 1'000'000);
+    source_->wait_for(GroupId(group_), logs_.at(GroupId(group_)).next());
+  }
+
+  /// The age of the oldest entry that the copy may lack. Empty: not known.
+  [[nodiscard]] std::optional<std::uint64_t> lag_of(const Log& log, std::uint64_t now_ns) {
+    constexpr std::uint64_t kClockErrorNsMax = 60 * kSecondNs;
+    std::optional<std::uint64_t> age_ns;
+    if (log.whole_ns != 0) age_ns = now_ns - log.whole_ns;
+    const std::uint64_t wall_ns = source_->wall_ns(),
+                        time_ns = log.copier ? log.copier->time_ns() : 0;
+    if (time_ns == 0 || time_ns > wall_ns + kClockErrorNsMax) return age_ns;
+    const std::uint64_t by_time_ns =
+        std::max(wall_ns - std::min(wall_ns, time_ns), now_ns - log.end_ns);
+    return std::min(age_ns.value_or(by_time_ns), by_time_ns);
   }
 
   void measure_lag() {
-    if (ends_.empty()) return;
-    const std::uint64_t wall_ns = source_->wall_ns(), now_ns = monotonic_ns();
-    std::uint64_t entries = 0, age_ns = now_ns - ends_ns_;
-    for (const auto& [group, end] : ends_) {
-      const backup::Copier& copier = copiers_.at(group);
-      if (copier.next() > end.commit_index) continue;
-      entries += end.commit_index.next() - copier.next();
-      age_ns =
-          std::max(age_ns, copier.time_ns() == 0 ? now_ns - complete_ns_
-                                                 : wall_ns - std::min(wall_ns, copier.time_ns()));
+    if (surveyed_.name.empty()) return;
+    const std::uint64_t now_ns = monotonic_ns();
+    std::uint64_t entries = 0, age_ns = 0, failed = 0;
+    bool has_ends = true, has_ages = true;
+    for (auto& [group, log] : logs_) {
+      failed += log.problem.empty() ? 0u : 1u;
+      has_ends &= log.end.has_value();
+      if (log.end && log.next() > *log.end) {
+        log.whole_ns = log.end_ns;
+      } else if (log.end) {
+        entries += log.end->next() - std::max(log.next(), Index(1));
+      }
+      const auto lag_ns = lag_of(log, now_ns);
+      has_ages &= lag_ns.has_value();
+      age_ns = std::max(age_ns, lag_ns.value_or(0));
     }
     lag_entries_ = entries;
+    groups_failed_ = failed;
     complete_ns_ = now_ns - age_ns;
+    knows_entries_ = has_ends || entries > 0;
+    knows_seconds_ = has_ages;
+  }
+
+  [[nodiscard]] double lag_entries() const {
+    return knows_entries_ ? static_cast<double>(lag_entries_)
+                          : std::numeric_limits<double>::infinity();
   }
 
   /// It also grows while the source does not answer.
   [[nodiscard]] double lag_seconds() const {
+    if (!knows_seconds_) return std::numeric_limits<double>::infinity();
     const std::uint64_t complete_ns = complete_ns_;
     return static_cast<double>(monotonic_ns() - complete_ns) / 1e9;
   }
@@ -198,24 +338,25 @@ class CopyCommand : public Command {
 
   void report() {
     reported_ns_ = monotonic_ns();
-    fmt::print("{} copied {}, lag {} entries, {:.1f} s\n", moment_text(source_->wall_ns()),
-               copied_.load(), lag_entries_.load(), lag_seconds());
+    fmt::print("{} copied {}, lag {:.0f} entries, {:.1f} s\n", moment_text(source_->wall_ns()),
+               copied_.load(), lag_entries(), lag_seconds());
     std::fflush(stdout);
   }
 
   /// On the thread of the server.
   [[nodiscard]] HttpAnswer answer(std::string_view path) const {
     if (path != "/metrics") return {404, "here is /metrics\n"};
-    return {
-        200,
-        single_metric("sluice_copy_entries_total", "Entries that were copied.",
-                      static_cast<double>(copied_)) +
-            single_metric("sluice_copy_lag_entries", "Entries of the source that the copy lacks.",
-                          static_cast<double>(lag_entries_)) +
-            single_metric("sluice_copy_lag_seconds", "The copy has all entries that are older.",
-                          lag_seconds()) +
-            process_metrics(),
-        kPrometheusType};
+    return {200,
+            single_metric("sluice_copy_entries_total", "Entries that were copied.",
+                          static_cast<double>(copied_)) +
+                single_metric("sluice_copy_lag_entries",
+                              "Entries of the source that the copy lacks.", lag_entries()) +
+                single_metric("sluice_copy_groups_failed", "Groups whose copy stands still.",
+                              static_cast<double>(groups_failed_)) +
+                single_metric("sluice_copy_lag_seconds", "The copy has all entries that are older.",
+                              lag_seconds()) +
+                process_metrics(),
+            kPrometheusType};
   }
 
   ClusterOptions cluster_, to_;
@@ -224,13 +365,15 @@ class CopyCommand : public Command {
   bool all_ = false, follow_ = false;
   std::uint64_t bytes_per_s_ = 128u << 20;
   std::string metrics_;
+  std::vector<std::string> except_;
 
   std::optional<backup::Remote> source_, target_;
-  std::vector<GroupId> groups_;  // rising
-  std::map<GroupId, backup::Copier> copiers_;
-  std::map<GroupId, client::LogEndOutcome> ends_;  // of the source, at ends_ns_
-  std::uint64_t ends_ns_ = 0, reported_ns_ = monotonic_ns();
-  std::atomic<std::uint64_t> copied_ = 0, lag_entries_ = 0;
+  backup::Remote::Survey surveyed_;  // the source
+  std::set<GroupId> left_out_;
+  std::map<GroupId, Log> logs_;
+  std::uint64_t surveyed_ns_ = 0, reported_ns_ = monotonic_ns();
+  std::atomic<std::uint64_t> copied_ = 0, lag_entries_ = 0, groups_failed_ = 0;
+  std::atomic<bool> knows_entries_ = false, knows_seconds_ = false;
   std::atomic<std::uint64_t> complete_ns_ = 0;  // the copy has all that is older; modulo 2^64
 };
 
