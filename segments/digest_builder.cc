@@ -83,7 +83,7 @@ bool DigestBuilder::continues(const Place& place, const SummaryItem& run) const 
   const SummaryItem& sum = open.item;
   return run.previous_checksum() == sum.last_checksum() && run.term() == sum.term() &&
          run.first_index() == sum.first_index() + sum.entry_count() &&
-         (!open.span || sum.batch_count() < kRunBatchesMax) &&
+         run.stamp_ns() >= sum.stamp_ns() && (!open.span || sum.batch_count() < kRunBatchesMax) &&
          std::uint64_t{sum.entry_count()} + run.entry_count() <= kSpanSumMax &&
          std::uint64_t{sum.size_bytes()} + run.size_bytes() <= kSpanSumMax &&
          segments_.back().summary.epoch - segment.summary.epoch <= kSpanSumMax;

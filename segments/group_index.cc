@@ -29,6 +29,7 @@ void GroupIndex::append(const Entry& entry, std::uint64_t stamp_ns) {
   if (entry.folded != 0) age(entries_.size());
   end_ = end_of(entry);
   bytes_ += entry.location.size_bytes;
+  if (entry.kind == BatchKind::kTrim) return times_.append_trim(entry.last_index(), stamp_ns);
   times_.append(entry.last_index(), stamp_ns);
 }
 

@@ -114,7 +114,7 @@ void Replay::add(const Record& record) {
 void Replay::apply_batch(const Fact& fact, const Location& at, std::uint64_t stamp_ns, bool unfolds,
                          const DigestSpan* span, Building& group) {
   const auto seconds = [](std::uint64_t ns) {
-    return static_cast<std::uint32_t>(ns / 1'000'000'000);
+    return static_cast<std::uint32_t>(std::min<std::uint64_t>(ns / 1'000'000'000, 0xFFFF'FFFF));
   };
   const bool moved = fact.kind == RecordKind::kMoved;
   Building::Held held{{fact.first_index, fact.header_checksum, fact.term, at, fact.entry_count,

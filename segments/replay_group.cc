@@ -24,7 +24,8 @@ std::vector<Replay::Building::Held> Replay::Building::parts_of(const Held& folde
       const GroupIndex::Run& run = (*runs)[i];
       BatchFacts facts = folded.facts;
       facts.has_producers = run.has_producers;
-      facts.stamp_s = static_cast<std::uint32_t>(run.stamp_ns / kSecond);
+      facts.stamp_s =
+          static_cast<std::uint32_t>(std::min<std::uint64_t>(run.stamp_ns / kSecond, 0xFFFF'FFFF));
       add_part(run.entry, facts, run.largest_bytes);
     }
     return all;

@@ -10,6 +10,7 @@ namespace sluice::segments {
 namespace {
 
 /// A start knows only the time of a run's last batch, so a retention by age can be this late.
+/// Times never step back inside a run or a span, so that time is the latest.
 constexpr std::uint64_t kRunNsMax = 600'000'000'000;
 
 }  // namespace
@@ -24,6 +25,7 @@ constexpr std::uint64_t kRunNsMax = 600'000'000'000;
          batch.first_index() == run.first_index() + run.entry_count() &&
          run.batch_count() < kRunBatchesMax &&
          batch.entry_count() <= std::numeric_limits<std::uint32_t>::max() - run.entry_count() &&
+         batch.timestamp_ns() >= run.stamp_ns() &&
          batch.timestamp_ns() - items_[position].first_stamp_ns <= kRunNsMax;
 }
 

@@ -3,11 +3,14 @@
 //
 // A stamp is the word of a leader's clock, and that can be wrong. The order of the log is right: an
 // entry is as old as each one behind it, or older. So a stamp that cannot be true says nothing, and
-// the next one decides for the entries before it, too.
+// the next one decides for the entries before it, too. A stamp from the future can hide the true
+// ones that were merged with it. Then only a trim decides: clients choose the stamps of copies.
 #pragma once
 
+#include <algorithm>
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <vector>
 
 #include "wire/ids.h"
@@ -26,6 +29,8 @@ class TimeIndex {
     if (late || apart(newest_.stamp_ns, sampled_ns_) >= kSpacingNs) sample_newest();
     newest_ = {last.next(), stamp_ns};
   }
+  /// The same for a batch of kind kTrim.
+  void append_trim(Index last, std::uint64_t stamp_ns);
   /// The same for an entry that was appended before the last one.
   void insert(Index index, std::uint64_t stamp_ns);
   /// The entries from `from` on are gone.
@@ -38,14 +43,27 @@ class TimeIndex {
   /// so old.
   ///   now_ns  the right time; a stamp beyond it is wrong
   [[nodiscard]] Index end_of_older(std::uint64_t before_ns, std::uint64_t now_ns) const;
+  /// True if the age of the last entries is not known, and no entry since `since_ns` has a known
+  /// age. They never expire unless a trim follows them.
+  [[nodiscard]] bool lacks_time(std::uint64_t since_ns, std::uint64_t now_ns) const;
+  /// Every stamp below the returned index is before `before_ns`. The last of these entries has the
+  /// latest stamp, and `is_wanted` accepts it. Index 0: no such entry is known.
+  [[nodiscard]] Index end_of_earlier_stamps(std::uint64_t before_ns,
+                                            const std::function<bool(Index)>& is_wanted) const;
   /// The entry at `index` was appended at the returned time or before. At most `now_ns`.
   [[nodiscard]] std::uint64_t latest_stamp_of(Index index, std::uint64_t now_ns) const;
 
  private:
-  /// What stands before `end` was appended at stamp_ns at the latest.
-  struct Sample {
+  struct Stamp {
     Index end;
-    std::uint64_t stamp_ns = 0;
+    std::uint64_t stamp_ns = 0;  // of the entry before `end`
+  };
+  /// It stands for the entries since the sample before.
+  struct Sample : Stamp {
+    std::uint64_t peak_ns = 0;        // the latest stamp before a step back; 0: they only rise
+    std::uint64_t since_trim_ns = 0;  // the latest stamp from their last trim on; 0: they have none
+    bool merged = false;              // their stamps can be far apart
+    [[nodiscard]] std::uint64_t latest_ns() const { return std::max(stamp_ns, peak_ns); }
   };
   static constexpr std::uint64_t kSpacingNs = 1'000'000'000;
   /// 2026-01-01: no entry is older. Clocks without a battery begin at 1970, or when they were made.
@@ -54,12 +72,14 @@ class TimeIndex {
   [[nodiscard]] static std::uint64_t apart(std::uint64_t a, std::uint64_t b) {
     return a > b ? a - b : b - a;
   }
+  /// The last sample before `before_ns` whose stamp can be true; `end` 0: none.
+  [[nodiscard]] Stamp last_true(std::uint64_t before_ns, std::uint64_t now_ns) const;
   void sample_newest();
   void drop_sample();
 
   std::vector<Sample> samples_;   // by index
   std::uint64_t sampled_ns_ = 0;  // of the last one; 0: there is none
-  Sample newest_;                 // end 0: not known
+  Stamp newest_;                  // end 0: not known
 };
 
 }  // namespace sluice::segments

@@ -151,6 +151,7 @@ struct ReadOptions {
   ReadLevel level{};
   /// For backups and copies: the outcome has `batches` or `start`, and no `entries`.
   bool whole_batches = false;
+  std::uint64_t since_ns = 0;  // asks for ReadOutcome::older_below; since 1970
 };
 
 struct Entry {
@@ -191,6 +192,9 @@ struct ReadOutcome {
   /// Compressed batches stay compressed.
   std::span<const std::byte> batches{};
   std::optional<LogStart> start{};  // likewise, with kTrimmed; empty: an older node
+  /// All entries below this index have times before ReadOptions::since_ns, and the last of them has
+  /// the latest time. Later entries may be as old. 0: not known.
+  Index older_below{};
 };
 
 #ifndef SLUICE_FORMS_0_1

@@ -176,6 +176,7 @@ bool Requests::on_read_reply(Connection& connection, const FrameView& frame) {
   outcome.code = static_cast<Errc>(reply.code());
   outcome.commit_index = Index(reply.commit_index());
   outcome.first_index = Index(reply.first_index());
+  outcome.older_below = Index(reply.older_below());
   outcome.node = connection.peer();
   outcome.entries.clear();
   outcome.batches = request->read.whole_batches ? frame.batches : std::span<const std::byte>();

@@ -376,7 +376,7 @@ void Requests::encode_read(Request& request, SendBuffer& out) {
       envelope, request.id, read.group.value(), read.from.value(), read.count_max, read.bytes_max,
       static_cast<std::uint32_t>(wait_ms),
       linearizable ? wire::ReadLevel::Linearizable : wire::ReadLevel::Committed,
-      static_cast<std::uint32_t>(confirm_ms), read.whole_batches));
+      static_cast<std::uint32_t>(confirm_ms), read.whole_batches, read.since_ns));
   out.add_frame(FrameKind::kClientRead);
 }
 

@@ -100,7 +100,8 @@ ReadRequest ReadRequests::parse(const wire::ClientRead& request) const {
           .count_max = request.count_max(),
           .bytes_max = std::min(bytes_max, batch_bytes_max_),
           .wait_ms = std::min(request.wait_ms(), kWaitMsMax),
-          .with_start = request.with_start()};
+          .with_start = request.with_start(),
+          .since_ns = request.since_ns()};
 }
 
 Taken ReadRequests::take_read(ClientSession& from, const ReadRequest& request) {
@@ -290,6 +291,15 @@ void ReadRequests::begin_reply(ClientSession& to, const ReadRequest& request,
     builder.add_commit_index(group->raft.commit_index().value());
     builder.add_first_index(group->index.first_index().value());
     builder.add_leader_id(group->raft.leader().value());
+    if (request.since_ns != 0) {
+      const auto is_committed_data = [group](Index index) {
+        const auto* const entry = group->index.find(index);
+        return index <= group->raft.commit_index() && entry != nullptr &&
+               entry->kind == BatchKind::kData;
+      };
+      builder.add_older_below(
+          group->index.times().end_of_earlier_stamps(request.since_ns, is_committed_data).value());
+    }
   }
   builder.add_batch_bytes(static_cast<std::uint32_t>(batch_bytes));
   envelope_.Finish(builder.Finish());

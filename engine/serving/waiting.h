@@ -58,6 +58,7 @@ struct ReadRequest {
   std::uint32_t bytes_max = 0;  // of batches; a first batch that is larger passes
   std::uint32_t wait_ms = 0;    // for something to commit at `from`; 0: the answer leaves at once
   bool with_start = false;      // kTrimmed comes with the start of the log
+  std::uint64_t since_ns = 0;   // the answer says which entries are older; 0: it does not
 };
 
 /// A linearizable read.

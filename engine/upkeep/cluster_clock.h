@@ -39,6 +39,8 @@ class ClusterClock {
   /// Plus the steady time: the stamp of a new entry. Without a majority that agrees it is the
   /// latest of the known clocks: a stamp that is too late only keeps an entry for longer.
   [[nodiscard]] std::uint64_t stamp_offset_ns() const { return stamp_offset_ns_; }
+  /// The stamp that a new entry got at the last look.
+  [[nodiscard]] std::uint64_t stamp_ns() const { return steady_ns_ + stamp_offset_ns_; }
 
   /// So far the clock of this node is ahead of a majority that agrees (behind: less than 0). 0: it
   /// is not far from them, or there is no such majority.

@@ -67,6 +67,20 @@ void Expiry::await_unfolding(const group::Group& group, Index index) {
   awaiting_.insert(group.id);
 }
 
+/// Entries with wrong stamps at the end of a log would stay for ever. A trim of nothing gives them
+/// its own time, so they expire with it.
+void Expiry::date_last_entries(group::Group& group, std::uint64_t age_ns) {
+  constexpr std::uint64_t kPauseNsMin = 1'000'000'000;
+  if (age_ns == Retention::kAll || !clock_.is_known() || commit_.full()) return;
+  const std::uint64_t now_ns = clock_.stamp_ns();
+  const std::uint64_t since_ns = now_ns - std::min(now_ns, std::max(age_ns / 16, kPauseNsMin));
+  const Index first = group.index.first_index();
+  if (group.index.times().lacks_time(since_ns, now_ns) &&
+      groups_.trim_problem(group, first) == Errc::kOk) {
+    (void)groups_.propose_trim(group, first);
+  }
+}
+
 void Expiry::look_at(group::Group& group) {
   // A newer rule may be among them, and a trim moves the first index soon.
   if (group.deleted || !group.pending_trims.empty()) return;
@@ -90,7 +104,7 @@ void Expiry::look_at(group::Group& group) {
     await_unfolding(group, first);
     first = entry->first_index;
   }
-  if (first <= group::first_after_trims(group)) return;
+  if (first <= group::first_after_trims(group)) return date_last_entries(group, rule.age_ns);
   if (groups_.trim_problem(group, first) != Errc::kOk) return;
   if (commit_.full() && !gives_back_more_than_it_writes(group, first)) return;
   // Without room, or while the leadership moves: at the next look.

@@ -35,6 +35,7 @@ class Expiry {
 
  private:
   void look_at(group::Group& group);
+  void date_last_entries(group::Group& group, std::uint64_t age_ns);
   void await_unfolding(const group::Group& group, Index index);
 
   Retention configured_;

@@ -3,6 +3,8 @@
 
 #include <gtest/gtest.h>
 
+#include <random>
+
 namespace sluice::segments {
 namespace {
 
@@ -84,6 +86,45 @@ TEST(TimeIndex, AnEntryBeforeALongPauseIsAsOldAsItsOwnStamp) {
   constexpr std::uint64_t kPause = 6 * 86'400 * kSecond;
   times.append(Index(4), kStart + kPause);
   EXPECT_EQ(times.end_of_older(kStart + kPause / 2, kStart + kPause), Index(4));
+}
+
+bool any(Index) { return true; }
+
+TEST(TimeIndex, NoOrderOfStampsMakesAYoungEntryOld) {
+  constexpr std::uint64_t kNow = kStart + 10'000 * kSecond, kBefore = kStart + 5'000 * kSecond;
+  std::mt19937_64 random(1);
+  for (int round = 0; round < 200; ++round) {
+    TimeIndex times;
+    const std::uint64_t young = 1 + random() % 400;
+    for (std::uint64_t i = 1; i <= 800; ++i) {
+      const std::uint64_t old_ns = kStart + (round % 2 == 0 ? i * 6 : random() % 4'000) * kSecond;
+      const bool is_future = i > young && random() % 8 == 0;
+      const std::uint64_t young_ns = kBefore + (5 + random() % 20) * kSecond;
+      times.append(Index(i), i == young ? young_ns : is_future ? kNow + kYear : old_ns);
+      ASSERT_LE(times.end_of_older(kBefore, kNow), Index(young)) << round;
+      ASSERT_LE(times.end_of_earlier_stamps(kBefore, any), Index(young)) << round;
+    }
+  }
+}
+
+TEST(TimeIndex, ATrimDatesEntriesWithWrongStamps) {
+  for (const std::uint64_t wrong_ns : {kStart + kYear, kStart - kYear}) {
+    TimeIndex times = seconds(10);
+    const std::uint64_t now = kStart + 100 * kSecond;
+    EXPECT_FALSE(times.lacks_time(now - kSecond, now));
+    times.append(Index(11), wrong_ns);
+    EXPECT_TRUE(times.lacks_time(now - kSecond, now));
+    times.append_trim(Index(12), now);
+    EXPECT_FALSE(times.lacks_time(now + kSecond, now + 2 * kSecond));
+    EXPECT_EQ(times.end_of_older(now, now + kSecond), Index(11));
+    EXPECT_EQ(times.end_of_older(now + 1, now + kSecond), Index(13));
+  }
+}
+
+TEST(TimeIndex, AReaderSkipsMostOfTheOlderEntries) {
+  const Index end = seconds(10'000).end_of_earlier_stamps(kStart + 9'000 * kSecond, any);
+  EXPECT_LE(end, Index(9'001));
+  EXPECT_GE(end, Index(9'000 - 10'000 / 32));
 }
 
 TEST(TimeIndex, WhatLeavesTheLogIsForgotten) {

@@ -1,89 +1,123 @@
 #include "tools/client/time_search.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
-#include <optional>
+#include <cstdio>
 
 #include "tools/cli/errors.h"
+#include "tools/cli/moment.h"
 #include "tools/client/answers.h"
+#include "tools/client/copy_notes.h"
+#include "wire/batch.h"
 
 namespace sluice::tools {
 namespace {
 
-/// Asks one question after the other.
-class Reader : private client::Events {
+/// Reads the times of a log up to its first young data. The node says how much it can skip.
+class TimeReader : private client::Events {
  public:
-  Reader(const ClusterOptions& cluster, GroupId group)
-      : group_(group), timeout_ms_(cluster.timeout_ms), loop_(cluster, *this) {}
+  TimeReader(const ClusterOptions& cluster, GroupId group, std::uint64_t since_ns)
+      : group_(group),
+        timeout_ms_(cluster.timeout_ms),
+        since_ns_(since_ns),
+        loop_(cluster, *this),
+        as_original_(Index(1), since_ns),
+        as_copy_(Index(1), since_ns) {}
 
-  /// The time of the entry at `index`; nothing if it is trimmed.
-  ///
-  /// In a copied log the cluster's own entries are newer than the data behind them. So such an
-  /// entry is at least as old as the next data.
-  std::optional<std::uint64_t> time_of(Index index) {
-    constexpr std::uint32_t kLookAhead = 256;
-    const auto own_ns = read(index, 1);
-    if (!own_ns) return own_ns;
-    while (!has_data_ && next_ <= commit_index_) {
-      if (!read(next_, kLookAhead)) return std::nullopt;
+  Index find() {
+    read(1);
+    const Index end = commit_index_;
+    if (older_below_ > next_) next_ = older_below_.prev();
+    while (next_ <= end && !as_copy_.done()) {
+      const Index from = next_;
+      read(0);
+      if (next_ == from)
+        throw Failure("the node that answered knows fewer entries than the one before: try again");
     }
-    return std::min(own_ns, time_ns_);
+    const bool differs = as_copy_.found() > as_original_.found();
+    const TimeScan& scan = differs && is_copy() ? as_copy_ : as_original_;
+    const Index found = std::max(scan.found(), first_index_);
+    warn(found, scan.young_ns());
+    return found;
   }
-  [[nodiscard]] Index first_index() const { return first_index_; }
-  [[nodiscard]] Index commit_index() const { return commit_index_; }
 
  private:
-  /// The time of the first entry with data among `count` entries, or else of the last one.
-  std::optional<std::uint64_t> read(Index index, std::uint32_t count) {
-    time_ns_.reset();
-    answered_ = false;
-    loop_.client().read(
-        0, {.group = group_, .from = index, .count_max = count, .timeout_ms = timeout_ms_});
-    while (!answered_ && !loop_.stopped()) loop_.turn();
-    if (loop_.stopped()) throw Failure("stopped by a signal");
+  void warn(Index found, std::uint64_t young_ns) {
+    constexpr std::uint64_t kClockErrorNsMax = 60'000'000'000;
+    if (young_ns > loop_.io().wall_ns() + kClockErrorNsMax) {
+      fmt::print(stderr,
+                 "group {}: an entry has a time in the future, {}. All entries from index {} on "
+                 "count as new\n",
+                 group_.value(), moment_text(young_ns), found.value());
+    } else if (last_old_data_ >= found) {
+      fmt::print(stderr,
+                 "group {}: the times step back between index {} and {}. These entries count as "
+                 "new\n",
+                 group_.value(), found.value(), last_old_data_.value());
+    }
+  }
+
+  /// `count` 0: what one answer takes.
+  void read(std::uint32_t count) {
+    loop_.client().read(0, {.group = group_,
+                            .from = next_,
+                            .count_max = count,
+                            .timeout_ms = timeout_ms_,
+                            .whole_batches = true,
+                            .since_ns = since_ns_});
+    await();
     if (code_ != Errc::kOk && code_ != Errc::kTrimmed) throw Failure(explain(code_));
-    return time_ns_;
+  }
+
+  bool is_copy() {
+    loop_.client().log_end(0, {.group = group_, .producer = kCopyPlace, .timeout_ms = timeout_ms_});
+    await();
+    return has_notes_;
+  }
+
+  void await() {
+    while (loop_.client().pending() > 0 && !loop_.stopped()) loop_.turn();
+    if (loop_.stopped()) throw Failure("stopped by a signal");
   }
 
   void on_append(std::uint64_t, const client::AppendOutcome&) override {}
+  void on_log_end(std::uint64_t, const client::LogEndOutcome& outcome) override {
+    has_notes_ = outcome.code == Errc::kOk && outcome.producer.has_value();
+  }
   void on_read(std::uint64_t, const client::ReadOutcome& outcome) override {
-    answered_ = true;
     code_ = outcome.code;
-    first_index_ = outcome.first_index;
+    first_index_ = std::max(first_index_, outcome.first_index);
     commit_index_ = outcome.commit_index;
-    for (const client::Entry& entry : outcome.entries) {
-      time_ns_ = entry.time_ns;
-      next_ = entry.next();
-      has_data_ = !entry.internal;
-      if (has_data_) break;
+    older_below_ = outcome.older_below;
+    for (auto rest = outcome.batches; !rest.empty() && !as_copy_.done();) {
+      const BatchView batch = BatchView::trusted(rest);
+      if (batch.last_index() > commit_index_) break;
+      rest = rest.subspan(batch.size_bytes());
+      const std::uint64_t time_ns = batch.header().timestamp_ns();
+      const bool is_data = batch.kind() == BatchKind::kData;
+      as_original_.take(batch.last_index(), time_ns);
+      as_copy_.take(batch.last_index(), time_ns, is_data);
+      if (is_data && time_ns < since_ns_) last_old_data_ = batch.last_index();
+      next_ = batch.last_index().next();
     }
+    next_ = std::max(next_, outcome.first_index);
   }
 
   GroupId group_;
   std::uint32_t timeout_ms_;
+  std::uint64_t since_ns_;
   ClientLoop loop_;
-  bool answered_ = false;
+  TimeScan as_original_, as_copy_;
   Errc code_ = Errc::kOk;
-  bool has_data_ = false;
-  Index first_index_, commit_index_, next_;
-  std::optional<std::uint64_t> time_ns_;
+  bool has_notes_ = false;
+  Index next_{1}, first_index_, commit_index_, older_below_, last_old_data_;
 };
 
 }  // namespace
 
 Index first_index_since(const ClusterOptions& cluster, GroupId group, std::uint64_t since_ns) {
-  Reader reader(cluster, group);
-  (void)reader.time_of(Index(1));  // says where the log begins and ends
-  TimeSearch search(reader.first_index(), reader.commit_index().next(), since_ns);
-  while (!search.done()) {
-    if (const auto time_ns = reader.time_of(search.probe())) {
-      search.take(*time_ns);
-    } else if (reader.first_index() > search.probe()) {
-      search.trimmed(reader.first_index());
-    } else {
-      throw Failure("the node that answered knows fewer entries than the one before: try again");
-    }
-  }
-  return search.found();
+  return TimeReader(cluster, group, since_ns).find();
 }
 
 }  // namespace sluice::tools
