@@ -58,7 +58,7 @@ Proposed Groups::propose(Group& group, std::span<std::byte> batch_bytes, std::ui
   // A client that comes within the moment of the election need not be sent away.
   if (group.raft.noop_due() && batch.kind() != BatchKind::kNoop) propose_noop(group);
   // Raft is asked last: a place that it gave must be filled.
-  const bool from_client = batch.kind() == BatchKind::kData || batch.kind() == BatchKind::kEpoch;
+  const bool from_client = batch.kind() == BatchKind::kData || batch.producer() != kNoProducer;
   // Without room on a majority the entry would wait for as long as the disks are full.
   if (from_client && group.raft.full_node() != kNoNode) {
     return {.answer = Answer::kRefused, .refusal = Errc::kNoSpace};

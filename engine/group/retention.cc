@@ -22,11 +22,12 @@ Index end_of_surplus(const segments::GroupIndex& log, std::uint64_t surplus) {
   return end;
 }
 
-/// Of clients, below `end`.
+/// Of clients, below `end`. Many other batches count too: the notes of a copy are no-ops.
 bool has_data_below(const segments::GroupIndex& log, Index end) {
+  constexpr std::size_t kOtherBatchesMax = 1024;
   for (std::size_t i = 0; i < log.batch_count() && log.batch(i).first_index < end; ++i) {
     const auto& entry = log.batch(i);
-    if (entry.folded != 0) return true;
+    if (entry.folded != 0 || i >= kOtherBatchesMax) return true;
     if (entry.kind == BatchKind::kData && entry.last_index() < end) return true;
   }
   return false;

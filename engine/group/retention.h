@@ -32,7 +32,7 @@ void encode(const Retention& retention, std::span<std::byte, kRetentionEntryByte
 /// Where a log should begin by its rule. Its first index: everything stays.
 ///
 /// More goes at once, and less often, than the rule asks for each moment: a sixteenth of it may lie
-/// beyond it. What only the cluster appended, such as no-ops, is not worth a trim.
+/// beyond it. Up to 1,024 batches without data, such as no-ops, are not worth a trim.
 ///   rule     without kAsConfigured
 ///   wall_ns  the right time; nothing: not known, and age deletes nothing
 [[nodiscard]] Index first_retained(const segments::GroupIndex& log, Index commit_index,

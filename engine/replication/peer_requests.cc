@@ -170,8 +170,7 @@ Taken PeerRequests::take_append(PeerSession& from, const wire::AppendRequest& re
     const auto batch =
         BatchView::parse_sealed(batches.subspan(cursor.item_offset), batch_bytes_max_);
     if (!batch || !follows(*group, rest, *batch)) return Taken::kClose;
-    const bool from_client =
-        batch->kind() == BatchKind::kData || batch->kind() == BatchKind::kEpoch;
+    const bool from_client = batch->kind() == BatchKind::kData || batch->producer() != kNoProducer;
     using Use = storage::GroupCommit::Use;
     switch (commit_.make_room(batch->size_bytes(), from_client ? Use::kFollowing : Use::kOwn)) {
       case storage::GroupCommit::Room::kYes:

@@ -3,6 +3,8 @@
 
 #include <gtest/gtest.h>
 
+#include <array>
+
 #include "tests/group/lone_node.h"
 
 namespace sluice::group {
@@ -57,6 +59,21 @@ TEST(Groups, WithoutRoomNothingIsDoneAndTheNextTryIsTaken) {
   proposed = node.propose(kHalfAChunk);
   ASSERT_EQ(proposed.answer, Answer::kPlaced);
   EXPECT_EQ(proposed.place.first_index, last_index.next());
+}
+
+TEST(Groups, AFullDiskRefusesTheNoteOfACopyButNoTrim) {
+  LoneNode node;
+  node.lead();
+  node.group().raft.on_disk_full(true);
+  alignas(8) std::array<std::byte, 128> buffer{};
+  BatchBuilder builder(buffer, {.cluster = LoneNode::kCluster,
+                                .kind = BatchKind::kNoop,
+                                .producer = ProducerId(7),
+                                .first_sequence = Sequence(1)});
+  ASSERT_TRUE(builder.append({}));
+  const auto note = std::span(buffer).first(builder.finish().size_bytes());
+  EXPECT_EQ(node.groups().propose(node.group(), note).refusal, Errc::kNoSpace);
+  EXPECT_EQ(node.groups().propose_trim(node.group(), Index(2)).answer, Answer::kPlaced);
 }
 
 TEST(Groups, ATrimIsAppliedWhenItIsCommitted) {

@@ -62,6 +62,13 @@ TEST(Retention, WhatTheClusterAppendedForItselfIsNotWorthATrim) {
   EXPECT_EQ(first_retained(log, log.last_index(), {Retention::kAll, kSecond}, at(200)), Index(1));
 }
 
+TEST(Retention, ManyNotesGoAlthoughNoDataIsAmongThem) {
+  const auto log = log_of(2000, BatchKind::kNoop);
+  const Index last = log.last_index();
+  EXPECT_EQ(first_retained(log, last, {Retention::kAll, kSecond}, at(3000)), Index(2001));
+  EXPECT_EQ(first_retained(log, last, {100 * kBatchBytes, Retention::kAll}, {}), Index(1901));
+}
+
 TEST(Retention, ARuleHoldsWhenItIsCommittedAndAfterARestart) {
   LoneNode node;
   node.lead();
