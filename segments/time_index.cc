@@ -14,13 +14,15 @@ void TimeIndex::sample_newest() {
 void TimeIndex::append_trim(Index last, std::uint64_t stamp_ns) {
   append(last, stamp_ns);
   sample_newest();
-  samples_.back().since_trim_ns = stamp_ns;
+  samples_.back().since_trim_ns = trimmed_ns_ = stamp_ns;
 }
 
 /// The one that is missed least: what it said of the entries before it, the next one says.
 void TimeIndex::drop_sample() {
   const auto gap = [this](std::size_t i) {
-    return apart(samples_[i + 1].stamp_ns, samples_[i - 1].stamp_ns);
+    // Both steps count, so a true stamp between two wrong ones stays. Halves cannot overflow.
+    return apart(samples_[i + 1].stamp_ns, samples_[i].stamp_ns) / 2 +
+           apart(samples_[i].stamp_ns, samples_[i - 1].stamp_ns) / 2;
   };
   std::size_t least = 1;
   for (std::size_t i = 2; i + 1 < samples_.size(); ++i) {
@@ -32,7 +34,6 @@ void TimeIndex::drop_sample() {
     next.since_trim_ns = std::max(dropped.since_trim_ns, next.latest_ns());
   next.peak_ns = std::max(
       {next.peak_ns, dropped.peak_ns, dropped.stamp_ns > next.stamp_ns ? dropped.stamp_ns : 0});
-  next.merged = true;
   samples_.erase(samples_.begin() + static_cast<std::ptrdiff_t>(least));
 }
 
@@ -44,9 +45,7 @@ void TimeIndex::insert(Index index, std::uint64_t stamp_ns) {
   const Sample next = *at;
   if (next.end <= index.next() || apart(next.stamp_ns, stamp_ns) < kSpacingNs) return;
   if (samples_.size() == kSamplesMax) drop_sample();
-  const auto added =
-      samples_.insert(behind(), {{index.next(), stamp_ns}, next.peak_ns, 0, next.merged});
-  if (added + 1 != samples_.end()) added[1].merged = true;
+  samples_.insert(behind(), {{index.next(), stamp_ns}, next.peak_ns});
   sampled_ns_ = samples_.back().stamp_ns;
 }
 
@@ -57,7 +56,7 @@ void TimeIndex::truncate_from(Index from) {
   // It also stood for entries that stay.
   if (cut.end > from && (samples_.empty() || samples_.back().end < from)) {
     if (samples_.size() == kSamplesMax) drop_sample();
-    samples_.push_back({{from, cut.stamp_ns}, cut.peak_ns, 0, cut.merged});
+    samples_.push_back({{from, cut.stamp_ns}, cut.peak_ns});
   }
   sampled_ns_ = samples_.empty() ? 0 : samples_.back().stamp_ns;
   if (newest_.end > from) newest_ = {};
@@ -78,7 +77,7 @@ TimeIndex::Stamp TimeIndex::last_true(std::uint64_t before_ns, std::uint64_t now
   const auto is_over = [&](const Sample& sample) {
     std::uint64_t sample_ns = sample.latest_ns();
     if (sample_ns > future_ns) {
-      after_future |= sample.merged;
+      after_future = true;
       sample_ns = sample.since_trim_ns;
       if (sample_ns == 0 || sample_ns > future_ns) return false;
     }
@@ -99,6 +98,7 @@ Index TimeIndex::end_of_older(std::uint64_t before_ns, std::uint64_t now_ns) con
 
 bool TimeIndex::lacks_time(std::uint64_t since_ns, std::uint64_t now_ns) const {
   if (now_ns < kOldestNs) return false;  // the stamp of a trim would say nothing either
+  if (trimmed_ns_ >= since_ns && trimmed_ns_ <= now_ns) return false;
   const Stamp last = last_true(~std::uint64_t{0}, now_ns);
   const Index end = samples_.empty() ? newest_.end : std::max(newest_.end, samples_.back().end);
   return last.end < end && last.stamp_ns < since_ns;

@@ -3,8 +3,8 @@
 //
 // A stamp is the word of a leader's clock, and that can be wrong. The order of the log is right: an
 // entry is as old as each one behind it, or older. So a stamp that cannot be true says nothing, and
-// the next one decides for the entries before it, too. A stamp from the future can hide the true
-// ones that were merged with it. Then only a trim decides: clients choose the stamps of copies.
+// the next one decides for the entries before it, too. After a stamp from the future only a trim
+// decides: such an entry may be new, and clients choose the stamps of copies.
 #pragma once
 
 #include <algorithm>
@@ -43,8 +43,8 @@ class TimeIndex {
   /// so old.
   ///   now_ns  the right time; a stamp beyond it is wrong
   [[nodiscard]] Index end_of_older(std::uint64_t before_ns, std::uint64_t now_ns) const;
-  /// True if the age of the last entries is not known, and no entry since `since_ns` has a known
-  /// age. They never expire unless a trim follows them.
+  /// True if the age of the last entries is not known, and since `since_ns` there was no trim and
+  /// no entry with a known age. They never expire unless a trim follows them.
   [[nodiscard]] bool lacks_time(std::uint64_t since_ns, std::uint64_t now_ns) const;
   /// Every stamp below the returned index is before `before_ns`. The last of these entries has the
   /// latest stamp, and `is_wanted` accepts it. Index 0: no such entry is known.
@@ -62,7 +62,6 @@ class TimeIndex {
   struct Sample : Stamp {
     std::uint64_t peak_ns = 0;        // the latest stamp before a step back; 0: they only rise
     std::uint64_t since_trim_ns = 0;  // the latest stamp from their last trim on; 0: they have none
-    bool merged = false;              // their stamps can be far apart
     [[nodiscard]] std::uint64_t latest_ns() const { return std::max(stamp_ns, peak_ns); }
   };
   static constexpr std::uint64_t kSpacingNs = 1'000'000'000;
@@ -79,6 +78,7 @@ class TimeIndex {
 
   std::vector<Sample> samples_;   // by index
   std::uint64_t sampled_ns_ = 0;  // of the last one; 0: there is none
+  std::uint64_t trimmed_ns_ = 0;  // the stamp of the last trim
   Stamp newest_;                  // end 0: not known
 };
 

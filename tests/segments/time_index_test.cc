@@ -44,9 +44,40 @@ TEST(TimeIndex, ALongLogIsKnownToA32ndOfItsAge) {
 TEST(TimeIndex, AClockAheadMakesNothingYoung) {
   TimeIndex times = seconds(10);
   times.append(Index(20), kStart + 10 * kYear);
-  times.append(Index(30), kStart + 11 * kSecond);
+  times.append(Index(29), kStart + 11 * kSecond);
+  ASSERT_TRUE(times.lacks_time(kStart + 11 * kSecond, kStart + 12 * kSecond));
+  times.append_trim(Index(30), kStart + 12 * kSecond);
   const std::uint64_t now = kStart + 100 * kSecond;
   EXPECT_EQ(times.end_of_older(kStart + 50 * kSecond, now), Index(31));
+}
+
+TEST(TimeIndex, ACopiedStampDoesNotDateWhatAClockAheadStamped) {
+  TimeIndex times = seconds(10);
+  times.append(Index(20), kStart + 10 * kYear);
+  times.append(Index(30), kStart + 11 * kSecond);
+  EXPECT_EQ(times.end_of_older(kStart + 50 * kSecond, kStart + 100 * kSecond), Index(11));
+}
+
+TEST(TimeIndex, ATrimAmongManyStampsFromTheFutureIsRemembered) {
+  TimeIndex times;
+  for (std::uint64_t i = 1; i <= 2000; ++i) {
+    if (i == 1000) {
+      times.append_trim(Index(i), kStart + i * kSecond);
+    } else {
+      times.append(Index(i), kStart + kYear + i * kSecond);
+    }
+  }
+  EXPECT_EQ(times.end_of_older(kStart + 1500 * kSecond, kStart + 2000 * kSecond), Index(1001));
+}
+
+TEST(TimeIndex, WrongStampsDoNotAskForOneTrimAfterTheOther) {
+  TimeIndex times = seconds(10);
+  const std::uint64_t now = kStart + 100 * kSecond;
+  times.append(Index(11), now + kYear);
+  times.append(Index(12), now + 50 * kSecond);
+  times.append_trim(Index(13), now);
+  EXPECT_FALSE(times.lacks_time(now - kSecond, now));
+  EXPECT_TRUE(times.lacks_time(now + kSecond, now + 2 * kSecond));
 }
 
 TEST(TimeIndex, WhatAClockAheadStampedLastIsNotOld) {
