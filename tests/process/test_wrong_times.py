@@ -68,7 +68,9 @@ class WrongTimesTest(CopiesCase):
 
     def test_an_old_time_of_the_first_data_is_not_believed(self) -> None:
         self.append_at(time.time_ns() - DAY_NS, 1)
-        self.assertIn(b"times step back", self.sluice("trim", *at(self.own), "--before=1h", check=0).stderr)
+        said = self.sluice("trim", *at(self.own), "--before=1h", check=0).stderr.decode()
+        self.assertIn("times step back", said)
+        self.assertIn(f"begin at index {self.entries(self.own, 0)[0].index + 1}", said)
         self.assertEqual(self.read("--since=1h"), ["odd"])
 
     def test_a_time_in_the_future_does_not_hold_retention(self) -> None:

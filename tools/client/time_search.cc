@@ -14,7 +14,7 @@
 namespace sluice::tools {
 namespace {
 
-/// Reads the times of a log up to its first young data. The node says how much it can skip.
+/// Reads the times of a log up to its first young data.
 class TimeReader : private client::Events {
  public:
   TimeReader(const ClusterOptions& cluster, GroupId group, std::uint64_t since_ns)
@@ -25,10 +25,10 @@ class TimeReader : private client::Events {
         as_original_(Index(1), since_ns),
         as_copy_(Index(1), since_ns) {}
 
-  Index find() {
+  Index find(Skipping skipping) {
     read(1);
     const Index end = commit_index_;
-    if (older_below_ > next_) next_ = older_below_.prev();
+    if (skipping == Skipping::kAsTheNodeSays && older_below_ > next_) next_ = older_below_.prev();
     while (next_ <= end && !as_copy_.done()) {
       const Index from = next_;
       read(0);
@@ -39,6 +39,12 @@ class TimeReader : private client::Events {
     const TimeScan& scan = differs && is_copy() ? as_copy_ : as_original_;
     const Index found = std::max(scan.found(), first_index_);
     warn(found, scan.young_ns());
+    // Without notes, a copy looks like a log whose clock was set back.
+    if (as_copy_.found() > found && last_old_data_ >= found)
+      fmt::print(stderr,
+                 "group {}: if it is a copy that Sluice 0.2 made or took, its times are right, and "
+                 "the new entries begin at index {}\n",
+                 group_.value(), as_copy_.found().value());
     return found;
   }
 
@@ -116,8 +122,9 @@ class TimeReader : private client::Events {
 
 }  // namespace
 
-Index first_index_since(const ClusterOptions& cluster, GroupId group, std::uint64_t since_ns) {
-  return TimeReader(cluster, group, since_ns).find();
+Index first_index_since(const ClusterOptions& cluster, GroupId group, std::uint64_t since_ns,
+                        Skipping skipping) {
+  return TimeReader(cluster, group, since_ns).find(skipping);
 }
 
 }  // namespace sluice::tools

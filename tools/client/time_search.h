@@ -72,10 +72,14 @@ class TimeScan {
   std::uint64_t young_ns_ = 0;
 };
 
+/// A node can name entries that a search need not read. It can be wrong about entries that Sluice
+/// 0.2 stored, because their summaries have only the time of the last batch.
+enum class Skipping : std::uint8_t { kAsTheNodeSays, kNone };
+
 /// Returns an index below which all entries are older than `since_ns`: that of the first younger
 /// entry, if the times rise. It warns on standard error if wrong times have lowered the result.
 /// Throws Failure.
 [[nodiscard]] Index first_index_since(const ClusterOptions& cluster, GroupId group,
-                                      std::uint64_t since_ns);
+                                      std::uint64_t since_ns, Skipping skipping);
 
 }  // namespace sluice::tools

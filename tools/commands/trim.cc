@@ -41,7 +41,7 @@ class Trim : public Command, private client::Events {
     const std::uint64_t before_ns = before_.empty() ? 0 : moment_of("--before", before_);
     name_cluster(cluster_);
     if (!before_.empty()) {
-      first_ = first_index_since(cluster_, GroupId(group_), before_ns).value();
+      first_ = first_index_since(cluster_, GroupId(group_), before_ns, Skipping::kNone).value();
     }
     ClientLoop loop(cluster_, *this);
     loop.client().trim(0, GroupId(group_), Index(first_), cluster_.timeout_ms);
