@@ -131,6 +131,14 @@ std::optional<ProducerTable::Standing> ProducerTable::standing(ProducerId id, bo
   return standing;
 }
 
+std::optional<Producer> ProducerTable::ending_at(Index index) const {
+  for (const auto& [name, member] : members_) {
+    const Life& life = member.lives.back();
+    if (!life.ranges.empty() && life.last_index() == index) return Producer{name.id, life.epoch};
+  }
+  return std::nullopt;
+}
+
 // --- the log -----------------------------------------------------------------------------------
 
 void ProducerTable::add(BatchView batch, Index commit_index) {

@@ -117,6 +117,9 @@ class ProducerTable {
   [[nodiscard]] std::optional<Standing> standing(ProducerId id, bool with_epochs,
                                                  Index commit_index) const;
 
+  /// Returns the producer whose newest entry has this index. It looks at all of them.
+  [[nodiscard]] std::optional<Producer> ending_at(Index index) const;
+
   /// What a batch says, without its bytes.
   struct Facts {
     Producer producer{};

@@ -4,6 +4,7 @@ import datetime
 import shutil
 import signal
 import subprocess
+import time
 
 from harness.copies import CopiesCase, at, to
 from harness.env import free_port, seconds, wait_until
@@ -93,19 +94,61 @@ class CopyTest(CopiesCase):
         self.assertEqual(self.data(self.target, 0), ["a", "b", "c", "stranger", "d"])
 
     def test_its_place_survives_trims_on_both_sides(self) -> None:
-        def empty(cluster) -> None:
-            self.trim(cluster, 0, cluster.wait_until_equal((0,))[0] + 1)
-
         for line, trimmed in [("a", [self.target]), ("b", [self.source, self.target]), ("c" * 600_000, [self.target])]:
             self.lines(self.source, 0, line)
             self.assertIn(b"copied 1,", self.sluice(*self.copy, "--all", check=0).stdout)
             self.assertEqual(self.data(self.target, 0), [line])
             for cluster in trimmed:
-                empty(cluster)
+                self.empty(cluster)
         self.target.nodes[1].kill()
         self.target.start()
         self.assertIn(b"copied 0,", self.sluice(*self.copy, "--all", check=0).stdout)
         self.refused("does not end with a copy", *self.copy, "--group=1", "--to-group=0")
+
+    def follow(self, lines: list[str], **fields: int) -> subprocess.Popen:
+        """A follower that has copied each line with a request of its own."""
+        follower = self.spawn(*self.copy, "--follow")
+        for number, line in enumerate(lines, 1):
+            numbered = {**fields, "sequence": number} if fields else {}
+            self.assertTrue(self.source.control.append(line, **numbered)["ok"])
+            wait_until(lambda: self.data(self.target, 0)[-1:] == [line], "it copies")
+        return follower
+
+    def empty(self, cluster) -> None:
+        self.trim(cluster, 0, cluster.wait_until_equal((0,))[0] + 1)
+
+    def test_a_follower_notes_its_place_seldom_and_when_it_stops(self) -> None:
+        began = time.monotonic()
+        follower = self.follow(list("abcdefgh"))
+        indexes = [entry.index for entry in self.entries(self.target, 0)]
+        breaks = sum(after != before + 1 for before, after in zip(indexes, indexes[1:]))
+        self.assertLessEqual(breaks, (time.monotonic() - began) // 10)
+        follower.terminate()
+        self.assertEqual(follower.wait(seconds(20)), 0)
+        self.empty(self.target)
+        self.lines(self.source, 0, "next")
+        self.sluice(*self.copy, check=0)
+        self.assertEqual(self.data(self.target, 0), ["next"])
+
+    def test_its_place_survives_a_kill_between_notes(self) -> None:
+        for fields, trimmed in [({}, []), ({}, [self.source]), ({"producer": 7}, [self.target]),
+                                ({"producer": 8}, [self.source, self.target])]:
+            follower = self.follow(["a", "b"], **fields)
+            follower.kill()
+            follower.wait()
+            for cluster in trimmed:
+                self.empty(cluster)
+            before = self.data(self.target, 0)
+            self.lines(self.source, 0, "next")
+            self.sluice(*self.copy, check=0)
+            self.assertEqual(self.data(self.target, 0), [*before, "next"])
+
+    def test_a_trimmed_entry_of_another_writer_is_no_copy(self) -> None:
+        self.sluice(*self.copy, check=0)
+        self.lines(self.source, 0, "a")
+        self.assertTrue(self.target.control.append("stranger", producer=7, sequence=1)["ok"])
+        self.empty(self.target)
+        self.refused("does not end with a copy", *self.copy)
 
     def test_one_group_does_not_stop_the_others(self) -> None:
         self.sluice(*self.copy, "--all", check=0)

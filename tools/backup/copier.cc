@@ -7,14 +7,14 @@
 #include <cstdio>
 #include <utility>
 
+#include "tools/cli/usage.h"
 #include "tools/client/copy_notes.h"
 
 namespace sluice::tools::backup {
 namespace {
 
-/// A log forgets the producers that appended least recently. So the founding is noted again after
-/// so many batches.
-constexpr std::uint64_t kBatchesPerFoundingNote = 64;
+/// Notes end a run of batches, and the target's index can fold only runs.
+constexpr std::uint64_t kNotePauseNs = 10'000'000'000;
 
 }  // namespace
 
@@ -22,7 +22,7 @@ std::uint64_t Copier::step(Index end) {
   if (!sure_) find_place();
   if (!sure_) return 0;
   if (next_ > end) {
-    (void)note_place();
+    if (note_is_due(end)) (void)note_place();
     return 0;
   }
   const Remote::Piece piece = source_.cluster.read(source_.group, next_);
@@ -49,13 +49,13 @@ std::uint64_t Copier::step(Index end) {
     originals.push_back(batch);
     if (batch.kind() == BatchKind::kData) entries += batch.entry_count();
   }
-  // Only now, because --from may be wrong. The answer also tells if the target takes notes.
-  if (!note_place()) return 0;
+  // Only now, because --from may be wrong.
+  if (note_is_due(end) && !note_place()) return 0;
   if (!originals.empty()) {
     sure_ = false;
-    Remote::Copied copied = append(originals, source_tip);
-    if (copied == Remote::Copied::kOnlyPlain)
-      copied = append_plain(std::move(originals), source_tip);
+    notes_ = Notes::kBehind;
+    Remote::Copied copied = append(originals);
+    if (copied == Remote::Copied::kOnlyPlain) copied = append_plain(std::move(originals));
     if (copied != Remote::Copied::kYes) return 0;
     sure_ = true;
   }
@@ -64,65 +64,62 @@ std::uint64_t Copier::step(Index end) {
   return entries;
 }
 
-bool Copier::note_place() {
-  if (!note_due_) return true;
-  sure_ = false;
-  const bool has_tip = source_tip_.prev_index.next() == next_;
-  const Remote::Copied copied = append({}, has_tip ? source_tip_ : Point{next_.prev(), Term{}, 0});
-  sure_ = copied == Remote::Copied::kYes || copied == Remote::Copied::kNoNotes;
-  note_due_ = !sure_;
-  return sure_;
+bool Copier::note_is_due(Index end) const {
+  if (notes_ != Notes::kBehind) return notes_ == Notes::kMissing;
+  return (ends_ && next_ > end) || monotonic_ns() - noted_ns_ >= kNotePauseNs;
 }
 
-Remote::Copied Copier::append(std::span<const BatchView> originals, const Point& source_tip) {
-  Bytes copies;
+bool Copier::note_place() {
+  if (notes_ == Notes::kCurrent) return true;
+  if (!has_place_) return false;
+  const std::uint64_t checksum =
+      source_tip_.prev_index.next() == next_ ? source_tip_.prev_checksum : 0;
+  Bytes notes;
   Point tip = tip_;
-  Index data_index = data_index_;
-  std::uint64_t tip_ns = tip_ns_;
-  const auto add = [&](BatchView batch, Sequence sequence) {
-    tip = end_of(reseal(
-        batch, {target_cluster_, target_.group, tip.prev_term, tip, sequence, tip_ns}, copies));
-  };
-  const auto add_note = [&](ProducerId producer, Sequence sequence) {
+  const auto add = [&](ProducerId producer, Sequence sequence) {
     alignas(8) std::array<std::byte, 128> buffer{};
     BatchBuilder builder(
         buffer, {.kind = BatchKind::kNoop, .producer = producer, .first_sequence = sequence});
     (void)builder.append({});
-    add(builder.finish(), sequence);
+    tip = end_of(reseal(builder.finish(),
+                        {target_cluster_, target_.group, tip.prev_term, tip, sequence, tip_ns_},
+                        notes));
   };
-  for (const BatchView batch : originals) {
-    tip_ns = time_of(batch);
-    add(batch, sequence_of_copy(batch));
-    if (batch.kind() == BatchKind::kData) data_index = tip.prev_index;
-  }
-  const std::size_t original_bytes = copies.size();
-  if (takes_notes_) {
-    batches_unnamed_ += originals.size();
-    if (origin_.founding != 0 && (note_due_ || batches_unnamed_ >= kBatchesPerFoundingNote)) {
-      add_note(kCopyFounding, founding_note(origin_.founding));
-      batches_unnamed_ = 0;
-    }
-    add_note(kCopyPlace, Sequence(source_tip.prev_index.next().value()));
-    add_note(kCopyCheck, check_note(origin_, data_index, source_tip.prev_checksum));
-  }
-  // A very large batch needs a request of its own.
-  const std::span<const std::byte> all(copies);
-  const std::size_t first_bytes =
-      all.size() > client::kCopiesBytesMax ? original_bytes : all.size();
-  Remote::Copied copied = target_.cluster.append_copies(target_.group, all.first(first_bytes));
-  if (copied == Remote::Copied::kYes && first_bytes < all.size())
-    copied = target_.cluster.append_copies(target_.group, all.subspan(first_bytes));
-  if (copied == Remote::Copied::kNoNotes) takes_notes_ = false;
+  if (origin_.founding != 0) add(kCopyFounding, founding_note(origin_.founding));
+  add(kCopyPlace, Sequence(next_.value()));
+  add(kCopyCheck, check_note(origin_, next_, checksum));
+  sure_ = false;
+  const Remote::Copied copied = target_.cluster.append_copies(target_.group, notes);
   if (copied == Remote::Copied::kYes) {
     tip_ = tip;
-    tip_ns_ = tip_ns;
-    data_index_ = data_index;
+  } else if (copied != Remote::Copied::kNoNotes) {
+    return false;
+  }
+  sure_ = true;
+  notes_ = Notes::kCurrent;
+  noted_ns_ = monotonic_ns();
+  return true;
+}
+
+Remote::Copied Copier::append(std::span<const BatchView> originals) {
+  Bytes copies;
+  Point tip = tip_;
+  for (const BatchView batch : originals) {
+    tip = end_of(reseal(batch,
+                        {target_cluster_, target_.group, tip.prev_term, tip,
+                         sequence_of_copy(batch), time_of(batch)},
+                        copies));
+  }
+  const Remote::Copied copied = target_.cluster.append_copies(target_.group, copies);
+  if (copied == Remote::Copied::kYes) {
+    tip_ = tip;
+    tip_ns_ = time_of(originals.back());
   }
   return copied;
 }
 
 /// They fit into one request, because the source limits an answer by its size after decompression.
-Remote::Copied Copier::append_plain(std::vector<BatchView> originals, const Point& source_tip) {
+Remote::Copied Copier::append_plain(std::vector<BatchView> originals) {
   if (!std::exchange(told_plain_, true))
     fmt::print(stderr,
                "group {}: --to gets the entries without compression until 'sluice upgrade' has run "
@@ -130,7 +127,7 @@ Remote::Copied Copier::append_plain(std::vector<BatchView> originals, const Poin
                source_.group.value());
   codec::Decompressor decompressor;
   for (BatchView& batch : originals) batch = plain_form(batch, decompressor);
-  return append(originals, source_tip);
+  return append(originals);
 }
 
 void Copier::skip_trimmed(const Remote::Piece& trimmed) {
@@ -156,7 +153,7 @@ std::optional<Index> Copier::search_place(const client::LogEndOutcome& end, bool
         "perhaps with the same name. Copy into an empty group, or go on with --group {1} --if-last "
         "{2} --from NEXT",
         target_.group.value(), source_.group.value(), end.data_index.value()));
-  std::optional<Index> noted;
+  std::optional<NotedPlace> noted;
   try {
     if (!is_other) noted = noted_place(source_, origin_, target_, end);
   } catch (const Unavailable&) {
@@ -164,10 +161,17 @@ std::optional<Index> Copier::search_place(const client::LogEndOutcome& end, bool
   } catch (const Failure&) {
     if (!is_forced) throw;
   }
-  note_due_ =
-      takes_notes_ && (!noted || *noted < from_ || (origin_.founding != 0 && !end.producer));
+  if (!noted || noted->next < from_ || (origin_.founding != 0 && !end.producer)) {
+    notes_ = Notes::kMissing;
+  } else {
+    notes_ = noted->is_current ? Notes::kCurrent : Notes::kBehind;
+  }
   if (is_other) return end.data_index == Index{} ? std::optional(Index{}) : std::nullopt;
-  return noted ? noted : find_next_to_copy(source_, target_, end);
+  if (noted && noted->is_current) return noted->next;
+  const std::optional<Index> found = find_next_to_copy(source_, target_, end);
+  if (found || !noted) return found;
+  if (is_forced) notes_ = Notes::kMissing;
+  return find_next_after_trim(source_, noted->next, target_, end);
 }
 
 /// The last committed batch of a leader has its term. A request that is still under way may land
@@ -178,6 +182,7 @@ void Copier::find_place() {
   if (last.empty()) return;
   const bool begins = next_ == Index{};
   const bool is_forced = from_ != Index{} && if_last_ == end.data_index;
+  has_place_ = false;
   const std::optional<Index> found = search_place(end, is_forced);
   const bool known = begins ? is_forced : end.data_index <= tip_.prev_index;
   if (!found && !known)
@@ -196,8 +201,7 @@ void Copier::find_place() {
   next_ = std::max({found.value_or(next_), next_, from_, Index(1)});
   tip_ = end_of(BatchView::trusted(last));
   tip_ns_ = std::max<std::uint64_t>(time_of(BatchView::trusted(last)), 1);
-  data_index_ = end.data_index;
-  sure_ = true;
+  sure_ = has_place_ = true;
 }
 
 }  // namespace sluice::tools::backup

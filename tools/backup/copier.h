@@ -31,8 +31,12 @@ class Copier {
 
   /// Makes the next step look where the target ends: another command may have moved the copy on.
   void doubt() { sure_ = false; }
-  /// True if the copy has the entries up to `end`, and the target knows it.
-  [[nodiscard]] bool has_reached(Index end) const { return next_ > end && !note_due_; }
+  /// From now on a step also notes the place when it has reached its `end`.
+  void prepare_to_end() { ends_ = true; }
+  /// Notes the place in the target now, and needs no source. False: a step has to find it first.
+  [[nodiscard]] bool note_place();
+  /// True if the copy has the entries up to `end`, and no note is due.
+  [[nodiscard]] bool has_reached(Index end) const { return next_ > end && !note_is_due(end); }
 
   /// The first index of the source that is not copied; 0: not known yet.
   [[nodiscard]] Index next() const { return next_; }
@@ -40,12 +44,16 @@ class Copier {
   [[nodiscard]] std::uint64_t time_ns() const { return time_ns_; }
 
  private:
-  /// Appends the copies, and notes that the source goes on behind `source_tip`.
-  [[nodiscard]] Remote::Copied append(std::span<const BatchView> originals,
-                                      const Point& source_tip);
-  [[nodiscard]] Remote::Copied append_plain(std::vector<BatchView> originals,
-                                            const Point& source_tip);
-  [[nodiscard]] bool note_place();
+  /// The notes in the target.
+  enum class Notes : std::uint8_t {
+    kCurrent,  // or its leader takes none
+    kBehind,   // copies follow them
+    kMissing,  // no copy may go before new ones
+  };
+
+  [[nodiscard]] Remote::Copied append(std::span<const BatchView> originals);
+  [[nodiscard]] Remote::Copied append_plain(std::vector<BatchView> originals);
+  [[nodiscard]] bool note_is_due(Index end) const;
   [[nodiscard]] std::optional<Index> search_place(const client::LogEndOutcome& end, bool is_forced);
   void find_place();
   void skip_trimmed(const Remote::Piece& trimmed);
@@ -60,11 +68,11 @@ class Copier {
   bool sure_ = false;   // the target ends at tip_, as far as is known
   bool fresh_ = false;  // it is empty, and begins wherever the source does
   bool told_plain_ = false;
-  Index data_index_;          // the last data of the target
-  std::uint64_t tip_ns_ = 0;  // the time of its last batch
-  bool takes_notes_ = true;
-  bool note_due_ = false;              // the notes of the target do not tell this place
-  std::uint64_t batches_unnamed_ = 0;  // copied since the last note with the founding
+  bool has_place_ = false;  // the last search for it has succeeded
+  bool ends_ = false;
+  Notes notes_ = Notes::kCurrent;
+  std::uint64_t noted_ns_ = 0;  // of monotonic_ns()
+  std::uint64_t tip_ns_ = 0;    // the time of the target's last batch
   std::uint64_t time_ns_ = 0;
 };
 

@@ -48,17 +48,13 @@ std::optional<Index> search_original(LogAt source, Index last, BatchView copy) {
   return found ? found : end_of_first(source, Index(1), search.found().prev(), 0, is_original);
 }
 
-/// The source remembers where the trimmed entries of a producer ended.
-std::optional<Index> trimmed_original(LogAt source, BatchView copy) {
+/// The source remembers where the trimmed entries of a producer ended, before sequence `next`.
+std::optional<Index> trimmed_original(LogAt source, group::Producer producer, Sequence next) {
   const auto start = source.cluster.read(source.group, Index(1), 1).start;
   group::ProducerTable producers(kProducersAtMost);
-  if (!start || copy.kind() != BatchKind::kData ||
-      !group::decode_remembered(start->remembered, producers))
-    return std::nullopt;
-  const auto known =
-      producers.standing(copy.producer(), copy.producer_epoch() != kNoEpoch, start->prev_index);
-  const bool ends_so = known && known->epoch == copy.producer_epoch() &&
-                       known->next == copy.first_sequence() + copy.entry_count() &&
+  if (!start || !group::decode_remembered(start->remembered, producers)) return std::nullopt;
+  const auto known = producers.standing(producer.id, producer.with_epochs(), start->prev_index);
+  const bool ends_so = known && known->epoch == producer.epoch && known->next == next &&
                        known->last_index != Index{};
   return ends_so ? std::optional(known->last_index) : std::nullopt;
 }
@@ -67,7 +63,10 @@ std::optional<Index> trimmed_original(LogAt source, BatchView copy) {
 std::optional<Index> find_original(LogAt source, BatchView copy) {
   const Index last = source.cluster.end(source.group).commit_index;
   if (copy.producer() != kNoProducer) {
-    const auto trimmed = trimmed_original(source, copy);
+    const auto trimmed = copy.kind() != BatchKind::kData
+                             ? std::nullopt
+                             : trimmed_original(source, {copy.producer(), copy.producer_epoch()},
+                                                copy.first_sequence() + copy.entry_count());
     return trimmed ? trimmed : search_original(source, last, copy);
   }
   const Index first(copy.first_sequence().value());
@@ -79,28 +78,26 @@ std::optional<Index> find_original(LogAt source, BatchView copy) {
 
 }  // namespace
 
-Sequence check_note(const Origin& origin, Index data_index, std::uint64_t source_checksum) {
+Sequence check_note(const Origin& origin, Index next, std::uint64_t source_checksum) {
   const std::array<std::uint64_t, 3> facts{origin.cluster.value(), origin.group.value(),
-                                           data_index.value()};
+                                           next.value()};
   const std::uint64_t upper = checksum(std::as_bytes(std::span(facts))) >> 34 | 1u << 30;
   return Sequence(upper << 32 | (source_checksum & 0xFFFF'FFFF));
 }
 
-std::optional<Index> noted_place(LogAt source, const Origin& origin, LogAt target,
-                                 const client::LogEndOutcome& target_end) {
+std::optional<NotedPlace> noted_place(LogAt source, const Origin& origin, LogAt target,
+                                      const client::LogEndOutcome& target_end) {
   const auto place = target.cluster.end_with(target.group, kCopyPlace).producer;
   if (!place) return std::nullopt;
   const auto check = target.cluster.end_with(target.group, kCopyCheck).producer;
   if (!check || check->last_index != place->last_index.next()) return std::nullopt;
   const Sequence noted(check->next.value() - 1);
-  const auto check_with = [&](std::uint64_t source_checksum) {
-    return check_note(origin, target_end.data_index, source_checksum);
-  };
-  if (noted != check_with(noted.value()) ||
-      end_of_first(target, check->last_index, target_end.commit_index, 0, is_of_clients))
-    return std::nullopt;
-
   const Index next(place->next.value() - 1);
+  const auto check_with = [&](std::uint64_t source_checksum) {
+    return check_note(origin, next, source_checksum);
+  };
+  if (noted != check_with(noted.value())) return std::nullopt;
+
   bool continues = next <= source.cluster.end(source.group).commit_index.next();
   if (continues && noted != check_with(0)) {
     const Remote::Piece before = source.cluster.read(source.group, next.prev(), 1);
@@ -115,7 +112,31 @@ std::optional<Index> noted_place(LogAt source, const Origin& origin, LogAt targe
         "group {0} does not continue its copy at index {1}: --cluster is another cluster, or it "
         "has lost entries. To go on: --group {0} --if-last {2} --from NEXT",
         source.group.value(), next.value(), target_end.data_index.value()));
-  return next;
+  return NotedPlace{next, target_end.data_index < check->last_index &&
+                              !end_of_first(target, check->last_index, target_end.commit_index, 0,
+                                            is_of_clients)};
+}
+
+std::optional<Index> find_next_after_trim(LogAt source, Index noted, LogAt target,
+                                          const client::LogEndOutcome& target_end) {
+  const auto start = target.cluster.read(target.group, Index(1), 1).start;
+  group::ProducerTable producers(kProducersAtMost);
+  if (!start || !group::decode_remembered(start->remembered, producers)) return std::nullopt;
+  const auto producer = producers.ending_at(target_end.data_index);
+  if (!producer || end_of_first(target, Index(1), target_end.commit_index, 0, is_of_clients))
+    return std::nullopt;
+  const auto known = producers.standing(producer->id, producer->with_epochs(), start->prev_index);
+  if (!known) return std::nullopt;
+  auto original = trimmed_original(source, *producer, known->next);
+  if (!original || *original < noted) {
+    const Index last = source.cluster.end(source.group).commit_index;
+    original = end_of_first(source, noted, last, 0, [&](BatchView batch) {
+      return batch.kind() == BatchKind::kData && batch.producer() == producer->id &&
+             batch.producer_epoch() == producer->epoch &&
+             batch.first_sequence() + batch.entry_count() == known->next;
+    });
+  }
+  return original ? std::optional(original->next()) : std::nullopt;
 }
 
 bool is_offsets_group(LogAt log) {

@@ -1,9 +1,9 @@
 // Finds where a copy goes on. It needs no file. Notes in the target say it, and the target
 // remembers them through trims (wire/README.md, "Copies").
 //
-// Without notes, the last copied batch says which one of the source it is. A batch with a producer
-// is known by its producer, sequence and time. A batch without one has no use for its sequence, so
-// its copy has the index of the source there.
+// Without notes, or with copies after them, the last copied batch says which one of the source it
+// is. A batch with a producer is known by its producer, sequence and time. A batch without one has
+// no use for its sequence, so its copy has the index of the source there.
 #pragma once
 
 #include <optional>
@@ -34,14 +34,23 @@ struct Origin {
   return Sequence(founding >> 1 | 1);
 }
 /// The sequence of the note kCopyCheck.
-///   data_index  the last data of the target
-///   checksum    of the source's batch before the place; 0: not known
-[[nodiscard]] Sequence check_note(const Origin& origin, Index data_index, std::uint64_t checksum);
+///   checksum  of the source's batch before `next`; 0: not known
+[[nodiscard]] Sequence check_note(const Origin& origin, Index next, std::uint64_t checksum);
 
-/// Returns the place in the notes of the target. Empty: it has none, they are about another log, or
-/// clients have appended after them. Throws Failure if the source has lost copied entries.
-[[nodiscard]] std::optional<Index> noted_place(LogAt source, const Origin& origin, LogAt target,
-                                               const client::LogEndOutcome& target_end);
+struct NotedPlace {
+  Index next;               // of the source
+  bool is_current = false;  // no entry of a client follows the notes
+};
+/// Returns the place in the notes of the target. Empty: it has none, or they are about another log.
+/// Throws Failure if the source has lost copied entries.
+[[nodiscard]] std::optional<NotedPlace> noted_place(LogAt source, const Origin& origin,
+                                                    LogAt target,
+                                                    const client::LogEndOutcome& target_end);
+
+/// Returns the place of a copy whose entries after its notes were trimmed. The target remembers the
+/// producer of its last data. Empty: that data has none, or is no copy.
+[[nodiscard]] std::optional<Index> find_next_after_trim(LogAt source, Index noted, LogAt target,
+                                                        const client::LogEndOutcome& target_end);
 
 /// True if the group holds the offsets of consumers.
 [[nodiscard]] bool is_offsets_group(LogAt log);

@@ -14,9 +14,8 @@
 namespace sluice::tools::backup {
 namespace {
 constexpr std::uint32_t kCommitWaitMs = 500;
-constexpr std::uint32_t kStatusMsMax = 2000;   // then the next node is asked
-constexpr std::size_t kQuestionsMax = 256;     // at once
-constexpr std::uint32_t kNotesBytesMax = 512;  // a copy adds them to the batches that it read
+constexpr std::uint32_t kStatusMsMax = 2000;  // then the next node is asked
+constexpr std::size_t kQuestionsMax = 256;    // at once
 constexpr std::uint64_t kAgainNs = 20'000'000;
 constexpr std::uint64_t kProbeTags = std::uint64_t{1} << 32;  // plus the group
 
@@ -241,7 +240,7 @@ Remote::Piece Remote::read(GroupId group, Index from, std::uint32_t count_max) {
   client::ReadOptions options{.group = group,
                               .from = from,
                               .count_max = count_max,
-                              .bytes_max = client::kCopiesBytesMax - kNotesBytesMax,
+                              .bytes_max = client::kCopiesBytesMax,
                               .timeout_ms = timeout_ms_,
                               .whole_batches = true};
   if (bytes_per_s_ != 0)
@@ -334,7 +333,7 @@ void Remote::throttle(std::size_t bytes) {
 
 void Remote::pause(std::uint64_t ns) {
   for (const std::uint64_t until_ns = monotonic_ns() + ns; monotonic_ns() < until_ns;) {
-    if (loop_.stopped()) throw Stopped();
+    check_stop();
     loop_.wake_at(until_ns);
     loop_.turn();
   }
@@ -342,9 +341,20 @@ void Remote::pause(std::uint64_t ns) {
 
 void Remote::await(std::size_t pending_max) {
   while (loop_.client().pending() > pending_max) {
-    if (loop_.stopped()) throw Stopped();
+    check_stop();
     loop_.turn();
   }
+}
+
+void Remote::go_on_until(std::uint64_t deadline_ns) {
+  grace_ns_ = deadline_ns;
+  await();  // a late answer must not count for the next request
+}
+
+void Remote::check_stop() {
+  if (!loop_.stopped()) return;
+  if (monotonic_ns() >= grace_ns_) throw Stopped();
+  loop_.wake_at(grace_ns_);
 }
 
 void Remote::check(Errc code, std::optional<GroupId> group) const {

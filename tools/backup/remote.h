@@ -74,10 +74,12 @@ class Remote : private client::Events {
     kYes,
     kInDoubt,    // look where the log ends
     kOnlyPlain,  // the cluster takes no compressed batches yet
-    kNoNotes,    // the leader is too old for notes; the batches before them may have landed
+    kNoNotes,    // the leader is too old for notes
   };
   [[nodiscard]] Copied append_copies(GroupId group, std::span<const std::byte> batches);
 
+  /// After Stopped: calls work again until this time of monotonic_ns().
+  void go_on_until(std::uint64_t deadline_ns);
   void pause(std::uint64_t ns);
   [[nodiscard]] bool stopped() const { return loop_.stopped(); }
   [[nodiscard]] std::uint64_t wall_ns() { return loop_.io().wall_ns(); }
@@ -90,6 +92,7 @@ class Remote : private client::Events {
   void drop_missing(std::vector<GroupId>& groups);
   void await(std::size_t pending_max = 0);
   void check(Errc code, std::optional<GroupId> group = {}) const;
+  void check_stop();
   void throttle(std::size_t bytes);
   void on_append(std::uint64_t, const client::AppendOutcome& outcome) override {
     code_ = outcome.code;
@@ -110,7 +113,8 @@ class Remote : private client::Events {
   const std::string option_;
   const std::uint32_t timeout_ms_;
   const std::uint64_t bytes_per_s_;
-  std::uint64_t paid_ns_ = 0;  // the bytes that were read take until then
+  std::uint64_t paid_ns_ = 0;   // the bytes that were read take until then
+  std::uint64_t grace_ns_ = 0;  // a stop signal counts from then on
   ClientLoop loop_;
 
   // The latest answers.

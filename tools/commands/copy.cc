@@ -83,10 +83,7 @@ class CopyCommand : public Command {
     if (follow_) {
       follow();
     } else {
-      survey_source();
-      survey_target();
-      find_ends();
-      while (!copy_round()) report_if_due();
+      copy_once();
     }
     report();
     std::vector<std::uint32_t> failed;
@@ -116,6 +113,37 @@ class CopyCommand : public Command {
     [[nodiscard]] Index next() const { return copier ? copier->next() : Index{}; }
   };
 
+  void copy_once() try {
+    survey_source();
+    survey_target();
+    find_ends();
+    for (auto& [group, log] : logs_) log.copier->prepare_to_end();
+    while (!copy_round()) report_if_due();
+  } catch (const Stopped&) {
+    note_places();
+    throw;
+  }
+
+  /// After a signal. A copy that gets no note in time goes on as after a kill.
+  void note_places() try {
+    const std::uint64_t deadline_ns = monotonic_ns() + 2 * kSecondNs;
+    target_->go_on_until(deadline_ns);
+    std::vector<backup::Copier*> in_doubt;
+    for (auto& [group, log] : logs_) {
+      if (log.copier && log.problem.empty() && !log.copier->note_place())
+        in_doubt.push_back(&*log.copier);
+    }
+    if (in_doubt.empty()) return;
+    source_->go_on_until(deadline_ns);
+    for (backup::Copier* copier : in_doubt) {
+      copier->prepare_to_end();
+      (void)copier->step(Index{});
+    }
+  } catch (const Failure& why) {
+    if (dynamic_cast<const Stopped*>(&why) == nullptr)
+      fmt::print(stderr, "sluice copy: the last position is not noted: {}\n", why.what());
+  }
+
   /// The source comes first in each round, so that the lag is right while the target is down.
   void follow() try {
     std::string trouble;
@@ -139,6 +167,7 @@ class CopyCommand : public Command {
       }
     }
   } catch (const Stopped&) {
+    note_places();
     measure_lag();
   }
 
