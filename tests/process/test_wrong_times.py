@@ -12,10 +12,9 @@ DAY_NS = 86_400 * 10**9
 APPEND, COPY = wire.KINDS["ClientAppend"], 3
 
 
-class WrongTimesTest(CopiesCase):
+class WrongTimesCase(CopiesCase):
     def setUp(self) -> None:
         super().setUp()
-        self.own = self.cluster(1)
         self.enterContext(mock.patch.dict(wire.STRUCTS, Condition=("<16xIB3x", "item condition")))
         self.enterContext(mock.patch.dict(wire.TABLES, {
             wire.KINDS["Hello"]: ("Hello", "role:u8 - cluster:u64 - - - - - - version:u8"),
@@ -45,6 +44,12 @@ class WrongTimesTest(CopiesCase):
 
     def read(self, *options: str) -> list[str]:
         return self.sluice("read", *at(self.own), *options, check=0).stdout.decode().split()
+
+
+class WrongTimesTest(WrongTimesCase):
+    def setUp(self) -> None:
+        super().setUp()
+        self.own = self.cluster(1)
 
     def test_old_times_after_young_entries_hide_and_delete_nothing(self) -> None:
         self.lines(self.own, 0, "young")
