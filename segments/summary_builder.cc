@@ -9,8 +9,7 @@
 namespace sluice::segments {
 namespace {
 
-/// A start knows only the time of a run's last batch, so a retention by age can be this late.
-/// Times never step back inside a run or a span, so that time is the latest.
+/// A start knows only the latest time of a run, so a retention by age can be this late.
 constexpr std::uint64_t kRunNsMax = 600'000'000'000;
 
 }  // namespace
@@ -25,7 +24,6 @@ constexpr std::uint64_t kRunNsMax = 600'000'000'000;
          batch.first_index() == run.first_index() + run.entry_count() &&
          run.batch_count() < kRunBatchesMax &&
          batch.entry_count() <= std::numeric_limits<std::uint32_t>::max() - run.entry_count() &&
-         batch.timestamp_ns() >= run.stamp_ns() &&
          batch.timestamp_ns() - items_[position].first_stamp_ns <= kRunNsMax;
 }
 
@@ -49,7 +47,8 @@ constexpr std::uint64_t kRunNsMax = 600'000'000'000;
   const std::size_t& position = moves ? open.moved : open.appended;
   if (!continues(position, batch)) begin_run(batch, at.seq, moves, open);
   Item& run = items_[position];
-  run.item.mutate_stamp_ns(batch.timestamp_ns());
+  // A step back must not end the run: a summary of Sluice 0.2 is made anew with the same offsets.
+  if (batch.timestamp_ns() > run.item.stamp_ns()) run.item.mutate_stamp_ns(batch.timestamp_ns());
   const bool has_epoch = batch.version() != 1;  // as BatchView::producer() reads it
   extend(
       run, at, batch.header_checksum(), batch.entry_count(),

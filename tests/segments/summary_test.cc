@@ -142,6 +142,25 @@ TEST_F(SummaryFormat, ARunHasThePlacesAndProducersOfItsBatches) {
   }
 }
 
+TEST(SummaryRuns, ATimeThatStepsBackEndsNoRunAndHidesNoLaterTime) {
+  constexpr std::uint64_t kStartNs = 1'800'000'000'000'000'000, kMinuteNs = 60'000'000'000;
+  Scribe scribe;
+  Index index(1);
+  std::uint64_t previous = 0;
+  for (const std::uint64_t minutes : {0u, 9u, 1u}) {
+    const SealedBatch batch({.group = GroupId(7), .term = Term(2), .first_index = index});
+    Bytes bytes(batch.view().bytes().begin(), batch.view().bytes().end());
+    seal_batch(bytes, {Term(2), index, previous, kStartNs + minutes * kMinuteNs});
+    ASSERT_TRUE(scribe.log().append_batch(BatchView::trusted(bytes)));
+    previous = BatchView::trusted(bytes).header_checksum();
+    index = index.next();
+  }
+  scribe.close();
+  const auto items = Scanned(scribe.disk(), Epoch(1)).summary(1, /*sealed=*/true).summary.items;
+  ASSERT_EQ(items.size(), 1u);
+  EXPECT_EQ(items.front().stamp_ns(), kStartNs + 9 * kMinuteNs);
+}
+
 TEST_F(SummaryFormat, EachByteAndLengthIsGuarded) {
   expect_guarded(file_, summary_front_bytes(file_),
                  [](const Bytes& file) { return read(file).has_value(); });
