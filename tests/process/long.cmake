@@ -28,6 +28,8 @@ sluice_long(conditions TESTS
   process.DamageConditionTest.test_a_node_has_cut_its_log
   process.DamageConditionTest.test_nodes_lose_power
   process.DamageConditionTest.test_a_node_has_other_committed_entries
+  process.BackupRunsTest.test_follow_outlasts_an_outage_and_its_metrics_show_it
+  process.BackupRunsTest.test_the_runs_of_a_large_backup_verify_its_parts_in_turn
   process.CertificateConditionTest.test_the_audit_log_cannot_be_written
   process.CertificateConditionTest.test_nodes_whose_certificates_expire_together_keep_their_groups)
 

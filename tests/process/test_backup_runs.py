@@ -11,7 +11,7 @@ import sys
 import time
 import unittest
 
-from harness.copies import ROOT, CopiesCase, at
+from harness.copies import ROOT, CopiesCase, at, wire
 from harness.damage import flip
 from harness.env import free_port, seconds, wait_until
 from harness.metrics import get
@@ -96,7 +96,7 @@ class BackupRunsTest(CopiesCase):
         while not shown.endswith(b"END"):
             shown += os.read(ours, 4096)
         *bars, last = shown.decode().split("\r\033[K")
-        percents = [int(bar.split("]")[1].split()[0]) for bar in bars if bar]
+        percents = [int(bar.split("]")[1].split()[0]) for bar in bars if "entries" in bar]
         self.assertEqual(percents, sorted(percents))
         self.assertTrue(percents[0] == 0 and percents[-1] >= 50, percents)
         self.assertRegex(last, "^added 6 entries")
@@ -151,6 +151,20 @@ class BackupRunsTest(CopiesCase):
             file.write_bytes(good)
         flip(self.store / "00000002.part", 70)
         self.assertEqual(self.report("--list", status=1)["restorable"], [before])
+
+    def test_the_runs_of_a_large_backup_verify_its_parts_in_turn(self) -> None:
+        source = self.cluster(1)
+        self.report(*at(source))
+        manifest, first = self.manifest(), self.store / "00000001.part"
+        for number in range(2, 301):  # only a restore would mind that they repeat the first one
+            shutil.copy(first, self.store / f"{number:08}.part")
+        line = json.dumps({**manifest, "parts": manifest["parts"] * 300, "whole_parts": 300}).encode() + b"\n"
+        (self.store / "manifest").write_bytes(line + b"%016x\n" % wire.checksum(line))
+        self.assertIn("(44 of 300 earlier files: only sizes checked)", self.backup(source))
+        flip(self.store / f"{self.random.randint(1, 300):08}.part", 70)
+        follower = self.spawn("backup", self.store, *at(source), "--follow", "--every=1s", "--json", stdout=subprocess.PIPE)
+        runs = [json.loads(follower.stdout.readline()) for _ in range(3)]
+        self.assertEqual([(run["verified"], run["ok"]) for run in runs[1:]], [("some", False)] * 2)
 
     def test_compressed_and_plain_runs_share_a_directory(self) -> None:
         source = self.cluster(1, groups=2)

@@ -69,12 +69,21 @@ void print_expired(const Expired& expired, const Manifest& manifest) {
              rounded_size(expired.freed_bytes), exact_moment_text(manifest.oldest_ns));
 }
 
+std::string unread_text(const RunReport& run) {
+  if (run.old_parts_read == run.old_parts) return "";
+  if (run.old_parts_read == 0) return " (earlier files: only sizes checked)";
+  return fmt::format(" ({} of {} earlier files: only sizes checked)",
+                     run.old_parts - run.old_parts_read, run.old_parts);
+}
+
 Json run_json(const RunReport& run) {
   Json json = directory_json(run.manifest, run.errors);
   json["groups"] = count_current(run.manifest);
   json["added_entries"] = run.entries;
   json["added_bytes"] = run.added_bytes;
-  json["verified"] = run.has_read_all ? "all" : "new";
+  json["verified"] = run.old_parts_read == run.old_parts ? "all"
+                     : run.old_parts_read == 0           ? "new"
+                                                         : "some";
   json["damage"] = run.damage;
   add_expired(run.expired, json);
   json["left_out"] = groups_json(run.manifest.missed);
@@ -131,8 +140,7 @@ void print_run(const RunReport& run, bool json) {
              run.entries == 1 ? "entry" : "entries", rounded_size(run.added_bytes),
              run.damage.empty() ? "verified" : "after damaged files",
              counted(count_current(manifest), "group"), manifest.cluster,
-             moment_text(manifest.time_ns),
-             run.has_read_all ? "" : " (earlier files: only sizes checked)",
+             moment_text(manifest.time_ns), unread_text(run),
              manifest.missed.empty() ? "" : "; left out: " + ranges_of(manifest.missed));
   if (run.expired.runs > 0) print_expired(run.expired, manifest);
 }

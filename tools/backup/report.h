@@ -18,8 +18,8 @@ namespace sluice::tools::backup {
 struct RunReport {
   Manifest manifest;
   std::uint64_t entries = 0, added_bytes = 0;
-  bool has_read_all = false;              // false: of earlier files it has checked only the sizes
-  std::map<GroupId, std::string> failed;  // with the reason
+  std::size_t old_parts = 0, old_parts_read = 0;  // of the others it has checked only the sizes
+  std::map<GroupId, std::string> failed;          // with the reason
   std::vector<std::string> damage;
   Expired expired;
   std::vector<std::string> errors;  // with any of these the exit status is 1

@@ -13,9 +13,11 @@
 
 #include "tools/backup/group_list.h"
 #include "tools/backup/report.h"
+#include "tools/backup/sampler.h"
 #include "tools/backup/taker.h"
 #include "tools/backup/users_file.h"
 #include "tools/cli/sizes.h"
+#include "tools/client/members.h"
 #include "tools/commands/backup_follower.h"
 #include "tools/commands/commands.h"
 
@@ -58,9 +60,10 @@ class BackupCommand : public Command {
                  "the groups of a new backup; it remembers them (default: all, also later ones)");
     options.list("except", except_, "GROUP,...", "leave these groups out of this run");
     options.choice(
-        "verify", verify_, {"new", "all"},
-        "the files that it reads back. new: those of this run; of earlier ones it checks "
-        "only the sizes. all: the whole directory, also without --cluster");
+        "verify", verify_, {"new", "some", "all"},
+        "the files that it reads back; of the others it checks the sizes. new: those of this run. "
+        "some: also about 64 MiB of earlier ones, others each time. all: the whole directory, also "
+        "without --cluster");
     options.flag("with-users", with_users_,
                  "also keep the users, their rights and their password verifiers, in this run and "
                  "later ones. It needs an admin of all groups");
@@ -119,7 +122,7 @@ class BackupCommand : public Command {
     if (follow_ && cluster_.cluster.empty()) throw UsageError("--follow needs --cluster");
   }
 
-  [[nodiscard]] int follow(backup::Remote& source) const {
+  [[nodiscard]] int follow(backup::Remote& source) {
     BackupFollower follower(source, {.every_ns = age_of("--every", every_),
                                      .metrics = metrics_,
                                      .keep = keep_,
@@ -204,11 +207,11 @@ class BackupCommand : public Command {
   }
 
   /// One run.
-  [[nodiscard]] backup::RunReport take(backup::Remote& source, bool expires) const {
+  [[nodiscard]] backup::RunReport take(backup::Remote& source, bool expires) {
     backup::StoreWriter store(directory_, part_options());
-    const std::size_t old_parts = store.manifest().parts.size();
     backup::Taker taker(source, store);
     backup::RunReport report;
+    report.old_parts = store.manifest().parts.size();
     const auto take_access = [&](std::uint64_t time_ns) {
       std::string why =
           backup::take_access(directory_, store.manifest(), time_ns, source, with_users_);
@@ -224,10 +227,9 @@ class BackupCommand : public Command {
     }
     report.added_bytes = store.added_bytes();
     report.failed = taker.failed();
-    report.has_read_all = verify_ == "all" || old_parts == 0;
     report.manifest = backup::read_manifest(directory_);
     if (!expires) store.unlock();  // parts never change, and reading all of them can take hours
-    report.damage = verify(report.manifest, old_parts, source);
+    verify(report, source);
     report.manifest.hold.reset();
     judge(report);
     // The old runs may be the last ones that have all groups.
@@ -267,14 +269,22 @@ class BackupCommand : public Command {
     throw backup::Unavailable(fmt::format("{}. The next run goes on from here", why.what()));
   }
 
-  [[nodiscard]] std::vector<std::string> verify(const backup::Manifest& manifest,
-                                                std::size_t old_parts,
-                                                const backup::Remote& source) const {
-    if (verify_ == "new") return backup::find_wrong_sizes(directory_, manifest);
-    return backup::find_damage(directory_, manifest, old_parts, [&source] {
-      if (source.stopped())
-        throw Failure("stopped by a signal. The run has ended, but earlier files are not verified");
-    });
+  void verify(backup::RunReport& report, const backup::Remote& source) {
+    if (verify_ == "new") {
+      report.damage = backup::find_wrong_sizes(directory_, report.manifest);
+    } else if (verify_ == "some") {
+      backup::Sampler::Sample sample =
+          sampler_.verify(directory_, report.manifest, report.old_parts);
+      report.old_parts_read = sample.parts;
+      report.damage = std::move(sample.damage);
+    } else {
+      report.old_parts_read = report.old_parts;
+      report.damage = backup::find_damage(directory_, report.manifest, report.old_parts, [&source] {
+        if (source.stopped())
+          throw Failure(
+              "stopped by a signal. The run has ended, but earlier files are not verified");
+      });
+    }
   }
 
   ClusterOptions cluster_;
@@ -282,9 +292,10 @@ class BackupCommand : public Command {
   std::vector<std::string> only_, except_;
   std::set<GroupId> only_groups_, except_groups_;
   backup::Keep keep_;
+  backup::Sampler sampler_{random_token()};
   std::string keep_age_, every_ = "1m", metrics_;
   bool follow_ = false, list_ = false, strict_ = false, json_ = false, with_users_ = false;
-  std::string verify_ = "new", compress_ = "none";
+  std::string verify_ = "some", compress_ = "none";
   std::uint64_t bytes_per_s_ = 128u << 20;
   std::uint64_t part_bytes_ = 256u << 20;
 };
