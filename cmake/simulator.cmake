@@ -11,7 +11,8 @@ list(TRANSFORM machines PREPEND ${PROJECT_SOURCE_DIR}/tests/sim/)
 add_library(sluice_sim_machines STATIC EXCLUDE_FROM_ALL ${machines})
 target_link_libraries(sluice_sim_machines PUBLIC sluice_shard sluice_client sluice_config PRIVATE Boost::context)
 
-set(states application.cc checked_machine.cc cluster.cc cluster_faults.cc history.cc operator.cc simulate.cc)
+set(states application.cc checked_machine.cc cluster.cc cluster_faults.cc cluster_replicas.cc history.cc
+           operator.cc simulate.cc)
 list(TRANSFORM states PREPEND ${PROJECT_SOURCE_DIR}/tests/sim/states/)
 add_library(sluice_sim_states STATIC EXCLUDE_FROM_ALL ${states})
 target_link_libraries(sluice_sim_states PUBLIC sluice_sim_machines sluice_replica)

@@ -231,6 +231,9 @@ class EngineImpl final : public Engine, public StateHost {
   std::shared_ptr<StateHost> state_host() override { return is_copy() ? nullptr : owners_share_; }
   io::Backend io_backend() const override { return io::backend_of(*io_); }
   const Config& config() const override { return config_; }
+  void await_notices() override {
+    if (notices_) notices_->drain(kNoticesOfEnd);
+  }
   std::shared_ptr<shard::Mailbox> mailbox_of(GroupId group) override {
     const std::lock_guard lock(mutex_);
     Shard* const shard = running_[group.value() % running_.size()];

@@ -70,6 +70,9 @@ constexpr Metric kMetrics[] = {
      "Groups that may lack entries after a power loss."},
     {Figure::kGroupsCutShort, "groups_cut_short",
      "Groups that may have lost acknowledged entries."},
+    {Figure::kReplicas, "replicas", "Replicas of state machines, also stopped ones."},
+    {Figure::kReplicasStopped, "replicas_stopped", "Replicas that have failed."},
+    {Figure::kReplicasDiffer, "replicas_differ", "Replicas whose digest differs from a peer's."},
     {Figure::kGroupsMissing, "groups_missing", "1 if its threads have no room for all groups."},
     {Figure::kDiskHung, "disk_hung", "1 if the disk completes no operation."},
     {Figure::kDiskSlow, "disk_slow", "1 if the disk is much slower than those of a majority."},
@@ -94,6 +97,9 @@ constexpr Metric kDamageMetrics[] = {
     {Figure::kDamagedLast, "damaged_last_index", "The last damaged entry.", "group"},
     {Figure::kDiffersFrom, "differs_from_index", "The first entry that differs on a peer.",
      "group"},
+    {Figure::kReplicaStoppedAt, "replica_stopped_index", "The last entry that it applied.",
+     "group"},
+    {Figure::kReplicaDiffersAt, "replica_differs_index", "The snapshot that differs.", "group"},
 };
 constexpr std::size_t kDamagedGroupsMax = 10;
 

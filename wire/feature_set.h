@@ -23,14 +23,17 @@ inline constexpr Features kRepair = 8;
 inline constexpr Features kThreads = 16;
 /// Logs have batches that clients compressed.
 inline constexpr Features kCompression = 32;
+/// Marks, and the starts of trimmed logs, name the active version of a state machine.
+inline constexpr Features kMachineVersions = 64;
 
 /// The names that people and scripts read, by the position of the bit.
-inline constexpr std::array<std::string_view, 6> kFeatureNames = {
-    "deleted_groups", "snapshots", "access", "repair", "threads", "compression"};
+inline constexpr std::array<std::string_view, 7> kFeatureNames = {
+    "deleted_groups", "snapshots",   "access",          "repair",
+    "threads",        "compression", "machine_versions"};
 
 /// The features of this program.
 inline constexpr Features kFeatures =
-    kForgetsGroups | kSnapshots | kAccess | kRepair | kThreads | kCompression;
+    kForgetsGroups | kSnapshots | kAccess | kRepair | kThreads | kCompression | kMachineVersions;
 
 /// The most shards that a node has.
 inline constexpr std::uint32_t kNodeShardsMax = 64;

@@ -53,6 +53,15 @@ enum class Figure : std::uint16_t {
   kScrubBytesDone = 122,
   kGroupsUnproven = 130,  // after a power failure, its vote does not count yet
   kGroupsCutShort = 131,  // this node began to lead them after a majority had lost power
+  kReplicas = 160,        // of state machines, also stopped ones
+  kReplicasStopped = 161,
+  kReplicasDiffer = 162,  // their last comparison with another replica has failed
+  // By group, for kLargestGroups replicas of each shard. Those with a problem are chosen first.
+  kReplicaState = 163,      // a ReplicaState
+  kReplicaStoppedAt = 164,  // the last index that it applied; only for a stopped replica
+  kReplicaDiffersAt = 165,  // the index of the snapshot; only for a replica that differs
+  kReplicaVersion = 166,    // of its machine
+  kActiveVersion = 167,
 
   // States. From here on the node has the maximum of its shards.
   kNode = 1000,
@@ -84,6 +93,16 @@ enum class Figure : std::uint16_t {
   kValidVoterConnected = 1030,  // 1: another voter with a valid certificate is connected
   kPeerExpired = 1031,          // by node: 1 if it is connected, and its certificate has expired
   kIndexUnwritable = 1032,      // 1: summaries or other files of index/ cannot be written
+};
+
+/// The values of Figure::kReplicaState. All from kFailed on say why a replica has stopped.
+enum class ReplicaState : std::uint8_t {
+  kNone = 0,
+  kRunning = 1,
+  kFailed = 2,        // its machine has thrown, or the log cannot give it a state
+  kTooOld = 3,        // the active version is newer than its machine
+  kForeignState = 4,  // its store belongs to another log
+  kDiverged = 5,      // a majority has another digest
 };
 
 inline constexpr std::uint32_t kLargestGroups = 20;

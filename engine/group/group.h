@@ -30,6 +30,7 @@ struct PendingTrim {
   Index first;                         // of the log, when the batch is committed
   std::optional<Retention> retention;  // in force then; nothing: it is a trim
   bool is_mark = false;                // it trims nothing (state_rules.h)
+  std::uint32_t machine_version = 0;   // of a mark
 };
 
 /// A catalogue in the log of group 0.

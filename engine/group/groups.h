@@ -167,7 +167,8 @@ class Groups {
   /// Applies the trims of this log that are committed. Cheap if there is none.
   void apply_trims(Group& group);
   /// For a group with a state machine (state_rules.h).
-  [[nodiscard]] Proposed propose_mark(Group& group);
+  /// The mark names the newest version of the machine in the log, or `version` if that is higher.
+  [[nodiscard]] Proposed propose_mark(Group& group, std::uint32_t version = 0);
   void resume_trim(Group& group) { trim(group, group.state->trim_wanted); }
 
   /// Writes the hard state if it changed and there is room. Until it is durable Raft holds back

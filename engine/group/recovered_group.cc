@@ -29,6 +29,7 @@ bool restore_remembered(const segments::GroupState& state, RecoveredGroup& group
   group.deleted = found->members.deleted;
   group.retention = found->members.retention;
   group.has_state = found->members.has_state;
+  group.machine_version = found->members.machine_version;
   if (found->members.catalogue != nullptr) {
     group.catalogues.push_back({start.prev_index, std::move(found->members.catalogue)});
   }
@@ -64,8 +65,8 @@ void replay_trims(const segments::GroupState& state, RecoveredGroup& group) {
   for (std::size_t i = 0; i < state.batches.size(); ++i) {
     if (state.batches[i].kind != BatchKind::kTrim) continue;
     const BatchView trim = BatchView::trusted(bytes_of(state, group, i));
-    group.pending_trims.push_back(
-        {trim.last_index(), trim_target(trim), retention_of(trim), is_mark(trim)});
+    group.pending_trims.push_back({trim.last_index(), trim_target(trim), retention_of(trim),
+                                   is_mark(trim), machine_version_of(trim)});
   }
 }
 

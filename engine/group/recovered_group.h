@@ -25,6 +25,7 @@ struct RecoveredGroup {
   std::vector<PendingTrim> pending_trims;
   Retention retention;
   bool has_state = false;
+  std::uint32_t machine_version = 0;  // as Membership has it
   bool deleted = false;
   /// Segments with gaps whose producers the table lacks.
   std::vector<Epoch> unknown_producers;

@@ -21,12 +21,21 @@ struct MembersHeader {
   // From version 4 on:
   std::uint64_t retain_bytes;
   std::uint64_t retain_age_ns;
+  // In version 6:
+  std::uint64_t machine_version;
 };
-static_assert(sizeof(MembersHeader) == 48);
+static_assert(sizeof(MembersHeader) == 56);
 constexpr std::uint64_t kMembersVersion = 4;
 /// The same bytes, for a group with a state machine.
 constexpr std::uint64_t kWithStateVersion = 5;
-constexpr std::size_t kVersion3Bytes = 32;
+/// For a state machine with an active version. It needs the feature kMachineVersions.
+constexpr std::uint64_t kWithMachineVersion = 6;
+constexpr std::size_t kVersion3Bytes = 32, kVersion4Bytes = 48;
+
+constexpr std::size_t members_header_bytes(std::uint64_t version) {
+  if (version == kWithMachineVersion) return sizeof(MembersHeader);
+  return version == 3 ? kVersion3Bytes : kVersion4Bytes;
+}
 
 constexpr std::size_t padded(std::size_t bytes) { return (bytes + 7) & ~std::size_t{7}; }
 
@@ -41,14 +50,17 @@ std::vector<std::byte> encode_members(const Membership& members) {
   if (members.configuration) configuration = encode(*members.configuration);
   if (members.catalogue != nullptr) catalogue = catalogue::encode(*members.catalogue);
   const MembersHeader header{0,
-                             members.has_state ? kWithStateVersion : kMembersVersion,
+                             members.machine_version != 0 ? kWithMachineVersion
+                             : members.has_state          ? kWithStateVersion
+                                                          : kMembersVersion,
                              static_cast<std::uint32_t>(configuration.size()),
                              static_cast<std::uint32_t>(catalogue.size()),
                              members.deleted,
                              members.retention.bytes,
-                             members.retention.age_ns};
+                             members.retention.age_ns,
+                             members.machine_version};
   std::vector<std::byte> out;
-  put_bytes(out, std::as_bytes(std::span(&header, 1)));
+  put_bytes(out, std::as_bytes(std::span(&header, 1)).first(members_header_bytes(header.version)));
   put_bytes(out, configuration);
   put_bytes(out, catalogue);
   return out;
@@ -60,14 +72,16 @@ Result<Membership> take_members(std::span<const std::byte>& bytes) {
   MembersHeader header{};
   if (bytes.size() < kVersion3Bytes) return members;
   std::memcpy(&header, bytes.data(), kVersion3Bytes);
-  if (header.zero != 0 || header.version < 3 || header.version > kWithStateVersion) {
+  if (header.zero != 0 || header.version < 3 || header.version > kWithMachineVersion) {
     return members;
   }
-  const std::size_t header_bytes = header.version == 3 ? kVersion3Bytes : sizeof header;
+  const std::size_t header_bytes = members_header_bytes(header.version);
   if (bytes.size() < header_bytes) return fail(Errc::kBadSize);
   std::memcpy(&header, bytes.data(), header_bytes);
   members.deleted = header.deleted != 0;
-  members.has_state = header.version == kWithStateVersion;
+  members.has_state = header.version >= kWithStateVersion;
+  members.machine_version = static_cast<std::uint32_t>(header.machine_version);
+  if (members.machine_version != header.machine_version) return fail(Errc::kBadContent);
   if (header.version >= kMembersVersion) {
     members.retention = {header.retain_bytes, header.retain_age_ns};
   }

@@ -5,6 +5,7 @@
 #pragma once
 
 #include <cstddef>
+#include <cstdint>
 #include <memory>
 #include <optional>
 #include <span>
@@ -33,9 +34,11 @@ struct Membership {
   Retention retention{};
   bool deleted = false;    // for good: the group takes no entries any more
   bool has_state = false;  // snapshots limit its trims (state_rules.h)
+  /// The active one at the start of the log. Unlike the other fields, it is never a newer one.
+  std::uint32_t machine_version = 0;
   [[nodiscard]] bool empty() const {
     return !configuration && catalogue == nullptr && retention == Retention{} && !deleted &&
-           !has_state;
+           !has_state && machine_version == 0;
   }
 };
 

@@ -22,9 +22,7 @@ Index held_by_majority(const Group& group, std::span<const NodeId> nodes) {
 
 }  // namespace
 
-bool is_mark(BatchView batch) {
-  return std::ranges::equal(*batch.begin(), std::as_bytes(std::span(kMarkEntry)));
-}
+bool is_mark(BatchView batch) { return mark_of(batch).has_value(); }
 
 StateFacts& state_of(Group& group) {
   if (group.state == nullptr) group.state = std::make_unique<StateFacts>();
@@ -41,6 +39,23 @@ Index newest_mark(const Group& group) {
     if (trim.is_mark) newest = trim.index;
   }
   return newest;
+}
+
+std::uint32_t version_after(const Group& group, Index index) {
+  std::uint32_t version = 0;
+  if (group.state != nullptr) {
+    for (const StateFacts::Version& each : group.state->versions) {
+      if (each.index <= index) version = each.number;
+    }
+  }
+  for (const PendingTrim& trim : group.pending_trims) {
+    if (trim.index <= index) version = std::max(version, trim.machine_version);
+  }
+  return version;
+}
+
+void note_version(Group& group, Index index, std::uint32_t version) {
+  if (version > version_after(group, index)) state_of(group).versions.push_back({index, version});
 }
 
 Index first_after_trims(const Group& group) {

@@ -1,16 +1,16 @@
 // The rules for the log of a group that has a state machine (engine/state/README.md).
 //
-// A *mark* is an entry in a batch of kind kTrim: eight bytes of zeros, and a 1 in eight bytes. Each
-// replica takes a snapshot there. From its first mark on, a group has a state for good.
+// Each replica takes a snapshot at a *mark* (wire/mark.h). From its first mark on, a group has a
+// state for good. A mark can also raise the active version of the machine.
 #pragma once
 
-#include <array>
 #include <cstdint>
 #include <span>
 #include <vector>
 
 #include "wire/batch.h"
 #include "wire/ids.h"
+#include "wire/mark.h"
 
 namespace sluice::group {
 
@@ -27,10 +27,13 @@ struct StateFacts {
     Index index;
   };
   std::vector<Held> held;  // the newest durable snapshot of each node, as far as known
+  struct Version {
+    Index index;  // of its first mark; 0 if that was trimmed before this node saw it
+    std::uint32_t number = 0;
+  };
+  std::vector<Version> versions;  // the committed ones, rising
 };
 
-inline constexpr std::array<std::uint64_t, 2> kMarkEntry{0, 1};
-/// Precondition: the batch is of kind kTrim.
 [[nodiscard]] bool is_mark(BatchView batch);
 
 /// Creates the facts if the group has none.
@@ -38,6 +41,10 @@ StateFacts& state_of(Group& group);
 /// True if the log has or had a mark, committed or not.
 [[nodiscard]] bool has_state(const Group& group);
 [[nodiscard]] Index newest_mark(const Group& group);
+/// Returns the version of the machine for the entries after `index`, which must not be trimmed.
+[[nodiscard]] std::uint32_t version_after(const Group& group, Index index);
+/// Notes that a committed mark, or the start of the log, names this version.
+void note_version(Group& group, Index index, std::uint32_t version);
 /// Returns where the log begins when all its trims are committed and applied.
 [[nodiscard]] Index first_after_trims(const Group& group);
 

@@ -49,8 +49,9 @@ Proposed Groups::propose_retention(Group& group, const Retention& retention) {
   return propose_entry(group, BatchKind::kTrim, entry);
 }
 
-Proposed Groups::propose_mark(Group& group) {
-  return propose_entry(group, BatchKind::kTrim, std::as_bytes(std::span(kMarkEntry)));
+Proposed Groups::propose_mark(Group& group, std::uint32_t version) {
+  const Mark mark{.version = std::max(version, version_after(group, kWholeLog))};
+  return propose_entry(group, BatchKind::kTrim, std::as_bytes(std::span(&mark, 1)));
 }
 
 void Groups::apply_trims(Group& group) {
@@ -61,6 +62,7 @@ void Groups::apply_trims(Group& group) {
     if (next.is_mark) {
       state_of(group).marked = true;
       group.state->mark = next.index;
+      note_version(group, next.index, next.machine_version);
     }
     group.retention = next.retention.value_or(group.retention);
     group.deleted |= next.first == kWholeLog;
@@ -141,7 +143,8 @@ std::size_t snapshot_bytes_max(const segments::Options& options) {
 std::vector<std::byte> Groups::snapshot_below(const Group& group, Index first) const {
   const std::size_t bytes_max = snapshot_bytes_max(commit_.log().options());
   const ProducerTable& producers = group.producers;
-  const Membership members = committed_members(group);
+  Membership members = committed_members(group);
+  members.machine_version = version_after(group, first.prev());
   if (active_version_ < 2 && !producers.has_epochs() && members.empty()) {
     return producers.encode_version_1_below(first, bytes_max);
   }
@@ -152,6 +155,7 @@ std::vector<std::byte> Groups::snapshot_below(const Group& group, Index first) c
 Membership committed_members(const Group& group) {
   Membership members{.retention = group.retention, .deleted = group.deleted};
   members.has_state = group.state != nullptr && group.state->marked;
+  members.machine_version = version_after(group, group.index.start().prev_index);
   const raft::ConfigurationAt& configuration = group.raft.committed_configuration();
   const Index committed = group.raft.commit_index();
   const bool changed = configuration.index != Index{} && configuration.index <= committed;
@@ -235,6 +239,8 @@ void Groups::begin_log(Group& group, LogStart start) {
   group.retention = start.members.retention;
   if (start.members.has_state) state_of(group).marked = true;
   group.pending_trims.clear();
+  if (group.state != nullptr) group.state->versions.clear();
+  note_version(group, Index{}, start.members.machine_version);
   group.catalogues.clear();
   if (start.members.catalogue != nullptr) {
     group.catalogues.push_back({start.point.prev_index, std::move(start.members.catalogue)});

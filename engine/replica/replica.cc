@@ -129,6 +129,7 @@ std::expected<std::unique_ptr<AnyReplica>, std::string> AnyReplica::start(
   }
   running->runner = std::make_unique<replica::Runner>(*running->machine_io, *running->writer_io,
                                                       config, group, options, std::move(machine));
+  running->runner->await_notices = [node = host->get()] { node->await_notices(); };
   if (!(*host)->claim(group)) {
     return std::unexpected("group " + std::to_string(group.value()) +
                            " has a replica in this node already");

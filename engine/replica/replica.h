@@ -46,6 +46,11 @@ struct ReplicaOptions {
   /// its disk is full. Then the replica is restored from a snapshot.
   std::uint64_t lag_bytes_max = std::uint64_t{4} << 30;
   std::uint32_t timeout_ms = 10'000;  // of commands and reads; at least 1
+  /// Of the machine's behaviour. It becomes active through the log when all replicas have it
+  /// (StateMachine::on_active_version()). A replica stops if a higher one is active.
+  std::uint32_t version = 0;
+  /// Replaces a stored state of another log (StateMachine::load_log_id()), instead of stopping.
+  bool clear_foreign_state = false;
 };
 
 struct Reply {
@@ -67,6 +72,8 @@ struct ReplicaStatus {
   Index first_index{};     // of the log on this node
   Index snapshot_index{};  // of the newest snapshot on this node; 0: none
   std::string problem;
+  std::uint32_t active_version = 0;  // at commit_index
+  Index differs_index{};  // of a snapshot where another replica has another digest; 0: none
 };
 
 /// A replica of any machine. Replica<Machine> adds reads that know its type.

@@ -11,6 +11,7 @@
 #include "engine/replica/user_code.h"
 #include "engine/shard/common/mailbox.h"
 #include "wire/checksum.h"
+#include "wire/mark.h"
 
 namespace sluice::replica {
 namespace {
@@ -28,6 +29,8 @@ std::shared_ptr<state::ReplicaPort> make_port(io::Io& io, GroupId group,
   port->keep_bytes = options.keep_bytes;
   port->lag_bytes_max = options.lag_bytes_max;
   port->timeout_ns = std::uint64_t{options.timeout_ms} * 1'000'000;
+  port->version = options.version;
+  port->clear_foreign_state = options.clear_foreign_state;
   return port;
 }
 
@@ -82,31 +85,45 @@ ReplicaStatus Runner::status() const {
           .commit_index = log.commit_index,
           .first_index = log.first_index,
           .snapshot_index = log.snapshot_index,
-          .problem = problem_};
+          .problem = problem_,
+          .active_version = log.active_version,
+          .differs_index = log.differs_index};
 }
 
 // --- the machine's loop ------------------------------------------------------------------------
 
 void Runner::run_machine() {
   Errc end = Errc::kOk;
-  std::string problem = problem_of([&] {
+  const std::string problem = problem_of([&] {
     position_ = machine_->open();
-    report_standing(0);
+    report_standing(0, machine_->load_log_id());
     while (end == Errc::kOk) {
       wait_for_news();
       end = follow_news();
     }
   });
-  if (problem.empty()) problem = problem_with(end);
+  finish(problem.empty() ? problem_with(end) : problem);
+}
+
+/// `problem`: empty if the program has stopped the replica or its node.
+void Runner::finish(const std::string& problem) {
   {
     const std::lock_guard lock(port_->mutex);
-    port_->reports.problem = problem;
+    if (!problem.empty()) port_->reports.stop = state::Stop{cause_, problem};
+    port_->reports.stopped_at = Index(applied_);
     problem_ = problem.empty() ? kNodeHasStopped : problem;
   }
+  if (!problem.empty()) port_->call();
   stop();
   deliveries_.clear();
   sleeper_.end();
   requests_.close();
+  if (!problem.empty()) (void)problem_of([&] { machine_->on_replica_stopped(problem); });
+}
+
+void Runner::fail_with(const state::Stop& stop) {
+  cause_ = stop.cause;
+  throw std::runtime_error(stop.problem);
 }
 
 void Runner::wait_for_news() {
@@ -129,7 +146,13 @@ Errc Runner::follow_news() {
   requests_.take(now_ns);
   lock.unlock();
 
-  if (orders.follow) usable_ = true;
+  if (orders.stop) fail_with(*orders.stop);
+  if (orders.follow) {
+    applied_ = position_.index.value();
+    activate(orders.follow->version);
+    machine_->save_log_id(orders.follow->log_id);
+    usable_ = true;
+  }
   if (orders.snapshot_at != Index{}) snapshot_at_ = orders.snapshot_at;
   if (usable_ && !stopping_) between_batches();
   for (state::Lease& lease : deliveries_) {
@@ -158,8 +181,19 @@ void Runner::apply(const state::Delivery& delivery) {
     requests_.on_applied(entries_);
     entries_.clear();
     decompressor_.clear();
+    activate(std::max(active_version_, machine_version_of(batch)));
     between_batches();
   }
+}
+
+void Runner::activate(std::uint32_t version) {
+  if (version > port_->version) {
+    fail_with({ReplicaState::kTooOld, "its machine is too old: it has version " +
+                                          std::to_string(port_->version) + ", and version " +
+                                          std::to_string(version) +
+                                          " is active. Run the newer program"});
+  }
+  if (std::exchange(active_version_, version) != version) machine_->on_active_version(version);
 }
 
 void Runner::between_batches() {
@@ -188,6 +222,8 @@ void Runner::freeze() {
 
 void Runner::restore(const state::Orders::Restore& order) {
   usable_ = false;
+  activate(order.version);
+  await_notices();
   if (!order.from) {
     machine_->clear();
     position_ = {};
@@ -205,8 +241,8 @@ void Runner::restore(const state::Orders::Restore& order) {
   report_standing(reader.error());
 }
 
-void Runner::report_standing(int error) {
-  state::Reports::Standing standing{.error = error};
+void Runner::report_standing(int error, std::string log_id) {
+  state::Reports::Standing standing{.error = error, .log_id = std::move(log_id)};
   if (!spoiled_) standing.position = to_point(position_);
   {
     const std::lock_guard lock(port_->mutex);
@@ -248,6 +284,7 @@ state::Reports::Written Runner::write(Frozen frozen) {
   written.problem = problem_of([&] {
     std::exchange(frozen.view, nullptr)->write(writer);
     writer.finish(written.snapshot);
+    written.digest = writer.digest();
   });
   if (written.problem.empty()) return written;
   // The blocks stay reserved for the next attempt.

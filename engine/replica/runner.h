@@ -5,6 +5,7 @@
 #pragma once
 
 #include <atomic>
+#include <functional>
 #include <memory>
 #include <optional>
 #include <string>
@@ -36,6 +37,9 @@ class Runner final : private Replies {
   /// The last call, when both loops have ended.
   void detach();
 
+  /// Runs before a state is replaced, so that the notice of it comes first. Set it before attach().
+  std::function<void()> await_notices = [] {};
+
   // Any thread.
   void stop();
   [[nodiscard]] Requests& requests() { return requests_; }
@@ -52,14 +56,17 @@ class Runner final : private Replies {
   }
   LogPosition position() const override { return position_; }
 
+  void finish(const std::string& problem);
+  [[noreturn]] void fail_with(const state::Stop& stop);
   void wait_for_news();
   [[nodiscard]] Errc follow_news();
   void apply(const state::Delivery& delivery);
+  void activate(std::uint32_t version);
   void between_batches();
   void tell_role();
   void freeze();
   void restore(const state::Orders::Restore& order);
-  void report_standing(int error);
+  void report_standing(int error, std::string log_id = {});
   [[nodiscard]] state::Reports::Written write(Frozen frozen);
 
   io::Io& machine_io_;
@@ -81,7 +88,9 @@ class Runner final : private Replies {
   // Of the machine's loop.
   Sleeper sleeper_;
   LogPosition position_;
-  bool spoiled_ = false;  // a restore() has begun, and none has ended since
+  bool spoiled_ = false;                        // a restore() has begun, and none has ended since
+  ReplicaState cause_ = ReplicaState::kFailed;  // of the exception that ends the loop
+  std::uint32_t active_version_ = 0;
   state::Facts facts_;
   Index snapshot_at_;
   std::optional<Term> led_;  // as on_role() was told; 0: a follower

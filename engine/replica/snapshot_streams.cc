@@ -5,6 +5,7 @@
 #include <string>
 
 #include "engine/replica/entries.h"
+#include "wire/checksum.h"
 
 namespace sluice {
 
@@ -74,6 +75,12 @@ void FileWriter::write(std::span<const std::byte> bytes) {
     bytes = bytes.subspan(part.size());
     if (piece_.size() == kPieceBytes) flush();
   }
+}
+
+/// Nodes of different releases compare the result, so this calculation never changes.
+void FileWriter::add_to_digest(std::string_view item) {
+  const std::uint64_t chain[] = {digest_, checksum(std::as_bytes(std::span(item)))};
+  digest_ = checksum(std::as_bytes(std::span(chain))) | 1;
 }
 
 void FileWriter::finish(segments::Snapshot& snapshot) {

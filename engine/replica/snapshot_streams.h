@@ -44,6 +44,9 @@ class FileWriter final : public SnapshotWriter {
       : io_(io), output_(output), stopping_(stopping), error_(output.create().wait(io)) {}
 
   void write(std::span<const std::byte> bytes) override;
+  void add_to_digest(std::string_view item) override;
+  /// Returns 0 if no item was added.
+  [[nodiscard]] std::uint64_t digest() const { return digest_; }
   /// Sets the size and the checksum of `snapshot`, and makes it durable. Throws SnapshotError.
   void finish(segments::Snapshot& snapshot);
 
@@ -55,6 +58,7 @@ class FileWriter final : public SnapshotWriter {
   state::SnapshotOutput& output_;
   const std::atomic<bool>& stopping_;
   std::vector<std::byte> piece_;
+  std::uint64_t digest_ = 0;
   int error_;
 };
 

@@ -36,6 +36,9 @@ class StateHost {
   /// Returns that of the group's shard; nullptr: it has ended.
   [[nodiscard]] virtual std::shared_ptr<shard::Mailbox> mailbox_of(GroupId group) = 0;
 
+  /// Waits a while until Config::on_notice has had the notices so far.
+  virtual void await_notices() = 0;
+
   /// False: the group has a replica already.
   [[nodiscard]] bool claim(GroupId group) {
     const std::lock_guard lock(claims_mutex_);

@@ -36,6 +36,9 @@ class SnapshotWriter {
   virtual void write(std::span<const std::byte> bytes) = 0;
   /// Writes a record for SnapshotReader::get(): its size in 8 bytes, and its bytes.
   void put(std::string_view record);
+  /// Optional: adds an item to the digest of this snapshot, which the replicas compare. Equal
+  /// states must add the same items in the same order. The items are hashed, and not stored.
+  virtual void add_to_digest(std::string_view /*item*/) {}
 };
 
 /// Gives the bytes of a snapshot, verified by checksums. Its functions throw SnapshotError.
@@ -123,6 +126,22 @@ class StateMachine {
   /// Reports the role of this node. kLeader comes after all entries of earlier terms, and kFollower
   /// before any entry of a later term. Another node can lead before this one hears of it.
   virtual void on_role(Role, Term) {}
+
+  /// A state on disk stores this text of at most 255 bytes, which names the cluster and the group.
+  /// The call comes before the first apply(), and again after restore() and clear().
+  virtual void save_log_id(std::string_view /*id*/) {}
+  /// Runs after open(), and returns that text; empty: there is none. A state of another log is then
+  /// refused, and not replaced (ReplicaOptions::clear_foreign_state).
+  [[nodiscard]] virtual std::string load_log_id() { return {}; }
+
+  /// Names the version that the following calls must behave as (ReplicaOptions::version). It is 0
+  /// before the first call, and can fall before restore() or clear(). Keep it in memory, and do not
+  /// change the state here.
+  virtual void on_active_version(std::uint32_t /*version*/) {}
+
+  /// The last call if the replica fails, or if its group is deleted. All requests have ended.
+  /// There is no call if the program stops the replica or its node. An exception is ignored.
+  virtual void on_replica_stopped(std::string_view /*problem*/) {}
 };
 
 }  // namespace sluice

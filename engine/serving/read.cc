@@ -42,10 +42,13 @@ flatbuffers::Offset<wire::LogStart> log_start_of(flatbuffers::FlatBufferBuilder&
   constexpr std::size_t kBesideBytes = 4096;
   const segments::TrimPoint& start = group.index.start();
   const Index first = start.prev_index.next();
-  const auto remembered = group::encode_remembered(
-      {.retention = group.retention, .has_state = group::committed_members(group).has_state},
-      group.producers, first, group.data_ends.below(group.index, first),
-      kEnvelopeBytesMax - kBesideBytes);
+  const group::Membership members = group::committed_members(group);
+  const auto remembered =
+      group::encode_remembered({.retention = group.retention,
+                                .has_state = members.has_state,
+                                .machine_version = members.machine_version},
+                               group.producers, first, group.data_ends.below(group.index, first),
+                               kEnvelopeBytesMax - kBesideBytes);
   const auto bytes =
       out.CreateVector(reinterpret_cast<const std::uint8_t*>(remembered.data()), remembered.size());
   return wire::CreateLogStart(out, group.id.value(), group.raft.term().value(),

@@ -62,6 +62,7 @@ Figures Meter::read() {
   read_groups(figures);
   read_conditions(figures);
   parts_.upkeep.read(figures);
+  parts_.states.read(figures);
   read_lost_runs(figures);
   read_ns_ = parts_.io.now_ns();
   return figures;

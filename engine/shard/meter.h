@@ -9,6 +9,7 @@
 #include "engine/shard/cluster/members.h"
 #include "engine/shard/inbound/connections.h"
 #include "engine/shard/inbound/hellos.h"
+#include "engine/state/states.h"
 #include "engine/upkeep/cluster_clock.h"
 #include "engine/upkeep/upkeep.h"
 #include "wire/figures.h"
@@ -34,6 +35,7 @@ class Meter {
     const SlowDisk& slow_disk;
     const ClusterClock& clock;
     const std::uint64_t& disk_blocked_ticks;  // in a row
+    const state::States& states;
   };
   explicit Meter(const Parts& parts) : parts_(parts), start_ns_(parts.io.now_ns()) {}
 

@@ -205,7 +205,7 @@ class Shard : private storage::GroupCommit::Events,
   upkeep::Upkeep upkeep_;
   Meter meter_{{io_, options_, commit_, groups_, members_, leadership_, client_requests_,
                 connections_, upkeep_, hellos_, reporter_, certificates_, slow_disk_, clock_,
-                disk_blocked_ticks_}};
+                disk_blocked_ticks_, states_}};
 
   io::Completion tick_{io::Completion::bind<&Shard::on_tick>(this)};
   io::Completion wake_{io::Completion::bind<&Shard::on_wake>(this)};

@@ -204,7 +204,15 @@ state::Context Shard::state_context() {
           .links = [this] { return members_.links().all(); },
           .peer_count = [this] { return members_.links().peer_count(); },
           .feature_active = [this] { return upgrade_.is_active(kSnapshots); },
-          .on_notice = options_.on_notice};
+          .on_notice = options_.on_notice,
+          .versions_active = [this] { return upgrade_.is_active(kMachineVersions); },
+          .founded =
+              [this] {
+                const catalogue::Catalogue members = members_.with_founding(*members_.catalogue());
+                return state::Founded{
+                    members.founding,
+                    std::ranges::count(members.founders, options_.identity.node) != 0};
+              }};
 }
 
 upkeep::Context Shard::upkeep_context() {

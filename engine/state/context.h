@@ -13,6 +13,7 @@
 #include "engine/group/groups.h"
 #include "engine/replication/peer_link.h"
 #include "engine/serving/request_events.h"
+#include "engine/state/log_id.h"
 
 namespace sluice::state {
 
@@ -31,6 +32,9 @@ struct Context {
   /// True once all members know marks, snapshots and their frames.
   std::function<bool()> feature_active;
   std::function<void(const Notice&)> on_notice;
+  /// True once all members know marks with a version of the machine.
+  std::function<bool()> versions_active{};
+  std::function<Founded()> founded{};
   bool stopping = false;
 
   [[nodiscard]] ClusterId cluster() const { return commit.log().options().cluster; }

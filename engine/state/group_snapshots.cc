@@ -46,6 +46,7 @@ Place look_up(const segments::TrimPoint& position, const group::Group& group,
 GroupSnapshots::GroupSnapshots(Context& context, group::Group& of)
     : group(of),
       paths{context.config.data_dir, of.id},
+      replicas(context, of),
       context_(context),
       no_offers_ns_(context.io.now_ns()) {
   group::state_of(group);
@@ -53,6 +54,7 @@ GroupSnapshots::GroupSnapshots(Context& context, group::Group& of)
 
 void GroupSnapshots::review() {
   if (group.deleted) return;
+  for (const Index index : replicas.review()) reject(index, "a majority has another digest");
   for (auto& [index, file] : stored) {
     if (file.state == State::kWhole) confirm(file);
     std::erase_if(file.wanted_until_ns,

@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "engine/state/context.h"
+#include "engine/state/replica_set.h"
 #include "engine/state/snapshot_files.h"
 
 namespace sluice::state {
@@ -92,6 +93,7 @@ class GroupSnapshots {
   std::map<NodeId, Offer> offers;
   Index announced;
   Growth growth;  // behind held()
+  ReplicaSet replicas;
 
   // The other files.
   std::vector<std::string> temporaries;  // of an earlier process

@@ -16,6 +16,7 @@
 #include "engine/io/io.h"
 #include "engine/state/delivery.h"
 #include "segments/snapshot_file.h"
+#include "wire/figures.h"
 
 namespace sluice::state {
 
@@ -77,32 +78,48 @@ struct Verdict {
   Index index{};  // kOk: they are committed at or below it
 };
 
+/// Why a replica stops permanently.
+struct Stop {
+  ReplicaState cause = ReplicaState::kFailed;
+  std::string problem{};
+};
+
 /// From a replica to its shard.
 struct Reports {
   /// The answer to the start, and to each Orders::restore.
   struct Standing {
     std::optional<segments::TrimPoint> position{};  // nothing: the state is unusable
     int error = 0;                                  // of reading the snapshot
+    std::string log_id{};                           // that the store had at the start
   };
   /// The answer to each Orders::snapshot_at.
   struct Written {
     segments::Snapshot snapshot{};
-    std::string problem{};  // empty: the file is durable
+    std::string problem{};     // empty: the file is durable
+    std::uint64_t digest = 0;  // 0: none
   };
   std::optional<Standing> standing;
   std::optional<Written> written;
   std::uint64_t reads_asked = 0, snapshots_asked = 0;  // they count up
-  std::string problem;                                 // the replica has failed
+  std::optional<Stop> stop;                            // the replica has failed
+  Index stopped_at;                                    // the last index that it applied
 };
 
 /// From a shard to its replica. The replica follows them in this order, with the deliveries before
 /// `restore`.
 struct Orders {
-  bool follow = false;  // the log continues the reported position
-  Index snapshot_at;    // 0: none
+  std::optional<Stop> stop;
+  /// The log continues the reported position.
+  struct Follow {
+    std::uint32_t version = 0;  // that is active there
+    std::string log_id{};
+  };
+  std::optional<Follow> follow;
+  Index snapshot_at;  // 0: none
   struct Restore {
     std::optional<segments::Snapshot> from{};  // nothing: clear the state
     bool verify_first = false;
+    std::uint32_t version = 0;  // that is active at the snapshot
   };
   std::optional<Restore> restore;
 };
@@ -123,6 +140,8 @@ struct Facts {
 struct ReplicaPort final : Port {
   // As in ReplicaOptions.
   std::uint64_t snapshot_every = 0, keep_bytes = 0, lag_bytes_max = 0, timeout_ns = 0;
+  std::uint32_t version = 0;
+  bool clear_foreign_state = false;
 
   // Under the lock.
   Commands commands;
@@ -133,7 +152,8 @@ struct ReplicaPort final : Port {
   struct Status {
     bool restores = false;
     NodeId leader{};
-    Index commit_index{}, first_index{}, snapshot_index{};
+    Index commit_index{}, first_index{}, snapshot_index{}, differs_index{};
+    std::uint32_t active_version = 0;
   } status;
 };
 

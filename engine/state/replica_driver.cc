@@ -5,6 +5,8 @@
 #include <string>
 #include <utility>
 
+#include "engine/storage/restore_mark.h"
+
 namespace sluice::state {
 
 ReplicaDriver::ReplicaDriver(Context& context, Deliveries& deliveries, ToLeader& to_leader,
@@ -19,6 +21,7 @@ ReplicaDriver::ReplicaDriver(Context& context, Deliveries& deliveries, ToLeader&
                       .log_from = {},
                       .lag_bytes_max = port->lag_bytes_max,
                       .snapshot_every = port->snapshot_every};
+  snapshots_.replicas.on_start(port->version);
   start_.question = group_.raft.ask_read_index();
   context_.groups.mark_dirty(group_);
 }
@@ -39,6 +42,7 @@ void ReplicaDriver::turn(bool called) {
 
 void ReplicaDriver::tick() {
   Driver::tick();
+  watch_replicas();
   plan_.answer(snapshots_asked_, phase_ == Phase::kFollowing, facts_);
   if (phase_ == Phase::kFollowing && !group_.deleted) {
     plan_.send_wishes(facts_);
@@ -48,12 +52,33 @@ void ReplicaDriver::tick() {
   note_status();
   const segments::Snapshot* const own = snapshots_.usable();
   replica_.status.snapshot_index = own != nullptr ? index_of(*own) : Index{};
+  replica_.status.differs_index = snapshots_.replicas.differs_at();
+}
+
+void ReplicaDriver::watch_replicas() {
+  if (phase_ != Phase::kFollowing) return;
+  if (const Index index = snapshots_.replicas.outvoted_at(); index != Index{}) {
+    return stop(
+        ReplicaState::kDiverged,
+        "its state differs from that of a majority at index " + std::to_string(index.value()) +
+            "; find the cause, delete the state if it is on disk, and start the replica again");
+  }
+  const std::uint32_t active = group::version_after(group_, group_.raft.commit_index());
+  if (std::exchange(active_version_, active) == active) return;
+  context_.tell(Notice::Level::kInfo, "machine_version", group_.id,
+                "version " + std::to_string(active) + " of the state machine is active");
+}
+
+void ReplicaDriver::stop(ReplicaState cause, std::string problem) {
+  orders_.stop = Stop{cause, std::move(problem)};
+  phase_ = Phase::kStopped;
 }
 
 void ReplicaDriver::close() {
   take_reports();
   use_files(false);
   snapshots_.needs = {};
+  snapshots_.replicas.on_close();
   snapshots_.spare_bytes = 0;  // a write that was interrupted leaves its file as the spare one
   const std::lock_guard lock(replica_.mutex);
   replica_.deliveries.clear();
@@ -69,7 +94,8 @@ void ReplicaDriver::take_reports() {
   Reports& reports = replica_.reports;
   const auto standing = std::exchange(reports.standing, std::nullopt);
   const auto written = std::exchange(reports.written, std::nullopt);
-  const std::string problem = std::exchange(reports.problem, {});
+  const auto stopped = std::exchange(reports.stop, std::nullopt);
+  const Index stopped_at = reports.stopped_at;
   reads_asked_ = reports.reads_asked;
   snapshots_asked_ = reports.snapshots_asked;
   lock.unlock();
@@ -81,9 +107,11 @@ void ReplicaDriver::take_reports() {
     snapshot_due_ = {};
   }
   if (standing) on_standing(*standing);
-  if (!problem.empty()) {
+  if (stopped) {
+    phase_ = Phase::kStopped;
+    snapshots_.replicas.on_stop(stopped->cause, stopped_at);
     context_.tell(Notice::Level::kError, "replica_stopped", group_.id,
-                  "the replica has stopped: " + problem);
+                  "the replica has stopped: " + stopped->problem);
   }
 }
 
@@ -91,6 +119,9 @@ void ReplicaDriver::on_standing(const Reports::Standing& standing) {
   use_files(false);
   position_ = standing.position;
   phase_ = Phase::kPlacing;
+  if (!std::exchange(has_opened_, true) && position_ && position_->prev_index != Index{}) {
+    store_ = Store{*position_, standing.log_id};
+  }
   const bool is_news = std::exchange(read_error_, standing.error) != standing.error;
   if (is_damage(standing.error) &&
       (snapshots_.has_other_source() || snapshots_.stored.size() > 1)) {
@@ -117,6 +148,7 @@ void ReplicaDriver::place() {
   if (position_ && is_folded(*position_)) return;
   if (snapshot != nullptr && snapshot != snapshots_.held() && is_folded(snapshot->position)) return;
   const bool in_log = position_ && place_of(*position_, group_) == Place::kInLog;
+  if (!in_log && refuses_store()) return;
   // An empty state is filled sooner from a snapshot than from the whole log.
   const bool has_shortcut = in_log && position_->prev_index == Index{} && snapshot != nullptr &&
                             index_of(*snapshot) != Index{};
@@ -126,7 +158,8 @@ void ReplicaDriver::place() {
   restores_ = !in_log || has_shortcut;
   if (!restores_) {
     feed_.seek(position_->prev_index.next());
-    orders_.follow = true;
+    orders_.follow = {group::version_after(group_, position_->prev_index), log_id().text()};
+    store_.reset();
     phase_ = Phase::kFollowing;
     snapshot_due_ = plan_.due();
   } else if (!lacks_snapshot) {
@@ -140,12 +173,59 @@ void ReplicaDriver::place() {
   }
 }
 
+LogId ReplicaDriver::log_id() const {
+  return {group_.id.value(), context_.founded().founding, context_.config.cluster_name};
+}
+
+bool ReplicaDriver::refuses_store() {
+  if (!store_) return false;
+  if (!store_->why_foreign) {
+    const auto mark = storage::read_restore_mark(context_.io, context_.config.data_dir);
+    const Restored restored = !mark || mark->digest != 0        ? Restored::kYes
+                              : context_.founded().by_this_node ? Restored::kNo
+                                                                : Restored::kNotKnown;
+    store_->why_foreign = why_foreign(store_->log_id, log_id(), restored);
+  }
+  if (store_->why_foreign->empty() || replica_.clear_foreign_state) return false;
+  stop(ReplicaState::kForeignState,
+       *store_->why_foreign + ", and was left as it is. Check the paths of the store and of " +
+           context_.config.data_dir + ", or discard the state with the option clear_foreign_state");
+  return true;
+}
+
+/// `by`: nullptr if the state is cleared.
+void ReplicaDriver::tell_of_replacement(const segments::Snapshot* by) {
+  const auto store = std::exchange(store_, std::nullopt);
+  if (!store && by != nullptr) return;
+  std::string why = "it cannot be continued, and there is no usable snapshot";
+  bool is_routine = false;
+  if (store) {
+    why = store->why_foreign.value_or("");
+    is_routine = why.empty() && place_of(store->position, group_) == Place::kTrimmed;
+    if (why.empty()) {
+      why = is_routine ? "the entries after it are trimmed" : "the log does not have its position";
+    }
+    why += " (it has index " + std::to_string(store->position.prev_index.value()) + ", term " +
+           std::to_string(store->position.prev_term.value()) + ")";
+  }
+  if (by == nullptr) {
+    return context_.tell(Notice::Level::kWarning, "state_cleared", group_.id,
+                         "the replica clears its state, and applies the whole log: " + why);
+  }
+  context_.tell(is_routine ? Notice::Level::kInfo : Notice::Level::kWarning, "state_replaced",
+                group_.id,
+                "the replica replaces its stored state by the snapshot at index " +
+                    std::to_string(index_of(*by).value()) + ": " + why);
+}
+
 void ReplicaDriver::restore(const segments::Snapshot* from) {
+  tell_of_replacement(from);
   // If the whole log is there, a damaged snapshot must leave an empty state empty.
   orders_.restore = Orders::Restore{.verify_first = group_.index.first_index() == Index(1)};
   if (from != nullptr) {
     orders_.restore->from = *from;
     restores_from_ = index_of(*from);
+    orders_.restore->version = group::version_after(group_, restores_from_);
   }
   use_files(true);
   phase_ = Phase::kAsking;
@@ -187,13 +267,15 @@ void ReplicaDriver::publish() {
   facts_.leads = group_.raft.role() == raft::Role::kLeader;
   facts_.term = group_.raft.term();
   facts_.producer = proposer_.id();
-  const bool has_orders = orders_.follow || orders_.snapshot_at != Index{} || orders_.restore;
+  const bool has_orders =
+      orders_.stop || orders_.follow || orders_.snapshot_at != Index{} || orders_.restore;
   if (!has_orders && !feed_.has_deliveries() && verdicts_.empty() && facts_ == published_) return;
   replica_.tell([this] {
     feed_.hand_over();
     replica_.facts = published_ = facts_;
     replica_.verdicts.insert(replica_.verdicts.end(), verdicts_.begin(), verdicts_.end());
-    replica_.orders.follow |= orders_.follow;
+    if (orders_.stop) replica_.orders.stop = orders_.stop;
+    if (orders_.follow) replica_.orders.follow = orders_.follow;
     if (orders_.snapshot_at != Index{}) replica_.orders.snapshot_at = orders_.snapshot_at;
     if (orders_.restore) replica_.orders.restore = orders_.restore;
     note_status();
@@ -208,6 +290,7 @@ void ReplicaDriver::note_status() {
   replica_.status.leader = group_.raft.leader();
   replica_.status.commit_index = group_.raft.commit_index();
   replica_.status.first_index = group_.index.first_index();
+  replica_.status.active_version = group::version_after(group_, group_.raft.commit_index());
 }
 
 }  // namespace sluice::state

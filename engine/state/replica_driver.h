@@ -9,6 +9,7 @@
 #include <cstdint>
 #include <memory>
 #include <optional>
+#include <string>
 #include <vector>
 
 #include "engine/serving/waiting.h"
@@ -30,12 +31,18 @@ class ReplicaDriver final : public Driver {
   void close() override;
 
  private:
-  enum class Phase : std::uint8_t { kAsking, kPlacing, kFollowing };
+  enum class Phase : std::uint8_t { kAsking, kPlacing, kFollowing, kStopped };
 
   void take_reports();
   void on_standing(const Reports::Standing& standing);
   void place();
+  [[nodiscard]] LogId log_id() const;
+  /// Stops the replica if its stored state belongs to another log, and must be kept.
+  [[nodiscard]] bool refuses_store();
   void restore(const segments::Snapshot* from);
+  void tell_of_replacement(const segments::Snapshot* by);
+  void stop(ReplicaState cause, std::string problem);
+  void watch_replicas();
   void follow();
   void ask_read_index();
   void publish();
@@ -51,6 +58,15 @@ class ReplicaDriver final : public Driver {
   Phase phase_ = Phase::kAsking;
   serving::ReadIndexWait start_;
   std::optional<segments::TrimPoint> position_;  // while kPlacing; nothing: unusable
+  /// The state that open() found, until it is continued or replaced.
+  struct Store {
+    segments::TrimPoint position;
+    std::string log_id;
+    std::optional<std::string> why_foreign{};  // nothing: not judged yet; empty: it is not
+  };
+  std::optional<Store> store_;
+  bool has_opened_ = false;
+  std::uint32_t active_version_ = 0;  // as the operator was told
   std::uint64_t place_after_ns_ = 0;
   Index restores_from_;
   int read_error_ = 0;

@@ -8,7 +8,9 @@ namespace sluice::state {
 namespace {
 constexpr std::uint64_t kKeepAll = std::numeric_limits<std::uint64_t>::max();
 constexpr std::uint64_t kEarlyPauseTimeouts = 10;
-constexpr std::uint32_t kFailuresMax = 6;  // the pause doubles with each of them
+constexpr std::uint32_t kFailuresMax = 6;     // the pause doubles with each of them
+constexpr std::uint64_t kSettleTimeouts = 2;  // the news of all replicas have arrived by then
+constexpr std::uint32_t kComparisonsMax = 3;
 }  // namespace
 
 Index SnapshotPlan::last_point() const {
@@ -52,6 +54,7 @@ void SnapshotPlan::send_wishes(const Facts& facts) {
   const bool is_asked = asked_ != facts.snapshots_answered && asked_at_;
   growth_.count(group_, last_point());
   if (context_.io.now_ns() < wish_after_ns_ || !context_.feature_active()) return;
+  if (!began_) began_ = {group_.raft.commit_index(), context_.io.now_ns()};
   const auto wish = [this](wire::WishKind kind, Index index) {
     to_leader_.send(group_, kind, index);
     wish_after_ns_ = context_.io.now_ns() + context_.config.heartbeat_ms * kNsPerMs;
@@ -60,13 +63,40 @@ void SnapshotPlan::send_wishes(const Facts& facts) {
   const bool needs_room =
       is_full() && port_.keep_bytes != kKeepAll && context_.io.now_ns() >= early_after_ns_;
   const bool grown = growth_.bytes() >= (needs_room ? 1 : port_.snapshot_every);
-  if (!group_.state->marked || (grown && own_index() >= last_point())) {
+  if (const std::uint32_t version = version_due(); version != 0) {
+    wish(wire::WishKind::Version, Index(version));
+  } else if (delays_first_mark()) {
+    return;
+  } else if (!group_.state->marked || (grown && own_index() >= last_point()) ||
+             wants_comparison()) {
     wish(wire::WishKind::Mark, last_point());
   } else if (is_asked && last_point() <= *asked_at_) {
     wish(wire::WishKind::Mark, *asked_at_);
   }
   const Index first = trim_target();
   if (first > group::first_after_trims(group_)) wish(wire::WishKind::Trim, first);
+}
+
+std::uint32_t SnapshotPlan::version_due() const {
+  const std::uint32_t newest = group::version_after(group_, group::kWholeLog);
+  if (port_.version <= newest || !context_.versions_active()) return 0;
+  const std::uint32_t common = snapshots_.replicas.common_version();
+  return common > newest ? common : 0;
+}
+
+/// Commands wait for the first mark. If it has the version, none of them is applied without one.
+bool SnapshotPlan::delays_first_mark() const {
+  return !group_.state->marked && port_.version != 0 && context_.versions_active() &&
+         context_.io.now_ns() - began_->ns < kSettleTimeouts * context_.election_ns();
+}
+
+/// A replica that starts after a difference may be repaired or not, and only a snapshot tells. If
+/// a replica is late for that one, another one follows.
+bool SnapshotPlan::wants_comparison() {
+  if (!snapshots_.replicas.has_difference_up_to(began_->commit_index)) return false;
+  if (own_index() < last_point() || context_.io.now_ns() < compare_after_ns_) return false;
+  if (std::exchange(compared_after_, last_point()) != last_point()) ++comparisons_;
+  return comparisons_ <= kComparisonsMax;
 }
 
 /// A trim ends with a batch of data: a state on disk knows no position behind its last one.
@@ -111,7 +141,9 @@ void SnapshotPlan::on_written(const Reports::Written& written, Facts& facts) {
   if (written.problem.empty()) {
     failures_ = 0;
     early_after_ns_ = context_.io.now_ns() + kEarlyPauseTimeouts * context_.election_ns();
+    compare_after_ns_ = context_.io.now_ns() + kSettleTimeouts * context_.election_ns();
     snapshots_.add(written.snapshot);
+    snapshots_.replicas.on_snapshot(written.snapshot.position, written.digest);
     context_.tell(Notice::Level::kDebug, "snapshot_taken", group_.id,
                   "took a snapshot of " + std::to_string(written.snapshot.size_bytes) +
                       " bytes at index " + std::to_string(index_of(written.snapshot).value()));

@@ -36,6 +36,10 @@ class SnapshotPlan {
   [[nodiscard]] Index own_index() const;
   [[nodiscard]] bool is_full() const;
   [[nodiscard]] Index trim_target();
+  /// Returns the version that can become active now; 0: none.
+  [[nodiscard]] std::uint32_t version_due() const;
+  [[nodiscard]] bool delays_first_mark() const;
+  [[nodiscard]] bool wants_comparison();
 
   Context& context_;
   ToLeader& to_leader_;
@@ -50,6 +54,14 @@ class SnapshotPlan {
   std::uint64_t asked_ = 0;        // these calls wait for a snapshot above asked_at_
   std::optional<Index> asked_at_;  // nothing: the replica has not followed the log since
   std::uint64_t asked_ns_ = 0;
+  struct Began {
+    Index commit_index;
+    std::uint64_t ns = 0;
+  };
+  std::optional<Began> began_;  // when the replica could send its first wish
+  Index compared_after_;        // last_point() at the newest wish for a comparison
+  std::uint32_t comparisons_ = 0;
+  std::uint64_t compare_after_ns_ = 0;
   // trim_target() walks the log only if one of the first two has changed.
   Index floor_;
   std::uint64_t keep_bytes_ = 0;

@@ -13,6 +13,7 @@ namespace sluice::state {
 namespace {
 
 static_assert(kGroupsPerShardMax * sizeof(wire::SnapshotNews) < kEnvelopeBytesMax - 1024);
+static_assert(kGroupsPerShardMax * sizeof(wire::ReplicaNews) < kEnvelopeBytesMax - 1024);
 constexpr std::uint64_t kSnapshotBytesMax = std::uint64_t{1} << 60;
 
 wire::SnapshotNews news_of(GroupId group, const segments::Snapshot& snapshot) {
@@ -50,6 +51,11 @@ struct States::Parts {
                      .size_bytes = news.size_bytes(),
                      .content_checksum = news.checksum()},
         .heard_ns = context.io.now_ns()};
+  }
+
+  void hear(NodeId from, const wire::ReplicaNews& news) {
+    group::Group* const group = context.groups.find(GroupId(news.group()));
+    if (group != nullptr && !group->deleted) snapshots_of(*group).replicas.hear(from, news);
   }
 
   Context& context;
@@ -133,6 +139,7 @@ void States::announce() {
   if (!context_.feature_active()) return;
   const bool repeats = context_.io.now_ns() >= next_news_ns_;
   if (repeats) next_news_ns_ = context_.io.now_ns() + context_.election_ns();
+  announce_replicas(repeats);
   std::vector<wire::SnapshotNews> news;
   for (auto& [id, snapshots] : parts_->snapshots) {
     const segments::Snapshot* const own = snapshots.held();
@@ -153,6 +160,41 @@ void States::announce() {
   }
 }
 
+void States::announce_replicas(bool repeats) {
+  std::vector<const GroupSnapshots*> due;
+  for (auto& [id, snapshots] : parts_->snapshots) {
+    if (std::exchange(snapshots.replicas.has_changed, false) || repeats) due.push_back(&snapshots);
+  }
+  if (due.empty()) return;
+  for (const auto& link : context_.links()) {
+    std::vector<wire::ReplicaNews> carried;
+    for (const GroupSnapshots* each : due) {
+      if (!link->lane().carries(each->group.id)) continue;
+      if (const auto news = each->replicas.news_for(link->peer())) carried.push_back(*news);
+    }
+    if (carried.empty()) continue;
+    flatbuffers::FlatBufferBuilder envelope;
+    const auto list = envelope.CreateVectorOfStructs(carried);
+    envelope.Finish(wire::CreatePeerStates(envelope, 0, nullptr, list));
+    link->queue_frame(kPeerStates, envelope, {});
+  }
+}
+
+void States::read(Figures& figures) const {
+  for (const Figure count :
+       {Figure::kReplicas, Figure::kReplicasStopped, Figure::kReplicasDiffer}) {
+    figures.add(count, 0);
+  }
+  std::uint32_t listed = 0;
+  for (const bool with_problem : {true, false}) {
+    for (const auto& [id, snapshots] : parts_->snapshots) {
+      const ReplicaSet& replicas = snapshots.replicas;
+      if (snapshots.group.deleted || replicas.state() == ReplicaState::kNone) continue;
+      if (replicas.has_problem() == with_problem) replicas.read(figures, listed++ < kLargestGroups);
+    }
+  }
+}
+
 States::Taken States::on_frame(replication::PeerSession& from, const FrameView& frame) {
   if (frame.kind == kClientFetch) {
     return parts_->upload.on_request({.node = from.peer}, frame) ? Taken::kYes : Taken::kClose;
@@ -167,6 +209,9 @@ States::Taken States::on_frame(replication::PeerSession& from, const FrameView& 
   if (!context_.feature_active()) return Taken::kYes;
   if (const auto* const all = (*envelope)->snapshots()) {
     for (const wire::SnapshotNews* news : *all) parts_->hear(from.peer, *news);
+  }
+  if (const auto* const all = (*envelope)->replicas()) {
+    for (const wire::ReplicaNews* news : *all) parts_->hear(from.peer, *news);
   }
   if (const wire::Wish* const wish = (*envelope)->wish()) parts_->to_leader.take(*wish);
   if (frame.batches.empty()) return Taken::kYes;

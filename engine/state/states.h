@@ -9,6 +9,7 @@
 #include "engine/replication/peer_session.h"
 #include "engine/serving/client_session.h"
 #include "engine/state/context.h"
+#include "wire/figures.h"
 
 namespace sluice::state {
 
@@ -31,6 +32,8 @@ class States {
   /// Serves the ports. The groups are visited before, and again afterwards.
   void turn();
   void tick();
+  /// Adds the figures of the replicas.
+  void read(Figures& figures) const;
 
   [[nodiscard]] Taken on_frame(replication::PeerSession& from, const FrameView& frame);
   [[nodiscard]] Taken on_fetch(serving::ClientSession& from, const FrameView& frame);
@@ -49,6 +52,7 @@ class States {
 
   void admit();
   void announce();
+  void announce_replicas(bool repeats);
   [[nodiscard]] bool let_go(const group::Group& group);
 
   Context context_;

@@ -66,6 +66,12 @@ void ToLeader::take(const wire::Wish& wish) {
   if (wish.kind() == wire::WishKind::Mark && group::newest_mark(*group) <= index) {
     (void)context_.groups.propose_mark(*group);
   }
+  if (wish.kind() == wire::WishKind::Version && context_.versions_active()) {
+    const auto version = static_cast<std::uint32_t>(wish.index());
+    if (version > group::version_after(*group, group::kWholeLog)) {
+      (void)context_.groups.propose_mark(*group, version);
+    }
+  }
   if (wish.kind() == wire::WishKind::Trim && group::has_state(*group) &&
       index > group::first_after_trims(*group) && index != group::kWholeLog &&
       context_.groups.trim_problem(*group, index) == Errc::kOk) {

@@ -2,8 +2,8 @@
 find_package(Python3 REQUIRED COMPONENTS Interpreter)
 
 sluice_test(replica_test LIBS sluice_engine sluice_client
-            SOURCES compression_test.cc group_snapshots_test.cc replica_test.cc subscription_test.cc state_rules_test.cc
-                    ../engine/nodes.cc)
+            SOURCES compression_test.cc group_snapshots_test.cc log_id_test.cc replica_test.cc subscription_test.cc
+                    state_rules_test.cc upgrade_test.cc ../engine/nodes.cc)
 target_link_options(replica_test PRIVATE LINKER:--wrap=_Znwm,--wrap=pthread_mutex_lock)
 
 add_library(replica_simulated OBJECT simulated.cc)
@@ -20,6 +20,15 @@ else()
 endif()
 add_test(NAME replica.SeedsInMemory COMMAND replica_sim memory --seeds 1..${seeds})
 add_test(NAME replica.SeedsOnDisk COMMAND replica_sim disk --seeds 1..${seeds})
+math(EXPR upgrade_seeds "${seeds} / 2")
+add_test(NAME replica.SeedsWithUpgrades COMMAND replica_sim upgrade --seeds 1..${upgrade_seeds})
+add_test(NAME replica.AMachineWithAClockIsFound COMMAND replica_sim clock)
+add_test(NAME replica.AHastyUpgradeIsFound COMMAND replica_sim hasty)
+add_test(NAME replica.DigestsFindAClockThatDescribeHides COMMAND replica_sim hidden-clock)
+set_tests_properties(replica.AMachineWithAClockIsFound replica.AHastyUpgradeIsFound PROPERTIES
+                     PASS_REGULAR_EXPRESSION "fails: n[0-9]: after apply.*deterministic")
+set_tests_properties(replica.DigestsFindAClockThatDescribeHides PROPERTIES
+                     PASS_REGULAR_EXPRESSION "fails: n[0-9]: another replica has another digest")
 add_test(NAME replica.ALateSnapshotFreesTheRoomOfTheOlderOne COMMAND replica_sim disk --seeds 2601)
 add_test(NAME replica.AMajorityMayFreezeBehindTheMark COMMAND replica_sim disk --seeds 151)
 

@@ -46,6 +46,21 @@ class SnapshotSource : public ::testing::Test, private serving::RequestEvents {
   void on_window_read() override {}
 };
 
+using ReplicaNews = SnapshotSource;
+
+TEST_F(ReplicaNews, AProgramHasTimeToStartItsReplicaAndAClosedOneKeepsItsVersion) {
+  ReplicaSet& replicas = snapshots_.replicas;
+  EXPECT_FALSE(replicas.news_for(kOther));
+  replicas.hear(kOther, {0, 0, 0, 0, 0, /*version=*/2, wire::Presence::Present, 0, 0, 0});
+  EXPECT_EQ(replicas.news_for(kOther)->presence(), wire::Presence::Unknown);
+  config_.election_timeout_ms = 0;  // the time is over
+  EXPECT_EQ(replicas.news_for(kOther)->presence(), wire::Presence::Absent);
+  replicas.on_start(/*version=*/1);
+  replicas.on_close();
+  EXPECT_EQ(replicas.news_for(kOther)->presence(), wire::Presence::Present);
+  EXPECT_EQ(replicas.news_for(kOther)->version(), 1u);
+}
+
 TEST_F(SnapshotSource, ThePartWaitsForTheOfferOfItsNode) {
   hear(kOther, kIndex, kSum + 1);
   EXPECT_EQ(snapshots_.source(), kNoNode);

@@ -29,6 +29,7 @@ PROPOSER = "engine/state/proposer.cc"
 FILES = "engine/state/snapshot_files.cc"
 REQUESTS = "engine/replica/requests.cc"
 RUNNER = "engine/replica/runner.cc"
+SET = "engine/state/replica_set.cc"
 
 
 class Bug(NamedTuple):
@@ -60,6 +61,18 @@ BUGS = [
     Bug("reply-by-sequence-alone", REQUESTS, "entry.producer == facts_.producer", "true"),
     Bug("read-before-its-index-is-applied", REQUESTS, "applied >= *first.index", "true"),
     Bug("leader-before-older-entries", RUNNER, "position_.term == facts_.term", "true"),
+    Bug("one-replica-activates-a-version", SET, "news.presence() != wire::Presence::Absent", "false", "upgrade"),
+    Bug("trim-forgets-the-version", "engine/group/trim.cc", "version_after(group, first.prev())", "0u", "upgrade",
+        first_seed=9),
+    Bug("snapshot-is-restored-as-the-newest-version", DRIVER, "group::version_after(group_, restores_from_)",
+        "group::version_after(group_, group::kWholeLog)", "upgrade", first_seed=4),
+    Bug("old-machine-goes-on", RUNNER, "version > port_->version", "false", "upgrade"),
+    Bug("digests-of-other-positions-are-compared", SET,
+        "std::ranges::find(among, digest.batch_checksum, &Digest::batch_checksum)", "among.begin()", "upgrade"),
+    Bug("digests-always-agree", SET, "own->value != other->value", "false", "upgrade"),
+    Bug("one-digest-stops-a-replica", SET, "2 * ++votes[other->value] > voters.size()", "true", "upgrade"),
+    Bug("repaired-replica-is-not-compared", SET, "newest <= index", "false", "upgrade"),
+    Bug("foreign-state-is-replaced", DRIVER, "replica_.clear_foreign_state", "true", "upgrade"),
     Bug("lent-memory-is-overwritten", "engine/storage/tail.cc", "slots_.front().loans > 0", "false",
         first_seed=8),
 ]

@@ -1,5 +1,7 @@
 // The simulator's own machine: a hash over all commands, so that each lost, repeated or misplaced
 // one shows. With the first argument `disk` it stores its state, with `memory` it does not.
+// `upgrade` adds versions, digests and the id of the log. The other modes have a user's mistakes.
+#include <array>
 #include <cstring>
 #include <string>
 #include <string_view>
@@ -19,13 +21,16 @@ class Chain : public sluice::StateMachine {
   }
   void apply(std::span<const Entry> batch, Replies& replies) override {
     for (const Entry& entry : batch) {
-      state_.hash = state_.hash * 31 + sluice::checksum(entry.data);
+      state_.hash = state_.hash * factor() + sluice::checksum(entry.data);
       replies.set(entry, text());
     }
     save(replies.position());
   }
   std::unique_ptr<Snapshot> freeze() override {
-    return Snapshot::of([copy = text()](SnapshotWriter& out) { out.put(copy); });
+    return Snapshot::of([copy = text(), item = digest_item()](SnapshotWriter& out) {
+      out.put(copy);
+      if (!item.empty()) out.add_to_digest(item);
+    });
   }
   void restore(SnapshotReader& in) override {
     state_.hash = std::stoull(in.get().value());
@@ -38,6 +43,16 @@ class Chain : public sluice::StateMachine {
   }
   [[nodiscard]] std::string text() const { return std::to_string(state_.hash); }
 
+ protected:
+  [[nodiscard]] virtual std::uint64_t factor() const { return 31; }
+  [[nodiscard]] virtual std::string digest_item() const { return {}; }
+  void set_log_id(std::string_view id) {
+    state_.log_id = {};
+    id.copy(state_.log_id.data(), state_.log_id.size() - 1);
+    save(state_.position);
+  }
+  [[nodiscard]] std::string log_id() const { return state_.log_id.data(); }
+
  private:
   void save(const Position& position) {
     state_.position = position;
@@ -48,8 +63,51 @@ class Chain : public sluice::StateMachine {
   struct {
     Position position;
     std::uint64_t hash = 0;
+    std::array<char, 256> log_id{};
   } state_;
 };
+
+/// Each version hashes with another factor.
+class Versioned : public Chain {
+ public:
+  explicit Versioned(sluice::SimulatedStore& store) : Chain(&store) {}
+  void on_active_version(std::uint32_t version) override { active_ = version; }
+  void save_log_id(std::string_view id) override { set_log_id(id); }
+  std::string load_log_id() override { return log_id(); }
+
+ protected:
+  std::uint64_t factor() const override { return 31 + 2 * active_; }
+  std::string digest_item() const override { return text(); }
+
+ private:
+  std::uint32_t active_ = 0;
+};
+
+/// Behaves as version 2 before that is active.
+struct Hasty : Versioned {
+  using Versioned::Versioned;
+  std::uint64_t factor() const override { return 35; }
+};
+
+/// Stands for a clock, or for random numbers.
+std::uint64_t calls = 0;
+
+struct WithClock : Versioned {
+  using Versioned::Versioned;
+  std::uint64_t factor() const override { return ++calls % 100 == 0 ? 3 : 31; }
+};
+
+/// The clock is in a part of the state that text() leaves out.
+struct WithHiddenClock : Versioned {
+  using Versioned::Versioned;
+  std::string digest_item() const override { return text() + std::to_string(began); }
+  std::uint64_t began = ++calls;
+};
+
+template <class Machine>
+std::unique_ptr<Chain> make_chain(sluice::SimulatedStore& store) {
+  return std::make_unique<Machine>(store);
+}
 
 std::string draw_command(sluice::Dice& dice) {
   const std::uint64_t size = dice.below(200) == 0 ? dice.below(15'000) : dice.below(20);
@@ -59,10 +117,17 @@ std::string draw_command(sluice::Dice& dice) {
 }  // namespace
 
 int main(int argc, char** argv) {
-  const bool stores = argc > 1 && argv[1] == std::string_view("disk");
-  const auto make = [stores](sluice::SimulatedStore& store) {
+  const std::string_view mode = argc > 1 ? argv[1] : "";
+  sluice::Simulation<Chain> simulation{.command = draw_command, .describe = &Chain::text};
+  simulation.make = [stores = mode == "disk"](sluice::SimulatedStore& store) {
     return std::make_unique<Chain>(stores ? &store : nullptr);
   };
-  return sluice::simulate<Chain>(argc - 1, argv + 1,
-                                 {.command = draw_command, .describe = &Chain::text, .make = make});
+  if (mode == "upgrade" || mode == "hasty") {
+    simulation.version = 2;
+    simulation.make = mode == "hasty" ? make_chain<Hasty> : make_chain<Versioned>;
+    simulation.make_previous = make_chain<Versioned>;
+  }
+  if (mode == "clock") simulation.make = make_chain<WithClock>;
+  if (mode == "hidden-clock") simulation.make = make_chain<WithHiddenClock>;
+  return sluice::simulate<Chain>(argc - 1, argv + 1, simulation);
 }

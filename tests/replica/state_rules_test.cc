@@ -3,7 +3,11 @@
 
 #include <gtest/gtest.h>
 
+#include <array>
+#include <bit>
+
 #include "engine/group/groups.h"
+#include "wire/states.h"
 
 namespace sluice::group {
 namespace {
@@ -43,6 +47,41 @@ TEST(StateRules, TheStartOfATrimmedLogRemembersTheMark) {
   constexpr std::uint64_t kGolden[] = {0, 5, 0, 0, ~std::uint64_t{0}, ~std::uint64_t{0}};
   EXPECT_TRUE(std::ranges::equal(bytes, std::as_bytes(std::span(kGolden))));
   EXPECT_TRUE(decode_remembered(bytes, producers)->members.has_state);
+}
+
+TEST(StateRules, TheStartOfATrimmedLogRemembersTheVersion) {
+  ProducerTable producers(1);
+  const auto bytes = encode_remembered({.has_state = true, .machine_version = 7}, producers,
+                                       Index(8), {Index(7), Term(1)}, 4096);
+  constexpr std::uint64_t kGolden[] = {0, 6, 0, 0, ~std::uint64_t{0}, ~std::uint64_t{0}, 7};
+  EXPECT_TRUE(std::ranges::equal(bytes, std::as_bytes(std::span(kGolden))));
+  const Membership members = decode_remembered(bytes, producers)->members;
+  EXPECT_TRUE(members.has_state);
+  EXPECT_EQ(members.machine_version, 7u);
+  EXPECT_FALSE(decode_remembered(std::span(bytes).first(48), producers));
+}
+
+TEST(StateRules, TheNewsOfAReplicaKeepTheirBytes) {
+  const wire::ReplicaNews news(1, 2, 3, 4, 5, 6, wire::Presence::Present, 0, 0, 0);
+  constexpr std::uint32_t kGolden[] = {1, 0, 2, 0, 3, 0, 4, 0, 5, 6, 2, 0};
+  EXPECT_TRUE(
+      std::ranges::equal(std::as_bytes(std::span(&news, 1)), std::as_bytes(std::span(kGolden))));
+}
+
+TEST(StateRules, AVersionHoldsAfterItsMark) {
+  constexpr Mark kPlain, kWithVersion{.version = 3};
+  EXPECT_EQ((std::bit_cast<std::array<std::uint64_t, 2>>(kPlain)),
+            (std::array<std::uint64_t, 2>{0, 1}));
+  EXPECT_EQ((std::bit_cast<std::array<std::uint32_t, 4>>(kWithVersion)),
+            (std::array<std::uint32_t, 4>{0, 0, 1, 3}));
+  Group group = group_with({.voters = {kA}});
+  note_version(group, Index{}, 1);
+  note_version(group, Index(10), 2);
+  group.pending_trims.push_back({Index(20), Index{}, std::nullopt, /*is_mark=*/true, 5});
+  EXPECT_EQ(version_after(group, Index(9)), 1u);
+  EXPECT_EQ(version_after(group, Index(10)), 2u);
+  EXPECT_EQ(version_after(group, Index(19)), 2u);
+  EXPECT_EQ(version_after(group, kWholeLog), 5u);
 }
 
 }  // namespace

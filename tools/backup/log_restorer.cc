@@ -84,6 +84,7 @@ void LogRestorer::take_start(const Record& record) {
   end_ = record.point;
   members_.retention = found->members.retention;
   members_.has_state = found->members.has_state || plan_.snapshot_record != 0;
+  members_.machine_version = found->members.machine_version;
   data_end_ = found->data_end.value_or(group::DataEnd{end_.prev_index, end_.prev_term});
 }
 
@@ -91,11 +92,14 @@ void LogRestorer::take_start(const Record& record) {
 void LogRestorer::take_before_damage(const Record& record) {
   if (record.kind == Record::Kind::kStart) {
     group::ProducerTable producers(1);
-    if (const auto found = group::decode_remembered(record.bytes, producers))
+    if (const auto found = group::decode_remembered(record.bytes, producers)) {
       members_.retention = found->members.retention;
+      members_.machine_version = found->members.machine_version;
+    }
   }
   if (record.kind != Record::Kind::kBatches) return;
   for (const BatchView batch : batches_in(record.bytes)) {
+    members_.machine_version = std::max(members_.machine_version, machine_version_of(batch));
     if (batch.kind() == BatchKind::kTrim)
       members_.retention = group::retention_of(batch).value_or(members_.retention);
   }
@@ -106,6 +110,7 @@ void LogRestorer::remember(BatchView batch) {
   producers_.add(batch, batch.last_index());
   if (batch.kind() == BatchKind::kData) data_end_ = {batch.last_index(), batch.term()};
   if (batch.kind() != BatchKind::kTrim) return;
+  members_.machine_version = std::max(members_.machine_version, machine_version_of(batch));
   members_.retention = group::retention_of(batch).value_or(members_.retention);
 }
 

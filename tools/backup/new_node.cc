@@ -30,7 +30,8 @@ void mark_directory(io::Io& io, const std::string& data_dir, const storage::Rest
 /// misread.
 void require_features(io::Io& io, const std::string& data_dir,
                       const storage::DirectoryIdentity& identity, const Plan& plan) {
-  const Features used = kForgetsGroups | kSnapshots | (plan.has_compressed ? kCompression : 0);
+  const Features used = kForgetsGroups | kSnapshots | (plan.has_compressed ? kCompression : 0) |
+                        (plan.has_machine_versions ? kMachineVersions : 0);
   Bytes block(storage::kIdentityBytes);
   storage::encode_node_record({.identity = identity, .counter = 1, .features = {used, used}},
                               block);

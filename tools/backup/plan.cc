@@ -5,10 +5,12 @@
 #include <algorithm>
 #include <utility>
 
+#include "engine/group/remembered.h"
 #include "tools/backup/exact_moment.h"
 #include "tools/backup/log_planner.h"
 #include "tools/cli/errors.h"
 #include "tools/cli/moment.h"
+#include "wire/mark.h"
 
 namespace sluice::tools::backup {
 namespace {
@@ -57,11 +59,17 @@ class Planner {
     LogPlanner* const planner = planner_of(record.group);
     if (planner == nullptr) return;
     planner->take(number, record);
+    if (record.kind == Record::Kind::kStart) {
+      group::ProducerTable producers(1);
+      const auto start = group::decode_remembered(record.bytes, producers);
+      plan_.has_machine_versions |= start && start->members.machine_version != 0;
+    }
     if (record.kind != Record::Kind::kBatches) return;
     for (const BatchView batch : batches_in(record.bytes)) {
       plan_.batch_bytes_max = std::max({plan_.batch_bytes_max, batch.size_bytes(),
                                         static_cast<std::uint32_t>(plain_size_bytes(batch))});
       plan_.has_compressed |= batch.is_compressed();
+      plan_.has_machine_versions |= machine_version_of(batch) != 0;
       std::uint64_t& earliest_ns = is_of_clients(batch) ? earliest_entry_ns_ : earliest_own_ns_;
       earliest_ns = std::min(earliest_ns, time_of(batch));
     }

@@ -34,6 +34,7 @@ struct Plan {
   std::uint32_t numbers = 0;          // as in Manifest
   std::uint32_t batch_bytes_max = 0;  // also after decompression
   bool has_compressed = false;
+  bool has_machine_versions = false;
   std::set<std::size_t> wrong_parts;  // as in PartRange
 
   // Sentences for the user.

@@ -6,6 +6,7 @@
 
 #include "tools/cli/sizes.h"
 #include "tools/client/participation.h"
+#include "tools/client/replica_report.h"
 
 namespace sluice::tools {
 
@@ -22,6 +23,7 @@ std::vector<NodeCondition> conditions_of(const client::NodeStatus& node) {
       fmt::format("{} lost power, and its vote does not count in {} until a leader has brought it "
                   "up to date: start the other voters",
                   name, counted(figures.of(Figure::kGroupsUnproven), "group")));
+  for (NodeCondition& one : replica_conditions(node)) found.push_back(std::move(one));
   add(Figure::kGroupsMissing, "lacks groups",
       fmt::format("{} has too few threads for all groups: start it with more --shards", name));
   add(Figure::kDescriptorsMissing, "no descriptors",

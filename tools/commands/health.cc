@@ -33,7 +33,8 @@ class HealthCommand : public Command {
     return "Checks a cluster, for monitoring. Exit status 0: each group has a leader, and all "
            "nodes are reachable, follow closely, and have room on disks that are not much slower "
            "than the others. 3: all groups take appends, but there is a problem, such as a missing "
-           "node, damaged entries, or a certificate that expires soon. 1: a group takes no "
+           "node, damaged entries, a stopped replica, or a certificate that expires soon. 1: a "
+           "group takes no "
            "appends, or no node can be reached.";
   }
 

@@ -20,6 +20,7 @@
 #include "tools/client/formats.h"
 #include "tools/client/members.h"
 #include "tools/client/participation.h"
+#include "tools/client/replica_report.h"
 #include "tools/commands/commands.h"
 #include "tools/monitor/cluster_watch.h"
 
@@ -44,6 +45,9 @@ class StatusCommand : public Command {
     options.flag("scrub", scrub_,
                  "also show how far each node has verified its log, and its damaged and repaired "
                  "batches (default: only if a node has damaged entries)");
+    options.flag("replicas", replicas_,
+                 "also show the replicas of state machines, with their versions (default: only if "
+                 "one has stopped, or differs from another)");
     options.flag("watch", watch_,
                  "show nodes, leaders, rates, latencies, lag and disks until a signal stops it; "
                  "with --json as one object on each line");
@@ -71,6 +75,7 @@ class StatusCommand : public Command {
       const auto is_full = [](const client::NodeStatus& node) { return node.space.disk_full; };
       if (space_ || std::ranges::any_of(nodes, is_full)) print_space(nodes);
       print_scrub(nodes);
+      print_replicas(nodes);
       print_formats(all);
     }
     for (const client::NodeStatus& node : nodes) {
@@ -154,10 +159,17 @@ class StatusCommand : public Command {
     if (const std::string table = scrub_table(nodes); !table.empty()) fmt::print("\n{}", table);
   }
 
+  void print_replicas(const std::vector<client::NodeStatus>& nodes) const {
+    const auto is_well = [](const auto& node) { return replica_conditions(node).empty(); };
+    if (!replicas_ && std::ranges::all_of(nodes, is_well)) return;
+    if (const std::string table = replica_table(nodes); !table.empty()) fmt::print("\n{}", table);
+  }
+
   ClusterOptions cluster_;
   bool json_ = false;
   bool space_ = false;
   bool scrub_ = false;
+  bool replicas_ = false;
   bool watch_ = false;
   std::uint32_t interval_ms_ = 1000;
 };

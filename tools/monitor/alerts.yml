@@ -100,6 +100,19 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} cannot write the summaries of its segments. Its log says why."
 
+      - alert: SluiceReplicaStopped
+        expr: sluice_replicas_stopped > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "A state machine on {{ $labels.instance }} has stopped. sluice health names its group and the cause."
+
+      - alert: SluiceReplicasDiffer
+        expr: sluice_replicas_differ > 0
+        labels: {severity: critical}
+        annotations:
+          summary: "A state machine on {{ $labels.instance }} differs from that of another node. sluice health names its group."
+
       - alert: SluiceCommitsSlow
         expr: histogram_quantile(0.99, rate(sluice_stage_duration_seconds_bucket{stage="commit"}[5m])) > 0.5
         for: 10m

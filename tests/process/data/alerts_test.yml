@@ -81,6 +81,10 @@ tests:
       - {series: 'sluice_certificate_expired{job="sick"}', values: '1x30'}
       - {series: 'sluice_access_problem{job="well"}', values: '0x29 1'}
       - {series: 'sluice_access_problem{job="sick"}', values: '1x30'}
+      - {series: 'sluice_replicas_stopped{job="well"}', values: '0x29 1'}
+      - {series: 'sluice_replicas_stopped{job="sick"}', values: '1x30'}
+      - {series: 'sluice_replicas_differ{job="well"}', values: '0x30'}
+      - {series: 'sluice_replicas_differ{job="sick"}', values: '1x30'}
       - {series: 'sluice_groups_unproven{job="well"}', values: '0x29 1'}
       - {series: 'sluice_groups_unproven{job="sick"}', values: '1x30'}
       - {series: 'sluice_groups_cut_short{job="well"}', values: '0x30'}
@@ -120,6 +124,8 @@ tests:
           - {labels: '{job="sick",alertname="SluiceCertificateExpires"}', value: 1}
           - {labels: '{job="sick",alertname="SluiceCertificateExpired"}', value: 1}
           - {labels: '{job="sick",alertname="SluiceAccessProblem"}', value: 1}
+          - {labels: '{job="sick",alertname="SluiceReplicaStopped"}', value: 1}
+          - {labels: '{job="sick",alertname="SluiceReplicasDiffer"}', value: 1}
           - {labels: '{job="sick",alertname="SluiceUnproven"}', value: 1}
           - {labels: '{job="sick",alertname="SluiceEntriesLost"}', value: 1}
 

@@ -28,16 +28,20 @@ void Application::start() {
 /// Does with fibers what engine/replica/replica.cc does with threads.
 void Application::run(Threads& threads, const std::shared_ptr<shard::Mailbox>& mailbox,
                       SimIo& machine_io, SimIo& writer_io) {
+  const Variant own = variant;
+  ReplicaOptions options = setting_.options;
+  options.version = started_version = own.version;
+  started_version_max = std::max(started_version_max, own.version);
   auto machine =
-      std::make_unique<CheckedMachine>(setting_, node_.name(), store_, machine_io, writer_io);
+      std::make_unique<CheckedMachine>(setting_, node_.name(), store_, own, machine_io, writer_io);
   machine->on_written = on_snapshot_written;
   lives_.emplace_back();
-  threads.runner = std::make_unique<replica::Runner>(
-      machine_io, writer_io, node_.config(), setting_.group, setting_.options, std::move(machine));
+  threads.runner = std::make_unique<replica::Runner>(machine_io, writer_io, node_.config(),
+                                                     setting_.group, options, std::move(machine));
   if (!threads.runner->attach(mailbox) || threads.stop_asked) stop();
   node_.process().wake_all();
   threads.runner->run_machine();
-  if (!threads.stop_asked) {
+  if (!threads.stop_asked && !takes_stop(own, threads.runner->status().problem)) {
     const std::string& failure = node_.failure();
     setting_.world.report(node_.name() + ": the replica has stopped: " +
                           (failure.empty() ? threads.runner->status().problem : failure));
@@ -45,6 +49,22 @@ void Application::run(Threads& threads, const std::shared_ptr<shard::Mailbox>& m
   if (waiting() > 0) setting_.world.report(node_.name() + ": requests outlive their replica");
   while (!threads.writer_ended) node_.process().park(machine_io);
   threads.runner->detach();
+}
+
+bool Application::takes_stop(const Variant& of, const std::string& problem) {
+  const bool is_too_old = setting_.history.version_after(group::kWholeLog) > of.version;
+  if (is_too_old && problem.contains("too old")) {
+    ++setting_.counts["replicas that were too old"];
+  } else if (of.has_wrong_digest && problem.contains("differs from that of a majority")) {
+    ++setting_.counts["wrong digests"];
+  } else if (of.has_foreign_store && problem.contains("clear_foreign_state")) {
+    ++setting_.counts["foreign stores"];
+  } else {
+    return false;
+  }
+  ++due_stops;
+  variant = {.version = setting_.model.version};
+  return true;
 }
 
 replica::Runner* Application::runner() const {

@@ -17,7 +17,9 @@ namespace sluice::sim::states {
 
 class Application : private Dice {
  public:
-  Application(Setting& setting, Node& node) : setting_(setting), node_(node) {}
+  Application(Setting& setting, Node& node) : setting_(setting), node_(node) {
+    variant.version = setting.model.version - (setting.model.version > 0 ? 1 : 0);
+  }
 
   /// Starts a replica, unless one runs. Precondition: the node is up.
   void start();
@@ -38,6 +40,9 @@ class Application : private Dice {
   void check_refusals() const;
   [[nodiscard]] std::uint64_t waiting() const { return lives_.back().waiting; }
 
+  Variant variant;  // of the next replica
+  std::uint32_t started_version = 0, started_version_max = 0;
+  std::uint64_t due_stops = 0;  // of replicas that stopped by themselves, as their variant demands
   std::uint64_t replies = 0, reads = 0;  // that succeeded
   std::function<void()> on_snapshot_written;
 
@@ -59,6 +64,8 @@ class Application : private Dice {
   std::uint64_t below(std::uint64_t count) override { return setting_.random.below(count); }
   void run(Threads& threads, const std::shared_ptr<shard::Mailbox>& mailbox, SimIo& machine_io,
            SimIo& writer_io);
+  /// True if a replica of this variant had to stop so. The next one is then an ordinary one.
+  [[nodiscard]] bool takes_stop(const Variant& of, const std::string& problem);
   void check(Life& life, std::uint64_t sequence, const std::string& command, const Reply& reply);
   void show(Life& life, Index index);
 

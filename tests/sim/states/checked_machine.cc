@@ -12,7 +12,56 @@ std::string padding(std::size_t size_bytes, Index index) {
   return std::string(size_bytes, static_cast<char>('a' + index.value() % 26));
 }
 
+/// Notes if the machine makes digests.
+class WatchedWriter final : public SnapshotWriter {
+ public:
+  WatchedWriter(SnapshotWriter& to, bool& has_digests) : to_(to), has_digests_(has_digests) {}
+  void write(std::span<const std::byte> bytes) override { to_.write(bytes); }
+  void add_to_digest(std::string_view item) override {
+    has_digests_ = true;
+    to_.add_to_digest(item);
+  }
+
+ private:
+  SnapshotWriter& to_;
+  bool& has_digests_;
+};
+
 }  // namespace
+
+StateMachine::Position CheckedMachine::open() {
+  position_ = machine_->open();
+  return variant_.has_foreign_store ? Position{Index(1), Term(1), 1} : position_;
+}
+
+void CheckedMachine::save_log_id(std::string_view id) {
+  machine_->save_log_id(id);
+  setting_.has_log_id |= !machine_->load_log_id().empty();
+}
+
+/// An id ends with the name of the cluster.
+std::string CheckedMachine::load_log_id() {
+  return machine_->load_log_id() + (variant_.has_foreign_store ? "-other" : "");
+}
+
+void CheckedMachine::check_replacement() {
+  if (variant_.has_foreign_store)
+    setting_.world.report(name_ + ": the state of another cluster is replaced");
+}
+
+void CheckedMachine::on_active_version(std::uint32_t version) {
+  if (version > variant_.version)
+    setting_.world.report(name_ + ": a machine that is too old goes on");
+  machine_->on_active_version(active_version_ = version);
+}
+
+void CheckedMachine::check_version(Index index) {
+  const std::uint32_t expected = setting_.history.version_after(index);
+  if (active_version_ == expected) return;
+  setting_.world.report(name_ + ": the machine behaves as version " +
+                        std::to_string(active_version_) + " instead of " +
+                        std::to_string(expected) + at_index(index));
+}
 
 void CheckedMachine::sleep(io::Io& io, Time time_max) {
   const Time time = setting_.random.below(time_max);
@@ -44,9 +93,11 @@ void CheckedMachine::apply(std::span<const Entry> batch, Replies& replies) {
   if (leads_ != Term{} && (batch.front().term != leads_ || batch.back().term != leads_)) {
     setting_.world.report(name_ + ": on_role() is out of order with the entry" + at_index(end));
   }
+  check_version(batch.front().index);
+  check_version(batch.back().index);
   machine_->apply(batch, replies);
   position_ = replies.position();
-  compare("after apply()");
+  compare("after apply()", ": is the machine deterministic?");
 }
 
 std::unique_ptr<Snapshot> CheckedMachine::freeze() {
@@ -57,7 +108,9 @@ std::unique_ptr<Snapshot> CheckedMachine::freeze() {
       [this, index = last_command(), own = std::move(view)](SnapshotWriter& writer) {
         sleep(writer_io_, !setting_.calm && setting_.random.below(8) == 0 ? 500 * kMs : 30 * kMs);
         writer.put(padding(setting_.padding_bytes, index));
-        own->write(writer);
+        WatchedWriter watched(writer, setting_.has_digests);
+        own->write(watched);
+        if (variant_.has_wrong_digest) writer.add_to_digest("wrong");
         on_written();
       });
 }
@@ -69,11 +122,15 @@ void CheckedMachine::restore(SnapshotReader& reader) {
   if (reader.get() != padding(setting_.padding_bytes, last_command())) {
     setting_.world.report(name_ + ": restore() gets other bytes than a snapshot of this log had");
   }
+  check_replacement();
+  check_version(position_.index);
   machine_->restore(reader);
   compare("after restore()");
 }
 
 void CheckedMachine::clear() {
+  check_replacement();
+  check_version(Index{});
   machine_->clear();
   position_ = {};
   compare("after clear()");

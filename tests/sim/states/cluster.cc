@@ -87,6 +87,7 @@ Config Cluster::draw_config() {
 std::string Cluster::run() {
   supervise();
   load();
+  if (setting_.model.version > 0) next_release();
   world_.after(random_.below(kSecond), [this] { next_fault(); });
   if (await("the end of the faults", [this] { return world_.now() >= kFaultsTime; }))
     check_ending();
@@ -107,6 +108,7 @@ void Cluster::supervise() {
     }
     if (node.state() != Node::State::kUp || node.paused()) continue;
     if (!node.failure().empty()) return world_.report(node.name() + ": " + node.failure());
+    check_digests(member);
     if (member.stops) {
       member.application.stop();
       if (!member.application.has_threads()) node.stop();
@@ -150,6 +152,7 @@ void Cluster::check_ending() {
   // A cluster that crashed while it was founded has no features yet.
   operator_->change_members({.change = client::MembersOptions::Change::kUpgrade},
                             [](const auto&) {});
+  if (!await_newest_version()) return;
   for (Member& member : members_) {
     Application& application = member.application;
     application.replies = application.reads = 0;
@@ -165,7 +168,7 @@ void Cluster::check_ending() {
   check_steady_load();
   if (!world_.violation().empty()) return;
   for (const Member& member : members_) member.application.check_refusals();
-  if (!await_snapshot("a snapshot")) return;
+  if (!check_wrong_digest() || !check_foreign_store() || !await_snapshot("a snapshot")) return;
   for (Member& member : members_) fill_disk(member, 1000 * kPatience);
   if (await_snapshot("a snapshot on full disks")) check_full_log();
 }
@@ -281,6 +284,7 @@ void Cluster::check_proposal(const group::Group& group, BatchView batch) {
     }
     return;
   }
+  check_activation(machine_version_of(batch));
   const Index first = group::trim_target(batch);
   if (first == Index{}) return;
   trimmed_ = true;

@@ -60,6 +60,17 @@ class Cluster : private Node::Watcher {
   void harm_disk(Member& member);
   void operate();
 
+  // cluster_replicas.cc
+  void next_release();
+  void check_activation(std::uint32_t version);
+  void check_digests(Member& member);
+  [[nodiscard]] bool await_newest_version();
+  [[nodiscard]] bool check_wrong_digest();
+  [[nodiscard]] bool check_foreign_store();
+  [[nodiscard]] bool restart_as(Member& member, const Variant& variant);
+  /// True if each replica runs, and `holds` for its status.
+  [[nodiscard]] bool all_replicas(const std::function<bool(const ReplicaStatus&)>& holds);
+
   World world_;
   Random random_;
   const std::size_t size_;
@@ -75,6 +86,7 @@ class Cluster : private Node::Watcher {
   bool replaces_ = false;  // until it is one
   bool trimmed_ = false;   // a leader has proposed a trim
   bool over_ = false;
+  bool expects_difference_ = false;
   std::map<NodeId, Index> durable_;  // the newest snapshot that each node has had on its disk
   Index mark_;                       // the newest one on the first node, or the start of its log
 };

@@ -1,10 +1,12 @@
 #include "tests/sim/states/history.h"
 
 #include <algorithm>
+#include <iterator>
 #include <utility>
 
 #include "engine/replica/entries.h"
 #include "engine/replica/user_code.h"
+#include "wire/mark.h"
 
 namespace sluice::sim::states {
 
@@ -30,6 +32,7 @@ void History::begin() {
   end_ = machine_->open();
   if (end_ != LogPosition{}) world_.report("open() names a position, although the store is new");
   states_ = {{0, model_.describe(*machine_)}};
+  versions_ = {{Index{}, 0}};
   commands_.clear();
   next_sequences_.clear();
 }
@@ -82,11 +85,20 @@ void History::apply(BatchView batch) {
       world_.report("the invariant is false" + at_index(entry.index));
     }
   }
+  if (const std::uint32_t version = machine_version_of(batch);
+      version > version_after(end_.index)) {
+    versions_[end_.index] = version;
+    machine_->on_active_version(version);
+  }
   states_[end_.checksum] = model_.describe(*machine_);
 }
 
+std::uint32_t History::version_after(Index index) const {
+  return std::prev(versions_.upper_bound(index))->second;
+}
+
 void History::compare(const std::string& who, const StateMachine& machine,
-                      const LogPosition& position) {
+                      const LogPosition& position, std::string_view hint) {
   const auto expected = states_.find(position.checksum);
   if (expected == states_.end()) {
     return world_.report(who + at_index(position.index) +
@@ -95,7 +107,7 @@ void History::compare(const std::string& who, const StateMachine& machine,
   const std::string found = model_.describe(machine);
   if (found == expected->second) return;
   world_.report(who + at_index(position.index) + ", the state is " +
-                difference(found, expected->second));
+                difference(found, expected->second) + std::string(hint));
 }
 
 }  // namespace sluice::sim::states

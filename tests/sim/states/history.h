@@ -43,8 +43,11 @@ class History : private Replies {
 
   [[nodiscard]] const std::map<Index, Command>& commands() const { return commands_; }
   [[nodiscard]] std::size_t state_bytes() const { return states_.at(end_.checksum).size(); }
+  /// Returns the version of the machine for the entries after `index`.
+  [[nodiscard]] std::uint32_t version_after(Index index) const;
   /// Reports a violation unless `machine` has the state of this committed position.
-  void compare(const std::string& who, const StateMachine& machine, const LogPosition& position);
+  void compare(const std::string& who, const StateMachine& machine, const LogPosition& position,
+               std::string_view hint = {});
 
   /// Power failed under a weak fsync policy so often. Each time committed entries may be gone.
   std::uint64_t losses = 0;
@@ -65,6 +68,7 @@ class History : private Replies {
   std::map<std::uint64_t, std::string> states_;              // behind each committed batch
   std::map<Index, Command> commands_;
   std::map<ProducerId, Sequence> next_sequences_;
+  std::map<Index, std::uint32_t> versions_;  // by the mark that activates them
   LogPosition end_;
   SimulatedStore store_;
   std::unique_ptr<StateMachine> machine_;

@@ -7,7 +7,8 @@
 // Each seed makes a cluster of real nodes over simulated disks, networks and clocks. Commands and
 // reads arrive at all nodes, while processes are killed, and power, disks and links fail. One more
 // machine applies the committed log, entry by entry, and is never restored. Every replica must have
-// its state and give its replies. The same seed gives the same run.
+// its state and give its replies, and the digests of their snapshots must agree. So a machine that
+// is not deterministic fails. For any other one, the same seed gives the same run.
 //
 // Everything runs in one thread, on stacks of 256 KiB. A kill ends a machine's call with an
 // exception from SnapshotReader or SnapshotWriter, so a `catch (...)` there must throw again.
@@ -48,6 +49,12 @@ struct Simulation {
   std::function<bool(const Machine&)> invariant{};
   /// Optional if the machine has a default constructor. The store outlives the machine.
   std::function<std::unique_ptr<Machine>(SimulatedStore&)> make{};
+  /// Optional: ReplicaOptions::version of this machine. The replicas then begin with the version
+  /// before it, and are upgraded and downgraded one by one. `describe` must not show the active
+  /// one.
+  std::uint32_t version = 0;
+  /// Optional: makes the machine of the version before. Without it, `make` does.
+  std::function<std::unique_ptr<Machine>(SimulatedStore&)> make_previous{};
 };
 
 /// Runs the seeds that the arguments name: `--seeds FIRST..LAST` (default 1..100), `--trace`.
@@ -62,7 +69,8 @@ template <class Machine>
     return
         [&function](const StateMachine& any) { return function(static_cast<const Machine&>(any)); };
   };
-  Simulation<StateMachine> simulation{.command = typed.command};
+  Simulation<StateMachine> simulation{.command = typed.command, .version = typed.version};
+  if (typed.make_previous) simulation.make_previous = typed.make_previous;
   if (typed.describe) simulation.describe = untyped(typed.describe);
   if (typed.invariant) simulation.invariant = untyped(typed.invariant);
   if (typed.make) {
