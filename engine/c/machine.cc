@@ -3,6 +3,7 @@
 #include <span>
 #include <stdexcept>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "engine/c/boundary.h"
@@ -21,9 +22,13 @@ struct sluice_snapshot_reader {
 namespace sluice::c {
 namespace {
 
+thread_local std::string machine_error;  // of the machine's current call on this thread
+
 void expect_zero(int result, const char* function) {
+  const std::string text = std::exchange(machine_error, {});
   if (result == 0) return;
-  throw std::runtime_error(std::string(function) + "() failed with " + std::to_string(result));
+  throw std::runtime_error(std::string(function) + "() failed with " + std::to_string(result) +
+                           (text.empty() ? "" : ": " + text));
 }
 
 sluice_position position_of(const LogPosition& position) {
@@ -88,6 +93,29 @@ class ForeignMachine final : public StateMachine {
     expect_zero(c_.on_role(c_.user, role == Role::kLeader, term.value()), "on_role");
   }
 
+  void save_log_id(std::string_view id) override {
+    if (c_.save_log_id == nullptr) return;
+    expect_zero(c_.save_log_id(c_.user, std::string(id).c_str()), "save_log_id");
+  }
+
+  std::string load_log_id() override {
+    constexpr std::size_t kRoomBytes = 256;
+    char id[kRoomBytes + 1] = {};
+    if (c_.load_log_id != nullptr)
+      expect_zero(c_.load_log_id(c_.user, id, kRoomBytes), "load_log_id");
+    return id;
+  }
+
+  void on_active_version(std::uint32_t version) override {
+    if (c_.on_active_version == nullptr) return;
+    expect_zero(c_.on_active_version(c_.user, version), "on_active_version");
+  }
+
+  void on_replica_stopped(std::string_view problem) override {
+    if (c_.on_replica_stopped == nullptr) return;
+    c_.on_replica_stopped(c_.user, std::string(problem).c_str());
+  }
+
  private:
   const sluice_machine c_;
   std::vector<sluice_entry> entries_;
@@ -115,6 +143,17 @@ int sluice_reply(sluice_replies* replies, size_t entry, const void* data, size_t
 
 int sluice_snapshot_write(sluice_snapshot_writer* writer, const void* data, size_t size) {
   return guarded([&] { given(writer).writer.write(bytes_at(data, size)); });
+}
+
+int sluice_snapshot_digest(sluice_snapshot_writer* writer, const void* item, size_t size) {
+  return guarded([&] {
+    const auto* const text = reinterpret_cast<const char*>(bytes_at(item, size).data());
+    given(writer).writer.add_to_digest({text, size});
+  });
+}
+
+void sluice_machine_error(const char* text) {
+  (void)guarded([&] { machine_error = text != nullptr ? text : ""; });
 }
 
 int sluice_snapshot_read(sluice_snapshot_reader* reader, void* buffer, size_t size, size_t* count) {

@@ -71,6 +71,8 @@ int sluice_replica_start(sluice_node* node, const sluice_replica_options* option
     set_unless_zero(to.keep_bytes, from.keep_bytes);
     set_unless_zero(to.lag_bytes_max, from.lag_bytes_max);
     set_unless_zero(to.timeout_ms, from.timeout_ms);
+    to.version = from.version;
+    to.clear_foreign_state = from.clear_foreign_state != 0;
     auto started =
         AnyReplica::start(*given(node).engine, GroupId(from.group), to, make_machine(functions));
     if (!started) throw Failure(Errc::kInvalidRequest, started.error());
@@ -117,7 +119,9 @@ int sluice_replica_status(const sluice_replica* replica, sluice_replica_state* s
                              .commit_index = status.commit_index.value(),
                              .first_index = status.first_index.value(),
                              .snapshot_index = status.snapshot_index.value(),
-                             .problem = {}};
+                             .problem = {},
+                             .active_version = status.active_version,
+                             .differs_index = status.differs_index.value()};
     status.problem.copy(own.problem, sizeof own.problem - 1);
     std::memcpy(state, &own, own.size);
   });

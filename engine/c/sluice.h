@@ -251,11 +251,22 @@ typedef struct sluice_machine {
   int (*open)(void* user, sluice_position* position);
   int (*clear)(void* user);
   int (*on_role)(void* user, int is_leader, uint64_t term);
+  /* Since 0.3.0. `buffer` has `size` zeros: copy the text of save_log_id into it. */
+  int (*save_log_id)(void* user, const char* id);
+  int (*load_log_id)(void* user, char* buffer, size_t size);
+  int (*on_active_version)(void* user, uint32_t version);
+  void (*on_replica_stopped)(void* user, const char* problem);
 } sluice_machine;
+
+/* A function of the machine may call this before it returns a failure. The text becomes a part of
+ * the replica's problem, and of the node's notice. */
+void sluice_machine_error(const char* text);
 
 /* Sets the reply to entries[entry]. */
 int sluice_reply(sluice_replies* replies, size_t entry, const void* data, size_t size);
 int sluice_snapshot_write(sluice_snapshot_writer* writer, const void* data, size_t size);
+/* Adds an item to the digest of the snapshot, which the replicas compare. */
+int sluice_snapshot_digest(sluice_snapshot_writer* writer, const void* item, size_t size);
 /* `*count` is less than `size` only at the end of the snapshot. */
 int sluice_snapshot_read(sluice_snapshot_reader* reader, void* buffer, size_t size, size_t* count);
 
@@ -267,6 +278,8 @@ typedef struct sluice_replica_options {
   uint64_t inflight_max;
   uint64_t keep_bytes; /* UINT64_MAX: all */
   uint64_t lag_bytes_max;
+  uint32_t version; /* this and the next one since 0.3.0 */
+  uint32_t clear_foreign_state;
 } sluice_replica_options;
 
 enum { SLUICE_STARTING, SLUICE_RESTORING, SLUICE_RUNNING, SLUICE_STOPPED };
@@ -280,6 +293,8 @@ typedef struct sluice_replica_state {
   uint64_t first_index;
   uint64_t snapshot_index;
   char problem[512];
+  uint64_t active_version; /* this and the next one since 0.3.0 */
+  uint64_t differs_index;
 } sluice_replica_state;
 
 int sluice_replica_start(sluice_node* node, const sluice_replica_options* options,

@@ -25,7 +25,7 @@ REFUSED_ACTIONS = {sqlite3.SQLITE_TRANSACTION, sqlite3.SQLITE_SAVEPOINT, sqlite3
 LOCAL_FUNCTIONS = """random randomblob date time datetime julianday unixepoch strftime timediff current_date current_time
     current_timestamp changes total_changes last_insert_rowid sqlite_version sqlite_source_id
     sqlite_compileoption_get sqlite_compileoption_used sqlite_offset""".split()
-LOCAL_TABLES = {"sluice_position", "dbstat", "sqlite_dbpage", "sqlite_stmt"}
+LOCAL_TABLES = {"sluice_position", "sluice_log_id", "dbstat", "sqlite_dbpage", "sqlite_stmt"}
 # Every replica gets these errors alike. Any other one, such as a full disk, must stop this replica.
 STATEMENT_ERRORS = {sqlite3.SQLITE_ERROR, sqlite3.SQLITE_CONSTRAINT, sqlite3.SQLITE_MISMATCH, sqlite3.SQLITE_AUTH,
                     sqlite3.SQLITE_TOOBIG}
@@ -88,6 +88,19 @@ class Database(sluice.StateMachine):
             self.clear()
         [(text,)] = self.writer.execute("SELECT position FROM sluice_position")
         return sluice.Position(*json.loads(text))
+
+    def save_log_id(self, log_id: str) -> None:
+        """With the id, a start on another cluster's log stops the replica, and does not clear the database."""
+        with self.writer:
+            self.writer.execute("BEGIN IMMEDIATE")
+            self.writer.execute("CREATE TABLE IF NOT EXISTS sluice_log_id (id INTEGER PRIMARY KEY, log_id TEXT)")
+            self.writer.execute("REPLACE INTO sluice_log_id VALUES (0, ?)", [log_id])
+
+    def load_log_id(self) -> str | None:
+        if not self.writer.execute("SELECT 1 FROM sqlite_master WHERE name = 'sluice_log_id'").fetchall():
+            return None
+        [(log_id,)] = self.writer.execute("SELECT log_id FROM sluice_log_id")
+        return str(log_id)
 
     def apply(self, entry: sluice.Entry) -> str:
         self.called_local_function = False
@@ -169,3 +182,5 @@ if __name__ == "__main__":
                     print(replica.propose(line).data.decode(), flush=True)
             except sluice.Error as error:
                 print(json.dumps({"error": str(error), "unknown": error.unknown}), flush=True)
+                if problem := replica.status().problem:
+                    sys.exit(f"the replica has stopped: {problem}")

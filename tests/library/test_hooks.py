@@ -108,7 +108,9 @@ class HooksTest(ProcessTest):
             return "a digest"
 
         writers = [coroutine, async_generator, lambda file, rows: {"rows": rows}, lambda file, rows: iter([rows]),
-                   lambda file, rows: io.BytesIO(b"ab"), lambda file, rows: lambda: rows, yields_and_returns]
+                   lambda file, rows: io.BytesIO(b"ab"), lambda file, rows: lambda: rows, yields_and_returns,
+                   lambda file, rows: file.write(rows[0]) and rows[1],
+                   lambda file, rows: file.write(rows[0]) and rows[1:]]
         self.start()
         with self.assertLogs("sluice", "ERROR") as logs:
             with ThreadPoolExecutor(len(writers)) as pool:  # the pause after a failed snapshot doubles
@@ -116,18 +118,18 @@ class HooksTest(ProcessTest):
                     self.assertRaises(sluice.Error, attempt.result)
             self.assert_rows_survive_a_restart(len(writers))
         self.assertIn("TypeError: the snapshot function returned an object of type coroutine", "".join(logs.output))
+        self.assertIn("returned data after it wrote", "".join(logs.output))
 
     def test_a_doubtful_snapshot_is_reported(self):
         self.start()
         with self.assertLogs("sluice", "WARNING") as logs:
-            for replica in self.fill([Rows(lambda file, rows: None), Rows(lambda file, rows: file.write(b"a") and b"b")]):
+            for replica in self.fill([Rows(lambda file, rows: None)]):
                 replica.snapshot()
         self.assertIn("the snapshot is empty", "".join(logs.output))
-        self.assertIn("also returned data", "".join(logs.output))
 
     def test_a_method_that_would_not_run_is_refused(self):
         self.start()
-        for name in "apply", "apply_batch", "freeze", "restore", "open", "clear", "on_role":
+        for name in "apply", "apply_batch", "freeze", "restore", "open", "clear", "on_role", "save_log_id":
             for method in [coroutine, async_generator] + [generator] * (name != "apply_batch"):
                 self.assertRaisesRegex(TypeError, name, self.node.replicate, 0, rows_with(**{name: method}))
         self.assertEqual(self.node.replicate(0, rows_with(apply_batch=generator), timeout=60).propose("x").data, b"ab")

@@ -41,6 +41,18 @@ class SqliteTest(ProcessTest):
             rows = ask(process, "SELECT n FROM t")
             self.assertEqual(rows, [[n] for n in range(max(len(rows), 20))])
 
+    def test_a_lost_log_leaves_the_database_alone(self):
+        def run(line):
+            return subprocess.run([sys.executable, EXAMPLE, "1", self.directory, f"127.0.0.1:{free_port()}"], input=line,
+                                  capture_output=True, text=True, timeout=60, preexec_fn=die_with_parent)
+
+        self.assertEqual(run("CREATE TABLE t AS SELECT 7").returncode, 0)
+        shutil.rmtree(self.directory + "/log")
+        done = run("SELECT * FROM t")
+        self.assertEqual(done.returncode, 1)
+        self.assertIn("belongs to another cluster", done.stderr)
+        self.assertEqual(Database(Path(self.directory, "sqlite")).query("SELECT * FROM t"), '{"rows": [[7]]}')
+
     def test_the_position_stays_with_its_state(self):
         def apply(database, index, *statements):
             entries = [sluice.Entry(index + i, statement.encode()) for i, statement in enumerate(statements)]

@@ -91,6 +91,25 @@ atexit.register(lambda: setattr(builtins, "owner", Owner()))
 first = sluice.Session(address)
 """
 
+# The start blocks in C, as a long recovery does, until the program has got its KeyboardInterrupt.
+STARTER = """
+import ctypes
+libc, mutex, start = ctypes.CDLL(None), ctypes.create_string_buffer(64), sluice._abi.lib.sluice_node_start
+def slow_start(*arguments):
+    sluice._abi.lib.sluice_node_start = start
+    print(flush=True)
+    libc.pthread_mutex_lock(mutex)
+    return start(*arguments)
+libc.pthread_mutex_lock(mutex)
+sluice._abi.lib.sluice_node_start = slow_start
+try:
+    start_node()
+except KeyboardInterrupt:
+    libc.pthread_mutex_unlock(mutex)
+    with start_node() as node:
+        print(node.replicate(0, Count(), timeout=60).propose("x").data.decode())
+"""
+
 PATCH = "import gevent.monkey; gevent.monkey.patch_all()\n"
 GREENLETS = """
 import os, signal
@@ -160,6 +179,13 @@ class WaitsTest(ProcessTest):
         self.assertEqual(results.get(timeout=60), (b"done", [True] * 6))
         self.assertEqual(replica.read(lambda _: refusals(replica.submit)), [True] * 6)
         self.assertGreater(replica.read(lambda _: session.submit(0, "x").result()), 5, "another thread answers this")
+
+    def test_ctrl_c_ends_the_start_of_a_node_and_frees_its_directory(self):
+        process = self.spawn(sys.executable, PRELUDE + STARTER)
+        self.assertEqual(process.stdout.readline(), "\n")
+        process.send_signal(signal.SIGINT)
+        output, errors = process.communicate(timeout=60)
+        self.assertEqual((process.returncode, output), (0, "1\n"), errors)
 
     def test_ctrl_c_ends_close(self):
         processes = [self.spawn(sys.executable, PRELUDE + program) for program in CLOSERS]

@@ -73,6 +73,10 @@ MACHINE_FUNCTIONS: dict[str, Any] = {
     "open": CFUNCTYPE(c_int, c_void_p, POINTER(Position)),
     "clear": CFUNCTYPE(c_int, c_void_p),
     "on_role": CFUNCTYPE(c_int, c_void_p, c_int, u64),
+    "save_log_id": CFUNCTYPE(c_int, c_void_p, c_char_p),
+    "load_log_id": CFUNCTYPE(c_int, c_void_p, c_void_p, c_size_t),
+    "on_active_version": CFUNCTYPE(c_int, c_void_p, u32),
+    "on_replica_stopped": CFUNCTYPE(None, c_void_p, c_char_p),
 }
 
 
@@ -82,12 +86,14 @@ class Machine(Versioned):
 
 class ReplicaOptions(Versioned):
     _fields_ = [("size", c_size_t), ("group", u32), ("timeout_ms", u32), ("snapshot_every", u64),
-                ("inflight_max", u64), ("keep_bytes", u64), ("lag_bytes_max", u64)]
+                ("inflight_max", u64), ("keep_bytes", u64), ("lag_bytes_max", u64), ("version", u32),
+                ("clear_foreign_state", u32)]
 
 
 class ReplicaState(Versioned):
     _fields_ = [("size", c_size_t), ("phase", u32), ("leader", u32), ("applied_index", u64), ("commit_index", u64),
-                ("first_index", u64), ("snapshot_index", u64), ("problem", c_char * 512)]
+                ("first_index", u64), ("snapshot_index", u64), ("problem", c_char * 512), ("active_version", u64),
+                ("differs_index", u64)]
 
 
 OUT = POINTER(c_void_p)
@@ -121,6 +127,8 @@ FUNCTIONS: dict[str, tuple[Any, ...]] = {
     "node_free": (None, c_void_p),
     "reply": (c_int, c_void_p, c_size_t, c_char_p, c_size_t),
     "snapshot_write": (c_int, c_void_p, c_char_p, c_size_t),
+    "snapshot_digest": (c_int, c_void_p, c_char_p, c_size_t),
+    "machine_error": (None, c_char_p),
     "snapshot_read": (c_int, c_void_p, c_void_p, c_size_t, POINTER(c_size_t)),
     "replica_start": (c_int, c_void_p, POINTER(ReplicaOptions), POINTER(Machine), c_void_p, OUT),
     "replica_propose": (*REQUEST, c_char_p, c_size_t),

@@ -15,9 +15,9 @@ from . import _abi
 from ._abi import lib
 from ._convert import check, entries_of, number, sized
 from ._events import in_callback
-from ._hooks import check_methods, data_of, finished, refusal, write_result
+from ._hooks import call_optional, check_methods, data_of, finished, refusal, write_result
 from ._threads import ThreadState, pause_if_killed
-from .machine import Frozen, Position, StateMachine
+from .machine import Digest, Frozen, Position, StateMachine
 
 BUFFER_BYTES = 256 << 10
 
@@ -62,12 +62,11 @@ class Bridge:
     def __init__(self, machine: StateMachine) -> None:
         check_methods(machine)
         self.machine = machine
-        self.failure = ""  # the exception of the last call on the machine's thread
         self._thread_state: ThreadState | None = None
         self._has_entries = False
         self._warnings: set[str] = set()
         self.keys = itertools.count(1)
-        self.frozen: dict[int, tuple[Frozen, bool]] = {}
+        self.frozen: dict[int, tuple[Frozen, bool, Digest | None]] = {}
         self.reads: dict[int, Callable[[], None]] = {}
         self.functions = _abi.Machine(**{name: kind(self._guarded(getattr(self, name)))
                                          for name, kind in _abi.MACHINE_FUNCTIONS.items()})
@@ -92,13 +91,12 @@ class Bridge:
             in_callback.setdefault(thread, self if on_machine_thread else None)
             try:
                 if on_machine_thread:
-                    self.failure = ""
                     pause_if_killed(True)
                 method(*arguments)
                 return 0
             except BaseException as error:
-                if on_machine_thread:
-                    self.failure = "".join(traceback.format_exception_only(type(error), error)).strip()
+                failure = "".join(traceback.format_exception_only(type(error), error)).strip()
+                lib.sluice_machine_error(failure.replace("\0", " ").encode(errors="backslashreplace"))
                 logging.getLogger("sluice").exception("%s() of a state machine failed", method.__name__)
                 return 1
             finally:
@@ -121,18 +119,22 @@ class Bridge:
         state = self.machine.freeze()
         if not callable(state):
             state = data_of("freeze()", state, "return bytes, str or a function")
+        digest = call_optional(self.machine, "snapshot_digest")
+        if digest is not None and not callable(digest):
+            digest = data_of("snapshot_digest()", digest, "return bytes, str, a function or None")
         out[0] = key = next(self.keys)
-        self.frozen[key] = state, self._has_entries
+        self.frozen[key] = state, self._has_entries, digest
 
     def write(self, key: int, writer: int) -> None:
-        state, has_entries = self.frozen[key]
+        state, has_entries, digest = self.frozen[key]
         raw = SnapshotFile(writer, writes=True)
         with io.BufferedWriter(raw, BUFFER_BYTES) as file:
             result = state(file) if callable(state) else state
-            if not write_result(result, file, raw.done_bytes if file.closed else file.tell()):
-                self._warn_once("the snapshot function wrote to its file and also returned data; "
-                                "the snapshot has only what it wrote")
+            write_result(result, file, raw.done_bytes if file.closed else file.tell())
             del result  # a wrapper of the file writes its rest now
+        if digest is not None:
+            item = data_of("the digest function", digest() if callable(digest) else digest, "return bytes or str")
+            check(lib.sluice_snapshot_digest(writer, item, len(item)))
         if raw.done_bytes == 0 and has_entries:
             self._warn_once("the snapshot is empty although entries were applied, and it will replace them; "
                             "check freeze() unless the state is empty")
@@ -167,6 +169,23 @@ class Bridge:
     def on_role(self, is_leader: int, term: int) -> None:
         on_role: Callable[[bool, int], object] = self.machine.on_role
         finished("on_role()", on_role(bool(is_leader), term))
+
+    def save_log_id(self, log_id: bytes) -> None:
+        call_optional(self.machine, "save_log_id", log_id.decode(errors="surrogateescape"))
+
+    def load_log_id(self, buffer: int, size: int) -> None:
+        stored = call_optional(self.machine, "load_log_id")
+        if isinstance(stored, str):
+            stored = stored.encode(errors="surrogateescape")
+        if stored is not None:
+            data = data_of("load_log_id()", stored, "return the text of save_log_id(), or None")
+            ctypes.memmove(buffer, data, min(len(data), size))
+
+    def on_active_version(self, version: int) -> None:
+        call_optional(self.machine, "on_active_version", version)
+
+    def on_replica_stopped(self, problem: bytes) -> None:
+        call_optional(self.machine, "on_replica_stopped", problem.decode(errors="replace"))
 
     def look(self, key: int) -> None:
         self.reads[key]()

@@ -17,7 +17,8 @@ LAZY = (Coroutine, AsyncGenerator, Generator, map, filter)
 
 def check_methods(machine: StateMachine) -> None:
     """Refuses methods that a call would not run. Otherwise restore() would fail only after the log is trimmed."""
-    names = ["apply_batch", "freeze", "restore", "open", "clear", "on_role"]
+    names = ["apply_batch", "freeze", "restore", "open", "clear", "on_role", "save_log_id", "load_log_id",
+             "snapshot_digest", "on_active_version", "on_replica_stopped"]
     if getattr(getattr(machine, "apply_batch", None), "__func__", None) is StateMachine.apply_batch:
         names.append("apply")  # another apply_batch() may run it in its own way
     for name in names:
@@ -41,6 +42,12 @@ def finished(name: str, result: T) -> T:
     return result
 
 
+def call_optional(machine: StateMachine, name: str, *arguments: object) -> Any:
+    """Calls a method that a machine lacks if it does not derive from StateMachine."""
+    method = getattr(machine, name, None)
+    return None if method is None else finished(f"{name}()", method(*arguments))
+
+
 def is_data(value: Any) -> bool:
     if isinstance(value, (bytes, str)):
         return True
@@ -58,40 +65,39 @@ def data_of(name: str, result: Any, expected: str) -> bytes:
         raise refusal(name, result, expected) from None
 
 
-def write_result(result: Any, file: BinaryIO, written_bytes: int) -> bool:
-    """Adds what a snapshot function has returned to the `written_bytes` that it wrote itself.
+def write_result(result: Any, file: BinaryIO, written_bytes: int) -> None:
+    """Writes what a snapshot function has returned. It has written `written_bytes` itself.
 
-    Returns False if it leaves out data: beside a written snapshot, data may be only a note, such as a digest.
+    Data that it returns after it wrote some is refused. It may be the rest of the snapshot, or a note such as a
+    checksum, and a wrong guess would replace the log by a snapshot that restore() cannot read.
     """
     name, expected = "the snapshot function", "write to its file, or return or yield bytes, without async"
     if isinstance(result, (Coroutine, AsyncGenerator)):
         raise refusal(name, result, expected)
     if isinstance(result, io.TextIOWrapper) and result.buffer is file:
-        return True
+        return
     if isinstance(result, Iterator) and not isinstance(result, io.IOBase):
         return write_pieces(result, file)
     if written_bytes > 0:
         pieces = result if isinstance(result, (list, tuple)) else [result]
-        return not any(sized(piece)[0] for piece in pieces if is_data(piece))
-    if is_data(result):
+        if any(sized(piece)[0] for piece in pieces if is_data(piece)):
+            raise TypeError("the snapshot function returned data after it wrote or yielded some: "
+                            "it must write, yield or return all of it")
+    elif is_data(result):
         file.write(data_of(name, result, expected))
     elif isinstance(result, (list, tuple)):
         write_pieces(iter(result), file)
     elif not (result is None or result is file or isinstance(result, bool) or result == 0):
         raise refusal(name, result, expected)
-    return True
 
 
-def write_pieces(pieces: Iterator[Any], file: BinaryIO) -> bool:
+def write_pieces(pieces: Iterator[Any], file: BinaryIO) -> None:
     while True:
         before = file.tell()
         try:
             piece = next(pieces)
         except StopIteration as end:
-            if write_result(end.value, file, 1 if file.closed else file.tell()):
-                return True
-            raise TypeError("the snapshot function returned data after it yielded or wrote some: "
-                            "it must yield all of it") from None
+            return write_result(end.value, file, 1 if file.closed else file.tell())
         if is_data(piece):
             file.write(sized(piece)[0])
         # The items of map(file.write, rows) are counts.

@@ -11,6 +11,8 @@ from .values import Data, Entry
 
 # The bytes of a snapshot, or a function that gets a file. It writes them there, or returns or yields them.
 Frozen = Union[Data, Callable[[BinaryIO], object]]
+# Data that describes a state, or a function that returns it.
+Digest = Union[Data, Callable[[], Data]]
 
 
 @dataclass(frozen=True, slots=True)
@@ -55,3 +57,30 @@ class StateMachine(abc.ABC):
 
     def on_role(self, is_leader: bool, term: int) -> None:
         """Reports the role of this node, in order with the entries."""
+
+    def save_log_id(self, log_id: str) -> None:
+        """A state on disk stores this text, which names the cluster and the group.
+
+        The call comes before the first apply(), and again after restore() and clear().
+        """
+
+    def load_log_id(self) -> str | None:
+        """Runs after open(), and returns that text. A state of another log is then refused, and not replaced."""
+        return None
+
+    def snapshot_digest(self) -> Digest | None:
+        """Runs right after freeze(). The replicas compare a hash of the result, so equal states must give equal data.
+
+        A function runs later, beside apply(): give it a copy.
+        """
+        return None
+
+    def on_active_version(self, version: int) -> None:
+        """Names the `version` of Node.replicate() that the following calls must behave as.
+
+        It is 0 before the first call, and can fall before restore() or clear(). Keep it in memory, and do not
+        change the state here.
+        """
+
+    def on_replica_stopped(self, problem: str) -> None:
+        """The last call if the replica fails, or if its group is deleted. close() causes no call."""

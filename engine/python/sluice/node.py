@@ -16,6 +16,7 @@ from . import _abi
 from ._abi import lib
 from ._convert import Path, check, milliseconds, number, text
 from ._events import Handle, refuse_in_callback, wait
+from ._start import start_node
 from ._threads import call_blocking
 from .machine import StateMachine
 from .replica import Replica
@@ -37,7 +38,7 @@ class Node:
 
     def __init__(self, data_dir: Path, *, cluster_name: str, listen: str, node_id: int = 0,
                  peers: Mapping[int, str] | None = None, groups: int = 0, **settings: int | Path) -> None:
-        """Blocks until the log is recovered.
+        """Blocks until the log is recovered. Ctrl-C ends the wait, and the node stops.
 
         A new cluster needs `node_id` and `peers`, which include this node. The directory remembers them.
         `settings` are other fields of sluice::Config: shards=2, fsync="never", tls_dir="/etc/sluice".
@@ -52,23 +53,27 @@ class Node:
         self._handle = Handle("node", lib.sluice_node_free)
         self._replicas: set[Replica[Any]] = set()
         self._stopped: Future[None] = Future()
-        call_blocking(lambda: check(lib.sluice_node_start(options, self._handle.pointer)))
+        start_node(options, self._handle.pointer)
         self.port: int = lib.sluice_node_port(self._handle.pointer)
         threading.Thread(target=self._watch, name="sluice-node", daemon=True).start()
         # It refers to the node, so it runs only in close() or at exit: behind younger sessions.
         self._closer = weakref.finalize(self, self._close)
 
     def replicate(self, group: int, machine: M, *, snapshot_every: int = 256 << 20, inflight_max: int = 32 << 20,
-                  keep_bytes: int | None = 64 << 20, lag_bytes_max: int = 4 << 30, timeout: float = 10.0) -> Replica[M]:
+                  keep_bytes: int | None = 64 << 20, lag_bytes_max: int = 4 << 30, timeout: float = 10.0,
+                  version: int = 0, clear_foreign_state: bool = False) -> Replica[M]:
         """Makes a group a replicated object. Call it on every node.
 
         A snapshot follows each `snapshot_every` bytes of log. `keep_bytes` stay before it; None: all.
+        `version` becomes active when all replicas have it (StateMachine.on_active_version()).
+        `clear_foreign_state` replaces a stored state of another log (StateMachine.load_log_id()).
         """
         options = _abi.ReplicaOptions(
             group=number("group", group, 32), timeout_ms=milliseconds("timeout", timeout),
             snapshot_every=number("snapshot_every", snapshot_every, 64, 1),
             inflight_max=number("inflight_max", inflight_max, 64, 1),
             lag_bytes_max=number("lag_bytes_max", lag_bytes_max, 64, 1),
+            version=number("version", version, 32), clear_foreign_state=bool(clear_foreign_state),
             keep_bytes=2**64 - 1 if keep_bytes is None else max(number("keep_bytes", keep_bytes, 64), 1))
         return Replica(self._handle, options, machine, self._replicas)
 

@@ -30,6 +30,8 @@ class ReplicaStatus:
     first_index: int
     snapshot_index: int
     problem: str  # why it has stopped; the logger "sluice" has the traceback
+    active_version: int = 0  # at commit_index
+    differs_index: int = 0  # of a snapshot where another replica has another digest; 0: none
 
 
 class Replica(Generic[M]):
@@ -73,10 +75,9 @@ class Replica(Generic[M]):
         state = _abi.ReplicaState()
         self._handle.call(lib.sluice_replica_status, state)
         problem = state.problem.decode(errors="replace")
-        if problem and self._bridge.failure:
-            problem = f"{problem}: {self._bridge.failure}"
         return ReplicaStatus(("starting", "restoring", "running", "stopped")[state.phase], state.leader,
-                             state.applied_index, state.commit_index, state.first_index, state.snapshot_index, problem)
+                             state.applied_index, state.commit_index, state.first_index, state.snapshot_index, problem,
+                             state.active_version, state.differs_index)
 
     def close(self) -> None:
         """Waits for the machine's current call. Open requests fail."""
