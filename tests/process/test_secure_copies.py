@@ -43,9 +43,18 @@ class SecureCopiesTest(CopiesCase, SecureCase):
             self.restore_node(node)
         start_secure(new, other)
         operator = other / "user-operator"
-        self.assertIn("needs TLS", self.run_as(None, "read", "--group=1", check=1))
+        # A node that has just started refuses with other words, until it has heard from a majority.
+        wait_until(lambda: "needs TLS" in self.run_as(None, "read", "--group=1", check=1), "the nodes ask for TLS")
         self.run_as(operator, "user", "add", "shop")
         self.assertEqual(self.run_as(operator, "read", "--group=1", "--level=linearizable"), "secret\n")
         copy = ("copy", *at(source), "--tls-dir", shop, "--group=1", *to(new), "--to-group=0")
         self.sluice(*copy, "--to-tls-dir", operator, check=0)
         self.assertEqual(self.run_as(operator, "read"), "secret\n")
+
+    def test_a_group_without_the_right_stops_no_other_copy(self) -> None:
+        target, source = self.cluster(1, name="standby"), self.secure_cluster(groups=3)
+        self.run_as(self.operator, "append", "--group=2", stdin=b"allowed")
+        self.admin("user", "add", "shop", "--rights=status", "--on=all")
+        self.admin("user", "grant", "shop", "--rights=read", "--on=0,2")
+        self.refused("is not complete: 1", "copy", *at(source), "--tls-dir", self.certificate("shop"), "--all", *to(target))
+        self.assertEqual(self.data(target, 2), ["allowed"])

@@ -249,11 +249,13 @@ class CopyCommand : public Command {
     };
     std::vector<GroupId> groups;
     for (const auto& [group, log] : logs_) {
-      if (!log.may_pass || now_ns >= log.retry_ns) groups.push_back(group);
+      if ((log.end && !log.may_pass) || now_ns >= log.retry_ns) groups.push_back(group);
     }
     try {
       find(groups);
-    } catch (const backup::Unavailable&) {
+    } catch (const Stopped&) {
+      throw;
+    } catch (const Failure&) {
       if (!all_) throw;
       (void)source_->survey();
       for (const GroupId group : groups) attempt(group, {&*source_}, [&] { find({&group, 1}); });
