@@ -14,6 +14,7 @@ import unittest
 from harness.copies import ROOT, CopiesCase, at, wire
 from harness.damage import flip
 from harness.env import free_port, seconds, wait_until
+from harness.faults import with_faults
 from harness.metrics import get
 
 MACHINE = """
@@ -264,6 +265,58 @@ class BackupRunsTest(CopiesCase):
             self.assertEqual(self.digest(), digest)
             size = self.report(*at(source), *small)["size_bytes"]
             self.assertEqual((self.digest(), sum(map(len, self.parts().values()))), (digest, size))
+
+    def test_a_wrong_clock_neither_hastens_nor_holds_the_expiry(self) -> None:
+        source, host = self.cluster(1), self.cluster(1, name="host", start=False).nodes[1]
+        (with_faults(host) / "clock_is_ahead").touch()
+        times = [self.report(*at(source))["time"] for _ in range(3)]
+        ahead = json.load(self.spawn("backup", self.store, *at(source), "--keep-age=30m", "--json", program=host.binary,
+                                     stdout=subprocess.PIPE).stdout)
+        self.assertEqual((ahead["ok"], ahead["expired_runs"]), (True, 0))
+        times += [self.report(*at(source))["time"] for _ in range(2)]
+        self.assertGreater(ahead["time"], times[-1])
+        self.assertEqual(self.report("--keep-runs=3")["expired_runs"], 2)
+        self.sluice("restore", self.store, "--check", "--to-time", times[-1], check=0)
+        wait_until(lambda: self.report(*at(source), "--keep-age=1s")["expired_runs"] > 0, "more runs expire", 30, 0.2)
+        self.assertNotIn(ahead["time"], [run["time"] for run in self.report("--list")["runs"]])
+
+    def test_expiry_keeps_the_last_runs_that_have_all_groups(self) -> None:
+        source = self.cluster(1, groups=3)
+        self.lines(source, 1, "one")
+        whole = self.report(*at(source))["time"]
+        self.report(*at(source), "--except=1,2")
+        self.assertIn("--except 1,2", self.report("--keep-runs=1", status=1)["errors"][0])
+        self.report("--keep-runs=1", "--except=1", status=1)
+        self.sluice("restore", self.store, "--check", "--to-time", whole, check=0)
+        self.assertEqual(self.report("--keep-runs=1", "--except=1,2")["expired_runs"], 1)
+
+    def test_a_group_that_no_run_has_taken_stays_deleted(self) -> None:
+        source = self.cluster(1, groups=3)
+        for group in (1, 2):
+            self.lines(source, group, "one")
+        before = self.report(*at(source), "--except=2")["time"]
+        self.sluice("group", "delete", 2, *at(source), check=0)
+        self.report(*at(source))
+        rows = self.sluice("restore", self.store, "--check", check=0).stdout
+        self.assertEqual(re.findall(rb"(?m)^(\d+) ", rows), [b"0", b"1"])
+        self.assertIn(b"group 2: it was deleted between two runs",
+                      self.sluice("restore", self.store, "--check", "--to-time", before, check=0).stderr)
+
+    def test_a_signal_during_an_expiry_does_not_fail_a_follower(self) -> None:
+        source = self.cluster(1, groups=2)
+        self.report(*at(source))
+        self.lose(source, 0)
+        self.lines(source, 1, "x" * 60_000)
+        follower = self.spawn("backup", self.store, *at(source), "--follow", "--keep-runs=1", "--bytes-per-s=64KiB",
+                              stdout=subprocess.DEVNULL, stderr=subprocess.PIPE)
+        self.assertIn(b"were trimmed", follower.stderr.readline())
+        directory = os.open(self.store, os.O_RDONLY)
+        self.addCleanup(os.close, directory)
+        fcntl.flock(directory, fcntl.LOCK_EX)  # the follower waits for it between its run and its expiry
+        wait_until(lambda: self.manifest().get("gaps"), "the run ends")
+        follower.terminate()
+        fcntl.flock(directory, fcntl.LOCK_UN)
+        self.assertEqual(follower.wait(seconds(30)), 0)
 
     @unittest.skipUnless(os.environ.get("SLUICE_LIBRARY"), "needs the shared library")
     def test_expiry_keeps_the_snapshot_of_a_state_machine(self) -> None:

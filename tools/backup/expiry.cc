@@ -1,7 +1,6 @@
 #include "tools/backup/expiry.h"
 
 #include <algorithm>
-#include <chrono>
 #include <map>
 #include <optional>
 #include <string>
@@ -11,6 +10,7 @@
 
 #include "engine/group/remembered.h"
 #include "engine/group/state_rules.h"
+#include "engine/io/clock.h"
 #include "tools/backup/plan.h"
 
 namespace sluice::tools::backup {
@@ -36,17 +36,24 @@ std::vector<RunEnd> find_run_ends(const std::string& directory, const Manifest& 
 }
 
 std::size_t count_expiring(const std::vector<RunEnd>& runs, const Keep& keep) {
-  if (runs.empty()) return 0;
-  std::size_t count = runs.size() - std::clamp<std::uint64_t>(keep.runs, 1, runs.size());
-  if (keep.age_ns == 0) return count;
-  // A backup that gets no more runs does not age, and one run with a wrong clock ages no other.
-  const std::chrono::nanoseconds clock = std::chrono::system_clock::now().time_since_epoch();
-  const auto now_ns = std::min(runs.back().time_ns, static_cast<std::uint64_t>(clock.count()));
+  if (runs.size() < 2) return 0;
+  const std::uint64_t clock_ns = io::clock_ns(CLOCK_REALTIME), last_ns = runs.back().time_ns;
+  // A backup that gets no more runs does not age. The last run has its time from this clock, so
+  // both can be wrong together.
+  const std::uint64_t now_ns = std::min({clock_ns, last_ns, runs[runs.size() - 2].time_ns});
   const std::uint64_t limit_ns = now_ns - std::min(now_ns, keep.age_ns);
+  const std::size_t count_max = runs.size() - std::clamp<std::uint64_t>(keep.runs, 1, runs.size());
   // The youngest of the old runs stays: the times just after it need it.
-  std::size_t old = 0;
-  while (old < count && runs[old].time_ns <= limit_ns && runs[old + 1].time_ns <= limit_ns) ++old;
-  return old;
+  std::size_t count = 0;
+  std::uint64_t oldest_ns = 0;
+  for (std::size_t i = 0; i <= count_max; ++i) {
+    // A wrong time holds no expiry. Its run cannot be the oldest, whose time limits --to-time.
+    if (runs[i].time_ns > std::max(clock_ns, last_ns) || runs[i].time_ns < oldest_ns) continue;
+    if (keep.age_ns != 0 && runs[i].time_ns > limit_ns) break;
+    count = i;
+    oldest_ns = runs[i].time_ns;
+  }
+  return count;
 }
 
 /// Plans a restore to the end of the run whose last part is at `position`.

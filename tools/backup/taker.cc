@@ -164,6 +164,9 @@ void Taker::take_groups(std::uint64_t cut_ns) {
   for (const auto& [group, log] : manifest_.logs) {
     if (!ends.contains(group) && !missed_.contains(group)) gone.insert(group);
   }
+  for (const GroupId group : manifest_.missed) {  // no run may have had its log
+    if (cut_ns == kNoCut && !ends.contains(group) && !missed_.contains(group)) gone.insert(group);
+  }
   for (const GroupId group : gone) {
     manifest_.logs.erase(group);
     store_.add({.kind = Record::Kind::kDeleted, .group = group, .number = source_.wall_ns()});

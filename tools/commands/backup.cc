@@ -36,6 +36,13 @@ std::uint64_t age_of(std::string_view option, const std::string& text) {
   return age_ns;
 }
 
+std::string group_list_text(const std::vector<GroupId>& groups) {
+  std::string text;
+  for (const GroupId group : groups)
+    text += (text.empty() ? "" : ",") + std::to_string(group.value());
+  return text;
+}
+
 class BackupCommand : public Command {
  public:
   const char* name() const override { return "backup"; }
@@ -200,8 +207,14 @@ class BackupCommand : public Command {
   [[nodiscard]] backup::Expired expire(backup::StoreWriter& store,
                                        const std::function<void()>& check,
                                        std::vector<std::string>& errors) const try {
+    // The old runs may be the last ones that have all groups.
+    if (const auto& missed = store.manifest().missed;
+        !std::ranges::includes(except_groups_, missed))
+      throw Failure(fmt::format("the last run left out {}: take a whole run, or give --except {}",
+                                counted(missed.size(), "group"), group_list_text(missed)));
     return backup::expire(store, keep_, check);
   } catch (const Failure& why) {
+    if (follow_ && dynamic_cast<const Stopped*>(&why) != nullptr) return {};  // its regular end
     errors.push_back(fmt::format("the expiry failed: {}", why.what()));
     return {};
   }
@@ -232,7 +245,6 @@ class BackupCommand : public Command {
     verify(report, source);
     report.manifest.hold.reset();
     judge(report);
-    // The old runs may be the last ones that have all groups.
     if (expires && report.damage.empty() && report.failed.empty()) {
       const auto check = [&source] {
         if (source.stopped()) throw Stopped();
