@@ -54,7 +54,10 @@ GroupSnapshots::GroupSnapshots(Context& context, group::Group& of)
 
 void GroupSnapshots::review() {
   if (group.deleted) return;
-  for (const Index index : replicas.review()) reject(index, "a majority has another digest");
+  if (replicas.review()) {
+    // An older snapshot that was never compared can be wrong too. The majority has a newer one.
+    for (const auto& [index, file] : stored) reject(index, "the replica differs from a majority");
+  }
   for (auto& [index, file] : stored) {
     if (file.state == State::kWhole) confirm(file);
     std::erase_if(file.wanted_until_ns,

@@ -99,20 +99,20 @@ bool ReplicaSet::is_outvoted(const Digest& own) const {
   return false;
 }
 
-std::vector<Index> ReplicaSet::review() {
-  if (peers_.empty()) return {};
+bool ReplicaSet::review() {
+  if (peers_.empty()) return false;
   // A new member can be heard before the log names it. Its news stay while it repeats them.
   std::erase_if(peers_, [this, members = other_members()](const auto& peer) {
     return !is_fresh(peer.second) && std::ranges::count(members, peer.first) == 0;
   });
-  if (differs_at() == Index{}) return {};
-  std::vector<Index> wrong;
+  if (differs_at() == Index{}) return false;
+  bool has_wrong = false;
   for (Digest& own : own_) {
     if (outvoted_at_ == Index{} && is_outvoted(own)) outvoted_at_ = own.index;
     if (outvoted_at_ == Index{} || own.index < outvoted_at_) continue;
-    if (!std::exchange(own.is_set_aside, true)) wrong.push_back(own.index);
+    has_wrong |= !std::exchange(own.is_set_aside, true);
   }
-  return wrong;
+  return has_wrong;
 }
 
 Index ReplicaSet::differs_at() const {

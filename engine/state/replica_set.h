@@ -34,9 +34,8 @@ class ReplicaSet {
   void hear(NodeId from, const wire::ReplicaNews& news);
   /// Returns the news for a node; nothing while the group uses neither versions nor digests.
   [[nodiscard]] std::optional<wire::ReplicaNews> news_for(NodeId to) const;
-  /// Forgets former members. Returns the snapshots of this node that a majority contradicts, each
-  /// once.
-  [[nodiscard]] std::vector<Index> review();
+  /// Forgets former members. Returns true once for each own snapshot that a majority contradicts.
+  [[nodiscard]] bool review();
 
   /// Returns the highest version that all replicas have.
   [[nodiscard]] std::uint32_t common_version() const;

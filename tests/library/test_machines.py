@@ -154,6 +154,26 @@ class MachinesTest(ProcessTest):
         self.assertEqual(status["replicas"], {"count": 1, "stopped": 1, "differ": 0, "groups": [
             {"group": 1, "state": "stopped", "cause": "failed", "applied_index": index, "version": 0, "active_version": 0}]})
 
+    def test_a_wrong_store_is_found_again_until_it_is_deleted(self):
+        nodes = self.start("orders", "node", size=3)
+        machines = [Balance(doubles_from=version) for version in (0, 2, 2)]
+        wrong, good, _ = [node.replicate(0, machine, timeout=60) for node, machine in zip(nodes, machines)]
+        for command in "5", "double":
+            good.propose(command)
+        wait_until(lambda: wrong.status().problem or not good.snapshot(), "the wrong replica has stopped", pause_s=0.3)
+        wrong.close()
+
+        # Nobody calls snapshot() from here on.
+        good.propose("1")
+        still_wrong = Balance(good.read(lambda machine: {**machine.store, "value": 11}))
+        wrong = nodes[0].replicate(0, still_wrong, timeout=60)
+        self.assertIn("differs from that of a majority", still_wrong.problems.get(timeout=60))
+        wrong.close()
+        self.assertIn("differs from that of a majority", self.health()[1])
+
+        self.assertEqual(nodes[0].replicate(0, Balance(), timeout=60).read(Balance.value), 6)
+        wait_until(lambda: self.health()[0] == 0, "the difference has ended", pause_s=0.1)
+
     def test_without_a_majority_a_difference_is_reported_and_stops_nothing(self):
         replicas = [node.replicate(0, Balance(doubles_from=version), timeout=60)
                     for node, version in zip(self.start("orders", "node", size=2), (0, 2))]
