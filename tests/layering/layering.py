@@ -56,7 +56,9 @@ ALLOWED = {
     "engine/node": [*BELOW_NODE, *OPTIONS],
     "engine/client": ["wire/", "engine/codec/", "engine/tls/", "engine/io/"],
     "engine/session": ["engine/client/", "engine/io/", "wire/"],
+    "engine/join": ["engine/client/client.h", "engine/catalogue/", "engine/storage/", *BELOW_STORAGE, *OPTIONS],
     "engine/c": ["engine/session/", "engine/client/", "engine/replica/", "engine/engine.h", "engine/config.h",
+                 "engine/join/", "engine/io/",
                  "wire/result.h"],
     # Both clients have the same outcomes and rules.
     "engine/local": ["engine/shard/common/", *BELOW_SHARD, "engine/client/outcome.h",
@@ -106,7 +108,7 @@ LIBRARIES = {
     "zstd.h": {"engine/codec"},
     "openssl/": {"engine/tls"},
     "liburing": {"engine/io"},
-    "fmt/": {"engine/client", "engine/node", "engine"},
+    "fmt/": {"engine/client", "engine/join", "engine/node", "engine"},
     "spdlog/": {"engine"},
     "toml++/": {"engine"},
     "jemalloc/": {"engine"},

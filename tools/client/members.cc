@@ -50,21 +50,6 @@ class Asker : private client::Events {
   client::MembersOutcome outcome_;
 };
 
-/// A deletion is for good. So one node that knows of it is right, whatever the others still say.
-void spread_deletions(std::vector<client::NodeStatus>& nodes) {
-  const auto has_deleted = [](const client::NodeStatus& node, GroupId id) {
-    const auto row = std::ranges::lower_bound(node.groups, id, {}, &client::GroupState::group);
-    return row != node.groups.end() && row->group == id ? row->deleted
-                                                        : id.value() < node.listed_below;
-  };
-  for (client::NodeStatus& node : nodes) {
-    for (client::GroupState& group : node.groups) {
-      for (const client::NodeStatus& other : nodes)
-        group.deleted |= has_deleted(other, group.group);
-    }
-  }
-}
-
 /// One client for all questions: it accepts only nodes of the cluster that answered first.
 class StatusAsker : private client::Events {
  public:
@@ -76,7 +61,7 @@ class StatusAsker : private client::Events {
                  .refusal = {}};
     if (all.reachable()) add_others(all.nodes);
     look_again(all.nodes, /*at_links=*/with_figures);
-    spread_deletions(all.nodes);
+    client::spread_deletions(all.nodes);
     if (with_figures) add_figures(all.nodes);
     if (members_) all.members = members_->members;
     all.refusal = loop_.refusal();
@@ -321,26 +306,6 @@ class Watch : private client::Events {
 };
 
 }  // namespace
-
-std::vector<GroupId> unsettled_groups(const std::vector<client::NodeStatus>& nodes,
-                                      const client::MembersOutcome& members) {
-  std::vector<bool> settled(members.groups);
-  for (const client::NodeStatus& node : nodes) {
-    if (node.members_revision < members.revision) continue;
-    auto row = node.groups.begin();
-    for (std::uint32_t id = 0; id < members.groups; ++id) {
-      const bool listed = row != node.groups.end() && row->group == GroupId(id);
-      if (listed ? is_leader(*row) && row->members_settled : id < node.listed_below)
-        settled[id] = true;
-      if (listed) ++row;
-    }
-  }
-  std::vector<GroupId> others;
-  for (std::uint32_t id = 0; id < members.groups; ++id) {
-    if (!settled[id]) others.emplace_back(id);
-  }
-  return others;
-}
 
 std::uint64_t random_token() {
   std::random_device device;

@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "engine/client/client.h"
+#include "engine/client/statuses.h"
 #include "tools/client/loop.h"
 
 namespace sluice::tools {
@@ -33,10 +34,7 @@ struct AllNodes {
 /// figures.
 [[nodiscard]] AllNodes ask_all_nodes(const ClusterOptions& cluster, bool with_figures = false);
 
-/// The groups that do not have these members yet. Until they have, they may need the nodes that
-/// were removed.
-[[nodiscard]] std::vector<GroupId> unsettled_groups(const std::vector<client::NodeStatus>& nodes,
-                                                    const client::MembersOutcome& members);
+using client::unsettled_groups;
 
 /// For a change that must not be made twice if it has to be asked again.
 [[nodiscard]] std::uint64_t random_token();

@@ -1,35 +1,13 @@
 #include "tools/node/directory.h"
 
-#include <algorithm>
-#include <filesystem>
-
-#include "engine/catalogue/catalogue.h"
-#include "engine/io/make_io.h"
-#include "engine/storage/identity.h"
-#include "engine/storage/members_file.h"
 #include "tools/cli/errors.h"
 
 namespace sluice::tools {
 
 DirectoryState look_into_directory(const std::string& data_dir) {
-  std::error_code unknown;
-  if (!std::filesystem::exists(data_dir + "/identity.a", unknown)) return {};
-  int error = 0;
-  auto io = io::make_io({.submission_entries = 8, .completion_entries = 16}, error);
-  if (!io) throw Failure(io::explain_io_error(error));
-  const auto opened = storage::open_directory_read_only(**io, data_dir);
-  if (!opened) throw Failure(opened.error());
-  if (opened->lock != io::Handle::kNone) (*io)->close(opened->lock);
-  DirectoryState state{.node = opened->identity.node,
-                       .shards = opened->identity.shards,
-                       .shards_may_change = has_all(opened->features.active, kThreads)};
-  const auto members = storage::read_members(**io, data_dir);
-  if (!members) throw Failure(members.error());
-  if (!*members) return state;
-  state.has_members = true;
-  const auto catalogue = catalogue::decode((*members)->catalogue);
-  state.groups = std::max((*members)->groups, catalogue ? catalogue->groups : 0);
-  return state;
+  const auto state = joining::look_into_directory(data_dir);
+  if (!state) throw Failure(state.error());
+  return *state;
 }
 
 }  // namespace sluice::tools

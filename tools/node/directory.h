@@ -1,20 +1,13 @@
 // What the data directory of a stopped node says of its cluster, for decisions before the start.
 #pragma once
 
-#include <cstdint>
 #include <string>
 
-#include "wire/ids.h"
+#include "engine/join/directory.h"
 
 namespace sluice::tools {
 
-struct DirectoryState {
-  NodeId node;  // whose directory it is; kNoNode: no node was begun there
-  std::uint32_t shards = 0;
-  bool shards_may_change = false;
-  bool has_members = false;  // it knows its cluster
-  std::uint32_t groups = 0;  // of that cluster, as far as this node has heard
-};
+using joining::DirectoryState;
 
 /// Changes nothing. Throws Failure.
 [[nodiscard]] DirectoryState look_into_directory(const std::string& data_dir);

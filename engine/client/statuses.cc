@@ -1,0 +1,65 @@
+#include "engine/client/statuses.h"
+
+#include <algorithm>
+#include <map>
+#include <tuple>
+
+namespace sluice::client {
+namespace {
+
+bool is_of_leader(const GroupState& group) { return group.role == 3; }
+
+}  // namespace
+
+void spread_deletions(std::vector<NodeStatus>& nodes) {
+  const auto has_deleted = [](const NodeStatus& node, GroupId id) {
+    const auto row = std::ranges::lower_bound(node.groups, id, {}, &GroupState::group);
+    return row != node.groups.end() && row->group == id ? row->deleted
+                                                        : id.value() < node.listed_below;
+  };
+  for (NodeStatus& node : nodes) {
+    for (GroupState& group : node.groups) {
+      for (const NodeStatus& other : nodes) group.deleted |= has_deleted(other, group.group);
+    }
+  }
+}
+
+std::vector<GroupState> merge_groups(std::vector<NodeStatus> nodes) {
+  const auto rank = [](const GroupState& group) {
+    return std::tuple(is_of_leader(group), group.commit_index, group.term);
+  };
+  spread_deletions(nodes);
+  std::map<GroupId, GroupState> best;
+  for (const NodeStatus& node : nodes) {
+    for (const GroupState& group : node.groups) {
+      if (group.deleted) continue;
+      GroupState& known = best.try_emplace(group.group, group).first->second;
+      if (rank(group) > rank(known)) known = group;
+    }
+  }
+  std::vector<GroupState> groups;
+  for (const auto& [id, group] : best) groups.push_back(group);
+  return groups;
+}
+
+std::vector<GroupId> unsettled_groups(const std::vector<NodeStatus>& nodes,
+                                      const MembersOutcome& members) {
+  std::vector<bool> settled(members.groups);
+  for (const NodeStatus& node : nodes) {
+    if (node.members_revision < members.revision) continue;
+    auto row = node.groups.begin();
+    for (std::uint32_t id = 0; id < members.groups; ++id) {
+      const bool listed = row != node.groups.end() && row->group == GroupId(id);
+      if (listed ? is_of_leader(*row) && row->members_settled : id < node.listed_below)
+        settled[id] = true;
+      if (listed) ++row;
+    }
+  }
+  std::vector<GroupId> others;
+  for (std::uint32_t id = 0; id < members.groups; ++id) {
+    if (!settled[id]) others.emplace_back(id);
+  }
+  return others;
+}
+
+}  // namespace sluice::client

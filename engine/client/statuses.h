@@ -1,0 +1,22 @@
+// What the statuses of several nodes say together.
+#pragma once
+
+#include <vector>
+
+#include "engine/client/client.h"
+
+namespace sluice::client {
+
+/// Marks a group as deleted in every status if one node knows of the deletion, which is permanent.
+void spread_deletions(std::vector<NodeStatus>& nodes);
+
+/// Returns the groups that are not deleted, in order. The state of a group is that of its leader,
+/// or else that of the node with the most committed entries.
+[[nodiscard]] std::vector<GroupState> merge_groups(std::vector<NodeStatus> nodes);
+
+/// Returns the groups that do not have these members yet. Until they have, they may need the nodes
+/// that were removed.
+[[nodiscard]] std::vector<GroupId> unsettled_groups(const std::vector<NodeStatus>& nodes,
+                                                    const MembersOutcome& members);
+
+}  // namespace sluice::client

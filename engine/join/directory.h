@@ -1,0 +1,24 @@
+// What the data directory of a stopped node says of its cluster, for decisions before the start.
+#pragma once
+
+#include <cstdint>
+#include <expected>
+#include <string>
+
+#include "wire/ids.h"
+
+namespace sluice::joining {
+
+struct DirectoryState {
+  NodeId node;  // whose directory it is; kNoNode: no node was begun there
+  std::uint32_t shards = 0;
+  bool shards_may_change = false;
+  bool has_members = false;  // it knows its cluster
+  std::uint32_t groups = 0;  // of that cluster, as far as this node has heard
+};
+
+/// Changes nothing. An error is one line of text.
+[[nodiscard]] std::expected<DirectoryState, std::string> look_into_directory(
+    const std::string& data_dir);
+
+}  // namespace sluice::joining
