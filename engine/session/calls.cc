@@ -32,14 +32,15 @@ std::string name_of(GroupId group) { return "group " + std::to_string(group.valu
 Batch copy_entries(std::span<const client::Entry> entries, const Offset& offset) {
   std::size_t size_bytes = 0;
   for (const client::Entry& entry : entries) size_bytes += entry.data.size();
-  const auto memory = std::make_shared<std::vector<std::byte>>(size_bytes);
+  const auto memory = std::make_shared_for_overwrite<std::byte[]>(size_bytes);
   Batch batch{.entries = {}, .offset = offset, .memory = memory};
   batch.entries.reserve(entries.size());
-  std::byte* at = memory->data();
+  std::byte* at = memory.get();
   for (const client::Entry& entry : entries) {
     if (entry.internal) continue;
     batch.entries.emplace_back(entry).data = {at, entry.data.size()};
-    at = std::ranges::copy(entry.data, at).out;
+    // With gcc 12, std::ranges::copy() moves these bytes one by one.
+    at = std::copy_n(entry.data.data(), entry.data.size(), at);
   }
   return batch;
 }
@@ -65,6 +66,10 @@ void Calls::log_end(GroupId group, Callback<client::LogEndOutcome> callback) con
 }
 
 std::unexpected<Error> Calls::explain(GroupId group, Errc code, bool unknown) const {
+  return explain(name_of(group), code, unknown);
+}
+
+std::unexpected<Error> Calls::explain(const std::string& subject, Errc code, bool unknown) const {
   // For the caller, kShuttingDown means that the session is closed.
   if (code == Errc::kShuttingDown || code == Errc::kNotLeader) code = Errc::kUnreachable;
   std::string why;
@@ -87,7 +92,15 @@ std::unexpected<Error> Calls::explain(GroupId group, Errc code, bool unknown) co
     }
   }
   if (unknown) why += "; the request may have taken effect";
-  return std::unexpected(Error{code, name_of(group) + ": " + why, unknown});
+  return std::unexpected(Error{code, subject + ": " + why, unknown});
+}
+
+std::unexpected<Error> Calls::explain(const client::MembersOutcome& outcome, bool changes) const {
+  auto failure = explain("the cluster", outcome.code, changes && is_unknown(outcome.code));
+  if (!outcome.message.empty() && !failure.error().unknown) {
+    failure.error().message = outcome.message;
+  }
+  return failure;
 }
 
 void Calls::on_append(std::uint64_t tag, const client::AppendOutcome& outcome) {
@@ -100,6 +113,15 @@ void Calls::on_trim(std::uint64_t tag, const client::TrimOutcome& outcome) {
   call_back(tag, outcome);
 }
 void Calls::on_log_end(std::uint64_t tag, const client::LogEndOutcome& outcome) {
+  call_back(tag, outcome);
+}
+void Calls::on_status(std::uint64_t tag, const client::NodeStatus& status) {
+  call_back(tag, status);
+}
+void Calls::on_members(std::uint64_t tag, const client::MembersOutcome& outcome) {
+  call_back(tag, outcome);
+}
+void Calls::on_transfer(std::uint64_t tag, const client::TransferOutcome& outcome) {
   call_back(tag, outcome);
 }
 

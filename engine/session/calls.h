@@ -30,7 +30,8 @@ inline constexpr std::uint64_t kRetryMs = 100;
 [[nodiscard]] std::unexpected<Error> refusal(Errc code, std::string message);
 /// Returns "group 3".
 [[nodiscard]] std::string name_of(GroupId group);
-/// Returns a batch with copies of the entries that have data.
+/// Returns a batch with copies of the entries that have data. The data is in one piece, as sluice.h
+/// promises.
 [[nodiscard]] Batch copy_entries(std::span<const client::Entry> entries, const Offset& offset);
 
 /// A member of an object that can end before its requests do.
@@ -72,12 +73,21 @@ class Calls final : private client::Events {
   /// Puts the code of a request for `group` into words.
   [[nodiscard]] std::unexpected<Error> explain(GroupId group, Errc code,
                                                bool unknown = false) const;
+  /// The same for a request about `subject`, such as "the cluster".
+  [[nodiscard]] std::unexpected<Error> explain(const std::string& subject, Errc code,
+                                               bool unknown = false) const;
+  /// The same for a request about the members. `changes`: it asked for a change.
+  [[nodiscard]] std::unexpected<Error> explain(const client::MembersOutcome& outcome,
+                                               bool changes) const;
 
  private:
   void on_append(std::uint64_t tag, const client::AppendOutcome& outcome) override;
   void on_read(std::uint64_t tag, const client::ReadOutcome& outcome) override;
   void on_trim(std::uint64_t tag, const client::TrimOutcome& outcome) override;
   void on_log_end(std::uint64_t tag, const client::LogEndOutcome& outcome) override;
+  void on_status(std::uint64_t tag, const client::NodeStatus& status) override;
+  void on_members(std::uint64_t tag, const client::MembersOutcome& outcome) override;
+  void on_transfer(std::uint64_t tag, const client::TransferOutcome& outcome) override;
 
   bool compresses_ = false;
   std::uint32_t timeout_ms_ = 0;

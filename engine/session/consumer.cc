@@ -119,6 +119,19 @@ Future<Outcome<std::vector<GroupId>>> Consumer::logs() const {
       [](session::Member& member, Done<Logs> done) { member.logs(std::move(done)); });
 }
 
+Future<Outcome<void>> Consumer::seek(GroupId group, Index to) const {
+  const session::Runner& runner = *state_->owner->runner;
+  if (to == Index(0)) return runner.refuse<void>({Errc::kInvalidRequest, "indexes begin at 1"});
+  const std::lock_guard lock(state_->mutex);
+  // The next call would continue that one, and return entries of the old position.
+  if (state_->last_next && state_->last_next->use() != FutureUse::kTaken) {
+    return runner.refuse<void>(
+        {Errc::kInvalidRequest, "take the batch of the earlier next() first"});
+  }
+  return state_->call<void>(
+      [=](session::Member& member, Done<void> done) { member.seek(group, to, std::move(done)); });
+}
+
 void Consumer::close() const { state_->close(); }
 
 }  // namespace sluice::client

@@ -101,6 +101,14 @@ class Consumer {
   /// Errors    As for next().
   [[nodiscard]] Future<Outcome<std::vector<GroupId>>> logs() const;
 
+  /// Continues a log at `to`, from 1, as a new consumer with ConsumerOptions::from would: next()
+  /// reports an index that the log does not have, and the stored offset follows soon. Batches of
+  /// this log from before can no longer be committed. A next() that waits returns an empty batch.
+  ///
+  /// Errors    kFenced: the consumer does not own this log now; logs() waits until it has joined.
+  ///           kInvalidRequest: the future of the last next() was not taken.
+  [[nodiscard]] Future<Outcome<void>> seek(GroupId group, Index to) const;
+
   /// Gives the logs away, behind the commits so far. Does not block; Session::close() waits for it.
   void close() const;
 

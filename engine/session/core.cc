@@ -29,17 +29,23 @@ void Core::step() {
     writer->step();
     return writer->idle();
   });
+  end_flushes();
+  admin_.step();
   calls_.client().flush();
 }
 
-void Core::turn() {
+void Core::turn(std::uint32_t wait_us_max) {
   io::Io& io = calls_.io();
   if (!woken_.pending()) io.wait_for_wake(woken_, *waker_);
   if (!tick_.pending() && !idle()) io.timer(tick_, io.now_ns() + kTickNs);
+  if (wait_us_max != 0 && !wait_ended_.pending()) {
+    io.timer(wait_ended_, io.now_ns() + std::uint64_t{wait_us_max} * 1000);
+  }
   io.run_once();
 }
 
 bool Core::idle() const {
+  if (!admin_.idle()) return false;
   return !has_members_ && busy_.empty() && requests_ == 0 && (!offsets_ || offsets_->idle());
 }
 
@@ -49,13 +55,43 @@ void Core::close() {
   calls_.client().close();
   calls_.io().cancel(woken_);
   calls_.io().cancel(tick_);
+  calls_.io().cancel(wait_ended_);
   while (calls_.io().pending() > 0) calls_.io().run_once();
 }
 
-void Core::append(GroupId group, std::string data, Done<Index> done) {
-  Writer& writer = writers_.try_emplace(group, calls_, group).first->second;
-  writer.append(std::move(data), std::move(done));
-  busy_.insert(&writer);
+Writer& Core::writer(GroupId group) {
+  Writer& own = writers_.try_emplace(group, calls_, group).first->second;
+  busy_.insert(&own);
+  return own;
+}
+
+std::size_t Core::appends_open() const {
+  std::size_t count = 0;
+  for (const Writer* each : busy_) count += each->calls_open();
+  return count;
+}
+
+void Core::flush(Done<void> done) {
+  Flush& added = flushes_.emplace_back(Flush{{}, std::move(done)});
+  for (const Writer* each : busy_) added.waits_for.emplace_back(each, each->calls());
+}
+
+void Core::end_flushes() {
+  for (; !flushes_.empty(); flushes_.pop_front()) {
+    auto& open = flushes_.front().waits_for;
+    while (!open.empty() && open.back().first->has_finished(open.back().second)) open.pop_back();
+    if (!open.empty()) return;
+    flushes_.front().done({});
+  }
+}
+
+void Core::last(GroupId group, Done<client::LastEntry> done) {
+  ++requests_;
+  calls_.log_end(group, [this, group, reply = std::move(done)](const auto& outcome) mutable {
+    --requests_;
+    if (outcome.code != Errc::kOk) return reply(calls_.explain(group, outcome.code));
+    reply(client::LastEntry{outcome.data_index, outcome.data_term});
+  });
 }
 
 void Core::read(GroupId group, Index from, std::uint32_t count_max, Done<Batch> done) {

@@ -2,13 +2,16 @@
 #pragma once
 
 #include <cstdint>
+#include <deque>
 #include <map>
 #include <memory>
 #include <optional>
 #include <set>
 #include <string>
+#include <utility>
 #include <vector>
 
+#include "engine/session/admin.h"
 #include "engine/session/calls.h"
 #include "engine/session/member.h"
 #include "engine/session/offsets_log.h"
@@ -25,13 +28,20 @@ class Core {
 
   /// Acts on the calls and the events since the last step.
   void step();
-  /// Waits for events, and handles them.
-  void turn();
+  /// Waits for events, and handles them. `wait_us_max` 0: no limit.
+  void turn(std::uint32_t wait_us_max = 0);
   /// Ends the consumers, waits for all outcomes, and closes the connections.
   void close();
 
+  /// Returns the writer for one more append.
+  [[nodiscard]] Writer& writer(GroupId group);
+  /// Returns the number of calls that append and have no outcome.
+  [[nodiscard]] std::size_t appends_open() const;
+  [[nodiscard]] Admin& admin() { return admin_; }
+
   // As in Session. Those about consumers need an offsets group.
-  void append(GroupId group, std::string data, Done<Index> done);
+  void flush(Done<void> done);
+  void last(GroupId group, Done<client::LastEntry> done);
   void read(GroupId group, Index from, std::uint32_t count_max, Done<Batch> done);
   void end(GroupId group, Done<Index> done);
   void trim(GroupId group, Index first, Done<Index> done);
@@ -45,6 +55,12 @@ class Core {
   void remove_member(std::uint64_t number);
 
  private:
+  struct Flush {
+    std::vector<std::pair<const Writer*, std::uint64_t>> waits_for;  // with Writer::calls()
+    Done<void> done;
+  };
+
+  void end_flushes();
   void read_on(GroupId group, std::unique_ptr<client::Cursor> cursor, Done<Batch> done);
   [[nodiscard]] bool idle() const;
   void on_event(std::int32_t) {}
@@ -53,12 +69,15 @@ class Core {
   std::unique_ptr<io::Waker> waker_;
   std::map<GroupId, Writer> writers_;
   std::set<Writer*> busy_;
+  std::deque<Flush> flushes_;
+  Admin admin_{calls_};
   std::optional<OffsetsLog> offsets_;
   std::map<std::uint64_t, Member> members_;
   bool has_members_ = false;    // that have not ended
   std::uint64_t requests_ = 0;  // open calls of read(), end() and trim()
   io::Completion woken_{io::Completion::bind<&Core::on_event>(this)};
   io::Completion tick_{io::Completion::bind<&Core::on_event>(this)};
+  io::Completion wait_ended_{io::Completion::bind<&Core::on_event>(this)};
 };
 
 }  // namespace sluice::session

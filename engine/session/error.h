@@ -3,7 +3,9 @@
 
 #include <expected>
 #include <string>
+#include <vector>
 
+#include "wire/ids.h"
 #include "wire/result.h"
 
 #pragma GCC visibility push(default)
@@ -14,6 +16,9 @@ struct Error {
   std::string message;    // one line for people
   /// True if the append, commit or trim may have taken effect. False: it has none.
   bool unknown = false;
+  /// Of Session::append_many(): the indexes of the first entries, which are in the log. `unknown`
+  /// is about the others.
+  std::vector<Index> appended{};
 
   /// Returns true if the same call can succeed later: a queue or a disk was full, or the cluster
   /// did not answer in time. With `unknown`, a repeated append can be in the log twice.

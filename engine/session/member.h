@@ -20,6 +20,7 @@ class Member {
          client::ConsumerOptions options, bool alone);
 
   // As in Consumer.
+  void seek(GroupId group, Index to, Done<void> done);
   void next(std::uint32_t wait_ms, Done<Batch> done);
   void commit(const Offset& offset, Done<void> done);
   void logs(Done<std::vector<GroupId>> done);
@@ -66,6 +67,7 @@ class Member {
   OffsetsLog& log_;
   const std::vector<GroupId> groups_;
   const client::ConsumerOptions options_;
+  client::ConsumerOptions seek_options_ = options_;  // with the `from` of the last seek()
   const bool alone_;
   MemberId id_;
   std::optional<Error> ended_;

@@ -6,6 +6,9 @@
 namespace sluice::session {
 namespace {
 
+/// With fewer appends in flight, their callers probably wait for them.
+constexpr std::size_t kLingerAppendsMin = 32;
+
 void end_thread(std::thread& thread) {
   if (!thread.joinable()) return;
   thread.get_id() == std::this_thread::get_id() ? thread.detach() : thread.join();
@@ -16,6 +19,8 @@ void end_thread(std::thread& thread) {
 Outcome<std::shared_ptr<Runner>> Runner::start(const client::SessionOptions& options) {
   const auto self = std::make_shared<Runner>();
   self->bytes_max_ = options.client.inflight_bytes_max;
+  self->when_full_ = options.when_full;
+  self->linger_us_ = options.linger_us;
   self->polled_ = options.polled;
   self->executor_ = options.executor;
   self->core_ = std::make_unique<Core>();
@@ -37,12 +42,16 @@ Outcome<std::shared_ptr<Runner>> Runner::start(const client::SessionOptions& opt
   return self;
 }
 
-Outcome<void> Runner::post(std::uint64_t cost_bytes, Task task) {
+Outcome<void> Runner::post(std::uint64_t cost_bytes, Task task, Urgency urgency) {
   if (process_.is_in_child()) {
     return refusal(Errc::kShuttingDown,
                    "the session belongs to the parent process: open a new one");
   }
-  const std::lock_guard lock(mutex_);
+  std::unique_lock lock(mutex_);
+  if (cost_bytes > 0 && when_full_ == client::WhenFull::kWait &&
+      std::this_thread::get_id() != network_id_) {
+    on_room_.wait(lock, [this] { return closing_ || held_bytes_ < bytes_max_; });
+  }
   if (closing_) return refusal(Errc::kShuttingDown, "the session is closed");
   // The last call may pass the bound. So a large entry is not refused for ever.
   if (cost_bytes > 0 && held_bytes_ >= bytes_max_) {
@@ -51,24 +60,43 @@ Outcome<void> Runner::post(std::uint64_t cost_bytes, Task task) {
   }
   inbox_.push_back(std::move(task));
   held_bytes_ += cost_bytes;
-  if (inbox_.size() == 1) core_->wake();
+  const bool may_wait = lingers_ && urgency == Urgency::kMayLinger;
+  if (!may_wait && !std::exchange(woken_, true)) core_->wake();
   return {};
+}
+
+Future<Outcome<void>> Runner::room() {
+  return call_if_full_too<void>(
+      [this](Core&, Done<void> done) { want_room_.push_back(std::move(done)); });
+}
+
+void Runner::offer_room() {
+  if (held_bytes_ >= bytes_max_) return;
+  for (Done<void>& done : std::exchange(want_room_, {})) done({});
+  if (when_full_ != client::WhenFull::kWait) return;
+  const std::lock_guard lock(mutex_);  // a caller may be between its check and its wait
+  on_room_.notify_all();
 }
 
 void Runner::run() {
   std::vector<Task> tasks;
-  for (bool closing = false; !closing;) {
-    core_->turn();
+  for (bool closing = false, lingers = false; !closing;) {
+    core_->turn(lingers ? linger_us_ : 0);
     {
       const std::lock_guard lock(mutex_);
       tasks.swap(inbox_);
       closing = closing_;
+      woken_ = false;
+      lingers_ = lingers =
+          linger_us_ != 0 && !tasks.empty() && core_->appends_open() >= kLingerAppendsMin;
     }
     for (Task& task : tasks) task(*core_);
     tasks.clear();
     if (!closing) core_->step();
+    offer_room();
   }
   core_->close();
+  for (Done<void>& done : want_room_) done(refusal(Errc::kShuttingDown, "the session is closed"));
   core_.reset();
   const std::lock_guard lock(mutex_);
   closed_ = true;
@@ -79,6 +107,7 @@ void Runner::close() {
   if (process_.is_in_child()) return;
   std::unique_lock lock(mutex_);
   if (!std::exchange(closing_, true)) core_->wake();
+  on_room_.notify_all();
   // An executor of the caller may run callbacks on the session's own thread.
   if (std::this_thread::get_id() != network_id_) on_closed_.wait(lock, [this] { return closed_; });
   std::thread network = std::move(network_thread_);

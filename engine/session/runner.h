@@ -23,6 +23,7 @@ namespace sluice::session {
 class Runner {
  public:
   using Task = std::move_only_function<void(Core&)>;
+  enum class Urgency : std::uint8_t { kNow, kMayLinger };
   /// What a call counts for, beside its data.
   static constexpr std::uint64_t kCallBytes = 512;
 
@@ -37,18 +38,21 @@ class Runner {
 
   template <class T, class Begin>
   [[nodiscard]] Promise<Outcome<T>> promise_of(std::uint64_t data_bytes, Begin begin) {
-    const std::uint64_t cost_bytes = data_bytes + kCallBytes;
-    const Promise<Outcome<T>> promise(process_.is_in_child() ? nullptr : executor_);
-    auto task = [this, cost_bytes, promise, run = std::move(begin)](Core& core) mutable {
-      run(core, [this, cost_bytes, kept = std::move(promise)](Outcome<T> outcome) {
-        held_bytes_ -= cost_bytes;
-        kept.set(std::move(outcome));
-      });
-    };
-    Outcome<void> taken = post(cost_bytes, std::move(task));
-    if (!taken) promise.set(std::unexpected(std::move(taken.error())));
-    return promise;
+    const bool counts = when_full_ == client::WhenFull::kRefuse;
+    return enqueue<T>(counts ? data_bytes + kCallBytes : 0, Urgency::kNow, std::move(begin));
   }
+
+  template <class T, class Begin>
+  [[nodiscard]] Future<Outcome<T>> append(std::uint64_t data_bytes, Begin begin) {
+    return enqueue<T>(data_bytes + kCallBytes, Urgency::kMayLinger, std::move(begin)).future();
+  }
+
+  template <class T, class Begin>
+  [[nodiscard]] Future<Outcome<T>> call_if_full_too(Begin begin) {
+    return enqueue<T>(0, Urgency::kNow, std::move(begin)).future();
+  }
+
+  [[nodiscard]] Future<Outcome<void>> room();
 
   template <class T>
   [[nodiscard]] Future<Outcome<T>> refuse(Error error) const {
@@ -58,17 +62,36 @@ class Runner {
   }
 
   /// A task without a cost is taken also by a full session.
-  Outcome<void> post(std::uint64_t cost_bytes, Task task);
+  Outcome<void> post(std::uint64_t cost_bytes, Task task, Urgency urgency = Urgency::kNow);
   void close();
   /// Returns the queue of SessionOptions::polled, or nullptr.
   [[nodiscard]] std::shared_ptr<CallbackQueue> polled() const;
 
  private:
+  template <class T, class Begin>
+  [[nodiscard]] Promise<Outcome<T>> enqueue(std::uint64_t cost_bytes, Urgency urgency,
+                                            Begin begin) {
+    const Promise<Outcome<T>> promise(process_.is_in_child() ? nullptr : executor_);
+    auto task = [this, cost_bytes, promise, run = std::move(begin)](Core& core) mutable {
+      run(core, [this, cost_bytes, kept = std::move(promise)](Outcome<T> outcome) {
+        held_bytes_ -= cost_bytes;
+        kept.set(std::move(outcome));
+      });
+    };
+    Outcome<void> taken = post(cost_bytes, std::move(task), urgency);
+    if (!taken) promise.set(std::unexpected(std::move(taken.error())));
+    return promise;
+  }
+
   void run();
+  void offer_room();
 
   const ProcessMark process_;
   std::uint64_t bytes_max_ = 0;
+  client::WhenFull when_full_{};
+  std::uint32_t linger_us_ = 0;
   std::atomic<std::uint64_t> held_bytes_ = 0;
+  std::vector<Done<void>> want_room_;  // of the session's thread
   std::shared_ptr<Executor> executor_;
   std::shared_ptr<CallbackQueue> callbacks_;  // nullptr: the executor is the caller's
   bool polled_ = false;
@@ -76,6 +99,9 @@ class Runner {
 
   std::mutex mutex_;  // of the members below, and of Core::wake()
   std::vector<Task> inbox_;
+  bool woken_ = false;    // for the tasks in inbox_
+  bool lingers_ = false;  // the thread looks into inbox_ within linger_us_, also without a wake-up
+  std::condition_variable on_room_;
   bool closing_ = false;
   bool closed_ = false;
   std::condition_variable on_closed_;

@@ -1,5 +1,6 @@
 #include "engine/session/session.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "engine/session/runner.h"
@@ -12,6 +13,12 @@ using session::Done;
 namespace {
 
 constexpr std::size_t kEntryBytesMax = 16u << 20;  // no cluster takes more
+/// What each entry of append_many() counts for, beside its data.
+constexpr std::uint64_t kBulkEntryBytes = 96;
+
+std::string copy_of(std::span<const std::byte> data) {
+  return std::string(std::string_view(reinterpret_cast<const char*>(data.data()), data.size()));
+}
 
 Error offsets_are_private(GroupId group) {
   return {Errc::kInvalidRequest,
@@ -29,6 +36,9 @@ Outcome<Session> Session::open(SessionOptions options) {
   if (options.polled && options.executor) {
     return session::refusal(Errc::kInvalidRequest, "choose polled or an executor, not both");
   }
+  if (options.linger_us > 1'000'000) {
+    return session::refusal(Errc::kInvalidRequest, "linger_us is at most 1,000,000");
+  }
   auto runner = session::Runner::start(options);
   if (!runner) return std::unexpected(std::move(runner.error()));
   auto state = std::make_shared<State>();
@@ -38,16 +48,55 @@ Outcome<Session> Session::open(SessionOptions options) {
 }
 
 Future<Outcome<Index>> Session::append(GroupId group, std::span<const std::byte> data) const {
+  return append(group, data, {});
+}
+
+Future<Outcome<Index>> Session::append(GroupId group, std::span<const std::byte> data,
+                                       const EntryOptions& options) const {
   session::Runner& runner = *state_->runner;
   if (group == state_->offsets_group) return runner.refuse<Index>(offsets_are_private(group));
   if (data.size() > kEntryBytesMax) {
     return runner.refuse<Index>({Errc::kTooLarge, "no cluster takes an entry above 16 MiB"});
   }
-  std::string bytes(std::string_view(reinterpret_cast<const char*>(data.data()), data.size()));
-  return runner.call<Index>(data.size(),
-                            [group, copy = std::move(bytes)](Core& core, Done<Index> done) mutable {
-                              core.append(group, std::move(copy), std::move(done));
-                            });
+  if (options.records == 0 && options.codec != Codec::kNone) {
+    return runner.refuse<Index>({Errc::kInvalidRequest, "only an atomic batch has a codec"});
+  }
+  return runner.append<Index>(
+      data.size(), [group, options, copy = copy_of(data)](Core& core, Done<Index> done) mutable {
+        core.writer(group).append(std::move(copy), std::move(done), options);
+      });
+}
+
+Future<Outcome<std::vector<Index>>> Session::append_many(GroupId group,
+                                                         std::span<const std::byte> data,
+                                                         std::span<const std::size_t> sizes) const {
+  using Indexes = std::vector<Index>;
+  session::Runner& runner = *state_->runner;
+  if (group == state_->offsets_group) return runner.refuse<Indexes>(offsets_are_private(group));
+  std::uint64_t sum = 0;
+  for (const std::size_t size : sizes) sum += std::min(size, data.size() + 1);
+  if (sum != data.size()) {
+    return runner.refuse<Indexes>(
+        {Errc::kInvalidRequest, "the sizes of the entries do not add up to that of the data"});
+  }
+  auto begin = [group, copy = copy_of(data), each = std::vector(sizes.begin(), sizes.end())](
+                   Core& core, Done<Indexes> done) mutable {
+    if (each.empty()) return done(Indexes{});
+    core.writer(group).append_many(std::move(copy), std::move(each), std::move(done));
+  };
+  return runner.append<Indexes>(data.size() + sizes.size() * kBulkEntryBytes, std::move(begin));
+}
+
+Future<Outcome<void>> Session::flush() const {
+  return state_->runner->call_if_full_too<void>(
+      [](Core& core, Done<void> done) { core.flush(std::move(done)); });
+}
+
+Future<Outcome<void>> Session::room() const { return state_->runner->room(); }
+
+Future<Outcome<LastEntry>> Session::last(GroupId group) const {
+  return state_->runner->call<LastEntry>(
+      0, [=](Core& core, Done<LastEntry> done) { core.last(group, std::move(done)); });
 }
 
 Future<Outcome<Batch>> Session::read(GroupId group, Index from, std::uint32_t count_max) const {

@@ -25,9 +25,18 @@
 #pragma GCC visibility push(default)
 namespace sluice::client {
 
+/// What a call does while the session holds `inflight_bytes_max`.
+enum class WhenFull : std::uint8_t {
+  kRefuse,         // it fails at once, with kOverloaded
+  kRefuseAppends,  // an append does; see Session::room(). Other calls do not count, and are taken
+  /// An append blocks its caller until there is room. Other calls do not count, and are taken. On
+  /// the session's own thread, which an executor may use, it is like kRefuseAppends.
+  kWait,
+};
+
 struct SessionOptions {
   /// Nodes, credentials and compression. `inflight_bytes_max` bounds all calls without an outcome,
-  /// each with its data and 512 bytes. Above it a call fails at once, with kOverloaded.
+  /// each with its data and 512 bytes. `when_full` says what happens above it.
   Options client{};
   /// The group in which consumers keep offsets and owners. It must serve nothing else, and all
   /// consumers of a name need the same one. Sessions trim it, and never compress it.
@@ -38,6 +47,27 @@ struct SessionOptions {
   bool polled = false;
   /// Callbacks and coroutines go to this executor. Not with `polled`.
   std::shared_ptr<Executor> executor{};
+  WhenFull when_full = WhenFull::kRefuse;
+  /// While 32 or more appends are in flight, a further one may wait so long for others. This saves
+  /// the wake-ups of the session's thread if the caller appends one entry at a time. Up to 1 s.
+  std::uint32_t linger_us = 0;
+};
+
+/// The last entry with data in a log. Of an atomic batch it is the last record.
+struct LastEntry {
+  Index index{};  // 0: the log has never had data
+  /// 0: any. A term tells the entry from another one at its index, as after a restore. It also
+  /// saves a round trip, unless this session has appended the entry.
+  Term term{};
+};
+
+struct EntryOptions {
+  /// Appends only if the log ends with this entry. Otherwise the append fails with kConflict.
+  std::optional<LastEntry> if_last{};
+  /// From 1 to 2^20: the data is an atomic batch of so many records, in an encoding of your choice.
+  /// Each record has an index. Readers get the batch whole, as one Entry.
+  std::uint32_t records = 0;
+  Codec codec{};  // tells the readers of an atomic batch how you have compressed it
 };
 
 /// A handle: copies name the same session. The last copy or consumer closes it. Any thread may call
@@ -60,6 +90,26 @@ class Session {
   [[nodiscard]] Future<Outcome<Index>> append(GroupId group, std::string_view text) const {
     return append(group, std::as_bytes(std::span(text)));
   }
+
+  /// Appends with a condition, or an atomic batch. The index is that of the first record.
+  [[nodiscard]] Future<Outcome<Index>> append(GroupId group, std::span<const std::byte> data,
+                                              const EntryOptions& options) const;
+
+  /// Appends many entries for the cost of one call, and returns their indexes. `data` has them one
+  /// after the other. Entries of other sessions may lie between them in the log.
+  ///
+  /// Errors    The first entry that fails stops the others of this call: see Error::appended.
+  [[nodiscard]] Future<Outcome<std::vector<Index>>> append_many(
+      GroupId group, std::span<const std::byte> data, std::span<const std::size_t> sizes) const;
+
+  /// Completes after the futures of all earlier appends. Their errors are not its errors.
+  [[nodiscard]] Future<Outcome<void>> flush() const;
+
+  /// Completes when the session is not full.
+  [[nodiscard]] Future<Outcome<void>> room() const;
+
+  /// Returns the last entry with data, for EntryOptions::if_last.
+  [[nodiscard]] Future<Outcome<LastEntry>> last(GroupId group) const;
 
   /// Reads up to `count_max` entries from `from` on (0: the first that is kept). The batch is empty
   /// only if no such entry was acknowledged before the call. Continue at Batch::offset.
@@ -89,6 +139,29 @@ class Session {
 
   /// Deletes the offsets of a name. Its consumers end with kFenced.
   [[nodiscard]] Future<Outcome<void>> forget(std::string name) const;
+
+  /// Creates `count` groups with consecutive numbers, and returns the first. It waits up to the
+  /// time-out until they have leaders.
+  [[nodiscard]] Future<Outcome<GroupId>> create_groups(std::uint32_t count) const;
+
+  /// Deletes a group permanently, with all its entries. Group 0 cannot be deleted.
+  [[nodiscard]] Future<Outcome<void>> delete_group(GroupId group) const;
+
+  /// Returns the groups in order, each as its leader sees it, or else as another node does.
+  [[nodiscard]] Future<Outcome<std::vector<GroupState>>> groups() const;
+
+  /// Returns the nodes of the cluster, with those that were removed.
+  [[nodiscard]] Future<Outcome<std::vector<Member>>> members() const;
+
+  /// Promotes, removes, replaces or moves a node, and waits until all groups have made the change.
+  /// The session's time-out applies, not that of `change`.
+  ///
+  /// Errors    kTimeout: the change may go on. Repeat the call to wait longer.
+  [[nodiscard]] Future<Outcome<void>> change_members(MembersOptions change) const;
+
+  /// Hands the leadership of a group to `to`, or to the follower with the most entries. Returns the
+  /// new leader.
+  [[nodiscard]] Future<Outcome<NodeId>> transfer_leader(GroupId group, NodeId to = kNoNode) const;
 
   /// With SessionOptions::polled: returns a descriptor that is readable while poll() has work.
   /// Otherwise -1. Neither read nor close it.

@@ -1,12 +1,32 @@
 #include "engine/session/writer.h"
 
+#include <algorithm>
 #include <span>
 #include <utility>
 
 namespace sluice::session {
 
 using client::AppendOutcome;
+using client::Condition;
+using client::LastEntry;
 using client::Producer;
+
+namespace {
+
+/// Returns true if an entry was refused only because an earlier one ended the epoch.
+bool has_epoch_ended(Errc code) {
+  return code == Errc::kSequenceGap || code == Errc::kFenced || code == Errc::kUnknownProducer;
+}
+
+bool is_same_entry(const LastEntry& wanted, const LastEntry& found) {
+  return wanted.index == found.index && (wanted.term == Term(0) || wanted.term == found.term);
+}
+
+Condition condition_for(const LastEntry& last) {
+  return {Condition::Kind::kLastIs, last.index, last.term};
+}
+
+}  // namespace
 
 Writer::Writer(Calls& calls, GroupId group)
     : calls_(calls),
@@ -14,8 +34,31 @@ Writer::Writer(Calls& calls, GroupId group)
       producer_({.group = group, .timeout_ms = calls.timeout_ms()},
                 [&calls] { return calls.io().random(); }) {}
 
-void Writer::append(std::string data, Done<Index> done) {
-  waiting_.push_back({std::move(data), std::move(done), calls_.now_ms() + calls_.timeout_ms()});
+void Writer::append(std::string data, Done<Index> done, const client::EntryOptions& options) {
+  Pending entry{.data = std::move(data), .done = std::move(done), .options = options};
+  const auto& last = options.if_last;
+  if (last && (last->term != Term(0) || last->index == Index(0))) {
+    entry.condition = condition_for(*last);
+  }
+  add(std::move(entry));
+}
+
+void Writer::append_many(std::string data, std::vector<std::size_t> sizes,
+                         Done<std::vector<Index>> done) {
+  auto many = std::make_unique<Many>(Many{.sizes = std::move(sizes), .done = std::move(done)});
+  many->indexes.resize(many->sizes.size());
+  add({.data = std::move(data), .many = std::move(many)});
+}
+
+void Writer::add(Pending entry) {
+  entry.deadline_ms = calls_.now_ms() + calls_.timeout_ms();
+  entry.number = calls_made_++;
+  waiting_.push_back(std::move(entry));
+}
+
+bool Writer::has_finished(std::uint64_t count) const {
+  const List& oldest = sent_.empty() ? waiting_ : sent_;
+  return oldest.empty() || oldest.front().number >= count;
 }
 
 bool Writer::idle() const {
@@ -24,23 +67,24 @@ bool Writer::idle() const {
 
 void Writer::step() {
   if (producer_.state() == Producer::State::kOpen) {
-    while (!waiting_.empty()) {
+    while (!waiting_.empty() && prepare(waiting_.front())) {
       const auto entry = waiting_.begin();
       sent_.splice(sent_.end(), waiting_, entry);
-      const auto tag = Calls::tag<AppendOutcome>(
-          [this, entry](const AppendOutcome& outcome) { take(entry, outcome); });
-      producer_.append(calls_.client(), tag, std::as_bytes(std::span(entry->data)));
+      entry->many ? send_many(entry) : send(entry);
     }
     return;
   }
   // Entries expire only between two tries, so that they fail with the reason of the last one.
   if (!producer_.can_begin() && producer_.state() != Producer::State::kFailed) return;
   waiting_.splice(waiting_.begin(), sent_);
-  const Errc code = producer_.code() == Errc::kOk ? Errc::kUnreachable : producer_.code();
+  expire(producer_.code() == Errc::kOk ? Errc::kUnreachable : producer_.code());
+  if (!waiting_.empty() && calls_.now_ms() >= retry_at_ms_) begin();
+}
+
+void Writer::expire(Errc code) {
   while (!waiting_.empty() && waiting_.front().deadline_ms <= calls_.now_ms()) {
     finish(waiting_, waiting_.begin(), calls_.explain(group_, code));
   }
-  if (!waiting_.empty() && calls_.now_ms() >= retry_at_ms_) begin();
 }
 
 void Writer::begin() {
@@ -50,23 +94,122 @@ void Writer::begin() {
                     retry_at_ms_ = calls_.now_ms() + kRetryMs;
                     const auto failure = calls_.explain(group_, outcome.code);
                     if (failure.error().is_temporary()) return;
-                    for (Pending& entry : std::exchange(waiting_, {})) entry.done(failure);
+                    while (!waiting_.empty()) finish(waiting_, waiting_.begin(), failure);
                   }));
+}
+
+/// Returns true if the entry can be sent now. The leader compares index and term, so a condition
+/// without a term waits for the earlier entries, and then for the end of the log.
+bool Writer::prepare(Pending& entry) {
+  if (!entry.options.if_last || entry.condition.kind != Condition::Kind::kNone) return true;
+  if (!sent_.empty() || asks_end_) return false;
+  if (last_ && is_same_entry(*entry.options.if_last, *last_)) {
+    entry.condition = condition_for(*last_);
+    return true;
+  }
+  asks_end_ = true;
+  calls_.log_end(group_, [this](const client::LogEndOutcome& end) { on_end(end); });
+  return false;
+}
+
+void Writer::on_end(const client::LogEndOutcome& end) {
+  asks_end_ = false;
+  const auto entry = waiting_.begin();
+  if (end.code != Errc::kOk) {
+    finish(waiting_, entry, calls_.explain(group_, end.code));
+    return expire(end.code);
+  }
+  last_ = {end.data_index, end.data_term};
+  if (!is_same_entry(*entry->options.if_last, *last_)) finish(waiting_, entry, conflict(*entry));
+}
+
+void Writer::send(List::iterator entry) {
+  const auto tag = Calls::tag<AppendOutcome>(
+      [this, entry](const AppendOutcome& outcome) { take(entry, outcome); });
+  const auto data = std::as_bytes(std::span(entry->data));
+  const client::EntryOptions& options = entry->options;
+  if (options.records == 0) return producer_.append(calls_.client(), tag, data, entry->condition);
+  producer_.append_atomic(calls_.client(), tag, data, options.records, options.codec,
+                          entry->condition);
+}
+
+void Writer::send_many(List::iterator entry) {
+  Many& many = *entry->many;
+  const std::size_t first = std::exchange(many.appended, many.sizes.size());
+  many.open = many.sizes.size() - first;
+  auto rest = std::as_bytes(std::span(entry->data));
+  for (std::size_t at = 0; at < many.sizes.size(); rest = rest.subspan(many.sizes[at++])) {
+    if (at < first) continue;
+    const auto tag = Calls::tag<AppendOutcome>(
+        [this, entry, at](const AppendOutcome& outcome) { take_one_of_many(entry, at, outcome); });
+    producer_.append(calls_.client(), tag, rest.first(many.sizes[at]));
+  }
 }
 
 void Writer::take(List::iterator entry, const AppendOutcome& outcome) {
   producer_.take(outcome);
-  if (outcome.status == client::Status::kOk) return finish(sent_, entry, outcome.index);
+  if (outcome.status == client::Status::kOk) {
+    if (outcome.index != Index(0)) {
+      last_ = {outcome.index + (std::max(entry->options.records, 1u) - 1), outcome.term};
+    }
+    return finish(sent_, entry, outcome.index);
+  }
   const bool unknown = outcome.status == client::Status::kUnknown;
-  const bool epoch_ended = outcome.code == Errc::kSequenceGap || outcome.code == Errc::kFenced ||
-                           outcome.code == Errc::kUnknownProducer;
-  if (unknown || !epoch_ended) finish(sent_, entry, calls_.explain(group_, outcome.code, unknown));
+  if (!unknown && outcome.code == Errc::kConflict && entry->options.if_last) {
+    return take_conflict(entry, outcome);
+  }
+  if (unknown || !has_epoch_ended(outcome.code)) {
+    finish(sent_, entry, calls_.explain(group_, outcome.code, unknown));
+  }
+}
+
+/// The answer names a committed end. Unless that is beyond the wanted one, the obstacle may be an
+/// entry that never commits, or the leader may be outdated. Then prepare() asks a majority.
+void Writer::take_conflict(List::iterator entry, const AppendOutcome& outcome) {
+  if (outcome.index > entry->options.if_last->index) {
+    last_ = {outcome.index, outcome.term};
+    return finish(sent_, entry, conflict(*entry));
+  }
+  last_.reset();
+  entry->condition = {};
+}
+
+/// The log has no gaps, so the entries after a refused one are refused too.
+void Writer::take_one_of_many(List::iterator entry, std::size_t at, const AppendOutcome& outcome) {
+  producer_.take(outcome);
+  Many& many = *entry->many;
+  many.unknown |= outcome.status == client::Status::kUnknown;
+  if (outcome.status == client::Status::kOk) {
+    many.indexes[at] = outcome.index;
+  } else if (at < many.appended) {
+    many.appended = at;
+    many.code = outcome.code;
+  }
+  if (--many.open > 0) return;
+  if (many.appended == many.sizes.size()) return finish(sent_, entry, many.indexes.back());
+  if (many.unknown || !has_epoch_ended(many.code)) {
+    finish(sent_, entry, calls_.explain(group_, many.code, many.unknown));
+  }
+}
+
+std::unexpected<Error> Writer::conflict(const Pending& entry) const {
+  const auto text = [](const LastEntry& last) {
+    const std::string index = std::to_string(last.index.value());
+    return last.term == Term(0) ? index : index + " of term " + std::to_string(last.term.value());
+  };
+  return refusal(Errc::kConflict, name_of(group_) + ": the last entry is " + text(*last_) +
+                                      ", not " + text(*entry.options.if_last));
 }
 
 void Writer::finish(List& list, List::iterator entry, Outcome<Index> outcome) {
   Done<Index> done = std::move(entry->done);
+  const std::unique_ptr<Many> many = std::move(entry->many);
   list.erase(entry);
-  done(std::move(outcome));
+  if (!many) return done(std::move(outcome));
+  if (outcome) return many->done(std::move(many->indexes));
+  many->indexes.resize(many->appended);
+  outcome.error().appended = std::move(many->indexes);
+  many->done(std::unexpected(std::move(outcome.error())));
 }
 
 }  // namespace sluice::session

@@ -41,6 +41,56 @@ TEST_F(SessionTest, AnEntryThatFailsStopsNoOther) {
   EXPECT_EQ(nodes_->read_all(0).size(), 2u);
 }
 
+TEST_F(SessionTest, CallsWithManyEntriesLandOnceAndInOrderWhileTheLeaderStops) {
+  nodes_.emplace(Nodes::Options{.nodes = 3});
+  const Session session = open();
+  const std::size_t leader = leader_of(*nodes_);
+  std::vector<Future<Outcome<std::vector<Index>>>> sent;
+  Texts texts;
+  for (int call = 0; call < 40; ++call) {
+    std::string data;
+    std::vector<std::size_t> sizes;
+    for (int i = 0; i < 100; ++i) {
+      data += texts.emplace_back(std::to_string(texts.size()));
+      sizes.push_back(texts.back().size());
+    }
+    sent.push_back(session.append_many(kLog, bytes_of(data), sizes));
+    if (call == 5) session.flush().get().value();
+    if (call == 20) nodes_->stop(leader);
+  }
+  session.flush().get().value();
+  std::map<std::uint64_t, std::string> acknowledged;
+  for (auto& future : sent) {
+    ASSERT_TRUE(future.ready());
+    for (const Index index : value_of(std::move(future))) {
+      ASSERT_TRUE(acknowledged.empty() || acknowledged.rbegin()->first < index.value());
+      const std::string& text = texts[acknowledged.size()];
+      acknowledged[index.value()] = text;
+    }
+  }
+  std::map<std::uint64_t, std::string> found;
+  for (Batch batch; !(batch = value_of(session.read(kLog, batch.offset.next))).entries.empty();) {
+    for (const Entry& entry : batch.entries) {
+      if (!entry.data.empty()) found[entry.index.value()] = entry.text();
+    }
+  }
+  EXPECT_EQ(found, acknowledged);
+  const std::size_t wrong[] = {2, ~std::size_t{0}};
+  EXPECT_EQ(error_of(session.append_many(kLog, bytes_of("a"), wrong)).code, Errc::kInvalidRequest);
+}
+
+TEST_F(SessionTest, AFullSessionMakesAppendsWaitAndTakesOtherCalls) {
+  const Session session = open(
+      {.client = {.inflight_bytes_max = 1}, .timeout_ms = 60'000, .when_full = WhenFull::kWait});
+  auto before = session.append(kLog, "first");
+  for (int i = 0; i < 20; ++i) {
+    auto next = session.append(kLog, "next");
+    EXPECT_EQ(error_of(session.end(kLog)).message, "");
+    ASSERT_TRUE(before.ready());
+    EXPECT_EQ(error_of(std::exchange(before, std::move(next))).message, "");
+  }
+}
+
 TEST_F(SessionTest, EntriesOfEachThreadLandOnceAndInOrderWhileTheLeaderStops) {
   nodes_.emplace(Nodes::Options{.nodes = 3});
   const Session session = open();

@@ -1,0 +1,24 @@
+// Member: moves the position in a log.
+#include <utility>
+
+#include "engine/session/member.h"
+
+namespace sluice::session {
+
+void Member::seek(GroupId group, Index to, Done<void> done) {
+  if (ended_) return done(std::unexpected(*ended_));
+  const auto found = owned_.find(group);
+  if (found == owned_.end() || found->second.leaves_since_ms || found->second.released) {
+    return done(
+        refusal(Errc::kFenced, name_of(group) + " is not a log that this consumer owns now"));
+  }
+  const Offset place{group, to, found->second.feed.token()};
+  owned_.erase(found);
+  seek_options_.from = to;
+  owned_.try_emplace(group, calls_, seek_options_, place);
+  // So every call of next() from before has entries of the old position, or none.
+  if (next_) answer(Batch());
+  done({});
+}
+
+}  // namespace sluice::session
