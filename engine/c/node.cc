@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "engine/c/boundary.h"
+#include "engine/c/join.h"
 
 using namespace sluice;
 using namespace sluice::c;
@@ -34,6 +35,22 @@ bool parse_value(std::string_view text, FsyncPolicy& policy) {
   return parsed.has_value();
 }
 
+bool parse_value(std::string_view text, IoBackend& backend) {
+  backend = text == "epoll"   ? IoBackend::kEpoll
+            : text == "uring" ? IoBackend::kUring
+                              : IoBackend::kAuto;
+  return backend != IoBackend::kAuto || text == "auto";
+}
+
+bool parse_value(std::string_view text, std::vector<NodeId>& nodes) {
+  for (const std::string& item : split_list(std::string(text).c_str())) {
+    std::uint32_t number = 0;
+    if (!parse_value(item, number)) return false;
+    nodes.emplace_back(number);
+  }
+  return true;
+}
+
 template <auto Field>
 bool set_field(Config& config, std::string_view text) {
   return parse_value(text, config.*Field);
@@ -44,6 +61,8 @@ struct Setting {
   bool (*set)(Config&, std::string_view);
 };
 
+/// The fields of Config that sluice_node_options does not have. tests/library looks for missing
+/// ones.
 constexpr Setting kSettings[] = {
     {"accept_data_loss", set_field<&Config::accept_data_loss>},
     {"audit_bytes_max", set_field<&Config::audit_bytes_max>},
@@ -60,18 +79,23 @@ constexpr Setting kSettings[] = {
     {"fsync", set_field<&Config::fsync>},
     {"heartbeat_ms", set_field<&Config::heartbeat_ms>},
     {"inflight_bytes_max", set_field<&Config::inflight_bytes_max>},
+    {"io_backend", set_field<&Config::io_backend>},
     {"pin", set_field<&Config::pin>},
     {"producers_max", set_field<&Config::producers_max>},
     {"program", set_field<&Config::program>},
     {"raise_open_files", set_field<&Config::raise_open_files>},
+    {"recover_alone", set_field<&Config::recover_alone>},
     {"retain_age_ns", set_field<&Config::retain_age_ns>},
     {"retain_bytes", set_field<&Config::retain_bytes>},
+    {"salvage", set_field<&Config::salvage>},
+    {"scrub_period_ns", set_field<&Config::scrub_period_ns>},
     {"segment_bytes", set_field<&Config::segment_bytes>},
     {"send_queue_bytes_max", set_field<&Config::send_queue_bytes_max>},
     {"shards", set_field<&Config::shards>},
     {"spread_leaders", set_field<&Config::spread_leaders>},
     {"tail_bytes", set_field<&Config::tail_bytes>},
     {"tick_ms", set_field<&Config::tick_ms>},
+    {"trusted_again", set_field<&Config::trusted_again>},
     {"uncommitted_bytes_max", set_field<&Config::uncommitted_bytes_max>},
     {"writes_inflight_max", set_field<&Config::writes_inflight_max>},
 };
@@ -111,6 +135,11 @@ Config config_of(const sluice_node_options& from) {
       call(user, static_cast<int>(notice.level), notice.line().c_str());
     };
   }
+  if (from.start_stopped != nullptr) {
+    config.start_stopped = [call = from.start_stopped, user = from.user] {
+      return call(user) != 0;
+    };
+  }
   return config;
 }
 
@@ -119,7 +148,12 @@ Config config_of(const sluice_node_options& from) {
 int sluice_node_start(const sluice_node_options* options, sluice_node** node) {
   return guarded([&] {
     given(node) = nullptr;
-    const Config config = config_of(versioned(options));
+    const sluice_node_options from = versioned(options);
+    Config config = config_of(from);
+    require(from.join != nullptr || from.address == nullptr, "`address` is only for `join`");
+    if (from.join != nullptr) {
+      join_cluster(config, split_list(from.join), from.address ? from.address : config.listen);
+    }
     auto engine = Engine::start(config);
     if (!engine) {
       throw Failure(config.problem().empty() ? Errc::kIo : Errc::kInvalidRequest, engine.error());
@@ -130,6 +164,10 @@ int sluice_node_start(const sluice_node_options* options, sluice_node** node) {
 
 uint16_t sluice_node_port(const sluice_node* node) {
   return node == nullptr ? uint16_t{0} : node->engine->port();
+}
+
+uint32_t sluice_node_id(const sluice_node* node) {
+  return node == nullptr ? 0 : node->engine->node().value();
 }
 
 void sluice_node_stop(sluice_node* node) {

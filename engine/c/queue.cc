@@ -1,5 +1,7 @@
 #include "engine/c/queue.h"
 
+#include <algorithm>
+#include <array>
 #include <limits>
 
 namespace sluice::c {
@@ -16,6 +18,14 @@ void Event::fail(const client::Error& error) {
   temporary = error.is_temporary();
   text = error.message;
   message = text.c_str();
+  set_indexes(error.appended);
+}
+
+void Event::set_indexes(std::span<const Index> all) {
+  index_list.reserve(all.size());
+  for (const Index each : all) index_list.push_back(each.value());
+  indexes = index_list.data();
+  index_count = index_list.size();
 }
 
 void Queue::reserve() {
@@ -78,6 +88,23 @@ int sluice_queue_descriptor(const sluice_queue* queue) {
 size_t sluice_poll(sluice_queue* queue, sluice_event** events, size_t count_max, uint32_t wait_ms) {
   if (queue == nullptr || events == nullptr) return 0;
   return queue->queue->poll({events, count_max}, wait_ms);
+}
+
+size_t sluice_poll_results(sluice_queue* queue, sluice_result* results, size_t count_max,
+                           uint32_t wait_ms) {
+  if (results == nullptr) return 0;
+  std::array<sluice_event*, 256> events;
+  std::size_t count = 0;
+  for (std::size_t taken = events.size(); taken == events.size() && count < count_max;) {
+    taken = sluice_poll(queue, events.data(), std::min(events.size(), count_max - count),
+                        count == 0 ? wait_ms : 0);
+    for (sluice_event* const event : std::span(events).first(taken)) {
+      const bool is_plain = static_cast<Event*>(event)->has_only_index;
+      results[count++] = {event->tag, event->index, is_plain ? nullptr : event};
+      if (is_plain) sluice_event_free(event);
+    }
+  }
+  return count;
 }
 
 void sluice_event_free(sluice_event* event) { delete static_cast<Event*>(event); }

@@ -22,11 +22,16 @@ namespace sluice::c {
 struct Event : sluice_event {
   explicit Event(std::uint64_t of_tag);
   void fail(const client::Error& error);
+  void set_indexes(std::span<const Index> all);
 
   std::string text;
   std::vector<sluice_entry> entry_list;
   std::vector<sluice_offset> offset_list;
+  std::vector<std::uint64_t> index_list;
+  std::vector<sluice_group> group_list;
+  std::vector<sluice_member> member_list;
   std::shared_ptr<const void> memory;
+  bool has_only_index = false;  // see sluice_result
 };
 
 class Queue : public std::enable_shared_from_this<Queue> {
@@ -50,7 +55,7 @@ class Queue : public std::enable_shared_from_this<Queue> {
       }
       fill(*event, future.get());
       // The caller must know at once, or its next request would overtake this one.
-      if (event->code == SLUICE_OVERLOADED && !event->unknown) {
+      if (event->code == SLUICE_OVERLOADED && !event->unknown && event->index_count == 0) {
         throw Failure(Errc::kOverloaded, event->text);
       }
       push(std::move(event));

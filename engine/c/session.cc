@@ -1,17 +1,10 @@
 // Sessions and consumers of sluice.h.
-#include "engine/session/session.h"
+#include "engine/c/session.h"
 
 #include <type_traits>
 
-#include "engine/c/queue.h"
-
 using namespace sluice;
 using namespace sluice::c;
-
-struct sluice_session {
-  std::shared_ptr<Queue> queue;
-  client::Session object;
-};
 
 struct sluice_consumer {
   std::shared_ptr<Queue> queue;
@@ -30,7 +23,7 @@ sluice_offset offset_of(const client::Offset& offset) {
 }
 sluice_offset offset_of(GroupId group) { return {0, 0, group.value()}; }
 
-void describe(Event& event, Index index) { event.index = index.value(); }
+void describe(Event& event, Index index) { set_only_index(event, index.value()); }
 
 void describe(Event& event, const client::Batch& batch) {
   event.entry_list.reserve(batch.entries.size());
@@ -96,11 +89,11 @@ int sluice_session_open(const sluice_session_options* options, sluice_queue* que
     set_unless_zero(to.client.batch_bytes_max, from.batch_bytes_max);
     set_unless_zero(to.client.inflight_bytes_max, from.inflight_bytes_max);
     set_unless_zero(to.timeout_ms, from.timeout_ms);
-    static_assert(Codec{SLUICE_CODEC_LZ4} == Codec::kLz4 &&
-                  Codec{SLUICE_CODEC_ZSTD} == Codec::kZstd);
-    require(from.compression <= SLUICE_CODEC_ZSTD,
-            "this version of libsluice does not know the codec");
-    to.client.compression = static_cast<Codec>(from.compression);
+    to.client.compression = codec_of(from.compression);
+    static_assert(client::WhenFull{SLUICE_FULL_WAIT} == client::WhenFull::kWait);
+    require(from.when_full <= SLUICE_FULL_WAIT, "when_full is none of SLUICE_FULL_...");
+    to.when_full = static_cast<client::WhenFull>(from.when_full);
+    to.linger_us = from.linger_us;
     if (from.has_offsets_group != 0) to.offsets_group = GroupId(from.offsets_group);
     const auto events = given(queue).queue;
     const auto opened = client::Session::open(std::move(to));
@@ -173,6 +166,11 @@ int sluice_consumer_commit(sluice_consumer* consumer, uint64_t tag, const sluice
 
 int sluice_consumer_logs(sluice_consumer* consumer, uint64_t tag) {
   return request(consumer, tag, [&] { return consumer->object.logs(); });
+}
+
+int sluice_consumer_seek(sluice_consumer* consumer, uint64_t tag, uint32_t group, uint64_t index) {
+  return request(consumer, tag,
+                 [&] { return consumer->object.seek(GroupId(group), Index(index)); });
 }
 
 void sluice_consumer_free(sluice_consumer* consumer) { delete consumer; }

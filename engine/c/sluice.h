@@ -1,7 +1,7 @@
 /* Sluice for C99, and for every language that can call C.
  *
- * A request takes a tag of your choice and does not block. If it returns 0, one event with this tag
- * comes to the queue. Otherwise none comes.
+ * A request takes a tag of your choice and does not block, except with SLUICE_FULL_WAIT. If it
+ * returns 0, one event with this tag comes to the queue. Otherwise none comes.
  *
  * A function that returns int returns 0 or a code, unless it says otherwise. sluice_last_error()
  * has the reason.
@@ -59,7 +59,7 @@ const char* sluice_last_error(void);
 
 /* --- events ---------------------------------------------------------------------------------- */
 
-/* These two stand in arrays, so they never grow. */
+/* These four stand in arrays, so they never grow. */
 typedef struct sluice_entry {
   uint64_t index;
   uint64_t term;
@@ -81,6 +81,22 @@ typedef struct sluice_offset {
   uint32_t group;
 } sluice_offset;
 
+typedef struct sluice_group {
+  uint32_t group;
+  uint32_t leader; /* 0: none */
+  uint64_t first;  /* the first index that is kept */
+  uint64_t end;    /* the index after the committed entries */
+  uint64_t size_bytes;
+} sluice_group;
+
+enum { SLUICE_VOTER = 1, SLUICE_LEARNER, SLUICE_REMOVED };
+
+typedef struct sluice_member {
+  uint32_t node;
+  uint32_t state;      /* SLUICE_VOTER, ... */
+  const char* address; /* "host:port" */
+} sluice_member;
+
 /* The outcome of a request. Each request names the fields that it sets; the others are zero. All
  * pointers are valid until sluice_event_free(). */
 typedef struct sluice_event {
@@ -91,7 +107,7 @@ typedef struct sluice_event {
   uint16_t temporary;  /* with a code: the same request can succeed later */
   const char* message; /* with a code: the reason; otherwise "" */
   uint64_t index;
-  const sluice_entry* entries;
+  const sluice_entry* entries; /* the data of each one begins where that of the previous one ends */
   size_t entry_count;
   sluice_offset offset; /* behind the entries */
   uint64_t skipped;     /* deleted indexes before the entries */
@@ -99,6 +115,13 @@ typedef struct sluice_event {
   size_t offset_count;
   const void* reply;
   size_t reply_size;
+  uint64_t term; /* this and the fields below since 0.3.0 */
+  const uint64_t* indexes;
+  size_t index_count;
+  const sluice_group* groups;
+  size_t group_count;
+  const sluice_member* members;
+  size_t member_count;
 } sluice_event;
 
 /* Collects the events of any number of sessions and replicas. */
@@ -113,6 +136,18 @@ int sluice_queue_descriptor(const sluice_queue* queue);
  * It can return 0 earlier, for example after a signal. */
 size_t sluice_poll(sluice_queue* queue, sluice_event** events, size_t count_max, uint32_t wait_ms);
 void sluice_event_free(sluice_event* event);
+
+/* It never grows. */
+typedef struct sluice_result {
+  uint64_t tag;
+  uint64_t index;
+  sluice_event* event; /* NULL: a session's request has succeeded, and `index` is all it sets */
+} sluice_result;
+
+/* Like sluice_poll(), for languages in which each call of C is slow: a successful append leaves no
+ * event to read and free. Since 0.3.0. */
+size_t sluice_poll_results(sluice_queue* queue, sluice_result* results, size_t count_max,
+                           uint32_t wait_ms);
 void sluice_queue_free(sluice_queue* queue);
 
 /* --- sessions (session.h) -------------------------------------------------------------------- */
@@ -120,6 +155,13 @@ void sluice_queue_free(sluice_queue* queue);
 typedef struct sluice_session sluice_session;
 
 enum { SLUICE_CODEC_NONE, SLUICE_CODEC_LZ4, SLUICE_CODEC_ZSTD };
+
+/* What a request does while its session holds inflight_bytes_max. */
+enum {
+  SLUICE_FULL_REFUSE,         /* it returns SLUICE_OVERLOADED */
+  SLUICE_FULL_REFUSE_APPENDS, /* only an append does; see sluice_room() */
+  SLUICE_FULL_WAIT            /* an append blocks until there is room; a full queue still refuses */
+};
 
 typedef struct sluice_session_options {
   size_t size;
@@ -136,6 +178,8 @@ typedef struct sluice_session_options {
   uint64_t compression; /* SLUICE_CODEC_...; since 0.3.0 */
   /* Its first line is the password. Each new connection reads it again. Since 0.3.0. */
   const char* password_file;
+  uint32_t when_full; /* SLUICE_FULL_...; this and the next one since 0.3.0 */
+  uint32_t linger_us;
 } sluice_session_options;
 
 int sluice_session_open(const sluice_session_options* options, sluice_queue* queue,
@@ -156,6 +200,51 @@ int sluice_trim(sluice_session* session, uint64_t tag, uint32_t group, uint64_t 
 /* Event: offsets. */
 int sluice_offsets(sluice_session* session, uint64_t tag, const char* name);
 int sluice_forget(sluice_session* session, uint64_t tag, const char* name);
+
+/* --- more appends (session.h), since 0.3.0 --------------------------------------------------- */
+
+typedef struct sluice_append_options {
+  size_t size;
+  /* Not 0: appends only if the last entry with data is at `last_index` (0: there is none), and has
+   * `last_term` (0: any). Otherwise the event has SLUICE_CONFLICT. */
+  uint64_t if_last;
+  uint64_t last_index;
+  uint64_t last_term;
+  uint32_t records; /* not 0: the data is an atomic batch of so many records */
+  uint32_t codec;   /* of an atomic batch, for its readers */
+} sluice_append_options;
+
+/* Event: index. */
+int sluice_append_with(sluice_session* session, uint64_t tag, uint32_t group, const void* data,
+                       size_t size, const sluice_append_options* options);
+/* Appends `count` entries, which lie in `data` one after the other. Event: indexes. With a code, it
+ * has the indexes of the entries before the one that failed, and `unknown` is about the others. */
+int sluice_append_many(sluice_session* session, uint64_t tag, uint32_t group, const void* data,
+                       const size_t* sizes, size_t count);
+/* The event comes after those of all earlier appends. A full session takes this request. */
+int sluice_flush(sluice_session* session, uint64_t tag);
+/* The event comes when the session is not full. */
+int sluice_room(sluice_session* session, uint64_t tag);
+/* Event: index and term, of the last entry with data. */
+int sluice_last(sluice_session* session, uint64_t tag, uint32_t group);
+
+/* --- groups, members and leaders (session.h), since 0.3.0 ------------------------------------ */
+
+/* Event: index, the number of the first new group. */
+int sluice_groups_create(sluice_session* session, uint64_t tag, uint32_t count);
+int sluice_group_delete(sluice_session* session, uint64_t tag, uint32_t group);
+/* Event: groups. */
+int sluice_groups(sluice_session* session, uint64_t tag);
+/* Event: members. */
+int sluice_members(sluice_session* session, uint64_t tag);
+/* The event of these four comes when all groups have made the change. After SLUICE_TIMEOUT, repeat
+ * the request to wait longer. */
+int sluice_member_promote(sluice_session* session, uint64_t tag, uint32_t node);
+int sluice_member_remove(sluice_session* session, uint64_t tag, uint32_t node);
+int sluice_member_replace(sluice_session* session, uint64_t tag, uint32_t node, uint32_t by);
+int sluice_member_move(sluice_session* session, uint64_t tag, uint32_t node, const char* address);
+/* `to` 0: the follower with the most entries. Event: index, the number of the new leader. */
+int sluice_leader_transfer(sluice_session* session, uint64_t tag, uint32_t group, uint32_t to);
 
 /* --- consumers (consumer.h) ------------------------------------------------------------------ */
 
@@ -187,6 +276,9 @@ int sluice_consumer_next(sluice_consumer* consumer, uint64_t tag, uint32_t wait_
 int sluice_consumer_commit(sluice_consumer* consumer, uint64_t tag, const sluice_offset* offset);
 /* Event: offsets, of which only `group` is set. */
 int sluice_consumer_logs(sluice_consumer* consumer, uint64_t tag);
+/* Continues a log that the consumer owns at `index`. A sluice_consumer_next() from before has
+ * entries of the old position, or none. Since 0.3.0. */
+int sluice_consumer_seek(sluice_consumer* consumer, uint64_t tag, uint32_t group, uint64_t index);
 void sluice_consumer_free(sluice_consumer* consumer);
 
 /* --- a node in this process (engine.h, config.h) --------------------------------------------- */
@@ -202,17 +294,25 @@ typedef struct sluice_node_options {
   uint32_t node_id;
   uint32_t groups;
   /* Other fields of sluice::Config, and then NULL: "shards=2", "fsync=never", "pin=0",
-   * "tls_dir=/etc/sluice". */
+   * "tls_dir=/etc/sluice", "io_backend=epoll". */
   const char* const* settings;
   /* Gets the lines for the operator, on a thread of the node, until the node and its replicas are
    * freed. `level` is 0 to 3: debug, info, warning, error. */
   void (*on_notice)(void* user, int level, const char* line);
   void* user;
+  /* The fields below since 0.3.0. Instead of `peers`: "host:port,host:port" of a running cluster.
+   * The node gets its number there, and begins as a learner. Later starts ask nobody. */
+  const char* join;
+  const char* address; /* with `join`: where the others reach this node; NULL: at `listen` */
+  /* Threads of the node call it during the start, also concurrently. Not 0: the start fails soon.
+   */
+  int (*start_stopped)(void* user);
 } sluice_node_options;
 
 /* Blocks until the log is recovered. */
 int sluice_node_start(const sluice_node_options* options, sluice_node** node);
 uint16_t sluice_node_port(const sluice_node* node);
+uint32_t sluice_node_id(const sluice_node* node); /* since 0.3.0 */
 /* Asks the node and its replicas to stop. */
 void sluice_node_stop(sluice_node* node);
 /* Blocks until the node has stopped. SLUICE_IO: it stopped by itself. One thread at a time. */

@@ -11,8 +11,9 @@ from .machine import Digest, Frozen, Position, StateMachine
 from .node import Node
 from .replica import Replica, ReplicaStatus
 from .session import Consumer, Session
-from .values import Batch, Closed, Entry, Error, Fenced, Offset, Overloaded, Reply, Trimmed
+from .values import Batch, Closed, Conflict, Entry, Error, Fenced, Group, Member, Offset, Overloaded, Reply, Trimmed
 
 __version__: str = _lib.sluice_version().decode()
-__all__ = ["Batch", "Closed", "Consumer", "Digest", "Entry", "Error", "Fenced", "Frozen", "Node", "Offset",
-           "Overloaded", "Position", "Replica", "ReplicaStatus", "Reply", "Session", "StateMachine", "Trimmed"]
+__all__ = ["Batch", "Closed", "Conflict", "Consumer", "Digest", "Entry", "Error", "Fenced", "Frozen", "Group", "Member",
+           "Node", "Offset", "Overloaded", "Position", "Replica", "ReplicaStatus", "Reply", "Session", "StateMachine",
+           "Trimmed"]

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import ctypes
 import os
+import sysconfig
 from ctypes import CFUNCTYPE, POINTER, Structure, c_char, c_char_p, c_int, c_int32, c_size_t, c_void_p
 from ctypes import c_uint16 as u16
 from ctypes import c_uint32 as u32
@@ -13,6 +14,7 @@ from typing import Any
 
 FOREVER = 2**32 - 1
 SHARED, START_AT_END, SKIP_TRIMMED = 1, 2, 4
+FULL_REFUSE, FULL_REFUSE_APPENDS = 0, 1
 
 
 class Versioned(Structure):
@@ -30,18 +32,37 @@ class Offset(Structure):
     _fields_ = [("next", u64), ("token", u64), ("group", u32)]
 
 
+class Group(Structure):
+    _fields_ = [("group", u32), ("leader", u32), ("first", u64), ("end", u64), ("size_bytes", u64)]
+
+
+class Member(Structure):
+    _fields_ = [("node", u32), ("state", u32), ("address", c_char_p)]
+
+
 class Event(Structure):
     _fields_ = [("size", c_size_t), ("tag", u64), ("code", c_int32), ("unknown", u16), ("temporary", u16),
                 ("message", c_char_p), ("index", u64), ("entries", POINTER(Entry)), ("entry_count", c_size_t),
                 ("offset", Offset), ("skipped", u64), ("offsets", POINTER(Offset)), ("offset_count", c_size_t),
-                ("reply", c_void_p), ("reply_size", c_size_t)]
+                ("reply", c_void_p), ("reply_size", c_size_t),
+                ("term", u64), ("indexes", POINTER(u64)), ("index_count", c_size_t), ("groups", POINTER(Group)),
+                ("group_count", c_size_t), ("members", POINTER(Member)), ("member_count", c_size_t)]
+
+
+class Result(Structure):
+    _fields_ = [("tag", u64), ("index", u64), ("event", POINTER(Event))]
 
 
 class SessionOptions(Versioned):
     _fields_ = [("size", c_size_t), ("nodes", c_char_p), ("cluster_name", c_char_p), ("tls_dir", c_char_p),
                 ("user", c_char_p), ("password", c_char_p), ("has_offsets_group", u32), ("offsets_group", u32),
                 ("timeout_ms", u32), ("batch_bytes_max", u32), ("inflight_bytes_max", u64), ("compression", u64),
-                ("password_file", c_char_p)]
+                ("password_file", c_char_p), ("when_full", u32), ("linger_us", u32)]
+
+
+class AppendOptions(Versioned):
+    _fields_ = [("size", c_size_t), ("if_last", u64), ("last_index", u64), ("last_term", u64), ("records", u32),
+                ("codec", u32)]
 
 
 class ConsumerOptions(Versioned):
@@ -51,13 +72,15 @@ class ConsumerOptions(Versioned):
 
 
 OnNotice = CFUNCTYPE(None, c_void_p, c_int, c_char_p)
+StartStopped = CFUNCTYPE(c_int, c_void_p)
 Look = CFUNCTYPE(None, c_void_p, c_void_p)
 
 
 class NodeOptions(Versioned):
     _fields_ = [("size", c_size_t), ("cluster_name", c_char_p), ("data_dir", c_char_p), ("listen", c_char_p),
                 ("peers", c_char_p), ("node_id", u32), ("groups", u32), ("settings", POINTER(c_char_p)),
-                ("on_notice", OnNotice), ("user", c_void_p)]
+                ("on_notice", OnNotice), ("user", c_void_p), ("join", c_char_p), ("address", c_char_p),
+                ("start_stopped", StartStopped)]
 
 
 class Position(Structure):
@@ -106,6 +129,7 @@ FUNCTIONS: dict[str, tuple[Any, ...]] = {
     "queue_new": (c_int, c_size_t, OUT),
     "queue_descriptor": (c_int, c_void_p),
     "poll": (c_size_t, c_void_p, POINTER(POINTER(Event)), c_size_t, u32),
+    "poll_results": (c_size_t, c_void_p, POINTER(Result), c_size_t, u32),
     "event_free": (None, POINTER(Event)),
     "session_open": (c_int, POINTER(SessionOptions), c_void_p, OUT),
     "session_free": (None, c_void_p),
@@ -115,13 +139,29 @@ FUNCTIONS: dict[str, tuple[Any, ...]] = {
     "trim": (*REQUEST, u32, u64),
     "offsets": (*REQUEST, c_char_p),
     "forget": (*REQUEST, c_char_p),
+    "append_with": (*REQUEST, u32, c_char_p, c_size_t, POINTER(AppendOptions)),
+    "append_many": (*REQUEST, u32, c_char_p, c_char_p, c_size_t),
+    "flush": REQUEST,
+    "room": REQUEST,
+    "last": (*REQUEST, u32),
+    "groups_create": (*REQUEST, u32),
+    "group_delete": (*REQUEST, u32),
+    "groups": REQUEST,
+    "members": REQUEST,
+    "member_promote": (*REQUEST, u32),
+    "member_remove": (*REQUEST, u32),
+    "member_replace": (*REQUEST, u32, u32),
+    "member_move": (*REQUEST, u32, c_char_p),
+    "leader_transfer": (*REQUEST, u32, u32),
     "consumer_open": (c_int, c_void_p, POINTER(ConsumerOptions), OUT),
     "consumer_next": (*REQUEST, u32),
     "consumer_commit": (*REQUEST, POINTER(Offset)),
     "consumer_logs": REQUEST,
+    "consumer_seek": (*REQUEST, u32, u64),
     "consumer_free": (None, c_void_p),
     "node_start": (c_int, POINTER(NodeOptions), OUT),
     "node_port": (u16, c_void_p),
+    "node_id": (u32, c_void_p),
     "node_stop": (None, c_void_p),
     "node_wait": (c_int, c_void_p),
     "node_free": (None, c_void_p),
@@ -139,10 +179,19 @@ FUNCTIONS: dict[str, tuple[Any, ...]] = {
 }
 
 
-def load() -> ctypes.CDLL:
-    own = Path(__file__).with_name("libsluice.so.0")
+def library_path() -> str:
+    """pip puts the library into the package, and `cmake --install` into the same prefix. Else the loader searches."""
+    name, package = "libsluice.so.0", Path(__file__).resolve().parent
+    folders = [package]
+    if package.parent.name in ("dist-packages", "site-packages") and len(package.parents) > 3:
+        prefix = package.parents[3]  # of lib/python3.11/site-packages/sluice
+        folders += [prefix / "lib" / (sysconfig.get_config_var("MULTIARCH") or ""), prefix / "lib64", prefix / "lib"]
+    return next((str(folder / name) for folder in folders if (folder / name).exists()), name)
+
+
+def load(kind: type[ctypes.CDLL]) -> ctypes.CDLL:
     try:
-        library = ctypes.CDLL(os.environ.get("SLUICE_LIBRARY") or (str(own) if own.exists() else own.name))
+        library = kind(os.environ.get("SLUICE_LIBRARY") or library_path())
     except OSError as error:
         raise ImportError(f"{error}: install the package with pip, or set SLUICE_LIBRARY") from None
     for name, (result, *arguments) in FUNCTIONS.items():
@@ -151,4 +200,7 @@ def load() -> ctypes.CDLL:
     return library
 
 
-lib = load()
+lib = load(ctypes.CDLL)
+# These calls keep the interpreter's lock, so use them only where C does not wait. A busy thread that gives the lock
+# away for each entry pays for two thread switches.
+quick = load(ctypes.PyDLL)

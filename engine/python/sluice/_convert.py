@@ -3,18 +3,26 @@
 from __future__ import annotations
 
 import ctypes
+import io
+import itertools
 import math
 import operator
 import os
+import struct
+from collections.abc import Iterable
 from typing import Any, Union
 
 from . import _abi
 from ._abi import lib
-from .values import Batch, Closed, Data, Entry, Error, Fenced, Offset, Overloaded, Trimmed
+from .values import RECORD_SIZE, Batch, Closed, Conflict, Data, Entry, Error, Fenced, Group, Member, Offset
+from .values import Overloaded, Trimmed
 
 Path = Union[str, "os.PathLike[str]"]
 ERRORS: dict[str, type[Error]] = {"fenced": Fenced, "trimmed": Trimmed, "overloaded": Overloaded,
-                                  "shutting_down": Closed}
+                                  "shutting_down": Closed, "conflict": Conflict}
+ENTRY = struct.Struct("QQQPNIIQQI12x")  # sluice_entry
+READ_ENTRY = struct.Struct(f"QQQ{struct.calcsize('P')}xNII32x")  # without the address and the producer
+assert ENTRY.size == READ_ENTRY.size == ctypes.sizeof(_abi.Entry)
 
 
 def number(name: str, value: int, bits: int, least: int = 0) -> int:
@@ -44,6 +52,24 @@ def sized(data: Data) -> tuple[bytes, int]:
     return data, len(data)
 
 
+def pieces_of(name: str, items: Iterable[Data]) -> list[bytes]:
+    if isinstance(items, (bytes, bytearray, memoryview, str)):
+        raise TypeError(f"{name} must be a list of bytes or str, not one {type(items).__name__}")
+    return [item if type(item) is bytes else sized(item)[0] for item in items]
+
+
+def packed(entries: Iterable[Data]) -> tuple[bytes, bytes, int]:
+    """Returns the last three arguments of sluice_append_many()."""
+    pieces = pieces_of("entries", entries)
+    return b"".join(pieces), struct.pack(f"{len(pieces)}N", *map(len, pieces)), len(pieces)
+
+
+def atomic_batch(records: Iterable[Data]) -> tuple[bytes, int]:
+    """Returns what Entry.split() reads, and the number of records."""
+    pieces = pieces_of("records", records)
+    return b"".join([part for piece in pieces for part in (RECORD_SIZE.pack(len(piece)), piece)]), len(pieces)
+
+
 def error_of(code: int, message: bytes, unknown: bool = False, temporary: bool = False) -> Error:
     name = lib.sluice_code_name(code).decode()
     return ERRORS.get(name, Error)(message.decode(errors="replace"), name, unknown, temporary or name == "overloaded")
@@ -54,9 +80,41 @@ def check(code: int) -> None:
         raise error_of(code, lib.sluice_last_error())
 
 
+class OpenEntry(Entry):
+    """An Entry while it is filled. The constructor of a frozen dataclass costs more than all the rest of a read."""
+
+    __slots__ = ()
+    __init__, __setattr__, __delattr__ = object.__init__, object.__setattr__, object.__delattr__  # type: ignore
+
+
+def open_entries(count: int) -> list[Any]:
+    return list(itertools.starmap(OpenEntry, itertools.repeat((), count)))
+
+
 def entries_of(array: Any, count: int) -> list[Entry]:
-    return [Entry(e.index, ctypes.string_at(e.data, e.size), e.term, e.time_ns, e.records, e.codec,
-                  e.producer, e.sequence, e.epoch) for e in array[:count]]
+    """Converts the entries of a state machine."""
+    entries = open_entries(count)
+    for e, row in zip(entries, ENTRY.iter_unpack(ctypes.string_at(array, count * ENTRY.size))):
+        e.index, e.term, e.time_ns, address, size, e.records, e.codec, e.producer, e.sequence, e.epoch = row
+        e.data = ctypes.string_at(address, size)
+        e.__class__ = Entry
+    return entries
+
+
+def read_entries_of(array: Any, count: int) -> list[Entry]:
+    """Converts the entries of an event. Their data is in one piece, so no entry needs a call of C."""
+    if count == 0:
+        return []
+    first, last = array[0], array[count - 1]
+    read = io.BytesIO(ctypes.string_at(first.data, (last.data or 0) + last.size - (first.data or 0))).read
+    entries = open_entries(count)
+    rows = READ_ENTRY.iter_unpack(ctypes.string_at(array, count * READ_ENTRY.size))
+    for e, row in zip(entries, rows):
+        e.index, e.term, e.time_ns, size, e.records, e.codec = row
+        e.data = read(size)
+        e.producer = e.sequence = e.epoch = 0
+        e.__class__ = Entry
+    return entries
 
 
 def offset_of(offset: _abi.Offset) -> Offset:
@@ -67,8 +125,27 @@ def index_of(event: _abi.Event) -> int:
     return int(event.index)
 
 
+def indexes_of(event: _abi.Event) -> list[int]:
+    indexes: list[int] = event.indexes[:event.index_count]
+    return indexes
+
+
+def groups_of(event: _abi.Event) -> list[Group]:
+    return [Group(g.group, g.leader, g.first, g.end, g.size_bytes) for g in event.groups[:event.group_count]]
+
+
+def members_of(event: _abi.Event) -> list[Member]:
+    states = {1: "voter", 2: "learner", 3: "removed"}
+    return [Member(m.node, m.address.decode(errors="replace"), states.get(m.state, "unknown"))
+            for m in event.members[:event.member_count]]
+
+
+def nothing_of(_: _abi.Event) -> None:
+    return None
+
+
 def batch_of(event: _abi.Event) -> Batch:
-    return Batch(entries_of(event.entries, event.entry_count), offset_of(event.offset), event.skipped)
+    return Batch(read_entries_of(event.entries, event.entry_count), offset_of(event.offset), event.skipped)
 
 
 def offsets_of(event: _abi.Event) -> dict[int, int]:

@@ -5,6 +5,7 @@ from __future__ import annotations
 import ctypes
 import itertools
 import os
+import struct
 import sys
 import threading
 import time
@@ -12,8 +13,11 @@ from collections.abc import Callable, Iterator
 from concurrent.futures import Future
 from typing import Any, TypeVar
 
-from ._abi import FOREVER, Event, lib
-from ._convert import check, error_of
+from ._abi import FOREVER, Event, Result, lib, quick
+from ._convert import check, error_of, indexes_of
+from ._futures import Request as Request
+from ._futures import in_callback as in_callback
+from ._futures import refuse_in_callback as refuse_in_callback
 from ._threads import gevent_module, refuse_eventlet, sleep_through, start_in_c, start_native
 from .values import Closed, Error
 
@@ -21,50 +25,7 @@ T = TypeVar("T")
 REQUESTS_MAX = 1 << 20
 PAUSE_S = 0.002
 INTERRUPTS = KeyboardInterrupt, SystemExit
-
-# The threads of Sluice that run the user's code now, by threading.get_ident(). Each value is the object that
-# makes no progress meanwhile. A threading.local would be shared by all greenlets if gevent patches after the import.
-in_callback: dict[int, object] = {}
-os.register_at_fork(after_in_child=in_callback.clear)
-
-
-def refuse_in_callback() -> None:
-    if threading.get_ident() in in_callback:
-        raise RuntimeError("a callback or a state machine cannot wait for Sluice: "
-                           "use submit() and add_done_callback()")
-
-
-class Request(Future[T]):
-    """A future that refuses a wait on a thread that it needs for its result."""
-
-    def __init__(self, handle: Handle) -> None:
-        super().__init__()
-        self._needs = handle.needs
-        self.set_running_or_notify_cancel()  # a request cannot be taken back
-
-    def refuse_deadlock(self) -> None:
-        if in_callback.get(threading.get_ident()) in self._needs and not self.done():
-            refuse_in_callback()
-
-    def result(self, timeout: float | None = None) -> T:
-        if timeout is None or timeout > 0:
-            self.refuse_deadlock()
-        return super().result(timeout)
-
-    def exception(self, timeout: float | None = None) -> BaseException | None:
-        if timeout is None or timeout > 0:
-            self.refuse_deadlock()
-        return super().exception(timeout)
-
-    # concurrent.futures.wait() and as_completed() call no method of a future: they add themselves to this list.
-    @property
-    def _waiters(self) -> list[Any]:
-        self.refuse_deadlock()
-        return self._waiter_list
-
-    @_waiters.setter
-    def _waiters(self, waiters: list[Any]) -> None:
-        self._waiter_list = waiters
+RESULT = struct.Struct("QQP")  # sluice_result
 
 
 def wait(begin: Callable[[], Future[T]]) -> T:
@@ -97,18 +58,29 @@ class Dispatcher:
     def __init__(self) -> None:
         self.queue = ctypes.c_void_p()
         self.tags = itertools.count()
-        self.open: dict[int, tuple[Future[Any], Callable[[Event], Any], Handle]] = {}
+        self.open: dict[int, Request[Any]] = {}
         check(lib.sluice_queue_new(REQUESTS_MAX, self.queue))
 
     def _run(self) -> None:
         in_callback[threading.get_ident()] = self
         if gevent_module("gevent"):
             self._run_as_greenlet()
-        events = (ctypes.POINTER(Event) * 256)()
+        results = (Result * 1024)()
+        memory, take = memoryview(results).cast("B"), self.open.pop
         while self is Dispatcher._own:
-            for i in range(lib.sluice_poll(self.queue, events, len(events), FOREVER)):
-                self._resolve(events[i].contents)
-                lib.sluice_event_free(events[i])
+            count = (quick.sluice_poll_results(self.queue, results, len(results), 0)
+                     or lib.sluice_poll_results(self.queue, results, len(results), FOREVER))
+            for tag, index, address in RESULT.iter_unpack(memory[:count * RESULT.size]):
+                if address:
+                    event = Event.from_address(address)
+                    self._resolve(event)
+                    quick.sluice_event_free(event)
+                    continue
+                try:
+                    self.open[tag].set_result(index)
+                except BaseException:  # of a callback, such as SystemExit; the future has its result
+                    pass
+                take(tag)
         in_callback.pop(threading.get_ident(), None)
 
     def _run_as_greenlet(self) -> None:
@@ -131,11 +103,13 @@ class Dispatcher:
                 hub.handle_system_error(type(error), error)
 
     def _resolve(self, event: Event, passes: tuple[type[BaseException], ...] = ()) -> None:
-        future, convert = self.open[event.tag][:2]
+        future = self.open[event.tag]
         try:
             if event.code != 0:
-                raise error_of(event.code, event.message, bool(event.unknown), bool(event.temporary))
-            future.set_result(convert(event))
+                failure = error_of(event.code, event.message, bool(event.unknown), bool(event.temporary))
+                failure.appended = indexes_of(event)
+                raise failure
+            future.set_result(future.convert(event))
         except passes:
             raise
         except BaseException as error:
@@ -156,6 +130,7 @@ class Handle:
         self.pointer = ctypes.c_void_p()
         self.dispatcher = Dispatcher.get()
         self.needs = (self.dispatcher,) if machine is None else (self.dispatcher, machine)
+        self.failure: BaseException | None = None  # the first one of a Submitted since the last flush
         self._kind = kind
         self._freeing = False
         self._free = free
@@ -166,21 +141,25 @@ class Handle:
         return self.dispatcher is not Dispatcher._own
 
     def call(self, function: Any, *arguments: Any) -> None:
-        if self.inherited:
+        if self.dispatcher is not Dispatcher._own:
             raise Closed(f"the {self._kind} belongs to the parent process: make a new one", "shutting_down")
         with self._lock:
             if not self.pointer:
                 raise Closed(f"the {self._kind} is closed", "shutting_down")
-            check(function(self.pointer, *arguments))
+            if code := function(self.pointer, *arguments):
+                check(code)
 
     def submit(self, convert: Callable[[Event], T], function: Any, *arguments: Any) -> Future[T]:
-        future: Future[T] = Request(self)
-        tag = next(self.dispatcher.tags)
-        self.dispatcher.open[tag] = future, convert, self
+        return self.begin(Request(self, convert), function, arguments)
+
+    def begin(self, future: Request[T], function: Any, arguments: tuple[Any, ...]) -> Future[T]:
+        dispatcher = self.dispatcher
+        tag = next(dispatcher.tags)
+        dispatcher.open[tag] = future
         try:
             self.call(function, tag, *arguments)
         except Error:  # after another exception, such as KeyboardInterrupt, the event may come
-            del self.dispatcher.open[tag]
+            del dispatcher.open[tag]
             raise
         return future
 
@@ -205,7 +184,7 @@ class Handle:
         while self._freeing:
             yield PAUSE_S
         deadline = time.monotonic() + (0 if threading.get_ident() in in_callback else 10)
-        while time.monotonic() < deadline and any(each[2] is self for each in self.dispatcher.open.copy().values()):
+        while time.monotonic() < deadline and any(f.handle is self for f in self.dispatcher.open.copy().values()):
             yield PAUSE_S
 
     def close_and_wait(self) -> None:

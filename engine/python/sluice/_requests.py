@@ -7,15 +7,16 @@ import ctypes
 import sys
 import threading
 import weakref
-from collections.abc import Iterable, Iterator
+from collections.abc import Generator, Iterable, Iterator
 from concurrent.futures import Future
-from typing import Generic, Literal, TypeVar
+from typing import Any, Generic, Literal, TypeVar
 
 from . import _abi
 from ._abi import lib
-from ._convert import Path, batch_of, check, index_of, milliseconds, number, offsets_of, sized, text
+from ._convert import Path, batch_of, check, index_of, milliseconds, number, offsets_of, text
+from ._convert import groups_of, members_of, nothing_of
 from ._events import Handle, Request
-from .values import Batch, Data, Error, Fenced, Offset
+from .values import Batch, Error, Fenced, Group, Member, Offset
 
 CODECS = ("none", "lz4", "zstd")  # by their numbers in sluice.h
 
@@ -28,6 +29,8 @@ class ConsumerBase:
         # A time-out, Ctrl-C or a cancelled task leaves the request open, so that no batch is lost.
         self._waiting: Future[Batch] | None = None
         self._checked: Future[Batch] | None = None
+        self._judged: Future[None] | None = None  # done when `_checked` has its batch, or has asked for the next
+        self._seeking: Future[None] | None = None
         self._busy = threading.Lock()
 
     def close(self) -> None:
@@ -39,6 +42,8 @@ class ConsumerBase:
         if not self._busy.acquire(blocking=False):
             raise Error("an earlier call of next() still waits", "invalid_request")
         try:
+            if self._seeking is not None and not self._seeking.done():
+                raise Error("an earlier call of seek() has not ended", "invalid_request", temporary=True)
             if self._waiting is None or self._handle.inherited or not self._closer.alive:
                 self._waiting = self._handle.submit(batch_of, lib.sluice_consumer_next, _abi.FOREVER)
             elif self._waiting.done() and not self._waiting.exception() and self._waiting is not self._checked:
@@ -65,7 +70,10 @@ class ConsumerBase:
                 result.set_exception(error)
 
         # An offset never goes back, so this commit only tests the token.
-        self._commit(Offset(batch.offset.group, 1, batch.offset.token)).add_done_callback(judge)
+        probe = self._commit(Offset(batch.offset.group, 1, batch.offset.token))
+        judged = self._judged = Request(self._handle)
+        probe.add_done_callback(judge)
+        probe.add_done_callback(lambda _: judged.set_result(None))
         self._checked = result
         return result
 
@@ -79,6 +87,29 @@ class ConsumerBase:
         at = done.offset if isinstance(done, Batch) else done
         offset = _abi.Offset(number("next", at.next, 64), number("token", at.token, 64), number("group", at.group, 32))
         return self._handle.submit(lambda _: None, lib.sluice_consumer_commit, offset)
+
+    def _seek(self, group: int, index: int) -> Generator[Future[Any], None, None]:
+        """Yields futures. The caller waits for each one."""
+        arguments = number("group", group, 32), number("index", index, 64, 1)
+
+        def drop_old_batch(_: object) -> None:
+            # The seek has ended the open request, and its event came first. A batch of another log must stay.
+            old = self._waiting
+            if old and old.done() and not old.exception():
+                offset = old.result().offset
+                if offset.group == group or offset == Offset(0, 0, 0):
+                    self._waiting = None
+
+        if not self._busy.acquire(blocking=False):
+            raise Error("an earlier call of next() still waits", "invalid_request")
+        try:
+            yield self._logs()  # the consumer joins first
+            if self._judged is not None:
+                yield self._judged
+            self._seeking = self._handle.submit(drop_old_batch, lib.sluice_consumer_seek, *arguments)
+            yield self._seeking
+        finally:
+            self._busy.release()
 
     def _logs(self) -> Future[list[int]]:
         return self._handle.submit(lambda event: list(offsets_of(event)), lib.sluice_consumer_logs)
@@ -100,14 +131,23 @@ class SessionBase(Generic[C]):
                  offsets_group: int | None = None, timeout: float = 10.0, tls_dir: Path | None = None,
                  user: str | None = None, password: str | None = None, batch_bytes_max: int = 1 << 20,
                  inflight_bytes_max: int = 256 << 20, compression: Literal["none", "lz4", "zstd"] = "none",
-                 password_file: Path | None = None) -> None:
+                 password_file: Path | None = None, when_full: Literal["raise", "wait"] = "raise",
+                 linger: float = 0.0005) -> None:
         """`nodes` are "host:port" of some nodes. The session connects with its first call.
 
         Consumers need an `offsets_group` that serves nothing else. `tls_dir` has ca.crt, and also
         tls.crt and tls.key unless you log in with `user` and `password`. Or the password is the first line
         of `password_file`, which each new connection reads again. `compression` is for appends:
         every session reads compressed entries.
+
+        `when_full` says if a call raises Overloaded at `inflight_bytes_max`, or if appends wait for room. While 32
+        or more appends are in flight, a further one may wait `linger` for others, which saves processor time.
         """
+        if when_full not in ("raise", "wait"):
+            raise ValueError(f"when_full must be 'raise' or 'wait', not {when_full!r}")
+        if not 0 <= linger <= 1:
+            raise ValueError(f"linger must be from 0 to 1 second, not {linger}")
+        self._waits = when_full == "wait"
         if compression not in CODECS:
             raise ValueError(f"compression must be 'none', 'lz4' or 'zstd', not {compression!r}")
         options = _abi.SessionOptions(
@@ -119,6 +159,7 @@ class SessionBase(Generic[C]):
             timeout_ms=milliseconds("timeout", timeout),
             batch_bytes_max=number("batch_bytes_max", batch_bytes_max, 32, 1),
             inflight_bytes_max=number("inflight_bytes_max", inflight_bytes_max, 64, 1),
+            when_full=_abi.FULL_REFUSE_APPENDS if self._waits else _abi.FULL_REFUSE, linger_us=round(linger * 1e6),
             compression=CODECS.index(compression))
         self._handle = Handle("session", lib.sluice_session_free)
         check(lib.sluice_session_open(options, self._handle.dispatcher.queue, self._handle.pointer))
@@ -168,8 +209,49 @@ class SessionBase(Generic[C]):
             self._closer = weakref.finalize(self._handle, finish_close, self._handle)
         return self._handle.closing(lambda: self._closer.detach())
 
-    def _append(self, group: int, data: Data) -> Future[int]:
-        return self._handle.submit(index_of, lib.sluice_append, number("group", group, 32), *sized(data))
+    def _flush(self) -> Future[None]:
+        return self._handle.submit(nothing_of, lib.sluice_flush)
+
+    def _raise_failure(self) -> None:
+        failure, self._handle.failure = self._handle.failure, None
+        if failure is not None:
+            raise failure
+
+    def _room(self) -> Future[None]:
+        return self._handle.submit(nothing_of, lib.sluice_room)
+
+    def _last(self, group: int) -> Future[int]:
+        return self._handle.submit(index_of, lib.sluice_last, number("group", group, 32))
+
+    def _create_groups(self, count: int) -> Future[int]:
+        return self._handle.submit(index_of, lib.sluice_groups_create, number("count", count, 32, 1))
+
+    def _delete_group(self, group: int) -> Future[None]:
+        return self._handle.submit(nothing_of, lib.sluice_group_delete, number("group", group, 32))
+
+    def _groups(self) -> Future[list[Group]]:
+        return self._handle.submit(groups_of, lib.sluice_groups)
+
+    def _members(self) -> Future[list[Member]]:
+        return self._handle.submit(members_of, lib.sluice_members)
+
+    def _promote_member(self, node: int) -> Future[None]:
+        return self._handle.submit(nothing_of, lib.sluice_member_promote, number("node", node, 32, 1))
+
+    def _remove_member(self, node: int) -> Future[None]:
+        return self._handle.submit(nothing_of, lib.sluice_member_remove, number("node", node, 32, 1))
+
+    def _replace_member(self, node: int, by: int) -> Future[None]:
+        return self._handle.submit(nothing_of, lib.sluice_member_replace, number("node", node, 32, 1),
+                                   number("by", by, 32, 1))
+
+    def _move_member(self, node: int, address: str) -> Future[None]:
+        return self._handle.submit(nothing_of, lib.sluice_member_move, number("node", node, 32, 1),
+                                   text("address", address))
+
+    def _transfer_leader(self, group: int, to: int | None) -> Future[int]:
+        return self._handle.submit(index_of, lib.sluice_leader_transfer, number("group", group, 32),
+                                   0 if to is None else number("to", to, 32, 1))
 
     def _read(self, group: int, from_index: int, count_max: int) -> Future[Batch]:
         return self._handle.submit(batch_of, lib.sluice_read, number("group", group, 32),

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import ctypes
 import os
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 
 from . import _abi
 from ._abi import lib
@@ -13,14 +13,30 @@ from ._events import PAUSE_S
 from ._threads import sleep_through, start_native
 from .values import Error
 
-# By data directory. The node of such a start stops as soon as it has recovered its log.
+# By data directory. Such a start ends soon. If it has succeeded, its node stops.
 abandoned: dict[bytes, Start] = {}
 os.register_at_fork(after_in_child=abandoned.clear)
 
 
-class Start:
+class StopFlag:
+    """Answers `start_stopped` of the options without the interpreter, which may be ending by then.
+
+    `user` points to the text "0" or "1", and the function is atoi().
+    """
+
     def __init__(self, options: _abi.NodeOptions) -> None:
+        self._text = ctypes.create_string_buffer(b"0")
+        self.address = options.user = ctypes.addressof(self._text)
+        options.start_stopped = ctypes.cast(ctypes.CDLL(None).atoi, _abi.StartStopped)
+
+    def set(self) -> None:
+        self._text[0] = b"1"
+
+
+class Start:
+    def __init__(self, options: _abi.NodeOptions, stop: StopFlag) -> None:
         self.options = options
+        self.stop = stop
         self.node = ctypes.c_void_p()
         self.error: Error | None = None
         self.has_begun = self.is_done = False
@@ -41,11 +57,14 @@ class Start:
 
     def abandon(self) -> None:
         self._is_abandoned = True
+        self.stop.set()
         if not next(self._first, False):
             self._free()
 
-    def pauses(self) -> Iterator[float]:
+    def pauses(self, is_stopped: Callable[[], bool] | None = None) -> Iterator[float]:
         while not self.is_done:
+            if is_stopped is not None and is_stopped():
+                self.stop.set()
             yield PAUSE_S
 
     def _free(self) -> None:
@@ -53,19 +72,20 @@ class Start:
         self.is_done = True
 
 
-def start_node(options: _abi.NodeOptions, node: ctypes.c_void_p) -> None:
+def start_node(options: _abi.NodeOptions, node: ctypes.c_void_p, stop: StopFlag,
+               is_stopped: Callable[[], bool] | None) -> None:
     """Sets `node`. An exception, such as KeyboardInterrupt, ends the wait and leaves no node running."""
     directory = os.path.realpath(options.data_dir or b"")
     if earlier := abandoned.get(directory):
         sleep_through(earlier.pauses())  # it has the lock of the directory
         abandoned.pop(directory, None)
-    start = Start(options)
+    start = Start(options, stop)
     try:
         try:
             start_native(start.run)
         except RuntimeError:  # the program is ending
             start.run()
-        sleep_through(start.pauses())
+        sleep_through(start.pauses(is_stopped))
     except BaseException:
         start.abandon()
         if start.has_begun:

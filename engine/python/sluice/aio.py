@@ -10,13 +10,16 @@ import concurrent.futures
 import contextlib
 import logging
 from collections.abc import AsyncIterator, Callable, Iterable
-from typing import Generic, TypeVar
+from typing import Any, Generic, TypeVar
 
-from . import replica
-from ._events import Request, refuse_in_callback
+from . import _appends, replica
+from ._convert import index_of, indexes_of
+from ._events import PAUSE_S, Request, refuse_in_callback
+from ._futures import Submitted
+from ._loops import in_loop
 from ._requests import ConsumerBase, SessionBase
 from .machine import StateMachine
-from .values import Batch, Closed, Data, Error, Offset, Reply
+from .values import Batch, Closed, Data, Entry, Error, Group, Member, Offset, Overloaded, Reply
 
 M = TypeVar("M", bound=StateMachine)
 T = TypeVar("T")
@@ -30,7 +33,7 @@ def _refuse_deadlock(future: concurrent.futures.Future[T]) -> None:
 
 def _wrap(future: concurrent.futures.Future[T], loop: asyncio.AbstractEventLoop | None = None) -> asyncio.Future[T]:
     _refuse_deadlock(future)
-    return asyncio.wrap_future(future, loop=loop)
+    return in_loop(future, loop or asyncio.get_running_loop())
 
 
 async def _sleep_through(pauses: Iterable[float]) -> None:
@@ -64,6 +67,11 @@ class Consumer(ConsumerBase):
     async def commit(self, done: Batch | Offset) -> None:
         await _wrap(self._commit(done))
 
+    async def seek(self, group: int, index: int) -> None:
+        with contextlib.closing(self._seek(group, index)) as steps:
+            for step in steps:
+                await _wrap(step)
+
     async def logs(self) -> list[int]:
         return await _wrap(self._logs())
 
@@ -92,14 +100,67 @@ class Session(SessionBase[Consumer]):
     """The constructor blocks while it resolves host names. Nothing else does."""
 
     _consumer_class = Consumer
+    _line: tuple[asyncio.AbstractEventLoop, asyncio.Lock] | None = None  # of the appends that wait for room
 
-    async def append(self, group: int, data: Data) -> int:
-        return await self.submit(group, data)
+    async def append(self, group: int, data: Data, *, if_last: int | Entry | None = None) -> int:
+        return await (await self._send(Request(self._handle, index_of), *_appends.one(group, data, if_last)))
 
-    def submit(self, group: int, data: Data) -> asyncio.Future[int]:
-        """Takes the entry inside this call, so entries have the order of the calls."""
+    def submit(self, group: int, data: Data, *, if_last: int | Entry | None = None) -> asyncio.Future[int]:
+        """Takes the entry inside this call, so entries have the order of the calls. It cannot wait for room."""
         loop = asyncio.get_running_loop()
-        return _wrap(self._append(group, data), loop)
+        function, arguments = _appends.one(group, data, if_last)
+        return _wrap(self._handle.begin(Submitted(self._handle, index_of), function, arguments), loop)
+
+    async def enqueue(self, group: int, data: Data, *, if_last: int | Entry | None = None) -> asyncio.Future[int]:
+        """Is submit() for `when_full="wait"`: it waits for room, and then returns the future of the index."""
+        return await self._send(Submitted(self._handle, index_of), *_appends.one(group, data, if_last))
+
+    async def append_many(self, group: int, entries: Iterable[Data]) -> list[int]:
+        return await (await self._send(Request(self._handle, indexes_of), *_appends.many(group, entries)))
+
+    def submit_many(self, group: int, entries: Iterable[Data]) -> asyncio.Future[list[int]]:
+        loop = asyncio.get_running_loop()
+        return _wrap(self._handle.begin(Submitted(self._handle, indexes_of), *_appends.many(group, entries)), loop)
+
+    async def append_atomic(self, group: int, records: Iterable[Data] | Data, *, count: int | None = None,
+                            if_last: int | Entry | None = None) -> int:
+        call = _appends.atomic(group, records, count, if_last)
+        return await (await self._send(Request(self._handle, index_of), *call))
+
+    def submit_atomic(self, group: int, records: Iterable[Data] | Data, *, count: int | None = None,
+                      if_last: int | Entry | None = None) -> asyncio.Future[int]:
+        loop, call = asyncio.get_running_loop(), _appends.atomic(group, records, count, if_last)
+        return _wrap(self._handle.begin(Submitted(self._handle, index_of), *call), loop)
+
+    async def flush(self) -> None:
+        async with self._line_of(asyncio.get_running_loop()):  # after the appends that wait for room
+            flushed = self._flush()
+        await _wrap(flushed)
+        self._raise_failure()
+
+    async def last(self, group: int) -> int:
+        return await _wrap(self._last(group))
+
+    def _line_of(self, loop: asyncio.AbstractEventLoop) -> asyncio.Lock:
+        line = self._line
+        if line is None or line[0] is not loop:
+            line = self._line = loop, asyncio.Lock()
+        return line[1]
+
+    async def _send(self, future: Request[T], function: Any, arguments: tuple[Any, ...]) -> asyncio.Future[T]:
+        loop = asyncio.get_running_loop()
+        if not self._waits:
+            return _wrap(self._handle.begin(future, function, arguments), loop)
+        async with self._line_of(loop):
+            while True:
+                try:
+                    return _wrap(self._handle.begin(future, function, arguments), loop)
+                except Overloaded:
+                    pass
+                try:
+                    await _wrap(self._room(), loop)
+                except Overloaded:  # the queue of the process is full
+                    await asyncio.sleep(PAUSE_S)
 
     async def read(self, group: int, from_index: int = 0, count_max: int = 1000) -> Batch:
         return await _wrap(self._read(group, from_index, count_max))
@@ -115,6 +176,34 @@ class Session(SessionBase[Consumer]):
 
     async def forget(self, name: str) -> None:
         await _wrap(self._forget(name))
+
+    async def create_groups(self, count: int = 1) -> list[int]:
+        first = await _wrap(self._create_groups(count))
+        return list(range(first, first + count))
+
+    async def delete_group(self, group: int) -> None:
+        await _wrap(self._delete_group(group))
+
+    async def groups(self) -> list[Group]:
+        return await _wrap(self._groups())
+
+    async def members(self) -> list[Member]:
+        return await _wrap(self._members())
+
+    async def promote_member(self, node: int) -> None:
+        await _wrap(self._promote_member(node))
+
+    async def remove_member(self, node: int) -> None:
+        await _wrap(self._remove_member(node))
+
+    async def replace_member(self, node: int, by: int) -> None:
+        await _wrap(self._replace_member(node, by))
+
+    async def move_member(self, node: int, address: str) -> None:
+        await _wrap(self._move_member(node, address))
+
+    async def transfer_leader(self, group: int, to: int | None = None) -> int:
+        return await _wrap(self._transfer_leader(group, to))
 
     async def close(self) -> None:
         await _sleep_through(self._closing())

@@ -8,7 +8,7 @@ import logging
 import os
 import threading
 import weakref
-from collections.abc import Mapping
+from collections.abc import Callable, Iterable, Mapping
 from concurrent.futures import Future
 from typing import Any, TypeVar
 
@@ -16,44 +16,71 @@ from . import _abi
 from ._abi import lib
 from ._convert import Path, check, milliseconds, number, text
 from ._events import Handle, refuse_in_callback, wait
-from ._start import start_node
+from ._start import StopFlag, start_node
 from ._threads import call_blocking
 from .machine import StateMachine
 from .replica import Replica
 from .values import Closed, Error
 
 M = TypeVar("M", bound=StateMachine)
+LEVELS = logging.DEBUG, logging.INFO, logging.WARNING, logging.ERROR
 
 
-def log_notice(_user: object, level: int, line: bytes) -> None:
-    levels = logging.DEBUG, logging.INFO, logging.WARNING, logging.ERROR
-    logging.getLogger("sluice").log(levels[level], "%s", line.decode(errors="replace"))
+def log_notice(level: int, line: str) -> None:
+    logging.getLogger("sluice").log(level, "%s", line)
 
 
-ON_NOTICE = _abi.OnNotice(log_notice)
+# By the `user` of each node. The function of C lives as long as the process, because a node can outlive its Node.
+notice_takers: dict[int, Callable[[int, str], object]] = {}
+ON_NOTICE = _abi.OnNotice(
+    lambda key, level, line: notice_takers.get(key, log_notice)(LEVELS[level], line.decode(errors="replace")))
+
+
+def setting(name: str, value: int | Path | Iterable[int]) -> bytes | None:
+    if isinstance(value, int):
+        return text(name, f"{name}={int(value)}")
+    if isinstance(value, (list, tuple, set)):
+        return text(name, f"{name}={','.join(map(str, value))}")
+    if isinstance(value, (str, os.PathLike)):
+        return text(name, f"{name}={os.fspath(value)}")
+    raise TypeError(f"{name} must be an int, a str, a path or a list, not {type(value).__name__}")
 
 
 class Node:
     """It runs until close(), or until the program ends. Its notices go to the logger "sluice"."""
 
     def __init__(self, data_dir: Path, *, cluster_name: str, listen: str, node_id: int = 0,
-                 peers: Mapping[int, str] | None = None, groups: int = 0, **settings: int | Path) -> None:
-        """Blocks until the log is recovered. Ctrl-C ends the wait, and the node stops.
+                 peers: Mapping[int, str] | None = None, groups: int = 0, join: str | Iterable[str] | None = None,
+                 address: str | None = None, on_notice: Callable[[int, str], object] = log_notice,
+                 start_stopped: Callable[[], bool] | None = None, **settings: int | Path | Iterable[int]) -> None:
+        """Blocks until the log is recovered. Ctrl-C ends the start, and so does a true result of `start_stopped`.
 
         A new cluster needs `node_id` and `peers`, which include this node. The directory remembers them.
-        `settings` are other fields of sluice::Config: shards=2, fsync="never", tls_dir="/etc/sluice".
+        With `join`, the addresses of some running nodes, this node gets its number from their cluster and begins as
+        a learner. The others reach it at `address`, or else at `listen`.
+
+        `settings` are the other fields of sluice::Config: shards=2, fsync="never", tls_dir="/etc/sluice".
+        `on_notice` gets a level of `logging` and a line, on a thread of the node.
         """
-        pairs = [text(name, f"{name}={int(value) if isinstance(value, int) else os.fspath(value)}")
-                 for name, value in settings.items()]
+        pairs = [setting(name, value) for name, value in settings.items()]
         options = _abi.NodeOptions(
             cluster_name=text("cluster_name", cluster_name), data_dir=text("data_dir", data_dir),
             listen=text("listen", listen), node_id=number("node_id", node_id, 32), groups=number("groups", groups, 32),
             peers=text("peers", ",".join(f"{node}={at}" for node, at in peers.items()) if peers else None),
-            settings=(ctypes.c_char_p * (len(pairs) + 1))(*pairs), on_notice=ON_NOTICE)
+            settings=(ctypes.c_char_p * (len(pairs) + 1))(*pairs), on_notice=ON_NOTICE,
+            join=text("join", join if join is None or isinstance(join, str) else ",".join(join)),
+            address=text("address", address))
         self._handle = Handle("node", lib.sluice_node_free)
         self._replicas: set[Replica[Any]] = set()
         self._stopped: Future[None] = Future()
-        start_node(options, self._handle.pointer)
+        self._stop_flag = StopFlag(options)
+        notice_takers[self._stop_flag.address] = on_notice
+        try:
+            start_node(options, self._handle.pointer, self._stop_flag, start_stopped)
+        except BaseException:
+            del notice_takers[self._stop_flag.address]
+            raise
+        self.node_id: int = lib.sluice_node_id(self._handle.pointer)
         self.port: int = lib.sluice_node_port(self._handle.pointer)
         threading.Thread(target=self._watch, name="sluice-node", daemon=True).start()
         # It refers to the node, so it runs only in close() or at exit: behind younger sessions.
@@ -111,3 +138,4 @@ class Node:
                 self._handle.call(lambda node: lib.sluice_node_stop(node) or 0)
             self._stopped.exception()
         self._handle.close()
+        notice_takers.pop(self._stop_flag.address, None)

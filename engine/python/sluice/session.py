@@ -3,15 +3,22 @@
 from __future__ import annotations
 
 import concurrent.futures
+import contextlib
 import logging
 import time
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from concurrent.futures import Future
+from typing import Any, TypeVar
 
-from ._events import refuse_in_callback, wait
+from . import _appends
+from ._convert import index_of, indexes_of
+from ._events import PAUSE_S, refuse_in_callback, wait
+from ._futures import Request, Submitted
 from ._requests import ConsumerBase, SessionBase
 from ._threads import sleep_through
-from .values import Batch, Closed, Data, Error, Offset
+from .values import Batch, Closed, Data, Entry, Error, Group, Member, Offset, Overloaded
+
+T = TypeVar("T")
 
 
 class Consumer(ConsumerBase):
@@ -34,6 +41,16 @@ class Consumer(ConsumerBase):
     def submit_commit(self, done: Batch | Offset) -> Future[None]:
         """Commits without waiting. Commits take effect in the order of the calls."""
         return self._commit(done)
+
+    def seek(self, group: int, index: int) -> None:
+        """Continues a log at `index`, forward or back. The stored offset follows.
+
+        Raises Fenced unless the consumer owns the log. If the log does not have the index, next() raises.
+        """
+        refuse_in_callback()
+        with contextlib.closing(self._seek(group, index)) as steps:
+            for step in steps:
+                step.result()
 
     def logs(self) -> list[int]:
         """Waits until the consumer has joined, and returns the logs that it owns now."""
@@ -66,16 +83,65 @@ class Session(SessionBase[Consumer]):
 
     _consumer_class = Consumer
 
-    def append(self, group: int, data: Data) -> int:
-        """Returns the index of the entry when it is committed."""
-        return wait(lambda: self._append(group, data))
+    def append(self, group: int, data: Data, *, if_last: int | Entry | None = None) -> int:
+        """Returns the index of the entry when it is committed.
 
-    def submit(self, group: int, data: Data) -> Future[int]:
-        """Appends without waiting. Entries enter a log in the order of the calls, each at most once.
-
-        Raises Overloaded at once if `inflight_bytes_max` is reached.
+        With `if_last`, it raises Conflict unless the log ends with this entry, or at this index (0: it is empty).
         """
-        return self._append(group, data)
+        return wait(lambda: self._send(Request(self._handle, index_of), *_appends.one(group, data, if_last)))
+
+    def submit(self, group: int, data: Data, *, if_last: int | Entry | None = None) -> Future[int]:
+        """Appends without waiting for the commit. Entries enter a log in the order of the calls, each at most once.
+
+        At `inflight_bytes_max` it raises Overloaded, or waits for room: see `when_full`.
+        """
+        function, arguments = _appends.one(group, data, if_last)
+        return self._send(Submitted(self._handle, index_of), function, arguments)
+
+    def append_many(self, group: int, entries: Iterable[Data]) -> list[int]:
+        """Appends the entries for the cost of one call, and returns their indexes.
+
+        It is not atomic. An entry that fails stops the later ones, and `Error.appended` names the earlier ones.
+        """
+        return wait(lambda: self._send(Request(self._handle, indexes_of), *_appends.many(group, entries)))
+
+    def submit_many(self, group: int, entries: Iterable[Data]) -> Future[list[int]]:
+        return self._send(Submitted(self._handle, indexes_of), *_appends.many(group, entries))
+
+    def append_atomic(self, group: int, records: Iterable[Data] | Data, *, count: int | None = None,
+                      if_last: int | Entry | None = None) -> int:
+        """Appends all records or none, and returns the index of the first. Each record has an index.
+
+        Readers get one Entry, whose `split()` returns the records. With `count`, `records` is the data of so many
+        records in an encoding of your own.
+        """
+        return wait(lambda: self._send(Request(self._handle, index_of),
+                                       *_appends.atomic(group, records, count, if_last)))
+
+    def submit_atomic(self, group: int, records: Iterable[Data] | Data, *, count: int | None = None,
+                      if_last: int | Entry | None = None) -> Future[int]:
+        return self._send(Submitted(self._handle, index_of), *_appends.atomic(group, records, count, if_last))
+
+    def flush(self) -> None:
+        """Waits for all earlier appends. Raises the first error of a submitted one since the last flush()."""
+        wait(self._flush)
+        self._raise_failure()
+
+    def last(self, group: int) -> int:
+        """Returns the index of the last entry or record, for `if_last`. 0: the log has never had one."""
+        return wait(lambda: self._last(group))
+
+    def _send(self, future: Request[T], function: Any, arguments: tuple[Any, ...]) -> Future[T]:
+        while True:
+            try:
+                return self._handle.begin(future, function, arguments)
+            except Overloaded:
+                if not self._waits or future.needs_this_thread():
+                    raise
+            try:
+                self._room().result()
+            except Overloaded:  # the queue of the process is full
+                sleep_through([PAUSE_S])
 
     def read(self, group: int, from_index: int = 0, count_max: int = 1000) -> Batch:
         """Reads from an index on (0: the first that is kept). The batch is empty only at the end of the log."""
@@ -96,6 +162,44 @@ class Session(SessionBase[Consumer]):
     def forget(self, name: str) -> None:
         """Deletes the offsets of a name."""
         wait(lambda: self._forget(name))
+
+    def create_groups(self, count: int = 1) -> list[int]:
+        """Creates groups, waits until they have leaders, and returns their numbers."""
+        first = wait(lambda: self._create_groups(count))
+        return list(range(first, first + count))
+
+    def delete_group(self, group: int) -> None:
+        """Deletes a group permanently, with all its entries."""
+        wait(lambda: self._delete_group(group))
+
+    def groups(self) -> list[Group]:
+        return wait(self._groups)
+
+    def members(self) -> list[Member]:
+        return wait(self._members)
+
+    def promote_member(self, node: int) -> None:
+        """Makes a learner a voter.
+
+        Each change of members waits until all groups have made it. After the code "timeout", repeat the call.
+        """
+        wait(lambda: self._promote_member(node))
+
+    def remove_member(self, node: int) -> None:
+        """Removes a node permanently. Keep it running until the call returns."""
+        wait(lambda: self._remove_member(node))
+
+    def replace_member(self, node: int, by: int) -> None:
+        """Gives the place of a node to the learner `by`, and removes the node."""
+        wait(lambda: self._replace_member(node, by))
+
+    def move_member(self, node: int, address: str) -> None:
+        """Tells the cluster the new address of a node."""
+        wait(lambda: self._move_member(node, address))
+
+    def transfer_leader(self, group: int, to: int | None = None) -> int:
+        """Hands a group to node `to`, or to the follower with the most entries. Returns the new leader."""
+        return wait(lambda: self._transfer_leader(group, to))
 
     def close(self) -> None:
         """Closes the consumers, and waits for the requests so far. Ctrl-C ends only the wait."""

@@ -2,19 +2,24 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+import struct
+from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from typing import Union
 
 Data = Union[bytes, bytearray, memoryview, str]
+RECORD_SIZE = struct.Struct("<I")  # before each record of Session.append_atomic()
 
 
 class Error(Exception):
     """`code` is a name that never changes, such as "too_large".
 
     With `unknown`, the request may have taken effect, so a retry can double it. With `temporary`, it can
-    succeed later.
+    succeed later. After `append_many()`, `appended` has the indexes of the entries before the one that failed,
+    and `unknown` is about the others.
     """
+
+    appended: Sequence[int] = ()
 
     def __init__(self, message: str, code: str = "", unknown: bool = False, temporary: bool = False) -> None:
         super().__init__(message)
@@ -29,6 +34,10 @@ class Fenced(Error):
 
 class Trimmed(Error):
     """Entries were deleted before they were read."""
+
+
+class Conflict(Error):
+    """The log does not end as `if_last` says, or does not have a position."""
 
 
 class Overloaded(Error):
@@ -50,6 +59,19 @@ class Entry:
     producer: int = 0  # only state machines get this and the next two
     sequence: int = 0
     epoch: int = 0
+
+    def split(self) -> list[bytes]:
+        """Returns the records that `append_atomic()` has packed into this entry. A normal entry is one record."""
+        if self.records == 0:
+            return [self.data]
+        records, at = [], 0
+        while at + RECORD_SIZE.size <= len(self.data):
+            start = at + RECORD_SIZE.size
+            at = start + RECORD_SIZE.unpack_from(self.data, at)[0]
+            records.append(self.data[start:at])
+        if at != len(self.data) or len(records) != self.records or self.codec != 0:
+            raise ValueError(f"the atomic batch at {self.index} has another encoding than that of append_atomic()")
+        return records
 
 
 @dataclass(frozen=True, slots=True)
@@ -82,3 +104,19 @@ class Batch:
 class Reply:
     index: int  # of the command
     data: bytes
+
+
+@dataclass(frozen=True, slots=True)
+class Group:
+    group: int
+    leader: int  # 0: none
+    first: int  # the first index that is kept
+    end: int  # the index after the committed entries
+    size_bytes: int
+
+
+@dataclass(frozen=True, slots=True)
+class Member:
+    node: int
+    address: str
+    state: str  # "voter", "learner" or "removed"

@@ -1,0 +1,88 @@
+// Groups, members and leaders of sluice.h.
+#include "engine/c/session.h"
+
+using namespace sluice;
+using namespace sluice::c;
+
+namespace {
+
+using MemberChange = client::MembersOptions::Change;
+
+void describe_groups(Event& event, const std::vector<client::GroupState>& groups) {
+  for (const client::GroupState& each : groups) {
+    event.group_list.push_back({each.group.value(), each.leader.value(), each.first_index.value(),
+                                each.commit_index.next().value(), each.size_bytes});
+  }
+  event.groups = event.group_list.data();
+  event.group_count = event.group_list.size();
+}
+
+void describe_members(Event& event, std::vector<client::Member> members) {
+  static_assert(client::Member::State{SLUICE_REMOVED} == client::Member::State::kRemoved);
+  const auto kept = std::make_shared<const std::vector<client::Member>>(std::move(members));
+  for (const client::Member& each : *kept) {
+    event.member_list.push_back(
+        {each.node.value(), static_cast<uint32_t>(each.state), each.address.c_str()});
+  }
+  event.memory = kept;
+  event.members = event.member_list.data();
+  event.member_count = event.member_list.size();
+}
+
+int change_member(sluice_session* session, uint64_t tag, MemberChange change, uint32_t node,
+                  uint32_t by = 0, const char* address = "") {
+  return ask_session(session, tag, [&](const client::Session& owner) {
+    return owner.change_members(
+        {.change = change, .node = NodeId(node), .by = NodeId(by), .address = &given(address)});
+  });
+}
+
+}  // namespace
+
+int sluice_groups_create(sluice_session* session, uint64_t tag, uint32_t count) {
+  return ask_session(
+      session, tag, [=](const client::Session& owner) { return owner.create_groups(count); },
+      [](Event& event, GroupId first) { set_only_index(event, first.value()); });
+}
+
+int sluice_group_delete(sluice_session* session, uint64_t tag, uint32_t group) {
+  return ask_session(session, tag, [=](const client::Session& owner) {
+    return owner.delete_group(GroupId(group));
+  });
+}
+
+int sluice_groups(sluice_session* session, uint64_t tag) {
+  return ask_session(
+      session, tag, [](const client::Session& owner) { return owner.groups(); }, &describe_groups);
+}
+
+int sluice_members(sluice_session* session, uint64_t tag) {
+  return ask_session(
+      session, tag, [](const client::Session& owner) { return owner.members(); },
+      &describe_members);
+}
+
+int sluice_member_promote(sluice_session* session, uint64_t tag, uint32_t node) {
+  return change_member(session, tag, MemberChange::kPromote, node);
+}
+
+int sluice_member_remove(sluice_session* session, uint64_t tag, uint32_t node) {
+  return change_member(session, tag, MemberChange::kRemove, node);
+}
+
+int sluice_member_replace(sluice_session* session, uint64_t tag, uint32_t node, uint32_t by) {
+  return change_member(session, tag, MemberChange::kReplace, node, by);
+}
+
+int sluice_member_move(sluice_session* session, uint64_t tag, uint32_t node, const char* address) {
+  return change_member(session, tag, MemberChange::kMove, node, 0, address);
+}
+
+int sluice_leader_transfer(sluice_session* session, uint64_t tag, uint32_t group, uint32_t to) {
+  return ask_session(
+      session, tag,
+      [=](const client::Session& owner) {
+        return owner.transfer_leader(GroupId(group), NodeId(to));
+      },
+      [](Event& event, NodeId leader) { set_only_index(event, leader.value()); });
+}
