@@ -23,5 +23,4 @@ install(TARGETS sluice_shared LIBRARY DESTINATION ${CMAKE_INSTALL_LIBDIR} COMPON
 file(MAKE_DIRECTORY ${PROJECT_BINARY_DIR}/lib)
 file(CREATE_LINK libsluice.so.0 ${PROJECT_BINARY_DIR}/lib/libsluice-shared.so SYMBOLIC)
 install(FILES ${PROJECT_BINARY_DIR}/lib/libsluice-shared.so DESTINATION ${CMAKE_INSTALL_LIBDIR})
-install(DIRECTORY engine/python/sluice DESTINATION lib/python3/dist-packages COMPONENT python EXCLUDE_FROM_ALL
-        PATTERN __pycache__ EXCLUDE)
+include(cmake/python.cmake)

@@ -67,6 +67,14 @@ class ExamplesTest(ProcessTest):
         self.sh("cc", "-std=c99", "-pedantic", "-Wall", "-Wextra", "-Werror", "examples/hello.c", *shared)
         self.assertEqual(self.sh("./a.out", self.address), "hello\n")
 
+        where = "import sluice; print(sluice.__file__, sluice._abi.lib._name)"
+        found = self.sh(sys.executable, "-c", where, PYTHONPATH=f"{prefix}/lib/python3/dist-packages", SLUICE_LIBRARY="")
+        self.assertEqual(found.count(str(prefix.resolve())), 2, "the package uses the library of its prefix")
+        self.sh(sys.executable, "-m", "venv", "--without-pip", "venv")
+        for component in "library", "python":
+            self.sh("cmake", "--install", BUILD, "--prefix", "venv", "--component", component)
+        self.assertEqual(self.sh("venv/bin/python", "-c", where, SLUICE_LIBRARY="").count("/venv/lib"), 2)
+
         self.sh("cmake", "-S", "examples", "-B", "cmake", "-G", "Ninja", f"-DCMAKE_PREFIX_PATH={prefix}")
         self.sh("cmake", "--build", "cmake", "-j2")
         self.run_all("cmake")
@@ -88,12 +96,15 @@ class ExamplesTest(ProcessTest):
         self.sh("cc", "-o", "host", "./plugin.so")
         self.assertEqual(self.sh("./host", self.address), "hello\n")
 
-    def test_fetched(self) -> None:
+    def make_origin(self) -> None:
         for folder in "cmake", "engine", "segments", "wire", "tests/sim":
             shutil.copytree(ROOT / folder, self.work / "origin" / folder)
         shutil.copy(ROOT / "CMakeLists.txt", self.work / "origin")
         for verb in ["init", "-b", "main"], ["add", "."], ["commit", "-m", "The working tree"]:
             self.sh("git", "-C", "origin", "-c", "user.name=test", "-c", "user.email=test@example.invalid", *verb)
+
+    def test_fetched(self) -> None:
+        self.make_origin()
         launcher = "" if FULL else f"{ROOT}/tests/install/reuse_objects;{BUILD}"
         self.sh("cmake", "-S", "examples", "-B", "host", "-G", "Ninja", f"-DSLUICE_URL=file://{self.work}/origin",
                 f"-DCMAKE_CXX_COMPILER_LAUNCHER={launcher}", "-DCMAKE_EXPORT_COMPILE_COMMANDS=ON")
@@ -106,7 +117,10 @@ class ExamplesTest(ProcessTest):
 
     def test_pip(self) -> None:
         self.sh(sys.executable, "-m", "venv", "venv")
-        self.sh("venv/bin/pip", "install", "--no-index", "--no-cache-dir", ROOT / "engine/python",
+        self.make_origin()
+        url = re.findall(r'pip install "(git\+.*)"', (ROOT / "engine/python/README.md").read_text("utf-8"))[0]
+        self.sh("venv/bin/pip", "install", "--no-index", "--no-cache-dir",
+                re.sub(r"https://[^#]+", f"file://{self.work}/origin", url),
                 SLUICE_LIBRARY="" if FULL else f"{BUILD}/lib/libsluice.so.0")
         self.from_page("python", "python", "page.py")
         self.assertEqual(self.sh("venv/bin/python", "page.py", self.address), "hello\n")

@@ -72,9 +72,8 @@ endfunction()
 # The archive is one whole installation. (Of components, cpack would pack no file that is added here.)
 function(finish_tgz top)
   list(GET CPACK_INSTALL_CMAKE_PROJECTS 0 build)
-  foreach(component service python)  # a whole installation leaves them out
-    run(${CMAKE_COMMAND} --install ${build} --component ${component} --prefix ${top} OUTPUT_QUIET)
-  endforeach()
+  # A whole installation leaves it out.
+  run(${CMAKE_COMMAND} --install ${build} --component service --prefix ${top} OUTPUT_QUIET)
   run(sed -i "s|=/usr/bin/|=/usr/local/bin/|" ${top}/lib/systemd/system/sluice.service)
   copy_pages(${top}/share/doc/sluice)
   find_program(patchelf patchelf REQUIRED)
