@@ -33,6 +33,22 @@ class SecureTest(SecureCase):
             node.start()
             self.assertGreater(session.append(0, "two"), first)
 
+    def test_a_node_joins_with_its_certificate_and_changes_need_an_admin(self) -> None:
+        first = self.secure_cluster(groups=2).nodes[1]
+        self.admin("user", "add", "anna", "--new-password-file", self.password_file("secret"), "--rights", "append",
+                   "--on", "1")
+        with sluice.Node(self.directory + "/second", cluster_name="demo", listen=f"127.0.0.1:{free_port()}",
+                         join=first.address, pin=False, segment_bytes=8 << 20, tls_dir=self.tls / "node-2"), \
+                sluice.Session(first.address, tls_dir=self.tls / "public", user="anna", password="secret",
+                               timeout=60) as session:
+            self.assertEqual([member.state for member in session.members()], ["voter", "learner"])
+            self.assertEqual([group.group for group in session.groups()], [1])
+            session.append(1, "one", if_last=session.last(1))
+            for change in session.create_groups, session.promote_member, session.transfer_leader, session.delete_group:
+                with self.assertRaises(sluice.Error) as raised:
+                    change(1)
+                self.assertEqual((raised.exception.code, raised.exception.unknown), ("forbidden", False))
+
     def test_the_trims_of_state_machines_take_nothing_of_a_rate_of_audit_lines(self) -> None:
         address, directory = f"127.0.0.1:{free_port()}", Path(self.directory, "node")
         with sluice.Node(directory, cluster_name="secure", listen=address, node_id=1, peers={1: address}, groups=3,
