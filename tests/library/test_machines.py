@@ -73,6 +73,11 @@ class MachinesTest(ProcessTest):
                                               node_id=number, peers=peers, groups=2, **SMALL))
                 for number, address in peers.items()]
 
+    def restore(self, name):
+        self.sluice("restore", self.directory + "/backup", "--cluster-id", name, "--node-id", 1, "--shards", 1,
+                    "--segment-bytes", 8 << 20, "--data-dir", f"{self.directory}/{name}1", check=0)
+        return self.start(name, name)[0]
+
     def health(self):
         done = self.sluice("health", *self.at, "--disk-percent-max", 101)
         return done.returncode, done.stdout.decode()
@@ -122,9 +127,7 @@ class MachinesTest(ProcessTest):
         self.sluice("backup", self.directory + "/backup", *self.at, check=0)
         replica.propose("1")
         node.close()
-        self.sluice("restore", self.directory + "/backup", "--cluster-id", "restored", "--node-id", 1, "--shards", 1,
-                    "--segment-bytes", 8 << 20, "--data-dir", self.directory + "/new1", check=0)
-        [node] = self.start("restored", "new")
+        node = self.restore("restored")
         old = Balance()
         replica = node.replicate(0, old, version=1, timeout=60)
         self.assertIn("too old", old.problems.get(timeout=60))
@@ -133,6 +136,19 @@ class MachinesTest(ProcessTest):
         self.assertEqual(node.replicate(0, Balance(store), version=2, timeout=60).read(Balance.value), 10)
         self.assertRegex(store["log_id"], "/restored$")
         self.assertRegex("".join(self.logs.output), "replaces its stored state")
+
+    def test_a_backup_keeps_the_version_when_its_marks_expire(self):
+        [node] = self.start("orders", "old")
+        replica = node.replicate(0, Balance(), version=2, timeout=60)
+        replica.propose("5")
+        index = replica.snapshot()
+        replica.propose("double")
+        self.sluice("backup", self.directory + "/backup", *self.at, check=0)
+        with sluice.Session(self.at[1], timeout=60) as session:
+            session.trim(0, index + 1)
+        wait_until(lambda: replica.status().first_index > index, "only the start of the log has the version")
+        self.sluice("backup", self.directory + "/backup", *self.at, "--keep-runs", 1, check=0)
+        self.assertEqual(self.restore("new").replicate(0, Balance(), version=2, timeout=60).read(Balance.value), 10)
 
     def test_the_commands_name_a_stopped_replica(self):
         [node] = self.start("orders", "node")

@@ -12,6 +12,7 @@
 #include "engine/group/state_rules.h"
 #include "engine/io/clock.h"
 #include "tools/backup/plan.h"
+#include "wire/mark.h"
 
 namespace sluice::tools::backup {
 namespace {
@@ -109,6 +110,7 @@ class LogCutter {
     if (!found) throw Failure("the backup needs a newer version of Sluice");
     members_.retention = found->members.retention;
     members_.has_state = found->members.has_state;
+    members_.machine_version = found->members.machine_version;
     data_end_ =
         found->data_end.value_or(group::DataEnd{record.point.prev_index, record.point.prev_term});
   }
@@ -119,6 +121,7 @@ class LogCutter {
     if (batch.kind() != BatchKind::kTrim) return;
     members_.retention = group::retention_of(batch).value_or(members_.retention);
     members_.has_state |= group::is_mark(batch);
+    members_.machine_version = std::max(members_.machine_version, machine_version_of(batch));
   }
 
   void write_start(BatchView last, const Output& output) {
