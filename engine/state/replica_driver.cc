@@ -1,13 +1,25 @@
 #include "engine/state/replica_driver.h"
 
+#include <cerrno>
 #include <cstring>
 #include <mutex>
 #include <string>
 #include <utility>
 
-#include "engine/storage/restore_mark.h"
-
 namespace sluice::state {
+namespace {
+
+/// It only looks for the file of storage/restore_mark.h. A read would run the shard's loop inside
+/// this turn, and its handlers would change the log and the snapshots under place().
+Restored restored_as_known(const Context& context) {
+  int error = 0;
+  if (context.io.file_size((context.config.data_dir + "/restored").c_str(), error)) {
+    return Restored::kYes;
+  }
+  return error == ENOENT && context.founded().by_this_node ? Restored::kNo : Restored::kNotKnown;
+}
+
+}  // namespace
 
 ReplicaDriver::ReplicaDriver(Context& context, Deliveries& deliveries, ToLeader& to_leader,
                              GroupSnapshots& snapshots, const std::shared_ptr<ReplicaPort>& port)
@@ -180,11 +192,7 @@ LogId ReplicaDriver::log_id() const {
 bool ReplicaDriver::refuses_store() {
   if (!store_) return false;
   if (!store_->why_foreign) {
-    const auto mark = storage::read_restore_mark(context_.io, context_.config.data_dir);
-    const Restored restored = !mark || mark->digest != 0        ? Restored::kYes
-                              : context_.founded().by_this_node ? Restored::kNo
-                                                                : Restored::kNotKnown;
-    store_->why_foreign = why_foreign(store_->log_id, log_id(), restored);
+    store_->why_foreign = why_foreign(store_->log_id, log_id(), restored_as_known(context_));
   }
   if (store_->why_foreign->empty() || replica_.clear_foreign_state) return false;
   stop(ReplicaState::kForeignState,

@@ -2,6 +2,7 @@
 
 import json
 import logging
+import os
 import queue
 
 import sluice
@@ -149,6 +150,16 @@ class MachinesTest(ProcessTest):
         wait_until(lambda: replica.status().first_index > index, "only the start of the log has the version")
         self.sluice("backup", self.directory + "/backup", *self.at, "--keep-runs", 1, check=0)
         self.assertEqual(self.restore("new").replicate(0, Balance(), version=2, timeout=60).read(Balance.value), 10)
+
+    def test_a_node_judges_a_store_without_waiting_for_its_disk(self):
+        store = {}
+        [old], [node] = self.start("orders", "old"), self.start("staging", "new")
+        old.replicate(0, Balance(store), timeout=60).propose("5")
+        old.close()
+        mark = self.directory + "/new1/restored"
+        os.mkfifo(mark)  # a reader of this file waits for a writer
+        self.addCleanup(lambda: os.close(os.open(mark, os.O_RDWR)))
+        self.assertEqual(node.replicate(0, Balance(store), timeout=20).read(Balance.value), 0)
 
     def test_the_commands_name_a_stopped_replica(self):
         [node] = self.start("orders", "node")
