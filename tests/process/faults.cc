@@ -54,7 +54,9 @@ int epoll_wait(int set, epoll_event* events, int count, int timeout_ms) {
 
 int clock_gettime(clockid_t clock, timespec* time) noexcept {
   const auto result = static_cast<int>(::syscall(SYS_clock_gettime, clock, time));
-  if (result == 0 && clock == CLOCK_REALTIME && has_fault("clock_is_ahead")) time->tv_sec += 3'600;
+  if (result != 0 || clock != CLOCK_REALTIME) return result;
+  if (has_fault("clock_is_ahead")) time->tv_sec += 3'600;
+  if (has_fault("clock_is_behind")) time->tv_sec -= 3'600;
   return result;
 }
 }

@@ -71,3 +71,6 @@ sluice_long(loads TESTS
 sluice_long(postgres-faults TESTS ${tests_of_test_postgres_faults} ${tests_of_test_postgres_connection})
 sluice_long(postgres-restores TESTS ${tests_of_test_postgres_archive} ${tests_of_test_postgres_check}
             ${tests_of_test_postgres_restore})
+
+# Another seed in each run. lifetime/run_seeds.py runs a range of them.
+sluice_long(lifetime TESTS process.LifetimeTest.test_drawn_steps)

@@ -1,0 +1,45 @@
+"""One cluster's lifetime, with all features at once. lifetime/README.md has the rules."""
+
+import contextlib
+import os
+import sys
+import unittest
+from pathlib import Path
+from random import Random
+from unittest import mock
+
+import test_full_disk as full_disk
+from harness.case import ProcessTest
+from harness.copies import ROOT
+from harness.env import SEED
+
+sys.path.append(str(ROOT / "engine/python"))  # PYTHONPATH can name the package of a release
+STEP_COUNT = 20
+
+
+@unittest.skipUnless(os.environ.get("SLUICE_LIBRARY") and os.environ.get("SLUICE_FAULTS"), "needs both shared libraries")
+class LifetimeTest(ProcessTest):
+    can_mount = False
+
+    @classmethod
+    def setUpClass(cls) -> None:
+        with contextlib.suppress(OSError):  # then no disk is filled
+            full_disk._enter_mount_namespace()
+            cls.can_mount = True
+
+    def setUp(self) -> None:
+        super().setUp()
+        self.trace: list[str] = []
+        self.addCleanup(lambda: print("\n".join(["", *self.trace]), file=sys.stderr))
+
+    def live(self, seed: int, is_drawn: bool) -> None:
+        import sluice  # it loads the library
+        from lifetime.course import run_course
+        self.enterContext(mock.patch.dict(os.environ, PYTHONPATH=str(Path(sluice.__file__).parents[1])))
+        run_course(self, Random(seed), STEP_COUNT if is_drawn else None)
+
+    def test_each_step_once(self) -> None:
+        self.live(1, is_drawn=False)
+
+    def test_drawn_steps(self) -> None:
+        self.live(SEED, is_drawn=True)
