@@ -4,6 +4,7 @@ Status 0 means complete. A group that is short is named, and has a reason: a gap
 """
 
 import dataclasses
+import json
 import re
 import time
 from typing import Any, NamedTuple
@@ -39,6 +40,7 @@ class Backup:
         self.saved: set[Entry] = set()  # a run has them for certain
         self.began: Moment | None = None  # the last complete run
         self.ended_ns = 0  # the last run, even if it was killed
+        self.was_killed = False
         self.damage: tuple[int, int] | None = None  # the group, and the time up to which it is intact
 
     def command(self, *options: Any) -> list[Any]:
@@ -63,11 +65,18 @@ class Backup:
             self.saved.update(entry for entry in new
                               if entry.sent_ns < began.time_ns and entry.index >= firsts[log.group])
         assert named <= possible, f"backup reports a gap in {named - possible}, but missed no entry: {done.text}"
-        assert done.status == 0 or (is_strict and possible), f"backup has status {done.status}: {done.text}"
-        # Checkpoints and snapshots replace the trimmed entries of these two groups.
-        if is_strict and named - {OFFSETS, MACHINE}:
-            assert done.status != 0, f"backup --strict has status 0 with a gap: {done.text}"
-        self.began, self.ended_ns = began, time.time_ns()
+        status = 1 if is_strict and named - {OFFSETS} else 0
+        # This run also answers for the gaps that a killed one has found.
+        assert done.status in (status, int(is_strict and self.was_killed) or status), (
+            f"backup has status {done.status}: {done.text}")
+        self.began, self.ended_ns, self.was_killed = began, time.time_ns(), False
+
+    def check_list(self) -> None:
+        """`--list` offers no time that a restore refuses."""
+        listed = self.site.run("backup", self.directory, "--list", "--json")
+        for period in json.loads(listed.text.splitlines()[0])["restorable"]:
+            for end in period.values():
+                self.site.run("restore", self.directory, "--check", f"--to-time={end}")
 
     # --- restore -------------------------------------------------------------------------------
 
@@ -137,4 +146,5 @@ class Backup:
 
 
 def _named(done: Outcome) -> set[int]:
-    return set(map(int, re.findall(r"^group (\d+): ", done.text, re.M)))
+    """Lines about age limits say nothing about missing entries."""
+    return set(map(int, re.findall(r"^group (\d+): (?!.*(?:age limit|--retain-age))", done.text, re.M)))

@@ -1,16 +1,19 @@
 """Steps of backup, restore and copy."""
 
+import contextlib
+import json
 import time
 from random import Random
 
 from harness.copies import at
 from harness.damage import flip
 from harness.env import BINARY
+from harness.node import Node
 
 from .backup_checker import Backup, Goal
 from .checker import check_consumers, check_machine, deliveries
 from .copy_checker import Standby
-from .deployment import Site
+from .deployment import Site, new_cluster, supports
 from .drawing import check, drawn, step, take
 from .record import CONSUMED, KEPT
 
@@ -19,6 +22,12 @@ STEPS_AFTER_RESTORE = 3
 
 def is_first(site: Site) -> bool:
     return not site.is_restored
+
+
+def restore_options(node: Node) -> list[str]:
+    """A restore needs segments that fit batches of the default size."""
+    return [*(f"--{name}={node.options[name]}" for name in ("cluster-id", "node-id", "data-dir", "shards")),
+            "--segment-bytes=5MiB"]
 
 
 @step(3)
@@ -52,7 +61,8 @@ def trim_standby(site: Site, random: Random) -> None:
 
 @step(3)
 def backup(site: Site, random: Random) -> None:
-    site.part(Backup).run_and_check()
+    compresses = random.random() < 0.5 and supports("backup", "--compress")
+    site.part(Backup).run_and_check(*["--compress=zstd"] * compresses)
 
 
 @step(0.5)
@@ -63,7 +73,7 @@ def kill_backup(site: Site, random: Random) -> None:
         time.sleep(random.uniform(0, 0.3))  # the kill may come at any point of the run
         run.kill()
         run.wait()
-    store.ended_ns = time.time_ns()
+    store.ended_ns, store.was_killed = time.time_ns(), True
 
 
 def draw_goal(site: Site, random: Random) -> Goal:
@@ -81,6 +91,22 @@ def check_restore_points(site: Site, random: Random) -> None:
     store.run_and_check()
     for _ in range(6):
         store.plan_and_check(draw_goal(site, random))
+    if supports("backup", "--list"):
+        store.check_list()
+
+
+@step(0.5, when=lambda site: supports("backup", "--with-users"))
+def restore_users(site: Site, random: Random) -> None:
+    """A later call continues the directory, so it must drop the users that were removed since."""
+    def users(*login: object) -> list[dict[str, object]]:
+        return json.loads(site.run("user", "list", "--json", *login).text)["users"]
+    directory = site.directory / "backup-with-users"
+    site.ask("backup", directory, f"--only={KEPT}", "--with-users")
+    cluster, tls = new_cluster(site.case, f"users{len(site.case.clusters)}", 1)
+    with contextlib.closing(cluster):
+        site.run("restore", directory, *restore_options(cluster.nodes[1]))
+        restored = users(*at(cluster.start()), "--tls-dir", tls / "user-operator", "--timeout-ms=60000")
+    assert restored == users(*site.login("operator")), f"the restored users are {restored}"
 
 
 @step(0.3, when=is_first)
@@ -116,8 +142,7 @@ def restore_and_work(site: Site, random: Random, goal: Goal) -> None:
         shards = random.choice([1, 2])
         for node in new.nodes():
             node.options["shards"] = shards
-            own = [f"--{name}={node.options[name]}" for name in ("cluster-id", "node-id", "data-dir", "shards")]
-            site.run("restore", store.directory, *own, "--segment-bytes=5MiB", *plan.options, check=plan.status)
+            site.run("restore", store.directory, *restore_options(node), *plan.options, check=plan.status)
         new.start(random)
         check(new)
         check_machine(new)

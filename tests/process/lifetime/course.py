@@ -18,7 +18,7 @@ def run_course(case: ProcessTest, random: Random, step_count: int | None) -> Non
     """Without `step_count` it takes each step once."""
     with Site(case, first_record(), 3) as site:
         for node in site.nodes():
-            node.options.update(groups=AGED + 1, shards=random.choice([1, 2]) if fault_steps.has_repair(site) else 1)
+            node.options.update(groups=AGED + 1, shards=random.choice([1, 2]))
         site.start(random)
         for _ in range(2):
             site.start_consumer()

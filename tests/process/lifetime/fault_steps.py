@@ -12,7 +12,7 @@ from harness.env import wait_until
 from harness.node import Node
 
 from .checker import check_logs, check_read_since, check_unhealthy, wait_until_healthy
-from .deployment import Site, supports
+from .deployment import Site
 from .drawing import step
 from .log_steps import trim_before
 from .record import AGED, KEPT
@@ -20,11 +20,6 @@ from .record import AGED, KEPT
 
 def has_three_nodes(site: Site) -> bool:
     return len(site.nodes()) == 3
-
-
-def has_repair(site: Site) -> bool:
-    """Version 0.2.0 has neither repair nor nodes with different numbers of threads."""
-    return supports("serve", "--scrub-period")
 
 
 def start(nodes: list[Node]) -> None:
@@ -71,7 +66,7 @@ def replace_node(site: Site, random: Random) -> None:
     new.start()
 
 
-@step(when=has_repair)
+@step()
 def change_threads(site: Site, random: Random) -> None:
     node = random.choice(site.nodes())
     with site.traffic():
@@ -80,7 +75,7 @@ def change_threads(site: Site, random: Random) -> None:
         node.start(60)
 
 
-@step(when=lambda site: has_three_nodes(site) and has_repair(site))
+@step(when=has_three_nodes)
 def damage_node(site: Site, random: Random) -> None:
     node, entry = random.choice(site.nodes()), site.append(KEPT)  # too short for compression
     site.cluster.wait_until_equal((KEPT,))
