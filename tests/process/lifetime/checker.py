@@ -16,7 +16,7 @@ class Found(NamedTuple):
     last_index: int
 
 
-def read_log(cluster: Cluster, group: int, first: int = 0, **fields: int) -> Found:
+def read_log(cluster: Cluster, group: int, first: int = 1, **fields: int) -> Found:
     """Reads all acknowledged entries. It begins again if a trim passes it, or if an entry waits for its repair."""
     answer: dict[str, Any] = {}
 
@@ -26,6 +26,9 @@ def read_log(cluster: Cluster, group: int, first: int = 0, **fields: int) -> Fou
         while True:
             answer = cluster.control.read(group=group, count=5000, level="linearizable", timeout_ms=int(seconds(5000)),
                                           **{"from": next_index}, **fields)
+            if answer.get("code") == "trimmed":
+                entries, next_index = [], answer["first_index"]
+                continue
             if not answer["ok"]:
                 return None
             entries += [(entry["index"], entry["data"]) for entry in answer["entries"] if "data" in entry]
