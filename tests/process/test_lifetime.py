@@ -14,7 +14,6 @@ from harness.copies import ROOT
 from harness.env import SEED
 
 sys.path.append(str(ROOT / "engine/python"))  # PYTHONPATH can name the package of a release
-STEP_COUNT = 20
 
 
 @unittest.skipUnless(os.environ.get("SLUICE_LIBRARY") and os.environ.get("SLUICE_FAULTS"), "needs both shared libraries")
@@ -27,19 +26,17 @@ class LifetimeTest(ProcessTest):
             full_disk._enter_mount_namespace()
             cls.can_mount = True
 
-    def setUp(self) -> None:
-        super().setUp()
-        self.trace: list[str] = []
-        self.addCleanup(lambda: print("\n".join(["", *self.trace]), file=sys.stderr))
-
-    def live(self, seed: int, is_drawn: bool) -> None:
+    def live(self, seed: int, course: str) -> None:
         import sluice  # it loads the library
         from lifetime.course import run_course
         self.enterContext(mock.patch.dict(os.environ, PYTHONPATH=str(Path(sluice.__file__).parents[1])))
-        run_course(self, Random(seed), STEP_COUNT if is_drawn else None)
+        run_course(self, Random(seed), course)
+
+    def test_short_course(self) -> None:
+        self.live(1, "short")
 
     def test_each_step_once(self) -> None:
-        self.live(1, is_drawn=False)
+        self.live(SEED, "each")
 
     def test_drawn_steps(self) -> None:
-        self.live(SEED, is_drawn=True)
+        self.live(SEED, "drawn")

@@ -41,6 +41,7 @@ class Backup:
         self.began: Moment | None = None  # the last complete run
         self.ended_ns = 0  # the last run, even if it was killed
         self.was_killed = False
+        self.expired_ns = 0  # earlier times cannot be restored any more
         self.damage: tuple[int, int] | None = None  # the group, and the time up to which it is intact
 
     def command(self, *options: Any) -> list[Any]:
@@ -70,6 +71,14 @@ class Backup:
         assert done.status in (status, int(is_strict and self.was_killed) or status), (
             f"backup has status {done.status}: {done.text}")
         self.began, self.ended_ns, self.was_killed = began, time.time_ns(), False
+
+    def expire_earlier_runs(self) -> None:
+        """Only entries that the cluster has deleted may go."""
+        self.run_and_check()
+        self.site.run("backup", self.directory, "--keep-runs=1")
+        firsts = self.site.first_indexes()
+        self.saved &= {entry for log in self.record.living() for entry in log.entries if entry.index >= firsts[log.group]}
+        self.expired_ns = self.ended_ns
 
     def check_list(self) -> None:
         """`--list` offers no time that a restore refuses."""

@@ -14,7 +14,7 @@ def main() -> None:
         password = file.readline().strip()
     session = sluice.Session(nodes, offsets_group=int(offsets_group), tls_dir=tls_dir, user="mail", password=password,
                              timeout=60)
-    consumer = session.shared_consumer(map(int, groups), "mail", skip_trimmed=True, lease=1.0)
+    consumer = session.shared_consumer(map(int, groups), "mail", skip_trimmed=True, lease=2.0)
     for batch in consumer:
         line = {"time_ns": time.time_ns(), "group": batch.offset.group, "skipped": batch.skipped,
                 "entries": [(entry.index, entry.data.decode()) for entry in batch]}

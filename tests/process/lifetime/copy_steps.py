@@ -17,8 +17,6 @@ from .deployment import Site, new_cluster, supports
 from .drawing import check, drawn, step, take
 from .record import CONSUMED, KEPT
 
-STEPS_AFTER_RESTORE = 3
-
 
 def is_first(site: Site) -> bool:
     return not site.is_restored
@@ -68,21 +66,29 @@ def backup(site: Site, random: Random) -> None:
 @step(0.5)
 def kill_backup(site: Site, random: Random) -> None:
     store, output = site.part(Backup), site.directory / "backup.log"
+    follows = random.random() < 0.5 and supports("backup", "--follow")
     with site.traffic():
-        run = site.spawn([BINARY, *store.command("--bytes-per-s=64KiB", "--part-bytes=4KiB")], output, output)
+        command = store.command("--bytes-per-s=64KiB", "--part-bytes=4KiB", *["--follow"] * follows)
+        run = site.spawn([BINARY, *command], output, output)
         time.sleep(random.uniform(0, 0.3))  # the kill may come at any point of the run
         run.kill()
         run.wait()
     store.ended_ns, store.was_killed = time.time_ns(), True
 
 
+@step(0.5, when=lambda site: supports("backup", "--keep-runs"))
+def expire_backup(site: Site, random: Random) -> None:
+    site.part(Backup).expire_earlier_runs()
+
+
 def draw_goal(site: Site, random: Random) -> Goal:
     kind, log = random.choice(["end", "time", "time", "index"]), random.choice(site.record.living())
-    moment, fraction = random.choice(site.record.moments), random.random()
-    saved = [entry for entry in log.entries if entry in site.part(Backup).saved]
+    store, fraction = site.part(Backup), random.random()
+    moments = [moment for moment in site.record.moments if moment.time_ns > store.expired_ns]
+    saved = [entry for entry in log.entries if entry in store.saved]
     if kind == "index" and saved:
         return Goal(index=(log.group, saved[int(fraction * len(saved))].index))
-    return Goal(moment=moment if kind == "time" else None)
+    return Goal(moment=moments[int(fraction * len(moments))] if kind == "time" and moments else None)
 
 
 @step(when=is_first)
@@ -93,6 +99,7 @@ def check_restore_points(site: Site, random: Random) -> None:
         store.plan_and_check(draw_goal(site, random))
     if supports("backup", "--list"):
         store.check_list()
+        site.run("backup", store.directory, "--verify=all")
 
 
 @step(0.5, when=lambda site: supports("backup", "--with-users"))
@@ -137,7 +144,7 @@ def damage_backup(site: Site, random: Random) -> None:
 def restore_and_work(site: Site, random: Random, goal: Goal) -> None:
     store = site.part(Backup)
     plan = store.plan_and_check(goal)
-    site.case.trace.append(f"  restore {' '.join(plan.options)}")
+    site.tell(f"restores with {plan.options}")
     with Site(site.case, plan.record, random.choice([1, 1, 3]), is_restored=True) as new:
         shards = random.choice([1, 2])
         for node in new.nodes():
@@ -159,6 +166,6 @@ def restore_and_work(site: Site, random: Random, goal: Goal) -> None:
             new.send(log.group, 2)
         new.settle()
         check(new)
-        take(new, random, drawn(new, random, STEPS_AFTER_RESTORE))
+        take(new, random, drawn(new, random, site.steps_after_restore))
         check_machine(new)
         check_consumers(new)

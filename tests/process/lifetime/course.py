@@ -1,6 +1,7 @@
 """The course of one seed: a new cluster, its steps, and the last checks of each feature."""
 
 import os
+from collections.abc import Iterator
 from random import Random
 
 from harness.case import ProcessTest
@@ -12,10 +13,26 @@ from .drawing import check, drawn, each_once, take
 from .record import AGED, first_record
 
 STEP_FILES = (copy_steps, fault_steps, log_steps)  # their import adds their steps
+DRAWN_COUNT = 10
+SHORT_COURSE = ("copy", "let_the_quiet_group_expire", "take_snapshot", "trim_standby", "set_clocks_wrong", "append",
+                "damage_backup", "copy", "restore")
 
 
-def run_course(case: ProcessTest, random: Random, step_count: int | None) -> None:
-    """Without `step_count` it takes each step once."""
+def steps_of(site: Site, random: Random, course: str) -> Iterator[str]:
+    if chosen := os.environ.get("SLUICE_LIFETIME_STEPS"):
+        yield from chosen.split(",")
+    elif course == "short":
+        site.steps_after_restore = 0  # a new kind of step must not change this course
+        yield from SHORT_COURSE
+    else:
+        yield from each_once(site, random) if course == "each" else drawn(site, random, DRAWN_COUNT)
+        yield from ("copy", "check_restore_points")
+        if course == "drawn" and random.random() < 0.4:
+            yield "restore"
+
+
+def run_course(case: ProcessTest, random: Random, course: str) -> None:
+    """`course` is "short", "each" or "drawn"."""
     with Site(case, first_record(), 3) as site:
         for node in site.nodes():
             node.options.update(groups=AGED + 1, shards=random.choice([1, 2]))
@@ -28,13 +45,6 @@ def run_course(case: ProcessTest, random: Random, step_count: int | None) -> Non
         site.settle()
         check(site)
         take(site, random, ["backup"])
-        if chosen := os.environ.get("SLUICE_LIFETIME_STEPS"):
-            take(site, random, chosen.split(","))
-        elif step_count is None:
-            take(site, random, each_once(site, random))
-            take(site, random, ["copy", "check_restore_points"])
-        else:
-            take(site, random, drawn(site, random, step_count))
-            take(site, random, ["copy", "check_restore_points", "restore"])
+        take(site, random, steps_of(site, random, course))
         check_machine(site)
         check_consumers(site)

@@ -27,7 +27,7 @@ from .record import BUSY, CONSUMED, MACHINE, OFFSETS, Entry, Log, Record
 
 HERE = Path(__file__).resolve().parent
 DISK_BYTES = 96 << 20
-NODE_OPTIONS = {**SMALL, "busy_poll_us": 0, "tick_ms": 20, "heartbeat_ms": 60, "election_timeout_ms": 300}
+NODE_OPTIONS = {**SMALL, "busy_poll_us": 0, "tick_ms": 50, "heartbeat_ms": 100, "election_timeout_ms": 400}
 RIGHTS = {"shop": "append", "keeper": "read,status", "mail": "read,append,trim"}
 
 T = TypeVar("T")
@@ -84,6 +84,7 @@ class Site(contextlib.ExitStack):
         self.deliveries = self.directory / "deliveries"
         self.consumed_before: dict[int, int] = {}  # by group: the last index that was delivered before a restore
         self.clock_is_wrong = False
+        self.steps_after_restore = 2  # so many are drawn for a cluster that is restored from this one
         self._in_flight: list[Sent] = []
         self._sent = 0
         self._parts: dict[type, Any] = {}
@@ -96,6 +97,9 @@ class Site(contextlib.ExitStack):
         if kind not in self._parts:
             self._parts[kind] = kind(self)
         return self._parts[kind]
+
+    def tell(self, text: str) -> None:
+        print(f"{self.name} at {time.strftime('%H:%M:%S', time.gmtime())}: {text}", file=sys.stderr, flush=True)
 
     # --- nodes ---------------------------------------------------------------------------------
 

@@ -1,6 +1,5 @@
 """The list of all steps, and the order in which a seed takes them."""
 
-import time
 from collections.abc import Callable, Iterable, Iterator
 from random import Random
 from typing import NamedTuple
@@ -40,14 +39,10 @@ def each_once(site: Site, random: Random) -> Iterator[str]:
 
 def take(site: Site, random: Random, names: Iterable[str]) -> None:
     """Each step has a generator of its own, so that the timing of one step changes no later choice."""
-    trace = site.case.trace
     for name in names:
-        began = time.monotonic()
-        trace.append(f"{site.name}: {name}")
-        line = len(trace) - 1
+        site.tell(name)
         STEPS[name].action(site, Random(random.getrandbits(64)))
         check(site)
-        trace[line] += f" ({time.monotonic() - began:.1f} s)"
 
 
 def check(site: Site) -> None:

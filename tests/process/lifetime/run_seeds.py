@@ -17,7 +17,8 @@ PROGRAMS = {"SLUICE_BIN": "tools/sluice", "SLUICE_LIBRARY": "lib/libsluice.so",
 def passes(seed: int, build: Path, logs: Path) -> bool:
     began = time.monotonic()
     environment = {name: str(build / path) for name, path in PROGRAMS.items()}
-    done = subprocess.run([sys.executable, "-B", "-m", "unittest", "test_lifetime.LifetimeTest.test_drawn_steps"],
+    environment["PYTHONPYCACHEPREFIX"] = str(build / "pycache")  # each seed starts many interpreters
+    done = subprocess.run([sys.executable, "-m", "unittest", "test_lifetime.LifetimeTest.test_drawn_steps"],
                           cwd=TESTS, env={**environment, **os.environ, "SLUICE_SEED": str(seed)},
                           stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
     passed = done.returncode == 0 and done.stdout.endswith("\nOK\n")  # a skipped test has proven nothing
