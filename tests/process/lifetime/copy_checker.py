@@ -59,6 +59,10 @@ class Standby:
             done = self.site.run(*self.command("--group", group, "--from", first), check=None)
             gaps |= self._judge(done, [self.site.record.logs[group]])
 
+    def check_at_end(self) -> None:
+        if self.follower is not None:
+            self.copy_and_check()
+
     def _note_beginnings(self, text: str) -> None:
         for group, first in re.findall(r"group (\d+): the copy begins at index (\d+)", text):
             place = self.places[int(group)]

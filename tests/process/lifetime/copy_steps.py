@@ -11,10 +11,10 @@ from harness.env import BINARY
 from harness.node import Node
 
 from .backup_checker import Backup, Goal
-from .checker import check_consumers, check_machine, deliveries
+from .checker import check_machine, deliveries
 from .copy_checker import Standby
 from .deployment import Site, new_cluster, supports
-from .drawing import check, drawn, step, take
+from .drawing import check, drawn, finish, step, take
 from .record import CONSUMED, KEPT
 
 
@@ -167,5 +167,4 @@ def restore_and_work(site: Site, random: Random, goal: Goal) -> None:
         new.settle()
         check(new)
         take(new, random, drawn(new, random, site.steps_after_restore))
-        check_machine(new)
-        check_consumers(new)
+        finish(new)

@@ -1,18 +1,19 @@
 """The course of one seed: a new cluster, its steps, and the last checks of each feature."""
 
+import importlib
 import os
 from collections.abc import Iterator
 from random import Random
 
 from harness.case import ProcessTest
 
-from . import copy_steps, fault_steps, log_steps
-from .checker import check_consumers, check_machine
-from .deployment import Site
-from .drawing import check, drawn, each_once, take
+from .deployment import HERE, Site
+from .drawing import check, drawn, each_once, finish, take
 from .record import AGED, first_record
 
-STEP_FILES = (copy_steps, fault_steps, log_steps)  # their import adds their steps
+for path in sorted(HERE.glob("*_steps.py")):
+    importlib.import_module(f".{path.stem}", __package__)  # this adds its steps
+
 DRAWN_COUNT = 10
 SHORT_COURSE = ("copy", "let_the_quiet_group_expire", "take_snapshot", "trim_standby", "set_clocks_wrong", "append",
                 "damage_backup", "copy", "restore")
@@ -46,5 +47,4 @@ def run_course(case: ProcessTest, random: Random, course: str) -> None:
         check(site)
         take(site, random, ["backup"])
         take(site, random, steps_of(site, random, course))
-        check_machine(site)
-        check_consumers(site)
+        finish(site)

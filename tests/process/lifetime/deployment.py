@@ -98,6 +98,9 @@ class Site(contextlib.ExitStack):
             self._parts[kind] = kind(self)
         return self._parts[kind]
 
+    def parts(self) -> list[Any]:
+        return list(self._parts.values())
+
     def tell(self, text: str) -> None:
         print(f"{self.name} at {time.strftime('%H:%M:%S', time.gmtime())}: {text}", file=sys.stderr, flush=True)
 

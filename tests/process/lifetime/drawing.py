@@ -4,7 +4,7 @@ from collections.abc import Callable, Iterable, Iterator
 from random import Random
 from typing import NamedTuple
 
-from .checker import check_logs, wait_until_healthy
+from .checker import check_consumers, check_logs, check_machine, wait_until_healthy
 from .deployment import Site
 
 Action = Callable[[Site, Random], None]
@@ -50,3 +50,12 @@ def check(site: Site) -> None:
     wait_until_healthy(site)
     site.record.moments.append(site.record.now())
     check_logs(site)
+
+
+def finish(site: Site) -> None:
+    """Runs after the last step of a cluster, also of a restored one."""
+    check_machine(site)
+    check_consumers(site)
+    for part in site.parts():
+        if hasattr(part, "check_at_end"):
+            part.check_at_end()
