@@ -177,11 +177,18 @@ class BackupFaultsTest(CopiesCase):
             wait_until(lambda: self.lines(source, 0, "entry")
                        and (self.entries(source, 0)[-1].time_ns > time.time_ns() + 600e9) == is_ahead, "the clock jumps")
         self.lines(source.start(), 0, "right")
+        before = now()
+        self.lines(source, 0, "right too")
         ahead.touch()
         append_until(is_ahead=True)
         entries = self.entries(source, 0)
         first = next(entry.index for entry in entries if entry.time_ns > time.time_ns() + 600e9) - 1
+        in_doubt = now()  # only the time of the run shows that the last entries are wrong
         self.assertIn("check the clocks", self.backup(source))
+        self.assertIn("may be earlier than --to-time", self.check("--to-time", in_doubt, status=1)[1])
+        self.check("--to-time", before)
+        period, = json.loads(self.sluice("backup", self.store, "--list", "--json", check=0).stdout)["restorable"]
+        self.check("--to-time", period["to"])
         self.assertIn("the backup ends at", self.check("--to-time", now(600), status=1)[1])
         goal = now()  # no entry with a right time follows, but a run before the goal has the wrong ones
         self.backup(source)

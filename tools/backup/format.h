@@ -15,6 +15,9 @@
 
 namespace sluice::tools::backup {
 
+/// A time that is further ahead of the clock of a run comes from a wrong clock.
+inline constexpr std::uint64_t kClockSkewNsMax = 10'000'000'000;
+
 struct Record {
   enum class Kind : std::uint32_t {
     kStart = 1,    // the log begins anew behind `point`; `bytes`: what it remembers

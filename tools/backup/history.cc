@@ -65,6 +65,7 @@ class LogHistory {
     last_ns_ = time_of(batch);
     if (is_of_clients(batch)) {
       add_period(disorders_, last_ns_, latest_ns_);
+      if (last_ns_ > latest_ns_ + kClockSkewNsMax) jumps_.push_back({latest_ns_, last_ns_});
       latest_ns_ = std::max(latest_ns_, last_ns_);
     }
     close_hole_if_whole();
@@ -83,6 +84,10 @@ class LogHistory {
   void end_run(std::uint64_t time_ns, bool has_group) {
     close_hole_if_whole();
     add_period(disorders_, time_ns + 1, latest_ns_);
+    for (const Period& jump : std::exchange(jumps_, {})) {
+      if (jump.to_ns > time_ns + kClockSkewNsMax)
+        add_period(disorders_, std::max(jump.from_ns, unknown_ns_), time_ns + 1);
+    }
     if (has_group) unknown_ns_ = time_ns + 1;
   }
 
@@ -127,6 +132,7 @@ class LogHistory {
   std::optional<std::uint64_t> hole_ns_;  // the beginning of a hole whose end is not known yet
   std::vector<Period> holes_;
   std::vector<Period> disorders_;  // an entry after such a time precedes one before it
+  std::vector<Period> jumps_;      // of latest_ns_ in the open run; one may lead beyond its end
   std::vector<History::TimedGap> gaps_;
 };
 

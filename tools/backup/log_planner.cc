@@ -40,6 +40,7 @@ void LogPlanner::end_run(std::uint64_t time_ns, bool has_group) {
     last_early_ = last_cut_off_;
     is_late_ = false;
   }
+  end_is_in_doubt_ |= std::exchange(first_late_ns_, 0) > time_ns + kClockSkewNsMax;
   if (has_group && !deleted_ns_) run_is_late_ = goal_ns_ && time_ns >= *goal_ns_;
 }
 
@@ -110,6 +111,8 @@ void LogPlanner::begin_stretch(std::uint64_t number, const Point& start, Gap gap
 void LogPlanner::take_batch(BatchView batch) {
   if (!has_offsets_ && batch.kind() == BatchKind::kData) has_offsets_ = has_offsets(batch);
   is_late_ = goal_ns_ && time_of(batch) > *goal_ns_;
+  if (is_late_ && is_of_clients(batch) && !reached_ && !run_is_late_)
+    first_late_ns_ = time_of(batch);
   // In a copied log, a no-op or a trim can be newer than the entries behind it.
   reached_ |= is_late_ && is_of_clients(batch);
   if (reached_ && goal_ns_ && is_of_clients(batch)) {
@@ -258,6 +261,11 @@ void LogPlanner::report_end(std::size_t chosen, const Manifest& manifest, Plan& 
         "its times are wrong: an entry after index {1} has a time after --to-time, but entry "
         "{2} was appended before it (choose with --to-index {0}={1} or {0}={2})",
         group_.value(), last, last_early_.value()));
+  if (end_is_in_doubt_)
+    return falls_short(fmt::format(
+        "its times are wrong: an entry after index {1} has a time in the future, and may be "
+        "earlier than --to-time (choose with --to-index {0}={1} or a higher index)",
+        group_.value(), last));
   // The entries of a copy are older than the runs that take them. A quiet group looks the same.
   if (goal_ns_ && damage_follows && !has_old_offsets)
     plan.notes.push_back(named(fmt::format(

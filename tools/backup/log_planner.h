@@ -82,8 +82,10 @@ class LogPlanner {
   bool run_is_late_ = false;  // so is the last run that had the group
   bool has_run_ = false;
   bool runs_have_expired_ = false;
-  Index last_cut_off_;  // the last entry of a client that follows the end
-  Index last_early_;    // the last such entry that was appended before the goal
+  Index last_cut_off_;               // the last entry of a client that follows the end
+  Index last_early_;                 // the last such entry that was appended before the goal
+  std::uint64_t first_late_ns_ = 0;  // the time of the first such entry, until its run ends
+  bool end_is_in_doubt_ = false;     // that time is later than the run, so it says nothing
   std::optional<std::uint64_t> deleted_ns_;
 
   bool is_suspect_ = false;      // no record has shown yet that the last damage spared the group

@@ -15,8 +15,6 @@ namespace sluice::tools::backup {
 namespace {
 
 constexpr std::uint64_t kNoCut = ~std::uint64_t{0};
-/// A time that is further ahead of this machine's clock comes from a wrong clock.
-constexpr std::uint64_t kClockSkewNsMax = 10'000'000'000;
 
 struct OtherHistory : Failure {
   using Failure::Failure;
