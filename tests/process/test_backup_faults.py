@@ -202,6 +202,22 @@ class BackupFaultsTest(CopiesCase):
         self.assertIn(f"--to-index 0={first} or 0={last}", self.check("--to-time", goal, status=1)[1])
         self.assertEqual(self.check("--to-time", goal, "--partial", status=3)[0], {0: (1, first)})
 
+    def test_a_clock_that_is_behind_brings_nothing_later_back_silently(self) -> None:
+        source = self.cluster(1, start=False, groups=2)
+        behind = with_faults(source.nodes[1]) / "clock_is_behind"
+        source.start()
+        lasts = [self.lines(source, group, "right") for group in (0, 1)]
+        self.backup(source)
+        goal = now()
+        source.nodes[1].kill()
+        behind.touch()
+        self.trim(source.start(), 0, lasts[0] + 1)
+        self.lines(source, 1, "later")
+        self.backup(source)
+        logs, said = self.check("--to-time", goal)
+        self.assertEqual(logs[0][0], 1, "the later trim is undone")
+        self.assertIn("group 1: its times are wrong: they step back", said)
+
     @unittest.skipUnless(os.environ.get("SLUICE_LIBRARY"), "needs the shared library")
     def test_a_time_in_a_gap_of_an_offsets_group_gets_earlier_offsets(self) -> None:
         def consume(cluster, commits: int) -> str:

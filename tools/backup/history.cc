@@ -62,7 +62,7 @@ class LogHistory {
     if (!has_offsets_ && batch.kind() == BatchKind::kData) has_offsets_ = has_offsets(batch);
     has_state_ |= batch.kind() == BatchKind::kTrim && group::is_mark(batch);
     last_ = batch.last_index();
-    last_ns_ = time_of(batch);
+    last_ns_ = is_of_clients(batch) ? time_of(batch) : std::max(last_ns_, time_of(batch));
     if (is_of_clients(batch)) {
       add_period(disorders_, last_ns_, latest_ns_);
       if (last_ns_ > latest_ns_ + kClockSkewNsMax) jumps_.push_back({latest_ns_, last_ns_});
@@ -83,6 +83,7 @@ class LogHistory {
 
   void end_run(std::uint64_t time_ns, bool has_group) {
     close_hole_if_whole();
+    last_ns_ = std::min(last_ns_, time_ns + 1);
     add_period(disorders_, time_ns + 1, latest_ns_);
     for (const Period& jump : std::exchange(jumps_, {})) {
       if (jump.to_ns > time_ns + kClockSkewNsMax)

@@ -38,7 +38,7 @@ void LogPlanner::end_run(std::uint64_t time_ns, bool has_group) {
   // The entries of a run that ended before the goal are earlier than it, whatever their times say.
   if (goal_ns_ && time_ns < *goal_ns_) {
     last_early_ = last_cut_off_;
-    is_late_ = false;
+    is_late_ = may_end_late_ = false;
   }
   end_is_in_doubt_ |= std::exchange(first_late_ns_, 0) > time_ns + kClockSkewNsMax;
   if (has_group && !deleted_ns_) run_is_late_ = goal_ns_ && time_ns >= *goal_ns_;
@@ -110,7 +110,8 @@ void LogPlanner::begin_stretch(std::uint64_t number, const Point& start, Gap gap
 
 void LogPlanner::take_batch(BatchView batch) {
   if (!has_offsets_ && batch.kind() == BatchKind::kData) has_offsets_ = has_offsets(batch);
-  is_late_ = goal_ns_ && time_of(batch) > *goal_ns_;
+  // An own entry of the cluster that follows a late entry is late too, whatever its time says.
+  is_late_ = goal_ns_ && (time_of(batch) > *goal_ns_ || (is_late_ && !is_of_clients(batch)));
   if (is_late_ && is_of_clients(batch) && !reached_ && !run_is_late_)
     first_late_ns_ = time_of(batch);
   // In a copied log, a no-op or a trim can be newer than the entries behind it.
@@ -123,6 +124,9 @@ void LogPlanner::take_batch(BatchView batch) {
 
   Stretch& stretch = stretches_.back();
   LogPlan& plan = stretch.plan;
+  const bool steps_back = goal_ns_ && time_of(batch) + kClockSkewNsMax < latest_ns_;
+  may_end_late_ = steps_back && (may_end_late_ || is_of_clients(batch) || !stretch.is_in_time);
+  if (is_of_clients(batch)) latest_ns_ = std::max(latest_ns_, time_of(batch));
   stretch.is_in_time = true;
   plan.last = std::min(batch.last_index(), goal_index_.value_or(batch.last_index()));
   reached_ = goal_index_ == plan.last;
@@ -133,7 +137,8 @@ void LogPlanner::take_batch(BatchView batch) {
   if (batch.kind() == BatchKind::kData && has_offsets_ == true) take_offsets(batch);
   if (batch.kind() != BatchKind::kTrim) return;
   stretch.has_state |= group::is_mark(batch);
-  if (group::trim_target(batch) > batch.first_index()) return;
+  // A trim whose time steps back may be later than the goal.
+  if (steps_back || group::trim_target(batch) > batch.first_index()) return;
   plan.first = std::max(plan.first, group::trim_target(batch));
   stretch.start_is_trimmed |= group::trim_target(batch) > stretch.start;
 }
@@ -227,6 +232,11 @@ void LogPlanner::report_end(std::size_t chosen, const Manifest& manifest, Plan& 
   const auto falls_short = [&](const std::string& why) {
     plan.shortfalls.push_back(named(fmt::format("{}. The log ends at index {}", why, last)));
   };
+  if (may_end_late_)
+    plan.notes.push_back(named(fmt::format(
+        "its times are wrong: they step back up to index {}, so its last entries may be later "
+        "than --to-time",
+        last)));
   // Sessions trim their offsets group. With older offsets, consumers only get entries again.
   const bool tolerates_trims = goal_ns_ && has_offsets_ == true;
   bool has_old_offsets = false;

@@ -86,6 +86,8 @@ class LogPlanner {
   Index last_early_;                 // the last such entry that was appended before the goal
   std::uint64_t first_late_ns_ = 0;  // the time of the first such entry, until its run ends
   bool end_is_in_doubt_ = false;     // that time is later than the run, so it says nothing
+  std::uint64_t latest_ns_ = 0;      // of the entries of clients that are taken
+  bool may_end_late_ = false;        // the times of the last ones step back
   std::optional<std::uint64_t> deleted_ns_;
 
   bool is_suspect_ = false;      // no record has shown yet that the last damage spared the group

@@ -146,7 +146,8 @@ class Backup:
         has_index = goal.index is not None and goal.index[0] == log.group
         if goal.moment or has_index:
             late = [entry for entry in entries[len(due):] if has_index or not entry.has_wrong_time]
-            assert not late, f"{where}: it has {late[0]}, which came later: {done.text}"
+            is_warned = is_named and not has_index and self.record.clock_wrong_until_ns
+            assert not late or is_warned, f"{where}: it has {late[0]}, which came later: {done.text}"
         trimmed_below = (goal.moment or self.began).trimmed_below.get(log.group, 0)
         if is_named or has_index:  # it can begin after a gap
             trimmed_below = max(trimmed_below, first)
