@@ -6,6 +6,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <memory>
+#include <span>
 #include <vector>
 
 #include "engine/state/context.h"
@@ -26,6 +27,7 @@ class Feed : private storage::ReadWindow::Events {
   /// Makes the deliveries that are possible now. False: the next entry is trimmed.
   [[nodiscard]] bool pump();
   [[nodiscard]] bool has_deliveries() const { return !made_.empty(); }
+  [[nodiscard]] std::span<const Lease> deliveries() const { return made_; }
   /// Gives them to the port. Call it under the port's lock.
   void hand_over();
 

@@ -44,6 +44,7 @@ void ReplicaDriver::turn(bool called) {
   if (group_.deleted) return end(Errc::kUnknownGroup);
   if (phase_ == Phase::kPlacing) place();
   if (phase_ == Phase::kFollowing) follow();
+  if (!guard_.admits(feed_.deliveries())) return end(Errc::kInvalidRequest);
   snapshots_.needs.follows = phase_ == Phase::kFollowing;
   // Before the first mark, a trim could take a command that no snapshot has.
   proposer_.pump(phase_ == Phase::kFollowing && group_.state->marked && context_.feature_active(),
@@ -56,7 +57,9 @@ void ReplicaDriver::tick() {
   Driver::tick();
   watch_replicas();
   plan_.answer(snapshots_asked_, phase_ == Phase::kFollowing, facts_);
-  if (phase_ == Phase::kFollowing && !group_.deleted) {
+  const bool may_mark =
+      !ended_ && (guard_.is_decided() || feed_.next() > group_.raft.commit_index());
+  if (phase_ == Phase::kFollowing && !group_.deleted && may_mark) {
     plan_.send_wishes(facts_);
     snapshot_due_ = plan_.due();
   }

@@ -14,6 +14,7 @@
 
 #include "engine/serving/waiting.h"
 #include "engine/state/driver.h"
+#include "engine/state/offsets_guard.h"
 #include "engine/state/proposer.h"
 #include "engine/state/snapshot_plan.h"
 
@@ -54,6 +55,7 @@ class ReplicaDriver final : public Driver {
   ReplicaPort& replica_;
   Proposer proposer_;
   SnapshotPlan plan_;
+  OffsetsGuard guard_{group::has_state(group_)};
 
   Phase phase_ = Phase::kAsking;
   serving::ReadIndexWait start_;
