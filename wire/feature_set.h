@@ -25,15 +25,17 @@ inline constexpr Features kThreads = 16;
 inline constexpr Features kCompression = 32;
 /// Marks, and the starts of trimmed logs, name the active version of a state machine.
 inline constexpr Features kMachineVersions = 64;
+/// The catalogue names a default offsets group.
+inline constexpr Features kDefaultOffsets = 128;
 
 /// The names that people and scripts read, by the position of the bit.
-inline constexpr std::array<std::string_view, 7> kFeatureNames = {
-    "deleted_groups", "snapshots",   "access",          "repair",
-    "threads",        "compression", "machine_versions"};
+inline constexpr std::array<std::string_view, 8> kFeatureNames = {
+    "deleted_groups", "snapshots",   "access",           "repair",
+    "threads",        "compression", "machine_versions", "default_offsets"};
 
 /// The features of this program.
-inline constexpr Features kFeatures =
-    kForgetsGroups | kSnapshots | kAccess | kRepair | kThreads | kCompression | kMachineVersions;
+inline constexpr Features kFeatures = kForgetsGroups | kSnapshots | kAccess | kRepair | kThreads |
+                                      kCompression | kMachineVersions | kDefaultOffsets;
 
 /// The most shards that a node has.
 inline constexpr std::uint32_t kNodeShardsMax = 64;

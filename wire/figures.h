@@ -93,6 +93,7 @@ enum class Figure : std::uint16_t {
   kValidVoterConnected = 1030,  // 1: another voter with a valid certificate is connected
   kPeerExpired = 1031,          // by node: 1 if it is connected, and its certificate has expired
   kIndexUnwritable = 1032,      // 1: summaries or other files of index/ cannot be written
+  kOffsetsGroup = 1040,         // the default one of consumers; 0: none
 };
 
 /// The values of Figure::kReplicaState. All from kFailed on say why a replica has stopped.

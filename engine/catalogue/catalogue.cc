@@ -193,6 +193,20 @@ std::expected<Changed, std::string> add_groups(const Catalogue& now, const Chang
   return changed;
 }
 
+/// The group is always a new one: an existing group may get other data at any moment.
+std::expected<Changed, std::string> add_offsets_group(const Catalogue& now, Change change) {
+  if (now.offsets_group != GroupId(0) && now.offsets_group != GroupId(change.groups)) {
+    return Changed{now, kNoNode};
+  }
+  change.groups = 1;
+  change.token = 0;
+  auto changed = add_groups(now, change);
+  if (!changed) return changed;
+  changed->catalogue.offsets_group = GroupId(changed->catalogue.groups - 1);
+  changed->catalogue.groups_token = now.groups_token;  // that request may still be repeated
+  return changed;
+}
+
 std::expected<Changed, std::string> apply_kind(const Catalogue& now, const Change& change) {
   switch (change.kind) {
     case Change::Kind::kJoin:
@@ -207,6 +221,8 @@ std::expected<Changed, std::string> apply_kind(const Catalogue& now, const Chang
       return change_one(now, change);
     case Change::Kind::kAddGroups:
       return add_groups(now, change);
+    case Change::Kind::kAddOffsetsGroup:
+      return add_offsets_group(now, change);
   }
   return refuse("this node does not know such a change");
 }
@@ -304,7 +320,8 @@ std::vector<std::byte> encode(const Catalogue& catalogue) {
   out.Finish(wire::CreateCatalogue(out, catalogue.revision, founder_list,
                                    catalogue.last_node.value(), member_list, catalogue.groups,
                                    range_list, catalogue.groups_token,
-                                   mark == AccessMark{} ? nullptr : &access, catalogue.founding));
+                                   mark == AccessMark{} ? nullptr : &access, catalogue.founding,
+                                   catalogue.offsets_group.value()));
   const auto bytes = std::as_bytes(std::span(out.GetBufferPointer(), out.GetSize()));
   return {bytes.begin(), bytes.end()};
 }
@@ -338,6 +355,7 @@ Result<Catalogue> decode(std::span<const std::byte> bytes) {
   catalogue.groups = stored->groups();
   catalogue.groups_token = stored->groups_token();
   catalogue.founding = stored->founding();
+  catalogue.offsets_group = GroupId(stored->offsets_group());
   if (const wire::AccessMark* const mark = stored->access()) {
     catalogue.access = {mark->revision(), mark->term(), mark->attempt(), mark->origin(),
                         static_cast<AccessMode>(mark->mode())};

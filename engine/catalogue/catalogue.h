@@ -53,6 +53,7 @@ struct Catalogue {
   std::uint64_t groups_token = 0;  // of the request that made the newest groups
   AccessMark access{};             // of the users and rights that count
   std::uint64_t founding = 0;      // identifies the cluster (README.md); 0: not known
+  GroupId offsets_group{};         // the default one of consumers; 0: none
 
   /// nullptr: it never belonged to the cluster, or was removed long ago.
   [[nodiscard]] const Member* find(NodeId node) const;
@@ -84,14 +85,15 @@ struct Change {
     kRemove = 3,
     kReplace = 4,
     kMove = 5,
-    kAddGroups = 6
+    kAddGroups = 6,
+    kAddOffsetsGroup = 8
   };
   Kind kind{};
   NodeId node{};
   NodeId by{};               // kReplace
   std::string address{};     // kJoin, kMove
   std::uint64_t token = 0;   // kJoin, kAddGroups: random, the same when it is asked again
-  std::uint32_t groups = 0;  // kAddGroups: how many
+  std::uint32_t groups = 0;  // kAddGroups: how many. kAddOffsetsGroup: the one to replace
   std::uint32_t shards = 1;  // kAddGroups: of the node that applies it
   // kAddGroups, of the node that applies it:
   std::uint32_t groups_now = 0;                   // if the catalogue has none

@@ -166,6 +166,10 @@ class ClientImpl final : public Client, private Connection::Owner, private io::T
     keep_ticking();
   }
 
+  void keep_uncompressed(GroupId group) override {
+    router_.group(group).compression = Codec::kNone;
+  }
+
   void access(std::uint64_t tag, const AccessOptions& options) override {
     requests_.access(tag, options);
     keep_ticking();

@@ -195,6 +195,8 @@ struct ReadOutcome {
   /// All entries below this index have times before ReadOptions::since_ns, and the last of them has
   /// the latest time. Later entries may be as old. 0: not known.
   Index older_below{};
+  /// Two answers with the same number came over one connection, so the node has not restarted.
+  std::uint64_t connection = 0;
 };
 
 #ifndef SLUICE_FORMS_0_1
@@ -342,6 +344,9 @@ struct MembersOptions {
     kMove = 5,       // `node` listens at `address`
     kAddGroups = 6,  // creates `groups` more groups
     kUpgrade = 7,    // begins to activate the features of the nodes' program: see NodeStatus
+    /// Creates the default offsets group of consumers, unless there is one. If that one is deleted,
+    /// set `groups` to its number.
+    kAddOffsetsGroup = 8,
   };
   Change change = Change::kNone;
   NodeId node{};
@@ -361,7 +366,8 @@ struct MembersOutcome {
   std::vector<std::byte> catalogue;  // for Config::catalogue of a node that joins
   std::uint32_t shards = 0;          // of the node that answered
   std::uint32_t groups = 0;
-  bool shards_may_differ = false;  // a node that joins may have another number
+  bool shards_may_differ = false;          // a node that joins may have another number
+  std::optional<GroupId> offsets_group{};  // the default one of consumers
 };
 
 /// A change of the users, of their rights, or of the mode.
@@ -597,6 +603,9 @@ class Client {
   /// Lifetime  `batches` can be released on return.
   virtual void append_copies(std::uint64_t tag, GroupId group, std::span<const std::byte> batches,
                              std::uint32_t timeout_ms);
+
+  /// Adds a group to Options::uncompressed_groups. Call it before the first append to this group.
+  virtual void keep_uncompressed(GroupId) {}
 };
 
 }  // namespace sluice::client

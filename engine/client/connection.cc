@@ -68,6 +68,7 @@ void Connection::on_found(std::int32_t result) {
 }
 
 void Connection::on_connect(std::int32_t result) {
+  ++dials_;
   if (result >= 0) socket_ = io::Handle{result};
   if (state_ == State::kBreaking) {
     finish_breaking();

@@ -99,6 +99,8 @@ class Connection {
   [[nodiscard]] bool confirm_hello(std::uint64_t now_ns);
 
   [[nodiscard]] State state() const { return state_; }
+  /// Rises each time that it connects.
+  [[nodiscard]] std::uint32_t dials() const { return dials_; }
   [[nodiscard]] bool ready() const { return state_ == State::kReady; }
   /// On its way to ready().
   [[nodiscard]] bool coming() const {
@@ -155,6 +157,7 @@ class Connection {
   const Destination place_;
 
   State state_ = State::kDown;
+  std::uint32_t dials_ = 0;
   NodeId peer_;
   bool stopped_ = false;
   bool again_ = false;  // dials as soon as it is down

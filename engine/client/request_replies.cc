@@ -178,6 +178,7 @@ bool Requests::on_read_reply(Connection& connection, const FrameView& frame) {
   outcome.first_index = Index(reply.first_index());
   outcome.older_below = Index(reply.older_below());
   outcome.node = connection.peer();
+  outcome.connection = std::uint64_t{connection.place().number} << 32 | connection.dials();
   outcome.entries.clear();
   outcome.batches = request->read.whole_batches ? frame.batches : std::span<const std::byte>();
   outcome.start.reset();
@@ -438,6 +439,7 @@ bool read_catalogue(const flatbuffers::Vector<std::uint8_t>* bytes, MembersOutco
   const auto* const catalogue = flatbuffers::GetRoot<wire::Catalogue>(begin);
   if (catalogue->members() == nullptr) return false;
   outcome.revision = catalogue->revision();
+  if (catalogue->offsets_group() != 0) outcome.offsets_group = GroupId(catalogue->offsets_group());
   const auto whole = std::as_bytes(std::span(bytes->data(), bytes->size()));
   outcome.catalogue.assign(whole.begin(), whole.end());
   for (const wire::Member* member : *catalogue->members()) {

@@ -136,6 +136,7 @@ std::string NodeStart::open_members() {
     } else if (!config_.peers.empty()) {
       members = catalogue::founded_by(config_.peers);
       members.groups = groups;
+      members.offsets_group = GroupId(restored->offsets_group);
       founds_ = true;
     } else {
       return "data directory " + config_.data_dir +

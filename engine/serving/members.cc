@@ -50,6 +50,11 @@ Taken MemberRequests::on_frame(ClientSession& from, const FrameView& frame) {
           {.code = Errc::kInvalidRequest,
            .message = "the cluster has formats that this program does not know: join with the "
                       "program of the other nodes"});
+  } else if (request.change() == wire::MemberChange::AddOffsetsGroup &&
+             !has_all(cluster_.features().active, kDefaultOffsets)) {
+    reply(from, id,
+          {.code = Errc::kVersionInactive,
+           .message = "a default offsets group needs 'sluice upgrade' first"});
   } else if (is_too_old_for(request)) {
     reply(from, id,
           {.code = Errc::kInvalidRequest,

@@ -117,6 +117,7 @@ void Meter::read_members(Figures& figures) const {
   const bool removed = members.catalogue()->was_removed(parts_.options.identity.node);
   figures.add(Figure::kMajorityMissing, 2 * reached <= std::ssize(voters));
   figures.add(Figure::kRemoved, removed);
+  figures.add(Figure::kOffsetsGroup, members.catalogue()->offsets_group.value());
   figures.add(Figure::kFounding, !members.takes_part() && !removed);
 }
 

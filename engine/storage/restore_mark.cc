@@ -19,27 +19,31 @@ struct RestoreHeader {
   std::uint32_t groups;
   std::uint64_t checksum;  // of the file, with this field zero
   std::uint64_t digest;
+  std::uint32_t offsets_group;  // if it is 0, the file ends before it
+  std::uint32_t padding;
 };
-static_assert(sizeof(RestoreHeader) == 24);
+static_assert(sizeof(RestoreHeader) == 32);
+constexpr std::size_t kShortMarkBytes = 24;
 
 }  // namespace
 
 std::vector<std::byte> encode_restore_mark(const RestoreMark& mark) {
-  RestoreHeader header{RestoreHeader::kMagic, mark.groups, 0, mark.digest};
-  const auto head = std::as_bytes(std::span(&header, 1));
+  RestoreHeader header{RestoreHeader::kMagic, mark.groups, 0, mark.digest, mark.offsets_group, 0};
+  const auto head = std::as_bytes(std::span(&header, 1))
+                        .first(mark.offsets_group != 0 ? sizeof header : kShortMarkBytes);
   header.checksum = header_checksum(head, RestoreHeader::kChecksumOffset);
   return {head.begin(), head.end()};
 }
 
 std::optional<RestoreMark> decode_restore_mark(std::span<const std::byte> bytes) {
   RestoreHeader header{};
-  if (bytes.size() != sizeof header) return std::nullopt;
-  std::memcpy(&header, bytes.data(), sizeof header);
+  if (bytes.size() != sizeof header && bytes.size() != kShortMarkBytes) return std::nullopt;
+  std::memcpy(&header, bytes.data(), bytes.size());
   if (header.magic != RestoreHeader::kMagic ||
       header.checksum != header_checksum(bytes, RestoreHeader::kChecksumOffset)) {
     return std::nullopt;
   }
-  return RestoreMark{header.digest, header.groups};
+  return RestoreMark{header.digest, header.groups, header.offsets_group};
 }
 
 std::int32_t write_restore_mark(io::Io& io, const std::string& data_dir, const RestoreMark& mark) {

@@ -18,6 +18,7 @@ namespace sluice::storage {
 struct RestoreMark {
   std::uint64_t digest = 0;  // of the logs; founders must agree. 0: the restore has not ended
   std::uint32_t groups = 0;  // numbers that were given
+  std::uint32_t offsets_group = 0;  // the default one; 0: none
 };
 
 [[nodiscard]] std::vector<std::byte> encode_restore_mark(const RestoreMark& mark);

@@ -109,6 +109,20 @@ TEST_F(CatalogueTest, AtMostSevenVote) {
   EXPECT_NE(refusal({.kind = Kind::kPromote, .node = NodeId(8)}), "");
 }
 
+TEST_F(CatalogueTest, TheDefaultOffsetsGroupIsANewGroupAndIsCreatedOnce) {
+  const Change two_more{.kind = Kind::kAddGroups, .token = 5, .groups = 2, .groups_now = 4};
+  make(two_more);
+  for (const std::uint32_t replaced : {0u, 0u, 3u}) {
+    make({.kind = Kind::kAddOffsetsGroup, .groups = replaced});
+    EXPECT_EQ(now_.offsets_group, GroupId(6));
+  }
+  make(two_more);
+  EXPECT_EQ(now_.groups, 7u);
+  for (int i = 0; i < 2; ++i) make({.kind = Kind::kAddOffsetsGroup, .groups = 6});
+  EXPECT_EQ(now_.offsets_group, GroupId(7));
+  EXPECT_EQ(decode(encode(now_)), now_);
+}
+
 TEST_F(CatalogueTest, LaterGroupsBeginWithTheVotersOfTheirTime) {
   make({.kind = Kind::kAddGroups, .groups = 2, .groups_now = 4});
   EXPECT_EQ(now_.groups, 6u);

@@ -139,6 +139,7 @@ std::string encode_manifest(const Manifest& manifest) {
                {"numbers", manifest.numbers}, {"whole_parts", manifest.whole_parts},
                {"only", Json::array()},       {"parts", Json::array()},
                {"logs", Json::array()}};
+  if (manifest.offsets_group != GroupId(0)) json["offsets_group"] = manifest.offsets_group.value();
   if (manifest.founding != 0) json["founding"] = manifest.founding;
   if (!manifest.missed.empty()) json["format"] = kFormatWithMissed;
   if (manifest.has_packed) {
@@ -190,6 +191,7 @@ Result<Manifest> decode_manifest(std::string_view text) try {
   }
   manifest.cluster = base64_decode(json.at("cluster_base64").get<std::string>()).value_or("");
   manifest.origin = whole(json.at("origin"));
+  if (json.contains("offsets_group")) manifest.offsets_group = group_in(json.at("offsets_group"));
   if (json.contains("founding")) manifest.founding = whole(json.at("founding"));
   manifest.time_ns = whole(json.at("time_ns"));
   manifest.numbers = group_in(json.at("numbers")).value();

@@ -81,6 +81,7 @@ struct Manifest {
   std::size_t whole_parts = 0;
   std::uint64_t time_ns = 0;
   std::uint32_t numbers = 0;  // of groups that were ever created
+  GroupId offsets_group{};    // the default one; 0: none
 
   std::uint64_t founding = 0;     // as in Remote::Survey; version 0.2.0 writes none
   std::vector<GroupId> missed{};  // the last run that ended left them out; rising

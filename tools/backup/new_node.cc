@@ -31,7 +31,8 @@ void mark_directory(io::Io& io, const std::string& data_dir, const storage::Rest
 void require_features(io::Io& io, const std::string& data_dir,
                       const storage::DirectoryIdentity& identity, const Plan& plan) {
   const Features used = kForgetsGroups | kSnapshots | (plan.has_compressed ? kCompression : 0) |
-                        (plan.has_machine_versions ? kMachineVersions : 0);
+                        (plan.has_machine_versions ? kMachineVersions : 0) |
+                        (plan.offsets_group != GroupId(0) ? kDefaultOffsets : 0);
   Bytes block(storage::kIdentityBytes);
   storage::encode_node_record({.identity = identity, .counter = 1, .features = {used, used}},
                               block);
@@ -133,7 +134,7 @@ std::uint64_t restore_node(const std::string& directory, const Manifest& manifes
   std::uint64_t digest = write_logs(directory, manifest, plan, config.data_dir, streams, ages);
   streams.clear();
   if (users) digest = write_users(io, config.data_dir, *users, digest);
-  mark_directory(io, config.data_dir, {digest, plan.numbers});
+  mark_directory(io, config.data_dir, {digest, plan.numbers, plan.offsets_group.value()});
   io.close(opened->lock);
   return digest;
 }

@@ -26,6 +26,7 @@ class Planner {
   /// Throws WrongPart for a part that is not in `wrong_parts`.
   [[nodiscard]] Plan run(const std::set<std::size_t>& wrong_parts) {
     plan_.numbers = manifest_.numbers;
+    plan_.offsets_group = manifest_.offsets_group;
     plan_.wrong_parts = wrong_parts;
     // It reads beyond the goal: later runs can have earlier entries, of a copy or a wrong clock.
     read_records(

@@ -32,6 +32,7 @@ struct LogPlan {
 struct Plan {
   std::map<GroupId, LogPlan> logs;    // other groups are deleted
   std::uint32_t numbers = 0;          // as in Manifest
+  GroupId offsets_group{};            // likewise
   std::uint32_t batch_bytes_max = 0;  // also after decompression
   bool has_compressed = false;
   bool has_machine_versions = false;

@@ -54,6 +54,7 @@ Remote::Survey Remote::survey() {
       Survey found{
           std::string(loop_.client().cluster_name()), members_.groups, {}, status_, {member.node}};
       found.founding = founding_of(members_);
+      found.offsets_group = members_.offsets_group.value_or(GroupId(0));
       for (const client::Member& other : members_.members) {
         if (other.state == member.state && other.node != member.node)
           found.voters.push_back(other.node);

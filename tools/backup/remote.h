@@ -36,6 +36,7 @@ class Remote : private client::Events {
     client::NodeStatus node;      // the one that told it
     std::vector<NodeId> voters;   // this node first
     std::uint64_t founding = 0;   // two foundings never share it; 0: the nodes do not know it
+    GroupId offsets_group{};      // the default one; 0: none
   };
   [[nodiscard]] Survey survey();
   /// Returns the mark of the users as of the last survey(). Every user may know it.

@@ -73,6 +73,7 @@ std::uint64_t Taker::run(const std::vector<GroupId>& only, const std::set<GroupI
 void Taker::end_run(std::uint64_t cut_ns) {
   manifest_.time_ns = cut_ns;
   manifest_.numbers = survey_.numbers;
+  manifest_.offsets_group = survey_.offsets_group;
   manifest_.missed.assign(missed_.begin(), missed_.end());
   std::vector<std::uint32_t> missed;
   missed.reserve(missed_.size());

@@ -153,8 +153,9 @@ class MemberCommand : public Command {
         fmt::print("{}node {} is expected at {}\n", how, node, address_);
         break;
       case Change::kJoin:
-      case Change::kAddGroups:  // sluice group create
-      case Change::kUpgrade:    // sluice upgrade
+      case Change::kAddGroups:        // sluice group create
+      case Change::kUpgrade:          // sluice upgrade
+      case Change::kAddOffsetsGroup:  // sluice consumer init
       case Change::kNone:
         break;
     }
