@@ -33,6 +33,16 @@ void describe(Event& event, const client::Batch& batch) {
   event.entry_count = event.entry_list.size();
   event.offset = offset_of(batch.offset);
   event.skipped = batch.skipped;
+  event.rewound = batch.rewound;
+  event.deleted = batch.deleted;
+}
+
+void describe(Event& event, const std::vector<std::string>& names) {
+  const auto kept = std::make_shared<const std::vector<std::string>>(names);
+  client::Batch batch{.entries = {}, .offset = {}, .memory = kept};
+  for (const std::string& name : *kept)
+    batch.entries.emplace_back().data = std::as_bytes(std::span(name));
+  describe(event, batch);
 }
 
 template <class Item>
@@ -56,7 +66,7 @@ int request(Handle* handle, std::uint64_t tag, Begin begin) {
 
 client::ConsumerOptions consumer_options(const sluice_consumer_options& from) {
   using client::ConsumerOptions;
-  require(from.flags < 2 * SLUICE_SKIP_TRIMMED, "this version of libsluice does not know a flag");
+  require(from.flags < 2 * SLUICE_SKIP_DELETED, "this version of libsluice does not know a flag");
   ConsumerOptions to;
   set_unless_zero(to.name, from.name);
   set_unless_zero(to.from, Index(from.from));
@@ -64,9 +74,12 @@ client::ConsumerOptions consumer_options(const sluice_consumer_options& from) {
   set_unless_zero(to.read_ahead_bytes, from.read_ahead_bytes);
   set_unless_zero(to.lease_ms, from.lease_ms);
   set_unless_zero(to.work_ms_max, from.work_ms_max);
+  to.forget_after_ms = from.forget_after_ms;
   if (from.work_ms_max == SLUICE_FOREVER) to.work_ms_max = 0;
   if (from.flags & SLUICE_START_AT_END) to.start = ConsumerOptions::Start::kEnd;
   if (from.flags & SLUICE_SKIP_TRIMMED) to.on_trimmed = ConsumerOptions::OnTrimmed::kSkip;
+  if (from.flags & SLUICE_REWIND) to.on_lost = ConsumerOptions::OnLost::kRewind;
+  if (from.flags & SLUICE_SKIP_DELETED) to.on_deleted = ConsumerOptions::OnDeleted::kSkip;
   return to;
 }
 
@@ -129,6 +142,10 @@ int sluice_trim(sluice_session* session, uint64_t tag, uint32_t group, uint64_t 
 
 int sluice_offsets(sluice_session* session, uint64_t tag, const char* name) {
   return request(session, tag, [&] { return session->object.offsets(&given(name)); });
+}
+
+int sluice_names(sluice_session* session, uint64_t tag) {
+  return request(session, tag, [&] { return session->object.names(); });
 }
 
 int sluice_forget(sluice_session* session, uint64_t tag, const char* name) {

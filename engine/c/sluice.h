@@ -122,6 +122,8 @@ typedef struct sluice_event {
   size_t group_count;
   const sluice_member* members;
   size_t member_count;
+  uint32_t rewound; /* with SLUICE_REWIND: other entries may have had these indexes */
+  uint32_t deleted; /* with SLUICE_SKIP_DELETED: the log offset.group is deleted */
 } sluice_event;
 
 /* Collects the events of any number of sessions and replicas. */
@@ -170,7 +172,7 @@ typedef struct sluice_session_options {
   const char* tls_dir; /* with ca.crt; and with tls.crt and tls.key, unless there is a password */
   const char* user;
   const char* password;
-  uint32_t has_offsets_group; /* consumers need it */
+  uint32_t has_offsets_group; /* 0: consumers use the cluster's default one */
   uint32_t offsets_group;
   uint32_t timeout_ms;
   uint32_t batch_bytes_max;
@@ -199,6 +201,8 @@ int sluice_end(sluice_session* session, uint64_t tag, uint32_t group);
 int sluice_trim(sluice_session* session, uint64_t tag, uint32_t group, uint64_t first);
 /* Event: offsets. */
 int sluice_offsets(sluice_session* session, uint64_t tag, const char* name);
+/* Event: entries, whose data are the names in the offsets group. Since 0.3.0. */
+int sluice_names(sluice_session* session, uint64_t tag);
 int sluice_forget(sluice_session* session, uint64_t tag, const char* name);
 
 /* --- more appends (session.h), since 0.3.0 --------------------------------------------------- */
@@ -253,7 +257,9 @@ typedef struct sluice_consumer sluice_consumer;
 enum {
   SLUICE_SHARED = 1, /* shares its logs; without this it has one, and fences the previous owner */
   SLUICE_START_AT_END = 2,
-  SLUICE_SKIP_TRIMMED = 4
+  SLUICE_SKIP_TRIMMED = 4,
+  SLUICE_REWIND = 8,       /* goes on if a log has lost entries that were read; since 0.3.0 */
+  SLUICE_SKIP_DELETED = 16 /* goes on with the other logs if one is deleted; since 0.3.0 */
 };
 
 typedef struct sluice_consumer_options {
@@ -267,11 +273,12 @@ typedef struct sluice_consumer_options {
   uint32_t work_ms_max; /* SLUICE_FOREVER: no limit */
   uint64_t from;
   uint64_t read_ahead_bytes;
+  uint64_t forget_after_ms; /* since 0.3.0 */
 } sluice_consumer_options;
 
 int sluice_consumer_open(sluice_session* session, const sluice_consumer_options* options,
                          sluice_consumer** consumer);
-/* Event: entries, offset, skipped. It has no entries if `wait_ms` is over. */
+/* Event: entries, offset, skipped, rewound, deleted. It has no entries if `wait_ms` is over. */
 int sluice_consumer_next(sluice_consumer* consumer, uint64_t tag, uint32_t wait_ms);
 int sluice_consumer_commit(sluice_consumer* consumer, uint64_t tag, const sluice_offset* offset);
 /* Event: offsets, of which only `group` is set. */

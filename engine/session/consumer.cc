@@ -16,9 +16,9 @@ namespace {
 
 /// Returns nullptr if a consumer can have these logs and options.
 const char* consumer_problem(const std::vector<GroupId>& groups, const ConsumerOptions& options,
-                             bool alone, GroupId offsets_group) {
+                             bool alone, std::optional<GroupId> offsets_group) {
   if (groups.empty() || groups.size() > Consumer::kLogsMax) return "a consumer has 1 to 1024 logs";
-  if (std::ranges::binary_search(groups, offsets_group)) {
+  if (offsets_group && std::ranges::binary_search(groups, *offsets_group)) {
     return "the offsets group cannot be a log of a consumer";
   }
   if (options.from && !alone) return "a shared consumer cannot begin at an index";
@@ -26,6 +26,9 @@ const char* consumer_problem(const std::vector<GroupId>& groups, const ConsumerO
   if (options.count_max == 0) return "count_max begins at 1";
   if (options.lease_ms < 200 || options.lease_ms > 3'600'000) {
     return "a lease lasts from 200 ms to an hour";
+  }
+  if (options.forget_after_ms != 0 && options.forget_after_ms < 1000) {
+    return "the age of a name begins at one second";
   }
   return nullptr;
 }
@@ -55,12 +58,32 @@ struct Consumer::State {
     });
   }
 
+  /// Continues last_next, whose batch may be of a log that the consumer has lost. A full session
+  /// must not refuse this, or the batch would be skipped.
+  Promise<Outcome<Batch>> resume(std::uint32_t wait_ms) const {
+    const auto promise = owner->runner->promise<Batch>();
+    auto task = [own = number, wait_ms, dropped = *last_next, promise](Core& core) {
+      session::Member* const member = core.member(own);
+      if (member == nullptr) {
+        return promise.set(session::refusal(Errc::kShuttingDown, "the consumer is closed"));
+      }
+      auto earlier = dropped.future();
+      member->resume(earlier.ready() ? std::optional(earlier.get()) : std::nullopt, wait_ms,
+                     [promise](Outcome<Batch> outcome) { promise.set(std::move(outcome)); });
+    };
+    const Outcome<void> taken = owner->runner->post(0, std::move(task));
+    if (!taken) promise.set(std::unexpected(taken.error()));
+    return promise;
+  }
+
   std::shared_ptr<Session::State> owner;
   std::uint64_t number = 0;
   std::optional<Error> problem;
   std::atomic<bool> closed = false;
-  std::mutex mutex;  // of last_next
+  const std::shared_ptr<session::LossCount> losses = std::make_shared<session::LossCount>(0);
+  std::mutex mutex;  // of the members below
   std::optional<Promise<Outcome<Batch>>> last_next;
+  std::uint64_t losses_before = 0;  // when last_next began
 };
 
 Consumer Session::consumer(GroupId group, ConsumerOptions options) const {
@@ -79,13 +102,14 @@ Consumer Session::join(std::vector<GroupId> groups, ConsumerOptions options, boo
   state->number = ++state_->consumers;
   state->problem = state_->name_problem(options.name);
   if (state->problem) return Consumer(std::move(state));
-  if (const char* const why = consumer_problem(groups, options, alone, *state_->offsets_group)) {
+  if (const char* const why = consumer_problem(groups, options, alone, state_->offsets_group)) {
     state->problem = Error{Errc::kInvalidRequest, why};
   } else {
     // If the session is closed, each call of the consumer says so.
     (void)state_->runner->post(
-        0, [own = state->number, logs = std::move(groups), how = std::move(options),
-            alone](Core& core) { core.add_member(own, logs, how, alone); });
+        0,
+        [own = state->number, logs = std::move(groups), how = std::move(options), alone,
+         losses = state->losses](Core& core) { core.add_member(own, logs, how, alone, losses); });
   }
   return Consumer(std::move(state));
 }
@@ -104,7 +128,13 @@ Future<Outcome<Batch>> Consumer::next(std::uint32_t wait_ms) const {
     return state_->owner->runner->refuse<Batch>(
         {Errc::kInvalidRequest, "take or drop the future of the earlier next() first"});
   }
-  if (use == FutureUse::kTaken) state_->last_next = state_->promise_of<Batch>(begin);
+  const std::uint64_t losses = *state_->losses;
+  const bool has_lost = std::exchange(state_->losses_before, losses) != losses;
+  if (use == FutureUse::kTaken) {
+    state_->last_next = state_->promise_of<Batch>(begin);
+  } else if (has_lost) {
+    state_->last_next = state_->resume(wait_ms);
+  }
   return state_->last_next->future();
 }
 

@@ -40,6 +40,11 @@ struct Batch {
   /// With OnTrimmed::kSkip: the number of deleted indexes that were left out before this batch.
   std::uint64_t skipped = 0;
   std::shared_ptr<const void> memory;  // owns the data
+  /// With OnLost::kRewind: the consumer has gone back before this batch. Other entries may have had
+  /// its indexes before, so do not skip them as duplicates.
+  bool rewound = false;
+  /// With OnDeleted::kSkip: the log `offset.group` is deleted. The batch has no entries.
+  bool deleted = false;
 
   /// Returns the offset behind one of the entries, to commit a part of the batch.
   [[nodiscard]] Offset after(const Entry& entry) const {
@@ -50,6 +55,8 @@ struct Batch {
 struct ConsumerOptions {
   enum class Start : std::uint8_t { kFirst, kEnd };
   enum class OnTrimmed : std::uint8_t { kFail, kSkip };
+  enum class OnLost : std::uint8_t { kFail, kRewind };
+  enum class OnDeleted : std::uint8_t { kFail, kSkip };
 
   std::string name{};           // 1 to 255 bytes
   Start start = Start::kFirst;  // where to begin in a log that has no offset under this name
@@ -64,9 +71,20 @@ struct ConsumerOptions {
   /// Shared consumers take the logs of a consumer that is silent for so long. 200 to 3,600,000. The
   /// session sends the heartbeats, also while your code works.
   std::uint32_t lease_ms = 10'000;
-  /// A shared consumer that does not call next() for so long gives its logs away, and joins again
-  /// with the next call. 0: no limit.
+  /// A shared consumer that neither calls next() nor commits for so long gives its logs to the
+  /// others, if there are any, and joins again with the next call. If it then commits too late, its
+  /// limit grows, so that a slow batch does not repeat for ever. 0: no limit.
   std::uint32_t work_ms_max = 300'000;
+  /// A log can lose entries that were read: by a restore, a recovery or a weak fsync policy. kFail:
+  /// the consumer ends with kConflict. kRewind: it continues with the first entry that the log got
+  /// after the loss, and sets Batch::rewound.
+  OnLost on_lost = OnLost::kFail;
+  /// kFail: the consumer ends with kUnknownGroup if one of its logs is deleted. kSkip: a shared
+  /// consumer reports it in Batch::deleted, and goes on with its other logs.
+  OnDeleted on_deleted = OnDeleted::kFail;
+  /// If no consumer of the name has run for so long, other sessions delete its offsets. For names
+  /// that are used once. The consumer that joins last decides. From 1,000; 0: never.
+  std::uint64_t forget_after_ms = 0;
 };
 
 /// A handle: copies name the same consumer, and the last one closes it. It keeps its session alive.
@@ -77,13 +95,14 @@ class Consumer {
   static constexpr std::size_t kLogsMax = 1024;
 
   /// Returns the next entries of one of the logs. After `wait_ms` without any, the batch is empty.
-  /// One call may wait at a time. If you drop its future, the next call continues that one.
+  /// One call may wait at a time. If you drop its future, the next call continues that one,
+  /// unless the consumer has lost the log of its batch.
   ///
   /// Errors    After a temporary one (Error::is_temporary()), call it again. These are final:
   ///           kFenced          a later Session::consumer() took the name, or the lease ended
   ///           kTrimmed         see ConsumerOptions::on_trimmed
-  ///           kConflict        the offset lies beyond the end of the log
-  ///           kUnknownGroup    a log does not exist
+  ///           kConflict        see ConsumerOptions::on_lost, or `from` lies beyond the log
+  ///           kUnknownGroup    a log does not exist: see ConsumerOptions::on_deleted
   ///           kInvalidRequest  an option is wrong
   ///           kShuttingDown    the consumer or the session is closed
   [[nodiscard]] Future<Outcome<Batch>> next(std::uint32_t wait_ms = kForever) const;
@@ -91,8 +110,9 @@ class Consumer {
   /// Stores that all entries of a log before `offset` are done. Commits take effect in the order of
   /// the calls, so you need not wait for one. The offset of an empty batch commits nothing.
   ///
-  /// Errors    kFenced: the log has another owner, who gets these entries again. A shared consumer
-  ///           goes on with next(). kInvalidRequest: next() has not returned these entries.
+  /// Errors    kFenced: the consumer has lost the log, whose next owner gets these entries again. A
+  ///           shared consumer goes on with next(). kInvalidRequest: next() has not returned these
+  ///           entries.
   Future<Outcome<void>> commit(const Offset& offset) const;
 
   /// Returns the logs that this consumer owns now. It first waits until the consumer has joined:

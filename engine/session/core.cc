@@ -10,11 +10,10 @@ constexpr std::uint64_t kTickNs = 20'000'000;
 }  // namespace
 
 Outcome<void> Core::open(const client::SessionOptions& options) {
-  client::Options client = options.client;
-  if (options.offsets_group) client.uncompressed_groups.push_back(*options.offsets_group);
-  if (auto opened = calls_.open(std::move(client), options.timeout_ms); !opened) return opened;
+  if (auto opened = calls_.open(options.client, options.timeout_ms); !opened) return opened;
   waker_ = calls_.io().make_waker();
-  if (options.offsets_group) offsets_.emplace(calls_, *options.offsets_group);
+  offsets_.emplace(calls_, options.offsets_group);
+  expiry_.emplace(calls_, *offsets_);
   return {};
 }
 
@@ -24,7 +23,8 @@ void Core::step() {
     each.step();
     has_members_ |= !each.has_ended();
   }
-  if (offsets_) offsets_->step(has_members_);
+  expiry_->step(has_members_);
+  offsets_->step(has_members_);
   std::erase_if(busy_, [](Writer* writer) {
     writer->step();
     return writer->idle();
@@ -46,7 +46,7 @@ void Core::turn(std::uint32_t wait_us_max) {
 
 bool Core::idle() const {
   if (!admin_.idle()) return false;
-  return !has_members_ && busy_.empty() && requests_ == 0 && (!offsets_ || offsets_->idle());
+  return !has_members_ && busy_.empty() && requests_ == 0 && offsets_->idle() && expiry_->idle();
 }
 
 void Core::close() {
@@ -154,13 +154,24 @@ void Core::offsets(std::string name, Done<std::vector<Offset>> done) {
   });
 }
 
+void Core::names(Done<std::vector<std::string>> done) {
+  offsets_->sync([this, reply = std::move(done)](const auto& synced) mutable {
+    if (!synced) return reply(std::unexpected(synced.error()));
+    std::vector<std::string> found;
+    for (const auto& [name, team] : offsets_->ledger().teams()) found.push_back(name);
+    reply(std::move(found));
+  });
+}
+
 void Core::forget(std::string name, Done<void> done) {
   offsets_->write({.kind = Record::Kind::kForget, .name = std::move(name)}, std::move(done));
 }
 
 void Core::add_member(std::uint64_t number, std::vector<GroupId> groups,
-                      client::ConsumerOptions options, bool alone) {
-  members_.try_emplace(number, calls_, *offsets_, std::move(groups), std::move(options), alone);
+                      client::ConsumerOptions options, bool alone,
+                      std::shared_ptr<LossCount> losses) {
+  members_.try_emplace(number, calls_, *offsets_, std::move(groups), std::move(options), alone,
+                       std::move(losses));
 }
 
 Member* Core::member(std::uint64_t number) {

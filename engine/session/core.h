@@ -14,6 +14,7 @@
 #include "engine/session/admin.h"
 #include "engine/session/calls.h"
 #include "engine/session/member.h"
+#include "engine/session/name_expiry.h"
 #include "engine/session/offsets_log.h"
 #include "engine/session/session.h"
 #include "engine/session/writer.h"
@@ -39,17 +40,18 @@ class Core {
   [[nodiscard]] std::size_t appends_open() const;
   [[nodiscard]] Admin& admin() { return admin_; }
 
-  // As in Session. Those about consumers need an offsets group.
+  // As in Session.
   void flush(Done<void> done);
   void last(GroupId group, Done<client::LastEntry> done);
   void read(GroupId group, Index from, std::uint32_t count_max, Done<Batch> done);
   void end(GroupId group, Done<Index> done);
   void trim(GroupId group, Index first, Done<Index> done);
   void offsets(std::string name, Done<std::vector<Offset>> done);
+  void names(Done<std::vector<std::string>> done);
   void forget(std::string name, Done<void> done);
 
   void add_member(std::uint64_t number, std::vector<GroupId> groups,
-                  client::ConsumerOptions options, bool alone);
+                  client::ConsumerOptions options, bool alone, std::shared_ptr<LossCount> losses);
   /// Returns nullptr after remove_member().
   [[nodiscard]] Member* member(std::uint64_t number);
   void remove_member(std::uint64_t number);
@@ -71,7 +73,8 @@ class Core {
   std::set<Writer*> busy_;
   std::deque<Flush> flushes_;
   Admin admin_{calls_};
-  std::optional<OffsetsLog> offsets_;
+  std::optional<OffsetsLog> offsets_;  // these two are set by open()
+  std::optional<NameExpiry> expiry_;
   std::map<std::uint64_t, Member> members_;
   bool has_members_ = false;    // that have not ended
   std::uint64_t requests_ = 0;  // open calls of read(), end() and trim()

@@ -16,59 +16,110 @@ std::uint64_t held_by(const Batch& batch) {
 
 using client::ConsumerOptions;
 
-Feed::Feed(Calls& calls, const ConsumerOptions& options, const Offset& stored)
+Feed::Feed(Calls& calls, const ConsumerOptions& options, const Start& start)
     : calls_(calls),
       options_(options),
-      group_(stored.group),
-      token_(stored.token),
-      start_(options.from.value_or(stored.next)),
+      group_(start.stored.group),
+      token_(start.stored.token),
+      start_(start.from.value_or(start.stored.next)),
+      start_entry_(start.from ? EntryId{} : start.entry),
       tail_(calls, group_, [this](const LogTail::Entries& entries) { on_entries(entries); }),
-      committed_(options.from ? Index(0) : stored.next) {}
+      rewound_(start.rewound),
+      committed_(start.from ? Index(0) : start.stored.next) {}
 
 void Feed::read_ahead(std::uint64_t bytes_max) {
-  if (failure_ && !failure_->is_temporary()) return;
+  if ((failure_ && !failure_->is_temporary()) || obsolete_) return;
+  if (asks_ || calls_.now_ms() < retry_at_ms_) return;
+  if (fork_) return search_fork();
   if (needs_end_) return ask_for_end();
   if (batches_.empty() || held_bytes_ < bytes_max) tail_.ask();
 }
 
 /// This also finds the leader, which has new entries first.
 void Feed::ask_for_end() {
-  if (calls_.now_ms() < retry_at_ms_ || std::exchange(asks_end_, true)) return;
+  asks_ = true;
   calls_.log_end(group_, lifetime_.guard([this](const auto& end) { on_end(end); }));
 }
 
 void Feed::on_end(const client::LogEndOutcome& end) {
-  asks_end_ = false;
-  if (end.code != Errc::kOk) {
-    failure_ = calls_.explain(group_, end.code).error();
-    retry_at_ms_ = calls_.now_ms() + kRetryMs;
-    return;
-  }
-  needs_end_ = false;
+  asks_ = false;
+  if (end.code != Errc::kOk) return fail(calls_.explain(group_, end.code).error());
   if (!trimmed_) {
+    needs_end_ = false;
     const bool at_end = start_ == Index(0) && options_.start == ConsumerOptions::Start::kEnd;
-    return tail_.seek(at_end ? end.commit_index.next() : start_);
+    return tail_.seek(at_end ? end.commit_index.next() : start_, start_entry_);
   }
   const Index next = tail_.cursor().next();
-  const Index first = tail_.cursor().first_index();
-  if (end.data_index >= next) {  // else the deleted part had no data
-    if (options_.on_trimmed == ConsumerOptions::OnTrimmed::kFail) {
-      failure_ = trimmed_;
-      return;
-    }
-    skipped_ += first - next;
+  if (end.data_index < next) return skip_to(tail_.cursor().first_index(), /*loses_data=*/false);
+  // That data may all be in the part that is kept.
+  asks_ = true;
+  probe(calls_, group_, next, lifetime_.guard([this](const Probe& found) { on_log_start(found); }));
+}
+
+void Feed::on_log_start(const Probe& found) {
+  asks_ = false;
+  if (found.code != Errc::kOk) return fail(calls_.explain(group_, found.code).error());
+  const Index next = tail_.cursor().next();
+  skip_to(std::max(found.first, next), found.deleted_data >= next);
+}
+
+void Feed::skip_to(Index first, bool loses_data) {
+  needs_end_ = false;
+  if (loses_data) {
+    if (options_.on_trimmed == ConsumerOptions::OnTrimmed::kFail) return fail(*trimmed_);
+    skipped_ += first - tail_.cursor().next();
   }
   tail_.seek(first);
 }
 
+void Feed::on_conflict(const Error& error) {
+  if (!tail_.last().is_known()) return fail(error);
+  if (options_.on_lost == ConsumerOptions::OnLost::kFail) {
+    return fail({error.code, error.message + ": let the consumer rewind, or move its offset with "
+                                             "'sluice consumer seek'"});
+  }
+  obsolete_ = read_to_ != Index(0);
+  fork_.emplace(tail_.last());
+}
+
+void Feed::search_fork() {
+  asks_ = true;
+  probe(calls_, group_, fork_->wanted(), lifetime_.guard([this](const Probe& found) {
+    asks_ = false;
+    if (found.code != Errc::kOk) return fail(calls_.explain(group_, found.code).error());
+    fork_->take(found);
+    if (!fork_->result()) return;
+    start_ = committed_ = std::min(*fork_->result(), tail_.cursor().next());
+    rewound_ = true;
+    fork_.reset();
+    tail_.seek(start_);
+  }));
+}
+
+void Feed::fail(Error error) {
+  // A group that does not exist may be one that is being created.
+  constexpr std::uint64_t kLookAgainMs = 10'000;
+  deleted_ =
+      error.code == Errc::kUnknownGroup && options_.on_deleted == ConsumerOptions::OnDeleted::kSkip;
+  retry_at_ms_ = calls_.now_ms() + (deleted_ ? kLookAgainMs : kRetryMs);
+  failure_ = deleted_ ? std::nullopt : std::optional(std::move(error));
+}
+
 void Feed::on_entries(const LogTail::Entries& entries) {
   if (!entries) {
-    needs_end_ = entries.error().code == Errc::kTrimmed;
-    (needs_end_ ? trimmed_ : failure_) = entries.error();
+    if (entries.error().code == Errc::kConflict) return on_conflict(entries.error());
+    if (entries.error().code != Errc::kTrimmed) return fail(entries.error());
+    needs_end_ = true;
+    trimmed_ = entries.error();
     return;
   }
   failure_.reset();
+  deleted_ = deletion_told_ = false;
   read_to_ = tail_.cursor().next();
+  if (tail_.before().index < (entries->empty() ? read_to_ : entries->front().index)) {
+    ids_.add(tail_.before());
+  }
+  ids_.add(*entries);
   for (auto rest = *entries; !rest.empty();) {
     const auto part = rest.first(std::min<std::size_t>(rest.size(), options_.count_max));
     rest = rest.subspan(part.size());
@@ -76,6 +127,7 @@ void Feed::on_entries(const LogTail::Entries& entries) {
     if (batch.entries.empty()) continue;
     batch.offset.next = batch.entries.back().next();
     batch.skipped = std::exchange(skipped_, 0);
+    batch.rewound = std::exchange(rewound_, false);
     held_bytes_ += held_by(batch);
     batches_.push_back(std::move(batch));
   }
@@ -83,6 +135,9 @@ void Feed::on_entries(const LogTail::Entries& entries) {
 
 std::optional<Outcome<Batch>> Feed::take() {
   if (batches_.empty()) {
+    if (deleted_ && !std::exchange(deletion_told_, true)) {
+      return Batch{.entries = {}, .offset = {group_}, .memory = {}, .deleted = true};
+    }
     if (!failure_) return std::nullopt;
     return Outcome<Batch>(std::unexpect, *std::exchange(failure_, std::nullopt));
   }
@@ -91,6 +146,7 @@ std::optional<Outcome<Batch>> Feed::take() {
   batches_.pop_front();
   held_bytes_ -= held_by(batch);
   delivered_ = batch.offset.next;
+  ids_.shrink(delivered_);
   return batch;
 }
 
@@ -106,8 +162,9 @@ void Feed::on_commit(Index next, bool is_stored) {
 
 std::optional<Index> Feed::free_commit() const {
   if (commit_failed_) return committed_;
-  // A gap stays before the offset until the application has heard of it.
-  const bool has_gap = (batches_.empty() ? skipped_ : batches_.front().skipped) > 0;
+  // A gap or a loss stays at the offset until the application has heard of it.
+  const bool has_gap = batches_.empty() ? skipped_ > 0 || rewound_
+                                        : batches_.front().skipped > 0 || batches_.front().rewound;
   if (committed_ < delivered_ || (has_gap && is_anchored())) return {};
   const Index next = batches_.empty() ? read_to_ : batches_.front().entries.front().index;
   return next > committed_ ? std::optional(next) : std::nullopt;

@@ -8,14 +8,21 @@
 #include <optional>
 
 #include "engine/session/calls.h"
+#include "engine/session/entry_ids.h"
 #include "engine/session/log_tail.h"
 
 namespace sluice::session {
 
 class Feed {
  public:
-  /// `stored` is the log's place in the ledger. `options` must outlive the feed.
-  Feed(Calls& calls, const client::ConsumerOptions& options, const Offset& stored);
+  struct Start {
+    Offset stored;                // the log's place in the ledger
+    EntryId entry{};              // of this place
+    std::optional<Index> from{};  // replaces it
+    bool rewound = false;         // the first batch says so
+  };
+  /// `options` must outlive the feed.
+  Feed(Calls& calls, const client::ConsumerOptions& options, const Start& start);
 
   /// Reads on if it holds less than `bytes_max`, or nothing.
   void read_ahead(std::uint64_t bytes_max);
@@ -25,16 +32,26 @@ class Feed {
   [[nodiscard]] std::uint64_t token() const { return token_; }
   /// Returns true once it is stored where the feed begins, or a read has failed.
   [[nodiscard]] bool is_placed() const {
-    return (read_to_ != Index(0) && is_anchored()) || failure_;
+    return (read_to_ != Index(0) && is_anchored()) || failure_ || deleted_;
   }
+  /// Returns true if take() has reported that the log is deleted.
+  [[nodiscard]] bool is_deleted() const { return deleted_ && deletion_told_; }
+  /// Returns true if the log has lost entries that this feed has read, and the consumer goes on.
+  /// It needs a new token then, so that no commit of the lost entries counts for the new ones.
+  [[nodiscard]] bool is_obsolete() const { return obsolete_; }
   /// Returns the index behind the entries that take() has returned.
   [[nodiscard]] Index delivered() const { return delivered_; }
-  /// Returns true if the ledger has a commit of all of them.
-  [[nodiscard]] bool is_settled() const { return is_anchored() && stored_ >= delivered_; }
+  [[nodiscard]] Index committed() const { return committed_; }
+  /// Returns true if the ledger has a commit of all delivered entries.
+  [[nodiscard]] bool is_settled() const {
+    return (is_anchored() || deleted_) && stored_ >= delivered_;
+  }
   /// Takes the outcome of a commit. After a failure, free_commit() repeats it.
   void on_commit(Index next, bool is_stored);
   /// Notes a commit, and returns the offset to store: it never goes back.
   [[nodiscard]] Index commit(Index next);
+  /// Returns the entry that identifies the offset of the last commit().
+  [[nodiscard]] EntryId committed_entry() { return ids_.take_before(committed_); }
   /// Returns an offset that can be stored without the application: the place where the feed began,
   /// or one behind entries of the cluster itself. Otherwise a trim of these would look like a loss.
   [[nodiscard]] std::optional<Index> free_commit() const;
@@ -44,23 +61,35 @@ class Feed {
   [[nodiscard]] bool is_anchored() const { return start_ != Index(0) || stored_ != Index(0); }
   void ask_for_end();
   void on_end(const client::LogEndOutcome& end);
+  void on_log_start(const Probe& found);
+  void skip_to(Index first, bool loses_data);
   void on_entries(const LogTail::Entries& entries);
+  void on_conflict(const Error& error);
+  void search_fork();
+  void fail(Error error);
 
   Calls& calls_;
   const client::ConsumerOptions& options_;
   const GroupId group_;
   const std::uint64_t token_;
-  const Index start_;  // 0: ConsumerOptions::start decides
+  Index start_;  // 0: ConsumerOptions::start decides
+  EntryId start_entry_;
   LogTail tail_;
   bool needs_end_ = true;  // at the start, and at a trimmed part
-  bool asks_end_ = false;
+  bool asks_ = false;      // a request of the feed itself is open
   std::uint64_t retry_at_ms_ = 0;
   std::optional<Error> trimmed_;
   std::optional<Error> failure_;
+  std::optional<ForkSearch> fork_;
+  bool obsolete_ = false;
+  bool deleted_ = false;
+  bool deletion_told_ = false;
 
   std::deque<Batch> batches_;
   std::uint64_t held_bytes_ = 0;
   std::uint64_t skipped_ = 0;  // for the next batch
+  bool rewound_;               // likewise
+  EntryIds ids_;
   Index read_to_;
   Index delivered_;
   Index committed_;

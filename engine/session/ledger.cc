@@ -10,7 +10,7 @@ using Kind = Record::Kind;
 void remove_member(Team& team, MemberId member) {
   team.members.erase(member);
   for (auto& [log, place] : team.places) {
-    if (place.owner == member) place = {.next = place.next};
+    if (place.owner == member) place = {.next = place.next, .entry = place.entry};
   }
 }
 
@@ -27,7 +27,7 @@ void claim(Team& team, const Record& record, Index index) {
     if (!team.members.at(record.member).wants(log)) continue;
     Team::Place& place = team.places.at(log);
     if (place.owner == 0 || record.kind == Kind::kJoin) {
-      place = {record.member, index.value(), place.next};
+      place = {record.member, index.value(), place.next, place.entry};
     }
   }
 }
@@ -40,8 +40,9 @@ Errc change_place(Team& team, const Record& record) {
   if (place.owner != record.member || place.token != record.token) return Errc::kFenced;
   if (record.kind == Kind::kCommit) {
     place.next = record.index;
+    place.entry = record.entry;
   } else {
-    place = {.next = place.next};
+    place = {.next = place.next, .entry = place.entry};
   }
   return Errc::kOk;
 }
@@ -67,7 +68,7 @@ Errc Ledger::apply(const Record& record, Index index, std::uint64_t time_ns) {
   const auto writer = own.members.find(record.member);
   if (writer != own.members.end()) {
     writer->second.seen = index;
-    writer->second.seen_ns = time_ns;
+    writer->second.seen_ns = own.active_ns = time_ns;
   }
   // Anybody may: if dead members fill the ledger, nobody can join.
   if (record.kind == Kind::kExpire) return expire(own, record);
@@ -93,9 +94,22 @@ Errc Ledger::join(const Record& record, Index index, std::uint64_t time_ns) {
     const MemberId owner = own.places[log].owner;
     if (record.alone && owner != 0 && own.members.at(owner).alone) remove_member(own, owner);
   }
-  own.members[record.member] = {record.logs, record.alone, record.lease_ms, index, time_ns};
+  // A consumer that is alone may be of a version that sends no heartbeats for an age.
+  const bool may_be_silent =
+      own.forget_after_ms == 0 &&
+      std::ranges::any_of(own.members, [](const auto& each) { return each.second.alone; });
+  own.forget_after_ms = may_be_silent ? 0 : record.forget_after_ms;
+  own.active_ns = time_ns;
+  own.members[record.member] = {record.logs, record.alone, record.lease_ms,
+                                index,       time_ns,      record.process};
   if (record.alone) claim(own, record, index);
   return Errc::kOk;
+}
+
+void Ledger::assume_active(std::uint64_t checkpoint_ns) {
+  for (auto& [name, each] : teams_) {
+    if (each.active_ns == 0) each.active_ns = checkpoint_ns;
+  }
 }
 
 std::size_t Ledger::items() const {

@@ -10,6 +10,7 @@
 #include <string>
 #include <vector>
 
+#include "engine/session/entry_id.h"
 #include "wire/ids.h"
 #include "wire/result.h"
 
@@ -18,6 +19,7 @@ namespace sluice::session {
 /// A random number for each Consumer. 0: nobody.
 using MemberId = std::uint64_t;
 inline constexpr std::size_t kNameBytesMax = 255;
+inline constexpr std::size_t kProcessBytesMax = 80;
 
 /// See offsets.fbs.
 struct Record {
@@ -45,6 +47,9 @@ struct Record {
   std::uint32_t part = 0;
   std::uint32_t parts = 0;
   std::string bytes{};
+  EntryId entry{};
+  std::string process{};
+  std::uint64_t forget_after_ms = 0;
 
   [[nodiscard]] std::string encode() const;
   /// Errors: kBadMagic or kBadContent, it is no record; kBadVersion, its kind is unknown.
@@ -63,6 +68,7 @@ struct Team {
     std::uint32_t lease_ms = 0;
     Index seen{};               // of its last record
     std::uint64_t seen_ns = 0;  // the time of that entry
+    std::string process{};      // "host:pid", for people
     [[nodiscard]] bool wants(GroupId log) const;
     bool operator==(const Member&) const = default;
   };
@@ -70,10 +76,16 @@ struct Team {
     MemberId owner = 0;
     std::uint64_t token = 0;  // the index of the record that made the owner
     Index next{};             // 0: no offset
+    /// The log must have this entry, or the offset is wrong. No verdict depends on it: sessions of
+    /// version 0.2.0 leave it out of their commits and checkpoints.
+    EntryId entry{};
     bool operator==(const Place&) const = default;
   };
   std::map<MemberId, Member> members;
   std::map<GroupId, Place> places;
+  // No verdict depends on these two either.
+  std::uint64_t active_ns = 0;        // the time of the last record of a member
+  std::uint64_t forget_after_ms = 0;  // as the last member has asked; 0: never
   bool operator==(const Team&) const = default;
 };
 
@@ -86,6 +98,10 @@ class Ledger {
   Errc apply(const Record& record, Index index, std::uint64_t time_ns = 0);
   /// Returns an empty team for an unknown name.
   [[nodiscard]] const Team& team(const std::string& name) const;
+  [[nodiscard]] const std::map<std::string, Team>& teams() const { return teams_; }
+  /// A checkpoint of version 0.2.0 does not say when a name was active. Its own time is the latest
+  /// possible one.
+  void assume_active(std::uint64_t checkpoint_ns);
 
   [[nodiscard]] std::string encode() const;
   /// Errors: kBadContent.

@@ -31,11 +31,24 @@ std::string text_of(const Vector<std::uint8_t>* bytes) {
   return {reinterpret_cast<const char*>(bytes->data()), bytes->size()};
 }
 
+std::string process_of(const Vector<std::uint8_t>* bytes) {
+  return text_of(bytes).substr(0, kProcessBytesMax);
+}
+
 std::vector<GroupId> logs_of(const Vector<std::uint32_t>* numbers) {
   std::vector<GroupId> logs;
   if (numbers == nullptr) return logs;
   for (const std::uint32_t number : *numbers) logs.emplace_back(number);
   return logs;
+}
+
+stored::EntryId stored_id(const EntryId& id) {
+  return {id.index.value(), id.term.value(), id.time_ns};
+}
+
+EntryId id_of(const stored::EntryId* id) {
+  if (id == nullptr || id->index() == 0) return {};
+  return {Index(id->index()), Term(id->term()), id->time_ns()};
 }
 
 bool ascends(const std::vector<GroupId>& logs) {
@@ -58,10 +71,13 @@ const Table* verified(std::span<const std::byte> bytes, std::vector<std::uint64_
 /// Returns false if an invariant of Team is broken, or if `items` passes its bound.
 bool read_team(const stored::Team& from, Team& team, std::size_t& items) {
   if (from.members() == nullptr || from.places() == nullptr) return false;
+  team.active_ns = from.active_ns();
+  team.forget_after_ms = from.forget_after_ms();
   items += from.places()->size();
   if (from.places()->size() == 0 || items > Ledger::kItemsMax) return false;
   for (const stored::Place* place : *from.places()) {
-    team.places[GroupId(place->log())] = {place->owner(), place->token(), Index(place->next())};
+    team.places[GroupId(place->log())] = {place->owner(), place->token(), Index(place->next()),
+                                          id_of(place->entry())};
   }
   for (const stored::Member* member : *from.members()) {
     const std::vector<GroupId> logs = logs_of(member->logs());
@@ -70,8 +86,12 @@ bool read_team(const stored::Team& from, Team& team, std::size_t& items) {
         !std::ranges::all_of(logs, [&](GroupId log) { return team.places.contains(log); })) {
       return false;
     }
-    team.members[member->id()] = {logs, member->alone(), member->lease_ms(), Index(member->seen()),
-                                  member->seen_ns()};
+    team.members[member->id()] = {logs,
+                                  member->alone(),
+                                  member->lease_ms(),
+                                  Index(member->seen()),
+                                  member->seen_ns(),
+                                  process_of(member->process())};
   }
   return std::ranges::all_of(team.places, [&](const auto& each) {
     const auto& [log, place] = each;
@@ -88,10 +108,12 @@ std::string Record::encode() const {
   const auto name_at = put(out, name);
   const auto logs_at = put(out, logs);
   const auto bytes_at = put(out, bytes);
+  const auto process_at = put(out, process);
+  const stored::EntryId named = stored_id(entry);
   stored::FinishRecordBuffer(
-      out,
-      stored::CreateRecord(out, static_cast<stored::Kind>(kind), id, name_at, member, logs_at,
-                           alone, lease_ms, other, token, index.value(), part, parts, bytes_at));
+      out, stored::CreateRecord(out, static_cast<stored::Kind>(kind), id, name_at, member, logs_at,
+                                alone, lease_ms, other, token, index.value(), part, parts, bytes_at,
+                                entry.is_known() ? &named : nullptr, process_at, forget_after_ms));
   return finished(out);
 }
 
@@ -115,7 +137,10 @@ Result<Record> Record::decode(std::span<const std::byte> bytes) {
                 .index = Index(from->index()),
                 .part = from->part(),
                 .parts = from->parts(),
-                .bytes = text_of(from->bytes())};
+                .bytes = text_of(from->bytes()),
+                .entry = id_of(from->entry()),
+                .process = process_of(from->process()),
+                .forget_after_ms = from->forget_after_ms()};
   if (record.name.size() > kNameBytesMax || !ascends(record.logs)) return fail(Errc::kBadContent);
   return record;
 }
@@ -126,17 +151,22 @@ std::string Ledger::encode() const {
   for (const auto& [name, each] : teams_) {
     std::vector<flatbuffers::Offset<stored::Member>> members;
     for (const auto& [id, member] : each.members) {
+      const auto process_at = put(out, member.process);
       members.push_back(stored::CreateMember(out, id, put(out, member.logs), member.alone,
-                                             member.lease_ms, member.seen.value(), member.seen_ns));
+                                             member.lease_ms, member.seen.value(), member.seen_ns,
+                                             process_at));
     }
     std::vector<flatbuffers::Offset<stored::Place>> places;
     for (const auto& [log, place] : each.places) {
-      places.push_back(
-          stored::CreatePlace(out, log.value(), place.owner, place.token, place.next.value()));
+      const stored::EntryId named = stored_id(place.entry);
+      places.push_back(stored::CreatePlace(out, log.value(), place.owner, place.token,
+                                           place.next.value(),
+                                           place.entry.is_known() ? &named : nullptr));
     }
     const auto name_at = put(out, name);
     const auto members_at = out.CreateVector(members);
-    all.push_back(stored::CreateTeam(out, name_at, members_at, out.CreateVector(places)));
+    all.push_back(stored::CreateTeam(out, name_at, members_at, out.CreateVector(places),
+                                     each.active_ns, each.forget_after_ms));
   }
   out.Finish(stored::CreateCheckpoint(out, out.CreateVector(all)));
   return finished(out);

@@ -8,12 +8,13 @@
 namespace sluice::session {
 
 Member::Member(Calls& calls, OffsetsLog& log, std::vector<GroupId> groups,
-               client::ConsumerOptions options, bool alone)
+               client::ConsumerOptions options, bool alone, std::shared_ptr<LossCount> losses)
     : calls_(calls),
       log_(log),
       groups_(std::move(groups)),
       options_(std::move(options)),
       alone_(alone),
+      losses_(std::move(losses)),
       id_(calls.io().random() | 1),
       answered_ms_(calls.now_ms()) {}
 
@@ -25,17 +26,44 @@ void Member::next(std::uint32_t wait_ms, Done<Batch> done) {
                                                          : calls_.now_ms() + wait_ms;
 }
 
+void Member::resume(std::optional<Outcome<Batch>> earlier, std::uint32_t wait_ms,
+                    Done<Batch> done) {
+  if (next_) answer(Batch());
+  const bool counts =
+      !ended_ && earlier && *earlier && ((*earlier)->deleted || owns((*earlier)->offset));
+  counts ? done(std::move(*earlier)) : next(wait_ms, std::move(done));
+}
+
+bool Member::owns(const Offset& offset) const {
+  const auto found = owned_.find(offset.group);
+  return found != owned_.end() && found->second.feed.token() == offset.token;
+}
+
+/// An application that commits too late was slow, not stuck. With the same limit, its batch would
+/// pass from one consumer to the next for ever.
+Error Member::why_fenced(const Offset& offset) {
+  if (!overdue_tokens_.contains(offset.token)) {
+    return {Errc::kFenced, name_of(offset.group) + " has had another owner since"};
+  }
+  constexpr std::uint64_t kGrowthMax = 16;
+  const std::uint64_t took_ms = calls_.now_ms() - overdue_since_ms_;
+  work_ms_max_ = std::min(2 * took_ms, kGrowthMax * overdue_limit_ms_);
+  return {Errc::kFenced, name_of(offset.group) + " was given away: the work on a batch took " +
+                             std::to_string(took_ms) + " ms, and work_ms_max was " +
+                             std::to_string(overdue_limit_ms_) +
+                             ". Raise it, lower count_max, or commit more often"};
+}
+
 void Member::commit(const Offset& offset, Done<void> done) {
   if (ended_) return done(std::unexpected(*ended_));
   if (offset.next == Index(0)) return done({});
   const auto found = owned_.find(offset.group);
-  if (offset.token != 0 && (found == owned_.end() || found->second.feed.token() != offset.token)) {
-    return done(refusal(Errc::kFenced, name_of(offset.group) + " has had another owner since"));
-  }
+  if (offset.token != 0 && !owns(offset)) return done(std::unexpected(why_fenced(offset)));
   if (offset.token == 0 || offset.next > found->second.feed.delivered()) {
     return done(refusal(Errc::kInvalidRequest, "offset " + std::to_string(offset.next.value()) +
                                                    " is not from a batch of this consumer"));
   }
+  if (offset.next > found->second.feed.committed()) answered_ms_ = calls_.now_ms();
   store(offset.group, found->second.feed, offset.next, std::move(done));
 }
 
@@ -53,6 +81,10 @@ void Member::end(const Error& error) {
 
 void Member::step() {
   if (log_.fault()) end(*log_.fault());
+  if (!ended_ && !joined_ && log_.group() && std::ranges::binary_search(groups_, *log_.group())) {
+    end({Errc::kInvalidRequest, "the offsets group cannot be a log of a consumer"});
+  }
+  if (!ended_) follow_losses();
   if (!ended_) follow_ledger();
   if (ended_) return;
   for (auto& [group, owned] : owned_) {
@@ -62,6 +94,7 @@ void Member::step() {
   }
   keep_membership();
   deliver();
+  end_without_logs();
   bool placed = joined_;
   for (auto& [group, owned] : owned_) {
     owned.feed.read_ahead(options_.read_ahead_bytes / owned_.size());
@@ -69,15 +102,40 @@ void Member::step() {
   }
   if (asked_logs_.empty() || (announced_ && (!placed || !logs_to_claim().empty()))) return;
   std::vector<GroupId> groups;
-  for (const auto& [group, owned] : owned_) groups.push_back(group);
+  for (const auto& [group, owned] : owned_) {
+    if (!owned.feed.is_deleted()) groups.push_back(group);
+  }
   for (auto& done : std::exchange(asked_logs_, {})) done(groups);
+}
+
+/// A log of this member, or the offsets group, has lost entries that the member had read.
+void Member::follow_losses() {
+  const bool lost_offsets = std::exchange(log_losses_, log_.losses()) != log_.losses() && joined_;
+  if (lost_offsets && options_.on_lost == client::ConsumerOptions::OnLost::kFail) {
+    return end({Errc::kConflict,
+                "the offsets group has lost its last records (by a recovery or a weak fsync "
+                "policy): start the consumer again, or let it rewind"});
+  }
+  const auto is_obsolete = [](const auto& each) { return each.second.feed.is_obsolete(); };
+  if (!lost_offsets && std::ranges::none_of(owned_, is_obsolete)) return;
+  // The other logs may have lost entries in the same outage.
+  for (const auto& [group, owned] : owned_) rewound_.insert(group);
+  leave();
 }
 
 void Member::write(Record record, Done<void> done) {
   record.name = options_.name;
   record.member = id_;
   wrote_ms_ = calls_.now_ms();
-  log_.write(std::move(record), std::move(done));
+  auto note = lifetime_.guard([this](const Outcome<void>& verdict) {
+    if (!verdict && verdict.error().is_temporary()) return;
+    notice_outage();
+    heard_ms_ = calls_.now_ms();
+  });
+  log_.write(std::move(record), [note, reply = std::move(done)](Outcome<void> verdict) mutable {
+    note(verdict);
+    reply(std::move(verdict));
+  });
 }
 
 void Member::store(GroupId group, Feed& feed, Index next, Done<void> done) {
@@ -88,7 +146,11 @@ void Member::store(GroupId group, Feed& feed, Index next, Done<void> done) {
     found->second.feed.on_commit(at.next, verdict.has_value());
     if (!verdict) on_failure(verdict.error());
   });
-  write({.kind = Record::Kind::kCommit, .logs = {group}, .token = at.token, .index = at.next},
+  write({.kind = Record::Kind::kCommit,
+         .logs = {group},
+         .token = at.token,
+         .index = at.next,
+         .entry = feed.committed_entry()},
         [note, reply = std::move(done)](Outcome<void> verdict) mutable {
           note(verdict);
           if (!verdict)
@@ -117,10 +179,21 @@ void Member::deliver() {
     std::optional<Outcome<Batch>> batch = at->second.feed.take();
     if (!batch) continue;
     served_ = at->first;
+    if (!*batch && batch->error().code == Errc::kUnknownGroup && groups_.size() > 1) {
+      batch->error().message +=
+          "; to go on with the other logs, let the consumer skip deleted ones";
+    }
     if (!*batch && !batch->error().is_temporary()) return end(batch->error());
     return answer(std::move(*batch));
   }
   if (calls_.now_ms() >= next_until_ms_) answer(Batch());
+}
+
+void Member::end_without_logs() {
+  const auto is_deleted = [](const auto& each) { return each.second.feed.is_deleted(); };
+  if (owned_.size() == groups_.size() && std::ranges::all_of(owned_, is_deleted)) {
+    end({Errc::kUnknownGroup, "all logs of this consumer are deleted"});
+  }
 }
 
 void Member::answer(Outcome<Batch> outcome) {

@@ -2,9 +2,12 @@
 // member.cc serves the application; member_sharing.cc deals with the other members.
 #pragma once
 
+#include <atomic>
 #include <cstdint>
 #include <map>
+#include <memory>
 #include <optional>
+#include <set>
 #include <vector>
 
 #include "engine/session/calls.h"
@@ -13,17 +16,23 @@
 
 namespace sluice::session {
 
+/// Rises when a member loses a log, or ends. The handle of the consumer reads it on other threads.
+using LossCount = std::atomic<std::uint64_t>;
+
 class Member {
  public:
   /// `groups` ascend. `alone`: Session::consumer().
   Member(Calls& calls, OffsetsLog& log, std::vector<GroupId> groups,
-         client::ConsumerOptions options, bool alone);
+         client::ConsumerOptions options, bool alone, std::shared_ptr<LossCount> losses);
 
   // As in Consumer.
   void seek(GroupId group, Index to, Done<void> done);
   void next(std::uint32_t wait_ms, Done<Batch> done);
   void commit(const Offset& offset, Done<void> done);
   void logs(Done<std::vector<GroupId>> done);
+
+  /// Replaces a call of next() whose future was dropped. `earlier` is its outcome, if it has one.
+  void resume(std::optional<Outcome<Batch>> earlier, std::uint32_t wait_ms, Done<Batch> done);
 
   /// Leaves. All open and later calls fail with `error`.
   void end(const Error& error);
@@ -33,8 +42,8 @@ class Member {
 
  private:
   struct Owned {
-    Owned(Calls& calls, const client::ConsumerOptions& options, const Offset& stored)
-        : feed(calls, options, stored) {}
+    Owned(Calls& calls, const client::ConsumerOptions& options, const Feed::Start& start)
+        : feed(calls, options, start) {}
     Feed feed;
     std::optional<std::uint64_t> leaves_since_ms;  // the plan gives the log to another member
     bool released = false;                         // a record says so
@@ -47,10 +56,14 @@ class Member {
   };
 
   [[nodiscard]] const Team& team() const { return log_.ledger().team(options_.name); }
+  [[nodiscard]] bool owns(const Offset& offset) const;
+  [[nodiscard]] Error why_fenced(const Offset& offset);
+  void follow_losses();
   void write(Record record, Done<void> done);
   void store(GroupId group, Feed& feed, Index next, Done<void> done);
   void on_failure(const Error& error);
   void deliver();
+  void end_without_logs();
   void answer(Outcome<Batch> outcome);
   void report(const Error& error);
 
@@ -59,6 +72,9 @@ class Member {
   void keep_membership();
   void leave();
   void propose(Record record);
+  [[nodiscard]] bool is_stuck() const;
+  [[nodiscard]] std::uint64_t beat_ms() const;
+  void notice_outage();
   void watch_others();
   void move_logs();
   [[nodiscard]] std::vector<GroupId> logs_to_claim() const;
@@ -67,16 +83,24 @@ class Member {
   OffsetsLog& log_;
   const std::vector<GroupId> groups_;
   const client::ConsumerOptions options_;
-  client::ConsumerOptions seek_options_ = options_;  // with the `from` of the last seek()
   const bool alone_;
+  const std::shared_ptr<LossCount> losses_;
   MemberId id_;
   std::optional<Error> ended_;
 
   std::map<GroupId, Owned> owned_;
+  std::optional<Index> from_ = options_.from;  // for the first feed
+  std::set<GroupId> rewound_;                  // for their next feeds
+  std::uint64_t log_losses_ = log_.losses();
   GroupId served_;  // the log of the last batch
   Done<Batch> next_;
   std::uint64_t next_until_ms_ = 0;
   std::uint64_t answered_ms_;  // the application has worked since then, unless next_ is set
+  std::uint64_t work_ms_max_ = options_.work_ms_max;
+  /// When it was last stuck: the tokens that it gave away, the start of that work, and its limit.
+  std::set<std::uint64_t> overdue_tokens_;
+  std::uint64_t overdue_since_ms_ = 0;
+  std::uint64_t overdue_limit_ms_ = 0;
   std::vector<Done<std::vector<GroupId>>> asked_logs_;
 
   bool announced_ = false;  // a record that joins may be in the log
@@ -87,6 +111,8 @@ class Member {
   std::uint32_t proposals_ = 0;  // records of propose() without a verdict
   std::uint64_t retry_at_ms_ = 0;
   std::uint64_t wrote_ms_ = 0;
+  std::optional<std::uint64_t> heard_ms_;  // when its last record came back
+  std::uint64_t patient_until_ms_ = 0;     // after an outage; 0: it has seen none
   const std::uint64_t made_ms_ = calls_.now_ms();
   Lifetime lifetime_;
 };

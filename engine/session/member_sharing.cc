@@ -2,11 +2,28 @@
 //
 // Clocks only decide when a member proposes a change. The ledger decides if the change holds. So a
 // paused process or a wrong clock can move logs needlessly, but cannot give a log two owners.
+#include <unistd.h>
+
+#include <algorithm>
+#include <array>
+#include <string>
 #include <utility>
 
 #include "engine/session/member.h"
 
 namespace sluice::session {
+namespace {
+
+/// After an outage, a session finds the leader and writes its record within this time.
+constexpr std::uint64_t kReconnectMs = 3000;
+
+std::string own_process() {
+  std::array<char, 65> host{};
+  (void)::gethostname(host.data(), host.size() - 1);
+  return std::string(host.data()) + ":" + std::to_string(::getpid());
+}
+
+}  // namespace
 
 void Member::follow_ledger() {
   if (std::exchange(revision_, log_.revision()) == log_.revision()) return;
@@ -17,7 +34,7 @@ void Member::follow_ledger() {
     announced_ = false;
     return end({Errc::kFenced, "another consumer of this name has taken over"});
   }
-  std::erase_if(owned_, [&](const auto& each) {
+  *losses_ += std::erase_if(owned_, [&](const auto& each) {
     return !joined_ || now.places.at(each.first).token != each.second.feed.token();
   });
   std::erase_if(sightings_, [&](const auto& each) { return !now.members.contains(each.first); });
@@ -25,8 +42,11 @@ void Member::follow_ledger() {
   plan_ = plan_owners(now);
   for (const auto& [group, place] : now.places) {
     if (place.owner != id_) continue;
-    const Offset stored{group, place.next, place.token};
-    Owned& owned = owned_.try_emplace(group, calls_, options_, stored).first->second;
+    const Feed::Start start{{group, place.next, place.token},
+                            place.entry,
+                            std::exchange(from_, std::nullopt),
+                            rewound_.erase(group) > 0};
+    Owned& owned = owned_.try_emplace(group, calls_, options_, start).first->second;
     if (plan_.at(group) == id_) {
       owned.leaves_since_ms.reset();
     } else if (!owned.leaves_since_ms) {
@@ -37,22 +57,37 @@ void Member::follow_ledger() {
 
 void Member::keep_membership() {
   const std::uint64_t now_ms = calls_.now_ms();
-  const bool stuck = !alone_ && !next_ && options_.work_ms_max != 0 &&
-                     now_ms - answered_ms_ > options_.work_ms_max;
-  if (stuck) return leave();
+  if (is_stuck()) {
+    if (!owned_.empty()) {
+      overdue_tokens_.clear();
+      for (const auto& [group, owned] : owned_) overdue_tokens_.insert(owned.feed.token());
+      overdue_since_ms_ = answered_ms_;
+      overdue_limit_ms_ = work_ms_max_;
+    }
+    return leave();
+  }
   if (proposals_ > 0 || now_ms < retry_at_ms_) return;
   if (!joined_) {
     if (std::exchange(announced_, true)) watch_others();
     return propose({.kind = Record::Kind::kJoin,
                     .logs = groups_,
                     .alone = alone_,
-                    .lease_ms = options_.lease_ms});
+                    .lease_ms = options_.lease_ms,
+                    .process = own_process(),
+                    .forget_after_ms = options_.forget_after_ms});
   }
   move_logs();
   watch_others();
 }
 
+/// The only member keeps its logs: nobody else would work on them.
+bool Member::is_stuck() const {
+  return !alone_ && !next_ && work_ms_max_ != 0 && calls_.now_ms() - answered_ms_ > work_ms_max_ &&
+         (!joined_ || team().members.size() > 1);
+}
+
 void Member::leave() {
+  ++*losses_;
   owned_.clear();
   sightings_.clear();
   joined_ = false;
@@ -73,8 +108,29 @@ void Member::propose(Record record) {
   }));
 }
 
+/// A shared member writes often enough to notice an outage within the shortest lease.
+std::uint64_t Member::beat_ms() const {
+  std::uint32_t lease_ms = options_.lease_ms;
+  for (const auto& [id, other] : team().members) {
+    if (!alone_) lease_ms = std::min(lease_ms, other.lease_ms);
+  }
+  return lease_ms / 4;
+}
+
+/// The silence of others counts only while this member's own records come back. Otherwise the
+/// cluster may be down or full, and then nobody can write.
+void Member::notice_outage() {
+  constexpr std::uint64_t kLatencyMs = 250;
+  const std::uint64_t now_ms = calls_.now_ms();
+  const std::uint64_t gap_ms = now_ms - heard_ms_.value_or(now_ms);
+  if (gap_ms <= kLatencyMs || gap_ms <= beat_ms() + std::max(beat_ms(), kLatencyMs)) return;
+  sightings_.clear();
+  patient_until_ms_ = now_ms + std::min(gap_ms, kReconnectMs);
+}
+
 void Member::watch_others() {
   const std::uint64_t now_ms = calls_.now_ms();
+  notice_outage();
   bool is_watched = !alone_;  // also by members that come later
   const std::uint64_t own_ns = joined_ ? team().members.at(id_).seen_ns : 0;
   for (const auto& [id, other] : team().members) {
@@ -83,15 +139,21 @@ void Member::watch_others() {
     if (joined_ ? alone_ : other.alone) continue;
     Sighting& sighting = sightings_[id];
     if (sighting.index != other.seen) {
-      // The silence before this member came counts too, by the clock of the leader.
-      const bool is_older = !other.alone && own_ns > other.seen_ns;
+      // The silence before this member came counts too, by the clock of the leader. That may have
+      // been an outage, so the other one still gets the time to reconnect.
+      const bool is_older = !other.alone && own_ns > other.seen_ns && patient_until_ms_ == 0;
       sighting = {other.seen, now_ms, is_older ? (own_ns - other.seen_ns) / 1'000'000 : 0};
     }
-    if (now_ms - sighting.at_ms + sighting.age_ms > other.lease_ms) {
+    const std::uint64_t watched_ms = now_ms - sighting.at_ms;
+    const bool is_silent = watched_ms + sighting.age_ms > other.lease_ms &&
+                           watched_ms > std::min<std::uint64_t>(other.lease_ms, kReconnectMs);
+    if (is_silent && heard_ms_ && now_ms >= patient_until_ms_) {
       propose({.kind = Record::Kind::kExpire, .other = id, .index = other.seen});
     }
   }
-  if (joined_ && is_watched && now_ms - wrote_ms_ >= options_.lease_ms / 4) {
+  const std::uint64_t quiet_ms = now_ms - wrote_ms_, age_ms = team().forget_after_ms;
+  if (joined_ &&
+      ((is_watched && quiet_ms >= beat_ms()) || (age_ms != 0 && quiet_ms >= age_ms / 4))) {
     propose({.kind = Record::Kind::kBeat});
   }
 }

@@ -12,13 +12,26 @@ constexpr std::uint64_t kRecordsPerPart = 64;
 
 }  // namespace
 
-OffsetsLog::OffsetsLog(Calls& calls, GroupId group)
-    : calls_(calls),
-      group_(group),
-      writer_(calls, group),
-      tail_(calls, group, [this](const LogTail::Entries& entries) { on_entries(entries); }),
-      next_id_(calls.io().random() / 2),
-      unsent_id_(next_id_) {}
+OffsetsLog::OffsetsLog(Calls& calls, std::optional<GroupId> group)
+    : calls_(calls), next_id_(calls.io().random() / 2), unsent_id_(next_id_) {
+  if (group) open(*group);
+}
+
+void OffsetsLog::open(GroupId group) {
+  group_ = group;
+  calls_.client().keep_uncompressed(group);
+  writer_.emplace(calls_, group);
+  tail_.emplace(calls_, group, [this](const LogTail::Entries& entries) { on_entries(entries); });
+}
+
+void OffsetsLog::find_default(bool creates) {
+  const auto found = default_.step(creates);
+  if (!found) return;
+  if (!*found) return fail_all(found->error());
+  if (**found) return open(***found);
+  // Without a group, the ledger is empty, and no record would change that.
+  while (!creates && !waiters_.empty()) finish(waiters_.begin()->first, {});
+}
 
 // --- writing -------------------------------------------------------------------------------------
 
@@ -33,18 +46,20 @@ void OffsetsLog::sync(Done<void> done) {
 
 void OffsetsLog::step(bool follow) {
   forgotten_.clear();
+  if (!tail_ && !waiters_.empty()) find_default(follow);
+  if (!tail_) return;
   if (fault_) {
     fail_all(*fault_);
     if (!follow) {  // the next user looks again: the group may have been created meanwhile
       fault_.reset();
       seeks_from_.reset();
-      tail_.seek(applied_.next());
+      tail_->seek(applied_.next());
     }
   } else if (follow || !waiters_.empty()) {
-    tail_.ask();
+    tail_->ask();
   }
   // Nothing is written before it is known that the group holds nobody's data.
-  if (!seeks_from_ && tail_.caught_up()) {
+  if (!seeks_from_ && tail_->caught_up()) {
     for (auto at = waiters_.lower_bound(unsent_id_); at != waiters_.end(); ++at) {
       if (!keeps_all_ && !at->second.record.empty()) {
         end_retention();
@@ -61,7 +76,7 @@ void OffsetsLog::step(bool follow) {
     finish(id,
            waiter.record.empty() ? Outcome<void>() : calls_.explain(group_, Errc::kTimeout, true));
   }
-  writer_.step();
+  writer_->step();
 }
 
 void OffsetsLog::send(std::uint64_t id, Waiter& waiter) {
@@ -76,7 +91,7 @@ void OffsetsLog::send(std::uint64_t id, Waiter& waiter) {
   };
   if (waiter.record.empty()) return wait_for_end();
   waiter.sent = true;
-  writer_.append(waiter.record, [this, id, wait_for, wait_for_end](const Outcome<Index>& index) {
+  writer_->append(waiter.record, [this, id, wait_for, wait_for_end](const Outcome<Index>& index) {
     if (!index) return finish(id, std::unexpected(index.error()));
     *index == Index(0) ? wait_for_end() : wait_for(*index);
   });
@@ -97,9 +112,11 @@ void OffsetsLog::fail_all(const Error& error) {
 void OffsetsLog::on_entries(const LogTail::Entries& entries) {
   if (!entries) {
     if (entries.error().code == Errc::kTrimmed) {
-      seeks_from_ = tail_.cursor().first_index();
+      seeks_from_ = tail_->cursor().first_index();
       checkpoints_ = {};
-      tail_.seek(*seeks_from_);
+      tail_->seek(*seeks_from_);
+    } else if (entries.error().code == Errc::kConflict) {
+      start_over();
     } else if (entries.error().is_temporary()) {
       fail_all(entries.error());
     } else {
@@ -109,10 +126,31 @@ void OffsetsLog::on_entries(const LogTail::Entries& entries) {
   }
   for (const client::Entry& entry : *entries) {
     if (!entry.internal && !take(entry)) return;
-    if (!seeks_from_) applied_ = entry.next().prev();
+    if (seeks_from_) continue;
+    applied_ = entry.next().prev();
+    if (!entry.internal) last_entry_ = {applied_, entry.term, entry.time_ns};
   }
-  if (seeks_from_ && tail_.caught_up()) {
+  if (seeks_from_ && tail_->caught_up()) {
     set_fault(Errc::kTrimmed, "was trimmed by others, so offsets are lost: name a new group");
+  }
+}
+
+void OffsetsLog::start_over() {
+  ledger_ = {};
+  applied_ = checkpoint_index_ = {};
+  checkpoints_ = {};
+  seeks_from_.reset();
+  records_ = checkpoint_parts_ = 0;
+  has_records_ = keeps_all_ = false;
+  ++losses_;
+  ++revision_;
+  tail_->seek(Index(1));
+  // The indexes that the sent ones wait for may be of the lost part.
+  while (!waiters_.empty() && waiters_.begin()->first < unsent_id_) {
+    const auto& [id, waiter] = *waiters_.begin();
+    finish(id, std::unexpected(Error{
+                   Errc::kTimeout, "the offsets " + name_of(group_) + " has lost its last records",
+                   waiter.sent}));
   }
 }
 
@@ -121,7 +159,7 @@ bool OffsetsLog::take(const client::Entry& entry) {
   const Result<Record> record = Record::decode(entry.data);
   if (record) {
     has_records_ = true;
-    if (record->kind == Record::Kind::kPart) return take_part(*record, entry.index);
+    if (record->kind == Record::Kind::kPart) return take_part(*record, entry.index, entry.time_ns);
     if (!seeks_from_) apply(*record, entry.index, entry.time_ns);
   } else if (record.error() == Errc::kBadVersion) {
     set_fault(Errc::kBadVersion, "has records of a newer Sluice: upgrade this program");
@@ -133,7 +171,7 @@ bool OffsetsLog::take(const client::Entry& entry) {
   return !fault_;
 }
 
-bool OffsetsLog::take_part(const Record& part, Index index) {
+bool OffsetsLog::take_part(const Record& part, Index index, std::uint64_t time_ns) {
   std::optional<Checkpoint> checkpoint = checkpoints_.take(part);
   if (!checkpoint || checkpoint->index >= index) return true;
   checkpoint_index_ = std::max(checkpoint_index_, checkpoint->index);
@@ -142,11 +180,12 @@ bool OffsetsLog::take_part(const Record& part, Index index) {
   if (!seeks_from_ || checkpoint->index.next() < *seeks_from_) return true;
   // Other records lie between the checkpoint's index and its parts. They are read again.
   ledger_ = std::move(checkpoint->ledger);
+  ledger_.assume_active(time_ns);
   applied_ = checkpoint->index;
   ++revision_;
   seeks_from_.reset();
   checkpoints_ = {};
-  tail_.seek(applied_.next());
+  tail_->seek(applied_.next());
   return false;
 }
 
@@ -161,10 +200,10 @@ void OffsetsLog::apply(const Record& record, Index index, std::uint64_t time_ns)
   // All sessions count alike, so only one writes the checkpoint.
   if (records_ % (kRecordsPerCheckpoint + kRecordsPerPart * checkpoint_parts_) == 0) compact(index);
   if (verdict == Errc::kOk) return finish(record.id, {});
-  finish(record.id,
-         refusal(verdict, verdict == Errc::kFenced
-                              ? "another consumer of this name has taken over"
-                              : "the offsets group is full: forget names, or use a second group"));
+  finish(record.id, refusal(verdict, verdict == Errc::kFenced
+                                         ? "another consumer of this name has taken over"
+                                         : "the offsets group is full: forget names (sluice "
+                                           "consumer forget --idle), or use a second group"));
 }
 
 // --- keeping the log short -----------------------------------------------------------------------
@@ -173,7 +212,7 @@ void OffsetsLog::apply(const Record& record, Index index, std::uint64_t time_ns)
 /// step loses nothing, and readers that are a little behind find their records.
 void OffsetsLog::compact(Index index) {
   for (const Record& part : split_checkpoint(ledger_, index, calls_.io().random())) {
-    writer_.append(part.encode(), [](const Outcome<Index>&) {});
+    writer_->append(part.encode(), [](const Outcome<Index>&) {});
   }
   if (has_foreign_ || checkpoint_index_ == Index(0)) return;
   // A failure is not reported: the next checkpoint tries again.

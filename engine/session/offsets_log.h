@@ -10,6 +10,7 @@
 
 #include "engine/session/calls.h"
 #include "engine/session/checkpoints.h"
+#include "engine/session/default_offsets.h"
 #include "engine/session/ledger.h"
 #include "engine/session/log_tail.h"
 #include "engine/session/writer.h"
@@ -18,7 +19,8 @@ namespace sluice::session {
 
 class OffsetsLog {
  public:
-  OffsetsLog(Calls& calls, GroupId group);
+  /// Without `group` it uses the default one. It has the cluster create it only for `follow`.
+  OffsetsLog(Calls& calls, std::optional<GroupId> group);
 
   /// Appends a record behind the earlier ones. `done` gets the verdict of Ledger::apply(), when the
   /// record is read back.
@@ -27,13 +29,27 @@ class OffsetsLog {
   void sync(Done<void> done);
   /// Call it in each loop. Without `follow` it reads only for write() and sync().
   void step(bool follow);
-  [[nodiscard]] bool idle() const { return waiters_.empty() && writer_.idle() && trims_ == 0; }
+  [[nodiscard]] bool idle() const {
+    return waiters_.empty() && (!writer_ || writer_->idle()) && trims_ == 0;
+  }
 
+  /// Returns nothing until the default one is found.
+  [[nodiscard]] std::optional<GroupId> group() const {
+    return tail_ ? std::optional(group_) : std::nullopt;
+  }
   [[nodiscard]] const Ledger& ledger() const { return ledger_; }
+  /// Returns the last entry with data that ledger() has taken.
+  [[nodiscard]] const EntryId& last_entry() const { return last_entry_; }
+  /// Returns true if ledger() has reached the end of the log once.
+  [[nodiscard]] bool is_current() const {
+    return tail_ && !fault_ && !seeks_from_ && tail_->caught_up();
+  }
   /// Returns true if the member's name was deleted since the last step().
   [[nodiscard]] bool was_forgotten(MemberId member) const { return forgotten_.contains(member); }
   /// Rises when members or owners may have changed.
   [[nodiscard]] std::uint64_t revision() const { return revision_; }
+  /// Rises when the group has lost records that ledger() had. The ledger is then read again.
+  [[nodiscard]] std::uint64_t losses() const { return losses_; }
   /// Returns why the group cannot serve as an offsets group, while somebody follows it.
   [[nodiscard]] const std::optional<Error>& fault() const { return fault_; }
 
@@ -45,24 +61,31 @@ class OffsetsLog {
     std::optional<Index> index{};  // the ledger must reach this index
   };
 
+  void open(GroupId group);
+  void find_default(bool creates);
   void send(std::uint64_t id, Waiter& waiter);
   void finish(std::uint64_t id, Outcome<void> outcome);
   void fail_all(const Error& error);
   void on_entries(const LogTail::Entries& entries);
+  void start_over();
   [[nodiscard]] bool take(const client::Entry& entry);
-  [[nodiscard]] bool take_part(const Record& part, Index index);
+  [[nodiscard]] bool take_part(const Record& part, Index index, std::uint64_t time_ns);
   void apply(const Record& record, Index index, std::uint64_t time_ns);
   void end_retention();
   void compact(Index index);
   void set_fault(Errc code, const std::string& why);
 
   Calls& calls_;
-  const GroupId group_;
-  Writer writer_;
-  LogTail tail_;
+  DefaultOffsets default_{calls_};
+  // These three are set together.
+  GroupId group_;
+  std::optional<Writer> writer_;
+  std::optional<LogTail> tail_;
+  EntryId last_entry_;
   Ledger ledger_;
   Index applied_;  // ledger_ has all records up to here
   std::uint64_t revision_ = 1;
+  std::uint64_t losses_ = 0;
   std::set<MemberId> forgotten_;
   std::optional<Error> fault_;
 

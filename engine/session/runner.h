@@ -61,6 +61,12 @@ class Runner {
     return promise.future();
   }
 
+  /// For a task that post() takes also from a full session.
+  template <class T>
+  [[nodiscard]] Promise<Outcome<T>> promise() const {
+    return Promise<Outcome<T>>(process_.is_in_child() ? nullptr : executor_);
+  }
+
   /// A task without a cost is taken also by a full session.
   Outcome<void> post(std::uint64_t cost_bytes, Task task, Urgency urgency = Urgency::kNow);
   void close();
@@ -118,8 +124,8 @@ namespace sluice::client {
 /// The handles of a session share it. The session's threads do not, so the last handle closes.
 struct Session::State {
   ~State() { runner->close(); }
-  /// Returns why `name` cannot have offsets in this session.
-  [[nodiscard]] std::optional<Error> name_problem(const std::string& name) const;
+  /// Returns why `name` cannot have offsets.
+  [[nodiscard]] static std::optional<Error> name_problem(const std::string& name);
 
   std::shared_ptr<session::Runner> runner;
   std::optional<GroupId> offsets_group;

@@ -119,12 +119,7 @@ Future<Outcome<Index>> Session::trim(GroupId group, Index first) const {
       0, [=](Core& core, Done<Index> done) { core.trim(group, first, std::move(done)); });
 }
 
-std::optional<Error> Session::State::name_problem(const std::string& name) const {
-  if (!offsets_group) {
-    return Error{Errc::kInvalidRequest,
-                 "consumers need the session's option offsets_group: a group that serves nothing "
-                 "else (sluice group create makes one)"};
-  }
+std::optional<Error> Session::State::name_problem(const std::string& name) {
   if (name.empty() || name.size() > session::kNameBytesMax) {
     return Error{Errc::kInvalidRequest, "the name of a consumer has 1 to 255 bytes"};
   }
@@ -137,6 +132,12 @@ Future<Outcome<std::vector<Offset>>> Session::offsets(std::string name) const {
   return state_->runner->call<Offsets>(0, [of = std::move(name)](Core& core, Done<Offsets> done) {
     core.offsets(of, std::move(done));
   });
+}
+
+Future<Outcome<std::vector<std::string>>> Session::names() const {
+  using Names = std::vector<std::string>;
+  return state_->runner->call<Names>(
+      0, [](Core& core, Done<Names> done) { core.names(std::move(done)); });
 }
 
 Future<Outcome<void>> Session::forget(std::string name) const {

@@ -39,7 +39,8 @@ struct SessionOptions {
   /// each with its data and 512 bytes. `when_full` says what happens above it.
   Options client{};
   /// The group in which consumers keep offsets and owners. It must serve nothing else, and all
-  /// consumers of a name need the same one. Sessions trim it, and never compress it.
+  /// consumers of a name need the same one. Sessions trim it, and never compress it. Not set:
+  /// the cluster's default offsets group, which the first consumer creates.
   std::optional<GroupId> offsets_group{};
   /// How long the session tries a request, from 1. An append can wait as long for its turn.
   std::uint32_t timeout_ms = 10'000;
@@ -136,6 +137,9 @@ class Session {
 
   /// Returns the committed offsets of a name, in the order of the groups.
   [[nodiscard]] Future<Outcome<std::vector<Offset>>> offsets(std::string name) const;
+
+  /// Returns the names in the offsets group, in order.
+  [[nodiscard]] Future<Outcome<std::vector<std::string>>> names() const;
 
   /// Deletes the offsets of a name. Its consumers end with kFenced.
   [[nodiscard]] Future<Outcome<void>> forget(std::string name) const;

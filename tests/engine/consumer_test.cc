@@ -95,6 +95,68 @@ TEST_F(ConsumerTest, ATrimOfTheClustersOwnEntriesIsNoLoss) {
   EXPECT_EQ(next(consumer), Texts{"b"});
 }
 
+TEST_F(ConsumerTest, ATrimOfTheClustersOwnEntriesIsNoLossAlsoIfNewEntriesFollow) {
+  put("a");
+  {
+    const Consumer consumer = mail();
+    value_of(consumer.commit(value_of(consumer.next()).offset));
+  }
+  for (int i = 0; i < 2; ++i) (void)value_of(session_.trim(kLog, value_of(session_.end(kLog))));
+  put("b");
+  const Batch batch = value_of(mail().next());
+  EXPECT_EQ(texts_of(batch), Texts{"b"});
+  EXPECT_EQ(batch.skipped, 0u);
+}
+
+TEST_F(ConsumerTest, ADroppedFutureGivesNoBatchOfALostLog) {
+  const Consumer old = mail();
+  put("a");
+  while (!old.next().ready()) std::this_thread::sleep_for(std::chrono::milliseconds(1));
+  const Consumer successor = mail();
+  value_of(successor.commit(value_of(successor.next()).offset));
+  EXPECT_EQ(error_of(old.logs()).code, Errc::kFenced);
+  EXPECT_EQ(error_of(old.next()).code, Errc::kFenced);
+}
+
+TEST_F(ConsumerTest, ADroppedFutureKeepsItsBatchIfAnotherLogMoves) {
+  const Consumer first = session_.shared_consumer(all_, {.name = "work", .lease_ms = 600'000});
+  put("a", all_.back());
+  while (!first.next().ready()) std::this_thread::sleep_for(std::chrono::milliseconds(1));
+  const Consumer second = session_.shared_consumer(all_, {.name = "work", .lease_ms = 600'000});
+  await_logs(second, 2);
+  EXPECT_EQ(next(first), Texts{"a"});
+}
+
+TEST_F(ConsumerTest, TheOnlyConsumerMayWorkLongerThanItsLimit) {
+  put("a");
+  const Consumer slow = session_.shared_consumer(all_, {.name = "work", .work_ms_max = 20});
+  const Batch batch = value_of(slow.next());
+  std::this_thread::sleep_for(std::chrono::milliseconds(100));
+  EXPECT_EQ(error_of(slow.commit(batch.offset)).code, Errc::kOk);
+}
+
+TEST_F(ConsumerTest, ASlowBatchIsToldWhyItFailedAndGetsDone) {
+  put("a");
+  const ConsumerOptions options{.name = "work", .work_ms_max = 50};
+  const Consumer slow = session_.shared_consumer({kLog}, options);
+  Batch batch = value_of(slow.next());
+  std::string told;
+  for (int round = 0; round < 5; ++round) {
+    const Consumer other = session_.shared_consumer({kLog}, {.name = "work"});
+    (void)value_of(other.logs());
+    std::this_thread::sleep_for(std::chrono::milliseconds(200));
+    const Error error = error_of(slow.commit(batch.offset));
+    if (error.code == Errc::kOk) {
+      EXPECT_TRUE(told.contains("work_ms_max")) << told;
+      return;
+    }
+    told = error.message;
+    other.close();
+    batch = value_of(slow.next());
+  }
+  ADD_FAILURE() << "the batch repeats: " << told;
+}
+
 TEST_F(ConsumerTest, ReadsNoFurtherAheadThanItMay) {
   put("read ahead");
   const Consumer consumer = session_.consumer(kLog, {.name = "mail", .read_ahead_bytes = 1});
@@ -128,10 +190,10 @@ TEST_F(ConsumerTest, WrongCallsAreRefused) {
   for (const ConsumerOptions& options : {ConsumerOptions{},
                                          {.name = std::string(256, 'x')},
                                          {.name = "a", .count_max = 0},
-                                         {.name = "a", .lease_ms = 1}}) {
+                                         {.name = "a", .lease_ms = 1},
+                                         {.name = "a", .forget_after_ms = 1}}) {
     EXPECT_EQ(code_of(session_.consumer(kLog, options)), Errc::kInvalidRequest);
   }
-  EXPECT_EQ(code_of(open({}).consumer(kLog, {.name = "a"})), Errc::kInvalidRequest);
   EXPECT_EQ(code_of(session_.consumer(kOffsets, {.name = "a"})), Errc::kInvalidRequest);
   EXPECT_EQ(code_of(session_.shared_consumer({}, {.name = "a"})), Errc::kInvalidRequest);
   EXPECT_EQ(code_of(session_.consumer(GroupId(9), {.name = "a"})), Errc::kUnknownGroup);
@@ -144,6 +206,23 @@ TEST_F(ConsumerTest, WrongCallsAreRefused) {
   Offset offset = value_of(std::move(waiting)).offset;
   offset.next = offset.next + 100;
   EXPECT_EQ(error_of(consumer.commit(offset)).code, Errc::kInvalidRequest);
+}
+
+TEST_F(ConsumerTest, TheFirstConsumersCreateOneDefaultOffsetsGroup) {
+  const Session first = open({.timeout_ms = 60'000}), second = open({.timeout_ms = 60'000});
+  put("a");
+  put("b");
+  EXPECT_TRUE(value_of(first.names()).empty());
+  value_of(first.forget("mail"));
+  EXPECT_EQ(nodes_->node(0)->groups(), 5u) << "a question creates nothing";
+  const Consumer mail = first.consumer(kLog, {.name = "mail", .count_max = 1});
+  const Consumer other = second.consumer(kLog, {.name = "other"});
+  value_of(mail.commit(value_of(mail.next()).offset));
+  await_logs(other, 1);
+  EXPECT_EQ(nodes_->node(0)->groups(), 6u);
+  EXPECT_EQ(next(second.consumer(kLog, {.name = "mail"})), Texts{"b"});
+  EXPECT_EQ(value_of(open({.offsets_group = GroupId(5)}).names()), (Texts{"mail", "other"}));
+  EXPECT_EQ(error_of(first.consumer(GroupId(5), {.name = "a"}).next()).code, Errc::kInvalidRequest);
 }
 
 TEST_F(ConsumerTest, AGroupWithDataIsNotTakenForOffsets) {

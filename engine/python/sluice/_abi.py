@@ -13,7 +13,7 @@ from pathlib import Path
 from typing import Any
 
 FOREVER = 2**32 - 1
-SHARED, START_AT_END, SKIP_TRIMMED = 1, 2, 4
+SHARED, START_AT_END, SKIP_TRIMMED, REWIND, SKIP_DELETED = 1, 2, 4, 8, 16
 FULL_REFUSE, FULL_REFUSE_APPENDS = 0, 1
 
 
@@ -46,7 +46,8 @@ class Event(Structure):
                 ("offset", Offset), ("skipped", u64), ("offsets", POINTER(Offset)), ("offset_count", c_size_t),
                 ("reply", c_void_p), ("reply_size", c_size_t),
                 ("term", u64), ("indexes", POINTER(u64)), ("index_count", c_size_t), ("groups", POINTER(Group)),
-                ("group_count", c_size_t), ("members", POINTER(Member)), ("member_count", c_size_t)]
+                ("group_count", c_size_t), ("members", POINTER(Member)), ("member_count", c_size_t),
+                ("rewound", u32), ("deleted", u32)]
 
 
 class Result(Structure):
@@ -68,7 +69,7 @@ class AppendOptions(Versioned):
 class ConsumerOptions(Versioned):
     _fields_ = [("size", c_size_t), ("name", c_char_p), ("groups", POINTER(u32)), ("group_count", c_size_t),
                 ("flags", u32), ("count_max", u32), ("lease_ms", u32), ("work_ms_max", u32), ("from_", u64),
-                ("read_ahead_bytes", u64)]
+                ("read_ahead_bytes", u64), ("forget_after_ms", u64)]
 
 
 OnNotice = CFUNCTYPE(None, c_void_p, c_int, c_char_p)
@@ -138,6 +139,7 @@ FUNCTIONS: dict[str, tuple[Any, ...]] = {
     "end": (*REQUEST, u32),
     "trim": (*REQUEST, u32, u64),
     "offsets": (*REQUEST, c_char_p),
+    "names": REQUEST,
     "forget": (*REQUEST, c_char_p),
     "append_with": (*REQUEST, u32, c_char_p, c_size_t, POINTER(AppendOptions)),
     "append_many": (*REQUEST, u32, c_char_p, c_char_p, c_size_t),

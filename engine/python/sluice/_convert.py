@@ -145,7 +145,18 @@ def nothing_of(_: _abi.Event) -> None:
 
 
 def batch_of(event: _abi.Event) -> Batch:
-    return Batch(read_entries_of(event.entries, event.entry_count), offset_of(event.offset), event.skipped)
+    return Batch(read_entries_of(event.entries, event.entry_count), offset_of(event.offset), event.skipped,
+                 bool(event.rewound), bool(event.deleted))
+
+
+def names_of(event: _abi.Event) -> list[str]:
+    return [entry.data.decode(errors="surrogateescape") for entry in entries_of(event.entries, event.entry_count)]
+
+
+def age_of(seconds: float | None) -> int:
+    if seconds is not None and not 1 <= seconds <= 1e10:
+        raise ValueError(f"forget_after must be from 1 to 10**10 seconds, not {seconds}")
+    return math.ceil((seconds or 0) * 1000)
 
 
 def offsets_of(event: _abi.Event) -> dict[int, int]:

@@ -14,7 +14,7 @@ from typing import Any, Generic, Literal, TypeVar
 from . import _abi
 from ._abi import lib
 from ._convert import Path, batch_of, check, index_of, milliseconds, number, offsets_of, text
-from ._convert import groups_of, members_of, nothing_of
+from ._convert import age_of, groups_of, members_of, names_of, nothing_of
 from ._events import Handle, Request
 from .values import Batch, Error, Fenced, Group, Member, Offset
 
@@ -135,7 +135,8 @@ class SessionBase(Generic[C]):
                  linger: float = 0.0005) -> None:
         """`nodes` are "host:port" of some nodes. The session connects with its first call.
 
-        Consumers need an `offsets_group` that serves nothing else. `tls_dir` has ca.crt, and also
+        Consumers keep their offsets in `offsets_group`, which serves nothing else, or else in the
+        cluster's default one. `tls_dir` has ca.crt, and also
         tls.crt and tls.key unless you log in with `user` and `password`. Or the password is the first line
         of `password_file`, which each new connection reads again. `compression` is for appends:
         every session reads compressed entries.
@@ -167,23 +168,30 @@ class SessionBase(Generic[C]):
 
     def consumer(self, group: int, name: str, *, start: Literal["first", "end"] = "first",
                  from_index: int | None = None, skip_trimmed: bool = False, count_max: int = 1000,
-                 read_ahead_bytes: int = 8 << 20) -> C:
+                 read_ahead_bytes: int = 8 << 20, rewind: bool = False, forget_after: float | None = None) -> C:
         """Makes the only consumer of a log under a name, and fences the previous one.
 
-        It begins at `from_index`, or else at the stored offset, or else at `start`.
+        It begins at `from_index`, or else at the stored offset, or else at `start`. If the log has lost entries
+        that were read, it ends with the code "conflict". With `rewind` it goes on, and sets `Batch.rewound`.
+        The offsets are deleted if no consumer of the name has run for `forget_after` seconds.
         """
         options = _abi.ConsumerOptions(from_=0 if from_index is None else number("from_index", from_index, 64, 1))
+        options.flags = _abi.REWIND if rewind else 0
+        options.forget_after_ms = age_of(forget_after)
         return self._join(options, [group], name, start, skip_trimmed, count_max, read_ahead_bytes)
 
     def shared_consumer(self, groups: Iterable[int], name: str, *, start: Literal["first", "end"] = "first",
                         skip_trimmed: bool = False, count_max: int = 1000, read_ahead_bytes: int = 8 << 20,
-                        lease: float = 10.0, work_max: float | None = 300.0) -> C:
+                        lease: float = 10.0, work_max: float | None = 300.0, rewind: bool = False,
+                        skip_deleted: bool = False, forget_after: float | None = None) -> C:
         """Makes a consumer that shares the logs with the others of its name.
 
-        They take its logs if its process is silent for `lease`, or if it asks for no batch for `work_max`.
+        They take its logs if its process is silent for `lease`, or if it neither asks for a batch nor commits for
+        `work_max`. With `skip_deleted` it reports a deleted log in `Batch.deleted`, and goes on with the others.
         """
         options = _abi.ConsumerOptions(
-            flags=_abi.SHARED, lease_ms=milliseconds("lease", lease),
+            flags=_abi.SHARED | (_abi.REWIND if rewind else 0) | (_abi.SKIP_DELETED if skip_deleted else 0),
+            lease_ms=milliseconds("lease", lease), forget_after_ms=age_of(forget_after),
             work_ms_max=_abi.FOREVER if work_max is None else milliseconds("work_max", work_max))
         return self._join(options, groups, name, start, skip_trimmed, count_max, read_ahead_bytes)
 
@@ -265,6 +273,9 @@ class SessionBase(Generic[C]):
 
     def _offsets(self, name: str) -> Future[dict[int, int]]:
         return self._handle.submit(offsets_of, lib.sluice_offsets, text("name", name))
+
+    def _names(self) -> Future[list[str]]:
+        return self._handle.submit(names_of, lib.sluice_names)
 
     def _forget(self, name: str) -> Future[None]:
         return self._handle.submit(lambda _: None, lib.sluice_forget, text("name", name))

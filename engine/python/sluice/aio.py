@@ -174,6 +174,9 @@ class Session(SessionBase[Consumer]):
     async def offsets(self, name: str) -> dict[int, int]:
         return await _wrap(self._offsets(name))
 
+    async def names(self) -> list[str]:
+        return await _wrap(self._names())
+
     async def forget(self, name: str) -> None:
         await _wrap(self._forget(name))
 

@@ -159,6 +159,10 @@ class Session(SessionBase[Consumer]):
         """Returns for each group the first index that the consumers of a name have not committed."""
         return wait(lambda: self._offsets(name))
 
+    def names(self) -> list[str]:
+        """Returns the names of consumers in the offsets group."""
+        return wait(self._names)
+
     def forget(self, name: str) -> None:
         """Deletes the offsets of a name."""
         wait(lambda: self._forget(name))

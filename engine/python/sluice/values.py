@@ -88,6 +88,8 @@ class Batch:
     entries: list[Entry]
     offset: Offset  # behind the last entry
     skipped: int = 0  # deleted indexes that were left out before this batch
+    rewound: bool = False  # the consumer has gone back: other entries may have had these indexes
+    deleted: bool = False  # the log `offset.group` is deleted; the batch has no entries
 
     def __iter__(self) -> Iterator[Entry]:
         return iter(self.entries)

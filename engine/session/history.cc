@@ -1,0 +1,108 @@
+#include "engine/session/history.h"
+
+#include <algorithm>
+#include <array>
+#include <cstring>
+#include <utility>
+
+namespace sluice::session {
+namespace {
+
+void read_one(Calls& calls, GroupId group, Index index, bool with_start,
+              Calls::Callback<client::ReadOutcome> callback) {
+  calls.client().read(Calls::tag(std::move(callback)), {.group = group,
+                                                        .from = index,
+                                                        .count_max = 1,
+                                                        .bytes_max = 1,
+                                                        .timeout_ms = calls.timeout_ms(),
+                                                        .level = client::ReadLevel::kLinearizable,
+                                                        .whole_batches = with_start});
+}
+
+Probe probe_of(Index index, const client::ReadOutcome& outcome) {
+  Probe found{.code = outcome.code, .first = outcome.first_index, .last = outcome.commit_index};
+  if (outcome.code == Errc::kOk && !outcome.entries.empty()) {
+    found.entry = {index, outcome.entries.front().term, outcome.entries.front().time_ns};
+  }
+  if (outcome.code != Errc::kTrimmed) return found;
+  found.code = Errc::kOk;
+  found.deleted_data = found.first.prev();
+  if (outcome.start) {
+    found.entry = {outcome.start->prev_index, outcome.start->prev_term};
+    found.deleted_data = last_deleted_data(outcome.start->remembered).value_or(found.deleted_data);
+  }
+  return found;
+}
+
+}  // namespace
+
+void probe(Calls& calls, GroupId group, Index index, Calls::Callback<Probe> callback) {
+  auto take = [&calls, group, index,
+               reply = std::move(callback)](const client::ReadOutcome& outcome) mutable {
+    const Probe plain = probe_of(index, outcome);
+    if (outcome.code != Errc::kTrimmed) return reply(plain);
+    // Only a read of whole batches says how the log starts.
+    read_one(calls, group, index, /*with_start=*/true,
+             [index, plain, done = std::move(reply)](const client::ReadOutcome& second) mutable {
+               done(second.code == Errc::kOk ? plain : probe_of(index, second));
+             });
+  };
+  read_one(calls, group, index, /*with_start=*/false, std::move(take));
+}
+
+bool is_lost(const EntryId& id, const Probe& found) {
+  if (id.index > found.last) return true;
+  const EntryId& other = found.entry;
+  if (other.index != id.index) return other.index > id.index && other.term < id.term;
+  const bool has_times = id.time_ns != 0 && other.time_ns != 0;
+  return other.term != id.term || (has_times && other.time_ns != id.time_ns);
+}
+
+/// engine/group/remembered.cc writes these bytes: perhaps the members (versions 3 to 6), and then
+/// perhaps the producers (version 2). Each part begins with a zero and its version.
+std::optional<Index> last_deleted_data(std::span<const std::byte> remembered) {
+  std::array<std::uint64_t, 3> head{};
+  const auto has_part = [&](std::uint64_t oldest, std::uint64_t newest) {
+    if (remembered.size() < sizeof head) return false;
+    std::memcpy(head.data(), remembered.data(), sizeof head);
+    return head[0] == 0 && head[1] >= oldest && head[1] <= newest;
+  };
+  if (has_part(3, 6)) {
+    const auto padded = [](std::uint64_t size_bytes) { return (size_bytes + 7) / 8 * 8; };
+    const std::uint64_t header_bytes = head[1] == 3 ? 32 : head[1] == 6 ? 56 : 48;
+    const std::uint64_t size_bytes =
+        header_bytes + padded(head[2] & 0xFFFF'FFFF) + padded(head[2] >> 32);
+    remembered = remembered.subspan(std::min<std::uint64_t>(size_bytes, remembered.size()));
+  }
+  return has_part(2, 2) ? std::optional(Index(head[2])) : std::nullopt;
+}
+
+bool ForkSearch::is_new(const EntryId& entry) const {
+  if (seeks_term_) return entry.term >= high_.term;
+  return entry.term > lost_.term || entry.time_ns > lost_.time_ns;
+}
+
+void ForkSearch::take(const Probe& found) {
+  low_ = std::max(low_, found.first);
+  if (wanted_ > found.last && found.last >= found.first) {
+    // The log is shorter than it was. Its last entry is of the present leader, so it is new.
+    wanted_ = found.last;
+    high_ = {};
+    return;
+  }
+  if (wanted_ >= found.first && wanted_ <= found.last) {
+    if (!high_.is_known() || is_new(found.entry)) {
+      high_ = found.entry;
+    } else {
+      low_ = wanted_.next();
+    }
+  }
+  if (low_ >= high_.index && !std::exchange(seeks_term_, true)) low_ = found.first;
+  if (low_ >= high_.index) {
+    result_ = low_;
+  } else {
+    wanted_ = low_ + (high_.index - low_) / 2;
+  }
+}
+
+}  // namespace sluice::session

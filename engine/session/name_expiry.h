@@ -1,0 +1,43 @@
+// While a session has consumers, it deletes the names that have been idle for longer than their
+// age.
+#pragma once
+
+#include <algorithm>
+#include <cstdint>
+
+#include "engine/session/forgetter.h"
+#include "engine/session/idle_names.h"
+
+namespace sluice::session {
+
+class NameExpiry {
+ public:
+  NameExpiry(Calls& calls, OffsetsLog& log) : calls_(calls), log_(log), forgetter_(calls, log) {}
+
+  /// Call it in each loop, before OffsetsLog::step().
+  void step(bool has_members) {
+    if (has_members && idle() && calls_.now_ms() >= next_ms_ && log_.is_current()) look();
+    forgetter_.step();
+  }
+  [[nodiscard]] bool idle() const { return forgetter_.idle(); }
+
+ private:
+  /// This machine's clock only decides whether to ask. A failure waits for the next look.
+  void look() {
+    next_ms_ = calls_.now_ms() + IdleNames::kSecondLookMs + kRetryMs;
+    const std::uint64_t now_ns = calls_.io().wall_ns();
+    const auto is_due = [&](const auto& each) { return is_idle(each.second, now_ns, {}); };
+    if (std::ranges::none_of(log_.ledger().teams(), is_due)) return;
+    forgetter_.begin(
+        [this](const Ledger& ledger, std::uint64_t ns) { return names_.choose(ledger, ns); },
+        [](const Outcome<Forgetter::Names>&) {});
+  }
+
+  Calls& calls_;
+  OffsetsLog& log_;
+  Forgetter forgetter_;
+  IdleNames names_;
+  std::uint64_t next_ms_ = 0;
+};
+
+}  // namespace sluice::session
