@@ -55,6 +55,10 @@ sluice_tools_part(node
   monitor/cluster_watch.cc monitor/http_server.cc monitor/node_monitor.cc monitor/overview.cc monitor/page_feed.cc
   monitor/process_metrics.cc
   commands/doctor.cc commands/inspect.cc commands/join.cc commands/more_groups.cc commands/recover.cc commands/serve.cc)
+sluice_tools_part(consumers
+  consumers/consumers.cc consumers/lag.cc consumers/link.cc consumers/named_read.cc consumers/report.cc
+  consumers/session_store.cc monitor/consumer_watch.cc commands/consumer.cc)
+sluice_cold_code(sluice_tools_consumers)
 sluice_tools_part(reports
   cli/svg_plot.cc
   bench/cluster.cc bench/compare.cc bench/figures.cc bench/nodes.cc bench/report.cc bench/run.cc bench/runs.cc

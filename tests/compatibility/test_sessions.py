@@ -72,3 +72,14 @@ class SessionsTest(ReleaseCase):
             self.assertGreater(after[names[-1]][str(group)], 1)
             self.assertEqual({name: after[name] for name in before}, before)
             self.assertEqual(self.offsets(self.today if version is self.old else self.old, *names), after)
+
+    def test_a_cluster_of_0_2_0_gets_a_default_offsets_group_only_after_the_upgrade(self):
+        old, on = self.release("0.2.0"), ("--cluster-id", "demo")
+        cluster = self.cluster_of(old, size=1)
+        self.command(old, cluster, "append", *on, stdin="job\n")
+        self.command(TODAY, cluster, "read", "--consumer", "mail", *on, status=1)
+        self.change_program(cluster, cluster.nodes[1], TODAY, [0])
+        self.assertIn("sluice upgrade", self.command(TODAY, cluster, "read", "--consumer", "mail", *on, status=1).stderr)
+        self.command(TODAY, cluster, "upgrade", *on)
+        self.assertEqual([self.command(TODAY, cluster, "read", "--consumer", "mail", *on).stdout for _ in range(2)],
+                         ["job\n", ""])

@@ -140,8 +140,9 @@ class MonitorTest(CopiesCase):
         for name in re.findall(r"# TYPE (?:sluice_)?(\w+)", text):
             self.assertIn(f"`{name}`", PAGE)
         for name in re.findall(r"sluice_(?!copy|backup)\w+", (FOLDER / "alerts.yml").read_text()):
-            # Only a node with a certificate has values of it (test_conditions.py).
-            self.assertRegex(text, rf"\n# TYPE {name} " if "certificate" in name else rf"\n{name}\b")
+            # Only a node with a certificate has values of it (test_conditions.py). Likewise with consumers.
+            may_be_empty = "certificate" in name or "consumer_" in name
+            self.assertRegex(text, rf"\n# TYPE {name} " if may_be_empty else rf"\n{name}\b")
         self.promtool("test", "rules", ROOT / "tests/process/data/alerts_test.yml")
 
         config = Path(shutil.copy(FOLDER / "alerts.yml", self.directory)).with_name("prometheus.yml")

@@ -8,6 +8,7 @@
 #include <optional>
 #include <span>
 #include <string>
+#include <vector>
 
 #include "engine/client/cursor.h"
 #include "tools/cli/errors.h"
@@ -23,6 +24,8 @@
 #include "tools/client/status_board.h"
 #include "tools/client/time_search.h"
 #include "tools/commands/commands.h"
+#include "tools/consumers/consumers.h"
+#include "tools/consumers/named_read.h"
 
 namespace sluice::tools {
 namespace {
@@ -53,6 +56,12 @@ class Read : public Command, private client::Events {
     options.text("since", since_, "TIME",
                  "begin with the entries of this time: an age (90s, 30m, 12h, 7d) or a time "
                  "(2026-12-19T08:30:00+01:00; without an offset it is in UTC)");
+    options.text("consumer", consumer_, "NAME",
+                 "begin at the offset of this name, and commit the printed entries. It ends "
+                 "another consumer of the name on this log");
+    options.list("offsets-group", offsets_groups_, "GROUP",
+                 "with --consumer: the group that holds the offsets (default: the cluster's "
+                 "default offsets group)");
     options.number("count", count_, {}, "largest number of entries to print; 0: all");
     options.flag("follow", follow_,
                  "print new entries as they are committed, until a signal stops it");
@@ -71,6 +80,8 @@ class Read : public Command, private client::Events {
   }
 
   int run(const OptionSet& options) override {
+    if (!consumer_.empty()) return run_as_consumer(options);
+    if (options.given_here("offsets-group")) throw UsageError("--offsets-group needs --consumer");
     if (!options.given("from")) from_ = 0;
     if (!since_.empty()) {
       if (options.given("from")) throw UsageError("give --from or --since, not both");
@@ -114,6 +125,27 @@ class Read : public Command, private client::Events {
       "'sluice health' says why";
   static constexpr std::string_view kNoPart =
       "no node that answers takes part in the cluster: ask another one; 'sluice health' says why";
+
+  int run_as_consumer(const OptionSet& options) {
+    for (const char* const other : {"from", "since", "beyond-end", "node"}) {
+      if (options.given_here(other))
+        throw UsageError(fmt::format(
+            "--{} does not go with --consumer; 'sluice consumer seek' moves an offset", other));
+    }
+    const std::vector<GroupId> offsets = offsets_groups_in(offsets_groups_);
+    if (offsets.size() > 1) throw UsageError("--offsets-group: a consumer has only one");
+    read_as_consumer(
+        cluster_, {.name = consumer_,
+                   .group = GroupId(group_),
+                   .offsets_group = offsets.empty() ? std::nullopt : std::optional(offsets.front()),
+                   .count = count_ != 0 ? count_ : std::numeric_limits<std::uint64_t>::max(),
+                   .follow = follow_,
+                   .print = [this](OutputWriter& output, const client::Entry& entry) {
+                     output_ = &output;
+                     print(entry);
+                   }});
+    return kExitOk;
+  }
 
   [[nodiscard]] bool is_linearizable() const { return level_ == "linearizable"; }
 
@@ -339,6 +371,8 @@ class Read : public Command, private client::Events {
   std::uint32_t group_ = 0;
   std::uint64_t from_ = 1;
   std::string since_;
+  std::string consumer_;
+  std::vector<std::string> offsets_groups_;
   std::uint64_t count_ = 0;
   bool follow_ = false;
   bool beyond_end_ = false;

@@ -28,6 +28,7 @@
 #include "tools/commands/commands.h"
 #include "tools/commands/join.h"
 #include "tools/commands/more_groups.h"
+#include "tools/consumers/consumers.h"
 #include "tools/monitor/node_monitor.h"
 #include "tools/node/descriptors.h"
 #include "tools/node/directory.h"
@@ -76,6 +77,9 @@ class Serve : public Command {
     options.text("metrics", metrics_, "HOST:PORT",
                  "address of an HTTP port without a login: a status page, /metrics for Prometheus, "
                  "/livez and /readyz (default: no such port)");
+    options.list("offsets-group", offsets_groups_, "GROUP,...",
+                 "--metrics also shows the consumers in these offsets groups, beside those in the "
+                 "default one");
     options.number("die-with-parent", parent_, {}, "");
     options.hide("die-with-parent");
   }
@@ -168,7 +172,7 @@ class Serve : public Command {
     StopSignal stop(on_stop, has_terminal() ? Hangup::kStops : Hangup::kIgnored);
     config.start_stopped = [&stop] { return stop.stopped(); };
     std::optional<NodeMonitor> monitor;
-    if (!metrics_.empty()) monitor.emplace(metrics_, config);
+    if (!metrics_.empty()) monitor.emplace(metrics_, config, offsets_groups_in(offsets_groups_));
     if (!node_.seeds().empty()) {
       const std::uint32_t asked = std::max(config.groups, more_groups);
       notify_service_manager("STATUS=joins its cluster");
@@ -222,6 +226,7 @@ class Serve : public Command {
   NodeOptions node_;
   LogOptions log_;
   std::string metrics_;
+  std::vector<std::string> offsets_groups_;
   std::uint32_t parent_ = 0;
 };
 

@@ -249,6 +249,28 @@ groups:
         annotations:
           summary: "Entries were trimmed before the backup at {{ $labels.instance }} had them. Run sluice backup --list."
 
+      # Each node reports all consumers.
+      - alert: SluiceConsumerLags
+        expr: max without (instance) (sluice_consumer_lag_seconds) > 300
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "The consumer {{ $labels.consumer }} is {{ $value | humanizeDuration }} behind. Run sluice consumer describe."
+
+      - alert: SluiceConsumerFails
+        expr: max without (instance) (sluice_consumer_logs_failing) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The entry at an offset of {{ $labels.consumer }} is trimmed or lost. Run sluice consumer describe."
+
+      - alert: SluiceConsumersUnreadable
+        expr: min without (instance) (sluice_consumers_unreadable) == 1
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "The lag of consumers is not known. Run sluice consumer list."
+
       - alert: SluiceCopyLags
         expr: sluice_copy_lag_seconds > 300
         for: 5m

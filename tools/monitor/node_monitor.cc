@@ -3,16 +3,20 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <utility>
 
 #include "engine/metrics.h"
+#include "tools/cli/json.h"
 #include "tools/cli/usage.h"
 #include "tools/monitor/page_generated.h"
 #include "tools/monitor/process_metrics.h"
 
 namespace sluice::tools {
 
-NodeMonitor::NodeMonitor(const std::string& address, const Config& config)
+NodeMonitor::NodeMonitor(const std::string& address, const Config& config,
+                         std::vector<GroupId> offsets_groups)
     : config_(config),
+      offsets_groups_(std::move(offsets_groups)),
       readiness_(std::uint64_t{10'000'000} * std::max(config.election_timeout_ms, 200u)),
       server_(address, [this](std::string_view path) { return answer(path); }) {
   config.on_notice(
@@ -27,6 +31,8 @@ void NodeMonitor::watch(Engine& engine) {
   cluster.login.tls_dir = config_.tls_dir;
   cluster.timeout_ms = 1000;
   feed_.emplace(cluster);
+  cluster.timeout_ms = 5000;
+  consumers_.emplace(cluster);
   engine_ = &engine;
 }
 
@@ -34,8 +40,7 @@ HttpAnswer NodeMonitor::answer(std::string_view path) {
   if (path == "/metrics") return metrics();
   if (path == "/") return {200, kStatusPage, "text/html; charset=utf-8"};
   if (path == "/status.json")
-    return engine_ != nullptr ? feed_->newest()
-                              : HttpAnswer{503, fmt::format("{}\n", start_step())};
+    return engine_ != nullptr ? overview() : HttpAnswer{503, fmt::format("{}\n", start_step())};
   if (path != "/livez" && path != "/readyz")
     return {404, "here are /, /metrics, /livez and /readyz\n"};
   const Readiness::Verdict verdict = look();
@@ -61,7 +66,26 @@ Readiness::Verdict NodeMonitor::look() {
 HttpAnswer NodeMonitor::metrics() {
   std::string text = single_metric("sluice_ready", "1 if /readyz says yes.", look().ready ? 1 : 0);
   if (figures_) text += prometheus_text(*figures_);
+  if (figures_) text += consumer_metrics(consumers());
   return {200, text + process_metrics(), kPrometheusType};
+}
+
+HttpAnswer NodeMonitor::overview() {
+  HttpAnswer page = feed_->newest();
+  if (page.status != 200) return page;
+  (void)look();
+  Json json = Json::parse(page.body);
+  json["consumers"] = consumers_json(consumers());
+  page.body = json.dump(-1, ' ', false, Json::error_handler_t::replace) + "\n";
+  return page;
+}
+
+ConsumerReading NodeMonitor::consumers() {
+  if (!figures_) return {};
+  std::vector<GroupId> groups = offsets_groups_;
+  const GroupId own(static_cast<std::uint32_t>(figures_->of(Figure::kOffsetsGroup)));
+  if (own != GroupId(0) && std::ranges::count(groups, own) == 0) groups.push_back(own);
+  return consumers_->newest(std::move(groups));
 }
 
 }  // namespace sluice::tools

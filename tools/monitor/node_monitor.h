@@ -6,8 +6,10 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "engine/engine.h"
+#include "tools/monitor/consumer_watch.h"
 #include "tools/monitor/http_server.h"
 #include "tools/monitor/page_feed.h"
 #include "tools/monitor/readiness.h"
@@ -17,7 +19,9 @@ namespace sluice::tools {
 class NodeMonitor {
  public:
   /// Answers from now on, while the node still joins or opens its log. Throws as HttpServer does.
-  NodeMonitor(const std::string& address, const Config& config);
+  /// It shows the consumers in `offsets_groups` and in the default one.
+  NodeMonitor(const std::string& address, const Config& config,
+              std::vector<GroupId> offsets_groups);
 
   /// The node waits for an answer of its cluster, or has one.
   void set_joining(bool joins) { joins_ = joins; }
@@ -27,13 +31,17 @@ class NodeMonitor {
  private:
   [[nodiscard]] HttpAnswer answer(std::string_view path);
   [[nodiscard]] HttpAnswer metrics();
+  [[nodiscard]] HttpAnswer overview();
+  [[nodiscard]] ConsumerReading consumers();
   [[nodiscard]] Readiness::Verdict look();
   [[nodiscard]] std::string_view start_step() const {
     return joins_ ? "joins its cluster" : "opens its log";
   }
 
   const Config config_;
-  std::optional<PageFeed> feed_;  // made before engine_ is set
+  const std::vector<GroupId> offsets_groups_;
+  std::optional<PageFeed> feed_;            // made before engine_ is set
+  std::optional<ConsumerWatch> consumers_;  // likewise
   std::atomic<Engine*> engine_ = nullptr;
   std::atomic<bool> joins_ = false;
   Readiness readiness_;

@@ -12,10 +12,7 @@
 #include "tools/monitor/cluster_watch.h"
 
 namespace sluice::tools {
-namespace {
 
-/// The node needs its last descriptors itself, and an Io without one for its waker ends the
-/// process.
 void require_descriptors() {
   constexpr rlim_t kFreeMin = 64;
   rlimit limit{};
@@ -27,8 +24,6 @@ void require_descriptors() {
        static_cast<rlim_t>(used) + kFreeMin > limit.rlim_cur))
     throw Failure("has too few free descriptors for this page: raise LimitNOFILE= or ulimit -n");
 }
-
-}  // namespace
 
 PageFeed::PageFeed(ClusterOptions cluster)
     : cluster_(std::move(cluster)), thread_([this](const std::stop_token& stop) { run(stop); }) {}

@@ -13,6 +13,10 @@
 
 namespace sluice::tools {
 
+/// Throws Failure if few descriptors are free. The node needs its last ones itself, and an Io
+/// without one for its waker ends the process.
+void require_descriptors();
+
 class PageFeed {
  public:
   explicit PageFeed(ClusterOptions cluster);

@@ -41,6 +41,12 @@ tests:
       - {series: 'sluice_connections_limit{job="sick"}', values: '100x30'}
       - {series: 'sluice_client_connections{job="well"}', values: '50x30'}
       - {series: 'sluice_client_connections{job="sick"}', values: '95x30'}
+      - {series: 'sluice_consumer_lag_seconds{job="well",consumer="mail"}', values: '1x28 400 400'}
+      - {series: 'sluice_consumer_lag_seconds{job="sick",consumer="mail"}', values: '0+60x30'}
+      - {series: 'sluice_consumer_logs_failing{job="well",consumer="mail"}', values: '0x29 1'}
+      - {series: 'sluice_consumer_logs_failing{job="sick",consumer="mail"}', values: '1x30'}
+      - {series: 'sluice_consumers_unreadable{job="well"}', values: '0x29 1'}
+      - {series: 'sluice_consumers_unreadable{job="sick"}', values: '1x30'}
       - {series: 'sluice_copy_lag_seconds{job="well"}', values: '1x30'}
       - {series: 'sluice_copy_lag_seconds{job="sick"}', values: '0+60x30'}
       - {series: 'sluice_backup_age_seconds{job="well"}', values: '3000+60x30'}
@@ -114,6 +120,9 @@ tests:
           - {labels: '{job="sick",alertname="SluiceBackupOld"}', value: 1}
           - {labels: '{job="sick",alertname="SluiceBackupFails"}', value: 1}
           - {labels: '{job="sick",alertname="SluiceBackupGap"}', value: 1}
+          - {labels: '{job="sick",alertname="SluiceConsumerLags"}', value: 1}
+          - {labels: '{job="sick",alertname="SluiceConsumerFails"}', value: 1}
+          - {labels: '{job="sick",alertname="SluiceConsumersUnreadable"}', value: 1}
           - {labels: '{job="sick",alertname="SluiceCopyLags"}', value: 1}
           - {labels: '{job="sick",alertname="SluicePeerRefused"}', value: 1}
           - {labels: '{job="sick",alertname="SluiceDiskHangs"}', value: 1}
