@@ -40,7 +40,7 @@ void LogEndRequests::ask(const ClientRef& from, std::uint64_t request_id,
   if (waiting.ends.size() >= kWaitersMax) {
     return reply(from, request_id, {.code = Errc::kOverloaded});
   }
-  ++waiter_count_;
+  asked_.add(*group);
   due_ns_ = std::min(due_ns_, io_.now_ns() + kGiveUpNs);
   waiting.ends.push_back({.client = from,
                           .request_id = request_id,
@@ -56,7 +56,7 @@ void LogEndRequests::ask(const ClientRef& from, std::uint64_t request_id,
 void LogEndRequests::on_read_index(group::Group& group) {
   std::vector<EndWaiter>& ends = waiting_.of(group).ends;
   if (ends.empty()) return;
-  waiter_count_ -= std::erase_if(ends, [&](EndWaiter& waiter) {
+  std::erase_if(ends, [&](EndWaiter& waiter) {
     if (!waiter.wait.is_over(group.raft) || waiter.last > group.raft.commit_index()) return false;
     answer(group, waiter);
     return true;
@@ -66,7 +66,7 @@ void LogEndRequests::on_read_index(group::Group& group) {
 void LogEndRequests::on_stepped_down(group::Group& group) {
   std::vector<EndWaiter>& ends = waiting_.of(group).ends;
   if (ends.empty()) return;
-  waiter_count_ -= std::erase_if(ends, [&](const EndWaiter& waiter) {
+  std::erase_if(ends, [&](const EndWaiter& waiter) {
     if (waiter.term == Term{}) return false;
     reply(waiter.client, waiter.request_id,
           {.code = Errc::kNotLeader, .leader = group.raft.leader()});
@@ -75,7 +75,7 @@ void LogEndRequests::on_stepped_down(group::Group& group) {
 }
 
 void LogEndRequests::on_forgotten(group::Group& group) {
-  waiter_count_ -= std::erase_if(waiting_.of(group).ends, [&](const EndWaiter& waiter) {
+  std::erase_if(waiting_.of(group).ends, [&](const EndWaiter& waiter) {
     reply(waiter.client, waiter.request_id, {.code = Errc::kUnknownGroup});
     return true;
   });
@@ -85,19 +85,18 @@ void LogEndRequests::tick() {
   const std::uint64_t now_ns = io_.now_ns();
   if (now_ns < due_ns_) return;
   due_ns_ = ~std::uint64_t{0};
-  if (waiter_count_ == 0) return;
   // Members of version 1 do not answer.
   const Errc why = groups_.active_version() < 2 ? Errc::kVersionInactive : Errc::kTimeout;
-  for (const auto& group : groups_.all()) {
-    waiter_count_ -= std::erase_if(waiting_.of(*group).ends, [&](const EndWaiter& waiter) {
+  asked_.for_each([&](group::Group& group) {
+    std::erase_if(waiting_.of(group).ends, [&](const EndWaiter& waiter) {
       if (now_ns < waiter.wait.give_up_ns) {
         due_ns_ = std::min(due_ns_, waiter.wait.give_up_ns);
         return false;
       }
-      reply(waiter.client, waiter.request_id, {.code = why, .leader = group->raft.leader()});
+      reply(waiter.client, waiter.request_id, {.code = why, .leader = group.raft.leader()});
       return true;
     });
-  }
+  });
 }
 
 void LogEndRequests::answer(group::Group& group, const EndWaiter& waiter) {

@@ -54,8 +54,8 @@ class LogEndRequests {
   group::Groups& groups_;
   WaitingClients& waiting_;
   RequestEvents& events_;
-  std::size_t waiter_count_ = 0;              // Waiting::ends of all groups
-  std::uint64_t due_ns_ = ~std::uint64_t{0};  // none of them gives up earlier
+  GroupsWith<&Waiting::ends, &Waiting::ends_listed> asked_{groups_, waiting_};
+  std::uint64_t due_ns_ = ~std::uint64_t{0};  // no question gives up earlier
   flatbuffers::FlatBufferBuilder envelope_;
 };
 

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <cerrno>
+#include <optional>
 #include <string>
 #include <utility>
 
@@ -336,6 +337,7 @@ void ReadRequests::take_linearizable(ClientSession& from, const wire::ClientRead
   const std::uint32_t timeout_ms = message.timeout_ms() == 0 ? kTimeoutMs : message.timeout_ms();
   const std::uint64_t give_up_ns = now_ns + std::min(timeout_ms, kWaitMsMax) * kNsPerMs;
   ++waiter_count_;
+  waiters_in_.add(*group);
   waiters_due_ns_ = std::min(waiters_due_ns_, give_up_ns);
   Waiting& waiting = waiting_.of(*group);
   waiting.reads.push_back({.client = from.ref,
@@ -434,15 +436,38 @@ void ReadRequests::on_committed(group::Group& group) {
 /// Answers the oldest parked reads whose entries are committed. False: more of them are left.
 bool ReadRequests::answer_parked(group::Group& group, std::size_t count_max) {
   std::size_t count = 0;
+  std::optional<ReadRequest> answered;  // by what is in envelope_ and slices_
   unpark(waiting_.of(group), [&](const ParkedRead& parked) {
     if (parked.request.from > group.raft.commit_index()) return false;
     if (++count > count_max) return false;
-    if (ClientSession* to = events_.find(parked.client)) {
-      reply_from_memory(*to, group, parked.request);
-    }
+    ClientSession* const to = events_.find(parked.client);
+    if (to == nullptr) return true;
+    const ReadRequest& request = parked.request;
+    const bool takes_stored_bytes = to->decompresses && to->version >= 2 &&
+                                    to->queued_bytes() <= batch_bytes_max_ &&
+                                    request.from >= group.index.first_index();
+    const bool asks_the_same = answered && answered->from == request.from &&
+                               answered->count_max == request.count_max &&
+                               answered->bytes_max == request.bytes_max;
+    if (takes_stored_bytes && asks_the_same && repeat_reply(*to, request.id)) return true;
+    reply_from_memory(*to, group, request);
+    answered = takes_stored_bytes ? std::optional(request) : std::nullopt;
     return true;
   });
   return count <= count_max;
+}
+
+/// Sends the last reply to another reader. False: its envelope has no room for this id.
+bool ReadRequests::repeat_reply(ClientSession& to, std::uint64_t request_id) {
+  auto* const table = flatbuffers::GetMutableRoot<flatbuffers::Table>(envelope_.GetBufferPointer());
+  if (!table->SetField(wire::ClientReadReply::VT_REQUEST_ID, request_id)) return false;
+  const std::size_t batch_bytes =
+      flatbuffers::GetRoot<wire::ClientReadReply>(envelope_.GetBufferPointer())->batch_bytes();
+  ++answered_;
+  answered_bytes_ += batch_bytes;
+  net::stage_frame(to.connection.out(), FrameKind::kClientReadReply, envelope_, batch_bytes);
+  for (const Slice& slice : slices_) send(to, slice);
+  return true;
 }
 
 void ReadRequests::on_turn(std::int32_t) {
@@ -500,21 +525,20 @@ void ReadRequests::tick() {
   end_late_reads();
   if (now_ns < waiters_due_ns_) return;
   waiters_due_ns_ = ~std::uint64_t{0};
-  if (waiter_count_ == 0) return;
   // Members of version 1 do not answer.
   const Errc why = groups_.active_version() < 2 ? Errc::kVersionInactive : Errc::kTimeout;
-  for (const auto& group : groups_.all()) {
-    take_out(*group, [&](const ReadWaiter& waiter) {
+  waiters_in_.for_each([&](group::Group& group) {
+    take_out(group, [&](const ReadWaiter& waiter) {
       if (now_ns < waiter.wait.give_up_ns) {
         waiters_due_ns_ = std::min(waiters_due_ns_, waiter.wait.give_up_ns);
         return false;
       }
       if (ClientSession* to = events_.find(waiter.client)) {
-        reply(*to, waiter.request, group.get(), why);
+        reply(*to, waiter.request, &group, why);
       }
       return true;
     });
-  }
+  });
 }
 
 void ReadRequests::on_forgotten(group::Group& group) {
@@ -534,22 +558,22 @@ void ReadRequests::on_closing(ClientSession& client) {
   client.window.release();
   unpark_everywhere([&](const ParkedRead& parked) { return parked.client == client.ref; });
   if (waiter_count_ == 0) return;
-  for (const auto& group : groups_.all()) {
-    take_out(*group, [&](const ReadWaiter& waiter) { return waiter.client == client.ref; });
-  }
+  waiters_in_.for_each([&](group::Group& group) {
+    take_out(group, [&](const ReadWaiter& waiter) { return waiter.client == client.ref; });
+  });
 }
 
 void ReadRequests::stop() {
   stopping_ = true;
   if (waiter_count_ == 0) return;
-  for (const auto& group : groups_.all()) {
-    take_out(*group, [&](const ReadWaiter& waiter) {
+  waiters_in_.for_each([&](group::Group& group) {
+    take_out(group, [&](const ReadWaiter& waiter) {
       if (ClientSession* to = events_.find(waiter.client)) {
-        reply(*to, waiter.request, group.get(), Errc::kShuttingDown);
+        reply(*to, waiter.request, &group, Errc::kShuttingDown);
       }
       return true;
     });
-  }
+  });
 }
 
 }  // namespace sluice::serving

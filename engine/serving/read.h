@@ -7,6 +7,7 @@
 // If a commit finds many parked reads, they take turns: each round of the loop answers a part of
 // them, in the order of their arrival. Appends go on between the turns, and a reply has all that
 // was committed until its turn. So a node that is short of time sends fewer and larger frames.
+// Readers at the same place share one reply: only the id of the request differs.
 //
 // A linearizable read first waits until this node has committed all that was acknowledged before
 // the read came. All such reads of a group share one question to its leader (Waiting::
@@ -87,6 +88,7 @@ class ReadRequests : private storage::ReadWindow::Events {
   [[nodiscard]] bool waits_for_turn(const ClientSession& from, const group::Group& group,
                                     const ReadRequest& request);
   [[nodiscard]] bool answer_parked(group::Group& group, std::size_t count_max);
+  [[nodiscard]] bool repeat_reply(ClientSession& to, std::uint64_t request_id);
   void on_turn(std::int32_t);
   void end_late_reads();
   void reply_from_memory(ClientSession& to, const group::Group& group, const ReadRequest& request);
@@ -117,9 +119,10 @@ class ReadRequests : private storage::ReadWindow::Events {
   storage::GroupCommit& commit_;
   RequestEvents& events_;
   std::vector<std::unique_ptr<storage::ReadWindow>> windows_;
-  std::vector<GroupId> parked_in_;                    // those with Waiting::listed
-  std::size_t parked_count_ = 0;                      // Waiting::parked of all groups
-  std::uint64_t parked_due_ns_ = ~std::uint64_t{0};   // none of their deadlines is earlier
+  std::vector<GroupId> parked_in_;                   // those with Waiting::listed
+  std::size_t parked_count_ = 0;                     // Waiting::parked of all groups
+  std::uint64_t parked_due_ns_ = ~std::uint64_t{0};  // none of their deadlines is earlier
+  GroupsWith<&Waiting::reads, &Waiting::reads_listed> waiters_in_{groups_, waiting_};
   std::size_t waiter_count_ = 0;                      // Waiting::reads of all groups
   std::uint64_t waiters_due_ns_ = ~std::uint64_t{0};  // none of them gives up earlier
   std::vector<GroupId> taking_turns_;                 // those with Waiting::reads_per_turn

@@ -105,7 +105,8 @@ struct Waiting {
   std::vector<ParkedRead> parked;
   std::uint32_t reads_per_turn = 0;  // while parked reads take turns (ReadRequests); otherwise 0
   bool listed = false;               // among the groups that may have parked reads (ReadRequests)
-  bool read_index_due = false;       // Raft was not asked yet for some of `ends` and `reads`
+  bool reads_listed = false, ends_listed = false;  // see GroupsWith
+  bool read_index_due = false;  // Raft was not asked yet for some of `ends` and `reads`
 
   /// Asks Raft one question for all who wait and were not asked for yet.
   void ask_read_index(raft::Raft& raft) {
@@ -144,6 +145,33 @@ class WaitingClients {
   [[gnu::noinline]] void grow(std::uint32_t position) { all_.resize(position + 1); }
 
   std::vector<Waiting> all_;  // by Group::position
+};
+
+/// The groups in which requests of one kind may wait, so that nobody has to search all groups.
+template <auto Waiting::* kRequests, bool Waiting::* kListed>
+class GroupsWith {
+ public:
+  GroupsWith(group::Groups& groups, WaitingClients& waiting) : groups_(groups), waiting_(waiting) {}
+
+  void add(const group::Group& group) {
+    if (!std::exchange(waiting_.of(group).*kListed, true)) ids_.push_back(group.id);
+  }
+  /// Calls visit(group) for each. Groups without such a request leave the list.
+  template <class Visit>
+  void for_each(Visit&& visit) {
+    for (const GroupId id : std::exchange(ids_, {})) {
+      group::Group* const group = groups_.find(id);
+      if (group == nullptr) continue;
+      waiting_.of(*group).*kListed = false;
+      visit(*group);
+      if (!(waiting_.of(*group).*kRequests).empty()) add(*group);
+    }
+  }
+
+ private:
+  group::Groups& groups_;
+  WaitingClients& waiting_;
+  std::vector<GroupId> ids_;
 };
 
 }  // namespace sluice::serving

@@ -29,6 +29,7 @@ class ReadTest : public ServingTest {
     Errc code = Errc::kOk;
     Index commit_index;
     std::size_t batch_bytes = 0;
+    std::uint64_t request_id = 0;
   };
 
   void SetUp() override {
@@ -95,7 +96,7 @@ class ReadTest : public ServingTest {
     EXPECT_TRUE(reply);
     EXPECT_EQ((*reply)->batch_bytes(), frame->batches.size());
     return Reply{static_cast<Errc>((*reply)->code()), Index((*reply)->commit_index()),
-                 frame->batches.size()};
+                 frame->batches.size(), (*reply)->request_id()};
   }
   void finish_reads() {
     while (!reads_->gone()) node_.io().run_once();
@@ -314,6 +315,39 @@ TEST_F(ReadTest, AReadWaitsForItsEntryToCommit) {
   EXPECT_EQ(reply->commit_index, next);
   EXPECT_EQ(reply->batch_bytes, node_.batch_bytes().size());
   EXPECT_EQ(waiting().parked.size(), 0u);
+}
+
+TEST_F(ReadTest, ReadersAtOnePlaceShareAReplyAndKeepTheirOwnIdsAndLimits) {
+  // The id 0 is not in the envelope, so that reply cannot be the pattern for the next.
+  constexpr std::uint64_t kIds[] = {0, 7, 0, 9};
+  constexpr std::uint32_t kCountsMax[] = {0, 0, 0, 1};
+  open(4);
+  for (Client& client : clients_) {
+    client.session.decompresses = true;
+    client.session.version = 3;
+  }
+  const Index first = node_.group().raft.commit_index().next();
+  for (std::size_t i = 0; i < 4; ++i) {
+    flatbuffers::FlatBufferBuilder envelope;
+    envelope.Finish(
+        wire::CreateClientRead(envelope, kIds[i], 0, first.value(), kCountsMax[i], 0, 60'000));
+    const auto bytes = std::as_bytes(std::span(envelope.GetBufferPointer(), envelope.GetSize()));
+    ASSERT_EQ(reads_->on_frame(clients_[i].session, {FrameKind::kClientRead, bytes, {}, 0}),
+              Taken::kYes);
+  }
+  ASSERT_EQ(node_.propose().answer, group::Proposed::Answer::kPlaced);
+  ASSERT_EQ(node_.propose().answer, group::Proposed::Answer::kPlaced);
+  node_.commit_all();
+  reads_->on_committed(node_.group());
+
+  const std::size_t one_batch = node_.group().index.find(first)->location.size_bytes;
+  for (std::size_t i = 0; i < 4; ++i) {
+    const auto reply = sent(i);
+    ASSERT_TRUE(reply) << i;
+    EXPECT_EQ(reply->request_id, kIds[i]);
+    EXPECT_EQ(reply->batch_bytes, kCountsMax[i] == 1 ? one_batch : 2 * one_batch) << i;
+  }
+  EXPECT_EQ(reads_->answered_bytes(), 7 * one_batch);
 }
 
 /// Many readers wait at the end of the log, and a batch commits.
