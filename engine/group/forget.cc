@@ -56,7 +56,6 @@ std::vector<std::unique_ptr<Group>> Groups::erase_leaving() {
   has_gaps_ |= std::erase(groups_, nullptr) > 0;
   std::uint32_t position = 0;
   for (const auto& group : groups_) group->position = position++;
-  woken_ = true;
   return left;
 }
 

@@ -86,6 +86,9 @@ struct Group {
   Index commit_seen;
   std::uint64_t reads_seen = 0;  // Raft::reads_answered()
   raft::Role role_seen = raft::Role::kFollower;
+  // What the operator's log was told last (shard::Reporter). At first no real state is like it.
+  NodeId leader_reported;
+  Term term_reported{~std::uint64_t{0}};
 
   /// Raft has something to say, or those who wait for this group have something to hear.
   [[nodiscard]] bool has_news() {

@@ -251,10 +251,7 @@ class Groups {
   /// Groups that need the time are in a list of their own: most of many thousands are at rest.
   void note_awake(Group& group) {
     if (!std::exchange(group.awake, true)) awake_.push_back(&group);
-    woken_ = true;
   }
-  /// False: all groups have been at rest since the last call, and are as they were then.
-  [[nodiscard]] bool take_woken() { return std::exchange(woken_, !awake_.empty()); }
   [[nodiscard]] std::size_t awake_count() const { return awake_.size(); }
   /// Calls tick(group) for each of them; those for which it returns false leave the list.
   template <class F>
@@ -331,7 +328,6 @@ class Groups {
   std::uint64_t stamp_offset_ns_;
   bool all_known_ = true;
   bool open_ = true;
-  bool woken_ = true;
   Refusals refusals_;
 };
 

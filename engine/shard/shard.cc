@@ -103,6 +103,7 @@ void Shard::look_after(group::Group& group) {
   if (outbox.hard_state_changed) {
     group.hard_state_due = true;
     outbox.hard_state_changed = false;
+    report_leader(group);
   }
   if (group.hard_state_due) groups_.write_hard_state(group);
   if (raft.noop_due()) groups_.propose_noop(group);
@@ -147,8 +148,8 @@ void Shard::on_tick(std::int32_t) {
     look_at_clocks();
     compare_disks();
     if (commit_.full() && options_.on_full_disk) options_.on_full_disk();
-    connections_.close_lost();
   }
+  if (takes_part() && !stopping_) connections_.close_lost();
   if (gate_ && now >= next_certificate_ns_ && !stopping_) look_at_certificate(now);
   look_at_backlogs();
   look_at_load();
@@ -208,6 +209,7 @@ bool Shard::tick(group::Group& group, std::uint64_t passed_ticks) {
   if (!stopping_ && takes_part()) {
     for (std::uint64_t i = 0; i < passed_ticks; ++i) raft.tick();
   }
+  report_leader(group);
   const auto& outbox = raft.outbox();
   const bool leads = raft.role() == raft::Role::kLeader;
   const bool settles = leads && members_.settle(group);
@@ -262,21 +264,20 @@ void Shard::look_at_clocks() {
   if (clock_.is_known()) reporter_.see_clock(clock_.error_ns());
 }
 
+/// A group whose leader changes is awake, or has a new term.
+void Shard::report_leader(group::Group& group) {
+  if (group.deleted) return reporter_.skip_group(group.id);
+  const raft::Raft& raft = group.raft;
+  if (raft.leader() == group.leader_reported && raft.term() == group.term_reported) return;
+  // A cluster that did not begin yet has no leaders: Members::tick() says what it waits for.
+  if (!takes_part()) return;
+  group.leader_reported = raft.leader();
+  group.term_reported = raft.term();
+  reporter_.see_group(group.id, raft.leader(), raft.term());
+}
+
 void Shard::report_states(std::uint64_t now_ns) {
   if (stopping_) return;
-  // Thousands of groups at rest are not looked at four times a second, but for what was held back.
-  constexpr std::uint64_t kRestingLookNs = 5'000'000'000;
-  const bool looks = groups_.take_woken() || now_ns >= groups_seen_ns_ + kRestingLookNs;
-  if (looks) groups_seen_ns_ = now_ns;
-  // A cluster that did not begin yet has no leaders: Members::tick() says what it waits for.
-  for (const auto& group : groups_.all()) {
-    if (!takes_part() || !looks) break;
-    if (group->deleted) {
-      reporter_.skip_group(group->id);
-    } else {
-      reporter_.see_group(group->id, group->raft.leader(), group->raft.term());
-    }
-  }
   for (const auto& link : members_.links().all()) {
     if (!link->is_first()) continue;
     static const std::string kUnknown;

@@ -119,6 +119,7 @@ class Shard : private storage::GroupCommit::Events,
   void look_at_clocks();
   void compare_disks();
   void look_at_certificate(std::uint64_t now_ns);
+  void report_leader(group::Group& group);
   void report_states(std::uint64_t now_ns);
   void wake_all();
   void forget_groups();
@@ -216,7 +217,6 @@ class Shard : private storage::GroupCommit::Events,
   std::uint64_t disk_blocked_ticks_ = 0;  // consecutive ticks with a blocked disk
   bool disk_moved_ = false;               // it was not blocked at some tick since report_states()
   bool disk_was_full_ = false;            // at the last tick
-  std::uint64_t groups_seen_ns_ = 0;      // when report_states() looked at all groups
   std::uint64_t batches_at_tick_ = 0;     // LogCounters::batches_appended at the last tick
   bool crowded_ = false;                  // see Raft::on_crowded()
   bool local_first_ = false;              // local_clients_ goes before the sockets' clients

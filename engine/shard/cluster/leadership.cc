@@ -5,7 +5,6 @@
 
 namespace sluice::shard {
 namespace {
-constexpr std::uint64_t kLookPauseNs = 1'000'000'000;
 
 /// The leadership is on its way from this node, or to it.
 bool moves(const raft::Raft& raft) { return raft.between_leaders() || raft.takes_over(); }
@@ -96,21 +95,17 @@ bool Leadership::may_find_successor(const raft::Raft& raft) const {
 // --- while it runs ---------------------------------------------------------------------------
 
 void Leadership::spread(std::uint64_t now_ns, bool disk_blocked) {
-  if (!options_.spread || options_.members.voters.size() == 1 || now_ns < next_look_ns_) return;
-  next_look_ns_ = now_ns + kLookPauseNs;
+  if (!options_.spread || options_.members.voters.size() == 1) return;
   const bool is_unfit = disk_blocked || has_expired();
   const auto groups = groups_.all();
   watches_.resize(groups.size());
-  group::Group* asked = nullptr;
-  for (std::size_t i = 0; i < groups.size(); ++i) {
-    const std::size_t at = (next_ + i) % groups.size();
+  for (auto [at, end] = rota_.due(now_ns, groups.size()); at < end; ++at) {
     group::Group& group = *groups[at];
     if (group::preferred_node(group.id, options_.members) != options_.members.self) continue;
-    if (!wants(group, watches_[at], is_unfit) || asked != nullptr) continue;
+    if (!wants(group, watches_[at], is_unfit) || now_ns < next_request_ns_) continue;
     group.raft.ask_leadership();
     groups_.mark_dirty(group);
-    asked = &group;
-    next_ = at + 1;
+    next_request_ns_ = now_ns + kLookPauseNs;
     // In vain, perhaps: the leader stops taking entries while it waits for this node.
     watches_[at].calm_s = 0;
     watches_[at].calm_s_min = std::min(2 * watches_[at].calm_s_min, kCalmSecondsMax);

@@ -15,6 +15,7 @@
 #include "engine/group/successor.h"
 #include "engine/shard/cluster/certificate_watch.h"
 #include "engine/shard/cluster/slow_disk.h"
+#include "engine/shard/common/rota.h"
 #include "wire/ids.h"
 
 namespace sluice::shard {
@@ -60,6 +61,8 @@ class Leadership {
   void let_groups_go();
 
  private:
+  static constexpr std::uint64_t kLookPauseNs = 1'000'000'000;
+
   /// What is known of a group for which this node is preferred. Looked at once a second.
   struct Watch {
     Term term;
@@ -78,8 +81,8 @@ class Leadership {
   Options options_;
   group::Groups& groups_;
   std::vector<Watch> watches_;  // by Group::position
-  std::size_t next_ = 0;        // the group whose turn is first
-  std::uint64_t next_look_ns_ = 0;
+  Rota rota_{kLookPauseNs};
+  std::uint64_t next_request_ns_ = 0;
   std::uint32_t relief_wait_s_ = 0;                       // until relieve() tries again
   std::uint32_t relief_pause_s_ = 0;                      // the whole of that wait
   std::uint32_t expiry_wait_s_ = 0, expiry_pause_s_ = 0;  // the same for leave_if_expired()

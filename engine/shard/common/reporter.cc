@@ -62,22 +62,18 @@ void Reporter::on_possible_loss(GroupId group, Term term) {
 
 // --- states --------------------------------------------------------------------------------------
 
-Reporter::Led& Reporter::next_group(GroupId group) {
-  if (seen_ == groups_.size()) groups_.emplace_back().group = group;
-  return groups_[seen_++];
-}
-
 void Reporter::see_group(GroupId group, NodeId leader, Term term) {
-  Led& led = next_group(group);
+  if (!options_.tell) return;
+  Led& led = groups_[group];
   led.leader = leader;
   led.term = term;
   if (leader != kNoNode) led.without_ns = 0;
+  if (!led.is_told()) untold_.insert(group);
 }
 
-void Reporter::skip_group(GroupId group) { next_group(group).gone = true; }
-
 void Reporter::forget_groups(const std::function<bool(GroupId)>& is_gone) {
-  std::erase_if(groups_, [&](const Led& led) { return is_gone(led.group); });
+  std::erase_if(groups_, [&](const auto& group) { return is_gone(group.first); });
+  std::erase_if(untold_, is_gone);
   std::erase_if(losses_told_, [&](const auto& loss) { return is_gone(loss.first); });
 }
 
@@ -91,10 +87,9 @@ void Reporter::see_peer(NodeId peer, bool up, const std::string& address) {
 
 void Reporter::tell(std::uint64_t now_ns) {
   next_ns_ = now_ns + kLookNs;
-  if (std::exchange(seen_, 0) != 0) {
-    tell_leaders(now_ns);
-    tell_leaderless(now_ns);
-  }
+  tell_leaders(now_ns);
+  tell_leaderless(now_ns);
+  std::erase_if(untold_, [this](GroupId id) { return groups_[id].is_told(); });
   std::erase_if(peers_, [](const auto& peer) { return !peer.second.seen; });
   for (auto& [id, peer] : peers_) {
     tell_peer(id, peer, now_ns);
@@ -112,23 +107,21 @@ void Reporter::tell(std::uint64_t now_ns) {
 /// One line for each leader that groups got.
 void Reporter::tell_leaders(std::uint64_t now_ns) {
   if (!leaders_pace_.allows(now_ns)) return;
-  std::map<NodeId, std::vector<const Led*>> news;
-  for (Led& led : groups_) {
-    if (led.gone || led.leader == kNoNode) continue;
-    led.without_ns = 0;
+  std::map<NodeId, std::vector<GroupId>> news;
+  for (const GroupId id : untold_) {
+    Led& led = groups_[id];
+    if (led.leader == kNoNode) continue;
     led.told_without = false;
     if (led.leader == led.told_leader && led.term == led.told_term) continue;
     led.told_leader = led.leader;
     led.told_term = led.term;
-    news[led.leader].push_back(&led);
+    news[led.leader].push_back(id);
   }
-  for (const auto& [leader, led] : news) {
-    std::vector<GroupId> groups;
-    Term first = led.front()->term, last = first;
-    for (const Led* one : led) {
-      groups.push_back(one->group);
-      first = std::min(first, one->term);
-      last = std::max(last, one->term);
+  for (const auto& [leader, groups] : news) {
+    Term first = groups_[groups.front()].term, last = first;
+    for (const GroupId id : groups) {
+      first = std::min(first, groups_[id].term);
+      last = std::max(last, groups_[id].term);
     }
     Notice notice(Level::kInfo, "leader",
                   (leader == options_.self ? "this node leads" : node(leader) + " leads") +
@@ -146,15 +139,16 @@ void Reporter::tell_leaders(std::uint64_t now_ns) {
 void Reporter::tell_leaderless(std::uint64_t now_ns) {
   std::vector<GroupId> groups;
   std::uint64_t longest_ns = 0;
-  for (Led& led : groups_) {
-    if (led.gone || led.leader != kNoNode) continue;
+  for (const GroupId id : untold_) {
+    Led& led = groups_[id];
+    if (led.leader != kNoNode) continue;
     if (led.without_ns == 0) led.without_ns = now_ns;
     const std::uint64_t without_ns = now_ns - led.without_ns;
     if (led.told_without || without_ns < options_.patience_ns) continue;
     if (!leaderless_pace_.allows(now_ns)) continue;
     led.told_without = true;
     led.told_leader = kNoNode;  // whoever leads next is news, also the same node in the same term
-    groups.push_back(led.group);
+    groups.push_back(id);
     longest_ns = std::max(longest_ns, without_ns);
   }
   if (groups.empty()) return;

@@ -11,6 +11,7 @@
 #include <functional>
 #include <map>
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -52,11 +53,10 @@ class Reporter {
   [[nodiscard]] bool due(std::uint64_t now_ns) const {
     return options_.tell != nullptr && now_ns >= next_ns_;
   }
-  /// In the order of the groups' ids, the same groups each time; new ones at the end.
+  /// At any time: for a new group, and when its leader or term has changed.
   void see_group(GroupId group, NodeId leader, Term term);
-  /// The same for a group of which there is nothing to tell any more.
-  void skip_group(GroupId group);
-  /// These groups are left out from the next round on.
+  /// There is nothing to tell of this group any more.
+  void skip_group(GroupId group) { untold_.erase(group); }
   void forget_groups(const std::function<bool(GroupId)>& is_gone);
   void see_peer(NodeId peer, bool up, const std::string& address);
   enum class Disk : std::uint8_t { kWell, kHung, kFull };
@@ -85,12 +85,14 @@ class Reporter {
     void said(std::uint64_t now_ns);
   };
   struct Led {
-    GroupId group;
     NodeId leader, told_leader;
     Term term, told_term;
     std::uint64_t without_ns = 0;  // since when it has no leader; 0: it has one
     bool told_without = false;
-    bool gone = false;
+
+    [[nodiscard]] bool is_told() const {
+      return leader == kNoNode ? told_without : leader == told_leader && term == told_term;
+    }
   };
   struct Peer {
     bool seen = false;  // in this round; else it left the cluster
@@ -114,7 +116,6 @@ class Reporter {
     [[nodiscard]] bool changed(std::uint64_t now_ns, std::uint64_t patience_ns);
   };
 
-  [[nodiscard]] Led& next_group(GroupId group);
   void tell_leaders(std::uint64_t now_ns);
   void tell_leaderless(std::uint64_t now_ns);
   void tell_peer(NodeId id, Peer& peer, std::uint64_t now_ns);
@@ -131,8 +132,8 @@ class Reporter {
 
   Options options_;
   std::uint64_t next_ns_ = 0;
-  std::vector<Led> groups_;
-  std::size_t seen_ = 0;  // of the groups, in this round
+  std::map<GroupId, Led> groups_;
+  std::set<GroupId> untold_;  // of them, those that may need a line
   Pace leaders_pace_, leaderless_pace_;
   std::map<NodeId, Peer> peers_;
   std::map<GroupId, Term> losses_told_;

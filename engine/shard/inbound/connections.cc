@@ -299,13 +299,14 @@ void Connections::cut_off_slow_readers(
   }
 }
 
-/// One at a time: what it gives back may be enough.
 void Connections::close_lost() {
-  for (const auto& inbound : inbounds_) {
+  for (auto [at, end] = lost_rota_.due(io_.now_ns(), inbounds_.size()); at < end; ++at) {
+    const auto& inbound = inbounds_[at];
     if (inbound && inbound->connection->is_lost()) inbound->connection->close();
   }
 }
 
+/// One at a time: what it gives back may be enough.
 void Connections::cut_off_slowest_of_windows() {
   Inbound* slowest = nullptr;
   for (Inbound* const inbound : active_) {

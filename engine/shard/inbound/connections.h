@@ -32,6 +32,7 @@
 #include "engine/serving/client_requests.h"
 #include "engine/serving/client_session.h"
 #include "engine/shard/common/reporter.h"
+#include "engine/shard/common/rota.h"
 #include "engine/shard/common/shard_options.h"
 
 namespace sluice::shard {
@@ -111,8 +112,8 @@ class Connections : private net::Connection::Owner {
   /// Once per tick, before: closes connections that keep what others need. `links` are this node's
   /// own connections, which read slowly as well.
   void cut_off_slow_readers(std::span<const std::unique_ptr<replication::PeerLink>> links);
-  /// Now and then: closes those of clients that vanished with an answer under way. (The kernel ends
-  /// the others.)
+  /// Once per tick: closes those of clients that vanished with an answer under way. (The kernel
+  /// ends the others.)
   void close_lost();
   /// Tries the frames again that found no room: of nodes first, for their heartbeats are behind
   /// them. Then of clients: they begin in turn, or the lowest slots would take all the room.
@@ -205,6 +206,7 @@ class Connections : private net::Connection::Owner {
 
   std::vector<std::unique_ptr<Inbound>> inbounds_;  // by slot; empty slots are free
   std::vector<Inbound*> active_;
+  Rota lost_rota_{5'000'000'000};  // a question to the kernel for each silent connection
   std::uint64_t next_generation_ = 1;
   std::uint64_t burst_generation_ = 0;  // of the last connection that came in a burst
   std::size_t count_ = 0;

@@ -10,7 +10,6 @@
 
 namespace sluice::shard {
 namespace {
-constexpr std::uint64_t kGateLookNs = 1'000'000'000;
 /// A client takes a second of silence for a dead node. So it hears earlier that it has to ask
 /// again.
 constexpr std::uint64_t kChangeNsMax = 600'000'000;
@@ -37,9 +36,8 @@ void Gate::tick(Connections& all) {
     waiting_trims_.serve_in_turn(
         [&](Key key, Trims::Trim& trim) { return serve_waiting(all, key, trim); });
   }
-  if (io_.now_ns() < next_look_ns_) return;
-  next_look_ns_ = io_.now_ns() + kGateLookNs;
-  for (const auto& each : all.all()) {
+  for (auto [at, end] = guests_rota_.due(io_.now_ns(), all.all().size()); at < end; ++at) {
+    const auto& each = all.all()[at];
     if (!each || each->client() == nullptr || each->ends()) continue;
     access::Guest& guest = *each->guest;
     guest.pay_for_answers(each->connection->total_out_bytes(), io_.now_ns());

@@ -15,6 +15,7 @@
 
 #include "engine/access/guest.h"
 #include "engine/access/waiting_trims.h"
+#include "engine/shard/common/rota.h"
 #include "engine/shard/inbound/access_keeper.h"
 #include "engine/shard/inbound/connections.h"
 #include "engine/shard/inbound/hello_rules.h"
@@ -86,7 +87,7 @@ class Gate {
   std::uint64_t generation_ = 0;  // of it
   Trims waiting_trims_;
   bool serves_trims_ = false;  // in this tick
-  std::uint64_t next_look_ns_ = 0;
+  Rota guests_rota_{1'000'000'000};
 };
 
 }  // namespace sluice::shard
