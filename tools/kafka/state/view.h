@@ -1,0 +1,82 @@
+// Topics and brokers at one moment. A View never changes, so any thread may read it.
+#pragma once
+
+#include <array>
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <memory>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "wire/ids.h"
+
+namespace sluice::kafka {
+
+/// The offset of a record is its index - 2: a new group begins with a no-op.
+[[nodiscard]] constexpr std::int64_t offset_of(Index index) {
+  return static_cast<std::int64_t>(index.value()) - 2;
+}
+/// Precondition: `offset` >= 0.
+[[nodiscard]] constexpr Index index_of(std::int64_t offset) {
+  return Index(static_cast<std::uint64_t>(offset) + 2);
+}
+/// The offset after the record at `last`. Index 0: the log never had a record.
+[[nodiscard]] constexpr std::int64_t offset_after(Index last) {
+  return last == Index{} ? 0 : offset_of(last) + 1;
+}
+
+using TopicId = std::array<std::uint8_t, 16>;
+/// The options that were set for a topic, by name (topic_options.h).
+using TopicOptions = std::map<std::string, std::string, std::less<>>;
+
+struct Partition {
+  GroupId group{};
+  /// Records below this offset are deleted, although the log may still have them: a trim rounds
+  /// down. The log starts here or after its trimmed data, whichever is later.
+  std::int64_t start_offset = 0;
+  bool operator==(const Partition&) const = default;
+};
+
+struct Topic {
+  std::string name;
+  TopicId id{};
+  /// Never empty. The rights on a topic are those on the group of its first partition.
+  std::vector<Partition> partitions;
+  TopicOptions options;
+  std::uint32_t batch_bytes_max = 0;  // max.message.bytes; 0: the cluster's limit
+
+  /// Returns nullptr if the topic has no such partition.
+  [[nodiscard]] const Partition* find(std::int32_t partition) const {
+    const auto position = static_cast<std::size_t>(partition);
+    return partition >= 0 && position < partitions.size() ? &partitions[position] : nullptr;
+  }
+};
+
+/// The advertised address of a node's listener.
+struct Broker {
+  std::string host;
+  std::uint16_t port = 0;
+  bool operator==(const Broker&) const = default;
+};
+
+struct View {
+  /// The group of the state machine. Its leader is the controller, and coordinates all consumer
+  /// groups.
+  GroupId state_group{};
+  /// The members that have announced a listener. They may be down now.
+  std::map<NodeId, Broker> brokers;
+  std::map<std::string, std::shared_ptr<const Topic>, std::less<>> topics;
+
+  /// Returns nullptr if there is no such topic. The topic lives as long as the view.
+  [[nodiscard]] const Topic* find(std::string_view name) const {
+    const auto found = topics.find(name);
+    return found == topics.end() ? nullptr : found->second.get();
+  }
+};
+
+/// Kafka's rule: 1 to 249 letters, digits, '.', '_' and '-', but not "." or "..".
+[[nodiscard]] bool is_topic_name(std::string_view name);
+
+}  // namespace sluice::kafka
