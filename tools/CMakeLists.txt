@@ -102,3 +102,4 @@ target_link_libraries(sluice PRIVATE sluice_tools sluice_wal_get sluice_jemalloc
 # What is installed: with libpq, sluice-postgres as well.
 add_custom_target(sluice_programs DEPENDS sluice)
 add_subdirectory(postgres)
+add_subdirectory(kafka)

@@ -1,0 +1,46 @@
+// The handlers of requests, by their key. ApiVersions offers exactly the requests that have one.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <utility>
+
+#include "tools/kafka/call.h"
+#include "tools/kafka/protocol/codec.h"
+
+namespace sluice::kafka {
+
+class Dispatcher {
+ public:
+  struct Route {
+    Api api;
+    /// Decodes the body and calls the handler. Returns false if the body is malformed.
+    std::function<bool(Slice body, const Call& call)> handle;
+  };
+
+  /// Sets the handler of a request, before the listener starts:
+  ///
+  ///   dispatcher.on<HeartbeatRequest>([](HeartbeatRequest request, const Call& call) {
+  ///     call.answer(HeartbeatResponse{.error_code = ErrorCode::kUnknownMemberId});
+  ///   });
+  ///
+  /// A handler runs on the listener's thread, and must not block. The caller is logged in, but the
+  /// handler checks its rights. Records in the request are valid until the handler returns.
+  template <class Request, class Handler>
+  void on(Handler handler) {
+    routes_[Request::kApi.key] = {Request::kApi, [handler](Slice body, const Call& call) {
+                                    Request request;
+                                    if (!decode(body, call.version(), request)) return false;
+                                    handler(std::move(request), call);
+                                    return true;
+                                  }};
+  }
+
+  [[nodiscard]] const std::map<std::int16_t, Route>& routes() const { return routes_; }
+
+ private:
+  std::map<std::int16_t, Route> routes_;
+};
+
+}  // namespace sluice::kafka
