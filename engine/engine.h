@@ -16,6 +16,7 @@
 #pragma GCC visibility push(default)
 namespace sluice {
 
+class ListenerHost;
 class StateHost;
 class Subscription;
 struct ReplicaOptions;
@@ -123,6 +124,13 @@ class Engine {
  private:
   friend class StateHost;
   [[nodiscard]] virtual std::shared_ptr<StateHost> state_host() { return nullptr; }
+
+ public:
+  /// For a listener that speaks another protocol: TLS, logins, rights, and who leads its groups.
+  /// Include listener_host.h. Each call makes a new one. nullptr: there is no node in this process.
+  ///
+  /// Thread    Any.
+  [[nodiscard]] virtual std::shared_ptr<ListenerHost> listener_host() { return nullptr; }
 };
 
 }  // namespace sluice

@@ -1,4 +1,4 @@
-// A client in the process of a node. It appends without a socket and without frames.
+// A client in the process of a node. It appends and reads without a socket and without frames.
 //
 // A LocalClient has a home thread. All its functions and events run there. A shard is one thread of
 // the node, with a part of the groups.
@@ -35,6 +35,12 @@
 // append_in_epoch() or append_atomic(), also with conditions. All members of the cluster must
 // support version 2 of a batch. Otherwise the outcome is refused, with kVersionInactive.
 //
+// Reading: read() returns committed entries from this node's log, and never waits for new ones. To
+// wait for many groups, set LocalOptions::watch_groups, and read when on_group() shows a new end.
+//
+// In an event loop: call poll(), flush() and arm() before the loop sleeps. The client then wakes
+// the loop by LocalOptions::waker, or by descriptor().
+//
 // Exceptions: on your own thread an event may throw. The exception leaves poll() or close(). Each
 // outcome is reported once; the next call reports the remaining ones. On a shard's thread an event
 // must not throw: an exception there ends the process.
@@ -55,11 +61,16 @@
 #include <string_view>
 
 #include "engine/client/outcome.h"
+#include "engine/local/group_view.h"
 #include "wire/ids.h"
 #include "wire/result.h"
 
 #pragma GCC visibility push(default)
 namespace sluice {
+
+namespace io {
+class Waker;
+}
 
 class LocalClient;
 
@@ -74,6 +85,11 @@ class LocalEvents {
   /// after call() or turn_at(). Append here and in the other events. The first call can come before
   /// Engine::local_client() returns.
   virtual void on_turn(LocalClient&) {}
+  virtual void on_read(std::uint64_t, LocalReadOutcome&&) {}
+  /// With LocalOptions::watch_groups: reports each group at first, and again after its changes.
+  /// Several changes can come as one event, and the last one is never lost. New indexes of a group
+  /// that another node leads wake nobody: they come with the next poll().
+  virtual void on_group(const GroupView&) {}
 };
 
 struct LocalOptions {
@@ -91,6 +107,11 @@ struct LocalOptions {
   /// Compresses each batch on the home thread, as client::Options::compression does. Until the
   /// feature "compression" is active, a batch that it compressed is refused with kVersionInactive.
   Codec compression = Codec::kNone;
+  /// The client gets LocalEvents::on_group(), and answers view().
+  bool watch_groups = false;
+  /// For a home thread that runs an Io: arm() wakes by it, and wait() cannot be used. It must
+  /// outlive the client.
+  io::Waker* waker = nullptr;
 };
 
 struct LocalAppend {
@@ -172,7 +193,8 @@ class LocalClient {
 
   /// Appends several records as one batch: all of them, or none. They are read together. The
   /// caller chooses the encoding of `payload`, which must not be empty. The one outcome has the
-  /// index of the first record.
+  /// index of the first record. With only `group` in `where`, the batch has no producer: the log
+  /// does not recognize it if it is appended again.
   ///
   /// Units     `records`: 1 to 2^20. Each record has its own index and sequence.
   /// Errors    As for append_in_epoch(). The outcome can also be refused with this code:
@@ -255,6 +277,32 @@ class LocalClient {
 
   /// Returns the rule that the latest call with kInvalidRequest broke. It is text for people.
   [[nodiscard]] virtual std::string_view why_invalid() const { return {}; }
+
+  /// Reads committed entries of this node's log, from memory or from disk. The node need not be the
+  /// leader. The outcome comes to LocalEvents::on_read(), never inside this call. Reads can
+  /// overtake each other. Each needs a buffer (LocalOptions::batches) until its outcome.
+  ///
+  /// Errors    As for append(), and in LocalReadOutcome::code.
+  [[nodiscard]] virtual Errc read(std::uint64_t tag, const LocalRead& what) {
+    (void)tag, (void)what;
+    return Errc::kVersionInactive;
+  }
+
+  /// Returns the group as LocalEvents::on_group() reported it last. nullptr: it was not reported.
+  ///
+  /// Lifetime  Valid until the next events run.
+  [[nodiscard]] virtual const GroupView* view(GroupId) const { return nullptr; }
+
+  /// Asks for one wake-up when poll() has something to report, which may be at once.
+  ///
+  /// Thread    Your own home thread. Not for a home on a shard's thread.
+  virtual void arm() {}
+
+  /// Returns a file descriptor for poll(2) or epoll. A wake-up makes it readable until the next
+  /// arm(). -1: the client has LocalOptions::waker, or its home is a shard's thread.
+  ///
+  /// Lifetime  The client owns it.
+  [[nodiscard]] virtual int descriptor() const { return -1; }
 };
 
 }  // namespace sluice

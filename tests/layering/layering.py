@@ -66,7 +66,8 @@ ALLOWED = {
     # It implements Engine::replicate() and Engine::subscribe().
     "engine/replica": ["engine/state/", "engine/shard/common/mailbox.h", "engine/client/future.h", "engine/engine.h",
                        "engine/config.h", "engine/codec/", *BELOW_STORAGE],
-    "engine": ["engine/replica/", "engine/local/", "engine/node/", *BELOW_NODE],
+    "engine/listener": ["engine/shard/common/", *BELOW_REQUESTS, "engine/client/client.h", "engine/config.h"],
+    "engine": ["engine/listener/", "engine/replica/", "engine/local/", "engine/node/", *BELOW_NODE],
 }
 
 # Files that are held to less than their folder, because more may include them.
@@ -77,7 +78,7 @@ FILES = {"engine/config.h": ["engine/notice.h", "wire/"], "engine/notice.h": ["w
 PUBLIC = ["engine/replica/replica.h", "engine/replica/subscription.h",
           "engine/engine.h", "engine/local_client.h", "engine/local/local_client.h", "engine/config.h", "engine/notice.h",
           "engine/client/client.h", "engine/client/cursor.h", "engine/client/producer.h"]
-PUBLIC += ["engine/session/session.h"]
+PUBLIC += ["engine/session/session.h", "engine/listener/listener_host.h"]
 GENERATED = re.compile(r"flatbuffers/.*|.*_generated\.h")
 
 # Folders that may include anything, and that only the others of them may include.

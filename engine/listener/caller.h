@@ -1,0 +1,52 @@
+// The user of a listener's connection at one moment: its rights, and its lines in the audit log.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string_view>
+
+#include "wire/access.h"
+#include "wire/ids.h"
+#include "wire/result.h"
+
+#pragma GCC visibility push(default)
+namespace sluice {
+
+/// It never changes, and any thread may use it. ListenerConnection::caller() has the newest one.
+/// In an open cluster every caller has all rights. Without an audit log nothing is noted.
+class Caller {
+ public:
+  /// A request, as the audit log names it.
+  struct Act {
+    std::string_view name{};    // "kafka_create_topic"
+    std::string_view detail{};  // "orders, 3 partitions"
+    std::optional<GroupId> group{};
+  };
+
+  virtual ~Caller() = default;
+
+  /// Returns the name of the user, or "anonymous".
+  [[nodiscard]] virtual std::string_view user() const = 0;
+  /// Returns the other side of the connection: "10.0.0.1:4711".
+  [[nodiscard]] virtual std::string_view address() const = 0;
+
+  /// `rights` is a sum of Grant::kRead and the others. One of them is enough, and Grant::kAdmin
+  /// includes all. These functions write no line.
+  [[nodiscard]] virtual bool may(std::uint32_t rights, GroupId group) const = 0;
+  [[nodiscard]] virtual bool may_on_some_group(std::uint32_t rights) const = 0;
+  [[nodiscard]] virtual bool may_on_all_groups(std::uint32_t rights) const = 0;
+
+  /// Notes that a request was refused for lack of a right. A flood of such lines is thinned out.
+  virtual void note_refusal(const Act& act) const = 0;
+
+  /// Call it before each administrative change. If it returns false, refuse the change as
+  /// temporary: the audit log is full, or the user is at its rate of lines. Otherwise call
+  /// end_change() once.
+  [[nodiscard]] virtual bool begin_change(const Act& act) const = 0;
+  /// `outcome`: kOk, a code for which is_refused() is true if nothing was changed, or kTimeout if
+  /// that is not known.
+  virtual void end_change(const Act& act, Errc outcome) const = 0;
+};
+
+}  // namespace sluice
+#pragma GCC visibility pop

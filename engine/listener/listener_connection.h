@@ -1,0 +1,78 @@
+// A connection of a listener, under the cluster's rules of access (SECURITY.md): TLS, the login,
+// the user's rights and limits. It does no IO, so it suits any event loop.
+//
+//   begin()  ->  a login, if the protocol has one  ->  for each request: admit(), charge(),
+//   caller()
+//
+// The first byte of the client decides between TLS and plain bytes. So the client must speak first,
+// and no message of the protocol may begin with 0x16.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <span>
+#include <string>
+#include <string_view>
+
+#include "engine/listener/caller.h"
+#include "wire/result.h"
+
+#pragma GCC visibility push(default)
+namespace sluice {
+
+/// One thread at a time may call its functions.
+class ListenerConnection {
+ public:
+  struct Verdict {
+    /// kForbidden: answer with `text` if the protocol can, and close the connection. kOverloaded:
+    /// the same, and a later connection may succeed.
+    Errc code = Errc::kOk;
+    std::string text{};  // the reason, for people; for scram() with kOk, the server's message
+  };
+  /// kRefused: the client begins TLS, and the node has no certificate.
+  enum class Transport : std::uint8_t { kPlain, kTls, kRefused };
+
+  virtual ~ListenerConnection() = default;
+
+  /// Takes the first byte of the client. With kTls, that byte goes to decrypt() too.
+  [[nodiscard]] virtual Transport begin(std::byte first) = 0;
+  /// With TLS: takes all of `received`. Appends the decrypted bytes to `plain`, and those of the
+  /// handshake to `to_send`. After false, send `to_send` and close the connection.
+  [[nodiscard]] virtual bool decrypt(std::span<const std::byte> received, std::string& plain,
+                                     std::string& to_send) = 0;
+  /// With TLS, after decrypt() has given bytes: appends the encrypted form of `plain` to `to_send`.
+  virtual void encrypt(std::span<const std::byte> plain, std::string& to_send) = 0;
+
+  /// Takes the client's first, then its last message of SCRAM-SHA-256 (RFC 7677). After the second
+  /// kOk, has_logged_in() is true. In the mode `secure` it needs TLS. A connection has one attempt
+  /// to log in, before its first admit().
+  [[nodiscard]] virtual Verdict scram(std::string_view message) = 0;
+  /// Verifies a password that the client sent as it is. This needs TLS, and takes some 30 ms.
+  ///
+  /// Thread    `done` runs once, on a thread of the host or inside this call. It must be short.
+  ///           It does not run if the host is destroyed first.
+  /// Lifetime  `user` and `password` are copied. The connection may be destroyed meanwhile.
+  virtual void check_password(std::string_view user, std::string_view password,
+                              std::function<void(const Verdict&)> done) = 0;
+  [[nodiscard]] virtual bool has_logged_in() const = 0;
+
+  /// Call it before each request, except those that a stranger may send for its login. From then
+  /// on, call it about once a second too. It follows changes of the users and of the mode, and
+  /// costs one atomic load if there are none. Without a login the user is that of the client's
+  /// certificate, or "anonymous". A refusal is final.
+  [[nodiscard]] virtual const Verdict& admit() = 0;
+  /// Returns the user as of the last admit(). nullptr: it is not admitted.
+  [[nodiscard]] virtual const std::shared_ptr<const Caller>& caller() const = 0;
+
+  /// Counts requests, and bytes of requests or answers, for the user's limits. Returns the time
+  /// before which the connection should begin no further request, or 0.
+  ///
+  /// Units     Nanoseconds of CLOCK_MONOTONIC, as Io::now_ns().
+  [[nodiscard]] virtual std::uint64_t charge(std::uint32_t requests, std::size_t size_bytes,
+                                             std::uint64_t now_ns) = 0;
+};
+
+}  // namespace sluice
+#pragma GCC visibility pop

@@ -1,0 +1,55 @@
+// What a node offers to a listener in its process that speaks another protocol. Such a listener
+// appends and reads with a LocalClient, and keeps its own state in a Replica. README.md has the
+// whole picture.
+#pragma once
+
+#include <cstdint>
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "engine/client/client.h"
+#include "engine/listener/listener_connection.h"
+#include "wire/ids.h"
+
+#pragma GCC visibility push(default)
+namespace sluice {
+
+/// From Engine::listener_host(). Any thread may call its functions. It may outlive the Engine.
+class ListenerHost {
+ public:
+  /// The groups of a listener.
+  struct Claim {
+    /// These are led by a node that claims them, as long as such a node is up and follows closely.
+    std::vector<GroupId> groups{};
+    /// The same, and a client on the network needs the right `admin` to append to them.
+    std::vector<GroupId> state_groups{};
+  };
+
+  /// Ends the claim.
+  virtual ~ListenerHost() = default;
+
+  /// Returns the state of a new connection from `address` ("10.0.0.1:4711").
+  ///
+  /// Lifetime  The host must outlive it.
+  [[nodiscard]] virtual std::unique_ptr<ListenerConnection> accept(std::string address) = 0;
+
+  /// Replaces this listener's claim. The other nodes hear of it, also those without a listener.
+  virtual void claim(const Claim& claim) = 0;
+
+  /// Returns options for a client::Client that acts as this node, with all rights. It trims, sets
+  /// retentions, and creates and deletes groups, wherever their leaders are. Check the rights of
+  /// your own caller first. The options depend on the cluster's mode: use a new client for each
+  /// job, or after a request has failed.
+  [[nodiscard]] virtual client::Options client_options() const = 0;
+
+  /// Returns the largest payload of an atomic batch that the cluster takes now. It follows from the
+  /// smallest Config::batch_bytes_max of the members.
+  [[nodiscard]] virtual std::uint32_t payload_bytes_max() const = 0;
+
+  /// Returns this node and the members to which it has a connection, in ascending order.
+  [[nodiscard]] virtual std::vector<NodeId> connected_nodes() const = 0;
+};
+
+}  // namespace sluice
+#pragma GCC visibility pop

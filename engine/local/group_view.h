@@ -1,0 +1,88 @@
+// What a LocalClient learns of a group: its state on this node, and its committed entries.
+#pragma once
+
+#include <array>
+#include <cstddef>
+#include <cstdint>
+#include <memory>
+#include <span>
+#include <vector>
+
+#include "wire/ids.h"
+#include "wire/result.h"
+#include "wire/retention.h"
+
+#pragma GCC visibility push(default)
+namespace sluice {
+
+/// The state of a group, as this node knows it. Another node may know more: a leader that was
+/// replaced does not notice it at once. LocalClient::log_end() asks a majority.
+struct GroupView {
+  GroupId group{};
+  NodeId leader{};  // kNoNode: not known
+  Term term{};
+  /// This node is the leader, and an entry of its term is committed. So the indexes below include
+  /// everything that earlier leaders acknowledged.
+  bool leads = false;
+  bool deleted = false;  // the other fields then mean nothing
+
+  Index first_index{};  // of the log
+  Index commit_index{};
+  /// The last committed entry with data, also if it is trimmed. 0: there is none. Entries that the
+  /// cluster appends for itself have no data.
+  Index data_index{};
+  /// The last entry with data that is trimmed. 0: there is none. A reader that continues behind it
+  /// has missed nothing, even if it is below `first_index`.
+  Index trimmed_index{};
+  Retention retention{};
+
+  std::array<NodeId, 7> voter_slots{};  // ascending, then kNoNode
+  [[nodiscard]] std::span<const NodeId> voters() const {
+    std::size_t count = 0;
+    while (count < voter_slots.size() && voter_slots[count] != kNoNode) ++count;
+    return {voter_slots.data(), count};
+  }
+  bool operator==(const GroupView&) const = default;
+};
+
+struct LocalRead {
+  GroupId group{};
+  Index from{};  // it may be any index behind GroupView::trimmed_index
+  /// Of the data, up to 64 MiB. A read takes whole batches.
+  std::uint32_t bytes_max = 1u << 20;
+  /// The first batch comes even if it is larger than `bytes_max`.
+  bool at_least_one = true;
+};
+
+/// An entry with data, or an atomic batch.
+struct LocalEntry {
+  Index index{};
+  /// For an atomic batch: its number of records, each with an index, from `index` on. The batch
+  /// comes whole and can begin before LocalRead::from. 0: a normal entry with one index.
+  std::uint32_t records = 0;
+  Codec codec{};              // of an atomic batch
+  std::uint64_t time_ns = 0;  // the leader's clock when it appended the entry, since 1970
+  std::span<std::byte> data;  // in LocalReadOutcome::bytes()
+
+  [[nodiscard]] Index next() const { return index + (records == 0 ? 1 : records); }
+};
+
+/// It owns a copy of the entries. Move it to keep them, to change them, or to send them.
+struct LocalReadOutcome {
+  /// kTrimmed: `from` is at or below GroupView::trimmed_index. kUnknownGroup: there is no such
+  /// group, or it is deleted. kNotLeader: this node does not have the group yet. kDamaged: this
+  /// node's copy waits for its repair. kShuttingDown: the client or the node ended first.
+  Errc code = Errc::kShuttingDown;
+  GroupView view{};  // at the time of the read; with kOk, kTrimmed and kDamaged
+  /// With kOk they are empty only if `from` is behind GroupView::data_index, or if the first batch
+  /// is too large without `at_least_one`. There can be fewer than `bytes_max` allows.
+  std::vector<LocalEntry> entries{};
+
+  /// Returns the data of all entries, one directly behind the other.
+  [[nodiscard]] std::span<std::byte> bytes() const { return {memory.get(), size_bytes}; }
+  std::unique_ptr<std::byte[]> memory{};
+  std::size_t size_bytes = 0;
+};
+
+}  // namespace sluice
+#pragma GCC visibility pop
