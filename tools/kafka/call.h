@@ -4,28 +4,12 @@
 #include <cstdint>
 #include <memory>
 #include <string>
-#include <string_view>
 #include <utility>
 
+#include "engine/listener/caller.h"
 #include "tools/kafka/protocol/codec.h"
-#include "wire/access.h"
-#include "wire/ids.h"
 
 namespace sluice::kafka {
-
-/// The user of a connection. Any thread may call its functions. The base class allows everything.
-class Caller {
- public:
-  virtual ~Caller() = default;
-  /// Returns the user's name. It is empty in the mode `open`.
-  [[nodiscard]] virtual std::string user() const { return {}; }
-  /// Returns true if the user has `right` (one of Grant's) on a group.
-  [[nodiscard]] virtual bool may(std::uint32_t /*right*/, GroupId) const { return true; }
-  /// Returns true if the user has `right` on all groups.
-  [[nodiscard]] virtual bool may_everywhere(std::uint32_t /*right*/) const { return true; }
-  /// Writes a line to the audit log: `action` ("create topic orders") was allowed or refused.
-  virtual void audit(std::string_view /*action*/, bool /*allowed*/) const {}
-};
 
 /// A request that waits for its answer. The listener derives from it, and so can a test.
 class Exchange {
@@ -40,7 +24,7 @@ class Exchange {
   std::int16_t version = 0;
   std::string client_id{};
   std::string host{};  // of the client, without the port
-  std::shared_ptr<const Caller> caller{};
+  std::shared_ptr<const Caller> caller{};  // null for the requests of a login
 };
 
 /// A handle of an Exchange. Copy it, keep it, and answer once, from any thread. It may outlive the

@@ -26,13 +26,16 @@ class Gate {
   /// With TLS: appends the encrypted form of `plain` to `to_send`.
   virtual void encrypt(Slice plain, std::string& to_send) = 0;
 
-  /// Returns the user. The listener asks before each request, and once a second. While it is null,
-  /// only ApiVersions and the two requests below are served, and others close the connection. If it
-  /// becomes null again, the listener closes the connection.
+  /// Returns the user. The listener asks before each request other than ApiVersions and the two
+  /// below, and from then on once a second. If it is null, the listener closes the connection.
   [[nodiscard]] virtual std::shared_ptr<const Caller> caller() = 0;
+  /// Returns why caller() was null, for the node's log.
+  [[nodiscard]] virtual std::string refusal() { return "it is not logged in"; }
+  /// Returns true from a good handshake until the login is complete. After version 0 of the
+  /// handshake, clients send bare tokens meanwhile, and the listener passes them to authenticate().
+  [[nodiscard]] virtual bool logs_in() const = 0;
   /// These two answer the call, now or later from any thread. After an answer with an error, the
-  /// listener closes the connection. After version 0 of the handshake, clients send bare tokens:
-  /// the listener passes them to authenticate() until caller() returns a user with a name.
+  /// listener closes the connection.
   virtual void handshake(const SaslHandshakeRequest& request, const Call& call) = 0;
   virtual void authenticate(const SaslAuthenticateRequest& request, const Call& call) = 0;
 
