@@ -11,7 +11,8 @@
 #include <string>
 
 #include "engine/engine.h"
-#include "tools/kafka/protocol/codec.h"
+#include "tools/kafka/control/report.h"
+#include "tools/kafka/dispatcher.h"
 #include "tools/kafka/state/view.h"
 
 namespace sluice::kafka {
@@ -22,6 +23,7 @@ struct ControllerOptions {
   std::uint32_t default_partitions = 1;
   /// Runs after view() has changed. May be empty.
   std::function<void()> on_view;
+  bool auto_create = false;  // DescribeConfigs reports it; create_missing() does not check it
 };
 
 class Controller {
@@ -31,6 +33,10 @@ class Controller {
   [[nodiscard]] static std::unique_ptr<Controller> start(Engine& engine, const Config& config,
                                                          ControllerOptions options);
   virtual ~Controller() = default;
+
+  /// Adds the handlers of all requests about topics, options, producer ids and consumer groups.
+  /// Call none of them after the destructor has begun.
+  virtual void add_routes(Dispatcher& dispatcher) = 0;
 
   /// Returns the newest view of this node. nullptr: the node has not caught up since its start, or
   /// a restored cluster still checks its offsets. Serve no partition then.
@@ -47,6 +53,10 @@ class Controller {
   /// Errors    kInvalidTopic; kLeaderNotAvailable: ask again; kPolicyViolation: the cluster has no
   ///           room for more groups.
   virtual void create_missing(std::string topic, std::move_only_function<void(ErrorCode)> done) = 0;
+
+  /// Returns topics and lag as this node knows them. Unlike the other functions it blocks, for
+  /// about a second at most.
+  [[nodiscard]] virtual Report report() = 0;
 };
 
 }  // namespace sluice::kafka

@@ -1,0 +1,57 @@
+// Topics and the lag of consumer groups, for the metrics and the status page.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <map>
+#include <string>
+#include <vector>
+
+#include "wire/ids.h"
+
+namespace sluice::kafka {
+
+class State;
+
+/// Amounts are differences of offsets. They include the gaps that the cluster's own entries leave.
+struct Report {
+  static constexpr std::size_t kRowsMax = 500;
+
+  struct Topic {
+    std::string name;
+    std::size_t partitions = 0;
+    std::size_t leaderless = 0;
+    std::int64_t retained = 0;
+    std::int64_t end = 0;  // the sum of the end offsets
+  };
+  struct Lag {
+    std::string group;
+    std::string topic;
+    std::size_t members = 0;
+    std::int64_t lag = 0;  // of the partitions with a committed offset
+  };
+
+  bool ready = false;  // false: the other fields are empty
+  bool coordinates = false;
+  std::size_t topic_count = 0;
+  std::size_t group_count = 0;
+  std::vector<Topic> topics{};  // the kRowsMax largest
+  std::vector<Lag> lags{};      // likewise
+};
+
+/// The log of a partition.
+struct Extent {
+  std::int64_t start = 0;
+  std::int64_t end = 0;
+  bool has_leader = false;
+};
+
+/// A partition without an extent counts as leaderless, and adds no lag.
+[[nodiscard]] Report make_report(const State& state, const std::map<GroupId, Extent>& extents);
+
+/// Returns the metrics in the text format of Prometheus.
+[[nodiscard]] std::string metrics_text(const Report& report);
+/// Returns the object that the status page draws.
+[[nodiscard]] std::string status_json(const Report& report);
+
+}  // namespace sluice::kafka
