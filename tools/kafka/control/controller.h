@@ -11,6 +11,7 @@
 #include <string>
 
 #include "engine/engine.h"
+#include "engine/listener/listener_host.h"
 #include "tools/kafka/control/report.h"
 #include "tools/kafka/dispatcher.h"
 #include "tools/kafka/state/view.h"
@@ -23,6 +24,7 @@ struct ControllerOptions {
   std::uint32_t default_partitions = 1;
   /// Runs after view() has changed. May be empty.
   std::function<void()> on_view;
+  std::shared_ptr<ListenerHost> host;
   bool auto_create = false;  // DescribeConfigs reports it; create_missing() does not check it
 };
 

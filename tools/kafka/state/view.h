@@ -58,6 +58,7 @@ struct Topic {
 struct Broker {
   std::string host;
   std::uint16_t port = 0;
+  std::uint8_t format_max = 0;  // the newest format of commands that the node reads (commands.h)
   bool operator==(const Broker&) const = default;
 };
 
@@ -65,7 +66,7 @@ struct View {
   /// The group of the state machine. Its leader is the controller, and coordinates all consumer
   /// groups.
   GroupId state_group{};
-  /// The members that have announced a listener. They may be down now.
+  /// The nodes that have announced a listener. They may be down or removed, or run without it.
   std::map<NodeId, Broker> brokers;
   std::map<std::string, std::shared_ptr<const Topic>, std::less<>> topics;
 
