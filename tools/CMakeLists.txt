@@ -54,7 +54,8 @@ sluice_tools_part(node
   doctor/start_facts.cc doctor/start_findings.cc node/inspect_files.cc
   monitor/cluster_watch.cc monitor/http_server.cc monitor/node_monitor.cc monitor/overview.cc monitor/page_feed.cc
   monitor/process_metrics.cc
-  commands/doctor.cc commands/inspect.cc commands/join.cc commands/more_groups.cc commands/recover.cc commands/serve.cc)
+  commands/doctor.cc commands/inspect.cc commands/join.cc commands/more_groups.cc commands/recover.cc commands/serve.cc
+  commands/kafka_options.cc)
 sluice_tools_part(consumers
   consumers/consumers.cc consumers/lag.cc consumers/link.cc consumers/named_read.cc consumers/report.cc
   consumers/session_store.cc monitor/consumer_watch.cc commands/consumer.cc)
@@ -103,3 +104,4 @@ target_link_libraries(sluice PRIVATE sluice_tools sluice_wal_get sluice_jemalloc
 add_custom_target(sluice_programs DEPENDS sluice)
 add_subdirectory(postgres)
 add_subdirectory(kafka)
+target_link_libraries(sluice_tools_headers INTERFACE sluice_kafka)

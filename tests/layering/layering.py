@@ -15,6 +15,7 @@ usage: layering.py ROOT         checks a source tree; exit status 1 and one line
        layering.py --self-test  plants violations and sees that each is found
 """
 
+import functools
 import re
 import sys
 import tempfile
@@ -96,6 +97,7 @@ TOOLS = {
     "tools/consumers": ["tools/cli/", "tools/client/", "engine/session/", "engine/client/", "engine/io/", "wire/"],
     "tools/monitor": ["tools/cli/", "tools/client/", "tools/consumers/", "engine/", "wire/"],
     "tools/backup": ["tools/cli/", "tools/client/", "engine/", "segments/", "wire/"],
+    "tools/kafka": [],  # and the installed headers: it shows that they suffice for such a listener
     "tools/postgres": ["tools/cli/", "tools/client/", "engine/client/", "engine/io/", "wire/"],
     "tools/tune": ["tools/cli/", "tools/client/", "tools/node/", "tools/bench/", "engine/", "wire/"],
 }
@@ -190,6 +192,12 @@ def include_problem(path, folder, header):
     return None
 
 
+@functools.cache
+def installed_headers() -> frozenset[str]:
+    text = (Path(__file__).resolve().parents[2] / "cmake/public.cmake").read_text("utf-8")
+    return frozenset(text.partition("set(SLUICE_PUBLIC_HEADERS")[2].partition(")")[0].split())
+
+
 def tools_problem(path, header):
     """As include_problem(), for a file of tools."""
     parts = path.split("/")
@@ -199,6 +207,9 @@ def tools_problem(path, header):
         return "a command belongs into tools/commands"
     folder = "/".join(parts[:2])
     allowed = TOOLS.get(folder, [])
+    if folder == "tools/kafka":
+        is_allowed = header.startswith(folder + "/") or header in installed_headers()
+        return None if is_allowed else f"{folder} may include only: itself, and the headers of cmake/public.cmake"
     if header.startswith((folder + "/", *allowed)):
         return None
     return f"{folder} may include only: {', '.join(allowed) or 'itself'}"
@@ -363,6 +374,10 @@ PLANTED = [
     ("tools/bench/b.cc", '#include "tools/tune/search.h"\n', "tools/tune/search.h"),
     ("tools/tune/a.cc", '#include "tools/bench/run.h"\n#include "engine/io/io.h"\n', None),
     ("tools/tune/b.cc", '#include "tools/commands/commands.h"\n', "tools/commands/commands.h"),
+    ("tools/kafka/net/a.cc", '#include "tools/kafka/call.h"\n#include "engine/io/io.h"\n', None),
+    ("tools/kafka/net/b.cc", '#include "engine/io/blocking.h"\n', "engine/io/blocking.h"),
+    ("tools/kafka/c.cc", '#include "wire/batch.h"\n', "cmake/public.cmake"),
+    ("tools/kafka/d.cc", '#include "tools/client/loop.h"\n', "tools/client/loop.h"),
     ("tools/new/a.cc", '#include "tools/cli/text.h"\n', "tools/new may include only: itself"),
 ]
 

@@ -27,6 +27,7 @@
 #include "tools/cli/version.h"
 #include "tools/commands/commands.h"
 #include "tools/commands/join.h"
+#include "tools/commands/kafka_options.h"
 #include "tools/commands/more_groups.h"
 #include "tools/consumers/consumers.h"
 #include "tools/monitor/node_monitor.h"
@@ -80,6 +81,7 @@ class Serve : public Command {
     options.list("offsets-group", offsets_groups_, "GROUP,...",
                  "--metrics also shows the consumers in these offsets groups, beside those in the "
                  "default one");
+    kafka_options_.declare(options);
     options.number("die-with-parent", parent_, {}, "");
     options.hide("die-with-parent");
   }
@@ -92,6 +94,7 @@ class Serve : public Command {
     Config config = node_.config();
     config.program = build_text();
     config.on_notice = [&notices](const Notice& notice) { notices.take(notice); };
+    kafka_ = kafka_options_.resolve(options, config);
     try {
       serve(config, notices);
     } catch (const UsageError&) {
@@ -189,6 +192,7 @@ class Serve : public Command {
     running = engine.get();
     if (monitor) monitor->watch(*engine);
     if (stop.stopped()) engine->request_stop();
+    const std::unique_ptr<kafka::Service> kafka = start_kafka(*engine, config, stop);
     announce(config, *engine, notices);
     notify_service_manager(fmt::format("READY=1\nSTATUS=node {} listens on port {}",
                                        engine->node().value(), engine->port()));
@@ -205,6 +209,19 @@ class Serve : public Command {
     notices.take({Notice::Level::kInfo, "stopped",
                   fmt::format("stopped after {:.1f} s",
                               static_cast<double>(monotonic_ns() - asked_ns) / 1e9)});
+  }
+
+  std::unique_ptr<kafka::Service> start_kafka(Engine& engine, const Config& config,
+                                              const StopSignal& stop) const {
+    if (!kafka_) return nullptr;
+    auto service = kafka::Service::start(engine, config, *kafka_);
+    if (!service && stop.stopped()) return nullptr;
+    if (!service) throw Failure(service.error());
+    Notice notice(Notice::Level::kInfo, "kafka",
+                  "takes Kafka clients at " + with_port(kafka_->listen, (*service)->port()));
+    notice.numbers = {{"port", (*service)->port()}};
+    config.on_notice(notice);
+    return std::move(*service);
   }
 
   static void announce(const Config& config, const Engine& engine, const Notices& notices) {
@@ -225,6 +242,8 @@ class Serve : public Command {
 
   NodeOptions node_;
   LogOptions log_;
+  KafkaOptions kafka_options_;
+  std::optional<kafka::ServiceOptions> kafka_;
   std::string metrics_;
   std::vector<std::string> offsets_groups_;
   std::uint32_t parent_ = 0;

@@ -1,4 +1,6 @@
 find_package(Python3 REQUIRED COMPONENTS Interpreter)
+# ISA-L has CRC-32C with the processor's instructions, and gzip.
+pkg_check_modules(KAFKA_CODECS REQUIRED IMPORTED_TARGET GLOBAL libisal snappy liblz4 libzstd)
 
 set(generated ${PROJECT_BINARY_DIR}/generated/tools/kafka/protocol)
 set(descriptions)
@@ -12,8 +14,18 @@ add_custom_command(
   COMMAND Python3::Interpreter ${CMAKE_CURRENT_SOURCE_DIR}/protocol/generate.py ${generated} ${descriptions}
   DEPENDS protocol/generate.py ${descriptions}
   COMMENT "Kafka's messages" VERBATIM)
+add_custom_target(sluice_kafka_messages DEPENDS ${outputs})
 
 # Messages and record batches. It needs no engine.
-add_library(sluice_kafka_protocol STATIC protocol/codec.cc ${outputs})
+add_library(sluice_kafka_protocol STATIC protocol/codec.cc protocol/record_batch.cc protocol/record_reader.cc ${outputs})
+add_dependencies(sluice_kafka_protocol sluice_kafka_messages)
 target_include_directories(sluice_kafka_protocol PUBLIC ${PROJECT_BINARY_DIR}/generated)
-target_link_libraries(sluice_kafka_protocol PUBLIC sluice_options)
+target_link_libraries(sluice_kafka_protocol PUBLIC sluice_options PRIVATE PkgConfig::KAFKA_CODECS)
+
+# The listener and its data path.
+add_library(sluice_kafka STATIC
+  net/connection.cc net/connection_requests.cc net/listener.cc net/loop.cc net/output_queue.cc
+  data/appender.cc data/directory.cc data/fetcher.cc data/logs.cc data/offset_finder.cc data/produce.cc data/record_set.cc
+  service.cc)
+target_link_libraries(sluice_kafka
+  PUBLIC sluice_kafka_protocol sluice_kafka_state PRIVATE sluice_kafka_access sluice_engine fmt::fmt)

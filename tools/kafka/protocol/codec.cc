@@ -7,6 +7,8 @@ namespace sluice::kafka {
 namespace {
 
 constexpr std::int64_t kStringBytesMax = std::numeric_limits<std::int16_t>::max();
+/// Smaller records are copied: a send takes only 1,024 slices.
+constexpr std::size_t kInsertBytesMin = 512;
 
 template <class Number>
 void code_number(Codec& codec, Number& value) {
@@ -25,13 +27,8 @@ std::int64_t string_length(Codec& codec, std::int64_t length) {
 
 std::string Encoded::joined() const {
   std::string result;
-  std::size_t done = 0;
-  for (const Insert& insert : inserts) {
-    result.append(bytes, done, insert.at - done);
-    result.append(reinterpret_cast<const char*>(insert.slice.data()), insert.slice.size());
-    done = insert.at;
-  }
-  return result.append(bytes, done);
+  for_each_slice([&](Slice slice) { result.append(text_of(slice)); });
+  return result;
 }
 
 Slice Codec::take(std::uint64_t size_bytes) {
@@ -99,8 +96,7 @@ void Codec::text(std::string& value, std::int64_t size_bytes) {
     output_->bytes.append(value, 0, size);
     return;
   }
-  const Slice bytes = take(size);
-  value.assign(reinterpret_cast<const char*>(bytes.data()), bytes.size());
+  value = text_of(take(size));
 }
 
 void Codec::records(Records& value) {
@@ -112,8 +108,14 @@ void Codec::records(Records& value) {
   std::size_t size_bytes = 0;
   for (const Slice slice : value.slices) size_bytes += slice.size();
   length(static_cast<std::int64_t>(size_bytes), 4);
-  for (const Slice slice : value.slices) output_->inserts.push_back({output_->bytes.size(), slice});
-  output_->inserted_bytes += size_bytes;
+  for (const Slice slice : value.slices) {
+    if (slice.size() < kInsertBytesMin) {
+      output_->bytes.append(text_of(slice));
+    } else {
+      output_->inserts.push_back({output_->bytes.size(), slice});
+      output_->inserted_bytes += slice.size();
+    }
+  }
 }
 
 void Codec::tagged_fields() {

@@ -28,12 +28,17 @@ using Bytes = std::string;  // null is read as empty
 using Uuid = std::array<std::uint8_t, 16>;
 using Slice = std::span<const std::byte>;
 
-/// Record batches. The codec does not copy them. After reading there is at most one slice.
+[[nodiscard]] inline Slice slice_of(std::string_view text) { return std::as_bytes(std::span(text)); }
+[[nodiscard]] inline std::string_view text_of(Slice slice) {
+  return {reinterpret_cast<const char*>(slice.data()), slice.size()};
+}
+
+/// Record batches. The codec copies only small ones. After reading there is at most one slice.
 struct Records {
   std::vector<Slice> slices{};
 };
 
-/// A written message. Its records stay where they are.
+/// A written message. Its large records stay where they are.
 struct Encoded {
   struct Insert {
     std::size_t at = 0;  // in `bytes`
@@ -44,6 +49,17 @@ struct Encoded {
   std::size_t inserted_bytes = 0;
 
   [[nodiscard]] std::size_t size_bytes() const { return bytes.size() + inserted_bytes; }
+  /// Calls `take` with each part of the message, in order. No part is empty.
+  template <class Take>
+  void for_each_slice(Take take) const {
+    std::size_t done = 0;
+    for (const Insert& insert : inserts) {
+      if (insert.at > done) take(slice_of(bytes).subspan(done, insert.at - done));
+      take(insert.slice);
+      done = insert.at;
+    }
+    if (bytes.size() > done) take(slice_of(bytes).subspan(done));
+  }
   /// Returns a copy of the whole message.
   [[nodiscard]] std::string joined() const;
 };

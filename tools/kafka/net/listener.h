@@ -1,0 +1,85 @@
+// The port and its connections, with their common limits. All of it runs on the loop's thread.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <memory>
+#include <set>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "engine/notice.h"
+#include "tools/kafka/dispatcher.h"
+#include "tools/kafka/gate.h"
+#include "tools/kafka/net/connection.h"
+#include "tools/kafka/net/loop.h"
+#include "tools/kafka/net/memory.h"
+
+namespace sluice::kafka {
+
+struct ListenerOptions {
+  std::size_t connections_max = 0;
+  MakeGate make_gate;
+  std::function<void(const Notice&)> on_notice;
+};
+
+class Listener {
+ public:
+  /// Takes `socket`, which listens. `loop` and `dispatcher` must outlive it.
+  Listener(Loop& loop, io::Handle socket, const Dispatcher& dispatcher,
+           std::shared_ptr<Memory> memory, ListenerOptions options);
+  /// Precondition: after stop(), the Io has no pending operation.
+  ~Listener();
+
+  /// Advances the connections that have news. Returns false if there were none.
+  bool settle();
+  /// Closes all connections, and accepts no more.
+  void stop();
+
+  // For its connections.
+  [[nodiscard]] Loop& loop() const { return loop_; }
+  [[nodiscard]] const Dispatcher& dispatcher() const { return dispatcher_; }
+  [[nodiscard]] const std::shared_ptr<Memory>& memory() const { return memory_; }
+  [[nodiscard]] const ListenerOptions& options() const { return options_; }
+  /// The next settle() advances the connection.
+  void touch(std::uint64_t id) { touched_.push_back(id); }
+  /// Asks for a larger input buffer. After false, the connection is touched when it may ask again.
+  /// If the memory is full, one connection at a time may complete its request: otherwise all could
+  /// wait for each other.
+  [[nodiscard]] bool may_grow(std::uint64_t id);
+  void end_overdraft(std::uint64_t id);
+  /// Logs why a connection ends. Of a flood it logs ten lines in ten seconds.
+  void note_refusal(std::string_view address, std::string_view why);
+
+ private:
+  void on_accept(std::int32_t result);
+  [[nodiscard]] bool make_room();
+  void plan_sweep();
+  void sweep();
+  void close_stalled();
+
+  Loop& loop_;
+  const io::Handle socket_;
+  const Dispatcher& dispatcher_;
+  const std::shared_ptr<Memory> memory_;
+  const ListenerOptions options_;
+
+  std::map<std::uint64_t, std::unique_ptr<Connection>> connections_;  // by id: the oldest first
+  std::uint64_t last_id_ = 0;
+  std::vector<std::uint64_t> touched_, advancing_;
+  std::set<std::uint64_t> starved_;
+  std::uint64_t overdrawn_ = 0;  // 0: none
+  bool accepts_ = true;
+  Loop::Timer sweep_{};  // zeros: none is planned
+
+  std::uint64_t note_again_ns_ = 0;
+  std::uint32_t notes_left_ = 0;
+  std::uint64_t unnoted_ = 0;
+
+  io::Completion accept_ = io::Completion::bind<&Listener::on_accept>(this);
+};
+
+}  // namespace sluice::kafka
