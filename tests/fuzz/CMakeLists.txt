@@ -28,13 +28,17 @@ set(decoders
   engine/session/ledger.cc engine/session/ledger_format.cc
   tools/client/pipe_id.cc tools/client/pipe_request.cc
   tools/postgres/history.cc tools/postgres/record.cc tools/postgres/wal_position.cc
-  tools/postgres/wal_record.cc)
+  tools/postgres/wal_record.cc
+  tools/kafka/protocol/codec.cc tools/kafka/protocol/record_batch.cc tools/kafka/protocol/record_reader.cc)
 list(TRANSFORM decoders PREPEND ${PROJECT_SOURCE_DIR}/)
-add_executable(sluice_fuzz decoders.cc access_decoders.cc ${decoders})
+set(kafka_messages ${PROJECT_BINARY_DIR}/generated/tools/kafka/protocol/messages_generated.cc)
+set_source_files_properties(${kafka_messages} PROPERTIES GENERATED ON)
+add_executable(sluice_fuzz decoders.cc access_decoders.cc kafka_decoders.cc ${decoders} ${kafka_messages})
+add_dependencies(sluice_fuzz sluice_kafka_messages)
 target_compile_options(sluice_fuzz PRIVATE -fsanitize=fuzzer)
 target_link_options(sluice_fuzz PRIVATE -fsanitize=fuzzer)
 target_link_libraries(sluice_fuzz PRIVATE
   sluice_options sluice_raft sluice_wire_fbs sluice_segments_fbs sluice_identity_fbs
   sluice_offsets_fbs sluice_postgres_fbs GTest::gtest fmt::fmt
-  tomlplusplus::tomlplusplus nlohmann_json::nlohmann_json OpenSSL::SSL)
+  tomlplusplus::tomlplusplus nlohmann_json::nlohmann_json OpenSSL::SSL PkgConfig::KAFKA_CODECS)
 add_dependencies(sluice_tests sluice_fuzz)

@@ -37,6 +37,7 @@
 #include "segments/summary.h"
 #include "segments/summary_builder.h"
 #include "tests/fuzz/access_decoders.h"
+#include "tests/fuzz/kafka_decoders.h"
 #include "tests/segments/samples.h"
 #include "tests/wire/messages_samples.h"
 #include "tests/wire/version_3_samples.h"
@@ -644,6 +645,8 @@ constexpr std::array kDecoders = {
     Decoder{"envelope", envelope_alone, envelope_seeds},
     Decoder{"frame", frame, frame_seeds},
     Decoder{"identity", identity, identity_seeds},
+    Decoder{"kafka_batch", fuzz::kafka_batch, fuzz::kafka_batch_seeds},
+    Decoder{"kafka_request", fuzz::kafka_request, fuzz::kafka_request_seeds},
     Decoder{"login", fuzz::login, fuzz::login_seeds},
     Decoder{"manifest", manifest, manifest_seeds},
     Decoder{"members_file", members_file, members_file_seeds},

@@ -1,0 +1,112 @@
+"""Fetch and ListOffsets: long polls, limits, the ends of a log with gaps, and times."""
+
+import select
+import time
+
+import raw_client as raw
+from harness.env import wait_until
+from kafka_case import KafkaCase
+from raw_client import EARLIEST, LATEST, batch, fetch_request, fetched, records
+
+
+class FetchTest(KafkaCase):
+    def test_a_long_poll_waits_for_its_bytes_and_an_answer_keeps_its_limits(self):
+        self.kafka_cluster(size=1)
+        self.create_topic("t", 3)
+        writer, reader = self.connect(self.leader("t")), self.connect(self.leader("t"))
+        began = time.monotonic()
+        self.assertEqual(reader.fetch("t", 0, wait_ms=200), (0, 0, 0, b""))
+        self.assertGreaterEqual(time.monotonic() - began, 0.19)
+
+        one = batch([bytes(5000)])
+        reader.send(fetch_request("t", {0: 0, 1: 0, 2: 0}, wait_ms=600_000, min_bytes=2 * len(one)))
+        writer.produce("t", one, partition=2)
+        self.assertEqual(select.select([reader.socket], [], [], 0.1)[0], [], "half of min_bytes")
+        writer.produce("t", one, partition=1)
+        self.assertEqual([len(part.bytes) for part in fetched(reader.receive())], [0, len(one), len(one)])
+
+        for _ in range(9):
+            writer.produce("t", one, partition=1)
+
+        def batches(**limits):
+            return [len(part.bytes) / len(one) for part in fetched(reader.ask(fetch_request("t", {1: 0, 2: 0}, **limits)))]
+
+        self.assertEqual(batches(), [10, 1])
+        self.assertEqual(batches(partition_bytes=3 * len(one) + 100), [3, 1])
+        self.assertEqual(batches(max_bytes=8 * len(one)), [7, 1])
+        self.assertEqual(batches(max_bytes=len(one) + 100), [1, 0])
+        self.assertEqual(batches(max_bytes=1), [1, 0], "the first batch comes, however large it is")
+        self.assertEqual(batches(partition_bytes=1), [1, 0])
+        for offset in -1, 11:
+            self.assertEqual(reader.fetch("t", offset, 1, wait_ms=600_000)[:3], (raw.OUT_OF_RANGE, 10, 0))
+
+    def test_gaps_at_the_start_and_the_end_neither_reset_nor_hold_a_consumer(self):
+        self.kafka_cluster(no_spread_leaders=None)
+        self.create_topic("t")
+        old = self.leader("t")
+        self.connect(old).produce("t", batch([b"a", b"b", b"c"]))
+        waiting = self.connect(old)
+        waiting.send(fetch_request("t", {0: 3}, wait_ms=600_000))
+        new = next(node for node in self.nodes.values() if node is not old)
+        self.transfer("t", new)
+        self.assertEqual(fetched(waiting.receive())[0].error, raw.NOT_LEADER)
+
+        client = self.connect(new)  # its log ends with the entry of its term
+        self.assertEqual(client.offset("t", LATEST), 3)
+        self.assertEqual(self.consume("t"), ["a", "b", "c"])
+        offset = client.produce("t", batch([b"d"])).offset
+        self.assertGreater(offset, 3)
+        trimmed = self.kafka.pipe().ask({"op": "trim", "group": self.group_of("t"), "first": offset + 2})
+        self.assertTrue(trimmed["ok"], trimmed)
+        wait_until(lambda: client.offset("t", EARLIEST) == 3, "the log starts behind its deleted records")
+        self.assertEqual(records(client.fetch("t", 3)), [(offset, b"d")])
+        self.assertEqual(client.fetch("t", 2)[:3], (raw.OUT_OF_RANGE, offset + 1, 3))
+
+    def test_a_replaced_leader_does_not_answer_with_its_old_end(self):
+        self.kafka_cluster(no_spread_leaders=None)
+        self.create_topic("t")
+        old = self.leader("t")
+        fetcher, lister = self.connect(old), self.connect(old)
+        fetcher.produce("t", batch([b"a"]))
+        lister.offset("t", LATEST)
+        old.pause()
+        new = self.leader("t", but_not=[old])
+        offset = self.connect(new).produce("t", batch([b"b"])).offset
+        for node in self.nodes.values():  # nobody tells the old leader
+            if node is not old:
+                node.kill()
+        fetcher.send(fetch_request("t", {0: offset + 1}))
+        old.resume()
+        self.assertEqual(lister.find("t", LATEST)[0], raw.NOT_LEADER)
+        self.assertEqual(fetched(fetcher.receive())[0].error, raw.NOT_LEADER)
+
+    def test_entries_of_native_clients_are_records(self):
+        self.kafka_cluster(size=1)
+        self.create_topic("t")
+        client, pipe, group = self.connect(self.leader("t")), self.kafka.pipe(), self.group_of("t")
+        began_ms = int(time.time() * 1000)
+        client.produce("t", batch([b"kafka"]))
+        for data in "one", "two":
+            self.assertTrue(pipe.append(data, group=group)["ok"])
+        client.produce("t", batch([b"kafka"]))
+        self.assertTrue(pipe.ask({"op": "epoch", "group": group, "producer": 5, "epoch": 1})["ok"])
+        self.assertTrue(pipe.append("atomic", group=group, producer=5, epoch=1, sequence=0, records=3)["ok"])
+        self.assertEqual(self.consume("t", "-f", "%o %s\n"), ["0 kafka", "1 one", "2 two", "3 kafka", "7 atomic"])
+        self.assertEqual(records(client.fetch("t", 6)), [(7, b"atomic")])
+        self.assertEqual(client.offset("t", began_ms), 1)
+
+    def test_a_time_finds_the_first_record_that_is_not_older(self):
+        self.kafka_cluster(size=1)
+        self.create_topic("t")
+        client, stored = self.connect(self.leader("t")), []
+        self.assertEqual(client.find("t", 0), (0, -1, -1))
+        filler = batch([bytes(700_000)], times=[1])
+        for number in range(40):
+            times = [1000 + 10 * number + self.random.randrange(-60, 60) for _ in range(5)]  # out of order
+            offset = client.produce("t", batch([b"v" * 100] * 5, times=times, compression=number % 5)).offset
+            stored += zip(times, range(offset, offset + 5))
+            if number % 10 == 5:  # so that a search needs several reads
+                stored.append((1, client.produce("t", filler).offset))
+        for wanted in self.random.sample(range(900, 1500), 100):
+            self.assertEqual(client.find("t", wanted), (0, *next((one for one in stored if one[0] >= wanted), (-1, -1))))
+        self.assertEqual(self.consume("t", "-o", "-2", "-f", "%o\n"), [str(offset) for _, offset in stored[-2:]])
