@@ -49,6 +49,12 @@ if(SLUICE_BENCH)
   sluice_peer(etcd libnghttp2)
   sluice_peer(nats)
   sluice_peer(rabbitmq librabbitmq)
+  # A client for Sluice's own Kafka listener. The rows of perf/compare need it.
+  sluice_peer(kafka rdkafka)
+  add_custom_target(sluice_kafka_load)
+  if(TARGET peer_kafka)
+    add_dependencies(sluice_kafka_load peer_kafka)
+  endif()
 endif()
 
 # The figures of state machines and subscriptions. Not built by default.

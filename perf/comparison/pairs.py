@@ -8,7 +8,7 @@ from collections.abc import Callable
 from dataclasses import dataclass, field
 from typing import Any
 
-from . import own, process, recycling
+from . import kafka, own, process, recycling
 from .rows import Load, Retention, Run
 from .workloads import Workload
 
@@ -22,6 +22,7 @@ SHORT_FILE = ("--file-bytes=96MiB",)  # the floor overwrites as much of the disk
 class Programs:
     sluice: str
     floor: str
+    kafka_load: str
     baseline: str | None
     disk_dir: str
     memory_dir: str
@@ -34,6 +35,8 @@ class Programs:
         binary = self.baseline if run.system == "baseline" and self.baseline else self.sluice
         if isinstance(run.load, Retention):
             return recycling.run(binary, self.disk_dir, run.load, self.seconds)
+        if run.load.kafka:
+            return kafka.run(binary, self.kafka_load, self.place(run.load), run.load, self.seconds, self.warmup)
         if run.system.startswith("floor"):
             return self.run_floor(run.system, run.load)
         return self.run_bench(binary, run.load)
@@ -63,7 +66,7 @@ class Programs:
         consumed = raw["consumers"]["entries_per_s"] * load.consumers if load.consumers else None
         return {"entries_per_s": raw["entries_per_s"], "latency_ms": raw["latency_ms"],
                 "cpu_us_per_entry": raw["cpu_us_per_entry"] + raw["client_cpu_us_per_entry"],
-                "consumed_per_s": consumed, "driven": driven, "details": raw}
+                "node_cpu_us_per_entry": raw["cpu_us_per_entry"], "consumed_per_s": consumed, "driven": driven, "details": raw}
 
 
 @dataclass

@@ -5,7 +5,8 @@ import resource
 from dataclasses import dataclass, replace
 
 RATE, P99, NEW_FILES = "entries_per_s", "latency_ms.p99", "new_share"
-CONSUMED, CPU = "consumed_per_s", "cpu_us_per_entry"
+CONSUMED, CPU, NODE_CPU = "consumed_per_s", "cpu_us_per_entry", "node_cpu_us_per_entry"
+KAFKA_BATCH_RECORDS = 256
 
 
 @dataclass(frozen=True)
@@ -22,6 +23,7 @@ class Load:
     compression: str = "none"
     in_process: bool = False
     memory: bool = False  # the data is in memory, so the processor is the limit
+    kafka: bool = False  # from librdkafka, to the Kafka listener
 
 
 @dataclass(frozen=True)
@@ -81,6 +83,21 @@ def new_files(text: str, load: Retention) -> Line:
     return Line(f"{text}: share of segments in new files", load, None, at_most=0.02, figure=NEW_FILES)
 
 
+def beside_native(entry_bytes: int, partitions: int) -> list[Line]:
+    """Four producers of librdkafka beside four clients of `sluice bench`, with batches of the same size."""
+    outstanding = 4096 if partitions == 1 else 32_768  # enough for a full batch in each partition
+    produce = Load(outstanding, entry_bytes, partitions, clients=4, busy_poll_us=0,
+                   batch_bytes_max=KAFKA_BATCH_RECORDS * (entry_bytes + 8))
+    lines = []
+    for name, load, rate in ("produce", produce, RATE), ("end to end", replace(produce, consumers=1), CONSUMED):
+        text = f"Kafka, {outstanding:,} x {entry_bytes:,} B, {partitions} partition{'s' * (partitions > 1)}, {name}"
+        own, native = replace(load, kafka=True), Run("sluice", load)
+        lines += [Line(f"{text}: share of sluice bench", own, native, at_least=0.7, figure=rate, runs_baseline=False),
+                  Line(f"{text}: processor time of the nodes, times that under sluice bench", own, native, at_most=1.5,
+                       figure=NODE_CPU, runs_baseline=False)]
+    return lines
+
+
 DISK, MEMORY, SMALL = Load(), Load(memory=True), Load(256, 100)
 LIGHT, JSON = Load(256, memory=True), Load(content="json")
 QUEUE = replace(LIGHT, busy_poll_us=0)
@@ -114,6 +131,10 @@ ROWS: dict[str, list[Line]] = {
     "compression": [Line("4,096 x 256 B of JSON, disk: entries/s with lz4, times those without",
                          replace(JSON, compression="lz4"), Run("sluice", JSON), at_least=1.6,
                          runs_baseline=False)],
+    "kafka-256": beside_native(256, 1),
+    "kafka-1k": beside_native(1024, 1),
+    "kafka-100x256": beside_native(256, 100),
+    "kafka-100x1k": beside_native(1024, 100),
     "recycling-fast": [new_files("64 MiB retained in segments of 16 MiB, 4,096 x 1 KiB", Retention(64, 16))],
     "recycling-slow": [new_files("128 MiB retained in segments of 1 MiB, 4 MB/s", Retention(128, 1, 4000))],
 }

@@ -1,0 +1,181 @@
+// peer_kafka: a load of librdkafka on a topic that exists, with acks=all and idempotence. Each
+// partition is a group of the load. With --consume, a record counts when a consumer has it.
+#include <fmt/format.h>
+#include <librdkafka/rdkafka.h>
+
+#include <array>
+#include <cstring>
+#include <map>
+#include <random>
+#include <stdexcept>
+#include <string>
+#include <vector>
+
+#include "perf/peers/load.h"
+#include "tools/cli/usage.h"
+
+namespace sluice::peers {
+namespace {
+
+using tools::monotonic_ns;
+
+struct Options {
+  LoadOptions load;
+  std::string brokers;
+  std::string topic = "perf";
+  std::uint32_t producers = 4;
+  std::uint32_t batch_records = 256;
+  bool consume = false;
+};
+
+/// The process ends after one run, so nothing is destroyed.
+struct Client {
+  rd_kafka_t* handle = nullptr;
+  rd_kafka_topic_t* topic = nullptr;
+};
+
+void check(rd_kafka_resp_err_t error, std::string_view what) {
+  if (error != RD_KAFKA_RESP_ERR_NO_ERROR)
+    throw std::runtime_error(fmt::format("{}: {}", what, rd_kafka_err2str(error)));
+}
+
+Client make_client(rd_kafka_type_t type, const Options& options,
+                   std::map<std::string, std::string> settings) {
+  settings["bootstrap.servers"] = options.brokers;
+  settings["socket.nagle.disable"] = "true";
+  std::array<char, 512> problem{};
+  rd_kafka_conf_t* const config = rd_kafka_conf_new();
+  for (const auto& [name, value] : settings) {
+    if (rd_kafka_conf_set(config, name.c_str(), value.c_str(), problem.data(), problem.size()) != 0)
+      throw std::runtime_error(problem.data());
+  }
+  if (type == RD_KAFKA_PRODUCER) rd_kafka_conf_set_events(config, RD_KAFKA_EVENT_DR);
+  rd_kafka_t* const handle = rd_kafka_new(type, config, problem.data(), problem.size());
+  if (handle == nullptr) throw std::runtime_error(problem.data());
+  return {handle, rd_kafka_topic_new(handle, options.topic.c_str(), nullptr)};
+}
+
+class Driver {
+ public:
+  explicit Driver(const Options& options)
+      : options_(options),
+        load_(options.load),
+        values_(std::size_t{options.load.outstanding} * options.load.entry_bytes, '\0') {
+    std::minstd_rand random;
+    for (char& byte : values_) byte = static_cast<char>(random() >> 8);
+    for (std::uint32_t slot = 0; slot < load_.slots(); ++slot)
+      std::memcpy(value_of(slot), &slot, sizeof slot);
+    for (std::uint32_t i = 0; i < options.producers; ++i) add_producer();
+    if (options.consume) add_consumer();
+  }
+
+  nlohmann::ordered_json run() {
+    prime();
+    load_.start();
+    for (std::uint64_t now_ns = monotonic_ns(); load_.go_on(now_ns); now_ns = monotonic_ns()) {
+      while (load_.may_begin(now_ns)) {
+        // Runs of records fill whole batches, as Kafka's sticky partitioner does.
+        const std::uint64_t run = sent_++ / options_.batch_records;
+        const std::uint64_t round = run / options_.load.groups;
+        produce(producers_[(run + round) % producers_.size()], run % options_.load.groups,
+                load_.begin(now_ns));
+      }
+      poll(load_.wait_ms(now_ns), [&](std::uint32_t slot) { load_.complete(slot, polled_ns_); });
+    }
+    return load_.report();
+  }
+
+ private:
+  char* value_of(std::uint32_t slot) {
+    return &values_[slot * std::size_t{options_.load.entry_bytes}];
+  }
+
+  void add_producer() {
+    producers_.push_back(
+        make_client(RD_KAFKA_PRODUCER, options_,
+                    {{"enable.idempotence", "true"},
+                     {"linger.ms", "1"},
+                     {"batch.num.messages", std::to_string(options_.batch_records)},
+                     {"delivery.report.only.error", options_.consume ? "true" : "false"},
+                     {"queue.buffering.max.messages", "10000000"}}));
+    rd_kafka_queue_t* const events = rd_kafka_queue_get_main(producers_.back().handle);
+    if (events_ == nullptr) events_ = rd_kafka_queue_new(producers_.back().handle);
+    rd_kafka_queue_forward(events, events_);
+  }
+
+  void add_consumer() {
+    // With the default, the consumer pauses for a second when its queue is full.
+    const Client consumer = make_client(
+        RD_KAFKA_CONSUMER, options_,
+        {{"queued.min.messages", "10000000"}, {"queued.max.messages.kbytes", "2097151"}});
+    rd_kafka_queue_t* const records = rd_kafka_queue_new(consumer.handle);
+    rd_kafka_queue_forward(records, events_);
+    for (std::int32_t partition = 0; partition < std::int64_t{options_.load.groups}; ++partition) {
+      if (rd_kafka_consume_start_queue(consumer.topic, partition, 0, records) != 0)
+        check(rd_kafka_last_error(), "consume");
+    }
+  }
+
+  /// Connections, ids and leaders are there before the clock starts.
+  void prime() {
+    std::size_t open = 0;
+    for (const Client& producer : producers_)
+      for (std::uint32_t group = 0; group < options_.load.groups; ++group, ++open)
+        produce(producer, group, 0);
+    const std::uint64_t until_ns = monotonic_ns() + 60'000'000'000;
+    while (open > 0) {
+      if (monotonic_ns() > until_ns) throw std::runtime_error("the first records get no answer");
+      poll(100, [&](std::uint32_t) { --open; });
+    }
+  }
+
+  void produce(const Client& producer, std::uint64_t partition, std::uint32_t slot) {
+    if (rd_kafka_produce(producer.topic, static_cast<std::int32_t>(partition), 0, value_of(slot),
+                         options_.load.entry_bytes, nullptr, 0, nullptr) != 0) {
+      check(rd_kafka_last_error(), "produce");
+    }
+  }
+
+  /// Takes the events that are there, up to a batch of records.
+  template <class Complete>
+  void poll(int wait_ms, Complete complete) {
+    for (std::uint32_t count = 0; count < options_.batch_records; wait_ms = 0) {
+      rd_kafka_event_t* const event = rd_kafka_queue_poll(events_, wait_ms);
+      if (event == nullptr) return;
+      if (count == 0) polled_ns_ = monotonic_ns();
+      for (; const rd_kafka_message_t* const message = rd_kafka_event_message_next(event);
+           ++count) {
+        check(message->err, "a record");
+        std::uint32_t slot = 0;
+        std::memcpy(&slot, message->payload, sizeof slot);
+        complete(slot);
+      }
+      rd_kafka_event_destroy(event);
+    }
+  }
+
+  const Options options_;
+  Load load_;
+  std::string values_;  // one for each slot, which begins with its number
+  std::vector<Client> producers_;
+  rd_kafka_queue_t* events_ = nullptr;
+  std::uint64_t sent_ = 0;
+  std::uint64_t polled_ns_ = 0;
+};
+
+}  // namespace
+}  // namespace sluice::peers
+
+int main(int argc, char** argv) {
+  sluice::peers::Options options;
+  CLI::App app("A load of librdkafka");
+  declare(app, options.load);
+  app.add_option("--brokers", options.brokers)->required();
+  app.add_option("--topic", options.topic);
+  app.add_option("--producers", options.producers)->check(CLI::Range(1, 1000));
+  app.add_option("--batch-records", options.batch_records)->check(CLI::Range(1, 1'000'000));
+  app.add_flag("--consume", options.consume, "the topic must be empty");
+  // It is never destroyed: the threads of librdkafka may still read its values.
+  return sluice::peers::run_driver(app, argc, argv,
+                                   [&] { return (new sluice::peers::Driver(options))->run(); });
+}
