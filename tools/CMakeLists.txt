@@ -41,7 +41,7 @@ sluice_tools_part(backup
   backup/age_limits.cc backup/mode_file.cc backup/sampler.cc backup/users_file.cc)
 sluice_tools_part(admin
   cli/files.cc cli/moment.cc cli/progress.cc cli/sizes.cc cli/stop_signal.cc cli/table.cc cli/usage.cc
-  certificates/authority.cc certificates/store.cc
+  certificates/authority.cc certificates/hosts.cc certificates/store.cc
   client/access.cc client/answers.cc client/cluster_name.cc client/damage_report.cc client/health.cc client/log_end.cc
   client/login.cc client/members.cc client/participation.cc client/stage_report.cc client/status_board.cc
   client/conditions.cc client/replica_report.cc client/time_search.cc

@@ -169,8 +169,8 @@ std::string Authority::trusted() const {
          (has_predecessor() ? pem_of(certificates_[kPredecessor]) : "");
 }
 
-Authority::Issued Authority::issue(bool is_node, const std::string& name,
-                                   std::uint32_t days) const {
+Authority::Issued Authority::issue(bool is_node, const std::string& name, std::uint32_t days,
+                                   const std::string& more_names) const {
   const auto role = is_node ? CertificateName::Role::kNode : CertificateName::Role::kUser;
   const auto key = new_key();
   const auto made = draft(key.get(), origin_, name, days);
@@ -178,7 +178,7 @@ Authority::Issued Authority::issue(bool is_node, const std::string& name,
        {{NID_basic_constraints, "critical,CA:FALSE"},
         {NID_key_usage, "critical,digitalSignature"},
         {NID_ext_key_usage, is_node ? "serverAuth,clientAuth" : "clientAuth"},
-        {NID_subject_alt_name, "URI:" + certificate_uri({origin_, role, name})}},
+        {NID_subject_alt_name, "URI:" + certificate_uri({origin_, role, name}) + more_names}},
        certificates_[kOwn].get(), key_.get());
   std::string chain = pem_of(made);
   if (has_predecessor()) chain += pem_of(certificates_[kBridge]);

@@ -37,8 +37,9 @@ class Authority {
   [[nodiscard]] std::uint64_t made_s() const;
   /// The content of ca.crt.
   [[nodiscard]] std::string trusted() const;
-  /// Precondition: is_plain_name(name).
-  [[nodiscard]] Issued issue(bool is_node, const std::string& name, std::uint32_t days) const;
+  /// Precondition: is_plain_name(name). `more_names`: from alternative_names() of hosts.h.
+  [[nodiscard]] Issued issue(bool is_node, const std::string& name, std::uint32_t days,
+                             const std::string& more_names = {}) const;
 
   [[nodiscard]] Authority successor() const;
   [[nodiscard]] bool has_predecessor() const { return certificates_.size() > 1; }

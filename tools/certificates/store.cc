@@ -12,6 +12,7 @@
 #include <utility>
 
 #include "tools/certificates/authority.h"
+#include "tools/certificates/hosts.h"
 #include "tools/cli/errors.h"
 #include "tools/cli/files.h"
 #include "wire/access.h"
@@ -79,7 +80,8 @@ CertificateStore::CertificateStore(fs::path directory, bool creates)
 
 CertificateStore::~CertificateStore() { ::close(lock_); }
 
-void CertificateStore::init(std::uint32_t nodes, std::uint32_t days) {
+void CertificateStore::init(std::uint32_t nodes, const std::vector<std::string>& hosts,
+                            std::uint32_t days) {
   if (fs::exists(directory_ / "authority.pem") || !holders().empty()) {
     throw Failure(fmt::format("{} has certificates already: 'sluice tls renew' replaces them",
                               directory_.string()));
@@ -88,7 +90,7 @@ void CertificateStore::init(std::uint32_t nodes, std::uint32_t days) {
   save(authority);
   issue(authority, {false, std::string(kFirstAdmin)}, days);
   for (std::uint32_t node = 1; node <= nodes; ++node)
-    issue(authority, {true, std::to_string(node)}, days);
+    issue(authority, {true, std::to_string(node), hosts}, days);
 }
 
 void CertificateStore::issue(const Holder& holder, std::uint32_t days) {
@@ -136,6 +138,10 @@ fs::path CertificateStore::directory_of(const Holder& holder) const {
   return directory_ / ((holder.is_node ? "node-" : "user-") + holder.name);
 }
 
+std::vector<std::string> CertificateStore::hosts_of(const Holder& holder) const {
+  return hosts_in(read_text_file(directory_of(holder) / "tls.crt").value_or(""));
+}
+
 Authority CertificateStore::load() const {
   const auto pem = read_text_file(directory_ / "authority.pem");
   if (pem) return Authority::parse(*pem);
@@ -151,7 +157,9 @@ void CertificateStore::save(const Authority& authority) {
 void CertificateStore::issue(const Authority& authority, const Holder& holder,
                              std::uint32_t days) const {
   const fs::path place = directory_of(holder);
-  const Authority::Issued issued = authority.issue(holder.is_node, holder.name, days);
+  const std::string hosts =
+      alternative_names(holder.hosts.empty() ? hosts_of(holder) : holder.hosts);
+  const Authority::Issued issued = authority.issue(holder.is_node, holder.name, days, hosts);
   put_trusted(place, authority);
   // For a moment there are both keys, so that one of them fits the certificate.
   const auto old_key = read_text_file(place / "tls.key");

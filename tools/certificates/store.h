@@ -23,6 +23,8 @@ class CertificateStore {
   struct Holder {
     bool is_node = false;
     std::string name;
+    /// For a node's next certificate. Empty: those of its last one.
+    std::vector<std::string> hosts{};
   };
 
   /// Locks the directory against other commands. `creates`: it may be missing.
@@ -32,7 +34,7 @@ class CertificateStore {
   CertificateStore& operator=(const CertificateStore&) = delete;
 
   /// A new authority, and certificates for the first admin and for the nodes 1 to `nodes`.
-  void init(std::uint32_t nodes, std::uint32_t days);
+  void init(std::uint32_t nodes, const std::vector<std::string>& hosts, std::uint32_t days);
   /// A new key and certificate.
   void issue(const Holder& holder, std::uint32_t days);
   /// A new authority, and new certificates for all.
@@ -43,6 +45,8 @@ class CertificateStore {
 
   [[nodiscard]] std::vector<Holder> holders() const;
   [[nodiscard]] std::filesystem::path directory_of(const Holder& holder) const;
+  /// Returns those of its certificate.
+  [[nodiscard]] std::vector<std::string> hosts_of(const Holder& holder) const;
 
  private:
   [[nodiscard]] Authority load() const;

@@ -1,12 +1,15 @@
 // sluice tls: makes and renews the certificates of a cluster. It talks to no node.
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
+#include <algorithm>
 #include <filesystem>
 #include <memory>
 #include <string>
 #include <vector>
 
 #include "engine/tls/context.h"
+#include "tools/certificates/hosts.h"
 #include "tools/certificates/store.h"
 #include "tools/cli/errors.h"
 #include "tools/cli/table.h"
@@ -36,14 +39,18 @@ class TlsCommand : public Command {
     options.require("dir");
     options.number("nodes", nodes_, {1, 12}, "init: number of nodes");
     options.number("days", days_, {1, 3'650}, "how long new certificates are valid");
+    options.list("host", hosts_, "HOST",
+                 "init, node: a host name or IP address of the node, for Kafka's clients. Later "
+                 "certificates keep the hosts");
   }
 
-  int run(const OptionSet&) override {
+  int run(const OptionSet& options) override {
     const bool issues = action_ == "node" || action_ == "user";
     check(issues);
+    check_hosts(options.given_here("host"));
     CertificateStore store(directory_, /*creates=*/action_ == "init");
     if (issues) {
-      const CertificateStore::Holder holder{action_ == "node", name_};
+      const CertificateStore::Holder holder{action_ == "node", name_, hosts_};
       const bool replaces = std::filesystem::exists(store.directory_of(holder) / "tls.crt");
       store.issue(holder, days_);
       show(store, {holder});
@@ -73,11 +80,26 @@ class TlsCommand : public Command {
       throw UsageError(fmt::format("'{}' is for all, and takes no NAME", action_));
   }
 
+  void check_hosts(bool given_here) {
+    if (action_ != "init" && action_ != "node") {
+      if (given_here) throw UsageError("--host is for 'init' and 'node'");
+      hosts_.clear();
+    }
+    if (hosts_.size() > kHostsMax) {
+      throw UsageError(fmt::format("a certificate has at most {} hosts", kHostsMax));
+    }
+    for (const std::string& host : hosts_) {
+      if (is_host(host)) continue;
+      throw UsageError(fmt::format(
+          "--host \"{}\" is neither a host name nor an IP address: give it without a port", host));
+    }
+  }
+
   /// Returns what the operator does next.
   std::string change_all(CertificateStore& store) const {
     if (action_ == "list") return "";
     if (action_ == "init") {
-      store.init(nodes_, days_);
+      store.init(nodes_, hosts_, days_);
       return "Give each directory to its holder alone. Keep authority.pem off the nodes.\n";
     }
     if (action_ == "retire") {
@@ -98,16 +120,22 @@ class TlsCommand : public Command {
   static void show(const CertificateStore& store,
                    const std::vector<CertificateStore::Holder>& holders) {
     std::vector<std::vector<std::string>> rows{{"TLS-DIR", "EXPIRES"}};
+    const bool has_hosts = std::ranges::any_of(
+        holders, [&](const auto& holder) { return !store.hosts_of(holder).empty(); });
+    if (has_hosts) rows.front().emplace_back("HOSTS");
     for (const auto& holder : holders) {
       const std::string directory = store.directory_of(holder);
       const auto context = tls::Context::open(directory);
       rows.push_back(
           {directory, context ? date_text((*context)->loaded()->expires_s) : context.error()});
+      if (has_hosts)
+        rows.back().push_back(fmt::format("{}", fmt::join(store.hosts_of(holder), ",")));
     }
     fmt::print("{}", table_text(rows));
   }
 
   std::string action_, name_, directory_;
+  std::vector<std::string> hosts_;
   std::uint32_t nodes_ = 3, days_ = 365;
 };
 
