@@ -18,6 +18,7 @@
 
 #include "engine/codec/codec.h"
 #include "engine/io/make_io.h"
+#include "engine/listener/node_host.h"
 #include "engine/local/local_host.h"
 #include "engine/node/gather_figures.h"
 #include "engine/node/io_choice.h"
@@ -138,6 +139,8 @@ class EngineImpl final : public Engine, public StateHost {
     std::error_code unknown;
     const auto data_dir = std::filesystem::absolute(config_.data_dir, unknown);
     if (!unknown) config_.data_dir = data_dir.lexically_normal();
+    const auto tls_dir = std::filesystem::absolute(config_.tls_dir, unknown);
+    if (!config_.tls_dir.empty()) tls_dir_ = unknown ? config_.tls_dir : tls_dir.string();
     if (config_.raise_open_files) raise_open_files();
     if (!config_.trusted_again.empty() && config_.on_notice) {
       config_.on_notice(
@@ -183,6 +186,18 @@ class EngineImpl final : public Engine, public StateHost {
   [[nodiscard]] std::expected<std::unique_ptr<LocalClient>, std::string> local_client(
       const LocalOptions& options, LocalEvents& events) override {
     return make_local_client(options, shards_, events);
+  }
+
+  [[nodiscard]] std::shared_ptr<ListenerHost> listener_host() override {
+    if (is_copy()) return nullptr;
+    const Shard::Options shared = node_->shard_options(ShardId(0));
+    return std::make_shared<listener::NodeHost>(
+        listener::NodeHost::Node{.id = node_->node(),
+                                 .cluster_name = shared.identity.cluster_name,
+                                 .tls_dir = tls_dir_,
+                                 .port = port_,
+                                 .access = shared.access.node,
+                                 .board = {shared.node, &shared.node->listeners}});
   }
 
   [[nodiscard]] Result<Figures> figures(std::uint32_t timeout_ms) override {
@@ -407,6 +422,7 @@ class EngineImpl final : public Engine, public StateHost {
   std::shared_ptr<EngineImpl> owners_share_;
   const pid_t process_ = ::getpid();
   Config config_;
+  std::string tls_dir_;                    // absolute
   std::unique_ptr<NoticeThread> notices_;  // nullptr: nobody wants them
   std::unique_ptr<io::Io> io_;             // of the starting thread
   std::unique_ptr<shard::NodeStart> node_;

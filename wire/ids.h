@@ -76,6 +76,9 @@ inline constexpr ProducerId kNoProducer{};
 inline constexpr ProducerEpoch kNoEpoch{};
 /// Largest id of a producer with epochs.
 inline constexpr std::uint64_t kProducerIdMax = (std::uint64_t{1} << 48) - 1;
+/// With epochs, this id needs the right `admin`. While it has a fence in a group other than group
+/// 0, every append to that group needs `admin` (SECURITY.md).
+inline constexpr ProducerId kAdminProducer{kProducerIdMax};
 
 /// A random number of 128 bits that identifies a data directory. It never changes.
 struct DirectoryId {

@@ -14,8 +14,8 @@ Guest::~Guest() {
   for (auto& [id, act] : acts_) note_once(act, std::nullopt);
 }
 
-void Guest::on_password(const State& state) {
-  proof.name = login.user();
+void Guest::on_password(const State& state, const std::string& user) {
+  proof.name = user;
   by_password = true;
   seen_ = {state.mark.revision, state.find(proof.name)->verifier.salt};
 }
@@ -69,6 +69,13 @@ Errc Guest::check(const Request& request) {
 }
 
 bool Guest::may_append(GroupId group) { return check({Act::kAppend, 0, group}) == Errc::kOk; }
+
+bool Guest::may_append_as_admin(GroupId group) {
+  if (rights_.on(group, Grant::kAdmin)) return true;
+  audit_.add(line_of(Source::kRefusal, {Act::kAppend, 0, group, "it needs admin"},
+                     code_name(Errc::kForbidden)));
+  return false;
+}
 
 bool Guest::has_room_for(const Request& request) const {
   return !need_of(request.act).is_audited || audit_.has_room(rights_.on_all(Grant::kAdmin));

@@ -31,7 +31,8 @@ class Guest {
   }
 
   /// The password of the user in `login` was right in this state.
-  void on_password(const State& state);
+  void on_password(const State& state) { on_password(state, login.user()); }
+  void on_password(const State& state, const std::string& user);
   /// What on_password() has noted, for the shard that takes the connection over. Empty: nothing.
   [[nodiscard]] std::string export_login() const;
   void import_login(std::string_view bytes);
@@ -46,6 +47,8 @@ class Guest {
   /// Returns kOk, or the code of the refusal, which it notes.
   [[nodiscard]] Errc check(const Request& request);
   [[nodiscard]] bool may_append(GroupId group);
+  /// For an append that needs the right `admin` on its group.
+  [[nodiscard]] bool may_append_as_admin(GroupId group);
   /// False: the audit log cannot keep the line of this request.
   [[nodiscard]] bool has_room_for(const Request& request) const;
   /// False: the user is at its rate of audit lines, so the request has to wait.

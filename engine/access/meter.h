@@ -16,6 +16,11 @@ class Meter {
 
   [[nodiscard]] bool admits(std::uint64_t now_ns) const { return paid_ns_ <= now_ns + burst_ns_; }
 
+  /// Returns the time from which admits() is true.
+  [[nodiscard]] std::uint64_t admits_at_ns() const {
+    return std::max<std::uint64_t>(paid_ns_, burst_ns_) - burst_ns_;
+  }
+
   /// True if it equals a new meter.
   [[nodiscard]] bool is_idle(std::uint64_t now_ns) const { return paid_ns_ <= now_ns; }
 

@@ -59,6 +59,9 @@ Proposed Groups::propose(Group& group, std::span<std::byte> batch_bytes, std::ui
   if (group.raft.noop_due() && batch.kind() != BatchKind::kNoop) propose_noop(group);
   // Raft is asked last: a place that it gave must be filled.
   const bool from_client = batch.kind() == BatchKind::kData || batch.producer() != kNoProducer;
+  if (from_client && batch_bytes.size() > batch_limit_.bytes()) {
+    return {.answer = Answer::kRefused, .refusal = Errc::kTooLarge};
+  }
   // Without room on a majority the entry would wait for as long as the disks are full.
   if (from_client && group.raft.full_node() != kNoNode) {
     return {.answer = Answer::kRefused, .refusal = Errc::kNoSpace};
@@ -128,6 +131,7 @@ void Groups::append(Group& group, BatchView batch) {
   truncated_.clear();
   group.index.append(batch, placed.location);
   group.producers.add(batch, group.raft.commit_index());
+  if (batch.kind() == BatchKind::kData) batch_limit_.note_batch(batch.size_bytes());
   ++counters_.batches_appended;
   counters_.entries_appended += batch.entry_count();
 

@@ -10,6 +10,8 @@
 #include <utility>
 #include <vector>
 
+#include "engine/group/batch_limit.h"
+#include "engine/group/claims.h"
 #include "engine/group/deleted_groups.h"
 #include "engine/group/fetch_ahead.h"
 #include "engine/group/group.h"
@@ -66,6 +68,9 @@ class Groups {
   /// told, 1.
   void set_active_version(std::uint8_t version);
   [[nodiscard]] std::uint8_t active_version() const { return active_version_; }
+
+  [[nodiscard]] BatchLimit& batch_limit() { return batch_limit_; }
+  [[nodiscard]] Claims& claims() { return claims_; }
 
   /// The group that add() takes next: the next number of this shard without a written bit.
   [[nodiscard]] GroupId next_id();
@@ -126,7 +131,7 @@ class Groups {
   ///
   /// batch_bytes  an unsealed batch of this group, of any kind. It is sealed in place and copied.
   /// stamp_ns     the time of a copied batch; 0: now.
-  /// Refusals     kNoSpace; kNotLeader and kOverloaded as Raft::propose() has them.
+  /// Refusals     kNoSpace, kTooLarge; kNotLeader and kOverloaded as Raft::propose() has them.
   [[nodiscard]] Proposed propose(Group& group, std::span<std::byte> batch_bytes,
                                  std::uint64_t stamp_ns = 0);
   /// True while the leadership is being handed over. Whoever asks leaves its request where it is:
@@ -329,6 +334,8 @@ class Groups {
   bool all_known_ = true;
   bool open_ = true;
   Refusals refusals_;
+  BatchLimit batch_limit_;
+  Claims claims_;
 };
 
 }  // namespace sluice::group

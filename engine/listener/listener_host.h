@@ -22,8 +22,6 @@ class ListenerHost {
   struct Claim {
     /// These are led by a node that claims them, as long as such a node is up and follows closely.
     std::vector<GroupId> groups{};
-    /// The same, and a client on the network needs the right `admin` to append to them.
-    std::vector<GroupId> state_groups{};
   };
 
   /// Ends the claim.
@@ -49,6 +47,8 @@ class ListenerHost {
 
   /// Returns this node and the members to which it has a connection, in ascending order.
   [[nodiscard]] virtual std::vector<NodeId> connected_nodes() const = 0;
+  /// Returns those of them whose listeners claim a group. A new claim counts after a tick.
+  [[nodiscard]] virtual std::vector<NodeId> nodes_that_claim(GroupId group) const = 0;
 };
 
 }  // namespace sluice

@@ -107,7 +107,11 @@ Errc LocalClientImpl::prepare_large(ShardQueue& queue, GroupId group, std::size_
 Errc LocalClientImpl::append_atomic(std::uint64_t tag, const LocalEpochAppend& where,
                                     std::span<const std::byte> payload, std::uint32_t records,
                                     Codec codec) {
-  const bool valid = client::is_in_epoch(where.producer, where.epoch, where.sequence, records);
+  const bool has_none = where.producer == kNoProducer && where.epoch == kNoEpoch &&
+                        where.sequence == Sequence{} &&
+                        where.condition.kind == client::Condition::Kind::kNone;
+  const bool valid =
+      has_none || client::is_in_epoch(where.producer, where.epoch, where.sequence, records);
   const char* const broken_rule = client::is_atomic_batch(payload.size(), records, codec)
                                       ? unless(valid, client::kEpochRule)
                                       : client::kAtomicRule;
@@ -148,18 +152,28 @@ Errc LocalClientImpl::log_end(std::uint64_t tag, const LocalLogEnd& question) {
   if (!queue) return queue.error();
   // Entries of an earlier turn may still wait for their pace. The question comes after them.
   if (options_.shard) (void)make_place(**queue, groups_[question.group.value()]);
-  if ((*queue)->free.empty()) return Errc::kOverloaded;
-  const std::uint32_t number = (*queue)->free.back();
-  (*queue)->free.pop_back();
-  GatheredBatch& asked = (*queue)->gathered[number];
+  return ask(**queue, tag,
+             {.log_end = {.group = question.group,
+                          .producer = question.producer,
+                          .with_epochs = question.with_epochs,
+                          .at_any_node = question.at_any_node}});
+}
+
+Errc LocalClientImpl::read(std::uint64_t tag, const LocalRead& what) {
+  const Result<ShardQueue*> queue = queue_for(what.group, nullptr, 0);
+  return queue ? ask(**queue, tag, {.read = what}) : queue.error();
+}
+
+Errc LocalClientImpl::ask(ShardQueue& queue, std::uint64_t tag, serving::LocalQuestion question) {
+  if (queue.free.empty()) return Errc::kOverloaded;
+  const std::uint32_t number = queue.free.back();
+  queue.free.pop_back();
+  GatheredBatch& asked = queue.gathered[number];
   asked.count = asked.reported = 0;
-  asked.question = {.log_end = {.group = question.group,
-                                .producer = question.producer,
-                                .with_epochs = question.with_epochs,
-                                .at_any_node = question.at_any_node}};
-  (*queue)->batches[number].question = &asked.question;
+  asked.question = std::move(question);
+  queue.batches[number].question = &asked.question;
   (void)add_tag(asked, tag);
-  submit(**queue, number);
+  submit(queue, number);
   return Errc::kOk;
 }
 

@@ -48,7 +48,8 @@ struct GroupView {
 struct LocalRead {
   GroupId group{};
   Index from{};  // it may be any index behind GroupView::trimmed_index
-  /// Of the data, up to 64 MiB. A read takes whole batches.
+  /// Of the data, with 4 more bytes for each normal entry. A read takes whole batches, and at most
+  /// 8 MiB.
   std::uint32_t bytes_max = 1u << 20;
   /// The first batch comes even if it is larger than `bytes_max`.
   bool at_least_one = true;

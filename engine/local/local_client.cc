@@ -84,7 +84,7 @@ std::size_t LocalClientImpl::poll() {
 }
 
 void LocalClientImpl::wait(std::uint32_t timeout_ms) {
-  SLUICE_CHECK(!options_.shard);
+  SLUICE_CHECK(!options_.shard && options_.waker == nullptr);
   // First we say that we sleep, then we look: what comes in between rings.
   sleeping_.store(true);
   if (!has_news()) {
@@ -94,6 +94,20 @@ void LocalClientImpl::wait(std::uint32_t timeout_ms) {
   sleeping_.store(false);
   std::uint64_t count = 0;
   (void)!::read(wake_fd_, &count, sizeof count);
+}
+
+void LocalClientImpl::arm() {
+  SLUICE_CHECK(!options_.shard);
+  std::uint64_t count = 0;
+  if (wake_fd_ >= 0) (void)!::read(wake_fd_, &count, sizeof count);
+  sleeping_.store(true);
+  if (has_news() && sleeping_.exchange(false)) wake();
+}
+
+void LocalClientImpl::wake() {
+  if (options_.waker != nullptr) return options_.waker->wake();
+  const std::uint64_t one = 1;
+  (void)!::write(wake_fd_, &one, sizeof one);
 }
 
 void LocalClientImpl::call() {
@@ -142,8 +156,7 @@ void LocalClientImpl::on_turn() noexcept {
     if (!silent_) events_.on_turn(*this);
     flush_at_pace();
   } else if (sleeping_.exchange(false)) {
-    const std::uint64_t one = 1;
-    (void)!::write(wake_fd_, &one, sizeof one);
+    wake();
   }
 }
 
@@ -165,7 +178,7 @@ std::expected<std::unique_ptr<LocalClient>, std::string> make_local_client(
   }
   if (auto why = problem_of(resolved, node); !why.empty()) return std::unexpected(std::move(why));
   int wake_fd = -1;
-  if (!resolved.shard) {
+  if (!resolved.shard && resolved.waker == nullptr) {
     wake_fd = ::eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
     if (wake_fd < 0) {
       return std::unexpected("a local client cannot have an eventfd: " +

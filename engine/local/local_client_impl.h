@@ -27,7 +27,7 @@ namespace sluice {
 
 class LocalClientImpl final : public LocalClient, private serving::LocalPort::Events {
  public:
-  /// Takes over `wake_fd`, an eventfd; -1 at home in a shard.
+  /// Takes over `wake_fd`, an eventfd; -1 at home in a shard, or with a waker.
   LocalClientImpl(const LocalOptions& options, bool takes_large, int wake_fd,
                   std::shared_ptr<LocalHost> host, LocalEvents& events);
   ~LocalClientImpl() override;
@@ -49,6 +49,10 @@ class LocalClientImpl final : public LocalClient, private serving::LocalPort::Ev
   std::size_t pending() const override { return pending_; }
   void close() override;
   std::string_view why_invalid() const override { return why_invalid_; }
+  Errc read(std::uint64_t tag, const LocalRead& what) override;
+  const GroupView* view(GroupId group) const override;
+  void arm() override;
+  int descriptor() const override { return wake_fd_; }
 
  private:
   /// Marks that events run.
@@ -72,6 +76,7 @@ class LocalClientImpl final : public LocalClient, private serving::LocalPort::Ev
 
   // local_client.cc
   void attach(ShardId shard, std::size_t queue);
+  void wake();
   // Of LocalPort::Events: on the shard's thread. noexcept: an exception of an event ends the
   // process here, with its reason, and does not unwind the shard.
   void on_turn() noexcept override;
@@ -110,6 +115,7 @@ class LocalClientImpl final : public LocalClient, private serving::LocalPort::Ev
   GatheredBatch& begin(ShardQueue& queue, const LocalAppend& where);
   GatheredBatch& begin(ShardQueue& queue, const LocalEpochAppend& where);
   void hand_over(ShardQueue& queue, std::uint32_t number);
+  [[nodiscard]] Errc ask(ShardQueue& queue, std::uint64_t tag, serving::LocalQuestion question);
   void flush_at_pace();
   static void submit(ShardQueue& queue, std::uint32_t number);
   void ring(ShardQueue& queue);
@@ -119,7 +125,8 @@ class LocalClientImpl final : public LocalClient, private serving::LocalPort::Ev
   [[nodiscard]] bool has_rest(const ShardQueue& queue) const;
   std::size_t deliver_all();
   std::size_t report(ShardQueue& queue, const serving::LocalBatch& batch);
-  std::size_t report_log_end(GatheredBatch& gathered);
+  std::size_t report_answer(GatheredBatch& gathered);
+  std::size_t report_views(ShardQueue& queue);
   void note_answer(const ShardQueue& queue, const serving::LocalBatch& batch);
   void forget(ShardQueue& queue, std::uint32_t number);
   std::size_t refuse_rest(ShardQueue& queue);
@@ -149,6 +156,7 @@ class LocalClientImpl final : public LocalClient, private serving::LocalPort::Ev
   const bool takes_large_;  // entries above LocalOptions::batch_bytes
   const char* why_invalid_ = "";
   codec::Compressor compressor_;
+  std::vector<std::optional<GroupView>> views_;  // by group
 };
 
 }  // namespace sluice

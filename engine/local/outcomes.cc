@@ -40,7 +40,8 @@ void release(ShardQueue& queue, const LocalBatch& batch) {
 
 bool LocalClientImpl::has_news() const {
   return std::ranges::any_of(queues_, [this](const auto& queue) {
-    return !queue->port.answered.empty() || (queue->port.closed.load() && has_rest(*queue));
+    return !queue->port.answered.empty() || queue->port.has_urgent_views.load() ||
+           !queue->views.empty() || (queue->port.closed.load() && has_rest(*queue));
   });
 }
 
@@ -60,6 +61,7 @@ std::size_t LocalClientImpl::deliver_all() {
   for (const auto& queue : queues_) {
     // Looked at first: what was answered before the port closed is in the queue then.
     const bool closed = queue->port.closed.load();
+    if (options_.watch_groups) count += report_views(*queue);
     // No more than can have been there now: what an event appends may be answered before it
     // returns, and so on. A closed port answers nothing new.
     for (std::size_t i = 0; (closed || i < queue->batches.size()) && !queue->port.answered.empty();
@@ -79,7 +81,7 @@ std::size_t LocalClientImpl::deliver_all() {
 std::size_t LocalClientImpl::report(ShardQueue& queue, const LocalBatch& batch) {
   const std::uint32_t number = number_of(queue, batch);
   GatheredBatch& gathered = queue.gathered[number];
-  if (batch.question != nullptr) return report_log_end(gathered);
+  if (batch.question != nullptr) return report_answer(gathered);
   // Before the first event: whoever answers a refusal with a retry knows of it.
   if (gathered.reported == 0) forget(queue, number);
   const std::uint32_t reported_before = gathered.reported;
@@ -101,11 +103,38 @@ std::size_t LocalClientImpl::report(ShardQueue& queue, const LocalBatch& batch) 
   return gathered.count - reported_before;
 }
 
-std::size_t LocalClientImpl::report_log_end(GatheredBatch& gathered) {
+std::size_t LocalClientImpl::report_views(ShardQueue& queue) {
+  std::size_t count = 0;
+  // Some are left if an event has thrown. Newer ones come after them.
+  for (const bool takes : {false, true}) {
+    if (takes) queue.port.has_urgent_views.store(false);
+    if (takes && queue.port.has_views.exchange(false)) queue.port.views.take(queue.views);
+    for (; !queue.views.empty(); ++count) {
+      const GroupView view = queue.views.back();
+      queue.views.pop_back();
+      if (view.group.value() >= views_.size()) views_.resize(view.group.value() + 1);
+      views_[view.group.value()] = view;
+      if (!silent_) events_.on_group(view);
+    }
+  }
+  return count;
+}
+
+const GroupView* LocalClientImpl::view(GroupId group) const {
+  const bool is_known = group.value() < views_.size() && views_[group.value()];
+  return is_known ? &*views_[group.value()] : nullptr;
+}
+
+std::size_t LocalClientImpl::report_answer(GatheredBatch& gathered) {
   if (gathered.reported > 0) return 0;  // its event threw
   --pending_;
   ++gathered.reported;
-  if (!silent_) events_.on_log_end(gathered.tags.front(), outcome_of(gathered.question.answer));
+  if (gathered.question.read) {
+    LocalReadOutcome outcome = std::move(gathered.question.entries);
+    if (!silent_) events_.on_read(gathered.tags.front(), std::move(outcome));
+  } else if (!silent_) {
+    events_.on_log_end(gathered.tags.front(), outcome_of(gathered.question.answer));
+  }
   return 1;
 }
 

@@ -64,6 +64,7 @@ struct ShardQueue {
         batches(options.batches),
         gathered(options.batches),
         port(batches, port_events) {
+    port.watches = options.watch_groups;
     for (std::uint32_t i = 0; i < options.batches; ++i) {
       gathered[i].buffer =
           std::as_writable_bytes(std::span(memory.get() + i * words(options), words(options)));
@@ -104,6 +105,7 @@ struct ShardQueue {
   std::shared_ptr<shard::Mailbox> mailbox;  // nullptr: the shard had ended
   bool ring_due = false;                    // batches were handed over since it was rung
   std::size_t large_bytes = 0;              // of the buffers from the heap
+  std::vector<GroupView> views;             // taken from the port; the last one is reported next
 };
 
 }  // namespace sluice

@@ -161,6 +161,7 @@ Taken PeerDialer::on_frame(net::Connection&, const FrameView& frame) {
   if (const wire::Founding* word = (*reply)->founding()) {
     heard_ = {.directories = word->directories(), .takes_part = word->takes_part() != 0};
   }
+  hear_limits(**reply);
   events_.on_dialled(std::move(connection_));
   return Taken::kYes;
 }
@@ -174,11 +175,28 @@ std::optional<std::string> PeerDialer::why_unusable(const wire::HelloReply& repl
     return "a node of another cluster answers there";
   }
   if (reply.node_id() != options_.peer.value()) return "another node answers at its address";
-  if (reply.batch_bytes_max() < options_.batch_bytes_max) {
+  constexpr std::uint32_t kLeastBytes = 4096;  // of Config::batch_bytes_max
+  const std::uint32_t largest =
+      options_.limit != nullptr ? std::max(options_.limit->largest_bytes(), kLeastBytes) : ~0u;
+  const std::uint32_t needed = std::min(largest, options_.batch_bytes_max);
+  if (reply.batch_bytes_max() < needed) {
     return "it takes batches of " + std::to_string(reply.batch_bytes_max()) +
-           " bytes only; start all nodes with the same --batch-bytes-max";
+           " bytes only, and the logs have batches of " + std::to_string(needed) +
+           "; start all nodes with the same --batch-bytes-max";
   }
   return std::nullopt;
+}
+
+void PeerDialer::hear_limits(const wire::HelloReply& reply) {
+  batch_bytes_max_ = std::min(options_.batch_bytes_max, reply.batch_bytes_max());
+  if (options_.limit == nullptr) return;
+  options_.limit->hear(options_.peer, reply.batch_bytes_max());
+  const auto* const nodes = reply.member_nodes();
+  const auto* const limits = reply.member_batch_bytes();
+  if (nodes == nullptr || limits == nullptr || nodes->size() != limits->size()) return;
+  for (flatbuffers::uoffset_t i = 0; i < nodes->size(); ++i) {
+    options_.limit->hear_of(NodeId(nodes->Get(i)), limits->Get(i));
+  }
 }
 
 Taken PeerDialer::refuse(const std::string& why) {

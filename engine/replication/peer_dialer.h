@@ -25,6 +25,7 @@
 #include <utility>
 #include <vector>
 
+#include "engine/group/batch_limit.h"
 #include "engine/io/io.h"
 #include "engine/net/connection.h"
 #include "engine/replication/lane.h"
@@ -84,6 +85,8 @@ class PeerDialer : private net::Connection::Owner {
     Introduction self;
     std::uint32_t batch_bytes_max = 0;
     std::function<FoundingWord()> founding = {};  // of this shard, for each hello
+    /// Hears the limits of the members. nullptr: a peer with a smaller limit is refused.
+    group::BatchLimit* limit = nullptr;
   };
 
   PeerDialer(io::Io& io, Options options, PeerDirectories& directories, Events& events);
@@ -108,6 +111,9 @@ class PeerDialer : private net::Connection::Owner {
   /// What the peer said in its last reply. Nothing: it speaks version 1.
   [[nodiscard]] const std::optional<FoundingWord>& heard() const { return heard_; }
 
+  /// The smaller one of the two nodes' limits, as of the last reply.
+  [[nodiscard]] std::uint32_t batch_bytes_max() const { return batch_bytes_max_; }
+
   /// The peer has said that it has this number of shards, and not that of the lane. Else 0.
   [[nodiscard]] std::uint32_t other_shards() const { return other_shards_; }
 
@@ -128,6 +134,7 @@ class PeerDialer : private net::Connection::Owner {
   void try_next_address();
   void say_hello();
   [[nodiscard]] std::optional<std::string> why_unusable(const wire::HelloReply& reply) const;
+  void hear_limits(const wire::HelloReply& reply);
   net::Connection::Taken refuse(const std::string& why);
 
   io::Io& io_;
@@ -144,6 +151,7 @@ class PeerDialer : private net::Connection::Owner {
   std::unique_ptr<net::Connection> connection_;  // its hello is not answered yet
   std::optional<FoundingWord> heard_;
   std::uint32_t other_shards_ = 0;
+  std::uint32_t batch_bytes_max_ = options_.batch_bytes_max;
   bool tls_failed_ = false;  // on the last dial
   bool stopping_ = false;
   std::uint64_t dialled_ns_ = 0;

@@ -50,7 +50,8 @@ PeerLink::PeerLink(io::Io& io, Options options, storage::GroupCommit& commit,
                .addresses = options_.addresses,
                .self = options_.self,
                .batch_bytes_max = options_.batch_bytes_max,
-               .founding = options_.founding},
+               .founding = options_.founding,
+               .limit = options_.limit},
               directories, *this) {
   probes_.reserve(kProbesMax);
 }
@@ -321,7 +322,7 @@ PeerLink::Gathered PeerLink::gather_batches(group::Group& group, const raft::App
     const std::size_t size = entry.location.size_bytes;
     if (bytes > 0 && bytes + size > plan.bytes_max) break;
     if (is_new_ && frame_.batch_bytes + size > kFirstFrameBytesMax) break;
-    full = frame_.batch_bytes > 0 && frame_.batch_bytes + size > options_.batch_bytes_max;
+    full = frame_.batch_bytes > 0 && frame_.batch_bytes + size > dialer_.batch_bytes_max();
     if (full) break;
     const Slice slice = slice_of(group, i);
     if (slice.bytes.empty()) {
@@ -387,12 +388,14 @@ void PeerLink::add_heartbeats() {
 std::size_t PeerLink::stage_log_start(const group::Group& group) {
   constexpr std::size_t kSnapshotBytesMax = kEnvelopeBytesMax - 1024;
   const std::size_t part_bytes_max =
-      std::min<std::size_t>(kSnapshotBytesMax - group::kMembersBytesMax, options_.batch_bytes_max);
+      std::min<std::size_t>(kSnapshotBytesMax - group::kMembersBytesMax, dialer_.batch_bytes_max());
   const Index first = group.index.first_index();
   const group::DataEnd data_end = group.data_ends.below(group.index, first);
   const auto parts = group.producers.encode_parts_below(
       first, data_end, part_bytes_max,
-      std::max(part_bytes_max, group::snapshot_bytes_max(commit_.log().options())));
+      std::max(part_bytes_max, dialer_.batch_bytes_max() < options_.batch_bytes_max
+                                   ? std::size_t{dialer_.batch_bytes_max()}
+                                   : group::snapshot_bytes_max(commit_.log().options())));
   std::size_t bytes = 0;
   for (std::size_t i = 0; parts.size() > 1 && i < parts.size(); ++i) {
     bytes += stage_log_start(group, {}, parts[i]);

@@ -69,6 +69,7 @@ class PeerLink : private PeerDialer::Events,
     std::uint64_t silence_ns_max = 0;  // a request unanswered for so long: the link is dead (S42)
     std::uint64_t beat_ns = 0;         // when so long nothing was sent, a frame says that we live
     std::uint64_t requeue_ns = 0;  // so late may the heartbeat of a group be that waits for a read
+    group::BatchLimit* limit = nullptr;  // see PeerDialer
   };
 
   PeerLink(io::Io& io, Options options, storage::GroupCommit& commit, PeerDirectories& directories,

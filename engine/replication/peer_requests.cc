@@ -75,6 +75,11 @@ bool PeerRequests::take_controls(NodeId from, const wire::PeerMessages& messages
         control->kind() > wire::ControlKind::LogBegins) {
       continue;
     }
+    // A node without a listener may not know of the claims, or run an older program.
+    if (control->kind() == wire::ControlKind::AskLeadership &&
+        groups_.claims().shuns(from, group->id)) {
+      continue;
+    }
     group->raft.step(
         from, raft::Control{static_cast<raft::Control::Kind>(control->kind()),
                             Term(control->term()), control->number(), Index(control->index())});

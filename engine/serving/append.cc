@@ -83,6 +83,10 @@ Errc AppendRequests::problem_of(const ClientSession& from, const wire::AppendIte
                                 BatchView batch) const {
   if (from.guest != nullptr && !from.guest->may_append(GroupId(item.group())))
     return from.guest->forbidden;
+  if (from.guest != nullptr && needs_admin(GroupId(item.group()), batch) &&
+      !from.guest->may_append_as_admin(GroupId(item.group()))) {
+    return from.guest->forbidden;
+  }
   if (!from.may_write()) return Errc::kWrongCluster;
   if (batch.size_bytes() > options_.batch_bytes_max) return Errc::kTooLarge;
   if (batch.cluster() != options_.cluster) return Errc::kWrongCluster;
@@ -96,6 +100,15 @@ Errc AppendRequests::problem_of(const ClientSession& from, const wire::AppendIte
                              batch.first_sequence() == Sequence{};
   const bool valid = from_clients && batch.group() == GroupId(item.group()) && !first_is_zero;
   return valid ? Errc::kOk : Errc::kInvalidRequest;
+}
+
+/// See kAdminProducer.
+bool AppendRequests::needs_admin(GroupId id, BatchView batch) const {
+  if (batch.producer() == kAdminProducer && batch.producer_epoch() != kNoEpoch) return true;
+  const group::Group* const group = id != GroupId(0) ? groups_.find(id) : nullptr;
+  if (group == nullptr) return false;
+  const auto admin = group->producers.standing(kAdminProducer, true, group->index.last_index());
+  return admin && admin->fence;
 }
 
 Taken AppendRequests::append(const ClientRef& from, std::uint64_t request_id,

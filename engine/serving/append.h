@@ -86,6 +86,7 @@ class AppendRequests {
                                    std::span<const std::byte> batches);
   [[nodiscard]] Errc problem_of(const ClientSession& from, const wire::AppendItem& item,
                                 BatchView batch) const;
+  [[nodiscard]] bool needs_admin(GroupId id, BatchView batch) const;
   Taken append_new(const ClientRef& from, group::Group& group, std::uint64_t request_id,
                    std::uint32_t offset, std::span<std::byte> batch_bytes,
                    std::uint64_t stamp_ns = 0);

@@ -37,6 +37,8 @@ struct ClientSession {
   /// Its user. nullptr: this node checks no rights.
   access::Guest* guest = nullptr;
   std::uint64_t appended_ns = 0;  // for Crowd
+  /// The limit for batches that its welcome named. The client sizes its frames by it.
+  std::uint32_t reply_bytes_max = ~std::uint32_t{0};
 
   /// A client that names no cluster may have taken this node for one of another cluster, so it
   /// only reads. Version 1 has no such rule: its client compares the ids in the answers to its

@@ -21,6 +21,9 @@ void LocalClients::attach(LocalPort& port) {
   port.ref_ = {.slot = 0, .local = true, .generation = next_generation_++};
   port.turn_due_ = true;
   ports_.push_back(&port);
+  if (!port.watches) return;
+  ++watchers_;
+  watch_.look_at_all();
 }
 
 void LocalClients::close(LocalPort& port) {
@@ -28,6 +31,8 @@ void LocalClients::close(LocalPort& port) {
   if (at == ports_.end()) return;
   // First, so that results that come from now on find no port.
   ports_.erase(at);
+  if (port.watches) --watchers_;
+  std::erase_if(reads_, [&](const WaitingRead& read) { return read.port == &port; });
   end(port);
 }
 
@@ -103,6 +108,11 @@ void LocalClients::take_batches(LocalPort& port) {
     if (batch == nullptr) return;
     begin(*batch);
     const auto id = static_cast<std::uint64_t>(batch - port.batches_.data());
+    if (batch->question != nullptr && batch->question->read) {
+      WaitingRead read{&port, batch};
+      if (!try_read(read)) reads_.push_back(std::move(read));
+      continue;
+    }
     if (batch->question != nullptr) {
       log_ends_.ask(port.ref_, id, batch->question->log_end);
       continue;
@@ -118,9 +128,41 @@ void LocalClients::take_batches(LocalPort& port) {
 
 void LocalClients::resume() {
   for (LocalPort* port : ports_) port->stalled_ = false;
+  // A read that ends frees a window for one that is further ahead in the list.
+  while (std::erase_if(reads_, [this](WaitingRead& read) { return try_read(read); }) > 0) {
+  }
+}
+
+bool LocalClients::try_read(WaitingRead& read) {
+  LocalQuestion& question = *read.batch->question;
+  LocalReadOutcome outcome;
+  if (!reader_.read(*question.read, read.window, outcome)) return false;
+  question.entries = std::move(outcome);
+  read.window.release();
+  give_back(*read.port, *read.batch);
+  return true;
+}
+
+void LocalClients::let_groups_go() {
+  for (const auto& group : groups_.all()) {
+    if (group->leaves) on_progress(*group);
+  }
+}
+
+void LocalClients::tell_views() {
+  for (LocalPort* port : ports_) {
+    if (!port->watches) continue;
+    port->views.put(watch_.changes());
+    port->has_views.store(true);
+    if (!watch_.is_urgent()) continue;
+    port->has_urgent_views.store(true);
+    port->turn_due_ = true;
+  }
+  watch_.clear();
 }
 
 bool LocalClients::turn() {
+  if (!watch_.changes().empty()) tell_views();
   bool any = false;
   for (LocalPort* port : ports_) {
     const bool called =
@@ -188,10 +230,10 @@ void LocalClients::answer(const ClientRef& client, std::uint64_t request_id, con
 }
 
 bool LocalClients::has_work() const {
-  return std::ranges::any_of(ports_, [](const LocalPort* port) {
-    return port->turn_due_ || port->called.load() ||
-           (!port->stalled_ && (port->waiting_ != nullptr || !port->submitted.empty()));
-  });
+  return watch_.is_urgent() || std::ranges::any_of(ports_, [](const LocalPort* port) {
+           return port->turn_due_ || port->called.load() ||
+                  (!port->stalled_ && (port->waiting_ != nullptr || !port->submitted.empty()));
+         });
 }
 
 }  // namespace sluice::serving

@@ -8,14 +8,29 @@
 #include "engine/io/io.h"
 #include "engine/serving/append.h"
 #include "engine/serving/local_port.h"
+#include "engine/serving/local_reader.h"
 #include "engine/serving/log_end.h"
 
 namespace sluice::serving {
 
 class LocalClients {
  public:
-  LocalClients(io::Io& io, AppendRequests& appends, LogEndRequests& log_ends)
-      : io_(io), appends_(appends), log_ends_(log_ends) {}
+  /// What the clients read and watch.
+  struct Logs {
+    group::Groups& groups;
+    storage::GroupCommit& commit;
+    RequestEvents& events;
+    ShardId shard{};
+    std::uint32_t shards = 1;
+  };
+
+  LocalClients(io::Io& io, AppendRequests& appends, LogEndRequests& log_ends, const Logs& logs)
+      : io_(io),
+        appends_(appends),
+        log_ends_(log_ends),
+        groups_(logs.groups),
+        reader_(io, logs.groups, logs.commit, logs.events),
+        watch_(logs.groups, logs.shard, logs.shards) {}
 
   void attach(LocalPort& port);
   /// Answers all of the port's batches and gives the port up. Entries that are in a log uncommitted
@@ -24,12 +39,13 @@ class LocalClients {
   void close_all();
   /// Precondition: no port is attached. Run the Io until gone().
   void stop() { io_.cancel(timer_); }
-  [[nodiscard]] bool gone() const { return !timer_.pending(); }
+  [[nodiscard]] bool gone() const { return !timer_.pending() && reader_.gone(); }
 
   /// Appends the batches that clients submitted, until there is no room; of each client a portion
   /// at most. has_work() is true if some are left.
   void take_batches();
-  /// There may be room again: take_batches() tries the ports that found none.
+  /// There may be room again: take_batches() tries the ports that found none. Reads that wait for
+  /// the disk go on.
   void resume();
   /// Calls on_turn() of the clients whose batches returned, or whose time came. True if there were
   /// any: they may have submitted more.
@@ -39,12 +55,31 @@ class LocalClients {
   /// The answer to a question.
   void answer(const ClientRef& client, std::uint64_t request_id, const LogEnd& end);
 
+  /// The group may have changed.
+  void on_progress(group::Group& group) {
+    if (watchers_ > 0) watch_.look_at(group);
+  }
+  /// See Groups::mark_leaving().
+  void let_groups_go();
+  void tick() {
+    if (watchers_ > 0) watch_.look_around();
+  }
+
   [[nodiscard]] bool has_ports() const { return !ports_.empty(); }
   /// There is something for take_batches() or turn().
   [[nodiscard]] bool has_work() const;
 
  private:
+  struct WaitingRead {
+    LocalPort* port = nullptr;
+    LocalBatch* batch = nullptr;
+    storage::ReadWindow::Hold window{};
+  };
+
   void take_batches(LocalPort& port);
+  /// True if the read is answered.
+  [[nodiscard]] bool try_read(WaitingRead& read);
+  void tell_views();
   /// nullptr: closed. All of its batches were answered then.
   [[nodiscard]] LocalPort* find(const ClientRef& client) const;
   [[nodiscard]] static LocalBatch* next(LocalPort& port);
@@ -59,6 +94,11 @@ class LocalClients {
   io::Io& io_;
   AppendRequests& appends_;
   LogEndRequests& log_ends_;
+  group::Groups& groups_;
+  LocalReader reader_;
+  std::vector<WaitingRead> reads_;  // the oldest first
+  GroupWatch watch_;
+  std::size_t watchers_ = 0;  // of the ports
   io::Completion timer_{io::Completion::bind<&LocalClients::on_timer>(this)};
   std::uint64_t timer_ns_ = 0;  // when it fires
   std::vector<LocalPort*> ports_;

@@ -9,10 +9,12 @@
 #include <atomic>
 #include <cstddef>
 #include <cstdint>
+#include <optional>
 #include <span>
 #include <vector>
 
 #include "engine/serving/client_ref.h"
+#include "engine/serving/group_watch.h"
 #include "engine/serving/log_end_question.h"
 #include "engine/serving/spsc_ring.h"
 #include "wire/messages_generated.h"
@@ -24,6 +26,9 @@ struct LocalQuestion {
   LogEndQuestion log_end{};
   /// The shard's, until the question returns. Stays as it is if the port closes first.
   LogEnd answer{.code = Errc::kShuttingDown};
+  /// If set, this is asked instead of `log_end`, and `entries` is the answer.
+  std::optional<LocalRead> read{};
+  LocalReadOutcome entries{};
 };
 
 struct LocalBatch {
@@ -76,6 +81,12 @@ class LocalPort {
   std::uint64_t now_ns = 0;
   /// The shard has answered every batch that it took, and takes no more.
   std::atomic<bool> closed{false};
+
+  /// Set before the port is attached: the shard puts the changes of its groups into `views`.
+  bool watches = false;
+  ViewBox views;
+  /// The shard sets these after it has put views in: any, and some that the client wakes for.
+  std::atomic<bool> has_views{false}, has_urgent_views{false};
 
  private:
   friend class LocalClients;

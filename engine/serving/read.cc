@@ -89,20 +89,20 @@ Taken ReadRequests::on_frame(ClientSession& from, const FrameView& frame) {
     take_linearizable(from, **envelope);
     return Taken::kYes;
   }
-  const Taken taken = take_read(from, parse(**envelope));
+  const Taken taken = take_read(from, parse(from, **envelope));
   // Whatever the answer was, the read needs its window no more. Bytes that are being sent from the
   // window keep it from being filled until they left.
   if (taken != Taken::kLater) from.window.release();
   return taken;
 }
 
-ReadRequest ReadRequests::parse(const wire::ClientRead& request) const {
+ReadRequest ReadRequests::parse(const ClientSession& from, const wire::ClientRead& request) const {
   const std::uint32_t bytes_max = request.bytes_max() == 0 ? batch_bytes_max_ : request.bytes_max();
   return {.id = request.request_id(),
           .group = GroupId(request.group()),
           .from = Index(request.from_index()),
           .count_max = request.count_max(),
-          .bytes_max = std::min(bytes_max, batch_bytes_max_),
+          .bytes_max = std::min({bytes_max, batch_bytes_max_, from.reply_bytes_max}),
           .wait_ms = std::min(request.wait_ms(), kWaitMsMax),
           .with_start = request.with_start(),
           .since_ns = request.since_ns()};
@@ -323,7 +323,7 @@ void ReadRequests::send(ClientSession& to, const Slice& slice) {
 // --- linearizable reads ------------------------------------------------------------------------
 
 void ReadRequests::take_linearizable(ClientSession& from, const wire::ClientRead& message) {
-  const ReadRequest request = parse(message);
+  const ReadRequest request = parse(from, message);
   group::Group* const group = groups_.find_log(request.group);
   if (group == nullptr) return reply(from, request, nullptr, groups_.why_missing(request.group));
   if (message.level() != wire::ReadLevel::Linearizable) {

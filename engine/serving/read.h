@@ -73,7 +73,7 @@ class ReadRequests : private storage::ReadWindow::Events {
     bool decompressed = false;  // it lies in neither, and is copied when it is sent
   };
 
-  [[nodiscard]] ReadRequest parse(const wire::ClientRead& request) const;
+  [[nodiscard]] ReadRequest parse(const ClientSession& from, const wire::ClientRead& request) const;
   Taken take_read(ClientSession& from, const ReadRequest& request);
   void take_linearizable(ClientSession& from, const wire::ClientRead& request);
   void answer_linearizable(group::Group& group, const ReadWaiter& waiter);

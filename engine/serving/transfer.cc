@@ -63,8 +63,14 @@ NodeId TransferRequests::voter_beside(NodeId old, NodeId wanted) const {
 /// `to`: kNoNode is whoever follows closely.
 Errc TransferRequests::begin(group::Group& group, NodeId to) {
   if (cluster_.voters().shuns(to)) return Errc::kOverloaded;
+  // A node without a listener would hand the leadership back at once.
+  const group::Claims& claims = groups_.claims();
+  if (const auto claimants = claims.claimants(group.id, cluster_.voters())) {
+    const bool is_alone = claimants->voters == std::vector{claimants->self};
+    if (to == kNoNode ? is_alone : claims.shuns(to, group.id)) return Errc::kOverloaded;
+  }
   if (group.raft.noop_due()) groups_.propose_noop(group);
-  const Result<void> begun = to == kNoNode ? group::hand_over(group, cluster_.voters())
+  const Result<void> begun = to == kNoNode ? claims.hand_over(group, cluster_.voters())
                                            : group.raft.transfer_leadership(to);
   if (!begun) return begun.error();
   events_.on_given_away(group);

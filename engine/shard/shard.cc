@@ -123,6 +123,7 @@ void Shard::look_after(group::Group& group) {
   }
   if (!group.catalogues.empty()) members_.follow(group);
   client_requests_.on_progress(group);
+  local_clients_.on_progress(group);
   if (group.leader_awaited && !raft.between_leaders()) {
     group.leader_awaited = false;
     leader_known_ = true;
@@ -157,6 +158,7 @@ void Shard::on_tick(std::int32_t) {
   groups_.tick_awake([&](group::Group& group) {
     const bool stays_awake = tick(group, passed);
     unproven |= group.raft.unproven();
+    local_clients_.on_progress(group);
     return stays_awake;
   });
   backlogs_.clear();
@@ -164,6 +166,8 @@ void Shard::on_tick(std::int32_t) {
   if (!unproven) run_mark_->note_proven();
   const bool disk_ails = commit_.blocked() || commit_.full() || slow_disk_.is_slow();
   if (!leadership_.hands_over()) leadership_.spread(now, disk_ails);
+  look_at_own_claim();
+  if (!leadership_.hands_over()) leadership_.follow_claims(now, disk_ails);
   members_.tick();
   upgrade_.tick();
   if (!stopping_ && deletions_.tick()) forget_groups();
@@ -175,6 +179,7 @@ void Shard::on_tick(std::int32_t) {
   groups_.set_active_version(peer_directories_.active_version());
   hellos_.tell_features(connections_);
   client_requests_.tick();
+  local_clients_.tick();
   states_.tick();
   if (gate_) gate_->tick(connections_);
   for (const auto& link : members_.links().all()) link->tick();
@@ -258,6 +263,38 @@ void Shard::look_at_certificate(std::uint64_t now_ns) {
   leadership_.leave_if_expired();
 }
 
+void Shard::look_at_own_claim() {
+  const ListenerBoard& board = options_.node->listeners;
+  const std::uint64_t revision = board.claim_revision();
+  if (std::exchange(claim_revision_, revision) == revision) return;
+  groups_.claims().set(options_.identity.node, board.claimed());
+  hellos_.tell_claim(connections_);
+  look_at_members();
+}
+
+/// After a change of the members, a link or a claim: finds the limit for batches, and tells the
+/// listeners.
+void Shard::look_at_members() {
+  const NodeId self = options_.identity.node;
+  const catalogue::Catalogue& members = *members_.catalogue();
+  group::BatchLimit& limit = groups_.batch_limit();
+  const std::uint32_t before = limit.bytes();
+  limit.update([&](NodeId node) {
+    return node != self && members.find(node) != nullptr && !members.was_removed(node);
+  });
+  if (limit.bytes() != before && !stopping_) {
+    hellos_.tell_members(connections_);  // its welcome tells each client the limit
+    if (options_.shard == ShardId(0)) reporter_.on_batch_limit(limit.bytes(), limit.smallest());
+  }
+  ListenerBoard::Cluster cluster{.members = members_.catalogue(),
+                                 .batch_bytes_max = limit.bytes(),
+                                 .claims = groups_.claims()};
+  for (const catalogue::Member& member : members.members) {
+    if (members_.reaches(member.node)) cluster.connected.push_back(member.node);
+  }
+  options_.node->listeners.tell(options_.shard, std::move(cluster));
+}
+
 void Shard::look_at_clocks() {
   clock_.look(members_.voters().voters, io_.wall_ns(), io_.boot_ns());
   groups_.set_stamp_offset(clock_.stamp_offset_ns());
@@ -298,6 +335,7 @@ void Shard::report_states(std::uint64_t now_ns) {
 /// Every part that keeps a pointer to a group, or its position, is named here.
 void Shard::forget_groups() {
   client_requests_.let_groups_go();
+  local_clients_.let_groups_go();
   members_.let_groups_go();
   leadership_.let_groups_go();
   cleaner_.let_groups_go();
@@ -326,7 +364,9 @@ void Shard::on_clock(NodeId peer, std::uint64_t wall_ns) {
 }
 
 void Shard::on_link_up(NodeId peer, replication::Lane lane) {
-  slow_disk_.hear(peer, 0);  // its place is made here, and not among the answers
+  slow_disk_.hear(peer, 0);        // its place is made here, and not among the answers
+  groups_.claims().set(peer, {});  // it names its claim on each new connection
+  look_at_members();
   for (const auto& group : groups_.all()) {
     if (!lane.carries(group->id)) continue;
     group->raft.on_link_up(peer);
@@ -339,7 +379,11 @@ void Shard::on_link_down(NodeId peer, replication::Lane lane) {
   if (!stopping_ && takes_part()) reporter_.on_link_down(peer);
   clock_.forget(peer);
   const auto is_up = [](const replication::PeerLink& link) { return link.up(); };
-  if (!members_.links().any_to(peer, is_up)) certificates_.hear(peer, 0);
+  if (!members_.links().any_to(peer, is_up)) {
+    certificates_.hear(peer, 0);
+    groups_.claims().set(peer, {});
+  }
+  look_at_members();
   slow_disk_.hear(peer, 0);
   for (const auto& group : groups_.all()) {
     if (!lane.carries(group->id)) continue;
@@ -367,6 +411,12 @@ bool Shard::on_replies(NodeId peer, replication::Lane lane, const wire::PeerMess
   if (messages.arriving()) backlogs_.hear(peer, lane);
   if (messages.write_us() != 0) slow_disk_.hear(peer, messages.write_us());
   if (messages.certificate_end_s() != 0) certificates_.hear(peer, messages.certificate_end_s());
+  if (const auto* const claimed = messages.claimed()) {
+    group::GroupBounds bounds(claimed->begin(), claimed->end());
+    if (!group::are_bounds(bounds)) return false;
+    groups_.claims().set(peer, std::move(bounds));
+    look_at_members();
+  }
   if (messages.features() != nullptr) upgrade_.hear(peer, *messages.features());
   if (messages.deleted() != nullptr && !deletions_.hear(messages)) return false;
   return members_.hear(messages) && peer_requests_.on_replies(peer, messages);
@@ -387,6 +437,7 @@ void Shard::on_peer_silent(const replication::PeerSession& session) {
 }
 
 void Shard::on_members() {
+  look_at_members();
   hellos_.tell_members(connections_);
   const std::string why = options_.access.node->problem_with(members_.catalogue()->access);
   if (!why.empty()) fail(why);

@@ -121,6 +121,8 @@ class Shard : private storage::GroupCommit::Events,
   void look_at_certificate(std::uint64_t now_ns);
   void report_leader(group::Group& group);
   void report_states(std::uint64_t now_ns);
+  void look_at_own_claim();
+  void look_at_members();
   void wake_all();
   void forget_groups();
 
@@ -218,6 +220,7 @@ class Shard : private storage::GroupCommit::Events,
   bool disk_moved_ = false;               // it was not blocked at some tick since report_states()
   bool disk_was_full_ = false;            // at the last tick
   std::uint64_t batches_at_tick_ = 0;     // LogCounters::batches_appended at the last tick
+  std::uint64_t claim_revision_ = 0;      // of the ListenerBoard, at the last tick
   bool crowded_ = false;                  // see Raft::on_crowded()
   bool local_first_ = false;              // local_clients_ goes before the sockets' clients
   bool resume_ = false;                   // something changed that stalled connections wait for

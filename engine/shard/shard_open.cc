@@ -180,7 +180,8 @@ Shard::Shard(io::Io& io, Options options, const group::Recovered& recovered,
                         .figures = [this] { return meter_.read(); },
                         .access = options_.access.node.get()},
                        groups_, commit_, members_, *this),
-      local_clients_(io, client_requests_.appends(), client_requests_.log_ends()),
+      local_clients_(io, client_requests_.appends(), client_requests_.log_ends(),
+                     {groups_, commit_, *this, options_.shard, options_.identity.shards}),
       gate_(Gate::make(io, options_, members_, groups_, client_requests_)),
       hellos_(options_, members_, groups_, peer_directories_, reporter_, gate_.get(),
               [this](const std::string& why) { fail(why); }),
@@ -249,6 +250,8 @@ std::string Shard::void_logs(std::span<const GroupId> broken) {
 }
 
 void Shard::make_groups(group::Recovered recovered) {
+  groups_.batch_limit().set_own(options_.config.batch_bytes_max);
+  groups_.batch_limit().note_batch(recovered.batch_bytes_max);
   groups_.deleted().restore(recovered.deleted);
   const auto has_more_logs = [&] {
     return recovered.groups.lower_bound(groups_.next_id()) != recovered.groups.end();
@@ -335,6 +338,7 @@ void Shard::start() {
   }
   groups_.set_active_version(peer_directories_.active_version());
   members_.start();
+  look_at_members();
   upkeep_.start();
   for (const auto& group : groups_.all()) groups_.mark_dirty(*group);
   last_tick_ns_ = io_.now_ns();

@@ -42,7 +42,8 @@ Proposer::Proposer(Context& context, ToLeader& to_leader, group::Group& group,
       producer_(new_producer(context.io)) {}
 
 void Proposer::add(Commands& commands) {
-  const std::size_t bytes_max = std::min<std::size_t>(kBatchBytes, context_.config.batch_bytes_max);
+  const std::size_t bytes_max = std::min<std::size_t>(
+      {kBatchBytes, context_.config.batch_bytes_max, context_.groups.batch_limit().bytes()});
   std::span<const std::byte> bytes = commands.bytes;
   for (std::span<const std::uint32_t> sizes = commands.sizes; !sizes.empty();) {
     std::size_t count = 1, payload = sizes[0];

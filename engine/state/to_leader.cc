@@ -28,6 +28,8 @@ group::Group* ToLeader::led(GroupId id) {
 }
 
 bool ToLeader::send(group::Group& group, std::span<std::byte> batch) {
+  // A leader with a smaller limit would close the link.
+  if (batch.size() > context_.groups.batch_limit().bytes()) return false;
   if (group.raft.leader() == context_.self) {
     if (led(group.id) == nullptr) return false;
     return !is_next(group, BatchView::trusted(batch)) ||

@@ -88,6 +88,12 @@ std::string make_nonce() {
   return base64(bytes);
 }
 
+bool is_password(const std::string& user, const std::string& password, const access::State& users) {
+  const access::Verifier keys = verifier_of(user, users);
+  const Key stored = Password(password).verifier(keys.salt, keys.iterations).stored_key;
+  return CRYPTO_memcmp(stored.data(), keys.stored_key.data(), stored.size()) == 0;
+}
+
 const access::Verifier& Password::verifier(const access::Salt& salt, std::uint32_t iterations) {
   if (verifier_.salt == salt && verifier_.iterations == iterations) return verifier_;
   const std::string& text = uses_fallback(salt) ? fallback_ : text_;
@@ -154,20 +160,24 @@ std::optional<std::string> ScramServer::first(std::string_view message, const ac
   const std::string nonces = std::string("r=").append(theirs).append(nonce);
   std::string answer = nonces + ",s=" + base64(keys.salt) + ",i=" + std::to_string(keys.iterations);
   messages_ = std::string(message.substr(3)) + "," + answer;
-  expected_ = "c=" + base64({bytes_of(message), 3}) + "," + nonces;
+  const std::string binding = "c=" + base64({bytes_of(message), 3}) + ",";
+  expected_ = binding + nonces;
+  if (accepts_repeated_) repeated_ = binding + "r=" + std::string(theirs) + nonces.substr(2);
   return answer;
 }
 
 std::optional<std::string> ScramServer::last(std::string_view message,
                                              const access::State& users) const {
-  const std::string front = expected_ + ",p=";
+  const bool is_repeated = accepts_repeated_ && message.starts_with(repeated_ + ",p=");
+  const std::string& bare = is_repeated ? repeated_ : expected_;
+  const std::string front = bare + ",p=";
   Key proof{};
   if (!sent_first() || !message.starts_with(front) ||
       !from_base64(message.substr(front.size()), proof)) {
     return std::nullopt;
   }
   const access::Verifier keys = verifier_of(user_, users);
-  const std::string all = messages_ + "," + expected_;
+  const std::string all = messages_ + "," + bare;
   const Key stored = sha256(exclusive_or(proof, hmac(keys.stored_key, all)));
   if (CRYPTO_memcmp(stored.data(), keys.stored_key.data(), stored.size()) != 0) return std::nullopt;
   return "v=" + base64(hmac(keys.server_key, all));

@@ -21,6 +21,10 @@ inline constexpr std::uint32_t kIterations = 100'000;
 void fill_random(std::span<std::uint8_t> bytes);
 [[nodiscard]] std::string make_nonce();
 
+/// True if this is the user's password. It takes as long as a client's login, for any name.
+[[nodiscard]] bool is_password(const std::string& user, const std::string& password,
+                               const access::State& users);
+
 /// A password, and its keys for the salt that was used last.
 class Password {
  public:
@@ -86,11 +90,16 @@ class ScramServer {
                                                 const access::State& users) const;
   /// As the client claims it.
   [[nodiscard]] const std::string& user() const { return user_; }
+  /// Before first(): the last message may have the client's nonce twice, as older versions of
+  /// librdkafka send it. The proof still covers the server's nonce.
+  void accept_repeated_nonce() { accepts_repeated_ = true; }
 
  private:
   std::string user_;
   std::string messages_;  // the first two, as they are signed
   std::string expected_;  // the client's last one, without its proof
+  std::string repeated_;  // the same with the client's nonce twice
+  bool accepts_repeated_ = false;
 };
 
 }  // namespace sluice::tls

@@ -76,8 +76,9 @@ wire::Finding BatchSource::look_up(Job& job, const wire::RepairItem& item) {
     return Finding::Later;
   }
   if (entry == nullptr || entry->header_checksum != item.checksum()) return Finding::Lacked;
-  if (!job.batches.empty() &&
-      job.batches.size() + entry->location.size_bytes > context_.config.batch_bytes_max) {
+  const std::size_t bytes_max =
+      std::min(context_.config.batch_bytes_max, context_.groups.batch_limit().bytes());
+  if (!job.batches.empty() && job.batches.size() + entry->location.size_bytes > bytes_max) {
     return Finding::Later;
   }
   auto bytes = context_.commit.tail().find(entry->location);

@@ -115,11 +115,18 @@ Nodes::Nodes(const Options& options) {
         std::fprintf(stderr, "node %u: %s\n", i + 1, notice.line().c_str());
       };
     }
-    auto engine = Engine::start(config);
-    if (!engine) std::fprintf(stderr, "%s\n", engine.error().c_str());
-    SLUICE_CHECK(engine.has_value());
-    engines_.push_back(std::move(*engine));
+    configs_.push_back(config);
+    if (options.adjust) options.adjust(configs_.back());
+    engines_.emplace_back();
+    start(i);
   }
+}
+
+void Nodes::start(std::size_t position) {
+  auto engine = Engine::start(configs_[position]);
+  if (!engine) std::fprintf(stderr, "%s\n", engine.error().c_str());
+  SLUICE_CHECK(engine.has_value());
+  engines_[position] = std::move(*engine);
 }
 
 Nodes::~Nodes() {

@@ -41,6 +41,7 @@ class Nodes {
     bool raise_open_files = true;
     std::vector<NodeId> trusted_again{};
     std::function<void(const Notice&)> on_notice{};
+    std::function<void(Config&)> adjust{};  // changes the configuration of each node
   };
   explicit Nodes(const Options& options);
   ~Nodes();
@@ -50,6 +51,9 @@ class Nodes {
   [[nodiscard]] std::size_t size() const { return engines_.size(); }
   /// As its owner does: stops it and lets it go.
   void stop(std::size_t position);
+  /// Starts a node that was stopped, with config(position).
+  void start(std::size_t position);
+  [[nodiscard]] Config& config(std::size_t position) { return configs_[position]; }
   [[nodiscard]] std::unique_ptr<Engine> release(std::size_t position) {
     return std::move(engines_[position]);
   }
@@ -69,6 +73,7 @@ class Nodes {
   std::string directory_;
   std::vector<int> claims_;  // of the ports
   std::vector<std::string> addresses_;
+  std::vector<Config> configs_;
   std::vector<std::unique_ptr<Engine>> engines_;
 };
 

@@ -47,7 +47,7 @@ ALLOWED = {
     "engine/group": BELOW_GROUP,
     "engine/net": ["engine/storage/tail.h", "engine/tls/", "engine/io/", "wire/"],
     "engine/replication": BELOW_REQUESTS,
-    "engine/serving": BELOW_REQUESTS,
+    "engine/serving": [*BELOW_REQUESTS, "engine/local/group_view.h"],
     "engine/state": [*BELOW_STATE, "engine/config.h"],
     "engine/upkeep": ["engine/replication/", *BELOW_REQUESTS, "engine/config.h", "engine/notice.h"],
     "engine/shard/common": [*BELOW_SHARD, *OPTIONS],
@@ -73,6 +73,7 @@ ALLOWED = {
 
 # Files that are held to less than their folder, because more may include them.
 FILES = {"engine/config.h": ["engine/notice.h", "wire/"], "engine/notice.h": ["wire/ids.h"],
+         "engine/local/group_view.h": ["wire/ids.h", "wire/result.h", "wire/retention.h"],
          "engine/client/outcome.h": ["wire/ids.h", "wire/result.h"]}
 
 # What a program includes that embeds a node or uses the client library.

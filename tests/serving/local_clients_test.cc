@@ -26,7 +26,9 @@ class LocalClientsTest : public testing::Test, private RequestEvents, private Lo
         std::make_unique<AppendRequests>(node_.io(), AppendRequests::Options{}, node_.groups(),
                                          waiting_, node_.commit().stages(), events);
     log_ends_ = std::make_unique<LogEndRequests>(node_.io(), node_.groups(), waiting_, events);
-    local_clients_ = std::make_unique<LocalClients>(node_.io(), *appends_, *log_ends_);
+    local_clients_ =
+        std::make_unique<LocalClients>(node_.io(), *appends_, *log_ends_,
+                                       LocalClients::Logs{node_.groups(), node_.commit(), events});
     for (auto& buffer : buffers_) {
       BatchBuilder builder(buffer.bytes,
                            {.cluster = group::LoneNode::kCluster, .group = GroupId(1)});

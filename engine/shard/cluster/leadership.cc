@@ -66,7 +66,7 @@ bool Leadership::settle(group::Group& group, bool is_late) {
   raft::Raft& raft = group.raft;
   if (moves(raft)) return false;
   if (raft.role() != raft::Role::kLeader) return true;
-  Result<void> asked = group::hand_over(group, options_.members);
+  Result<void> asked = groups_.claims().hand_over(group, options_.members);
   if (!asked && options_.members.shuns(raft.successor())) {
     // An expired leader serves the connected clients, which is better than none.
     if (!is_late && reaches_valid_voter(raft)) return false;
@@ -101,7 +101,8 @@ void Leadership::spread(std::uint64_t now_ns, bool disk_blocked) {
   watches_.resize(groups.size());
   for (auto [at, end] = rota_.due(now_ns, groups.size()); at < end; ++at) {
     group::Group& group = *groups[at];
-    if (group::preferred_node(group.id, options_.members) != options_.members.self) continue;
+    if (groups_.claims().preferred_node(group.id, options_.members) != options_.members.self)
+      continue;
     if (!wants(group, watches_[at], is_unfit) || now_ns < next_request_ns_) continue;
     group.raft.ask_leadership();
     groups_.mark_dirty(group);
@@ -110,6 +111,44 @@ void Leadership::spread(std::uint64_t now_ns, bool disk_blocked) {
     watches_[at].calm_s = 0;
     watches_[at].calm_s_min = std::min(2 * watches_[at].calm_s_min, kCalmSecondsMax);
   }
+}
+
+void Leadership::follow_claims(std::uint64_t now_ns, bool disk_blocked) {
+  constexpr std::uint64_t kRetryNs = 100'000'000;
+  const group::Claims& claims = groups_.claims();
+  if (claims.empty()) return;
+  const std::uint64_t elections = groups_.counters().elections_won;
+  const bool has_listener = !claims.of(options_.members.self).empty();
+  const bool has_won = std::exchange(elections_seen_, elections) != elections;
+  const bool has_changed = std::exchange(claims_seen_, claims.revision()) != claims.revision();
+  // The listeners hear of a new group at slightly different times. That must not move it.
+  if (has_listener && has_changed) next_claims_ns_ = now_ns + kLookPauseNs;
+  if (!has_listener && (has_won || has_changed)) next_claims_ns_ = now_ns;
+  if (now_ns < next_claims_ns_) return;
+  bool is_settled = true;
+  for (const auto& group : groups_.all()) is_settled &= follow_claim(*group, disk_blocked);
+  next_claims_ns_ = now_ns + (is_settled ? kLookPauseNs : kRetryNs);
+}
+
+/// False: this node leads a group that it should not lead.
+bool Leadership::follow_claim(group::Group& group, bool disk_blocked) {
+  raft::Raft& raft = group.raft;
+  const group::Claims& claims = groups_.claims();
+  if (raft.leader() == kNoNode || group.deleted || !claims.shuns(raft.leader(), group.id)) {
+    return true;
+  }
+  const auto claimants = claims.claimants(group.id, options_.members);
+  if (!claimants) return true;
+  if (raft.role() == raft::Role::kLeader) {
+    if (!moves(raft) && hand_to_one_of(claimants->voters, group)) groups_.mark_dirty(group);
+    return false;
+  }
+  // A leader with an older program knows no claims.
+  if (!disk_blocked && group::preferred_node(group.id, *claimants) == claimants->self) {
+    raft.ask_leadership();
+    groups_.mark_dirty(group);
+  }
+  return true;
 }
 
 void Leadership::relieve(const SlowDisk& disk) {
@@ -125,8 +164,14 @@ void Leadership::relieve(const SlowDisk& disk) {
   bool asked = false;
   for (const auto& group : groups_.all()) {
     if (group->raft.role() != raft::Role::kLeader) continue;
-    const bool begun = some_expired ? hand_to_one_of(faster.voters, *group)
-                                    : group::hand_over(*group, faster).has_value();
+    bool begun = false;
+    if (groups_.claims().has(faster.self, group->id)) {
+      const auto claimants = groups_.claims().claimants(group->id, faster);
+      begun = claimants && hand_to_one_of(claimants->voters, *group);
+    } else {
+      begun = some_expired ? hand_to_one_of(faster.voters, *group)
+                           : group::hand_over(*group, faster).has_value();
+    }
     if (!begun) continue;
     groups_.mark_dirty(*group);
     asked = true;

@@ -5,6 +5,9 @@
 // Every group has a preferred node, and the preferred nodes are spread evenly. A node asks the
 // leader of a group for which it is preferred to hand over, unless its disk is slow. Nobody else
 // asks, so two nodes never pull at the same group.
+//
+// A group that listeners claim (group/claims.h) moves only among their nodes. Another node that has
+// won its election hands it to one of them.
 #pragma once
 
 #include <cstddef>
@@ -50,6 +53,8 @@ class Leadership {
   /// Once per tick: asks for at most one leadership a second.
   /// disk_blocked: this node's disk takes nothing at present, or is slow.
   void spread(std::uint64_t now_ns, bool disk_blocked);
+  /// Once per tick: moves claimed groups to nodes that claim them. `disk_blocked` as above.
+  void follow_claims(std::uint64_t now_ns, bool disk_blocked);
   /// Once a second: while `disk` is slow, gives the leaderships to nodes with faster disks.
   void relieve(const SlowDisk& disk);
   /// Once a second: while the certificate of this node has expired, gives the leaderships to nodes
@@ -76,6 +81,7 @@ class Leadership {
   [[nodiscard]] bool settle(group::Group& group, bool is_late);
   [[nodiscard]] bool reaches_valid_voter(const raft::Raft& raft) const;
   [[nodiscard]] bool may_find_successor(const raft::Raft& raft) const;
+  [[nodiscard]] bool follow_claim(group::Group& group, bool disk_blocked);
   [[nodiscard]] bool wants(const group::Group& group, Watch& watch, bool disk_blocked) const;
 
   Options options_;
@@ -86,6 +92,9 @@ class Leadership {
   std::uint32_t relief_wait_s_ = 0;                       // until relieve() tries again
   std::uint32_t relief_pause_s_ = 0;                      // the whole of that wait
   std::uint32_t expiry_wait_s_ = 0, expiry_pause_s_ = 0;  // the same for leave_if_expired()
+
+  std::uint64_t next_claims_ns_ = 0;                    // when follow_claims() looks at all groups
+  std::uint64_t claims_seen_ = 0, elections_seen_ = 0;  // the counters at its last call
 
   std::vector<group::Group*> leaving_;  // groups that are not handed over yet
   std::uint64_t deadline_ns_ = 0;       // 0: the node is not about to stop

@@ -94,7 +94,8 @@ bool Links::dial(NodeId node, const catalogue::Catalogue& members) {
                           .catch_up = catch_up,
                           .silence_ns_max = 4 * config.election_timeout_ms * kNsPerMs,
                           .beat_ns = config.heartbeat_ms * kNsPerMs,
-                          .requeue_ns = config.election_timeout_ms * kNsPerMs / 10},
+                          .requeue_ns = config.election_timeout_ms * kNsPerMs / 10,
+                          .limit = &limit_},
         commit_, directories_, events_));
   }
   return true;

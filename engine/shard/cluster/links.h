@@ -23,12 +23,14 @@ class Links {
   /// All outlive the links. `founding`: what this shard says of the cluster's beginning.
   Links(io::Io& io, const ShardOptions& options,
         std::function<replication::FoundingWord()> founding, storage::GroupCommit& commit,
-        replication::PeerDirectories& directories, replication::PeerLink::Events& events)
+        replication::PeerDirectories& directories, group::BatchLimit& limit,
+        replication::PeerLink::Events& events)
       : io_(io),
         options_(options),
         founding_(std::move(founding)),
         commit_(commit),
         directories_(directories),
+        limit_(limit),
         events_(events) {}
 
   [[nodiscard]] std::span<const std::unique_ptr<replication::PeerLink>> all() const {
@@ -105,6 +107,7 @@ class Links {
   std::function<replication::FoundingWord()> founding_;
   storage::GroupCommit& commit_;
   replication::PeerDirectories& directories_;
+  group::BatchLimit& limit_;
   replication::PeerLink::Events& events_;
   std::map<NodeId, std::uint32_t> shards_;  // of the nodes that have named a number
   std::vector<std::unique_ptr<replication::PeerLink>> links_;

@@ -36,7 +36,8 @@ Members::Members(io::Io& io, ShardOptions& options, bool has_log, const GroupMak
       voters_{.self = options.identity.node, .voters = {}, .shards = options.identity.shards},
       founding_(options.identity.node, takes_part_at_start(options, has_log)),
       links_(
-          io, options, [this] { return founding_word(); }, commit, directories, link_events),
+          io, options, [this] { return founding_word(); }, commit, directories,
+          groups.batch_limit(), link_events),
       changes_(io,
                {.election_ns = options.config.election_timeout_ms * kNsPerMs,
                 .recover_alone = options.config.recover_alone},

@@ -60,6 +60,16 @@ void Reporter::on_possible_loss(GroupId group, Term term) {
   tell_now(std::move(notice));
 }
 
+void Reporter::on_batch_limit(std::uint32_t bytes, NodeId smallest) {
+  std::string text = "the cluster takes batches of up to " + std::to_string(bytes) + " bytes";
+  if (smallest != kNoNode) {
+    text += ", until node " + std::to_string(smallest.value()) + " has a larger --batch-bytes-max";
+  }
+  Notice notice(Notice::Level::kInfo, "batch_limit", text);
+  notice.numbers = {{"bytes", bytes}};
+  tell_now(std::move(notice));
+}
+
 // --- states --------------------------------------------------------------------------------------
 
 void Reporter::see_group(GroupId group, NodeId leader, Term term) {

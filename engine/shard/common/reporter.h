@@ -44,6 +44,8 @@ class Reporter {
     refusal_ = why;
   }
   void on_slow_reader() { ++slow_readers_; }
+  /// The limit for batches has changed. `smallest`: as group::BatchLimit::smallest().
+  void on_batch_limit(std::uint32_t bytes, NodeId smallest);
   /// The leader of `term` was elected without a majority that kept its logs. Told once.
   void on_possible_loss(GroupId group, Term term);
 

@@ -14,6 +14,7 @@
 #include "engine/io/io.h"
 #include "engine/replication/catch_up_pace.h"
 #include "engine/shard/common/access_start.h"
+#include "engine/shard/common/listener_board.h"
 #include "engine/shard/common/mailbox.h"
 #include "engine/storage/identity.h"
 #include "segments/segment_log.h"
@@ -35,6 +36,7 @@ struct NodeFacts {
   std::atomic<Features> raised_features{0}, active_features{0};
   /// The connections that others dialled, on all shards.
   std::atomic<std::size_t> inbound_count{0};
+  ListenerBoard listeners;
 };
 
 struct ShardOptions {

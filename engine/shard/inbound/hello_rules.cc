@@ -132,25 +132,31 @@ void HelloRules::reply(net::SendQueue& out, const HelloVerdict& verdict, Reply o
   const wire::DirectoryIdBytes directory(identity_.directory.high, identity_.directory.low);
   const wire::Founding founding(options.founding.directories,
                                 std::uint8_t{options.founding.takes_part}, 0, 0, 0);
-  std::vector<std::uint32_t> nodes;
+  std::vector<std::uint32_t> nodes, limits;
   std::vector<std::string> addresses;
   for (const catalogue::Member& member : members_->members) {
     if (member.state == catalogue::State::kRemoved) continue;
     nodes.push_back(member.node.value());
     addresses.push_back(member.address);
+    if (options.to_peer && options.limit != nullptr)
+      limits.push_back(options.limit->of(member.node));
   }
   const auto node_list = envelope.CreateVector(nodes);
   const auto address_list = envelope.CreateVectorOfStrings(addresses);
   // Empty if this shard has no groups: then none of them needs the node.
   const auto released = verdict.was_removed ? envelope.CreateVector(options.released) : 0;
   const auto program = envelope.CreateString(config_.program);
+  const auto limit_list = limits.empty() ? 0 : envelope.CreateVector(limits);
+  const std::uint32_t batch_bytes_max = options.to_peer || options.limit == nullptr
+                                            ? config_.batch_bytes_max
+                                            : options.limit->bytes();
   envelope.Finish(wire::CreateHelloReply(
       envelope, static_cast<std::uint16_t>(verdict.code), text, cluster_name,
       cluster_id_of(identity_.cluster_name).value(), identity_.node.value(),
       options.to_peer ? &directory : nullptr, options.shard.value(), identity_.shards,
-      config_.groups, config_.batch_bytes_max, policy, kVersion, options.active_version, node_list,
+      config_.groups, batch_bytes_max, policy, kVersion, options.active_version, node_list,
       address_list, members_->revision, options.to_peer ? &founding : nullptr, released, program,
-      kFeatures, options.active_features));
+      kFeatures, options.active_features, limit_list));
   net::stage_frame(out, FrameKind::kHelloReply, envelope, 0);
 }
 

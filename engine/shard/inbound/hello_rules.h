@@ -9,6 +9,7 @@
 
 #include "engine/catalogue/catalogue.h"
 #include "engine/config.h"
+#include "engine/group/batch_limit.h"
 #include "engine/net/send_queue.h"
 #include "engine/replication/peer_dialer.h"
 #include "engine/storage/identity.h"
@@ -69,8 +70,9 @@ class HelloRules {
     bool to_peer = false;  // whose hello was accepted
     std::uint8_t active_version = 1;
     Features active_features = 0;
-    replication::FoundingWord founding{};  // for a peer
-    std::vector<std::uint8_t> released{};  // for a removed node: see wire::HelloReply
+    replication::FoundingWord founding{};      // for a peer
+    std::vector<std::uint8_t> released{};      // for a removed node: see wire::HelloReply
+    const group::BatchLimit* limit = nullptr;  // nullptr: only this node's own limit is named
   };
   /// Stages the HelloReply: what this node is, and the verdict. Only a peer whose hello was taken
   /// hears the id of the data directory: whoever knows it could pose as this node.

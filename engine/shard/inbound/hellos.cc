@@ -123,8 +123,13 @@ Taken Hellos::welcome(Inbound& from) {
                 .to_peer = from.peer() != nullptr,
                 .active_version = groups_.active_version(),
                 .active_features = members_.features().active,
-                .founding = members_.founding_word()});
+                .founding = members_.founding_word(),
+                .limit = &groups_.batch_limit()});
+  if (from.client() != nullptr) from.client()->reply_bytes_max = groups_.batch_limit().bytes();
   if (from.peer() != nullptr && options_.shard == ShardId(0)) tell_members(from);
+  if (from.peer() != nullptr && !groups_.claims().of(options_.identity.node).empty()) {
+    tell_claim(from);
+  }
   return Taken::kYes;
 }
 
@@ -184,7 +189,24 @@ void Hellos::repeat_welcome(Inbound& client) {
   rules_.reply(client.connection->out(), {},
                {.shard = client.asked_shard,
                 .active_version = groups_.active_version(),
-                .active_features = members_.features().active});
+                .active_features = members_.features().active,
+                .limit = &groups_.batch_limit()});
+}
+
+void Hellos::tell_claim(Connections& all) {
+  for (const auto& inbound : all.all()) {
+    if (inbound && inbound->peer() != nullptr) tell_claim(*inbound);
+  }
+}
+
+void Hellos::tell_claim(Inbound& peer) {
+  if (peer.version < 2 || peer.connection->closing()) return;
+  flatbuffers::FlatBufferBuilder envelope;
+  const auto bounds = envelope.CreateVector(groups_.claims().of(options_.identity.node));
+  wire::PeerMessagesBuilder messages(envelope);
+  messages.add_claimed(bounds);
+  envelope.Finish(messages.Finish());
+  net::stage_frame(peer.connection->out(), FrameKind::kPeerMessages, envelope, 0);
 }
 
 /// Only its shard 0 may spread them.

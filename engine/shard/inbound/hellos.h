@@ -43,6 +43,8 @@ class Hellos {
   void tell_features(Connections& all);
   /// Tells the nodes that are connected when the certificate of this one ends, unless they know it.
   static void tell_certificate(Connections& all, std::uint64_t end_s);
+  /// The claim of this node has changed: the nodes that are connected hear of it.
+  void tell_claim(Connections& all);
   /// Sends a client another HelloReply, if its version allows that. Call it through Connections,
   /// which makes an idle client active.
   void repeat_welcome(Inbound& client);
@@ -63,6 +65,7 @@ class Hellos {
   Taken welcome(Inbound& from);
   Taken refuse(Inbound& from, const HelloVerdict& verdict, std::vector<std::uint8_t> released = {});
   void tell_members(Inbound& peer);
+  void tell_claim(Inbound& peer);
 
   const ShardOptions& options_;
   const Members& members_;

@@ -1,0 +1,63 @@
+// The class behind Caller.
+#pragma once
+
+#include <memory>
+#include <string>
+#include <utility>
+
+#include "engine/access/node_access.h"
+#include "engine/access/rights.h"
+#include "engine/listener/caller.h"
+
+namespace sluice::listener {
+
+class NodeCaller final : public Caller {
+ public:
+  NodeCaller(std::shared_ptr<access::NodeAccess> node, access::Rights rights, std::string address)
+      : node_(std::move(node)), rights_(std::move(rights)), address_(std::move(address)) {}
+
+  std::string_view user() const override { return rights_.user; }
+  std::string_view address() const override { return address_; }
+  bool may(std::uint32_t rights, GroupId group) const override { return rights_.on(group, rights); }
+  bool may_on_some_group(std::uint32_t rights) const override { return rights_.on_some(rights); }
+  bool may_on_all_groups(std::uint32_t rights) const override { return rights_.on_all(rights); }
+
+  void note_refusal(const Act& act) const override {
+    constexpr std::size_t kDetailBytesMax = 300;  // a client does not choose how long its lines are
+    if (node_->audit() == nullptr) return;
+    auto line = line_of(Source::kRefusal, act, code_name(Errc::kForbidden));
+    line.detail = line.detail.substr(0, kDetailBytesMax);
+    node_->audit()->add(line);
+  }
+
+  bool begin_change(const Act& act) const override {
+    access::AuditLog* const audit = node_->audit();
+    if (audit == nullptr) return true;
+    if (!audit->has_room(rights_.on_all(Grant::kAdmin)) || !audit->admits_change(rights_.user)) {
+      return false;
+    }
+    audit->reserve(line_of(Source::kAdmin, act, kUnknown));
+    return true;
+  }
+
+  void end_change(const Act& act, Errc outcome) const override {
+    if (node_->audit() == nullptr) return;
+    node_->audit()->add(line_of(is_refused(outcome) ? Source::kFailure : Source::kAdmin, act,
+                                is_unknown(outcome) ? kUnknown : code_name(outcome)));
+  }
+
+ private:
+  using Source = access::AuditLog::Source;
+  static constexpr std::string_view kUnknown = "unknown";
+
+  [[nodiscard]] access::AuditLog::Line line_of(Source source, const Act& act,
+                                               std::string_view outcome) const {
+    return {source, act.name, rights_.user, address_, outcome, act.detail, act.group};
+  }
+
+  const std::shared_ptr<access::NodeAccess> node_;
+  const access::Rights rights_;
+  const std::string address_;
+};
+
+}  // namespace sluice::listener

@@ -1,0 +1,215 @@
+#include "engine/listener/node_connection.h"
+
+#include <algorithm>
+#include <array>
+#include <utility>
+
+#include "engine/listener/node_caller.h"
+#include "wire/certificate_name.h"
+
+namespace sluice::listener {
+namespace {
+
+constexpr const char* kWaitsForUsers = "this node waits for the newest list of users: try again";
+constexpr const char* kWrongPassword = "the user or the password is wrong";
+constexpr const char* kNeedsTls = "this cluster needs TLS, with a certificate or a password";
+
+}  // namespace
+
+NodeConnection::NodeConnection(NodeHost& host, std::string address)
+    : host_(host), node_(*host.access()), address_(std::move(address)) {
+  if (node_.audit() == nullptr) return;
+  guest_.emplace(*node_.audit(), address_);
+  guest_->login.accept_repeated_nonce();
+}
+
+NodeConnection::~NodeConnection() {
+  if (!counted_as_.empty()) host_.leave(counted_as_);
+}
+
+// --- TLS ---------------------------------------------------------------------------------------
+
+NodeConnection::Transport NodeConnection::begin(std::byte first) {
+  if (first != tls::kFirstByte) return Transport::kPlain;
+  if (node_.certificates() == nullptr) return Transport::kRefused;
+  tls_.emplace(*node_.certificates(), tls::Side::kServer);
+  return Transport::kTls;
+}
+
+bool NodeConnection::decrypt(std::span<const std::byte> received, std::string& plain,
+                             std::string& to_send) {
+  SLUICE_CHECK(tls_.has_value());
+  if (tls_->ended()) return false;
+  tls_->feed(received);
+  if (!tls_->established()) tls_->shake_hands();
+  std::array<char, 16u << 10> record;  // NOLINT(cppcoreguidelines-pro-type-member-init)
+  while (tls_->established() && tls_->has_input()) {
+    plain.append(record.data(), tls_->read(std::as_writable_bytes(std::span(record))));
+  }
+  take_output(to_send);
+  if (!tls_->problem().empty() && !generation_) {
+    guest_->note_login(Errc::kForbidden, "", "TLS failed: " + tls_->problem());
+  }
+  return !tls_->ended();
+}
+
+void NodeConnection::encrypt(std::span<const std::byte> plain, std::string& to_send) {
+  SLUICE_CHECK(tls_.has_value());
+  const iovec slice{const_cast<std::byte*>(plain.data()), plain.size()};
+  (void)tls_->write({&slice, 1}, plain.size());
+  take_output(to_send);
+}
+
+void NodeConnection::take_output(std::string& to_send) {
+  constexpr std::size_t kKeptBytesMax = 64u << 10;
+  tls_->take_output(output_);
+  to_send.append(reinterpret_cast<const char*>(output_.data()), output_.size());
+  if (output_.capacity() > kKeptBytesMax) output_ = std::vector<std::byte>();
+}
+
+// --- the login ---------------------------------------------------------------------------------
+
+NodeConnection::Verdict NodeConnection::may_log_in(const access::Policy& policy,
+                                                   bool needs_tls) const {
+  if (login_ == Login::kOver || generation_) {
+    return {Errc::kForbidden, "a connection can log in only once, before its first request"};
+  }
+  if (!policy.is_sure) return {Errc::kOverloaded, kWaitsForUsers};
+  if (policy.state.mark.is_open() || !guest_) {
+    return {Errc::kForbidden, "this cluster is open and has no users: connect without a login"};
+  }
+  if (!tls_ && policy.state.mark.mode == AccessMode::kSecure) return {Errc::kForbidden, kNeedsTls};
+  if (!tls_ && needs_tls) return {Errc::kForbidden, "a password in clear text needs TLS"};
+  return {};
+}
+
+NodeConnection::Verdict NodeConnection::refuse_login(std::string_view user, Verdict verdict) const {
+  if (guest_ && verdict.code == Errc::kForbidden) {
+    guest_->note_login(verdict.code, is_plain_name(user) ? user : "", verdict.text);
+  }
+  return verdict;
+}
+
+NodeConnection::Verdict NodeConnection::scram(std::string_view message) {
+  const auto policy = node_.policy();
+  Verdict verdict = may_log_in(*policy, /*needs_tls=*/false);
+  login_ = Login::kOver;
+  if (verdict.code != Errc::kOk) return refuse_login("", std::move(verdict));
+  tls::ScramServer& server = guest_->login;
+  const bool is_last = server.sent_first();
+  auto answer = is_last ? server.last(message, policy->state)
+                        : server.first(message, policy->state, tls::make_nonce());
+  if (!answer) return refuse_login(server.user(), {Errc::kForbidden, kWrongPassword});
+  if (is_last) {
+    guest_->on_password(policy->state);
+    by_scram_ = true;
+  } else {
+    login_ = Login::kBegun;
+  }
+  return {Errc::kOk, std::move(*answer)};
+}
+
+void NodeConnection::check_password(std::string_view user, std::string_view password,
+                                    std::function<void(const Verdict&)> done) {
+  const auto policy = node_.policy();
+  Verdict verdict = may_log_in(*policy, /*needs_tls=*/true);
+  login_ = Login::kOver;
+  if (verdict.code != Errc::kOk) return done(refuse_login(user, std::move(verdict)));
+  constexpr std::size_t kPasswordBytesMax = 64u << 10;
+  if (!is_plain_name(user) || password.size() > kPasswordBytesMax) {
+    return done(refuse_login(user, {Errc::kForbidden, kWrongPassword}));
+  }
+  password_ = std::make_shared<PasswordCheck>(std::string(user), policy);
+  // The connection may be gone by then, and its Guest with it.
+  auto on_checked = [check = password_, node = host_.access(), address = address_,
+                     done](bool is_right) {
+    check->is_right = is_right;
+    if (is_right) return done({});
+    access::Guest(*node->audit(), address)
+        .note_login(Errc::kForbidden, check->user, kWrongPassword);
+    done({Errc::kForbidden, kWrongPassword});
+  };
+  if (!host_.passwords().check({password_->user, std::string(password), policy, on_checked})) {
+    done({Errc::kOverloaded, "too many passwords wait to be verified: try again"});
+  }
+}
+
+// --- requests ----------------------------------------------------------------------------------
+
+const NodeConnection::Verdict& NodeConnection::admit() {
+  const std::uint64_t generation = node_.generation();
+  if (generation == generation_ || verdict_.code != Errc::kOk) return verdict_;
+  const bool is_first = !std::exchange(generation_, generation);
+  if (!guest_) {
+    caller_ = std::make_shared<NodeCaller>(host_.access(), *access::rights_of({}, {}), address_);
+    return verdict_;
+  }
+  const auto policy = node_.policy();
+  if (is_first) verdict_ = take_proof();
+  if (verdict_.code == Errc::kOk) verdict_ = follow(*policy);
+  if (verdict_.code != Errc::kOk) {
+    caller_ = nullptr;
+    if (policy->is_sure) guest_->note_login(verdict_.code, guest_->proof.name, verdict_.text);
+    return verdict_;
+  }
+  caller_ = std::make_shared<NodeCaller>(host_.access(), guest_->rights(), address_);
+  const auto allowance = policy->allowances.find(guest_->rights().user);
+  allowance_ = allowance != policy->allowances.end() ? allowance->second : nullptr;
+  if (is_first) note_welcome();
+  return verdict_;
+}
+
+NodeConnection::Verdict NodeConnection::take_proof() {
+  if (login_ != Login::kNone && !has_logged_in()) {
+    return {Errc::kForbidden, "the login has not succeeded"};
+  }
+  if (password_) {
+    guest_->on_password(password_->policy->state, password_->user);
+    password_->policy = nullptr;
+  }
+  if (!has_logged_in() && tls_ && tls_->established() && tls_->peer()) {
+    guest_->proof = {tls_->peer()->is_node, tls_->peer()->text};
+  }
+  return {};
+}
+
+NodeConnection::Verdict NodeConnection::follow(const access::Policy& policy) {
+  if (!policy.is_sure) return {Errc::kOverloaded, kWaitsForUsers};
+  if (!tls_ && policy.state.mark.mode == AccessMode::kSecure) return {Errc::kForbidden, kNeedsTls};
+  if (!guest_->follow(policy)) {
+    const std::string& name = guest_->proof.name;
+    return {Errc::kForbidden, name.empty() ? kNeedsTls : "the cluster has no user " + name};
+  }
+  const std::string& user = guest_->rights().user;
+  if (user == counted_as_) return {};
+  // A limit refuses new connections, and closes none.
+  const std::uint64_t limit = counted_as_.empty() ? guest_->limits().connections : 0;
+  if (!host_.enter(user, limit)) {
+    return {Errc::kOverloaded, "the user " + user + " has its limit of " + std::to_string(limit) +
+                                   " connections: try again later"};
+  }
+  if (!counted_as_.empty()) host_.leave(counted_as_);
+  counted_as_ = user;
+  return {};
+}
+
+void NodeConnection::note_welcome() {
+  const char* const how = guest_->by_password           ? "by password"
+                          : !guest_->proof.name.empty() ? "by certificate"
+                                                        : "without a login";
+  guest_->note_login(Errc::kOk, guest_->rights().user,
+                     std::string("at a listener, ") + how + (tls_ ? "" : ", without TLS"));
+  if (guest_->rights().user == kAnonymous) node_.note_anonymous(std::string(guest_->host()));
+}
+
+std::uint64_t NodeConnection::charge(std::uint32_t requests, std::size_t size_bytes,
+                                     std::uint64_t now_ns) {
+  if (!allowance_) return 0;
+  allowance_->requests.charge(requests, now_ns);
+  allowance_->bytes.charge(size_bytes, now_ns);
+  const std::uint64_t ready_ns =
+      std::max(allowance_->requests.admits_at_ns(), allowance_->bytes.admits_at_ns());
+  return ready_ns > now_ns ? ready_ns : 0;
+}
+
+}  // namespace sluice::listener

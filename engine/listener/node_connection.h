@@ -1,0 +1,69 @@
+// The class behind ListenerConnection. It applies the rules of shard/inbound/gate_login.cc.
+#pragma once
+
+#include <atomic>
+#include <memory>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "engine/access/guest.h"
+#include "engine/listener/listener_connection.h"
+#include "engine/listener/node_host.h"
+#include "engine/tls/session.h"
+
+namespace sluice::listener {
+
+class NodeConnection final : public ListenerConnection {
+ public:
+  NodeConnection(NodeHost& host, std::string address);
+  ~NodeConnection() override;
+
+  Transport begin(std::byte first) override;
+  bool decrypt(std::span<const std::byte> received, std::string& plain,
+               std::string& to_send) override;
+  void encrypt(std::span<const std::byte> plain, std::string& to_send) override;
+  Verdict scram(std::string_view message) override;
+  void check_password(std::string_view user, std::string_view password,
+                      std::function<void(const Verdict&)> done) override;
+  bool has_logged_in() const override { return by_scram_ || (password_ && password_->is_right); }
+  const Verdict& admit() override;
+  const std::shared_ptr<const Caller>& caller() const override { return caller_; }
+  std::uint64_t charge(std::uint32_t requests, std::size_t size_bytes,
+                       std::uint64_t now_ns) override;
+
+ private:
+  /// A password on its way through the PasswordChecker.
+  struct PasswordCheck {
+    std::string user;
+    std::shared_ptr<const access::Policy> policy;
+    std::atomic<bool> is_right = false;
+  };
+  enum class Login : std::uint8_t { kNone, kBegun, kOver };
+
+  void take_output(std::string& to_send);
+  [[nodiscard]] Verdict may_log_in(const access::Policy& policy, bool needs_tls) const;
+  [[nodiscard]] Verdict refuse_login(std::string_view user, Verdict verdict) const;
+  [[nodiscard]] Verdict take_proof();
+  [[nodiscard]] Verdict follow(const access::Policy& policy);
+  void note_welcome();
+
+  NodeHost& host_;
+  access::NodeAccess& node_;
+  const std::string address_;
+  std::optional<access::Guest> guest_;  // nothing: the node checks and notes nothing
+  std::optional<tls::Session> tls_;
+  std::vector<std::byte> output_;
+
+  Login login_ = Login::kNone;
+  bool by_scram_ = false;
+  std::shared_ptr<PasswordCheck> password_;
+
+  std::optional<std::uint64_t> generation_;  // of the policy at the last admit()
+  Verdict verdict_;
+  std::shared_ptr<const Caller> caller_;
+  std::shared_ptr<access::Allowance> allowance_;  // nullptr: no limits
+  std::string counted_as_;                        // in NodeHost::enter(); empty: not counted
+};
+
+}  // namespace sluice::listener

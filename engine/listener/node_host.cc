@@ -1,0 +1,56 @@
+#include "engine/listener/node_host.h"
+
+#include <utility>
+
+#include "engine/listener/node_connection.h"
+#include "wire/batch.h"
+
+namespace sluice::listener {
+
+std::unique_ptr<ListenerConnection> NodeHost::accept(std::string address) {
+  return std::make_unique<NodeConnection>(*this, std::move(address));
+}
+
+client::Options NodeHost::client_options() const {
+  client::Options options{.cluster_name = node_.cluster_name, .from_operator = true};
+  const auto members = node_.board->cluster()->members;
+  for (const catalogue::Member& member : members->members) {
+    if (member.state == catalogue::State::kRemoved) continue;
+    std::string& address = options.nodes.emplace_back(member.address);
+    // A node that is alone may have been started with port 0.
+    if (member.node == node_.id && address.ends_with(":0")) {
+      address.replace(address.size() - 1, 1, std::to_string(node_.port));
+    }
+  }
+  // In an open cluster, other members may have no certificate.
+  if (!node_.access->policy()->state.mark.is_open()) options.credentials.tls_dir = node_.tls_dir;
+  return options;
+}
+
+std::uint32_t NodeHost::payload_bytes_max() const {
+  // A local client reserves the length of an entry for an atomic batch too.
+  constexpr std::uint32_t kLengthBytes = 4;
+  return node_.board->batch_bytes_max() - std::uint32_t{kBatchHeaderBytes} - kLengthBytes;
+}
+
+std::vector<NodeId> NodeHost::nodes_that_claim(GroupId group) const {
+  const auto cluster = node_.board->cluster();
+  std::vector<NodeId> nodes = cluster->connected;
+  std::erase_if(nodes, [&](NodeId node) { return !cluster->claims.has(node, group); });
+  return nodes;
+}
+
+bool NodeHost::enter(const std::string& user, std::uint64_t limit) {
+  const std::lock_guard lock(mutex_);
+  std::uint64_t& count = connections_[user];
+  if (limit != 0 && count >= limit) return false;
+  ++count;
+  return true;
+}
+
+void NodeHost::leave(const std::string& user) {
+  const std::lock_guard lock(mutex_);
+  if (--connections_.at(user) == 0) connections_.erase(user);
+}
+
+}  // namespace sluice::listener

@@ -1,0 +1,37 @@
+// Verifies passwords that clients send as they are. Each takes some 30 ms, so a thread of its own
+// does it. Any thread may call check().
+#pragma once
+
+#include <condition_variable>
+#include <deque>
+#include <functional>
+#include <memory>
+#include <mutex>
+#include <string>
+#include <thread>
+
+#include "engine/access/node_access.h"
+
+namespace sluice::listener {
+
+class PasswordChecker {
+ public:
+  struct Job {
+    std::string user, password;
+    std::shared_ptr<const access::Policy> policy;
+    std::function<void(bool is_right)> done;  // on the checker's thread
+  };
+
+  /// False: too many jobs wait. The jobs that wait at the end are dropped.
+  [[nodiscard]] bool check(Job job);
+
+ private:
+  void run(const std::stop_token& stop);
+
+  std::mutex mutex_;
+  std::condition_variable_any added_;
+  std::deque<Job> jobs_;
+  std::jthread thread_;  // begins with the first job; last: it uses the others
+};
+
+}  // namespace sluice::listener

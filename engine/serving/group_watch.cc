@@ -1,0 +1,81 @@
+#include "engine/serving/group_watch.h"
+
+#include <algorithm>
+
+#include "engine/group/groups.h"
+
+namespace sluice::serving {
+
+GroupView view_of(group::Group& group) {
+  if (group.deleted) return {.group = group.id, .deleted = true};
+  const raft::Raft& raft = group.raft;
+  const Index first = group.index.first_index(), commit = raft.commit_index();
+  GroupView view{.group = group.id,
+                 .leader = raft.leader(),
+                 .term = raft.term(),
+                 .leads = raft.role() == raft::Role::kLeader && raft.log().has(commit, raft.term()),
+                 .first_index = first,
+                 .commit_index = commit,
+                 .data_index = group.data_ends.committed(group.index, commit).last_index,
+                 .trimmed_index = group.data_ends.below(group.index, first).last_index,
+                 .retention = group.retention};
+  const std::vector<NodeId>& voters = raft.configuration().configuration.voters;
+  std::ranges::partial_sort_copy(voters, view.voter_slots);
+  return view;
+}
+
+void ViewBox::put(std::span<const GroupView> views) {
+  const std::lock_guard lock(mutex_);
+  for (const GroupView& view : views) {
+    const std::size_t number = view.group.value();
+    if (number >= places_.size()) places_.resize(number + 1);
+    if (places_[number] == 0) {
+      views_.emplace_back();
+      places_[number] = static_cast<std::uint32_t>(views_.size());
+    }
+    views_[places_[number] - 1] = view;
+  }
+}
+
+void ViewBox::take(std::vector<GroupView>& views) {
+  views.clear();
+  const std::lock_guard lock(mutex_);
+  views.swap(views_);
+  for (const GroupView& view : views) places_[view.group.value()] = 0;
+}
+
+void GroupWatch::look_around() {
+  constexpr std::uint32_t kGroupsAtOnce = 32;
+  const std::uint32_t count = groups_.made_below() / shards_ + 1;
+  for (std::uint32_t left = std::min(count, kGroupsAtOnce); left > 0; --left) {
+    next_ = (next_ + 1) % count;
+    look_at(GroupId(next_ * shards_ + shard_.value()));
+  }
+}
+
+void GroupWatch::look_at_all() {
+  told_.clear();
+  for (std::uint32_t id = shard_.value(); id < groups_.made_below(); id += shards_) {
+    look_at(GroupId(id));
+  }
+}
+
+void GroupWatch::look_at(GroupId id) {
+  if (group::Group* const group = groups_.find(id)) return look_at(*group);
+  if (groups_.is_deleted(id)) note({.group = id, .deleted = true});
+}
+
+void GroupWatch::note(const GroupView& view) {
+  const std::size_t place = view.group.value() / shards_;
+  if (place >= told_.size()) told_.resize(place + 1);
+  Told& told = told_[place];
+  const GroupView& old = told.view;
+  if (told.is_valid && old == view) return;
+  is_urgent_ |= !told.is_valid || view.leads || old.leads || view.deleted ||
+                view.leader != old.leader || view.term != old.term ||
+                view.voter_slots != old.voter_slots || view.retention != old.retention;
+  told = {view, true};
+  changes_.push_back(view);
+}
+
+}  // namespace sluice::serving

@@ -1,0 +1,75 @@
+// The states of a shard's groups, for the clients in this process that watch them.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <mutex>
+#include <span>
+#include <vector>
+
+#include "engine/local/group_view.h"
+
+namespace sluice::group {
+struct Group;
+class Groups;
+}  // namespace sluice::group
+
+namespace sluice::serving {
+
+[[nodiscard]] GroupView view_of(group::Group& group);
+
+/// The views that one client has not taken yet: the newest one of each group. The shard puts them
+/// in, and the client's thread takes them out.
+class ViewBox {
+ public:
+  void put(std::span<const GroupView> views);
+  /// Replaces `views`, and keeps their memory.
+  void take(std::vector<GroupView>& views);
+
+ private:
+  std::mutex mutex_;
+  std::vector<GroupView> views_;
+  std::vector<std::uint32_t> places_;  // by group: 1 + its place in views_, or 0
+};
+
+/// Finds the groups whose view has changed.
+class GroupWatch {
+ public:
+  GroupWatch(group::Groups& groups, ShardId shard, std::uint32_t shards)
+      : groups_(groups), shard_(shard), shards_(shards) {}
+
+  /// The group may have changed.
+  void look_at(group::Group& group) { note(view_of(group)); }
+  /// Looks at the next few groups. A group can change without a visit: by a trim that had to wait,
+  /// or by a deletion that this node has missed.
+  void look_around();
+  /// Reports every group as changed, for a new client.
+  void look_at_all();
+
+  [[nodiscard]] std::span<const GroupView> changes() const { return changes_; }
+  /// False if the changes are only new indexes of groups that other nodes lead.
+  [[nodiscard]] bool is_urgent() const { return is_urgent_; }
+  void clear() {
+    changes_.clear();
+    is_urgent_ = false;
+  }
+
+ private:
+  struct Told {
+    GroupView view;
+    bool is_valid = false;
+  };
+
+  void look_at(GroupId id);
+  void note(const GroupView& view);
+
+  group::Groups& groups_;
+  const ShardId shard_;
+  const std::uint32_t shards_;
+  std::vector<Told> told_;  // by the group's number / shards
+  std::vector<GroupView> changes_;
+  bool is_urgent_ = false;
+  std::uint32_t next_ = 0;  // in told_, for look_around()
+};
+
+}  // namespace sluice::serving

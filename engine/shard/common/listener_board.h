@@ -1,0 +1,73 @@
+// What the shards of a node and its listeners (engine/listener) tell each other. All of it changes
+// rarely. Any thread may call the functions.
+#pragma once
+
+#include <algorithm>
+#include <atomic>
+#include <cstdint>
+#include <map>
+#include <memory>
+#include <mutex>
+#include <utility>
+#include <vector>
+
+#include "engine/catalogue/catalogue.h"
+#include "engine/group/claims.h"
+#include "wire/ids.h"
+
+namespace sluice::shard {
+
+class ListenerBoard {
+ public:
+  /// Replaces the claim of one listener.
+  void claim(const void* listener, std::vector<GroupId> groups) {
+    const std::lock_guard lock(mutex_);
+    claims_[listener] = std::move(groups);
+    std::erase_if(claims_, [](const auto& claim) { return claim.second.empty(); });
+    std::vector<GroupId> all;
+    for (const auto& [owner, some] : claims_) all.insert(all.end(), some.begin(), some.end());
+    group::GroupBounds bounds = group::bounds_of(std::move(all));
+    if (bounds == claimed_) return;
+    claimed_ = std::move(bounds);
+    ++claim_revision_;
+  }
+  /// Rises with each change of claimed().
+  [[nodiscard]] std::uint64_t claim_revision() const { return claim_revision_; }
+  /// Returns the groups of all listeners.
+  [[nodiscard]] group::GroupBounds claimed() const {
+    const std::lock_guard lock(mutex_);
+    return claimed_;
+  }
+
+  /// The cluster, as one shard sees it.
+  struct Cluster {
+    std::shared_ptr<const catalogue::Catalogue> members{};
+    std::vector<NodeId> connected{};  // ascending, with this node
+    std::uint32_t batch_bytes_max = 0;
+    group::Claims claims{};
+  };
+  void tell(ShardId shard, Cluster cluster) {
+    const std::lock_guard lock(mutex_);
+    clusters_[shard] = std::make_shared<const Cluster>(std::move(cluster));
+    std::uint32_t least = ~std::uint32_t{0};
+    for (const auto& [id, each] : clusters_) least = std::min(least, each->batch_bytes_max);
+    batch_bytes_max_ = least;
+  }
+  /// Returns the view of shard 0. Precondition: that shard has started.
+  [[nodiscard]] std::shared_ptr<const Cluster> cluster() const {
+    const std::lock_guard lock(mutex_);
+    return clusters_.at(ShardId(0));
+  }
+  /// Returns the smallest limit of all shards.
+  [[nodiscard]] std::uint32_t batch_bytes_max() const { return batch_bytes_max_; }
+
+ private:
+  mutable std::mutex mutex_;
+  std::map<const void*, std::vector<GroupId>> claims_;
+  group::GroupBounds claimed_;
+  std::atomic<std::uint64_t> claim_revision_ = 0;
+  std::map<ShardId, std::shared_ptr<const Cluster>> clusters_;
+  std::atomic<std::uint32_t> batch_bytes_max_ = 0;
+};
+
+}  // namespace sluice::shard
