@@ -29,3 +29,7 @@ add_library(sluice_kafka STATIC
   service.cc)
 target_link_libraries(sluice_kafka
   PUBLIC sluice_kafka_protocol sluice_kafka_state PRIVATE sluice_kafka_access sluice_engine fmt::fmt)
+
+# TLS and SASL.
+add_library(sluice_kafka_access STATIC access.cc)
+target_link_libraries(sluice_kafka_access PUBLIC sluice_kafka_protocol)
