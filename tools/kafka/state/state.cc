@@ -1,0 +1,328 @@
+#include "tools/kafka/state/state.h"
+
+#include <algorithm>
+#include <stdexcept>
+#include <utility>
+
+#include "tools/kafka/state/topic_options.h"
+
+namespace sluice::kafka {
+namespace {
+
+/// A restored state does not know the ids that the old cluster gave after the backup. So an id is
+/// at least 32 for each millisecond since 2024, which lasts for 139 years in half of the ids.
+std::int64_t producer_id_floor(std::uint64_t time_ns) {
+  constexpr std::int64_t k2024Ms = 1'704'067'200'000;
+  const auto ms = static_cast<std::int64_t>(time_ns / 1'000'000) - k2024Ms;
+  return std::clamp<std::int64_t>(ms * 32, 1, std::int64_t{1} << 47);
+}
+
+/// A restore also skips so many ids, in case the ids were ahead of the new cluster's clock.
+constexpr std::int64_t kProducerIdsSkipped = std::int64_t{1} << 36;
+
+/// The sender has checked the options. A check here would differ between versions.
+void change_options(TopicOptions& options, const std::vector<OptionChange>& changes) {
+  for (const auto& [name, value] : changes) {
+    if (value) {
+      options[name] = *value;
+    } else {
+      options.erase(name);
+    }
+  }
+}
+
+void add_partitions(Topic& topic, const GroupRange& groups) {
+  for (std::uint32_t i = 0; i < groups.count; ++i) topic.partitions.push_back({groups.at(i)});
+}
+
+}  // namespace
+
+bool is_topic_name(std::string_view name) {
+  const auto is_legal = [](char c) {
+    return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') || c == '.' ||
+           c == '_' || c == '-';
+  };
+  return !name.empty() && name.size() <= 249 && name != "." && name != ".." &&
+         std::ranges::all_of(name, is_legal);
+}
+
+Verdict State::apply(const LogEntry& entry) {
+  auto command = decode_command(entry.text());
+  if (command) return std::visit([&](auto& fields) { return run(fields, entry); }, *command);
+  if (command.error() == Unreadable::kMalformed) return {ErrorCode::kInvalidRequest};
+  throw std::runtime_error("entry " + std::to_string(entry.index.value()) +
+                           " of Kafka's state needs a newer version of Sluice");
+}
+
+const StoredGroup* State::find_group(std::string_view name) const {
+  const auto found = groups_.find(name);
+  return found == groups_.end() ? nullptr : &found->second;
+}
+
+State::Place State::place_of(GroupId log) const {
+  const auto found = places_.find(log);
+  return found == places_.end() ? Place{} : found->second;
+}
+
+// --- the cluster ---------------------------------------------------------------------------------
+
+Verdict State::run(command::Announce& announce, const LogEntry&) {
+  view_.brokers[announce.node] = std::move(announce.broker);
+  ++view_revision_;
+  return {};
+}
+
+Verdict State::run(command::Clamp& clamp, const LogEntry&) {
+  if (clamp.cluster == cluster_) return {};
+  std::map<GroupId, std::int64_t> ends, starts;
+  for (const auto& [log, end] : clamp.ends) {
+    const Place place = place_of(log);
+    if (!place || end < 0) continue;
+    ends[log] = end;
+    if (place.start_offset() > end) starts[log] = end;
+  }
+  move_starts(starts);
+  for (auto& [name, group] : groups_) {
+    for (auto& [log, committed] : group.offsets) {
+      if (const auto end = ends.find(log); end != ends.end())
+        committed.offset = std::min(committed.offset, end->second);
+    }
+  }
+  return {};
+}
+
+Verdict State::run(command::Adopt& adopt, const LogEntry&) {
+  if (adopt.cluster == cluster_) return {};
+  if (!cluster_.empty()) last_producer_id_ += kProducerIdsSkipped;
+  cluster_ = std::move(adopt.cluster);
+  view_.brokers.clear();
+  ++view_revision_;
+
+  // The backup may lack the newest groups. The new cluster gives their numbers to others.
+  const GroupId missing(adopt.group_numbers);
+  chores_.remove.erase(chores_.remove.lower_bound(missing), chores_.remove.end());
+  for (const auto topics = view_.topics; const auto& [name, topic] : topics) {
+    const auto& partitions = topic->partitions;
+    const auto first = std::ranges::find_if(
+        partitions, [&](const Partition& partition) { return partition.group >= missing; });
+    if (first != partitions.end())
+      cut(*topic, static_cast<std::size_t>(first - partitions.begin()));
+  }
+  for (const auto& [log, place] : places_) chores_.add_retain(log);
+
+  // Members of the old cluster must join again, and so fetch the offsets again.
+  for (auto group = groups_.begin(); group != groups_.end();) {
+    group->second.generation.members.clear();
+    forget_if_empty(group++);
+  }
+  return {};
+}
+
+Verdict State::run(command::NewProducer&, const LogEntry& entry) {
+  const std::int64_t id = std::max(last_producer_id_ + 1, producer_id_floor(entry.time_ns));
+  if (id >= static_cast<std::int64_t>(kProducerIdMax)) return {ErrorCode::kUnknownServerError};
+  last_producer_id_ = id;
+  return {.producer_id = id};
+}
+
+// --- topics --------------------------------------------------------------------------------------
+
+const Topic* State::find_topic(std::string_view name, const TopicId& id) const {
+  const Topic* const topic = view_.find(name);
+  return topic != nullptr && topic->id == id ? topic : nullptr;
+}
+
+bool State::are_unused(const GroupRange& groups) const {
+  if (groups.count == 0 || groups.count > kPartitionsMax || groups.first == GroupId(0) ||
+      groups.first.value() > kGroupNumbersMax - groups.count)
+    return false;
+  for (std::uint32_t i = 0; i < groups.count; ++i) {
+    const GroupId log = groups.at(i);
+    if (log == view_.state_group || places_.contains(log) || chores_.remove.contains(log))
+      return false;
+  }
+  return true;
+}
+
+Verdict State::discard(const GroupRange& groups, ErrorCode error) {
+  for (std::uint32_t i = 0; i < groups.count; ++i) chores_.remove.insert(groups.at(i));
+  return {error};
+}
+
+void State::put(Topic topic) {
+  topic.batch_bytes_max = batch_bytes_max_of(topic.options);
+  const auto shared = std::make_shared<const Topic>(std::move(topic));
+  std::int32_t number = 0;
+  for (const Partition& partition : shared->partitions)
+    places_[partition.group] = {shared.get(), number++};
+  view_.topics[shared->name] = shared;
+  ++view_revision_;
+}
+
+void State::cut(Topic topic, std::size_t count) {
+  for (; topic.partitions.size() > count; topic.partitions.pop_back()) {
+    const GroupId log = topic.partitions.back().group;
+    places_.erase(log);
+    chores_.retain.erase(log);
+    chores_.trim.erase(log);
+  }
+  for (auto group = groups_.begin(); group != groups_.end();) {
+    std::erase_if(group->second.offsets,
+                  [&](const auto& of) { return !places_.contains(of.first); });
+    forget_if_empty(group++);
+  }
+  view_.topics.erase(topic.name);
+  ++view_revision_;
+  if (count > 0) put(std::move(topic));
+}
+
+void State::move_starts(const std::map<GroupId, std::int64_t>& starts) {
+  std::map<const Topic*, Topic> changed;
+  for (const auto& [log, start] : starts) {
+    const auto [topic, partition] = places_.at(log);
+    Topic& copy = changed.try_emplace(topic, *topic).first->second;
+    copy.partitions[static_cast<std::size_t>(partition)].start_offset = start;
+    chores_.trim.insert(log);
+  }
+  for (auto& [old, topic] : changed) put(std::move(topic));
+}
+
+Verdict State::run(command::CreateTopic& create, const LogEntry&) {
+  if (!are_unused(create.groups)) return {ErrorCode::kInvalidRequest};
+  Topic topic{.name = std::move(create.name), .id = create.id, .partitions = {}, .options = {}};
+  if (!is_topic_name(topic.name)) return discard(create.groups, ErrorCode::kInvalidTopic);
+  if (view_.find(topic.name) != nullptr)
+    return discard(create.groups, ErrorCode::kTopicAlreadyExists);
+  if (places_.size() + create.groups.count > kPartitionsMax)
+    return discard(create.groups, ErrorCode::kPolicyViolation);
+  change_options(topic.options, create.options);
+  add_partitions(topic, create.groups);
+  put(std::move(topic));
+  return {};
+}
+
+Verdict State::run(command::GrowTopic& grow, const LogEntry&) {
+  if (!are_unused(grow.groups)) return {ErrorCode::kInvalidRequest};
+  const Topic* const old = find_topic(grow.name, grow.id);
+  if (old == nullptr) return discard(grow.groups, ErrorCode::kUnknownTopicOrPartition);
+  if (old->partitions.size() != grow.partitions_before)
+    return discard(grow.groups, ErrorCode::kInvalidPartitions);
+  if (places_.size() + grow.groups.count > kPartitionsMax)
+    return discard(grow.groups, ErrorCode::kPolicyViolation);
+  Topic topic = *old;
+  add_partitions(topic, grow.groups);
+  if (grow.retention != retention_of(topic.options)) {
+    for (std::uint32_t i = 0; i < grow.groups.count; ++i) chores_.add_retain(grow.groups.at(i));
+  }
+  put(std::move(topic));
+  return {};
+}
+
+Verdict State::run(command::ConfigureTopic& configure, const LogEntry&) {
+  const Topic* const old = find_topic(configure.name, configure.id);
+  if (old == nullptr) return {ErrorCode::kUnknownTopicOrPartition};
+  Topic topic = *old;
+  if (configure.replaces_all) topic.options.clear();
+  change_options(topic.options, configure.changes);
+  if (retention_of(topic.options) != retention_of(old->options)) {
+    for (const Partition& partition : topic.partitions) chores_.add_retain(partition.group);
+  }
+  put(std::move(topic));
+  return {};
+}
+
+Verdict State::run(command::DeleteTopic& remove, const LogEntry&) {
+  const Topic* const topic = find_topic(remove.name, remove.id);
+  if (topic == nullptr) return {ErrorCode::kUnknownTopicOrPartition};
+  for (const Partition& partition : topic->partitions) chores_.remove.insert(partition.group);
+  cut(*topic, 0);
+  return {};
+}
+
+Verdict State::run(command::DeleteRecords& remove, const LogEntry&) {
+  std::map<GroupId, std::int64_t> starts;
+  for (const auto& [log, start] : remove.starts) {
+    const Place place = place_of(log);
+    if (place && start > place.start_offset()) starts[log] = std::max(starts[log], start);
+  }
+  move_starts(starts);
+  return {};
+}
+
+Verdict State::run(command::ChoresDone& done, const LogEntry&) {
+  for (const auto& [log, retention] : done.retained) {
+    const Place place = place_of(log);
+    if (!place) continue;
+    // A slow node can set an old retention after another one has set the new one.
+    if (retention != retention_of(place.topic->options)) {
+      chores_.add_retain(log);
+    } else if (done.retain_round == chores_.retain_round) {
+      chores_.retain.erase(log);
+    }
+  }
+  for (const auto& [log, start] : done.trimmed) {
+    if (const Place place = place_of(log); place && start >= place.start_offset())
+      chores_.trim.erase(log);
+  }
+  for (const GroupId log : done.deleted) chores_.remove.erase(log);
+  return {};
+}
+
+// --- consumer groups -----------------------------------------------------------------------------
+
+ErrorCode State::admit(Term term, std::string_view group, const LogEntry& entry) const {
+  if (term != Term{} && term != entry.term) return ErrorCode::kNotCoordinator;
+  const StoredGroup* const stored = find_group(group);
+  if (stored == nullptr)
+    return groups_.size() < kConsumerGroupsMax ? ErrorCode::kNone : ErrorCode::kGroupMaxSizeReached;
+  const bool is_in_use = !stored->generation.members.empty();
+  return term == Term{} && is_in_use ? ErrorCode::kNonEmptyGroup : ErrorCode::kNone;
+}
+
+void State::forget_if_empty(Groups::iterator group) {
+  if (group->second.offsets.empty() && group->second.generation.members.empty())
+    groups_.erase(group);
+}
+
+Verdict State::run(command::StoreGeneration& store, const LogEntry& entry) {
+  if (store.term != entry.term) return {ErrorCode::kNotCoordinator};
+  if (store.generation.members.empty() && find_group(store.group) == nullptr) return {};
+  if (const ErrorCode error = admit(store.term, store.group, entry); error != ErrorCode::kNone)
+    return {error};
+  const auto group = groups_.try_emplace(store.group).first;
+  group->second.generation = std::move(store.generation);
+  forget_if_empty(group);
+  return {};
+}
+
+Verdict State::run(command::Commit& commit, const LogEntry& entry) {
+  if (const ErrorCode error = admit(commit.term, commit.group, entry); error != ErrorCode::kNone)
+    return {error};
+  const auto group = groups_.try_emplace(commit.group).first;
+  for (auto& [log, offset, metadata] : commit.offsets) {
+    if (places_.contains(log)) group->second.offsets[log] = {offset, std::move(metadata)};
+  }
+  forget_if_empty(group);
+  return {};
+}
+
+Verdict State::run(command::DeleteOffsets& remove, const LogEntry& entry) {
+  const auto group = groups_.find(remove.group);
+  if (group == groups_.end()) return {ErrorCode::kGroupIdNotFound};
+  if (const ErrorCode error = admit(remove.term, remove.group, entry); error != ErrorCode::kNone)
+    return {error};
+  for (const GroupId log : remove.logs) group->second.offsets.erase(log);
+  forget_if_empty(group);
+  return {};
+}
+
+Verdict State::run(command::DeleteGroup& remove, const LogEntry& entry) {
+  const auto group = groups_.find(remove.group);
+  if (group == groups_.end()) return {ErrorCode::kGroupIdNotFound};
+  if (const ErrorCode error = admit(remove.term, remove.group, entry); error != ErrorCode::kNone)
+    return {error};
+  groups_.erase(group);
+  return {};
+}
+
+}  // namespace sluice::kafka
