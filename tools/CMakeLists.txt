@@ -46,7 +46,8 @@ sluice_tools_part(admin
   client/login.cc client/members.cc client/participation.cc client/stage_report.cc client/status_board.cc
   client/conditions.cc client/replica_report.cc client/time_search.cc
   commands/access.cc commands/group.cc commands/health.cc commands/leader.cc commands/member.cc commands/status.cc
-  commands/tls.cc commands/trim.cc commands/upgrade.cc commands/user.cc)
+  commands/tls.cc commands/trim.cc commands/upgrade.cc commands/user.cc
+  commands/kafka_link.cc commands/topic.cc)
 sluice_tools_part(node
   node/descriptors.cc node/directory.cc node/disk_watch.cc node/huge_heap.cc node/inspect_directory.cc node/inspect_report.cc
   node/inspect_start.cc node/notices.cc node/options.cc node/service_manager.cc node/stop_deadline.cc

@@ -193,6 +193,13 @@ class Serve : public Command {
     if (monitor) monitor->watch(*engine);
     if (stop.stopped()) engine->request_stop();
     const std::unique_ptr<kafka::Service> kafka = start_kafka(*engine, config, stop);
+    std::optional<ListenerSource::Attachment> kafka_shown;
+    if (monitor && kafka) {
+      kafka_shown.emplace(monitor->kafka(), [&controller = kafka->controller()] {
+        const kafka::Report report = controller.report();
+        return ListenerSource::Texts{metrics_text(report), status_json(report)};
+      });
+    }
     announce(config, *engine, notices);
     notify_service_manager(fmt::format("READY=1\nSTATUS=node {} listens on port {}",
                                        engine->node().value(), engine->port()));

@@ -33,3 +33,17 @@ target_link_libraries(sluice_kafka
 # TLS and SASL.
 add_library(sluice_kafka_access STATIC access.cc)
 target_link_libraries(sluice_kafka_access PUBLIC sluice_kafka_protocol)
+
+# The replicated state and the coordinator. They do no IO.
+add_library(sluice_kafka_groups STATIC
+  state/commands.cc state/snapshot.cc state/state.cc state/topic_options.cc
+  groups/consumer_protocol.cc groups/coordinator.cc groups/membership.cc groups/offsets.cc)
+target_link_libraries(sluice_kafka_groups PUBLIC sluice_kafka_protocol PRIVATE sluice_replica)
+
+# The code that runs them in a node, or in a command.
+add_library(sluice_kafka_state STATIC
+  control/admin.cc control/cluster.cc control/controller.cc control/extents.cc control/group_service.cc
+  control/local_store.cc control/remote_store.cc control/report.cc control/state_group.cc control/topic_requests.cc
+  control/topic_service.cc)
+target_link_libraries(sluice_kafka_state PUBLIC sluice_kafka_groups PRIVATE sluice_engine sluice_client)
+sluice_cold_code(sluice_kafka_groups sluice_kafka_state)

@@ -37,6 +37,7 @@ void NodeMonitor::watch(Engine& engine) {
 }
 
 HttpAnswer NodeMonitor::answer(std::string_view path) {
+  if (path == "/kafka.json") return {200, kafka_.newest().json + "\n", "application/json"};
   if (path == "/metrics") return metrics();
   if (path == "/") return {200, kStatusPage, "text/html; charset=utf-8"};
   if (path == "/status.json")
@@ -65,6 +66,7 @@ Readiness::Verdict NodeMonitor::look() {
 
 HttpAnswer NodeMonitor::metrics() {
   std::string text = single_metric("sluice_ready", "1 if /readyz says yes.", look().ready ? 1 : 0);
+  text += kafka_.newest().metrics;
   if (figures_) text += prometheus_text(*figures_);
   if (figures_) text += consumer_metrics(consumers());
   return {200, text + process_metrics(), kPrometheusType};

@@ -11,6 +11,7 @@
 #include "engine/engine.h"
 #include "tools/monitor/consumer_watch.h"
 #include "tools/monitor/http_server.h"
+#include "tools/monitor/listener_source.h"
 #include "tools/monitor/page_feed.h"
 #include "tools/monitor/readiness.h"
 
@@ -27,6 +28,7 @@ class NodeMonitor {
   void set_joining(bool joins) { joins_ = joins; }
   /// The node runs. It outlives the monitor.
   void watch(Engine& engine);
+  [[nodiscard]] ListenerSource& kafka() { return kafka_; }
 
  private:
   [[nodiscard]] HttpAnswer answer(std::string_view path);
@@ -47,6 +49,7 @@ class NodeMonitor {
   Readiness readiness_;
   Result<Figures> figures_ = fail(Errc::kShuttingDown);
   std::uint64_t fresh_until_ns_ = 0;
+  ListenerSource kafka_;
   HttpServer server_;  // its thread uses all of the above
 };
 

@@ -1,10 +1,12 @@
 // Topics and the lag of consumer groups, for the metrics and the status page.
 #pragma once
 
+#include <algorithm>
 #include <cstddef>
 #include <cstdint>
 #include <map>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "wire/ids.h"
@@ -44,10 +46,18 @@ struct Extent {
   std::int64_t start = 0;
   std::int64_t end = 0;
   bool has_leader = false;
+  /// Returns the number of offsets that a reader at `offset` can still get.
+  [[nodiscard]] std::int64_t lag_of(std::int64_t offset) const {
+    return std::max<std::int64_t>(end - std::max(offset, start), 0);
+  }
 };
 
 /// A partition without an extent counts as leaderless, and adds no lag.
 [[nodiscard]] Report make_report(const State& state, const std::map<GroupId, Extent>& extents);
+
+/// The name of a consumer group can have any bytes. Returns it with %XX for quotes, backslashes,
+/// percent signs, and all that is not printable ASCII.
+[[nodiscard]] std::string printable(std::string_view name);
 
 /// Returns the metrics in the text format of Prometheus.
 [[nodiscard]] std::string metrics_text(const Report& report);
