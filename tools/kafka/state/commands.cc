@@ -113,7 +113,7 @@ static void code(Codec& codec, command::DeleteOffsets& value) {
 }
 
 static void code(Codec& codec, command::DeleteGroup& value) {
-  code_fields(codec, value.term, value.group);
+  code_fields(codec, value.term, value.group, value.active_ms);
 }
 
 std::string encode_command(const Command& command) { return encode_record(kCommandMagic, command); }

@@ -162,6 +162,7 @@ struct DeleteOffsets {
 struct DeleteGroup {
   Term term{};
   std::string group;
+  std::int64_t active_ms = 0;  // unless 0, StoredGroup::active_ms must still have this value
 };
 
 }  // namespace command

@@ -31,8 +31,13 @@ struct Chore {
 constexpr std::set<GroupId> Chores::* kChoreKinds[] = {&Chores::retain, &Chores::trim,
                                                        &Chores::remove};
 
+struct Activity {
+  std::string group;
+  std::int64_t active_ms = 0;
+};
+
 using Part = std::variant<Head, command::Announce, TopicPart, Chore, command::StoreGeneration,
-                          command::Commit>;
+                          command::Commit, Activity>;
 
 }  // namespace snapshot
 
@@ -46,6 +51,10 @@ static void code(Codec& codec, snapshot::Head& value) {
 
 static void code(Codec& codec, snapshot::TopicPart& value) {
   code_fields(codec, value.name, value.id, value.partitions, value.options);
+}
+
+static void code(Codec& codec, snapshot::Activity& value) {
+  code_fields(codec, value.group, value.active_ms);
 }
 
 static void code(Codec& codec, snapshot::Chore& value) {
@@ -73,6 +82,7 @@ void State::write(SnapshotWriter& writer) const {
     for (const auto& [log, committed] : group.offsets)
       offsets.offsets.push_back({log, committed.offset, committed.metadata});
     add(std::move(offsets));
+    add(snapshot::Activity{name, group.active_ms});
   }
 }
 
@@ -102,6 +112,8 @@ void State::read(SnapshotReader& reader) {
       (chores_.*snapshot::kChoreKinds[chore->kind]).insert(chore->log);
     } else if (auto* const store = std::get_if<command::StoreGeneration>(&*part)) {
       groups_[store->group].generation = std::move(store->generation);
+    } else if (auto* const activity = std::get_if<snapshot::Activity>(&*part)) {
+      groups_[activity->group].active_ms = activity->active_ms;
     } else {
       auto& commit = std::get<command::Commit>(*part);
       for (auto& [log, offset, metadata] : commit.offsets)

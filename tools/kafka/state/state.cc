@@ -9,12 +9,13 @@
 namespace sluice::kafka {
 namespace {
 
+std::int64_t ms_of(std::uint64_t ns) { return static_cast<std::int64_t>(ns / 1'000'000); }
+
 /// A restored state does not know the ids that the old cluster gave after the backup. So an id is
 /// at least 32 for each millisecond since 2024, which lasts for 139 years in half of the ids.
 std::int64_t producer_id_floor(std::uint64_t time_ns) {
   constexpr std::int64_t k2024Ms = 1'704'067'200'000;
-  const auto ms = static_cast<std::int64_t>(time_ns / 1'000'000) - k2024Ms;
-  return std::clamp<std::int64_t>(ms * 32, 1, std::int64_t{1} << 47);
+  return std::clamp<std::int64_t>((ms_of(time_ns) - k2024Ms) * 32, 1, std::int64_t{1} << 47);
 }
 
 /// A restore also skips so many ids, in case the ids were ahead of the new cluster's clock.
@@ -291,6 +292,7 @@ Verdict State::run(command::StoreGeneration& store, const LogEntry& entry) {
     return {error};
   const auto group = groups_.try_emplace(store.group).first;
   group->second.generation = std::move(store.generation);
+  group->second.active_ms = ms_of(entry.time_ns);
   forget_if_empty(group);
   return {};
 }
@@ -299,6 +301,7 @@ Verdict State::run(command::Commit& commit, const LogEntry& entry) {
   if (const ErrorCode error = admit(commit.term, commit.group, entry); error != ErrorCode::kNone)
     return {error};
   const auto group = groups_.try_emplace(commit.group).first;
+  group->second.active_ms = ms_of(entry.time_ns);
   for (auto& [log, offset, metadata] : commit.offsets) {
     if (places_.contains(log)) group->second.offsets[log] = {offset, std::move(metadata)};
   }
@@ -321,6 +324,8 @@ Verdict State::run(command::DeleteGroup& remove, const LogEntry& entry) {
   if (group == groups_.end()) return {ErrorCode::kGroupIdNotFound};
   if (const ErrorCode error = admit(remove.term, remove.group, entry); error != ErrorCode::kNone)
     return {error};
+  if (remove.active_ms != 0 && remove.active_ms != group->second.active_ms)
+    return {ErrorCode::kNonEmptyGroup};
   groups_.erase(group);
   return {};
 }

@@ -44,6 +44,7 @@ struct StoredGroup {
   };
   Generation generation{};
   std::map<GroupId, Offset> offsets{};  // by the log of their partition
+  std::int64_t active_ms = 0;           // of the last commit or generation, since 1970
 };
 
 class State {
