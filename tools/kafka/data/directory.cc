@@ -126,10 +126,13 @@ void Directory::answer(Inquiry& inquiry) {
   inquiry.call.answer(response);
 }
 
-/// Clients send requests to any broker of the list, so it has only those that are up.
+/// Clients send requests to any broker of the list, so it has only those that are up, with a listener.
 std::vector<MetadataResponse::Broker> Directory::brokers(const View& view) const {
   std::vector<MetadataResponse::Broker> result;
-  for (const NodeId node : host_.connected_nodes()) {
+  std::vector<NodeId> nodes = host_.nodes_that_claim(view.state_group);
+  if (!std::ranges::binary_search(nodes, options_.node))
+    nodes.insert(std::ranges::lower_bound(nodes, options_.node), options_.node);
+  for (const NodeId node : nodes) {
     const auto found = view.brokers.find(node);
     if (node != options_.node && found == view.brokers.end()) continue;
     const Broker& address = node == options_.node ? options_.address : found->second;

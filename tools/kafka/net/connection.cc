@@ -130,7 +130,7 @@ void Connection::decrypt(Slice received) {
   input_.append(slice_of(plain));
   output_.add(to_send);
   if (goes_on) return;
-  if (has_request_) {
+  if (has_request_ || !plain.empty()) {
     input_ended_ = true;
   } else {
     refuse("its TLS handshake failed");
