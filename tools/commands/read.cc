@@ -24,6 +24,7 @@
 #include "tools/client/status_board.h"
 #include "tools/client/time_search.h"
 #include "tools/commands/commands.h"
+#include "tools/commands/topic_records.h"
 #include "tools/consumers/consumers.h"
 #include "tools/consumers/named_read.h"
 
@@ -43,7 +44,9 @@ using client::Cursor;
 class Read : public Command, private client::Events {
  public:
   const char* name() const override { return "read"; }
-  const char* summary() const override { return "Prints the committed entries of a group."; }
+  const char* summary() const override {
+    return "Prints the committed entries of a group, or the records of a Kafka topic.";
+  }
 
   void declare(OptionSet& options) override {
     cluster_.declare(options);
@@ -76,6 +79,7 @@ class Read : public Command, private client::Events {
         "committed: the entries that --node knows to be committed; without --node, those that any "
         "node knows. linearizable: all entries that were acknowledged before the read, also with "
         "--node; needs a majority of the nodes");
+    topic_.declare(options);
     cluster_.declare_timeout(options);
   }
 
@@ -83,6 +87,20 @@ class Read : public Command, private client::Events {
     if (!consumer_.empty()) return run_as_consumer(options);
     if (options.given_here("offsets-group")) throw UsageError("--offsets-group needs --consumer");
     if (!options.given("from")) from_ = 0;
+    const std::vector<PartitionRead> partitions = topic_.partitions(options, cluster_, follow_);
+    if (partitions.empty()) return read_group(options);
+    for (const PartitionRead& partition : partitions) {
+      partition_ = &partition;
+      group_ = partition.group.value();
+      from_ = partition.from.value();
+      waiting_since_ns_ = 0;
+      read_group(options);
+      if (printed_ >= count_) break;
+    }
+    return kExitOk;
+  }
+
+  int read_group(const OptionSet& options) {
     if (!since_.empty()) {
       if (options.given("from")) throw UsageError("give --from or --since, not both");
       const std::uint64_t since_ns = moment_of("--since", since_);
@@ -362,6 +380,12 @@ class Read : public Command, private client::Events {
   }
 
   void print(const client::Entry& entry) {
+    if (partition_ != nullptr) {
+      if (problem_.empty())
+        printed_ +=
+            partition_->print(entry, format_ == "json", count_ - printed_, *output_, problem_);
+      return;
+    }
     ++printed_;
     output_->write(format_ == "raw" ? as_text(entry.data) : entry_json(entry).dump());
     output_->write("\n");
@@ -379,6 +403,8 @@ class Read : public Command, private client::Events {
   std::string format_ = "raw";
   std::uint32_t node_ = 0;
   std::string level_ = "committed";
+  TopicReadOptions topic_;
+  const PartitionRead* partition_ = nullptr;  // with --topic
 
   std::optional<Cursor> cursor_;
   bool leaderless_ = false;  // end_ may be too low
