@@ -9,13 +9,14 @@ namespace {
 
 constexpr std::size_t kProducersCachedMax = 100'000;
 
-constexpr Refusal kOutOfOrder{ErrorCode::kOutOfOrderSequenceNumber,
-                              "this is not the producer's next sequence"};
-constexpr Refusal kOldEpoch{ErrorCode::kInvalidProducerEpoch, "the producer has a newer epoch"};
-constexpr Refusal kForgotten{ErrorCode::kUnknownProducerId,
-                             "the partition does not know the producer in this epoch"};
+constexpr BatchRefusal kOutOfOrder{ErrorCode::kOutOfOrderSequenceNumber,
+                                   "this is not the producer's next sequence"};
+constexpr BatchRefusal kOldEpoch{ErrorCode::kInvalidProducerEpoch,
+                                 "the producer has a newer epoch"};
+constexpr BatchRefusal kForgotten{ErrorCode::kUnknownProducerId,
+                                  "the partition does not know the producer in this epoch"};
 
-Refusal refusal_of(Errc code) {
+BatchRefusal refusal_of(Errc code) {
   switch (code) {
     case Errc::kOk:
       return {};
@@ -144,7 +145,7 @@ void Appender::begin_epoch(const Key& key, ProducerEpoch epoch) {
                     });
 }
 
-void Appender::release(const Key& key, const Refusal& refusal) {
+void Appender::release(const Key& key, const BatchRefusal& refusal) {
   Producer& producer = producers_.at(key);
   producer.waits = false;
   for (Held& held : std::exchange(producer.held, {})) {

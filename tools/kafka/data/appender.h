@@ -31,7 +31,7 @@ namespace sluice::kafka {
 class Appender {
  public:
   /// `base_offset` is -1 with an error, and for a retry whose offset the group has forgotten.
-  using Done = std::move_only_function<void(const Refusal& refusal, std::int64_t base_offset)>;
+  using Done = std::move_only_function<void(const BatchRefusal& refusal, std::int64_t base_offset)>;
 
   explicit Appender(Logs& logs) : logs_(logs) {}
 
@@ -60,7 +60,7 @@ class Appender {
   void hold(Producer& producer, const RecordBatch& batch, Done done);
   void ask_position(const Key& key, Term term);
   void begin_epoch(const Key& key, ProducerEpoch epoch);
-  void release(const Key& key, const Refusal& refusal);
+  void release(const Key& key, const BatchRefusal& refusal);
   void append_in_epoch(const Key& key, const RecordBatch& batch, Sequence sequence, Done done);
 
   Logs& logs_;

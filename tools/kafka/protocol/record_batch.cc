@@ -37,11 +37,11 @@ std::uint32_t checksum_of(Slice batch) {
   return ~::crc32_iscsi(data, static_cast<int>(covered.size()), ~0u);
 }
 
-std::unexpected<Refusal> refused(ErrorCode code, std::string_view why) {
-  return std::unexpected(Refusal{code, why});
+std::unexpected<BatchRefusal> refused(ErrorCode code, std::string_view why) {
+  return std::unexpected(BatchRefusal{code, why});
 }
 
-std::expected<RecordBatch, Refusal> read_batch_header(Slice bytes) {
+std::expected<RecordBatch, BatchRefusal> read_batch_header(Slice bytes) {
   if (bytes.size() > kVersionAt && bytes[kVersionAt] < std::byte{2}) {
     return refused(ErrorCode::kUnsupportedForMessageFormat,
                    "records need the format of Kafka 0.11 or later");
@@ -77,15 +77,15 @@ void append_varint(std::string& bytes, std::int64_t value) {
 
 }  // namespace
 
-std::expected<RecordBatch, Refusal> check_batch(Slice bytes) {
-  const std::expected<RecordBatch, Refusal> batch = read_batch_header(bytes);
+std::expected<RecordBatch, BatchRefusal> check_batch(Slice bytes) {
+  const std::expected<RecordBatch, BatchRefusal> batch = read_batch_header(bytes);
   if (batch && checksum_of(bytes) != load<std::uint32_t>(bytes, kCrcAt))
     return refused(ErrorCode::kCorruptMessage, "the checksum of the batch is wrong");
   return batch;
 }
 
 std::optional<RecordBatch> stored_batch(Slice bytes, std::uint32_t records) {
-  const std::expected<RecordBatch, Refusal> batch = read_batch_header(bytes);
+  const std::expected<RecordBatch, BatchRefusal> batch = read_batch_header(bytes);
   return batch && batch->records == records ? std::optional(*batch) : std::nullopt;
 }
 

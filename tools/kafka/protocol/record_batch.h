@@ -40,13 +40,13 @@ struct RecordBatch {
   [[nodiscard]] bool has_one_time() const { return (attributes & 8) != 0; }
 };
 
-struct Refusal {
+struct BatchRefusal {
   ErrorCode code = ErrorCode::kNone;
   std::string_view why{};  // a literal
 };
 
 /// Checks a producer's batch: its header and its checksum. It does not look at the records.
-[[nodiscard]] std::expected<RecordBatch, Refusal> check_batch(Slice bytes);
+[[nodiscard]] std::expected<RecordBatch, BatchRefusal> check_batch(Slice bytes);
 
 /// Returns the batch that an atomic batch of the log holds. Nothing: a native client appended it,
 /// in an encoding of its own.
