@@ -88,7 +88,7 @@ void Connection::receive() {
   const bool needs_memory =
       ciphertext_ ? input_.size_bytes() >= std::max(input_.capacity_bytes() / 2, kCiphertextBytes)
                   : input_.is_full();
-  if (needs_memory && !listener_.may_grow(id_)) return;
+  if (needs_memory && !listener_.may_grow(id_, input_.announced_bytes().value_or(0))) return;
   if (ciphertext_) return loop_.io().recv(receive_, socket_, {ciphertext_.get(), kCiphertextBytes});
   if (needs_memory || (input_.should_grow() && !listener_.memory()->is_tight())) input_.grow();
   loop_.io().recv(receive_, socket_, input_.room());

@@ -41,7 +41,7 @@ void Listener::stop() {
 bool Listener::settle() {
   if (accepts_ && !accept_.pending()) loop_.io().accept(accept_, socket_);
   if (!starved_.empty() && (overdrawn_ == 0 || !memory_->is_full())) {
-    touched_.insert(touched_.end(), starved_.begin(), starved_.end());
+    for (const auto& [request_bytes, id] : starved_) touch(id);
     starved_.clear();
   }
   advancing_.swap(touched_);
@@ -90,11 +90,11 @@ bool Listener::make_room() {
   return true;
 }
 
-bool Listener::may_grow(std::uint64_t id) {
+bool Listener::may_grow(std::uint64_t id, std::size_t request_bytes) {
   if (!memory_->is_full()) return true;
   if (overdrawn_ == 0) overdrawn_ = id;
   if (overdrawn_ == id) return true;
-  starved_.insert(id);
+  starved_.emplace(request_bytes, id);
   return false;
 }
 
@@ -116,12 +116,20 @@ void Listener::sweep() {
   if (memory_->is_full()) close_stalled();
 }
 
+/// It looks only at the largest holders, as far as they are in the way. A small one may stand still
+/// just because it waits for their memory.
 void Listener::close_stalled() {
-  for (const auto& [id, connection] : connections_) {
-    const std::size_t held_bytes = connection->held_bytes();
-    if (held_bytes < kStalledBytesMin || loop_.now_ns() - connection->progress_ns() < kStalledNs)
-      continue;
-    connection->close(
+  std::vector<Connection*> holders;
+  for (const auto& [id, connection] : connections_)
+    if (connection->held_bytes() >= kStalledBytesMin) holders.push_back(connection.get());
+  std::ranges::sort(holders, std::greater(), &Connection::held_bytes);
+  std::size_t left_bytes = memory_->used_bytes();
+  for (Connection* const holder : holders) {
+    if (left_bytes <= memory_->bytes_max() / 2) return;
+    const std::size_t held_bytes = holder->held_bytes();
+    left_bytes -= std::min(left_bytes, held_bytes);
+    if (loop_.now_ns() - holder->progress_ns() < kStalledNs) continue;
+    holder->close(
         fmt::format("it held {} bytes and made no progress for a second, while "
                     "--kafka-memory-bytes was used up",
                     held_bytes));

@@ -9,6 +9,7 @@
 #include <set>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "engine/notice.h"
@@ -49,7 +50,7 @@ class Listener {
   /// Asks for a larger input buffer. After false, the connection is touched when it may ask again.
   /// If the memory is full, one connection at a time may complete its request: otherwise all could
   /// wait for each other.
-  [[nodiscard]] bool may_grow(std::uint64_t id);
+  [[nodiscard]] bool may_grow(std::uint64_t id, std::size_t request_bytes);
   void end_overdraft(std::uint64_t id);
   /// Logs why a connection ends. Of a flood it logs ten lines in ten seconds.
   void note_refusal(std::string_view address, std::string_view why);
@@ -70,8 +71,8 @@ class Listener {
   std::map<std::uint64_t, std::unique_ptr<Connection>> connections_;  // by id: the oldest first
   std::uint64_t last_id_ = 0;
   std::vector<std::uint64_t> touched_, advancing_;
-  std::set<std::uint64_t> starved_;
-  std::uint64_t overdrawn_ = 0;  // 0: none
+  std::set<std::pair<std::size_t, std::uint64_t>> starved_;  // ids; the smallest request first
+  std::uint64_t overdrawn_ = 0;                              // 0: none
   bool accepts_ = true;
   Loop::Timer sweep_{};  // zeros: none is planned
 

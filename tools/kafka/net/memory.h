@@ -14,6 +14,7 @@ class Memory {
   explicit Memory(std::size_t bytes_max) : bytes_max_(bytes_max) {}
 
   [[nodiscard]] std::size_t used_bytes() const { return used_.load(std::memory_order_relaxed); }
+  [[nodiscard]] std::size_t bytes_max() const { return bytes_max_; }
   /// Half is used: answers to Fetch become smaller.
   [[nodiscard]] bool is_tight() const { return used_bytes() >= bytes_max_ / 2; }
   /// Large requests and all reads wait, and stalled connections are closed.
