@@ -80,11 +80,14 @@ void GroupService::route(Dispatcher& dispatcher, Function function) {
       caller.note_refusal({"kafka_consume", Request::kApi.name});
       return call.answer(refusal(request, ErrorCode::kGroupAuthorizationFailed));
     }
-    // A deposed coordinator must not answer with old offsets.
-    constexpr bool kLinearizable =
-        std::is_same_v<Request, OffsetFetchRequest> || kOnlyLooks<Request>;
+    // A deposed coordinator must neither answer with old offsets nor give out ids of members.
+    constexpr bool kLinearizable = std::is_same_v<Request, JoinGroupRequest> ||
+                                   std::is_same_v<Request, OffsetFetchRequest> ||
+                                   kOnlyLooks<Request>;
     visit(kLinearizable, [function, request = std::move(request), call](Coordinator* coordinator,
                                                                         ErrorCode error) mutable {
+      // The late join of a static member's last process would fence the next one.
+      if (std::is_same_v<Request, JoinGroupRequest> && call.abandoned()) return;
       if (coordinator != nullptr)
         return function(*coordinator, request, call, rights_of(call, kOnlyLooks<Request>));
       // Clients ask each broker for its groups.

@@ -47,6 +47,8 @@ class Coordinator {
   Coordinator(const Coordinator&) = delete;
   Coordinator& operator=(const Coordinator&) = delete;
 
+  /// Precondition of join() and fetch(): the state has every entry that was committed before the
+  /// request came. Otherwise a static member could get an id that is older than its last one.
   void join(JoinGroupRequest request, const Joiner& joiner, const MayRead& may_read,
             Answer<JoinGroupResponse> answer);
   void sync(SyncGroupRequest request, Answer<SyncGroupResponse> answer);
@@ -55,7 +57,6 @@ class Coordinator {
 
   void commit(const OffsetCommitRequest& request, const MayRead& may_read,
               Answer<OffsetCommitResponse> answer);
-  /// Precondition: the state has every entry that was committed before the request came.
   [[nodiscard]] OffsetFetchResponse fetch(const OffsetFetchRequest& request,
                                           const MayRead& may_read) const;
   void delete_offsets(const OffsetDeleteRequest& request, const MayRead& may_read,
