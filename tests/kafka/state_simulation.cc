@@ -1,0 +1,80 @@
+// Runs Kafka's state machine on the nodes of the simulator, with its kills, power failures and lost
+// disks. Every replica must have the same state and replies, whichever snapshots it has read.
+#include "tests/kafka/snapshot_bytes.h"
+#include "tests/sim/states/simulate.h"
+#include "tools/kafka/state/machine.h"
+
+namespace sluice::kafka {
+namespace {
+
+std::string random_command(Dice& dice) {
+  const auto number = [&](std::uint64_t count) {
+    return static_cast<std::uint32_t>(dice.below(count));
+  };
+  const std::string topic(1, "abc"[number(3)]), group(1, "gh"[number(2)]);
+  const std::string cluster(1, "xxxxxxxy"[number(8)]);
+  const GroupId log(number(12));
+  const GroupRange groups{log, 1 + number(2)};
+  const Term term(number(4));
+  const std::vector<OptionChange> options{{"retention.ms", std::to_string(number(3))}};
+  Generation generation{.number = static_cast<std::int32_t>(number(9))};
+  if (number(2) == 0) generation.members.push_back({"m", "i", "c", "h", 1, 2, {{"p", "d"}}, "a"});
+  const Command commands[] = {
+      command::Announce{NodeId(1 + number(3)), {"host", static_cast<std::uint16_t>(number(9))}},
+      command::Clamp{cluster, {{log, number(9)}}},
+      command::Adopt{cluster, 8 + number(8)},
+      command::CreateTopic{topic, {}, groups, options},
+      command::GrowTopic{topic, {}, 1 + number(2), groups},
+      command::ConfigureTopic{topic, {}, number(2) == 0, options},
+      command::DeleteTopic{number(4) == 0 ? topic : "none"},
+      command::DeleteRecords{{{log, number(9)}}},
+      command::ChoresDone{number(9), {{log, {}}}, {{log, number(9)}}, {log, groups.at(1)}},
+      command::NewProducer{},
+      command::StoreGeneration{term, group, generation},
+      command::Commit{term, group, {{log, number(99), "note"}}},
+      command::DeleteOffsets{term, group, {log}},
+      command::DeleteGroup{term, group}};
+  static_assert(std::size(commands) == std::variant_size_v<Command>);
+  std::string bytes = encode_command(commands[number(std::size(commands))]);
+  if (number(20) == 0) bytes.resize(number(bytes.size()));
+  return bytes;
+}
+
+/// The invariants of state.h.
+bool is_sound(const Machine& machine) {
+  const State& state = machine.state();
+  for (const auto& [name, topic] : state.view().topics) {
+    std::int32_t number = 0;
+    for (const auto& [log, start] : topic->partitions) {
+      const State::Place place = state.place_of(log);
+      if (place.topic != topic.get() || place.partition != number++) return false;
+      if (log.value() < 2 || state.chores().remove.contains(log)) return false;
+    }
+  }
+  for (const auto* logs : {&state.chores().retain, &state.chores().trim}) {
+    for (const GroupId log : *logs) {
+      if (!state.place_of(log)) return false;
+    }
+  }
+  for (const auto& [name, group] : state.groups()) {
+    if (group.offsets.empty() && group.generation.members.empty()) return false;
+    for (const auto& [log, offset] : group.offsets) {
+      if (!state.place_of(log)) return false;
+    }
+  }
+  return true;
+}
+
+}  // namespace
+}  // namespace sluice::kafka
+
+int main(int argc, char** argv) {
+  using namespace sluice::kafka;
+  return sluice::simulate<Machine>(
+      argc, argv,
+      {.command = random_command,
+       .describe = [](const Machine& machine) { return test::snapshot_of(machine.state()); },
+       .invariant = is_sound,
+       .make =
+           [](sluice::SimulatedStore&) { return std::make_unique<Machine>(sluice::GroupId(1)); }});
+}

@@ -1,0 +1,282 @@
+#include "tools/kafka/state/state.h"
+
+#include <gtest/gtest.h>
+
+#include "tests/kafka/snapshot_bytes.h"
+#include "tools/kafka/control/report.h"
+#include "tools/kafka/state/topic_options.h"
+
+namespace sluice::kafka {
+namespace {
+
+using enum ErrorCode;
+using Logs = std::set<GroupId>;
+constexpr std::uint64_t kHourNs = 3'600'000'000'000, k2026Ns = 491'000 * kHourNs;
+
+std::string hex_of(std::string_view bytes) {
+  std::string text;
+  for (const char part : bytes)
+    text += {"0123456789abcdef"[part >> 4 & 15], "0123456789abcdef"[part & 15]};
+  return text;
+}
+
+/// Cluster "a" has the topic "t" in the groups 2 to 4.
+class KafkaState : public testing::Test {
+ protected:
+  KafkaState() {
+    run(command::Adopt{"a", 2});
+    run(command::CreateTopic{"t", {7}, {GroupId(2), 3}});
+  }
+  Verdict apply_bytes(std::string_view bytes) {
+    return state.apply({.term = term, .data = std::as_bytes(std::span(bytes)), .time_ns = time_ns});
+  }
+  ErrorCode run(const Command& command) { return apply_bytes(encode_command(command)).error; }
+  std::int64_t new_producer() {
+    return apply_bytes(encode_command(command::NewProducer{})).producer_id;
+  }
+  std::int64_t offset(std::uint32_t log) const {
+    return state.find_group("g")->offsets.at(GroupId(log)).offset;
+  }
+  std::vector<Command> fill() {
+    const Generation generation{
+        3, "consumer", "p", "m", {{"m", "i", "c", "h", 1, 2, {{"p", "d"}}, "a"}}};
+    const std::vector<Command> commands{
+        command::Announce{NodeId(1), {"h", 9092, 1}},
+        command::Clamp{"a", {{GroupId(2), 1}}},
+        command::Adopt{"a", 9},
+        command::CreateTopic{"u", {8}, {GroupId(5), 1}, {{"a", "b"}}},
+        command::GrowTopic{"u", {8}, 1, {GroupId(6), 1}, {1, 2}},
+        command::ConfigureTopic{"t", {7}, true, {{"retention.ms", "5"}, {"a", std::nullopt}}},
+        command::DeleteTopic{"u", {8}},
+        command::DeleteRecords{{{GroupId(3), 4}}},
+        command::ChoresDone{1, {{GroupId(2), {1, 2}}}, {{GroupId(3), 1}}, {GroupId(5)}},
+        command::NewProducer{},
+        command::StoreGeneration{term, "g", generation},
+        command::Commit{term, "g", {{GroupId(2), 9, "x"}}},
+        command::DeleteOffsets{term, "g", {GroupId(3)}},
+        command::DeleteGroup{term, "h"}};
+    for (const Command& command : commands) run(command);
+    return commands;
+  }
+
+  State state{GroupId(1)};
+  Term term{5};
+  std::uint64_t time_ns = k2026Ns;
+};
+
+TEST_F(KafkaState, TheBytesOfFormat1NeverChange) {
+  const std::vector<Command> commands = fill();
+  ASSERT_EQ(commands.size(), std::variant_size_v<Command>);
+  std::string all;
+  for (const Command& command : commands) all += hex_of(encode_command(command)) + " ";
+  EXPECT_EQ(all,
+            "534c4b430100000000010268238401 "
+            "534c4b430101026102000000020000000000000001 "
+            "534c4b430102026100000009 "
+            "534c4b43010302750800000000000000000000000000000000000005000000010202610262 "
+            "534c4b43010402750800000000000000000000000000000000000001000000060000000100000000"
+            "000000010000000000000002 "
+            "534c4b43010502740700000000000000000000000000000001030d726574656e74696f6e2e6d7302"
+            "35026100 "
+            "534c4b430106027508000000000000000000000000000000 "
+            "534c4b43010702000000030000000000000004 "
+            "534c4b43010800000000000000010200000002000000000000000100000000000000020200000003"
+            "00000000000000010200000005 "
+            "534c4b430109 "
+            "534c4b43010a000000000000000502670000000309636f6e73756d65720270026d02026d02690263"
+            "0268000000010000000202027002640261 "
+            "534c4b43010b00000000000000050267020000000200000000000000090278 "
+            "534c4b43010c000000000000000502670200000003 "
+            "534c4b43010d000000000000000502680000000000000000 ");
+  EXPECT_EQ(hex_of(test::snapshot_of(state)),
+            "1800000000000000534c4b5301000261000001d95b33000000000000000000050f00000000000000534c"
+            "4b5301010000000102682384014d00000000000000534c4b530102027407000000000000000000000000"
+            "00000004000000020000000000000000000000030000000000000004000000040000000000000000020d"
+            "726574656e74696f6e2e6d7302350b00000000000000534c4b53010300000000020b0000000000000053"
+            "4c4b53010300000000030b00000000000000534c4b53010300000000040b00000000000000534c4b5301"
+            "0301000000030b00000000000000534c4b53010302000000063900000000000000534c4b530104000000"
+            "000000000002670000000309636f6e73756d65720270026d02026d026902630268000000010000000202"
+            "0270026402611f00000000000000534c4b53010500000000000000000267020000000200000000000000"
+            "0902781000000000000000534c4b53010602670000019b8d2b8c00");
+}
+
+TEST_F(KafkaState, ASnapshotBringsBackEverything) {
+  fill();
+  State other(GroupId(1));
+  test::restore(other, test::snapshot_of(state));
+  EXPECT_EQ(test::snapshot_of(other), test::snapshot_of(state));
+  EXPECT_EQ(other.place_of(GroupId(3)).start_offset(), 4);
+  EXPECT_EQ(other.find_group("g")->generation.members.at(0).instance_id, "i");
+  EXPECT_EQ(other.chores().remove, Logs{GroupId(6)});
+}
+
+TEST_F(KafkaState, ACutCommandChangesNothingAndAChangedOneIsSafe) {
+  const std::vector<Command> commands = fill();
+  const std::string before = test::snapshot_of(state);
+  for (const Command& command : commands) {
+    const std::string bytes = encode_command(command);
+    for (std::size_t size = 0; size < bytes.size(); ++size)
+      EXPECT_EQ(apply_bytes(bytes.substr(0, size)).error, kInvalidRequest);
+    EXPECT_EQ(apply_bytes(bytes + "x").error, kInvalidRequest);
+    ASSERT_EQ(test::snapshot_of(state), before);
+    for (std::size_t at = 5; at < bytes.size(); ++at) {
+      std::string changed = bytes;
+      changed[at] = static_cast<char>(changed[at] ^ 0x81);
+      apply_bytes(changed);
+      const std::string after = test::snapshot_of(state);
+      test::restore(state, after);
+      EXPECT_EQ(test::snapshot_of(state), after);
+      test::restore(state, before);
+    }
+  }
+}
+
+TEST_F(KafkaState, ANewerFormatStopsTheReplica) {
+  std::string command = encode_command(command::NewProducer{});
+  command[4] = kStateFormat + 1;
+  EXPECT_THROW(apply_bytes(command), std::runtime_error);
+  std::string snapshot = test::snapshot_of(state);
+  snapshot[8 + 4] = kStateFormat + 1;
+  EXPECT_THROW(test::restore(state, snapshot), std::runtime_error);
+  EXPECT_THROW(test::restore(state, ""), std::runtime_error);
+}
+
+TEST_F(KafkaState, TheGroupsOfARefusedTopicAreDeletedButNeverThoseOfOthers) {
+  EXPECT_EQ(run(command::CreateTopic{"t", {8}, {GroupId(5), 1}}), kTopicAlreadyExists);
+  EXPECT_EQ(run(command::GrowTopic{"t", {7}, 2, {GroupId(6), 1}}), kInvalidPartitions);
+  EXPECT_EQ(run(command::GrowTopic{"t", {8}, 3, {GroupId(7), 1}}), kUnknownTopicOrPartition);
+  for (const std::uint32_t taken : {0u, 1u, 4u, 5u})
+    EXPECT_EQ(run(command::CreateTopic{"u", {9}, {GroupId(taken), 1}}), kInvalidRequest);
+  EXPECT_EQ(state.chores().remove, (Logs{GroupId(5), GroupId(6), GroupId(7)}));
+}
+
+TEST_F(KafkaState, ATopicOfTheSameNameHasNoOldOffsets) {
+  run(command::Commit{term, "g", {{GroupId(2), 9}}});
+  EXPECT_EQ(run(command::DeleteTopic{"t", {7}}), kNone);
+  run(command::CreateTopic{"t", {8}, {GroupId(5), 1}});
+  run(command::Commit{term, "g", {{GroupId(2), 10}}});
+  EXPECT_EQ(state.find_group("g"), nullptr);
+  EXPECT_EQ(run(command::DeleteTopic{"t", {7}}), kUnknownTopicOrPartition);
+}
+
+TEST_F(KafkaState, ACommandOfAnotherTermHasNoEffect) {
+  run(command::Commit{term, "g", {{GroupId(2), 9}}});
+  EXPECT_EQ(run(command::Commit{term.prev(), "g", {{GroupId(2), 3}}}), kNotCoordinator);
+  EXPECT_EQ(run(command::DeleteGroup{term.prev(), "g"}), kNotCoordinator);
+  EXPECT_EQ(run(command::DeleteOffsets{term.prev(), "g", {GroupId(2)}}), kNotCoordinator);
+  EXPECT_EQ(run(command::StoreGeneration{term.prev(), "g", {.members = {{"m"}}}}), kNotCoordinator);
+  EXPECT_EQ(offset(2), 9);
+  EXPECT_EQ(run(command::Commit{term, "g", {{GroupId(2), 3}}}), kNone);  // a seek is legal
+  EXPECT_EQ(offset(2), 3);
+}
+
+TEST_F(KafkaState, ARetentionThatCameLateIsSetAgain) {
+  const GroupId log(2);
+  run(command::ConfigureTopic{"t", {7}, false, {{"retention.ms", "-1"}}});
+  const Retention wanted = retention_of(state.view().find("t")->options);
+  const std::int64_t round = state.chores().retain_round;
+  run(command::ChoresDone{0, {{log, Retention{}}}});  // it was set after the next one
+  run(command::ChoresDone{round, {{log, wanted}}});
+  EXPECT_TRUE(state.chores().retain.contains(log));
+  run(command::ChoresDone{state.chores().retain_round, {{log, wanted}}});
+  EXPECT_FALSE(state.chores().retain.contains(log));
+}
+
+TEST_F(KafkaState, ARestoreMovesOffsetsAndStartsBackOnce) {
+  run(command::Announce{NodeId(1), {"old", 1}});
+  run(command::StoreGeneration{term, "g", {.members = {{"m"}}}});
+  run(command::Commit{term, "g", {{GroupId(2), 90}, {GroupId(3), 5}, {GroupId(4), 1}}});
+  run(command::DeleteRecords{{{GroupId(2), 70}}});
+  run(command::CreateTopic{"t", {8}, {GroupId(5), 1}});
+
+  run(command::Clamp{"b", {{GroupId(2), 50}, {GroupId(3), 50}}});
+  run(command::Adopt{"b", 4});
+  EXPECT_EQ(offset(2), 50);
+  EXPECT_EQ(offset(3), 5);
+  EXPECT_EQ(state.place_of(GroupId(2)).start_offset(), 50);
+  EXPECT_EQ(state.view().find("t")->partitions.size(), 2u);
+  EXPECT_TRUE(state.chores().remove.empty());  // group 5 will be somebody else's
+  EXPECT_TRUE(state.view().brokers.empty());
+  EXPECT_TRUE(state.find_group("g")->generation.members.empty());
+
+  run(command::Commit{term, "g", {{GroupId(2), 60}}});
+  run(command::Clamp{"b", {{GroupId(2), 50}}});  // of a slower node
+  EXPECT_EQ(offset(2), 60);
+}
+
+TEST_F(KafkaState, ProducerIdsDoNotRepeatAfterARestore) {
+  const std::string backup = test::snapshot_of(state);
+  std::set<std::int64_t> ids;
+  const auto take_ids = [&] {
+    for (int i = 0; i < 50; ++i) EXPECT_TRUE(ids.insert(new_producer()).second);
+  };
+  take_ids();
+  for (const char* cluster : {"b", "c"}) {
+    test::restore(state, backup);
+    time_ns += kHourNs;
+    run(command::Adopt{cluster, 5});
+    take_ids();
+  }
+  EXPECT_LT(*ids.rbegin(), static_cast<std::int64_t>(kProducerIdMax));
+}
+
+TEST_F(KafkaState, ProducerIdsDoNotRepeatIfTheRestoredClusterHasAnEarlierClock) {
+  new_producer();
+  const std::string backup = test::snapshot_of(state);
+  time_ns += 24 * kHourNs;
+  const std::int64_t last = new_producer();
+  test::restore(state, backup);
+  time_ns = 0;
+  run(command::Adopt{"b", 5});
+  EXPECT_GT(new_producer(), last);
+}
+
+TEST_F(KafkaState, TheReportCountsOnlyWhatAConsumerCanGet) {
+  run(command::Commit{term, "g\"\n", {{GroupId(2), 3}, {GroupId(3), 1}, {GroupId(4), 99}}});
+  run(command::DeleteRecords{{{GroupId(2), 6}}});
+  const Report report = make_report(
+      state, {{GroupId(2), {0, 10, true}}, {GroupId(3), {8, 10, true}}, {GroupId(4), {0, 10}}});
+  const std::string metrics = metrics_text(report);
+  EXPECT_TRUE(metrics.contains("sluice_kafka_consumer_lag{group=\"g%22%0A\",topic=\"t\"} 6\n"));
+  EXPECT_EQ(status_json(report),
+            R"({"ready":true,"topics":[{"name":"t","partitions":3,"leaderless":1,"retained":16,)"
+            R"("end":30}],"lags":[{"group":"g%22%0A","topic":"t","members":0,"lag":6}]})");
+}
+
+TEST(KafkaTopicOptions, ThoseOfKafkaStreamsAreAccepted) {
+  for (const auto& [name, value] : TopicOptions{{"cleanup.policy", "compact, delete"},
+                                                {"retention.ms", "-1"},
+                                                {"segment.bytes", "52428800"},
+                                                {"message.timestamp.type", "CreateTime"},
+                                                {"min.compaction.lag.ms", "86400000"},
+                                                {"min.insync.replicas", "2"}})
+    EXPECT_EQ(option_problem(name, value, 3), "");
+  for (const OptionRule& rule : option_rules())
+    EXPECT_TRUE(rule.fallback.empty() || option_problem(rule.name, rule.fallback, 3).empty());
+}
+
+TEST(KafkaTopicOptions, OthersAreRefusedByName) {
+  for (const auto& [name, value] : TopicOptions{{"cleanup.policy", "compact,shred"},
+                                                {"retention.ms", "-2"},
+                                                {"retention.bytes", "1k"},
+                                                {"segment.bytes", "2147483648"},
+                                                {"message.timestamp.type", "LogAppendTime"},
+                                                {"max.compaction.lag.ms", "1000"},
+                                                {"min.cleanable.dirty.ratio", "nan"},
+                                                {"min.insync.replicas", "3"},
+                                                {"colour", "red"}})
+    EXPECT_TRUE(option_problem(name, value, 3).contains(name)) << name;
+}
+
+TEST(KafkaTopicOptions, CompactKeepsEverythingAndZeroIsNotUnlimited) {
+  EXPECT_EQ(retention_of({}), Retention{});
+  EXPECT_EQ(retention_of({{"cleanup.policy", "compact"}, {"retention.ms", "5"}}),
+            (Retention{Retention::kAll, Retention::kAll}));
+  EXPECT_EQ(retention_of({{"cleanup.policy", "compact,delete"}, {"retention.ms", "5"}}),
+            (Retention{Retention::kAsConfigured, 5'000'000}));
+  EXPECT_EQ(retention_of({{"retention.bytes", "0"}, {"retention.ms", "9223372036854775807"}}),
+            (Retention{1, Retention::kAll}));
+}
+
+}  // namespace
+}  // namespace sluice::kafka
