@@ -45,7 +45,7 @@ target_compile_options(sluice_forms_0_1 INTERFACE
 # One archive, so that the inner libraries have no names outside.
 set(objects)
 foreach(library wire segments raft catalogue io codec tls storage access group net replication serving upkeep shard
-                client local state replica config engine join)
+                client local listener state replica config engine join)
   list(APPEND objects $<TARGET_OBJECTS:sluice_${library}>)
 endforeach()
 list(APPEND objects $<TARGET_OBJECTS:sluice_session> $<TARGET_OBJECTS:sluice_c>)

@@ -59,6 +59,7 @@ compatibility_tests(test_command_lines)
 compatibility_tests(test_releases WITH_RELEASE)
 compatibility_tests(test_compression WITH_RELEASE)
 compatibility_tests(test_copies WITH_RELEASE)
+compatibility_tests(test_batch_limit WITH_RELEASE)
 
 # An interpreter cannot load a library with a sanitizer, and other programs would need it too.
 if(NOT SLUICE_SANITIZE)

@@ -141,9 +141,10 @@ TEST_F(LocalReadTest, ViewsFollowCreationRetentionAndDeletion) {
 TEST_F(LocalReadTest, TheDescriptorWakesALoopForTheAppendOfAnotherClient) {
   LocalClient& client = *watcher_->client;
   pollfd ready{client.descriptor(), POLLIN, 0};
-  client.poll();
-  client.arm();
-  EXPECT_EQ(::poll(&ready, 1, 0), 0);
+  EXPECT_TRUE(watcher_->until([&] {  // until the start has no more news
+    client.arm();
+    return ::poll(&ready, 1, 0) == 0;
+  }));
   const Index index = Watcher(*nodes_.node(0)).append("x", 1, GroupId(1)).index;
   while (view(1).data_index != index) {
     ASSERT_EQ(::poll(&ready, 1, kPatienceMs), 1);

@@ -46,12 +46,16 @@ class Watcher : public Heard {
     settle(*client);
     return std::move(reads.back());
   }
-  /// Appends an atomic batch without a producer.
+  /// Appends an atomic batch without a producer. If the node has lost the leadership, it tries
+  /// again.
   client::AppendOutcome append(std::string_view payload, std::uint32_t records = 1,
                                GroupId group = {}) {
-    const Errc code = client->append_atomic(++tag, {.group = group}, bytes_of(payload), records);
-    if (code != Errc::kOk) return {.status = client::Status::kRefused, .code = code};
-    settle(*client);
+    EXPECT_TRUE(until([&] {
+      EXPECT_EQ(client->append_atomic(++tag, {.group = group}, bytes_of(payload), records),
+                Errc::kOk);
+      settle(*client);
+      return status(tag) == client::Status::kOk || code(tag) == Errc::kTooLarge;
+    }));
     return outcomes.at(tag);
   }
 

@@ -115,10 +115,12 @@ class Leader : public Command, private client::Events {
       case Errc::kOverloaded:
         return to_ != 0 ? fmt::format(
                               "{} does not follow closely: it is down, stopping or behind, or its "
-                              "certificate has expired (see sluice status)",
+                              "certificate has expired (see sluice status). A Kafka partition also "
+                              "needs a node with --kafka",
                               node)
                         : "no other node follows closely: all are down, stopping or behind, or "
-                          "their certificates have expired (see sluice status)";
+                          "their certificates have expired (see sluice status). A Kafka partition "
+                          "also needs a node with --kafka";
       case Errc::kTimeout:
         return fmt::format("{} did not take over in time: try again", node);
       default:
