@@ -37,7 +37,8 @@ class FilesTest(unittest.TestCase):
         run("lintian", "--fail-on", "error,warning", self.debs["sluice-server"])
 
     def test_each_file_is_in_its_package(self) -> None:
-        wanted = {"sluice-tools": ["bin/sluice", "man1/sluice-doctor.1.gz", "zsh/vendor-completions/_sluice"],
+        wanted = {"sluice-tools": ["bin/sluice", "man1/sluice-doctor.1.gz", "man1/sluice-topic.1.gz", "kafka/README.md",
+                                   "zsh/vendor-completions/_sluice"],
                   "sluice-server": ["system/sluice.service", "sysusers.d/sluice.conf"],
                   "libsluice-dev": ["libsluice.a", "sluice/engine.h", "sluice.pc"]}
         installs = Path(os.environ["SLUICE_BUILD"], "CPackConfig.cmake").read_text()
@@ -51,6 +52,15 @@ class FilesTest(unittest.TestCase):
             for file in files:
                 has_it = [name for name in self.debs if any(path.match(file) for path in (self.folder / name).rglob("*"))]
                 self.assertEqual(has_it, [package], file)
+
+    def test_the_kafka_listener_has_its_manual_and_its_libraries(self) -> None:
+        self.assertIn("kafka-advertise",
+                      run("zcat", self.folder / "sluice-tools/usr/share/man/man1/sluice-serve.1.gz").replace("\\-", "-"))
+        depends = run("dpkg-deb", "--field", self.debs["sluice-tools"], "Depends")
+        archive = run("tar", "-tzf", *self.folder.glob("*.tar.gz"))
+        for library in "libisal", "libsnappy":
+            self.assertIn(library, depends)
+            self.assertIn(f"lib/sluice/{library}.so", archive)
 
     def test_the_pages_of_the_operator_are_there_and_their_links_work(self) -> None:
         unpacked = self.folder / "unpacked"
