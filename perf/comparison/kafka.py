@@ -3,6 +3,7 @@
 import json
 import os
 import tempfile
+import time
 from typing import Any
 
 from . import own, process
@@ -10,6 +11,19 @@ from .rows import KAFKA_BATCH_RECORDS, Load
 
 RETAIN_BYTES = 64 << 20  # of all partitions, as for `sluice bench` in pairs.py
 FILL_SECONDS = 3  # until the nodes recycle their segments
+
+
+def wait_for_topics(binary: str, cluster: str) -> None:
+    """The listeners of a new cluster first create the group for their state."""
+    until = time.monotonic() + 30
+    while True:
+        try:
+            process.run([binary, "topic", "list", f"--cluster={cluster}"], 60)
+            return
+        except process.Failed:
+            if time.monotonic() > until:
+                raise
+        time.sleep(0.1)
 
 
 def run(binary: str, driver: str, place: str, load: Load, seconds: float, warmup: float) -> dict[str, Any]:
@@ -27,6 +41,7 @@ def run(binary: str, driver: str, place: str, load: Load, seconds: float, warmup
         try:
             for child, port in zip(children, ports[3:]):
                 process.wait_for_port(port, child)
+            wait_for_topics(binary, ",".join(nodes))
             process.run([binary, "topic", "create", "perf", f"--partitions={load.groups}",
                          f"--set=retention.bytes={RETAIN_BYTES // load.groups}", f"--cluster={','.join(nodes)}",
                          "--timeout-ms=30000"], 60)

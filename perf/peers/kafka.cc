@@ -2,6 +2,8 @@
 // partition is a group of the load. With --consume, a record counts when a consumer has it.
 #include <fmt/format.h>
 #include <librdkafka/rdkafka.h>
+#include <poll.h>
+#include <sys/eventfd.h>
 
 #include <array>
 #include <cstring>
@@ -94,13 +96,17 @@ class Driver {
     producers_.push_back(
         make_client(RD_KAFKA_PRODUCER, options_,
                     {{"enable.idempotence", "true"},
-                     {"linger.ms", "1"},
+                     {"linger.ms", "50"},  // a batch leaves when it is full
                      {"batch.num.messages", std::to_string(options_.batch_records)},
                      {"delivery.report.only.error", options_.consume ? "true" : "false"},
                      {"queue.buffering.max.messages", "10000000"}}));
-    rd_kafka_queue_t* const events = rd_kafka_queue_get_main(producers_.back().handle);
-    if (events_ == nullptr) events_ = rd_kafka_queue_new(producers_.back().handle);
-    rd_kafka_queue_forward(events, events_);
+    watch(rd_kafka_queue_get_main(producers_.back().handle));
+  }
+
+  void watch(rd_kafka_queue_t* queue) {
+    const std::uint64_t one = 1;
+    rd_kafka_queue_io_event_enable(queue, wake_, &one, sizeof one);
+    queues_.push_back(queue);
   }
 
   void add_consumer() {
@@ -109,7 +115,7 @@ class Driver {
         RD_KAFKA_CONSUMER, options_,
         {{"queued.min.messages", "10000000"}, {"queued.max.messages.kbytes", "2097151"}});
     rd_kafka_queue_t* const records = rd_kafka_queue_new(consumer.handle);
-    rd_kafka_queue_forward(records, events_);
+    watch(records);
     for (std::int32_t partition = 0; partition < std::int64_t{options_.load.groups}; ++partition) {
       if (rd_kafka_consume_start_queue(consumer.topic, partition, 0, records) != 0)
         check(rd_kafka_last_error(), "consume");
@@ -136,29 +142,36 @@ class Driver {
     }
   }
 
-  /// Takes the events that are there, up to a batch of records.
+  /// Takes up to a batch of records from each queue. If there are none, it sleeps.
   template <class Complete>
   void poll(int wait_ms, Complete complete) {
-    for (std::uint32_t count = 0; count < options_.batch_records; wait_ms = 0) {
-      rd_kafka_event_t* const event = rd_kafka_queue_poll(events_, wait_ms);
-      if (event == nullptr) return;
-      if (count == 0) polled_ns_ = monotonic_ns();
-      for (; const rd_kafka_message_t* const message = rd_kafka_event_message_next(event);
-           ++count) {
-        check(message->err, "a record");
-        std::uint32_t slot = 0;
-        std::memcpy(&slot, message->payload, sizeof slot);
-        complete(slot);
+    polled_ns_ = monotonic_ns();
+    std::uint32_t count = 0;
+    for (rd_kafka_queue_t* const queue : queues_) {
+      for (const std::uint32_t end = count + options_.batch_records; count < end;) {
+        rd_kafka_event_t* const event = rd_kafka_queue_poll(queue, 0);
+        if (event == nullptr) break;
+        while (const rd_kafka_message_t* const message = rd_kafka_event_message_next(event)) {
+          check(message->err, "a record");
+          std::uint32_t slot = 0;
+          std::memcpy(&slot, message->payload, sizeof slot);
+          complete(slot);
+          ++count;
+        }
+        rd_kafka_event_destroy(event);
       }
-      rd_kafka_event_destroy(event);
     }
+    pollfd wait{wake_, POLLIN, 0};
+    if (eventfd_t rings = 0; count == 0 && ::poll(&wait, 1, wait_ms) > 0)
+      ::eventfd_read(wake_, &rings);
   }
 
   const Options options_;
   Load load_;
   std::string values_;  // one for each slot, which begins with its number
   std::vector<Client> producers_;
-  rd_kafka_queue_t* events_ = nullptr;
+  std::vector<rd_kafka_queue_t*> queues_;
+  int wake_ = ::eventfd(0, EFD_NONBLOCK);
   std::uint64_t sent_ = 0;
   std::uint64_t polled_ns_ = 0;
 };
