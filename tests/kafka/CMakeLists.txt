@@ -2,7 +2,7 @@ if(NOT TARGET sluice_kafka)
   return()
 endif()
 
-sluice_test(kafka_wire_test LIBS sluice_kafka SOURCES codec_test.cc record_batch_test.cc buffers_test.cc)
+sluice_test(kafka_wire_test LIBS sluice_kafka SOURCES codec_test.cc record_batch_test.cc buffers_test.cc ../fuzz/kafka_decoders.cc)
 
 # One ctest test for each test method of the Python files here. They use the harness of ../process, and Debian's
 # Python, which has kafka-python.

@@ -2,6 +2,7 @@
 
 #include <gtest/gtest.h>
 
+#include "tests/fuzz/kafka_decoders.h"
 #include "tests/fuzz/kafka_samples.h"
 #include "tools/kafka/protocol/request_header.h"
 
@@ -92,6 +93,21 @@ void check_all_versions() {
 TEST(KafkaCodec, EachMessageMakesARoundTripAndIsRefusedIfItIsCut){
 #define CHECK_API(name) check_all_versions<name##Request>(), check_all_versions<name##Response>();
     SLUICE_KAFKA_APIS(CHECK_API)}
+
+TEST(KafkaCodec, TheChecksOfTheFuzzersHoldForEachChangedByteOfTheirSeeds) {
+  for (const auto& [check, seeds] : {std::pair(&fuzz::kafka_request, fuzz::kafka_request_seeds()),
+                                     std::pair(&fuzz::kafka_batch, fuzz::kafka_batch_seeds())}) {
+    ASSERT_FALSE(seeds.empty());
+    for (test::Bytes seed : seeds) {
+      for (std::byte& byte : seed) {
+        for (const int bits : {0x01, 0x80, 0x7E, 0xFF}) {  // the last one restores the byte
+          byte ^= std::byte(bits);
+          check(seed);
+        }
+      }
+    }
+  }
+}
 
 TEST(KafkaCodec, TheHeaderHasAFixedLengthForTheClientInEachVersion) {
   const std::string bytes = "\0\3\0\x09\0\0\1\0\0\2id\1\0\1xbody"s;
