@@ -15,7 +15,9 @@ constexpr std::size_t kRequestBytes = 128;  // what each request counts, beside 
 
 Errc Requests::admit(std::size_t size_bytes) {
   if (closed_ || port_.end != Errc::kOk) return Errc::kShuttingDown;
-  if (BatchBuilder::size_for(size_bytes) > batch_bytes_max_) return Errc::kTooLarge;
+  // A command that cannot be sent would hold up all later ones.
+  const std::size_t batch_bytes = BatchBuilder::size_for(size_bytes);
+  if (batch_bytes > batch_bytes_max_ || batch_bytes > port_.batch_bytes_max) return Errc::kTooLarge;
   const std::uint64_t before = inflight_bytes_;
   if (before > 0 && before + size_bytes + kRequestBytes > inflight_max_) return Errc::kOverloaded;
   inflight_bytes_ += size_bytes + kRequestBytes;

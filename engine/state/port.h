@@ -35,6 +35,7 @@ struct Port {
   std::atomic<bool> closed{false};   // the owner is gone
   std::atomic<bool> starved{false};  // the shard waits for credit
   std::atomic<std::uint64_t> returned_bytes{0};
+  std::atomic<std::uint32_t> batch_bytes_max{~std::uint32_t{0}};  // of the cluster, for a replica
 
   std::mutex mutex;  // for all that follows
   std::vector<Lease> deliveries;

@@ -39,6 +39,8 @@ ReplicaDriver::ReplicaDriver(Context& context, Deliveries& deliveries, ToLeader&
 }
 
 void ReplicaDriver::turn(bool called) {
+  const std::uint32_t batch_bytes_max = context_.groups.batch_limit().bytes();
+  if (replica_.batch_bytes_max != batch_bytes_max) replica_.batch_bytes_max = batch_bytes_max;
   if (called) take_reports();
   if (ended_) return;
   if (group_.deleted) return end(Errc::kUnknownGroup);

@@ -4,12 +4,22 @@
 #include <atomic>
 #include <string>
 
+#include "engine/replica/replica.h"
 #include "tests/listener/watcher.h"
 
 namespace sluice {
 namespace {
 
 constexpr std::uint32_t kSmall = 64u << 10, kLarge = 2u << 20, kBesideBytes = 100;
+
+struct Idle : StateMachine {
+  struct Nothing : Snapshot {
+    void write(SnapshotWriter&) override {}
+  };
+  void apply(std::span<const Entry>, Replies&) override {}
+  std::unique_ptr<Snapshot> freeze() override { return std::make_unique<Nothing>(); }
+  void restore(SnapshotReader&) override {}
+};
 
 class BatchLimitTest : public testing::Test {
  protected:
@@ -76,6 +86,24 @@ TEST_F(BatchLimitTest, TheLimitRisesWithTheLastNodeAlsoIfThatIsDown) {
   ASSERT_EQ(large.code, Errc::kOk);
   EXPECT_TRUE(catches_up(2, large.index));
   EXPECT_FALSE(refused_);
+}
+
+TEST_F(BatchLimitTest, ACommandAboveTheLimitIsRefusedAndHoldsUpNoOther) {
+  (void)leader_of(nodes_);
+  const auto propose_at = [&](auto& replica, std::size_t size_bytes) {
+    return replica->propose(std::string(size_bytes, 'x')).get();
+  };
+  {
+    // The first command waits until the cluster's features are active.
+    const auto before = std::move(nodes_.node(0)->replicate<Idle>(GroupId(0)).value());
+    ASSERT_TRUE(Watcher(*nodes_.node(0)).until([&] { return propose_at(before, 1).has_value(); }));
+  }
+  restart(0, kLarge);
+  const auto leader = lead(0, kSmall);
+  const auto replica = std::move(nodes_.node(0)->replicate<Idle>(GroupId(0)).value());
+  ASSERT_TRUE(leader->until([&] { return propose_at(replica, 1).has_value(); }));
+  EXPECT_EQ(propose_at(replica, kSmall).error(), Errc::kTooLarge);
+  EXPECT_TRUE(propose_at(replica, 1).has_value());
 }
 
 TEST_F(BatchLimitTest, ANodeThatCannotTakeTheLogIsRefusedAndLowersNothing) {
