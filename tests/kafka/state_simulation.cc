@@ -33,7 +33,8 @@ std::string random_command(Dice& dice) {
       command::StoreGeneration{term, group, generation},
       command::Commit{term, group, {{log, number(99), "note"}}},
       command::DeleteOffsets{term, group, {log}},
-      command::DeleteGroup{term, group}};
+      command::DeleteGroup{term, group},
+      command::DiscardGroups{groups}};
   static_assert(std::size(commands) == std::variant_size_v<Command>);
   std::string bytes = encode_command(commands[number(std::size(commands))]);
   if (number(20) == 0) bytes.resize(number(bytes.size()));

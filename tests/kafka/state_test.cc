@@ -54,7 +54,8 @@ class KafkaState : public testing::Test {
         command::StoreGeneration{term, "g", generation},
         command::Commit{term, "g", {{GroupId(2), 9, "x"}}},
         command::DeleteOffsets{term, "g", {GroupId(3)}},
-        command::DeleteGroup{term, "h"}};
+        command::DeleteGroup{term, "h"},
+        command::DiscardGroups{{GroupId(6), 1}}};
     for (const Command& command : commands) run(command);
     return commands;
   }
@@ -87,7 +88,8 @@ TEST_F(KafkaState, TheBytesOfFormat1NeverChange) {
             "0268000000010000000202027002640261 "
             "534c4b43010b00000000000000050267020000000200000000000000090278 "
             "534c4b43010c000000000000000502670200000003 "
-            "534c4b43010d000000000000000502680000000000000000 ");
+            "534c4b43010d000000000000000502680000000000000000 "
+            "534c4b43010e0000000600000001 ");
   EXPECT_EQ(hex_of(test::snapshot_of(state)),
             "1800000000000000534c4b5301000261000001d95b33000000000000000000050f00000000000000534c"
             "4b5301010000000102682384014d00000000000000534c4b530102027407000000000000000000000000"
@@ -147,7 +149,9 @@ TEST_F(KafkaState, TheGroupsOfARefusedTopicAreDeletedButNeverThoseOfOthers) {
   EXPECT_EQ(run(command::GrowTopic{"t", {8}, 3, {GroupId(7), 1}}), kUnknownTopicOrPartition);
   for (const std::uint32_t taken : {0u, 1u, 4u, 5u})
     EXPECT_EQ(run(command::CreateTopic{"u", {9}, {GroupId(taken), 1}}), kInvalidRequest);
-  EXPECT_EQ(state.chores().remove, (Logs{GroupId(5), GroupId(6), GroupId(7)}));
+  EXPECT_EQ(run(command::DiscardGroups{{GroupId(4), 1}}), kInvalidRequest);
+  EXPECT_EQ(run(command::DiscardGroups{{GroupId(8), 1}}), kNone);
+  EXPECT_EQ(state.chores().remove, (Logs{GroupId(5), GroupId(6), GroupId(7), GroupId(8)}));
 }
 
 TEST_F(KafkaState, ATopicOfTheSameNameHasNoOldOffsets) {
@@ -168,6 +172,31 @@ TEST_F(KafkaState, ACommandOfAnotherTermHasNoEffect) {
   EXPECT_EQ(offset(2), 9);
   EXPECT_EQ(run(command::Commit{term, "g", {{GroupId(2), 3}}}), kNone);  // a seek is legal
   EXPECT_EQ(offset(2), 3);
+}
+
+TEST_F(KafkaState, AtTheLimitOfBytesGroupsGoOnButDoNotGrowAndOldOnesExpire) {
+  const Generation large{.members = {{.id = "m", .assignment = std::string(1 << 20, 'a')}}};
+  run(command::Commit{term, "g", {{GroupId(2), 1, "x"}}});
+  time_ns += 7 * 24 * kHourNs;
+  run(command::Commit{term, "recent", {{GroupId(2), 1}}});
+  int count = 0;
+  while (count < 300 && run(command::StoreGeneration{term, std::to_string(count), large}) == kNone)
+    ++count;
+  EXPECT_EQ(count, 256);
+  EXPECT_TRUE(state.is_crowded());
+  EXPECT_EQ(run(command::Commit{term, "g", {{GroupId(2), 2, "y"}}}), kNone);
+  EXPECT_EQ(run(command::Commit{term, "g", {{GroupId(2), 3, "longer"}}}), kInvalidCommitOffsetSize);
+  EXPECT_EQ(run(command::Commit{term, "new", {{GroupId(2), 3}}}), kInvalidCommitOffsetSize);
+  EXPECT_EQ(run(command::StoreGeneration{term, "0", {}}), kNone);
+  EXPECT_EQ(run(command::Commit{term, "new", {{GroupId(2), 3}}}), kNone);
+
+  time_ns += 7 * 24 * kHourNs;
+  const auto now_ms = static_cast<std::int64_t>(time_ns / 1'000'000);
+  EXPECT_TRUE(state.expired_groups(now_ms).empty());
+  const auto expired = state.expired_groups(now_ms + 1);
+  ASSERT_EQ(expired.size(), 3u);
+  run(command::Commit{term, "g", {{GroupId(2), 4}}});  // it comes back just in time
+  for (const auto& command : expired) EXPECT_EQ(run(command) == kNone, command.group != "g");
 }
 
 TEST_F(KafkaState, ARetentionThatCameLateIsSetAgain) {
@@ -205,6 +234,7 @@ TEST_F(KafkaState, ARestoreMovesOffsetsAndStartsBackOnce) {
 }
 
 TEST_F(KafkaState, ProducerIdsDoNotRepeatAfterARestore) {
+  new_producer();
   const std::string backup = test::snapshot_of(state);
   std::set<std::int64_t> ids;
   const auto take_ids = [&] {

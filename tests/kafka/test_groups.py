@@ -5,7 +5,7 @@ import struct
 import subprocess
 
 from kafka.protocol.admin import DeleteGroupsRequest, DescribeGroupsRequest, ListGroupsRequest
-from kafka.protocol.commit import OffsetCommitRequest
+from kafka.protocol.commit import GroupCoordinatorRequest, OffsetCommitRequest
 
 from harness.env import die_with_parent, seconds, wait_until
 from state_case import StateCase
@@ -118,6 +118,13 @@ class GroupsLongTest(GroupCase):
 
     def test_eager_members_share_a_topic_and_outlive_their_coordinator(self):
         self.share_and_fail_over("range")
+
+    def test_a_node_without_a_majority_sends_its_clients_away(self):
+        nodes = self.kafka_cluster(3).nodes
+        nodes[2].kill()
+        nodes[3].kill()
+        wait_until(lambda: self.ask_once(nodes[1], lambda client: client.ask(GroupCoordinatorRequest[0]("g"))) is None,
+                   "the node closes the connection")
 
     def test_a_deposed_coordinator_overwrites_no_commit(self):
         self.kafka_cluster(3)

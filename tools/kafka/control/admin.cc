@@ -117,6 +117,16 @@ void Admin::check_new(const NewTopic& topic, const View& now) {
   check_options(topic.options);
 }
 
+/// Clients repeat a creation that timed out. Each attempt must not leave its groups behind.
+void Admin::prepare(const GroupRange& groups, const std::map<GroupId, Retention>& retentions) {
+  try {
+    cluster_.prepare(retentions);
+  } catch (const Refusal&) {
+    (void)store_.submit(command::DiscardGroups{groups});
+    throw;
+  }
+}
+
 std::vector<std::optional<Refusal>> Admin::create(const std::vector<NewTopic>& topics) {
   const View now = view();
   (void)voters();  // if this fails, it fails once
@@ -151,7 +161,7 @@ std::vector<std::optional<Refusal>> Admin::create(const std::vector<NewTopic>& t
       for (std::uint32_t i = 0; i < command.groups.count; ++i)
         retentions[command.groups.at(i)] = retention;
     }
-    cluster_.prepare(retentions);
+    prepare(all, retentions);
     for (; !commands.empty(); commands.erase(commands.begin())) {
       const auto& [position, command] = *commands.begin();
       try {
@@ -180,7 +190,7 @@ void Admin::grow(const Topic& topic, std::int32_t partitions) {
   const Retention retention = retention_of(topic.options);
   std::map<GroupId, Retention> retentions;
   for (std::uint32_t i = 0; i < groups.count; ++i) retentions[groups.at(i)] = retention;
-  cluster_.prepare(retentions);
+  prepare(groups, retentions);
   submit(topic.name, command::GrowTopic{topic.name, topic.id, before, groups, retention});
 }
 
@@ -266,6 +276,17 @@ std::string Admin::do_chores(bool only_retention) {
     (void)store_.submit(done);
   });
   return problem;
+}
+
+std::size_t Admin::expire_groups(std::int64_t now_ms) {
+  std::vector<command::DeleteGroup> expired;
+  store_.read([&](const State& state) {
+    if (state.is_crowded()) expired = state.expired_groups(now_ms);
+  });
+  std::size_t count = 0;
+  for (const command::DeleteGroup& command : expired)
+    count += store_.submit(command).error == ErrorCode::kNone ? 1u : 0u;
+  return count;
 }
 
 // --- a restored cluster --------------------------------------------------------------------------

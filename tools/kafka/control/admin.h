@@ -53,6 +53,9 @@ class Admin {
   /// Returns an empty string if no chore is left, otherwise the problem of one.
   [[nodiscard]] std::string do_chores(bool only_retention = false);
 
+  /// Deletes some expired consumer groups if the state is crowded, and returns their number.
+  [[nodiscard]] std::size_t expire_groups(std::int64_t now_ms);
+
   /// Makes the state that of this cluster, unless it is. After a restore, the state can be newer
   /// than a log. Offsets beyond the end would skip the next records, so they move back to the end.
   /// Returns a sentence for each surprise.
@@ -61,6 +64,8 @@ class Admin {
  private:
   void check_options(const std::vector<OptionChange>& changes);
   void check_new(const NewTopic& topic, const View& now);
+  /// Prepares new groups for their topics. If that fails, it has them deleted.
+  void prepare(const GroupRange& groups, const std::map<GroupId, Retention>& retentions);
   /// Throws if the state refuses the command.
   void submit(const std::string& topic, const Command& command);
 

@@ -184,7 +184,7 @@ bool Cluster::is_deleted(GroupId group) {
   }
   await();
   std::size_t denials = 0;
-  for (const auto& [node, code] : codes_) denials += code == Errc::kUnknownGroup ? 1 : 0;
+  for (const auto& [node, code] : codes_) denials += code == Errc::kUnknownGroup ? 1u : 0u;
   return 2 * denials > nodes.size();
 }
 

@@ -50,10 +50,12 @@ class NodeController final : public Controller, private LocalStore::Observer {
   void add_routes(Dispatcher& dispatcher) override {
     groups_.add_routes(dispatcher);
     topics_.add_routes(dispatcher);
-    dispatcher.on<FindCoordinatorRequest>(
-        [this](const auto& request, const Call& call) { call.answer(find_coordinator(request)); });
-    dispatcher.on<InitProducerIdRequest>(
-        [this](const auto& request, const Call& call) { init_producer(request, call); });
+    dispatcher.on<FindCoordinatorRequest>([this](const auto& request, const Call& call) {
+      if (!is_cut_off()) call.answer(find_coordinator(request));
+    });
+    dispatcher.on<InitProducerIdRequest>([this](const auto& request, const Call& call) {
+      if (!is_cut_off()) init_producer(request, call);
+    });
   }
 
   std::shared_ptr<const View> view() const override {
@@ -87,6 +89,14 @@ class NodeController final : public Controller, private LocalStore::Observer {
 
  private:
   // --- requests ----------------------------------------------------------------------------------
+
+  /// Clients keep asking the node to which they are connected. Without an answer, the listener
+  /// closes the connection, and they try another node.
+  bool is_cut_off() const {
+    const std::shared_ptr<const View> now = view();
+    return now != nullptr && store_.status().leader == kNoNode &&
+           2 * options_.host->connected_nodes().size() <= now->brokers.size();
+  }
 
   FindCoordinatorResponse find_coordinator(const FindCoordinatorRequest& request) const {
     if (request.key_type == 1)
@@ -128,6 +138,7 @@ class NodeController final : public Controller, private LocalStore::Observer {
   void on_state(const State& state, bool replaced) override {
     if (!serves_) return;
     has_chores_ = !state.chores().empty();
+    is_crowded_ = state.is_crowded();
     if (replaced) groups_.lead(state, term_);
     if (replaced || state.view_revision() != view_revision_) publish(state);
   }
@@ -176,8 +187,26 @@ class NodeController final : public Controller, private LocalStore::Observer {
          "serves Kafka's clients; group " + std::to_string(opened.group.value()) +
              " has the topics and offsets");
 
-    for (std::chrono::seconds pause = 1s; sleep(stop, pause) && !has_failed();)
+    for (std::chrono::seconds pause = 1s; sleep(stop, pause) && !has_failed();) {
       pause = leads_ && has_chores_ && !do_chores(stop) ? std::min(2 * pause, 16s) : 1s;
+      if (leads_ && is_crowded_) make_room(stop);
+    }
+  }
+
+  void make_room(const std::stop_token& stop) try {
+    if (std::chrono::steady_clock::now() < make_room_at_) return;
+    const auto now = std::chrono::system_clock::now().time_since_epoch();
+    Cluster cluster = connect(stop);
+    const std::size_t count =
+        Admin(store_, cluster)
+            .expire_groups(std::chrono::floor<std::chrono::milliseconds>(now).count());
+    if (count == 0) make_room_at_ = std::chrono::steady_clock::now() + 10min;
+    tell(Notice::Level::kWarning, "kafka_crowded",
+         "the consumer groups are near their limit; " +
+             (count == 0 ? "delete unused ones"
+                         : std::to_string(count) + " that were idle for 7 days are deleted"));
+  } catch (const Refusal&) {
+    return;  // the next round tries again
   }
 
   void begin_to_serve(Cluster& cluster) {
@@ -274,7 +303,7 @@ class NodeController final : public Controller, private LocalStore::Observer {
 
   mutable std::mutex mutex_;
   std::shared_ptr<const View> view_;
-  std::atomic<bool> leads_ = false, has_chores_ = false;
+  std::atomic<bool> leads_ = false, has_chores_ = false, is_crowded_ = false;
 
   // Of the machine's thread.
   bool serves_ = false;
@@ -283,6 +312,7 @@ class NodeController final : public Controller, private LocalStore::Observer {
   std::vector<GroupId> claimed_;
 
   // Of the controller's thread.
+  std::chrono::steady_clock::time_point make_room_at_{};
   std::string last_problem_, told_problem_;
   std::jthread thread_;
 };

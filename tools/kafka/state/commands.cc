@@ -116,6 +116,8 @@ static void code(Codec& codec, command::DeleteGroup& value) {
   code_fields(codec, value.term, value.group, value.active_ms);
 }
 
+static void code(Codec& codec, command::DiscardGroups& value) { code(codec, value.groups); }
+
 std::string encode_command(const Command& command) { return encode_record(kCommandMagic, command); }
 
 std::expected<Command, Unreadable> decode_command(std::string_view bytes) {

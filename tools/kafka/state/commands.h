@@ -165,6 +165,11 @@ struct DeleteGroup {
   std::int64_t active_ms = 0;  // unless 0, StoredGroup::active_ms must still have this value
 };
 
+/// Has groups deleted that were created for a topic in vain. It has no term.
+struct DiscardGroups {
+  GroupRange groups{};
+};
+
 }  // namespace command
 
 /// Add new kinds at the end.
@@ -172,7 +177,7 @@ using Command = std::variant<command::Announce, command::Clamp, command::Adopt,
                              command::CreateTopic, command::GrowTopic, command::ConfigureTopic,
                              command::DeleteTopic, command::DeleteRecords, command::ChoresDone,
                              command::NewProducer, command::StoreGeneration, command::Commit,
-                             command::DeleteOffsets, command::DeleteGroup>;
+                             command::DeleteOffsets, command::DeleteGroup, command::DiscardGroups>;
 
 /// The reply to a command.
 struct Verdict {

@@ -121,6 +121,7 @@ void State::read(SnapshotReader& reader) {
     }
   }
   if (is_first) throw std::runtime_error("the snapshot of Kafka's state is empty");
+  for (auto group = groups_.begin(); group != groups_.end();) settle(group++);
 }
 
 }  // namespace sluice::kafka

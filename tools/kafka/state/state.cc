@@ -18,8 +18,31 @@ std::int64_t producer_id_floor(std::uint64_t time_ns) {
   return std::clamp<std::int64_t>((ms_of(time_ns) - k2024Ms) * 32, 1, std::int64_t{1} << 47);
 }
 
-/// A restore also skips so many ids, in case the ids were ahead of the new cluster's clock.
-constexpr std::int64_t kProducerIdsSkipped = std::int64_t{1} << 36;
+/// Ids that a restored cluster skips at least if its clock is behind the backup: those of 24 days.
+constexpr std::uint64_t kProducerIdsSkipped = std::uint64_t{1} << 36;
+
+/// The memory of an element, without its texts. Changing it changes the format.
+constexpr std::size_t kItemBytes = 96;
+
+std::size_t bytes_of(const Generation& generation) {
+  std::size_t sum = 3 * kItemBytes + generation.protocol_type.size() + generation.protocol.size() +
+                    generation.leader.size();
+  for (const Generation::Member& member : generation.members) {
+    sum += 2 * kItemBytes + member.id.size() + member.client_id.size() + member.host.size() +
+           (member.instance_id ? member.instance_id->size() : 0) + member.assignment.size();
+    for (const auto& [name, metadata] : member.protocols)
+      sum += kItemBytes + name.size() + metadata.size();
+  }
+  return sum;
+}
+
+bool adds_bytes(const command::Commit& commit, const StoredGroup* group) {
+  return group == nullptr || std::ranges::any_of(commit.offsets, [&](const auto& offset) {
+           const auto old = group->offsets.find(offset.log);
+           return old == group->offsets.end() ||
+                  offset.metadata.size() > old->second.metadata.size();
+         });
+}
 
 /// The sender has checked the options. A check here would differ between versions.
 void change_options(TopicOptions& options, const std::vector<OptionChange>& changes) {
@@ -92,9 +115,13 @@ Verdict State::run(command::Clamp& clamp, const LogEntry&) {
   return {};
 }
 
-Verdict State::run(command::Adopt& adopt, const LogEntry&) {
+Verdict State::run(command::Adopt& adopt, const LogEntry& entry) {
   if (adopt.cluster == cluster_) return {};
-  if (!cluster_.empty()) last_producer_id_ += kProducerIdsSkipped;
+  // With a right clock nothing is skipped: a later restore of this backup would skip to the same
+  // ids.
+  if (producer_id_floor(entry.time_ns) <= last_producer_id_)
+    last_producer_id_ +=
+        static_cast<std::int64_t>(kProducerIdsSkipped + entry.time_ns % kProducerIdsSkipped);
   cluster_ = std::move(adopt.cluster);
   view_.brokers.clear();
   ++view_revision_;
@@ -114,7 +141,7 @@ Verdict State::run(command::Adopt& adopt, const LogEntry&) {
   // Members of the old cluster must join again, and so fetch the offsets again.
   for (auto group = groups_.begin(); group != groups_.end();) {
     group->second.generation.members.clear();
-    forget_if_empty(group++);
+    settle(group++);
   }
   return {};
 }
@@ -170,7 +197,7 @@ void State::cut(Topic topic, std::size_t count) {
   for (auto group = groups_.begin(); group != groups_.end();) {
     std::erase_if(group->second.offsets,
                   [&](const auto& of) { return !places_.contains(of.first); });
-    forget_if_empty(group++);
+    settle(group++);
   }
   view_.topics.erase(topic.name);
   ++view_revision_;
@@ -200,6 +227,11 @@ Verdict State::run(command::CreateTopic& create, const LogEntry&) {
   add_partitions(topic, create.groups);
   put(std::move(topic));
   return {};
+}
+
+Verdict State::run(command::DiscardGroups& unused, const LogEntry&) {
+  if (!are_unused(unused.groups)) return {ErrorCode::kInvalidRequest};
+  return discard(unused.groups, ErrorCode::kNone);
 }
 
 Verdict State::run(command::GrowTopic& grow, const LogEntry&) {
@@ -280,9 +312,34 @@ ErrorCode State::admit(Term term, std::string_view group, const LogEntry& entry)
   return term == Term{} && is_in_use ? ErrorCode::kNonEmptyGroup : ErrorCode::kNone;
 }
 
-void State::forget_if_empty(Groups::iterator group) {
-  if (group->second.offsets.empty() && group->second.generation.members.empty())
+void State::settle(Groups::iterator group) {
+  StoredGroup& stored = group->second;
+  group_bytes_ -= stored.size_bytes;
+  if (stored.offsets.empty() && stored.generation.members.empty()) {
     groups_.erase(group);
+    return;
+  }
+  stored.size_bytes = group->first.size() + bytes_of(stored.generation);
+  for (const auto& [log, committed] : stored.offsets)
+    stored.size_bytes += kItemBytes + committed.metadata.size();
+  group_bytes_ += stored.size_bytes;
+}
+
+bool State::is_crowded() const {
+  return groups_.size() > kConsumerGroupsMax / 4 * 3 || group_bytes_ > kGroupBytesMax / 4 * 3;
+}
+
+std::vector<command::DeleteGroup> State::expired_groups(std::int64_t now_ms) const {
+  constexpr std::int64_t kIdleMs = std::int64_t{7} * 24 * 3600 * 1000;
+  constexpr std::size_t kCountMax = 1000;
+  std::vector<command::DeleteGroup> expired;
+  for (const auto& [name, group] : groups_) {
+    if (group.generation.members.empty() && group.active_ms < now_ms - kIdleMs)
+      expired.push_back({Term{}, name, group.active_ms});
+  }
+  std::ranges::sort(expired, {}, &command::DeleteGroup::active_ms);
+  expired.resize(std::min(expired.size(), kCountMax));
+  return expired;
 }
 
 Verdict State::run(command::StoreGeneration& store, const LogEntry& entry) {
@@ -290,22 +347,29 @@ Verdict State::run(command::StoreGeneration& store, const LogEntry& entry) {
   if (store.generation.members.empty() && find_group(store.group) == nullptr) return {};
   if (const ErrorCode error = admit(store.term, store.group, entry); error != ErrorCode::kNone)
     return {error};
+  if (group_bytes_ > kGroupBytesMax) {
+    const StoredGroup* const old = find_group(store.group);
+    if (old == nullptr || bytes_of(store.generation) > bytes_of(old->generation))
+      return {ErrorCode::kGroupMaxSizeReached};
+  }
   const auto group = groups_.try_emplace(store.group).first;
   group->second.generation = std::move(store.generation);
   group->second.active_ms = ms_of(entry.time_ns);
-  forget_if_empty(group);
+  settle(group);
   return {};
 }
 
 Verdict State::run(command::Commit& commit, const LogEntry& entry) {
   if (const ErrorCode error = admit(commit.term, commit.group, entry); error != ErrorCode::kNone)
     return {error};
+  if (group_bytes_ > kGroupBytesMax && adds_bytes(commit, find_group(commit.group)))
+    return {ErrorCode::kInvalidCommitOffsetSize};
   const auto group = groups_.try_emplace(commit.group).first;
   group->second.active_ms = ms_of(entry.time_ns);
   for (auto& [log, offset, metadata] : commit.offsets) {
     if (places_.contains(log)) group->second.offsets[log] = {offset, std::move(metadata)};
   }
-  forget_if_empty(group);
+  settle(group);
   return {};
 }
 
@@ -315,7 +379,7 @@ Verdict State::run(command::DeleteOffsets& remove, const LogEntry& entry) {
   if (const ErrorCode error = admit(remove.term, remove.group, entry); error != ErrorCode::kNone)
     return {error};
   for (const GroupId log : remove.logs) group->second.offsets.erase(log);
-  forget_if_empty(group);
+  settle(group);
   return {};
 }
 
@@ -326,6 +390,7 @@ Verdict State::run(command::DeleteGroup& remove, const LogEntry& entry) {
     return {error};
   if (remove.active_ms != 0 && remove.active_ms != group->second.active_ms)
     return {ErrorCode::kNonEmptyGroup};
+  group_bytes_ -= group->second.size_bytes;
   groups_.erase(group);
   return {};
 }

@@ -17,6 +17,7 @@
 #include <set>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "engine/replica/state_machine.h"
 #include "tools/kafka/state/commands.h"
@@ -45,12 +46,15 @@ struct StoredGroup {
   Generation generation{};
   std::map<GroupId, Offset> offsets{};  // by the log of their partition
   std::int64_t active_ms = 0;           // of the last commit or generation, since 1970
+  std::size_t size_bytes = 0;           // as counted against State::kGroupBytesMax
 };
 
 class State {
  public:
   static constexpr std::size_t kPartitionsMax = 65'536;  // of all topics
   static constexpr std::size_t kConsumerGroupsMax = 100'000;
+  /// Of all consumer groups. Each node keeps them in memory. Above it, no group grows.
+  static constexpr std::size_t kGroupBytesMax = std::size_t{256} << 20;
   using Groups = std::map<std::string, StoredGroup, std::less<>>;
 
   /// A partition of a topic.
@@ -85,10 +89,16 @@ class State {
   /// Returns the partition whose log is `log`, if any. It is valid until the state changes.
   [[nodiscard]] Place place_of(GroupId log) const;
 
+  /// Returns true if the consumer groups take more than three quarters of one of their limits.
+  [[nodiscard]] bool is_crowded() const;
+  /// Returns commands that delete some groups, the oldest first, which have had no member and no
+  /// commit for 7 days. Kafka would have deleted them by now.
+  [[nodiscard]] std::vector<command::DeleteGroup> expired_groups(std::int64_t now_ms) const;
+
  private:
   Verdict run(command::Announce& announce, const LogEntry&);
   Verdict run(command::Clamp& clamp, const LogEntry&);
-  Verdict run(command::Adopt& adopt, const LogEntry&);
+  Verdict run(command::Adopt& adopt, const LogEntry& entry);
   Verdict run(command::CreateTopic& create, const LogEntry&);
   Verdict run(command::GrowTopic& grow, const LogEntry&);
   Verdict run(command::ConfigureTopic& configure, const LogEntry&);
@@ -100,6 +110,7 @@ class State {
   Verdict run(command::Commit& commit, const LogEntry& entry);
   Verdict run(command::DeleteOffsets& remove, const LogEntry& entry);
   Verdict run(command::DeleteGroup& remove, const LogEntry& entry);
+  Verdict run(command::DiscardGroups& unused, const LogEntry&);
 
   [[nodiscard]] const Topic* find_topic(std::string_view name, const TopicId& id) const;
   [[nodiscard]] bool are_unused(const GroupRange& groups) const;
@@ -111,7 +122,8 @@ class State {
   void cut(Topic topic, std::size_t count);
   void move_starts(const std::map<GroupId, std::int64_t>& starts);
   [[nodiscard]] ErrorCode admit(Term term, std::string_view group, const LogEntry& entry) const;
-  void forget_if_empty(Groups::iterator group);
+  /// Call it after each change of a group. It counts its bytes, and erases an empty one.
+  void settle(Groups::iterator group);
 
   std::string cluster_;
   View view_;
@@ -119,6 +131,7 @@ class State {
   std::map<GroupId, Place> places_;  // they point into the topics of view_
   Chores chores_;
   Groups groups_;
+  std::size_t group_bytes_ = 0;
   std::int64_t last_producer_id_ = 0;
 };
 
