@@ -37,6 +37,9 @@ class FetchTest(KafkaCase):
         self.assertEqual(batches(max_bytes=len(one) + 100), [1, 0])
         self.assertEqual(batches(max_bytes=1), [1, 0], "the first batch comes, however large it is")
         self.assertEqual(batches(partition_bytes=1), [1, 0])
+        twice = fetch_request("t", {1: 0})
+        twice.topics[0][1].append(twice.topics[0][1][0])
+        self.assertEqual([part.error for part in fetched(reader.ask(twice))], [0, 42])
         for offset in -1, 11:
             self.assertEqual(reader.fetch("t", offset, 1, wait_ms=600_000)[:3], (raw.OUT_OF_RANGE, 10, 0))
 

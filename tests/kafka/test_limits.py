@@ -74,6 +74,14 @@ class LimitsTest(KafkaCase):
         self.assertIsNone(idle[1].receive_frame(), "the oldest one without a request has given way")
         self.assertLess(self.node.rss_bytes() - before, 32 * MIB)
 
+    def test_the_padding_of_a_waiting_request_holds_no_memory(self):
+        self.start(kafka_memory_bytes="8MiB")
+        waiting, request = self.connect(self.node), fetch_request("t", {0: 0}, wait_ms=60_000, min_bytes=1000)
+        waiting.socket.sendall(frame(request.API_KEY, request.API_VERSION, request.encode() + bytes(MIB)))
+        self.assert_serves()
+        self.assert_serves(bytes(1000))
+        self.assertIsNotNone(waiting.receive_frame())
+
     def test_half_requests_and_consumers_that_never_read_share_bounded_memory(self):
         self.start(kafka_memory_bytes="8MiB", tail_bytes="16MiB")
         self.kcat("-P", "-t", "t", stdin=(b"x" * 100_000 + b"\n") * 160)

@@ -88,6 +88,13 @@ class ProduceTest(KafkaCase):
         wait_until(lambda: client.offset("t", raw.LATEST) == count + 1, "what a closed connection sent is stored")
         self.assertEqual([value for _, value in records(client.fetch("t", 0))], [b"%d" % i for i in range(count)])
 
+    def test_a_busy_partition_makes_producers_wait_and_refuses_nothing(self):
+        self.kafka_cluster(size=1, batch_bytes_max="64KiB", uncommitted_bytes_max="128KiB")
+        self.create_topic("t")
+        client = self.connect(self.leader("t"))
+        client.send(*[produce_request("t", batch([bytes(30_000)]))] * 100)
+        self.assertEqual([produced(client.receive())[:2] for _ in range(100)], [(0, offset) for offset in range(100)])
+
 
 class IdempotenceTest(KafkaCase):
     def test_a_retry_lands_once_also_at_a_new_leader_and_across_the_wrap(self):

@@ -15,8 +15,8 @@ class Dispatcher {
  public:
   struct Route {
     Api api;
-    /// Decodes the body and calls the handler. Returns false if the body is malformed.
-    std::function<bool(Slice body, const Call& call)> handle;
+    /// Decodes the body, and calls the handler unless the body is malformed.
+    std::function<void(Codec& body, const Call& call)> handle;
   };
 
   /// Sets the handler of a request, before the listener starts:
@@ -29,12 +29,12 @@ class Dispatcher {
   /// handler checks its rights. Records in the request are valid until the handler returns.
   template <class Request, class Handler>
   void on(Handler handler) {
-    routes_[Request::kApi.key] = {Request::kApi, [handler](Slice body, const Call& call) {
-                                    Request request;
-                                    if (!decode(body, call.version(), request)) return false;
-                                    handler(std::move(request), call);
-                                    return true;
-                                  }};
+    const auto handle = [handler](Codec& body, const Call& call) {
+      Request request;
+      code(body, request);
+      if (body.ok()) handler(std::move(request), call);
+    };
+    routes_[Request::kApi.key] = {Request::kApi, handle};
   }
 
   [[nodiscard]] const std::map<std::int16_t, Route>& routes() const { return routes_; }

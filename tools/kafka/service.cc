@@ -49,7 +49,8 @@ class RunningService final : public Service {
   /// Returns what is wrong, or nothing.
   std::string start(Engine& engine, const Config& config, const ServiceOptions& options) {
     host_ = engine.listener_host();
-    if (std::string problem = logs_.open(engine, [this](GroupId group) { on_change(group); });
+    if (std::string problem =
+            logs_.open(engine, config, [this](GroupId group) { on_change(group); });
         !problem.empty()) {
       return problem;
     }

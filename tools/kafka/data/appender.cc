@@ -79,10 +79,11 @@ void Appender::append(GroupId group, const RecordBatch& batch, Done done) {
   }
   if (producers_.size() >= kProducersCachedMax && !producers_.contains({group, id}))
     std::erase_if(producers_, [](const auto& entry) { return !entry.second.waits; });
-  append_idempotent({group, id}, batch, std::move(done));
+  append_idempotent({group, id}, batch, std::move(done), /*confirmed=*/false);
 }
 
-void Appender::append_idempotent(const Key& key, const RecordBatch& batch, Done done) {
+void Appender::append_idempotent(const Key& key, const RecordBatch& batch, Done done,
+                                 bool confirmed) {
   Producer& producer = producers_[key];
   const ProducerEpoch epoch = epoch_of(batch);
   if (batch.base_sequence == 0 && epoch > producer.epoch) producer.announced = epoch;
@@ -90,15 +91,16 @@ void Appender::append_idempotent(const Key& key, const RecordBatch& batch, Done 
   const GroupView* const group = logs_.view(key.first);
   if (const ErrorCode error = leadership_error(group); error != ErrorCode::kNone)
     return done({error}, -1);
-  if (producer.term != group->term) {
+  // A replaced leader does not know an epoch that began at the new one.
+  const bool seems_unknown = epoch > producer.epoch && batch.base_sequence != 0;
+  if (producer.term != group->term || (seems_unknown && !confirmed)) {
     hold(producer, batch, std::move(done));
     return ask_position(key, group->term);
   }
   if (epoch < producer.epoch) return done(kOldEpoch, -1);
+  // If a later batch began the epoch, the first one could never land.
+  if (seems_unknown) return done(producer.announced == epoch ? kOutOfOrder : kForgotten, -1);
   if (epoch > producer.epoch) {
-    // If a later batch began the epoch, the first one could never land.
-    if (batch.base_sequence != 0)
-      return done(producer.announced == epoch ? kOutOfOrder : kForgotten, -1);
     hold(producer, batch, std::move(done));
     return begin_epoch(key, epoch);
   }
@@ -151,7 +153,7 @@ void Appender::release(const Key& key, const BatchRefusal& refusal) {
   for (Held& held : std::exchange(producer.held, {})) {
     held.batch.bytes = slice_of(held.bytes);
     if (refusal.code == ErrorCode::kNone) {
-      append_idempotent(key, held.batch, std::move(held.done));
+      append_idempotent(key, held.batch, std::move(held.done), /*confirmed=*/true);
     } else {
       held.done(refusal, -1);
     }

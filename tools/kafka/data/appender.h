@@ -56,7 +56,8 @@ class Appender {
     std::vector<Held> held{};
   };
 
-  void append_idempotent(const Key& key, const RecordBatch& batch, Done done);
+  /// `confirmed`: a majority has just answered about this producer.
+  void append_idempotent(const Key& key, const RecordBatch& batch, Done done, bool confirmed);
   void hold(Producer& producer, const RecordBatch& batch, Done done);
   void ask_position(const Key& key, Term term);
   void begin_epoch(const Key& key, ProducerEpoch epoch);

@@ -12,6 +12,8 @@ namespace {
 /// Of an answer while the memory is tight. The kernel's buffers take that much.
 constexpr std::size_t kTightBytesMax = 128u << 10;
 constexpr std::size_t kShareBytesMin = 4096;
+/// A longer poll gets an empty answer, and its client asks again.
+constexpr std::size_t kWaitMsMax = 60'000;
 /// So often, a long poll looks whether its client is still there.
 constexpr std::uint64_t kSleepNsMax = 1000 * kMsNs;
 
@@ -70,18 +72,18 @@ void Fetcher::fetch(FetchRequest request, const Call& call, const View* view) {
   if (request.session_id != 0)
     return call.answer(FetchResponse{.error_code = ErrorCode::kFetchSessionIdNotFound});
   const auto fetch = std::make_shared<Fetch>(call, memory_);
-  fetch->deadline_ns = loop_.now_ns() + size_of(request.max_wait_ms) * kMsNs;
+  fetch->deadline_ns = loop_.now_ns() + std::min(size_of(request.max_wait_ms), kWaitMsMax) * kMsNs;
   fetch->room_bytes = std::min(size_of(request.max_bytes), kAnswerBytesMax);
   fetch->min_bytes = std::min(size_of(request.min_bytes), kAnswerBytesMax);
   fetch->response.topics.reserve(request.topics.size());  // the parts point into it
+  Repeats repeats;
   for (FetchRequest::Topic& asked : request.topics) {
     const RequestedTopic topic(view, asked.name, call, Grant::kRead, "kafka_fetch");
     auto& results = fetch->response.topics.emplace_back(std::move(asked.name)).partitions;
     results.reserve(asked.partitions.size());
     for (const FetchRequest::Partition& wanted : asked.partitions) {
       const RequestedTopic::Found found = topic.find(wanted.index, logs_);
-      results.emplace_back(wanted.index, found.error);
-      if (found.error != ErrorCode::kNone) {
+      if (results.emplace_back(wanted.index, repeats.check(found)).error_code != ErrorCode::kNone) {
         fetch->hurries = true;
         continue;
       }

@@ -4,7 +4,9 @@
 
 namespace sluice::kafka {
 
-std::string Logs::open(Engine& engine, std::function<void(GroupId)> on_change) {
+std::string Logs::open(Engine& engine, const Config& config,
+                       std::function<void(GroupId)> on_change) {
+  appending_bytes_max_ = config.uncommitted_bytes_max / 2;
   on_change_ = std::move(on_change);
   auto made =
       engine.local_client({.batches = 1024, .watch_groups = true, .waker = &loop_.waker()}, *this);
@@ -20,17 +22,23 @@ void Logs::submit(std::deque<Attempt>& queue, Attempt attempt) {
 bool Logs::settles_append(std::uint64_t tag, Errc code) {
   if (code == Errc::kOverloaded) return false;
   if (code == Errc::kOk) return true;
-  loop_.mailbox()->post(
-      [this, tag, code] { on_append(tag, {.status = client::Status::kRefused, .code = code}); });
+  loop_.mailbox()->post([this, tag, code] {
+    on_append(tag, {.status = client::Status::kRefused, .code = code});
+    retry();
+  });
   return true;
 }
 
 void Logs::append(const LocalEpochAppend& where, Slice payload, std::uint32_t records,
                   OnAppend done) {
   const std::uint64_t tag = ++last_tag_;
-  appends_.emplace(tag, std::move(done));
+  appends_.emplace(tag, Append{std::move(done)});
   const auto attempt = [this, tag, where, records](Slice bytes) {
-    return settles_append(tag, client_->append_atomic(tag, where, bytes, records));
+    if (appending_bytes_ > 0 && appending_bytes_ + bytes.size() > appending_bytes_max_)
+      return false;
+    if (!settles_append(tag, client_->append_atomic(tag, where, bytes, records))) return false;
+    appending_bytes_ += appends_.at(tag).size_bytes = bytes.size();
+    return true;
   };
   if (waiting_appends_.empty() && attempt(payload)) return;
   waiting_appends_.emplace_back(
@@ -39,7 +47,7 @@ void Logs::append(const LocalEpochAppend& where, Slice payload, std::uint32_t re
 
 void Logs::begin_epoch(const LocalEpoch& epoch, OnAppend done) {
   const std::uint64_t tag = ++last_tag_;
-  appends_.emplace(tag, std::move(done));
+  appends_.emplace(tag, Append{std::move(done)});
   submit(waiting_appends_,
          [this, tag, epoch] { return settles_append(tag, client_->begin_epoch(tag, epoch)); });
 }
@@ -68,6 +76,10 @@ void Logs::read(const LocalRead& what, OnRead done) {
 
 void Logs::poll() {
   client_->poll();
+  retry();
+}
+
+void Logs::retry() {
   // Questions first: their buffers come back sooner.
   for (std::deque<Attempt>* const queue : {&waiting_questions_, &waiting_appends_})
     while (!queue->empty() && queue->front()()) queue->pop_front();
@@ -79,7 +91,9 @@ void Logs::prepare_sleep() {
 }
 
 void Logs::on_append(std::uint64_t tag, const client::AppendOutcome& outcome) {
-  appends_.extract(tag).mapped()(outcome);
+  Append append = std::move(appends_.extract(tag).mapped());
+  appending_bytes_ -= append.size_bytes;
+  append.done(outcome);
 }
 
 void Logs::on_log_end(std::uint64_t tag, const client::LogEndOutcome& outcome) {

@@ -25,7 +25,8 @@ class Logs : private LocalEvents {
 
   explicit Logs(Loop& loop) : loop_(loop) {}
   /// Returns what is wrong, or nothing. `on_change` runs after each change of a group's view.
-  [[nodiscard]] std::string open(Engine& engine, std::function<void(GroupId)> on_change);
+  [[nodiscard]] std::string open(Engine& engine, const Config& config,
+                                 std::function<void(GroupId)> on_change);
 
   /// Returns nullptr if this node does not know the group yet.
   [[nodiscard]] const GroupView* view(GroupId group) const { return client_->view(group); }
@@ -46,6 +47,7 @@ class Logs : private LocalEvents {
   using Attempt = std::move_only_function<bool()>;
 
   void submit(std::deque<Attempt>& queue, Attempt attempt);
+  void retry();
   bool settles_append(std::uint64_t tag, Errc code);
 
   void on_append(std::uint64_t tag, const client::AppendOutcome& outcome) override;
@@ -56,7 +58,14 @@ class Logs : private LocalEvents {
   Loop& loop_;
   std::function<void(GroupId)> on_change_;
   std::uint64_t last_tag_ = 0;
-  std::unordered_map<std::uint64_t, OnAppend> appends_;
+  struct Append {
+    OnAppend done;
+    std::size_t size_bytes = 0;  // once the client has it
+  };
+  std::unordered_map<std::uint64_t, Append> appends_;
+  /// A group with too many uncommitted bytes would refuse one batch and take the next. That would
+  /// reorder the records of a producer without idempotence.
+  std::size_t appending_bytes_ = 0, appending_bytes_max_ = 0;
   std::unordered_map<std::uint64_t, OnLogEnd> log_ends_;
   std::unordered_map<std::uint64_t, OnRead> reads_;
   std::deque<Attempt> waiting_appends_, waiting_questions_;

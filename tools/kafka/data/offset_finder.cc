@@ -13,16 +13,19 @@ namespace sluice::kafka {
 namespace {
 
 constexpr std::int64_t kLatest = -1, kEarliest = -2;
+/// After so much, a search lets the other clients of the thread go on.
+constexpr std::size_t kDecompressedBytesMax = 4u << 20;
 
 struct TimedOffset {
   std::int64_t offset = 0;
   std::int64_t time_ms = 0;
 };
 
-std::int64_t max_time_of(const RecordBatch& batch) {
+std::int64_t max_time_of(const RecordBatch& batch, std::size_t& decompressed_bytes) {
   if (batch.max_time_ms > 0 && batch.max_time_ms >= batch.base_time_ms) return batch.max_time_ms;
   std::int64_t result = batch.base_time_ms;  // its producer has left the field empty
   RecordReader reader(batch);
+  decompressed_bytes += reader.decompressed_bytes();
   while (const std::optional<Record> record = reader.next())
     result = std::max(result, record->time_ms);
   return result;
@@ -30,8 +33,9 @@ std::int64_t max_time_of(const RecordBatch& batch) {
 
 /// Returns the first record that has at least this offset and this time.
 std::optional<TimedOffset> find_in(const RecordBatch& batch, std::int64_t base_offset,
-                                   const TimedOffset& least) {
+                                   const TimedOffset& least, std::size_t& decompressed_bytes) {
   RecordReader reader(batch);
+  decompressed_bytes += reader.decompressed_bytes();
   while (const std::optional<Record> record = reader.next()) {
     const TimedOffset found{base_offset + record->position, record->time_ms};
     if (found.offset >= least.offset && found.time_ms >= least.time_ms) return found;
@@ -64,6 +68,7 @@ struct OffsetFinder::Listing {
 void OffsetFinder::list(ListOffsetsRequest request, const Call& call, const View* view) {
   const auto listing = std::make_shared<Listing>(call, memory_);
   listing->response.topics.reserve(request.topics.size());  // the questions point into it
+  Repeats repeats;
   for (ListOffsetsRequest::Topic& asked : request.topics) {
     const RequestedTopic topic(view, asked.name, call, Grant::kRead | Grant::kStatus,
                                "kafka_list_offsets");
@@ -71,7 +76,7 @@ void OffsetFinder::list(ListOffsetsRequest request, const Call& call, const View
     results.reserve(asked.partitions.size());
     for (const ListOffsetsRequest::Partition& wanted : asked.partitions) {
       const RequestedTopic::Found found = topic.find(wanted.index, logs_);
-      auto& result = results.emplace_back(wanted.index, found.error);
+      auto& result = results.emplace_back(wanted.index, repeats.check(found));
       if (wanted.timestamp < kEarliest) result.error_code = ErrorCode::kUnsupportedVersion;
       if (result.error_code == ErrorCode::kNone)
         listing->questions.push_back({&result, *found.partition, wanted.timestamp});
@@ -133,16 +138,20 @@ bool OffsetFinder::look_through(Question& question, const LocalReadOutcome& outc
   if (outcome.code != Errc::kOk) question.result->error_code = retry_error(outcome.code);
   if (outcome.entries.empty()) return true;
   const TimedOffset least{offset_of(question.next), question.time_ms};
-  TimeSpans::Span span{question.next, outcome.entries.back().next(),
-                       std::numeric_limits<std::int64_t>::min(), outcome.size_bytes};
+  TimeSpans::Span span{.first = question.next,
+                       .max_time_ms = std::numeric_limits<std::int64_t>::min()};
+  std::size_t decompressed_bytes = 0;
   std::optional<TimedOffset> found;
   for (const LocalEntry& entry : outcome.entries) {
+    if (found || decompressed_bytes >= kDecompressedBytesMax) break;
+    span.end = entry.next();
+    span.size_bytes += entry.data.size();
     const std::optional<RecordBatch> batch = stored_batch(entry.data, entry.records);
-    const std::int64_t time_ms =
-        batch ? max_time_of(*batch) : static_cast<std::int64_t>(entry.time_ns / kMsNs);
+    const std::int64_t time_ms = batch ? max_time_of(*batch, decompressed_bytes)
+                                       : static_cast<std::int64_t>(entry.time_ns / kMsNs);
     span.max_time_ms = std::max(span.max_time_ms, time_ms);
-    if (found || time_ms < question.time_ms) continue;
-    found = batch ? find_in(*batch, offset_of(entry.index), least)
+    if (time_ms < question.time_ms) continue;
+    found = batch ? find_in(*batch, offset_of(entry.index), least, decompressed_bytes)
                   : TimedOffset{offset_of(entry.next().prev()), time_ms};
   }
   spans_[question.partition.group].add(span);

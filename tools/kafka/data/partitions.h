@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <cstdint>
 #include <string_view>
+#include <unordered_set>
 
 #include "tools/kafka/call.h"
 #include "tools/kafka/data/logs.h"
@@ -68,6 +69,19 @@ class RequestedTopic {
  private:
   const Topic* topic_ = nullptr;
   ErrorCode error_ = ErrorCode::kNotLeaderOrFollower;
+};
+
+/// The partitions of one request. Repeated ones are refused: they would multiply its work.
+class Repeats {
+ public:
+  /// Returns the error of `found`, or that for a repeat.
+  [[nodiscard]] ErrorCode check(const RequestedTopic::Found& found) {
+    if (found.error != ErrorCode::kNone) return found.error;
+    return seen_.insert(found.partition->group).second ? found.error : ErrorCode::kInvalidRequest;
+  }
+
+ private:
+  std::unordered_set<GroupId> seen_;
 };
 
 }  // namespace sluice::kafka

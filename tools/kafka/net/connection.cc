@@ -55,8 +55,12 @@ void Connection::advance() {
   } else if (!has_work && !receive_.pending()) {
     receive();
   }
+  count_memory();
+}
+
+void Connection::count_memory() {
   // The listener's limit of connections bounds the small buffers.
-  hold_.set(input_.capacity_bytes() - InputBuffer::kSmallBytes + output_.own_bytes());
+  hold_.set(input_.capacity_bytes() - InputBuffer::kSmallBytes + slot_bytes_ + output_.own_bytes());
 }
 
 void Connection::close(std::string_view why) {
@@ -72,7 +76,8 @@ void Connection::sweep() {
   if (*closed_) return;
   const std::uint64_t still_ns = loop_.now_ns() - progress_ns_;
   if (!has_request_ && still_ns > kFirstRequestNs) return close("it sent no request for 30 s");
-  if (slots_.empty() && still_ns > kIdleNs) return close("");
+  // A rebalance may take longer. But without a receive, the end of the client would not be noticed.
+  if (still_ns > kIdleNs && (slots_.empty() || !receive_.pending())) return close("");
   if (admitted_ && gate_->caller() == nullptr) return close(gate_->refusal());
   const bool too_large = std::exchange(input_peak_bytes_, 0) < input_.capacity_bytes() / 8 ||
                          listener_.memory()->is_full();

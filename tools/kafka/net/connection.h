@@ -90,6 +90,7 @@ class Connection {
   void decrypt(Slice received);
   void on_send(std::int32_t result);
   void touch();
+  void count_memory();
 
   Listener& listener_;
   Loop& loop_;
@@ -103,7 +104,7 @@ class Connection {
   InputBuffer input_;
   std::unique_ptr<std::byte[]> ciphertext_;  // with TLS: where it receives
   OutputQueue output_;
-  Hold hold_;  // of these three
+  Hold hold_;  // of the buffers and the slots
 
   std::deque<Slot> slots_;
   std::uint64_t first_slot_ = 0;  // the number of slots_.front()

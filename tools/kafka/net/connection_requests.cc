@@ -18,8 +18,8 @@ constexpr std::size_t kOverlapMax = 512;
 constexpr std::size_t kOverlapBytesMax = 8u << 20;
 /// With more unsent bytes, no request begins.
 constexpr std::size_t kUnsentBytesMax = 64u << 10;
-/// A decoded request and its answer take about so many times the bytes of the request.
-constexpr std::size_t kDecodedFactor = 12;
+/// An element of a request takes about so much memory, with its part of the answer.
+constexpr std::size_t kElementBytes = 256;
 
 /// The requests that the connection serves itself. They need no user.
 constexpr std::array kOwnApis{ApiVersionsRequest::kApi, SaslHandshakeRequest::kApi,
@@ -34,14 +34,11 @@ bool is_produce(Slice request) {
 /// Any thread may end it. It reaches its connection by the mailbox.
 class Connection::Request final : public Exchange {
  public:
-  Request(Connection& connection, std::uint64_t slot, std::size_t held_bytes)
+  Request(Connection& connection, std::uint64_t slot)
       : mailbox_(connection.loop_.mailbox()),
         closed_(connection.closed_),
         connection_(&connection),
-        slot_(slot),
-        hold_(connection.listener_.memory()) {
-    hold_.set(held_bytes);
-  }
+        slot_(slot) {}
   ~Request() override { end(Slot::State::kDropped, {}, nullptr); }
 
   void finish(Encoded body, std::shared_ptr<const void> owner) override {
@@ -52,7 +49,6 @@ class Connection::Request final : public Exchange {
  private:
   void end(Slot::State state, Encoded body, std::shared_ptr<const void> owner) {
     if (ended_.exchange(true)) return;
-    hold_.set(0);
     mailbox_->post([closed = closed_, connection = connection_, number = slot_, state,
                     body = std::move(body), owner = std::move(owner)]() mutable {
       if (*closed) return;  // otherwise the connection exists
@@ -68,7 +64,6 @@ class Connection::Request final : public Exchange {
   const std::shared_ptr<std::atomic<bool>> closed_;
   Connection* const connection_;
   const std::uint64_t slot_;
-  Hold hold_;
   std::atomic<bool> ended_ = false;
 };
 
@@ -130,7 +125,6 @@ const Api* Connection::find_api(std::int16_t key) const {
 }
 
 void Connection::begin_request(Slice request) {
-  const std::size_t size_bytes = request.size();
   std::optional<RequestHeader> header = take_header(request);
   if (!header) return refuse("it sent a request without a header");
   const std::int16_t version = header->version;
@@ -144,8 +138,7 @@ void Connection::begin_request(Slice request) {
   const Slot slot{
       .correlation_id = header->correlation_id,
       .form = version >= api->flexible_from && !asks_versions ? Form::kFlexible : Form::kPlain,
-      .is_login = is_own && !asks_versions,
-      .held_bytes = producing_ ? size_bytes : kDecodedFactor * size_bytes};
+      .is_login = is_own && !asks_versions};
   if (version < api->version_min || version > api->version_max) {
     // No other answer has a form that each version understands.
     if (!asks_versions) {
@@ -176,7 +169,13 @@ bool Connection::handle(const Api& api, Slice body, const Call& call) {
     if (!decode(body, call.version(), request)) return false;
     gate_->authenticate(request, call);
   } else {
-    return listener_.dispatcher().routes().at(api.key).handle(body, call);
+    Codec codec(body, call.version(), call.version() >= api.flexible_from);
+    listener_.dispatcher().routes().at(api.key).handle(codec, call);
+    slots_.back().held_bytes =
+        body.size() - codec.rest().size() + kElementBytes * codec.elements_read();
+    slot_bytes_ += slots_.back().held_bytes;
+    count_memory();
+    return codec.ok();
   }
   return true;
 }
@@ -199,13 +198,12 @@ ApiVersionsResponse Connection::versions(ErrorCode error) const {
 }
 
 Call Connection::open_slot(const Slot& slot, RequestHeader header) {
-  auto request = std::make_shared<Request>(*this, first_slot_ + slots_.size(), slot.held_bytes);
+  auto request = std::make_shared<Request>(*this, first_slot_ + slots_.size());
   request->version = header.version;
   request->client_id = std::move(header.client_id);
   request->host = address_.substr(0, address_.rfind(':'));
   request->caller = caller_;
   slots_.push_back(slot);
-  slot_bytes_ += slot.held_bytes;
   return Call(std::move(request));
 }
 

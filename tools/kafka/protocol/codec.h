@@ -28,7 +28,9 @@ using Bytes = std::string;  // null is read as empty
 using Uuid = std::array<std::uint8_t, 16>;
 using Slice = std::span<const std::byte>;
 
-[[nodiscard]] inline Slice slice_of(std::string_view text) { return std::as_bytes(std::span(text)); }
+[[nodiscard]] inline Slice slice_of(std::string_view text) {
+  return std::as_bytes(std::span(text));
+}
 [[nodiscard]] inline std::string_view text_of(Slice slice) {
   return {reinterpret_cast<const char*>(slice.data()), slice.size()};
 }
@@ -82,6 +84,8 @@ class Codec {
   [[nodiscard]] bool in(int first, int last) const { return version_ >= first && version_ <= last; }
   /// Returns the bytes that were not read yet.
   [[nodiscard]] Slice rest() const { return input_; }
+
+  [[nodiscard]] std::size_t elements_read() const { return elements_; }
 
   /// Writes `value`, or returns the next number.
   std::uint64_t integer(std::uint64_t value, std::size_t size_bytes);

@@ -41,6 +41,7 @@ class RecordReader {
   /// Returns nothing after the last record, and at a malformed one.
   [[nodiscard]] std::optional<Record> next();
   [[nodiscard]] bool malformed() const { return malformed_; }
+  [[nodiscard]] std::size_t decompressed_bytes() const { return plain_.size(); }
 
  private:
   std::int64_t varint();
