@@ -82,6 +82,8 @@ class FetchTest(KafkaCase):
         old.resume()
         self.assertEqual(lister.find("t", LATEST)[0], raw.NOT_LEADER)
         self.assertEqual(fetched(fetcher.receive())[0].error, raw.NOT_LEADER)
+        wait_until(lambda: self.ask_once(old, lambda client: client.metadata(["t"])) is None,
+                   "it sends clients to the other nodes")
 
     def test_entries_of_native_clients_are_records(self):
         self.kafka_cluster(size=1)

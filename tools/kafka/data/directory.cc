@@ -11,6 +11,9 @@ namespace {
 /// So long, a request about known topics waits for the newest view. The state group may have no
 /// leader just when clients look for the new leaders of their partitions.
 constexpr std::uint64_t kRefreshNsMax = 100 * kMsNs;
+/// So long, a request waits for a node that starts, and for one that reaches no majority.
+constexpr std::uint64_t kStartNsMax = 5000 * kMsNs, kCutOffNsMax = 1000 * kMsNs;
+constexpr std::uint64_t kLookAgainNs = 50 * kMsNs;
 /// Of one request. The client asks again for the others.
 constexpr std::size_t kCreationsMax = 32;
 
@@ -41,21 +44,41 @@ void Directory::describe(MetadataRequest request, const Call& call) {
   const bool wants_all = !request.topics || (request.topics->empty() && call.version() == 0);
   const auto inquiry = std::make_shared<Inquiry>(
       call, wants_all, options_.auto_create && request.allow_auto_topic_creation);
-  const std::shared_ptr<const View> view = controller_.view();
-  bool knows_all = view != nullptr;
   for (MetadataRequest::Topic& topic : wants_all ? request.topics.emplace() : *request.topics) {
     if (topic.topic_id != Uuid{}) {
       inquiry->ids.insert(topic.topic_id);
-      knows_all = false;
       continue;
     }
     std::string name = std::move(topic.name).value_or("");
-    knows_all = knows_all && view->find(name) != nullptr;
     const bool is_valid = is_topic_name(name);
     inquiry->names.emplace(std::move(name),
                            is_valid ? ErrorCode::kLeaderNotAvailable : ErrorCode::kInvalidTopic);
   }
-  if (knows_all)
+  begin(inquiry, loop_.now_ns());
+}
+
+bool Directory::reaches_majority(const View& view) const {
+  const GroupView* const state = logs_.view(view.state_group);
+  if (state == nullptr) return false;
+  const std::vector<NodeId> connected = host_.connected_nodes();
+  const auto count = std::ranges::count_if(
+      state->voters(), [&](NodeId voter) { return std::ranges::binary_search(connected, voter); });
+  return 2 * count > std::ssize(state->voters());
+}
+
+void Directory::begin(const InquiryPtr& inquiry, std::uint64_t asked_ns) {
+  const std::shared_ptr<const View> view = controller_.view();
+  if (!view || !reaches_majority(*view)) {
+    // Without an answer the connection ends. With one, clients would never ask another node.
+    if (loop_.now_ns() - asked_ns >= (view ? kCutOffNsMax : kStartNsMax) ||
+        inquiry->call.abandoned())
+      return;
+    loop_.at(loop_.now_ns() + kLookAgainNs,
+             [this, inquiry, asked_ns] { begin(inquiry, asked_ns); });
+    return;
+  }
+  const auto is_known = [&](const auto& entry) { return view->find(entry.first) != nullptr; };
+  if (inquiry->ids.empty() && std::ranges::all_of(inquiry->names, is_known))
     inquiry->timer =
         loop_.at(loop_.now_ns() + kRefreshNsMax, [this, inquiry] { answer(*inquiry); });
   // A client that has just changed a topic at another node sees its change.
@@ -100,7 +123,7 @@ void Directory::answer(Inquiry& inquiry) {
   if (std::exchange(inquiry.answered, true)) return;
   loop_.cancel(inquiry.timer);
   const std::shared_ptr<const View> view = controller_.view();
-  if (!view) return;  // the connection ends, and the client asks another node
+  if (!view || !reaches_majority(*view)) return;  // as in begin()
   const std::vector<NodeId> connected = host_.connected_nodes();
   MetadataResponse response{.brokers = brokers(*view), .cluster_id = options_.cluster_name};
   const GroupView* const state = logs_.view(view->state_group);
@@ -126,7 +149,8 @@ void Directory::answer(Inquiry& inquiry) {
   inquiry.call.answer(response);
 }
 
-/// Clients send requests to any broker of the list, so it has only those that are up, with a listener.
+/// Clients send requests to any broker of the list, so it has only those that are up, with a
+/// listener.
 std::vector<MetadataResponse::Broker> Directory::brokers(const View& view) const {
   std::vector<MetadataResponse::Broker> result;
   std::vector<NodeId> nodes = host_.nodes_that_claim(view.state_group);

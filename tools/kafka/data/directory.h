@@ -41,6 +41,8 @@ class Directory {
   struct Inquiry;
   using InquiryPtr = std::shared_ptr<Inquiry>;
 
+  [[nodiscard]] bool reaches_majority(const View& view) const;
+  void begin(const InquiryPtr& inquiry, std::uint64_t asked_ns);
   void create_missing(const InquiryPtr& inquiry);
   void answer(Inquiry& inquiry);
   [[nodiscard]] std::vector<MetadataResponse::Broker> brokers(const View& view) const;
