@@ -155,6 +155,11 @@ class AccessTest(AccessCase):
         pipe = self.clusters[-1].pipe("--tls-dir", writer)
         reserved = pipe.ask({"op": "epoch", "group": 0, "producer": 2**48 - 1, "epoch": 9, "fence": True})
         self.assertEqual(reserved["code"], "forbidden", reserved)
+        # Without the mark's sequence, the id is like any other.
+        fence = {"op": "epoch", "group": self.orders, "producer": 2**48 - 1, "fence": True}
+        self.assertTrue(pipe.ask({**fence, "epoch": 1})["ok"])
+        self.run_as(writer, "append", "--group", self.orders, stdin=b"still fine\n")
+        self.assertEqual(pipe.ask({**fence, "epoch": 2, "first": 2**63})["code"], "forbidden")
         self.assertEqual(self.node.stop(), 0)
         del self.node.options["kafka"], self.node.options["kafka-advertise"]
         self.node.start()  # the rule does not depend on a listener
