@@ -145,6 +145,10 @@ class Read : public Command, private client::Events {
       "no node that answers takes part in the cluster: ask another one; 'sluice health' says why";
 
   int run_as_consumer(const OptionSet& options) {
+    for (const char* const other : {"topic", "partition", "offset"}) {
+      if (options.given_here(other))
+        throw UsageError(fmt::format("--{} does not go with --consumer", other));
+    }
     for (const char* const other : {"from", "since", "beyond-end", "node"}) {
       if (options.given_here(other))
         throw UsageError(fmt::format(
