@@ -23,7 +23,7 @@ class Exchange {
 
   std::int16_t version = 0;
   std::string client_id{};
-  std::string host{};  // of the client, without the port
+  std::string host{};                      // of the client, without the port
   std::shared_ptr<const Caller> caller{};  // null for the requests of a login
 };
 
