@@ -4,6 +4,8 @@ namespace sluice::kafka {
 namespace {
 
 constexpr ProducerId kPointer{kProducerIdMax};
+/// No application has so many entries, so its fence is never taken for the pointer.
+constexpr std::uint64_t kPointerBase = std::uint64_t{1} << 63;
 
 struct Pointer {
   ProducerEpoch epoch{};  // kNoEpoch: there is none
@@ -15,21 +17,24 @@ Pointer read_pointer(Cluster& cluster) {
   const auto ends = cluster.ends({GroupId(0)}, kPointer);
   if (ends.empty() || !ends.begin()->second.producer) return {};
   const client::LogEndOutcome::Producer& producer = *ends.begin()->second.producer;
-  const GroupId group(static_cast<std::uint32_t>(producer.next.value()));
-  if (!producer.fence || group == GroupId(0) || producer.next.value() >= kGroupNumbersMax)
+  const std::uint64_t number = producer.next.value() - kPointerBase;
+  if (!producer.fence || number == 0 || number >= kGroupNumbersMax)
     throw Refusal(ErrorCode::kUnknownServerError,
                   "an application uses the producer id " + std::to_string(kProducerIdMax) +
                       " in group 0, which is reserved for Kafka's state");
   // The group must carry the same fence. A restored cluster may have given its number to another.
+  const GroupId group(static_cast<std::uint32_t>(number));
   const auto own = cluster.ends({group}, kPointer);
-  return {producer.epoch, group, !own.empty() && own.begin()->second.producer.has_value()};
+  const auto mark = own.empty() ? std::nullopt : own.begin()->second.producer;
+  return {producer.epoch, group, mark && mark->next == producer.next};
 }
 
 /// kFenced means that another node was first.
 void set_fence(Cluster& cluster, GroupId in, ProducerEpoch epoch, GroupId state_group) {
-  const Errc code =
-      cluster.begin_epoch({in, kPointer, epoch, Sequence(state_group.value()), /*fence=*/true})
-          .code;
+  const Errc code = cluster
+                        .begin_epoch({in, kPointer, epoch,
+                                      Sequence(kPointerBase + state_group.value()), /*fence=*/true})
+                        .code;
   if (code != Errc::kFenced) cluster.check("marking the state group", code);
 }
 

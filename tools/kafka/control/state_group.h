@@ -1,8 +1,8 @@
 // Finds or creates the group that has the replicated state. Its functions throw Refusal.
 //
-// Groups have no names, so the number is kept in group 0: as the first sequence of an epoch with a
-// fence, of the producer kProducerIdMax. Such an epoch is no data, trims and backups keep it, and
-// only one of the nodes that begin it succeeds. The state group is always a new one.
+// Groups have no names, so the number is kept in group 0: plus 2^63, as the first sequence of an
+// epoch with a fence, of the producer kProducerIdMax. Such an epoch is no data, trims and backups
+// keep it, and only one of the nodes that begin it succeeds. The state group is always a new one.
 #pragma once
 
 #include <optional>
