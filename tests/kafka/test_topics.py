@@ -129,6 +129,15 @@ class TopicsLongTest(StateCase):
         ids = [self.ask(InitProducerId(None, 1000), node).id for node in self.nodes.values()]
         self.assertEqual(ids, sorted(set(ids) - {-1}))
 
+    def test_clients_that_create_topics_at_once_get_groups_of_their_own(self):
+        node = self.kafka_cluster(3).nodes[1]
+        clients = [self.connect(node) for _ in range(20)]
+        for number, client in enumerate(clients):
+            client.send(CreateTopicsRequest[2]([(f"t{number}", 2, -1, [], [])], 30_000, False))
+        self.assertEqual([client.receive().topic_errors[0][1] for client in clients], [0] * 20)
+        firsts = [topic["first_group"] for topic in json.loads(self.tool("topic", "list", "--json"))["topics"]]
+        self.assertEqual(len({*firsts, *(first + 1 for first in firsts)}), 40)
+
     def test_a_deleted_state_group_is_reported_and_replaced_at_the_next_start(self):
         node = self.kafka_cluster(1).nodes[1]
         self.create_topic("t")

@@ -1,5 +1,6 @@
 #include "tools/kafka/control/topic_service.h"
 
+#include <algorithm>
 #include <memory>
 #include <utility>
 
@@ -9,6 +10,7 @@ namespace {
 constexpr std::uint32_t kStepTimeoutMs = 10'000;
 constexpr std::chrono::seconds kQueueTimeMax{15};
 constexpr std::size_t kWantedMax = 10'000;
+constexpr std::size_t kThreadsMax = 16;
 
 ErrorCode creation_error(const std::optional<Refusal>& refusal) {
   if (!refusal || refusal->code == ErrorCode::kTopicAlreadyExists) return ErrorCode::kNone;
@@ -19,10 +21,7 @@ ErrorCode creation_error(const std::optional<Refusal>& refusal) {
 }  // namespace
 
 TopicService::TopicService(Store& store, ListenerHost& host, NodeSettings settings)
-    : store_(store),
-      host_(host),
-      settings_(std::move(settings)),
-      thread_([this](const std::stop_token& stop) { work(stop); }) {}
+    : store_(store), host_(host), settings_(std::move(settings)) {}
 
 template <class Request>
 void TopicService::route(Dispatcher& dispatcher) {
@@ -55,20 +54,23 @@ void TopicService::add(Job job) {
   job.expires = std::chrono::steady_clock::now() + kQueueTimeMax;
   const std::lock_guard lock(mutex_);
   jobs_.push_back(std::move(job));
-  changed_.notify_one();
+  if (threads_.size() < std::min(busy_ + jobs_.size(), kThreadsMax))
+    threads_.emplace_back([this](const std::stop_token& stop) { work(stop); });
+  changed_.notify_all();
 }
 
 void TopicService::open() {
   const std::lock_guard lock(mutex_);
   is_open_ = true;
-  changed_.notify_one();
+  changed_.notify_all();
 }
 
 void TopicService::work(const std::stop_token& stop) {
   for (std::unique_lock lock(mutex_); changed_.wait(lock, stop, [&] { return !jobs_.empty(); });
-       lock.lock()) {
+       lock.lock(), --busy_) {
     Job job = std::move(jobs_.front());
     jobs_.pop_front();
+    ++busy_;
     const bool is_open = changed_.wait_until(lock, stop, job.expires, [&] { return is_open_; });
     lock.unlock();
     try {
@@ -98,7 +100,7 @@ void TopicService::create_missing(std::string topic, Created done) {
   }
   ++wanted_count_;
   const auto [waiting, is_new] = wanted_.try_emplace(topic);
-  waiting->second.push_back(std::move(done));
+  waiting->second.callers.push_back(std::move(done));
   lock.unlock();
   if (!is_new) return;
   add({.run = [this](Admin& admin) { create_wanted(admin); },
@@ -111,10 +113,17 @@ void TopicService::create_wanted(Admin& admin) {
   std::vector<NewTopic> topics;
   {
     const std::lock_guard lock(mutex_);
-    for (const auto& [name, waiting] : wanted_) topics.push_back({name, settings_.partitions});
+    for (auto& [name, wanted] : wanted_) {
+      if (!std::exchange(wanted.is_taken, true)) topics.push_back({name, settings_.partitions});
+    }
   }
   if (topics.empty()) return;
-  const auto errors = admin.create(topics);
+  std::vector<std::optional<Refusal>> errors;
+  try {
+    errors = admin.create(topics);
+  } catch (const Refusal& refusal) {
+    errors.assign(topics.size(), refusal);
+  }
   for (std::size_t i = 0; i < topics.size(); ++i)
     end_wanted(topics[i].name, creation_error(errors[i]));
 }
@@ -123,9 +132,9 @@ void TopicService::end_wanted(const std::string& topic, ErrorCode error) {
   std::unique_lock lock(mutex_);
   auto waiting = wanted_.extract(topic);
   if (!waiting) return;
-  wanted_count_ -= waiting.mapped().size();
+  wanted_count_ -= waiting.mapped().callers.size();
   lock.unlock();
-  for (Created& done : waiting.mapped()) done(error);
+  for (Created& done : waiting.mapped().callers) done(error);
 }
 
 }  // namespace sluice::kafka

@@ -1,4 +1,5 @@
-// Answers the admin requests about topics, one after the other, on a thread of its own.
+// Answers the admin requests about topics, on threads of its own. A creation waits for
+// the first election of its groups, so several requests run at a time.
 #pragma once
 
 #include <chrono>
@@ -32,8 +33,8 @@ class TopicService {
 
   /// Requests wait a few seconds for this call: the state may not be that of this cluster before.
   void open();
-  /// Refuses the requests that wait, and ends the thread.
-  void stop() { thread_ = {}; }
+  /// Refuses the requests that wait, and ends the threads. No request may come meanwhile.
+  void stop() { threads_.clear(); }
 
  private:
   /// A connection has one request at a time, so that bounds the queue.
@@ -42,6 +43,11 @@ class TopicService {
     std::move_only_function<void(Admin&)> run;
     std::move_only_function<void(const Refusal&)> refuse;  // if `run` throws or cannot begin
     std::chrono::steady_clock::time_point expires{};
+  };
+
+  struct Wanted {
+    std::vector<Created> callers;
+    bool is_taken = false;  // by a job
   };
 
   template <class Request>
@@ -59,9 +65,10 @@ class TopicService {
   std::condition_variable_any changed_;
   std::deque<Job> jobs_;
   bool is_open_ = false;
-  std::map<std::string, std::vector<Created>> wanted_;  // by create_missing()
+  std::map<std::string, Wanted> wanted_;  // by create_missing()
   std::size_t wanted_count_ = 0;
-  std::jthread thread_;
+  std::size_t busy_ = 0;               // threads with a job
+  std::vector<std::jthread> threads_;  // they start when they are needed
 };
 
 }  // namespace sluice::kafka
