@@ -59,7 +59,7 @@ sluice_tools_part(node
   commands/kafka_options.cc)
 sluice_tools_part(consumers
   consumers/consumers.cc consumers/lag.cc consumers/link.cc consumers/named_read.cc consumers/report.cc
-  consumers/session_store.cc monitor/consumer_watch.cc commands/consumer.cc)
+  consumers/kafka_store.cc consumers/session_store.cc monitor/consumer_watch.cc commands/consumer.cc)
 sluice_cold_code(sluice_tools_consumers)
 sluice_tools_part(reports
   cli/svg_plot.cc

@@ -95,7 +95,7 @@ TOOLS = {
     "tools/node": ["tools/cli/", "engine/", "segments/", "wire/"],
     "tools/bench": ["tools/cli/", "tools/client/", "tools/node/", "engine/", "wire/"],
     "tools/doctor": ["tools/cli/", "tools/node/", "tools/tune/disk_facts.h", "engine/", "wire/"],
-    "tools/consumers": ["tools/cli/", "tools/client/", "engine/session/", "engine/client/", "engine/io/", "wire/"],
+    "tools/consumers": ["tools/cli/", "tools/client/", "tools/kafka/", "engine/session/", "engine/client/", "engine/io/", "wire/"],
     "tools/monitor": ["tools/cli/", "tools/client/", "tools/consumers/", "engine/", "wire/"],
     "tools/backup": ["tools/cli/", "tools/client/", "engine/", "segments/", "wire/"],
     "tools/kafka": [],  # and the installed headers: it shows that they suffice for such a listener

@@ -59,7 +59,7 @@ class ConsumerCommand : public Command {
     cluster_.set_patience(options);
     check_usage(options);
     if (action_ == "init") return init();
-    Consumers consumers(cluster_, offsets_groups_in(offsets_groups_));
+    Consumers consumers(cluster_, offsets_groups_in(offsets_groups_), {}, /*with_kafka=*/true);
     if (action_ == "list") return list(consumers);
     if (action_ == "describe") return describe(consumers);
     if (action_ == "seek") return seek(consumers, options.given_here("group"));

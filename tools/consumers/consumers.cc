@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "tools/cli/sizes.h"
+#include "tools/consumers/kafka_store.h"
 #include "tools/consumers/lag.h"
 #include "tools/consumers/session_store.h"
 
@@ -24,10 +25,15 @@ std::vector<GroupId> offsets_groups_in(const std::vector<std::string>& values) {
 }
 
 Consumers::Consumers(const ClusterOptions& cluster, const std::vector<GroupId>& offsets_groups,
-                     std::stop_token stop)
+                     std::stop_token stop, bool with_kafka)
     : link_(cluster, std::move(stop)) {
   if (offsets_groups.empty()) stores_.push_back(open_session_store(link_, std::nullopt));
-  for (const GroupId group : offsets_groups) stores_.push_back(open_session_store(link_, group));
+  if (offsets_groups.empty() && with_kafka) stores_.push_back(open_kafka_store(cluster));
+  const std::optional<GroupId> of_kafka =
+      with_kafka && !offsets_groups.empty() ? kafka_offsets_group(cluster) : std::nullopt;
+  for (const GroupId group : offsets_groups)
+    stores_.push_back(group == of_kafka ? open_kafka_store(cluster)
+                                        : open_session_store(link_, group));
 }
 
 std::vector<ConsumerInfo> Consumers::list() {

@@ -17,9 +17,10 @@ namespace sluice::tools {
 
 class Consumers {
  public:
-  /// No `offsets_groups`: the default one. Throws as ClusterLink does.
+  /// No `offsets_groups`: the default one. Throws as ClusterLink does. The metrics need no
+  /// `with_kafka`: a listener reports its consumer groups itself.
   Consumers(const ClusterOptions& cluster, const std::vector<GroupId>& offsets_groups,
-            std::stop_token stop = {});
+            std::stop_token stop = {}, bool with_kafka = false);
   ~Consumers() { link_.close(); }
 
   /// Returns all consumers, by name and with their lag.
