@@ -70,8 +70,8 @@ def fetched(response):
 
 
 class RawClient:
-    def __init__(self, port):
-        self.socket = socket.create_connection(("127.0.0.1", port), seconds(30))
+    def __init__(self, port, timeout_s=30):
+        self.socket = socket.create_connection(("127.0.0.1", port), seconds(timeout_s))
         self.socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         self.input = self.socket.makefile("rb")
         self.waiting = collections.deque()
