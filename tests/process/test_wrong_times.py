@@ -59,7 +59,7 @@ class WrongTimesTest(WrongTimesCase):
             self.assertEqual(self.read("--since=1h"), ["young", *["odd"] * 20, "last"])
             self.sluice("trim", *at(self.own), "--before=1h", check=0)
             self.own.nodes[1].kill()
-            self.own.start()
+            self.own.start().wait_until_equal((0,))
 
     def test_a_search_that_skips_entries_finds_the_first_young_one(self) -> None:
         now = time.time_ns()
