@@ -145,6 +145,7 @@ def set_clocks_wrong(site: Site, random: Random) -> None:
     restart(site.nodes(), None)
     site.clock_is_wrong, site.record.clock_wrong_until_ns = False, time.time_ns()
     site.append(AGED, 2)
+    site.cluster.wait_until_equal((AGED,))  # `read` asks any node
     check_read_since(site, log, before)
     if random.random() < 0.5:
         trim_before(site, log, before)
