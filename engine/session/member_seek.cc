@@ -17,7 +17,12 @@ void Member::seek(GroupId group, Index to, Done<void> done) {
   owned_.try_emplace(group, calls_, options_, Feed::Start{.stored = place, .from = to});
   // So every call of next() from before has entries of the old position, or none.
   if (next_) answer(Batch());
-  done({});
+  // step() writes the new offset before it answers this, so a close() cannot drop the seek. After
+  // a temporary error the position has moved all the same.
+  logs([this, reply = std::move(done)](const Outcome<std::vector<GroupId>>&) mutable {
+    if (ended_) return reply(std::unexpected(*ended_));
+    reply({});
+  });
 }
 
 }  // namespace sluice::session

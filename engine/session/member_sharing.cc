@@ -164,7 +164,9 @@ void Member::move_logs() {
     // that waits for more without a commit has the time of a lease.
     if (owned.leaves_since_ms) {
       const bool overdue = next_ && calls_.now_ms() - *owned.leaves_since_ms > options_.lease_ms;
-      owned.released |= owned.feed.is_settled() || overdue;
+      // The position of a seek is stored after the first read.
+      const bool seeks = owned.feed.committed() == Index(0) && !owned.feed.is_placed();
+      owned.released |= (owned.feed.is_settled() && !seeks) || overdue;
     }
     if (owned.released) {
       propose({.kind = Record::Kind::kRelease, .logs = {group}, .token = owned.feed.token()});

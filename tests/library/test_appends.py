@@ -208,6 +208,14 @@ class AppendsTest(ProcessTest):
         consumer.seek(0, 10_000)
         self.assertRaises(sluice.Conflict, consumer.next)
 
+    def test_a_seek_outlasts_its_consumer(self):
+        indexes = self.session.append_many(0, ["a", "b", "c"])
+        for name in "first", "second", "third":
+            with self.session.consumer(0, name) as consumer:
+                consumer.commit(consumer.next())
+                consumer.seek(0, indexes[0])
+            self.assertEqual(self.session.offsets(name), {0: indexes[0]})
+
     def test_a_seek_drops_a_batch_that_waits_only_if_it_is_of_the_same_log(self):
         async def main():
             async with sluice.aio.Session(self.address, offsets_group=2, timeout=60) as session:
