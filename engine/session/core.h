@@ -39,6 +39,8 @@ class Core {
   /// Returns the number of calls that append and have no outcome.
   [[nodiscard]] std::size_t appends_open() const;
   [[nodiscard]] Admin& admin() { return admin_; }
+  /// A session knows the default offsets group once it has used it.
+  [[nodiscard]] bool is_offsets_group(GroupId group) const { return offsets_->group() == group; }
 
   // As in Session.
   void flush(Done<void> done);

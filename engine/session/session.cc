@@ -63,6 +63,7 @@ Future<Outcome<Index>> Session::append(GroupId group, std::span<const std::byte>
   }
   return runner.append<Index>(
       data.size(), [group, options, copy = copy_of(data)](Core& core, Done<Index> done) mutable {
+        if (core.is_offsets_group(group)) return done(std::unexpected(offsets_are_private(group)));
         core.writer(group).append(std::move(copy), std::move(done), options);
       });
 }
@@ -81,6 +82,7 @@ Future<Outcome<std::vector<Index>>> Session::append_many(GroupId group,
   }
   auto begin = [group, copy = copy_of(data), each = std::vector(sizes.begin(), sizes.end())](
                    Core& core, Done<Indexes> done) mutable {
+    if (core.is_offsets_group(group)) return done(std::unexpected(offsets_are_private(group)));
     if (each.empty()) return done(Indexes{});
     core.writer(group).append_many(std::move(copy), std::move(each), std::move(done));
   };
@@ -115,8 +117,10 @@ Future<Outcome<Index>> Session::end(GroupId group) const {
 Future<Outcome<Index>> Session::trim(GroupId group, Index first) const {
   session::Runner& runner = *state_->runner;
   if (group == state_->offsets_group) return runner.refuse<Index>(offsets_are_private(group));
-  return runner.call<Index>(
-      0, [=](Core& core, Done<Index> done) { core.trim(group, first, std::move(done)); });
+  return runner.call<Index>(0, [=](Core& core, Done<Index> done) {
+    if (core.is_offsets_group(group)) return done(std::unexpected(offsets_are_private(group)));
+    core.trim(group, first, std::move(done));
+  });
 }
 
 std::optional<Error> Session::State::name_problem(const std::string& name) {

@@ -38,6 +38,16 @@ class ConsumerCommandTest(ProcessTest):
     def session(self, **options):
         return self.enterContext(sluice.Session(self.address, timeout=60, **options))
 
+    def test_a_session_neither_trims_nor_appends_to_the_default_group_that_it_uses(self):
+        self.begin()
+        session = self.session()
+        index = session.append(1, "job")
+        with session.consumer(1, "mail") as consumer:
+            consumer.commit(consumer.next(60))
+        for change, argument in (session.append, "x"), (session.append_many, ["x"]), (session.trim, session.end(3)):
+            self.assertRaisesRegex(sluice.Error, "is the offsets group", change, 3, argument)
+        self.assertEqual(self.session().offsets("mail"), {1: index + 1})
+
     def test_read_resumes_and_seek_moves_it(self):
         self.begin()
         self.put(1, *"abcde")
