@@ -45,8 +45,8 @@ void Admin::create_groups(std::uint32_t count, Done<GroupId> done) {
     if (!members) return reply(std::unexpected(members.error()));
     // The groups exist, so the end of the time is no failure: a second call would create more.
     watch(*members, kNoNode,
-          [now = *members, first = GroupId(members->groups - count), answer = std::move(reply)](
-              const Statuses& nodes, bool is_time_over) mutable {
+          [now = *members, first = client::first_created_group(*members, count),
+           answer = std::move(reply)](const Statuses& nodes, bool is_time_over) mutable {
             if (!is_time_over && !are_groups_ready(nodes, now, first)) return false;
             answer(first);
             return true;

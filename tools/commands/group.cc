@@ -128,10 +128,11 @@ class GroupCommand : public Command, private client::Events {
     const bool done = wait_for_groups(
         cluster_, outcome, [](const std::string& line) { fmt::print(stderr, "{}\n", line); });
     if (!done) throw Failure("stopped; the groups are created without this command");
+    const std::uint32_t first = client::first_created_group(outcome, count_).value();
     if (count_ == 1) {
-      fmt::print("group {} is ready\n", outcome.groups - 1);
+      fmt::print("group {} is ready\n", first);
     } else {
-      fmt::print("groups {} to {} are ready\n", outcome.groups - count_, outcome.groups - 1);
+      fmt::print("groups {} to {} are ready\n", first, first + count_ - 1);
     }
     return kExitOk;
   }
