@@ -188,4 +188,4 @@ class MonitorTest(CopiesCase):
         wait_until(lambda: browser.texts("#health") == ["unknown"], "the page says that it is stale", 60, 0.2)
         self.assertEqual(browser.events("Runtime.exceptionThrown"), [])
         asked = {event["request"]["url"] for event in browser.events("Network.requestWillBeSent")}
-        self.assertEqual(asked - {"data:,"}, {home, home + "status.json"})
+        self.assertEqual(asked - {"data:,"}, {home, home + "status.json", home + "kafka.json"})
