@@ -122,8 +122,9 @@ class Consumer {
   [[nodiscard]] Future<Outcome<std::vector<GroupId>>> logs() const;
 
   /// Continues a log at `to`, from 1, as a new consumer with ConsumerOptions::from would: next()
-  /// reports an index that the log does not have, and the stored offset follows soon. Batches of
-  /// this log from before can no longer be committed. A next() that waits returns an empty batch.
+  /// reports an index that the log does not have, and the stored offset follows soon. Do not commit
+  /// batches of this log from before: it is refused only until the consumer has delivered that far
+  /// again. A next() that waits returns an empty batch.
   ///
   /// Errors    kFenced: the consumer does not own this log now; logs() waits until it has joined.
   ///           kInvalidRequest: the future of the last next() was not taken.
