@@ -48,6 +48,18 @@ class ConsumerCommandTest(ProcessTest):
             self.assertRaisesRegex(sluice.Error, "is the offsets group", change, 3, argument)
         self.assertEqual(self.session().offsets("mail"), {1: index + 1})
 
+    def test_a_follower_fails_if_its_last_offset_is_not_stored(self):
+        self.begin()
+        self.put(1, "x" * 500_000)  # more than a pipe holds, so the commit waits for this test
+        command = [BINARY, "read", "--group=1", "--consumer=mail", "--follow", "--count=1", "--timeout-ms=2000", *self.at]
+        with subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.PIPE, bufsize=0,
+                              preexec_fn=die_with_parent) as follower:
+            self.assertEqual(follower.stdout.read(1), b"x")
+            self.own.nodes[1].kill()
+            output, errors = follower.communicate(timeout=60)
+        self.assertEqual((len(output), follower.returncode), (500_000, 1))
+        self.assertIn(b"may print", errors)
+
     def test_read_resumes_and_seek_moves_it(self):
         self.begin()
         self.put(1, *"abcde")

@@ -4,6 +4,7 @@
 #include <unistd.h>
 
 #include <algorithm>
+#include <optional>
 #include <span>
 #include <utility>
 
@@ -29,11 +30,19 @@ class NamedReader {
         session_.consumer(read_.group, {.name = read_.name, .count_max = 10'000});
     (void)checked(consumer.logs().get());
     bool is_complete = false;
+    std::optional<client::Offset> unconfirmed;
     while (!is_complete && !stop_.stopped()) {
       const auto batch = consumer.next(read_.follow ? 200 : 20).get();
       if (!goes_on(batch)) continue;
-      if (!batch->entries.empty()) (void)goes_on(consumer.commit(print(*batch)).get());
+      if (!batch->entries.empty()) {
+        unconfirmed = print(*batch);
+        if (goes_on(consumer.commit(*unconfirmed).get())) unconfirmed.reset();
+      }
       is_complete = printed_ >= read_.count || (!read_.follow && reached(*batch) >= end);
+    }
+    if (unconfirmed) {
+      if (const auto stored = consumer.commit(*unconfirmed).get(); !stored)
+        throw Failure(stored.error().message + ": the next read may print the last entries again");
     }
     if (!is_complete && !read_.follow) throw Stopped();
   }
