@@ -10,6 +10,8 @@ namespace {
 /// A trim drops so many batches at a time: it must not hold up the other groups. The rest goes with
 /// the next ones.
 constexpr std::size_t kBatchesMax = 1u << 18;
+/// A start rounds the times of batches down to whole seconds.
+constexpr std::uint64_t kStampErrorNs = 1'000'000'000;
 
 /// Behind the oldest batches, of `surplus` bytes at most.
 Index end_of_surplus(const segments::GroupIndex& log, std::uint64_t surplus) {
@@ -56,7 +58,8 @@ Index first_retained(const segments::GroupIndex& log, Index commit_index, const 
     first = std::max(first, end_of_surplus(log, surplus));
   }
   if (rule.age_ns != Retention::kAll && wall_ns && *wall_ns > rule.age_ns) {
-    const std::uint64_t oldest_ns = *wall_ns - rule.age_ns;
+    const std::uint64_t due_ns = *wall_ns - rule.age_ns;
+    const std::uint64_t oldest_ns = due_ns - std::min(due_ns, kStampErrorNs);
     const std::uint64_t overdue_ns = oldest_ns - std::min(oldest_ns, rule.age_ns / 16);
     if (log.times().end_of_older(overdue_ns, *wall_ns) > first) {
       Index end = log.times().end_of_older(oldest_ns, *wall_ns);

@@ -45,7 +45,9 @@ TEST(Retention, TheNewestBytesStayAndUpToASixteenthMore) {
 TEST(Retention, WhatIsOlderGoesIfTheTimeIsKnown) {
   const auto log = log_of(100);
   const Retention rule{Retention::kAll, 32 * kSecond};
-  EXPECT_EQ(first_retained(log, log.last_index(), rule, at(100)), Index(68));
+  EXPECT_EQ(first_retained(log, log.last_index(), rule, at(101)), Index(68));
+  EXPECT_EQ(first_retained(log, log.last_index(), rule, at(99) + kSecond / 2), Index(67))
+      << "after a start, the stamp 67 can stand for 67.9";
   EXPECT_EQ(first_retained(log, log.last_index(), rule, std::nullopt), Index(1));
   EXPECT_EQ(first_retained(log, log.last_index(), rule, at(33)), Index(1));
   EXPECT_EQ(first_retained(log, log.last_index(), rule, at(200)), Index(101));

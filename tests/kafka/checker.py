@@ -19,8 +19,8 @@ Bound = collections.namedtuple("Bound", "asked time place offset")
 Commit = collections.namedtuple("Commit", "node offset acked")
 Committed = collections.namedtuple("Committed", "asked offset")
 
-# A node that restarts knows the times of its entries only in whole seconds. The rest is for reading the clocks.
-CLOCK_SLACK_S = 1.1
+# For reading the clocks.
+CLOCK_SLACK_S = 0.1
 
 
 @dataclasses.dataclass

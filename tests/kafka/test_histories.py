@@ -19,7 +19,7 @@ from network import Network
 from state_case import DeleteRecords
 
 ROUNDS = int(os.environ.get("SLUICE_KAFKA_ROUNDS", "1"))
-RETENTION_S = 3
+RETENTION_S = 2
 REGISTER = ("kept", 0)  # The group "register" has no members. The test commits numbers for this partition.
 
 # The clients give up on a silent node sooner than by default.

@@ -200,9 +200,9 @@ void Checks::check_expiry(Node& node, const group::Group& group, const group::Pe
   const auto held =
       batches_.at({group.id.value(), youngest->term.value(), youngest->first.value()});
   const Time age = world_.now() - held.since;
-  // After a start a node knows the times of old batches to a second.
+  constexpr Time kDrift = 100 * kMs;  // of the nodes' clocks
   const Retention& rule = options_.retention;
-  const bool too_old = rule.age_ns != Retention::kAll && age + kSecond >= rule.age_ns;
+  const bool too_old = rule.age_ns != Retention::kAll && age + kDrift >= rule.age_ns;
   const bool too_much = rule.bytes != Retention::kAll && bytes_behind >= rule.bytes;
   if (too_old || too_much) return;
   violated(node, group.id,
