@@ -1,7 +1,6 @@
 #include "segments/replay_group.h"
 
 #include <iterator>
-#include <memory>
 #include <utility>
 
 #include "segments/batch_search.h"
@@ -169,9 +168,7 @@ bool Replay::Building::append(const Held& held) {
 
 /// Brings the log together. False if there is no chain from its beginning.
 bool Replay::Building::finish() {
-  // Assigning a new index draws a false warning from GCC 12 (maybe-uninitialized).
-  std::destroy_at(&state.index);
-  std::construct_at(&state.index, trim);
+  state.index = GroupIndex(trim);
   state.others.erase(state.others.begin(), state.others.lower_bound(trim.prev_index.next()));
   // Of a batch that moved, the last place counts.
   Places places;
