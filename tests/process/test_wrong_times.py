@@ -2,6 +2,7 @@
 
 import socket
 import time
+from concurrent.futures import ThreadPoolExecutor
 from unittest import mock
 
 from harness.copies import CopiesCase, at, wire
@@ -70,6 +71,22 @@ class WrongTimesTest(WrongTimesCase):
         for days, count in [(3.5, 8), (8.5, 3), (9.5, 0)]:
             since = time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime((now + days * DAY_NS) / 1e9))
             self.assertEqual(len(self.read("--since", since)), count)
+
+    def test_a_trim_by_time_waits_for_a_leader_that_knows_the_end(self) -> None:
+        self.own = self.cluster(3, name="restarted")
+        self.lines(self.own, 0, "old")
+        self.own.wait_until_equal((0,))
+        for node in self.own.nodes.values():
+            node.kill()
+        self.own.nodes[1].start()  # alone, it answers reads but knows no commit index
+        with ThreadPoolExecutor() as pool:
+            trim = pool.submit(self.sluice, "trim", *at(self.own), "--before=0s", check=0)
+            self.assertRaises(TimeoutError, trim.result, 1)
+            for node in 2, 3:
+                self.own.nodes[node].start()
+            trim.result()
+        self.own.wait_until_equal((0,))
+        self.assertEqual(self.read(), [])
 
     def test_an_old_time_of_the_first_data_is_not_believed(self) -> None:
         self.append_at(time.time_ns() - DAY_NS, 1)

@@ -25,9 +25,15 @@ class TimeReader : private client::Events {
         as_original_(Index(1), since_ns),
         as_copy_(Index(1), since_ns) {}
 
-  Index find(Skipping skipping) {
+  Index find(Skipping skipping, WithoutLeader without_leader) {
+    loop_.client().log_end(0, {.group = group_, .producer = kCopyPlace, .timeout_ms = timeout_ms_});
+    await();
+    // Nodes of version 1 cannot confirm an end.
+    const bool is_unconfirmed = code_ != Errc::kOk && code_ != Errc::kVersionInactive;
+    if (is_unconfirmed && without_leader == WithoutLeader::kFail) throw Failure(explain(code_));
+    const Index confirmed = commit_index_;
     read(1);
-    const Index end = commit_index_;
+    const Index end = std::max(confirmed, commit_index_);
     if (skipping == Skipping::kAsTheNodeSays && older_below_ > next_) next_ = older_below_.prev();
     while (next_ <= end && !as_copy_.done()) {
       const Index from = next_;
@@ -36,7 +42,7 @@ class TimeReader : private client::Events {
         throw Failure("the node that answered knows fewer entries than the one before: try again");
     }
     const bool differs = as_copy_.found() > as_original_.found();
-    const TimeScan& scan = differs && is_copy() ? as_copy_ : as_original_;
+    const TimeScan& scan = differs && has_notes_ ? as_copy_ : as_original_;
     const Index found = std::max(scan.found(), first_index_);
     warn(found, scan.young_ns());
     // Without notes, a copy looks like a log whose clock was set back.
@@ -76,12 +82,6 @@ class TimeReader : private client::Events {
     if (code_ != Errc::kOk && code_ != Errc::kTrimmed) throw Failure(explain(code_));
   }
 
-  bool is_copy() {
-    loop_.client().log_end(0, {.group = group_, .producer = kCopyPlace, .timeout_ms = timeout_ms_});
-    await();
-    return has_notes_;
-  }
-
   void await() {
     while (loop_.client().pending() > 0 && !loop_.stopped()) loop_.turn();
     if (loop_.stopped()) throw Failure("stopped by a signal");
@@ -89,6 +89,8 @@ class TimeReader : private client::Events {
 
   void on_append(std::uint64_t, const client::AppendOutcome&) override {}
   void on_log_end(std::uint64_t, const client::LogEndOutcome& outcome) override {
+    code_ = outcome.code;
+    commit_index_ = outcome.commit_index;
     has_notes_ = outcome.code == Errc::kOk && outcome.producer.has_value();
   }
   void on_read(std::uint64_t, const client::ReadOutcome& outcome) override {
@@ -123,8 +125,8 @@ class TimeReader : private client::Events {
 }  // namespace
 
 Index first_index_since(const ClusterOptions& cluster, GroupId group, std::uint64_t since_ns,
-                        Skipping skipping) {
-  return TimeReader(cluster, group, since_ns).find(skipping);
+                        Skipping skipping, WithoutLeader without_leader) {
+  return TimeReader(cluster, group, since_ns).find(skipping, without_leader);
 }
 
 }  // namespace sluice::tools

@@ -104,8 +104,9 @@ class Read : public Command, private client::Events {
     if (!since_.empty()) {
       if (options.given("from")) throw UsageError("give --from or --since, not both");
       const std::uint64_t since_ns = moment_of("--since", since_);
-      from_ =
-          first_index_since(cluster_, GroupId(group_), since_ns, Skipping::kAsTheNodeSays).value();
+      from_ = first_index_since(cluster_, GroupId(group_), since_ns, Skipping::kAsTheNodeSays,
+                                WithoutLeader::kSearchWhatIsKnown)
+                  .value();
     }
     if (count_ == 0) count_ = std::numeric_limits<std::uint64_t>::max();
     ClientLoop loop(cluster_, *this);
