@@ -5,7 +5,7 @@ import os
 import select
 import sys
 
-from confluent_kafka import Consumer, Producer
+from confluent_kafka import Consumer, Producer, libversion
 
 
 def say(*words):
@@ -24,6 +24,8 @@ def produce(settings):
             offset = record.offset()
             say("ack", record.topic(), record.partition(), -1 if offset is None else offset, record.value().decode())
 
+    # Before 2.3, an idempotent producer can die if a batch overtakes one that timed out (librdkafka's issue 4438).
+    one_at_a_time = settings.get("enable.idempotence") and libversion()[1] < 0x02030000
     producer, rest = Producer(settings), b""
     while True:
         producer.poll(0)
@@ -36,6 +38,8 @@ def produce(settings):
         for line in lines:
             topic, value = line.decode().split()
             producer.produce(topic, value, value, on_delivery=delivered)
+        if one_at_a_time:
+            producer.flush()
 
 
 def consume(settings, group, *topics):
