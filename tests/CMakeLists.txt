@@ -34,12 +34,14 @@ endfunction()
 # nothing failed. (Python 3.12 says NO TESTS RAN if it skipped all.)
 set(SLUICE_PYTHON_SKIPPED "\n(OK|NO TESTS RAN) [(]skipped=[0-9]+[)]\n")
 
+include(python_tests.cmake)
+
 # At -O1 g++ 12 sees overflows in std::fill that are not there.
 add_compile_options(-O1 -g1 $<$<CXX_COMPILER_ID:GNU>:-Wno-stringop-overflow>)
 
 set(SLUICE_TEST_FOLDERS layering wire segments raft model catalogue io codec storage access group net replication
     serving shard client engine tools postgres sim replica guards fuzz library install manual pages package process
-    compatibility listener kafka
+    compatibility listener kafka etcd redis
     CACHE STRING "Folders of tests to build")
 foreach(folder ${SLUICE_TEST_FOLDERS})
   add_subdirectory(${folder})

@@ -1,0 +1,53 @@
+# Each test method of a Python file is one test of ctest.
+if(SLUICE_SANITIZE)
+  set(SLUICE_TIME_FACTOR 4)
+else()
+  set(SLUICE_TIME_FACTOR 1)
+endif()
+
+# sluice_python_methods(<variable> <file>): the list of CLASS.METHOD in the file.
+function(sluice_python_methods variable file)
+  set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${file})
+  file(STRINGS ${file} lines REGEX "^(class [A-Za-z0-9]+Test\\(|    def test_[a-z0-9_]+)")
+  set(methods)
+  foreach(line ${lines})
+    if(line MATCHES "^class ([A-Za-z0-9]+)")
+      set(class ${CMAKE_MATCH_1})
+    elseif(line MATCHES "def (test_[a-z0-9_]+)")
+      list(APPEND methods ${class}.${CMAKE_MATCH_1})
+    endif()
+  endforeach()
+  set(${variable} ${methods} PARENT_SCOPE)
+endfunction()
+
+# sluice_listener_tests(<name> [VARIABLE=VALUE...]): the files test_*.py of this folder. They use the harness of
+# tests/process, and Debian's Python, which has the clients. A class whose name ends in LongTest belongs to the
+# share <name> of the long tests.
+function(sluice_listener_tests name)
+  find_program(SLUICE_SYSTEM_PYTHON python3 PATHS /usr/bin NO_DEFAULT_PATH)
+  if(NOT SLUICE_SYSTEM_PYTHON)
+    set(SLUICE_SYSTEM_PYTHON python3)
+  endif()
+  math(EXPR timeout_s "180 * ${SLUICE_TIME_FACTOR}")
+  math(EXPR long_timeout_s "600 * ${SLUICE_TIME_FACTOR}")
+  set(environment ${ARGN} PYTHONDONTWRITEBYTECODE=1 PYTHONPATH=${PROJECT_SOURCE_DIR}/tests/process
+                  SLUICE_BIN=$<TARGET_FILE:sluice> SLUICE_TIME_FACTOR=${SLUICE_TIME_FACTOR}
+                  SLUICE_TEST_DIR=${CMAKE_CURRENT_BINARY_DIR}/data)
+  add_dependencies(sluice_tests sluice_programs)
+  file(GLOB files CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/test_*.py)
+  foreach(file ${files})
+    get_filename_component(module ${file} NAME_WE)
+    sluice_python_methods(methods ${file})
+    foreach(method ${methods})
+      set(test ${name}.${method})
+      add_test(NAME ${test} COMMAND ${SLUICE_SYSTEM_PYTHON} -m unittest -v ${module}.${method}
+               WORKING_DIRECTORY ${CMAKE_CURRENT_SOURCE_DIR})
+      set_tests_properties(${test} PROPERTIES ENVIRONMENT "${environment}" LABELS process TIMEOUT ${timeout_s}
+                           PROCESSORS 2 SKIP_REGULAR_EXPRESSION "${SLUICE_PYTHON_SKIPPED}")
+      if(method MATCHES "LongTest[.]")
+        sluice_long(${name} TESTS ${test})
+        set_property(TEST ${test} PROPERTY TIMEOUT ${long_timeout_s})
+      endif()
+    endforeach()
+  endforeach()
+endfunction()
