@@ -6,7 +6,7 @@ endif()
 # Each installation has a folder of its own, because tests install one build at the same time.
 set(man1 "${PROJECT_BINARY_DIR}/man1-\${man_id}")
 install(CODE "string(RANDOM man_id)\nfile(MAKE_DIRECTORY \"${man1}\")" COMPONENT manual)
-foreach(program sluice sluice-postgres)
+foreach(program sluice sluice-postgres sluice-etcd sluice-redis)
   if(TARGET ${program})
     install(CODE "execute_process(COMMAND \"$<TARGET_FILE:${program}>\" --write-man \"${man1}\"
                                   COMMAND_ERROR_IS_FATAL ANY)" COMPONENT manual)

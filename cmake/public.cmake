@@ -108,7 +108,7 @@ if(NOT IS_ABSOLUTE "${CMAKE_INSTALL_LIBDIR}" AND NOT IS_ABSOLUTE "${CMAKE_INSTAL
       endforeach()
     endif()")
 endif()
-foreach(program sluice sluice-postgres)
+foreach(program sluice sluice-postgres sluice-etcd sluice-redis)
   if(TARGET ${program})
     install(TARGETS ${program} RUNTIME DESTINATION ${CMAKE_INSTALL_BINDIR} COMPONENT programs)
   endif()

@@ -101,8 +101,10 @@ endforeach()
 add_executable(sluice sluice.cc)
 target_compile_definitions(sluice PRIVATE SLUICE_VERSION="${PROJECT_VERSION}")
 target_link_libraries(sluice PRIVATE sluice_tools sluice_wal_get sluice_jemalloc CLI11::CLI11)
-# What is installed: with libpq, sluice-postgres as well.
+# What is installed: the folders below add their programs.
 add_custom_target(sluice_programs DEPENDS sluice)
 add_subdirectory(postgres)
 add_subdirectory(kafka)
+add_subdirectory(etcd)
+add_subdirectory(redis)
 target_link_libraries(sluice_tools_headers INTERFACE sluice_kafka)

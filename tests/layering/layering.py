@@ -99,6 +99,8 @@ TOOLS = {
     "tools/monitor": ["tools/cli/", "tools/client/", "tools/consumers/", "engine/", "wire/"],
     "tools/backup": ["tools/cli/", "tools/client/", "engine/", "segments/", "wire/"],
     "tools/kafka": [],  # and the installed headers: it shows that they suffice for such a listener
+    "tools/etcd": [],  # likewise
+    "tools/redis": [],  # likewise
     "tools/postgres": ["tools/cli/", "tools/client/", "engine/client/", "engine/io/", "wire/"],
     "tools/tune": ["tools/cli/", "tools/client/", "tools/node/", "tools/bench/", "engine/", "wire/"],
 }
@@ -208,7 +210,7 @@ def tools_problem(path, header):
         return "a command belongs into tools/commands"
     folder = "/".join(parts[:2])
     allowed = TOOLS.get(folder, [])
-    if folder == "tools/kafka":
+    if folder in ("tools/kafka", "tools/etcd", "tools/redis"):
         is_allowed = header.startswith(folder + "/") or header in installed_headers()
         return None if is_allowed else f"{folder} may include only: itself, and the headers of cmake/public.cmake"
     if header.startswith((folder + "/", *allowed)):

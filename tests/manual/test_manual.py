@@ -91,7 +91,7 @@ class ManualTest(unittest.TestCase):
     def test_man_shows_each_command_with_all_its_options(self):
         commands = re.findall(r"^  ([a-z]+)  ", run(BINARY, "--help").stdout, re.MULTILINE)
         self.assertIn("serve", commands)
-        for command in set(commands) - {"postgres"}:
+        for command in set(commands) - {"postgres", "etcd", "redis"}:
             page = self.man("sluice", command)
             wanted = options_in(run(BINARY, command, "--help").stdout, indent=2)
             self.assertIn("--config", wanted)

@@ -129,7 +129,11 @@ int run_program(const Program& program, int argc, char** argv) {
   std::vector<Subcommand> all = declare_all(app, program);
   for (const auto& [name, summary] : program.others)
     app.add_subcommand(name, summary)->group("Commands");
-  app.footer(fmt::format("'{} COMMAND --help' explains a command and its options.", program.name));
+  std::string footer =
+      fmt::format("'{} COMMAND --help' explains a command and its options.", program.name);
+  if (!program.default_command.empty())
+    footer += fmt::format(" Options without a command run '{}'.", program.default_command);
+  app.footer(footer);
   const auto chosen = [&]() -> Subcommand* {
     const auto found = std::ranges::find_if(all, [](const auto& one) { return one.app->parsed(); });
     return found == all.end() ? nullptr : &*found;
@@ -146,6 +150,9 @@ int run_program(const Program& program, int argc, char** argv) {
     }
     if (const auto status = describe_itself(app, program.name, program.version, arguments))
       return run_and_flush([&] { return *status; });
+    if (!program.default_command.empty() && arguments.front().starts_with("-") &&
+        app.get_option_no_throw(arguments.front()) == nullptr)
+      arguments.insert(arguments.begin(), program.default_command);
     check_command(app, arguments.front());
     std::ranges::reverse(arguments);  // as CLI11 wants them
     app.parse(std::move(arguments));

@@ -18,6 +18,8 @@ struct Program {
   std::vector<std::unique_ptr<Command> (*)()> commands;
   /// Names and summaries of what other programs do, for --help.
   std::vector<std::pair<std::string, std::string>> others{};
+  /// The command that runs if the first argument is one of its options.
+  std::string default_command{};
 };
 
 /// Returns the exit status.

@@ -1,4 +1,6 @@
 // sluice serve: one node of a cluster, until a signal stops it.
+#include "tools/commands/serve.h"
+
 #include <fmt/format.h>
 #include <signal.h>
 #include <stdio_ext.h>
@@ -12,6 +14,7 @@
 #include <exception>
 #include <expected>
 #include <memory>
+#include <mutex>
 #include <new>
 #include <optional>
 #include <string>
@@ -64,15 +67,57 @@ std::string with_port(const std::string& listen, std::uint16_t port) {
   return fmt::format("{}:{}", listen.substr(0, listen.rfind(':')), port);
 }
 
+/// A NodeService from its start to its stop.
+class RunningService {
+ public:
+  RunningService(NodeService& service, Engine& engine, const Config& config, const StopSignal& stop)
+      : service_(service),
+        node_{engine, config, [&stop] { return stop.stopped(); },
+              [this](std::string why) { fail(std::move(why)); }} {}
+  ~RunningService() { service_.stop(); }
+  RunningService(const RunningService&) = delete;
+  RunningService& operator=(const RunningService&) = delete;
+
+  void start() {
+    try {
+      service_.start(node_);
+    } catch (const Failure&) {
+      if (!node_.is_stopping()) throw;
+    }
+  }
+
+  /// The first failure, or nothing.
+  [[nodiscard]] std::string problem() {
+    const std::lock_guard lock(mutex_);
+    return problem_;
+  }
+
+ private:
+  void fail(std::string why) {
+    const std::lock_guard lock(mutex_);
+    if (problem_.empty()) problem_ = std::move(why);
+    node_.engine.request_stop();
+  }
+
+  NodeService& service_;
+  const NodeService::Node node_;
+  std::mutex mutex_;
+  std::string problem_;
+};
+
 class Serve : public Command {
  public:
+  explicit Serve(std::unique_ptr<NodeService> service) : service_(std::move(service)) {}
+
   const char* name() const override { return "serve"; }
   const char* summary() const override {
+    if (service_) return service_->summary();
     return "Runs one node of a cluster. Stops cleanly on SIGTERM and SIGINT, and when its terminal "
            "closes.";
   }
 
   void declare(OptionSet& options) override {
+    if (service_) service_->declare(options);
     node_.declare(options);
     log_.declare(options);
     options.text("metrics", metrics_, "HOST:PORT",
@@ -95,6 +140,7 @@ class Serve : public Command {
     config.program = build_text();
     config.on_notice = [&notices](const Notice& notice) { notices.take(notice); };
     kafka_ = kafka_options_.resolve(options, config);
+    if (service_) service_->prepare(options, config);
     try {
       serve(config, notices);
     } catch (const UsageError&) {
@@ -200,6 +246,14 @@ class Serve : public Command {
         return ListenerSource::Texts{metrics_text(report), status_json(report)};
       });
     }
+    std::optional<RunningService> service;
+    std::optional<ListenerSource::Attachment> service_shown;
+    if (service_) service.emplace(*service_, *engine, config, stop).start();
+    if (monitor && service_ && !stop.stopped()) {
+      service_shown.emplace(monitor->service(), [this] {
+        return ListenerSource::Texts{.metrics = service_->metrics()};
+      });
+    }
     announce(config, *engine, notices);
     notify_service_manager(fmt::format("READY=1\nSTATUS=node {} listens on port {}",
                                        engine->node().value(), engine->port()));
@@ -210,7 +264,8 @@ class Serve : public Command {
       asking.emplace(with_port(config.listen, engine->port()), config.cluster_name, config.tls_dir,
                      more_groups, config.on_notice);
     }
-    const std::string problem = engine->wait();
+    std::string problem = engine->wait();
+    if (problem.empty() && service) problem = service->problem();
     set_stop_deadline(stop_time_max);
     if (!problem.empty()) throw Failure(problem);
     notices.take({Notice::Level::kInfo, "stopped",
@@ -247,6 +302,7 @@ class Serve : public Command {
     }
   }
 
+  std::unique_ptr<NodeService> service_;
   NodeOptions node_;
   LogOptions log_;
   KafkaOptions kafka_options_;
@@ -258,6 +314,10 @@ class Serve : public Command {
 
 }  // namespace
 
-std::unique_ptr<Command> make_serve_command() { return std::make_unique<Serve>(); }
+std::unique_ptr<Command> make_serve_command() { return std::make_unique<Serve>(nullptr); }
+
+std::unique_ptr<Command> make_serve_command_with(std::unique_ptr<NodeService> service) {
+  return std::make_unique<Serve>(std::move(service));
+}
 
 }  // namespace sluice::tools

@@ -29,6 +29,8 @@ class NodeMonitor {
   /// The node runs. It outlives the monitor.
   void watch(Engine& engine);
   [[nodiscard]] ListenerSource& kafka() { return kafka_; }
+  /// For etcd's API or Redis.
+  [[nodiscard]] ListenerSource& service() { return service_; }
 
  private:
   [[nodiscard]] HttpAnswer answer(std::string_view path);
@@ -50,6 +52,7 @@ class NodeMonitor {
   Result<Figures> figures_ = fail(Errc::kShuttingDown);
   std::uint64_t fresh_until_ns_ = 0;
   ListenerSource kafka_;
+  ListenerSource service_;
   HttpServer server_;  // its thread uses all of the above
 };
 
