@@ -37,7 +37,7 @@ class Cluster:
     def addresses(self):
         return [node.address for node in self.nodes.values()]
 
-    def join(self, port=None, binary=BINARY, **options):
+    def join(self, port=None, binary=BINARY, command="serve", **options):
         """Starts a new node with an empty directory, which asks the others for a number."""
         port = port or free_port()
         self.joined = getattr(self, "joined", 0) + 1
@@ -50,7 +50,7 @@ class Cluster:
             **{k: v for k, v in self.options.items() if k != "groups"},
             **options,
         })
-        node.binary = binary
+        node.binary, node.command = binary, command
         node.start()
         node.id = int(re.search(r"^node (\d+) of cluster", node.log(), re.MULTILINE).group(1))
         assert node.id not in self.nodes, f"the number {node.id} was given twice"

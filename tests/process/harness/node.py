@@ -37,11 +37,12 @@ class Node:
         self.log_path = log_path
         self.options = options
         self.binary = BINARY
+        self.command = "serve"
         self.process = None
         self.starts = 0
 
     def arguments(self):
-        return [self.binary, "serve"] + command_line(self.options)
+        return [self.binary, self.command] + command_line(self.options)
 
     def spawn(self):
         """Starts the process and does not wait for anything."""
