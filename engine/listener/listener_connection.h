@@ -72,6 +72,10 @@ class ListenerConnection {
   /// Units     Nanoseconds of CLOCK_MONOTONIC, as Io::now_ns().
   [[nodiscard]] virtual std::uint64_t charge(std::uint32_t requests, std::size_t size_bytes,
                                              std::uint64_t now_ns) = 0;
+
+  /// Names the protocols that TLS offers (ALPN), the preferred one first: {"h2", "http/1.1"}. Call
+  /// it after begin() has returned kTls, and before decrypt().
+  virtual void offer_protocols(std::span<const std::string> /*names*/) {}
 };
 
 }  // namespace sluice

@@ -31,6 +31,9 @@ class NodeConnection final : public ListenerConnection {
   const std::shared_ptr<const Caller>& caller() const override { return caller_; }
   std::uint64_t charge(std::uint32_t requests, std::size_t size_bytes,
                        std::uint64_t now_ns) override;
+  void offer_protocols(std::span<const std::string> names) override {
+    if (tls_) tls_->offer_protocols(names);
+  }
 
  private:
   /// A password on its way through the PasswordChecker.

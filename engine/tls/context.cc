@@ -13,6 +13,7 @@
 
 #include "engine/tls/expiry.h"
 #include "engine/tls/openssl.h"
+#include "engine/tls/session.h"
 #include "engine/tls/trust.h"
 
 namespace sluice::tls {
@@ -35,7 +36,18 @@ int read_file(const std::string& path, std::string& text) {
   return error;
 }
 
+int select_protocol(SSL* ssl, const unsigned char** name, unsigned char* name_size,
+                    const unsigned char* list, unsigned list_size, void*) {
+  const std::string* const chosen =
+      static_cast<const Session*>(SSL_get_app_data(ssl))->choose_protocol({list, list_size});
+  if (chosen == nullptr) return SSL_TLSEXT_ERR_NOACK;
+  *name = reinterpret_cast<const unsigned char*>(chosen->data());
+  *name_size = static_cast<unsigned char>(chosen->size());
+  return SSL_TLSEXT_ERR_OK;
+}
+
 bool configure(SSL_CTX* ssl, Trust& trust) {
+  SSL_CTX_set_alpn_select_cb(ssl, select_protocol, nullptr);
   SSL_CTX_set_cert_verify_callback(
       ssl,
       [](X509_STORE_CTX* check, void* by) {

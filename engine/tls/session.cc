@@ -93,6 +93,23 @@ Session::Session(const Context& context, Side side)
 
 Session::~Session() { SSL_free(ssl_); }
 
+void Session::offer_protocols(std::span<const std::string> names) {
+  protocols_.assign(names.begin(), names.end());
+}
+
+/// Each name of the list follows its size, in one byte.
+const std::string* Session::choose_protocol(std::span<const unsigned char> list) const {
+  for (const std::string& name : protocols_) {
+    for (auto rest = list; !rest.empty() && rest[0] < rest.size();) {
+      if (name == std::string_view(reinterpret_cast<const char*>(rest.data()) + 1, rest[0])) {
+        return &name;
+      }
+      rest = rest.subspan(std::size_t{1} + rest[0]);
+    }
+  }
+  return nullptr;
+}
+
 bool Session::has_input() const { return !ended_ && (!input_.empty() || SSL_pending(ssl_) > 0); }
 
 void Session::shake_hands() {

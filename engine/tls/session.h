@@ -32,6 +32,12 @@ class Session {
   Session(const Session&) = delete;
   Session& operator=(const Session&) = delete;
 
+  /// For a server, before the handshake: the protocols that it speaks (ALPN), the preferred one
+  /// first. A client that names none of them gets no answer to that question.
+  void offer_protocols(std::span<const std::string> names);
+  /// For OpenSSL: returns the first offered protocol that is in the client's list, or nullptr.
+  [[nodiscard]] const std::string* choose_protocol(std::span<const unsigned char> list) const;
+
   /// Received bytes. They stay where they are while has_input(). Precondition: !has_input().
   void feed(std::span<const std::byte> bytes) { input_ = bytes; }
   /// True if the session can go on without more bytes.
@@ -67,6 +73,7 @@ class Session {
   std::vector<std::byte> output_;
   std::optional<Name> peer_;
   std::string problem_;
+  std::vector<std::string> protocols_;
   std::uint64_t records_ = 0;  // that were written
   bool established_ = false;
   bool ended_ = false;
