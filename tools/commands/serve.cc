@@ -67,20 +67,43 @@ std::string with_port(const std::string& listen, std::uint16_t port) {
   return fmt::format("{}:{}", listen.substr(0, listen.rfind(':')), port);
 }
 
+/// Lets the thread of a signal drain a NodeService while that runs.
+class Drain {
+ public:
+  void set(NodeService* service) {
+    const std::lock_guard lock(mutex_);
+    service_ = service;
+  }
+  void run() {
+    const std::lock_guard lock(mutex_);
+    if (service_ != nullptr) service_->drain();
+  }
+
+ private:
+  std::mutex mutex_;
+  NodeService* service_ = nullptr;
+};
+
 /// A NodeService from its start to its stop.
 class RunningService {
  public:
-  RunningService(NodeService& service, Engine& engine, const Config& config, const StopSignal& stop)
+  RunningService(NodeService& service, Engine& engine, const Config& config, const StopSignal& stop,
+                 Drain& drain)
       : service_(service),
+        drain_(drain),
         node_{engine, config, [&stop] { return stop.stopped(); },
               [this](std::string why) { fail(std::move(why)); }} {}
-  ~RunningService() { service_.stop(); }
+  ~RunningService() {
+    drain_.set(nullptr);
+    service_.stop();
+  }
   RunningService(const RunningService&) = delete;
   RunningService& operator=(const RunningService&) = delete;
 
   void start() {
     try {
       service_.start(node_);
+      drain_.set(&service_);
     } catch (const Failure&) {
       if (!node_.is_stopping()) throw;
     }
@@ -100,6 +123,7 @@ class RunningService {
   }
 
   NodeService& service_;
+  Drain& drain_;
   const NodeService::Node node_;
   std::mutex mutex_;
   std::string problem_;
@@ -206,6 +230,7 @@ class Serve : public Command {
     std::atomic<Engine*> running = nullptr;
     std::atomic<std::uint64_t> asked_ns = 0;
     const std::chrono::milliseconds stop_time_max(60'000 + 2 * config.election_timeout_ms);
+    Drain drain;
     const auto on_stop = [&] {
       set_stop_deadline(stop_time_max);
       asked_ns = monotonic_ns();
@@ -214,6 +239,7 @@ class Serve : public Command {
                     node != nullptr
                         ? "stops on a signal: hands its leaderships to other nodes first"
                         : "stops on a signal, while it starts"});
+      drain.run();
       if (node != nullptr) node->request_stop();
       notify_service_manager("STOPPING=1\nSTATUS=stops");
     };
@@ -248,7 +274,7 @@ class Serve : public Command {
     }
     std::optional<RunningService> service;
     std::optional<ListenerSource::Attachment> service_shown;
-    if (service_) service.emplace(*service_, *engine, config, stop).start();
+    if (service_) service.emplace(*service_, *engine, config, stop, drain).start();
     if (monitor && service_ && !stop.stopped()) {
       service_shown.emplace(monitor->service(), [this] {
         return ListenerSource::Texts{.metrics = service_->metrics()};

@@ -35,6 +35,9 @@ class NodeService {
   virtual void start(const Node& node) = 0;
   /// Returns lines for /metrics. The thread of that port calls it.
   [[nodiscard]] virtual std::string metrics() = 0;
+  /// After a signal, while the node still runs: finishes the requests of clients, within seconds.
+  /// Another thread calls it, and only between start() and stop().
+  virtual void drain() noexcept {}
   /// Ends all use of the node. It is also called if start() has thrown.
   virtual void stop() noexcept = 0;
 };
