@@ -14,8 +14,8 @@ from kafka.protocol.commit import OffsetCommitRequest
 from checker import Commit, Committed, Trim
 from client_process import CONFLUENT
 from harness.env import wait_until
+from harness.network import Network
 from history_case import HistoryCase
-from network import Network
 from state_case import DeleteRecords
 
 ROUNDS = int(os.environ.get("SLUICE_KAFKA_ROUNDS", "1"))

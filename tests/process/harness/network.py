@@ -1,12 +1,12 @@
-"""Proxies between the nodes, which can cut one node off. Kafka's clients still reach it."""
+"""Proxies between the nodes, which can cut one node off. The clients of a listener still reach it."""
 
 import contextlib
 import socket
 import threading
 
-from harness.env import free_port
-from harness.frames import dialler_of, receive_frame
-from harness.slow_link import SlowLink
+from .env import free_port
+from .frames import dialler_of, receive_frame
+from .slow_link import SlowLink
 
 
 class Network:
