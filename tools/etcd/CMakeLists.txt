@@ -1,0 +1,35 @@
+# A program of its own: `sluice` builds and runs without these libraries.
+pkg_check_modules(NGHTTP2 IMPORTED_TARGET GLOBAL libnghttp2)
+pkg_check_modules(PROTOBUF_LITE IMPORTED_TARGET GLOBAL protobuf-lite)
+find_program(SLUICE_PROTOC protoc)
+if(NOT NGHTTP2_FOUND OR NOT PROTOBUF_LITE_FOUND OR NOT SLUICE_PROTOC)
+  message(STATUS "no nghttp2, protobuf or protoc (tools/install-deps etcd): `sluice etcd` is not built")
+  return()
+endif()
+
+# The messages. Their folder is a system folder, because protoc's code does not pass our warnings.
+set(generated ${PROJECT_BINARY_DIR}/generated/protobuf)
+set(descriptions)
+set(outputs)
+foreach(name kv rpc store)
+  list(APPEND descriptions ${CMAKE_CURRENT_SOURCE_DIR}/proto/${name}.proto)
+  list(APPEND outputs ${generated}/tools/etcd/proto/${name}.pb.h ${generated}/tools/etcd/proto/${name}.pb.cc)
+endforeach()
+file(MAKE_DIRECTORY ${generated})
+add_custom_command(
+  OUTPUT ${outputs}
+  COMMAND ${SLUICE_PROTOC} --proto_path=${PROJECT_SOURCE_DIR} --cpp_out=${generated} ${descriptions}
+  DEPENDS ${descriptions}
+  COMMENT "etcd's messages" VERBATIM)
+add_custom_target(sluice_etcd_messages DEPENDS ${outputs})
+add_library(sluice_etcd_proto STATIC ${outputs})
+add_dependencies(sluice_etcd_proto sluice_etcd_messages)
+set_target_properties(sluice_etcd_proto PROPERTIES UNITY_BUILD OFF)
+target_include_directories(sluice_etcd_proto SYSTEM PUBLIC ${generated})
+target_link_libraries(sluice_etcd_proto PUBLIC sluice_options PkgConfig::PROTOBUF_LITE)
+target_compile_options(sluice_etcd_proto PRIVATE -w)
+sluice_cold_code(sluice_etcd_proto)
+
+# The replicated state. It does no IO.
+add_library(sluice_etcd_store INTERFACE)
+target_link_libraries(sluice_etcd_store INTERFACE sluice_etcd_proto)
