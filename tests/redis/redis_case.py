@@ -1,0 +1,130 @@
+"""The base of the tests with real nodes and a real Redis."""
+
+import os
+import subprocess
+from pathlib import Path
+
+from harness import page
+from harness.case import ProcessTest
+from harness.env import die_with_parent, free_port, seconds, wait_until
+from harness.metrics import scrape, with_metrics
+from redis_nodes import GROUP, ask_own, try_port, wait_for_primary, with_redis
+from resp import Connection
+
+PAGE = "tools/redis/README.md"
+INSTALLED = page.ROOT / "build/redis-clients"
+SMALL_LOG = {"redis_snapshot_every": "128KiB", "redis_keep_bytes": "4KiB"}
+
+
+def is_alive(pid):
+    try:
+        return Path(f"/proc/{pid}/stat").read_text().rsplit(")", 1)[1].split()[0] != "Z"
+    except (FileNotFoundError, ProcessLookupError):
+        return False
+
+
+class RedisCase(ProcessTest):
+    server = None  # the program, if it is not the default
+
+    def installed(self, name):
+        if not (INSTALLED / name).exists():
+            self.skipTest(f"needs {name}: tools/install-deps redis-tests")
+        return str(INSTALLED / name)
+
+    def write_file(self, text):
+        path = Path(self.directory, f"file{len(os.listdir(self.directory))}")
+        path.write_text(text + "\n")
+        return str(path)
+
+    def redis_cluster(self, size=3, start=True, settings=None, **options):
+        """`settings` is the text of a redis.conf. The helpers below use the last cluster, `self.redis`."""
+        if settings:
+            options["redis_config"] = self.write_file(settings)
+        if self.server:
+            options["redis_server"] = self.installed(self.server)
+        self.redis = with_redis(self.cluster(size, start=False, **options))
+        self.nodes = self.redis.nodes
+        with_metrics(self.redis)
+        if start:
+            self.redis.start()
+            self.primary()
+        return self.redis
+
+    def join(self):
+        port = free_port()
+        node = self.redis.join(command="redis", **{"redis-listen": f"127.0.0.1:{port}", "metrics": f"127.0.0.1:{free_port()}"})
+        node.redis_port = port
+        return node
+
+    def others(self, *nodes):
+        return [node for node in self.nodes.values() if node not in nodes]
+
+    def metric(self, node, name):
+        return scrape(node.options["metrics"])[f"redis_{name}"]
+
+    def primary(self, but_not=()):
+        """It does not ask the nodes of `but_not`."""
+        return wait_for_primary(self.others(*but_not))
+
+    def follower(self):
+        return self.others(self.primary())[0]
+
+    def connect(self, node, **options):
+        """A connection that a primary has admitted."""
+        def attempt():
+            connection = self.enterContext(Connection(node.redis_port, **options))
+            try:
+                connection.send(["PING"])
+                if not str(connection.receive()).startswith("MASTERDOWN"):
+                    return connection
+            except ConnectionError:
+                pass
+            return connection.close()
+
+        return wait_until(attempt, f"node {node.id} takes clients", 60)
+
+    def ask(self, node, *words):
+        """Asks until a reply comes, so the command must be repeatable."""
+        return wait_until(lambda: try_port(node, ["MULTI"], words, ["EXEC"]), f"node {node.id} answers {words[0]}", 60)[0]
+
+    def assert_ends_without_success(self, connection):
+        """Only errors arrive, and then the connection is closed."""
+        with self.assertRaises(ConnectionError):
+            while True:
+                self.assertIsInstance(connection.receive(), Exception)
+
+    def assert_equal_digests(self):
+        """The Redis of each running node comes to the same data and functions. Returns the digest."""
+        states = {}
+
+        def equal():
+            for node in self.nodes.values():
+                if node.running():
+                    libraries = ask_own(node, "FUNCTION", "LIST", "WITHCODE")
+                    states[node.id] = ask_own(node, "DEBUG", "DIGEST"), libraries and str(sorted(libraries))
+            return len(set(map(str, states.values()))) == 1 and next(iter(states.values()))[0]
+
+        try:
+            return wait_until(equal, "DEBUG DIGEST is equal", 60, 0.1)
+        except AssertionError as error:
+            raise AssertionError(f"{error}: {states}") from None
+
+    def tool(self, *arguments, check=0):
+        """What a command of `sluice` prints for this cluster."""
+        running = ",".join(node.address for node in self.nodes.values() if node.running())
+        done = self.sluice(*arguments, "--cluster", running, check=check, timeout_s=120)
+        return (done.stdout + done.stderr).decode()
+
+    def transfer(self, node):
+        self.tool("leader", "transfer", "--group", GROUP, "--to", node.id, "--cluster-id", self.redis.name)
+        self.primary(but_not=self.others(node))
+
+    def log_status(self, node):
+        return wait_until(lambda: self.redis.group_status(GROUP).get(node.id), f"node {node.id} reports its log")
+
+    def run_program(self, *words, stdin=b"", timeout_s=120, **options):
+        """Returns what it prints."""
+        done = subprocess.run(list(map(str, words)), input=stdin, capture_output=True, timeout=seconds(timeout_s),
+                              preexec_fn=die_with_parent, **options)
+        self.assertEqual(done.returncode, 0, (done.stdout + done.stderr).decode(errors="replace")[-3000:])
+        return done.stdout.decode()
