@@ -1,18 +1,23 @@
 """The base of the tests with real nodes and a real Redis."""
 
+import contextlib
 import os
 import subprocess
+import time
 from pathlib import Path
 
+from checker import Checker
 from harness import page
 from harness.case import ProcessTest
 from harness.env import die_with_parent, free_port, seconds, wait_until
 from harness.metrics import scrape, with_metrics
 from redis_nodes import GROUP, ask_own, try_port, wait_for_primary, with_redis
 from resp import Connection
+from workload import LIBRARY, Workload
 
 PAGE = "tools/redis/README.md"
 INSTALLED = page.ROOT / "build/redis-clients"
+SERVER = os.environ.get("SLUICE_REDIS_SERVER", "redis-server")
 SMALL_LOG = {"redis_snapshot_every": "128KiB", "redis_keep_bytes": "4KiB"}
 
 
@@ -24,8 +29,6 @@ def is_alive(pid):
 
 
 class RedisCase(ProcessTest):
-    server = None  # the program, if it is not the default
-
     def installed(self, name):
         if not (INSTALLED / name).exists():
             self.skipTest(f"needs {name}: tools/install-deps redis-tests")
@@ -40,8 +43,8 @@ class RedisCase(ProcessTest):
         """`settings` is the text of a redis.conf. The helpers below use the last cluster, `self.redis`."""
         if settings:
             options["redis_config"] = self.write_file(settings)
-        if self.server:
-            options["redis_server"] = self.installed(self.server)
+        # A needless election would close the connections of a test.
+        options = {"redis_server": SERVER, "election_timeout_ms": int(seconds(2000)), **options}
         self.redis = with_redis(self.cluster(size, start=False, **options))
         self.nodes = self.redis.nodes
         with_metrics(self.redis)
@@ -67,7 +70,7 @@ class RedisCase(ProcessTest):
         return wait_for_primary(self.others(*but_not))
 
     def follower(self):
-        return self.others(self.primary())[0]
+        return next(node for node in self.others(self.primary()) if node.running())
 
     def connect(self, node, **options):
         """A connection that a primary has admitted."""
@@ -128,3 +131,26 @@ class RedisCase(ProcessTest):
                               preexec_fn=die_with_parent, **options)
         self.assertEqual(done.returncode, 0, (done.stdout + done.stderr).decode(errors="replace")[-3000:])
         return done.stdout.decode()
+
+    @contextlib.contextmanager
+    def checked_load(self, **options):
+        """Clients work at all nodes meanwhile. Then their history must pass the checker, and the digests must be equal."""
+        self.ask(self.primary(), "FUNCTION", "LOAD", "REPLACE", LIBRARY)
+        self.workload = Workload([node.redis_port for node in self.nodes.values()], self.random, **options)
+        try:
+            self.wait_until_served()
+            yield
+            self.wait_until_served()
+        finally:
+            self.workload.end()
+        history = self.workload.history
+        wait_until(lambda: self.workload.read_final(self.primary().redis_port), "the final state is read", 60)
+        mistakes = Checker(history).mistakes()
+        self.assertFalse(mistakes, {rule: (len(found), found[:5]) for rule, found in mistakes.items()})
+        self.assert_equal_digests()
+        print(f"{len(history.writes)} writes, {len(history.sights)} replies")
+
+    def wait_until_served(self, but_not=()):
+        """Each writer and reader of the load gets a new reply."""
+        since, ports = time.monotonic(), [node.redis_port for node in self.others(*but_not)]
+        wait_until(lambda: self.workload.is_served(ports, since), f"the clients at {ports} are served", 60)

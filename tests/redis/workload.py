@@ -129,8 +129,14 @@ class Workload:
                     client.connection.interrupt()
                 client.join(0.05)
 
-    def read_final(self, connection):
+    def read_final(self, port):
+        """False if the node does not serve now."""
         reads = [("LRANGE", key, 0, -1) for key in (*LISTS, "done", "queue")]
-        *lists, done, queue, stream = connection.pipeline(["MULTI"], *reads, ("XRANGE", "stream", "-", "+"), ["EXEC"])[-1]
+        try:
+            with Connection(port) as connection:
+                *lists, done, queue, stream = connection.pipeline(["MULTI"], *reads, ("XRANGE", "stream", "-", "+"), ["EXEC"])[-1]
+        except (OSError, Refusal):
+            return False
         self.history.final = {**dict(zip(LISTS, lists)), "done": done, "queue": done + queue,
                               "stream": [token for _, (_, token) in stream]}
+        return True

@@ -1,0 +1,91 @@
+"""Clients at all nodes under faults. The checker judges what they saw, and the digests must be equal afterwards."""
+
+import os
+import signal
+
+from harness.env import wait_until
+from harness.network import Network
+from redis_case import SMALL_LOG, RedisCase
+from redis_nodes import ask_own, redis_pid
+
+ROUNDS = int(os.environ.get("SLUICE_REDIS_ROUNDS", "3"))
+
+
+class HistoryCase(RedisCase):
+    """A fault of one node lasts until the clients of the other two have been served."""
+
+    def run_faults(self, faults, network=False):
+        self.redis_cluster(start=False, election_timeout_ms=500, **SMALL_LOG)
+        if network:
+            self.network = Network(self.nodes)
+            self.addCleanup(self.network.close)
+        self.redis.start()
+        with self.checked_load():
+            for fault, of_primary in faults:
+                node = self.primary() if of_primary else self.follower()
+                self.reports.append(f"{fault.__name__} {node.id}, {'the primary' if of_primary else 'a follower'}")
+                fault(node)
+                self.wait_until_served()
+
+    def shuffled(self, *faults):
+        chosen = [(fault, of_primary) for fault in faults for of_primary in (True, True, False)] * ROUNDS
+        self.random.shuffle(chosen)
+        return chosen
+
+    def running_redis(self, node):
+        wait_until(lambda: ask_own(node, "PING"), f"node {node.id} has a Redis", 60)
+        return redis_pid(node)
+
+    def kill_redis(self, node):
+        os.kill(self.running_redis(node), signal.SIGKILL)
+
+    def kill_each_redis(self, _):
+        for pid in list(map(self.running_redis, self.nodes.values())):
+            os.kill(pid, signal.SIGKILL)
+
+    def kill_node(self, node):
+        node.kill()
+        self.wait_until_served(but_not=[node])
+        node.start()
+
+    def kill_all(self, _):
+        for node in self.nodes.values():
+            node.send_signal(signal.SIGKILL)
+        for node in self.nodes.values():
+            node.process.wait()
+        self.redis.start()
+
+    def restart(self, node):
+        self.assertEqual(node.stop(), 0)
+        self.wait_until_served(but_not=[node])
+        node.start()
+
+    def pause(self, node):
+        node.pause()
+        self.wait_until_served(but_not=[node])
+        node.resume()
+
+    def isolate(self, node):
+        self.network.isolate(node.id)
+        self.primary(but_not=[node])
+        self.wait_until_served(but_not=[node])
+        self.network.isolate(None)
+
+    def hand_over(self, node):
+        self.transfer(self.random.choice(self.others(node)))
+
+
+class HistoryTest(HistoryCase):
+    def test_the_primary_loses_its_redis_is_killed_and_is_cut_off(self):
+        self.run_faults([(self.kill_redis, True), (self.kill_node, True), (self.isolate, True)], network=True)
+
+    def test_a_rolling_restart_and_a_kill_of_all(self):
+        self.run_faults([(self.restart, False), (self.restart, True), (self.restart, True), (self.kill_all, True)])
+
+
+class HistoryLongTest(HistoryCase):
+    def test_kills(self):
+        self.run_faults(self.shuffled(self.kill_redis, self.kill_each_redis, self.kill_node, self.kill_all))
+
+    def test_pauses_partitions_and_transfers(self):
+        self.run_faults(self.shuffled(self.pause, self.isolate, self.hand_over, self.restart), network=True)
