@@ -1,0 +1,117 @@
+// Runs the ledger on the nodes of the simulator, with its kills, power failures and lost disks.
+// Whichever snapshots a replica has read, its Redis must have the stream of the log.
+//
+// The simulator's commands cannot know the current claim and offset. So a command is a recipe, from
+// which each replica makes the same entry: mostly the next one, sometimes one that must not count.
+#include "tests/redis/stream_model.h"
+#include "tests/sim/states/simulate.h"
+
+namespace sluice::redis::test {
+namespace {
+
+enum Kind : char { kClaim, kLateClaim, kSameClaim, kHole, kRepeat, kOldClaim, kPart, kLast };
+
+std::string random_recipe(Dice& dice) {
+  const std::uint64_t roll = dice.below(32);
+  const Kind kind = roll < kPart ? static_cast<Kind>(roll) : roll % 2 == 0 ? kPart : kLast;
+  return {kind, static_cast<char>(1 + dice.below(9))};
+}
+
+/// What the primary of a claim writes from `offset` on. Another claim has other bytes there.
+std::string stream_of(std::uint64_t claim_id, std::uint64_t offset, std::size_t size) {
+  std::string bytes;
+  for (; bytes.size() < size; ++offset) bytes += static_cast<char>('A' + (claim_id + offset) % 53);
+  return bytes;
+}
+
+class Machine final : public StateMachine {
+ public:
+  void apply(std::span<const Entry> batch, Replies& replies) override {
+    for (const Entry& recipe : batch) {
+      const auto kind = static_cast<Kind>(recipe.text()[0]);
+      const bool counts =
+          kind <= kSameClaim ? take(claim_of(kind, recipe), recipe) : take_piece(kind, recipe);
+      replies.set(recipe, counts ? "counts" : "refused");
+    }
+  }
+
+  /// It offers the ledger three RDBs: a primary's, with writes that the log may never get, a
+  /// follower's that is taken some time after the position, and one of the position itself.
+  std::unique_ptr<Snapshot> freeze() override {
+    const std::size_t ahead_bytes = kCommandBytes * (1 + ++snapshots_ % 5);
+    return Snapshot::of([this, ahead_bytes, frozen = ledger_, truth = truth_,
+                         then = redis_.data](SnapshotWriter& writer) {
+      const std::string ahead = then + stream_of(truth.claim_id, then.size(), ahead_bytes);
+      for (const std::string& data : {ahead, redis_.data, then}) {
+        Ledger::Rdb rdb{.offset = data.size()};
+        if (ledger_.cover(frozen, rdb) != Ledger::Cover::kCommitted) continue;
+        frozen.write(writer, rdb);
+        for (const auto& part :
+             {data, std::to_string(truth.claim_id), truth.data, truth.unfinished}) {
+          writer.put(part);
+        }
+        return;
+      }
+      throw SnapshotError("the log has not reached the RDB");
+    });
+  }
+
+  void restore(SnapshotReader& reader) override {
+    ledger_ = Ledger::read(reader);
+    redis_.data = reader.get().value();
+    truth_ = {std::stoull(reader.get().value()), reader.get().value(), reader.get().value()};
+  }
+
+  [[nodiscard]] std::string describe() const {
+    return std::to_string(ledger_.claim().id) + " since " + std::to_string(ledger_.era().value()) +
+           ": " + redis_.data.substr(0, ledger_.offset());
+  }
+
+  [[nodiscard]] bool is_sound() const {
+    return agrees_ && ledger_.offset() == truth_.data.size() &&
+           redis_.data.starts_with(truth_.data) && redis_.data.size() == ledger_.fed_offset() &&
+           redis_.data.size() % kCommandBytes == 0;
+  }
+
+ private:
+  Claim claim_of(Kind kind, const Entry& recipe) const {
+    const bool repeats = kind == kSameClaim && truth_.claim_id != 0;
+    return {.id = repeats ? truth_.claim_id : recipe.index.value(),
+            .term = recipe.term.value() - (kind == kLateClaim ? 1 : 0)};
+  }
+
+  bool take_piece(Kind kind, const Entry& recipe) {
+    if (truth_.claim_id == 0) return take(claim_of(kClaim, recipe), recipe);
+    const std::uint64_t id = truth_.claim_id + (kind == kOldClaim ? 1 : 0);
+    const std::uint64_t offset = truth_.end() + (kind == kHole ? 1 : 0) - (kind == kRepeat ? 1 : 0);
+    auto size = static_cast<std::size_t>(recipe.text()[1]);
+    while (kind != kPart && (offset + size) % kCommandBytes != 0) ++size;
+    const std::string bytes = stream_of(id, offset, size);
+    return take(Piece{id, offset, kind != kPart, bytes}, recipe);
+  }
+
+  bool take(const auto& content, const Entry& recipe) {
+    const bool counts = truth_.take(content, recipe.term);
+    const std::string bytes = encode(content);
+    const auto outcome = ledger_.apply(entry_of(recipe.index.value(), recipe.term, bytes), redis_);
+    agrees_ &= counts == (outcome != Ledger::Outcome::kRefused);
+    agrees_ &= outcome != Ledger::Outcome::kClaimedAhead;  // No log is cut short here.
+    return counts;
+  }
+
+  Ledger ledger_;
+  ModelRedis redis_;
+  Truth truth_;
+  bool agrees_ = true;
+  std::size_t snapshots_ = 0;
+};
+
+}  // namespace
+}  // namespace sluice::redis::test
+
+int main(int argc, char** argv) {
+  using namespace sluice::redis::test;
+  return sluice::simulate<Machine>(
+      argc, argv,
+      {.command = random_recipe, .describe = &Machine::describe, .invariant = &Machine::is_sound});
+}
