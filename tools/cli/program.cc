@@ -148,6 +148,9 @@ int run_program(const Program& program, int argc, char** argv) {
       std::cerr << app.help();
       return kExitUsage;
     }
+    if (!program.default_command.empty() && arguments.size() > 1 && arguments[0] == "--complete" &&
+        arguments[1].starts_with("-"))
+      arguments.insert(arguments.begin() + 1, program.default_command);
     if (const auto status = describe_itself(app, program.name, program.version, arguments))
       return run_and_flush([&] { return *status; });
     if (!program.default_command.empty() && arguments.front().starts_with("-") &&
