@@ -31,5 +31,8 @@ target_compile_options(sluice_etcd_proto PRIVATE -w)
 sluice_cold_code(sluice_etcd_proto)
 
 # The replicated state. It does no IO.
-add_library(sluice_etcd_store INTERFACE)
-target_link_libraries(sluice_etcd_store INTERFACE sluice_etcd_proto)
+add_library(sluice_etcd_store STATIC
+  store/applier.cc store/checks.cc store/command.cc store/encoding.cc store/history.cc store/key_index.cc
+  store/keyspace.cc store/lease_timers.cc store/leases.cc store/machine.cc store/record.cc store/snapshot.cc
+  store/status.cc store/store.cc store/transaction.cc store/view.cc)
+target_link_libraries(sluice_etcd_store PUBLIC sluice_etcd_proto PRIVATE PkgConfig::XXHASH)

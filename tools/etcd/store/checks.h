@@ -11,7 +11,11 @@ namespace sluice::etcd {
 
 /// These are etcd's defaults. All replicas must agree on them.
 inline constexpr std::size_t kRequestBytesMax = 1536 << 10;
+/// A step of an import wraps a key and value that may have filled a whole request.
+inline constexpr std::size_t kImportStepBytesMax = kRequestBytesMax + 1024;
 inline constexpr int kTxnOpsMax = 128;  // a nested transaction has what its parents leave
+/// etcd has no limit for the operations and comparisons of all depths together.
+inline constexpr int kTxnPartsMax = 8192;
 
 /// Returns kRequestTooLarge, kMalformed or kOk. The message is cleared first, so it can be reused.
 [[nodiscard]] Status parse(std::string_view bytes, google::protobuf::MessageLite& message);

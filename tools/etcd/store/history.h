@@ -5,7 +5,6 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
-#include <vector>
 
 #include "tools/etcd/store/record.h"
 
@@ -79,6 +78,7 @@ class HistoryWriter {
 
  private:
   void add_chunk();
+  [[nodiscard]] static std::uint64_t made_obsolete_by(const Record& event);
 
   History& history_;
   History::Chunk* last_ = nullptr;

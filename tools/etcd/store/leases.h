@@ -8,12 +8,14 @@
 #include <map>
 #include <memory>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "tools/etcd/store/record.h"
 
 namespace sluice::etcd {
 
+inline constexpr std::uint64_t kLeaseSecondNs = 1'000'000'000;
 inline constexpr std::int64_t kLeaseTtlSecondsMin = 2;  // a lower one is raised, as in etcd
 inline constexpr std::int64_t kLeaseTtlSecondsMax = 9'000'000'000;
 

@@ -22,8 +22,10 @@ class Machine : public StateMachine {
  public:
   struct Options {
     std::uint32_t node = 0;  // as in Command::origin
-    /// It becomes the quota of the store when this node leads.
-    std::uint64_t quota_bytes = kQuotaBytesDefault;
+    /// It becomes the quota of the store when this node leads. 0: the quota stays.
+    std::uint64_t quota_bytes = 0;
+    /// MembersOutcome::revision at the start of this node. It shows a `sluice recover`.
+    std::uint64_t members_revision = 0;
   };
   explicit Machine(const Options& options) : options_(options), store_(options.node) {}
 
@@ -33,9 +35,9 @@ class Machine : public StateMachine {
   [[nodiscard]] Status availability() const;
   [[nodiscard]] bool leads() const { return leads_; }
 
-  /// Call it every 50 to 100 ms on every node, with the time of a steady clock, and propose the
-  /// commands that it returns. Ignore their outcomes: a later call repeats what is still needed.
-  /// It adopts a new or restored store, expires leases, and frees compacted records.
+  /// Call it every 50 to 100 ms on every node, with the present time of a steady clock, and propose
+  /// the commands that it returns. Ignore their outcomes: a later call repeats what is still
+  /// needed. It adopts a new or restored store, expires leases, and frees compacted records.
   [[nodiscard]] std::vector<std::string> tick(std::uint64_t now_ns);
 
   void apply(std::span<const Entry> batch, Replies& replies) override;
@@ -46,12 +48,14 @@ class Machine : public StateMachine {
   void save_log_id(std::string_view id) override;
 
  protected:
-  /// Runs after each apply(), restore(), clear() and save_log_id(), before the replies are
+  /// Runs after each change of the store or of availability(), before the replies are
   /// delivered.
   virtual void on_change() {}
 
  private:
+  [[nodiscard]] std::uint64_t recoveries() const;
   [[nodiscard]] bool must_lead() const;
+  void stop_timers();
   void run_timers(std::uint64_t now_ns, std::vector<std::string>& commands);
 
   Options options_;

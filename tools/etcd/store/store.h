@@ -7,6 +7,7 @@
 #include <memory>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "engine/replica/state_machine.h"
@@ -38,16 +39,16 @@ class Store {
   /// Returns the cost of all records that reads can reach, and of the leases.
   [[nodiscard]] std::uint64_t size_bytes() const;
   [[nodiscard]] std::uint64_t quota_bytes() const { return facts_.quota_bytes; }
-  /// The alarm NOSPACE: true from a refused write until the size falls or the quota rises.
-  /// Writes that fit are taken meanwhile.
+  /// The alarm NOSPACE: true from a refused write until a compaction or a higher quota leaves a
+  /// twentieth free. Writes that fit are taken meanwhile.
   [[nodiscard]] bool is_full() const { return facts_.is_full; }
 
   /// Returns the last announcement of each node. Nodes that have left the cluster stay in it.
   using Members = std::map<std::uint64_t, etcdserverpb::Member>;
   [[nodiscard]] const Members& members() const { return members_; }
   [[nodiscard]] bool is_importing() const { return facts_.is_importing; }
-  /// Returns the log whose leader has last adopted the store; empty: none.
-  [[nodiscard]] const std::string& log_id() const { return log_id_; }
+  /// Returns true if a leader of this log has adopted the store since the last recovery.
+  [[nodiscard]] bool is_adopted(std::string_view log_id, std::uint64_t recoveries) const;
   /// Returns the term of the last command.
   [[nodiscard]] std::uint64_t term() const { return facts_.term; }
 
@@ -67,18 +68,19 @@ class Store {
   struct Facts {
     std::uint64_t quota_bytes = kQuotaBytesDefault;
     std::uint64_t exempt_bytes = 0;  // of puts above the quota since the last compaction
+    std::uint64_t recoveries = 0;
     std::uint64_t term = 0;
-    std::uint64_t term_began_ns = 0;  // the time of the term's first command
+    std::uint64_t term_began_index = 0;  // of the term's first command
+    std::uint64_t term_began_ns = 0;
     std::uint64_t import_id = 0;
     std::uint64_t import_sequence = 0;  // of the last step
     bool is_importing = false;
-    bool is_written = false;
     bool is_full = false;
   };
 
  private:
   class Applier;
-  struct Scratch;
+  struct Scratch;  // requests whose memory is reused
 
   std::uint32_t node_;
   std::unique_ptr<Keyspace> keyspace_;
