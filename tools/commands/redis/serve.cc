@@ -1,0 +1,201 @@
+// sluice redis serve: a node with its Redis.
+#include "tools/commands/serve.h"
+
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+#include <sys/resource.h>
+
+#include <algorithm>
+#include <filesystem>
+
+#include "tools/cli/errors.h"
+#include "tools/commands/redis/commands.h"
+#include "tools/commands/redis/node_tls.h"
+#include "tools/commands/redis/redis_options.h"
+#include "tools/node/directory.h"
+#include "tools/redis/error.h"
+#include "tools/redis/service.h"
+
+namespace sluice::tools {
+namespace {
+
+bool is_only_local(const char* option, const std::string& address) try {
+  return std::ranges::all_of(redis::resolve(address), &redis::Address::is_loopback);
+} catch (const redis::Error& error) {
+  throw UsageError(fmt::format("--{}: {}", option, error.what()));
+}
+
+/// A connection has two descriptors, and the node keeps half of all.
+std::uint32_t connections_that_fit(std::uint32_t wanted) {
+  rlimit limit{};
+  if (::getrlimit(RLIMIT_NOFILE, &limit) != 0) return wanted;
+  return static_cast<std::uint32_t>(std::min<rlim_t>(wanted, limit.rlim_cur / 4));
+}
+
+class RedisService final : public NodeService {
+ public:
+  const char* summary() const override {
+    return "Runs one node of a cluster with its Redis. Clients connect to any node.";
+  }
+
+  void declare(OptionSet& options) override {
+    options.text("redis-listen", service_.proxy.listen, "HOST:PORT", "address for Redis' clients");
+    redis_.declare(options);
+    options.text("redis-tls-dir", tls_dir_, "DIR",
+                 "directory with tls.crt and tls.key: clients must then use TLS. It may be that of "
+                 "--tls-dir");
+    options.flag("redis-tls-verify-clients", verifies_clients_,
+                 "clients must show a certificate that ca.crt in --redis-tls-dir trusts");
+    options.text("redis-forward-listen", service_.proxy.forward_listen, "HOST:PORT",
+                 "address for the clients that other nodes forward (default: the host of --listen, "
+                 "and any free port)");
+    options.text("redis-forward-address", service_.forward_address, "HOST:PORT",
+                 "where other nodes reach --redis-forward-listen (default: its port, at the host "
+                 "of this member)");
+    options.flag("redis-allow-no-password", allows_no_password_,
+                 "listen beyond loopback although a user of Redis needs no password");
+    options.flag(
+        "redis-allow-open-cluster", allows_open_cluster_,
+        "run with a password although --listen is open to the network without TLS. Whoever "
+        "reaches that port can read and change Redis' data");
+    options.size("redis-snapshot-every", service_.replica.snapshot_every, {4096, kSizeMax},
+                 "size of the log after which the nodes take a snapshot. Raise it for much data");
+    options.size("redis-keep-bytes", service_.replica.keep_bytes, {0, kSizeMax},
+                 "size of the log that stays before the newest snapshot");
+    options.number("redis-timeout-ms", service_.proxy.timeout_ms, {100, 3'600'000},
+                   "how long a client waits for a majority or for a primary, in milliseconds");
+  }
+
+  void prepare(const OptionSet& options, Config& config) override {
+    service_.group = redis_.group();
+    service_.server = redis_.server();
+    service_.server.directory = std::filesystem::absolute(config.data_dir) / "redis";
+    service_.replica.timeout_ms = service_.proxy.timeout_ms;
+    service_.replica.version = redis::kFormatVersion;
+    check_access(config);
+    prepare_forwarding(config);
+    prepare_client_tls(config);
+    ask_for_group(config);
+    config.spread_leaders = false;  // each change of the leader closes all connections
+    // Polling takes the processor from Redis and from the proxy.
+    if (!options.given("busy-poll-us")) config.busy_poll_us = 0;
+  }
+
+  void start(const Node& node) override {
+    const auto host = node.engine.listener_host();
+    if (!node.config.tls_dir.empty()) use_node_tls(service_.proxy, node.config.tls_dir, host);
+    const redis::Settings& settings = service_.server.settings;
+    service_.proxy.connections_max = connections_that_fit(settings.clients_max);
+    service_.on_notice = node.config.on_notice;
+    service_.is_stopping = node.is_stopping;
+    service_.fail = node.fail;
+    tell_of_settings();
+    try {
+      running_.emplace(node.engine, host, service_);
+    } catch (const redis::Error& error) {
+      throw Failure(error.what());
+    }
+    Notice notice(Notice::Level::kInfo, "redis",
+                  fmt::format("takes Redis clients at {}:{}", redis::host_of(service_.proxy.listen),
+                              running_->port()));
+    notice.numbers = {{"port", running_->port()}};
+    service_.on_notice(notice);
+  }
+
+  std::string metrics() override { return running_->metrics(); }
+  void drain() noexcept override { running_->drain(); }
+  void stop() noexcept override { running_.reset(); }
+
+ private:
+  static constexpr std::uint64_t kSizeMax = std::uint64_t{1} << 50;
+
+  void check_access(const Config& config) {
+    const bool has_login = service_.server.settings.has_password || verifies_clients_;
+    if (!is_only_local("redis-listen", service_.proxy.listen) && !has_login &&
+        !allows_no_password_) {
+      throw UsageError(fmt::format(
+          "--redis-listen {} is beyond loopback, and a user of Redis needs no password: set "
+          "requirepass in --redis-config, or give --redis-allow-no-password",
+          service_.proxy.listen));
+    }
+    if (!has_login || allows_open_cluster_ || is_only_local("listen", config.listen)) return;
+    service_.open_cluster_problem = fmt::format(
+        "Redis needs a login, but whoever reaches --listen {} can read and change its data: make "
+        "the "
+        "cluster secure with --tls-dir, or give --redis-allow-open-cluster",
+        config.listen);
+    if (config.tls_dir.empty()) throw UsageError(service_.open_cluster_problem);
+  }
+
+  void prepare_forwarding(const Config& config) {
+    std::string& listen = service_.proxy.forward_listen;
+    if (listen.empty()) listen = config.listen.substr(0, config.listen.rfind(':')) + ":0";
+    (void)is_only_local("redis-forward-listen", listen);
+    if (service_.forward_address.empty()) return;
+    try {
+      if (service_.forward_address.size() > PeerAddress::kBytesMax)
+        throw redis::Error("it is too long");
+      (void)redis::host_of(service_.forward_address);
+    } catch (const redis::Error& error) {
+      throw UsageError(fmt::format("--redis-forward-address: {}", error.what()));
+    }
+  }
+
+  void prepare_client_tls(const Config& config) try {
+    if (verifies_clients_ && tls_dir_.empty())
+      throw UsageError("--redis-tls-verify-clients needs --redis-tls-dir");
+    if (tls_dir_.empty()) return;
+    service_.proxy.client_cipher = redis::make_client_ciphers(
+        tls_dir_, verifies_clients_, [tell = config.on_notice](const std::string& text) {
+          tell({Notice::Level::kWarning, "redis_certificate", text});
+        });
+  } catch (const redis::Error& error) {
+    throw UsageError(fmt::format("--redis-tls-dir: {}", error.what()));
+  }
+
+  /// Group 0 cannot serve, because an admin mark does not protect it.
+  void ask_for_group(Config& config) const {
+    const std::uint32_t groups = service_.group.value() + 1;
+    if (config.groups >= groups) return;
+    if (config.groups != 0) {
+      throw UsageError(fmt::format("--groups must be at least {}, because Redis uses group {}",
+                                   groups, groups - 1));
+    }
+    try {
+      const DirectoryState directory = look_into_directory(config.data_dir);
+      const bool lacks_group = directory.groups != 0 && directory.groups < groups;
+      if (directory.node == kNoNode || lacks_group) config.groups = groups;
+    } catch (const Failure&) {  // NOLINT(bugprone-empty-catch): the start says what is wrong
+    }
+  }
+
+  void tell_of_settings() const {
+    const redis::Settings& settings = service_.server.settings;
+    if (!settings.ignored.empty()) {
+      service_.on_notice({Notice::Level::kInfo, "redis_settings",
+                          fmt::format("the node decides these settings of --redis-config: {}",
+                                      fmt::join(settings.ignored, ", "))});
+    }
+    if (service_.proxy.connections_max < settings.clients_max) {
+      service_.on_notice(
+          {Notice::Level::kInfo, "redis_settings",
+           fmt::format(
+               "takes {} Redis clients instead of {}: raise the limit of open files (ulimit -n)",
+               service_.proxy.connections_max, settings.clients_max)});
+    }
+  }
+
+  RedisOptions redis_;
+  redis::ServiceOptions service_{.proxy = {.listen = "127.0.0.1:6379", .timeout_ms = 5000}};
+  std::string tls_dir_;
+  bool verifies_clients_ = false, allows_no_password_ = false, allows_open_cluster_ = false;
+  std::optional<redis::Service> running_;
+};
+
+}  // namespace
+
+std::unique_ptr<Command> make_redis_serve_command() {
+  return make_serve_command_with(std::make_unique<RedisService>());
+}
+
+}  // namespace sluice::tools
