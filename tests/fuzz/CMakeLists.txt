@@ -29,12 +29,14 @@ set(decoders
   tools/client/pipe_id.cc tools/client/pipe_request.cc
   tools/postgres/history.cc tools/postgres/record.cc tools/postgres/wal_position.cc
   tools/postgres/wal_record.cc
+  tools/redis/entry.cc tools/redis/ledger.cc tools/redis/resp.cc tools/redis/settings.cc
   tools/kafka/protocol/codec.cc tools/kafka/protocol/record_batch.cc tools/kafka/protocol/record_reader.cc)
 list(TRANSFORM decoders PREPEND ${PROJECT_SOURCE_DIR}/)
 set(kafka_messages ${PROJECT_BINARY_DIR}/generated/tools/kafka/protocol/messages_generated.cc)
 set_source_files_properties(${kafka_messages} PROPERTIES GENERATED ON)
 add_executable(sluice_fuzz decoders.cc access_decoders.cc kafka_decoders.cc ${decoders} ${kafka_messages})
 add_dependencies(sluice_fuzz sluice_kafka_messages)
+target_sources(sluice_fuzz PRIVATE redis_decoders.cc)
 target_compile_options(sluice_fuzz PRIVATE -fsanitize=fuzzer)
 target_link_options(sluice_fuzz PRIVATE -fsanitize=fuzzer)
 target_link_libraries(sluice_fuzz PRIVATE

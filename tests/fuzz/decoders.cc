@@ -38,6 +38,7 @@
 #include "segments/summary_builder.h"
 #include "tests/fuzz/access_decoders.h"
 #include "tests/fuzz/kafka_decoders.h"
+#include "tests/fuzz/redis_decoders.h"
 #include "tests/segments/samples.h"
 #include "tests/wire/messages_samples.h"
 #include "tests/wire/version_3_samples.h"
@@ -657,6 +658,10 @@ constexpr std::array kDecoders = {
     Decoder{"postgres_record", postgres_record, postgres_record_seeds},
     Decoder{"postgres_wal", postgres_wal, postgres_wal_seeds},
     Decoder{"producer_checkpoint", producer_checkpoint, producer_checkpoint_seeds},
+    Decoder{"redis_entries", fuzz::redis_entries, fuzz::redis_entries_seeds},
+    Decoder{"redis_reply", fuzz::redis_reply, fuzz::redis_reply_seeds},
+    Decoder{"redis_settings", fuzz::redis_settings, fuzz::redis_settings_seeds},
+    Decoder{"redis_snapshot", fuzz::redis_snapshot, fuzz::redis_snapshot_seeds},
     Decoder{"remembered", remembered, remembered_seeds},
     Decoder{"restore_mark", restore_mark, restore_mark_seeds},
     Decoder{"segment_header", segment_header, segment_header_seeds},

@@ -1,0 +1,153 @@
+#include "tests/fuzz/redis_decoders.h"
+
+#include <algorithm>
+
+#include "tools/redis/error.h"
+#include "tools/redis/ledger.h"
+#include "tools/redis/resp.h"
+#include "tools/redis/settings.h"
+#include "wire/check.h"
+
+namespace sluice::fuzz {
+namespace {
+
+using redis::Ledger;
+
+std::string_view redis_text(std::span<const std::byte> bytes) {
+  return {reinterpret_cast<const char*>(bytes.data()), bytes.size()};
+}
+
+test::Bytes redis_bytes(std::string_view text) {
+  const auto bytes = std::as_bytes(std::span(text));
+  return test::Bytes(bytes.begin(), bytes.end());
+}
+
+struct RedisSink final : Ledger::Sink {
+  void on_stream(std::string_view bytes) override { size_bytes += bytes.size(); }
+  void on_import(std::span<const Ledger::Chunk> file) override {
+    for (const Ledger::Chunk& chunk : file) size_bytes += chunk->size();
+  }
+  std::uint64_t size_bytes = 0;
+};
+
+struct RedisFile final : SnapshotReader, SnapshotWriter {
+  void write(std::span<const std::byte> bytes) override { content += redis_text(bytes); }
+  std::size_t read(std::span<std::byte> buffer) override {
+    const std::size_t size =
+        content.copy(reinterpret_cast<char*>(buffer.data()), buffer.size(), taken);
+    taken += size;
+    return size;
+  }
+  [[nodiscard]] std::uint64_t remaining_bytes() const override { return content.size() - taken; }
+  [[nodiscard]] LogPosition position() const override { return {}; }
+  std::string content;
+  std::size_t taken = 0;
+};
+
+RedisFile redis_snapshot_of(const Ledger& ledger) {
+  RedisFile file;
+  ledger.write(file, {.offset = ledger.fed_offset()});
+  return file;
+}
+
+void check_redis_round_trip(const Ledger& ledger) {
+  RedisFile file = redis_snapshot_of(ledger);
+  SLUICE_CHECK(redis_snapshot_of(Ledger::read(file)).content == file.content);
+  SLUICE_CHECK(file.remaining_bytes() == 0);
+}
+
+Ledger redis_ledger_after(std::string_view entries) {
+  Ledger ledger;
+  RedisSink sink;
+  for (Index index(1); !entries.empty(); index = index.next()) {
+    const std::string_view entry = entries.substr(1, static_cast<unsigned char>(entries.front()));
+    entries.remove_prefix(1 + entry.size());
+    if (const auto decoded = redis::decode_entry(entry)) {
+      SLUICE_CHECK(std::visit([](const auto& value) { return encode(value); }, *decoded) == entry);
+    }
+    ledger.apply({index, Term(1), std::as_bytes(std::span(entry))}, sink);
+    SLUICE_CHECK(sink.size_bytes == ledger.offset());
+  }
+  return ledger;
+}
+
+}  // namespace
+
+void redis_entries(std::span<const std::byte> bytes) {
+  check_redis_round_trip(redis_ledger_after(redis_text(bytes)));
+}
+
+std::vector<test::Bytes> redis_entries_seeds() {
+  using redis::Piece;
+  const redis::Claim claim{.id = 7, .term = 1, .node = 1, .server = "redis 7.0", .address = "a:1"};
+  std::vector<test::Bytes> seeds;
+  std::string log;
+  for (const std::string& entry :
+       {encode(Piece{9, 0, false, "RE", true}), encode(Piece{9, 2, true, "DIS", true}),
+        encode(claim), encode(Piece{7, 5, false, "ab"}), encode(Piece{7, 7, true, "c"})}) {
+    log += static_cast<char>(entry.size()) + entry;
+    seeds.push_back(redis_bytes(log));
+  }
+  return seeds;
+}
+
+void redis_snapshot(std::span<const std::byte> bytes) {
+  RedisFile file;
+  file.write(bytes);
+  Ledger ledger;
+  try {
+    ledger = Ledger::read(file);
+  } catch (const std::runtime_error&) {
+    return;
+  }
+  check_redis_round_trip(ledger);
+}
+
+std::vector<test::Bytes> redis_snapshot_seeds() {
+  std::vector<test::Bytes> seeds;
+  for (const test::Bytes& log : redis_entries_seeds()) {
+    seeds.push_back(redis_bytes(redis_snapshot_of(redis_ledger_after(redis_text(log))).content));
+  }
+  return seeds;
+}
+
+void redis_reply(std::span<const std::byte> bytes) {
+  std::string_view rest = redis_text(bytes);
+  redis::Value value;
+  if (parse_value(rest, value) != redis::Parsed::kWhole) {
+    SLUICE_CHECK(rest.size() == bytes.size());
+    return;
+  }
+  std::string_view shorter = redis_text(bytes).substr(0, bytes.size() - rest.size() - 1);
+  SLUICE_CHECK(parse_value(shorter, value) == redis::Parsed::kPartial);
+}
+
+std::vector<test::Bytes> redis_reply_seeds() {
+  return {redis_bytes("*3\r\n$6\r\nmaster\r\n:31\r\n*1\r\n*1\r\n$-1\r\n"),
+          redis_bytes("-BUSY\r\n+OK\r\n")};
+}
+
+void redis_settings(std::span<const std::byte> bytes) {
+  const std::string_view text = redis_text(bytes);
+  if (const auto words = redis::split_setting(text))
+    SLUICE_CHECK(redis::split_setting(redis::join_setting(*words)) == words);
+  const redis::SettingsFiles files{
+      [&](const std::string& path) {
+        return std::string(path == "other" ? "user u on nopass" : text);
+      },
+      [](const std::string& pattern) { return std::vector{pattern}; }};
+  try {
+    (void)read_settings("redis.conf", files);
+  } catch (const redis::Error& error) {
+    SLUICE_CHECK(std::string_view(error.what()).contains(", line "));
+  }
+}
+
+std::vector<test::Bytes> redis_settings_seeds() {
+  return {
+      redis_bytes("# a comment\nrequirepass \"a\\x20b\\n\"\ndatabases 4\nsave ''\naclfile other\n"),
+      redis_bytes("user default on >it's' ~* (+get ~a)\nloadmodule a/b.so 1\nappendonly "
+                  "no\ninclude other\n")};
+}
+
+}  // namespace sluice::fuzz

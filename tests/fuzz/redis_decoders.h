@@ -1,0 +1,22 @@
+// What `sluice redis` reads from its log, from its Redis and from redis.conf.
+#pragma once
+
+#include <cstddef>
+#include <span>
+#include <vector>
+
+#include "tests/wire/bytes.h"
+
+namespace sluice::fuzz {
+
+/// Entries, each after its size in one byte. The ledger must survive a snapshot after them.
+void redis_entries(std::span<const std::byte> bytes);
+std::vector<test::Bytes> redis_entries_seeds();
+void redis_reply(std::span<const std::byte> bytes);
+std::vector<test::Bytes> redis_reply_seeds();
+void redis_settings(std::span<const std::byte> bytes);
+std::vector<test::Bytes> redis_settings_seeds();
+void redis_snapshot(std::span<const std::byte> bytes);
+std::vector<test::Bytes> redis_snapshot_seeds();
+
+}  // namespace sluice::fuzz
