@@ -7,7 +7,7 @@ import time
 from typing import Any
 
 from . import own, process
-from .rows import KAFKA_BATCH_RECORDS, Load
+from .rows import ENTRY_OVERHEAD_BYTES, Load
 
 RETAIN_BYTES = 64 << 20  # of all partitions, as for `sluice bench` in pairs.py
 FILL_SECONDS = 3  # until the nodes recycle their segments
@@ -30,6 +30,8 @@ def run(binary: str, driver: str, place: str, load: Load, seconds: float, warmup
     """Raises Failed."""
     if not os.access(driver, os.X_OK):
         raise process.Failed(f"{driver} is missing: run tools/install-deps bench, and build again")
+    assert load.batch_bytes_max is not None
+    batch_records = load.batch_bytes_max // (load.entry_bytes + ENTRY_OVERHEAD_BYTES)
     ports = process.free_ports(6)
     nodes, brokers = ([f"127.0.0.1:{port}" for port in part] for part in (ports[:3], ports[3:]))
     with tempfile.TemporaryDirectory(dir=place) as directory:
@@ -48,7 +50,7 @@ def run(binary: str, driver: str, place: str, load: Load, seconds: float, warmup
             raw = json.loads(process.run(
                 [driver, f"--brokers={','.join(brokers)}", f"--groups={load.groups}", f"--producers={load.clients}",
                  f"--entry-bytes={load.entry_bytes}", f"--outstanding={load.outstanding}",
-                 f"--batch-records={KAFKA_BATCH_RECORDS}", f"--seconds={seconds}",
+                 f"--batch-records={batch_records}", f"--seconds={seconds}",
                  f"--warmup-seconds={warmup + FILL_SECONDS}", f"--pid={','.join(str(child.pid) for child in children)}",
                  *(["--consume"] if load.consumers else [])], own.run_timeout(seconds)))
         finally:

@@ -6,7 +6,7 @@ from dataclasses import dataclass, replace
 
 RATE, P99, NEW_FILES = "entries_per_s", "latency_ms.p99", "new_share"
 CONSUMED, CPU, NODE_CPU = "consumed_per_s", "cpu_us_per_entry", "node_cpu_us_per_entry"
-KAFKA_BATCH_RECORDS = 256
+ENTRY_OVERHEAD_BYTES = 8  # in a batch, at most
 
 
 @dataclass(frozen=True)
@@ -83,14 +83,15 @@ def new_files(text: str, load: Retention) -> Line:
     return Line(f"{text}: share of segments in new files", load, None, at_most=0.02, figure=NEW_FILES)
 
 
-def beside_native(entry_bytes: int, partitions: int) -> list[Line]:
+def beside_native(entry_bytes: int, partitions: int, batch_records: int = 256) -> list[Line]:
     """Four producers of librdkafka beside four clients of `sluice bench`, with batches of the same size."""
     outstanding = 4096 if partitions == 1 else 32_768  # enough for a full batch in each partition
     produce = Load(outstanding, entry_bytes, partitions, clients=4, busy_poll_us=0,
-                   batch_bytes_max=KAFKA_BATCH_RECORDS * (entry_bytes + 8))
+                   batch_bytes_max=batch_records * (entry_bytes + ENTRY_OVERHEAD_BYTES))
     lines = []
     for name, load, rate in ("produce", produce, RATE), ("end to end", replace(produce, consumers=1), CONSUMED):
-        text = f"Kafka, {outstanding:,} x {entry_bytes:,} B, {partitions} partition{'s' * (partitions > 1)}, {name}"
+        text = (f"Kafka, {outstanding:,} x {entry_bytes:,} B in batches of {batch_records:,}, "
+                f"{partitions} partition{'s' * (partitions > 1)}, {name}")
         own, native = replace(load, kafka=True), Run("sluice", load)
         lines += [Line(f"{text}: share of sluice bench", own, native, at_least=0.7, figure=rate, runs_baseline=False),
                   Line(f"{text}: processor time of the nodes, times that under sluice bench", own, native, at_most=1.5,
@@ -132,6 +133,7 @@ ROWS: dict[str, list[Line]] = {
                          replace(JSON, compression="lz4"), Run("sluice", JSON), at_least=1.6,
                          runs_baseline=False)],
     "kafka-256": beside_native(256, 1),
+    "kafka-256-large": beside_native(256, 1, batch_records=1024),
     "kafka-1k": beside_native(1024, 1),
     "kafka-100x256": beside_native(256, 100),
     "kafka-100x1k": beside_native(1024, 100),

@@ -75,13 +75,7 @@ class Driver {
     prime();
     load_.start();
     for (std::uint64_t now_ns = monotonic_ns(); load_.go_on(now_ns); now_ns = monotonic_ns()) {
-      while (load_.may_begin(now_ns)) {
-        // Runs of records fill whole batches, as Kafka's sticky partitioner does.
-        const std::uint64_t run = sent_++ / options_.batch_records;
-        const std::uint64_t round = run / options_.load.groups;
-        produce(producers_[(run + round) % producers_.size()], run % options_.load.groups,
-                load_.begin(now_ns));
-      }
+      while (load_.may_begin(now_ns)) send(load_.begin(now_ns));
       poll(load_.wait_ms(now_ns), [&](std::uint32_t slot) { load_.complete(slot, polled_ns_); });
     }
     return load_.report();
@@ -135,6 +129,18 @@ class Driver {
     }
   }
 
+  /// Each producer has an equal share of the slots, like the clients of `sluice bench`. An
+  /// idempotent producer of librdkafka sends to a partition only after all its answers from there
+  /// have come. So a record that went to a waiting producer would count as in flight, and only lie
+  /// in a queue.
+  void send(std::uint32_t slot) {
+    const std::size_t own = slot % producers_.size();
+    // Runs of records fill whole batches, as Kafka's sticky partitioner does.
+    const std::uint64_t run = sent_[own]++ / options_.batch_records;
+    const std::uint32_t groups = options_.load.groups;
+    produce(producers_[own], (run + own * groups / producers_.size()) % groups, slot);
+  }
+
   void produce(const Client& producer, std::uint64_t partition, std::uint32_t slot) {
     if (rd_kafka_produce(producer.topic, static_cast<std::int32_t>(partition), 0, value_of(slot),
                          options_.load.entry_bytes, nullptr, 0, nullptr) != 0) {
@@ -172,7 +178,7 @@ class Driver {
   std::vector<Client> producers_;
   std::vector<rd_kafka_queue_t*> queues_;
   int wake_ = ::eventfd(0, EFD_NONBLOCK);
-  std::uint64_t sent_ = 0;
+  std::vector<std::uint64_t> sent_ = std::vector<std::uint64_t>(options_.producers);
   std::uint64_t polled_ns_ = 0;
 };
 
