@@ -36,3 +36,8 @@ add_library(sluice_etcd_store STATIC
   store/keyspace.cc store/lease_timers.cc store/leases.cc store/machine.cc store/record.cc store/snapshot.cc
   store/status.cc store/store.cc store/transaction.cc store/view.cc)
 target_link_libraries(sluice_etcd_store PUBLIC sluice_etcd_proto PRIVATE PkgConfig::XXHASH)
+
+# `sluice etcd import`.
+add_library(sluice_etcd_import STATIC import/grpc_client.cc import/importer.cc ../commands/etcd/import.cc)
+target_link_libraries(sluice_etcd_import PRIVATE sluice_etcd_store sluice_tools PkgConfig::NGHTTP2 OpenSSL::SSL)
+sluice_cold_code(sluice_etcd_import)

@@ -226,6 +226,8 @@ Status Store::Applier::import_step(const pb::ImportStep& step) {
   if (step.id() == 0) return Status::kMalformed;
   const bool is_current = step.id() == facts_.import_id;
   if (step.action() == pb::ImportStep::BEGIN && !is_current) return begin_import(step);
+  const bool is_empty = store_.revision() == 1 && !facts_.is_importing && facts_.import_id == 0;
+  if (step.action() == pb::ImportStep::ABORT && is_empty) return Status::kOk;  // a repetition
   if (!is_current) return Status::kImportReplaced;
   // The importer does not know whether its last step was applied, so any sequence aborts.
   if (step.action() == pb::ImportStep::ABORT) {
@@ -239,6 +241,7 @@ Status Store::Applier::import_step(const pb::ImportStep& step) {
   if (!facts_.is_importing || step.sequence() != facts_.import_sequence + 1)
     return Status::kImportReplaced;
   if (step.action() == pb::ImportStep::FINISH) {
+    keyspace().drop_history();
     facts_.is_importing = false;
     // The timers of the leases start now.
     facts_.term_began_index = entry_.index.value();
@@ -255,8 +258,8 @@ Status Store::Applier::begin_import(const pb::ImportStep& step) {
   const bool is_written = store_.revision() > 1 || store_.leases().size() > 0;
   if (is_written && !facts_.is_importing) return Status::kAlreadyWritten;
   store_.keyspace_ = std::make_unique<Keyspace>();
-  // The events of the source's last revision are not copied, so no watch can start there.
-  keyspace().begin_load(step.revision(), step.revision(), step.revision() + 1);
+  keyspace().jump_to(step.revision());
+  keyspace().drop_history();
   facts_.is_importing = true;
   facts_.import_id = step.id();
   facts_.import_sequence = 0;
@@ -275,10 +278,10 @@ Status Store::Applier::add_imported(const pb::ImportStep& step) {
   }
   std::string_view last_key;
   for (const mvccpb::KeyValue& kv : step.kvs()) {
-    if (kv.key() <= last_key || store_.view().get(kv.key()) != nullptr)
+    if (kv.key() <= last_key || store_.view().keys.find(kv.key()) != nullptr)
       return Status::kDuplicateKey;
     if (kv.create_revision() < 1 || kv.mod_revision() < kv.create_revision() ||
-        kv.mod_revision() > store_.revision() || kv.version() < 1 ||
+        kv.mod_revision() > store_.view().compact_revision || kv.version() < 1 ||
         kv.version() > kRevisionMax / 2)
       return Status::kMalformed;
     if (!added.contains(kv.lease()) && store_.leases().find(kv.lease()) == nullptr)
@@ -297,6 +300,9 @@ Status Store::Applier::add_imported(const pb::ImportStep& step) {
     record->version = kv.version();
     record->lease = kv.lease();
     keyspace().load(std::move(record));
+  }
+  for (const LeaseId id : step.expired()) {
+    if (store_.leases().find(id) != nullptr) keyspace().revoke(id);
   }
   return Status::kOk;
 }

@@ -64,6 +64,11 @@ void Keyspace::jump_to(Revision revision) {
   compact(revision);
 }
 
+void Keyspace::drop_history() {
+  compact(view_.revision());
+  writer_.set_first_revision(view_.revision() + 1);
+}
+
 bool Keyspace::sweep() {
   if (!writer_.can_sweep()) return false;
   writer_.sweep([this](const Record& deletion) {

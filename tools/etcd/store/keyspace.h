@@ -39,10 +39,12 @@ class Keyspace {
   /// Deletes the lease, and its keys in a revision of their own.
   void revoke(LeaseId id);
 
-  /// Precondition: compact_revision < revision <= the present one.
+  /// Precondition: compact_revision <= revision <= the present one.
   void compact(Revision revision);
   /// Raises the revision without an event, and compacts there.
   void jump_to(Revision revision);
+  /// Compacts at the present revision, and hides its events too. An import does not copy them.
+  void drop_history();
   bool sweep();
 
   /// Fills a new keyspace: first begin_load(), then the leases and records, then end_load().

@@ -1,0 +1,93 @@
+// sluice etcd import: copies a running etcd into a store that was never written.
+#include "tools/commands/etcd/import.h"
+
+#include <fmt/format.h>
+
+#include <csignal>
+#include <fstream>
+#include <string>
+
+#include "tools/cli/errors.h"
+#include "tools/cli/progress.h"
+#include "tools/cli/sizes.h"
+#include "tools/etcd/import/importer.h"
+
+namespace sluice::tools {
+namespace {
+
+class EtcdImport : public Command {
+ public:
+  const char* name() const override { return "import"; }
+  const char* summary() const override {
+    return "Copies all keys of a running etcd, with their revisions, versions and leases, into a "
+           "store that was never written. Stop the clients of etcd first: the command fails if one "
+           "writes. The store is compacted at etcd's revision, and continues above it. It serves "
+           "nothing until the import is complete. After an interruption, run the command again.";
+  }
+
+  void declare(OptionSet& options) override {
+    options.text("from", import_.from.url, "URL", "a client URL of the etcd to copy");
+    options.text("from-cacert", import_.from.cacert, "FILE", "the authority of its certificate");
+    options.text("from-cert", import_.from.cert, "FILE", "the client certificate for --from");
+    options.text("from-key", import_.from.key, "FILE", "the key of --from-cert");
+    options.text("from-user", import_.from_user, "NAME", "a user of etcd who can read all keys");
+    options.text("from-password-file", password_file_, "FILE", "the password of --from-user");
+    options.text("to", import_.to.url, "URL", "a client URL of a node of 'sluice etcd'");
+    options.text("cacert", import_.to.cacert, "FILE", "the authority of its certificate");
+    options.text("cert", import_.to.cert, "FILE", "the certificate of a user with the right admin");
+    options.text("key", import_.to.key, "FILE", "the key of --cert");
+    options.require("to");
+    options.number("quiet-ms", import_.quiet_ms, {0, 3'600'000},
+                   "the least time for which it watches etcd for writes");
+    options.number("timeout-ms", import_.timeout_ms, {1, 3'600'000},
+                   "how long it waits for each answer");
+    options.flag("abort", aborts_, "discard an unfinished import, and leave the store empty");
+  }
+
+  int run(const OptionSet&) override try {
+    (void)std::signal(SIGPIPE, SIG_IGN);
+    if (aborts_) {
+      etcd::abort_import(import_);
+      fmt::print("the store is empty, and serves\n");
+    } else {
+      copy();
+    }
+    return kExitOk;
+  } catch (const std::invalid_argument& error) {
+    throw UsageError(error.what());
+  } catch (const etcd::ImportError& error) {
+    throw Failure(error.what());
+  }
+
+ private:
+  void copy() {
+    if (import_.from.url.empty()) throw UsageError("--from is required");
+    if (import_.from.url == import_.to.url) throw UsageError("--from and --to are the same");
+    if (import_.from_user.empty() != password_file_.empty())
+      throw UsageError("give both --from-user and --from-password-file");
+    if (!password_file_.empty()) {
+      std::ifstream file(password_file_);
+      if (!std::getline(file, import_.from_password))
+        throw UsageError("cannot read a password from " + password_file_);
+    }
+    ProgressBar bar;
+    import_.on_progress = [&](std::uint64_t keys, std::uint64_t total) {
+      bar.show("keys", keys, total);
+    };
+    import_.on_copied = [&] { bar.begin_phase("checking that nobody writes to the source"); };
+    const etcd::Imported done = etcd::import_store(import_);
+    bar.clear();
+    fmt::print("imported {} and {} at revision {}\n", counted(done.keys, "key"),
+               counted(done.leases, "lease"), done.revision);
+  }
+
+  etcd::ImportOptions import_;
+  std::string password_file_;
+  bool aborts_ = false;
+};
+
+}  // namespace
+
+std::unique_ptr<Command> make_etcd_import_command() { return std::make_unique<EtcdImport>(); }
+
+}  // namespace sluice::tools
