@@ -64,7 +64,7 @@ void Member::commit(const Offset& offset, Done<void> done) {
                                                    " is not from a batch of this consumer"));
   }
   if (offset.next > found->second.feed.committed()) answered_ms_ = calls_.now_ms();
-  store(offset.group, found->second.feed, offset.next, std::move(done));
+  store(offset.group, found->second, offset.next, std::move(done));
 }
 
 void Member::logs(Done<std::vector<GroupId>> done) {
@@ -90,7 +90,7 @@ void Member::step() {
   for (auto& [group, owned] : owned_) {
     const std::optional<Index> free = owned.feed.free_commit();
     if (!free || owned.released || calls_.now_ms() < retry_at_ms_) continue;
-    store(group, owned.feed, *free, [](const Outcome<void>&) {});
+    store(group, owned, *free, [](const Outcome<void>&) {});
   }
   keep_membership();
   deliver();
@@ -128,9 +128,7 @@ void Member::write(Record record, Done<void> done) {
   record.member = id_;
   wrote_ms_ = calls_.now_ms();
   auto note = lifetime_.guard([this](const Outcome<void>& verdict) {
-    if (!verdict && verdict.error().is_temporary()) return;
-    notice_outage();
-    heard_ms_ = calls_.now_ms();
+    if (verdict || !verdict.error().is_temporary()) on_heard();
   });
   log_.write(std::move(record), [note, reply = std::move(done)](Outcome<void> verdict) mutable {
     note(verdict);
@@ -138,12 +136,11 @@ void Member::write(Record record, Done<void> done) {
   });
 }
 
-void Member::store(GroupId group, Feed& feed, Index next, Done<void> done) {
+void Member::store(GroupId group, Owned& owned, Index next, Done<void> done) {
+  Feed& feed = owned.feed;
   const Offset at{group, feed.commit(next), feed.token()};
-  auto note = lifetime_.guard([this, at](const Outcome<void>& verdict) {
-    const auto found = owned_.find(at.group);
-    if (found == owned_.end() || found->second.feed.token() != at.token) return;
-    found->second.feed.on_commit(at.next, verdict.has_value());
+  auto note = owned.lifetime.guard([this, &feed, at](const Outcome<void>& verdict) {
+    feed.on_commit(at.next, verdict.has_value());
     if (!verdict) on_failure(verdict.error());
   });
   write({.kind = Record::Kind::kCommit,

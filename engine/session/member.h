@@ -47,12 +47,16 @@ class Member {
     Feed feed;
     std::optional<std::uint64_t> leaves_since_ms;  // the plan gives the log to another member
     bool released = false;                         // a record says so
+    Lifetime lifetime;                             // a seek replaces the feed, but keeps the token
   };
-  /// The last record of another member, and when this member first saw it.
+  /// The last record of another member, and since when this member has watched it without a gap.
   struct Sighting {
     Index index{};
     std::uint64_t at_ms = 0;
     std::uint64_t age_ms = 0;  // of the record, at that time
+    /// Counts the own records that have come back after a gap. The first one did at slow_since_ms.
+    std::uint32_t slow_rounds = 0;
+    std::uint64_t slow_since_ms = 0;
   };
 
   [[nodiscard]] const Team& team() const { return log_.ledger().team(options_.name); }
@@ -60,7 +64,7 @@ class Member {
   [[nodiscard]] Error why_fenced(const Offset& offset);
   void follow_losses();
   void write(Record record, Done<void> done);
-  void store(GroupId group, Feed& feed, Index next, Done<void> done);
+  void store(GroupId group, Owned& owned, Index next, Done<void> done);
   void on_failure(const Error& error);
   void deliver();
   void end_without_logs();
@@ -74,7 +78,8 @@ class Member {
   void propose(Record record);
   [[nodiscard]] bool is_stuck() const;
   [[nodiscard]] std::uint64_t beat_ms() const;
-  void notice_outage();
+  bool notice_outage();
+  void on_heard();
   void watch_others();
   void move_logs();
   [[nodiscard]] std::vector<GroupId> logs_to_claim() const;

@@ -16,6 +16,8 @@ namespace {
 
 /// After an outage, a session finds the leader and writes its record within this time.
 constexpr std::uint64_t kReconnectMs = 3000;
+/// So many gaps without a record of another member are a slow network, and no outage.
+constexpr std::uint32_t kSlowRoundsMax = 5;
 
 std::string own_process() {
   std::array<char, 65> host{};
@@ -118,14 +120,28 @@ std::uint64_t Member::beat_ms() const {
 }
 
 /// The silence of others counts only while this member's own records come back. Otherwise the
-/// cluster may be down or full, and then nobody can write.
-void Member::notice_outage() {
+/// cluster may be down or full, and then nobody can write. Returns true after such a gap.
+bool Member::notice_outage() {
   constexpr std::uint64_t kLatencyMs = 250;
   const std::uint64_t now_ms = calls_.now_ms();
   const std::uint64_t gap_ms = now_ms - heard_ms_.value_or(now_ms);
-  if (gap_ms <= kLatencyMs || gap_ms <= beat_ms() + std::max(beat_ms(), kLatencyMs)) return;
-  sightings_.clear();
+  if (gap_ms <= kLatencyMs || gap_ms <= beat_ms() + std::max(beat_ms(), kLatencyMs)) return false;
+  for (auto& [id, sighting] : sightings_) {
+    sighting.at_ms = now_ms;
+    sighting.age_ms = 0;
+  }
   patient_until_ms_ = now_ms + std::min(gap_ms, kReconnectMs);
+  return true;
+}
+
+/// A record of this member has come back.
+void Member::on_heard() {
+  const bool was_slow = notice_outage();
+  heard_ms_ = calls_.now_ms();
+  if (!was_slow) return;
+  for (auto& [id, sighting] : sightings_) {
+    if (sighting.slow_rounds++ == 0) sighting.slow_since_ms = *heard_ms_;
+  }
 }
 
 void Member::watch_others() {
@@ -147,11 +163,17 @@ void Member::watch_others() {
     const std::uint64_t watched_ms = now_ms - sighting.at_ms;
     const bool is_silent = watched_ms + sighting.age_ms > other.lease_ms &&
                            watched_ms > std::min<std::uint64_t>(other.lease_ms, kReconnectMs);
-    if (is_silent && heard_ms_ && now_ms >= patient_until_ms_) {
+    const bool is_outlasted =
+        sighting.slow_rounds >= kSlowRoundsMax &&
+        *heard_ms_ - sighting.slow_since_ms > std::max<std::uint64_t>(other.lease_ms, kReconnectMs);
+    if ((is_silent && heard_ms_ && now_ms >= patient_until_ms_) || is_outlasted) {
       propose({.kind = Record::Kind::kExpire, .other = id, .index = other.seen});
     }
   }
-  const std::uint64_t quiet_ms = now_ms - wrote_ms_, age_ms = team().forget_after_ms;
+  // A checkpoint of version 0.2.0 drops the age, but only in the sessions that load it.
+  const std::uint64_t age_ms =
+      team().forget_after_ms != 0 ? team().forget_after_ms : options_.forget_after_ms;
+  const std::uint64_t quiet_ms = now_ms - wrote_ms_;
   if (joined_ &&
       ((is_watched && quiet_ms >= beat_ms()) || (age_ms != 0 && quiet_ms >= age_ms / 4))) {
     propose({.kind = Record::Kind::kBeat});

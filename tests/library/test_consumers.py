@@ -1,11 +1,15 @@
 """Consumers skip nothing if a log loses its end, and harmless events do not end them."""
 
+import contextlib
 import os
 import shutil
+import subprocess
+import sys
 
 import sluice
 from harness.case import ProcessTest
-from harness.env import free_port, wait_until
+from harness.env import die_with_parent, free_port, wait_until
+from harness.slow_link import LongLink
 from test_hooks import NODE, Rows
 
 OFFSETS = 4
@@ -49,6 +53,10 @@ class ConsumerCase(ProcessTest):
             self.assertTrue(batches[-1], "no entry came")
             consumer.commit(batches[-1])
         return batches
+
+    def wait_for_records(self, session, count):
+        end = session.end(OFFSETS)
+        wait_until(lambda: session.end(OFFSETS) > end + count, f"the consumers have written {count} records", 60)
 
     def assert_conflict(self, consumer):
         with self.assertRaises(sluice.Error) as caught:
@@ -129,11 +137,57 @@ class HarmlessTest(ConsumerCase):
         self.assertFalse(workers[0].next(1.5), "the outage is longer than the lease")
         self.start()
         newcomer = self.session().shared_consumer(range(4), "work", lease=1)
-        end = sessions[0].end(OFFSETS)
-        wait_until(lambda: sessions[0].end(OFFSETS) > end + 12, "the workers have written again")
+        self.wait_for_records(sessions[0], 12)
         for worker, batch in zip(workers, held):
             worker.commit(batch)
         self.assertFalse(newcomer.next(0.01))
+
+    def test_with_round_trips_near_the_lease_only_a_dead_worker_expires(self):
+        self.stop()
+        port = free_port()
+        self.start(f"127.0.0.1:{port}")
+        link = self.enterContext(contextlib.closing(LongLink(int(self.address.split(":")[1]), port)))
+        sessions = [self.session() for _ in range(2)]
+        workers = [session.shared_consumer(range(3), "work", lease=1) for session in sessions]
+        program = (f"import sluice; list(sluice.Session({self.address!r}, offsets_group={OFFSETS}, timeout=60)"
+                   ".shared_consumer(range(3), 'work', lease=1))")
+        dying = self.enterContext(subprocess.Popen([sys.executable, "-c", program], preexec_fn=die_with_parent))
+        self.addCleanup(dying.kill)
+        wait_until(lambda: [len(worker.logs()) for worker in workers] == [1, 1], "each worker has a log", 60)
+        for session, worker in zip(sessions, workers):
+            session.append(worker.logs()[0], "job")
+        held = [worker.next(60) for worker in workers]
+        link.delay_s = 0.6
+        dying.kill()
+        wait_until(lambda: sum(len(worker.logs()) for worker in workers) == 3, "the log of the dead one has an owner", 60)
+        link.delay_s = 0
+        for worker, batch in zip(workers, held):
+            worker.commit(batch)
+
+    def test_a_commit_from_before_a_seek_does_not_count_for_later_batches(self):
+        session = self.session()
+        worker = session.shared_consumer([0, 1], "work", lease=1)
+        firsts = [session.append_many(group, ["a", "b", "c"])[0] for group in (0, 1)]
+        for batch in [worker.next(60) for _ in firsts]:
+            worker.submit_commit(batch)
+            worker.seek(batch.offset.group, firsts[batch.offset.group])
+        held = [worker.next(60) for _ in firsts]
+        newcomer = self.session().shared_consumer([0, 1], "work", lease=1)
+        newcomer.logs()
+        self.wait_for_records(session, 6)
+        for batch in held:
+            worker.commit(batch)  # a log moves only now
+        wait_until(newcomer.logs, "the newcomer has a log")
+        self.assertFalse(newcomer.next(0.01))
+
+    def test_a_consumer_with_an_age_sends_heartbeats_also_if_its_session_knows_of_no_age(self):
+        """After a checkpoint of version 0.2.0, other sessions may still know the age, and would forget the name."""
+        session = self.session()
+        ageless = session.consumer(0, "pod")
+        ageless.logs()
+        aged = session.consumer(1, "pod", forget_after=1)
+        aged.logs()
+        self.wait_for_records(session, 3)
 
     def test_a_deleted_log_is_reported_and_the_others_go_on(self):
         session = self.session()

@@ -1,6 +1,7 @@
-"""A proxy on loopback that passes a limited number of bytes a second, in each direction."""
+"""Proxies on loopback: one passes a limited number of bytes a second in each direction, and one delays answers."""
 
 import contextlib
+import queue
 import socket
 import threading
 import time
@@ -61,3 +62,25 @@ class SlowLink:
         for end in source, sink:
             with contextlib.suppress(OSError):
                 end.shutdown(socket.SHUT_RDWR)
+
+
+class LongLink(SlowLink):
+    def __init__(self, port: int, to_port: int) -> None:
+        self.delay_s = 0.0
+        super().__init__(port, to_port, bytes_per_s=1 << 24)
+
+    def _pass_both(self, near: socket.socket, far: socket.socket) -> None:
+        answers: queue.Queue[tuple[float, bytes]] = queue.Queue()
+
+        def receive() -> None:
+            with contextlib.suppress(OSError):
+                while data := far.recv(1 << 16):
+                    answers.put((time.monotonic() + self.delay_s, data))
+            answers.put((0, b""))
+        threading.Thread(target=self._pass, args=(near, far), daemon=True).start()
+        threading.Thread(target=receive, daemon=True).start()
+        near.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+        for due, data in iter(answers.get, (0, b"")):
+            time.sleep(max(due - time.monotonic(), 0))
+            near.sendall(data)
+        near.shutdown(socket.SHUT_RDWR)
