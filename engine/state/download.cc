@@ -37,7 +37,7 @@ Task Download::fetch_all() {
     snapshots.busy = true;
     const int error = co_await fetch(snapshots);
     if (error == 0) {
-      snapshots.add(wanted_);
+      snapshots.add(wanted_, source_);
       context_.tell(Notice::Level::kInfo, "snapshot_fetched", each.first, "fetched " + what);
     } else if (error == kInterrupted) {
       // Another node gets its turn, unless a replica that starts has stopped the download.

@@ -110,8 +110,8 @@ void GroupSnapshots::confirm(Stored& file) {
   file.state = State::kConfirmed;
 }
 
-void GroupSnapshots::add(const segments::Snapshot& snapshot) {
-  stored[index_of(snapshot)] = {.snapshot = snapshot, .state = State::kWhole};
+void GroupSnapshots::add(const segments::Snapshot& snapshot, NodeId source) {
+  stored[index_of(snapshot)] = {.snapshot = snapshot, .state = State::kWhole, .source = source};
 }
 
 void GroupSnapshots::reject(Index index, const std::string& why) {

@@ -54,6 +54,7 @@ class GroupSnapshots {
     };
     segments::Snapshot snapshot{};
     State state = State::kUnread;
+    NodeId source{};  // from which this process has fetched it
     /// Until when it stays for each node or client that fetches it.
     std::map<std::pair<NodeId, std::uint64_t>, std::uint64_t> wanted_until_ns{};
   };
@@ -66,7 +67,7 @@ class GroupSnapshots {
 
   /// Compares the snapshots with the log, and gives the rules of the group their facts.
   void review();
-  void add(const segments::Snapshot& snapshot);
+  void add(const segments::Snapshot& snapshot, NodeId source = kNoNode);
   void reject(Index index, const std::string& why);
 
   /// True if the state can be had without the files of this node.

@@ -239,6 +239,10 @@ void ReplicaDriver::restore(const segments::Snapshot* from) {
     orders_.restore->from = *from;
     restores_from_ = index_of(*from);
     orders_.restore->version = group::version_after(group_, restores_from_);
+    const NodeId source = snapshots_.stored.at(restores_from_).source;
+    if (source != kNoNode) snapshots_.replicas.on_copy(source, from->position);
+  } else {
+    snapshots_.replicas.on_clear();
   }
   use_files(true);
   phase_ = Phase::kAsking;

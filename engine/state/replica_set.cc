@@ -53,6 +53,11 @@ void ReplicaSet::on_snapshot(const segments::TrimPoint& position, std::uint64_t 
   has_changed = true;
 }
 
+void ReplicaSet::on_copy(NodeId source, const segments::TrimPoint& position) {
+  copied_from_ = source;
+  copied_at_ = {position.prev_index, position.prev_checksum};
+}
+
 void ReplicaSet::hear(NodeId from, const wire::ReplicaNews& news) {
   has_changed |= !peers_.contains(from);
   Peer& peer = peers_[from];
@@ -99,12 +104,35 @@ bool ReplicaSet::is_outvoted(const Digest& own) const {
   return false;
 }
 
+/// True if each voter with a replica has a snapshot at this position, and no two digests differ.
+bool ReplicaSet::all_agree_at(const Digest& own) const {
+  std::uint64_t value = own.value;
+  for (const NodeId voter : group_.raft.configuration().configuration.voters) {
+    if (voter == context_.self) continue;
+    const auto peer = peers_.find(voter);
+    if (peer == peers_.end()) return false;
+    if (peer->second.news.presence() == wire::Presence::Absent) continue;
+    const Digest* const other = at_position_of(own, peer->second.digests);
+    if (other == nullptr || (value != 0 && other->value != 0 && other->value != value))
+      return false;
+    if (value == 0) value = other->value;
+  }
+  return true;
+}
+
 bool ReplicaSet::review() {
   if (peers_.empty()) return false;
   // A new member can be heard before the log names it. Its news stay while it repeats them.
   std::erase_if(peers_, [this, members = other_members()](const auto& peer) {
     return !is_fresh(peer.second) && std::ranges::count(members, peer.first) == 0;
   });
+  const auto confirms = [this](const Digest& own) {
+    return own.index >= copied_at_.index && all_agree_at(own);
+  };
+  if (copied_from_ != kNoNode && (confirms(copied_at_) || std::ranges::any_of(own_, confirms))) {
+    copied_from_ = kNoNode;
+    has_changed = true;
+  }
   if (differs_at() == Index{}) return false;
   bool has_wrong = false;
   for (Digest& own : own_) {
@@ -168,7 +196,8 @@ std::optional<wire::ReplicaNews> ReplicaSet::news_for(NodeId to) const {
                                               : wire::Presence::Absent;
   const auto peer = peers_.find(to);
   const Index differs = peer != peers_.end() ? peer->second.differs_at : Index{};
-  return wire::ReplicaNews(newest.index.value(), newest.batch_checksum, newest.value,
+  const bool votes = copied_from_ == kNoNode || copied_from_ == to;
+  return wire::ReplicaNews(newest.index.value(), newest.batch_checksum, votes ? newest.value : 0,
                            differs.value(), group_.id.value(), version, presence, 0, 0, 0);
 }
 

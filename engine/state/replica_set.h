@@ -6,6 +6,8 @@
 // 2. A difference stays until a later comparison of the same two nodes ends it, or until one of
 //    them is removed or runs no replica any more.
 // 3. A member that is silent has no version. So no version becomes active while a node is down.
+// 4. A state that was copied from another node is no second vote for it. Until all voters have
+//    agreed once, only its source hears its digests. The others hear 0.
 #pragma once
 
 #include <cstdint>
@@ -28,6 +30,8 @@ class ReplicaSet {
   // The replica of this node. `digest` 0: the snapshot has none.
   void on_start(std::uint32_t version);
   void on_snapshot(const segments::TrimPoint& position, std::uint64_t digest);
+  void on_copy(NodeId source, const segments::TrimPoint& position);
+  void on_clear() { copied_from_ = kNoNode; }
   void on_stop(ReplicaState why, Index applied);
   void on_close();
 
@@ -74,6 +78,7 @@ class ReplicaSet {
   [[nodiscard]] static const Digest* at_position_of(const Digest& digest, const Digests& among);
   void compare(NodeId node, Peer& peer, const Digest& digest);
   [[nodiscard]] bool is_outvoted(const Digest& own) const;
+  [[nodiscard]] bool all_agree_at(const Digest& own) const;
   [[nodiscard]] bool is_fresh(const Peer& peer) const;
   [[nodiscard]] std::vector<NodeId> other_members() const;
 
@@ -83,7 +88,9 @@ class ReplicaSet {
   ReplicaState state_ = ReplicaState::kNone;
   std::optional<std::uint32_t> version_;  // of the newest replica in this process
   Index stopped_at_, outvoted_at_;
-  Digests own_;  // of that replica
+  Digests own_;         // of that replica
+  NodeId copied_from_;  // kNoNode: the state counts as this node's own
+  Digest copied_at_;    // it has no value
   std::map<NodeId, Peer> peers_;
 };
 

@@ -1,6 +1,8 @@
 // What a program and its monitors see of versions, digests and stopped replicas. The simulator has
 // the faults (`replica_sim upgrade`).
+#include <atomic>
 #include <future>
+#include <set>
 
 #include "engine/metrics.h"
 #include "engine/replica/replica.h"
@@ -96,6 +98,56 @@ TEST(MachineUpgrade, AReplicaThatDivergesIsReportedAndStopped) {
   hasty = start_balance(*nodes.node(0), 0);
   EXPECT_EQ(balance_of(*hasty), 1);
   wait_until([&] { return one->status().differs_index == Index{}; });
+}
+
+TEST(MachineUpgrade, AFetchedStateIsNoSecondVoteUntilItWasCompared) {
+  std::atomic<std::uint64_t> fetched_index = 0;
+  Nodes nodes({.nodes = 3, .on_notice = [&](const Notice& notice) {
+                 if (notice.event == "snapshot_fetched")
+                   fetched_index = std::stoull(notice.text.substr(notice.text.find("index") + 5));
+               }});
+  std::unique_ptr<Replica<Balance>> replicas[3];
+  for (std::uint32_t i = 0; i < 2; ++i) replicas[i] = start_balance(*nodes.node(i), 0, 2 * i);
+  const auto has_stopped = [&](std::size_t i) { return !replicas[i]->status().problem.empty(); };
+  for (const char* command : {"add", "double"}) ASSERT_TRUE(replicas[0]->propose(command).get());
+  const Index last = replicas[0]->propose("add").get().value().index;
+  ASSERT_TRUE(replicas[0]->snapshot().get());
+  wait_until([&] { return Index(fetched_index) > last; });
+
+  // The third replica begins with the state of one of the two, which differ.
+  replicas[2] = start_balance(*nodes.node(2), 0);
+  const std::size_t other = balance_of(*replicas[2]) == balance_of(*replicas[0]) ? 1 : 0;
+  std::set<Index> compared_at{Index{}};
+  wait_until([&] {
+    if (!replicas[2]->snapshot().get()) return false;
+    compared_at.insert(replicas[2]->status().differs_index);
+    return compared_at.size() > 5 || has_stopped(other);
+  });
+  ASSERT_FALSE(has_stopped(other));
+}
+
+TEST(MachineUpgrade, AFetchedStateVotesOnceAllHaveAgreed) {
+  std::atomic<bool> is_of_first = false;
+  Nodes nodes({.nodes = 3, .on_notice = [&](const Notice& notice) {
+                 if (notice.event == "snapshot_fetched")
+                   is_of_first = notice.text.contains("from node 1");
+               }});
+  std::unique_ptr<Replica<Balance>> replicas[3];
+  for (std::size_t i = 0; i < 2; ++i) replicas[i] = start_balance(*nodes.node(i), 0);
+  const Index last = replicas[0]->propose("add").get().value().index;
+  ASSERT_TRUE(replicas[0]->snapshot().get());
+  wait_until([&] { return replicas[0]->status().first_index > last; });
+  replicas[2] = start_balance(*nodes.node(2), 0);
+  ASSERT_EQ(balance_of(*replicas[2]), 1);
+  wait_until([&] {
+    const auto index = [&](std::size_t i) { return replicas[i]->status().snapshot_index; };
+    return (index(0) == index(1) && index(1) == index(2)) || !replicas[2]->snapshot().get();
+  });
+
+  Replica<Balance>& damaged = *replicas[is_of_first ? 1 : 0];
+  ASSERT_TRUE(
+      damaged.read([](const Balance& it) { return ++const_cast<Balance&>(it).value; }).get());
+  wait_until([&] { return replicas[2]->snapshot().get() && !damaged.status().problem.empty(); });
 }
 
 TEST(MachineUpgrade, AFailureStaysInTheMetricsUntilAnotherReplicaStarts) {
