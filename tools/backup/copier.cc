@@ -153,14 +153,16 @@ std::optional<Index> Copier::search_place(const client::LogEndOutcome& end, bool
         "perhaps with the same name. Copy into an empty group, or go on with --group {1} --if-last "
         "{2} --from NEXT",
         target_.group.value(), source_.group.value(), end.data_index.value()));
-  std::optional<NotedPlace> noted;
-  try {
-    if (!is_other) noted = noted_place(source_, origin_, target_, end);
-  } catch (const Unavailable&) {
-    throw;
-  } catch (const Failure&) {
-    if (!is_forced) throw;
-  }
+  const auto noted = [&]() -> std::optional<NotedPlace> {
+    try {
+      if (!is_other) return noted_place(source_, origin_, target_, end);
+    } catch (const Unavailable&) {
+      throw;
+    } catch (const Failure&) {
+      if (!is_forced) throw;
+    }
+    return std::nullopt;
+  }();
   if (!noted || noted->next < from_ || (origin_.founding != 0 && !end.producer)) {
     notes_ = Notes::kMissing;
   } else {
