@@ -7,7 +7,7 @@ import time
 from kafka.protocol.commit import GroupCoordinatorRequest, OffsetFetchRequest
 
 from checker import Bound, Checker, History
-from client_process import Consumer, Producer
+from client_process import INSTALLED, Consumer, Producer
 from harness.env import wait_until
 from kafka_case import KafkaCase
 from raw_client import EARLIEST, LATEST, NOT_LEADER, OUT_OF_RANGE, RawClient, records
@@ -20,6 +20,11 @@ class HistoryCase(KafkaCase):
         self.places = []
         self.writers, self.members = [], []  # the clients that run
         self.started = 0
+
+    def installed(self, path):
+        if not (INSTALLED / path).exists():
+            self.skipTest("needs tools/install-deps kafka")
+        return INSTALLED / path
 
     def add_topic(self, name, partitions, **configs):
         self.create_topic(name, partitions, **configs)

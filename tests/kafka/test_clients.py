@@ -3,17 +3,12 @@
 import shutil
 import sys
 
-from client_process import CONFLUENT, INSTALLED, PROGRAMS, KcatConsumer, KcatProducer
+from client_process import CONFLUENT, PROGRAMS, KcatConsumer, KcatProducer
 from harness.env import wait_until
 from history_case import HistoryCase
 
 
 class ClientsLongTest(HistoryCase):
-    def installed(self, path):
-        if not (INSTALLED / path).exists():
-            self.skipTest("needs tools/install-deps kafka")
-        return INSTALLED / path
-
     def survive(self, start_producer, start_consumer):
         self.kafka_cluster()
         self.add_topic("orders", 4)

@@ -12,7 +12,7 @@ import time
 from kafka.protocol.commit import OffsetCommitRequest
 
 from checker import Commit, Committed, Trim
-from client_process import CONFLUENT
+from client_process import CONFLUENT, PROGRAMS
 from harness.env import wait_until
 from harness.network import Network
 from history_case import HistoryCase
@@ -31,6 +31,8 @@ ASSIGNORS = {"eager": "range", "cooperative": "cooperative-sticky"}
 
 
 class FaultsCase(HistoryCase):
+    program = CONFLUENT
+
     def start(self, producers, groups):
         cluster = self.kafka_cluster(start=False)
         self.network = Network(self.nodes)
@@ -43,8 +45,8 @@ class FaultsCase(HistoryCase):
         self.seen.retention_s["expiring"] = RETENTION_S
         for number in range(producers):
             idempotent = number % 3 != 2
-            self.start_producer(CONFLUENT, {**PRODUCER, "enable.idempotence": idempotent,
-                                            "compression.type": ("none", "lz4", "gzip", "zstd")[number % 4]}, idempotent)
+            self.start_producer(self.program, {**PRODUCER, "enable.idempotence": idempotent,
+                                               "compression.type": ("none", "lz4", "gzip", "zstd")[number % 4]}, idempotent)
         for group in groups:
             self.join(group)
         self.stopping = threading.Event()
@@ -57,7 +59,7 @@ class FaultsCase(HistoryCase):
         self.load_until_all_is_served()
 
     def join(self, group):
-        self.start_consumer(CONFLUENT, {**CONSUMER, "partition.assignment.strategy": ASSIGNORS[group]}, group)
+        self.start_consumer(self.program, {**CONSUMER, "partition.assignment.strategy": ASSIGNORS[group]}, group)
 
     # --- threads beside the clients ------------------------------------------------------------
 
@@ -176,6 +178,12 @@ class HistoryTest(FaultsCase):
 
 
 class HistoryLongTest(FaultsCase):
+    """With librdkafka 2.14, idempotent producers have several batches in flight."""
+
+    def setUp(self):
+        super().setUp()
+        self.program = [self.installed("confluent/bin/python"), PROGRAMS / "confluent.py"]
+
     def test_faults_of_nodes(self):
         self.start(producers=4, groups=["eager", "eager", "cooperative", "cooperative"])
         self.suffer([self.kill, self.pause, self.partition, self.kill, self.pause, self.partition, self.kill_all] * ROUNDS)
