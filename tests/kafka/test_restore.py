@@ -1,4 +1,4 @@
-"""Topics and offsets in a restored cluster."""
+"""Topics and offsets in a restored cluster, and in one that has lost the end of a log."""
 
 import os
 
@@ -56,6 +56,47 @@ class RestoreTest(RestoreCase):
         node.kill()
         node.start()
         self.assertEqual(self.committed("fast"), offsets)
+
+    def test_topics_outlast_a_restore_of_group_0_to_an_index_before_the_first_listener(self):
+        self.kafka_cluster(1)
+        self.create_topic("t")
+        self.commit("g", "t", self.produce("t", "abc") + 1)
+        store = os.path.join(self.directory, "backup")
+        self.tool("backup", store)
+        self.restore(store, "earlier", "--to-index", "0=1")
+        self.assertEqual(self.read_as("g", 2), list("bc"))
+
+
+class LossTest(RestoreCase):
+    """The commit stands for one whose records the partition has lost, while the state group has kept its end."""
+
+    def commit_ahead_and_kill(self, **options):
+        self.kafka_cluster(**options)
+        self.create_topic("t")
+        end = self.produce("t", "abc") + 3
+        self.commit("slow", "t", end - 1)
+        self.commit("fast", "t", end + 5)
+        self.kafka.wait_until_equal((0, self.state_group(), self.group_of("t")))
+        for node in self.nodes.values():
+            node.kill()
+
+    def assert_nothing_is_skipped(self):
+        self.produce("t", "stuvwxyz")
+        self.assertEqual(self.read_as("fast", 1), ["s"])
+        self.assertEqual(self.read_as("slow", 2), ["c", "s"])
+        self.assertIn("consumer group fast had committed", "".join(node.log() for node in self.nodes.values()))
+
+    def test_after_a_recovery(self):
+        self.commit_ahead_and_kill()
+        node = self.nodes[1]
+        self.sluice("recover", "--accept-data-loss", "--cluster-id", self.kafka.name, "--data-dir", node.directory, check=0)
+        node.start()
+        self.assert_nothing_is_skipped()
+
+    def test_after_an_outage_under_a_weak_fsync_policy(self):
+        self.commit_ahead_and_kill(fsync="never")
+        self.kafka.start()
+        self.assert_nothing_is_skipped()
 
 
 class RestoreLongTest(RestoreCase):

@@ -291,14 +291,15 @@ std::size_t Admin::expire_groups(std::int64_t now_ms) {
 
 // --- a restored cluster --------------------------------------------------------------------------
 
-std::vector<std::string> Admin::adopt() {
+std::vector<std::string> Admin::adopt(bool after_loss) {
   const std::uint32_t numbers = cluster_.members().groups;
   const std::string name = cluster_.name();
   std::optional<State> old;
   store_.read([&](const State& state) {
-    if (state.cluster() != name) old = state;
+    if (after_loss || state.cluster() != name) old = state;
   });
   if (!old) return {};
+  const bool is_restored = old->cluster() != name;
 
   std::set<GroupId> logs;
   for (const auto& [topic_name, topic] : old->view().topics) {
@@ -317,6 +318,7 @@ std::vector<std::string> Admin::adopt() {
   };
   for (const auto& [topic_name, topic] : old->view().topics) {
     for (const auto& [log, start] : topic->partitions) {
+      if (!is_restored && !ends.contains(log)) continue;  // the topic has just changed
       if (log.value() >= numbers) {
         surprises.push_back(partition_text(log) + " is newer than the backup, and is removed");
       } else if (!ends.contains(log)) {
@@ -332,14 +334,15 @@ std::vector<std::string> Admin::adopt() {
       short_logs.insert(log);
       surprises.push_back("consumer group " + printable(group_name) + " had committed offset " +
                           std::to_string(committed.offset) + " in " + partition_text(log) +
-                          ", but the restored log ends earlier: it continues at " +
+                          ", but the log ends earlier: it continues at " +
                           std::to_string(ends.at(log)));
     }
   }
   std::vector<LogOffset> clamps;
   for (const GroupId log : short_logs) clamps.push_back({log, ends.at(log)});
-  in_portions(clamps, [&](auto part) { (void)store_.submit(command::Clamp{name, part}); });
-  (void)store_.submit(command::Adopt{name, numbers});
+  const std::string unless_of = is_restored ? name : "";
+  in_portions(clamps, [&](auto part) { (void)store_.submit(command::Clamp{unless_of, part}); });
+  if (is_restored) (void)store_.submit(command::Adopt{name, numbers});
   return surprises;
 }
 

@@ -59,7 +59,9 @@ class Admin {
   /// Makes the state that of this cluster, unless it is. After a restore, the state can be newer
   /// than a log. Offsets beyond the end would skip the next records, so they move back to the end.
   /// Returns a sentence for each surprise.
-  [[nodiscard]] std::vector<std::string> adopt();
+  ///
+  /// With `after_loss` it also checks a state of this cluster: a log may have lost its end.
+  [[nodiscard]] std::vector<std::string> adopt(bool after_loss = false);
 
  private:
   void check_options(const std::vector<OptionChange>& changes);

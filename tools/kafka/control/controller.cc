@@ -1,7 +1,8 @@
 // A controller starts in these steps, on a thread of its own. It repeats a step until it succeeds.
 //
 // 1. It finds or creates the state group, and starts its replica.
-// 2. It adopts the state if that is new or restored.
+// 2. It adopts the state if that is new or restored. It also checks the offsets if a log may have
+//    lost its end.
 // 3. It announces its address. From then on view() is set, and the listener serves.
 //
 // Afterwards the thread does the Chores of the state, while this node leads the state group.
@@ -31,6 +32,8 @@ class NodeController final : public Controller, private LocalStore::Observer {
   NodeController(Engine& engine, const Config& config, ControllerOptions options)
       : engine_(engine),
         on_notice_(config.on_notice),
+        may_lose_entries_(config.fsync.kind != FsyncPolicy::Kind::kAlways ||
+                          config.accept_data_loss),
         options_(std::move(options)),
         groups_(engine.node(), store_),
         topics_(store_, *options_.host,
@@ -211,7 +214,10 @@ class NodeController final : public Controller, private LocalStore::Observer {
 
   void begin_to_serve(Cluster& cluster) {
     constexpr std::size_t kLinesMax = 100;
-    const std::vector<std::string> surprises = Admin(store_, cluster).adopt();
+    // After `sluice recover` or `sluice salvage`, the node is the only voter.
+    Admin admin(store_, cluster);
+    const std::vector<std::string> surprises =
+        admin.adopt(/*after_loss=*/may_lose_entries_ || admin.voters() == 1);
     for (std::size_t i = 0; i < std::min(surprises.size(), kLinesMax); ++i)
       tell(Notice::Level::kWarning, "kafka_restored", surprises[i]);
     if (surprises.size() > kLinesMax)
@@ -221,7 +227,7 @@ class NodeController final : public Controller, private LocalStore::Observer {
     Broker address = options_.address;
     address.format_max = kStateFormat;
     // A node with a full disk must be able to start, so it appends only what is new.
-    if (Admin(store_, cluster).view().brokers[engine_.node()] != address)
+    if (admin.view().brokers[engine_.node()] != address)
       (void)store_.submit(command::Announce{engine_.node(), address});
     store_.read([this](const State& state) {
       serves_ = true;
@@ -296,6 +302,7 @@ class NodeController final : public Controller, private LocalStore::Observer {
 
   Engine& engine_;
   const std::function<void(const Notice&)> on_notice_;
+  const bool may_lose_entries_;
   const ControllerOptions options_;
   LocalStore store_;
   GroupService groups_;

@@ -29,6 +29,18 @@ Pointer read_pointer(Cluster& cluster) {
   return {producer.epoch, group, mark && mark->next == producer.next};
 }
 
+/// A restore of group 0 to an earlier index loses the pointer, but not the state group's own fence.
+std::optional<GroupId> find_marked_group(Cluster& cluster) {
+  std::set<GroupId> groups;
+  for (std::uint32_t number = cluster.members().groups; number > 1;) groups.emplace(--number);
+  for (const auto& [group, end] : cluster.ends(groups, kPointer)) {
+    if (end.producer && end.producer->fence &&
+        end.producer->next.value() == kPointerBase + group.value())
+      return group;
+  }
+  return std::nullopt;
+}
+
 /// kFenced means that another node was first.
 void set_fence(Cluster& cluster, GroupId in, ProducerEpoch epoch, GroupId state_group) {
   const Errc code = cluster
@@ -49,8 +61,14 @@ OpenedStateGroup find_or_create_state_group(Cluster& cluster) {
   const Pointer old = read_pointer(cluster);
   if (old.is_alive) return {old.group};
 
-  // Nodes that start together send the same token, and so create one group.
   const ProducerEpoch epoch(static_cast<std::uint16_t>(old.epoch.value() + 1));
+  if (const std::optional<GroupId> marked = find_marked_group(cluster)) {
+    set_fence(cluster, GroupId(0), epoch, *marked);
+    if (const Pointer now = read_pointer(cluster); now.is_alive) return {now.group};
+    throw Refusal(ErrorCode::kRequestTimedOut, "the state group is deleted");
+  }
+
+  // Nodes that start together send the same token, and so create one group.
   const GroupId created = cluster.add_groups(1, 0x6B61'666B'6100'0000u + epoch.value()).first;
   cluster.prepare({{created, Retention{Retention::kAll, Retention::kAll}}});
   set_fence(cluster, created, epoch, created);  // only admins can append to it from now on
