@@ -56,7 +56,7 @@ class Backup:
             done = self.site.run(*self.command(*options, *["--strict"] * is_strict), check=None)
         firsts = self.site.first_indexes()
         named = set(map(int, re.findall(r"group (\d+): entries \d+ to \d+ were trimmed", done.text)))
-        possible = {OFFSETS} if firsts[OFFSETS] > 1 else set()
+        possible = {group for group in (OFFSETS, *self.record.states) if firsts[group] > 1}
         for log in self.record.living():
             new = [entry for entry in log.entries if not self.began or entry.sent_ns > self.began.time_ns]
             if any(entry.index < firsts[log.group] for entry in new):
@@ -94,6 +94,9 @@ class Backup:
         options = goal.options()
         done = self.site.run("restore", self.directory, "--check", *options, check=None)
         reasons = {group for group in (OFFSETS, *self.record.logs) if self._may_be_short(group, goal)}
+        if goal.moment and self.record.states:
+            firsts = self.site.first_indexes()
+            reasons |= {group for group in self.record.states if firsts[group] > 1}
         if done.status != 0:
             assert done.status == 1 and reasons & _named(done), f"restore {options} has no reason to fail: {done.text}"
             options.append("--partial")

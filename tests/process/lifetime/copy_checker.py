@@ -57,7 +57,7 @@ class Standby:
             group, first = gaps.popitem()
             self.places[group].named_below = first
             done = self.site.run(*self.command("--group", group, "--from", first), check=None)
-            gaps |= self._judge(done, [self.site.record.logs[group]])
+            gaps |= self._judge(done, [log for log in self.site.record.living() if log.group == group])
 
     def check_at_end(self) -> None:
         if self.follower is not None:
@@ -73,8 +73,9 @@ class Standby:
         self._note_beginnings(done.text)
         gaps = {int(group): int(first) for group, first in re.findall(r"--group (\d+) --from (\d+)", done.text)}
         assert done.status == (1 if gaps else 0), f"copy has status {done.status} with gaps {gaps}: {done.text}"
-        assert gaps.keys() <= {log.group for log in logs}, f"copy stops for a group that it does not need: {done.text}"
         firsts = self.site.first_indexes()
+        needed = {log.group for log in logs} | {group for group in self.site.record.states if firsts[group] > 1}
+        assert gaps.keys() <= needed, f"copy stops for a group that it does not need: {done.text}"
         for log in logs:
             missing = self._compare(log)
             if log.group not in gaps:

@@ -145,7 +145,8 @@ def restore_and_work(site: Site, random: Random, goal: Goal) -> None:
     store = site.part(Backup)
     plan = store.plan_and_check(goal)
     site.tell(f"restores with {plan.options}")
-    with Site(site.case, plan.record, random.choice([1, 1, 3]), is_restored=True) as new:
+    size = random.choice([3] if site.has_kafka else [1, 1, 3])  # the node with the replica has no listener
+    with Site(site.case, plan.record, size, is_restored=True) as new:
         shards = random.choice([1, 2])
         for node in new.nodes():
             node.options["shards"] = shards
@@ -165,6 +166,9 @@ def restore_and_work(site: Site, random: Random, goal: Goal) -> None:
         for log in new.record.living():
             new.send(log.group, 2)
         new.settle()
+        for part in site.parts():
+            if hasattr(part, "check_restored"):
+                part.check_restored(new, goal, plan)
         check(new)
         take(new, random, drawn(new, random, site.steps_after_restore))
         finish(new)

@@ -19,7 +19,7 @@ from harness.case import ProcessTest
 from harness.cluster import Cluster
 from harness.copies import at
 from harness.damage import SMALL
-from harness.env import BINARY, die_with_parent, seconds, wait_until
+from harness.env import BINARY, die_with_parent, free_port, seconds, wait_until
 from harness.faults import with_faults
 from harness.node import Node
 
@@ -84,6 +84,7 @@ class Site(contextlib.ExitStack):
         self.deliveries = self.directory / "deliveries"
         self.consumed_before: dict[int, int] = {}  # by group: the last index that was delivered before a restore
         self.clock_is_wrong = False
+        self.has_kafka = False
         self.steps_after_restore = 2  # so many are drawn for a cluster that is restored from this one
         self._in_flight: list[Sent] = []
         self._sent = 0
@@ -97,6 +98,10 @@ class Site(contextlib.ExitStack):
         if kind not in self._parts:
             self._parts[kind] = kind(self)
         return self._parts[kind]
+
+    def add_part(self, part: T) -> T:
+        self._parts[type(part)] = part
+        return part
 
     def parts(self) -> list[Any]:
         return list(self._parts.values())
@@ -123,9 +128,18 @@ class Site(contextlib.ExitStack):
         if node is self.machine:
             node.binary = str(HERE / "machine_node.py")
             node.options.update({"state-file": self.state_file, "state-group": MACHINE})
+        elif self.has_kafka:
+            self.add_listener(node)
         self.switches[node.id] = with_faults(node)
         if node.id % 2:
             del node.options["io"]  # a wrong clock needs no epoll
+
+    def listeners(self) -> list[Node]:
+        """Returns the nodes that can serve Kafka's clients."""
+        return [node for node in self.nodes() if node is not self.machine]
+
+    def add_listener(self, node: Node) -> None:
+        node.options["kafka"] = f"127.0.0.1:{free_port()}"
 
     def start(self, random: Random) -> None:
         self.cluster.start()
@@ -167,6 +181,9 @@ class Site(contextlib.ExitStack):
 
     def ask(self, *arguments: Any, user: str = "operator", check: int | None = 0) -> Outcome:
         return self.run(*arguments, *self.login(user), check=check)
+
+    def consumer_command(self, *arguments: Any, check: int | None = 0) -> Outcome:
+        return self.ask("consumer", *arguments, "--offsets-group", OFFSETS, check=check)
 
     def health(self) -> Outcome:
         return self.run("health", "--disk-percent-max=101", *self.login("operator", 2), check=None)
