@@ -54,6 +54,15 @@ class EtcdCase(ProcessTest):
         self._set_port(node, port)
         return node
 
+    def replace(self, old):
+        """The node loses its disk. Returns the new node, which has its port for etcd's clients."""
+        self.etcd.forget(old.id)
+        new = self.join(old.etcd_port)
+        self.tool("member", "replace", old.id, "--by", new.id)
+        self.etcd._control = None  # The next one knows the new node.
+        self.wait_until_serving(new)
+        return new
+
     def wait_until_serving(self, node, **tls):
         client = Client(node.endpoint, **tls)
         try:
@@ -85,6 +94,16 @@ class EtcdCase(ProcessTest):
         done = self.sluice(*arguments, "--cluster", ",".join(node.address for node in self.running()),
                            "--cluster-id", self.etcd.name, check=check, timeout_s=timeout_s)
         return (done.stdout + done.stderr).decode()
+
+    def trim_log(self):
+        """Trims the store's log up to its present end. A refused trim makes the replicas take a snapshot."""
+        end = max(status["commit_index"] for status in self.etcd.group_status(GROUP).values())
+
+        def is_trimmed():
+            self.tool("trim", "--group", GROUP, "--before", end, check=None)
+            return all(status["first_index"] >= end for status in self.etcd.group_status(GROUP).values())
+
+        wait_until(is_trimmed, f"the store's log begins at {end}", 60, 0.2)
 
     def spawn_etcdctl(self, *arguments, endpoints=None):
         endpoints = endpoints or ",".join(node.endpoint for node in self.running())
