@@ -41,3 +41,23 @@ target_link_libraries(sluice_etcd_store PUBLIC sluice_etcd_proto PRIVATE PkgConf
 add_library(sluice_etcd_import STATIC import/grpc_client.cc import/importer.cc ../commands/etcd/import.cc)
 target_link_libraries(sluice_etcd_import PRIVATE sluice_etcd_store sluice_tools PkgConfig::NGHTTP2 OpenSSL::SSL)
 sluice_cold_code(sluice_etcd_import)
+
+# HTTP, gRPC and the ports. It knows nothing of the store.
+add_library(sluice_etcd_net STATIC
+  net/call.cc net/connection.cc net/http1.cc net/http2.cc net/http2_input.cc net/listener.cc)
+target_link_libraries(sluice_etcd_net PUBLIC sluice_options PRIVATE PkgConfig::NGHTTP2 fmt::fmt)
+
+# The calls, and the threads that run them in a node.
+add_library(sluice_etcd_server STATIC
+  server/backend.cc server/context.cc server/reads.cc server/router.cc server/watches.cc server/writes.cc)
+target_link_libraries(sluice_etcd_server PUBLIC sluice_etcd_net sluice_etcd_store sluice_engine PRIVATE sluice_etcd_control)
+add_library(sluice_etcd_control STATIC
+  server/cluster_link.cc server/controller.cc server/metrics.cc server/options.cc server/reports.cc server/server.cc
+  server/store_group.cc)
+target_link_libraries(sluice_etcd_control PUBLIC sluice_etcd_server PRIVATE sluice_client fmt::fmt)
+
+add_executable(sluice-etcd ../commands/etcd/main.cc ../commands/etcd/serve.cc)
+target_link_libraries(sluice-etcd PRIVATE sluice_etcd_control sluice_etcd_import sluice_tools sluice_jemalloc)
+set_target_properties(sluice-etcd PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR}/tools)
+sluice_cold_code(sluice_etcd_control sluice-etcd)
+add_dependencies(sluice_programs sluice-etcd)

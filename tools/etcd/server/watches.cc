@@ -1,0 +1,275 @@
+#include "tools/etcd/server/watches.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "tools/etcd/store/checks.h"
+#include "tools/etcd/store/encoding.h"
+
+namespace sluice::etcd::server {
+namespace {
+
+using Response = etcdserverpb::WatchResponse;
+
+/// The id of a response that is for no watch, or for all of them.
+constexpr std::int64_t kNoWatch = -1;
+/// A response ends with the revision that makes it so large. A stream with so many unsent bytes
+/// waits.
+constexpr std::size_t kResponseBytes = 64u << 10;
+/// A round looks at about so many events, and a watch at about so many in one turn.
+constexpr std::int64_t kRoundEventsMax = 50'000, kTurnEventsMax = 5000;
+constexpr std::uint32_t kProgressRequestsMax = 1000;
+constexpr std::size_t kKeptFieldBytesMax = 4u << 20;
+
+}  // namespace
+
+// --- requests ----------------------------------------------------------------------------------
+
+void Watches::on_request(const CallPtr& call, std::string_view message) {
+  if (const Status status = parse(message, request_); status != Status::kOk)
+    return refuse(*call, status);
+  // The machine must know of the watch before its revision is read, or it might not ring.
+  context_.backend.set_has_watches(true);
+  context_.facts = context_.backend.facts();
+  if (streams_.empty()) revision_ = context_.facts.revision;
+  Stream& stream = streams_.try_emplace(call.get(), call).first->second;
+  if (context_.facts.availability != Status::kOk) return refuse(*call, context_.facts.availability);
+  if (request_.has_create_request()) create(stream, request_.create_request());
+  if (request_.has_cancel_request()) cancel(stream, request_.cancel_request().watch_id());
+  if (request_.has_progress_request())
+    stream.progress_requests = std::min(stream.progress_requests + 1, kProgressRequestsMax);
+  make_due(stream);
+}
+
+void Watches::create(Stream& stream, const etcdserverpb::WatchCreateRequest& request) {
+  const Revision now = context_.facts.revision;
+  Watch watch{.stream = &stream,
+              .id = request.watch_id(),
+              .key = request.key().empty() ? std::string(1, '\0') : request.key(),
+              .end = request.range_end(),
+              .next = request.start_revision() == 0 ? now + 1 : request.start_revision(),
+              .wants_prev_kv = request.prev_kv(),
+              .wants_fragments = request.fragment(),
+              .wants_progress = request.progress_notify()};
+  for (const int filter : request.filters()) {
+    if (filter == etcdserverpb::WatchCreateRequest::NOPUT) watch.wants_puts = false;
+    if (filter == etcdserverpb::WatchCreateRequest::NODELETE) watch.wants_deletions = false;
+  }
+  if (watch.next < 0) return refuse_create(stream, to_grpc(Status::kCompacted).message);
+  if (!watch.range().contains(watch.key))
+    return refuse_create(stream, "mvcc: watcher range is empty");
+  if (watch.id != 0 && stream.watches.contains(watch.id))
+    return refuse_create(stream, "mvcc: duplicate watch ID provided on the WatchStream");
+  if (!context_.memory.takes_lasting(watch.cost_bytes()))
+    return refuse_create(stream, "this node has too many watches: raise --client-memory-bytes");
+  if (watch.id == 0) {
+    while (stream.watches.contains(stream.next_id)) ++stream.next_id;
+    watch.id = stream.next_id++;
+  }
+
+  const std::int64_t id = watch.id;
+  Watch& added = stream.watches.emplace(id, std::move(watch)).first->second;
+  index_.add(added);
+  ++count_;
+  context_.memory.change_request(0, added.cost_bytes());
+  raise(added, added.next, revision_);
+  begin(id);
+  append_number(fields_, Response::kCreatedFieldNumber, 1);
+  context_.send(*stream.call, now, fields_);
+}
+
+void Watches::refuse_create(Stream& stream, std::string_view reason) {
+  begin(kNoWatch);
+  append_number(fields_, Response::kCreatedFieldNumber, 1);
+  append_number(fields_, Response::kCanceledFieldNumber, 1);
+  append_bytes(fields_, Response::kCancelReasonFieldNumber, reason);
+  context_.send(*stream.call, context_.facts.revision, fields_);
+}
+
+void Watches::cancel(Stream& stream, std::int64_t id) {
+  const auto found = stream.watches.find(id);
+  if (found == stream.watches.end()) return;
+  remove(found->second);
+  begin(id);
+  append_number(fields_, Response::kCanceledFieldNumber, 1);
+  context_.send(*stream.call, context_.facts.revision, fields_);
+}
+
+void Watches::remove(Watch& watch) {
+  Stream& stream = *watch.stream;
+  if (watch.is_behind()) stream.behind.erase(watch.place);
+  index_.remove(watch);
+  --count_;
+  context_.memory.change_request(watch.cost_bytes(), 0);
+  stream.watches.erase(std::int64_t{watch.id});
+}
+
+void Watches::on_sent(Call& call) {
+  const auto found = streams_.find(&call);
+  if (found != streams_.end() && !found->second.behind.empty()) make_due(found->second);
+}
+
+void Watches::on_close(Call& call) {
+  const auto found = streams_.find(&call);
+  if (found == streams_.end()) return;
+  for (auto& watches = found->second.watches; !watches.empty();) remove(watches.begin()->second);
+  streams_.erase(found);
+  if (streams_.empty()) context_.backend.set_has_watches(false);
+}
+
+void Watches::begin(std::int64_t watch_id) {
+  fields_.clear();
+  append_number(fields_, Response::kWatchIdFieldNumber, watch_id);
+}
+
+// --- events ------------------------------------------------------------------------------------
+
+void Watches::raise(Watch& watch, Revision first, Revision last) {
+  if (last < watch.next) return;
+  if (!watch.is_behind()) {
+    watch.next = std::max(watch.next, first);
+    watch.place = watch.stream->behind.insert(watch.stream->behind.end(), &watch);
+    make_due(*watch.stream);
+  }
+  watch.last = last;
+}
+
+void Watches::make_due(Stream& stream) {
+  if (!std::exchange(stream.is_due, true)) due_.push_back(stream.call.get());
+}
+
+void Watches::settle() {
+  if (streams_.empty()) return due_.clear();
+  const std::vector<History> histories = context_.backend.take_histories();
+  budget_ = kRoundEventsMax;
+  for (const History& history : histories) {
+    const bool is_newest = &history == &histories.back();
+    if (history.revision() < revision_ && !is_newest) continue;
+    follow(history);
+    serve(history, is_newest);
+  }
+  if (fields_.capacity() > kKeptFieldBytesMax) std::string().swap(fields_);
+  if (!histories.empty() && !due_.empty() && context_.memory.takes_small_answer())
+    context_.bell.ring();
+}
+
+void Watches::follow(const History& history) {
+  const Revision old = std::exchange(revision_, history.revision());
+  if (revision_ == old) return;
+  if (revision_ < old) {  // The replica begins again at an older snapshot.
+    for (auto& [key, stream] : streams_)
+      stream.call->finish(Code::kUnavailable, "the store of this node was replaced");
+    return;
+  }
+  const History::Position begin = history.find(old + 1);
+  // After a restore, each watch looks for itself, in its turns.
+  if (old + 1 < history.first_revision() || history.end() - begin > 20 * kRoundEventsMax) {
+    for (auto& [key, stream] : streams_)
+      for (auto& [id, watch] : stream.watches) raise(watch, old + 1, revision_);
+    return;
+  }
+  for (History::Position at = begin; count_ > 0 && at < history.end(); ++at) {
+    const Record& record = history[at];
+    index_.for_each_with(record.key(), [&](Watch& watch) {
+      if (watch.takes(record)) raise(watch, record.mod_revision, record.mod_revision);
+    });
+  }
+}
+
+void Watches::serve(const History& history, bool is_newest) {
+  const auto may_go_on = [this] { return budget_ > 0 && context_.memory.takes_small_answer(); };
+  for (std::size_t turns = due_.size(); turns > 0 && may_go_on(); --turns) {
+    const auto found = streams_.find(due_.front());
+    due_.pop_front();
+    if (found == streams_.end()) continue;
+    Stream& stream = found->second;
+    stream.is_due = false;
+    if (!stream.call->is_open()) continue;
+    const auto has_room = [&] { return stream.call->unsent_bytes() < kResponseBytes; };
+    while (!stream.behind.empty() && has_room() && may_go_on())
+      send_events(*stream.behind.front(), history);
+    if (stream.behind.empty() && stream.progress_requests > 0) {
+      is_newest ? answer_progress(stream) : make_due(stream);
+    } else if (!stream.behind.empty() && has_room()) {
+      make_due(stream);  // Without room, on_sent() does that.
+    }
+  }
+}
+
+void Watches::send_events(Watch& watch, const History& history) {
+  Stream& stream = *watch.stream;
+  begin(watch.id);
+  if (watch.next < history.first_revision()) {
+    append_number(fields_, Response::kCanceledFieldNumber, 1);
+    append_number(fields_, Response::kCompactRevisionFieldNumber, history.first_revision());
+    context_.send(*stream.call, /*revision=*/0, fields_);  // as etcd does
+    return remove(watch);
+  }
+
+  const std::size_t empty_bytes = fields_.size();
+  const History::Position first = history.find(watch.next);
+  History::Position at = first;
+  for (Revision revision = 0; at < history.end(); ++at) {
+    const Record& record = history[at];
+    if (std::exchange(revision, record.mod_revision) != record.mod_revision &&
+        (revision > watch.last || fields_.size() >= kResponseBytes || at - first >= kTurnEventsMax))
+      break;
+    if (!watch.takes(record) || !watch.range().contains(record.key())) continue;
+    if (watch.wants_fragments && fields_.size() > empty_bytes &&
+        fields_.size() + event_field_bytes(record, watch.wants_prev_kv) >= net::kMessageBytesMax) {
+      append_number(fields_, Response::kFragmentFieldNumber, 1);
+      context_.send(*stream.call, history.revision(), fields_);
+      begin(watch.id);
+    }
+    append_event(fields_, record, watch.wants_prev_kv);
+    ++context_.counters.events_sent;
+  }
+  budget_ -= static_cast<std::int64_t>(at - first) + 1;
+  if (fields_.size() > empty_bytes) {
+    context_.send(*stream.call, history.revision(), fields_);
+    watch.is_quiet = false;
+  }
+  watch.next =
+      std::min(at < history.end() ? history[at].mod_revision : watch.last + 1, watch.last + 1);
+  if (watch.is_behind())
+    return stream.behind.splice(stream.behind.end(), stream.behind, watch.place);
+  stream.behind.erase(watch.place);
+}
+
+// --- progress ----------------------------------------------------------------------------------
+
+/// Precondition: no watch of the stream is behind.
+void Watches::answer_progress(Stream& stream) {
+  // A client resumes after the revision that it hears, which must not be before a watch's start.
+  budget_ -= static_cast<std::int64_t>(stream.watches.size());
+  for (const auto& [id, watch] : stream.watches)
+    if (watch.next > revision_ + 1) return;
+  begin(kNoWatch);
+  for (; stream.progress_requests > 0; --stream.progress_requests)
+    context_.send(*stream.call, revision_, fields_);
+}
+
+void Watches::tick() {
+  if (streams_.empty()) (void)context_.backend.take_histories();
+  const std::uint64_t now_ns = context_.io.now_ns();
+  const bool notifies = now_ns - progress_ns_ >= context_.options.progress_interval_ns;
+  if (notifies) progress_ns_ = now_ns;
+  for (auto& [key, stream] : streams_) {
+    if (stream.progress_requests > 0) make_due(stream);
+    if (!notifies || stream.call->unsent_bytes() >= kResponseBytes) continue;
+    for (auto& [id, watch] : stream.watches) {
+      if (!watch.wants_progress || !std::exchange(watch.is_quiet, true)) continue;
+      if (watch.is_behind() || watch.next > revision_ + 1) continue;
+      begin(id);
+      context_.send(*stream.call, revision_, fields_);
+    }
+  }
+}
+
+std::size_t Watches::behind_count() const {
+  std::size_t count = 0;
+  for (const auto& [key, stream] : streams_) count += stream.behind.size();
+  return count;
+}
+
+}  // namespace sluice::etcd::server
