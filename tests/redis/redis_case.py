@@ -2,6 +2,7 @@
 
 import contextlib
 import os
+import re
 import subprocess
 import time
 from pathlib import Path
@@ -9,7 +10,7 @@ from pathlib import Path
 from checker import Checker
 from harness import page
 from harness.case import ProcessTest
-from harness.env import die_with_parent, free_port, seconds, wait_until
+from harness.env import BINARY, die_with_parent, free_port, seconds, wait_until
 from harness.metrics import scrape, with_metrics
 from redis_nodes import GROUP, ask_own, try_port, wait_for_primary, with_redis
 from resp import Connection
@@ -44,14 +45,23 @@ class RedisCase(ProcessTest):
         if settings:
             options["redis_config"] = self.write_file(settings)
         # A needless election would close the connections of a test.
-        options = {"redis_server": SERVER, "election_timeout_ms": int(seconds(2000)), **options}
+        options = {"redis_server": SERVER, "election_timeout_ms": int(seconds(2000)),
+                   "redis_timeout_ms": int(seconds(5000)), **options}
         self.redis = with_redis(self.cluster(size, start=False, **options))
         self.nodes = self.redis.nodes
         with_metrics(self.redis)
         if start:
-            self.redis.start()
-            self.primary()
+            self.start_nodes()
         return self.redis
+
+    def start_nodes(self):
+        """Until a leader's own Redis is up, it hands over to a node whose Redis is."""
+        self.redis.start()
+        self.wait_until_up(*self.nodes.values())
+        wait_until(lambda: self.primary().id == self.redis.leader(GROUP), "the leader is the primary")
+
+    def wait_until_up(self, *nodes):
+        wait_until(lambda: all(self.metric(node, "up") for node in nodes), "Redis follows the log closely", 60, 0.05)
 
     def join(self):
         port = free_port()
@@ -97,14 +107,16 @@ class RedisCase(ProcessTest):
                 self.assertIsInstance(connection.receive(), Exception)
 
     def assert_equal_digests(self):
-        """The Redis of each running node comes to the same data and functions. Returns the digest."""
+        """The Redis of each running node comes to the same offset, data and functions. Returns the digest."""
         states = {}
+        self.primary()
 
         def equal():
             for node in self.nodes.values():
                 if node.running():
                     libraries = ask_own(node, "FUNCTION", "LIST", "WITHCODE")
-                    states[node.id] = ask_own(node, "DEBUG", "DIGEST"), libraries and str(sorted(libraries))
+                    offset = re.search(r"master_repl_offset:\d+|$", ask_own(node, "INFO", "replication") or "")[0]
+                    states[node.id] = ask_own(node, "DEBUG", "DIGEST"), offset, libraries and str(sorted(libraries))
             return len(set(map(str, states.values()))) == 1 and next(iter(states.values()))[0]
 
         try:
@@ -119,7 +131,10 @@ class RedisCase(ProcessTest):
         return (done.stdout + done.stderr).decode()
 
     def transfer(self, node):
-        self.tool("leader", "transfer", "--group", GROUP, "--to", node.id, "--cluster-id", self.redis.name)
+        """It is refused until the leader has heard that the node's Redis is up."""
+        self.wait_until_up(node)
+        words = "leader", "transfer", "--group", GROUP, "--to", node.id, "--cluster-id", self.redis.name
+        wait_until(lambda: self.sluice(*words, "--cluster", node.address).returncode == 0, f"node {node.id} leads", 60, 0.1)
         self.primary(but_not=self.others(node))
 
     def log_status(self, node):
@@ -131,6 +146,12 @@ class RedisCase(ProcessTest):
                               preexec_fn=die_with_parent, **options)
         self.assertEqual(done.returncode, 0, (done.stdout + done.stderr).decode(errors="replace")[-3000:])
         return done.stdout.decode()
+
+    def type_in(self, line, replacements=None):
+        """Runs a line of the page, and returns what it prints."""
+        if replacements:
+            line = re.sub("|".join(map(re.escape, replacements)), lambda found: replacements[found[0]], line)
+        return self.run_program("bash", "-euc", line, env={**os.environ, "PATH": f"{os.path.dirname(BINARY)}:{os.environ['PATH']}"})
 
     @contextlib.contextmanager
     def checked_load(self, **options):

@@ -48,6 +48,8 @@ class ClientsTest(RedisCase):
         lock.release()
         self.assertEqual(double(["n"]), 8)
         self.assertEqual(client.xclaim("jobs", "workers", "second", 0, [job]), [(job, {"a": "1"})])
+        with self.assertRaises(redis.ConnectionError):  # It subscribes again with the next call.
+            wait_until(news.get_message, "the subscriber learns of the failover")
         message = wait_until(lambda: (client.publish("news", "hello"), news.get_message())[1], "a message arrives")
         self.assertEqual(message["data"], "hello")
 

@@ -19,7 +19,7 @@ class HistoryCase(RedisCase):
         if network:
             self.network = Network(self.nodes)
             self.addCleanup(self.network.close)
-        self.redis.start()
+        self.start_nodes()
         with self.checked_load():
             for fault, of_primary in faults:
                 node = self.primary() if of_primary else self.follower()

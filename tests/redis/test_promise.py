@@ -159,6 +159,29 @@ class PromiseTest(RedisCase):
         self.assertTrue(reply == "1" or isinstance(reply, Refusal) and "BUSY" in str(reply), reply)
         self.assertEqual(client.ask("INCR", "key"), 2)
 
+    def test_the_message_of_a_running_script_waits_and_a_transfer_ends_that_script(self):
+        self.redis_cluster(settings="busy-reply-threshold 50")
+        node = self.primary()
+        client, subscriber = self.connect(node), self.connect(node)
+        subscriber.ask("SUBSCRIBE", "news")
+        client.send(("EVAL", "redis.call('SET', 'key', 1) redis.call('PUBLISH', 'news', 'set') while true do end", 0))
+        wait_until(lambda: ask_own(node, "PING") is None, "Redis is busy")
+        with Connection(node.redis_port) as killer:
+            self.assertRaisesRegex(Refusal, "UNKILLABLE", killer.ask, "SCRIPT", "KILL")
+        self.transfer(self.others(node)[0])
+        self.assert_ends_without_success(subscriber)
+        self.assertIsNone(self.ask(node, "GET", "key"))
+
+    def test_a_write_without_a_reply_reaches_the_log_and_a_timeout_closes_only_clients(self):
+        self.redis_cluster(settings="timeout 1\nmaxmemory-clients 1mb")
+        with Connection(self.primary().redis_port) as client:
+            client.send(("CLIENT", "REPLY", "OFF"), ("SET", "key", 1))
+            self.assert_ends_without_success(client)
+        self.assert_equal_digests()
+        self.transfer(self.follower())
+        self.assertEqual(self.ask(self.primary(), "GET", "key"), "1")
+        self.assertEqual(self.metric(self.primary(), "starts_total"), 1)
+
     def test_what_the_page_puts_outside_of_the_promise_is_lost(self):
         self.redis_cluster()
         old = self.primary()

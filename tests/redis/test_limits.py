@@ -1,0 +1,100 @@
+"""A slow client, a large value and a lost majority cost bounded memory, and other clients go on."""
+
+import contextlib
+import threading
+from pathlib import Path
+
+from harness.env import TIME_FACTOR, wait_until
+from redis_case import RedisCase
+from redis_nodes import ask_own, try_port
+from resp import Connection, encode
+
+MIB = 1 << 20
+
+
+def peak_bytes(node):
+    status = Path(f"/proc/{node.process.pid}/status").read_text()
+    return int(status.partition("VmHWM:")[2].split()[0]) << 10
+
+
+class LimitsCase(RedisCase):
+    @contextlib.contextmanager
+    def growth_below(self, size_bytes):
+        """Of the process of each node, without its Redis."""
+        before = {node: peak_bytes(node) for node in self.nodes.values()}
+        yield
+        grown = {node.id: peak_bytes(node) - peak for node, peak in before.items()}
+        print("growth in MiB:", {number: size // MIB for number, size in grown.items()})
+        if TIME_FACTOR == 1:  # A sanitizer keeps freed memory.
+            self.assertLess(max(grown.values()), size_bytes, grown)
+
+
+class LimitsTest(LimitsCase):
+    def test_the_replies_of_a_client_that_does_not_read_stay_in_redis(self):
+        self.redis_cluster()
+        primary, value = self.primary(), "x" * MIB
+        other = self.connect(primary)
+        other.ask("SET", "large", value)
+        with self.growth_below(32 * MIB):
+            slow = [self.connect(node) for node in (primary, self.follower())]
+            for client in slow:
+                client.send(*[("GET", "large")] * 100, ("INCR", "done"))
+            wait_until(lambda: other.ask("GET", "done") == "2", "Redis has run all commands")
+            self.assertEqual([other.ask("INCR", "n") for _ in range(200)], list(range(1, 201)))
+            self.assertGreater(int(other.info("memory")["used_memory"]), 100 * MIB)
+            for client in slow:
+                self.assertTrue(all(client.receive() == value for _ in range(100)))
+                self.assertIn(client.receive(), (1, 2))
+
+    def test_without_a_majority_a_node_stops_reading_and_tells_new_clients(self):
+        self.redis_cluster()
+        node = self.primary()
+        client = self.connect(node)
+        for other in self.others(node):
+            other.pause()
+        request, sent = encode("SET", "key", bytes(MIB)), 0
+        with self.growth_below(200 * MIB), self.assertRaises(ConnectionError):
+            for sent in range(1000):
+                client.socket.sendall(request)
+        self.assertLess(sent, 100)
+        with Connection(node.redis_port) as late:
+            late.send(["PING"])
+            self.assertIn("MASTERDOWN", str(late.receive()))
+        for other in self.others(node):
+            other.resume()
+        self.assertEqual(self.ask(node, "SET", "key", 1), "OK")
+        self.assert_equal_digests()
+
+
+class LimitsLongTest(LimitsCase):
+    def test_a_value_of_100_mb_passes_beside_other_clients_and_survives(self):
+        self.redis_cluster()
+        primary, value = self.primary(), self.random.randbytes(100_000_000)
+        client, other = self.connect(self.follower(), timeout_s=120), self.connect(primary, timeout_s=120)
+        with self.growth_below(400 * MIB):
+            request = encode("SET", "large", value)
+            client.socket.sendall(request[:-1000])
+            self.assertEqual(other.ask("INCR", "n"), 1)  # Half a request holds up nobody.
+            client.socket.sendall(request[-1000:])
+            self.assertEqual(client.receive(), "OK")
+            client.send(("GET", "large"))
+            self.assertEqual(other.ask("INCR", "n"), 2)
+            self.assertTrue(client.receive() == value.decode("latin-1"))
+        primary.kill()
+        self.assertTrue(self.ask(self.primary(), "GET", "large") == value.decode("latin-1"))
+        self.assert_equal_digests()
+
+    def test_a_primary_dies_between_the_pieces_of_a_value(self):
+        self.redis_cluster()
+        primary = self.primary()
+        start = self.log_status(primary)["commit_index"]
+        writer = threading.Thread(target=try_port, args=(primary, ("SET", "large", bytes(100_000_000))))
+        writer.start()
+        wait_until(lambda: self.log_status(primary)["commit_index"] > start + 2, "some pieces are committed", 60, 0.001)
+        primary.kill()
+        writer.join()
+        self.assertIn(self.ask(self.primary(), "STRLEN", "large"), (0, 100_000_000))
+        self.ask(self.primary(), "SET", "after", 1)
+        primary.start()
+        self.assert_equal_digests()
+        self.assertEqual(ask_own(primary, "GET", "after"), "1")

@@ -1,0 +1,181 @@
+"""Processes, snapshots, disks, metrics, and the commands of the page."""
+
+import os
+import shutil
+import signal
+import subprocess
+from pathlib import Path
+
+from harness import page
+from harness.env import BINARY, free_port, seconds, wait_until
+from harness.metrics import scrape
+from redis_case import PAGE, SMALL_LOG, RedisCase, is_alive
+from redis_nodes import GROUP, ask_own, redis_pid, try_port
+from test_full_disk import _enter_mount_namespace, _run, mount_tmpfs
+
+
+class OperationCase(RedisCase):
+    def write_until(self, condition, what, *before):
+        """Counts in `n`, beside 50 kB of log for each count. Returns the count."""
+        client = self.connect(self.primary())
+        client.pipeline(*before)
+        wait_until(lambda: client.pipeline(("INCR", "n"), ("SET", "padding", bytes(50_000))) and condition(), what, 60, 0.005)
+        return client.ask("GET", "n")
+
+    def write_until_trimmed(self, *before):
+        end = self.log_status(self.primary())["last_index"]
+        running = [node for node in self.nodes.values() if node.running()]
+        return self.write_until(lambda: all(self.log_status(node)["first_index"] > end for node in running), "the log is trimmed", *before)
+
+
+class OperationTest(OperationCase):
+    def test_a_redis_that_dies_is_restored_and_none_outlives_its_node(self):
+        node = self.redis_cluster(1).nodes[1]
+        self.ask(node, "SET", "key", "old")
+        wait_until(lambda: ask_own(node, "SAVE"), "Redis has no other child")  # The next Redis must not start from this file.
+        client = self.connect(node)
+        client.ask("SET", "key", "new")
+        os.kill(first := redis_pid(node), signal.SIGKILL)
+        self.assert_ends_without_success(client)
+        self.assertEqual(self.ask(node, "GET", "key"), "new")
+        self.assertNotEqual(redis_pid(node), first)
+        self.assertEqual(self.metric(node, "starts_total"), 2)
+        for number, status in (signal.SIGKILL, -signal.SIGKILL), (signal.SIGTERM, 0):
+            pid = redis_pid(node)
+            self.assertEqual(node.stop(number), status)
+            wait_until(lambda: not is_alive(pid), "Redis has ended")
+            node.start()
+            self.assertEqual(self.ask(node, "GET", "key"), "new")
+
+    def test_snapshots_bound_the_log_and_bring_back_a_node_and_the_cluster(self):
+        self.redis_cluster(**SMALL_LOG)
+        away = self.follower()
+        away.kill()
+        count = self.write_until_trimmed(("SELECT", 4))  # The stream names the database only once.
+        away.start()
+        digest = self.assert_equal_digests()
+        for node in self.nodes.values():
+            node.kill()
+        self.redis.start()
+        self.assertEqual(self.connect(away).pipeline(("SELECT", 4), ("GET", "n"))[1], count)
+        self.assertEqual(self.assert_equal_digests(), digest)
+
+    def test_a_default_retention_deletes_nothing_that_no_snapshot_has(self):
+        node = self.redis_cluster(1, retain_bytes="64KiB", segment_bytes=1 << 20, batch_bytes_max=64 << 10).nodes[1]
+        self.ask(node, "SET", "first", 1)
+        self.connect(node).pipeline(*[("INCR", "n"), ("SET", "padding", bytes(50_000))] * 80)
+        native = self.redis.pipe()
+        wait_until(lambda: native.append("x" * 30_000)["ok"] and self.redis.group_status(0)[1]["first_index"] > 1, "the retention works")
+        node.kill()
+        node.start()
+        self.assertEqual(self.ask(node, "MGET", "first", "n"), ["1", "80"])
+
+    def test_a_node_that_lost_its_disk_comes_back_while_writes_go_on(self):
+        self.redis_cluster(**SMALL_LOG)
+        with self.checked_load(pause_s=0.02):
+            self.write_until_trimmed()
+            lost = self.redis.forget(self.follower().id)
+            shutil.rmtree(lost.directory)
+            new = self.join()
+            self.tool("member", "replace", lost.id, "--by", new.id, "--cluster-id", self.redis.name)
+            self.transfer(new)
+
+    def test_health_and_the_metrics_of_the_page(self):
+        self.redis_cluster()
+        primary, follower = self.primary(), self.follower()
+        self.connect(follower).pipeline(("SET", "a", 1), ("GET", "a"))
+        self.connect(primary).ask("GET", "a")
+        rows = [line.split("|")[1] for line in page.sections(PAGE)["Metrics"].splitlines() if line.startswith("| `")]
+        self.assertCountEqual([name.strip(" `") for row in rows for name in row.split(",")],
+                              [name.removeprefix("redis_") for name in scrape(primary.options["metrics"]) if name.startswith("redis_")])
+        offset = ask_own(primary, "ROLE")[1]
+        for node, name, value in ((primary, "primary", 1), (follower, "primary", 0), (follower, "up", 1), (primary, "connections", 2),
+                                  (follower, "forwarded_connections", 1), (follower, "offset_bytes", offset),
+                                  (primary, "uncommitted_bytes", 0)):
+            wait_until(lambda: self.metric(node, name) == value, f"{name} is {value} at node {node.id}")
+        self.assertGreater(self.metric(primary, "read_barriers_total"), 0)
+        addresses = ",".join(self.redis.addresses())
+        wait_until(lambda: self.sluice("health", "--cluster", addresses).returncode == 0, "the cluster is healthy")
+
+    def test_a_redis_that_cannot_start_again_shows_in_health(self):
+        self.redis_cluster(start=False)
+        script = Path(self.write_file(f'#!/bin/sh\n[ -e "$0.broken" ] && exit 1\nexec {self.nodes[1].options["redis-server"]} "$@"'))
+        script.chmod(0o755)
+        self.nodes[1].options["redis-server"] = script
+        self.start_nodes()
+        self.transfer(self.nodes[1])
+        self.ask(self.nodes[1], "SET", "key", "value")
+        Path(f"{script}.broken").touch()
+        os.kill(redis_pid(self.nodes[1]), signal.SIGKILL)
+        self.assertEqual(self.ask(self.nodes[2], "GET", "key"), "value")
+        wait_until(lambda: "Redis" in self.tool("health", check=None), "health names the cause", 60, 0.2)
+        self.tool("health", check=3)
+        Path(f"{script}.broken").unlink()
+        self.assert_equal_digests()
+
+    def test_a_group_with_other_data_is_not_taken(self):
+        node = self.redis_cluster(1, start=False, groups=2).nodes[1]
+        options, node.command = node.options, "serve"
+        node.options = {name: value for name, value in options.items() if not name.startswith("redis")}
+        node.start()
+        self.assertTrue(self.redis.pipe().append("native", group=GROUP)["ok"])
+        node.stop()
+        node.options, node.command = options, "redis"
+        self.assertIn("--redis-group", self.sluice(*node.arguments()[1:], check=1).stderr.decode())
+
+    def test_the_start_of_the_page(self):
+        """tools/quickstart builds, and then runs three-nodes. The test begins there, with ports of its own."""
+        first, *lines = page.commands(page.sections(PAGE)["Start"])
+        self.assertEqual(first, "tools/quickstart --redis")
+        ports = {default: str(free_port()) for default in ("6380", "6381", "6382", "7001", "7002", "7003")}
+        chosen = list(ports.values())
+        script = self.enterContext(subprocess.Popen(
+            [page.ROOT / "tools/redis/three-nodes", BINARY, "--redis-ports", ",".join(chosen[:3]), "--ports", ",".join(chosen[3:]),
+             "--shards", "1", "--segment-bytes", "8MiB"],
+            env={**os.environ, "TMPDIR": self.directory}, stdout=subprocess.PIPE, text=True, start_new_session=True))
+        self.addCleanup(script.terminate)
+        printed = [line for line in iter(script.stdout.readline, "Ctrl-C stops the nodes and removes their data.\n")
+                   if self.assertTrue(line, "three-nodes has ended") or line.startswith("  ")]
+        self.assertTrue(any(f"redis-cli -p {chosen[0]}" in line for line in printed), printed)
+        for line in printed:
+            self.type_in(line)
+        for line in lines:
+            said = self.type_in(line, ports)
+            if "# prints " in line:
+                self.assertEqual(said.strip(), line.partition("# prints ")[2])
+        script.send_signal(signal.SIGINT)
+        self.assertEqual(script.wait(seconds(60)), 0)
+        self.assertEqual(os.listdir(self.directory), [])
+
+
+class OperationLongTest(OperationCase):
+    def test_full_disks_acknowledge_nothing_that_is_not_stored(self):
+        try:
+            _enter_mount_namespace()
+        except OSError as error:
+            self.skipTest(f"no mount namespace may be made here: {error}")
+        self.redis_cluster(start=False, segment_bytes=1 << 20, batch_bytes_max=64 << 10, redis_timeout_ms=2000)
+        disks = [Path(node.directory + ".disk") for node in self.nodes.values()]
+        for node, disk in zip(self.nodes.values(), disks):
+            disk.mkdir()
+            if complaint := mount_tmpfs(disk, None, 64 << 20):
+                self.skipTest(complaint)
+            self.addCleanup(_run, "umount", "-l", disk)
+            node.directory = node.options["data-dir"] = f"{disk}/data"
+        self.redis.start()
+        with self.checked_load(pause_s=0.05):
+            for disk in disks:
+                free = os.statvfs(disk)
+                (disk / "filler").write_bytes(bytes(free.f_bavail * free.f_frsize - (2 << 20)))
+            node, stored = self.primary(), 0
+            while try_port(node, ("SET", f"large{stored}", self.random.randbytes(100_000))):
+                stored += 1
+                self.assertLess(stored, 1000, "more is acknowledged than the disks take")
+            self.assertIn("full", self.tool("health", check=None))
+            for disk in disks:
+                (disk / "filler").unlink()
+            self.wait_until_served()
+            for node in self.nodes.values():
+                node.kill()
+            self.redis.start()
+        self.assertEqual(self.ask(node, "EXISTS", *(f"large{number}" for number in range(stored))), stored)

@@ -1,0 +1,49 @@
+"""Redis' own test suite runs against the port of a follower: `runtest --host`."""
+
+import re
+import shutil
+from pathlib import Path
+
+from redis_case import RedisCase
+
+TYPES = "hash incr list list-2 list-3 set stream stream-cgroups string zset".split()
+OTHERS = "bitfield bitops dump expire geo hyperloglog keyspace multi pubsub pubsubshard scan sort".split()
+# The suite itself leaves out what needs a second server or a restart, and values of several GB.
+LEFT_OUT_TAGS = {"needs:repl": "it reads the replication stream with SYNC", "needs:save": "it uses SAVE or BGSAVE"}
+LEFT_OUT = {}
+
+# The suite chooses encodings with CONFIG SET, and looks into them with DEBUG. The port refuses both, so these two go
+# to the primary's own Redis. All other commands pass the proxy.
+DETOUR = """
+rename r through_port
+proc r {args} {
+    if {![regexp -nocase {^(config set|debug) } [join [lrange $args 0 2]]]} {return [uplevel 1 [list through_port {*}$args]]}
+    exec env -C $::env(OWN_REDIS) redis-cli -e -s redis.sock --user sluice -n 9 {*}$args
+}
+"""
+
+
+class SuiteLongTest(RedisCase):
+    def run_units(self, units):
+        suite = shutil.copytree(self.installed("suite"), Path(self.directory, "suite"))
+        helper = suite / "tests/test_helper.tcl"
+        helper.write_text(helper.read_text().replace("\n# parse arguments\n", DETOUR, 1))
+        self.redis_cluster()
+        own = Path(self.primary().directory, "redis")
+        said = self.run_program(
+            "env", f"OWN_REDIS={own}", f"REDISCLI_AUTH={(own / 'password').read_text().strip()}", "TERM=dumb",
+            "./runtest", "--host", "127.0.0.1", "--port", self.follower().redis_port, "--durable", "--no-latency",
+            "--tags", " ".join(f"-{tag}" for tag in LEFT_OUT_TAGS), *(word for name in LEFT_OUT for word in ("--skiptest", name)),
+            *(word for unit in units for word in ("--single", unit)), cwd=suite, timeout_s=550)
+        counts = {kind: len(re.findall(rf"^\[{kind}\]", said, re.MULTILINE)) for kind in ("ok", "skip", "ignore")}
+        print(counts)
+        self.assertIn("All tests passed without errors", said)
+        self.assertGreater(counts["ok"], 10 * len(units))
+        self.assertEqual(self.metric(self.primary(), "starts_total"), 1)
+        self.assert_equal_digests()
+
+    def test_the_data_types(self):
+        self.run_units([f"unit/type/{name}" for name in TYPES])
+
+    def test_keys_transactions_and_messages(self):
+        self.run_units([f"unit/{name}" for name in OTHERS])
