@@ -1,0 +1,221 @@
+"""The same calls go to Debian's etcd and to Sluice. Answers, errors and watch events must be equal.
+
+`comparable()` and `Pair.is_comparable()` have the intended differences, which tools/etcd/README.md lists.
+"""
+
+import collections
+
+from google.protobuf.json_format import MessageToDict
+
+from etcd_api import EVERYTHING, Error
+from etcd_case import EtcdCase
+from random_calls import LONG_TTL_S, RandomCalls
+
+PUT, DELETE = 0, 1
+WATCHES_MAX = 8
+
+
+def comparable(answer):
+    """A dictionary, without what names the server or depends on the time."""
+    if answer.DESCRIPTOR.name == "LeaseTimeToLiveResponse":
+        answer.keys.sort()
+        answer.TTL = LONG_TTL_S if LONG_TTL_S - 900 < answer.TTL <= LONG_TTL_S else answer.TTL
+    elif answer.DESCRIPTOR.name == "LeaseLeasesResponse":
+        answer.leases.sort(key=lambda lease: lease.ID)
+
+    def without_ids(value):
+        if isinstance(value, dict):
+            return {name: without_ids(inner) for name, inner in value.items()
+                    if name not in ("clusterId", "memberId", "raftTerm")}
+        return list(map(without_ids, value)) if isinstance(value, list) else value
+
+    return without_ids(MessageToDict(answer))
+
+
+def covers(watch, event):
+    key, first, end = event.kv.key, watch["key"] or b"\0", watch.get("range_end", b"")
+    in_range = key >= first and (end == b"\0" or key < end) if end else key == first
+    return in_range and ("NOPUT", "NODELETE")[event.type] not in watch.get("filters", ())
+
+
+class Server:
+    """The connection to one server, with one stream for all watches."""
+
+    def __init__(self, client):
+        self.client = client
+        self.watches, self.renewals = client.stream("Watch"), client.stream("LeaseKeepAlive")
+        self.events = collections.defaultdict(list)  # by watch
+
+    def call(self, name, fields):
+        try:
+            return comparable(self.renewals.ask(**fields) if name == "LeaseKeepAlive" else getattr(self.client, name)(**fields))
+        except Error as error:
+            return {"error": error.code().name, "text": error.details()}
+
+    def read(self):
+        """Reads one answer of the watches. Returns it unless it has events."""
+        answer = self.watches.next()
+        self.events[answer.watch_id] += answer.events
+        return None if answer.events else answer
+
+    def next_notice(self):
+        while (answer := self.read()) is None:
+            pass
+        return answer
+
+    def take_events(self, watch_id, count):
+        while len(self.events[watch_id]) < count:
+            notice = self.read()
+            assert notice is None, notice
+        return self.events.pop(watch_id)
+
+
+class Pair:
+    """Asks both servers, and compares."""
+
+    def __init__(self, case, etcd, sluice):
+        self.case, self.etcd, self.sluice = case, Server(etcd), Server(sluice)
+        self.servers = self.etcd, self.sluice
+        self.calls = RandomCalls(case.random)
+        self.all_events, self.log = etcd.watch(**EVERYTHING), []
+        self.watches = {}  # id: its request, with the next revision to compare as `start_revision`
+        self.recent = collections.deque(maxlen=5)
+        self.seen = collections.Counter()
+
+    def same(self, of_etcd, of_sluice):
+        self.case.assertEqual(of_etcd, of_sluice, "etcd (-) and Sluice (+) differ. The last calls:\n" +
+                              "\n".join(map(str, self.recent)))
+
+    def call(self, name, fields):
+        self.recent.append((name, fields))
+        if name == "Compact":
+            self.compare_events()  # etcd would cancel a watch that lags.
+        answers = [server.call(name, fields) for server in self.servers]
+        self.same(*answers)
+        self.seen[answers[0].get("text", name)] += 1
+        if "error" not in answers[0]:
+            self.calls.revision = max(self.calls.revision, int(answers[0]["header"]["revision"]))
+            if name == "Compact":
+                self.calls.compacted = fields["revision"]
+
+    def control(self, **request):
+        self.recent.append(("Watch", request))
+        for server in self.servers:
+            server.watches.send(**request)
+        return self.same_notice()
+
+    def same_notice(self):
+        notices = [server.next_notice() for server in self.servers]
+        self.same(*map(comparable, notices))
+        return notices[0]
+
+    def create_watch(self, watch):
+        start = watch.get("start_revision", 0)
+        if not self.is_comparable(start):
+            return
+        notice = self.control(create_request=watch)
+        if notice.canceled:
+            self.seen[notice.cancel_reason] += 1
+        elif 0 < start < self.calls.compacted:
+            self.watches[notice.watch_id] = None
+            self.same_compaction()
+            self.cancel_watch(notice.watch_id)
+        else:
+            self.watches[notice.watch_id] = {**watch, "start_revision": start or self.calls.revision + 1}
+
+    def is_comparable(self, start_revision):
+        """At the revision of a compaction, etcd 3.4 loses deletions and previous values."""
+        return start_revision == 0 or 0 < start_revision != self.calls.compacted
+
+    def same_compaction(self):
+        notices = [server.next_notice() for server in self.servers]
+        self.same(*((one.watch_id, one.canceled, one.compact_revision) for one in notices))
+        self.seen["compacted watch"] += 1
+
+    def cancel_watch(self, watch_id):
+        if self.watches[watch_id]:
+            self.compare_events()
+        self.control(cancel_request={"watch_id": watch_id})
+        del self.watches[watch_id]
+        self.same(*(server.events.pop(watch_id, []) for server in self.servers))
+
+    def compare_events(self):
+        """etcd's events of all keys say how many events each watch must get."""
+        while (self.log[-1].kv.mod_revision if self.log else 1) < self.calls.revision:
+            self.log += self.all_events.next().events
+        for watch_id, watch in self.watches.items():
+            start = watch["start_revision"]
+            count = sum(event.kv.mod_revision >= start and covers(watch, event) for event in self.log)
+            if count:
+                self.recent.append((f"events of watch {watch_id}", watch))
+                self.same(*(list(map(comparable, server.take_events(watch_id, count))) for server in self.servers))
+            self.seen["events"] += count
+            watch["start_revision"] = max(start, self.calls.revision + 1)
+
+    def run(self, steps):
+        random = self.case.random
+        for _ in range(steps):
+            if random.random() > 0.04:
+                self.call(*self.calls.next())
+            elif len(self.watches) < WATCHES_MAX:
+                self.create_watch(self.calls.watch())
+            else:
+                self.cancel_watch(random.choice(sorted(self.watches)))
+        for watch_id in sorted(self.watches):
+            self.cancel_watch(watch_id)
+
+    def use(self, client):
+        """Continues with another connection to Sluice. Both streams begin again, and so do their ids."""
+        self.servers = self.etcd, self.sluice = Server(self.etcd.client), Server(client)
+
+
+class DifferentialCase(EtcdCase):
+    maxDiff = None
+
+    def pair(self, size):
+        self.etcd_cluster(size)
+        return Pair(self, self.connect(self.real_etcd()), self.connect())
+
+
+class DifferentialTest(DifferentialCase):
+    def test_random_calls_before_and_after_a_restart(self):
+        pair = self.pair(1)
+        pair.run(1200)
+        self.nodes[1].kill()
+        self.restart(self.nodes[1])
+        pair.use(self.connect())
+        pair.run(400)
+        self.assertGreater(pair.seen["events"], 100, pair.seen)
+
+    def test_requests_at_the_limits(self):
+        pair = self.pair(1)
+        puts = [{"request_put": {"key": b"%d" % number}} for number in range(129)]
+        for count in 128, 129:
+            pair.call("Txn", {"success": puts[:count]})
+            pair.call("Txn", {"compare": [{"key": b"k"}] * count})
+        for count in 63, 64, 65:
+            pair.call("Txn", {"success": [{"request_txn": {"success": puts[64:64 + count]}}, *puts[:63]]})
+        for size in 1_500_000, 1_600_000:
+            pair.call("Put", {"key": b"large", "value": bytes(size)})
+        pair.call("Range", {"key": b"large"})
+        for revision in 0, 0, -1, 1 << 62:
+            pair.call("Compact", {"revision": revision})
+        pair.call("Range", {"key": b"1", "revision": -5})
+        pair.call("LeaseRevoke", {"ID": 0})
+        pair.call("LeaseTimeToLive", {"ID": 0})
+        self.assertGreater(pair.seen["etcdserver: too many operations in txn request"], 1)
+        self.assertEqual(pair.seen["etcdserver: request is too large"], 1)
+
+
+class DifferentialLongTest(DifferentialCase):
+    def test_random_calls_at_each_of_three_nodes_that_restart_from_snapshots(self):
+        self.node_options["snapshot_every"] = "64KiB"
+        pair = self.pair(3)
+        for node in [*self.nodes.values()] * 2:
+            node.kill()
+            self.restart(node)
+            pair.use(self.connect(node))
+            pair.run(2500)
+        errors = [text for text in pair.seen if ": " in text]
+        self.assertGreaterEqual(len(errors), 10, pair.seen)
+        self.assertGreater(pair.seen["compacted watch"], 0, pair.seen)
