@@ -100,6 +100,15 @@ class ManualTest(unittest.TestCase):
         for command in commands:
             self.assertIn(f"sluice-{command}(1)", overview)
 
+    def test_man_shows_the_commands_of_etcd_and_redis(self):
+        for program in "etcd", "redis":
+            for command in "serve", "import":
+                self.assertIn(f"sluice-{program}-{command}(1)", self.man("sluice", program))
+                wanted = options_in(run(BINARY, program, command, "--help").stdout, indent=2)
+                self.assertIn("--config", wanted)
+                page = self.man(f"sluice-{program}-{command}")
+                self.assertEqual(options_in(page.split("\nOPTIONS\n")[1], indent=7), wanted, (program, command))
+
     def test_every_page_is_found_by_its_summary(self):
         pages = glob.glob(os.path.join(self.share, "man/man1/*.1"))
         self.assertGreater(len(pages), 10)
@@ -114,6 +123,9 @@ class ManualTest(unittest.TestCase):
                               ("sluice read --format j", "sluice read --format json"),
                               ("sluice read --format=j", "sluice read --format=json"),
                               ("sluice member repl", "sluice member replace"),
+                              ("sluice etcd imp", "sluice etcd import"),
+                              ("sluice etcd --listen-c", "sluice etcd --listen-client-urls"),
+                              ("sluice redis --groups 2 --redis-li", "sluice redis --groups 2 --redis-listen"),
                               ("sluice append ev", "sluice append events.txt"),
                               ("sluice status --config ev", "sluice status --config events.txt"),
                               ("sluice status --config=ev", "sluice status --config=events.txt")):

@@ -62,6 +62,20 @@ class FilesTest(unittest.TestCase):
             self.assertIn(library, depends)
             self.assertIn(f"lib/sluice/{library}.so", archive)
 
+    def test_etcd_and_redis_have_their_programs_manuals_pages_and_units(self) -> None:
+        archive = run("tar", "-tzf", *self.folder.glob("*.tar.gz"))
+        for name in "etcd", "redis":
+            for package, file in (("tools", f"bin/sluice-{name}"), ("tools", f"share/man/man1/sluice-{name}-serve.1.gz"),
+                                  ("tools", f"share/doc/sluice-tools/tools/{name}/README.md"),
+                                  ("server", f"lib/systemd/system/sluice-{name}.service")):
+                self.assertTrue((self.folder / f"sluice-{package}/usr" / file).exists(), file)
+                self.assertIn(file.removesuffix(".gz").replace("sluice-tools", "sluice") + "\n", archive)
+            unit = run("tar", "-xzOf", *self.folder.glob("*.tar.gz"), "--wildcards", f"*/sluice-{name}.service")
+            self.assertIn(f"\nExecStart=/usr/local/bin/sluice {name} --config /etc/sluice/{name}.toml\n", unit)
+            self.assertIn(f"\nStateDirectory=sluice-{name}\n", unit)
+        self.assertIn("libnghttp2", run("dpkg-deb", "--field", self.debs["sluice-tools"], "Depends"))
+        self.assertIn("redis-server", run("dpkg-deb", "--field", self.debs["sluice-tools"], "Suggests"))
+
     def test_the_pages_of_the_operator_are_there_and_their_links_work(self) -> None:
         unpacked = self.folder / "unpacked"
         unpacked.mkdir()
@@ -75,13 +89,13 @@ class FilesTest(unittest.TestCase):
                               if "://" not in link and links.is_broken(str(doc / page), link)], [])
             self.assertIn("state machine (`engine/replica/README.md` in the sources)", (doc / "tools/EVENTS.md").read_text())
 
-    def test_systemd_accepts_the_unit_and_finds_it_hardened(self) -> None:
+    def test_systemd_accepts_the_units_and_finds_them_hardened(self) -> None:
         usr = self.folder / "sluice-tools/usr"
-        unit = self.folder / "sluice.service"
-        text = (self.folder / "sluice-server/usr/lib/systemd/system/sluice.service").read_text()
-        unit.write_text(text.replace("=/usr/", f"={usr}/"))
-        self.assertNotIn(unit.name, run("env", f"MANPATH={usr}/share/man", "systemd-analyze", "verify", unit))
-        run("systemd-analyze", "security", "--offline=true", "--threshold=20", unit)  # 2 of 10
+        for packaged in (self.folder / "sluice-server/usr/lib/systemd/system").iterdir():
+            unit = self.folder / packaged.name
+            unit.write_text(packaged.read_text().replace("=/usr/", f"={usr}/"))
+            self.assertNotIn(unit.name, run("env", f"MANPATH={usr}/share/man", "systemd-analyze", "verify", unit))
+            run("systemd-analyze", "security", "--offline=true", "--threshold=20", unit)  # 2 of 10
 
     def test_the_tgz_runs_in_a_root_with_only_glibc_and_libstdcxx(self) -> None:
         if subprocess.run(["unshare", "--map-root-user", "--pid", "--fork", "--mount-proc", "true"]).returncode != 0:
@@ -95,6 +109,8 @@ class FilesTest(unittest.TestCase):
         inside = ["unshare", "--map-root-user", "--pid", "--fork", "--mount-proc", "--root", root]
         self.assertIn("leader disk", run(*inside, "/any place/bin/sluice", "bench", "--data-dir", "/", "--in-process",
                                          "--nodes", 1, "--seconds", 0.3, "--warmup-seconds", 0.1))
+        for name, option in ("etcd", "--listen-client-urls"), ("redis", "--redis-listen"):
+            self.assertIn(option, run(*inside, "/any place/bin/sluice", name, "serve", "--help"))
         for library in root.rglob("libsluice.so.0"):
             run(*inside, re.search(r"/\S*/ld-linux\S*", linked)[0], "--list", "/" / library.relative_to(root))
 

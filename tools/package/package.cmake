@@ -5,6 +5,30 @@ install(FILES ${here}/sysusers.conf RENAME sluice.conf DESTINATION lib/sysusers.
 install(FILES tools/monitor/alerts.yml tools/monitor/dashboard.json DESTINATION ${CMAKE_INSTALL_DATADIR}/sluice
         COMPONENT service EXCLUDE_FROM_ALL)
 
+# sluice_unit(<command> <description> [<line>...]): sluice-<command>.service is sluice.service with another command,
+# directories of its own, and further lines.
+set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${here}/sluice.service)
+function(sluice_unit command description)
+  if(NOT TARGET sluice-${command})
+    return()
+  endif()
+  file(READ ${here}/sluice.service unit)
+  list(JOIN ARGN "\n" lines)
+  string(REGEX REPLACE "\nDescription=[^\n]*" "\nDescription=${description}" unit "${unit}")
+  string(REPLACE "sluice-serve(1)" "sluice-${command}-serve(1)" unit "${unit}")
+  string(REPLACE "serve --config /etc/sluice/sluice.toml" "${command} --config /etc/sluice/${command}.toml" unit "${unit}")
+  string(REGEX REPLACE "(Directory=|/var/lib/|/var/log/)sluice" "\\1sluice-${command}" unit "${unit}")
+  if(lines)
+    string(REPLACE "\nRestart=" "\n${lines}\nRestart=" unit "${unit}")
+  endif()
+  file(GENERATE OUTPUT ${PROJECT_BINARY_DIR}/sluice-${command}.service CONTENT "${unit}")
+  install(FILES ${PROJECT_BINARY_DIR}/sluice-${command}.service DESTINATION lib/systemd/system COMPONENT service
+          EXCLUDE_FROM_ALL)
+endfunction()
+sluice_unit(etcd "Sluice with etcd's API")
+sluice_unit(redis "Sluice with Redis"
+            "# The node stops its Redis itself, and replaces one that the kernel kills." KillMode=mixed OOMPolicy=continue)
+
 set(CPACK_GENERATOR DEB TGZ)
 set(CPACK_VERBATIM_VARIABLES ON)
 set(CPACK_STRIP_FILES ON)
@@ -36,13 +60,15 @@ This package has ${content}.")
 endmacro()
 
 sluice_deb(tools sluice-tools database "the programs, their manuals and completions" programs manual)
-sluice_deb(server sluice-server database "the systemd service and its user" service)
+sluice_deb(server sluice-server database "the systemd services and their user" service)
 sluice_deb(shared libsluice0 libs "the shared library" library)
 sluice_deb(headers libsluice-dev libdevel "the headers and the static library" dev Unspecified)
 sluice_deb(binding python3-sluice python "the client for Python" python)
 
 # Debian's package of this name limits the rate of a pipe, and also has /usr/bin/sluice.
 set(CPACK_DEBIAN_TOOLS_PACKAGE_CONFLICTS sluice)
+# Not Recommends: Debian would start a Redis of its own, on the port of `sluice redis`.
+set(CPACK_DEBIAN_TOOLS_PACKAGE_SUGGESTS "etcd-client, redis-server | valkey-server")
 set(CPACK_DEBIAN_SERVER_PACKAGE_CONTROL_EXTRA ${here}/debian/postinst ${here}/debian/prerm ${here}/debian/postrm)
 set(CPACK_DEBIAN_SERVER_PACKAGE_ARCHITECTURE all)
 set(CPACK_DEBIAN_BINDING_PACKAGE_ARCHITECTURE all)
