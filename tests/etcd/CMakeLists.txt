@@ -1,6 +1,17 @@
-if(NOT TARGET sluice-etcd)
+if(NOT TARGET sluice_etcd_store)
   return()
 endif()
 
 sluice_listener_tests(etcd SLUICE_KUBERNETES=${PROJECT_SOURCE_DIR}/build/kubernetes/bin)
 sluice_long(kubernetes TESTS etcd.KubernetesTest.test_one_apiserver_with_a_client_certificate_outlasts_the_leader)
+
+# The store.
+sluice_test(etcd_store_test LIBS sluice_etcd_store SOURCES store_test.cc ../fuzz/etcd_decoders.cc)
+add_executable(etcd_store_simulation store_simulation.cc store_model.cc)
+target_link_libraries(etcd_store_simulation PRIVATE sluice_etcd_store sluice_sim_states)
+target_compile_options(etcd_store_simulation PRIVATE -O0)
+add_dependencies(sluice_tests etcd_store_simulation)
+add_test(NAME etcd.StoreSeeds COMMAND etcd_store_simulation --seeds 1..2)
+add_test(NAME etcd.PlantedBugsFitTheSources COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/planted --check)
+add_test(NAME etcd.PlantedBugsAreFound COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/planted ${CMAKE_CXX_COMPILER} ${PROJECT_BINARY_DIR})
+sluice_long(etcd TESTS etcd.PlantedBugsAreFound)

@@ -129,14 +129,14 @@ class EtcdCase(ProcessTest):
         self.assertIn(text, caught.exception.details())
         self.assertEqual(caught.exception.code(), code, caught.exception.details())
 
-    def real_etcd(self, *options):
+    def real_etcd(self, *options, more_urls=""):
         """Starts one node of Debian's etcd, and returns its address."""
         address, peer = f"127.0.0.1:{free_port()}", f"http://127.0.0.1:{free_port()}"
         directory = tempfile.mkdtemp(prefix="sluice-etcd-", dir="/dev/shm" if os.access("/dev/shm", os.W_OK) else None)
         self.addCleanup(shutil.rmtree, directory)
         with open(os.path.join(directory, "log"), "wb") as log:
             process = subprocess.Popen(
-                ["etcd", "--data-dir", f"{directory}/data", "--listen-client-urls", f"http://{address}",
+                ["etcd", "--data-dir", f"{directory}/data", "--listen-client-urls", f"http://{address}{more_urls}",
                  "--advertise-client-urls", f"http://{address}", "--listen-peer-urls", peer,
                  "--initial-advertise-peer-urls", peer, "--initial-cluster", f"default={peer}", *options],
                 stdin=subprocess.DEVNULL, stdout=log, stderr=log, preexec_fn=die_with_parent)

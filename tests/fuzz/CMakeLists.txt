@@ -44,3 +44,13 @@ target_link_libraries(sluice_fuzz PRIVATE
   sluice_offsets_fbs sluice_postgres_fbs GTest::gtest fmt::fmt
   tomlplusplus::tomlplusplus nlohmann_json::nlohmann_json OpenSSL::SSL PkgConfig::KAFKA_CODECS)
 add_dependencies(sluice_tests sluice_fuzz)
+
+if(TARGET sluice_etcd_store)
+  get_target_property(store sluice_etcd_store SOURCES)
+  list(TRANSFORM store PREPEND ${PROJECT_SOURCE_DIR}/tools/etcd/)
+  add_library(sluice_fuzz_etcd OBJECT etcd_decoders.cc ${store})
+  target_compile_options(sluice_fuzz_etcd PRIVATE -fsanitize=fuzzer)
+  target_link_libraries(sluice_fuzz_etcd PUBLIC sluice_etcd_proto PkgConfig::XXHASH)
+  target_compile_definitions(sluice_fuzz PRIVATE SLUICE_HAS_ETCD)
+  target_link_libraries(sluice_fuzz PRIVATE sluice_fuzz_etcd)
+endif()

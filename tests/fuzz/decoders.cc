@@ -37,6 +37,7 @@
 #include "segments/summary.h"
 #include "segments/summary_builder.h"
 #include "tests/fuzz/access_decoders.h"
+#include "tests/fuzz/etcd_decoders.h"
 #include "tests/fuzz/kafka_decoders.h"
 #include "tests/fuzz/redis_decoders.h"
 #include "tests/segments/samples.h"
@@ -644,6 +645,10 @@ constexpr std::array kDecoders = {
     Decoder{"configuration", configuration, configuration_seeds},
     Decoder{"digest", digest, digest_seeds},
     Decoder{"envelope", envelope_alone, envelope_seeds},
+#ifdef SLUICE_HAS_ETCD
+    Decoder{"etcd_commands", fuzz::etcd_commands, fuzz::etcd_commands_seeds},
+    Decoder{"etcd_snapshot", fuzz::etcd_snapshot, fuzz::etcd_snapshot_seeds},
+#endif
     Decoder{"frame", frame, frame_seeds},
     Decoder{"identity", identity, identity_seeds},
     Decoder{"kafka_batch", fuzz::kafka_batch, fuzz::kafka_batch_seeds},

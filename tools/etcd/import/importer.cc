@@ -37,10 +37,7 @@ class Peer {
         has_answered_ = true;
         return response;
       } catch (const GrpcError& error) {
-        // A wrong address is reported at once.
-        const bool waits =
-            has_answered_ || std::string_view(error.what()).starts_with("etcdserver");
-        if (error.code != GrpcError::kUnavailable || !waits || Clock::now() >= deadline)
+        if (!may_pass(error) || Clock::now() >= deadline)
           throw GrpcError(error.code, client_.url() + ": " + error.what());
       }
       std::this_thread::sleep_for(milliseconds(200));
@@ -56,6 +53,14 @@ class Peer {
   }
 
  private:
+  /// A wrong address is reported at once.
+  [[nodiscard]] bool may_pass(const GrpcError& error) const {
+    const std::string_view text = error.what();
+    if (text == "etcdserver: too many requests") return true;
+    return error.code == GrpcError::kUnavailable &&
+           (has_answered_ || text.starts_with("etcdserver"));
+  }
+
   GrpcClient client_;
   milliseconds timeout_;
   bool has_answered_ = false;

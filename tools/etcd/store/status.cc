@@ -41,8 +41,8 @@ GrpcStatus to_grpc(Status status) {
       return {kInternal, "sluice: the request cannot be decoded"};
     case Status::kResponseTooLarge:
       return {kResourceExhausted,
-              "sluice: the response exceeds 1 GiB, so ask with a limit; the request's writes are "
-              "applied"};
+              "sluice: the response is too large for the memory of this node, so ask for fewer "
+              "keys; any writes of the request are applied"};
     case Status::kStarting:
       return {kUnavailable, "etcdserver: no leader"};
     case Status::kImporting:
