@@ -110,6 +110,16 @@ Result<Record> decode_record(std::span<const std::byte> bytes) {
   return record;
 }
 
+Index index_needed_by(Index index, std::span<const std::byte> first_piece) {
+  constexpr std::string_view kMagic = "SLUICE>>";
+  std::uint64_t needed = 0;
+  if (first_piece.size() >= kMagic.size() + sizeof needed &&
+      std::memcmp(first_piece.data(), kMagic.data(), kMagic.size()) == 0) {
+    std::memcpy(&needed, first_piece.data() + kMagic.size(), sizeof needed);
+  }
+  return std::max(index, Index(needed));
+}
+
 std::vector<GroupId> missed_groups(const Record& end) {
   std::vector<GroupId> groups;
   for (std::size_t at = 0; at + sizeof(std::uint32_t) <= end.bytes.size();

@@ -41,6 +41,9 @@ inline constexpr std::size_t kRecordHeaderBytes = 64;
 [[nodiscard]] Result<std::size_t> record_size(std::span<const std::byte> header);
 /// Verifies one record, and the batches in it. `bytes` is aligned to 8.
 [[nodiscard]] Result<Record> decode_record(std::span<const std::byte> bytes);
+/// Returns the index that a log must reach to be restored with the snapshot at `index`. That is a
+/// later one if the snapshot says so in its first piece (README.md, "Files").
+[[nodiscard]] Index index_needed_by(Index index, std::span<const std::byte> first_piece);
 /// Returns the groups that a run left out, rising. Its kEnd has them as `bytes`.
 [[nodiscard]] std::vector<GroupId> missed_groups(const Record& end);
 /// Returns the checksum of a part after one more record.

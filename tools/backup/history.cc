@@ -72,8 +72,9 @@ class LogHistory {
   }
 
   void take_piece(const Record& record) {
+    if (record.number == 0) needed_index_ = index_needed_by(record.point.prev_index, record.bytes);
     if (record.number + record.bytes.size() == record.size_bytes)
-      snapshots_.insert(record.point.prev_index);
+      snapshots_[record.point.prev_index] = std::max(record.point.prev_index, needed_index_);
   }
 
   void take_deletion(std::uint64_t time_ns) {
@@ -108,7 +109,7 @@ class LogHistory {
   void close_hole_if_whole() {
     if (!hole_ns_ || last_ == start_) return;
     const auto snapshot = snapshots_.lower_bound(start_);
-    const bool has_snapshot = snapshot != snapshots_.end() && *snapshot <= last_;
+    const bool has_snapshot = snapshot != snapshots_.end() && snapshot->second <= last_;
     if (has_snapshot || (!has_state_ && snapshots_.empty())) close_hole(last_ns_);
   }
 
@@ -128,7 +129,8 @@ class LogHistory {
   std::uint64_t latest_ns_ = 0;  // of the entries of clients
   bool has_state_ = false, is_deleted_ = false;
   std::optional<bool> has_offsets_;
-  std::set<Index> snapshots_;
+  std::map<Index, Index> snapshots_;  // to the index that each one needs
+  Index needed_index_{};              // by the open one
 
   std::optional<std::uint64_t> hole_ns_;  // the beginning of a hole whose end is not known yet
   std::vector<Period> holes_;

@@ -47,7 +47,7 @@ void LogPlanner::end_run(std::uint64_t time_ns, bool has_group) {
 void LogPlanner::take_damage() {
   if (!is_suspect_) damage_is_late_ = goal_is_passed();
   is_suspect_ = true;
-  first_piece_ = 0;
+  open_snapshot_ = {};
 }
 
 void LogPlanner::take_witness(const Record& record) {
@@ -157,9 +157,10 @@ void LogPlanner::take_offsets(BatchView batch) {
 
 /// A run may have given up a snapshot before its last piece.
 void LogPlanner::take_piece(std::uint64_t number, const Record& record) {
-  if (record.number == 0) first_piece_ = number;
-  if (first_piece_ != 0 && record.number + record.bytes.size() == record.size_bytes)
-    snapshots_[record.point.prev_index] = first_piece_;
+  if (record.number == 0)
+    open_snapshot_ = {number, index_needed_by(record.point.prev_index, record.bytes)};
+  if (open_snapshot_.record != 0 && record.number + record.bytes.size() == record.size_bytes)
+    snapshots_[record.point.prev_index] = open_snapshot_;
 }
 
 // --- deciding ------------------------------------------------------------------------------------
@@ -216,11 +217,11 @@ std::size_t LogPlanner::choose(Plan& plan) {
 bool LogPlanner::find_snapshot(Stretch& stretch) const {
   if (snapshots_.empty() && !stretch.has_state) return true;
   LogPlan& plan = stretch.plan;
-  for (const auto& [index, record] : snapshots_) {
-    if (index < stretch.start || index > plan.last) continue;
+  for (const auto& [index, snapshot] : snapshots_) {
+    if (index < stretch.start || snapshot.needed_index > plan.last) continue;
     if (index == stretch.start && plan.follows_damage) continue;  // its term is not known
     plan.snapshot_index = index;
-    plan.snapshot_record = record;
+    plan.snapshot_record = snapshot.record;
   }
   plan.first = std::min(plan.first, plan.snapshot_index.next());
   return plan.snapshot_index >= stretch.start;

@@ -96,8 +96,12 @@ class LogPlanner {
   std::optional<bool> has_offsets_;  // the first entry of a client decides it
   session::CheckpointReader checkpoints_;
 
-  std::uint64_t first_piece_ = 0;             // of the open snapshot; 0: none
-  std::map<Index, std::uint64_t> snapshots_;  // the record of the first piece of each whole one
+  struct Snapshot {
+    std::uint64_t record = 0;  // of its first piece; 0: none
+    Index needed_index{};
+  };
+  Snapshot open_snapshot_;
+  std::map<Index, Snapshot> snapshots_;  // the whole ones
 };
 
 }  // namespace sluice::tools::backup

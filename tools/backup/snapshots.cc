@@ -1,6 +1,7 @@
 // Taker: the snapshots of state machines.
 #include <fmt/format.h>
 
+#include <algorithm>
 #include <vector>
 
 #include "tools/backup/taker.h"
@@ -9,6 +10,12 @@
 #include "wire/pieces.h"
 
 namespace sluice::tools::backup {
+
+Index Taker::snapshot_end(GroupId group) const {
+  const Index next(manifest_.logs.at(group).snapshot_next);
+  const auto needed = needed_.find(group);
+  return needed != needed_.end() ? std::max(next, needed->second.next()) : next;
+}
 
 /// Takes a snapshot from the first node that has a newer one than the backup.
 void Taker::take_snapshot(GroupId group) {
@@ -36,7 +43,10 @@ bool Taker::take_pieces(GroupId group, NodeId node, const client::SnapshotPiece&
     if (!piece.bytes.empty()) checksums.push_back(checksum(piece.bytes));
     const bool is_last = offset + piece.bytes.size() >= first.size_bytes;
     if (is_last && content_checksum(checksums) != first.checksum) return false;
-    if (is_last) manifest_.logs.at(group).snapshot_next = first.index.next().value();
+    if (is_last) {
+      manifest_.logs.at(group).snapshot_next = first.index.next().value();
+      needed_[group] = index_needed_by(first.index, first.bytes);
+    }
     store_.add({Record::Kind::kPiece,
                 group,
                 {first.index, first.term, first.batch_checksum},

@@ -211,7 +211,7 @@ void Taker::take_group(GroupId group, Index end, std::uint64_t cut_ns) {
   const Manifest::Log& log = at->second;
   if (cut_ns == kNoCut && (log.end.prev_index < end || log.start_has_state)) take_snapshot(group);
   // The log must reach its snapshot, whatever the end and the cut are.
-  while (log.end.prev_index < end || log.end.prev_index.next() < Index(log.snapshot_next)) {
+  while (log.end.prev_index < end || log.end.prev_index.next() < snapshot_end(group)) {
     bar_.show(fmt::format("entries, now of group {}", group.value()), indexes_done_,
               indexes_wanted_);
     const Remote::Piece piece = source_.read(group, log.end.prev_index.next());
@@ -229,7 +229,7 @@ bool Taker::take_batches(GroupId group, const Bytes& batches, Index end, std::ui
   std::size_t size = 0;
   for (const BatchView batch : batches_in(batches)) {
     if (!follows(batch, log.end)) refuse_other_history(group, log.end);
-    const bool in_snapshot = batch.first_index() < Index(log.snapshot_next);
+    const bool in_snapshot = batch.first_index() < snapshot_end(group);
     if (!in_snapshot && (batch.first_index() > end || time_of(batch) > cut_ns)) break;
     size += batch.size_bytes();
     indexes_done_ += batch.entry_count();

@@ -54,6 +54,8 @@ class Taker {
   void classify_gaps(BatchView data);
   void begin_anew(GroupId group, const Remote::Piece& trimmed);
   // snapshots.cc
+  /// The log must be taken up to before this index, or its newest snapshot cannot be restored.
+  [[nodiscard]] Index snapshot_end(GroupId group) const;
   void take_snapshot(GroupId group);
   /// Returns false if the node stopped giving them.
   bool take_pieces(GroupId group, NodeId node, const client::SnapshotPiece& first);
@@ -66,8 +68,9 @@ class Taker {
   std::set<GroupId> except_;
   std::set<GroupId> missed_;  // they exist, and are in except_ or in failed_
   std::map<GroupId, std::string> failed_;
-  std::set<GroupId> after_gap_;  // no data has followed their last gap yet
-  std::uint64_t latest_ns_ = 0;  // of the batches of this run
+  std::set<GroupId> after_gap_;      // no data has followed their last gap yet
+  std::map<GroupId, Index> needed_;  // by the snapshots of this run
+  std::uint64_t latest_ns_ = 0;      // of the batches of this run
   std::uint64_t entries_ = 0;
   ProgressBar bar_;
   std::uint64_t indexes_done_ = 0, indexes_wanted_ = 0;  // of all groups, for the bar
