@@ -38,9 +38,9 @@ void Connection::take_greeting() {
   FieldReader in(early_.view().substr(kGreetingMagic.size()));
   if (!early_.view().starts_with(kGreetingMagic) || in.number<std::uint8_t>() != kFormatVersion)
     return close();
-  const auto claim_id = in.number<std::uint64_t>();
+  const auto key = in.number<std::uint64_t>();
   early_.consume(kGreetingBytes);
-  owner_.on_greeting(*this, claim_id);
+  owner_.on_greeting(*this, key);
 }
 
 void Connection::serve(Fd redis) {
@@ -49,10 +49,10 @@ void Connection::serve(Fd redis) {
   begin_relay(State::kLocal);
 }
 
-void Connection::dial(Fd node, std::unique_ptr<Cipher> cipher, std::uint64_t claim_id) {
+void Connection::dial(Fd node, std::unique_ptr<Cipher> cipher, std::uint64_t key) {
   std::string greeting(kGreetingMagic);
   put_number(greeting, kFormatVersion);
-  put_number(greeting, claim_id);
+  put_number(greeting, key);
   server_.open(std::move(node), std::move(cipher));
   server_.send(greeting);
   set_state(State::kDialing);

@@ -1,8 +1,8 @@
 // A client's connection, and the one that carries its bytes on: to this node's Redis if that is the
 // primary, or else to the primary's node.
 //
-// A forwarding node first sends "SLRF", the version (u8) and the id of the claim (u64). The primary
-// answers with one byte, or closes. Only readers of the log know that id.
+// A forwarding node first sends "SLRF", the version (u8) and a key (u64), from claim and cluster.
+// The primary answers with one byte, or closes. Only readers of the log know the key.
 #pragma once
 
 #include <cstdint>
@@ -29,8 +29,8 @@ class Connection : public std::enable_shared_from_this<Connection> {
   class Owner {
    public:
     virtual ~Owner() = default;
-    /// Another node forwards a client to this claim. Call serve() or close().
-    virtual void on_greeting(Connection& connection, std::uint64_t claim_id) = 0;
+    /// Another node forwards a client with this key. Call serve() or close().
+    virtual void on_greeting(Connection& connection, std::uint64_t key) = 0;
     /// Call release() with the same bytes when they may leave.
     virtual void hold(Connection& connection, std::string_view replies) = 0;
     /// If it returns false, call update() when Redis may get commands again.
@@ -45,8 +45,8 @@ class Connection : public std::enable_shared_from_this<Connection> {
 
   /// In the state kWaiting or kGreeting: goes on with a socket to Redis.
   void serve(Fd redis);
-  /// In the state kWaiting: goes on with a socket to the node of this claim.
-  void dial(Fd node, std::unique_ptr<Cipher> cipher, std::uint64_t claim_id);
+  /// In the state kWaiting: goes on with a socket to the primary's node.
+  void dial(Fd node, std::unique_ptr<Cipher> cipher, std::uint64_t key);
   /// In the state kDialing: waits again. No byte of the client has left.
   void hang_up();
   /// Before any byte of the client has left: answers with this line.

@@ -1,6 +1,7 @@
 #include "tools/redis/loop.h"
 
 #include <sys/eventfd.h>
+#include <sys/timerfd.h>
 
 #include <algorithm>
 #include <span>
@@ -32,15 +33,30 @@ void Watch::want(std::uint32_t events) {
 Loop::Loop()
     : epoll_(::epoll_create1(EPOLL_CLOEXEC)),
       received_(Stream::kReadBytesMax),
-      waker_(*this, [this](std::uint32_t) { run_posted(); }) {
+      waker_(*this, [this](std::uint32_t) { run_posted(); }),
+      alarm_(*this, [this](std::uint32_t) { alarm_at_ = Clock::time_point::max(); }) {
   waker_.reset(Fd(::eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK)));
-  if (!epoll_ || !waker_.descriptor()) throw_errno("cannot create an event loop");
-  waker_.want(EPOLLIN | EPOLLET);  // each write is an event, so nobody needs to read
+  alarm_.reset(Fd(::timerfd_create(CLOCK_MONOTONIC, TFD_CLOEXEC | TFD_NONBLOCK)));
+  if (!epoll_ || !waker_.descriptor() || !alarm_.descriptor())
+    throw_errno("cannot create an event loop");
+  // Each write and each expiry is an edge, so nobody needs to read.
+  waker_.want(EPOLLIN | EPOLLET);
+  alarm_.want(EPOLLIN | EPOLLET);
 }
 
-void Loop::turn(int timeout_ms) {
+// An alarm that is too early costs only a turn, so it is never moved back.
+void Loop::wake_at(Clock::time_point time) {
+  if (time >= alarm_at_) return;
+  alarm_at_ = time;
+  const auto ns =
+      std::max<std::int64_t>(std::chrono::nanoseconds(time.time_since_epoch()).count(), 1);
+  const itimerspec alarm{.it_interval = {}, .it_value = {ns / 1'000'000'000, ns % 1'000'000'000}};
+  ::timerfd_settime(alarm_.descriptor().get(), TFD_TIMER_ABSTIME, &alarm, nullptr);
+}
+
+void Loop::turn() {
   const int count =
-      ::epoll_wait(epoll_.get(), events_.data(), static_cast<int>(events_.size()), timeout_ms);
+      ::epoll_wait(epoll_.get(), events_.data(), static_cast<int>(events_.size()), -1);
   now_ = Clock::now();
   events_count_ = static_cast<std::size_t>(std::max(count, 0));
   for (const epoll_event& event : std::span(events_).first(events_count_)) {

@@ -53,8 +53,10 @@ class Loop {
   /// Throws Error.
   Loop();
 
-  /// Waits for events, and runs their handlers. -1: no time-out.
-  void turn(int timeout_ms);
+  /// Waits for events, and runs their handlers.
+  void turn();
+  /// The next turn ends at this time at the latest.
+  void wake_at(Clock::time_point time);
   /// Runs `work` in a turn. Any thread.
   void post(Work work);
   /// The time at which this turn woke up.
@@ -73,7 +75,8 @@ class Loop {
   std::string plain_, encrypted_;
   std::mutex mutex_;  // guards `posted_`
   std::vector<Work> posted_, running_;
-  Watch waker_;
+  Clock::time_point alarm_at_ = Clock::time_point::max();
+  Watch waker_, alarm_;
 };
 
 /// A socket with optional TLS, and the bytes that it has not taken yet.

@@ -2,6 +2,8 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
+#include <array>
 #include <chrono>
 
 #include "tools/redis/error.h"
@@ -10,6 +12,18 @@ namespace sluice::redis {
 namespace {
 
 constexpr std::size_t kFeedBytes = 64u << 10;
+
+/// Redis 7 logs these as warnings at each start, snapshot or promotion.
+constexpr auto kRoutineLines = std::to_array<std::string_view>(
+    {"is starting oO0", ", just started", "Configuration loaded", "Server initialized",
+     "saved with checksum disabled", "Connection with replica", "Connection with master lost",
+     "Diskless rdb transfer, done", "Setting secondary replication ID"});
+
+Notice notice_of_line(const std::string& line) {
+  const bool is_routine = std::ranges::any_of(
+      kRoutineLines, [&](std::string_view part) { return line.contains(part); });
+  return {is_routine ? Notice::Level::kDebug : Notice::Level::kInfo, "redis_log", "Redis: " + line};
+}
 
 }  // namespace
 
@@ -41,9 +55,7 @@ void Machine::start_redis() {
 
   auto started = std::make_shared<Server>(
       options_,
-      Server::Events{[this](const std::string& line) {
-                       events_.on_notice({Notice::Level::kInfo, "redis_log", "Redis: " + line});
-                     },
+      Server::Events{[this](const std::string& line) { events_.on_notice(notice_of_line(line)); },
                      [this](const std::string& why) { end(why, /*is_failure=*/true); }});
   lock.lock();
   server_ = std::move(started);

@@ -1,6 +1,8 @@
 #include "tools/redis/primary.h"
 
 #include <algorithm>
+#include <cstring>
+#include <unordered_set>
 
 namespace sluice::redis {
 namespace {
@@ -12,11 +14,19 @@ constexpr std::size_t kProposedBytesMax = 8u << 20;  // far below ReplicaOptions
 constexpr std::size_t kProposalBytes = 128;          // what a replica counts beside the entry
 constexpr std::size_t kStreamBytesMax = 2u << 20;    // the rest stays in Redis
 constexpr std::uint64_t kUncommittedBytesMax = 16u << 20;
-constexpr std::size_t kRoundsMax = 2;
 /// Redis' `timeout` must not close the connection for ROLE.
 constexpr auto kRoleInterval = 400ms;
+constexpr auto kWriteWait = 2ms;
 constexpr auto kBusyInterval = 10ms;
 constexpr int kQuietAnswersMin = 3;
+
+/// True if each line is OK or an error, as are the answers to AUTH and SCRIPT KILL.
+bool has_only_status_lines(std::string_view bytes) {
+  while (bytes.starts_with("+OK\r\n") || (bytes.starts_with('-') && bytes.contains('\n'))) {
+    bytes.remove_prefix(bytes.find('\n') + 1);
+  }
+  return bytes.empty();
+}
 
 }  // namespace
 
@@ -47,13 +57,17 @@ bool Primary::has_stream_room() const {
   return cutter_.received() - cutter_.taken() < kStreamBytesMax;
 }
 
-void Primary::hold(Connection& connection, std::string_view replies) {
-  open_.bytes += replies;
-  if (!open_.parts.empty() && open_.parts.back().connection.get() == &connection) {
-    open_.parts.back().size_bytes += replies.size();
+void Primary::Replies::add(Connection& connection, std::string_view replies) {
+  bytes += replies;
+  if (!parts.empty() && parts.back().connection.get() == &connection) {
+    parts.back().size_bytes += replies.size();
   } else {
-    open_.parts.push_back({connection.shared_from_this(), replies.size()});
+    parts.push_back({connection.shared_from_this(), replies.size()});
   }
+}
+
+void Primary::hold(Connection& connection, std::string_view replies) {
+  open_.add(connection, replies);
 }
 
 void Primary::step() {
@@ -89,25 +103,48 @@ void Primary::acknowledge() {
 void Primary::ask_role() {
   const Clock::time_point now = context_.loop.now();
   if (awaits_offset_) {
+    if (now >= asked_at_ + context_.silence_max) return fail("Redis does not answer");
     if (!busy_ || now < busy_->ask_at) return;
     busy_->ask_at = Clock::time_point::max();
   } else {
-    const bool has_news = !open_.parts.empty() || cutter_.received() > cutter_.last_cut();
-    if (has_news && rounds_.size() < kRoundsMax) {
-      if (!open_.parts.empty()) {
-        rounds_.close(std::exchange(open_, {}));
-        context_.figures.rounds.fetch_add(1, std::memory_order_relaxed);
-      }
-    } else if (now < asked_at_ + kRoleInterval) {
+    const bool has_replies =
+        !open_.parts.empty() || (!deferred_.parts.empty() && rounds_.size() == 0);
+    // Expiry writes without a reply. But mostly a reply follows, and its round takes the write.
+    if (has_replies || cutter_.received() <= cutter_.last_cut()) {
+      writes_due_at_ = Clock::time_point::max();
+    } else {
+      writes_due_at_ = std::min(writes_due_at_, now + kWriteWait);
+    }
+    const bool is_stream_stuck = !has_stream_room() && cutter_.taken() == cutter_.last_cut();
+    const bool is_tick = now >= ticked_at_ + kRoleInterval;
+    if (has_replies && pace_.is_due(open_.parts.size(), open_.bytes.size(), now)) {
+      close_round();
+    } else if (now < writes_due_at_ && !is_stream_stuck && !is_tick) {
       return;
     }
-    if (now >= asked_at_ + kRoleInterval) {
-      asked_at_ = now;
+    if (is_tick) {
+      ticked_at_ = now;
       acknowledge();
     }
   }
   awaits_offset_ = true;
+  asked_at_ = now;
+  writes_due_at_ = Clock::time_point::max();
   control_.send("*1\r\n$4\r\nROLE\r\n");
+}
+
+void Primary::close_round() {
+  pace_.on_close(open_.parts.size());
+  closed_ = std::make_shared<Replies>(std::exchange(open_, {}));
+  rounds_.close(closed_);
+  context_.figures.rounds.fetch_add(1, std::memory_order_relaxed);
+}
+
+Clock::time_point Primary::next_step_at() const {
+  if (awaits_offset_)
+    return std::min(asked_at_ + context_.silence_max,
+                    busy_ ? busy_->ask_at : Clock::time_point::max());
+  return std::min(writes_due_at_, pace_.due_at().value_or(ticked_at_ + kRoleInterval));
 }
 
 void Primary::on_control(bool is_readable) {
@@ -140,12 +177,15 @@ void Primary::on_busy() {
   const bool is_quiet = busy_ && busy_->received == cutter_.received() && has_stream_room();
   busy_ = {context_.loop.now() + kBusyInterval, cutter_.received(),
            is_quiet ? busy_->quiet_answers + 1 : 0};
-  if (busy_->quiet_answers >= kQuietAnswersMin) take_offset(cutter_.received());
+  if (busy_->quiet_answers < kQuietAnswersMin) return;
+  if (closed_) closed_->saw_script = true;
+  take_offset(cutter_.received());
 }
 
 void Primary::take_offset(std::uint64_t offset) {
   awaits_offset_ = false;
   busy_.reset();
+  closed_.reset();
   cutter_.cut(offset);
   rounds_.set_offset(offset);
 }
@@ -185,7 +225,8 @@ void Primary::confirm_by_read() {
     if (holds) return self.rounds_.confirm(ticket);
     // Redis has no write that is lost, so it can stay. The machine ends it if it was replaced.
     self.rounds_.drop();
-    self.open_ = {};
+    self.pace_ = {};
+    self.open_ = self.deferred_ = {};
     self.lost_replies_ = true;
   };
   context_.replica.visit(/*linearizable=*/true, [&loop = context_.loop, weak = weak_from_this(),
@@ -202,10 +243,26 @@ void Primary::release_rounds() {
   while (problem_.empty() && !lost_replies_) {
     const auto replies = rounds_.release();
     if (!replies) return;
-    std::string_view bytes = replies->bytes;
-    for (const Replies::Part& part : replies->parts) {
-      part.connection->release(bytes.substr(0, part.size_bytes));
-      bytes.remove_prefix(part.size_bytes);
+    pace_.on_release((*replies)->parts.size(), open_.parts.size());
+    if (!(*replies)->saw_script && !deferred_.parts.empty()) release(std::exchange(deferred_, {}));
+    release(**replies);
+  }
+}
+
+void Primary::release(const Replies& replies) {
+  std::unordered_set<const Connection*> waiting;
+  for (const Replies::Part& part : deferred_.parts) waiting.insert(part.connection.get());
+  std::string_view rest = replies.bytes;
+  for (const auto& [connection, size_bytes] : replies.parts) {
+    const std::string_view bytes = rest.substr(0, size_bytes);
+    rest.remove_prefix(size_bytes);
+    // A running script can publish a message about its writes.
+    if (replies.saw_script &&
+        (waiting.contains(connection.get()) || !has_only_status_lines(bytes))) {
+      waiting.insert(connection.get());
+      deferred_.add(*connection, bytes);
+    } else {
+      connection->release(bytes);
     }
   }
 }

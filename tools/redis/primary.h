@@ -15,6 +15,7 @@
 #include "tools/redis/connection.h"
 #include "tools/redis/cutter.h"
 #include "tools/redis/machine.h"
+#include "tools/redis/pace.h"
 #include "tools/redis/rounds.h"
 
 namespace sluice::redis {
@@ -34,13 +35,15 @@ class Primary : public std::enable_shared_from_this<Primary> {
     AnyReplica& replica;  // of a Machine
     const ListenerHost& host;
     ProxyFigures& figures;
+    Clock::duration silence_max;  // of Redis, after which it is replaced
   };
 
   Primary(const Context& context, Promotion promotion);
 
   void hold(Connection& connection, std::string_view replies);
-  /// Call it after each turn of the loop, and at least twice a second.
+  /// Call it after each turn of the loop, and at next_step_at().
   void step();
+  [[nodiscard]] Clock::time_point next_step_at() const;
 
   /// Not empty: Redis may have writes that the log will never have. No reply leaves any more.
   [[nodiscard]] const std::string& problem() const { return problem_; }
@@ -49,8 +52,6 @@ class Primary : public std::enable_shared_from_this<Primary> {
 
   [[nodiscard]] bool admits_commands() const;
   [[nodiscard]] bool is_idle() const { return open_.parts.empty() && rounds_.size() == 0; }
-  /// True if step() should run again within milliseconds.
-  [[nodiscard]] bool is_busy() const { return busy_.has_value(); }
   [[nodiscard]] std::uint64_t claim_id() const { return claim_id_; }
   [[nodiscard]] const Address& redis_address() const { return server_->address(); }
 
@@ -62,8 +63,10 @@ class Primary : public std::enable_shared_from_this<Primary> {
     };
     std::string bytes;
     std::vector<Part> parts;
+    bool saw_script = false;  // their offset lacks the writes of a script that still runs
+
+    void add(Connection& connection, std::string_view replies);
   };
-  using Ticket = Rounds<Replies>::Ticket;
 
   /// A script runs for so long that Redis answers ROLE with an error.
   struct Busy {
@@ -78,10 +81,12 @@ class Primary : public std::enable_shared_from_this<Primary> {
   void on_busy();
   void take_offset(std::uint64_t offset);
   void ask_role();
+  void close_round();
   void acknowledge();
   void propose_pieces();
   void confirm_by_read();
   void release_rounds();
+  void release(const Replies& replies);
   void fail(std::string problem);
   [[nodiscard]] std::uint64_t uncommitted_bytes() const;
   [[nodiscard]] bool has_stream_room() const;
@@ -92,12 +97,15 @@ class Primary : public std::enable_shared_from_this<Primary> {
   Stream control_, stream_;
   Buffer answer_;
   Cutter cutter_;
-  Rounds<Replies> rounds_;
-  Replies open_;  // those that no ROLE covers yet
+  Rounds<std::shared_ptr<Replies>> rounds_;
+  Pace pace_;
+  Replies open_;                     // those that no ROLE covers yet
+  std::shared_ptr<Replies> closed_;  // the round that waits for its offset
+  Replies deferred_;                 // until the script has ended
   std::size_t proposed_bytes_ = 0;
   bool awaits_offset_ = false, lost_replies_ = false;
   std::optional<Busy> busy_;
-  Clock::time_point asked_at_;
+  Clock::time_point asked_at_, ticked_at_, writes_due_at_ = Clock::time_point::max();
   std::string problem_;
 };
 

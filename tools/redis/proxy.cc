@@ -7,10 +7,12 @@
 namespace sluice::redis {
 namespace {
 
-constexpr int kRetryMs = 20, kTickMs = 200;
+constexpr int kRetryMs = 20;
 constexpr auto kDrainTimeMax = std::chrono::seconds(1);
 /// A refused client has this time to read its error.
 constexpr auto kRefusalTime = std::chrono::milliseconds(200);
+/// One command, such as FLUSHALL, can take many seconds.
+constexpr int kSilentTimeouts = 12;
 constexpr std::size_t kRefusedMax = 64;
 
 }  // namespace
@@ -60,8 +62,10 @@ void Proxy::set_route(Route route) {
 void Proxy::begin_primary(Promotion promotion, AnyReplica& replica,
                           std::function<void(const std::string&)> on_failure) {
   run_and_wait([&] {
-    primary_ = std::make_shared<Primary>(Primary::Context{loop_, replica, host_, figures_},
-                                         std::move(promotion));
+    primary_ = std::make_shared<Primary>(
+        Primary::Context{loop_, replica, host_, figures_,
+                         kSilentTimeouts * std::chrono::milliseconds(options_.timeout_ms)},
+        std::move(promotion));
     on_failure_ = std::move(on_failure);
     figures_.is_primary = 1;
     retry_at_ = {};
@@ -94,8 +98,9 @@ void Proxy::run() {
   while (!stops_) {
     clients_.want(accepts_ ? std::uint32_t{EPOLLIN} : 0);
     nodes_.want(accepts_ ? std::uint32_t{EPOLLIN} : 0);
-    const bool retries = !unplaced_.empty() || !accepts_ || (primary_ && primary_->is_busy());
-    loop_.turn(retries ? kRetryMs : primary_ ? kTickMs : -1);
+    if (!unplaced_.empty() || !accepts_) loop_.wake_at(retry_at_);
+    if (primary_) loop_.wake_at(primary_->next_step_at());
+    loop_.turn();
     if (primary_) follow_primary();
     if (loop_.now() >= retry_at_) retry();
     closed_.clear();
@@ -168,7 +173,7 @@ void Proxy::place(Connection& connection) {
   } else if (!route_.addresses.empty()) {
     if (Fd node = begin_connect(route_.addresses[retries_ % route_.addresses.size()])) {
       connection.dial(std::move(node), options_.dial_cipher ? options_.dial_cipher() : nullptr,
-                      route_.claim_id);
+                      route_.claim_id ^ options_.cluster);
     }
   }
 }
@@ -191,8 +196,8 @@ void Proxy::retry() {
   }
 }
 
-void Proxy::on_greeting(Connection& connection, std::uint64_t claim_id) {
-  const bool is_wanted = primary_ && primary_->claim_id() == claim_id && !drains_ &&
+void Proxy::on_greeting(Connection& connection, std::uint64_t key) {
+  const bool is_wanted = primary_ && (primary_->claim_id() ^ options_.cluster) == key && !drains_ &&
                          connections_.size() <= options_.connections_max;
   Fd redis = is_wanted ? begin_connect(primary_->redis_address()) : Fd();
   redis ? connection.serve(std::move(redis)) : connection.close();

@@ -17,6 +17,9 @@ namespace sluice::redis {
 struct ProxyOptions {
   std::string listen{};
   std::string forward_listen{};
+  /// A digest of the cluster's name. A restored cluster has the claims of its original, and must
+  /// not forward clients to it.
+  std::uint64_t cluster = 0;
   std::uint32_t connections_max = 0;
   std::uint32_t timeout_ms = 0;  // of a new connection that finds no primary
   MakeCipher client_cipher{};    // empty: no TLS
@@ -54,7 +57,7 @@ class Proxy final : private Connection::Owner {
  private:
   using State = Connection::State;
 
-  void on_greeting(Connection& connection, std::uint64_t claim_id) override;
+  void on_greeting(Connection& connection, std::uint64_t key) override;
   void hold(Connection& connection, std::string_view replies) override;
   bool admits_commands(Connection& connection) override;
   void on_state(Connection& connection, State before) override;

@@ -275,7 +275,7 @@ void Server::load(std::uint64_t offset, std::uint64_t size_bytes,
   }
   follows_ = true;
   catch_up(offset);
-  control_.call({"CONFIG", "SET", "repl-timeout", "2147483647"});
+  control_.call({"CONFIG", "SET", "repl-timeout", "2147483647", "masterauth", ""});
 }
 
 void Server::load_nothing() {

@@ -25,11 +25,12 @@ class Service::Readiness {
   bool update(const ReplicaStatus& status, bool leads) {
     const Clock::time_point now = Clock::now();
     if (status.phase != ReplicaStatus::Phase::kRunning) {
-      *this = {};
+      has_goal_ = false;
+      goals_reached_ = 0;
       return false;
     }
-    if (!goal_ || status.applied_index >= *goal_) {
-      if (goal_ || leads) ++goals_reached_;
+    if (!has_goal_ || status.applied_index >= goal_) {
+      if (std::exchange(has_goal_, true) || leads) ++goals_reached_;
       goal_ = status.commit_index;
       goal_set_at_ = now;
     }
@@ -41,7 +42,8 @@ class Service::Readiness {
   static constexpr std::uint64_t kFollowerGoals = 3;
   static constexpr seconds kLagMax{2};
 
-  std::optional<Index> goal_;
+  bool has_goal_ = false;
+  Index goal_{};
   Clock::time_point goal_set_at_;
   std::uint64_t goals_reached_ = 0;
 };

@@ -182,7 +182,7 @@ class SettingsReader {
     if (is_decided_by_node(*words)) {
       if (std::ranges::count(settings_.ignored, name) == 0) settings_.ignored.push_back(name);
     } else if (name == "include" || name == "aclfile") {
-      if (words->size() != 2) throw Error(name + " needs one path");
+      if (words->size() != 2 || words->back().contains('\0')) throw Error(name + " needs one path");
       if (words->back().empty()) return;
       for (const std::string& path : files_.find(words->back())) read(path, name == "aclfile");
     } else {

@@ -14,6 +14,7 @@
 #include "tools/commands/redis/redis_options.h"
 #include "tools/node/directory.h"
 #include "tools/redis/error.h"
+#include "tools/redis/secrets.h"
 #include "tools/redis/service.h"
 
 namespace sluice::tools {
@@ -72,6 +73,7 @@ class RedisService final : public NodeService {
     service_.server.directory = std::filesystem::absolute(config.data_dir) / "redis";
     service_.replica.timeout_ms = service_.proxy.timeout_ms;
     service_.replica.version = redis::kFormatVersion;
+    service_.proxy.cluster = redis::salted_digest(0, config.cluster_name);
     check_access(config);
     prepare_forwarding(config);
     prepare_client_tls(config);
