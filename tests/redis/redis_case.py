@@ -144,7 +144,7 @@ class RedisCase(ProcessTest):
         """Returns what it prints."""
         done = subprocess.run(list(map(str, words)), input=stdin, capture_output=True, timeout=seconds(timeout_s),
                               preexec_fn=die_with_parent, **options)
-        self.assertEqual(done.returncode, 0, (done.stdout + done.stderr).decode(errors="replace")[-3000:])
+        self.assertEqual(done.returncode, 0, (done.stdout + done.stderr).decode(errors="replace")[-6000:])
         return done.stdout.decode()
 
     def type_in(self, line, replacements=None):

@@ -5,7 +5,7 @@ import signal
 
 from harness.env import wait_until
 from harness.network import Network
-from redis_case import SMALL_LOG, RedisCase
+from redis_case import SMALL_LOG, RedisCase, is_alive
 from redis_nodes import ask_own, redis_pid
 
 ROUNDS = int(os.environ.get("SLUICE_REDIS_ROUNDS", "3"))
@@ -84,6 +84,12 @@ class HistoryTest(HistoryCase):
 
 
 class HistoryLongTest(HistoryCase):
+    def test_a_redis_that_hangs_is_replaced(self):
+        self.redis_cluster(redis_timeout_ms=1000)
+        with self.checked_load():
+            os.kill(pid := redis_pid(self.primary()), signal.SIGSTOP)
+            wait_until(lambda: not is_alive(pid), "its node ends it", 60)
+
     def test_kills(self):
         self.run_faults(self.shuffled(self.kill_redis, self.kill_each_redis, self.kill_node, self.kill_all))
 

@@ -1,6 +1,7 @@
 """A slow client, a large value and a lost majority cost bounded memory, and other clients go on."""
 
 import contextlib
+import socket
 import threading
 from pathlib import Path
 
@@ -45,6 +46,20 @@ class LimitsTest(LimitsCase):
             for client in slow:
                 self.assertTrue(all(client.receive() == value for _ in range(100)))
                 self.assertIn(client.receive(), (1, 2))
+
+    def test_many_stalled_clients_do_not_cost_another_one_more_rounds(self):
+        node = self.redis_cluster(1).nodes[1]
+        other = self.connect(node)
+        other.ask("SET", "large", bytes(MIB))
+        with self.growth_below(128 * MIB):
+            for _ in range(40):
+                stalled = self.connect(node)
+                stalled.socket.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 4096)
+                stalled.send(*[("GET", "large")] * 8)
+            counts = []
+            wait_until(lambda: counts.append(self.metric(node, "rounds_total")) or counts[-2:-1] == counts[-1:], "all stall", 60, 0.3)
+            self.assertEqual(len(other.ask("GET", "large")), MIB)
+        self.assertLess(wait_until(lambda: self.metric(node, "rounds_total") - counts[-1], "it is counted"), 64)
 
     def test_without_a_majority_a_node_stops_reading_and_tells_new_clients(self):
         self.redis_cluster()

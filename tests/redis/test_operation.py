@@ -108,8 +108,8 @@ class OperationTest(OperationCase):
         Path(f"{script}.broken").touch()
         os.kill(redis_pid(self.nodes[1]), signal.SIGKILL)
         self.assertEqual(self.ask(self.nodes[2], "GET", "key"), "value")
-        wait_until(lambda: "Redis" in self.tool("health", check=None), "health names the cause", 60, 0.2)
-        self.tool("health", check=3)
+        wait_until(lambda: "replica" in self.tool("health", check=None), "health reports it", 60, 0.2)
+        self.assertIn("Redis has ended with status 1", self.nodes[1].log())
         Path(f"{script}.broken").unlink()
         self.assert_equal_digests()
 

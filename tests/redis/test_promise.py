@@ -2,7 +2,8 @@
 
 import socket
 
-from harness.env import wait_until
+from harness.env import seconds, wait_until
+from harness.network import Network
 from redis_case import RedisCase
 from redis_nodes import ask_own, try_port
 from resp import Connection, Push, Refusal
@@ -81,6 +82,20 @@ class PromiseTest(RedisCase):
         self.assert_ends_without_success(writer)
         self.assertEqual(self.ask(old, "GET", "key"), "new")
         self.assert_equal_digests()
+
+    def test_nodes_that_are_cut_off_close_the_clients_that_only_wait(self):
+        """Otherwise a worker would miss its jobs, and a cache its invalidations."""
+        self.redis_cluster(start=False, redis_timeout_ms=int(seconds(2000)))
+        network = Network(self.nodes)
+        self.addCleanup(network.close)
+        self.start_nodes()
+        for find in self.follower, self.primary:
+            node = find()
+            waiting = self.connect(node)
+            waiting.pipeline(("HELLO", 3), ("CLIENT", "TRACKING", "ON"), ("GET", "key"))
+            network.isolate(node.id)
+            self.assert_ends_without_success(waiting)
+            network.isolate(None)
 
     def test_all_kinds_of_data_survive_failovers(self):
         self.redis_cluster()

@@ -11,7 +11,7 @@ from harness import page
 from harness.env import die_with_parent, wait_until
 from redis_case import PAGE, SERVER, SMALL_LOG, RedisCase
 from redis_nodes import GROUP
-from resp import Connection
+from resp import Connection, encode
 
 
 def snapshot_ahead(node):
@@ -125,7 +125,9 @@ class RestoreTest(RedisCase):
         cut = dump.with_name("cut.rdb")
         cut.write_bytes(dump.read_bytes()[:-100])
         command = "redis", "import", "--redis-server", SERVER, "--cluster-id", self.redis.name
-        for wrong in cut, self.write_file("no RDB"), dump.with_name("missing"):
+        longer = dump.with_name("appendonly.aof")
+        longer.write_bytes(dump.read_bytes() + encode("SET", "tail", 1))
+        for wrong in cut, longer, self.write_file("no RDB"), dump.with_name("missing"):
             self.tool(*command, wrong, check=1)
 
         (line,) = page.commands(page.sections(PAGE)["Move an existing Redis in"])

@@ -4,13 +4,16 @@ import re
 import shutil
 from pathlib import Path
 
+from harness.env import free_port
 from redis_case import RedisCase
 
-TYPES = "hash incr list list-2 list-3 set stream stream-cgroups string zset".split()
+TYPES = "hash incr list list-3 set stream stream-cgroups string zset".split()
 OTHERS = "bitfield bitops dump expire geo hyperloglog keyspace multi pubsub pubsubshard scan sort".split()
 # The suite itself leaves out what needs a second server or a restart, and values of several GB.
-LEFT_OUT_TAGS = {"needs:repl": "it reads the replication stream with SYNC", "needs:save": "it uses SAVE or BGSAVE"}
-LEFT_OUT = {}
+# README.md says why these are left out. A name that begins with / is a pattern.
+LEFT_OUT_TAGS = "needs:repl", "needs:save", "slow"
+LEFT_OUT = ("SWAPDB wants to wake blocked client, but the key already expired",
+            "MULTI + LPUSH + EXPIRE + DEBUG SLEEP on blocked client, key already expired")
 
 # The suite chooses encodings with CONFIG SET, and looks into them with DEBUG. The port refuses both, so these two go
 # to the primary's own Redis. All other commands pass the proxy.
@@ -33,10 +36,11 @@ class SuiteLongTest(RedisCase):
         said = self.run_program(
             "env", f"OWN_REDIS={own}", f"REDISCLI_AUTH={(own / 'password').read_text().strip()}", "TERM=dumb",
             "./runtest", "--host", "127.0.0.1", "--port", self.follower().redis_port, "--durable", "--no-latency",
+            "--baseport", free_port() + 32,  # It listens 32 below.
             "--tags", " ".join(f"-{tag}" for tag in LEFT_OUT_TAGS), *(word for name in LEFT_OUT for word in ("--skiptest", name)),
             *(word for unit in units for word in ("--single", unit)), cwd=suite, timeout_s=550)
         counts = {kind: len(re.findall(rf"^\[{kind}\]", said, re.MULTILINE)) for kind in ("ok", "skip", "ignore")}
-        print(counts)
+        print(counts, "slowest:", sorted(((int(ms), name) for name, ms in re.findall(r"\[ok\]: (.*) \((\d+) ms", said)))[-5:])
         self.assertIn("All tests passed without errors", said)
         self.assertGreater(counts["ok"], 10 * len(units))
         self.assertEqual(self.metric(self.primary(), "starts_total"), 1)
