@@ -20,6 +20,15 @@ def answers(client, **fields):
         return False
 
 
+def answers_at(address, **tls):
+    """The same with a new client: after a refused connection, gRPC can need 10 s to connect again."""
+    client = Client(address, **tls)
+    try:
+        return answers(client)
+    finally:
+        client.close()
+
+
 def client_options(port, scheme="http"):
     return {"listen-client-urls": f"{scheme}://127.0.0.1:{port}", "advertise-client-urls": f"{scheme}://127.0.0.1:{port}"}
 
@@ -64,11 +73,7 @@ class EtcdCase(ProcessTest):
         return new
 
     def wait_until_serving(self, node, **tls):
-        client = Client(node.endpoint, **tls)
-        try:
-            wait_until(lambda: answers(client), f"node {node.id} answers a read", 60, 0.05)
-        finally:
-            client.close()
+        wait_until(lambda: answers_at(node.endpoint, **tls), f"node {node.id} answers a read", 60, 0.05)
 
     def restart(self, node):
         """Starts a node that has ended."""
@@ -142,6 +147,5 @@ class EtcdCase(ProcessTest):
                 stdin=subprocess.DEVNULL, stdout=log, stderr=log, preexec_fn=die_with_parent)
         self.addCleanup(process.wait)
         self.addCleanup(process.kill)
-        client = self.connect(address)
-        wait_until(lambda: answers(client), "etcd answers a read", 60, 0.05)
+        wait_until(lambda: answers_at(address), "etcd answers a read", 60, 0.05)
         return address

@@ -18,7 +18,8 @@ struct Record {
   Revision create_revision = 0;
   std::int64_t version = 0;  // 0: a deletion
   LeaseId lease = 0;
-  /// The version before this one, or nullptr. It dangles once this record has left the history.
+  /// The version before this one, or nullptr. Follow it only if mod_revision is at least
+  /// History::first_revision(), as every revision above the compaction is. Otherwise it may dangle.
   const Record* previous = nullptr;
   std::uint32_t key_bytes = 0;
   std::uint32_t value_bytes = 0;

@@ -49,7 +49,9 @@ GrpcStatus to_grpc(Status status) {
       return {kUnavailable,
               "sluice: the store serves nothing until `sluice etcd import` completes"};
     case Status::kAlreadyWritten:
-      return {kFailedPrecondition, "sluice: an import needs a store that was never written"};
+      return {kFailedPrecondition,
+              "sluice: an import needs a store that was never written, "
+              "restored or recovered"};
     case Status::kImportReplaced:
       return {kAborted, "sluice: another import has taken over"};
   }
