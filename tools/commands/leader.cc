@@ -116,11 +116,11 @@ class Leader : public Command, private client::Events {
         return to_ != 0 ? fmt::format(
                               "{} does not follow closely: it is down, stopping or behind, or its "
                               "certificate has expired (see sluice status). A Kafka partition also "
-                              "needs a node with --kafka",
+                              "needs a node with --kafka, and Redis one whose Redis is loaded",
                               node)
                         : "no other node follows closely: all are down, stopping or behind, or "
                           "their certificates have expired (see sluice status). A Kafka partition "
-                          "also needs a node with --kafka";
+                          "also needs a node with --kafka, and Redis one whose Redis is loaded";
       case Errc::kTimeout:
         return fmt::format("{} did not take over in time: try again", node);
       default:

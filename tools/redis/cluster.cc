@@ -75,6 +75,13 @@ void Cluster::adopt_group() {
   if (!look_at_group().is_marked) throw Error("the group has lost its mark");
 }
 
+bool Cluster::is_secure() {
+  client_->access(0, {.timeout_ms = timeout_ms_});
+  const client::AccessOutcome outcome = await(access_);
+  check("asking for the mode of access", outcome.code);
+  return outcome.mode == AccessMode::kSecure;
+}
+
 std::string Cluster::address_of(NodeId member) {
   client_->members(0, {.timeout_ms = timeout_ms_});
   const client::MembersOutcome outcome = await(members_);

@@ -39,6 +39,8 @@ class Cluster final : private client::Events {
   /// Marks the group unless it is marked. From then on only admins can append to it.
   void adopt_group();
 
+  /// In the other modes, a client without a login may be able to read the log.
+  [[nodiscard]] bool is_secure();
   [[nodiscard]] std::string address_of(NodeId member);
 
   /// Calls `visit` for some entries from `from` on, and returns the outcome without them.
@@ -59,6 +61,9 @@ class Cluster final : private client::Events {
     members_ = outcome;
   }
   void on_snapshot(std::uint64_t, const client::SnapshotPiece& piece) override { piece_ = piece; }
+  void on_access(std::uint64_t, const client::AccessOutcome& outcome) override {
+    access_ = outcome;
+  }
   void on_read(std::uint64_t, const client::ReadOutcome& outcome) override;
   void on_tick(std::int32_t) {}
 
@@ -77,6 +82,7 @@ class Cluster final : private client::Events {
   std::optional<client::TrimOutcome> trimmed_;
   std::optional<client::MembersOutcome> members_;
   std::optional<client::SnapshotPiece> piece_;
+  std::optional<client::AccessOutcome> access_;
   std::optional<client::ReadOutcome> read_;
 };
 

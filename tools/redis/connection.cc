@@ -11,11 +11,15 @@ namespace {
 constexpr std::string_view kGreetingMagic = "SLRF", kWelcome = "\x06";
 constexpr std::size_t kGreetingBytes = 13;
 
-/// Replies beyond these limits stay in Redis, where its own limits of output apply.
-constexpr std::size_t kReplyBytesMax = 1u << 20;
-constexpr std::size_t kAllBytesMax = 32u << 20;
-/// A connection may always buffer this much, so that slow clients cannot stop the others.
-constexpr std::size_t kShareBytes = 8u << 10;
+constexpr std::size_t kWindowBytesMax = 1u << 20, kWindowBytesMin = 8u << 10;
+
+/// Returns how much one connection may buffer. Further replies stay in Redis, where its own limits
+/// of output apply. The window halves with each 8 MiB of all connections. So memory is bounded, and
+/// it takes hundreds of slow clients to slow down another one.
+std::size_t window_bytes(std::size_t all_bytes) {
+  const std::size_t halvings = std::min<std::size_t>(all_bytes >> 23, 20);
+  return std::max(kWindowBytesMax >> halvings, kWindowBytesMin);
+}
 
 }  // namespace
 
@@ -95,8 +99,8 @@ void Connection::on_client(bool is_readable) {
     return;
   }
   if (is_readable) {
-    const bool has_room = relays() && owner_.buffered_bytes < kAllBytesMax;
-    const std::string_view bytes = client_.receive(has_room ? Stream::kReadBytesMax : kShareBytes);
+    const std::size_t room = relays() ? window_bytes(owner_.buffered_bytes) : kWindowBytesMin;
+    const std::string_view bytes = client_.receive(std::min(room, Stream::kReadBytesMax));
     if (relays()) {
       server_.send(bytes);
     } else if (state_ != State::kRefused) {
@@ -132,7 +136,7 @@ void Connection::release(std::string_view replies) {
 }
 
 std::size_t Connection::reply_room() const {
-  const std::size_t limit = owner_.buffered_bytes < kAllBytesMax ? kReplyBytesMax : kShareBytes;
+  const std::size_t limit = window_bytes(owner_.buffered_bytes);
   return limit - std::min(limit, held_bytes_ + client_.unsent_bytes());
 }
 
@@ -149,8 +153,9 @@ void Connection::update() {
   const std::size_t bytes = reply_bytes + server_.unsent_bytes() + early_.size();
   owner_.buffered_bytes += bytes - std::exchange(counted_bytes_, bytes);
   if (is_paused_) is_paused_ = !owner_.admits_commands(*this);
-  const bool takes_commands = relays() ? server_.unsent_bytes() == 0 && !is_paused_
-                                       : early_.size() < kShareBytes || state_ == State::kRefused;
+  const bool takes_commands = relays()
+                                  ? server_.unsent_bytes() == 0 && !is_paused_
+                                  : early_.size() < kWindowBytesMin || state_ == State::kRefused;
   client_.want_input(takes_commands);
   server_.want_input(reply_room() > 0);
 }

@@ -4,8 +4,10 @@
 #include <fmt/format.h>
 #include <sys/stat.h>
 
+#include <array>
 #include <filesystem>
 
+#include "tools/redis/fields.h"
 #include "tools/redis/ledger.h"
 #include "tools/redis/secrets.h"
 
@@ -16,6 +18,23 @@ constexpr std::size_t kImportPieceBytes = 512u << 10, kImportPieceBytesMin = 2u 
 constexpr const char* kWritten =
     "this store was written before, and an import would replace its data: import into a new "
     "cluster";
+
+/// The CRC-64 of an RDB: Jones' polynomial, reflected, without inversions.
+std::uint64_t add_to_checksum(std::uint64_t checksum, std::string_view bytes) {
+  static constexpr auto kTable = [] {
+    std::array<std::uint64_t, 256> table{};
+    for (std::uint64_t byte = 0; byte < table.size(); ++byte) {
+      std::uint64_t value = byte;
+      for (int bit = 0; bit < 8; ++bit)
+        value = (value >> 1) ^ ((value & 1) * 0x95AC'9329'AC4B'C9B5);
+      table[byte] = value;
+    }
+    return table;
+  }();
+  for (const char c : bytes)
+    checksum = kTable[(checksum ^ static_cast<unsigned char>(c)) & 0xFF] ^ (checksum >> 8);
+  return checksum;
+}
 
 class TemporaryDirectory {
  public:
@@ -78,6 +97,28 @@ Import::Import(std::string path, ServerOptions trial)
   changed_ = facts.st_mtim;
   const std::string_view start = size_bytes_ > 0 ? read_part(0, 6) : "";
   if (!start.starts_with("REDIS") && start != "VALKEY") throw Error(path_ + " is no RDB file");
+  if (!ends_with_its_checksum()) {
+    throw Error(
+        "Redis cannot load " + path_ +
+        ": it is cut short or damaged, or commands follow the RDB, as in an append-only file");
+  }
+}
+
+/// Redis would take bytes after the RDB for the stream, or drop them.
+bool Import::ends_with_its_checksum() {
+  constexpr std::size_t kEndBytes = 9;
+  if (size_bytes_ < kEndBytes) return false;
+  FieldReader end(read_part(size_bytes_ - kEndBytes, kEndBytes));
+  if (end.number<std::uint8_t>() != 0xFF) return false;
+  const auto stored = end.number<std::uint64_t>();
+  if (stored == 0) return true;  // rdbchecksum no
+  const std::uint64_t covered = size_bytes_ - sizeof stored;
+  std::uint64_t checksum = 0;
+  for (std::uint64_t offset = 0; offset < covered; offset += part_.size()) {
+    checksum = add_to_checksum(
+        checksum, read_part(offset, std::min<std::uint64_t>(kImportPieceBytes, covered - offset)));
+  }
+  return checksum == stored;
 }
 
 std::uint64_t Import::run(Cluster& cluster, const std::function<bool()>& is_stopping) {

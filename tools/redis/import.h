@@ -34,6 +34,7 @@ class Import {
   void append_file(Cluster& cluster, client::Condition condition);
   /// Valid until the next call.
   [[nodiscard]] std::string_view read_part(std::uint64_t offset, std::size_t size_max);
+  [[nodiscard]] bool ends_with_its_checksum();
   void check_unchanged() const;
 
   const std::string path_;

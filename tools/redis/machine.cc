@@ -15,9 +15,10 @@ constexpr std::size_t kFeedBytes = 64u << 10;
 
 /// Redis 7 logs these as warnings at each start, snapshot or promotion.
 constexpr auto kRoutineLines = std::to_array<std::string_view>(
-    {"is starting oO0", ", just started", "Configuration loaded", "Server initialized",
-     "saved with checksum disabled", "Connection with replica", "Connection with master lost",
-     "Diskless rdb transfer, done", "Setting secondary replication ID"});
+    {"is starting oO0", "Reading config from stdin", ", just started", "Configuration loaded",
+     "Server initialized", "saved with checksum disabled", "Connection with replica",
+     "Connection with master lost", "Diskless rdb transfer, done",
+     "Setting secondary replication ID"});
 
 Notice notice_of_line(const std::string& line) {
   const bool is_routine = std::ranges::any_of(
@@ -28,6 +29,11 @@ Notice notice_of_line(const std::string& line) {
 }  // namespace
 
 // --- Redis -------------------------------------------------------------------------------------
+
+// A Promotion can keep the Server, but its events must not reach this machine any more.
+Machine::~Machine() {
+  if (server_) server_->stop();
+}
 
 void Machine::abandon() {
   const std::lock_guard lock(server_mutex_);
@@ -51,7 +57,7 @@ void Machine::start_redis() {
   std::unique_lock lock(server_mutex_);
   std::shared_ptr<Server> old = std::exchange(server_, nullptr);
   lock.unlock();
-  if (old) std::exchange(old, nullptr)->kill();
+  if (old) std::exchange(old, nullptr)->stop();
 
   auto started = std::make_shared<Server>(
       options_,
@@ -98,11 +104,7 @@ void Machine::apply(std::span<const Entry> batch, Replies& replies) {
     lock.unlock();
     if (outcome == Outcome::kRefused) continue;
     replies.set(entry, kAccepted);
-    if (outcome == Outcome::kClaimedAhead) {
-      events_.on_notice({Notice::Level::kWarning, "redis_ahead",
-                         "the restored snapshot has later writes than the restored log, and they "
-                         "are kept. Restore with a newer sluice to end at the exact point"});
-    }
+    if (outcome == Outcome::kClaimedAhead) is_ahead_ = true;
     if (outcome != Outcome::kAccepted) follow_claim();
   }
   if (!unsent_.empty()) with_redis([this] { fed_redis(); });
@@ -127,12 +129,6 @@ void Machine::on_import(std::span<const Ledger::Chunk> file) {
 void Machine::follow_claim() {
   const Claim& claim = ledger_.claim();
   events_.on_claim(ledger_.era(), claim);
-  if (claim.databases > options_.settings.databases) {
-    throw std::runtime_error(
-        fmt::format("the Redis of node {} had {} databases, and this one has {}: raise `databases` "
-                    "in redis.conf",
-                    claim.node, claim.databases, options_.settings.databases));
-  }
   if (was_promoted_) {
     return end(claim.id == 0 ? "a file was imported"
                              : fmt::format("node {} is the primary now", claim.node),
@@ -140,7 +136,7 @@ void Machine::follow_claim() {
   }
   with_redis([&] {
     Server& redis = fed_redis();
-    if (claim.id != claim_id_) return;
+    if (claim.id != claim_id_ || is_ahead_) return;
     was_promoted_ = true;
     {
       const std::lock_guard lock(ledger_mutex_);

@@ -53,10 +53,15 @@ class Machine final : public StateMachine, private Ledger::Sink {
   Machine(const ServerOptions& options, std::uint64_t claim_id, Events& events)
       : options_(options), claim_id_(claim_id), events_(events) {}
 
+  ~Machine() override;
+
   /// Kills Redis, and so ends a call that blocks. Any thread.
   void abandon();
   /// Any thread.
   [[nodiscard]] std::uint64_t offset() const { return offset_; }
+  /// True if the log has lost writes that Redis got from a snapshot. That takes a power failure
+  /// under a weak fsync policy. Such a Redis is never promoted. Any thread.
+  [[nodiscard]] bool is_ahead() const { return is_ahead_; }
   /// For a read.
   [[nodiscard]] bool is_primary() const { return ledger_.claim().id == claim_id_; }
 
@@ -97,7 +102,7 @@ class Machine final : public StateMachine, private Ledger::Sink {
   std::shared_ptr<Server> server_;
 
   std::atomic<std::uint64_t> offset_ = 0;
-  std::atomic<bool> has_ended_ = false;
+  std::atomic<bool> has_ended_ = false, is_ahead_ = false;
 };
 
 }  // namespace sluice::redis

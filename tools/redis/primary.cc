@@ -10,12 +10,14 @@ namespace {
 using namespace std::chrono_literals;
 
 constexpr std::size_t kPieceBytesMax = 256u << 10;
-constexpr std::size_t kProposedBytesMax = 8u << 20;  // far below ReplicaOptions::inflight_max
-constexpr std::size_t kProposalBytes = 128;          // what a replica counts beside the entry
-constexpr std::size_t kStreamBytesMax = 2u << 20;    // the rest stays in Redis
+constexpr std::size_t kProposedBytesMax = 8u << 20;     // far below ReplicaOptions::inflight_max
+constexpr std::size_t kProposalBytes = 128;             // what a replica counts beside the entry
+constexpr std::size_t kStreamBytesMax = 2u << 20;       // the rest stays in Redis
+constexpr std::size_t kBusyStreamBytesMax = 64u << 20;  // on_busy() needs all of the stream
 constexpr std::uint64_t kUncommittedBytesMax = 16u << 20;
 /// Redis' `timeout` must not close the connection for ROLE.
 constexpr auto kRoleInterval = 400ms;
+constexpr auto kCheckInterval = 1s;
 constexpr auto kWriteWait = 2ms;
 constexpr auto kBusyInterval = 10ms;
 constexpr int kQuietAnswersMin = 3;
@@ -54,7 +56,7 @@ std::uint64_t Primary::uncommitted_bytes() const {
 bool Primary::admits_commands() const { return uncommitted_bytes() < kUncommittedBytesMax; }
 
 bool Primary::has_stream_room() const {
-  return cutter_.received() - cutter_.taken() < kStreamBytesMax;
+  return cutter_.received() - cutter_.taken() < (busy_ ? kBusyStreamBytesMax : kStreamBytesMax);
 }
 
 void Primary::Replies::add(Connection& connection, std::string_view replies) {
@@ -74,7 +76,12 @@ void Primary::step() {
   if (!problem_.empty()) return;
   propose_pieces();
   // A piece that is still to come confirms the round too.
-  if (rounds_.needs_confirmation() && !awaits_offset_ && cutter_.taken() == cutter_.last_cut())
+  if (rounds_.needs_confirmation() && !awaits_offset_ && cutter_.taken() == cutter_.last_cut()) {
+    context_.figures.read_barriers.fetch_add(1, std::memory_order_relaxed);
+    confirm_by_read();
+  }
+  // Clients that only wait, or that cache values, must not stay with a primary that is cut off.
+  if (context_.loop.now() >= checked_at_ + kCheckInterval && context_.figures.connections > 0)
     confirm_by_read();
   release_rounds();
   ask_role();
@@ -199,6 +206,7 @@ void Primary::propose_pieces() {
     if (!piece) return;
     const std::size_t size_bytes = piece->entry.size() + kProposalBytes;
     proposed_bytes_ += size_bytes;
+    checked_at_ = context_.loop.now();
     auto on_outcome = [size_bytes, ticket = rounds_.begin_confirmation(),
                        end = piece->is_last ? piece->end : 0](Primary& self,
                                                               const Result<Reply>& reply) {
@@ -220,7 +228,7 @@ void Primary::propose_pieces() {
 }
 
 void Primary::confirm_by_read() {
-  context_.figures.read_barriers.fetch_add(1, std::memory_order_relaxed);
+  checked_at_ = context_.loop.now();
   auto on_outcome = [ticket = rounds_.begin_confirmation()](Primary& self, bool holds) {
     if (holds) return self.rounds_.confirm(ticket);
     // Redis has no write that is lost, so it can stay. The machine ends it if it was replaced.

@@ -105,7 +105,7 @@ class Primary : public std::enable_shared_from_this<Primary> {
   std::size_t proposed_bytes_ = 0;
   bool awaits_offset_ = false, lost_replies_ = false;
   std::optional<Busy> busy_;
-  Clock::time_point asked_at_, ticked_at_, writes_due_at_ = Clock::time_point::max();
+  Clock::time_point asked_at_, ticked_at_, checked_at_, writes_due_at_ = Clock::time_point::max();
   std::string problem_;
 };
 

@@ -4,6 +4,7 @@
 #include <poll.h>
 #include <pthread.h>
 #include <signal.h>
+#include <sys/mman.h>
 #include <sys/prctl.h>
 #include <sys/syscall.h>
 #include <sys/wait.h>
@@ -19,7 +20,8 @@ namespace sluice::redis {
 namespace {
 
 /// Runs between fork() and exec, so it may only make system calls.
-[[noreturn]] void become(char* const* arguments, int directory, int output, pid_t parent) {
+[[noreturn]] void become(char* const* arguments, int directory, int input, int output,
+                         pid_t parent) {
   constexpr int kCannotRun = 127;
   // Its own group keeps the terminal's signals away, and lets one signal end its children too.
   ::setpgid(0, 0);
@@ -27,8 +29,8 @@ namespace {
   sigset_t none;
   ::sigemptyset(&none);
   ::sigprocmask(SIG_SETMASK, &none, nullptr);
-  if (::getppid() == parent && ::fchdir(directory) == 0 && ::dup2(output, STDOUT_FILENO) >= 0 &&
-      ::dup2(output, STDERR_FILENO) >= 0) {
+  if (::getppid() == parent && ::fchdir(directory) == 0 && ::dup2(input, STDIN_FILENO) >= 0 &&
+      ::dup2(output, STDOUT_FILENO) >= 0 && ::dup2(output, STDERR_FILENO) >= 0) {
     ::syscall(SYS_close_range, 3u, ~0u, 0u);
     ::execv(arguments[0], arguments);
   }
@@ -53,7 +55,8 @@ std::string find_program(const std::string& name) {
   return {};
 }
 
-Process::Process(const std::vector<std::string>& arguments, const Fd& directory, Events events)
+Process::Process(const std::vector<std::string>& arguments, const Fd& directory,
+                 const std::string& input, Events events)
     : events_(std::move(events)) {
   std::vector<char*> pointers;
   pointers.reserve(arguments.size() + 1);
@@ -61,6 +64,11 @@ Process::Process(const std::vector<std::string>& arguments, const Fd& directory,
     pointers.push_back(const_cast<char*>(argument.c_str()));
   pointers.push_back(nullptr);
 
+  const Fd input_file(::memfd_create("input", MFD_CLOEXEC));
+  if (!input_file ||
+      ::pwrite(input_file.get(), input.data(), input.size(), 0) != std::ssize(input)) {
+    throw_errno("cannot start " + arguments.front());
+  }
   std::array<int, 2> ends{};
   if (::pipe2(ends.data(), O_CLOEXEC) != 0) throw_errno("cannot start " + arguments.front());
   output_ = Fd(ends[0]);
@@ -70,7 +78,8 @@ Process::Process(const std::vector<std::string>& arguments, const Fd& directory,
   const pid_t parent = ::getpid();
   id_ = ::fork();
   if (id_ < 0) throw_errno("cannot start " + arguments.front());
-  if (id_ == 0) become(pointers.data(), directory.get(), childs_end.get(), parent);
+  if (id_ == 0)
+    become(pointers.data(), directory.get(), input_file.get(), childs_end.get(), parent);
   ::setpgid(id_, id_);  // kill() may come before the child has run
   try {
     watcher_ = std::thread([this] { watch(); });

@@ -25,8 +25,9 @@ class Process {
     std::function<void(const std::string& how)> on_end;
   };
 
-  /// Throws Error.
-  Process(const std::vector<std::string>& arguments, const Fd& directory, Events events);
+  /// It runs in `directory`, and reads `input` as its standard input. Throws Error.
+  Process(const std::vector<std::string>& arguments, const Fd& directory, const std::string& input,
+          Events events);
   /// Kills it, and waits for its end.
   ~Process();
   Process(const Process&) = delete;

@@ -59,6 +59,10 @@ void Proxy::set_route(Route route) {
   });
 }
 
+void Proxy::close_forwarded() {
+  loop_.post([this] { close_all(State::kForwarded); });
+}
+
 void Proxy::begin_primary(Promotion promotion, AnyReplica& replica,
                           std::function<void(const std::string&)> on_failure) {
   run_and_wait([&] {

@@ -42,6 +42,7 @@ class Proxy final : private Connection::Owner {
 
   /// Closes the connections that were forwarded to another claim.
   void set_route(Route route);
+  void close_forwarded();
   /// The proxy's thread calls `on_failure` if Redis must be replaced. It uses `replica` and
   /// `on_failure` until end_primary() has returned.
   void begin_primary(Promotion promotion, AnyReplica& replica,

@@ -26,19 +26,18 @@ constexpr const char* kSocketFile = "redis.sock";
 constexpr int kStartTimeoutMs = 60'000;
 constexpr std::uint32_t kOwnClients = 16;
 
-/// The user's settings can replace these. A follower that cannot apply a command must not go on.
-constexpr const char* kDefaultSettings = R"(loglevel warning
-propagation-error-behavior panic
-)";
+/// The user's settings can replace it.
+constexpr const char* kDefaultSettings = "loglevel warning\n";
 
-/// Without pings an idle log stays idle. Redis multiplies repl-timeout by 1,000 in an int while it
-/// loads, so load() raises it afterwards.
+/// A follower that cannot apply a command must not go on. Without pings an idle log stays idle.
+/// Redis multiplies repl-timeout by 1,000 in an int while it loads, so load() raises it afterwards.
 constexpr const char* kFixedSettings = R"(port 0
 unixsocket redis.sock
 unixsocketperm 600
 save ""
 enable-debug-command local
 shutdown-timeout 0
+propagation-error-behavior panic
 repl-diskless-sync yes
 repl-diskless-sync-delay 0
 repl-diskless-load on-empty-db
@@ -128,34 +127,37 @@ Server::Server(const ServerOptions& options, Events events)
   address_ = unix_address(path);
   write_file(kMarkFile, "");
   write_file("password", password_);
-  write_file("redis.conf",
-             kDefaultSettings + options.settings.text + kFixedSettings +
-                 fmt::format("databases {}\nmaxclients {}\nuser {} on >{} ~* &* +@all\n"
-                             "masterauth {}\nreplicaof 127.0.0.1 {}\n",
-                             options.settings.databases, options.settings.clients_max + kOwnClients,
-                             kNodeUser, password_, link_password_, port_of(listener_)));
+  // Not a file: a node must start with a full disk, to free it.
+  const std::string settings =
+      kDefaultSettings + options.settings.text + kFixedSettings +
+      fmt::format(
+          "databases {}\nmaxclients {}\nuser {} on >{} ~* &* +@all\n"
+          "masterauth {}\nreplicaof 127.0.0.1 {}\n",
+          options.settings.databases, options.settings.clients_max + kOwnClients, kNodeUser,
+          password_, link_password_, port_of(listener_));
   process_.emplace(
-      std::vector<std::string>{options.program, "./redis.conf"}, directory_,
+      std::vector<std::string>{options.program, "-"}, directory_, settings,
       Process::Events{[this](const std::string& line) { on_output(line); },
                       [this] { drain_link(); }, [this](const std::string& how) { on_end(how); }});
 }
 
 Server::~Server() { kill(); }
 
+/// Only operators need the content, so a full disk is no failure.
 void Server::write_file(const char* name, const std::string& content) const {
   const Fd file(::openat(directory_.get(), name, O_WRONLY | O_CREAT | O_CLOEXEC, 0600));
-  for (std::string_view rest = content; file;) {
-    if (rest.empty()) return;
-    const ssize_t written = ::write(file.get(), rest.data(), rest.size());
-    if (written < 0) break;
-    rest.remove_prefix(static_cast<std::size_t>(written));
-  }
-  throw_errno(fmt::format("cannot write the file {} for Redis", name));
+  if (!file) throw_errno(fmt::format("cannot create the file {} for Redis", name));
+  (void)!::write(file.get(), content.data(), content.size());
 }
 
 void Server::kill() {
   is_killed_ = true;
   process_->kill();
+}
+
+void Server::stop() {
+  kill();
+  for (Pause pause; !process_->has_ended();) pause.sleep();
 }
 
 void Server::on_output(const std::string& line) {

@@ -86,6 +86,8 @@ class Server {
 
   /// Ends the process, and with it all calls. Any thread.
   void kill();
+  /// Also waits for the last event.
+  void stop();
   /// Adds how the process ended to the text of an error, if it has.
   [[nodiscard]] std::string explain(const std::string& error) const;
 

@@ -15,7 +15,7 @@ using std::chrono::milliseconds;
 using std::chrono::seconds;
 
 constexpr milliseconds kServiceTick(100);
-constexpr seconds kSuccessorWait(1), kStableTime(10), kRestartPauseMax(30);
+constexpr seconds kSuccessorWait(1), kVerdictWait(2), kStableTime(10), kRestartPauseMax(30);
 
 }  // namespace
 
@@ -134,6 +134,7 @@ void Service::run() {
 }
 
 void Service::prepare_group() {
+  bool is_exposed = false;
   auto warn_at = Clock::now() + kStableTime;
   for (; !stops(); pause(kServiceTick)) {
     try {
@@ -141,6 +142,8 @@ void Service::prepare_group() {
         throw Error(fmt::format("the cluster has no group {}", options_.group.value()));
       }
       Cluster cluster(host_->client_options(), options_.group, 2000, [this] { return stops(); });
+      is_exposed = !options_.open_cluster_problem.empty() && !cluster.is_secure();
+      if (is_exposed) break;
       cluster.adopt_group();
       forward_address_ = !options_.forward_address.empty()
                              ? options_.forward_address
@@ -156,10 +159,7 @@ void Service::prepare_group() {
                  fmt::format("Redis waits for the cluster: {}", error.what())});
     }
   }
-  if (!options_.open_cluster_problem.empty() &&
-      host_->client_options().credentials.tls_dir.empty()) {
-    throw Error(options_.open_cluster_problem);
-  }
+  if (is_exposed) throw Error(options_.open_cluster_problem);
 }
 
 void Service::run_machine() {
@@ -199,6 +199,7 @@ void Service::run_machine() {
 bool Service::follow_machine(AnyReplica& replica, const Machine& machine, std::uint64_t claim_id) {
   Readiness readiness;
   bool is_primary = false;
+  Clock::time_point leader_seen_at = Clock::now();
   has_been_ready_ = false;
   for (; !stops_; wait(kServiceTick)) {  // it still serves while the node drains
     follow_claims();
@@ -210,6 +211,15 @@ bool Service::follow_machine(AnyReplica& replica, const Machine& machine, std::u
     std::optional<Promotion> promotion = std::exchange(news_.promotion, std::nullopt);
     lock.unlock();
 
+    if (status.leader != kNoNode) leader_seen_at = Clock::now();
+    if (Clock::now() - leader_seen_at > milliseconds(options_.proxy.timeout_ms)) {
+      proxy_.close_forwarded();  // this node would not hear of another primary
+      leader_seen_at = Clock::now();
+    }
+    if (machine.is_ahead()) {
+      compare_with_others(replica);
+      continue;
+    }
     set_ready(readiness.update(status, leads));
     if (promotion) {
       is_primary = true;
@@ -225,6 +235,20 @@ bool Service::follow_machine(AnyReplica& replica, const Machine& machine, std::u
   }
   follow_claims();
   return is_primary;
+}
+
+/// The digest of a snapshot shows if other nodes have the same writes. If a majority has not, the
+/// replica stops and sets its snapshots aside. Either way the next machine agrees with the
+/// majority.
+void Service::compare_with_others(AnyReplica& replica) {
+  set_ready(false);
+  on_notice(
+      {Notice::Level::kWarning, "redis_ahead",
+       "this node's snapshot has writes that the log has lost, so the nodes compare their states"});
+  Future<Result<Index>> taken = replica.snapshot();
+  while (!taken.ready() && !stops()) pause(kServiceTick);
+  pause(kVerdictWait);
+  if (taken.ready() && taken.get()) on_end("the states are compared", /*is_failure=*/false);
 }
 
 void Service::propose_claim(AnyReplica& replica, std::uint64_t claim_id) {

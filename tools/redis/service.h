@@ -25,7 +25,7 @@ struct ServiceOptions {
   ReplicaOptions replica{};
   /// Where other nodes reach ProxyOptions::forward_listen. Empty: at the host of this member.
   std::string forward_address{};
-  /// Not empty: the service fails with this text in an open cluster.
+  /// Not empty: the service fails with this text unless the cluster is secure.
   std::string open_cluster_problem{};
 
   std::function<void(const Notice&)> on_notice{};
@@ -76,6 +76,7 @@ class Service final : private Machine::Events {
   void run_machine();
   /// Returns whether this node has been the primary.
   bool follow_machine(AnyReplica& replica, const Machine& machine, std::uint64_t claim_id);
+  void compare_with_others(AnyReplica& replica);
   void propose_claim(AnyReplica& replica, std::uint64_t claim_id);
   void await_successor(std::uint64_t claim_id);
   void follow_claims();

@@ -31,6 +31,7 @@ constexpr auto kRefusedSettings = std::to_array<Refused>({
     {"slave-read-only", "yes", kFollowersDiffer},
     {"replica-ignore-maxmemory", "yes", kFollowersDiffer},
     {"slave-ignore-maxmemory", "yes", kFollowersDiffer},
+    {"propagation-error-behavior", "panic", kFollowersDiffer},
     {"rename-command", "", "the log and the ACL need the usual names. Use a user's rules instead"},
     {"tls-port", "0", "clients connect to the node. Use --redis-tls-dir instead"},
 });
