@@ -27,10 +27,10 @@ class ControlPlane:
         self.key, self.tokens = self.directory / "accounts.key", self.directory / "tokens.csv"
         subprocess.run(["openssl", "genrsa", "-out", self.key, "2048"], check=True, capture_output=True)
         self.tokens.write_text(f"{TOKEN},admin,1,system:masters\n")
-        self.processes = []
+        self.processes, self.numbers = [], itertools.count()
 
     def spawn(self, program, **options):
-        log_path = self.directory / f"{program}-{len(self.processes)}.log"
+        log_path = self.directory / f"{program}-{next(self.numbers)}.log"
         with log_path.open("wb") as log:
             process = subprocess.Popen(
                 [PROGRAMS / program, "--bind-address=127.0.0.1",
@@ -44,6 +44,12 @@ class ControlPlane:
             self.case.reports.append(f"=== {program}\n{log_path.read_text(errors='replace')[-4000:]}")
 
         self.case.addCleanup(end)
+
+    def kill(self):
+        while self.processes:
+            process = self.processes.pop()
+            process.kill()
+            process.wait()
 
     def assert_running(self):
         assert all(process.poll() is None for process in self.processes), "a program of Kubernetes has ended"

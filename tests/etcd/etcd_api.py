@@ -14,6 +14,8 @@ from pathlib import Path
 
 # No child of a test uses gRPC, and gRPC's handlers for fork() wait for all running calls.
 os.environ["GRPC_ENABLE_FORK_SUPPORT"] = "0"
+# Between calls, only this timer advances a connection that is being made. Its default is 5 s.
+os.environ["GRPC_CLIENT_CHANNEL_BACKUP_POLL_INTERVAL_MS"] = "50"
 os.environ.setdefault("GRPC_VERBOSITY", "NONE")
 
 import grpc  # noqa: E402
@@ -44,12 +46,13 @@ def _load_descriptions():
 POOL = _load_descriptions()
 METHODS = {method.name: method for service in POOL.FindFileByName("rpc.proto").services_by_name.values()
            for method in service.methods}
-_factory = message_factory.MessageFactory(POOL)
+# All at once, because protobuf's factory is not safe for threads.
+_CLASSES = message_factory.MessageFactory(POOL).GetMessages(FILES)
 
 
 def message(name):
     """The class of a message, such as PutRequest."""
-    return _factory.GetPrototype(POOL.FindMessageTypeByName(f"etcdserverpb.{name}"))
+    return _CLASSES[f"etcdserverpb.{name}"]
 
 
 def prefix(key):

@@ -72,6 +72,17 @@ class EtcdCase(ProcessTest):
         self.wait_until_serving(new)
         return new
 
+    def restore(self, backup, name, port=None):
+        """Ends the cluster, and restores one of a single node. `port` is for etcd's clients."""
+        self.etcd.close()
+        node = self.etcd_cluster(1, start=False, name=name).nodes[1]
+        if port:
+            self._set_port(node, port)
+            node.options.update(client_options(port))
+        own = [f"--{key}={node.options[key]}" for key in ("cluster-id", "node-id", "data-dir", "shards", "segment-bytes")]
+        self.sluice("restore", backup, *own, check=0)
+        self.start_cluster()
+
     def wait_until_serving(self, node, **tls):
         wait_until(lambda: answers_at(node.endpoint, **tls), f"node {node.id} answers a read", 60, 0.05)
 

@@ -143,6 +143,30 @@ class KubernetesLongTest(KubernetesCase):
         client = self.connect()
         wait_until(lambda: client.get(b"compact_rev_key") not in (None, b"0"), "an apiserver has compacted", 60, 0.5)
 
+    def test_a_cluster_moves_in_from_etcd_and_its_apiserver_follows_a_restore(self):
+        source = f"http://{self.real_etcd()}"
+        api = self.plane.apiserver([source]).wait_until_ready()
+        moved = api.must("POST", MAPS, config_map("moved"))
+        self.plane.kill()
+        self.etcd_cluster(1)
+        self.sluice("etcd", "import", "--from", source, "--to", *self.urls(), "--quiet-ms", 0, check=0, timeout_s=120)
+        api = self.plane.apiserver(self.urls()).wait_until_ready()
+        self.assertEqual(api.must("GET", f"{MAPS}/moved"), moved)
+        api.must("PUT", f"{MAPS}/moved", {**moved, "data": {"text": "updated with its old resourceVersion"}})
+
+        backup = f"{self.directory}/backup"
+        self.tool("backup", backup)
+        api.must("POST", MAPS, config_map("lost"))
+
+        def cached():
+            return [item["metadata"]["name"] for item in api.ask("GET", f"{MAPS}?resourceVersion=0")[1].get("items", ())]
+
+        wait_until(lambda: cached() == ["lost", "moved"], "the cache has both objects", 60, 0.2)
+        self.restore(backup, "restored", self.nodes[1].etcd_port)
+        wait_until(lambda: cached() == ["moved"], "the cache forgets what the backup lacks", 120, 0.5)
+        api.must("POST", MAPS, config_map("new"))
+        wait_until(lambda: cached() == ["moved", "new"], "the cache follows the restored store", 60, 0.2)
+
     def test_an_apiserver_recovers_from_a_full_store_and_its_events_expire(self):
         self.etcd_cluster(1, quota_backend_bytes="8MiB")
         api = self.plane.apiserver(self.urls(), etcd_compaction_interval="2s", event_ttl="2s",

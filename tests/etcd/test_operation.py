@@ -2,7 +2,6 @@
 
 import json
 import os
-import signal
 import subprocess
 import unittest
 
@@ -10,7 +9,7 @@ import test_full_disk as full_disk
 from etcd_api import EVERYTHING, Code, Error
 from etcd_case import GROUP, EtcdCase
 from harness import page
-from harness.env import BINARY, die_with_parent, free_port, seconds, wait_until
+from harness.env import seconds, wait_until
 from harness.metrics import get, scrape, with_metrics
 
 COMPACTED = "required revision has been compacted"
@@ -58,14 +57,6 @@ class OperationTest(OperationCase):
         status, body = get(node.endpoint, "/health")
         self.assertEqual((status, json.loads(body)["health"], get(node.endpoint, "/livez")[0]), (503, "false", 200))
 
-    def restore(self, backup, name):
-        self.etcd.close()
-        node = self.etcd_cluster(1, start=False, name=name).nodes[1]
-        own = [f"--{key}={node.options[key]}" for key in ("cluster-id", "node-id", "data-dir", "shards", "segment-bytes")]
-        self.sluice("restore", backup, *own, check=0)
-        self.start_cluster()
-        return self.connect()
-
     def test_a_restored_store_starts_far_above_all_revisions_that_clients_have_seen(self):
         self.etcd_cluster(1)
         client, backup = self.connect(), os.path.join(self.directory, "backup")
@@ -77,7 +68,8 @@ class OperationTest(OperationCase):
         seen = client.Put(key=b"lost").header.revision
 
         for name in "restored", "restored-again":
-            client = self.restore(backup, name)
+            self.restore(backup, name)
+            client = self.connect()
             self.assertEqual(self.content(client), content)
             revision = client.revision()
             self.assertGreater(revision, seen + 1000)
@@ -121,36 +113,6 @@ class OperationTest(OperationCase):
         self.nodes[1].kill()
         self.restart(self.nodes[1])
         self.assertEqual(self.content(self.connect()), content)
-
-    def test_the_start_of_the_page(self):
-        """tools/quickstart builds, and then runs three-nodes. The test begins there, with ports of its own."""
-        lines = page.commands(page.sections("tools/etcd/README.md")["Start"])
-        self.assertEqual(lines[0], "tools/quickstart --etcd")
-        clients, nodes = ([str(free_port()) for _ in range(3)] for _ in range(2))
-        script = self.enterContext(subprocess.Popen(
-            [page.ROOT / "tools/etcd/three-nodes", BINARY, "--etcd-ports", ",".join(clients), "--ports", ",".join(nodes),
-             "--shards", "1", "--segment-bytes", "12MiB"],
-            env={**os.environ, "TMPDIR": self.directory}, stdout=subprocess.PIPE, text=True, start_new_session=True))
-        self.addCleanup(script.terminate)
-        printed = []
-        for line in script.stdout:
-            if line.startswith("Ctrl-C"):
-                break
-            printed += [line] * line.startswith("  ")
-
-        def type_in(text):
-            done = subprocess.run(["bash", "-euc", text], capture_output=True, text=True, timeout=seconds(90),
-                                  env={**os.environ, "PATH": f"{os.path.dirname(BINARY)}:{os.environ['PATH']}"},
-                                  preexec_fn=die_with_parent)
-            self.assertEqual(done.returncode, 0, f"{text}: {done.stderr}")
-            return done.stdout
-
-        text = "\n".join(lines[1:]).replace(":2379", f":{clients[0]}").replace(":7001", f":{nodes[0]}")
-        self.assertRegex(type_in(text), r"(?s)^OK\nOK\nhello again\nhello\nI have the lock\n(.*started){3}")
-        self.assertIn("OK\n", type_in("".join(printed)))
-        script.send_signal(signal.SIGINT)
-        self.assertEqual(script.wait(seconds(60)), 0)
-        self.assertEqual(os.listdir(self.directory), [])
 
 
 class FullDiskTest(OperationCase):

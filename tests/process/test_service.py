@@ -1,15 +1,18 @@
 """What a node tells its service manager. The test takes the manager's place."""
 
+import collections
 import ctypes
 import os
+import re
 import socket
 import unittest
 from pathlib import Path
 from unittest import mock
 
+from harness import page
 from harness.case import ProcessTest
-from harness.env import seconds
-from harness.node import Node
+from harness.env import free_port, seconds
+from harness.node import DEFAULT_OPTIONS, Node
 
 PTRACE_DETACH, PTRACE_SEIZE, PTRACE_INTERRUPT, WAIT_FOR_THREADS = 17, 0x4206, 0x4207, 0x4000_0000
 
@@ -38,6 +41,21 @@ class ServiceTest(ProcessTest):
         self.assertEqual(node.process.wait(seconds(30)), 1)
         manager.setblocking(False)
         self.assertRaises(BlockingIOError, manager.recv, 999)
+
+    def test_etcd_and_redis_get_ready_with_the_files_of_the_page(self) -> None:
+        text = page.sections("tools/package/README.md")["Services for etcd's API and Redis"]
+        files = dict(re.findall(r"/etc/sluice/(\w+)\.toml <<END\n(.*?)END", text, re.DOTALL))
+        self.assertEqual(list(files), ["etcd", "redis"])
+        for command, config in files.items():
+            ports = collections.defaultdict(free_port)
+            path = Path(self.directory, f"{command}.toml")
+            path.write_text(re.sub(r"[\d.]+:\d+", lambda found: f"127.0.0.1:{ports[found[0]]}", config)
+                            .replace("/var/lib", self.directory))
+            node = Node(1, 0, "", f"{path}.log", {**DEFAULT_OPTIONS, "segment-bytes": "12MiB", "config": path})
+            node.command = command
+            manager = self.spawn(node)
+            self.assertRegex(manager.recv(999), b"^READY=1", node.log())
+            self.assertEqual(node.stop(), 0, node.log())
 
     def test_the_watchdog_hears_nothing_while_one_thread_hangs(self) -> None:
         node = self.cluster(start=False, shards=2).nodes[1]
