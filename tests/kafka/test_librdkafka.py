@@ -55,6 +55,7 @@ LEFT_OUT = {
     "0103": TRANSACTIONS,
     "0109": ACLS,
     "0110": RAPIDJSON,
+    "0113 n_wildcard": "it fails if one of its two consumers sees a deletion one refresh of the metadata before the other",
     "0113 o_java_interop": "it needs Java's client",
     "0115": ACLS,
     "0119": ACLS,
