@@ -74,3 +74,4 @@ sluice_long(postgres-restores TESTS ${tests_of_test_postgres_archive} ${tests_of
 
 # Another seed in each run. lifetime/run_seeds.py runs a range of them.
 sluice_long(lifetime TESTS process.LifetimeTest.test_each_step_once process.LifetimeTest.test_drawn_steps)
+set_property(TEST process.LifetimeTest.test_each_step_once PROPERTY TIMEOUT 600)  # it grows with each feature

@@ -96,7 +96,7 @@ class Backup:
         reasons = {group for group in (OFFSETS, *self.record.logs) if self._may_be_short(group, goal)}
         if goal.moment and self.record.states:
             firsts = self.site.first_indexes()
-            reasons |= {group for group in self.record.states if firsts[group] > 1}
+            reasons |= {group for group in self.record.states if firsts[group] > 1 or self.record.clock_wrong_until_ns}
         if done.status != 0:
             assert done.status == 1 and reasons & _named(done), f"restore {options} has no reason to fail: {done.text}"
             options.append("--partial")
