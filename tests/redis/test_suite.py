@@ -1,10 +1,13 @@
-"""Redis' own test suite runs against the port of a follower: `runtest --host`."""
+"""Redis' own test suite runs against the port of the primary: `runtest --host`."""
 
+import os
 import re
 import shutil
+import signal
+import subprocess
 from pathlib import Path
 
-from harness.env import free_port
+from harness.env import free_port, seconds
 from redis_case import RedisCase
 
 TYPES = "hash incr list list-3 set stream stream-cgroups string zset".split()
@@ -33,12 +36,20 @@ class SuiteLongTest(RedisCase):
         helper.write_text(helper.read_text().replace("\n# parse arguments\n", DETOUR, 1))
         self.redis_cluster()
         own = Path(self.primary().directory, "redis")
-        said = self.run_program(
-            "env", f"OWN_REDIS={own}", f"REDISCLI_AUTH={(own / 'password').read_text().strip()}", "TERM=dumb",
-            "./runtest", "--host", "127.0.0.1", "--port", self.follower().redis_port, "--durable", "--no-latency",
-            "--baseport", free_port() + 32,  # It listens 32 below.
-            "--tags", " ".join(f"-{tag}" for tag in LEFT_OUT_TAGS), *(word for name in LEFT_OUT for word in ("--skiptest", name)),
-            *(word for unit in units for word in ("--single", unit)), cwd=suite, timeout_s=550)
+        words = ["./runtest", "--host", "127.0.0.1", "--port", self.primary().redis_port, "--durable", "--no-latency",
+                 "--baseport", free_port() + 32,  # It listens 32 below.
+                 "--tags", " ".join(f"-{tag}" for tag in LEFT_OUT_TAGS), *(word for name in LEFT_OUT for word in ("--skiptest", name)),
+                 *(word for unit in units for word in ("--single", unit))]
+        log = suite / "log"
+        runner = subprocess.Popen(
+            list(map(str, words)), cwd=suite, stdout=self.enterContext(log.open("w")), stderr=subprocess.STDOUT, start_new_session=True,
+            env={**os.environ, "OWN_REDIS": str(own), "REDISCLI_AUTH": (own / "password").read_text().strip(), "TERM": "dumb"})
+        try:
+            runner.wait(seconds(550))
+        except subprocess.TimeoutExpired:
+            os.killpg(runner.pid, signal.SIGKILL)
+        said = log.read_text(errors="replace")
+        self.assertEqual(runner.wait(), 0, said[-6000:])
         counts = {kind: len(re.findall(rf"^\[{kind}\]", said, re.MULTILINE)) for kind in ("ok", "skip", "ignore")}
         print(counts, "slowest:", sorted(((int(ms), name) for name, ms in re.findall(r"\[ok\]: (.*) \((\d+) ms", said)))[-5:])
         self.assertIn("All tests passed without errors", said)
