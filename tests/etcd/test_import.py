@@ -11,7 +11,7 @@ IMPORTING = "serves nothing until"
 CHECKS = "checking that nobody writes"
 
 
-class ImportTest(AccessCase):
+class ImportCase(AccessCase):
     def source(self):
         self.source_address = self.real_etcd()
         return self.connect(self.source_address)
@@ -38,6 +38,8 @@ class ImportTest(AccessCase):
         self.assertEqual(copy.header.revision, original.header.revision)
         self.assertTrue(copy.kvs == original.kvs, "the keys differ")
 
+
+class ImportTest(ImportCase):
     def test_keys_keep_their_revisions_versions_and_leases(self):
         source = self.source()
         lease, unused = source.LeaseGrant(TTL=900).ID, source.LeaseGrant(TTL=800).ID
@@ -138,3 +140,15 @@ class ImportTest(AccessCase):
         self.assertIn("--quota-backend-bytes", self.run_import(check=1))
         done = self.sluice("etcd", "import", "--abort", "--to", f"http://{self.source_address}", check=1)
         self.assertIn("is no node of", self.assert_one_clear_line(done.stderr))
+
+
+class ImportLongTest(ImportCase):
+    def test_many_small_keys_and_then_more_large_ones_than_a_page_can_have(self):
+        source = self.source()
+        for first in range(0, 50_000, 125):
+            source.Txn(success=[{"request_put": {"key": b"a%d" % i, "value": b"%d" % i}} for i in range(first, first + 125)])
+        for i in range(100):
+            source.Put(key=b"b%d" % i, value=bytes([i]) * 1_500_000)
+        self.etcd_cluster(1)
+        self.assertIn("imported 50", self.run_import())
+        self.assert_same(self.connect(), source)
