@@ -74,19 +74,29 @@ class RandomCalls:
             ("LEASE", "lease", self.random.choice([0, *LEASES]))])
         return {**self.keys(0.25), "target": target, "result": self.random.randrange(4), **self.some(0.95, **{field: value})}
 
-    def txn(self, depth=0):
-        def operation():
-            if self.chance(0.005):
-                return {}
-            if depth < 2 and self.chance(0.15):
-                return {"request_txn": self.txn(depth + 1)}
-            name, make = self.random.choice([("request_put", self.put)] * 2 + [("request_range", self.range)] * 2 +
-                                            [("request_delete_range", self.delete)])
-            return {name: make()}
-
+    def txn(self, depth=0, may_delete=True):
         return {"compare": [self.compare() for _ in range(self.random.randrange(3))],
-                "success": [operation() for _ in range(self.random.randrange(4))],
-                "failure": [operation() for _ in range(self.random.randrange(3))]}
+                "success": list(self.operations(self.random.randrange(4), depth, may_delete)),
+                "failure": list(self.operations(self.random.randrange(3), depth, may_delete))}
+
+    def operations(self, count, depth, may_delete):
+        """etcd's check for duplicate keys misses open ranges, and the deletions of a later nested transaction. One
+        revision can then put and delete a key: prev_kv differs, and with ignore_value etcd 3.4 crashes. So both are left out."""
+        def closed_delete():
+            fields = self.delete()
+            return {**fields, "range_end": b"\xff\xff\xff"} if fields.get("range_end") == b"\0" else fields
+
+        nested_may_delete = may_delete
+        for _ in range(count):
+            if self.chance(0.005):
+                yield {}
+            elif depth < 2 and self.chance(0.15):
+                yield {"request_txn": self.txn(depth + 1, nested_may_delete)}
+                nested_may_delete = False
+            else:
+                name, make = self.random.choice([("request_put", self.put), ("request_range", self.range)] * 2 +
+                                                [("request_delete_range", closed_delete)] * may_delete)
+                yield {name: make()}
 
     def watch(self):
         return {**self.keys(0.8), "prev_kv": self.chance(0.5), **self.some(0.4, start_revision=self.near_revision()),

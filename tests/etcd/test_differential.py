@@ -1,6 +1,6 @@
 """The same calls go to Debian's etcd and to Sluice. Answers, errors and watch events must be equal.
 
-`comparable()` and `Pair.is_comparable()` have the intended differences, which tools/etcd/README.md lists.
+`comparable()`, `Pair.is_comparable()` and `RandomCalls.operations()` have the intended differences, which tools/etcd/README.md lists.
 """
 
 import collections
