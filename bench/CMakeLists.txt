@@ -55,6 +55,10 @@ if(SLUICE_BENCH)
   if(TARGET peer_kafka)
     add_dependencies(sluice_kafka_load peer_kafka)
   endif()
+  add_custom_target(sluice_etcd_load)
+  if(TARGET peer_etcd AND TARGET sluice-etcd)
+    add_dependencies(sluice_etcd_load peer_etcd sluice-etcd)
+  endif()
 endif()
 
 # The figures of state machines and subscriptions. Not built by default.

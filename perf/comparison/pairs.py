@@ -8,8 +8,8 @@ from collections.abc import Callable
 from dataclasses import dataclass, field
 from typing import Any
 
-from . import kafka, own, process, recycling
-from .rows import Load, Retention, Run
+from . import etcd, kafka, own, process, recycling
+from .rows import EtcdLoad, Load, Retention, Run
 from .workloads import Workload
 
 Result = dict[str, Any]
@@ -23,6 +23,7 @@ class Programs:
     sluice: str
     floor: str
     kafka_load: str
+    etcd_load: str
     baseline: str | None
     disk_dir: str
     memory_dir: str
@@ -35,6 +36,9 @@ class Programs:
         binary = self.baseline if run.system == "baseline" and self.baseline else self.sluice
         if isinstance(run.load, Retention):
             return recycling.run(binary, self.disk_dir, run.load, self.seconds)
+        if isinstance(run.load, EtcdLoad):
+            return etcd.run(None if run.system == "etcd" else binary, self.etcd_load, self.disk_dir, run.load, self.seconds,
+                            self.warmup)
         if run.load.kafka:
             return kafka.run(binary, self.kafka_load, self.place(run.load), run.load, self.seconds, self.warmup)
         if run.system.startswith("floor"):

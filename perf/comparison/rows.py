@@ -6,6 +6,7 @@ from dataclasses import dataclass, replace
 
 RATE, P99, NEW_FILES = "entries_per_s", "latency_ms.p99", "new_share"
 CONSUMED, CPU, NODE_CPU = "consumed_per_s", "cpu_us_per_entry", "node_cpu_us_per_entry"
+MEMORY_MIB, START_S = "memory_mib", "start_s"
 ENTRY_OVERHEAD_BYTES = 8  # in a batch, at most
 
 
@@ -35,10 +36,19 @@ class Retention:
 
 
 @dataclass(frozen=True)
+class EtcdLoad:
+    """call: put, get or watch, on three nodes; fill or start, on one. rate: calls a second; 0: a closed loop."""
+    call: str
+    entry_bytes: int = 256
+    rate: int = 0
+    keys: int = 0
+
+
+@dataclass(frozen=True)
 class Run:
-    """system: sluice, baseline (the older program), floor, or floor-client."""
+    """system: sluice, baseline (the older program), floor, floor-client, or etcd."""
     system: str
-    load: Load | Retention
+    load: Load | Retention | EtcdLoad
 
     @property
     def key(self) -> str:
@@ -53,7 +63,7 @@ class Line:
     """A figure of Sluice under `load`, divided by that of `against` in the same round if there is one.
     The median of the rounds has to keep the limit, or with `every_round` each of them."""
     text: str
-    load: Load | Retention
+    load: Load | Retention | EtcdLoad
     against: Run | None
     at_least: float | None = None
     at_most: float | None = None
@@ -99,6 +109,11 @@ def beside_native(entry_bytes: int, partitions: int, batch_records: int = 256) -
     return lines
 
 
+def beside_etcd(text: str, load: EtcdLoad, figure: str = RATE, at_least: float | None = None,
+                at_most: float | None = None) -> list[Line]:
+    return [Line(f"etcd's API, {text}, times etcd's", load, Run("etcd", load), at_least, at_most, figure, runs_baseline=False)]
+
+
 DISK, MEMORY, SMALL = Load(), Load(memory=True), Load(256, 100)
 LIGHT, JSON = Load(256, memory=True), Load(content="json")
 QUEUE = replace(LIGHT, busy_poll_us=0)
@@ -137,6 +152,12 @@ ROWS: dict[str, list[Line]] = {
     "kafka-1k": beside_native(1024, 1),
     "kafka-100x256": beside_native(256, 100),
     "kafka-100x1k": beside_native(1024, 100),
+    "etcd-put": beside_etcd("256 x 256 B: puts/s", EtcdLoad("put"), at_least=10),
+    "etcd-get": beside_etcd("256 x 256 B: linearizable gets/s", EtcdLoad("get"), at_least=5),
+    "etcd-watch": beside_etcd("1,000 puts/s: p99 until the event", EtcdLoad("watch", rate=1000), P99, at_most=1),
+    "etcd-memory": beside_etcd("a million keys of 256 B: memory", EtcdLoad("fill", keys=1_000_000), MEMORY_MIB, at_most=1),
+    "etcd-start": [Line("etcd's API, 1 GiB of keys: seconds from a start to a read", EtcdLoad("start", 1024, keys=1 << 20),
+                        None, at_most=10, figure=START_S, runs_baseline=False)],
     "recycling-fast": [new_files("64 MiB retained in segments of 16 MiB, 4,096 x 1 KiB", Retention(64, 16))],
     "recycling-slow": [new_files("128 MiB retained in segments of 1 MiB, 4 MB/s", Retention(128, 1, 4000))],
 }

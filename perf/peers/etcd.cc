@@ -1,5 +1,7 @@
-// peer_etcd: etcd's v3 API, KV.Put over gRPC (https://grpc.io: HTTP/2 requests with a length before
+// peer_etcd: etcd's v3 API over gRPC (https://grpc.io: HTTP/2 requests with a length before
 // each message), spoken with nghttp2: a general gRPC client would cost more than what it measures.
+//
+// It measures etcd and `sluice etcd`.
 //
 // Durable: etcd answers when a majority has flushed its write-ahead log.
 #include <fmt/format.h>
@@ -12,6 +14,7 @@
 #include <optional>
 #include <stdexcept>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "perf/peers/load.h"
@@ -25,6 +28,10 @@ using tools::monotonic_ns;
 
 constexpr std::uint64_t kReadyNs = 60'000'000'000;
 constexpr int kWindowBytes = 16 << 20;
+constexpr const char *kPut = "/etcdserverpb.KV/Put", *kRange = "/etcdserverpb.KV/Range",
+                     *kTxn = "/etcdserverpb.KV/Txn", *kWatch = "/etcdserverpb.Watch/Watch";
+/// The tag of a call with many answers.
+constexpr std::uint32_t kStreamTag = ~std::uint32_t{0};
 
 // Protocol buffers, as far as they are needed here.
 void put_varint(std::string& out, std::uint64_t value) {
@@ -51,7 +58,8 @@ struct Field {
   std::uint64_t number = 0;
   std::string_view bytes;
 };
-std::optional<Field> find_field(std::string_view in, unsigned wanted) {
+/// Leaves the bytes after the field in `in`.
+std::optional<Field> take_field(std::string_view& in, unsigned wanted) {
   while (!in.empty()) {
     const std::uint64_t tag = take_varint(in);
     Field field{take_varint(in), {}};
@@ -64,6 +72,10 @@ std::optional<Field> find_field(std::string_view in, unsigned wanted) {
     if (tag >> 3 == wanted) return field;
   }
   return {};
+}
+
+std::optional<Field> find_field(std::string_view in, unsigned wanted) {
+  return take_field(in, wanted);
 }
 
 /// A gRPC message: not compressed, its length, itself.
@@ -189,9 +201,18 @@ class Connection {
     return 0;
   }
   static int on_data(nghttp2_session* session, std::uint8_t, std::int32_t stream,
-                     const std::uint8_t* bytes, std::size_t size, void*) {
-    if (Call* const call = call_of(session, stream))
-      call->in.append(reinterpret_cast<const char*>(bytes), size);
+                     const std::uint8_t* bytes, std::size_t size, void* self) {
+    Call* const call = call_of(session, stream);
+    if (call == nullptr) return 0;
+    call->in.append(reinterpret_cast<const char*>(bytes), size);
+    while (call->tag == kStreamTag && call->in.size() >= 5) {
+      std::size_t length = 0;
+      for (unsigned i = 1; i < 5; ++i)
+        length = length << 8 | static_cast<std::uint8_t>(call->in[i]);
+      if (call->in.size() < 5 + length) break;
+      static_cast<Connection*>(self)->answers_.push_back({kStreamTag, call->in.substr(5, length)});
+      call->in.erase(0, 5 + length);
+    }
     return 0;
   }
   static int on_close(nghttp2_session* session, std::int32_t stream, std::uint32_t, void* self) {
@@ -252,27 +273,112 @@ std::size_t find_leader(const std::vector<std::string>& servers) {
   throw std::runtime_error("no leader");
 }
 
-nlohmann::ordered_json measure(const LoadOptions& options, const std::vector<std::string>& servers,
-                               std::uint32_t connection_count) {
-  Load load(options);
-  const std::size_t leader = find_leader(servers);
-  load.set_leader(leader);
-  std::vector<std::unique_ptr<Connection>> connections;
-  for (std::uint32_t i = 0; i < std::min(connection_count, options.outstanding); ++i)
-    connections.push_back(std::make_unique<Connection>(servers[leader]));
-  // A key for each entry in flight.
-  std::vector<std::string> requests(load.slots());
-  const std::string value(options.entry_bytes, 'x');
-  for (std::uint32_t slot = 0; slot < load.slots() && slot < 4096; ++slot) {
-    put_bytes(requests[slot], 1, fmt::format("k{:07}", slot));
-    put_bytes(requests[slot], 2, value);
+struct Options {
+  LoadOptions load;
+  std::vector<std::string> servers;
+  std::uint32_t connections = 4;
+  std::string call = "put";
+  std::uint32_t keys = 1'000'000;  // of "fill"
+};
+
+std::string key_request(std::uint32_t number) {
+  std::string request;
+  put_bytes(request, 1, fmt::format("k{:07}", number));
+  return request;
+}
+
+std::string put_request(std::uint32_t number, const std::string& value) {
+  std::string request = key_request(number);
+  put_bytes(request, 2, value);
+  return request;
+}
+
+/// Waits for at least one answer.
+std::vector<Connection::Answer> await(Connection& connection) {
+  for (const std::uint64_t give_up_ns = monotonic_ns() + kReadyNs; connection.answers().empty();) {
+    if (monotonic_ns() > give_up_ns) throw std::runtime_error("a call stays without an answer");
+    connection.send();
+    wait_for(connection.socket(), 20'000'000);
+    connection.receive();
   }
+  return std::exchange(connection.answers(), {});
+}
+
+/// Puts `count` keys, with transactions of 16.
+void fill(const std::string& server, std::uint32_t count, const std::string& value) {
+  constexpr std::uint32_t kPutsPerTxn = 16, kTxnsInFlight = 64;
+  Connection connection(server);
+  std::size_t in_flight = 0;
+  for (std::uint32_t next = 0; next < count || in_flight > 0;
+       in_flight -= await(connection).size()) {
+    for (; next < count && in_flight < kTxnsInFlight; ++in_flight) {
+      std::string txn;
+      for (std::uint32_t i = 0; i < kPutsPerTxn && next < count; ++i) {
+        std::string operation;
+        put_bytes(operation, 2, put_request(next++, value));
+        put_bytes(txn, 2, operation);
+      }
+      connection.call(kTxn, std::move(txn), 0);
+    }
+  }
+}
+
+/// Returns a connection that watches all keys.
+std::unique_ptr<Connection> watch(const std::string& server) {
+  std::string create, request;
+  put_bytes(create, 1, "k");
+  put_bytes(create, 2, "l");
+  put_bytes(request, 1, create);
+  auto connection = std::make_unique<Connection>(server);
+  connection->call(kWatch, request, kStreamTag);
+  (void)await(*connection);
+  return connection;
+}
+
+/// WatchResponse: events = 11 (kv = 2 (key = 1)). The key names the slot.
+void complete_events(std::string_view response, Load& load, std::uint64_t now_ns) {
+  while (const std::optional<Field> event = take_field(response, 11)) {
+    const Field key = find_field(find_field(event->bytes, 2).value().bytes, 1).value();
+    load.complete(static_cast<std::uint32_t>(std::stoul(std::string(key.bytes.substr(1)))), now_ns);
+  }
+}
+
+/// RangeResponse: kvs = 2 (value = 5).
+void check_value(std::string_view response, const std::string& value) {
+  const std::optional<Field> pair = find_field(response, 2);
+  if (!pair || find_field(pair->bytes, 5).value_or(Field{}).bytes != value)
+    throw std::runtime_error("a read has not returned its value");
+}
+
+nlohmann::ordered_json measure(const Options& options) {
+  const std::size_t leader = find_leader(options.servers);
+  const std::string value(options.load.entry_bytes, 'x');
+  if (options.call == "fill") {
+    const std::uint64_t began_ns = monotonic_ns();
+    fill(options.servers[leader], options.keys, value);
+    return {{"entries_per_s", options.keys * 1e9 / static_cast<double>(monotonic_ns() - began_ns)}};
+  }
+  Load load(options.load);
+  load.set_leader(leader);
+  const bool gets = options.call == "get", watches = options.call == "watch";
+  // A key for each entry in flight.
+  std::vector<std::string> requests(std::min(load.slots(), 4096u));
+  if (watches && load.slots() > requests.size())
+    throw std::runtime_error("--call watch needs an --outstanding of at most 4096");
+  for (std::uint32_t slot = 0; slot < requests.size(); ++slot)
+    requests[slot] = gets ? key_request(slot) : put_request(slot, value);
+  if (gets) fill(options.servers[leader], static_cast<std::uint32_t>(requests.size()), value);
+
+  std::vector<std::unique_ptr<Connection>> connections;
+  const std::uint32_t callers = std::min(options.connections, options.load.outstanding);
+  for (std::uint32_t i = 0; i < callers; ++i)
+    connections.push_back(std::make_unique<Connection>(options.servers[leader]));
+  if (watches) connections.push_back(watch(options.servers[(leader + 1) % options.servers.size()]));
   load.start();
   for (std::uint64_t now_ns = monotonic_ns(); load.go_on(now_ns); now_ns = monotonic_ns()) {
     while (load.may_begin(now_ns)) {
       const std::uint32_t slot = load.begin(now_ns);
-      connections[slot % connections.size()]->call("/etcdserverpb.KV/Put", requests[slot % 4096],
-                                                   slot);
+      connections[slot % callers]->call(gets ? kRange : kPut, requests[slot % 4096], slot);
     }
     std::vector<const Socket*> sockets;
     for (const auto& connection : connections) {
@@ -283,8 +389,11 @@ nlohmann::ordered_json measure(const LoadOptions& options, const std::vector<std
     for (const auto& connection : connections) {
       connection->receive();
       const std::uint64_t answered_ns = monotonic_ns();
-      for (const Connection::Answer& answer : connection->answers())
-        load.complete(answer.tag, answered_ns);
+      for (const Connection::Answer& answer : connection->answers()) {
+        if (gets) check_value(answer.message, value);
+        if (!watches) load.complete(answer.tag, answered_ns);
+        if (answer.tag == kStreamTag) complete_events(answer.message, load, answered_ns);
+      }
       connection->answers().clear();
     }
   }
@@ -295,15 +404,18 @@ nlohmann::ordered_json measure(const LoadOptions& options, const std::vector<std
 }  // namespace sluice::peers
 
 int main(int argc, char** argv) {
-  CLI::App app("Measures etcd.");
-  sluice::peers::LoadOptions options;
-  std::vector<std::string> servers;
-  std::uint32_t connections = 4;
-  sluice::peers::declare(app, options);
-  app.add_option("--server", servers, "HOST:PORT,... in the order of --pid")
+  CLI::App app("Measures a server of etcd's API.");
+  sluice::peers::Options options;
+  sluice::peers::declare(app, options.load);
+  app.add_option("--server", options.servers, "HOST:PORT,... in the order of --pid")
       ->required()
       ->delimiter(',');
-  app.add_option("--connections", connections)->check(CLI::Range(1, 64));
-  return sluice::peers::run_driver(
-      app, argc, argv, [&] { return sluice::peers::measure(options, servers, connections); });
+  app.add_option("--connections", options.connections)->check(CLI::Range(1, 64));
+  app.add_option("--call", options.call,
+                 "get: linearizable. watch: a put lasts until a follower has sent its event. fill: "
+                 "only puts --keys different keys")
+      ->check(CLI::IsMember({"put", "get", "watch", "fill"}));
+  app.add_option("--keys", options.keys)->check(CLI::Range(1, 9'999'999));
+  return sluice::peers::run_driver(app, argc, argv,
+                                   [&] { return sluice::peers::measure(options); });
 }
