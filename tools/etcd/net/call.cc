@@ -43,7 +43,8 @@ Call::~Call() {
 }
 
 const std::shared_ptr<const Caller>& Call::caller() const {
-  return session_ != nullptr ? session_->peer().caller() : kNoCaller;
+  const bool is_admitted = session_ != nullptr && session_->peer().admit().code == Code::kOk;
+  return is_admitted ? session_->peer().caller() : kNoCaller;
 }
 
 void Call::send(std::string_view head, std::string_view rest) {

@@ -73,6 +73,7 @@ class Call {
   // The service sets these.
   std::uint8_t method = 0;
   bool streams = false;  // the client may send more than one message
+  std::uint32_t message_bytes_max = kMessageBytesMax;
   bool input_has_ended = false;
   std::uint32_t unanswered_count = 0;  // of its messages
 

@@ -142,7 +142,7 @@ bool Http2::check_prefix(Call& call, std::string_view prefix) {
     call.finish(Code::kResourceExhausted,
                 fmt::format("grpc: received message larger than max ({} vs. {})", length,
                             kTransportBytesMax));
-  } else if (length > kMessageBytesMax) {
+  } else if (length > call.message_bytes_max) {
     call.finish(Code::kInvalidArgument, "etcdserver: request is too large");
   }
   return call.is_open();

@@ -45,8 +45,9 @@ void Context::answer(Call& call, Status status, Revision revision, std::string_v
 
 bool Context::allows(Call& call, std::uint32_t rights) const {
   const std::shared_ptr<const Caller>& caller = call.caller();
-  if (caller && caller->may(rights, options.group)) return true;
-  if (caller && call.is_open())
+  if (!caller) return false;  // Its connection ends the call, and says why.
+  if (caller->may(rights, options.group)) return true;
+  if (call.is_open())
     caller->note_refusal({.name = kMethods[call.method].audit_name, .group = options.group});
   call.finish(Code::kPermissionDenied, "etcdserver: permission denied");
   return false;

@@ -70,7 +70,7 @@ class Context {
   StoreFacts facts;  // as of the last round
   /// The store has had every entry that was acknowledged before the start of this node.
   bool has_caught_up = false;
-  /// This node has known no leader for some election time-outs.
+  /// This node has known no leader for two election time-outs, or cannot follow it.
   bool is_leaderless = false;
 
  private:

@@ -15,13 +15,25 @@ constexpr std::size_t kShortKeysMax = 64, kShortBytesMax = 256u << 10;
 constexpr std::uint64_t kWaitNsMax = 30'000 * net::kMsNs;
 
 bool is_short(const View& view, const etcdserverpb::RangeRequest& request) {
-  std::size_t count = 0, size_bytes = 0;
   const Revision revision = request.revision() > 0 && request.revision() >= view.compact_revision
                                 ? request.revision()
                                 : view.revision();
+  // The index counts the present keys without a scan.
+  const bool is_present = revision >= view.revision();
+  if (is_present && request.count_only()) return true;
+  const bool stops_at_limit = is_present && request.limit() > 0 &&
+                              request.sort_target() == request.KEY &&
+                              request.sort_order() != request.DESCEND &&
+                              (request.min_mod_revision() | request.max_mod_revision() |
+                               request.min_create_revision() | request.max_create_revision()) == 0;
+  std::size_t count = 0, size_bytes = 0;
+  std::int64_t live_count = 0;
   view.keys.scan({request.key(), request.range_end()}, [&](const Record& newest) {
-    if (const Record* const record = newest.at(revision)) size_bytes += record->cost_bytes();
-    return ++count <= kShortKeysMax;
+    if (const Record* const record = newest.at(revision)) {
+      size_bytes += record->cost_bytes();
+      ++live_count;
+    }
+    return ++count <= kShortKeysMax && (!stops_at_limit || live_count <= request.limit());
   });
   return count <= kShortKeysMax && size_bytes <= kShortBytesMax;
 }

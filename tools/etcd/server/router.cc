@@ -22,6 +22,7 @@ void Router::on_open(const CallPtr& call) {
   if (!facts.refusal.empty()) return call->finish(Code::kUnimplemented, facts.refusal);
   if (call->needs_leader() && context_.is_leaderless)
     return call->finish(Code::kUnavailable, kNoLeader);
+  if (facts.method == Method::kImport) call->message_bytes_max = kImportStepBytesMax;
   if (facts.method != Method::kWatch && facts.method != Method::kLeaseKeepAlive) return;
   if (!context_.allows(*call, facts.rights)) return;
   if (!context_.memory.takes_lasting(0)) {
@@ -161,7 +162,7 @@ void Router::tick() {
   for (const auto& [key, call] : streams_) {
     // A node that is cut off must not look like a store in which nothing changes.
     if (call->needs_leader() && context_.is_leaderless) call->finish(Code::kUnavailable, kNoLeader);
-    if (call->caller()) (void)context_.allows(*call, kMethods[call->method].rights);
+    (void)context_.allows(*call, kMethods[call->method].rights);
   }
   watches_.tick();
 }

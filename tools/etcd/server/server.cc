@@ -21,6 +21,7 @@ namespace sluice::etcd::server {
 namespace {
 
 constexpr std::uint64_t kTickNs = 100 * net::kMsNs;
+constexpr std::uint64_t kProbePeriodNs = 2000 * net::kMsNs;
 constexpr std::uint32_t kDrainMsMax = 3000;
 
 std::expected<io::Handle, std::string> open_port(io::Io& io, const Url& url) {
@@ -162,6 +163,7 @@ class RunningServer final : public Server {
   void on_tick(std::int32_t result) {
     if (result == -ECANCELED || stops_) return;
     look_for_leader();
+    probe();
     context_.backend.tick();
     router_.tick();
     listener_->tick();
@@ -172,7 +174,23 @@ class RunningServer final : public Server {
     const AnyReplica* const replica = context_.backend.replica();
     if (leader_seen_ns_ == 0 || (replica != nullptr && replica->status().leader != kNoNode))
       leader_seen_ns_ = io_->now_ns();
-    context_.is_leaderless = io_->now_ns() - leader_seen_ns_ > leaderless_ns_;
+    context_.is_leaderless = is_stuck_ || io_->now_ns() - leader_seen_ns_ > leaderless_ns_;
+  }
+
+  /// A node can have a leader and still apply nothing, for example with a full disk. Its watches
+  /// would look like those of a store in which nothing changes.
+  void probe() {
+    const bool matters = is_stuck_ || router_.watches().count() > 0;
+    if (!matters || is_probing_ || io_->now_ns() < probe_again_ns_) return;
+    is_probing_ = true;
+    context_.backend.replica()->visit(
+        /*linearizable=*/true, [this](Result<const StateMachine*> machine) {
+          context_.mailbox.post([this, is_late = !machine && machine.error() == Errc::kTimeout] {
+            is_probing_ = false;
+            is_stuck_ = is_late;
+            probe_again_ns_ = is_late ? 0 : io_->now_ns() + kProbePeriodNs;
+          });
+        });
   }
 
   const std::unique_ptr<io::Io> io_;
@@ -185,7 +203,8 @@ class RunningServer final : public Server {
   Router router_{context_, controller_};
   std::optional<net::Listener> listener_;
 
-  std::uint64_t leader_seen_ns_ = 0;
+  std::uint64_t leader_seen_ns_ = 0, probe_again_ns_ = 0;
+  bool is_probing_ = false, is_stuck_ = false;
   bool serves_ = true, stops_ = false;
   std::optional<Promise<bool>> drained_;
   io::Completion wake_{nullptr, [](void*, std::int32_t) {}};

@@ -125,7 +125,7 @@ void Watches::begin(std::int64_t watch_id) {
 // --- events ------------------------------------------------------------------------------------
 
 void Watches::raise(Watch& watch, Revision first, Revision last) {
-  if (last < watch.next) return;
+  if (last < watch.next || watch.is_compacted) return;
   if (!watch.is_behind()) {
     watch.next = std::max(watch.next, first);
     watch.place = watch.stream->behind.insert(watch.stream->behind.end(), &watch);
@@ -184,10 +184,12 @@ void Watches::serve(const History& history, bool is_newest) {
     if (found == streams_.end()) continue;
     Stream& stream = found->second;
     stream.is_due = false;
-    if (!stream.call->is_open()) continue;
+    if (!stream.call->is_open() || !context_.allows(*stream.call, Grant::kRead)) continue;
     const auto has_room = [&] { return stream.call->unsent_bytes() < kResponseBytes; };
-    while (!stream.behind.empty() && has_room() && may_go_on())
-      send_events(*stream.behind.front(), history);
+    bool waits = false;  // until the next tick
+    while (!waits && !stream.behind.empty() && has_room() && may_go_on())
+      waits = !send_events(*stream.behind.front(), history);
+    if (waits) continue;
     if (stream.behind.empty() && stream.progress_requests > 0) {
       is_newest ? answer_progress(stream) : make_due(stream);
     } else if (!stream.behind.empty() && has_room()) {
@@ -196,14 +198,32 @@ void Watches::serve(const History& history, bool is_newest) {
   }
 }
 
-void Watches::send_events(Watch& watch, const History& history) {
+/// A revision is sent whole, and one that deletes a range can be as large as the store.
+bool Watches::has_memory_for(const Watch& watch, const History& history,
+                             History::Position revision_begin) const {
+  if (context_.memory.takes_large_answer()) return true;
+  const Revision revision = history[revision_begin].mod_revision;
+  std::size_t size_bytes = 0;
+  for (auto at = revision_begin; at < history.end() && history[at].mod_revision == revision; ++at) {
+    if (watch.takes(history[at]) && watch.range().contains(history[at].key()))
+      size_bytes += event_field_bytes(history[at], watch.wants_prev_kv);
+    if (size_bytes > kKeptFieldBytesMax) return false;
+  }
+  return true;
+}
+
+bool Watches::send_events(Watch& watch, const History& history) {
   Stream& stream = *watch.stream;
   begin(watch.id);
   if (watch.next < history.first_revision()) {
     append_number(fields_, Response::kCanceledFieldNumber, 1);
     append_number(fields_, Response::kCompactRevisionFieldNumber, history.first_revision());
     context_.send(*stream.call, /*revision=*/0, fields_);  // as etcd does
-    return remove(watch);
+    stream.behind.erase(watch.place);
+    watch.last = watch.next - 1;
+    watch.is_compacted = true;
+    watch.wants_progress = false;
+    return true;
   }
 
   const std::size_t empty_bytes = fields_.size();
@@ -212,7 +232,8 @@ void Watches::send_events(Watch& watch, const History& history) {
   for (Revision revision = 0; at < history.end(); ++at) {
     const Record& record = history[at];
     if (std::exchange(revision, record.mod_revision) != record.mod_revision &&
-        (revision > watch.last || fields_.size() >= kResponseBytes || at - first >= kTurnEventsMax))
+        (revision > watch.last || fields_.size() >= kResponseBytes ||
+         at - first >= kTurnEventsMax || !has_memory_for(watch, history, at)))
       break;
     if (!watch.takes(record) || !watch.range().contains(record.key())) continue;
     if (watch.wants_fragments && fields_.size() > empty_bytes &&
@@ -231,9 +252,12 @@ void Watches::send_events(Watch& watch, const History& history) {
   }
   watch.next =
       std::min(at < history.end() ? history[at].mod_revision : watch.last + 1, watch.last + 1);
-  if (watch.is_behind())
-    return stream.behind.splice(stream.behind.end(), stream.behind, watch.place);
-  stream.behind.erase(watch.place);
+  if (!watch.is_behind()) {
+    stream.behind.erase(watch.place);
+    return true;
+  }
+  stream.behind.splice(stream.behind.end(), stream.behind, watch.place);
+  return at > first;
 }
 
 // --- progress ----------------------------------------------------------------------------------
@@ -255,7 +279,7 @@ void Watches::tick() {
   const bool notifies = now_ns - progress_ns_ >= context_.options.progress_interval_ns;
   if (notifies) progress_ns_ = now_ns;
   for (auto& [key, stream] : streams_) {
-    if (stream.progress_requests > 0) make_due(stream);
+    if (stream.progress_requests > 0 || !stream.behind.empty()) make_due(stream);
     if (!notifies || stream.call->unsent_bytes() >= kResponseBytes) continue;
     for (auto& [id, watch] : stream.watches) {
       if (!watch.wants_progress || !std::exchange(watch.is_quiet, true)) continue;

@@ -46,7 +46,8 @@ class Watches {
     Revision next = 0, last = 0;
     bool wants_puts = true, wants_deletions = true, wants_prev_kv = false;
     bool wants_fragments = false, wants_progress = false;
-    bool is_quiet = true;  // no event was sent in this interval of progress_notify
+    bool is_quiet = true;       // no event was sent in this interval of progress_notify
+    bool is_compacted = false;  // As in etcd, its id stays taken until the client cancels it.
     std::list<Watch*>::iterator place{};
 
     [[nodiscard]] KeyRange range() const { return {key, end}; }
@@ -75,7 +76,10 @@ class Watches {
 
   void follow(const History& history);
   void serve(const History& history, bool is_newest);
-  void send_events(Watch& watch, const History& history);
+  /// Returns false if the watch must wait for memory.
+  [[nodiscard]] bool send_events(Watch& watch, const History& history);
+  [[nodiscard]] bool has_memory_for(const Watch& watch, const History& history,
+                                    History::Position revision_begin) const;
   void answer_progress(Stream& stream);
   /// Begins a response in `fields_`.
   void begin(std::int64_t watch_id);
