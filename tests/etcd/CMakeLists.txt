@@ -16,3 +16,6 @@ add_test(NAME etcd.PlantedBugsFitTheSources COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/
 add_test(NAME etcd.PlantedBugsAreFound COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/planted ${CMAKE_CXX_COMPILER} ${PROJECT_BINARY_DIR})
 add_test(NAME etcd.MoreStoreSeeds COMMAND etcd_store_simulation --seeds 3..20)
 sluice_long(etcd TESTS etcd.PlantedBugsAreFound etcd.MoreStoreSeeds)
+
+# The server.
+sluice_test(etcd_server_test LIBS sluice_etcd_net sluice_etcd_store SOURCES server_test.cc ../fuzz/etcd_connection.cc)

@@ -37,6 +37,7 @@
 #include "segments/summary.h"
 #include "segments/summary_builder.h"
 #include "tests/fuzz/access_decoders.h"
+#include "tests/fuzz/etcd_connection.h"
 #include "tests/fuzz/etcd_decoders.h"
 #include "tests/fuzz/kafka_decoders.h"
 #include "tests/fuzz/redis_decoders.h"
@@ -647,6 +648,7 @@ constexpr std::array kDecoders = {
     Decoder{"envelope", envelope_alone, envelope_seeds},
 #ifdef SLUICE_HAS_ETCD
     Decoder{"etcd_commands", fuzz::etcd_commands, fuzz::etcd_commands_seeds},
+    Decoder{"etcd_connection", fuzz::etcd_connection, fuzz::etcd_connection_seeds},
     Decoder{"etcd_snapshot", fuzz::etcd_snapshot, fuzz::etcd_snapshot_seeds},
 #endif
     Decoder{"frame", frame, frame_seeds},

@@ -1,0 +1,56 @@
+// The parts of the server that need no node.
+#include <gtest/gtest.h>
+
+#include <random>
+#include <set>
+#include <string>
+#include <vector>
+
+#include "tests/fuzz/etcd_connection.h"
+#include "tools/etcd/server/watch_index.h"
+
+namespace sluice::etcd {
+namespace {
+
+/// The fuzzer's function ends the process if a call or a byte of memory is left over.
+TEST(EtcdConnection, LeavesNothingBehindAfterAnyCutOrFlippedBit) {
+  for (test::Bytes seed : fuzz::etcd_connection_seeds()) {
+    for (std::size_t at = 0; at < seed.size(); ++at) {
+      fuzz::etcd_connection(std::span(seed).first(at + 1));
+      for (int bit = 0; bit < 8; ++bit) {
+        seed[at] ^= std::byte{1} << bit;
+        fuzz::etcd_connection(seed);
+        seed[at] ^= std::byte{1} << bit;
+      }
+    }
+  }
+}
+
+TEST(EtcdWatchIndex, FindsExactlyTheRangesThatContainAKey) {
+  struct Item {
+    std::string key, end;
+    [[nodiscard]] KeyRange range() const { return {key, end}; }
+  };
+  std::mt19937 random(1);
+  const auto text = [&](std::size_t size_min) {
+    std::string letters(size_min + random() % 4, '\0');
+    for (char& letter : letters) letter = "\x00\x01\x7f\x80\xff"[random() % 5];
+    return letters;
+  };
+  std::vector<Item> items(600);
+  server::WatchIndex<Item> index;
+  for (Item& item : items) index.add(item = {text(1), text(0)});
+  for (std::size_t i = 400; i < items.size(); ++i) index.remove(items[i]);
+
+  for (int round = 0; round < 2000; ++round) {
+    const std::string key = text(1);
+    std::multiset<const Item*> found, expected;
+    index.for_each_with(key, [&](const Item& item) { found.insert(&item); });
+    for (std::size_t i = 0; i < 400; ++i)
+      if (items[i].range().contains(key)) expected.insert(&items[i]);
+    ASSERT_EQ(found, expected);
+  }
+}
+
+}  // namespace
+}  // namespace sluice::etcd

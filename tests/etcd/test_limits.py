@@ -1,0 +1,187 @@
+"""Bad input gets a clear refusal and bounded memory, and the node goes on serving."""
+
+import itertools
+import socket
+import struct
+
+import raw_http2 as raw
+from etcd_api import Code, Error, message, prefix
+from etcd_case import EtcdCase
+from harness.env import seconds, wait_until
+from harness.metrics import scrape, with_metrics
+
+MIB = 1 << 20
+
+
+class LimitCase(EtcdCase):
+    def start_node(self, **options):
+        self.metrics = with_metrics(self.etcd_cluster(1, start=False, **options))[1]
+        self.start_cluster()
+        self.node, self.client = self.nodes[1], self.connect()
+
+    def metric(self, name):
+        return scrape(self.metrics)[f"etcd_{name}"]
+
+    def raw(self, **options):
+        connection = raw.RawConnection(self.node.etcd_port, **options)
+        self.addCleanup(connection.close)
+        return connection
+
+    def assert_serves(self):
+        client = self.connect()
+        revision = client.Put(key=b"alive", value=b"yes").header.revision
+        self.assertEqual(client.Range(key=b"alive").kvs[0].mod_revision, revision)
+
+    def wait_until_memory_is_free(self):
+        wait_until(lambda: self.metric("client_memory_bytes") == 0, "the calls have returned their memory", 30, 0.1)
+
+
+def watch_request(**fields):
+    return raw.prefixed(message("WatchRequest")(create_request=fields))
+
+
+class RequestLimitTest(LimitCase):
+    def test_large_deep_and_malformed_requests(self):
+        self.start_node()
+        largest = 3 * MIB // 2 - 7  # The key and the two tags take 7 bytes.
+        self.client.Put(key=b"k", value=b"x" * largest)
+        self.assertEqual(len(self.client.get(b"k")), largest)
+        self.assert_fails(Code.INVALID_ARGUMENT, "etcdserver: request is too large", self.client.Put, key=b"k",
+                          value=b"x" * (largest + 1))
+        self.assert_fails(Code.RESOURCE_EXHAUSTED, "larger than max", self.client.Put, key=b"k", value=b"x" * 20 * MIB)
+
+        def call(path, request):
+            return lambda: self.client.channel.unary_unary(path)(request, timeout=seconds(30))
+
+        def field(number, content):
+            size, rest = bytearray(), len(content)
+            while rest >= 128:
+                size.append(rest & 127 | 128)
+                rest >>= 7
+            return bytes([number << 3 | 2, *size, rest]) + content
+
+        deep = b""
+        for _ in range(10_000):
+            deep = field(2, field(4, deep))
+        for request in deep, field(2, b"") * 500_000:
+            self.assert_fails(Code.INVALID_ARGUMENT, "too many operations", call("/etcdserverpb.KV/Txn", request))
+        with self.assertRaises(Error) as caught:
+            call(raw.PUT, b"\x0a\x7fk")()
+        self.assertIn(caught.exception.code(), (Code.INVALID_ARGUMENT, Code.INTERNAL))
+        self.assert_fails(Code.UNIMPLEMENTED, "unknown method", call("/etcdserverpb.KV/RangeStream", b""))
+        self.assert_fails(Code.UNIMPLEMENTED, "unknown method", call("/health", b""))
+        self.assertEqual(self.client.revision(), 2)
+
+        for request in b"POST /v3/kv/put HTTP/1.1\r\n\r\n", b"GET /" + b"x" * (16 * 1024 - 5):
+            with socket.create_connection(("127.0.0.1", self.node.etcd_port), seconds(30)) as plain:
+                plain.sendall(request)
+                self.assertTrue(plain.recv(100).startswith(b"HTTP/1.1 400 "))
+        self.wait_until_memory_is_free()
+
+    def test_requests_that_never_end_give_way_to_others(self):
+        self.start_node(client_memory_bytes="8MiB")
+        connection = self.raw()
+        for stream in range(1, 401, 2):
+            connection.send(raw.headers(stream, raw.PUT) + raw.data(stream, struct.pack(">BI", 0, MIB) + b"x" * 1000))
+        self.assertEqual(next(payload for kind, _, _, payload in connection.frames()
+                              if kind == raw.RESET and payload != bytes(4)), struct.pack(">I", raw.INTERNAL_ERROR))
+        self.assertIn("--client-memory-bytes", self.node.log())
+        self.assertLess(self.metric("client_memory_bytes"), 5 * MIB)
+        self.client.Put(key=b"k", value=b"x" * MIB)
+
+
+class StreamLimitTest(LimitCase):
+    def test_ten_thousand_streams(self):
+        self.start_node()
+        connection, streams = self.raw(), iter(range(1, 20_000, 2))
+        created, refused, frames = 0, 0, connection.frames()
+        while some := list(itertools.islice(streams, 1000)):
+            connection.send(b"".join(raw.headers(one, raw.WATCH) + raw.data(one, watch_request(key=b"k")) for one in some))
+            while created + refused < some[-1] // 2 + 1:
+                kind, flags, _, _ = next(frames)
+                created += kind == raw.DATA
+                refused += kind == raw.HEADERS and flags & raw.END_STREAM
+        self.assertEqual((created, self.metric("watches")), (4096, 4096))
+        self.assertEqual(self.metric('failures_total{code="ResourceExhausted"}'), 10_000 - 4096)
+        self.client.Put(key=b"k", value=b"for all")
+        events = itertools.islice((frame for frame in frames if frame[0] == raw.DATA), 4096)
+        self.assertEqual(len({stream for _, _, stream, payload in events if b"for all" in payload}), 4096)
+        connection.close()
+        self.wait_until_memory_is_free()
+
+    def test_watches_leave_room_for_other_calls(self):
+        self.start_node(client_memory_bytes="8MiB")
+        stream = self.client.stream("Watch")
+        answers = (stream.ask(create_request={"key": b"k" * 10_000}) for _ in range(1000))
+        self.assertIn("too many watches", next(answer for answer in answers if answer.canceled).cancel_reason)
+        self.assert_serves()
+
+    def test_a_watcher_that_does_not_read_costs_no_memory_and_later_gets_everything(self):
+        self.start_node()
+        connection = self.raw(window_bytes=0)
+        connection.send(raw.headers(1, raw.WATCH) + raw.data(1, watch_request(**prefix(b"k"))))
+        connection.next(raw.HEADERS)
+        revisions = [self.client.Put(key=b"k", value=b"x" * 100_000).header.revision for _ in range(200)]
+        self.assertEqual(self.metric("watches_behind"), 1)
+        self.assertLess(self.metric("client_memory_bytes"), MIB)
+
+        connection.send(raw.frame(raw.WINDOW, 0, 1, struct.pack(">I", 1 << 30)))
+        received, seen = bytearray(), []
+        while len(seen) < len(revisions):
+            received += connection.next(raw.DATA)
+            while len(received) >= 5 and len(received) >= (end := 5 + int.from_bytes(received[1:5], "big")):
+                seen += [event.kv.mod_revision for event in message("WatchResponse").FromString(bytes(received[5:end])).events]
+                del received[:end]
+        self.assertEqual(seen, revisions)
+
+    def test_answers_that_nobody_reads_give_way_to_others(self):
+        self.start_node(client_memory_bytes="8MiB")
+        self.client.Put(key=b"k", value=b"x" * MIB)
+        connection, before = self.raw(window_bytes=0), self.node.rss_bytes()
+        request = raw.prefixed(message("RangeRequest")(key=b"k"))
+        connection.send(b"".join(raw.headers(one, raw.RANGE) + raw.data(one, request, raw.END_STREAM) for one in range(1, 2000, 2)))
+        self.assertEqual(connection.next(raw.RESET), struct.pack(">I", raw.INTERNAL_ERROR))
+        self.assertLess(self.metric("client_memory_bytes"), 12 * MIB)
+        self.assertLess(self.node.rss_bytes() - before, 200 * MIB, "the answers have 1,000 MiB")
+        self.assert_serves()
+
+
+class FloodTest(LimitCase):
+    def test_floods_of_frames_end_their_connection(self):
+        self.start_node()
+        floods = {
+            "pings": raw.frame(raw.PING, payload=bytes(8)) * 200_000,
+            "settings": raw.frame(raw.SETTINGS) * 200_000,
+            "continuations": raw.headers(1, raw.PUT, flags=0) + raw.frame(raw.CONTINUATION, 0, 1) * 200_000,
+            "resets": b"".join(raw.headers(one, raw.WATCH) + raw.frame(raw.RESET, 0, one, bytes(4)) for one in range(1, 200_000, 2)),
+            "noise": bytes(range(256)) * 100}
+        for name, flood in floods.items():
+            with self.subTest(name):
+                refusals, connection = self.node.log().count("HTTP/2"), self.raw()
+                connection.send(flood)
+                for _ in connection.frames():
+                    pass
+                wait_until(lambda: self.node.log().count("HTTP/2") > refusals, "the node says why")
+                self.assert_serves()
+        self.wait_until_memory_is_free()
+
+    def test_pings_whose_answers_are_read_have_no_limit(self):
+        self.start_node()
+        connection = self.raw()
+        for _ in range(50):
+            connection.send(raw.frame(raw.PING, payload=b"12345678") * 100)
+            self.assertEqual({connection.next(raw.PING) for _ in range(100)}, {b"12345678"})
+
+    def test_a_stream_that_asks_and_does_not_read_is_reset(self):
+        self.start_node()
+        connection = self.raw(window_bytes=0)
+        connection.send(raw.headers(1, raw.WATCH) + raw.data(1, watch_request(key=b"b", range_end=b"a") * 110_000))
+        self.assertEqual(connection.next(raw.RESET), struct.pack(">I", raw.ENHANCE_YOUR_CALM))
+        self.wait_until_memory_is_free()
+
+    def test_connections_without_calls_give_way_to_clients(self):
+        self.start_node(client_connections_max=8)
+        for _ in range(30):
+            self.enterContext(socket.create_connection(("127.0.0.1", self.node.etcd_port), seconds(30)))
+        self.assert_serves()
+        self.assertIn("--client-connections-max", self.node.log())
