@@ -1,6 +1,7 @@
 """The same calls go to Debian's etcd and to Sluice. Answers, errors and watch events must be equal.
 
-`comparable()`, `Pair.is_comparable()` and `RandomCalls.operations()` have the intended differences, which tools/etcd/README.md lists.
+tools/etcd/README.md lists the intended differences. They are in comparable(), has_two_errors(), Pair.is_comparable()
+and RandomCalls.operations().
 """
 
 import collections
@@ -30,6 +31,17 @@ def comparable(answer):
         return list(map(without_ids, value)) if isinstance(value, list) else value
 
     return without_ids(MessageToDict(answer))
+
+
+def has_two_errors(txn, of_etcd, of_sluice, calls):
+    """etcd 3.4 checks all puts before the ranges. Sluice names the first error, as etcd 3.6 does."""
+    def revisions(fields):
+        for operation in fields.get("success", []) + fields.get("failure", []):
+            yield operation.get("request_range", {}).get("revision", 0)
+            yield from revisions(operation.get("request_txn", {}))
+
+    return (of_etcd.get("text", "").endswith("not found") and "required revision" in of_sluice.get("text", "") and
+            any(one > 0 and not calls.compacted <= one <= calls.revision for one in revisions(txn)))
 
 
 def covers(watch, event):
@@ -91,6 +103,8 @@ class Pair:
         if name == "Compact":
             self.compare_events()  # etcd would cancel a watch that lags.
         answers = [server.call(name, fields) for server in self.servers]
+        if name == "Txn" and has_two_errors(fields, *answers, self.calls):
+            return
         self.same(*answers)
         self.seen[answers[0].get("text", name)] += 1
         if "error" not in answers[0]:
