@@ -2,9 +2,10 @@
 
 import signal
 import subprocess
+from concurrent.futures import ThreadPoolExecutor
 
 from access_case import AccessCase
-from etcd_api import EVERYTHING, Code
+from etcd_api import EVERYTHING, Code, grpc, message
 from harness.env import BINARY, die_with_parent, free_port, seconds, wait_until
 
 IMPORTING = "serves nothing until"
@@ -16,18 +17,18 @@ class ImportCase(AccessCase):
         self.source_address = self.real_etcd()
         return self.connect(self.source_address)
 
-    def arguments(self, *more, quiet_ms=0):
+    def arguments(self, *more, quiet_ms=0, timeout_ms=int(seconds(30_000))):
         return ["etcd", "import", "--from", f"http://{self.source_address}", "--to", f"http://{self.nodes[1].endpoint}",
-                "--quiet-ms", quiet_ms, "--timeout-ms", int(seconds(30_000)), *more]
+                "--quiet-ms", quiet_ms, "--timeout-ms", timeout_ms, *more]
 
     def run_import(self, *more, check=0, **options):
         done = self.sluice(*self.arguments(*more, **options), check=check, timeout_s=90)
         return (done.stdout + done.stderr).decode()
 
-    def copy_and_wait(self, quiet_ms=3_600_000):
+    def copy_and_wait(self, quiet_ms=3_600_000, **options):
         """An import that has copied all keys, and now watches the source."""
-        process = self.enterContext(subprocess.Popen([BINARY, *map(str, self.arguments(quiet_ms=quiet_ms))], text=True,
-                                                     stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
+        process = self.enterContext(subprocess.Popen([BINARY, *map(str, self.arguments(quiet_ms=quiet_ms, **options))],
+                                                     text=True, stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
                                                      preexec_fn=die_with_parent))
         self.addCleanup(process.kill)
         self.assertIn(CHECKS, process.stdout.readline())
@@ -106,6 +107,24 @@ class ImportTest(ImportCase):
         self.assertIn("imported 1 key and 0 leases at revision 5", process.communicate(timeout=seconds(60))[0])
         self.assert_same(self.connect(), source)
 
+    def test_a_key_whose_lease_the_source_has_lost_is_named(self):
+        """No real etcd can be brought into this state, so the source is a mock."""
+        answers = {"KV/Range": message("RangeResponse")(header={"revision": 5}, count=1, kvs=[
+                       {"key": b"orphan", "create_revision": 2, "mod_revision": 2, "version": 1, "lease": 77}]),
+                   "Lease/LeaseLeases": message("LeaseLeasesResponse")()}
+
+        class Source(grpc.GenericRpcHandler):
+            def service(self, call):
+                answer = answers[call.method.removeprefix("/etcdserverpb.")]
+                return grpc.unary_unary_rpc_method_handler(lambda request, context: answer.SerializeToString())
+
+        server = grpc.server(self.enterContext(ThreadPoolExecutor(1)), [Source()])
+        self.source_address = f"127.0.0.1:{server.add_insecure_port('127.0.0.1:0')}"
+        server.start()
+        self.addCleanup(lambda: server.stop(0).wait())
+        self.etcd_cluster(1)
+        self.assertIn("the key orphan has the lease 77", self.run_import(check=1))
+
     def test_tls_and_logins_on_both_sides(self):
         self.secure_etcd()
         authority, own = self.tls / "public/ca.crt", self.tls / "node-1"
@@ -152,3 +171,12 @@ class ImportLongTest(ImportCase):
         self.etcd_cluster(1)
         self.assertIn("imported 50", self.run_import())
         self.assert_same(self.connect(), source)
+
+    def test_a_last_step_without_an_answer_is_reported_as_unknown(self):
+        self.source().Put(key=b"a")
+        node = self.etcd_cluster(1).nodes[1]
+        process = self.copy_and_wait(quiet_ms=int(seconds(4000)), timeout_ms=int(seconds(3000)))
+        node.pause()
+        self.addCleanup(node.resume)
+        self.assertIn("The import may be complete", process.communicate(timeout=seconds(60))[0])
+        self.assertEqual(process.returncode, 1)

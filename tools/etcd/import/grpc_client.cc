@@ -346,9 +346,11 @@ GrpcClient::GrpcClient(const Endpoint& endpoint, std::uint32_t timeout_ms)
 GrpcClient::~GrpcClient() = default;
 
 std::string GrpcClient::call(std::string_view method, std::string_view request) {
+  has_sent_ = false;
   // Only a call that succeeds gives the connection back.
   std::unique_ptr<Session> session =
       session_ != nullptr ? std::move(session_) : std::make_unique<Session>(*target_);
+  has_sent_ = true;
   Session::Exchange done = session->run(method, request, token_);
   if (!done.status) throw GrpcError(GrpcError::kUnavailable, "the server has reset the call");
   if (*done.status != 0) throw GrpcError(*done.status, done.message);

@@ -32,6 +32,8 @@ class GrpcClient {
   ~GrpcClient();
 
   [[nodiscard]] const std::string& url() const { return url_; }
+  /// Returns false if the last call has failed before it had a connection.
+  [[nodiscard]] bool has_sent() const { return has_sent_; }
   /// Sends the token of etcd's Authenticate with the following calls.
   void set_token(std::string token) { token_ = std::move(token); }
 
@@ -50,6 +52,7 @@ class GrpcClient {
 
   std::string url_;
   std::string token_;
+  bool has_sent_ = false;
   std::unique_ptr<Target> target_;
   std::unique_ptr<Session> session_;
 };

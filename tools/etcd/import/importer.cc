@@ -20,6 +20,12 @@ namespace {
 using Clock = std::chrono::steady_clock;
 using std::chrono::milliseconds;
 
+std::string printable_key(const std::string& key) {
+  std::string name = key.substr(0, 200);
+  std::ranges::replace_if(name, [](char c) { return c < ' ' || c > '~'; }, '?');
+  return name;
+}
+
 /// A server whose calls can all be repeated.
 class Peer {
  public:
@@ -27,16 +33,19 @@ class Peer {
       : client_(endpoint, timeout_ms), timeout_(timeout_ms) {}
 
   [[nodiscard]] GrpcClient& client() { return client_; }
+  /// Returns true if the server may have applied the last call, although that has failed.
+  [[nodiscard]] bool may_have_arrived() const { return may_have_arrived_; }
 
   /// Throws GrpcError, whose text names the server.
   std::string call(std::string_view method, const std::string& request) {
     const auto deadline = Clock::now() + timeout_;
-    for (;;) {
+    for (may_have_arrived_ = false;;) {
       try {
         std::string response = client_.call(method, request);
         has_answered_ = true;
         return response;
       } catch (const GrpcError& error) {
+        may_have_arrived_ |= error.code == GrpcError::kUnavailable && client_.has_sent();
         if (!may_pass(error) || Clock::now() >= deadline)
           throw GrpcError(error.code, client_.url() + ": " + error.what());
       }
@@ -64,6 +73,7 @@ class Peer {
   GrpcClient client_;
   milliseconds timeout_;
   bool has_answered_ = false;
+  bool may_have_arrived_ = false;
 };
 
 /// Sends the steps of one import, in portions.
@@ -101,6 +111,17 @@ class Destination {
   }
   void abort() { send(pb::ImportStep::ABORT); }
 
+  [[nodiscard]] std::string_view aftermath() const {
+    if (unanswered_ == pb::ImportStep::FINISH) {
+      return ". The import may be complete: it is if `etcdctl endpoint health` succeeds. Otherwise "
+             "run it again";
+    }
+    if (unanswered_ == pb::ImportStep::BEGIN)
+      return ". The store may serve nothing until you run the import again, or with --abort";
+    if (sequence_ == 0) return {};
+    return ". The store serves nothing until you run the import again, or discard it with --abort";
+  }
+
  private:
   void make_room(std::size_t bytes) {
     constexpr std::size_t kPortionBytes = 512 << 10;
@@ -111,16 +132,18 @@ class Destination {
   void send(pb::ImportStep::Action action) {
     step_.set_action(action);
     step_.set_id(id_);
-    step_.set_sequence(sequence_++);
+    step_.set_sequence(sequence_);
     try {
       peer_.call("/sluice.etcd.Import/Step", step_.SerializeAsString());
     } catch (const GrpcError& error) {
       constexpr int kUnimplemented = 12;
+      if (peer_.may_have_arrived()) unanswered_ = action;
       if (error.code == kUnimplemented)
         throw ImportError(peer_.client().url() + " is no node of `sluice etcd`");
       if (!std::string_view(error.what()).ends_with(to_grpc(Status::kNoSpace).message)) throw;
       throw ImportError(error.what() + std::string(". Raise --quota-backend-bytes of its nodes"));
     }
+    ++sequence_;
     step_.Clear();
     step_bytes_ = 0;
   }
@@ -128,6 +151,7 @@ class Destination {
   Peer peer_;
   std::uint64_t id_ = 0;
   std::uint64_t sequence_ = 0;
+  pb::ImportStep::Action unanswered_ = pb::ImportStep::NONE;  // a step with an unknown outcome
   pb::ImportStep step_;
   std::size_t step_bytes_ = 0;
 };
@@ -233,14 +257,14 @@ class Importer {
   explicit Importer(const ImportOptions& options)
       : options_(options), source_(options), destination_(options) {}
 
-  [[nodiscard]] bool has_begun() const { return has_begun_; }
+  /// Returns a sentence about the store after a failure, or nothing if it is untouched.
+  [[nodiscard]] std::string_view aftermath() const { return destination_.aftermath(); }
 
   Imported run() {
     if (!options_.from_user.empty()) source_.log_in(options_.from_user, options_.from_password);
     first_ = source_.look();
     const auto quiet_until = Clock::now() + milliseconds(options_.quiet_ms);
     destination_.begin(first_.revision);
-    has_begun_ = true;
     for (const LeaseId id : first_.leases) {
       destination_.add_lease(id, source_.granted_ttl_s(id));
       keys_by_lease_[id] = 0;
@@ -255,6 +279,7 @@ class Importer {
       // etcd drops a lease from its list a moment before it deletes the keys.
       doubts = expired ? 0 : doubts + 1;
       if (doubts == 3) {
+        if (now.revision == first_.revision) refuse_orphan();
         throw source_.still_written("its revision went from " + std::to_string(first_.revision) +
                                     " to " + std::to_string(now.revision));
       }
@@ -285,13 +310,15 @@ class Importer {
 
   void copy_key(mvccpb::KeyValue&& kv) {
     if (kv.key().size() + kv.value().size() > kRequestBytesMax) {
-      std::string name = kv.key().substr(0, 200);
-      std::ranges::replace_if(name, [](char c) { return c < ' ' || c > '~'; }, '?');
-      throw ImportError("the key " + name + " has more than 1.5 MiB. Delete it in the source");
+      throw ImportError("the key " + printable_key(kv.key()) +
+                        " has more than 1.5 MiB. Delete it in the source");
     }
     if (kv.lease() != 0) {
       // A lease that the list lacked was just expiring. It needs a place until finish().
-      if (!keys_by_lease_.contains(kv.lease())) destination_.add_lease(kv.lease(), 0);
+      if (!keys_by_lease_.contains(kv.lease())) {
+        destination_.add_lease(kv.lease(), 0);
+        orphans_[kv.lease()] = printable_key(kv.key());
+      }
       ++keys_by_lease_[kv.lease()];
     }
     destination_.add_key(std::move(kv));
@@ -315,6 +342,14 @@ class Importer {
     return expired;
   }
 
+  /// A damaged etcd can keep keys without their lease.
+  void refuse_orphan() const {
+    if (orphans_.empty()) return;
+    const auto& [lease, key] = *orphans_.begin();
+    throw ImportError("the key " + key + " has the lease " + std::to_string(lease) +
+                      ", which the source does not know. Delete the key there, or put it again");
+  }
+
   Imported finish(const Source::Moment& now, const std::vector<LeaseId>& expired) {
     for (const LeaseId id : expired) destination_.expire(id);
     destination_.finish();
@@ -326,7 +361,7 @@ class Importer {
   Destination destination_;
   Source::Moment first_;
   std::map<LeaseId, std::int64_t> keys_by_lease_;
-  bool has_begun_ = false;
+  std::map<LeaseId, std::string> orphans_;  // a key of each lease that the source did not list
 };
 
 }  // namespace
@@ -336,9 +371,7 @@ Imported import_store(const ImportOptions& options) {
   try {
     return importer.run();
   } catch (const std::runtime_error& error) {
-    if (!importer.has_begun()) throw ImportError(error.what());
-    throw ImportError(error.what() + std::string(". The store serves nothing until you run the "
-                                                 "import again, or discard it with --abort"));
+    throw ImportError(std::string(error.what()).append(importer.aftermath()));
   }
 }
 

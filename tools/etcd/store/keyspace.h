@@ -23,7 +23,6 @@ class Keyspace {
 
   [[nodiscard]] const View& view() const { return view_; }
   [[nodiscard]] const Leases& leases() const { return leases_; }
-  [[nodiscard]] Leases::Frozen freeze_leases() { return leases_.freeze(); }
   [[nodiscard]] std::uint64_t size_bytes() const {
     return added_bytes_ - compacted_bytes_ + leases_.size() * Lease::kCostBytes;
   }

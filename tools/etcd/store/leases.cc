@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "tools/etcd/store/encoding.h"
+
 namespace sluice::etcd {
 
 /// Snapshots list the leases by bucket, so this calculation is part of their digest.
@@ -29,11 +31,9 @@ const Lease* Leases::find(LeaseId id) const {
   return found != bucket->end() ? &found->second : nullptr;
 }
 
-std::vector<Lease> Leases::list() const {
+std::vector<Lease> Leases::list(const Frozen& frozen) {
   std::vector<Lease> all;
-  all.reserve(size_);
-  for (const auto& bucket : buckets_) {
-    if (bucket == nullptr) continue;
+  for (const auto& bucket : frozen) {
     for (const auto& [id, lease] : *bucket) all.push_back(lease);
   }
   std::ranges::sort(all, {}, &Lease::id);
@@ -61,13 +61,25 @@ void Leases::detach(const Record& record) {
   if (record.lease != 0) keys_.erase({record.lease, record.key()});
 }
 
-Leases::Frozen Leases::freeze() {
+Leases::Frozen Leases::freeze() const {
   is_frozen_.set();
+  return share();
+}
+
+Leases::Frozen Leases::share() const {
   Frozen frozen;
   for (const auto& bucket : buckets_) {
     if (bucket != nullptr) frozen.push_back(bucket);
   }
   return frozen;
+}
+
+void append_lease_list(std::string& out, const Leases::Frozen& leases) {
+  for (const Lease& lease : Leases::list(leases)) {
+    const std::size_t offset = out.size();
+    append_number(out, 1, lease.id);
+    wrap_as_field(out, offset, 2);
+  }
 }
 
 }  // namespace sluice::etcd

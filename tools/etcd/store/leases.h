@@ -7,6 +7,7 @@
 #include <cstdint>
 #include <map>
 #include <memory>
+#include <string>
 #include <string_view>
 #include <utility>
 #include <vector>
@@ -38,7 +39,8 @@ class Leases {
   [[nodiscard]] std::size_t size() const { return size_; }
   [[nodiscard]] const Lease* find(LeaseId id) const;
   /// Returns all leases, by ascending id.
-  [[nodiscard]] std::vector<Lease> list() const;
+  [[nodiscard]] static std::vector<Lease> list(const Frozen& frozen);
+  [[nodiscard]] std::vector<Lease> list() const { return list(share()); }
   /// Returns the newest records of the lease's keys, by ascending key.
   [[nodiscard]] std::vector<const Record*> keys_of(LeaseId id) const;
 
@@ -49,16 +51,21 @@ class Leases {
   void attach(const Record& record);
   void detach(const Record& record);
 
-  [[nodiscard]] Frozen freeze();
+  /// The result never changes, and can go to any thread.
+  [[nodiscard]] Frozen freeze() const;
 
  private:
   [[nodiscard]] static std::size_t bucket_of(LeaseId id);
   [[nodiscard]] Bucket& writable(LeaseId id);
+  [[nodiscard]] Frozen share() const;
 
   std::array<std::shared_ptr<Bucket>, kBuckets> buckets_;
-  std::bitset<kBuckets> is_frozen_;
+  mutable std::bitset<kBuckets> is_frozen_;
   std::size_t size_ = 0;
   std::map<std::pair<LeaseId, std::string_view>, const Record*> keys_;
 };
+
+/// Appends the fields of a LeaseLeasesResponse, except the header. It sorts all leases.
+void append_lease_list(std::string& out, const Leases::Frozen& leases);
 
 }  // namespace sluice::etcd

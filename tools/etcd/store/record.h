@@ -52,6 +52,14 @@ struct Record {
   [[nodiscard]] const Record* replaced() const {
     return previous != nullptr && !previous->is_deletion() ? previous : nullptr;
   }
+  /// Returns true if at() passes at most `steps_max` versions. It has the same precondition.
+  [[nodiscard]] bool is_near(Revision revision, int steps_max) const {
+    const Record* record = this;
+    for (; record != nullptr && record->mod_revision > revision; record = record->previous) {
+      if (steps_max-- == 0) return false;
+    }
+    return true;
+  }
   /// Returns the key's value at `revision`, or nullptr. Precondition: that is not compacted.
   [[nodiscard]] const Record* at(Revision revision) const {
     const Record* record = this;

@@ -210,7 +210,7 @@ std::unique_ptr<Keyspace> read_keyspace(SnapshotInput& in) {
 std::unique_ptr<Snapshot> Store::freeze() {
   return Snapshot::of([facts = facts_, log_id = log_id_, members = members_, frozen = view(),
                        lease_count = std::uint64_t{leases().size()},
-                       buckets = keyspace_->freeze_leases()](SnapshotWriter& writer) {
+                       buckets = leases().freeze()](SnapshotWriter& writer) {
     SnapshotOutput out(writer);
     out.add(kSnapshotFormat);
     for_each_fact(facts, [&](std::uint64_t number) { out.add(number); });

@@ -3,7 +3,6 @@
 #include <cstring>
 
 #include "tools/etcd/store/applier.h"
-#include "tools/etcd/store/encoding.h"
 
 namespace sluice::etcd {
 namespace {
@@ -35,13 +34,7 @@ const Leases& Store::leases() const { return keyspace_->leases(); }
 std::uint64_t Store::size_bytes() const { return keyspace_->size_bytes(); }
 bool Store::sweep() { return keyspace_->sweep(); }
 
-void Store::list_leases(std::string& out) const {
-  for (const Lease& lease : leases().list()) {
-    const std::size_t offset = out.size();
-    append_number(out, 1, lease.id);
-    wrap_as_field(out, offset, 2);
-  }
-}
+void Store::list_leases(std::string& out) const { append_lease_list(out, leases().freeze()); }
 
 bool Store::is_adopted(std::string_view log_id, std::uint64_t recoveries) const {
   return !log_id_.empty() && is_same_log(log_id_, log_id) && facts_.recoveries >= recoveries;
