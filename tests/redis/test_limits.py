@@ -68,7 +68,7 @@ class LimitsTest(LimitsCase):
         for other in self.others(node):
             other.pause()
         request, sent = encode("SET", "key", bytes(MIB)), 0
-        with self.growth_below(200 * MIB), self.assertRaises(ConnectionError):
+        with self.growth_below(128 * MIB), self.assertRaises(ConnectionError):
             for sent in range(1000):
                 client.socket.sendall(request)
         self.assertLess(sent, 100)
@@ -86,7 +86,7 @@ class LimitsLongTest(LimitsCase):
         self.redis_cluster()
         primary, value = self.primary(), self.random.randbytes(100_000_000)
         client, other = self.connect(self.follower(), timeout_s=120), self.connect(primary, timeout_s=120)
-        with self.growth_below(400 * MIB):
+        with self.growth_below(300 * MIB):
             request = encode("SET", "large", value)
             client.socket.sendall(request[:-1000])
             self.assertEqual(other.ask("INCR", "n"), 1)  # Half a request holds up nobody.

@@ -39,7 +39,7 @@ class OperationTest(OperationCase):
         self.assert_ends_without_success(client)
         self.assertEqual(self.ask(node, "GET", "key"), "new")
         self.assertNotEqual(redis_pid(node), first)
-        self.assertEqual(self.metric(node, "starts_total"), 2)
+        wait_until(lambda: self.metric(node, "starts_total") == 2, "the start is counted")
         for number, status in (signal.SIGKILL, -signal.SIGKILL), (signal.SIGTERM, 0):
             pid = redis_pid(node)
             self.assertEqual(node.stop(number), status)
@@ -93,7 +93,7 @@ class OperationTest(OperationCase):
                                   (follower, "forwarded_connections", 1), (follower, "offset_bytes", offset),
                                   (primary, "uncommitted_bytes", 0)):
             wait_until(lambda: self.metric(node, name) == value, f"{name} is {value} at node {node.id}")
-        self.assertGreater(self.metric(primary, "read_barriers_total"), 0)
+        wait_until(lambda: self.metric(primary, "read_barriers_total"), "the read is counted")
         addresses = ",".join(self.redis.addresses())
         wait_until(lambda: self.sluice("health", "--cluster", addresses).returncode == 0, "the cluster is healthy")
 

@@ -114,7 +114,7 @@ class PromiseTest(RedisCase):
             digest = self.assert_equal_digests()
 
     def test_expired_and_evicted_keys_stay_away(self):
-        self.redis_cluster(settings="maxmemory 8mb\nmaxmemory-policy allkeys-random")
+        self.redis_cluster(settings="maxmemory 8mb\nmaxmemory-policy allkeys-random\nlazyfree-lazy-eviction no")
         old = self.primary()
         client = self.connect(old)
         for first in range(0, 1200, 20):

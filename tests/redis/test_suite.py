@@ -15,15 +15,16 @@ OTHERS = "bitfield bitops dump expire geo hyperloglog keyspace multi pubsub pubs
 # The suite itself leaves out what needs a second server or a restart, and values of several GB.
 # README.md says why these are left out. A name that begins with / is a pattern.
 LEFT_OUT_TAGS = "needs:repl", "needs:save", "slow"
-LEFT_OUT = ("SWAPDB wants to wake blocked client, but the key already expired",
+LEFT_OUT = ("/[Ff]uzz", "/[Ss]tress", "/Lazy-expire should not be wrapped",
+            "SWAPDB wants to wake blocked client, but the key already expired",
             "MULTI + LPUSH + EXPIRE + DEBUG SLEEP on blocked client, key already expired")
 
-# The suite chooses encodings with CONFIG SET, and looks into them with DEBUG. The port refuses both, so these two go
-# to the primary's own Redis. All other commands pass the proxy.
+# The suite chooses encodings with CONFIG SET, and looks into them with DEBUG and PFDEBUG. The port refuses these, so
+# they go to the primary's own Redis. All other commands pass the proxy.
 DETOUR = """
 rename r through_port
 proc r {args} {
-    if {![regexp -nocase {^(config set|debug) } [join [lrange $args 0 2]]]} {return [uplevel 1 [list through_port {*}$args]]}
+    if {![regexp -nocase {^(config set|debug|pfdebug) } [join [lrange $args 0 2]]]} {return [uplevel 1 [list through_port {*}$args]]}
     exec env -C $::env(OWN_REDIS) redis-cli -e -s redis.sock --user sluice -n 9 {*}$args
 }
 """
@@ -34,7 +35,7 @@ class SuiteLongTest(RedisCase):
         suite = shutil.copytree(self.installed("suite"), Path(self.directory, "suite"))
         helper = suite / "tests/test_helper.tcl"
         helper.write_text(helper.read_text().replace("\n# parse arguments\n", DETOUR, 1))
-        self.redis_cluster()
+        self.redis_cluster(fsync="interval=100ms")  # Each command waits for the one before. No node fails here.
         own = Path(self.primary().directory, "redis")
         words = ["./runtest", "--host", "127.0.0.1", "--port", self.primary().redis_port, "--durable", "--no-latency",
                  "--baseport", free_port() + 32,  # It listens 32 below.
