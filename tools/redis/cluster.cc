@@ -15,7 +15,10 @@ constexpr Sequence kMarkSequence{0x8000'0072'6564'6973};
 
 Cluster::Cluster(client::Options options, GroupId group, std::uint32_t timeout_ms,
                  std::function<bool()> is_stopping)
-    : group_(group), timeout_ms_(timeout_ms), is_stopping_(std::move(is_stopping)) {
+    : group_(group),
+      timeout_ms_(timeout_ms),
+      has_tls_(!options.credentials.tls_dir.empty()),
+      is_stopping_(std::move(is_stopping)) {
   int error = 0;
   auto io = io::make_io({.submission_entries = 64, .completion_entries = 256}, error);
   if (!io) throw Error(io::explain_io_error(error));
@@ -76,6 +79,7 @@ void Cluster::adopt_group() {
 }
 
 bool Cluster::is_secure() {
+  if (!has_tls_) return false;  // an open cluster refuses the question
   client_->access(0, {.timeout_ms = timeout_ms_});
   const client::AccessOutcome outcome = await(access_);
   check("asking for the mode of access", outcome.code);

@@ -72,6 +72,7 @@ class Cluster final : private client::Events {
 
   const GroupId group_;
   const std::uint32_t timeout_ms_;
+  const bool has_tls_;
   const std::function<bool()> is_stopping_;
   std::unique_ptr<io::Io> io_;
   std::unique_ptr<client::Client> client_;

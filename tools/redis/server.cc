@@ -26,8 +26,8 @@ constexpr const char* kSocketFile = "redis.sock";
 constexpr int kStartTimeoutMs = 60'000;
 constexpr std::uint32_t kOwnClients = 16;
 
-/// The user's settings can replace it.
-constexpr const char* kDefaultSettings = "loglevel warning\n";
+/// The user's settings can replace these. A check of all memory after a crash delays the failover.
+constexpr const char* kDefaultSettings = "loglevel warning\ncrash-memcheck-enabled no\n";
 
 /// A follower that cannot apply a command must not go on. Without pings an idle log stays idle.
 /// Redis multiplies repl-timeout by 1,000 in an int while it loads, so load() raises it afterwards.

@@ -142,9 +142,8 @@ void Service::prepare_group() {
         throw Error(fmt::format("the cluster has no group {}", options_.group.value()));
       }
       Cluster cluster(host_->client_options(), options_.group, 2000, [this] { return stops(); });
-      is_exposed = !options_.open_cluster_problem.empty() && !cluster.is_secure();
-      if (is_exposed) break;
       cluster.adopt_group();
+      is_exposed = !options_.open_cluster_problem.empty() && !cluster.is_secure();
       forward_address_ = !options_.forward_address.empty()
                              ? options_.forward_address
                              : fmt::format("{}:{}", host_of(cluster.address_of(engine_.node())),
