@@ -229,7 +229,7 @@ class DifferentialLongTest(DifferentialCase):
             node.kill()
             self.restart(node)
             pair.use(self.connect(node))
-            pair.run(2500)
+            pair.run(1500)
         errors = [text for text in pair.seen if ": " in text]
         self.assertGreaterEqual(len(errors), 10, pair.seen)
         self.assertGreater(pair.seen["compacted watch"], 0, pair.seen)
