@@ -16,8 +16,8 @@ def frame(kind, flags=0, stream=0, payload=b""):
     return len(payload).to_bytes(3, "big") + struct.pack(">BBI", kind, flags, stream) + payload
 
 
-def headers(stream, path, flags=END_HEADERS):
-    fields = {":method": "POST", ":scheme": "http", ":path": path, ":authority": "a", "content-type": "application/grpc"}
+def headers(stream, path, flags=END_HEADERS, method="POST"):
+    fields = {":method": method, ":scheme": "http", ":path": path, ":authority": "a", "content-type": "application/grpc"}
     return frame(HEADERS, flags, stream, b"".join(bytes([0, len(name)]) + name.encode() + bytes([len(value)]) + value.encode()
                                                   for name, value in fields.items()))
 

@@ -5,9 +5,10 @@ import socket
 import struct
 
 import raw_http2 as raw
+from access_case import AccessCase
 from etcd_api import Code, Error, message, prefix
 from etcd_case import EtcdCase
-from harness.env import seconds, wait_until
+from harness.env import free_port, seconds, wait_until
 from harness.metrics import scrape, with_metrics
 
 MIB = 1 << 20
@@ -32,8 +33,8 @@ class LimitCase(EtcdCase):
         revision = client.Put(key=b"alive", value=b"yes").header.revision
         self.assertEqual(client.Range(key=b"alive").kvs[0].mod_revision, revision)
 
-    def wait_until_memory_is_free(self):
-        wait_until(lambda: self.metric("client_memory_bytes") == 0, "the calls have returned their memory", 30, 0.1)
+    def wait_until_memory_is_free(self, but_bytes=0):
+        wait_until(lambda: self.metric("client_memory_bytes") <= but_bytes, "the calls have returned their memory", 30, 0.1)
 
 
 def watch_request(**fields):
@@ -116,6 +117,31 @@ class StreamLimitTest(LimitCase):
         self.assertIn("too many watches", next(answer for answer in answers if answer.canceled).cancel_reason)
         self.assert_serves()
 
+    def test_renewals_have_a_reserve_and_cannot_be_padded(self):
+        self.start_node(client_memory_bytes="8MiB")
+        lease = self.client.LeaseGrant(TTL=100).ID
+        connection = self.raw()
+        connection.send(b"".join(raw.headers(one, raw.PUT) for one in range(1, 8200, 2)) + raw.frame(raw.PING, payload=bytes(8)))
+        connection.next(raw.PING)
+        self.assertEqual(self.client.stream("LeaseKeepAlive").ask(ID=lease).TTL, 100)
+        connection.close()
+        self.wait_until_memory_is_free(but_bytes=1024)
+        padded = self.client.channel.unary_unary("/etcdserverpb.Lease/LeaseTimeToLive")
+        self.assert_fails(Code.INVALID_ARGUMENT, "request is too large", padded, request=b"\x08\x01" * 100, timeout=seconds(30))
+
+    def test_a_large_revision_reaches_many_watches(self):
+        """Its events and their watches are too many to be matched in one round."""
+        self.start_node()
+        for begin in range(0, 2000, 100):
+            self.client.Txn(success=[{"request_put": {"key": b"k%04d" % i}} for i in range(begin, begin + 100)])
+        stream = self.client.stream("Watch")
+        for i in range(500):
+            stream.ask(create_request={"key": b"k%04d" % (4 * i), "range_end": b"\0", "filters": ["NODELETE"] * (i % 100 > 0)})
+        self.client.DeleteRange(**prefix(b"k"))
+        self.assertEqual({answer.watch_id: len(answer.events) for answer in (stream.next() for _ in range(5))},
+                         {0: 2000, 100: 1600, 200: 1200, 300: 800, 400: 400})
+        self.assertEqual(stream.ask(progress_request={}).watch_id, -1)
+
     def test_a_watcher_that_does_not_read_costs_no_memory_and_later_gets_everything(self):
         self.start_node()
         connection = self.raw(window_bytes=0)
@@ -144,6 +170,21 @@ class StreamLimitTest(LimitCase):
         self.assertLess(self.metric("client_memory_bytes"), 12 * MIB)
         self.assertLess(self.node.rss_bytes() - before, 200 * MIB, "the answers have 1,000 MiB")
         self.assert_serves()
+
+
+class StrangerTest(AccessCase):
+    def test_a_client_that_is_not_admitted_loses_its_connection(self):
+        self.secure_etcd()
+        node, port = self.nodes[1], free_port()
+        node.stop()
+        node.options["listen-client-urls"] += f",http://127.0.0.1:{port}"
+        node.start()
+        for calls in 1, 1000:
+            connection = raw.RawConnection(port, window_bytes=0)
+            self.addCleanup(connection.close)
+            connection.send(b"".join(raw.headers(one, "/health", method="GET") for one in range(1, 2 * calls, 2)))
+            self.assertLessEqual(sum(kind == raw.HEADERS for kind, _, _, _ in connection.frames()), 16)
+        self.assertIn("this cluster needs TLS", node.log())
 
 
 class FloodTest(LimitCase):

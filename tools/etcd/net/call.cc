@@ -10,8 +10,6 @@
 namespace sluice::etcd::net {
 namespace {
 
-/// The call itself, and its stream in nghttp2.
-constexpr std::size_t kCallBytes = 1024;
 constexpr std::size_t kKeptOutputBytesMax = 4096;
 constexpr std::size_t kStatusTextBytesMax = 1024;
 
@@ -81,6 +79,10 @@ void Call::finish(Code code, std::string_view text) {
   if (!is_open()) return;
   finished_ = true;
   code_ = code;
+  if (unsent_bytes() == 0) progress_ns_ = session_->peer().now_ns();
+  // After a deadline, the service still has its copy of the request.
+  if (code != Code::kDeadlineExceeded) held_bytes_ = kCallBytes;
+  count_memory();
   if (code != Code::kOk) session_->service().on_failure(code);
   if (!text.empty()) text_ = percent_encoded(text);
   session_->on_output(*this);

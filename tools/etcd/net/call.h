@@ -20,6 +20,9 @@ inline constexpr std::size_t kMessageBytesMax = 3u << 19;
 /// A message follows one byte of flags and four of its length.
 inline constexpr std::size_t kPrefixBytes = 5;
 
+/// The memory of a call itself, and of its stream in nghttp2.
+inline constexpr std::size_t kCallBytes = 1024;
+
 /// The status codes of gRPC.
 enum class Code : std::uint8_t {
   kOk = 0,
@@ -67,7 +70,7 @@ class Call {
   void finish(Code code = Code::kOk, std::string_view text = {});
   /// Answers a plain request with JSON.
   void answer_http(std::uint16_t status, std::string_view body);
-  /// Counts a copy of the request that the service keeps, until the call is destroyed.
+  /// Counts a copy of the request that the service keeps, until it answers.
   void hold(std::size_t size_bytes);
 
   // The service sets these.

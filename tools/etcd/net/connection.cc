@@ -13,6 +13,7 @@ namespace {
 constexpr std::size_t kInputBytesMin = 4u << 10, kInputBytesMax = 64u << 10;
 constexpr std::size_t kOutputBytesMax = 64u << 10;
 constexpr std::uint64_t kFirstBytesNs = 30'000 * kMsNs;
+constexpr std::uint64_t kRefusedNs = 3000 * kMsNs, kUnreadNs = 5000 * kMsNs;
 /// A socket that is closed with unread input is reset, and the client may lose the last answers.
 constexpr std::uint64_t kLingerNs = 500 * kMsNs;
 
@@ -42,7 +43,9 @@ const Peer::Refusal& Connection::admit() {
   } else if (listener_.options().needs_certificate && access_->caller()->user() == kAnonymous) {
     refusal_ = {Code::kUnauthenticated, "this port needs the certificate of a user"};
   }
-  if (refusal_.code != Code::kOk) note(refusal_.text);
+  if (refusal_.code == Code::kOk) return refusal_;
+  note(refusal_.text);
+  refused_ns_ = now_ns();
   return refusal_;
 }
 
@@ -75,6 +78,9 @@ void Connection::sweep() {
   if (is_silent && now_ns() - opened_ns_ > kFirstBytesNs)
     return close("it sent no request for 30 s");
   if (over_ns_ != 0 && now_ns() - over_ns_ > kLingerNs) return close();
+  if (refused_ns_ != 0 && now_ns() - refused_ns_ > kRefusedNs) return close();
+  if (send_.pending() && now_ns() - send_began_ns_ > kUnreadNs && listener_.memory().is_tight())
+    return close("it does not read, and --client-memory-bytes is used up");
   if (session_) session_->sweep();
   if (!receive_.pending()) touch();
 }
@@ -162,6 +168,7 @@ void Connection::send() {
     charge(output_.size());
   }
   slice_ = {output_.data() + sent_bytes_, output_.size() - sent_bytes_};
+  send_began_ns_ = now_ns();
   io_.send(send_, socket_, {&slice_, 1});
 }
 

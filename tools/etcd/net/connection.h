@@ -62,6 +62,7 @@ class Connection final : private Peer {
   std::uint32_t uncharged_count_ = 0;
   std::uint64_t paused_until_ns_ = 0;  // for the user's limits
   std::uint64_t over_ns_ = 0;          // since when the session is over; 0: it is not
+  std::uint64_t refused_ns_ = 0, send_began_ns_ = 0;
   bool has_begun_ = false, is_touched_ = false, is_closed_ = false, is_tls_over_ = false;
 
   std::string first_;  // too few bytes to choose the session

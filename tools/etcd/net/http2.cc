@@ -239,15 +239,17 @@ void Http2::sweep() {
   const Peer::Refusal* const refusal = calls_.empty() ? nullptr : &peer_.admit();
   for (const auto& [id, pointer] : calls_) {
     Call& call = *pointer;
-    if (call.session_ == nullptr || !call.is_known_) continue;
+    if (call.session_ == nullptr) continue;
     const std::size_t held_bytes = call.input_.size() + call.unsent_bytes();
-    const bool holds_memory = call.counted_output_bytes_ >= kStalledBytesMin ||
+    const bool holds_memory = call.finished_ || call.counted_output_bytes_ >= kStalledBytesMin ||
                               !call.input_.empty() || (!call.streams && !call.has_message_);
     if (holds_memory && memory_.is_tight() && now_ns - call.progress_ns_ > kStalledNs) {
       // etcd's clients resume a watch after this code.
       reset(call, NGHTTP2_INTERNAL_ERROR,
             "a call held " + std::to_string(held_bytes) +
                 " bytes and stood still, while --client-memory-bytes was used up");
+    } else if (!call.is_known_) {
+      continue;
     } else if (refusal->code != Code::kOk) {
       call.finish(refusal->code, refusal->text);
     } else if (call.deadline_ns_ != 0 && now_ns >= call.deadline_ns_) {

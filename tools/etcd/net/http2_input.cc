@@ -12,6 +12,8 @@ namespace {
 
 /// Above this size, etcd's refusal is that of its gRPC library.
 constexpr std::size_t kTransportBytesMax = kMessageBytesMax + (512u << 10);
+/// A client that is not admitted must not hold memory.
+constexpr std::size_t kRefusedCallsMax = 16;
 /// Of one call: so many answers wait only for a client that asks and does not read.
 constexpr std::uint32_t kUnreadCountMax = 100'000;
 
@@ -80,6 +82,7 @@ void Http2::open(const CallPtr& call) {
             : call->answer_http(status, R"({"error":"the request is refused"})");
   };
   if (const Peer::Refusal& refusal = peer_.admit(); refusal.code != Code::kOk) {
+    if (calls_.size() > kRefusedCallsMax) return fail(NGHTTP2_ENHANCE_YOUR_CALM, refusal.text);
     refuse(refusal.code, refusal.text, refusal.code == Code::kUnavailable ? 503 : 403);
     return drain();
   }
@@ -89,7 +92,7 @@ void Http2::open(const CallPtr& call) {
     return refuse(Code::kResourceExhausted,
                   fmt::format("a connection has at most {} calls at a time", kCallsMax), 503);
   }
-  if (!memory_.takes_request(0)) {
+  if (is_grpc ? !memory_.takes_renewal(0) : !memory_.takes_request(0)) {
     peer_.note("the requests have used up their half of --client-memory-bytes");
     return refuse(Code::kResourceExhausted, kTooManyRequests, 503);
   }
@@ -116,14 +119,14 @@ void Http2::on_data(const CallPtr& call, std::string_view bytes) {
     const std::string_view part = bytes.substr(0, wanted() - input.size());
     bytes.remove_prefix(part.size());
     input.append(part);
-    call->progress_ns_ = peer_.now_ns();
     if (input.size() == kPrefixBytes) {
       if (!check_prefix(*call, input)) break;
-      if (!memory_.takes_request(wanted())) {
+      if (wanted() > kCallBytes && !memory_.takes_request(wanted())) {
         peer_.note("the requests have used up their half of --client-memory-bytes");
         call->finish(Code::kResourceExhausted, kTooManyRequests);
         break;
       }
+      call->progress_ns_ = peer_.now_ns();  // A message that trickles stands still.
       input.reserve(wanted());
       call->count_memory();
     }

@@ -15,9 +15,13 @@ class Memory {
   [[nodiscard]] bool takes_request(std::size_t size_bytes) const {
     return request_bytes_ + size_bytes <= half_bytes_;
   }
-  /// Streams and watches can last forever, so they leave room for other calls.
-  [[nodiscard]] bool takes_lasting(std::size_t size_bytes) const {
-    return takes_request(size_bytes + half_bytes_ / 2);
+  /// Renewals have a reserve beyond that half: a lease must not expire because of other calls.
+  [[nodiscard]] bool takes_renewal(std::size_t size_bytes) const {
+    return request_bytes_ + size_bytes <= half_bytes_ + half_bytes_ / 4;
+  }
+  /// Watches and their streams can last forever, so they leave room for other calls.
+  [[nodiscard]] bool takes_watch(std::size_t size_bytes) const {
+    return watch_bytes_ + size_bytes <= half_bytes_ / 2;
   }
   [[nodiscard]] bool takes_large_answer() const { return answer_bytes_ < half_bytes_; }
   /// One huge answer does not hold up the small ones.
@@ -32,6 +36,10 @@ class Memory {
   void change_request(std::size_t old_bytes, std::size_t new_bytes) {
     request_bytes_ += new_bytes - old_bytes;
   }
+  /// These bytes are also counted as those of requests.
+  void change_watch(std::size_t old_bytes, std::size_t new_bytes) {
+    watch_bytes_ += new_bytes - old_bytes;
+  }
   void change_answer(std::size_t old_bytes, std::size_t new_bytes) {
     answer_bytes_ += new_bytes - old_bytes;
     capped_answer_bytes_ += capped(new_bytes) - capped(old_bytes);
@@ -43,7 +51,7 @@ class Memory {
   }
 
   const std::size_t half_bytes_;
-  std::size_t request_bytes_ = 0, answer_bytes_ = 0, capped_answer_bytes_ = 0;
+  std::size_t request_bytes_ = 0, watch_bytes_ = 0, answer_bytes_ = 0, capped_answer_bytes_ = 0;
 };
 
 }  // namespace sluice::etcd::net

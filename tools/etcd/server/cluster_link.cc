@@ -1,5 +1,6 @@
 #include "tools/etcd/server/cluster_link.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "engine/io/make_io.h"
@@ -77,6 +78,20 @@ bool ClusterLink::has_state_machine(GroupId group, NodeId node) {
   if (code_ == Errc::kInvalidRequest) return false;
   if (code_ != Errc::kTrimmed) check("asking for a snapshot", code_);
   return true;
+}
+
+bool ClusterLink::is_open_to_all(GroupId group) {
+  client_->access(0, {.timeout_ms = timeout_ms_});
+  await();
+  check("asking for the users", access_.code);
+  if (access_.mode != AccessMode::kBoth) return access_.mode == AccessMode::kOpen;
+  const auto opens = [group](const Grant& grant) {
+    return (grant.rights & (Grant::kRead | Grant::kTrim)) != 0 && grant.first <= group.value() &&
+           group.value() <= grant.last;
+  };
+  return std::ranges::any_of(access_.users, [&](const client::AccessOutcome::User& user) {
+    return user.name == kAnonymous && std::ranges::any_of(user.grants, opens);
+  });
 }
 
 }  // namespace sluice::etcd::server

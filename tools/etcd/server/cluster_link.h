@@ -32,6 +32,8 @@ class ClusterLink : private client::Events {
   void set_mark(GroupId group, ProducerEpoch epoch, Sequence mark);
   void keep_all(GroupId group);
   [[nodiscard]] bool has_state_machine(GroupId group, NodeId node);
+  /// Returns true if a client without a login can read or trim the group.
+  [[nodiscard]] bool is_open_to_all(GroupId group);
 
  private:
   void await();
@@ -42,6 +44,7 @@ class ClusterLink : private client::Events {
   void on_snapshot(std::uint64_t, const client::SnapshotPiece& got) override { code_ = got.code; }
   void on_log_end(std::uint64_t, const client::LogEndOutcome& got) override { end_ = got; }
   void on_members(std::uint64_t, const client::MembersOutcome& got) override { members_ = got; }
+  void on_access(std::uint64_t, const client::AccessOutcome& got) override { access_ = got; }
 
   const std::uint32_t timeout_ms_;
   const std::stop_token stop_;
@@ -51,6 +54,7 @@ class ClusterLink : private client::Events {
   Errc code_ = Errc::kOk;
   client::LogEndOutcome end_;
   client::MembersOutcome members_;
+  client::AccessOutcome access_;
 };
 
 }  // namespace sluice::etcd::server

@@ -52,10 +52,10 @@ void Controller::run(const std::stop_token& stop) {
   const auto take = [&] {
     ClusterLink cluster(host_.client_options(), 3000, stop);
     problem = take_group(cluster, options_.group, engine_.node());
+    if (problem.empty()) problem = access_problem(stop);
     members_revision = cluster.members().revision;
   };
   if (!repeat(stop, take)) return;
-  if (problem.empty()) problem = access_problem();
   if (problem.empty() && !repeat(stop, [&] {
         if (const std::string why = backend_.start(engine_, members_revision); !why.empty())
           throw Delay(why);
@@ -73,7 +73,7 @@ void Controller::run(const std::stop_token& stop) {
                      "serves etcd's clients; group " + std::to_string(options_.group.value()) +
                          " has the store"});
 
-  for (; !stop.stop_requested() && is_in_service(); sleep(stop, 500ms, /*for_requests=*/true)) {
+  for (; !stop.stop_requested() && is_in_service(stop); sleep(stop, 500ms, /*for_requests=*/true)) {
     std::unique_lock lock(mutex_);
     auto requests = std::exchange(requests_, {});
     lock.unlock();
@@ -92,7 +92,7 @@ bool Controller::repeat(const std::stop_token& stop, const std::function<void()>
       return true;
     } catch (const Delay& delay) {
       sleep(stop, pause, /*for_requests=*/false);
-      if (stop.stop_requested() || (backend_.replica() != nullptr && !is_in_service()))
+      if (stop.stop_requested() || (backend_.replica() != nullptr && !is_in_service(stop)))
         return false;
       if (std::chrono::steady_clock::now() < tell_at) continue;
       tell_at += 60s;
@@ -153,24 +153,35 @@ bool Controller::is_learner() const {
   });
 }
 
-bool Controller::is_in_service() {
+bool Controller::is_in_service(const std::stop_token& stop) {
   const ReplicaStatus status = backend_.replica()->status();
   if (status.phase != ReplicaStatus::Phase::kStopped) {
-    const std::string problem = access_problem();
-    if (!problem.empty()) leave_service(problem);
-    return problem.empty();
+    if (std::chrono::steady_clock::now() < check_access_at_) return true;
+    check_access_at_ = std::chrono::steady_clock::now() + 10s;
+    try {
+      const std::string problem = access_problem(stop);
+      if (!problem.empty()) leave_service(problem);
+      return problem.empty();
+    } catch (const Delay&) {
+      return true;
+    }
   }
   const Result<Figures> figures = engine_.figures(1000);
   if (figures || figures.error() != Errc::kShuttingDown) leave_service(status.problem);
   return false;
 }
 
-std::string Controller::access_problem() const {
+std::string Controller::access_problem(const std::stop_token& stop) const {
   if (!options_.needs_certificate || options_.allows_open_node_port || !port_is_exposed_) return {};
+  const client::Options own = host_.client_options();
   // A client of the node has credentials in every mode but `open`.
-  if (!host_.client_options().credentials.tls_dir.empty()) return {};
-  return "the cluster is open, so everybody who reaches --listen bypasses --client-cert-auth: run "
-         "'sluice access secure', listen on loopback, or pass --allow-open-node-port";
+  if (!own.credentials.tls_dir.empty() &&
+      !ClusterLink(own, 1000, stop).is_open_to_all(options_.group))
+    return {};
+  return "the cluster is open to clients without a login, so everybody who reaches --listen "
+         "bypasses "
+         "--client-cert-auth: run 'sluice access secure', listen on loopback, or pass "
+         "--allow-open-node-port";
 }
 
 void Controller::leave_service(const std::string& why) {

@@ -53,8 +53,9 @@ class Controller {
   /// Returns true if the store has this node's name and URLs.
   [[nodiscard]] bool announce(const std::stop_token& stop);
   void refresh_members(const std::stop_token& stop);
-  [[nodiscard]] bool is_in_service();
-  [[nodiscard]] std::string access_problem() const;
+  [[nodiscard]] bool is_in_service(const std::stop_token& stop);
+  /// Throws Delay.
+  [[nodiscard]] std::string access_problem(const std::stop_token& stop) const;
   void leave_service(const std::string& why);
   /// Ends early for fetch_members() if `for_requests`.
   void sleep(const std::stop_token& stop, std::chrono::milliseconds time, bool for_requests);
@@ -66,6 +67,7 @@ class Controller {
   const bool port_is_exposed_;
   const Events events_;
   Future<Result<Reply>> announcement_;
+  std::chrono::steady_clock::time_point check_access_at_{};
 
   mutable std::mutex mutex_;
   std::condition_variable_any changed_;

@@ -9,7 +9,7 @@
 namespace sluice::etcd::server {
 namespace {
 
-/// A range is short if it has at most so many keys, with deleted ones, and so many bytes.
+/// A range is short if it has at most so many versions of keys to look at, and so many bytes.
 constexpr std::size_t kShortKeysMax = 64, kShortBytesMax = 256u << 10;
 /// A read that waits keeps its view, and so keeps compacted records in memory.
 constexpr std::uint64_t kWaitNsMax = 30'000 * net::kMsNs;
@@ -20,7 +20,7 @@ bool is_short(const View& view, const etcdserverpb::RangeRequest& request) {
                                 : view.revision();
   // The index counts the present keys without a scan.
   const bool is_present = revision >= view.revision();
-  if (is_present && request.count_only()) return true;
+  if (is_present && (request.count_only() || request.range_end().empty())) return true;
   const bool stops_at_limit = is_present && request.limit() > 0 &&
                               request.sort_target() == request.KEY &&
                               request.sort_order() != request.DESCEND &&
@@ -29,7 +29,10 @@ bool is_short(const View& view, const etcdserverpb::RangeRequest& request) {
   std::size_t count = 0, size_bytes = 0;
   std::int64_t live_count = 0;
   view.keys.scan({request.key(), request.range_end()}, [&](const Record& newest) {
-    if (const Record* const record = newest.at(revision)) {
+    const Record* record = &newest;
+    for (; record != nullptr && record->mod_revision > revision; record = record->previous)
+      if (++count > kShortKeysMax) return false;
+    if (record != nullptr && !record->is_deletion()) {
       size_bytes += record->cost_bytes();
       ++live_count;
     }
@@ -102,14 +105,13 @@ void Reads::begin(Read read) {
   if (!read.call->is_open()) return;
   if (method_of(*read.call) != Method::kRange) return long_.push_back(std::move(read));
   if (try_short(read)) return;
-  (range_.range_end().empty() || is_short(*read.view, range_) ? short_ : long_)
-      .push_back(std::move(read));
+  (is_short(*read.view, range_) ? short_ : long_).push_back(std::move(read));
 }
 
 bool Reads::try_short(const Read& read) {
   Status status = parse(read.message, range_);
   if (!context_.memory.takes_small_answer()) return false;
-  if (!range_.range_end().empty() && !is_short(*read.view, range_)) return false;
+  if (!is_short(*read.view, range_)) return false;
   fields_.clear();
   if (status == Status::kOk) status = read.view->range(range_, fields_);
   context_.answer(*read.call, status, read.view->revision(), fields_);

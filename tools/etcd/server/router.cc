@@ -9,6 +9,14 @@ namespace {
 
 constexpr std::uint64_t kEarlyWaitNs = 7000 * net::kMsNs;
 constexpr std::size_t kEarlyBytes = 128;  // beside the message
+constexpr std::uint32_t kNumbersBytesMax = 64;
+
+/// Such a request enters the log as it came, so it must not be padded.
+bool has_only_numbers(Method method) {
+  return method == Method::kCompact || method == Method::kLeaseGrant ||
+         method == Method::kLeaseRevoke || method == Method::kLeaseKeepAlive ||
+         method == Method::kLeaseTimeToLive;
+}
 
 }  // namespace
 
@@ -22,12 +30,19 @@ void Router::on_open(const CallPtr& call) {
   if (!facts.refusal.empty()) return call->finish(Code::kUnimplemented, facts.refusal);
   if (call->needs_leader() && context_.is_leaderless)
     return call->finish(Code::kUnavailable, kNoLeader);
+  if (has_only_numbers(facts.method)) call->message_bytes_max = kNumbersBytesMax;
   if (facts.method == Method::kImport) call->message_bytes_max = kImportStepBytesMax;
-  if (facts.method != Method::kWatch && facts.method != Method::kLeaseKeepAlive) return;
   if (!context_.allows(*call, facts.rights)) return;
-  if (!context_.memory.takes_lasting(0)) {
-    return call->finish(Code::kResourceExhausted,
-                        "this node has too many streams: raise --client-memory-bytes");
+  if (facts.method == Method::kWatch) {
+    // etcd's clients give up a watch after ResourceExhausted.
+    if (!context_.memory.takes_watch(net::kCallBytes) || !context_.memory.takes_request(0)) {
+      return call->finish(Code::kUnavailable,
+                          "this node has too many watches: raise --client-memory-bytes");
+    }
+    context_.memory.change_watch(0, net::kCallBytes);
+  } else if (facts.method != Method::kLeaseKeepAlive) {
+    if (!context_.memory.takes_request(0)) refuse(*call, Errc::kOverloaded);
+    return;
   }
   call->streams = true;
   streams_.emplace(call.get(), call);
@@ -55,6 +70,7 @@ void Router::on_input_end(const CallPtr& call) {
 }
 
 void Router::on_close(Call& call) {
+  if (server::method_of(call) == Method::kWatch) context_.memory.change_watch(net::kCallBytes, 0);
   watches_.on_close(call);
   streams_.erase(&call);
 }

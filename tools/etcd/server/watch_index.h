@@ -32,16 +32,19 @@ class WatchIndex {
     if (--sizes_[prefix.size()] == 0) sizes_.erase(prefix.size());
   }
 
-  /// `visit` must not change the index.
+  /// `visit` must not change the index. Returns the number of items that were compared.
   template <class Visit>
-  void for_each_with(std::string_view key, Visit visit) const {
+  std::size_t for_each_with(std::string_view key, Visit visit) const {
+    std::size_t compared = 0;
     for (const auto& [size, count] : sizes_) {
-      if (size > key.size()) return;
+      if (size > key.size()) break;
       const auto found = by_prefix_.find(key.substr(0, size));
       if (found == by_prefix_.end()) continue;
+      compared += found->second.size();
       for (Item* const item : found->second)
         if (item->range().contains(key)) visit(*item);
     }
+    return compared;
   }
 
  private:

@@ -18,6 +18,7 @@ constexpr std::int64_t kNoWatch = -1;
 constexpr std::size_t kResponseBytes = 64u << 10;
 /// A round looks at about so many events, and a watch at about so many in one turn.
 constexpr std::int64_t kRoundEventsMax = 50'000, kTurnEventsMax = 5000;
+constexpr std::size_t kMatchStepsMax = 500'000;
 constexpr std::uint32_t kProgressRequestsMax = 1000;
 constexpr std::size_t kKeptFieldBytesMax = 4u << 20;
 
@@ -60,7 +61,7 @@ void Watches::create(Stream& stream, const etcdserverpb::WatchCreateRequest& req
     return refuse_create(stream, "mvcc: watcher range is empty");
   if (watch.id != 0 && stream.watches.contains(watch.id))
     return refuse_create(stream, "mvcc: duplicate watch ID provided on the WatchStream");
-  if (!context_.memory.takes_lasting(watch.cost_bytes()))
+  if (!context_.memory.takes_watch(watch.cost_bytes()))
     return refuse_create(stream, "this node has too many watches: raise --client-memory-bytes");
   if (watch.id == 0) {
     while (stream.watches.contains(stream.next_id)) ++stream.next_id;
@@ -72,6 +73,7 @@ void Watches::create(Stream& stream, const etcdserverpb::WatchCreateRequest& req
   index_.add(added);
   ++count_;
   context_.memory.change_request(0, added.cost_bytes());
+  context_.memory.change_watch(0, added.cost_bytes());
   raise(added, added.next, revision_);
   begin(id);
   append_number(fields_, Response::kCreatedFieldNumber, 1);
@@ -101,6 +103,7 @@ void Watches::remove(Watch& watch) {
   index_.remove(watch);
   --count_;
   context_.memory.change_request(watch.cost_bytes(), 0);
+  context_.memory.change_watch(watch.cost_bytes(), 0);
   stream.watches.erase(std::int64_t{watch.id});
 }
 
@@ -161,16 +164,17 @@ void Watches::follow(const History& history) {
       stream.call->finish(Code::kUnavailable, "the store of this node was replaced");
     return;
   }
-  const History::Position begin = history.find(old + 1);
-  // After a restore, each watch looks for itself, in its turns.
-  if (old + 1 < history.first_revision() || history.end() - begin > 20 * kRoundEventsMax) {
+  // After a restore, or if there is much to match, each watch looks for itself, in its turns.
+  const auto raise_all = [this](Revision first) {
     for (auto& [key, stream] : streams_)
-      for (auto& [id, watch] : stream.watches) raise(watch, old + 1, revision_);
-    return;
-  }
-  for (History::Position at = begin; count_ > 0 && at < history.end(); ++at) {
+      for (auto& [id, watch] : stream.watches) raise(watch, first, revision_);
+  };
+  if (old + 1 < history.first_revision()) return raise_all(old + 1);
+  std::size_t steps = 0;
+  for (History::Position at = history.find(old + 1); count_ > 0 && at < history.end(); ++at) {
     const Record& record = history[at];
-    index_.for_each_with(record.key(), [&](Watch& watch) {
+    if (steps > kMatchStepsMax) return raise_all(record.mod_revision);
+    steps += 1 + index_.for_each_with(record.key(), [&](Watch& watch) {
       if (watch.takes(record)) raise(watch, record.mod_revision, record.mod_revision);
     });
   }

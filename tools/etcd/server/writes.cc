@@ -6,18 +6,17 @@ namespace sluice::etcd::server {
 namespace {
 
 constexpr std::size_t kFutureBytes = 384;  // of a command, beside its bytes
-/// So many renewals of a stream are taken without room: leases must not expire because of others.
-constexpr std::uint32_t kFreeRenewalsMax = 4;
-constexpr std::size_t kFreeRenewalBytesMax = 32;
+/// So many renewals of one stream may use the reserve.
+constexpr std::uint32_t kReservedRenewalsMax = 4096;
 constexpr std::size_t kKeptCommandBytesMax = 4u << 20;
 
 }  // namespace
 
 void Writes::add(const CallPtr& call, CommandKind kind, std::string_view message) {
   const std::size_t size_bytes = kCommandHeaderBytes + message.size();
-  const bool is_free = call->streams && call->unanswered_count < kFreeRenewalsMax &&
-                       size_bytes <= kFreeRenewalBytesMax;
-  if (!is_free && !context_.memory.takes_request(size_bytes + kFutureBytes))
+  const bool has_reserve = call->streams && call->unanswered_count < kReservedRenewalsMax;
+  if (has_reserve ? !context_.memory.takes_renewal(size_bytes + kFutureBytes)
+                  : !context_.memory.takes_request(size_bytes + kFutureBytes))
     return refuse(*call, Errc::kOverloaded);
   context_.memory.change_request(0, size_bytes + kFutureBytes);
   Command{kind, context_.node.value(), message}.encode(command_);
