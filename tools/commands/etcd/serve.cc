@@ -95,6 +95,11 @@ class EtcdService final : public NodeService {
       server_.connections_max =
           static_cast<std::uint32_t>(std::min<rlim_t>(server_.connections_max, files.rlim_cur / 2));
     }
+    if (config.fsync.kind != FsyncPolicy::Kind::kAlways) {
+      config.on_notice({Notice::Level::kWarning, "options",
+                        "without --fsync always, a power failure can give the same revisions to "
+                        "other writes: restart all clients of etcd's API after one"});
+    }
     if (options.given("batch-bytes-max")) return;
     config.batch_bytes_max = kEtcdBatchBytes;
     fit_to_batch(config);

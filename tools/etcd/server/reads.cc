@@ -66,7 +66,7 @@ void Reads::add(const CallPtr& call, std::string_view message, bool linearizable
   if (!context_.memory.takes_request(message.size())) return refuse(*call, Errc::kOverloaded);
   call->hold(message.size());
   (linearizable ? linearizable_ : serializable_)
-      .push_back({call, std::string(message), context_.io.now_ns()});
+      .push_back({call, method_of(*call), std::string(message), context_.io.now_ns()});
 }
 
 void Reads::settle() {
@@ -87,6 +87,13 @@ void Reads::ask(Batch batch, bool linearizable) {
         const Status status = found ? machine->availability() : Status::kStarting;
         std::shared_ptr<const View> view;
         if (status == Status::kOk) view = std::make_shared<const View>(machine->store().view());
+        std::shared_ptr<const Leases::Frozen> leases;
+        for (Read& read : asked) {
+          if (!view || read.method != Method::kLeaseLeases) continue;
+          if (!leases)
+            leases = std::make_shared<Leases::Frozen>(machine->store().leases().freeze());
+          read.leases = leases;
+        }
         context_.mailbox.post(
             [this, code, status, shared = std::move(view), reads = std::move(asked)]() mutable {
               for (Read& read : reads) {
@@ -103,7 +110,7 @@ void Reads::ask(Batch batch, bool linearizable) {
 
 void Reads::begin(Read read) {
   if (!read.call->is_open()) return;
-  if (method_of(*read.call) != Method::kRange) return long_.push_back(std::move(read));
+  if (read.method != Method::kRange) return long_.push_back(std::move(read));
   if (try_short(read)) return;
   (is_short(*read.view, range_) ? short_ : long_).push_back(std::move(read));
 }
@@ -132,9 +139,8 @@ void Reads::start_long(Read read) {
   is_working_ = true;
   std::string response(net::kPrefixBytes, '\0');
   context_.append_header(response, read.view->revision());
-  const Method method = method_of(*read.call);
   const std::lock_guard lock(mutex_);
-  next_.emplace(method, std::move(read), std::move(response));
+  next_.emplace(std::move(read), std::move(response));
   changed_.notify_one();
 }
 
@@ -146,7 +152,11 @@ void Reads::work(const std::stop_token& stop) {
     if (!changed_.wait(lock, stop, [this] { return next_.has_value(); })) return;
     LongRead job = *std::exchange(next_, std::nullopt);
     lock.unlock();
-    const Status status = run_long(job.method, *job.read.view, job.read.message, job.response);
+    if (job.read.leases) append_lease_list(job.response, *std::exchange(job.read.leases, nullptr));
+    const Status status =
+        job.read.method == Method::kLeaseLeases
+            ? Status::kOk
+            : run_long(job.read.method, *job.read.view, job.read.message, job.response);
     job.read.view = nullptr;
     context_.mailbox.post([this, status, done = std::move(job)]() mutable {
       is_working_ = false;

@@ -23,7 +23,8 @@ class Reads {
  public:
   explicit Reads(Context& context);
 
-  /// Takes a Range, a Txn without writes, or a HashKV. Precondition: check() has passed it.
+  /// Takes a Range, a Txn without writes, a HashKV or a LeaseLeases. Precondition: check() has
+  /// passed it.
   void add(const CallPtr& call, std::string_view message, bool linearizable);
   /// Asks for the views of new reads, and continues those that wait for memory.
   void settle();
@@ -31,13 +32,14 @@ class Reads {
  private:
   struct Read {
     CallPtr call;
+    Method method{};
     std::string message;
     std::uint64_t began_ns = 0;
     std::shared_ptr<const View> view{};
+    std::shared_ptr<const Leases::Frozen> leases{};  // for LeaseLeases
   };
   using Batch = std::vector<Read>;
   struct LongRead {
-    Method method{};
     Read read;
     std::string response;  // with its prefix and header
   };

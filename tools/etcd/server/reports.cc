@@ -151,15 +151,4 @@ void Reports::alarms(const CallPtr& call) {
       });
 }
 
-void Reports::leases(const CallPtr& call) {
-  constexpr std::size_t kBytesPerLease = 16;
-  const std::size_t size_bytes = context_.facts.lease_count * kBytesPerLease;
-  if (!context_.memory.takes_request(0)) return refuse(*call, Errc::kOverloaded);
-  call->hold(size_bytes);
-  ask(call, /*linearizable=*/true, [](const Machine& machine, std::string& fields) {
-    machine.store().list_leases(fields);
-    return machine.availability();
-  });
-}
-
 }  // namespace sluice::etcd::server

@@ -1,5 +1,4 @@
-// The calls that report on the node and its cluster: Status, MemberList, Alarm, LeaseLeases,
-// health.
+// The calls that report on the node and its cluster: Status, MemberList, Alarm and health.
 #pragma once
 
 #include <cstdint>
@@ -23,7 +22,6 @@ class Reports {
   // These need the replica.
   void members(const CallPtr& call, bool linearizable);
   void alarms(const CallPtr& call);
-  void leases(const CallPtr& call);
 
  private:
   /// Appends the fields of a response, on the machine's thread.

@@ -122,7 +122,7 @@ void Router::route(const CallPtr& call, std::string_view message) {
     case Method::kLeaseTimeToLive:
       return propose<LeaseTimeToLiveRequest>(call, CommandKind::kLeaseTimeToLive, message);
     case Method::kLeaseLeases:
-      return reports_.leases(call);
+      return reads_.add(call, {}, /*linearizable=*/true);
     case Method::kMemberList:
       if (MemberListRequest request; accept(*call, message, request))
         reports_.members(call, request.linearizable());
