@@ -81,7 +81,7 @@ bool Cluster::check_wrong_digest() {
   const auto others = std::ranges::count(other, members_.end(), true, &Member::has_replica);
   const bool must_stop = 2 * others > std::ssize(members_);
   Member& wrong = members_.front();
-  const std::uint64_t stops = wrong.application.due_stops;
+  std::uint64_t stops = wrong.application.due_stops;
   const auto has_stopped = [&] { return wrong.application.due_stops != stops; };
   expects_difference_ = true;
   // With a snapshot for the newest mark, the replica takes none at its start.
@@ -93,9 +93,18 @@ bool Cluster::check_wrong_digest() {
   auto snapshot = witness.requests().snapshot();
   bool is_reported = false;
   Time repeat_at = world_.now() + kSecond / 2;
+  std::optional<Time> second_try_at = world_.now() + 10 * kSecond;
   const bool is_found = await("the report of a wrong digest", [&] {
     is_reported |= witness.status().differs_index != Index{};
     if (is_reported && (has_stopped() || !must_stop)) return true;
+    // A replica that began with a fetched snapshot can stop before the witness gets its digests.
+    // Its successor has agreed with all voters by now.
+    if (has_stopped() && second_try_at && world_.now() > *second_try_at) {
+      second_try_at.reset();
+      stops = wrong.application.due_stops;
+      wrong.application.variant.has_wrong_digest = true;
+      wrong.application.stop();
+    }
     // A replica can be late for a snapshot.
     if (!snapshot.ready()) repeat_at = world_.now() + kSecond / 2;
     if (world_.now() > repeat_at) snapshot = witness.requests().snapshot();
