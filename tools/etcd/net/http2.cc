@@ -237,6 +237,7 @@ void Http2::sweep() {
   const std::uint64_t now_ns = peer_.now_ns();
   if (phase_ == Phase::kWarned && now_ns - warned_ns_ > kWarningNs) take_no_more_calls();
   const Peer::Refusal* const refusal = calls_.empty() ? nullptr : &peer_.admit();
+  bool leaves_answers = false;
   for (const auto& [id, pointer] : calls_) {
     Call& call = *pointer;
     if (call.session_ == nullptr) continue;
@@ -244,6 +245,7 @@ void Http2::sweep() {
     const bool holds_memory = call.finished_ || call.counted_output_bytes_ >= kStalledBytesMin ||
                               !call.input_.empty() || (!call.streams && !call.has_message_);
     if (holds_memory && memory_.is_tight() && now_ns - call.progress_ns_ > kStalledNs) {
+      leaves_answers |= !call.streams && call.unsent_bytes() >= kStalledBytesMin;
       // etcd's clients resume a watch after this code.
       reset(call, NGHTTP2_INTERNAL_ERROR,
             "a call held " + std::to_string(held_bytes) +
@@ -258,6 +260,12 @@ void Http2::sweep() {
     }
   }
   if (refusal != nullptr && refusal->code != Code::kOk) drain();
+  if (!leaves_answers) return;
+  // Its other reads would take the memory again, and the reads of others would wait behind them.
+  for (const auto& [id, call] : calls_) {
+    if (call->is_known_ && !call->streams)
+      call->finish(Code::kUnavailable, "the connection does not read its answers");
+  }
 }
 
 void Http2::drain() {
