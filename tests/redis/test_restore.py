@@ -110,8 +110,12 @@ class RestoreTest(RedisCase):
             stdout=subprocess.DEVNULL, preexec_fn=die_with_parent))
         self.addCleanup(server.kill)
         path = f"/proc/{server.pid}/cwd/lone.sock"
-        wait_until(Path(path).exists, "Redis listens")
-        with Connection(path) as lone:
+
+        def connect():
+            with contextlib.suppress(FileNotFoundError, ConnectionRefusedError):  # The file exists before it listens.
+                return Connection(path)
+
+        with wait_until(connect, "Redis listens") as lone:
             *_, digest = lone.pipeline(
                 ("DEBUG", "POPULATE", 1000), ("SET", "large", self.random.randbytes(3 << 20)), ("SELECT", 2),
                 ("SET", "later", 1, "EX", 3600), ("FUNCTION", "LOAD", "#!lua name=old\nredis.register_function('f', function() return 7 end)"),
