@@ -5,11 +5,13 @@ and RandomCalls.operations().
 """
 
 import collections
+import http.client
 
 from google.protobuf.json_format import MessageToDict
 
 from etcd_api import EVERYTHING, Error
 from etcd_case import EtcdCase
+from harness.env import seconds, wait_until
 from random_calls import LONG_TTL_S, RandomCalls
 
 PUT, DELETE = 0, 1
@@ -50,6 +52,16 @@ def covers(watch, event):
     return in_range and ("NOPUT", "NODELETE")[event.type] not in watch.get("filters", ())
 
 
+def has_lagging_watch(address):
+    """etcd serves a watch from an earlier revision in a loop of 100 ms. No event shows it if none of them matches."""
+    connection = http.client.HTTPConnection(address, timeout=seconds(20))
+    try:
+        connection.request("GET", "/metrics")
+        return b"\netcd_debugging_mvcc_slow_watcher_total 0\n" not in connection.getresponse().read()
+    finally:
+        connection.close()
+
+
 class Server:
     """The connection to one server, with one stream for all watches."""
 
@@ -85,7 +97,8 @@ class Server:
 class Pair:
     """Asks both servers, and compares."""
 
-    def __init__(self, case, etcd, sluice):
+    def __init__(self, case, etcd_address, sluice):
+        self.etcd_address, etcd = etcd_address, case.connect(etcd_address)
         self.case, self.etcd, self.sluice = case, Server(etcd), Server(sluice)
         self.servers = self.etcd, self.sluice
         self.calls = RandomCalls(case.random)
@@ -100,8 +113,9 @@ class Pair:
 
     def call(self, name, fields):
         self.recent.append((name, fields))
-        if name == "Compact":
-            self.compare_events()  # etcd would cancel a watch that lags.
+        if name == "Compact":  # etcd would cancel a watch that lags.
+            self.compare_events()
+            wait_until(lambda: not has_lagging_watch(self.etcd_address), "etcd's watches have caught up")
         answers = [server.call(name, fields) for server in self.servers]
         if name == "Txn" and has_two_errors(fields, *answers, self.calls):
             return
@@ -188,7 +202,7 @@ class DifferentialCase(EtcdCase):
 
     def pair(self, size):
         self.etcd_cluster(size)
-        return Pair(self, self.connect(self.real_etcd()), self.connect())
+        return Pair(self, self.real_etcd(), self.connect())
 
 
 class DifferentialTest(DifferentialCase):
