@@ -275,6 +275,53 @@ TEST(EtcdStore, AWatchAtTheCompactionHasPreviousValuesAlsoAfterARestore) {
   EXPECT_EQ(history[history.find(3)].replaced()->value(), "old");
 }
 
+TEST(EtcdStore, DeletedValuesStayUntilALaterRevisionIsCompacted) {
+  constexpr std::size_t kValueBytes = 100'000;
+  Node node;
+  node.apply(kPut, put_of("k", std::string(kValueBytes, 'v')));
+  node.apply(kDeleteRange, deletion_of("k"));
+  node.compact(node.store().revision());
+  EXPECT_EQ(node.store().size_bytes(), 0u);
+  EXPECT_GT(snapshot_of(node.machine).size(), kValueBytes);
+  node.apply(kPut, put_of("other"));
+  node.compact(node.store().revision());
+  EXPECT_LT(snapshot_of(node.machine).size(), kValueBytes);
+}
+
+TEST(EtcdStore, TheLimitOfAReplyBoundsItsMemoryAndLeavesTheStateAlone) {
+  TxnRequest request;
+  *request.add_success()->mutable_request_put() = put_of("a");
+  RangeRequest& range = *request.add_success()->mutable_request_range();
+  range.set_key("k");
+  range.set_range_end("l");
+  DeleteRangeRequest& deletion = *request.add_success()->mutable_request_delete_range();
+  deletion = deletion_of("k", "l");
+  deletion.set_prev_kv(true);
+  *request.add_success()->mutable_request_put() = put_of("z");
+
+  std::set<std::string> states;
+  for (const std::size_t bytes_max :
+       {kNoReply, std::size_t{5000}, std::size_t{150'000}, kResponseBytesMax}) {
+    Store store;
+    std::string reply;
+    std::uint64_t index = 0;
+    const auto apply = [&](const std::string& command) {
+      store.apply(entry_of(command, ++index), reply, bytes_max);
+    };
+    for (char digit = '0'; digit <= '9'; ++digit)
+      apply(command_of(kPut, put_of({'k', digit}, std::string(10'000, 'v'))));
+    apply(command_of(kTxn, request));
+    const bool is_whole = bytes_max == kResponseBytesMax;
+    EXPECT_EQ(Answer::decode(reply).status,
+              is_whole || bytes_max == kNoReply ? Status::kOk : Status::kResponseTooLarge);
+    EXPECT_EQ(reply.size() > 200'000, is_whole);
+    EXPECT_LT(reply.capacity(), 2 * bytes_max + 100);
+    EXPECT_EQ(store.key_count(), 2);
+    states.insert(snapshot_of(store));
+  }
+  EXPECT_EQ(states.size(), 1u);
+}
+
 TEST(EtcdStore, OnlyTheOriginBuildsALargeResponse) {
   Node node({.node = 2});
   node.apply(kPut, put_of("k"));

@@ -1,5 +1,6 @@
 #include "tools/etcd/server/backend.h"
 
+#include <algorithm>
 #include <chrono>
 #include <utility>
 
@@ -9,30 +10,6 @@ namespace {
 constexpr std::size_t kEarlierHistoriesMax = 16;
 /// As in etcd, with its default election time-out.
 constexpr std::uint32_t kRequestTimeoutMs = 7000;
-
-/// Replaces large replies by an error, once `room_bytes` are used up.
-class BoundedReplies final : public Replies {
- public:
-  BoundedReplies(Replies& replies, std::int64_t room_bytes)
-      : replies_(replies), room_bytes_(room_bytes) {}
-
-  void set(const LogEntry& entry, std::string_view reply) override {
-    constexpr std::size_t kSmallBytes = 1024;
-    if (reply.size() <= kSmallBytes) return replies_.set(entry, reply);
-    if (room_bytes_ > 0) {
-      room_bytes_ -= static_cast<std::int64_t>(reply.size());
-      return replies_.set(entry, reply);
-    }
-    std::string refusal(reply.substr(0, kReplyHeaderBytes));
-    refusal[0] = static_cast<char>(Status::kResponseTooLarge);
-    replies_.set(entry, refusal);
-  }
-  LogPosition position() const override { return replies_.position(); }
-
- private:
-  Replies& replies_;
-  std::int64_t room_bytes_;
-};
 
 bool is_compaction(const LogEntry& entry) {
   const std::optional<Command> command = Command::decode(entry.text());
@@ -47,19 +24,17 @@ class Backend::Publisher final : public Machine {
       : Machine(options), backend_(backend) {}
 
   void apply(std::span<const Entry> batch, Replies& replies) override {
-    BoundedReplies bounded(replies, static_cast<std::int64_t>(backend_.options_.memory_bytes) -
-                                        static_cast<std::int64_t>(backend_.passing_reply_bytes +
-                                                                  backend_.unsent_reply_bytes));
+    std::size_t room_bytes = reply_room_bytes();
     std::size_t begin = 0;
     for (std::size_t at = 0; backend_.has_watches_ && at < batch.size(); ++at) {
       if (!is_compaction(batch[at])) continue;
-      if (at > begin) Machine::apply(batch.subspan(begin, at - begin), bounded);
+      if (at > begin) apply_within(batch.subspan(begin, at - begin), replies, room_bytes);
       begin = at;
       const std::lock_guard lock(backend_.mutex_);
       if (backend_.earlier_.size() < kEarlierHistoriesMax)
         backend_.earlier_.push_back(store().history());
     }
-    Machine::apply(batch.subspan(begin), bounded);
+    apply_within(batch.subspan(begin), replies, room_bytes);
   }
 
   /// A published history would keep the old store in memory beside the new one.
@@ -74,6 +49,14 @@ class Backend::Publisher final : public Machine {
   }
 
  private:
+  [[nodiscard]] std::size_t reply_room_bytes() const {
+    if (!backend_.has_clients_) return kNoReply;
+    const std::size_t bytes_max = backend_.options_.memory_bytes;
+    const std::size_t used_bytes = backend_.passing_reply_bytes + backend_.unsent_reply_bytes;
+    return std::clamp(bytes_max - std::min(used_bytes, bytes_max), kSmallReplyBytes,
+                      kResponseBytesMax);
+  }
+
   void on_change() override {
     const StoreFacts facts{.availability = availability(),
                            .revision = store().revision(),

@@ -48,8 +48,12 @@ class Backend {
   [[nodiscard]] std::vector<History> take_histories();
   void set_has_watches(bool has_watches) { has_watches_ = has_watches; }
 
-  /// The machine builds no large replies while those that wait for their clients exceed the limit
-  /// of memory. These are the bytes on their way to the calls, and those in the calls.
+  /// Call it before the first command of a client is proposed. The entries until then are those of
+  /// other processes, even if they name this node, and the machine builds no responses for them.
+  void expect_clients() { has_clients_ = true; }
+
+  /// A large reply must fit into what these leave of Options::memory_bytes. They are the bytes on
+  /// their way to the calls, and those in the calls.
   std::atomic<std::size_t> passing_reply_bytes = 0, unsent_reply_bytes = 0;
 
  private:
@@ -57,7 +61,7 @@ class Backend {
 
   Bell& bell_;
   const Options& options_;
-  std::atomic<bool> has_watches_ = false, is_ticking_ = false;
+  std::atomic<bool> has_clients_ = false, has_watches_ = false, is_ticking_ = false;
 
   mutable std::mutex mutex_;
   StoreFacts facts_;

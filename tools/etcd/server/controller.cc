@@ -68,6 +68,7 @@ void Controller::run(const std::stop_token& stop) {
   bool is_announced = announce(stop);
   if (announcement_.valid()) (void)announcement_.wait_for(500);
   refresh_members(stop);
+  backend_.expect_clients();
   events_.on_caught_up();
   events_.on_notice({Notice::Level::kInfo, "etcd_ready",
                      "serves etcd's clients; group " + std::to_string(options_.group.value()) +

@@ -65,10 +65,6 @@ Status Store::Applier::with(Status (Applier::*handler)(const Message&)) {
   return (this->*handler)(message);
 }
 
-bool Store::Applier::is_awaited() const {
-  return command_.origin == 0 || command_.origin == store_.node_;
-}
-
 // --- keys ----------------------------------------------------------------------------------------
 
 bool Store::Applier::fits(std::uint64_t bytes) const {
@@ -86,7 +82,7 @@ void Store::Applier::review_alarm() {
 
 template <class Request>
 Status Store::Applier::write(Request& request) {
-  Transaction transaction(keyspace(), out_, is_awaited());
+  Transaction transaction(keyspace(), out_, out_bytes_max_);
   Status status = parse(command_.message, request);
   if (status == Status::kOk) status = check(request);
   if (status == Status::kOk) status = transaction.plan(request);
@@ -169,9 +165,9 @@ Status Store::Applier::time_to_live(const etcdserverpb::LeaseTimeToLiveRequest& 
   const std::uint64_t left_ns = ttl_ns - std::min(passed_ns, ttl_ns);
   append_number(out_, 3, static_cast<std::int64_t>(left_ns / kLeaseSecondNs));
   append_number(out_, 4, lease->ttl_s);
-  if (!request.keys() || !is_awaited()) return Status::kOk;
+  if (!request.keys() || out_bytes_max_ == kNoReply) return Status::kOk;
   for (const Record* record : store_.leases().keys_of(lease->id)) {
-    if (out_.size() > kResponseBytesMax) return Status::kResponseTooLarge;
+    if (out_.size() + record->key_bytes > out_bytes_max_) return Status::kResponseTooLarge;
     append_bytes(out_, 5, record->key());
   }
   return Status::kOk;

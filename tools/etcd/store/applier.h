@@ -17,9 +17,16 @@ struct Store::Scratch {
 
 class Store::Applier {
  public:
-  /// The fields of the response are appended to `out`.
-  Applier(Store& store, const LogEntry& entry, const Command& command, std::string& out)
-      : store_(store), facts_(store.facts_), entry_(entry), command_(command), out_(out) {}
+  /// The fields of the response are appended to `out`. Store::apply() describes the limit.
+  Applier(Store& store, const LogEntry& entry, const Command& command, std::string& out,
+          std::size_t out_bytes_max)
+      : store_(store),
+        facts_(store.facts_),
+        entry_(entry),
+        command_(command),
+        out_(out),
+        out_bytes_max_(command.origin == 0 || command.origin == store.node_ ? out_bytes_max
+                                                                            : kNoReply) {}
 
   /// A command that fails changes nothing but Facts::is_full.
   [[nodiscard]] Status run();
@@ -43,7 +50,6 @@ class Store::Applier {
   Status add_imported(const pb::ImportStep& step);
 
   [[nodiscard]] Keyspace& keyspace() { return *store_.keyspace_; }
-  [[nodiscard]] bool is_awaited() const;
   [[nodiscard]] bool fits(std::uint64_t bytes) const;
   [[nodiscard]] Status refuse_for_space();
   void review_alarm();
@@ -55,6 +61,7 @@ class Store::Applier {
   const LogEntry& entry_;
   const Command& command_;
   std::string& out_;
+  const std::size_t out_bytes_max_;
 };
 
 }  // namespace sluice::etcd

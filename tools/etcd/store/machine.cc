@@ -1,10 +1,13 @@
 #include "tools/etcd/store/machine.h"
 
+#include <algorithm>
+
 #include "tools/etcd/proto/store.pb.h"
 
 namespace sluice::etcd {
 
 /// `sluice recover` and `sluice salvage` raise the revision to the next multiple of 65,536.
+/// Ordinary changes that reach such a multiple look the same.
 std::uint64_t Machine::recoveries() const { return options_.members_revision >> 16; }
 
 Status Machine::availability() const {
@@ -59,12 +62,20 @@ void Machine::stop_timers() {
 }
 
 void Machine::apply(std::span<const Entry> batch, Replies& replies) {
+  std::size_t room_bytes = kResponseBytesMax;
+  apply_within(batch, replies, room_bytes);
+}
+
+void Machine::apply_within(std::span<const Entry> batch, Replies& replies,
+                           std::size_t& room_bytes) {
   // A sweep frees up to 1,024 events, so this outruns the writes.
   constexpr std::size_t kEntriesPerSweep = 256;
   constexpr std::size_t kKeptReplyBytesMax = 4 << 20;
   for (std::size_t i = 0; i < batch.size(); ++i) {
-    store_.apply(batch[i], reply_);
+    store_.apply(batch[i], reply_, room_bytes);
     replies.set(batch[i], reply_);
+    if (reply_.size() > kSmallReplyBytes)
+      room_bytes -= std::min(reply_.size(), room_bytes - kSmallReplyBytes);
     if (timers_run_ && store_.is_importing()) stop_timers();
     if (i % kEntriesPerSweep == 0) store_.sweep();
   }

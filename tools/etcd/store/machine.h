@@ -48,6 +48,12 @@ class Machine : public StateMachine {
   void save_log_id(std::string_view id) override;
 
  protected:
+  /// A reply of this size is built even if no room is left.
+  static constexpr std::size_t kSmallReplyBytes = 1024;
+  /// As apply(), but the larger replies together get at most `room_bytes`, and are taken off it.
+  /// Precondition: `room_bytes` is kNoReply, or from kSmallReplyBytes to kResponseBytesMax.
+  void apply_within(std::span<const Entry> batch, Replies& replies, std::size_t& room_bytes);
+
   /// Runs after each change of the store or of availability(), before the replies are
   /// delivered.
   virtual void on_change() {}

@@ -40,7 +40,7 @@ bool Store::is_adopted(std::string_view log_id, std::uint64_t recoveries) const 
   return !log_id_.empty() && is_same_log(log_id_, log_id) && facts_.recoveries >= recoveries;
 }
 
-void Store::apply(const LogEntry& entry, std::string& reply) {
+void Store::apply(const LogEntry& entry, std::string& reply, std::size_t reply_bytes_max) {
   if (facts_.term != entry.term.value()) {
     facts_.term = entry.term.value();
     facts_.term_began_index = entry.index.value();
@@ -48,7 +48,8 @@ void Store::apply(const LogEntry& entry, std::string& reply) {
   }
   reply.assign(kReplyHeaderBytes, '\0');
   const auto command = entry.records == 0 ? Command::decode(entry.text()) : std::nullopt;
-  const Status status = command ? Applier(*this, entry, *command, reply).run() : Status::kMalformed;
+  const Status status =
+      command ? Applier(*this, entry, *command, reply, reply_bytes_max).run() : Status::kMalformed;
   if (status != Status::kOk) reply.resize(kReplyHeaderBytes);
   reply[0] = static_cast<char>(status);
   const Revision now = revision();

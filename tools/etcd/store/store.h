@@ -53,7 +53,10 @@ class Store {
   [[nodiscard]] std::uint64_t term() const { return facts_.term; }
 
   /// Applies any bytes, and replaces the content of `reply`.
-  void apply(const LogEntry& entry, std::string& reply);
+  /// If keys and values would make it larger than `reply_bytes_max`, it is kResponseTooLarge. With
+  /// kNoReply they are left out. The state never depends on the limit.
+  void apply(const LogEntry& entry, std::string& reply,
+             std::size_t reply_bytes_max = kResponseBytesMax);
   /// Returns the leases that were granted or renewed since the last call.
   [[nodiscard]] std::vector<LeaseId> take_renewed() { return std::exchange(renewed_, {}); }
   /// Frees a small part of the compacted records. Returns false if there was none.

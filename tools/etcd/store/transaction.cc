@@ -108,17 +108,18 @@ Status Transaction::plan(const etcdserverpb::TxnRequest& request) {
   return Status::kOk;
 }
 
-bool Transaction::builds_response() {
-  is_too_large_ |= out_.size() > kResponseBytesMax;
-  return is_awaited_ && !is_too_large_;
+bool Transaction::builds_response(std::size_t more_bytes) {
+  if (out_bytes_max_ == kNoReply) return false;
+  is_too_large_ |= out_.size() + more_bytes > out_bytes_max_;
+  return !is_too_large_;
 }
 
 void Transaction::add_key_value(int field, const Record& record) {
-  if (builds_response()) append_key_value(out_, field, record);
+  if (builds_response(key_value_field_bytes(record))) append_key_value(out_, field, record);
 }
 
 void Transaction::execute(const etcdserverpb::RangeRequest& request) {
-  if (builds_response()) is_too_large_ = view_.range(request, out_) != Status::kOk;
+  if (builds_response()) is_too_large_ = view_.range(request, out_, out_bytes_max_) != Status::kOk;
 }
 
 void Transaction::execute(const etcdserverpb::PutRequest& request) {

@@ -17,9 +17,10 @@ class Transaction {
  public:
   /// For a request that only reads. run() appends the fields of the response to `out`.
   Transaction(const View& view, std::string& out) : view_(view), out_(out) {}
-  /// Without `is_awaited`, the response lacks all keys and values.
-  Transaction(Keyspace& keyspace, std::string& out, bool is_awaited)
-      : view_(keyspace.view()), keyspace_(&keyspace), out_(out), is_awaited_(is_awaited) {}
+  /// The changes do not depend on `out_bytes_max`. With kNoReply, run() returns kOk, and the
+  /// response lacks all keys and values.
+  Transaction(Keyspace& keyspace, std::string& out, std::size_t out_bytes_max)
+      : view_(keyspace.view()), keyspace_(&keyspace), out_(out), out_bytes_max_(out_bytes_max) {}
 
   /// Changes nothing. As in etcd, all comparisons see the state before the transaction, also the
   /// nested ones. Precondition: check() has passed the request.
@@ -52,12 +53,13 @@ class Transaction {
   void execute(const etcdserverpb::TxnRequest& request);
   void execute(const etcdserverpb::RequestOp& operation);
   void add_key_value(int field, const Record& record);
-  [[nodiscard]] bool builds_response();
+  /// Returns true if somebody waits for the response, and it has room for `more_bytes`.
+  [[nodiscard]] bool builds_response(std::size_t more_bytes = 0);
 
   const View& view_;
   Keyspace* keyspace_ = nullptr;
   std::string& out_;
-  bool is_awaited_ = true;
+  std::size_t out_bytes_max_ = kResponseBytesMax;
   bool is_too_large_ = false;
   /// The outcome of each transaction on the path, in the order of execution. A string holds the
   /// first 15 without an allocation.

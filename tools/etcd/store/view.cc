@@ -90,7 +90,7 @@ const Record* View::get(std::string_view key) const {
   return record != nullptr && !record->is_deletion() ? record : nullptr;
 }
 
-Status View::range(const RangeRequest& request, std::string& out) const {
+Status View::range(const RangeRequest& request, std::string& out, std::size_t out_bytes_max) const {
   if (request.revision() > revision()) return Status::kFutureRevision;
   const Revision at = request.revision() > 0 ? request.revision() : revision();
   if (at < compact_revision) return Status::kCompacted;
@@ -115,7 +115,7 @@ Status View::range(const RangeRequest& request, std::string& out) const {
   if (has_more) records.resize(static_cast<std::size_t>(request.limit()));
   std::size_t size_bytes = out.size();
   for (const Record* record : records) size_bytes += key_value_field_bytes(*record, with_value);
-  if (size_bytes > kResponseBytesMax) return Status::kResponseTooLarge;
+  if (size_bytes > out_bytes_max) return Status::kResponseTooLarge;
   out.reserve(size_bytes + 32);
   for (const Record* record : records) append_key_value(out, kRangeKvs, *record, with_value);
   append_number(out, kRangeMore, has_more);

@@ -14,6 +14,8 @@ namespace sluice::etcd {
 
 /// A call is answered with kResponseTooLarge if its keys and values exceed this.
 inline constexpr std::size_t kResponseBytesMax = std::size_t{1} << 30;
+/// As the limit of a reply, it says that nobody waits for the reply.
+inline constexpr std::size_t kNoReply = 0;
 
 /// A copy costs two reference counts, never changes, and can be used on any thread. While it
 /// exists, writes copy nodes of the index, and nothing is freed. So read single keys on the
@@ -30,7 +32,9 @@ struct View {
   /// Returns the present value of a key, or nullptr.
   [[nodiscard]] const Record* get(std::string_view key) const;
 
-  [[nodiscard]] Status range(const etcdserverpb::RangeRequest& request, std::string& out) const;
+  /// A range of several keys is refused before it makes `out` larger than `out_bytes_max`.
+  [[nodiscard]] Status range(const etcdserverpb::RangeRequest& request, std::string& out,
+                             std::size_t out_bytes_max = kResponseBytesMax) const;
   /// Precondition: is_read_only(request).
   [[nodiscard]] Status txn(const etcdserverpb::TxnRequest& request, std::string& out) const;
   /// Reads the whole store. The hash is equal on all nodes, but not to etcd's.
