@@ -1,8 +1,11 @@
 """Bad input gets a clear refusal and bounded memory, and the node goes on serving."""
 
+import contextlib
 import itertools
+import re
 import socket
 import struct
+from pathlib import Path
 
 import raw_http2 as raw
 from access_case import AccessCase
@@ -36,9 +39,28 @@ class LimitCase(EtcdCase):
     def wait_until_memory_is_free(self, but_bytes=0):
         wait_until(lambda: self.metric("client_memory_bytes") <= but_bytes, "the calls have returned their memory", 30, 0.1)
 
+    def put_mebibytes(self, count):
+        for number in range(count):
+            self.client.Put(key=b"large/%02d" % number, value=bytes(MIB))
+
+    def peak_bytes(self):
+        """The most memory that the node's process has had."""
+        return int(re.search(r"VmHWM:\s*(\d+)", Path(f"/proc/{self.node.process.pid}/status").read_text())[1]) * 1024
+
 
 def watch_request(**fields):
     return raw.prefixed(message("WatchRequest")(create_request=fields))
+
+
+def watch_answers(connection):
+    """Opens the window of stream 1, and yields its answers."""
+    connection.send(raw.frame(raw.WINDOW, 0, 1, struct.pack(">I", 1 << 30)))
+    received = bytearray()
+    while True:
+        received += connection.next(raw.DATA)
+        while len(received) >= 5 and len(received) >= (end := 5 + int.from_bytes(received[1:5], "big")):
+            yield message("WatchResponse").FromString(bytes(received[5:end]))
+            del received[:end]
 
 
 class RequestLimitTest(LimitCase):
@@ -151,14 +173,8 @@ class StreamLimitTest(LimitCase):
         self.assertEqual(self.metric("watches_behind"), 1)
         self.assertLess(self.metric("client_memory_bytes"), MIB)
 
-        connection.send(raw.frame(raw.WINDOW, 0, 1, struct.pack(">I", 1 << 30)))
-        received, seen = bytearray(), []
-        while len(seen) < len(revisions):
-            received += connection.next(raw.DATA)
-            while len(received) >= 5 and len(received) >= (end := 5 + int.from_bytes(received[1:5], "big")):
-                seen += [event.kv.mod_revision for event in message("WatchResponse").FromString(bytes(received[5:end])).events]
-                del received[:end]
-        self.assertEqual(seen, revisions)
+        seen = (event.kv.mod_revision for answer in watch_answers(connection) for event in answer.events)
+        self.assertEqual(list(itertools.islice(seen, len(revisions))), revisions)
 
     def test_answers_that_nobody_reads_give_way_to_others(self):
         self.start_node(client_memory_bytes="8MiB")
@@ -170,6 +186,98 @@ class StreamLimitTest(LimitCase):
         self.assertLess(self.metric("client_memory_bytes"), 12 * MIB)
         self.assertLess(self.node.rss_bytes() - before, 200 * MIB, "the answers have 1,000 MiB")
         self.assert_serves()
+
+
+class LargeAnswerTest(LimitCase):
+    PUT_AND_RANGES = [{"request_put": {"key": b"k", "value": b"applied"}}, *[{"request_range": prefix(b"large/")}] * 127]
+
+    def test_a_write_is_applied_although_its_answer_does_not_fit(self):
+        self.start_node(client_memory_bytes="8MiB")
+        self.put_mebibytes(3)
+        before = self.peak_bytes()
+        self.assert_fails(Code.RESOURCE_EXHAUSTED, "any writes of the request are applied", self.client.Txn,
+                          success=self.PUT_AND_RANGES)
+        self.assertLess(self.peak_bytes() - before, 150 * MIB, "the answer has 381 MiB")
+        self.assertEqual(self.client.get(b"k"), b"applied")
+        self.assertEqual(len(self.client.Txn(success=self.PUT_AND_RANGES[:3]).responses[2].response_range.kvs), 3)
+
+        self.put_mebibytes(9)
+        self.assert_fails(Code.RESOURCE_EXHAUSTED, "are applied", self.client.DeleteRange, **prefix(b"large/"), prev_kv=True)
+        self.assertEqual(self.client.Range(**prefix(b"large/")).count, 0)
+
+    def test_a_node_that_restarts_builds_no_answers_for_its_old_writes(self):
+        self.start_node(client_memory_bytes="8MiB")
+        self.put_mebibytes(3)
+        before = self.peak_bytes()
+        with contextlib.suppress(Error):
+            self.client.Txn(success=self.PUT_AND_RANGES)
+        self.node.kill()
+        self.node.options["client-memory-bytes"] = "1GiB"
+        self.restart(self.node)
+        self.assertEqual(self.connect().get(b"k"), b"applied")
+        self.assertLess(self.peak_bytes() - before, 150 * MIB, "the answer has 381 MiB")
+
+    def unread_fragments(self):
+        """Returns a connection whose watch 1 is amid the deletion of 12 MiB, and that revision. Watch 2 is quiet."""
+        self.start_node(watch_progress_notify_interval="100ms")
+        self.put_mebibytes(12)
+        connection = self.raw(window_bytes=0)
+        connection.send(raw.headers(1, raw.WATCH) + raw.data(
+            1, watch_request(**prefix(b"large/"), prev_kv=True, fragment=True, watch_id=1) +
+            watch_request(key=b"other", progress_notify=True, watch_id=2)))
+        connection.next(raw.HEADERS)
+        wait_until(lambda: self.metric("watches") == 2, "both watches exist")
+        revision = self.client.DeleteRange(**prefix(b"large/")).header.revision
+        wait_until(lambda: self.metric("watch_events_total") > 0, "the first fragment waits")
+        self.assertLess(self.metric("client_memory_bytes"), 4 * MIB)
+        return connection, revision
+
+    def test_fragments_wait_for_their_reader_and_nothing_comes_between_them(self):
+        """etcd's Go client drops the fragments that it has if another answer of the stream follows them."""
+        connection, revision = self.unread_fragments()
+        self.client.Put(key=b"other")
+        self.client.Compact(revision=revision)
+        connection.send(raw.data(1, watch_request(key=b"late", watch_id=3)) + raw.frame(raw.PING, payload=bytes(8)))
+        connection.next(raw.PING)
+        answers = itertools.dropwhile(lambda answer: not answer.events, watch_answers(connection))
+        self.assertEqual([(answer.watch_id, answer.fragment, [event.prev_kv.key for event in answer.events])
+                          for answer in itertools.islice(answers, 12)],
+                         [(1, number < 11, [b"large/%02d" % number]) for number in range(12)])
+        rest = (answer for answer in answers if answer.created or answer.events)
+        self.assertEqual({answer.watch_id for answer in itertools.islice(rest, 2)}, {2, 3})
+        connection.close()
+        self.wait_until_memory_is_free()
+
+    def test_a_compaction_cancels_a_watch_between_its_fragments(self):
+        connection, _ = self.unread_fragments()
+        later = self.client.Put(key=b"later").header.revision
+        self.client.Compact(revision=later)
+        connection.send(raw.data(1, watch_request(key=b"late", watch_id=3)))
+        answers = watch_answers(connection)
+        self.assertEqual(next(answer for answer in answers if answer.canceled).compact_revision, later)
+        self.assertEqual(next(answer for answer in answers if answer.created).watch_id, 3)
+
+    def test_a_stream_that_ends_between_fragments_returns_its_memory(self):
+        connection, _ = self.unread_fragments()
+        connection.send(raw.data(1, watch_request(key=b"late")) + raw.frame(raw.PING, payload=bytes(8)))
+        connection.next(raw.PING)
+        connection.close()
+        self.wait_until_memory_is_free()
+
+    def test_a_watch_without_fragments_is_cancelled_at_a_revision_that_does_not_fit(self):
+        self.start_node(client_memory_bytes="8MiB")
+        self.put_mebibytes(5)
+        small = self.client.Put(key=b"large/small").header.revision
+        large = self.client.DeleteRange(**prefix(b"large/")).header.revision
+        stream = self.client.watch(**prefix(b"large/"), start_revision=small, prev_kv=True)
+        self.assertEqual([event.kv.mod_revision for event in stream.next().events], [small])
+        answer = stream.next()
+        self.assertEqual((answer.canceled, answer.compact_revision, len(answer.events)), (True, large + 1, 0))
+        self.assertRegex(answer.cancel_reason, f"revision {large} .* {4 * MIB} bytes.*fragment.*--client-memory-bytes")
+
+        for fields in {"prev_kv": True, "fragment": True}, {}:
+            stream.ask(create_request={**prefix(b"large/"), "start_revision": large, **fields})
+            self.assertEqual(len(stream.events(6)), 6)
 
 
 class StrangerTest(AccessCase):

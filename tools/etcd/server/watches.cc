@@ -21,6 +21,11 @@ constexpr std::int64_t kRoundEventsMax = 50'000, kTurnEventsMax = 5000;
 constexpr std::size_t kMatchStepsMax = 500'000;
 constexpr std::uint32_t kProgressRequestsMax = 1000;
 constexpr std::size_t kKeptFieldBytesMax = 4u << 20;
+/// A revision of this size does not wait for the memory of large answers. One event is smaller.
+constexpr std::size_t kSmallRevisionBytes = 4u << 20;
+constexpr std::size_t kHeldRequestBytes = 64;  // beside the message
+constexpr std::string_view kTooManyWatches =
+    "this node has too many watches: raise --client-memory-bytes";
 
 }  // namespace
 
@@ -35,11 +40,32 @@ void Watches::on_request(const CallPtr& call, std::string_view message) {
   if (streams_.empty()) revision_ = context_.facts.revision;
   Stream& stream = streams_.try_emplace(call.get(), call).first->second;
   if (context_.facts.availability != Status::kOk) return refuse(*call, context_.facts.availability);
+  stream.is_amid_fragments() ? hold(stream, message) : handle(stream);
+}
+
+void Watches::handle(Stream& stream) {
   if (request_.has_create_request()) create(stream, request_.create_request());
   if (request_.has_cancel_request()) cancel(stream, request_.cancel_request().watch_id());
   if (request_.has_progress_request())
     stream.progress_requests = std::min(stream.progress_requests + 1, kProgressRequestsMax);
   make_due(stream);
+}
+
+void Watches::hold(Stream& stream, std::string_view message) {
+  const std::size_t size_bytes = kHeldRequestBytes + message.size();
+  if (!context_.memory.takes_watch(size_bytes))
+    return stream.call->finish(Code::kUnavailable, kTooManyWatches);
+  context_.memory.change_request(0, size_bytes);
+  context_.memory.change_watch(0, size_bytes);
+  stream.held.emplace_back(message);
+}
+
+std::vector<std::string> Watches::take_held(Stream& stream) {
+  for (const std::string& message : stream.held) {
+    context_.memory.change_request(kHeldRequestBytes + message.size(), 0);
+    context_.memory.change_watch(kHeldRequestBytes + message.size(), 0);
+  }
+  return std::exchange(stream.held, {});
 }
 
 void Watches::create(Stream& stream, const etcdserverpb::WatchCreateRequest& request) {
@@ -62,7 +88,7 @@ void Watches::create(Stream& stream, const etcdserverpb::WatchCreateRequest& req
   if (watch.id != 0 && stream.watches.contains(watch.id))
     return refuse_create(stream, "mvcc: duplicate watch ID provided on the WatchStream");
   if (!context_.memory.takes_watch(watch.cost_bytes()))
-    return refuse_create(stream, "this node has too many watches: raise --client-memory-bytes");
+    return refuse_create(stream, kTooManyWatches);
   if (watch.id == 0) {
     while (stream.watches.contains(stream.next_id)) ++stream.next_id;
     watch.id = stream.next_id++;
@@ -116,6 +142,7 @@ void Watches::on_close(Call& call) {
   const auto found = streams_.find(&call);
   if (found == streams_.end()) return;
   for (auto& watches = found->second.watches; !watches.empty();) remove(watches.begin()->second);
+  (void)take_held(found->second);
   streams_.erase(found);
   if (streams_.empty()) context_.backend.set_has_watches(false);
 }
@@ -191,8 +218,12 @@ void Watches::serve(const History& history, bool is_newest) {
     if (!stream.call->is_open() || !context_.allows(*stream.call, Grant::kRead)) continue;
     const auto has_room = [&] { return stream.call->unsent_bytes() < kResponseBytes; };
     bool waits = false;  // until the next tick
-    while (!waits && !stream.behind.empty() && has_room() && may_go_on())
+    while (!waits && !stream.behind.empty() && has_room() && may_go_on()) {
       waits = !send_events(*stream.behind.front(), history);
+      if (stream.held.empty() || stream.is_amid_fragments()) continue;
+      for (const std::string& message : take_held(stream))
+        if (parse(message, request_) == Status::kOk) handle(stream);
+    }
     if (waits) continue;
     if (stream.behind.empty() && stream.progress_requests > 0) {
       is_newest ? answer_progress(stream) : make_due(stream);
@@ -202,65 +233,106 @@ void Watches::serve(const History& history, bool is_newest) {
   }
 }
 
-/// A revision is sent whole, and one that deletes a range can be as large as the store.
-bool Watches::has_memory_for(const Watch& watch, const History& history,
-                             History::Position revision_begin) const {
-  if (context_.memory.takes_large_answer()) return true;
+/// The response is in `fields_`, and then in the call too. So it gets half of the memory.
+std::size_t Watches::revision_bytes_max() const {
+  return std::clamp(context_.options.memory_bytes / 2, kSmallRevisionBytes, kResponseBytesMax);
+}
+
+std::size_t Watches::measure(const Watch& watch, const History& history,
+                             History::Position revision_begin, std::size_t bytes_max) {
   const Revision revision = history[revision_begin].mod_revision;
   std::size_t size_bytes = 0;
-  for (auto at = revision_begin; at < history.end() && history[at].mod_revision == revision; ++at) {
-    if (watch.takes(history[at]) && watch.range().contains(history[at].key()))
+  History::Position at = revision_begin;
+  for (; at < history.end() && history[at].mod_revision == revision && size_bytes <= bytes_max;
+       ++at)
+    if (watch.matches(history[at]))
       size_bytes += event_field_bytes(history[at], watch.wants_prev_kv);
-    if (size_bytes > kKeptFieldBytesMax) return false;
-  }
+  budget_ -= static_cast<std::int64_t>(at - revision_begin);
+  return size_bytes;
+}
+
+/// A revision that deletes a range can be as large as the store.
+bool Watches::reserve_revision(const Watch& watch, const History& history,
+                               History::Position revision_begin) {
+  const History::Position second = revision_begin + 1;
+  if (second == history.end() ||
+      history[second].mod_revision != history[revision_begin].mod_revision)
+    return true;
+  const std::size_t bytes_max =
+      context_.memory.takes_large_answer() ? revision_bytes_max() : kSmallRevisionBytes;
+  const std::size_t size_bytes = measure(watch, history, revision_begin, bytes_max);
+  if (size_bytes > bytes_max) return false;
+  fields_.reserve(fields_.size() + size_bytes);
   return true;
 }
 
-bool Watches::send_events(Watch& watch, const History& history) {
-  Stream& stream = *watch.stream;
+/// Clients know how to go on after a compact_revision: they read the keys again. Without one they
+/// would watch from the same revision, again and again.
+void Watches::give_up(Watch& watch, Revision first_revision, std::string_view reason) {
   begin(watch.id);
+  append_number(fields_, Response::kCanceledFieldNumber, 1);
+  append_number(fields_, Response::kCompactRevisionFieldNumber, first_revision);
+  if (!reason.empty()) append_bytes(fields_, Response::kCancelReasonFieldNumber, reason);
+  context_.send(*watch.stream->call, /*revision=*/0, fields_);  // as etcd does
+  watch.stream->behind.erase(watch.place);
+  watch.last = watch.next - 1;
+  watch.offset = 0;
+  watch.is_compacted = true;
+  watch.wants_progress = false;
+}
+
+bool Watches::send_events(Watch& watch, const History& history) {
   if (watch.next < history.first_revision()) {
-    append_number(fields_, Response::kCanceledFieldNumber, 1);
-    append_number(fields_, Response::kCompactRevisionFieldNumber, history.first_revision());
-    context_.send(*stream.call, /*revision=*/0, fields_);  // as etcd does
-    stream.behind.erase(watch.place);
-    watch.last = watch.next - 1;
-    watch.is_compacted = true;
-    watch.wants_progress = false;
+    give_up(watch, history.first_revision(), {});
     return true;
   }
 
+  begin(watch.id);
   const std::size_t empty_bytes = fields_.size();
-  const History::Position first = history.find(watch.next);
+  History::Position revision_begin = history.find(watch.next);
+  const History::Position first = revision_begin + watch.offset;
   History::Position at = first;
-  for (Revision revision = 0; at < history.end(); ++at) {
+  bool lacks_memory = false;
+  for (Revision revision = watch.offset > 0 ? watch.next : 0; at < history.end(); ++at) {
     const Record& record = history[at];
-    if (std::exchange(revision, record.mod_revision) != record.mod_revision &&
-        (revision > watch.last || fields_.size() >= kResponseBytes ||
-         at - first >= kTurnEventsMax || !has_memory_for(watch, history, at)))
-      break;
-    if (!watch.takes(record) || !watch.range().contains(record.key())) continue;
-    if (watch.wants_fragments && fields_.size() > empty_bytes &&
-        fields_.size() + event_field_bytes(record, watch.wants_prev_kv) >= net::kMessageBytesMax) {
-      append_number(fields_, Response::kFragmentFieldNumber, 1);
-      context_.send(*stream.call, history.revision(), fields_);
-      begin(watch.id);
+    if (std::exchange(revision, record.mod_revision) != record.mod_revision) {
+      revision_begin = at;
+      if (revision > watch.last || fields_.size() >= kResponseBytes || at - first >= kTurnEventsMax)
+        break;
+      lacks_memory = !watch.wants_fragments && !reserve_revision(watch, history, at);
+      if (lacks_memory) break;
     }
+    if (!watch.matches(record)) continue;
+    if (watch.wants_fragments && fields_.size() > empty_bytes &&
+        fields_.size() + event_field_bytes(record, watch.wants_prev_kv) >= net::kMessageBytesMax)
+      break;
     append_event(fields_, record, watch.wants_prev_kv);
     ++context_.counters.events_sent;
   }
-  budget_ -= static_cast<std::int64_t>(at - first) + 1;
-  if (fields_.size() > empty_bytes) {
-    context_.send(*stream.call, history.revision(), fields_);
-    watch.is_quiet = false;
-  }
-  watch.next =
-      std::min(at < history.end() ? history[at].mod_revision : watch.last + 1, watch.last + 1);
-  if (!watch.is_behind()) {
-    stream.behind.erase(watch.place);
+  if (lacks_memory && at == first && context_.memory.takes_large_answer()) {
+    const Revision revision = history[at].mod_revision;
+    give_up(watch, revision + 1,
+            "the events of revision " + std::to_string(revision) + " have more than " +
+                std::to_string(revision_bytes_max()) +
+                " bytes: watch with fragment or without prev_kv, or raise --client-memory-bytes");
     return true;
   }
-  stream.behind.splice(stream.behind.end(), stream.behind, watch.place);
+
+  budget_ -= static_cast<std::int64_t>(at - first) + 1;
+  watch.offset = at < history.end() ? at - revision_begin : 0;
+  watch.next =
+      std::min(at < history.end() ? history[at].mod_revision : watch.last + 1, watch.last + 1);
+  if (fields_.size() > empty_bytes) {
+    append_number(fields_, Response::kFragmentFieldNumber, watch.offset > 0);
+    context_.send(*watch.stream->call, history.revision(), fields_);
+    watch.is_quiet = false;
+  }
+  std::list<Watch*>& behind = watch.stream->behind;
+  if (!watch.is_behind()) {
+    behind.erase(watch.place);
+    return true;
+  }
+  if (watch.offset == 0) behind.splice(behind.end(), behind, watch.place);
   return at > first;
 }
 
@@ -284,7 +356,8 @@ void Watches::tick() {
   if (notifies) progress_ns_ = now_ns;
   for (auto& [key, stream] : streams_) {
     if (stream.progress_requests > 0 || !stream.behind.empty()) make_due(stream);
-    if (!notifies || stream.call->unsent_bytes() >= kResponseBytes) continue;
+    if (!notifies || stream.is_amid_fragments() || stream.call->unsent_bytes() >= kResponseBytes)
+      continue;
     for (auto& [id, watch] : stream.watches) {
       if (!watch.wants_progress || !std::exchange(watch.is_quiet, true)) continue;
       if (watch.is_behind() || watch.next > revision_ + 1) continue;

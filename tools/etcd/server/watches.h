@@ -1,5 +1,5 @@
 // The streams of Watch. A watch has no queue of events: it remembers a revision, and reads the
-// store's history whenever its client takes more. So a slow watch costs no memory.
+// store's history whenever its client takes more. So a slow watch costs one response.
 #pragma once
 
 #include <cstdint>
@@ -36,14 +36,18 @@ class Watches {
  private:
   struct Stream;
   /// Invariants:
-  /// 1. The client has every event of the watch below `next`.
+  /// 1. The client has every event of the watch below `next`, and among the first `offset`
+  ///    events of that revision.
   /// 2. The watch has no event above `last` and up to Watches::revision_.
   /// 3. `place` is valid if and only if next <= last: the watch is behind.
+  /// 4. With an `offset`, the watch is the first of Stream::behind, and the stream sends only its
+  ///    fragments. etcd's Go client drops the fragments that it has if another response follows.
   struct Watch {
     Stream* stream = nullptr;
     std::int64_t id = 0;
     std::string key{}, end{};
     Revision next = 0, last = 0;
+    std::uint64_t offset = 0;
     bool wants_puts = true, wants_deletions = true, wants_prev_kv = false;
     bool wants_fragments = false, wants_progress = false;
     bool is_quiet = true;       // no event was sent in this interval of progress_notify
@@ -55,6 +59,9 @@ class Watches {
     [[nodiscard]] bool takes(const Record& record) const {
       return record.is_deletion() ? wants_deletions : wants_puts;
     }
+    [[nodiscard]] bool matches(const Record& record) const {
+      return takes(record) && range().contains(record.key());
+    }
     [[nodiscard]] std::size_t cost_bytes() const { return 512 + 2 * key.size() + end.size(); }
   };
   struct Stream {
@@ -63,9 +70,18 @@ class Watches {
     std::list<Watch*> behind{};  // they take turns
     std::int64_t next_id = 0;
     std::uint32_t progress_requests = 0;
-    bool is_due = false;  // it is in due_
+    bool is_due = false;              // it is in due_
+    std::vector<std::string> held{};  // requests that wait for the last fragment
+
+    [[nodiscard]] bool is_amid_fragments() const {
+      return !behind.empty() && behind.front()->offset > 0;
+    }
   };
 
+  /// Does what `request_` asks.
+  void handle(Stream& stream);
+  void hold(Stream& stream, std::string_view message);
+  [[nodiscard]] std::vector<std::string> take_held(Stream& stream);
   void create(Stream& stream, const etcdserverpb::WatchCreateRequest& request);
   void refuse_create(Stream& stream, std::string_view reason);
   void cancel(Stream& stream, std::int64_t id);
@@ -78,8 +94,15 @@ class Watches {
   void serve(const History& history, bool is_newest);
   /// Returns false if the watch must wait for memory.
   [[nodiscard]] bool send_events(Watch& watch, const History& history);
-  [[nodiscard]] bool has_memory_for(const Watch& watch, const History& history,
-                                    History::Position revision_begin) const;
+  /// Returns the size of the watch's events in one revision. It stops counting above `bytes_max`.
+  [[nodiscard]] std::size_t measure(const Watch& watch, const History& history,
+                                    History::Position revision_begin, std::size_t bytes_max);
+  /// Makes room in `fields_` for a revision that is sent whole, or returns false.
+  [[nodiscard]] bool reserve_revision(const Watch& watch, const History& history,
+                                      History::Position revision_begin);
+  [[nodiscard]] std::size_t revision_bytes_max() const;
+  /// Cancels a watch whose events below `first_revision` cannot be sent.
+  void give_up(Watch& watch, Revision first_revision, std::string_view reason);
   void answer_progress(Stream& stream);
   /// Begins a response in `fields_`.
   void begin(std::int64_t watch_id);
