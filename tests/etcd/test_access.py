@@ -7,7 +7,8 @@ import subprocess
 from access_case import AccessCase
 from etcd_api import Code, Error
 from etcd_case import GROUP, answers
-from harness.env import free_port, seconds, wait_until
+from harness.env import die_with_parent, free_port, seconds, wait_until
+from harness.node import command_line
 
 DENIED = "etcdserver: permission denied"
 PUT, READ = {"request_put": {"key": b"k"}}, {"request_range": {"key": b"k"}}
@@ -66,6 +67,7 @@ class AccessTest(AccessCase):
             self.assertEqual([name for name, (_, call) in CALLS.items() if self.is_allowed(call, client)],
                              [name for name, (needs, _) in CALLS.items() if needs <= set(rights.split(","))], rights)
             self.assertEqual(self.is_allowed(lambda one: one.Compact(revision=2), client), rights == "trim")
+            self.assertEqual(self.is_allowed(lambda one: one.Alarm(action="DEACTIVATE", alarm="NOSPACE"), client), rights == "trim")
         elsewhere = self.connect(**self.login(self.add_user("elsewhere", "admin", group=0)))
         self.assertEqual([name for name, (_, call) in CALLS.items() if self.is_allowed(call, elsewhere)], [])
         self.wait_for_audit(user="elsewhere", outcome="forbidden")
@@ -133,7 +135,8 @@ class AccessTest(AccessCase):
         self.assert_refused(plain)
         self.assert_refused(self.connect(tls_address, **self.login(None)))
 
-    def test_an_open_cluster_can_demand_client_certificates(self):
+    def demand_certificates(self):
+        """Returns the only node of an open cluster, which runs with --client-cert-auth."""
         self.etcd_cluster(1)
         node = self.nodes[1]
         self.assertEqual(node.stop(), 0)
@@ -142,14 +145,39 @@ class AccessTest(AccessCase):
         node.options.update({"listen-client-urls": url, "advertise-client-urls": url, "client-cert-auth": None})
         node.start()
         self.wait_until_serving(node, **self.login(self.operator))
-        self.assert_refused(self.connect(**self.login(None)))
-        self.assertEqual(node.stop(), 0)
+        return node
 
-        # In a network namespace of its own, "all addresses" are only loopback.
+    def serves_beyond_loopback(self, node, *options):
+        """Stops the node, and tries it with --listen 0.0.0.0. In a network namespace of its own, that is only loopback."""
         alone = ["bwrap", "--dev-bind", "/", "/", "--unshare-net", "--unshare-pid", "--die-with-parent"]
         if subprocess.run([*alone, "true"], capture_output=True).returncode != 0:
             self.skipTest("this user may not make namespaces")
-        node.options["listen"] = f"0.0.0.0:{node.port}"
-        done = subprocess.run([*alone, *node.arguments()], capture_output=True, text=True, timeout=seconds(60))
-        self.assertEqual(done.returncode, 1, done.stderr)
-        self.assertIn("--allow-open-node-port", done.stderr.splitlines()[-1])
+        if node.running():
+            self.assertEqual(node.stop(), 0)
+        arguments = [node.binary, node.command, *command_line({**node.options, "listen": f"0.0.0.0:{node.port}"}), *options]
+        with subprocess.Popen([*alone, *arguments], stdout=subprocess.DEVNULL, stderr=subprocess.PIPE, text=True,
+                              preexec_fn=die_with_parent) as process:
+            line = ""
+            for line in process.stderr:
+                if "serves etcd's clients;" in line:
+                    process.kill()
+                    process.stderr.read()  # It ends when the node is gone, too.
+                    return True
+        self.assertEqual(process.returncode, 1, line)
+        self.assertIn("--allow-open-node-port", line)
+        return False
+
+    def test_an_open_cluster_can_demand_client_certificates(self):
+        node = self.demand_certificates()
+        self.assert_refused(self.connect(**self.login(None)))
+        self.assertFalse(self.serves_beyond_loopback(node))
+        self.assertTrue(self.serves_beyond_loopback(node, "--allow-open-node-port"))
+
+    def test_in_the_mode_both_the_node_port_is_open_while_anonymous_may_read_the_store(self):
+        node = self.demand_certificates()
+        self.admin("access", "both")
+        self.assertFalse(self.serves_beyond_loopback(node))
+        node.start()
+        self.wait_until_serving(node, **self.login(self.operator))
+        self.admin("user", "revoke", "anonymous", "--rights", "read,trim", "--on", GROUP)
+        self.assertTrue(self.serves_beyond_loopback(node))

@@ -3,9 +3,10 @@
 import struct
 
 import raw_http2 as raw
-from etcd_api import HAS_LEADER, Code, message
+from etcd_api import HAS_LEADER, Code, Error, message
 from etcd_case import GROUP, EtcdCase
-from harness.env import seconds
+from harness.env import seconds, wait_until
+from harness.metrics import get
 
 
 class ServerTest(EtcdCase):
@@ -68,8 +69,22 @@ class ServerTest(EtcdCase):
             node.pause()
         self.assert_fails(Code.UNAVAILABLE, "etcdserver: no leader", strict.next)
         self.assertIsNone(client.get(b"k", serializable=True))
+        self.assertEqual([get(survivor.endpoint, path)[0] for path in ("/readyz", "/livez")], [503, 200])
         for node in others:
             node.resume()
         self.wait_until_serving(others[0])
         self.connect(others[0]).Put(key=b"k", value=b"v")
         self.assertEqual(patient.events(1)[0].kv.value, b"v")
+
+    def test_a_node_that_starts_without_a_majority_is_not_ready_and_serves_no_reads(self):
+        self.etcd_cluster()
+        first, second, _ = self.nodes.values()
+        self.assertEqual(get(first.endpoint, "/readyz")[0], 200)
+        for node in self.nodes.values():
+            node.kill()
+        first.start()
+        wait_until(lambda: get(first.endpoint, "/livez")[0] == 200, "the port is open")
+        self.assertEqual(get(first.endpoint, "/readyz"), (503, '{"health":"false","reason":"STARTING"}'))
+        self.assertRaises(Error, self.connect(first).get, b"k", serializable=True, timeout_s=1)
+        second.start()
+        wait_until(lambda: get(first.endpoint, "/readyz")[0] == 200, "the node is ready", 60, 0.05)

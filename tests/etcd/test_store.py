@@ -30,7 +30,8 @@ class StoreTest(EtcdCase):
         client.Put(key=b"leased", lease=brief)
         self.fill(client)
         self.assertIn("alarm:NOSPACE", self.etcdctl("alarm", "list"))
-        self.assertEqual([get(self.nodes[1].endpoint, path)[0] for path in ("/health", "/health?exclude=NOSPACE")], [503, 200])
+        self.assertEqual([get(self.nodes[1].endpoint, path)[0] for path in ("/health", "/health?exclude=NOSPACE", "/readyz")],
+                         [503, 200, 200])
 
         # The quota is replicated: a node without the option refuses the same writes.
         other = self.nodes[self.leader().id % 3 + 1]
@@ -53,6 +54,16 @@ class StoreTest(EtcdCase):
         self.assertEqual(self.etcdctl("alarm", "list"), "")
         self.assertLess(client.Status().dbSize, 10_000)
         self.assertEqual(len({self.connect(node).HashKV().hash for node in self.nodes.values()}), 1)
+
+    def test_a_disarmed_alarm_returns_with_the_next_write_that_does_not_fit(self):
+        self.etcd_cluster(1, quota_backend_bytes="1MiB")
+        client, endpoint = self.connect(), self.nodes[1].endpoint
+        self.fill(client)
+        self.etcdctl("alarm", "disarm")
+        self.assertEqual((self.etcdctl("alarm", "list"), get(endpoint, "/health")[0]), ("", 200))
+        self.assert_fails(Code.RESOURCE_EXHAUSTED, NO_SPACE, client.Put, key=b"more", value=bytes(1000))
+        self.assertIn("alarm:NOSPACE", self.etcdctl("alarm", "list"))
+        self.assertEqual(get(endpoint, "/health")[0], 503)
 
     def test_a_lease_expires_after_its_last_renewal_also_with_a_new_leader(self):
         self.etcd_cluster()
