@@ -277,8 +277,30 @@ class BackupRunsTest(CopiesCase):
         self.assertGreater(ahead["time"], times[-1])
         self.assertEqual(self.report("--keep-runs=3")["expired_runs"], 2)
         self.sluice("restore", self.store, "--check", "--to-time", times[-1], check=0)
-        wait_until(lambda: self.report(*at(source), "--keep-age=1s")["expired_runs"] > 0, "more runs expire", 30, 0.2)
+        wait_until(lambda: self.lines(source, 0, "new") and self.report(*at(source), "--keep-age=1s")["expired_runs"] > 0,
+                   "more runs expire", 30, 0.2)
         self.assertNotIn(ahead["time"], [run["time"] for run in self.report("--list")["runs"]])
+
+    def test_a_clock_that_stays_ahead_expires_nothing(self) -> None:
+        source, host = self.cluster(1), self.cluster(1, name="host", start=False).nodes[1]
+        (with_faults(host) / "clock_is_ahead").touch()
+        self.lines(source, 0, "one")
+        times = [self.report(*at(source))["time"] for _ in range(3)]
+        for held, cluster in ((0, at(source)), (2, at(source)), (2, at(source)), (2, [])):
+            run = self.spawn("backup", self.store, *cluster, "--keep-age=30m", "--json", program=host.binary,
+                             stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True)
+            output, errors = run.communicate(timeout=seconds(60))
+            self.assertEqual([json.loads(output)[name] for name in ("ok", "expired_runs", "held_runs")], [True, 0, held])
+            self.assertEqual("--keep-age keeps 2 runs more" in errors, held > 0, errors)
+        self.sluice("restore", self.store, "--check", "--to-time", times[0], check=0)
+        self.assertEqual(self.report("--keep-runs=1")["expired_runs"], 5)
+
+    def test_the_backup_of_an_idle_cluster_ages_with_the_next_entry(self) -> None:
+        source = self.cluster(1)
+        self.lines(source, 0, "one")
+        wait_until(lambda: self.report(*at(source), "--keep-age=1s")["held_runs"] > 0, "runs are held back", 30, 0.2)
+        self.lines(source, 0, "two")
+        self.assertGreater(self.report(*at(source), "--keep-age=1s")["expired_runs"], 0)
 
     def test_expiry_keeps_the_last_runs_that_have_all_groups(self) -> None:
         source = self.cluster(1, groups=3)
@@ -362,13 +384,17 @@ class BackupRunsTest(CopiesCase):
         self.assertEqual(metric("gaps_total"), 1)
         for name in re.findall(r"sluice_backup_(\w+)", (ROOT / "tools/monitor/alerts.yml").read_text()):
             self.assertGreaterEqual(metric(name), 0)
+        runs = metric("runs_total")
+        wait_until(lambda: metric("runs_total") >= runs + 2, "the first runs are older than the limit")
+        self.lines(source, 0, "newest")  # the age counts back from it
         wait_until(lambda: "oldest_ns" in self.manifest(), "a run expires")
+        wait_until(lambda: metric("entries_total") == 3, "a run has the newest entry")
         before = metric("runs_total")
         wait_until(lambda: metric("runs_total") > before, "another run")
         follower.terminate()
         self.assertEqual(follower.wait(seconds(30)), 1)  # for the gap
         self.assertEqual(sum(len(json.loads(line)["gaps"]) for line in follower.stdout), 1)
-        self.assertEqual(self.data(self.restored(), 0), ["after the gap", "new"])
+        self.assertEqual(self.data(self.restored(), 0), ["after the gap", "new", "newest"])
 
     def test_follow_outlasts_a_write_error_and_ends_with_the_status_of_its_last_run(self) -> None:
         source, obstacle = self.cluster(1), self.store / "manifest.new"

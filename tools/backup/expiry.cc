@@ -36,12 +36,24 @@ std::vector<RunEnd> find_run_ends(const std::string& directory, const Manifest& 
   return ends;
 }
 
-std::size_t count_expiring(const std::vector<RunEnd>& runs, const Keep& keep) {
+constexpr std::uint64_t kNoCap = ~std::uint64_t{0};
+
+/// Returns the only time of a backup that does not come from this machine's clock, or kNoCap.
+std::uint64_t newest_entry_ns(const Manifest& manifest) {
+  std::uint64_t newest_ns = 0;
+  for (const auto& [group, log] : manifest.logs) newest_ns = std::max(newest_ns, log.time_ns);
+  return newest_ns != 0 ? newest_ns : kNoCap;
+}
+
+/// Ages count back from `now_ns_max` at the latest.
+std::size_t count_expiring(const std::vector<RunEnd>& runs, const Keep& keep,
+                           std::uint64_t now_ns_max) {
   if (runs.size() < 2) return 0;
   const std::uint64_t clock_ns = io::clock_ns(CLOCK_REALTIME), last_ns = runs.back().time_ns;
   // A backup that gets no more runs does not age. The last run has its time from this clock, so
   // both can be wrong together.
-  const std::uint64_t now_ns = std::min({clock_ns, last_ns, runs[runs.size() - 2].time_ns});
+  const std::uint64_t now_ns =
+      std::min({clock_ns, last_ns, runs[runs.size() - 2].time_ns, now_ns_max});
   const std::uint64_t limit_ns = now_ns - std::min(now_ns, keep.age_ns);
   const std::size_t count_max = runs.size() - std::clamp<std::uint64_t>(keep.runs, 1, runs.size());
   // The youngest of the old runs stays: the times just after it need it.
@@ -230,7 +242,9 @@ class Rewriter {
 Expired expire(StoreWriter& store, const Keep& keep, const std::function<void()>& check) {
   Manifest& manifest = store.manifest();
   const std::vector<RunEnd> runs = find_run_ends(store.directory(), manifest);
-  Expired expired{.runs = count_expiring(runs, keep)};
+  const std::uint64_t entry_ns = newest_entry_ns(manifest);
+  Expired expired{.runs = count_expiring(runs, keep, entry_ns), .newest_entry_ns = entry_ns};
+  expired.held_runs = std::max(count_expiring(runs, keep, kNoCap), expired.runs) - expired.runs;
   if (expired.runs > 0) {
     const std::uint64_t old_bytes = size_of_parts(manifest, manifest.parts.size());
     store.delete_unnamed_parts();  // it needs their space

@@ -29,6 +29,10 @@ struct Expired {
   std::size_t runs = 0;
   std::uint64_t freed_bytes = 0;
   bool files_remain = false;  // a reader has them; the next expiry deletes them
+  /// These runs are old by this machine's clock, but not by the newest entry. So the cluster is
+  /// idle, or a clock is wrong.
+  std::size_t held_runs = 0;
+  std::uint64_t newest_entry_ns = 0;
 };
 
 /// Precondition: a run has ended, `keep` has a rule, and the store has its lock and no open part.

@@ -55,9 +55,16 @@ std::size_t count_current(const Manifest& manifest) {
 void add_expired(const Expired& expired, Json& json) {
   json["expired_runs"] = expired.runs;
   json["freed_bytes"] = expired.freed_bytes;
+  json["held_runs"] = expired.held_runs;
 }
 
-void warn_of_files(const Expired& expired) {
+void warn_of_expiry(const Expired& expired) {
+  if (expired.held_runs > 0)
+    fmt::print(stderr,
+               "--keep-age keeps {} more, because it counts back from the cluster's newest entry, "
+               "of {}. Check the clocks. If the cluster is idle, append an entry, or expire with "
+               "--keep-runs alone\n",
+               counted(expired.held_runs, "run"), moment_text(expired.newest_entry_ns));
   if (expired.files_remain)
     fmt::print(stderr,
                "another command reads the directory: the next expiry deletes the old files\n");
@@ -133,7 +140,7 @@ std::size_t count_losses(const std::vector<Gap>& gaps) {
 void print_run(const RunReport& run, bool json) {
   for (const auto& [group, why] : run.failed) fmt::print(stderr, "{}\n", why);
   print_problems(run.damage);
-  warn_of_files(run.expired);
+  warn_of_expiry(run.expired);
   if (json) return print_json(run_json(run));
   const Manifest& manifest = run.manifest;
   fmt::print("added {} {} ({}, {}): the backup has {} of cluster {} up to {}{}{}\n", run.entries,
@@ -147,7 +154,7 @@ void print_run(const RunReport& run, bool json) {
 
 void print_directory(const DirectoryReport& directory, bool json) {
   print_problems(directory.damage);
-  if (directory.expired) warn_of_files(*directory.expired);
+  if (directory.expired) warn_of_expiry(*directory.expired);
   const Manifest& manifest = directory.manifest;
   if (json) {
     Json object = directory_json(manifest, directory.errors);
