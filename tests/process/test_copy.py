@@ -1,14 +1,18 @@
 """`sluice copy`, and the output of `read` as input."""
 
 import datetime
+import os
 import shutil
 import signal
 import subprocess
+import sys
 import time
+import unittest
 
-from harness.copies import CopiesCase, at, to
+from harness.copies import ROOT, CopiesCase, at, to
 from harness.env import free_port, seconds, wait_until
 from harness.metrics import scrape
+from test_backup_faults import MACHINE
 
 
 class CopyTest(CopiesCase):
@@ -171,6 +175,24 @@ class CopyTest(CopiesCase):
     def test_it_refuses_a_cluster_that_was_founded_again(self) -> None:
         self.lines(self.source, 0, "old")
         self.sluice(*self.copy, check=0)
+    @unittest.skipUnless(os.environ.get("SLUICE_LIBRARY"), "needs the shared library")
+    def test_a_state_in_a_snapshot_is_not_reported_as_copied(self) -> None:
+        source = self.cluster(1, name="machine", start=False)
+        node, copy = source.nodes[1], ("copy", *at(source), *to(self.target))
+        machine = self.spawn("-c", MACHINE, node.directory, source.name, node.address, program=sys.executable,
+                             env={**os.environ, "PYTHONPATH": str(ROOT / "engine/python")},
+                             stdin=subprocess.PIPE, stdout=subprocess.PIPE)
+        self.assertTrue(machine.stdout.readline())
+        self.lines(source, 0, "tail")
+        self.sluice("group", "create", *at(source), check=0)
+        self.lines(source, 1, "plain")
+        for words in ("state machine is not copied", "--except 0", "is not complete: 0"):
+            self.refused(words, *copy, "--all")
+        self.assertEqual([self.data(self.target, group) for group in (0, 1)], [[], ["plain"]])
+        self.sluice(*copy, "--all", "--except=0", check=0)
+        self.assertIn(b"state machine is not copied", self.sluice(*copy, "--group=0", check=0).stderr)
+        self.assertEqual(self.data(self.target, 0), ["tail"])
+
         self.source.nodes[1].kill()
         shutil.rmtree(self.source.nodes[1].directory)
         self.source.start()

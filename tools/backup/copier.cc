@@ -131,15 +131,25 @@ Remote::Copied Copier::append_plain(std::vector<BatchView> originals) {
 }
 
 void Copier::skip_trimmed(const Remote::Piece& trimmed) {
-  if (!fresh_ && last_trimmed_data(trimmed) >= next_)
-    throw PlaceLost(
-        fmt::format("entries {1} to {2} of group {0} were trimmed before they were copied. To go "
-                    "on without them: --group {0} --from {3}",
-                    source_.group.value(), next_.value(), trimmed.first_index.value() - 1,
-                    trimmed.first_index.value()));
-  if (last_trimmed_data(trimmed) >= next_)
-    fmt::print(stderr, "group {}: the copy begins at index {}; earlier entries are trimmed\n",
-               source_.group.value(), trimmed.first_index.value());
+  if (last_trimmed_data(trimmed) >= next_) {
+    const bool has_state = is_of_state_machine(trimmed);
+    const char* const about_state =
+        has_state ? ". The state of its state machine is not copied, and no replica may run on the "
+                    "copy: use 'sluice backup' and 'sluice restore' for it"
+                  : "";
+    // The target stays empty, so each later run says this again.
+    if (!fresh_ || (has_state && needs_state_))
+      throw PlaceLost(fmt::format(
+          "entries {1} to {2} of group {0} were trimmed before they were copied{4}. To go on "
+          "without them: --group {0} --from {3}{5}",
+          source_.group.value(), next_.value(), trimmed.first_index.value() - 1,
+          trimmed.first_index.value(), about_state,
+          has_state && needs_state_
+              ? fmt::format(". To leave the group out: --except {}", source_.group.value())
+              : ""));
+    fmt::print(stderr, "group {}: the copy begins at index {}; earlier entries are trimmed{}\n",
+               source_.group.value(), trimmed.first_index.value(), about_state);
+  }
   next_ = trimmed.first_index;
 }
 

@@ -29,6 +29,8 @@ class Copier {
   /// number of entries. Throws as Remote does, and can go on after Unavailable.
   std::uint64_t step(Index end);
 
+  /// An empty copy then does not begin after the snapshot of a state machine: step() throws.
+  void require_state() { needs_state_ = true; }
   /// Makes the next step look where the target ends: another command may have moved the copy on.
   void doubt() { sure_ = false; }
   /// From now on a step also notes the place when it has reached its `end`.
@@ -67,6 +69,7 @@ class Copier {
   Point source_tip_;    // the end of the last batch of the source that is done
   bool sure_ = false;   // the target ends at tip_, as far as is known
   bool fresh_ = false;  // it is empty, and begins wherever the source does
+  bool needs_state_ = false;
   bool told_plain_ = false;
   bool has_place_ = false;  // the last search for it has succeeded
   bool ends_ = false;

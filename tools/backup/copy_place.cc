@@ -183,4 +183,11 @@ Index last_trimmed_data(const Remote::Piece& trimmed) {
   return trimmed.first_index.prev();
 }
 
+bool is_of_state_machine(const Remote::Piece& trimmed) {
+  if (!trimmed.start) return false;
+  group::ProducerTable producers(kProducersAtMost);
+  const auto found = group::decode_remembered(trimmed.start->remembered, producers);
+  return found && found->members.has_state;
+}
+
 }  // namespace sluice::tools::backup

@@ -69,5 +69,7 @@ struct NotedPlace {
 
 /// The last trimmed entry with data.
 [[nodiscard]] Index last_trimmed_data(const Remote::Piece& trimmed);
+/// True if a snapshot has replaced the trimmed entries.
+[[nodiscard]] bool is_of_state_machine(const Remote::Piece& trimmed);
 
 }  // namespace sluice::tools::backup

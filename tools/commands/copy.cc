@@ -204,6 +204,7 @@ class CopyCommand : public Command {
                          backup::Origin{cluster_id_of(surveyed_.name), group, surveyed_.founding},
                          backup::LogAt{*target_, all_ ? group : GroupId(to_group_)},
                          cluster_id_of(target.name), Index(from_), Index(if_last_));
+      if (all_) log.copier->require_state();  // its status says that the target is a standby
     }
   }
 

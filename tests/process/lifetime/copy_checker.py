@@ -11,7 +11,7 @@ from harness.env import BINARY
 
 from .checker import read_log
 from .deployment import Outcome, Site, new_cluster
-from .record import Entry, Log
+from .record import MACHINE, Entry, Log
 
 
 @dataclass
@@ -65,6 +65,7 @@ class Standby:
 
     def _note_beginnings(self, text: str) -> None:
         for group, first in re.findall(r"group (\d+): the copy begins at index (\d+)", text):
+            assert int(group) not in (MACHINE, *self.site.record.states), f"copy passes a snapshot: {text}"
             place = self.places[int(group)]
             place.named_below = max(place.named_below, int(first))
 
@@ -76,6 +77,8 @@ class Standby:
         firsts = self.site.first_indexes()
         needed = {log.group for log in logs} | {group for group in self.site.record.states if firsts[group] > 1}
         assert gaps.keys() <= needed, f"copy stops for a group that it does not need: {done.text}"
+        assert gaps.keys().isdisjoint({MACHINE, *self.site.record.states}) or "state machine is not copied" in done.text, (
+            f"copy does not say that it lacks a state: {done.text}")
         for log in logs:
             missing = self._compare(log)
             if log.group not in gaps:
