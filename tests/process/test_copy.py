@@ -48,6 +48,15 @@ class CopyTest(CopiesCase):
         self.backup(self.target)
         self.assertEqual(self.data(self.restored("--to-time", between), 0), ["old"])
 
+    def test_it_goes_on_in_a_restored_target(self) -> None:
+        self.lines(self.source, 0, "a")
+        self.sluice(*self.copy, check=0)
+        self.backup(self.target)
+        self.lines(self.source, 0, "b")
+        new = self.restored()
+        self.sluice("copy", *at(self.source), *to(new), check=0)
+        self.assertEqual(self.data(new, 0), ["a", "b"])
+
     def test_a_follower_of_an_empty_group_notices_a_gap(self) -> None:
         self.lines(self.source, 1, "its turn is behind that of group 0")
         port = f"127.0.0.1:{free_port()}"
@@ -166,15 +175,6 @@ class CopyTest(CopiesCase):
         self.sluice(*self.copy, "--group=0", "--from", first, check=0)
         self.sluice(*self.copy, "--all", check=0)
 
-    def test_a_gap_in_an_offsets_group_is_no_failure(self) -> None:
-        self.sluice(*self.copy, "--all", check=0)
-        self.trim(self.source, 1, self.lines(self.source, 1, "....SLOF old") + 1)
-        self.lines(self.source, 1, "....SLOF new")
-        self.assertIn(b"group 1 is left out", self.sluice(*self.copy, "--all", check=0).stderr)
-
-    def test_it_refuses_a_cluster_that_was_founded_again(self) -> None:
-        self.lines(self.source, 0, "old")
-        self.sluice(*self.copy, check=0)
     @unittest.skipUnless(os.environ.get("SLUICE_LIBRARY"), "needs the shared library")
     def test_a_state_in_a_snapshot_is_not_reported_as_copied(self) -> None:
         source = self.cluster(1, name="machine", start=False)
@@ -193,6 +193,15 @@ class CopyTest(CopiesCase):
         self.assertIn(b"state machine is not copied", self.sluice(*copy, "--group=0", check=0).stderr)
         self.assertEqual(self.data(self.target, 0), ["tail"])
 
+    def test_a_gap_in_an_offsets_group_is_no_failure(self) -> None:
+        self.sluice(*self.copy, "--all", check=0)
+        self.trim(self.source, 1, self.lines(self.source, 1, "....SLOF old") + 1)
+        self.lines(self.source, 1, "....SLOF new")
+        self.assertIn(b"group 1 is left out", self.sluice(*self.copy, "--all", check=0).stderr)
+
+    def test_it_refuses_a_cluster_that_was_founded_again(self) -> None:
+        self.lines(self.source, 0, "old")
+        self.sluice(*self.copy, check=0)
         self.source.nodes[1].kill()
         shutil.rmtree(self.source.nodes[1].directory)
         self.source.start()
