@@ -45,6 +45,9 @@ class Consumer(ConsumerBase):
     def seek(self, group: int, index: int) -> None:
         """Continues a log at `index`, forward or back. The stored offset follows.
 
+        Do not commit earlier batches of this log: that is refused only until the consumer has delivered that far again.
+        A next() that waits returns an empty batch.
+
         Raises Fenced unless the consumer owns the log. If the log does not have the index, next() raises.
         """
         refuse_in_callback()
