@@ -52,7 +52,8 @@ bool is_sound(const Machine& machine) {
       if (log.value() < 2 || state.chores().remove.contains(log)) return false;
     }
   }
-  for (const auto* logs : {&state.chores().retain, &state.chores().trim}) {
+  for (const auto* logs :
+       {&state.chores().retain, &state.chores().retain_size, &state.chores().trim}) {
     for (const GroupId log : *logs) {
       if (!state.place_of(log)) return false;
     }

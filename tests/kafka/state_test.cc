@@ -211,6 +211,29 @@ TEST_F(KafkaState, ARetentionThatCameLateIsSetAgain) {
   EXPECT_FALSE(state.chores().retain.contains(log));
 }
 
+TEST_F(KafkaState, AfterARestoreOnlyAChangeOfTheAgeLimitSetsIt) {
+  const Logs all{GroupId(2), GroupId(3), GroupId(4)};
+  const std::vector<OptionChange> age{{"retention.ms", "5"}};
+  run(command::ConfigureTopic{"t", {7}, false, age});  // its chores are in the backup
+  const Retention restored = retention_of(state.view().find("t")->options);
+  run(command::Adopt{"b", 5});
+  test::restore(state, test::snapshot_of(state));
+  EXPECT_EQ(state.chores().retain_size, all);
+
+  run(command::ConfigureTopic{"t", {7}, true, age});
+  run(command::ConfigureTopic{"t", {7}, false, {{"retention.bytes", "9"}}});
+  run(command::ChoresDone{0, {{GroupId(2), restored}}});  // of a slower node
+  EXPECT_TRUE(state.chores().retain.empty());
+
+  run(command::ConfigureTopic{"t", {7}, false, age});
+  EXPECT_EQ(state.chores().retain, all);
+  command::ChoresDone done{state.chores().retain_round};
+  for (const GroupId log : all)
+    done.retained.push_back({log, retention_of(state.view().find("t")->options)});
+  run(done);
+  EXPECT_TRUE(state.chores().empty());
+}
+
 TEST_F(KafkaState, ARestoreMovesOffsetsAndStartsBackOnce) {
   run(command::Announce{NodeId(1), {"old", 1}});
   run(command::StoreGeneration{term, "g", {.members = {{"m"}}}});

@@ -66,6 +66,34 @@ class RestoreTest(RestoreCase):
         self.restore(store, "earlier", "--to-index", "0=1")
         self.assertEqual(self.read_as("g", 2), list("bc"))
 
+    def test_a_suspended_age_limit_holds_until_the_topic_gets_it_again(self):
+        self.kafka_cluster(1)
+        self.create_topic("t", retention_ms=3_600_000)
+        self.create_topic("default")
+        ends = [self.produce(topic, "abc") + 3 for topic in ("t", "default")]
+        self.change("topic", "configure", "t", "--set", "retention.bytes=1073741824")
+        store, groups = os.path.join(self.directory, "backup"), [self.group_of("t"), self.group_of("default")]
+        self.tool("backup", store)
+
+        def rules():
+            return [self.groups()[group] for group in groups]
+
+        # The log of t ends before its size limit, so that limit shows when the listener has set the rules.
+        node = self.restore(store, "rescued", "--suspend-retention", "--to-index", f"{groups[0]}={ends[0] + 1}")
+        wait_until(lambda: rules()[0].startswith("1GiB"), "the partition has the size limit of its topic")
+        self.assertEqual(rules(), ["1GiB all", "default all"])
+        node.kill()
+        node.start()
+        self.wait_for_brokers(node, 1)
+        self.change("topic", "configure", "t", "--set", "retention.bytes=2147483648")
+        self.assertEqual(rules(), ["2GiB all", "default all"])
+        self.assertEqual(self.consume("t"), list("abc"))
+
+        self.change("topic", "configure", "t", "--set", "retention.ms=3600000")
+        self.assertEqual(rules(), ["2GiB 1h", "default all"])
+        self.change("topic", "configure", "default", "--unset", "retention.ms")
+        self.assertEqual(rules(), ["2GiB 1h", "default"])
+
 
 class LossTest(RestoreCase):
     """The commit stands for one whose records the partition has lost, while the state group has kept its end."""

@@ -235,13 +235,17 @@ std::map<std::int32_t, std::int64_t> Admin::delete_records(
 
 std::string Admin::do_chores(bool only_retention) {
   std::int64_t round = 0;
-  std::map<GroupId, Retention> retentions;
+  std::map<GroupId, Retention> retentions, changes;  // of the topics; what the groups get
   std::map<GroupId, Index> firsts;
   std::set<GroupId> unused;
   store_.read([&](const State& state) {
     round = state.chores().retain_round;
+    for (const GroupId log : state.chores().retain_size) {
+      changes[log] = retentions[log] = retention_of(state.place_of(log).topic->options);
+      if (changes[log].age_ns != Retention::kAll) changes[log].age_ns = Retention::kAsBefore;
+    }
     for (const GroupId log : state.chores().retain)
-      retentions[log] = retention_of(state.place_of(log).topic->options);
+      changes[log] = retentions[log] = retention_of(state.place_of(log).topic->options);
     if (only_retention) return;
     for (const GroupId log : state.chores().trim)
       firsts[log] = index_of(state.place_of(log).start_offset());
@@ -261,7 +265,7 @@ std::string Admin::do_chores(bool only_retention) {
     }
     return logs;
   };
-  in_portions(finished("setting the retention of", cluster_.set_retentions(retentions)),
+  in_portions(finished("setting the retention of", cluster_.set_retentions(changes)),
               [&](const std::vector<GroupId>& logs) {
                 command::ChoresDone done{.retain_round = round};
                 for (const GroupId log : logs) done.retained.push_back({log, retentions.at(log)});

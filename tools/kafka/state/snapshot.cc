@@ -29,7 +29,7 @@ struct Chore {
   GroupId log{};
 };
 constexpr std::set<GroupId> Chores::* kChoreKinds[] = {&Chores::retain, &Chores::trim,
-                                                       &Chores::remove};
+                                                       &Chores::remove, &Chores::retain_size};
 
 struct Activity {
   std::string group;

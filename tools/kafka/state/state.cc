@@ -70,6 +70,14 @@ bool is_topic_name(std::string_view name) {
          std::ranges::all_of(name, is_legal);
 }
 
+void Chores::add_change(GroupId log, const Retention& before, const Retention& wanted) {
+  if (before.age_ns != wanted.age_ns) {
+    add_retain(log);
+  } else if (before.bytes != wanted.bytes) {
+    add_retain_size(log);
+  }
+}
+
 Verdict State::apply(const LogEntry& entry) {
   auto command = decode_command(entry.text());
   if (command) return std::visit([&](auto& fields) { return run(fields, entry); }, *command);
@@ -136,7 +144,10 @@ Verdict State::run(command::Adopt& adopt, const LogEntry& entry) {
     if (first != partitions.end())
       cut(*topic, static_cast<std::size_t>(first - partitions.begin()));
   }
-  for (const auto& [log, place] : places_) chores_.add_retain(log);
+  // The logs can be older or newer than this state. Only the age limits that `restore` has named
+  // may delete records, so chores from the backup set none either.
+  chores_.retain.clear();
+  for (const auto& [log, place] : places_) chores_.add_retain_size(log);
 
   // Members of the old cluster must join again, and so fetch the offsets again.
   for (auto group = groups_.begin(); group != groups_.end();) {
@@ -191,7 +202,7 @@ void State::cut(Topic topic, std::size_t count) {
   for (; topic.partitions.size() > count; topic.partitions.pop_back()) {
     const GroupId log = topic.partitions.back().group;
     places_.erase(log);
-    chores_.retain.erase(log);
+    chores_.erase_retain(log);
     chores_.trim.erase(log);
   }
   for (auto group = groups_.begin(); group != groups_.end();) {
@@ -257,8 +268,18 @@ Verdict State::run(command::ConfigureTopic& configure, const LogEntry&) {
   Topic topic = *old;
   if (configure.replaces_all) topic.options.clear();
   change_options(topic.options, configure.changes);
-  if (retention_of(topic.options) != retention_of(old->options)) {
-    for (const Partition& partition : topic.partitions) chores_.add_retain(partition.group);
+  // An unchanged retention.ms ends a suspension, unless the request has to repeat all options.
+  const bool names_age = !configure.replaces_all &&
+                         std::ranges::any_of(configure.changes, [](const OptionChange& change) {
+                           return change.name == kRetentionMs;
+                         });
+  const Retention before = retention_of(old->options), wanted = retention_of(topic.options);
+  for (const Partition& partition : topic.partitions) {
+    if (names_age) {
+      chores_.add_retain(partition.group);
+    } else {
+      chores_.add_change(partition.group, before, wanted);
+    }
   }
   put(std::move(topic));
   return {};
@@ -287,10 +308,10 @@ Verdict State::run(command::ChoresDone& done, const LogEntry&) {
     const Place place = place_of(log);
     if (!place) continue;
     // A slow node can set an old retention after another one has set the new one.
-    if (retention != retention_of(place.topic->options)) {
-      chores_.add_retain(log);
+    if (const Retention wanted = retention_of(place.topic->options); retention != wanted) {
+      chores_.add_change(log, retention, wanted);
     } else if (done.retain_round == chores_.retain_round) {
-      chores_.retain.erase(log);
+      chores_.erase_retain(log);
     }
   }
   for (const auto& [log, start] : done.trimmed) {

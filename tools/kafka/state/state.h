@@ -31,11 +31,21 @@ struct Chores {
   std::set<GroupId> retain;  // they may not have the retention of their topic
   std::set<GroupId> trim;    // they may have records below Partition::start_offset
   std::set<GroupId> remove;
-  /// Grows with each addition to `retain`. Work that began in an earlier round does not count.
+  /// Like `retain`, but the chore sets no age limit: `restore --suspend-retention` may have lifted
+  /// it.
+  std::set<GroupId> retain_size;
+  /// Grows with each addition to `retain` or `retain_size`. Work that began in an earlier round
+  /// does not count.
   std::int64_t retain_round = 0;
 
   void add_retain(GroupId log) { retain.insert(log), ++retain_round; }
-  [[nodiscard]] bool empty() const { return retain.empty() && trim.empty() && remove.empty(); }
+  void add_retain_size(GroupId log) { retain_size.insert(log), ++retain_round; }
+  /// Adds the chore that leads from the rule `before` to `wanted`, if they differ.
+  void add_change(GroupId log, const Retention& before, const Retention& wanted);
+  void erase_retain(GroupId log) { retain.erase(log), retain_size.erase(log); }
+  [[nodiscard]] bool empty() const {
+    return retain.empty() && retain_size.empty() && trim.empty() && remove.empty();
+  }
 };
 
 struct StoredGroup {
