@@ -5,7 +5,7 @@ import struct
 import subprocess
 
 from kafka.protocol.admin import DeleteGroupsRequest, DescribeGroupsRequest, ListGroupsRequest
-from kafka.protocol.commit import GroupCoordinatorRequest, OffsetCommitRequest
+from kafka.protocol.commit import GroupCoordinatorRequest, OffsetCommitRequest, OffsetFetchRequest
 
 from harness.env import die_with_parent, seconds, wait_until
 from state_case import StateCase
@@ -97,6 +97,12 @@ class GroupCase(StateCase):
 class GroupsTest(GroupCase):
     def test_cooperative_members_share_a_topic_and_outlive_their_coordinator(self):
         self.share_and_fail_over("cooperative-sticky")
+
+    def test_without_a_coordinator_a_fetch_of_offsets_gets_the_error_that_all_clients_retry(self):
+        node = self.kafka_cluster(3, start=False).nodes[1]
+        node.start()
+        answer = self.ask(OffsetFetchRequest[2]("g", [("t", [0])]), node)
+        self.assertEqual((answer.error_code, answer.topics[0][1][0][3]), (16, 16))
 
 
 class GroupsLongTest(GroupCase):

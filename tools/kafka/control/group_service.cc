@@ -93,6 +93,8 @@ void GroupService::route(Dispatcher& dispatcher, Function function) {
       // Clients ask each broker for its groups.
       if (std::is_same_v<Request, ListGroupsRequest> && error == ErrorCode::kNotCoordinator)
         error = ErrorCode::kNone;
+      // Older Java consumers throw if this request gets kCoordinatorNotAvailable.
+      if (std::is_same_v<Request, OffsetFetchRequest>) error = ErrorCode::kNotCoordinator;
       call.answer(refusal(request, error));
     });
   });
