@@ -141,6 +141,13 @@ void GroupService::add_routes(Dispatcher& dispatcher) {
         if (auto answer = audited_answer(request, call, "kafka_delete_groups", names))
           to.delete_groups(request, may, std::move(answer));
       });
+  // If this request is not offered, librdkafka silently looks for another coordinator forever.
+  // Kafka gives the same error while the protocol is switched off.
+  dispatcher.on<ConsumerGroupHeartbeatRequest>([](const auto&, const Call& call) {
+    call.answer(ConsumerGroupHeartbeatResponse{
+        .error_code = ErrorCode::kUnsupportedVersion,
+        .error_message = "Sluice does not support group.protocol=consumer: set it to classic"});
+  });
 }
 
 // --- the machine's thread ------------------------------------------------------------------------
