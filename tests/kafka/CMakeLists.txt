@@ -4,7 +4,11 @@ endif()
 
 sluice_test(kafka_wire_test LIBS sluice_kafka SOURCES codec_test.cc record_batch_test.cc buffers_test.cc ../fuzz/kafka_decoders.cc)
 
-sluice_listener_tests(kafka)
+if(SLUICE_SANITIZE)
+  sluice_listener_tests(kafka)
+else()
+  sluice_listener_tests(kafka SLUICE_FAULTS=$<$<TARGET_EXISTS:sluice_faults>:$<TARGET_FILE:sluice_faults>>)
+endif()
 
 # The replicated state and the coordinator.
 sluice_test(kafka_state_test LIBS sluice_kafka_state SOURCES state_test.cc coordinator_test.cc)

@@ -8,8 +8,9 @@ import struct
 from kafka.protocol.admin import ApiVersionRequest, ApiVersionResponse
 
 from harness.env import allow_open_files, wait_until
+from harness.faults import with_faults
 from kafka_case import KafkaCase
-from raw_client import UNSUPPORTED_VERSION, RawClient, batch, fetch_request, frame, frame_of, records
+from raw_client import UNSUPPORTED_VERSION, RawClient, batch, fetch_request, frame, frame_of, produce_request, produced, records
 
 MIB = 1 << 20
 
@@ -108,3 +109,35 @@ class LimitsTest(KafkaCase):
         wait_until(has_closed_some, "stalled connections are closed")
         self.assert_serves(large)
         self.assertLess(max(peak, self.node.rss_bytes()) - before, 96 * MIB)
+
+    def stall_and_produce(self, batch_of):
+        """batch_of(number, value) returns the first batch of a producer."""
+        node = self.kafka_cluster(size=1, start=False, kafka_memory_bytes="8MiB").nodes[1]
+        hang = with_faults(node) / "disk_hangs"
+        node.start()
+        self.wait_for_brokers(node, 1)
+        self.create_topic("t")
+        before = node.rss_bytes()
+        hang.touch()
+        self.addCleanup(hang.unlink, missing_ok=True)
+        data = frame_of(produce_request("t", batch_of(1, bytes(250_000)), acks=0))
+        while "made no progress" not in node.log():
+            with contextlib.closing(RawClient(node.kafka_port)) as client, contextlib.suppress(ConnectionError):
+                client.socket.sendall(data)
+                client.socket.shutdown(socket.SHUT_WR)
+                self.assertIsNone(client.receive_frame())
+            self.assertLess(node.rss_bytes() - before, 64 * MIB)
+
+        # They need more than the rest of the memory, and are too small to be closed.
+        waiting = [self.connect(node) for _ in range(200)]
+        for number, client in enumerate(waiting, 2):
+            client.send(produce_request("t", batch_of(number, bytes(10_000))))
+        self.assertEqual(self.connect(node).ask(ApiVersionRequest[0]()).error_code, 0)
+        hang.unlink()
+        self.assertEqual({produced(client.receive()).error for client in waiting}, {0})
+
+    def test_batches_of_closed_connections_wait_for_a_stalled_log_in_bounded_memory(self):
+        self.stall_and_produce(lambda number, value: batch([value]))
+
+    def test_batches_of_closed_connections_wait_for_their_epoch_in_bounded_memory(self):
+        self.stall_and_produce(lambda number, value: batch([value], producer=number, epoch=0, sequence=0))

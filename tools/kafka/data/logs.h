@@ -1,7 +1,8 @@
 // The node's groups, for the listener's thread: a LocalClient with callbacks.
 //
 // Each callback runs once, never inside its call, unless the listener stops first. While the client
-// has no free buffer, calls wait here in their order. The connections' limits bound them.
+// has no free buffer, calls wait here in their order. The listener bounds them: it counts a
+// Produce request until its last callback has run, also after its connection has closed.
 #pragma once
 
 #include <cstdint>

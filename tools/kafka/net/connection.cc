@@ -35,7 +35,7 @@ std::size_t Connection::held_bytes() const {
   if (*closed_) return 0;
   // sweep() frees an empty buffer.
   const std::size_t input_bytes = input_.size_bytes() == 0 ? 0 : input_.capacity_bytes();
-  return input_bytes + slot_bytes_ + output_.unsent_bytes();
+  return input_bytes + (producing_ ? 0 : slot_bytes_) + output_.unsent_bytes();
 }
 
 void Connection::touch() {
@@ -69,6 +69,7 @@ void Connection::close(std::string_view why) {
   loop_.cancel(resume_);
   loop_.io().shutdown(socket_);
   listener_.end_overdraft(id_);
+  abandon_slots();
   touch();
 }
 

@@ -45,6 +45,7 @@ class Connection {
   [[nodiscard]] bool has_ended() const;
   /// Returns true until its first request that needs a user.
   [[nodiscard]] bool is_stranger() const { return !admitted_ && !*closed_; }
+  /// Returns the bytes that close() would free.
   [[nodiscard]] std::size_t held_bytes() const;
   /// Returns the last time at which a request began, or bytes were sent.
   [[nodiscard]] std::uint64_t progress_ns() const { return progress_ns_; }
@@ -65,6 +66,7 @@ class Connection {
     enum class State : std::uint8_t { kWaits, kAnswered, kDropped } state = State::kWaits;
     Encoded body{};
     std::shared_ptr<const void> owner{};
+    std::weak_ptr<Request> request{};
   };
 
   // connection_requests.cc
@@ -77,6 +79,8 @@ class Connection {
   [[nodiscard]] bool handle(const Api& api, Slice body, const Call& call);
   [[nodiscard]] ApiVersionsResponse versions(ErrorCode error) const;
   [[nodiscard]] Call open_slot(const Slot& slot, RequestHeader header);
+  void count_request(std::size_t size_bytes);
+  void abandon_slots();
   void write_answers();
   void write_answer(Slot& slot);
   void charge(std::uint32_t requests, std::size_t size_bytes);

@@ -46,6 +46,10 @@ class Connection::Request final : public Exchange {
   }
   bool abandoned() const override { return *closed_; }
 
+  // A Produce request lives until each batch has an outcome, so these cover the batches' copies.
+  std::optional<Hold> producing;  // of Listener::producing()
+  std::optional<Hold> inherited;  // of Listener::memory(), after its connection has closed
+
  private:
   void end(Slot::State state, Encoded body, std::shared_ptr<const void> owner) {
     if (ended_.exchange(true)) return;
@@ -103,9 +107,12 @@ void Connection::begin_requests() {
     if (announced > kStrangerBytesMax && !admitted_ && !admit()) return;
     const std::optional<Slice> request = input_.request();
     if (!request) return;
-    listener_.end_overdraft(id_);
-    if (!may_begin(is_produce(*request))) return;
     has_request_ = true;
+    const bool produces = is_produce(*request);
+    // It keeps its overdraft. Otherwise one connection after the other would fill a large buffer.
+    if (produces && !listener_.may_produce()) return listener_.hold_back(id_);
+    listener_.end_overdraft(id_);
+    if (!may_begin(produces)) return;
     progress_ns_ = loop_.now_ns();
     input_.consume(kSizeBytes + request->size());
     if (bare_tokens_ && gate_->logs_in()) {
@@ -171,10 +178,7 @@ bool Connection::handle(const Api& api, Slice body, const Call& call) {
   } else {
     Codec codec(body, call.version(), call.version() >= api.flexible_from);
     listener_.dispatcher().routes().at(api.key).handle(codec, call);
-    slots_.back().held_bytes =
-        body.size() - codec.rest().size() + kElementBytes * codec.elements_read();
-    slot_bytes_ += slots_.back().held_bytes;
-    count_memory();
+    count_request(body.size() - codec.rest().size() + kElementBytes * codec.elements_read());
     return codec.ok();
   }
   return true;
@@ -203,8 +207,29 @@ Call Connection::open_slot(const Slot& slot, RequestHeader header) {
   request->client_id = std::move(header.client_id);
   request->host = address_.substr(0, address_.rfind(':'));
   request->caller = caller_;
-  slots_.push_back(slot);
+  slots_.emplace_back(slot).request = request;
   return Call(std::move(request));
+}
+
+/// Precondition: the Call of the last slot exists.
+void Connection::count_request(std::size_t size_bytes) {
+  Slot& slot = slots_.back();
+  slot.held_bytes = size_bytes;
+  slot_bytes_ += size_bytes;
+  if (producing_) slot.request.lock()->producing.emplace(listener_.producing()).set(size_bytes);
+  count_memory();
+}
+
+/// Batches are appended although their client has gone: that is usual with acks=0.
+void Connection::abandon_slots() {
+  if (!producing_) return;
+  for (Slot& slot : slots_) {
+    const std::shared_ptr<Request> request = slot.request.lock();
+    if (request == nullptr) continue;
+    request->inherited.emplace(listener_.memory()).set(slot.held_bytes);
+    slot_bytes_ -= std::exchange(slot.held_bytes, 0);
+  }
+  count_memory();
 }
 
 void Connection::write_answers() {

@@ -28,6 +28,7 @@ Listener::Listener(Loop& loop, io::Handle socket, const Dispatcher& dispatcher,
       socket_(socket),
       dispatcher_(dispatcher),
       memory_(std::move(memory)),
+      producing_(std::make_shared<Memory>(memory_->bytes_max() / 4)),
       options_(std::move(options)) {}
 
 Listener::~Listener() { loop_.io().close(socket_); }
@@ -44,17 +45,27 @@ bool Listener::settle() {
     for (const auto& [request_bytes, id] : starved_) touch(id);
     starved_.clear();
   }
-  advancing_.swap(touched_);
-  for (const std::uint64_t id : advancing_) {
-    const auto found = connections_.find(id);
-    if (found == connections_.end()) continue;
-    found->second->advance();
-    if (found->second->has_ended()) connections_.erase(found);
+  bool had_news = false;
+  for (; !held_back_.empty() && may_produce(); had_news = true) {
+    const std::uint64_t id = held_back_.front();
+    held_back_.pop_front();
+    advance(id);
   }
-  const bool had_news = !advancing_.empty();
+  advancing_.swap(touched_);
+  for (const std::uint64_t id : advancing_) advance(id);
+  had_news |= !advancing_.empty();
   advancing_.clear();
   plan_sweep();
   return had_news;
+}
+
+void Listener::advance(std::uint64_t id) {
+  const auto found = connections_.find(id);
+  if (found == connections_.end()) return;
+  found->second->advance();
+  if (!found->second->has_ended()) return;
+  connections_.erase(found);
+  std::erase(held_back_, id);
 }
 
 void Listener::on_accept(std::int32_t result) {
@@ -100,6 +111,10 @@ bool Listener::may_grow(std::uint64_t id, std::size_t request_bytes) {
 
 void Listener::end_overdraft(std::uint64_t id) {
   if (overdrawn_ == id) overdrawn_ = 0;
+}
+
+void Listener::hold_back(std::uint64_t id) {
+  if (std::ranges::find(held_back_, id) == held_back_.end()) held_back_.push_back(id);
 }
 
 void Listener::plan_sweep() {

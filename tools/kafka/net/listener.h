@@ -3,6 +3,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <deque>
 #include <functional>
 #include <map>
 #include <memory>
@@ -52,10 +53,18 @@ class Listener {
   /// wait for each other.
   [[nodiscard]] bool may_grow(std::uint64_t id, std::size_t request_bytes);
   void end_overdraft(std::uint64_t id);
+  /// Counts the Produce requests that wait for the logs. memory() includes their bytes.
+  [[nodiscard]] const std::shared_ptr<Memory>& producing() const { return producing_; }
+  /// Returns false if the memory is full, and Produce requests that have begun have their share of
+  /// it. They end without the help of any connection, so waiting for them is no deadlock.
+  [[nodiscard]] bool may_produce() const { return !memory_->is_full() || !producing_->is_full(); }
+  /// Advances the connection when may_produce() is true.
+  void hold_back(std::uint64_t id);
   /// Logs why a connection ends. Of a flood it logs ten lines in ten seconds.
   void note_refusal(std::string_view address, std::string_view why);
 
  private:
+  void advance(std::uint64_t id);
   void on_accept(std::int32_t result);
   [[nodiscard]] bool make_room();
   void plan_sweep();
@@ -66,6 +75,7 @@ class Listener {
   const io::Handle socket_;
   const Dispatcher& dispatcher_;
   const std::shared_ptr<Memory> memory_;
+  const std::shared_ptr<Memory> producing_;
   const ListenerOptions options_;
 
   std::map<std::uint64_t, std::unique_ptr<Connection>> connections_;  // by id: the oldest first
@@ -73,6 +83,7 @@ class Listener {
   std::vector<std::uint64_t> touched_, advancing_;
   std::set<std::pair<std::size_t, std::uint64_t>> starved_;  // ids; the smallest request first
   std::uint64_t overdrawn_ = 0;                              // 0: none
+  std::deque<std::uint64_t> held_back_;                      // ids, in the order of their arrival
   bool accepts_ = true;
   Loop::Timer sweep_{};  // zeros: none is planned
 
