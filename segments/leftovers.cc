@@ -5,6 +5,7 @@
 #include <iterator>
 #include <utility>
 
+#include "segments/chunk_check.h"
 #include "segments/names.h"
 
 namespace sluice::segments {
@@ -138,12 +139,29 @@ Index target_of(BatchView trim) {
   return Index(first == ~std::uint64_t{0} ? 0 : first);
 }
 
+/// The end of the chunks after the last one that was found. Their headers are damaged, but name the
+/// file's epoch. So what they cover is no old content of a recycled file.
+std::uint64_t end_of_claimed_chunks(const Options& options, const SegmentBytes& file,
+                                    const SegmentScan& scan) {
+  std::uint64_t end = kBlockBytes;
+  if (!scan.chunks.empty()) end = scan.chunks.back().offset + scan.chunks.back().size_bytes;
+  while (claims_chunk(options, file, end)) {
+    const std::uint32_t size_bytes = claimed_chunk_bytes(file, end);
+    if (size_bytes == 0 || size_bytes % kBlockBytes != 0 || size_bytes > options.chunk_bytes_max) {
+      break;
+    }
+    end += size_bytes;
+  }
+  return end;
+}
+
 }  // namespace
 
 void Leftovers::add(const Options& options, const SegmentBytes& file) {
   const SegmentScan scan = scan_segment(options, segment_name(file.epoch), file.bytes,
                                         [this](const FoundChunk&, const Record& r) { add(r); });
   pieces_.clear();
+  const std::uint64_t claimed_end = end_of_claimed_chunks(options, file, scan);
   auto chunk = scan.chunks.begin();
   find_batches(options, file, 0, [&](const FoundBatch& found) {
     const Location& at = found.entry.location;
@@ -161,7 +179,8 @@ void Leftovers::add(const Options& options, const SegmentBytes& file) {
     if (is_valid) return put_left(log.batches, batch);
     LeftBatch& known = log.loose.try_emplace(found.entry.header_checksum, batch).first->second;
     if (!known.intact) known = batch;
-    if (chunk == scan.chunks.end()) return;
+    // A batch with a damaged payload at the very end is more likely a torn write.
+    if (chunk == scan.chunks.end() && (at.offset >= claimed_end || !batch.intact)) return;
     log.successors[found.previous_checksum] = found.entry.header_checksum;
   });
   ++files_;

@@ -28,8 +28,8 @@ struct LeftLog {
   std::map<Index, LeftBatch> batches;
   /// Batches outside of valid chunks, by their checksum. They count only if a chain leads to them.
   std::map<std::uint64_t, LeftBatch> loose;
-  /// The checksums of the loose batches that lie before a chunk, by their previous checksum. The
-  /// others can be old content of a recycled file.
+  /// The checksums of the loose batches that lie in or before a chunk, by their previous checksum.
+  /// The others can be old content of a recycled file.
   std::map<std::uint64_t, std::uint64_t> successors;
   std::optional<TrimPoint> trim;                   // the newest
   std::vector<std::vector<std::byte>> remembered;  // the pieces that belong to it

@@ -5,11 +5,14 @@
 #include <cstring>
 #include <utility>
 
+#include "engine/io/blocking.h"
 #include "engine/storage/disk_traits.h"
 #include "engine/storage/lost_end.h"
 #include "engine/storage/manifest_file.h"
 #include "engine/storage/run_search.h"
+#include "engine/storage/segment_image.h"
 #include "engine/storage/small_file.h"
+#include "segments/batch_search.h"
 #include "segments/names.h"
 #include "segments/number_file.h"
 #include "segments/shorten.h"
@@ -260,6 +263,7 @@ class Recovery {
     lost_ = true;
     mark_.reason = loss_;
     auto result = storage::write_lost_mark(io_, directory_, mark_);
+    if (result >= 0 && scans != nullptr) result = keep_last_segment(*scans);
     if (result >= 0 && scans != nullptr) {
       result = storage::cut_stream(io_, directory_, options_, *manifest_, *scans);
     }
@@ -268,6 +272,29 @@ class Recovery {
     if (result >= 0) return true;
     return std::unexpected("the log in " + directory_ + " is damaged: " + loss_ + "; " +
                            failed("setting its end aside", -result));
+  }
+
+  /// A cut copies the segment in which it ends only if it overwrites chunks there. But a chunk with
+  /// a damaged header is not found, and its batches may be intact. Returns 0 or -errno.
+  std::int32_t keep_last_segment(const std::vector<segments::SegmentScan>& scans) {
+    const segments::Salvage salvage = segments::plan_salvage(options_, scans, *manifest_);
+    if (salvage.last == Epoch{} || !salvage.cut_offsets.empty()) return 0;
+    const auto& last = *std::ranges::find(scans, salvage.last, &segments::SegmentScan::epoch);
+    if (!may_have_more_batches(last) || storage::keep_segment(io_, directory_, last.epoch))
+      return 0;
+    // The blocks of the unfinished copy are free only when its removal is durable.
+    if (const auto result = io::sync_directory(io_, directory_); result < 0) return result;
+    mark_.held_to = std::max(mark_.held_to, last.epoch);
+    return storage::write_lost_mark(io_, directory_, mark_);
+  }
+
+  [[nodiscard]] bool may_have_more_batches(const segments::SegmentScan& scan) const {
+    if (scan.summarized) return false;
+    storage::SegmentImage image(io_, /*direct=*/false);
+    bool any = !image.read_segment(directory_ + "/" + scan.name).empty();
+    segments::find_batches(options_, {scan.epoch, image.bytes()}, scan.end_offset,
+                           [&](const segments::FoundBatch&) { any = true; });
+    return any;
   }
 
   [[nodiscard]] std::string way_out() const {

@@ -221,6 +221,19 @@ class GoingAloneTest(LimitsCase):
         self.assertIn(f"group 0: entries {self.indexes[60]} to {self.indexes[60]} are damaged",
                       self.go_alone("recover").stdout.decode())
 
+    def test_recover_takes_back_the_last_chunk_of_an_old_segment(self):
+        self.fill(size=3)
+        self.stop(1)
+        for number in 2, 3:
+            self.own.forget(number)
+        segment = find(self.node, needle(40))[0]
+        flip(segment, chunks(segment)[-1].start + 40)
+        shutil.rmtree(Path(self.node.directory, "shard-0/index"))
+        self.assertNotIn(b"dropped", self.go_alone("recover").stdout)
+        del self.node.options["peer"]
+        self.node.start()
+        self.assert_has()
+
     def test_salvage_refuses_while_a_removed_node_votes_in_a_group(self):
         self.own = self.cluster(2, groups=2, **SMALL)
         self.nodes, self.node = self.own.nodes, self.own.nodes[1]

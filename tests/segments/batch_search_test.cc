@@ -168,6 +168,13 @@ TEST_F(LeftAfterACut, TheChainLeadsThroughDamagedChunksAndPayloads) {
   EXPECT_FALSE(found.start || found.dropped);
 }
 
+TEST_F(LeftAfterACut, TheLastChunkCountsOnlyIfItsHeaderHasTheEpochOfTheFile) {
+  damage_chunk_header(5);
+  EXPECT_EQ(indexes_of(plan(Holes::kEndTheLog)), (std::vector<std::uint64_t>{2, 3, 4, 5}));
+  stream_.flip(chunks_[4], 32);  // as in a recycled file
+  EXPECT_EQ(indexes_of(plan(Holes::kEndTheLog)), (std::vector<std::uint64_t>{2, 3, 4}));
+}
+
 TEST_F(LeftAfterACut, AHoleEndsTheLogOrIsSkipped) {
   damage_batch_header(3);
   const Continuation ended = plan(Holes::kEndTheLog), skipped = plan(Holes::kAreSkipped);
