@@ -12,6 +12,13 @@ namespace {
 constexpr std::uint64_t kTermsPauseNs = 200 * kMillisecondNs;
 constexpr std::uint64_t kFirstReminderNs = 5 * kSecondNs, kReminderPauseNs = 60 * kSecondNs;
 
+/// A group that goes on alone has its new voters only in memory at first. Until its log has them,
+/// only the mark keeps a start from voting among the old ones.
+bool has_committed_members(const raft::Raft& raft, const catalogue::Catalogue& members) {
+  const raft::ConfigurationAt& newest = raft.configuration();
+  return newest.configuration.revision >= members.revision && newest.index <= raft.commit_index();
+}
+
 }  // namespace
 
 Rejoin::Rejoin(Context& context, FileQueue& files, bool lost, std::vector<std::string> cut_files,
@@ -136,6 +143,7 @@ void Rejoin::follow() {
     }
     old_terms_.try_emplace(group->id, raft.term());
     is_whole &= !raft.unproven() && raft.durable_hard_state() == raft.hard_state();
+    if (context_.config.recover_alone) is_whole &= has_committed_members(raft, context_.members());
   }
   if (is_whole) return remove_mark();
   if (context_.commit.full() && !keeps_files_) make_room();

@@ -1,5 +1,7 @@
 // engine/upkeep: what a node asks its two peers, and what it makes of their answers. Sockets and
 // clock are in memory, and the test answers for the peers.
+#include "engine/upkeep/upkeep.h"
+
 #include <gtest/gtest.h>
 
 #include <array>
@@ -76,7 +78,7 @@ class UpkeepTest : public testing::Test, private replication::PeerLink::Events {
 
   client::FakeIo io_;
   group::LoneNode node_{std::make_unique<storage::FullDiskIo>(storage::StreamOnDisk::make_io())};
-  const Config config_{};
+  Config config_;
   replication::PeerDirectories directories_{
       node_.commit(),
       {{kSecond, {.directory = {5, 6}, .at = {}}}, {kThird, {.directory = {5, 6}, .at = {}}}}};
@@ -300,6 +302,19 @@ TEST_F(UpkeepTest, AGapOfTheStartIsAHoleBeforeItsSegmentIsSearched) {
   EXPECT_EQ(raft.commit_index(), Index(3));
 }
 
+TEST_F(UpkeepTest, AStartMakesEachGapAHoleThoughNobodyReadsIt) {
+  const raft::Raft& raft = node_.group().raft;
+  node_.lead();
+  for (int i = 0; i < 2; ++i) ASSERT_EQ(node_.propose().answer, group::Proposed::Answer::kPlaced);
+  node_.lose(Index(2), Index(3));
+  group::Recovered recovered;
+  recovered.groups.try_emplace(node_.group().id, 1).first->second.index = node_.group().index;
+  Upkeep upkeep(context_, recovered);
+  upkeep.start();
+  while (raft.durable_index() < Index(3)) node_.write();
+  EXPECT_EQ(raft.commit_index(), Index(1));
+}
+
 // --- a lost end ----------------------------------------------------------------------------------
 
 class RejoinTest : public UpkeepTest {
@@ -462,6 +477,28 @@ TEST_F(CutFilesTest, TheyGoWithTheMarkUnlessALossWasAccepted) {
     EXPECT_EQ(stays_in_a_tick(), keeps_files);
     EXPECT_FALSE(rejoin_->is_under_way());
   }
+}
+
+TEST_F(UpkeepTest, TheMarkOfANodeThatGoesAloneStaysUntilItsNewVotersAreCommitted) {
+  config_.recover_alone = true;
+  members_ = catalogue::left_alone(members_, kOwn);
+  FileQueue files(node_.io(), node_.directory());
+  Rejoin rejoin(context_, files, /*lost=*/true, {});
+  const auto stays_in_a_tick = [&] {
+    rejoin.tick();
+    while (!files.idle()) node_.io().run_once();
+    return rejoin.is_under_way();
+  };
+  node_.groups().set_active_version(2);
+  node_.lead();
+  EXPECT_TRUE(stays_in_a_tick()) << "the log names the old voters";
+  raft::Raft& raft = node_.group().raft;
+  ASSERT_TRUE(raft.change_members({kOwn}, {}, members_.revision));
+  EXPECT_TRUE(stays_in_a_tick());
+  node_.groups().propose_configuration(node_.group());
+  EXPECT_TRUE(stays_in_a_tick()) << "the entry is not on the disk";
+  node_.commit_all();
+  EXPECT_FALSE(stays_in_a_tick());
 }
 
 }  // namespace
