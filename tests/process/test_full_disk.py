@@ -15,7 +15,7 @@ import time
 import unittest
 
 from harness.case import ProcessTest
-from harness.damage import find, zero_chunk_header
+from harness.damage import find, overwrite, summary_of, used_segments, zero_chunk_header
 from harness.env import seconds, wait_until
 from harness.history import History
 
@@ -425,6 +425,35 @@ class FullDiskTest(ProcessTest):
         wait_until(lambda: "votes again" in node.log(), "the node has caught up", 60)
         self.assertGreater(cluster.group_status()[NODE]["term"], term)
         self.check(cluster)
+
+    def test_damaged_summaries_on_a_full_disk_are_reported_and_cost_no_entry(self):
+        cluster = self.cluster(start=False, size=1, scrub_period="off", tail_bytes=1 << 20, **SMALL)
+        node = cluster.nodes[NODE]
+        disk = node.directory + ".disk"
+        os.mkdir(disk)
+        self.mount(cluster, [mount_tmpfs], disk, SMALL_DISK_BYTES)
+        node.directory = node.options["data-dir"] = os.path.join(disk, "data")
+        self.disks = {NODE: disk}
+        cluster.start()
+        lines = [f"entry-{i:03d}".ljust(50_000, ".") for i in range(80)]
+        for line in lines:
+            self.append_ok(cluster.control, line, timeout_ms=30_000)
+        self.assertEqual(node.stop(), 0)
+        node.start()  # now it needs the summaries to find old entries
+        self.fill(0)
+        wait_until(lambda: cluster.control.append("." * 50_000, timeout_ms=1000).get("code") == "no_space",
+                   "the log has no room", 60)
+        summaries = {path: path.read_bytes() for path in map(summary_of, used_segments(node.directory)[:3])}
+        for path, content in summaries.items():
+            overwrite(path, 0, bytes(len(content)))
+        done = self.sluice("read", "--cluster", node.address, "--count", len(lines), "--timeout-ms", 20_000, check=0)
+        self.assertEqual(done.stdout.decode().split(), lines)
+        wait_until(lambda: re.search("cannot write into .*index: No space left", node.log()), "the node reports it")
+        os.unlink(self.filler())
+        wait_until(lambda: all(path.read_bytes() == content for path, content in summaries.items()),
+                   "the summaries are whole again", 60)
+        self.wait_for_line(cluster, "index again")
+        self.assertNotIn("damaged", node.log())
 
     def test_a_disk_with_large_sectors_works_and_the_node_says_that_it_is_slower(self):
         cluster = self.start_cluster([mount_large_sectors])

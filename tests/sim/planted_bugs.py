@@ -2247,6 +2247,123 @@ UPKEEP = (
         unit_test="TheNewMembersAreStoredBeforeAShardCanRemoveItsMark",
     ),
     PlantedBug(
+        "cut-forgets-a-last-chunk",
+        ("own",),
+        "A cut keeps no copy of a segment whose last chunk has a damaged header: its batches are lost.",
+        (
+            Edit(
+                "engine/group/recover.cc",
+                "{ any = true; }",
+                "{}",
+            ),
+        ),
+        unit_test="ItsBatchesAreTakenBackAfterACrashAtAnyMomentOfTheCut",
+    ),
+    PlantedBug(
+        "last-chunk-is-not-held",
+        ("own",),
+        "Without room for a copy, the batches of a damaged last chunk are given up.",
+        (
+            Edit(
+                "engine/group/recover.cc",
+                "    mark_.held_to = std::max(mark_.held_to, last.epoch);\n",
+                "",
+            ),
+        ),
+        unit_test="ItsSegmentIsHeldIfThereIsNoRoomForACopy",
+    ),
+    PlantedBug(
+        "last-chunk-passes-for-old-content",
+        ("own",),
+        "`sluice recover` drops the last batch of a log if the header of its chunk is damaged.",
+        (
+            Edit(
+                "segments/leftovers.cc",
+                "    end += size_bytes;\n",
+                "    break;\n",
+            ),
+        ),
+        unit_test="ItsBatchesAreTakenBackAfterACrashAtAnyMomentOfTheCut",
+    ),
+    PlantedBug(
+        "mark-goes-before-the-configurations",
+        ("own",),
+        "After a crash in `sluice recover`, the groups start with their old voters and a cut log.",
+        (
+            Edit(
+                "engine/upkeep/rejoin.cc",
+                "if (context_.config.recover_alone) is_whole &=",
+                "if (context_.config.salvage) is_whole &=",
+            ),
+        ),
+        unit_test="TheMarkOfANodeThatGoesAloneStaysUntilItsNewVotersAreCommitted",
+    ),
+    PlantedBug(
+        "lost-summary-is-damage",
+        ("own",),
+        "A segment counts as damaged because its summary cannot be read.",
+        (
+            Edit(
+                "engine/upkeep/scrubber.cc",
+                "check->state() != State::kIntact && !segment->damaged",
+                "(check->state() != State::kIntact || done) && !segment->damaged",
+            ),
+        ),
+        unit_test="ASummaryThatIsLostAndCannotBeWrittenIsNoDamage",
+    ),
+    PlantedBug(
+        "gap-waits-for-a-reader",
+        ("own",),
+        "A node commits and acknowledges past a gap that the start has found, until somebody reads it.",
+        (
+            Edit(
+                "engine/upkeep/upkeep.cc",
+                "  want_gaps(recovered, parts_->repairer);\n",
+                "  want_gaps({}, parts_->repairer);\n",
+            ),
+        ),
+        unit_test="AStartMakesEachGapAHoleThoughNobodyReadsIt",
+    ),
+    PlantedBug(
+        "salvage-ignores-other-voters",
+        ("own",),
+        "`sluice salvage` makes a second cluster of a node whose peers have its entries.",
+        (
+            Edit(
+                "engine/node/node_start.cc",
+                "config_.salvage && !was_only_voter_",
+                "config_.salvage && members.members.empty()",
+            ),
+        ),
+        unit_test="ASalvageRefusesANodeWithOtherVoters",
+    ),
+    PlantedBug(
+        "only-voter-starts-with-a-cut-log",
+        ("own",),
+        "The only voter starts with a cut log: it waits for ever, or gives used indexes to new entries.",
+        (
+            Edit(
+                "engine/shard/shard_open.cc",
+                "recovered->lost && is_only_voter &&",
+                "recovered->lost && is_only_voter && options.config.salvage &&",
+            ),
+        ),
+        unit_test="ItRefusesALogThatWasCut",
+    ),
+    PlantedBug(
+        "held-segment-is-not-copied",
+        ("own",),
+        "A node that accepts a loss frees a held segment that has the only copy of entries.",
+        (
+            Edit(
+                "engine/group/take_back.cc",
+                "is_needed |= lacks_data(",
+                "is_needed &= lacks_data(",
+            ),
+        ),
+        unit_test="TheSegmentsOfABrokenLogAreHeldAndGiveItsBatchesBack",
+    ),
+    PlantedBug(
         "cut-node-meets-any-directory",
         ("own",),
         "After a cut, a node without a record of a peer accepts that peer's empty directory.",

@@ -6,9 +6,11 @@
 #include "engine/group/stream_writer.h"
 #include "engine/io/blocking.h"
 #include "engine/node/node_start.h"
+#include "engine/storage/index_files.h"
 #include "engine/storage/lost_end.h"
 #include "engine/storage/manifest_file.h"
 #include "engine/storage/members_file.h"
+#include "engine/storage/segment_image.h"
 #include "segments/names.h"
 #include "tests/sim/lab.h"
 
@@ -201,6 +203,60 @@ TEST_F(TakeBack, ASalvageThatIsRepeatedKeepsTheEntriesAfterAHoleAndHasNamedIt) {
   EXPECT_GT(crashes_after_the_hole, 0);
 }
 
+/// No chunk follows the damage in its segment. No batch follows that of the short log.
+class DamagedLastChunk : public TakeBack {
+ protected:
+  void write_and_damage(SimIo& io) {
+    make_stream(io);
+    const Words first = batch_after({}, kShortLog, 1), last = batch_after(first, kShortLog, 1);
+    short_checksum_ = view(last).header_checksum();
+    const Words one = batch_after({}, kLongLog, 1), two = batch_after(one, kLongLog, 1);
+    write(io, [&](group::StreamWriter& writer) {
+      writer.append(view(first));
+      writer.finish();
+      writer.append(view(one));
+      writer.append(view(last));
+    });
+    write(io, [&](group::StreamWriter& writer) { writer.append(view(two)); });
+    long_checksum_ = view(two).header_checksum();
+    // The writer has ended with durable marks. Their chunks are damaged too.
+    const segments::Location at = start(io).groups.at(kLongLog).index.find(Index(1))->location;
+    const std::string name = segments::segment_name(at.epoch), path = kStreamPath + ("/" + name);
+    storage::SegmentImage image(io, /*direct=*/false);
+    ASSERT_EQ(image.read_segment(path), "");
+    const auto scan = segments::scan_segment(options_, name, image.bytes(), [](auto&, auto&) {});
+    for (const segments::FoundChunk& chunk : scan.chunks) {
+      if (chunk.seq >= at.seq) lab_->machines[0].disk->flip(path, chunk.offset + 40);
+    }
+  }
+  void expect_whole_logs(SimIo& io) {
+    take_back(io, Holes::kEndTheLog);
+    const group::Recovered found = start(io);
+    ASSERT_EQ(found.groups.size(), 2u);
+    EXPECT_EQ(found.groups.at(kLongLog).index.batch_count(), 2u);
+    EXPECT_EQ(found.groups.at(kLongLog).index.last_checksum(), long_checksum_);
+    EXPECT_EQ(found.groups.at(kShortLog).index.last_checksum(), short_checksum_);
+  }
+};
+
+TEST_F(DamagedLastChunk, ItsBatchesAreTakenBackAfterACrashAtAnyMomentOfTheCut) {
+  crash_at_any_moment([&](SimIo& io) { write_and_damage(io); }, [&](SimIo& io) { (void)start(io); },
+                      [&](SimIo& io) { expect_whole_logs(io); }, 1);
+}
+
+TEST_F(DamagedLastChunk, ItsSegmentIsHeldIfThereIsNoRoomForACopy) {
+  lab_->run_program([&](SimIo& io) {
+    write_and_damage(io);
+    Disk& disk = *lab_->machines[0].disk;
+    const auto capacity = std::exchange(disk.capacity_pages, disk.pages_in_use() + 8);
+    const group::Recovered cut = start(io);
+    EXPECT_EQ(cut.end.held_to, Epoch(1));
+    EXPECT_EQ(cut.groups.at(kShortLog).index.batch_count(), 1u) << "the segment stays in the log";
+    disk.capacity_pages = capacity;
+    expect_whole_logs(io);
+  });
+}
+
 TEST_F(TakeBack, CommittedEntriesOfAnOlderTermReplaceAStaleOne) {
   lab_->run_program([&](SimIo& io) {
     write_replaced_end(io, /*stale=*/4, /*newer=*/3);
@@ -226,29 +282,61 @@ TEST_F(TakeBack, ASecondRunDoesNotTakeTheTermOfTheFirstForALeaders) {
   crash_at_any_moment(before, run, after, 11);
 }
 
-/// The start of `sluice recover` on node 1 of three, with damage in its first chunk.
+/// The start of `sluice recover` on node 1 of three.
 class RecoverStart : public TakeBack {
  protected:
-  void with_node(const std::function<void(SimIo&, shard::NodeStart&)>& program) {
-    Config config;
-    config.node_id = NodeId(1);
-    config.cluster_name = "sim";
-    config.data_dir = "/data";
-    config.listen = "m0:80";
-    config.peers = {{NodeId(1), "m0:80"}, {NodeId(2), "m1:80"}, {NodeId(3), "m1:81"}};
-    config.batch_bytes_max = 24u << 10;
-    config.segment_bytes = options_.segment_bytes;
-    config.recover_alone = true;
+  using NodeProgram = std::function<void(SimIo&, shard::NodeStart&)>;
+
+  RecoverStart() {
+    config_.node_id = NodeId(1);
+    config_.cluster_name = "sim";
+    config_.data_dir = "/data";
+    config_.listen = "m0:80";
+    config_.peers = {{NodeId(1), "m0:80"}, {NodeId(2), "m1:80"}, {NodeId(3), "m1:81"}};
+    config_.batch_bytes_max = 24u << 10;
+    config_.segment_bytes = options_.segment_bytes;
+    config_.recover_alone = true;
+    config_.on_notice = [this](const Notice& notice) { notices_ += notice.line() + "\n"; };
+  }
+
+  void open_node(SimIo& io, const NodeProgram& program) {
+    const auto node = shard::NodeStart::open(io, config_, 1);
+    ASSERT_TRUE(node) << node.error();
+    options_ = shard::segment_options((*node)->shard_options(ShardId(0)));
+    program(io, **node);
+    (*node)->stop_access();
+  }
+  void write_damaged_log(SimIo& io) {
+    write(io, [&](group::StreamWriter& writer) { append_long_log(writer); });
+    damage(io, Index(1), /*of_chunk=*/true);
+  }
+  /// The first chunk of its log is damaged.
+  void with_node(const NodeProgram& program) {
     lab_->run_program([&](SimIo& io) {
-      const auto node = shard::NodeStart::open(io, config, 1);
-      ASSERT_TRUE(node) << node.error();
-      options_ = shard::segment_options((*node)->shard_options(ShardId(0)));
-      write(io, [&](group::StreamWriter& writer) { append_long_log(writer); });
-      damage(io, Index(1), /*of_chunk=*/true);
-      program(io, **node);
-      (*node)->stop_access();
+      open_node(io, [&](SimIo&, shard::NodeStart& node) {
+        write_damaged_log(io);
+        program(io, node);
+      });
     });
   }
+  /// Runs the shard until `is_done`, and stops it. Returns why it does not start, or nothing.
+  static std::string run_shard(SimIo& io, shard::NodeStart& node,
+                               const std::function<bool(shard::Shard&)>& is_done) {
+    const auto shard = shard::Shard::open(io, node.shard_options(ShardId(0)));
+    if (!shard) return shard.error();
+    const std::uint64_t end_ns = io.now_ns() + 60 * upkeep::kSecondNs;
+    while (!is_done(**shard) && !(*shard)->stopped() && io.now_ns() < end_ns) (*shard)->step();
+    EXPECT_TRUE(is_done(**shard));
+    (*shard)->mailbox().request_stop();
+    (*shard)->run();
+    return {};
+  }
+  static std::string start_shard(SimIo& io, shard::NodeStart& node) {
+    return run_shard(io, node, [](shard::Shard&) { return true; });
+  }
+
+  Config config_;
+  std::string notices_;
 };
 
 TEST_F(RecoverStart, WithoutSpaceForTheCopyTheNodeCanStillRejoin) {
@@ -270,6 +358,83 @@ TEST_F(RecoverStart, TheNewMembersAreStoredBeforeAShardCanRemoveItsMark) {
     EXPECT_EQ(catalogue::decode((*file)->catalogue).value().with(catalogue::State::kVoter),
               std::vector{NodeId(1)});
   });
+}
+
+TEST_F(RecoverStart, AfterACrashAtAnyMomentTheMarkIsThereOrEachLogNamesTheOnlyVoter) {
+  config_.groups = 2;
+  int crashes_with_mark = 0, crashes_without = 0;
+  const auto before = [&](SimIo& io) {
+    open_node(io, [&](SimIo&, shard::NodeStart& node) {
+      write(io, [&](auto& writer) { writer.append(view(batch_after({}, kLongLog, 1))); });
+      ASSERT_GE(storage::write_lost_mark(io, kStreamPath, {"damage"}), 0);
+      EXPECT_EQ(node.prepare_streams(), "");
+    });
+    lab_->machines[0].times.durable_write = 10'000 * kUs;  // the ticks overtake the writes
+  };
+  const auto run = [&](SimIo& io) {
+    open_node(io, [&](SimIo&, shard::NodeStart& node) {
+      EXPECT_EQ(run_shard(io, node, [](shard::Shard& shard) { return !shard.rejoins(); }), "");
+    });
+  };
+  const auto after = [&](SimIo& io) {
+    const group::Recovered found = start(io);
+    ++(found.goes_alone ? crashes_with_mark : crashes_without);
+    if (found.goes_alone) return;
+    ASSERT_EQ(found.groups.size(), 2u);
+    for (const auto& [id, group] : found.groups) {
+      ASSERT_FALSE(group.configurations.empty()) << "it would start with its first voters";
+      EXPECT_EQ(group.configurations.back().configuration.voters, std::vector{NodeId(1)});
+    }
+  };
+  crash_at_any_moment(before, run, after, 1);
+  EXPECT_GT(crashes_with_mark, 0);
+  EXPECT_GT(crashes_without, 0);
+}
+
+TEST_F(RecoverStart, ASalvageRefusesANodeWithOtherVoters) {
+  config_.salvage = true;
+  lab_->run_program([&](SimIo& io) {
+    const auto node = shard::NodeStart::open(io, config_, 1);
+    ASSERT_FALSE(node);
+    EXPECT_TRUE(node.error().contains("is not the only voter")) << node.error();
+  });
+}
+
+/// An ordinary start of a node without peers.
+class OnlyVoter : public RecoverStart {
+ protected:
+  OnlyVoter() {
+    config_.peers.resize(1);
+    config_.recover_alone = false;
+  }
+};
+
+TEST_F(OnlyVoter, ItRefusesALogThatWasCut) {
+  with_node([&](SimIo& io, shard::NodeStart& node) {
+    ASSERT_TRUE(start(io).lost);
+    EXPECT_TRUE(start_shard(io, node).contains("run 'sluice salvage'"));
+  });
+}
+
+TEST_F(OnlyVoter, ASummaryThatIsLostAndCannotBeWrittenIsNoDamage) {
+  config_.scrub_period_ns = 0;
+  const auto has_first_batch = [&](shard::Shard& shard) {
+    const auto& first = *shard.groups().all().front()->index.find(Index(1));
+    if (first.folded == 0) return notices_.contains("cannot write into");
+    shard.commit().obstacles().want_unfolded(kLongLog, first);
+    Disk& disk = *lab_->machines[0].disk;
+    (void)disk.unlink(storage::index_directory(kStreamPath) + "/" +
+                      segments::summary_name(first.location.epoch));
+    disk.capacity_pages = 0;
+    return false;
+  };
+  lab_->run_program([&](SimIo& io) {
+    open_node(io, [&](SimIo&, shard::NodeStart& node) {
+      write(io, [&](group::StreamWriter& writer) { append_long_log(writer); });
+      EXPECT_EQ(run_shard(io, node, has_first_batch), "");
+    });
+  });
+  EXPECT_FALSE(notices_.contains("damaged")) << notices_;
 }
 
 }  // namespace
