@@ -10,7 +10,8 @@ from kafka.protocol.admin import ApiVersionRequest, ApiVersionResponse
 from harness.env import allow_open_files, wait_until
 from harness.faults import with_faults
 from kafka_case import KafkaCase
-from raw_client import UNSUPPORTED_VERSION, RawClient, batch, fetch_request, frame, frame_of, produce_request, produced, records
+from raw_client import (NOT_LEADER, UNSUPPORTED_VERSION, RawClient, batch, fetch_request, frame, frame_of, produce_request,
+                        produced, records)
 
 MIB = 1 << 20
 
@@ -117,10 +118,11 @@ class LimitsTest(KafkaCase):
         node.start()
         self.wait_for_brokers(node, 1)
         self.create_topic("t")
+        data = frame_of(produce_request("t", batch_of(1, bytes(250_000)), acks=0))
+        small = [batch_of(number, bytes(10_000)) for number in range(2, 202)]
         before = node.rss_bytes()
         hang.touch()
         self.addCleanup(hang.unlink, missing_ok=True)
-        data = frame_of(produce_request("t", batch_of(1, bytes(250_000)), acks=0))
         while "made no progress" not in node.log():
             with contextlib.closing(RawClient(node.kafka_port)) as client, contextlib.suppress(ConnectionError):
                 client.socket.sendall(data)
@@ -129,12 +131,15 @@ class LimitsTest(KafkaCase):
             self.assertLess(node.rss_bytes() - before, 64 * MIB)
 
         # They need more than the rest of the memory, and are too small to be closed.
-        waiting = [self.connect(node) for _ in range(200)]
-        for number, client in enumerate(waiting, 2):
-            client.send(produce_request("t", batch_of(number, bytes(10_000))))
+        waiting = [(self.connect(node), one) for one in small]
+        for client, one in waiting:
+            client.send(produce_request("t", one))
         self.assertEqual(self.connect(node).ask(ApiVersionRequest[0]()).error_code, 0)
         hang.unlink()
-        self.assertEqual({produced(client.receive()).error for client in waiting}, {0})
+        for client, one in waiting:
+            error = produced(client.receive()).error
+            # In a long stall, the question about a new producer times out. Clients then send the batch again.
+            self.assertEqual(client.produce("t", one).error if error == NOT_LEADER else error, 0)
 
     def test_batches_of_closed_connections_wait_for_a_stalled_log_in_bounded_memory(self):
         self.stall_and_produce(lambda number, value: batch([value]))
