@@ -9,10 +9,10 @@ namespace sluice::redis {
 namespace {
 
 /// The other commands of the category `admin` are refused, also those of later versions of Redis.
+/// MONITOR would never rest: it shows the ROLE of each round, and that line needs another round.
 constexpr auto kHarmlessCommands = std::to_array<std::string_view>(
     {"acl|log", "client|list", "client|no-evict", "client|unblock", "commandlog", "config|get",
-     "config|resetstat", "lastsave", "latency", "module|list", "monitor", "pfselftest", "role",
-     "slowlog"});
+     "config|resetstat", "lastsave", "latency", "module|list", "pfselftest", "role", "slowlog"});
 
 std::vector<std::string> refusing_rules(Channel& redis) {
   // MIGRATE sends writes away before they are durable. The debugger answers for writes that it
