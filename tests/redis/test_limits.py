@@ -3,9 +3,10 @@
 import contextlib
 import socket
 import threading
+import time
 from pathlib import Path
 
-from harness.env import TIME_FACTOR, wait_until
+from harness.env import TIME_FACTOR, seconds, wait_until
 from redis_case import RedisCase
 from redis_nodes import ask_own, try_port
 from resp import Connection, encode
@@ -60,6 +61,33 @@ class LimitsTest(LimitsCase):
             wait_until(lambda: counts.append(self.metric(node, "rounds_total")) or counts[-2:-1] == counts[-1:], "all stall", 60, 0.3)
             self.assertEqual(len(other.ask("GET", "large")), MIB)
         self.assertLess(wait_until(lambda: self.metric(node, "rounds_total") - counts[-1], "it is counted"), 64)
+
+    def test_a_client_that_redis_has_dropped_is_closed_although_it_does_not_read(self):
+        self.redis_cluster(settings="client-output-buffer-limit normal 64mb 0 0", redis_timeout_ms=int(seconds(2000)))
+        primary = self.primary()
+        self.ask(primary, "SET", "large", bytes(MIB))
+        stalled = [self.connect(node) for node in (primary, self.follower())]
+        for client in stalled:
+            client.send(*[("GET", "large")] * 40)
+        wait_until(lambda: sum(self.metric(node, "buffered_bytes") for node in self.nodes.values()) >= 3 * MIB, "the windows are full")
+        for client in stalled:
+            client.send(*[("GET", "large")] * 64)
+        wait_until(lambda: not any(self.metric(node, name) for node in self.nodes.values() for name in ("connections", "buffered_bytes")),
+                   "the nodes close the connections")
+
+    def test_a_slow_client_gets_its_last_replies_after_redis_has_closed(self):
+        node = self.redis_cluster(1, redis_timeout_ms=int(seconds(1000))).nodes[1]
+        self.ask(node, "SET", "large", bytes(16 * MIB))
+        client = self.connect(node)
+        client.socket.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 64 << 10)
+        client.send(("GET", "large"), ["QUIT"])
+        received = client.file.read(1)
+        while "cmd=quit" in ask_own(node, "CLIENT", "LIST"):
+            received += client.file.read(128 << 10)
+        for _ in range(30):  # This takes three time-outs, and frees too little of the socket for another write.
+            received += client.file.read(32 << 10)
+            time.sleep(seconds(0.1))
+        self.assertTrue(received + client.file.read() == encode(bytes(16 * MIB))[4:] + b"+OK\r\n")
 
     def test_without_a_majority_a_node_stops_reading_and_tells_new_clients(self):
         self.redis_cluster()

@@ -90,6 +90,13 @@ void Connection::close() {
   set_state(State::kClosed);
 }
 
+void Connection::close_if_stalled() {
+  const std::uint64_t taken = client_.taken_bytes();
+  if (std::exchange(taken_bytes_, taken) != taken || client_.unsent_bytes() == 0) return;
+  client_.abort();  // a forwarding node that does not read would not see an orderly end
+  close();
+}
+
 // --- the relay ---------------------------------------------------------------------------------
 
 void Connection::on_client(bool is_readable) {
@@ -149,6 +156,10 @@ void Connection::update() {
                         (early_.empty() || state_ != State::kWaiting) && state_ != State::kDialing;
   if (client_.has_failed() || has_left || (server_.has_ended() && reply_bytes == 0)) return close();
   if (relays() && client_.has_ended()) server_.end_sending();
+  if (relays() && server_.has_hung_up() && client_.unsent_bytes() > 0 && !taken_bytes_) {
+    taken_bytes_ = client_.taken_bytes();
+    owner_.on_lingering(*this);
+  }
 
   const std::size_t bytes = reply_bytes + server_.unsent_bytes() + early_.size();
   owner_.buffered_bytes += bytes - std::exchange(counted_bytes_, bytes);
@@ -157,7 +168,7 @@ void Connection::update() {
                                   ? server_.unsent_bytes() == 0 && !is_paused_
                                   : early_.size() < kWindowBytesMin || state_ == State::kRefused;
   client_.want_input(takes_commands);
-  server_.want_input(reply_room() > 0);
+  server_.want_input(reply_room() > 0, /*wants_hang_up=*/true);
 }
 
 }  // namespace sluice::redis

@@ -7,6 +7,7 @@
 
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <string_view>
 
 #include "tools/redis/loop.h"
@@ -35,6 +36,8 @@ class Connection : public std::enable_shared_from_this<Connection> {
     virtual void hold(Connection& connection, std::string_view replies) = 0;
     /// If it returns false, call update() when Redis may get commands again.
     virtual bool admits_commands(Connection& connection) = 0;
+    /// The server has hung up, and replies wait for the client. Call close_if_stalled() regularly.
+    virtual void on_lingering(Connection& connection) = 0;
     virtual void on_state(Connection& connection, State before) = 0;
 
     std::size_t buffered_bytes = 0;  // of all connections
@@ -52,6 +55,8 @@ class Connection : public std::enable_shared_from_this<Connection> {
   /// Before any byte of the client has left: answers with this line.
   void refuse(std::string_view error);
   void close();
+  /// Closes it if the client has taken no byte since the last call, or since on_lingering().
+  void close_if_stalled();
 
   void release(std::string_view replies);
   /// Follows a change of its buffers or of the owner's limits.
@@ -79,6 +84,7 @@ class Connection : public std::enable_shared_from_this<Connection> {
   bool is_paused_ = false;
   Buffer early_;  // from the client, before the relay begins
   std::size_t held_bytes_ = 0, counted_bytes_ = 0;
+  std::optional<std::uint64_t> taken_bytes_;  // by the client, while the connection lingers
 };
 
 }  // namespace sluice::redis

@@ -1,6 +1,8 @@
 #include "tools/redis/loop.h"
 
+#include <linux/sockios.h>
 #include <sys/eventfd.h>
+#include <sys/ioctl.h>
 #include <sys/timerfd.h>
 
 #include <algorithm>
@@ -91,10 +93,25 @@ void Stream::open(Fd socket, std::unique_ptr<Cipher> cipher) {
   watch_.reset(std::move(socket));
   cipher_ = std::move(cipher);
   unsent_.consume(unsent_.size());
-  wants_input_ = ends_sending_ = has_ended_ = has_failed_ = false;
+  written_bytes_ = 0;
+  wants_input_ = ends_sending_ = has_ended_ = has_failed_ = has_hung_up_ = false;
+}
+
+void Stream::abort() {
+  const linger at_once{.l_onoff = 1, .l_linger = 0};
+  ::setsockopt(watch_.descriptor().get(), SOL_SOCKET, SO_LINGER, &at_once, sizeof at_once);
+  close();
+}
+
+// The room in the socket is no measure: epoll reports it only in steps of up to a megabyte.
+std::uint64_t Stream::taken_bytes() const {
+  int queued = 0;
+  ::ioctl(watch_.descriptor().get(), SIOCOUTQ, &queued);
+  return written_bytes_ - static_cast<std::uint64_t>(queued);
 }
 
 void Stream::on_events(std::uint32_t events) {
+  has_hung_up_ |= (events & (EPOLLRDHUP | EPOLLHUP | EPOLLERR)) != 0;
   if (!unsent_.empty()) {
     unsent_.consume(write(unsent_.view()));
     if (unsent_.empty() && ends_sending_) ::shutdown(watch_.descriptor().get(), SHUT_WR);
@@ -136,7 +153,10 @@ void Stream::send_raw(std::string_view bytes) {
 std::size_t Stream::write(std::string_view bytes) {
   if (has_failed_) return bytes.size();
   const ssize_t sent = ::send(watch_.descriptor().get(), bytes.data(), bytes.size(), MSG_NOSIGNAL);
-  if (sent >= 0) return static_cast<std::size_t>(sent);
+  if (sent >= 0) {
+    written_bytes_ += static_cast<std::uint64_t>(sent);
+    return static_cast<std::size_t>(sent);
+  }
   has_failed_ = errno != EAGAIN;
   return has_failed_ ? bytes.size() : 0;
 }
@@ -146,9 +166,10 @@ void Stream::end_sending() {
     ::shutdown(watch_.descriptor().get(), SHUT_WR);
 }
 
-void Stream::want_input(bool wants) {
+void Stream::want_input(bool wants, bool wants_hang_up) {
   wants_input_ = wants && !has_ended_;
-  watch_.want((wants_input_ ? std::uint32_t{EPOLLIN} : 0) |
+  const std::uint32_t hang_up = wants_hang_up && !has_hung_up() ? std::uint32_t{EPOLLRDHUP} : 0;
+  watch_.want((wants_input_ ? std::uint32_t{EPOLLIN} : hang_up) |
               (unsent_.empty() ? 0 : std::uint32_t{EPOLLOUT}));
 }
 

@@ -90,6 +90,8 @@ class Stream {
   /// The socket may still be connecting.
   void open(Fd socket, std::unique_ptr<Cipher> cipher = nullptr);
   void close() { open({}); }
+  /// Closes with a reset, which drops the bytes that the kernel still has.
+  void abort();
 
   /// Reads once. The result is valid until the next receive() in this loop, and can be empty.
   [[nodiscard]] std::string_view receive(std::size_t bytes_max = kReadBytesMax);
@@ -97,10 +99,15 @@ class Stream {
   void send(std::string_view plain);
   /// Tells the other side that nothing follows the unsent bytes.
   void end_sending();
-  /// Call it after each change.
-  void want_input(bool wants);
+  /// Call it after each change. With `wants_hang_up`, `on_ready` reports a hang-up even if no input
+  /// is wanted.
+  void want_input(bool wants, bool wants_hang_up = false);
 
   [[nodiscard]] std::size_t unsent_bytes() const { return unsent_.size(); }
+  /// The bytes that the other side of a TCP socket has acknowledged. It makes a system call.
+  [[nodiscard]] std::uint64_t taken_bytes() const;
+  /// The other side has closed. Its last bytes may still be unread.
+  [[nodiscard]] bool has_hung_up() const { return has_hung_up_ || has_ended_; }
   /// Nothing more can be received.
   [[nodiscard]] bool has_ended() const { return has_ended_; }
   /// Nothing more can be sent.
@@ -116,7 +123,9 @@ class Stream {
   Watch watch_;
   std::unique_ptr<Cipher> cipher_;
   Buffer unsent_;
+  std::uint64_t written_bytes_ = 0;
   bool wants_input_ = false, ends_sending_ = false, has_ended_ = false, has_failed_ = false;
+  bool has_hung_up_ = false;
 };
 
 }  // namespace sluice::redis

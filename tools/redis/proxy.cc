@@ -102,7 +102,7 @@ void Proxy::run() {
   while (!stops_) {
     clients_.want(accepts_ ? std::uint32_t{EPOLLIN} : 0);
     nodes_.want(accepts_ ? std::uint32_t{EPOLLIN} : 0);
-    if (!unplaced_.empty() || !accepts_) loop_.wake_at(retry_at_);
+    if (!unplaced_.empty() || !lingering_.empty() || !accepts_) loop_.wake_at(retry_at_);
     if (primary_) loop_.wake_at(primary_->next_step_at());
     loop_.turn();
     if (primary_) follow_primary();
@@ -185,6 +185,7 @@ void Proxy::place(Connection& connection) {
 void Proxy::retry() {
   retry_at_ = loop_.now() + std::chrono::milliseconds(kRetryMs);
   accepts_ = true;
+  end_lingering();
   if (unplaced_.empty()) return;
   ++retries_;
   for (Connection* const connection : std::vector(unplaced_.begin(), unplaced_.end())) {
@@ -198,6 +199,19 @@ void Proxy::retry() {
       connection->close();
     }
   }
+}
+
+void Proxy::end_lingering() {
+  for (Connection* const connection : std::vector(lingering_.begin(), lingering_.end())) {
+    if (loop_.now() < connection->deadline) continue;
+    connection->deadline = loop_.now() + std::chrono::milliseconds(options_.timeout_ms);
+    connection->close_if_stalled();
+  }
+}
+
+void Proxy::on_lingering(Connection& connection) {
+  connection.deadline = loop_.now() + std::chrono::milliseconds(options_.timeout_ms);
+  lingering_.insert(&connection);
 }
 
 void Proxy::on_greeting(Connection& connection, std::uint64_t key) {
@@ -227,6 +241,7 @@ void Proxy::on_state(Connection& connection, State before) {
   }
   if (state != State::kClosed) return;
   paused_.erase(&connection);
+  lingering_.erase(&connection);
   closed_.push_back(std::move(connections_.extract(&connection).mapped()));
 }
 

@@ -61,6 +61,7 @@ class Proxy final : private Connection::Owner {
   void on_greeting(Connection& connection, std::uint64_t key) override;
   void hold(Connection& connection, std::string_view replies) override;
   bool admits_commands(Connection& connection) override;
+  void on_lingering(Connection& connection) override;
   void on_state(Connection& connection, State before) override;
 
   void run();
@@ -70,6 +71,7 @@ class Proxy final : private Connection::Owner {
   void accept(Watch& listener, bool is_from_node);
   void place(Connection& connection);
   void retry();
+  void end_lingering();
   void close_all(State state);
 
   const ProxyOptions options_;
@@ -79,7 +81,7 @@ class Proxy final : private Connection::Owner {
   Watch clients_, nodes_;
   std::uint16_t port_ = 0, forward_port_ = 0;
   std::unordered_map<Connection*, std::shared_ptr<Connection>> connections_;
-  std::unordered_set<Connection*> unplaced_, paused_;
+  std::unordered_set<Connection*> unplaced_, paused_, lingering_;
   std::vector<std::shared_ptr<Connection>> closed_;  // until their handlers have returned
   std::shared_ptr<Primary> primary_;
   std::function<void(const std::string&)> on_failure_;
