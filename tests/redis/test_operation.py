@@ -11,6 +11,7 @@ from harness.env import BINARY, free_port, seconds, wait_until
 from harness.metrics import scrape
 from redis_case import PAGE, SMALL_LOG, RedisCase, is_alive
 from redis_nodes import GROUP, ask_own, redis_pid, try_port
+from resp import Connection, Refusal
 from test_full_disk import _enter_mount_namespace, _run, mount_tmpfs
 
 
@@ -112,6 +113,63 @@ class OperationTest(OperationCase):
         self.assertIn("Redis has ended with status 1", self.nodes[1].log())
         Path(f"{script}.broken").unlink()
         self.assert_equal_digests()
+
+    def test_a_log_that_stops_every_redis_is_recovered_as_the_page_says(self):
+        self.redis_cluster(**SMALL_LOG)
+        primary = self.primary()
+        self.connect(primary).pipeline(("SET", "before", 1), ("EVAL", "redis.set_repl(redis.REPL_NONE) redis.call('SET', 'a', 1) "
+                                       "redis.set_repl(redis.REPL_ALL) return redis.call('RENAME', 'a', 'b')", 0), ("SET", "after", 2))
+        os.kill(redis_pid(primary), signal.SIGKILL)
+        wait_until(lambda: all(self.metric(node, "starts_total") >= 3 for node in self.nodes.values()), "each new Redis ends", 60, 0.1)
+        wait_until(lambda: "replica" in self.tool("health", check=None), "health reports it", 60, 0.2)
+        self.assertIn("no such key", Path(primary.log_path).read_text())
+
+        def restart_with(settings):
+            for node in self.nodes.values():
+                node.kill()
+                node.options["redis-config"] = self.write_file(settings)
+            self.start_nodes()
+            self.assertEqual(self.ask(primary, "MGET", "before", "b", "after"), ["1", None, "2"])
+            self.assert_equal_digests()
+
+        restart_with("propagation-error-behavior ignore")
+        self.assertIn("propagation-error-behavior is ignore", Path(primary.log_path).read_text())
+        self.write_until_trimmed()
+        restart_with("propagation-error-behavior panic")
+
+    def follower_with_short_patience(self, settings=""):
+        """Its Redis may be silent for 2.4 s."""
+        node = self.follower()
+        node.kill()
+        node.options.update({"redis-timeout-ms": int(seconds(200)), "redis-config": self.write_file(settings)})
+        return node
+
+    def test_the_redis_of_a_follower_that_hangs_is_replaced_also_without_writes(self):
+        self.redis_cluster()
+        node = self.follower_with_short_patience()
+        self.ask(self.primary(), "SET", "key", 1)
+        node.start()
+        self.assert_equal_digests()
+        os.kill(hung := redis_pid(node), signal.SIGSTOP)
+        wait_until(lambda: not is_alive(hung), "the node ends its Redis")
+        self.assert_equal_digests()
+        self.assertIn("Redis does not answer", Path(node.log_path).read_text())
+
+    def test_a_load_may_be_long_but_must_not_hang_and_ping_shows_a_node_that_cannot_forward(self):
+        self.redis_cluster(**SMALL_LOG)
+        node = self.follower_with_short_patience(f"key-load-delay {int(seconds(10_000))}\nloading-process-events-interval-bytes 1024")
+        self.write_until_trimmed(*(("SET", number, self.random.randbytes(1024)) for number in range(500)))  # A load takes 5 s.
+        old = self.primary()
+        self.transfer(self.others(node, old)[0])  # The snapshot names the old primary.
+        node.start()
+        wait_until(lambda: "loading:1" in (ask_own(node, "INFO", "persistence") or ""), "Redis loads", 60)
+        os.kill(hung := redis_pid(node), signal.SIGSTOP)
+        with Connection(node.redis_port) as balancer:
+            self.assertRaisesRegex(Refusal, "MASTERDOWN", balancer.ask, "PING")
+        wait_until(lambda: not is_alive(hung), "the node ends its Redis")
+        self.assert_equal_digests()
+        self.assertEqual(self.metric(node, "starts_total"), 2)
+        self.assertEqual(self.connect(node).ask("PING"), "PONG")
 
     def test_a_group_with_other_data_is_not_taken(self):
         node = self.redis_cluster(1, start=False, groups=2).nodes[1]

@@ -11,8 +11,6 @@ constexpr int kRetryMs = 20;
 constexpr auto kDrainTimeMax = std::chrono::seconds(1);
 /// A refused client has this time to read its error.
 constexpr auto kRefusalTime = std::chrono::milliseconds(200);
-/// One command, such as FLUSHALL, can take many seconds.
-constexpr int kSilentTimeouts = 12;
 constexpr std::size_t kRefusedMax = 64;
 
 }  // namespace
@@ -68,7 +66,7 @@ void Proxy::begin_primary(Promotion promotion, AnyReplica& replica,
   run_and_wait([&] {
     primary_ = std::make_shared<Primary>(
         Primary::Context{loop_, replica, host_, figures_,
-                         kSilentTimeouts * std::chrono::milliseconds(options_.timeout_ms)},
+                         std::chrono::milliseconds(options_.silence_ms_max())},
         std::move(promotion));
     on_failure_ = std::move(on_failure);
     figures_.is_primary = 1;

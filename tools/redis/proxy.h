@@ -25,6 +25,10 @@ struct ProxyOptions {
   MakeCipher client_cipher{};    // empty: no TLS
   /// For the two ends of a forwarded connection. They return nullptr in an open cluster.
   MakeCipher dial_cipher{}, accept_cipher{};
+
+  /// A Redis that is silent for this time hangs. One command, such as FLUSHALL, can take many
+  /// seconds.
+  [[nodiscard]] int silence_ms_max() const { return 12 * static_cast<int>(timeout_ms); }
 };
 
 /// The way to the primary, if another node has it.

@@ -24,12 +24,14 @@ namespace {
 constexpr const char* kMarkFile = "made-by-sluice";
 constexpr const char* kSocketFile = "redis.sock";
 constexpr int kStartTimeoutMs = 60'000;
+constexpr int kAcknowledgeIntervalMs = 1000;
 constexpr std::uint32_t kOwnClients = 16;
 
 /// The user's settings can replace these. A check of all memory after a crash delays the failover.
 constexpr const char* kDefaultSettings = "loglevel warning\ncrash-memcheck-enabled no\n";
 
-/// A follower that cannot apply a command must not go on. Without pings an idle log stays idle.
+/// Without pings an idle log stays idle. The backlog counts towards `maxmemory`, and Valkey's
+/// default is 10 MB.
 /// Redis multiplies repl-timeout by 1,000 in an int while it loads, so load() raises it afterwards.
 constexpr const char* kFixedSettings = R"(port 0
 unixsocket redis.sock
@@ -37,7 +39,7 @@ unixsocketperm 600
 save ""
 enable-debug-command local
 shutdown-timeout 0
-propagation-error-behavior panic
+repl-backlog-size 1mb
 repl-diskless-sync yes
 repl-diskless-sync-delay 0
 repl-diskless-load on-empty-db
@@ -118,6 +120,7 @@ Server::Server(const ServerOptions& options, Events events)
       password_(random_text()),
       link_password_(random_text()),
       replication_id_(random_text()),
+      silence_ms_max_(options.silence_ms_max),
       directory_(open_emptied(options.directory)),
       listener_(listen_at("127.0.0.1:0")) {
   std::string path = options.directory + '/' + kSocketFile;
@@ -132,9 +135,10 @@ Server::Server(const ServerOptions& options, Events events)
       kDefaultSettings + options.settings.text + kFixedSettings +
       fmt::format(
           "databases {}\nmaxclients {}\nuser {} on >{} ~* &* +@all\n"
-          "masterauth {}\nreplicaof 127.0.0.1 {}\n",
+          "masterauth {}\nreplicaof 127.0.0.1 {}\npropagation-error-behavior {}\n",
           options.settings.databases, options.settings.clients_max + kOwnClients, kNodeUser,
-          password_, link_password_, port_of(listener_));
+          password_, link_password_, port_of(listener_),
+          options.settings.skips_errors ? "ignore" : "panic");
   process_.emplace(
       std::vector<std::string>{options.program, "-"}, directory_, settings,
       Process::Events{[this](const std::string& line) { on_output(line); },
@@ -188,15 +192,21 @@ void Server::check_alive() const {
   if (process_->has_ended()) throw Error(explain("Redis has ended"));
 }
 
-/// A replica acknowledges its offset each second.
+/// A replica acknowledges its offset each second, and sends empty lines while it loads. Only this
+/// shows a Redis that hangs while the socket still has room for the stream.
 void Server::drain_link() {
   std::array<char, 4096> block{};
+  const auto now = std::chrono::steady_clock::now();
   while (follows_) {
     const ssize_t got = ::recv(link_.socket().get(), block.data(), block.size(), 0);
+    const bool is_silent = got < 0 && errno == EAGAIN;
+    if (got > 0 || !heard_at_) heard_at_ = now;
     if (got > 0) continue;
-    if (got < 0 && errno == EAGAIN) return;
+    const std::chrono::milliseconds limit(silence_ms_max_ + kAcknowledgeIntervalMs);
+    if (is_silent && (silence_ms_max_ < 0 || now - *heard_at_ < limit)) return;
     if (follows_.exchange(false) && !is_killed_)
-      events_.on_failure("Redis has stopped following the log");
+      events_.on_failure(is_silent ? "Redis does not answer"
+                                   : "Redis has stopped following the log");
   }
 }
 
@@ -206,9 +216,9 @@ Channel Server::connect() const {
   for (Pause pause;; pause.sleep()) {
     if (Fd socket = begin_connect(address_)) {
       Channel channel(std::move(socket));
-      channel.set_timeout_ms(kStartTimeoutMs);
+      channel.set_timeout_ms(std::max(kStartTimeoutMs, silence_ms_max_));
       channel.call({"AUTH", kNodeUser, password_});
-      channel.set_timeout_ms(-1);
+      channel.set_timeout_ms(silence_ms_max_);
       return channel;
     }
     if (pause.exceeds_ms(kStartTimeoutMs)) throw_errno("cannot connect to Redis");
@@ -258,7 +268,7 @@ void Server::accept_link() {
     if (!link.socket()) continue;
     tune_tcp(link.socket());
     if (!shake_hands(link)) continue;
-    link.set_timeout_ms(-1);
+    link.set_timeout_ms(silence_ms_max_);
     link_ = std::move(link);
     listener_ = Fd();
     return;

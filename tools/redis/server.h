@@ -9,6 +9,7 @@
 #pragma once
 
 #include <atomic>
+#include <chrono>
 #include <cstdint>
 #include <functional>
 #include <memory>
@@ -27,6 +28,7 @@ struct ServerOptions {
   std::string program{};    // an absolute path
   std::string directory{};  // each start empties it
   Settings settings{};
+  int silence_ms_max = -1;  // Redis has failed if no byte moves for this time; -1: no limit
 };
 
 /// An RDB on its way from Redis.
@@ -110,11 +112,13 @@ class Server {
 
   const Events events_;
   const std::string password_, link_password_, replication_id_;
+  const int silence_ms_max_;
   Fd directory_;
   Address address_;
   Fd listener_;  // until Redis has connected to it
   Channel link_, control_;
   std::string kind_, valkey_version_;
+  std::optional<std::chrono::steady_clock::time_point> heard_at_;  // only for drain_link()
   std::atomic<bool> follows_ = false, is_killed_ = false;
   mutable std::mutex mutex_;  // guards the next two
   std::string last_lines_, end_;

@@ -31,7 +31,6 @@ constexpr auto kRefusedSettings = std::to_array<Refused>({
     {"slave-read-only", "yes", kFollowersDiffer},
     {"replica-ignore-maxmemory", "yes", kFollowersDiffer},
     {"slave-ignore-maxmemory", "yes", kFollowersDiffer},
-    {"propagation-error-behavior", "panic", kFollowersDiffer},
     {"rename-command", "", "the log and the ACL need the usual names. Use a user's rules instead"},
     {"tls-port", "0", "clients connect to the node. Use --redis-tls-dir instead"},
 });
@@ -182,6 +181,10 @@ class SettingsReader {
     if (is_acl && name != "user") throw Error("a line of an ACL file begins with \"user\"");
     if (is_decided_by_node(*words)) {
       if (std::ranges::count(settings_.ignored, name) == 0) settings_.ignored.push_back(name);
+    } else if (name == "propagation-error-behavior") {
+      const std::string value = words->size() == 2 ? lowered(words->back()) : "";
+      if (value != "ignore" && value != "panic") throw Error(name + " needs panic or ignore");
+      settings_.skips_errors = value == "ignore";
     } else if (name == "include" || name == "aclfile") {
       if (words->size() != 2 || words->back().contains('\0')) throw Error(name + " needs one path");
       if (words->back().empty()) return;

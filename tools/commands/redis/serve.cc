@@ -71,6 +71,7 @@ class RedisService final : public NodeService {
     service_.group = redis_.group();
     service_.server = redis_.server();
     service_.server.directory = std::filesystem::absolute(config.data_dir) / "redis";
+    service_.server.silence_ms_max = service_.proxy.silence_ms_max();
     service_.replica.timeout_ms = service_.proxy.timeout_ms;
     service_.replica.version = redis::kFormatVersion;
     service_.proxy.cluster = redis::salted_digest(0, config.cluster_name);
@@ -177,6 +178,13 @@ class RedisService final : public NodeService {
       service_.on_notice({Notice::Level::kInfo, "redis_settings",
                           fmt::format("the node decides these settings of --redis-config: {}",
                                       fmt::join(settings.ignored, ", "))});
+    }
+    if (settings.skips_errors) {
+      service_.on_notice(
+          {Notice::Level::kWarning, "redis_skips_errors",
+           "propagation-error-behavior is ignore: this node's Redis skips each write of the log "
+           "that "
+           "fails, and can then differ from the primary. Remove the setting after the recovery"});
     }
     if (service_.proxy.connections_max < settings.clients_max) {
       service_.on_notice(
