@@ -76,5 +76,8 @@ class ValkeyLongTest(RedisCase):
     def test_the_promise_and_the_clients(self):
         self.run_with_valkey("test_promise", "test_histories.HistoryTest", "test_clients.ClientsTest")
 
-    def test_access_and_operation(self):
-        self.run_with_valkey("test_access", "test_operation.OperationTest", "test_restore.RestoreTest")
+    def test_access_and_restores(self):
+        self.run_with_valkey("test_access", "test_restore.RestoreTest")
+
+    def test_operation(self):
+        self.run_with_valkey("test_operation.OperationTest")

@@ -190,7 +190,8 @@ class OperationTest(OperationCase):
         script = self.enterContext(subprocess.Popen(
             [page.ROOT / "tools/redis/three-nodes", BINARY, "--redis-ports", ",".join(chosen[:3]), "--ports", ",".join(chosen[3:]),
              "--shards", "1", "--segment-bytes", "8MiB"],
-            env={**os.environ, "TMPDIR": self.directory}, stdout=subprocess.PIPE, text=True, start_new_session=True))
+            env={**os.environ, "TMPDIR": self.directory}, stdout=subprocess.PIPE, text=True, start_new_session=True,
+            preexec_fn=lambda: signal.signal(signal.SIGINT, signal.SIG_DFL)))  # A shell's background job ignores it.
         self.addCleanup(script.terminate)
         printed = [line for line in iter(script.stdout.readline, "Ctrl-C stops the nodes and removes their data.\n")
                    if self.assertTrue(line, "three-nodes has ended") or line.startswith("  ")]
