@@ -10,9 +10,6 @@ from pathlib import Path
 from harness.env import free_port, seconds
 from redis_case import RedisCase
 
-# Later units leave proto-max-bulk-len raised, so string comes first.
-TYPES = "string hash incr list set stream stream-cgroups zset".split()
-OTHERS = "bitfield bitops expire geo hyperloglog keyspace".split()
 # The suite itself leaves out what needs a second server or a restart, and values of several GB.
 # README.md says why these are left out. A name that begins with / is a pattern.
 LEFT_OUT_TAGS = "needs:repl", "needs:save", "slow"
@@ -20,11 +17,29 @@ LEFT_OUT = ("/[Ff]uzz", "/[Ss]tress", "/PFCOUNT multiple-keys merge", "/AOF", "/
             "SWAPDB wants to wake blocked client, but the key already expired",
             "MULTI + LPUSH + EXPIRE + DEBUG SLEEP on blocked client, key already expired")
 
+# Loops fill keys with these commands, 150,000 times in all, and ignore the replies. One at a time, each would wait for
+# its commit, which takes too long on a busy machine. So they form pipelines. The next `r` reads the replies, and raises errors.
+FILLING = re.compile(r"^( +)r (setex key-\$x |sadd set \$j$|\$cmd tosort \$i$|h?set w\w+_\$i |XADD .*item \$j\b)", re.MULTILINE)
+PIPELINE = """
+set ::unread 0
+proc pipelined {args} {
+    if {$::unread == 1000} read_replies
+    through_port deferred 1
+    through_port {*}$args
+    through_port deferred 0
+    incr ::unread
+}
+proc read_replies {} {
+    while {$::unread > 0} {incr ::unread -1; through_port read}
+}
+"""
+
 # The suite chooses encodings with CONFIG SET, and looks into them with DEBUG and PFDEBUG. The port refuses these, so
 # they go to the primary's own Redis. All other commands pass the proxy.
 DETOUR = """
 rename r through_port
 proc r {args} {
+    read_replies
     if {![regexp -nocase {^(config set|debug|pfdebug) } [join [lrange $args 0 2]]]} {return [uplevel 1 [list through_port {*}$args]]}
     exec env -C $::env(OWN_REDIS) redis-cli -e -s redis.sock --user sluice -n 9 {*}$args
 }
@@ -32,11 +47,18 @@ proc r {args} {
 
 
 class SuiteLongTest(RedisCase):
-    def run_units(self, units):
+    def run_units(self, names):
+        units = [f"unit/{name}" for name in names.split()]
         suite = shutil.copytree(self.installed("suite"), Path(self.directory, "suite"))
         helper = suite / "tests/test_helper.tcl"
-        helper.write_text(helper.read_text().replace("\n# parse arguments\n", DETOUR, 1))
-        self.redis_cluster(fsync="interval=100ms")  # Each command waits for the one before. No node fails here.
+        helper.write_text(helper.read_text().replace("\n# parse arguments\n", PIPELINE + DETOUR, 1))
+        for name in "type/string", "type/stream", "scan", "sort":
+            file = suite / f"tests/unit/{name}.tcl"
+            file.write_bytes(FILLING.sub(r"\1pipelined \2", file.read_bytes().decode("latin-1")).encode("latin-1"))
+        sharded = suite / "tests/unit/pubsubshard.tcl"  # Only its second part needs servers of its own.
+        sharded.write_text(sharded.read_text().replace(" external:skip", "", 1))
+        # Each command waits for the commit of the one before, so a second node joins only at the end.
+        self.redis_cluster(1, fsync="interval=100ms")
         own = Path(self.primary().directory, "redis")
         words = ["./runtest", "--host", "127.0.0.1", "--port", self.primary().redis_port, "--durable", "--no-latency",
                  "--baseport", free_port() + 32,  # It listens 32 below.
@@ -57,10 +79,30 @@ class SuiteLongTest(RedisCase):
         self.assertIn("All tests passed without errors", said)
         self.assertGreater(counts["ok"], 10 * len(units))
         self.assertEqual(self.metric(self.primary(), "starts_total"), 1)
+        late = self.join()
         self.assert_equal_digests()
+        self.assertEqual(self.metric(late, "starts_total"), 1)
 
-    def test_the_data_types(self):
-        self.run_units([f"unit/type/{name}" for name in TYPES])
+    def test_strings_hashes_and_sets(self):
+        self.run_units("type/string type/hash type/incr type/set")  # Later units leave proto-max-bulk-len raised.
 
-    def test_bits_expiry_and_keys(self):
-        self.run_units([f"unit/{name}" for name in OTHERS])
+    def test_lists(self):
+        self.run_units("type/list type/list-2 type/list-3")
+
+    def test_sorted_sets(self):
+        self.run_units("type/zset")
+
+    def test_streams(self):
+        self.run_units("type/stream type/stream-cgroups")
+
+    def test_bits_places_and_keys(self):
+        self.run_units("bitfield bitops geo hyperloglog keyspace")
+
+    def test_expiry_dumps_and_messages(self):
+        self.run_units("expire dump pubsub pubsubshard")
+
+    def test_scan(self):
+        self.run_units("scan")
+
+    def test_sort(self):
+        self.run_units("sort")
