@@ -73,5 +73,6 @@ sluice_long(postgres-restores TESTS ${tests_of_test_postgres_archive} ${tests_of
             ${tests_of_test_postgres_restore})
 
 # Another seed in each run. lifetime/run_seeds.py runs a range of them.
-sluice_long(lifetime TESTS process.LifetimeTest.test_each_step_once process.LifetimeTest.test_drawn_steps)
-set_property(TEST process.LifetimeTest.test_each_step_once PROPERTY TIMEOUT 600)  # it grows with each feature
+set(each_step_once process.LifetimeTest.test_each_step_once_with_etcd process.LifetimeTest.test_each_step_once_with_redis)
+sluice_long(lifetime TESTS ${each_step_once} process.LifetimeTest.test_drawn_steps)
+set_property(TEST ${each_step_once} PROPERTY TIMEOUT 600)  # they grow with each feature

@@ -29,6 +29,7 @@ class Plan(NamedTuple):
     status: int
     record: Record  # of the restored cluster
     keeps_offsets: bool  # they fit the restored logs
+    named: set[int]  # the groups that may be short
 
 
 class Backup:
@@ -109,7 +110,7 @@ class Backup:
             self._check_presence(log, goal, log.group in rows, done)
         has_wrong_times = goal.moment is not None and self.record.clock_wrong_until_ns != 0
         return Plan(options, done.status, Record(logs, clock_wrong_until_ns=self.record.clock_wrong_until_ns),
-                    keeps_offsets=done.status == 0 and not goal.index and not has_wrong_times)
+                    keeps_offsets=done.status == 0 and not goal.index and not has_wrong_times, named=_named(done))
 
     def _due(self, log: Log, goal: Goal) -> list[Entry]:
         if goal.index and goal.index[0] == log.group:

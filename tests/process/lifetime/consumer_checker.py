@@ -1,6 +1,7 @@
 """The rules for `sluice consumer`: a name continues exactly at its offset, and its state and lag say what is ahead."""
 
 import json
+import re
 from typing import Any
 
 from harness.env import wait_until
@@ -88,3 +89,33 @@ class Reader:
                 continue
             missed = [entry for entry in log.entries[-30:] if entry.data not in done.text.splitlines()]
             assert done.status == 0 and not missed, f"{self.name} skips {missed[:1]} after a restore: {done.text[-500:]}"
+
+
+def default_offsets_group(site: Site) -> int:
+    """Creates it if the cluster has none."""
+    return int(re.search(r"group (\d+) is the default offsets group", site.ask("consumer", "init").text)[1])
+
+
+class DefaultReader:
+    """A name in the cluster's default offsets group."""
+
+    def __init__(self, site: Site) -> None:
+        self.site, self.group = site, default_offsets_group(site)
+        self.count = 0  # of the entries in the record that it has passed
+        site.record.states.add(self.group)
+
+    def read_and_check(self) -> None:
+        log = self.site.record.logs[KEPT]
+        first = self.site.part(Reader).first_index(log)
+        read = ["read", "--group", KEPT, "--consumer", f"audit-of-{self.site.name}"]
+        due = [entry for entry in log.entries[self.count:] if entry.index >= first]
+        if self.count and len(due) < len(log.entries) - self.count:
+            assert "--to first" in self.site.ask(*read, check=1).text, f"{read[-1]} passes a gap"
+            self.site.ask("consumer", "seek", read[-1], "--group", KEPT, "--to=first")
+        done = self.site.ask(*read)
+        assert done.text.splitlines() == [entry.data for entry in due], f"{read[-1]} reads {done}, not {due}"
+        self.count = len(log.entries)
+
+    def check_restored(self, new: Site, goal: Goal, plan: Plan) -> None:
+        group = new.part(DefaultReader).group
+        assert group == self.group, f"the default offsets group was {self.group}, and is {group} after a restore"

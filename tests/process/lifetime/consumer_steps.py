@@ -5,10 +5,10 @@ from random import Random
 from harness.env import wait_until
 
 from .checker import check_consumers
-from .consumer_checker import Reader, described
+from .consumer_checker import DefaultReader, Reader, described
 from .deployment import Site, supports
 from .drawing import step
-from .record import CONSUMED
+from .record import CONSUMED, KEPT
 
 
 def has_command(site: Site) -> bool:
@@ -21,6 +21,14 @@ def read_as_consumer(site: Site, random: Random) -> None:
     log = random.choice(reader.logs)
     site.append(log.group, random.randint(1, 10))
     reader.read_and_check(log, random.randint(1, 12))
+
+
+@step(0.5, when=has_command)
+def read_with_default_offsets(site: Site, random: Random) -> None:
+    reader = site.part(DefaultReader)
+    for _ in range(2):
+        site.append(KEPT, random.randint(1, 5))
+        reader.read_and_check()
 
 
 @step(when=has_command)

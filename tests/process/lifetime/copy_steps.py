@@ -145,8 +145,8 @@ def restore_and_work(site: Site, random: Random, goal: Goal) -> None:
     store = site.part(Backup)
     plan = store.plan_and_check(goal)
     site.tell(f"restores with {plan.options}")
-    size = random.choice([3] if site.has_kafka else [1, 1, 3])  # the node with the replica has no listener
-    with Site(site.case, plan.record, size, is_restored=True) as new:
+    size = random.choice([3] if site.has_kafka or site.store_options else [1, 1, 3])  # the node with the replica has no listener
+    with Site(site.case, plan.record, size, site.store, is_restored=True) as new:
         shards = random.choice([1, 2])
         for node in new.nodes():
             node.options["shards"] = shards

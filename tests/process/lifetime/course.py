@@ -32,9 +32,9 @@ def steps_of(site: Site, random: Random, course: str) -> Iterator[str]:
             yield "restore"
 
 
-def run_course(case: ProcessTest, random: Random, course: str) -> None:
-    """`course` is "short", "each" or "drawn"."""
-    with Site(case, first_record(), 3) as site:
+def run_course(case: ProcessTest, random: Random, course: str, store: str | None) -> None:
+    """`course` is "short", "each" or "drawn". `store` is "etcd" or "redis"."""
+    with Site(case, first_record(), 3, store) as site:
         for node in site.nodes():
             node.options.update(groups=AGED + 1, shards=random.choice([1, 2]))
         site.start(random)

@@ -7,7 +7,7 @@ import re
 import subprocess
 import sys
 import time
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from concurrent.futures import Future
 from pathlib import Path
 from random import Random
@@ -55,10 +55,10 @@ def supports(command: str, option: str) -> bool:
     return option in help_of(command)
 
 
-def new_cluster(case: ProcessTest, name: str, size: int) -> tuple[Cluster, Path]:
+def new_cluster(case: ProcessTest, name: str, size: int, *tls_options: str) -> tuple[Cluster, Path]:
     """Returns a cluster that is not started yet, and the directory of its certificates."""
     tls = Path(case.directory, f"tls-{name}")
-    case.sluice("tls", "init", "--dir", tls, check=0)
+    case.sluice("tls", "init", "--dir", tls, *tls_options, check=0)
     cluster = case.cluster(size, start=False, name=name, **NODE_OPTIONS)
     for node in cluster.nodes.values():
         node.options["tls-dir"] = tls / f"node-{node.id}"
@@ -66,13 +66,13 @@ def new_cluster(case: ProcessTest, name: str, size: int) -> tuple[Cluster, Path]
 
 
 class Site(contextlib.ExitStack):
-    """One node runs the state machine, and the others are `sluice serve`."""
+    """One node runs the state machine, and the others are `sluice serve` until a step starts the store on them."""
 
-    def __init__(self, case: ProcessTest, record: Record, size: int, is_restored: bool = False) -> None:
+    def __init__(self, case: ProcessTest, record: Record, size: int, store: str | None, is_restored: bool = False) -> None:
         super().__init__()
         self.case, self.record, self.is_restored = case, record, is_restored
         self.name = f"site{len(case.clusters)}"
-        self.cluster, self.tls = new_cluster(case, self.name, size)
+        self.cluster, self.tls = new_cluster(case, self.name, size, *["--host=127.0.0.1"] * (store == "etcd"))
         self.directory = Path(self.cluster.directory)
         self.has_small_disks: bool = case.can_mount
         self.disks = self.enter_context(contextlib.ExitStack())
@@ -85,6 +85,8 @@ class Site(contextlib.ExitStack):
         self.consumed_before: dict[int, int] = {}  # by group: the last index that was delivered before a restore
         self.clock_is_wrong = False
         self.has_kafka = False
+        self.store = store  # "etcd" or "redis": a node runs only one of them
+        self.store_options: Callable[[], dict[str, Any]] | None = None  # for one node; set while the store runs
         self.steps_after_restore = 2  # so many are drawn for a cluster that is restored from this one
         self._in_flight: list[Sent] = []
         self._sent = 0
@@ -128,18 +130,25 @@ class Site(contextlib.ExitStack):
         if node is self.machine:
             node.binary = str(HERE / "machine_node.py")
             node.options.update({"state-file": self.state_file, "state-group": MACHINE})
-        elif self.has_kafka:
-            self.add_listener(node)
+        else:
+            if self.has_kafka:
+                self.add_listener(node)
+            if self.store_options:
+                self.add_store(node)
         self.switches[node.id] = with_faults(node)
         if node.id % 2:
             del node.options["io"]  # a wrong clock needs no epoll
 
     def listeners(self) -> list[Node]:
-        """Returns the nodes that can serve Kafka's clients."""
+        """Returns the nodes that can serve the clients of Kafka and of the store."""
         return [node for node in self.nodes() if node is not self.machine]
 
     def add_listener(self, node: Node) -> None:
         node.options["kafka"] = f"127.0.0.1:{free_port()}"
+
+    def add_store(self, node: Node) -> None:
+        node.command = self.store
+        node.options.update(self.store_options())
 
     def start(self, random: Random) -> None:
         self.cluster.start()
@@ -202,9 +211,14 @@ class Site(contextlib.ExitStack):
             self.ask("group", "set", log.group, "--retain-bytes", log.retain_bytes or "all",
                      "--retain-age", f"{log.retain_age_s}s" if log.retain_age_s else "all")
 
-    def create_group(self, **retention: int) -> Log:
+    def create_empty_group(self) -> int:
+        """The record gets no log for it."""
         group = int(re.search(r"group (\d+) is ready", self.ask("group", "create").text)[1])
         assert group not in self.record.logs, f"the number of group {group} was given twice"
+        return group
+
+    def create_group(self, **retention: int) -> Log:
+        group = self.create_empty_group()
         log = self.record.logs[group] = Log(group, **retention)
         self.set_retention(log)
         return log

@@ -62,7 +62,7 @@ class Kafka:
                   "sasl.password": password} if user == USER else
                  {"security.protocol": "SSL", "ssl.certificate.location": tls / f"user-{user}/tls.crt",
                   "ssl.key.location": tls / f"user-{user}/tls.key"})
-        # The certificates of these nodes name no host.
+        # The certificates of these nodes need not name a host.
         settings |= {**QUICK, **login, "ssl.ca.location": tls / "public/ca.crt",
                      "ssl.endpoint.identification.algorithm": "none"}
         brokers = ",".join(node.options["kafka"] for node in self.site.listeners())

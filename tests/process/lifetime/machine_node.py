@@ -40,6 +40,9 @@ class Machine(sluice.StateMachine):
     def freeze(self) -> str:
         return json.dumps(self.applied)
 
+    def snapshot_digest(self) -> str:
+        return self.freeze()
+
     def restore(self, snapshot: BinaryIO, position: sluice.Position) -> None:
         self.applied = json.load(snapshot)
         self.publish()

@@ -51,7 +51,7 @@ class Record:
     logs: dict[int, Log]  # without the offsets group, whose entries the test does not write
     moments: list[Moment] = field(default_factory=list)  # one after each step
     clock_wrong_until_ns: int = 0  # 0: all clocks were always right
-    states: set[int] = field(default_factory=set)  # the groups of listeners' states, which trim themselves
+    states: set[int] = field(default_factory=set)  # the groups of listeners' states and of default offsets: they trim themselves
 
     def living(self) -> list[Log]:
         return [log for log in self.logs.values() if log.deleted_ns is None]
