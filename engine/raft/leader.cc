@@ -95,15 +95,18 @@ void Raft::tick_leader() {
   if (pause_ticks_ < options_.heartbeat_ticks) ++pause_ticks_;
   const bool tells_commit = !crowded_ || !expects_entries();
   for (Peer& peer : peers_) {
-    Progress& progress = peer.progress;
-    if (heartbeat) progress.mark_heartbeat_due();
-    // Usually the next request carries the commit index. When nothing flows, tell it separately.
-    if (tells_commit && commit_index_ > progress.commit_sent() &&
-        progress.inflight_requests() == 0 && progress.state() == Progress::State::kReplicate) {
-      progress.mark_commit_due();
-    }
+    if (heartbeat) peer.progress.mark_heartbeat_due();
+    if (tells_commit) tell_commit_index(peer.progress);
   }
   rest_if_calm();
+}
+
+/// Usually the next request carries the commit index. When nothing flows, it goes separately.
+void Raft::tell_commit_index(Progress& progress) const {
+  if (commit_index_ > progress.commit_sent() && progress.inflight_requests() == 0 &&
+      progress.state() == Progress::State::kReplicate) {
+    progress.mark_commit_due();
+  }
 }
 
 /// Pauses between proposals are often alike. Among many groups, a request for the commit index
@@ -272,6 +275,7 @@ void Raft::step(NodeId from, const AppendReply& reply) {
   } else if (reply.match_index <= log_.last_index()) {
     if (peer->progress.on_accepted(reply.match_index)) {
       advance_commit();
+      if (followers_apply_) tell_commit_index(peer->progress);
       if (transfer_to() != kNoNode) hand_over_if_ready();
     }
   }
@@ -316,6 +320,9 @@ void Raft::advance_commit() {
   // it (Figure 8, S1). It commits with the first entry of this term above it.
   if (!log_.has(reached, hard_state_.term)) return;
   commit_to(reached);
+  if (followers_apply_) {
+    for (Peer& peer : peers_) tell_commit_index(peer.progress);
+  }
   if (unproven_) end_proof();
   if (questions_wait_) start_read_round();
 }

@@ -197,6 +197,9 @@ class Raft {
   /// The thread has entries of many groups to handle. While that lasts, a leader that expects
   /// further entries before its next heartbeat lets these carry its commit index.
   void on_crowded(bool crowded) { crowded_ = crowded; }
+  /// The followers have state machines, whose clients wait for each commit. Then a leader tells an
+  /// idle follower its commit index at once, and not with the next tick.
+  void on_followers_apply(bool apply) { followers_apply_ = apply; }
 
   /// For a node that started with Options::lost: since then, every other member has named its term,
   /// and none is above `bound`. Until this call the node takes no message.
@@ -478,6 +481,7 @@ class Raft {
   void advance_commit();
   [[nodiscard]] bool commit_stalled();
   [[nodiscard]] bool expects_entries() const;
+  void tell_commit_index(Progress& progress) const;
   [[nodiscard]] NodeId find_full_node() const;
   void work_around_full_disks();
   void on_rejected(Progress& progress, const AppendReply& reply);
@@ -581,6 +585,7 @@ class Raft {
   bool storage_blocked_ = false;
   bool disk_full_ = false;
   bool crowded_ = false;
+  bool followers_apply_ = false;
   // Ticks since the last proposal, and those before it. Neither counts beyond a heartbeat.
   std::uint32_t pause_ticks_ = 0;
   std::uint32_t last_pause_ticks_ = 0;

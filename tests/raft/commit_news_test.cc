@@ -68,6 +68,25 @@ TEST_F(RaftCommitNews, AQuietGroupAmongManyDoesNotWait) {
   for (int i = 0; i < 3; ++i) EXPECT_EQ(commit_and_pause(kHeartbeat), 1u);
 }
 
+TEST_F(RaftCommitNews, LeavesAtOnceForEachIdleFollowerWithAStateMachine) {
+  raft_.on_followers_apply(true);
+  propose(raft_);
+  const Index last = raft_.log().last_index();
+  for (const std::uint32_t id : {2u, 3u}) send_all(raft_, id);
+  accept(raft_, 2, last);
+  send_all(raft_, 2);
+  log_durable(raft_);
+  EXPECT_FALSE(send_all(raft_, 3)) << "it still writes";
+  accept(raft_, 3, last);
+  for (const std::uint32_t id : {2u, 3u}) {
+    const auto plan = send_all(raft_, id);
+    ASSERT_TRUE(plan) << id;
+    EXPECT_EQ(plan->request.commit_index, last);
+    accept(raft_, id, last);
+    EXPECT_FALSE(send_all(raft_, id)) << "once is enough";
+  }
+}
+
 TEST_F(RaftCommitNews, LeavesAtOnceForAFollowerThatAskedForTheReadIndex) {
   commit_and_pause(0);
   raft_.step(node(2),

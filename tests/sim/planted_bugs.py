@@ -1373,6 +1373,13 @@ COMMIT_NEWS = (
         unit_test="LeavesWhenTheExpectedEntriesDoNotCome",
     ),
     PlantedBug(
+        "slower-replica-waits-for-a-tick",
+        ("own",),
+        "The follower that answers after the commit hears of it with the next tick: its machine's clients wait.",
+        (Edit("engine/raft/leader.cc", "      if (followers_apply_) tell_commit_index(peer->progress);\n", ""),),
+        unit_test="LeavesAtOnceForEachIdleFollowerWithAStateMachine",
+    ),
+    PlantedBug(
         "read-index-without-the-commit-index",
         ("own",),
         "A follower gets a read index that it does not know as committed: its readers wait for a heartbeat.",
