@@ -9,6 +9,8 @@ constexpr std::size_t kFutureBytes = 384;  // of a command, beside its bytes
 /// So many renewals of one stream may use the reserve.
 constexpr std::uint32_t kReservedRenewalsMax = 4096;
 constexpr std::size_t kKeptCommandBytesMax = 4u << 20;
+/// The disks write these commands while this thread parses the rest of its round.
+constexpr std::size_t kUnproposedCountMax = 64;
 
 }  // namespace
 
@@ -24,6 +26,7 @@ void Writes::add(const CallPtr& call, CommandKind kind, std::string_view message
   ++unproposed_count_;
   ++call->unanswered_count;
   pending_.push_back({call, size_bytes, context_.io.now_ns()});
+  if (unproposed_count_ >= kUnproposedCountMax) propose();
 }
 
 void Writes::add_audited(const CallPtr& call, CommandKind kind, std::string_view message) {

@@ -1,4 +1,4 @@
-// The calls that go through the log. Those of one round are proposed together.
+// The calls that go through the log. Those of one round are proposed in a few large groups.
 #pragma once
 
 #include <cstdint>
