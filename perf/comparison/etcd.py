@@ -12,6 +12,7 @@ from . import own, process
 from .rows import MEMORY_MIB, START_S, EtcdLoad
 
 FILL_TIMEOUT_S = 600
+PREPARE_SECONDS = 5  # new nodes fill their first segments with zeros, which takes all of the disk
 
 
 def commands_of(sluice: str | None, directory: str, clients: list[str], nodes: list[str], fills: bool) -> list[list[str]]:
@@ -60,7 +61,7 @@ def run(sluice: str | None, driver: str, place: str, load: EtcdLoad, seconds: fl
             drive = [driver, f"--server={','.join(clients)}", f"--entry-bytes={load.entry_bytes}"]
             if not load.keys:
                 return json.loads(process.run(
-                    [*drive, f"--call={load.call}", f"--seconds={seconds}", f"--warmup-seconds={warmup}",
+                    [*drive, f"--call={load.call}", f"--seconds={seconds}", f"--warmup-seconds={warmup + PREPARE_SECONDS}",
                      *([f"--rate={load.rate}", "--outstanding=4096"] if load.rate else ["--outstanding=256"]),
                      f"--pid={','.join(str(child.pid) for child in children)}"], own.run_timeout(seconds)))
             result = json.loads(process.run([*drive, "--call=fill", f"--keys={load.keys}"], FILL_TIMEOUT_S))

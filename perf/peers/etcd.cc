@@ -374,17 +374,18 @@ nlohmann::ordered_json measure(const Options& options) {
   for (std::uint32_t i = 0; i < callers; ++i)
     connections.push_back(std::make_unique<Connection>(options.servers[leader]));
   if (watches) connections.push_back(watch(options.servers[(leader + 1) % options.servers.size()]));
-  load.start();
-  for (std::uint64_t now_ns = monotonic_ns(); load.go_on(now_ns); now_ns = monotonic_ns()) {
+  std::vector<const Socket*> sockets;
+  for (const auto& connection : connections) sockets.push_back(&connection->socket());
+  const auto send_due = [&](std::uint64_t now_ns) {
     while (load.may_begin(now_ns)) {
       const std::uint32_t slot = load.begin(now_ns);
       connections[slot % callers]->call(gets ? kRange : kPut, requests[slot % 4096], slot);
     }
-    std::vector<const Socket*> sockets;
-    for (const auto& connection : connections) {
-      connection->send();
-      sockets.push_back(&connection->socket());
-    }
+    for (const auto& connection : connections) connection->send();
+  };
+  load.start();
+  for (std::uint64_t now_ns = monotonic_ns(); load.go_on(now_ns); now_ns = monotonic_ns()) {
+    send_due(now_ns);
     wait_for(sockets, load.wait_ns(now_ns));
     for (const auto& connection : connections) {
       connection->receive();
@@ -395,6 +396,7 @@ nlohmann::ordered_json measure(const Options& options) {
         if (answer.tag == kStreamTag) complete_events(answer.message, load, answered_ns);
       }
       connection->answers().clear();
+      send_due(answered_ns);  // as separate clients would, without waiting for the others
     }
   }
   return load.report();

@@ -75,10 +75,13 @@ void Socket::fill() {
     taken_ = 0;
   }
   const std::size_t before = in_.size();
-  in_.resize(before + kReadBytes);
-  const ssize_t size = ::recv(descriptor_, in_.data() + before, kReadBytes, 0);
-  const int error = errno;
-  in_.resize(before + static_cast<std::size_t>(size > 0 ? size : 0));
+  ssize_t size = 0;
+  int error = 0;
+  in_.resize_and_overwrite(before + kReadBytes, [&](char* bytes, std::size_t) {
+    size = ::recv(descriptor_, bytes + before, kReadBytes, 0);
+    error = errno;
+    return before + static_cast<std::size_t>(size > 0 ? size : 0);
+  });
   if (size == 0) throw std::runtime_error("the server closed the connection");
   errno = error;
   if (size < 0 && error != EAGAIN && error != EINTR) fail("recv");
