@@ -120,7 +120,9 @@ class Store:
         for node in new.listeners():
             store.write(node)
         store.check_keys()
-        store.client.check_follows(self.client)
+        # A log that ends before the store's first start has no store, so a new one begins.
+        may_be_new = not found and not (is_exact and any(at_ns < goal_ns for at_ns in self.acked_ns.values()))
+        store.client.check_follows(self.client, may_be_new)
 
 
 def _check_keys(where: str, found: set[str], due: set[str], possible: set[str]) -> None:

@@ -57,9 +57,9 @@ class Etcd:
         pairs = self._call(node, "keeper", "get", "", "--prefix").get("kvs", [])
         return {b64decode(pair["key"]).decode(): b64decode(pair["value"]).decode() for pair in pairs}
 
-    def check_follows(self, old: "Etcd") -> None:
+    def check_follows(self, old: "Etcd", may_be_new: bool) -> None:
         first, seen = min(self.revisions), max(old.revisions)
-        assert first > seen, f"the restored store has revision {first}, and clients saw {seen}"
+        assert first > seen or (may_be_new and first == 1), f"the restored store has revision {first}, and clients saw {seen}"
 
 
 class Redis:
@@ -87,7 +87,7 @@ class Redis:
         words = self._call(node, "HGETALL", "keys")
         return dict(zip(words[::2], words[1::2]))
 
-    def check_follows(self, old: "Redis") -> None:
+    def check_follows(self, old: "Redis", may_be_new: bool) -> None:
         """Its clients see no positions."""
 
 
