@@ -5,3 +5,7 @@ add_library(sluice_segments STATIC
   shorten.cc known_damage.cc salvage.cc batch_search.cc leftovers.cc number_file.cc
   summary.cc summary_builder.cc summary_run.cc digest.cc digest_builder.cc snapshot_file.cc)
 target_link_libraries(sluice_segments PUBLIC sluice_wire sluice_segments_fbs)
+# When an empty std::optional<std::deque> is moved, g++ 12 sees a read of its unused storage.
+if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU" AND CMAKE_CXX_COMPILER_VERSION VERSION_LESS 13)
+  target_compile_options(sluice_segments PRIVATE -Wno-maybe-uninitialized)
+endif()
