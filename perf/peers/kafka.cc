@@ -76,6 +76,7 @@ class Driver {
     load_.start();
     for (std::uint64_t now_ns = monotonic_ns(); load_.go_on(now_ns); now_ns = monotonic_ns()) {
       while (load_.may_begin(now_ns)) send(load_.begin(now_ns));
+      for (std::size_t own = 0; own < producers_.size(); ++own) hand_over(own);
       poll(load_.wait_ms(now_ns), [&](std::uint32_t slot) { load_.complete(slot, polled_ns_); });
     }
     return load_.report();
@@ -138,7 +139,22 @@ class Driver {
     // Runs of records fill whole batches, as Kafka's sticky partitioner does.
     const std::uint64_t run = sent_[own]++ / options_.batch_records;
     const std::uint32_t groups = options_.load.groups;
-    produce(producers_[own], (run + own * groups / producers_.size()) % groups, slot);
+    std::vector<rd_kafka_message_t>& records = runs_[own];
+    rd_kafka_message_t& record = records.emplace_back();
+    record.partition = static_cast<std::int32_t>((run + own * groups / producers_.size()) % groups);
+    record.payload = value_of(slot);
+    record.len = options_.load.entry_bytes;
+    if (sent_[own] % options_.batch_records == 0) hand_over(own);
+  }
+
+  /// One call for many records saves the client a lock and a look at the clock for each.
+  void hand_over(std::size_t own) {
+    std::vector<rd_kafka_message_t>& records = runs_[own];
+    if (records.empty()) return;
+    rd_kafka_produce_batch(producers_[own].topic, records.front().partition, 0, records.data(),
+                           static_cast<int>(records.size()));
+    for (const rd_kafka_message_t& record : records) check(record.err, "produce");
+    records.clear();
   }
 
   void produce(const Client& producer, std::uint64_t partition, std::uint32_t slot) {
@@ -179,6 +195,8 @@ class Driver {
   std::vector<rd_kafka_queue_t*> queues_;
   int wake_ = ::eventfd(0, EFD_NONBLOCK);
   std::vector<std::uint64_t> sent_ = std::vector<std::uint64_t>(options_.producers);
+  /// Of each producer: records for one partition that it has not got yet.
+  std::vector<std::vector<rd_kafka_message_t>> runs_{options_.producers};
   std::uint64_t polled_ns_ = 0;
 };
 
