@@ -92,9 +92,15 @@ void Connection::close() {
 
 void Connection::close_if_stalled() {
   const std::uint64_t taken = client_.taken_bytes();
-  if (std::exchange(taken_bytes_, taken) != taken || client_.unsent_bytes() == 0) return;
-  client_.abort();  // a forwarding node that does not read would not see an orderly end
+  if (std::exchange(taken_bytes_, taken) != taken) return;
+  if (client_.unsent_bytes() == 0 && !has_sent_all()) return;
+  // A forwarding node that does not read would not see an orderly end.
+  if (client_.unsent_bytes() > 0 || taken < client_.written_bytes()) client_.abort();
   close();
+}
+
+bool Connection::has_sent_all() const {
+  return server_.has_ended() && held_bytes_ + client_.unsent_bytes() == 0;
 }
 
 // --- the relay ---------------------------------------------------------------------------------
@@ -154,9 +160,15 @@ void Connection::update() {
   // A client that has only stopped sending still gets its replies.
   const bool has_left = client_.has_ended() && !relays() &&
                         (early_.empty() || state_ != State::kWaiting) && state_ != State::kDialing;
-  if (client_.has_failed() || has_left || (server_.has_ended() && reply_bytes == 0)) return close();
+  if (client_.has_failed() || has_left) return close();
+  if (has_sent_all()) {
+    // The end can wait in the kernel, behind unread replies. So a forwarding node closes first.
+    if (!is_from_node_ || !relays() || client_.has_ended()) return close();
+    client_.end_sending();
+  }
   if (relays() && client_.has_ended()) server_.end_sending();
-  if (relays() && server_.has_hung_up() && client_.unsent_bytes() > 0 && !taken_bytes_) {
+  const bool lingers = has_sent_all() || (server_.has_hung_up() && client_.unsent_bytes() > 0);
+  if (relays() && lingers && !taken_bytes_) {
     taken_bytes_ = client_.taken_bytes();
     owner_.on_lingering(*this);
   }

@@ -76,6 +76,8 @@ class Connection : public std::enable_shared_from_this<Connection> {
     return state_ == State::kLocal || state_ == State::kForwarded;
   }
   [[nodiscard]] std::size_t reply_room() const;
+  /// The server has ended, and the client's socket has all replies.
+  [[nodiscard]] bool has_sent_all() const;
 
   Owner& owner_;
   Stream client_, server_;

@@ -106,6 +106,7 @@ class Stream {
   [[nodiscard]] std::size_t unsent_bytes() const { return unsent_.size(); }
   /// The bytes that the other side of a TCP socket has acknowledged. It makes a system call.
   [[nodiscard]] std::uint64_t taken_bytes() const;
+  [[nodiscard]] std::uint64_t written_bytes() const { return written_bytes_; }
   /// The other side has closed. Its last bytes may still be unread.
   [[nodiscard]] bool has_hung_up() const { return has_hung_up_ || has_ended_; }
   /// Nothing more can be received.

@@ -53,7 +53,11 @@ std::uint64_t Primary::uncommitted_bytes() const {
   return std::max(cutter_.received(), cutter_.last_cut()) - rounds_.committed();
 }
 
-bool Primary::admits_commands() const { return uncommitted_bytes() < kUncommittedBytesMax; }
+bool Primary::admits_commands() const {
+  // Then the stream waits in Redis, and only the next tick's ROLE would show how long it is.
+  const bool is_backed_up = proposed_bytes_ >= kProposedBytesMax && !has_stream_room();
+  return uncommitted_bytes() < kUncommittedBytesMax && !is_backed_up;
+}
 
 bool Primary::has_stream_room() const {
   return cutter_.received() - cutter_.taken() < (busy_ ? kBusyStreamBytesMax : kStreamBytesMax);
