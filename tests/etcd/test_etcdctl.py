@@ -7,6 +7,7 @@ import signal
 from etcd_api import prefix
 from etcd_case import EtcdCase
 from harness.env import seconds, wait_until
+from harness.metrics import scrape, with_metrics
 
 
 class EtcdctlCase(EtcdCase):
@@ -62,7 +63,8 @@ class EtcdctlTest(EtcdctlCase):
         self.assertIn("requested lease not found", self.etcdctl("put", "k", "v", "--lease", lease, check=1))
 
     def test_locks_and_elections_outlast_the_leader(self):
-        self.etcd_cluster()
+        metrics = with_metrics(self.etcd_cluster(start=False))
+        self.start_cluster()
         leader = self.leader()
         client = self.connect(self.nodes[leader.id % 3 + 1])
         holder, first = self.spawn_etcdctl("lock", "door", "--ttl", 60), self.spawn_etcdctl("elect", "chair", "anna")
@@ -72,6 +74,8 @@ class EtcdctlTest(EtcdctlCase):
         self.assertEqual(self.lines(observer, 2)[1], "anna")
         waiter, second = self.spawn_etcdctl("lock", "door", "echo", "inside"), self.spawn_etcdctl("elect", "chair", "ben")
         wait_until(lambda: [client.Range(**prefix(name)).count for name in (b"door/", b"chair/")] == [2, 2], "both wait", 60)
+        # They watch only after the answers to their transactions, which etcdctl would not repeat.
+        wait_until(lambda: sum(scrape(address)["etcd_watches"] for address in metrics.values()) == 3, "three clients watch")
 
         leader.kill()
         self.wait_until_serving(self.nodes[leader.id % 3 + 1])

@@ -108,7 +108,7 @@ class RequestLimitTest(LimitCase):
             connection.send(raw.headers(stream, raw.PUT) + raw.data(stream, struct.pack(">BI", 0, MIB) + b"x" * 1000))
         self.assertEqual(next(payload for kind, _, _, payload in connection.frames()
                               if kind == raw.RESET and payload != bytes(4)), struct.pack(">I", raw.INTERNAL_ERROR))
-        self.assertIn("--client-memory-bytes", self.node.log())
+        wait_until(lambda: "--client-memory-bytes" in self.node.log(), "the node names the option")
         self.assertLess(self.metric("client_memory_bytes"), 5 * MIB)
         self.client.Put(key=b"k", value=b"x" * MIB)
 
@@ -292,7 +292,7 @@ class StrangerTest(AccessCase):
             self.addCleanup(connection.close)
             connection.send(b"".join(raw.headers(one, "/health", method="GET") for one in range(1, 2 * calls, 2)))
             self.assertLessEqual(sum(kind == raw.HEADERS for kind, _, _, _ in connection.frames()), 16)
-        self.assertIn("this cluster needs TLS", node.log())
+        wait_until(lambda: "this cluster needs TLS" in node.log(), "the node says why")
 
 
 class FloodTest(LimitCase):
@@ -333,4 +333,4 @@ class FloodTest(LimitCase):
         for _ in range(30):
             self.enterContext(socket.create_connection(("127.0.0.1", self.node.etcd_port), seconds(30)))
         self.assert_serves()
-        self.assertIn("--client-connections-max", self.node.log())
+        wait_until(lambda: "--client-connections-max" in self.node.log(), "the node names the option")

@@ -75,8 +75,8 @@ class OperationTest(OperationCase):
             self.assertGreater(revision, seen + 1000)
             self.assert_fails(Code.OUT_OF_RANGE, COMPACTED, client.Range, key=b"lost", revision=seen)
             self.assertGreater(client.watch(key=b"lost", start_revision=seen + 1).next().compact_revision, seen)
-            self.assertEqual([member.clientURLs for member in client.MemberList().members],
-                             [[f"http://{self.nodes[1].endpoint}"]])
+            wait_until(lambda: [member.clientURLs for member in client.MemberList().members] ==
+                       [[f"http://{self.nodes[1].endpoint}"]], "the only member has its new URL")
             self.nodes[1].kill()
             self.restart(self.nodes[1])
             seen = self.connect().Put(key=b"lost").header.revision

@@ -10,6 +10,7 @@ from etcd_case import EtcdCase
 from harness import page
 from harness.env import BINARY, die_with_parent, free_port, seconds
 from harness.node import DEFAULT_OPTIONS, Node
+from harness.page import replaced
 
 SECTIONS = page.sections("tools/etcd/README.md")
 
@@ -39,21 +40,20 @@ class PageTest(EtcdCase):
                 break
             printed += [line] * line.startswith("  ")
 
-        text = "\n".join(lines[1:]).replace(":2379", f":{clients[0]}").replace(":7001", f":{nodes[0]}")
+        text = replaced("\n".join(lines[1:]), {":2379": f":{clients[0]}", ":7001": f":{nodes[0]}"})
         self.assertRegex(self.type(text), r"(?s)^OK\nOK\nhello again\nhello\nI have the lock\n(.*started){3}")
         self.assertIn("OK\n", self.type("".join(printed)))
         script.send_signal(signal.SIGINT)
         self.assertEqual(script.wait(seconds(60)), 0)
         self.assertEqual(os.listdir(self.directory), [])
 
-
     def test_kubernetes_and_the_move_from_etcd(self):
         """Each machine is an address of loopback here. A client with the apiservers' files stands in for them."""
         node_port, client_port = free_port(), free_port()
 
-        def here(text):
-            text = text.replace("10.0.0.", "127.0.0.").replace(":7000", f":{node_port}").replace(":2379", f":{client_port}")
-            return text.replace("/srv/sluice", f"{self.directory}/data-1").replace("tls/", f"{self.directory}/tls/")
+        def here(text, source=""):
+            return replaced(text, {"10.0.0.9:2379": source, "10.0.0.": "127.0.0.", ":7000": f":{node_port}", ":2379": f":{client_port}",
+                                   "/srv/sluice": f"{self.directory}/data-1", "tls/": f"{self.directory}/tls/"})
 
         *certificates, start, add_user = page.commands(here(SECTIONS["Kubernetes"]))
         self.type("\n".join(certificates))
@@ -72,7 +72,7 @@ class PageTest(EtcdCase):
 
         source = self.real_etcd()
         revision = self.connect(source).Put(key=b"k", value=b"moved").header.revision
-        move, = page.commands(here(SECTIONS["Move from etcd"].replace("10.0.0.9:2379", source)))
+        move, = page.commands(here(SECTIONS["Move from etcd"], source))
         self.type(f"{move} --quiet-ms 0")
         client = self.connect(cluster.nodes[3], authority=f"{user}/ca.crt", tls_dir=user)
         self.assertEqual((client.get(b"k"), client.Put(key=b"k").header.revision), (b"moved", revision + 1))

@@ -150,7 +150,7 @@ class RedisCase(ProcessTest):
     def type_in(self, line, replacements=None):
         """Runs a line of the page, and returns what it prints."""
         if replacements:
-            line = re.sub("|".join(map(re.escape, replacements)), lambda found: replacements[found[0]], line)
+            line = page.replaced(line, replacements)
         return self.run_program("bash", "-euc", line, env={**os.environ, "PATH": f"{os.path.dirname(BINARY)}:{os.environ['PATH']}"})
 
     @contextlib.contextmanager

@@ -28,6 +28,16 @@ class OperationCase(RedisCase):
         running = [node for node in self.nodes.values() if node.running()]
         return self.write_until(lambda: all(self.log_status(node)["first_index"] > end for node in running), "the log is trimmed", *before)
 
+    def trim_log(self):
+        """Up to its present end. A refused trim makes the replicas take a snapshot."""
+        end = self.log_status(self.primary())["last_index"]
+
+        def is_trimmed():
+            self.tool("trim", "--group", GROUP, "--first", end, "--cluster-id", self.redis.name, check=None)
+            return all(self.log_status(node)["first_index"] >= end for node in self.nodes.values() if node.running())
+
+        wait_until(is_trimmed, f"the log begins at {end}", 60, 0.2)
+
 
 class OperationTest(OperationCase):
     def test_a_redis_that_dies_is_restored_and_none_outlives_its_node(self):
@@ -122,7 +132,7 @@ class OperationTest(OperationCase):
         os.kill(redis_pid(primary), signal.SIGKILL)
         wait_until(lambda: all(self.metric(node, "starts_total") >= 3 for node in self.nodes.values()), "each new Redis ends", 60, 0.1)
         wait_until(lambda: "replica" in self.tool("health", check=None), "health reports it", 60, 0.2)
-        self.assertIn("no such key", Path(primary.log_path).read_text())
+        wait_until(lambda: "no such key" in Path(primary.log_path).read_text(), "the log says why")
 
         def restart_with(settings):
             for node in self.nodes.values():
@@ -160,15 +170,17 @@ class OperationTest(OperationCase):
         node = self.follower_with_short_patience(f"key-load-delay {int(seconds(10_000))}\nloading-process-events-interval-bytes 1024")
         self.write_until_trimmed(*(("SET", number, self.random.randbytes(1024)) for number in range(500)))  # A load takes 5 s.
         old = self.primary()
-        self.transfer(self.others(node, old)[0])  # The snapshot names the old primary.
+        self.trim_log()  # No further snapshot is due, so the last one names the old primary.
+        self.transfer(self.others(node, old)[0])
         node.start()
         wait_until(lambda: "loading:1" in (ask_own(node, "INFO", "persistence") or ""), "Redis loads", 60)
+        starts = self.metric(node, "starts_total")
         os.kill(hung := redis_pid(node), signal.SIGSTOP)
         with Connection(node.redis_port) as balancer:
             self.assertRaisesRegex(Refusal, "MASTERDOWN", balancer.ask, "PING")
         wait_until(lambda: not is_alive(hung), "the node ends its Redis")
         self.assert_equal_digests()
-        self.assertEqual(self.metric(node, "starts_total"), 2)
+        self.assertEqual(self.metric(node, "starts_total"), starts + 1)
         self.assertEqual(self.connect(node).ask("PING"), "PONG")
 
     def test_a_group_with_other_data_is_not_taken(self):

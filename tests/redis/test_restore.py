@@ -17,7 +17,8 @@ from resp import Connection, encode
 def snapshot_ahead(node):
     """(position, the index that the log must reach) of the newest snapshot, if these differ."""
     with contextlib.suppress(FileNotFoundError):
-        path = max(Path(node.directory, "snapshots").glob(f"{GROUP:08x}-*.snapshot"))
+        if not (path := max(Path(node.directory, "snapshots").glob(f"{GROUP:08x}-*.snapshot"), default=None)):
+            return None
         position, needed = int(path.stem.partition("-")[2], 16), int.from_bytes(path.read_bytes()[4104:4112], "little")
         return needed > position and (position, needed)
     return None

@@ -21,3 +21,8 @@ def script(text: str) -> str:
 def commands(text: str) -> list[str]:
     """The lines of script(), without the examples of a log, which begin with a date."""
     return [line for line in script(text).replace("\\\n", " ").splitlines() if line and not line[0].isdigit()]
+
+
+def replaced(text: str, replacements: dict[str, str]) -> str:
+    """In one pass, so that a new port such as 23797 is not taken for 2379."""
+    return re.sub("|".join(map(re.escape, replacements)), lambda found: replacements[found[0]], text)
