@@ -178,12 +178,14 @@ class FullDiskTest(ProcessTest):
     def filler(self, node=NODE):
         return os.path.join(self.disks[node], "filler")
 
-    def fill(self, leave_bytes, node=NODE):
+    def fill(self, leave_bytes, node=NODE, syncs=False):
         """Somebody else's file takes the disk but for some bytes."""
         with open(self.filler(node), "wb") as file:
             while self.free_bytes(node) > leave_bytes:
                 file.write(bytes(min(1 << 20, self.free_bytes(node) - leave_bytes)))
                 file.flush()
+                if syncs:
+                    os.fdatasync(file.fileno())
 
     def make_leader(self, cluster, wanted):
         """By killing others while they lead. Chance decides, so not for sure."""
@@ -245,7 +247,7 @@ class FullDiskTest(ProcessTest):
             self.make_leader(cluster, NODE)
         load = self.load(cluster, "load", **LOAD)
         load.wait_for(100)
-        self.fill(FREE_FOR_THE_LOG_BYTES)
+        self.fill(FREE_FOR_THE_LOG_BYTES, syncs=mount_btrfs in mounts)  # It counts the room of unwritten bytes as free.
         starts = cluster.nodes[NODE].starts
         self.wait_until_full(cluster, load)
         self.assert_others_go_on(cluster, load)
