@@ -214,7 +214,7 @@ bool FilePlan::step_failed_no_space() {
   } else if (task_ == Task::kStub) {
     return give_up_stub();
   } else {
-    stalled_ = true;
+    stalled_ = held_up_ = true;
   }
   return false;
 }
@@ -222,6 +222,7 @@ bool FilePlan::step_failed_no_space() {
 void FilePlan::end_task() {
   task_ = Task::kNone;
   phase_ = 0;
+  held_up_ = false;
 }
 
 std::span<const std::byte> FilePlan::header_bytes() const {

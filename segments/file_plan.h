@@ -128,6 +128,8 @@ class FilePlan {
   [[nodiscard]] bool out_of_space() const { return out_of_space_; }
   /// A step other than making a spare found no space. Nothing goes on before retry_steps().
   [[nodiscard]] bool stalled() const { return stalled_; }
+  /// Like stalled(), but until the task ends. Meanwhile no spare becomes a segment.
+  [[nodiscard]] bool held_up() const { return held_up_; }
   [[nodiscard]] std::size_t spare_count() const { return spares_.size(); }
 
  private:
@@ -213,6 +215,7 @@ class FilePlan {
   FileStep::Kind kind_{};      // of the step that was handed out last
   bool step_out_ = false;      // a step was handed out and not answered yet
   bool out_of_space_ = false;  // no spares are made until retry_steps()
+  bool held_up_ = false;       // the task has stalled, and has not ended yet
   bool stalled_ = false;       // nor does the task go on: it is its step that failed
 };
 

@@ -537,7 +537,7 @@ void SegmentLog::step_done() {
 
 void SegmentLog::count_empty_segments() {
   empty_segments_ = static_cast<std::uint32_t>(files_->spare_count()) + (prepared_ ? 1 : 0);
-  if (empty_segments_ >= options_.reserve_segments) reserve_is_short_ = false;
+  if (empty_segments_ >= options_.reserve_segments && can_use_spares()) reserve_is_short_ = false;
 }
 
 void SegmentLog::step_failed_no_space() {
@@ -545,7 +545,7 @@ void SegmentLog::step_failed_no_space() {
   some_died_ |= files_->step_failed_no_space();
   if (!files_->leaves_stub()) stub_.reset();
   count_empty_segments();
-  reserve_is_short_ = empty_segments_ < options_.reserve_segments;
+  reserve_is_short_ = empty_segments_ < options_.reserve_segments || !can_use_spares();
 }
 
 bool SegmentLog::cannot_begin() const {
@@ -558,6 +558,7 @@ void SegmentLog::retry_steps() {
   some_died_ = true;
 }
 bool SegmentLog::out_of_space() const { return files_->out_of_space(); }
+bool SegmentLog::can_use_spares() const { return !files_->held_up(); }
 
 std::size_t SegmentLog::give_back_spares(std::size_t count_max) {
   const std::size_t count = files_->give_back_spares(count_max);

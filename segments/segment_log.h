@@ -302,8 +302,10 @@ class SegmentLog {
   void step_failed_no_space();
   void retry_steps();
   [[nodiscard]] bool out_of_space() const;
-  /// The disk was full when the reserve was not whole, and it is not whole yet. Unlike
-  /// out_of_space() this stays while the disk is asked again.
+  /// False while a step that found no space keeps the spares from becoming segments.
+  [[nodiscard]] bool can_use_spares() const;
+  /// The disk was full, and the reserve is not whole or not usable yet. Unlike out_of_space() this
+  /// stays while the disk is asked again.
   [[nodiscard]] bool reserve_is_short() const { return reserve_is_short_; }
   /// This process cannot take over for want of space.
   [[nodiscard]] bool cannot_begin() const;

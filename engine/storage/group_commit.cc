@@ -75,7 +75,8 @@ bool GroupCommit::may_use_reserve(Use use) const {
   // Raft commits nothing new, no trim either, before the entries that leaders took until they knew
   // of the full disk.
   if (use == Use::kClients || !log_.has_active()) return false;
-  if (log_.empty_segments() > kept_for_own_records(log_.options())) return true;
+  if (log_.can_use_spares() && log_.empty_segments() > kept_for_own_records(log_.options()))
+    return true;
   // Each start needs an empty segment, and gives the one before back if that is no more than a
   // quarter full (segments/shorten.h). The last empty one must come back.
   const std::uint64_t quarter = log_.options().segment_bytes / 4;
@@ -107,7 +108,8 @@ GroupCommit::Room GroupCommit::find_room(std::size_t size_bytes, Use use) {
   if (const auto opened = log_.open_chunk(buffer, kept); !opened) {
     tail_.abandon();
     files_.hurry(true);
-    const bool has_reserve = use == Use::kOwn && log_.empty_segments() > kept;
+    const bool has_reserve =
+        use == Use::kOwn && log_.can_use_spares() && log_.empty_segments() > kept;
     return log_.out_of_space() && !has_reserve ? Room::kNoSpace : Room::kLater;
   }
   files_.hurry(false);

@@ -9,6 +9,7 @@
 #include <cstdint>
 #include <filesystem>
 #include <memory>
+#include <string_view>
 #include <utility>
 #include <vector>
 
@@ -179,6 +180,14 @@ TEST_F(SegmentPreparerWithoutAllocateTest, NoZeroIsLeftOut) {
 class IoWithFullDisk final : public io::UringIo {
  public:
   using UringIo::UringIo;
+  bool refuses_segment_names = false;
+  void rename(io::Completion& completion, const char* from, const char* to) override {
+    if (!refuses_segment_names || !std::string_view(to).ends_with(".segment")) {
+      return UringIo::rename(completion, from, to);
+    }
+    static constexpr std::byte kByte[1]{};
+    UringIo::write(completion, static_cast<io::Handle>(device_.fd), kByte, 0, false);  // ENOSPC
+  }
   void write(io::Completion& completion, io::Handle file, std::span<const std::byte> bytes,
              std::uint64_t offset, bool durable) override {
     // The header of a segment has its block already.
@@ -261,6 +270,34 @@ class ReserveTest : public SegmentPreparerOnFullDiskTest {
 
   const std::vector<std::byte> record_ = std::vector<std::byte>(32u << 10);
 };
+
+TEST_F(ReserveTest, S36_TheDiskIsFullIfARenameFindsNoSpace) {
+  using Use = GroupCommit::Use;
+  disk_.refuses_segment_names = true;
+  while (written_to_ < Epoch(2)) ASSERT_NO_FATAL_FAILURE(write_chunk());
+  commit().files().hurry(true);
+  settle();
+  ASSERT_TRUE(commit().log().out_of_space());
+  ASSERT_EQ(commit().log().empty_segments(), 3u);
+  ASSERT_TRUE(commit().full());
+
+  commit().log().retry_steps();
+  commit().give_back_spares();
+  EXPECT_TRUE(commit().full()) << "also while the disk is asked again";
+  settle();
+
+  EXPECT_EQ(fill(Use::kClients), 0u);
+  EXPECT_GT(fill(Use::kFollowing), kSegmentBytes / 2);
+  EXPECT_GT(fill(Use::kOwn), kSegmentBytes / 8) << "left for votes";
+  EXPECT_TRUE(commit().blocked());
+
+  disk_.refuses_segment_names = false;
+  commit().log().retry_steps();
+  settle();
+  EXPECT_FALSE(commit().full());
+  EXPECT_EQ(commit().make_room(record_.size(), Use::kClients), GroupCommit::Room::kYes);
+  EXPECT_FALSE(commit().blocked());
+}
 
 TEST_F(ReserveTest, S36_EachUseLeavesWhatTheNextOneNeeds) {
   using Use = GroupCommit::Use;
