@@ -60,6 +60,9 @@ class MemoryDisk {
         files_[step.new_name] = std::move(files_[step.name]);
         files_.erase(step.name);
         break;
+      case Kind::kExchange:
+        std::swap(files_[step.name], files_[step.new_name]);
+        break;
       case Kind::kUnlink:
         files_.erase(step.name);
         break;

@@ -69,10 +69,13 @@ std::size_t FilePlan::reusable_count() const {
   return static_cast<std::size_t>(std::ranges::count_if(retiring_, &Retired::reusable));
 }
 
+/// A file has another size if it is a stub, or if the option was changed between two runs.
+bool FilePlan::is_reusable(const SegmentInfo& segment) const {
+  return segment.file_bytes == options_.segment_bytes && !segment.damaged;
+}
+
 void FilePlan::retire(const SegmentInfo& segment) {
-  // A file of another size (the option was changed between two runs) is of no use either.
-  retiring_.push_back(
-      {segment.epoch, segment.file_bytes == options_.segment_bytes && !segment.damaged});
+  retiring_.push_back({segment.epoch, is_reusable(segment)});
 }
 
 bool FilePlan::has_enough_spares() const {
@@ -389,10 +392,12 @@ FilePlan::Event FilePlan::retire_done() {
 // --- stub --------------------------------------------------------------------------------------
 
 void FilePlan::leave_stub(const SegmentInfo& segment, ChunkSeq last, Epoch oldest,
-                          std::span<const std::byte> record) {
+                          std::span<const std::byte> record, bool keeps_file) {
   SLUICE_CHECK(!stub_);
-  stub_ =
-      Stub{segment.epoch, unfinished_spare_name(next_spare_number_++), std::make_unique<Blocks>()};
+  keeps_file = keeps_file && is_reusable(segment) && !has_enough_spares();
+  const std::uint64_t number = next_spare_number_++;
+  stub_ = Stub{segment.epoch, keeps_file ? spare_name(number) : unfinished_spare_name(number),
+               std::make_unique<Blocks>(), keeps_file};
   Options options = options_;
   options.segment_bytes = 2 * kBlockBytes;
   write_segment_header(stub_->bytes->first(), options, segment.epoch, segment.base);
@@ -459,10 +464,17 @@ FileStep FilePlan::stub_step() const {
     case 2:
       return {.kind = Kind::kSyncFile, .name = stub_->name};
     case 3:
-      return {.kind = Kind::kRename, .name = stub_->name, .new_name = segment_name(stub_->epoch)};
+      return {.kind = stub_->keeps_file ? Kind::kExchange : Kind::kRename,
+              .name = stub_->name,
+              .new_name = segment_name(stub_->epoch)};
     default:
       return sync_directory();
   }
+}
+
+void FilePlan::exchange_failed() {
+  SLUICE_CHECK(step_out_ && kind_ == Kind::kExchange);
+  step_out_ = stub_->keeps_file = false;
 }
 
 FilePlan::Event FilePlan::stub_done() {
@@ -470,6 +482,7 @@ FilePlan::Event FilePlan::stub_done() {
   if (phase_++ < kLastPhase) return Event::kNone;
   // If its segment is to be retired by now, the file is too small to be used again.
   for (Retired& retired : retiring_) retired.reusable &= retired.epoch != stub_->epoch;
+  if (stub_->keeps_file) spares_.push_back(std::move(stub_->name));
   spare_given_up_ = false;
   stub_.reset();
   end_task();

@@ -28,6 +28,8 @@
 //   stub     create spare-N.tmp, header and stub,    left: spare-N.tmp: rubbish
 //            sync, rename it to EPOCH.segment, which left: the old file or the stub: both say the
 //            exists, sync directory                        same of the chunks around them
+//            or create it as spare-N, and exchange   left: the same, and spare-N: the old file, or
+//            the two names                                 the stub, which is rubbish by its size
 //   retire   rename EPOCH.segment to spare-N or      left: either name or none. Nobody misses the
 //            unlink it, sync directory               file: see SegmentLog::on_durable()
 //
@@ -101,8 +103,9 @@ class FilePlan {
   ///   last    the last chunk that it stands for
   ///   oldest  the oldest segment that is needed
   ///   record  a StubRecord
+  /// keeps_file: the segment's file becomes a spare, if one is wanted.
   void leave_stub(const SegmentInfo& segment, ChunkSeq last, Epoch oldest,
-                  std::span<const std::byte> record);
+                  std::span<const std::byte> record, bool keeps_file = false);
   [[nodiscard]] bool leaves_stub() const { return stub_.has_value(); }
   /// False: it was begun, and will be there before the file's turn to be retired.
   [[nodiscard]] bool cancel_stub();
@@ -124,6 +127,7 @@ class FilePlan {
   [[nodiscard]] bool skip_zeros();
   /// True: a spare was given up, so that a stub may find space now.
   bool step_failed_no_space();
+  void exchange_failed();
   void retry_steps() { out_of_space_ = stalled_ = false; }
   [[nodiscard]] bool out_of_space() const { return out_of_space_; }
   /// A step other than making a spare found no space. Nothing goes on before retry_steps().
@@ -157,6 +161,7 @@ class FilePlan {
     Epoch epoch;
     std::string name;  // while it is made
     std::unique_ptr<Blocks> bytes;
+    bool keeps_file = false;  // the segment's file gets `name`
   };
 
   [[nodiscard]] Task choose() const;
@@ -182,6 +187,7 @@ class FilePlan {
   bool give_up_unfinished();
   void give_up_found();
   bool give_up_spare();
+  [[nodiscard]] bool is_reusable(const SegmentInfo& segment) const;
   [[nodiscard]] bool has_enough_spares() const;
   void end_task();
 

@@ -440,13 +440,13 @@ std::optional<FileStep> SegmentLog::next_step() {
 // --- stubs -------------------------------------------------------------------------------------
 
 /// Not for every segment that dies a little before those in front of it: a stub costs some file
-/// operations, and the first one of a gap costs a file that could be used again.
+/// operations.
 void SegmentLog::leave_stub_if_due() {
   if (!taken_over_ || stub_ || !active_ || !std::exchange(some_died_, false)) return;
   const Epoch oldest = table_.oldest_alive(active_->epoch);
   std::uint64_t bytes = 0, dead_bytes = 0;
   const SegmentInfo* before = nullptr;  // the last one that has a file
-  // Best is a segment that the stub before it can stand for: its file is used again.
+  // Best is a segment that the stub before it can stand for: it needs no further file.
   std::pair<const SegmentInfo*, const SegmentInfo*> longer, fresh;
   for (std::size_t i = 0; i < table_.size() && table_.at(i).epoch < active_->epoch; ++i) {
     const SegmentInfo& segment = table_.at(i);
@@ -488,7 +488,7 @@ void SegmentLog::plan_stub(const SegmentInfo& first, const SegmentInfo& last) {
   const Epoch to = std::max(last.epoch, last.stands_to);
   const StubRecord record(first.first_seq.value(), last.last_checksum, to.value());
   files_->leave_stub(first, last.last_seq, table_.front().epoch,
-                     std::as_bytes(std::span(&record, 1)));
+                     std::as_bytes(std::span(&record, 1)), /*keeps_file=*/!reserve_is_short_);
 }
 
 void SegmentLog::stub_left() {
@@ -547,6 +547,8 @@ void SegmentLog::step_failed_no_space() {
   count_empty_segments();
   reserve_is_short_ = empty_segments_ < options_.reserve_segments || !can_use_spares();
 }
+
+void SegmentLog::exchange_failed() { files_->exchange_failed(); }
 
 bool SegmentLog::cannot_begin() const {
   return !taken_over_ && files_->out_of_space() &&

@@ -87,6 +87,7 @@ struct FileStep {
     kRename,         // `name` -> `new_name`
     kSyncDirectory,  // fsync the directory
     kUnlink,         // remove `name`
+    kExchange,       // swap the names `name` and `new_name`; need not be possible
   };
   Kind kind{};
   std::string name = {};
@@ -300,6 +301,8 @@ class SegmentLog {
   /// and so does any failure to sync, whatever its reason (S35): checked here. (Only the sync of an
   /// unfinished spare may fail so; its zeros are written again from the beginning.)
   void step_failed_no_space();
+  /// A step of kind kExchange has changed nothing. The next step does without it.
+  void exchange_failed();
   void retry_steps();
   [[nodiscard]] bool out_of_space() const;
   /// False while a step that found no space keeps the spares from becoming segments.

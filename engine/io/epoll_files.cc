@@ -29,6 +29,9 @@ ssize_t call_open(const FileJob& job) { return ::open(job.path, job.flags, kFile
 ssize_t call_fsync(const FileJob& job) { return ::fsync(job.fd); }
 ssize_t call_fdatasync(const FileJob& job) { return ::fdatasync(job.fd); }
 ssize_t call_rename(const FileJob& job) { return ::rename(job.path, job.new_path); }
+ssize_t call_exchange(const FileJob& job) {
+  return ::renameat2(AT_FDCWD, job.path, AT_FDCWD, job.new_path, RENAME_EXCHANGE);
+}
 ssize_t call_unlink(const FileJob& job) { return ::unlink(job.path); }
 ssize_t call_fallocate(const FileJob& job) {
   return ::fallocate(job.fd, 0, 0, static_cast<off_t>(job.offset));
@@ -94,6 +97,11 @@ void EpollIo::sync(Completion& completion, Handle file) {
 
 void EpollIo::rename(Completion& completion, const char* from, const char* to) {
   add_job(completion, {.call = call_rename, .path = from, .new_path = to});
+}
+
+bool EpollIo::exchange(Completion& completion, const char* one, const char* other) {
+  add_job(completion, {.call = call_exchange, .path = one, .new_path = other});
+  return true;
 }
 
 void EpollIo::unlink(Completion& completion, const char* path) {

@@ -248,6 +248,14 @@ class Io {
   /// this Io does not do that.
   virtual bool add_tenant(Tenant&) { return false; }
   virtual void remove_tenant(Tenant&) {}
+
+  // --- files, continued --------------------------------------------------------------------------
+
+  /// Swaps the names of two files atomically. It ends with an error, usually -EINVAL, where the
+  /// filesystem cannot. Returns false, and begins nothing, if this Io cannot.
+  [[nodiscard]] virtual bool exchange(Completion&, const char* /*one*/, const char* /*other*/) {
+    return false;
+  }
 };
 
 }  // namespace sluice::io

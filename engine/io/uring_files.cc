@@ -59,6 +59,13 @@ void UringIo::rename(Completion& completion, const char* from, const char* to) {
   name(sqe, completion);
 }
 
+bool UringIo::exchange(Completion& completion, const char* one, const char* other) {
+  io_uring_sqe& sqe = begin(completion, Kind::kPlain);
+  io_uring_prep_renameat(&sqe, AT_FDCWD, one, AT_FDCWD, other, RENAME_EXCHANGE);
+  name(sqe, completion);
+  return true;
+}
+
 void UringIo::unlink(Completion& completion, const char* path) {
   io_uring_sqe& sqe = begin(completion, Kind::kPlain);
   io_uring_prep_unlinkat(&sqe, AT_FDCWD, path, 0);

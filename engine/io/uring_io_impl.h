@@ -32,6 +32,7 @@ class UringIo : public SystemIo {
   void sync(Completion& completion, Handle file) override;
   void allocate(Completion& completion, Handle file, std::uint64_t size_bytes) override;
   void rename(Completion& completion, const char* from, const char* to) override;
+  bool exchange(Completion& completion, const char* one, const char* other) override;
   void unlink(Completion& completion, const char* path) override;
 
   void accept(Completion& completion, Handle listener) override;

@@ -105,6 +105,9 @@ void SegmentPreparer::begin() {
     case Kind::kRename:
       io_.rename(done_, from_path_.c_str(), to_path_.c_str());
       break;
+    case Kind::kExchange:
+      if (!io_.exchange(done_, from_path_.c_str(), to_path_.c_str())) do_without_exchange();
+      break;
     case Kind::kSyncDirectory:
       if (directory_file_ == io::Handle::kNone) {
         opening_directory_ = true;
@@ -203,6 +206,8 @@ void SegmentPreparer::on_done(std::int32_t result) {
     can_allocate_ = false;
     return finish();
   }
+  // So do those that cannot exchange names. After EIO nobody knows which file has which name.
+  if (step_->kind == Kind::kExchange && result < 0 && result != -EIO) return do_without_exchange();
   // A damaged segment may have lost its file.
   if (step_->kind == Kind::kUnlink && result == -ENOENT) return finish();
   if (result < 0) {
@@ -232,6 +237,12 @@ void SegmentPreparer::on_done(std::int32_t result) {
   finish();
 }
 
+void SegmentPreparer::do_without_exchange() {
+  step_.reset();
+  log_.exchange_failed();
+  pump();
+}
+
 void SegmentPreparer::tick(bool idle) {
   files_.tick();
   if (std::exchange(open_refused_, false) && !stopping_) begin();
@@ -240,7 +251,7 @@ void SegmentPreparer::tick(bool idle) {
 }
 
 void SegmentPreparer::finish() {
-  if (step_->kind == Kind::kRename) {
+  if (step_->kind == Kind::kRename || step_->kind == Kind::kExchange) {
     // A reader may still use the file. It looks its entry up again before it uses the bytes.
     if (const auto retired = epoch_of(step_->name)) files_.retire(*retired);
     if (step_file_name_ == step_->name) step_file_name_ = step_->new_name;

@@ -81,6 +81,7 @@ class SegmentPreparer {
   void write_zeros();
   void write_zeros_if_waiting();
   void skip_needless_zeros();
+  void do_without_exchange();
   void finish();
   void step_ended();
   void fail(int error);

@@ -124,6 +124,11 @@ void MeteredIo::rename(io::Completion& completion, const char* from, const char*
   inner_.rename(relay(completion), from, to);
 }
 
+bool MeteredIo::exchange(io::Completion& completion, const char* one, const char* other) {
+  const Outside outside;
+  return inner_.exchange(relay(completion), one, other);
+}
+
 void MeteredIo::unlink(io::Completion& completion, const char* path) {
   const Outside outside;
   inner_.unlink(relay(completion), path);

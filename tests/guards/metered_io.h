@@ -41,6 +41,7 @@ class MeteredIo final : public io::Io {
   void sync(io::Completion& completion, io::Handle file) override;
   void allocate(io::Completion& completion, io::Handle file, std::uint64_t size_bytes) override;
   void rename(io::Completion& completion, const char* from, const char* to) override;
+  bool exchange(io::Completion& completion, const char* one, const char* other) override;
   void unlink(io::Completion& completion, const char* path) override;
 
   [[nodiscard]] Result<io::Endpoint> resolve(std::string_view address) override;

@@ -100,6 +100,9 @@ void apply_step(MemoryDisk& disk, const SegmentLog& log, const FileStep& step) {
     case FileStep::Kind::kRename:
       disk.rename(step.name, step.new_name);
       break;
+    case FileStep::Kind::kExchange:
+      disk.exchange(step.name, step.new_name);
+      break;
     case FileStep::Kind::kSyncDirectory:
       disk.sync_directory();
       break;

@@ -32,6 +32,8 @@ std::string text(const FileStep& step) {
       return "list " + step.name;
     case Kind::kRename:
       return "rename " + step.name + " " + step.new_name;
+    case Kind::kExchange:
+      return "exchange " + step.name + " " + step.new_name;
     case Kind::kSyncDirectory:
       return "sync .";
     case Kind::kUnlink:

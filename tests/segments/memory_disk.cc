@@ -33,6 +33,10 @@ void MemoryDisk::create(const std::string& name) {
 }
 
 void MemoryDisk::set_name(Inode inode, const std::string& name) {
+  if (files_[inode].replaced) {  // a start removes it before the exchange is durable
+    files_[inode].other_name = name;
+    return;
+  }
   files_[inode].names.push_back(name);
 }
 
@@ -44,11 +48,19 @@ void MemoryDisk::rename(const std::string& from, const std::string& to) {
     File& file = files_[replaced->second];
     SLUICE_CHECK(replaced->second < inode && file.names.size() == 1);
     file.replaced = true;
+    file.other_name.clear();
   } else {
     free_name(to);
   }
   names_[to] = inode;
   set_name(inode, to);
+}
+
+void MemoryDisk::exchange(const std::string& newer, const std::string& older) {
+  const Inode replaced = names_.at(older);
+  rename(newer, older);
+  files_[replaced].other_name = newer;
+  names_[newer] = replaced;
 }
 
 void MemoryDisk::unlink(const std::string& name) {
@@ -60,7 +72,7 @@ void MemoryDisk::unlink(const std::string& name) {
 void MemoryDisk::sync_directory() {
   for (File& file : files_) {
     if (!file.names.empty()) file.names = {file.names.back()};
-    if (std::exchange(file.replaced, false)) file.names = {""};
+    if (std::exchange(file.replaced, false)) file.names = {file.other_name};
   }
 }
 
@@ -196,7 +208,8 @@ void MemoryDisk::lose_power(Random& random, Fate fate) {
     if (fate == Fate::kAllLost) pick = 0;
     if (fate == Fate::kRandom) pick = random.below(file.names.size());
     file.names = {file.names[pick]};
-    if (std::exchange(file.replaced, false) && left.contains(file.names[0])) file.names = {""};
+    if (std::exchange(file.replaced, false) && left.contains(file.names[0]))
+      file.names = {file.other_name};
     if (!file.names[0].empty()) {
       SLUICE_CHECK(!left.contains(file.names[0]));
       left[file.names[0]] = i;

@@ -28,6 +28,8 @@ class MemoryDisk {
   // --- the directory ---------------------------------------------------------------------------
   void create(const std::string& name);
   void rename(const std::string& from, const std::string& to);
+  /// Like rename(), but the older file gets the name of the newer one.
+  void exchange(const std::string& newer, const std::string& older);
   void unlink(const std::string& name);
   void sync_directory();
   [[nodiscard]] std::vector<std::string> names() const;
@@ -77,6 +79,7 @@ class MemoryDisk {
     std::vector<Write> pending;      // in order of submission
     std::vector<std::string> names;  // since the last directory sync; "" is none
     bool replaced = false;           // a newer file took its name: a crash gives it to one of them
+    std::string other_name;          // that it has if it is replaced
   };
   struct SectorFate {
     std::size_t sector = 0;

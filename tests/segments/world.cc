@@ -522,7 +522,7 @@ void World::do_step() {
       step_->kind == FileStep::Kind::kRename || step_->kind == FileStep::Kind::kUnlink;
   if (removes && parse_segment_name(step_->name)) ++counts_.retired;
   const bool replaces = step_->kind == FileStep::Kind::kRename && disk_.exists(step_->new_name);
-  if (replaces) ++counts_.stubs;
+  if (replaces || step_->kind == FileStep::Kind::kExchange) ++counts_.stubs;
   apply_step(disk_, *log_, *step_);
 }
 

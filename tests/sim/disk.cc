@@ -64,6 +64,9 @@ void Disk::apply(Names& names, const NameChange& change) {
   }
   const auto from = names.find(change.from);
   if (from == names.end()) return;  // the change before it was lost
+  if (const auto to = names.find(change.to); change.exchanges && to != names.end()) {
+    return std::swap(from->second, to->second);
+  }
   const FileId file = from->second;
   names.erase(from);
   if (!change.to.empty()) names[change.to] = file;
@@ -112,6 +115,13 @@ std::int32_t Disk::rename(const std::string& from, const std::string& to) {
   if (!find(from)) return -ENOENT;
   log_change(parent(from), {from, to, {}});
   forget_unreachable();  // the file that had the name
+  return 0;
+}
+
+std::int32_t Disk::exchange(const std::string& one, const std::string& other) {
+  SLUICE_CHECK(parent(one) == parent(other));
+  if (!find(one) || !find(other)) return -ENOENT;
+  log_change(parent(one), {one, other, {}, /*exchanges=*/true});
   return 0;
 }
 

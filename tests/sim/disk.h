@@ -56,6 +56,7 @@ class Disk {
   [[nodiscard]] std::int32_t open(const std::string& path, io::OpenFlags flags);
   void close(FileId file);
   [[nodiscard]] std::int32_t rename(const std::string& from, const std::string& to);
+  [[nodiscard]] std::int32_t exchange(const std::string& one, const std::string& other);
   [[nodiscard]] std::int32_t unlink(const std::string& path);
   [[nodiscard]] std::optional<std::vector<std::string>> list(const std::string& path);
   [[nodiscard]] std::optional<std::uint64_t> size(const std::string& path) const;
@@ -163,6 +164,7 @@ class Disk {
   struct NameChange {
     std::string from, to;        // create: from empty. unlink: to empty
     std::optional<FileId> file;  // create: the file
+    bool exchanges = false;      // the file `to` gets the name `from`
   };
   struct Write {
     WriteId id = 0;

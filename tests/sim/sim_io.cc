@@ -223,6 +223,7 @@ void SimIo::cancel(io::Completion& completion) {
     case Kind::kAllocate:
     case Kind::kSync:
     case Kind::kRename:
+    case Kind::kExchange:
     case Kind::kUnlink:
       // The disk does not take an order back.
       if (std::ranges::find(submitted_, op.number) == submitted_.end()) return;
@@ -318,6 +319,13 @@ void SimIo::rename(io::Completion& completion, const char* from, const char* to)
   op.path_to = to;
 }
 
+bool SimIo::exchange(io::Completion& completion, const char* one, const char* other) {
+  Op& op = begin(completion, Kind::kExchange);
+  op.path = one;
+  op.path_to = other;
+  return true;
+}
+
 void SimIo::unlink(io::Completion& completion, const char* path) {
   begin(completion, Kind::kUnlink).path = path;
 }
@@ -376,6 +384,8 @@ void SimIo::dispatch(Op& op) {
     }
     case Kind::kRename:
       return on_disk(op, times.name, &SimIo::do_rename);
+    case Kind::kExchange:
+      return on_disk(op, times.name, &SimIo::do_exchange);
     case Kind::kUnlink:
       return on_disk(op, times.name, &SimIo::do_unlink);
     case Kind::kAccept:
@@ -423,6 +433,7 @@ void SimIo::do_allocate(Op& op) {
   finish(op, disk_.allocate(file.file, op.offset));
 }
 void SimIo::do_rename(Op& op) { finish(op, disk_.rename(op.path, op.path_to)); }
+void SimIo::do_exchange(Op& op) { finish(op, disk_.exchange(op.path, op.path_to)); }
 void SimIo::do_unlink(Op& op) { finish(op, disk_.unlink(op.path)); }
 
 void SimIo::do_accept(Op& op) {

@@ -40,6 +40,7 @@ class SimIo final : public io::Io {
   void allocate(io::Completion& completion, io::Handle file, std::uint64_t size_bytes) override;
   void sync(io::Completion& completion, io::Handle file) override;
   void rename(io::Completion& completion, const char* from, const char* to) override;
+  bool exchange(io::Completion& completion, const char* one, const char* other) override;
   void unlink(io::Completion& completion, const char* path) override;
 
   /// "m<machine>:<port>".
@@ -74,6 +75,7 @@ class SimIo final : public io::Io {
     kAllocate,
     kSync,
     kRename,
+    kExchange,
     kUnlink,
     kAccept,
     kConnect,
@@ -125,6 +127,7 @@ class SimIo final : public io::Io {
   void do_sync(Op& op);
   void do_allocate(Op& op);
   void do_rename(Op& op);
+  void do_exchange(Op& op);
   void do_unlink(Op& op);
   void do_accept(Op& op);
   void do_connect(Op& op);
