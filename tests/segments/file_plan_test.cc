@@ -374,6 +374,44 @@ TEST_F(FilePlanTest, S36_WhereTheReserveWasWholeAgainTheDiskIsAskedAtOnce) {
   EXPECT_EQ(text(*step), "create spare-1.tmp");
 }
 
+class StubPlanTest : public FilePlanTest {
+ protected:
+  void leave_stub(bool damaged) {
+    take_over(files_);
+    SegmentInfo segment{.epoch = Epoch(3), .first_seq = ChunkSeq(5), .last_seq = ChunkSeq(9)};
+    segment.file_bytes = options_.segment_bytes;
+    segment.damaged = damaged;
+    const StubRecord record(5, 99, 3);
+    files_.leave_stub(segment, ChunkSeq(9), Epoch(1), std::as_bytes(std::span(&record, 1)),
+                      /*keeps_file=*/true);
+  }
+
+  FilePlan files_ = plan();
+  const std::string segment_ = SegmentLog::segment_name(Epoch(3));
+};
+
+TEST_F(StubPlanTest, TheReplacedFileBecomesASpare) {
+  leave_stub(/*damaged=*/false);
+  EXPECT_EQ(all(files_), (Steps{"create spare-1", "header spare-1", "sync spare-1",
+                                "exchange spare-1 " + segment_, "sync .", "-"}));
+  files_.prepare(Epoch(4));
+  EXPECT_EQ(text(*files_.next_step()), "header spare-1");
+}
+
+TEST_F(StubPlanTest, ADamagedFileDoesNot) {
+  leave_stub(/*damaged=*/true);
+  EXPECT_EQ(all(files_).at(3), "rename spare-1.tmp " + segment_);
+  EXPECT_EQ(files_.spare_count(), 0u);
+}
+
+TEST_F(StubPlanTest, AFilesystemThatCannotExchangeNamesGetsARename) {
+  leave_stub(/*damaged=*/false);
+  while (files_.next_step()->kind != Kind::kExchange) (void)files_.step_done();
+  files_.exchange_failed();
+  EXPECT_EQ(all(files_), (Steps{"rename spare-1 " + segment_, "sync .", "-"}));
+  EXPECT_EQ(files_.spare_count(), 0u);
+}
+
 // What was allocated for a spare may be the last of the disk, and the stub would free much more.
 TEST_F(FilePlanTest, S36_AStubThatFindsNoSpaceTakesThatOfAHalfMadeSpare) {
   FilePlan files = plan();
