@@ -16,8 +16,8 @@ class WriteDepth {
  public:
   static constexpr std::uint32_t kShallow = 2;
   static constexpr std::uint64_t kSliceNs = 50'000'000;
-  /// Slices between two trials, so that the worse depth gets a fortieth of the time.
-  static constexpr std::uint32_t kSlicesPerTrial = 40;
+  /// Slices between two trials, so that the worse depth gets too little time to set the p99.
+  static constexpr std::uint32_t kSlicesPerTrial = 160;
   /// Slices also differ by chance. So the depth changes after this many won trials in a row.
   static constexpr std::uint32_t kWinsNeeded = 3;
   /// The deeper queue must write so much more, because it also makes commits wait longer.

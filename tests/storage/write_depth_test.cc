@@ -37,13 +37,13 @@ class WriteDepthTest : public testing::Test {
 TEST_F(WriteDepthTest, ADiskThatLosesByDeepQueuesGetsThemOnlyInTrials) {
   const double share = run(0.85, 10'000);
   EXPECT_GT(share, 0);
-  EXPECT_LT(share, 0.04);
+  EXPECT_LT(share, 0.01);
 }
 
 TEST_F(WriteDepthTest, TheDepthFollowsTheDiskBothWays) {
-  (void)run(1.5, 100);
+  (void)run(1.5, 2 * WriteDepth::kSlicesPerTrial);
   EXPECT_GT(run(1.5, 1000), 0.96);
-  (void)run(0.8, 100);
+  (void)run(0.8, 2 * WriteDepth::kSlicesPerTrial);
   EXPECT_LT(run(0.8, 1000), 0.04);
 }
 
