@@ -43,7 +43,7 @@ void AppendBatch::set_atomic(std::span<const std::byte> payload, std::uint32_t r
 }
 
 /// Moves what was gathered to a buffer of a higher class. False: it is as large as it may be.
-bool AppendBatch::grow(BufferPool& buffers, std::size_t entry_bytes) {
+[[gnu::noinline]] bool AppendBatch::grow(BufferPool& buffers, std::size_t entry_bytes) {
   const std::size_t usable_bytes = std::min(buffer_.size_bytes, size_bytes_max_);
   if (usable_bytes == size_bytes_max_) return false;
   const std::size_t wanted_bytes = builder_->size_bytes() + BatchBuilder::size_for(entry_bytes);

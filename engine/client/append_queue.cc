@@ -31,7 +31,9 @@ AppendQueue::AppendQueue(const Options& options, ClientIo& io, Router& router, B
 
 // --- entries -------------------------------------------------------------------------------------
 
-void AppendQueue::append(std::uint64_t tag, const AppendOptions& options, const Payload& payload) {
+/// Flattened: the calls of its parts would cost an entry as much as their work.
+[[gnu::flatten]] void AppendQueue::append(std::uint64_t tag, const AppendOptions& options,
+                                          const Payload& payload) {
   if (const Errc code = obstacle(options, payload); code != Errc::kOk) {
     if (code != Errc::kInvalidRequest) return refuse_at_once(tag, options, code);
     return refuse_invalid(tag, options, broken_rule(options, payload));
@@ -84,13 +86,14 @@ const char* AppendQueue::broken_rule(const AppendOptions& options, const Payload
   return is_old ? kSequenceRule : kEpochRule;
 }
 
-void AppendQueue::refuse_invalid(std::uint64_t tag, const AppendOptions& options,
-                                 const char* rule) {
+[[gnu::noinline]] void AppendQueue::refuse_invalid(std::uint64_t tag, const AppendOptions& options,
+                                                   const char* rule) {
   router_.note_invalid(rule);
   refuse_at_once(tag, options, Errc::kInvalidRequest);
 }
 
-void AppendQueue::refuse_at_once(std::uint64_t tag, const AppendOptions& options, Errc code) {
+[[gnu::noinline]] void AppendQueue::refuse_at_once(std::uint64_t tag, const AppendOptions& options,
+                                                   Errc code) {
   const bool leaves_gap =
       code == Errc::kTooLarge || code == Errc::kOverloaded || code == Errc::kSequenceGap;
   if (options.producer == kNoProducer || !leaves_gap) {
@@ -131,6 +134,10 @@ Lane& AppendQueue::lane_of(const LaneKey& key) {
   if (last_lane_ && last_lane_->key == key) return *last_lane_;
   Lane** const plain = plain_lane(key);
   if (plain != nullptr && *plain != nullptr) return *(last_lane_ = *plain);
+  return look_up_lane(key, plain);
+}
+
+[[gnu::noinline]] Lane& AppendQueue::look_up_lane(const LaneKey& key, Lane** plain) {
   auto& lane = lanes_[key];
   if (!lane) lane = std::make_unique<Lane>(key, router_.group(key.group), batches_, outbox_);
   if (plain != nullptr) *plain = lane.get();
@@ -166,6 +173,7 @@ void AppendQueue::forget_idle_lanes(std::uint64_t now_ns) {
 bool AppendQueue::on_reply(Connection& connection, const wire::ClientAppendReply& reply) {
   if (!reply.results()) return true;
   sender_.note_crowd(connection, reply.crowded());
+  sender_.note_open_entries(connection, outbox_.expected());
   // Each result is about another batch, and thousands of them are in no cache.
   const auto& results = *reply.results();
   const std::size_t number = connection.place().number;

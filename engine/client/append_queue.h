@@ -64,6 +64,7 @@ class AppendQueue {
   void gather(Lane& lane, const AppendOptions& options, const Payload& payload,
               const PendingEntry& entry);
   [[nodiscard]] Lane& lane_of(const LaneKey& key);
+  [[nodiscard]] Lane& look_up_lane(const LaneKey& key, Lane** plain);
   [[nodiscard]] Lane** plain_lane(const LaneKey& key);
 
   [[nodiscard]] bool on_result(Connection& connection, const wire::AppendResult& result);

@@ -47,6 +47,10 @@ class AppendSender {
   void note_crowd(const Connection& connection, bool crowded) {
     port_of(connection).crowded = crowded_ = crowded;
   }
+  /// So many entries of all lanes have no outcome yet.
+  void note_open_entries(const Connection& connection, std::size_t count) {
+    port_of(connection).is_sparse = SendPace::is_sparse(count, active_.size());
+  }
   /// Entries are open, the last answer came from a crowded node, and no connection was lost since.
   [[nodiscard]] bool is_in_crowd() const { return crowded_ && !active_.empty(); }
   /// Lanes that check_time() visits.

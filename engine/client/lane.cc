@@ -27,8 +27,9 @@ Lane::Lane(const LaneKey& lane_key, GroupRoute& group_route, BatchPool& pool, Ou
 
 // --- batches and their order ---------------------------------------------------------------------
 
-AppendBatch& Lane::open_batch(const Router& router, Sequence first, AppendBatch* before,
-                              std::size_t hint_bytes, std::uint64_t now_ns) {
+[[gnu::noinline]] AppendBatch& Lane::open_batch(const Router& router, Sequence first,
+                                                AppendBatch* before, std::size_t hint_bytes,
+                                                std::uint64_t now_ns) {
   const BatchBuilder::Options options{.cluster = router.cluster(),
                                       .group = key.group,
                                       .producer = key.producer,
@@ -244,8 +245,8 @@ void Lane::report(AppendBatch& batch, PendingEntry& entry, const AppendOutcome& 
   outbox_.report(entry.tag, unknown);
 }
 
-void Lane::take_landed(AppendBatch& batch, std::size_t first, std::size_t count,
-                       AppendOutcome answer) {
+[[gnu::flatten]] void Lane::take_landed(AppendBatch& batch, std::size_t first, std::size_t count,
+                                        AppendOutcome answer) {
   const Index first_index = answer.index;
   const bool duplicate = answer.duplicate;
   answer.status = Status::kOk;

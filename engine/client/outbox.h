@@ -14,7 +14,7 @@ class Outbox {
  public:
   /// The outcome of an append that ended at once.
   void add(std::uint64_t tag, const AppendOutcome& outcome) {
-    waiting_.push_back({tag, outcome});
+    waiting_.emplace_back(tag, outcome);
     ++added_;
   }
   /// An append was taken: its outcome comes through report().

@@ -19,6 +19,7 @@ struct PortLoad {
   std::uint32_t inflight_batches = 0;
   std::uint64_t answer_ns = 0;  // average time until an answer
   bool crowded = false;         // as the node's last answer said
+  bool is_sparse = false;       // see SendPace::is_sparse()
 };
 
 /// The pace of one lane.
@@ -64,7 +65,13 @@ class SendPace {
   /// time of an answer.
   [[nodiscard]] static bool has_turn(std::uint64_t queued_ns, const PortLoad& port,
                                      std::uint64_t now_ns) {
-    return port.inflight_batches < kPortBatchesMax || now_ns >= turn_ns(queued_ns, port);
+    const std::uint32_t batches_max = port.is_sparse ? kSparseBatchesMax : kPortBatchesMax;
+    return port.inflight_batches < batches_max || now_ns >= turn_ns(queued_ns, port);
+  }
+  /// True if most of the busy lanes have one open entry. A batch that waits does not grow then, and
+  /// only leaves the nodes without work.
+  [[nodiscard]] static bool is_sparse(std::size_t entries, std::size_t lanes) {
+    return entries < lanes + lanes / 8;
   }
   /// The latest time of that turn.
   [[nodiscard]] static std::uint64_t turn_ns(std::uint64_t queued_ns, const PortLoad& port) {
@@ -82,7 +89,7 @@ class SendPace {
   static constexpr std::size_t kSmallBatchesInflightMax = 4;
   static constexpr std::size_t kLargeBatchBytes = 32u << 10;
   /// With this many batches in flight on a connection, further lanes wait.
-  static constexpr std::uint32_t kPortBatchesMax = 128;
+  static constexpr std::uint32_t kPortBatchesMax = 128, kSparseBatchesMax = 1024;
   /// The longest wait of a lane, in multiples of the time of an answer.
   static constexpr std::uint64_t kAnswerTimesMax = 3;
   /// An answer is not late before this time.

@@ -88,6 +88,15 @@ TEST(SendPace, With128BatchesOnAConnectionFurtherLanesWaitForThreeAnswers) {
   EXPECT_TRUE(SendPace::has_turn(kMs, kAt, 4 * kMs));
 }
 
+TEST(SendPace, MoreLanesSendAtOnceIfTheirBatchesWouldNotGrow) {
+  EXPECT_TRUE(SendPace::is_sparse(4096, 4000));
+  EXPECT_FALSE(SendPace::is_sparse(4096, 3000));
+  PortLoad port{.inflight_batches = 1023, .answer_ns = kMs, .is_sparse = true};
+  EXPECT_TRUE(SendPace::has_turn(kMs, port, kMs));
+  ++port.inflight_batches;
+  EXPECT_FALSE(SendPace::has_turn(kMs, port, kMs));
+}
+
 TEST(SendPace, AConnectionTakes16MiBWithoutAnAnswer) {
   EXPECT_TRUE(SendPace::has_window({.inflight_bytes = (16u << 20) - 1}));
   EXPECT_FALSE(SendPace::has_window({.inflight_bytes = 16u << 20}));
