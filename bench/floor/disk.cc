@@ -27,6 +27,8 @@ int make_file(const std::string& directory, std::uint64_t size_bytes) {
   const int file = ::mkostemp(path.data(), O_CLOEXEC | O_DIRECT);
   if (file < 0) fail("a file for direct writes in " + directory);
   ::unlink(path.c_str());
+  // In one piece, although the three processes fill their files at the same time.
+  (void)::fallocate(file, 0, 0, static_cast<off_t>(size_bytes));
   const std::unique_ptr<void, decltype(&::free)> zeros(::aligned_alloc(kBlockBytes, kFillBytes),
                                                        &::free);
   std::memset(zeros.get(), 0, kFillBytes);
