@@ -114,8 +114,12 @@ Http2::~Http2() {
 }
 
 const CallPtr* Http2::find(std::int32_t id) const {
-  const auto found = calls_.find(id);
-  return found == calls_.end() || found->second->session_ == nullptr ? nullptr : &found->second;
+  if (found_ == nullptr || (*found_)->id_ != id) {
+    const auto found = calls_.find(id);
+    if (found == calls_.end()) return nullptr;
+    found_ = &found->second;
+  }
+  return (*found_)->session_ == nullptr ? nullptr : found_;
 }
 
 void Http2::receive(std::string_view bytes) {
@@ -215,6 +219,7 @@ void Http2::on_frame_sent(const nghttp2_frame& frame) {
 }
 
 void Http2::on_stream_close(std::int32_t id) {
+  found_ = nullptr;
   if (const auto node = calls_.extract(id)) release(*node.mapped());
 }
 

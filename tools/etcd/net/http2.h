@@ -58,6 +58,7 @@ class Http2 final : public Session {
 
   nghttp2_session* session_ = nullptr;
   std::unordered_map<std::int32_t, CallPtr> calls_;
+  mutable const CallPtr* found_ = nullptr;  // in calls_: each header and frame asks for its call
   Phase phase_ = Phase::kOpen;
   std::uint64_t warned_ns_ = 0;
   std::size_t header_bytes_ = 0;  // of the request that is arriving
