@@ -166,6 +166,7 @@ std::optional<std::size_t> GroupIndex::position_of(Index index) const {
     const auto behind = std::ranges::upper_bound(*old_, index, {}, &Entry::first_index);
     return static_cast<std::size_t>(behind - old_->begin()) - 1;
   }
+  if (entries_.back().first_index <= index) return batch_count() - 1;
   // The last entry that begins at or before `index`: in ever larger steps from the end, then
   // halved.
   std::size_t after = entries_.size();

@@ -33,7 +33,14 @@ const SegmentInfo* SegmentTable::find(Epoch epoch) const {
   return at != segments_.end() && at->epoch == epoch ? &*at : nullptr;
 }
 
-SegmentInfo& SegmentTable::segment(Epoch epoch) { return segments_[position_of(epoch)]; }
+SegmentInfo& SegmentTable::segment(Epoch epoch) {
+  // Each append asks for the active segment, which is the last one or the one before.
+  if (auto at = segments_.end(); at != segments_.begin()) {
+    if ((--at)->epoch == epoch) return *at;
+    if (at != segments_.begin() && (--at)->epoch == epoch) return *at;
+  }
+  return segments_[position_of(epoch)];
+}
 
 void SegmentTable::count_in(Epoch epoch, RecordKind kind, std::uint64_t size_bytes) {
   SegmentInfo& at = segment(epoch);

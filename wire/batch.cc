@@ -1,5 +1,8 @@
 #include "wire/batch.h"
 
+#define XXH_INLINE_ALL  // for the header, whose size is constant
+#include <xxhash.h>
+
 #include <algorithm>
 #include <array>
 #include <bit>
@@ -37,12 +40,12 @@ wire::BatchHeader& header_of(std::span<std::byte> bytes) {
   return *reinterpret_cast<wire::BatchHeader*>(bytes.data());
 }
 
-std::uint64_t checksum_of_header(std::span<const std::byte> batch) {
+[[gnu::flatten]] std::uint64_t checksum_of_header(std::span<const std::byte> batch) {
   // As header_checksum(), with sizes that the compiler knows.
   std::array<std::byte, kBatchHeaderBytes> header;
   std::memcpy(header.data(), batch.data(), header.size());
   std::memset(header.data() + kHeaderChecksumOffset, 0, sizeof(std::uint64_t));
-  return checksum(header);
+  return XXH3_64bits(header.data(), header.size());
 }
 
 /// Size of the batch that the header at the front claims, once that size can be true.

@@ -12,14 +12,19 @@ inline void prefetch_line(const void* at) {
   asm volatile("");
 }
 
-/// Fetches every cache line of an object.
+/// Fetches every cache line from `begin` to before `end`, which lie in one object.
+[[gnu::always_inline]] inline void prefetch_range(const void* begin, const void* end) {
+  constexpr std::ptrdiff_t kLineBytes = 64;
+  const auto* const bytes = static_cast<const std::byte*>(begin);
+  const std::ptrdiff_t size = static_cast<const std::byte*>(end) - bytes;
+#pragma GCC unroll 32
+  for (std::ptrdiff_t at = 0; at < size; at += kLineBytes) prefetch_line(bytes + at);
+  prefetch_line(bytes + size - 1);  // it need not begin with a line
+}
+
 template <class T>
 void prefetch_object(const T& object) {
-  constexpr std::size_t kLineBytes = 64;
-  const auto* const bytes = reinterpret_cast<const std::byte*>(&object);
-#pragma GCC unroll 32
-  for (std::size_t at = 0; at < sizeof object; at += kLineBytes) prefetch_line(bytes + at);
-  prefetch_line(bytes + sizeof object - 1);  // it need not begin with a line
+  prefetch_range(&object, &object + 1);
 }
 
 }  // namespace sluice

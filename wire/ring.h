@@ -68,7 +68,7 @@ class Ring {
   }
 
  private:
-  void resize(std::size_t slots) {
+  [[gnu::noinline]] void resize(std::size_t slots) {
     std::vector<T> larger(slots);
     for (std::size_t i = 0; i < count_; ++i) larger[i] = std::move((*this)[i]);
     slots_ = std::move(larger);

@@ -39,7 +39,7 @@ struct CatalogueAt {
   std::shared_ptr<const catalogue::Catalogue> catalogue;
 };
 
-struct Group {
+struct alignas(64) Group {
   Group(GroupId group_id, raft::Options options, raft::HardState hard_state, raft::LogView log,
         segments::GroupIndex group_index, ProducerTable producer_table)
       : id(group_id),
@@ -47,8 +47,36 @@ struct Group {
         index(std::move(group_index)),
         producers(std::move(producer_table)) {}
 
+  // The members before `index` are read in each visit, and are fetched together (fetch_ahead.h).
   GroupId id;
   std::uint32_t position = 0;  // in Groups::all(): for those who keep something of each group
+  std::vector<PendingTrim> pending_trims;  // by index
+  /// The newest that is committed, and those behind it (Groups::settle_catalogues()).
+  std::vector<CatalogueAt> catalogues;
+  std::unique_ptr<StateFacts> state;  // nullptr: no sign of a state machine
+  Index leader_commit;                // as the last request of a leader named it; for monitors
+
+  bool dirty = false;                // in Groups::dirty_
+  bool awake = false;                // in Groups::awake_
+  std::uint8_t tick_slot = 0;        // there
+  bool hard_state_due = false;       // changed, not yet in a chunk
+  bool leader_awaited = false;       // requests stay in their sockets until it is known who leads
+  bool deleted = false;              // for good: clients find no such group
+  bool leaves = false;               // the object is about to be destroyed (Groups::mark_leaving())
+  bool due = false;                  // in Groups::due_
+  bool trim_sleeps = false;          // in Groups::sleeping_trims_
+  bool expiry_due = false;           // its retention is to be looked at (upkeep/expiry.h)
+  mutable bool has_waiters = false;  // false: no client waits for it (serving/waiting.h)
+  std::uint32_t links_wanted = 0;    // bit per peer: something may have to be sent
+
+  // What those who wait for this group were told last (serving::ClientRequests::on_progress()).
+  Index commit_seen;
+  std::uint64_t reads_seen = 0;  // Raft::reads_answered()
+  raft::Role role_seen = raft::Role::kFollower;
+  // What the operator's log was told last (shard::Reporter). At first no real state is like it.
+  NodeId leader_reported;
+  Term term_reported{~std::uint64_t{0}};
+
   raft::Raft raft;
   segments::GroupIndex index;
   ProducerTable producers;
@@ -63,32 +91,8 @@ struct Group {
   Index producers_settled;
 
   DataEnds data_ends;
-  std::vector<PendingTrim> pending_trims;  // by index
-  Retention retention;                     // the newest that is committed
-  /// The newest that is committed, and those behind it (Groups::settle_catalogues()).
-  std::vector<CatalogueAt> catalogues;
-  Index trim_due;  // the first index of a trim that waits for room in a chunk; 0: none
-  std::unique_ptr<StateFacts> state;  // nullptr: no sign of a state machine
-  Index leader_commit;                // as the last request of a leader named it; for monitors
-
-  bool dirty = false;              // in Groups::dirty_
-  bool awake = false;              // in Groups::awake_
-  bool hard_state_due = false;     // changed, not yet in a chunk
-  bool leader_awaited = false;     // requests stay in their sockets until it is known who leads
-  bool deleted = false;            // for good: clients find no such group
-  bool leaves = false;             // the object is about to be destroyed (Groups::mark_leaving())
-  bool due = false;                // in Groups::due_
-  bool trim_sleeps = false;        // in Groups::sleeping_trims_
-  bool expiry_due = false;         // its retention is to be looked at (upkeep/expiry.h)
-  std::uint32_t links_wanted = 0;  // bit per peer: something may have to be sent
-
-  // What those who wait for this group were told last (serving::ClientRequests::on_progress()).
-  Index commit_seen;
-  std::uint64_t reads_seen = 0;  // Raft::reads_answered()
-  raft::Role role_seen = raft::Role::kFollower;
-  // What the operator's log was told last (shard::Reporter). At first no real state is like it.
-  NodeId leader_reported;
-  Term term_reported{~std::uint64_t{0}};
+  Retention retention;  // the newest that is committed
+  Index trim_due;       // the first index of a trim that waits for room in a chunk; 0: none
 
   /// Raft has something to say, or those who wait for this group have something to hear.
   [[nodiscard]] bool has_news() {

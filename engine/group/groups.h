@@ -17,6 +17,7 @@
 #include "engine/group/group.h"
 #include "engine/group/refusals.h"
 #include "engine/group/remembered.h"
+#include "engine/group/tick_wheel.h"
 #include "engine/io/io.h"
 #include "engine/storage/group_commit.h"
 #include "wire/batch.h"
@@ -230,15 +231,15 @@ class Groups {
   /// a copy or take a batch, and need no visit.
   void mark_dirty_if_news(Group& group) {
     if (group.has_news()) return mark_dirty(group);
-    if (!group.raft.at_rest()) note_awake(group);
+    if (!group.raft.at_rest()) note_busy(group);
   }
   /// Loops over groups should use fetch_ahead().
   [[nodiscard]] bool are_cold() const { return groups_.size() >= kColdGroupsMin; }
   /// The same for the items of a message, each of which has a group().
-  template <class Items>
+  template <WithIndex kIndex = WithIndex::kNo, class Items>
   void fetch_ahead_of(const Items& items, std::size_t i) {
     if (!are_cold() || has_gaps_) return;
-    fetch_ahead(i, items.size(), [&](std::size_t at) {
+    fetch_ahead<kIndex>(i, items.size(), [&](std::size_t at) {
       return find(GroupId(items.Get(static_cast<std::uint32_t>(at))->group()));
     });
   }
@@ -253,22 +254,20 @@ class Groups {
     dirty_.clear();
   }
 
-  /// Groups that need the time are in a list of their own: most of many thousands are at rest.
-  void note_awake(Group& group) {
-    if (!std::exchange(group.awake, true)) awake_.push_back(&group);
+  /// The group gets the next tick. Most of many thousands are at rest, and get none.
+  void note_awake(Group& group) { awake_.add(group, 0); }
+  /// Like note_awake(), but it skips the ticks that its Raft does not need, if that is allowed.
+  void note_busy(Group& group) {
+    if (!awake_.is_next(group)) awake_.add(group, skips_ticks_ ? group.raft.ticks_to_skip() : 0);
   }
+  void allow_skipped_ticks(bool allowed) { skips_ticks_ = allowed; }
   [[nodiscard]] std::size_t awake_count() const { return awake_.size(); }
-  /// Calls tick(group) for each of them; those for which it returns false leave the list.
+  /// Calls tick(group) for each group that is due. If it returns false, the group gets no more.
   template <class F>
   void tick_awake(F&& tick) {
-    std::size_t kept = 0;
-    for (std::size_t i = 0; i < awake_.size(); ++i) {
-      if (are_cold()) fetch_ahead(i, awake_.size(), [this](std::size_t at) { return awake_[at]; });
-      Group* const group = awake_[i];
-      group->awake = tick(*group);
-      if (group->awake) awake_[kept++] = group;
-    }
-    awake_.resize(kept);
+    awake_.turn(are_cold(), [&](Group& group) {
+      if (tick(group)) note_busy(group);
+    });
   }
 
   [[nodiscard]] const LogCounters& counters() const { return counters_; }
@@ -322,7 +321,8 @@ class Groups {
   DeletedGroups deleted_{commit_};
   std::uint32_t forgotten_ = 0;  // deleted_.count() at the last mark_leaving()
   std::vector<Group*> dirty_;
-  std::vector<Group*> awake_;
+  TickWheel awake_;
+  bool skips_ticks_ = false;
   Ring<Group*> due_;                                    // groups that wait for room
   Ring<GroupId> sleeping_trims_;                        // groups whose trim waits for an unfolding
   std::vector<segments::GroupIndex::Entry> truncated_;  // batches that the next append() replaces

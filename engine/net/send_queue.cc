@@ -28,6 +28,14 @@ std::span<std::byte> SendQueue::stage(std::size_t size_bytes) {
 }
 
 void SendQueue::append_pinned(std::span<const std::byte> bytes, storage::Tail& tail, ChunkSeq seq) {
+  // The batches of many groups lie side by side in their chunk.
+  if (Slice* const last = gathering_.slices.empty() ? nullptr : &gathering_.slices.back();
+      last != nullptr && last->tail == &tail && last->seq == seq &&
+      last->data + last->size_bytes == bytes.data()) {
+    last->size_bytes += bytes.size();
+    gathering_.bytes += bytes.size();
+    return;
+  }
   tail.pin(seq);
   Slice slice;
   slice.data = bytes.data();

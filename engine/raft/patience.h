@@ -16,6 +16,7 @@ class Patience {
   }
   /// The awaited message came.
   void renew() { used_ticks_ = 0; }
+  [[nodiscard]] bool is_whole() const { return used_ticks_ == 0; }
   /// The awaited message will not come.
   void end() { used_ticks_ = ~std::uint64_t{0}; }
 

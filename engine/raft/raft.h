@@ -255,6 +255,8 @@ class Raft {
   /// Nothing was heard from `node` for so long, or it closed the connection on which its requests
   /// come. A follower that rests listens for its leader again.
   void on_node_silent(NodeId node, std::uint64_t silent_ticks);
+  /// So many of the next ticks may be left out. Ask again after each fact and each tick.
+  [[nodiscard]] std::uint32_t ticks_to_skip() const;
   /// True: until the next fact tick() changes nothing, and need not be called.
   [[nodiscard]] bool at_rest() const {
     return resting_ && !round_under_way_ && reads_asked_ == reads_answered_;

@@ -65,7 +65,7 @@ bool is_between_heartbeats(const group::Group& group,
   const raft::Raft& raft = group.raft;
   const bool proposes = raft.noop_due() || raft.configuration_due() != nullptr;
   // A group at rest has no next heartbeat. One that was woken for a postponed read is queued now.
-  if (proposes || raft.at_rest() || raft.commit_index() != group.index.last_index()) return false;
+  if (proposes || raft.at_rest() || raft.commit_index() != raft.log().last_index()) return false;
   bool some_are_up = false;
   for (const auto& link : links) {
     const raft::Progress* const progress = raft.progress(link->peer());

@@ -252,7 +252,9 @@ void PeerLink::make_frame() {
 void PeerLink::gather_waiting() {
   const bool are_cold = wanted_.size() >= kColdWantedMin;
   for (std::size_t left = wanted_.size(); left > 0; --left) {
-    if (are_cold) group::fetch_ahead(0, left, [this](std::size_t at) { return wanted_[at]; });
+    if (are_cold)
+      group::fetch_ahead<group::WithIndex::kYes>(0, left,
+                                                 [this](std::size_t at) { return wanted_[at]; });
     group::Group& group = *wanted_.front();
     wanted_.pop_front();
     group.links_wanted &= ~options_.bit;

@@ -142,7 +142,7 @@ Taken PeerRequests::take_append_requests(PeerSession& from, const wire::PeerMess
   if (messages.append_requests() != nullptr) {
     const auto& requests = *messages.append_requests();
     for (; cursor.item < requests.size(); ++cursor.item) {
-      groups_.fetch_ahead_of(requests, cursor.item);
+      groups_.fetch_ahead_of<group::WithIndex::kYes>(requests, cursor.item);
       const wire::AppendRequest& request = *requests.Get(cursor.item);
       const bool fits = request.batch_bytes() <= batches.size() - cursor.offset;
       if (!fits || request.batch_bytes() % 8 != 0) return Taken::kClose;

@@ -25,7 +25,7 @@ Taken AppendRequests::on_frame(ClientSession& from, const FrameView& frame) {
   if (!std::exchange(cursor.begun, true)) crowd_.note(from.appended_ns, io_.now_ns());
   flatbuffers::uoffset_t next_condition = 0;
   for (; cursor.item < items.size(); ++cursor.item) {
-    groups_.fetch_ahead_of(items, cursor.item);
+    groups_.fetch_ahead_of<group::WithIndex::kYes>(items, cursor.item);
     const wire::AppendItem& item = *items.Get(cursor.item);
     const wire::AppendCondition* condition = nullptr;
     while (conditions != nullptr && next_condition < conditions->size() &&

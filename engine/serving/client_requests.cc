@@ -58,8 +58,7 @@ net::Connection::Taken ClientRequests::on_frame(ClientSession& from, const Frame
 }
 
 void ClientRequests::on_progress(group::Group& group) {
-  const Waiting& waiting = waiting_.of(group);
-  if (!waiting.transfers.empty()) transfers_.on_progress(group);
+  if (group.has_waiters && !waiting_.of(group).transfers.empty()) transfers_.on_progress(group);
   const Index commit = group.raft.commit_index();
   // After a transfer, this node acts as the leader until it can name the next one to its clients.
   const raft::Role role = group.raft.between_leaders() ? raft::Role::kLeader : group.raft.role();
@@ -67,6 +66,13 @@ void ClientRequests::on_progress(group::Group& group) {
   // Every waiter waits for an entry that was not committed when its request came, or for the read
   // index.
   if (commit == group.commit_seen && role == group.role_seen && reads == group.reads_seen) return;
+  // Most followers have no waiters, and their lists are in no cache.
+  if (!group.has_waiters && role == group.role_seen && group.id != GroupId(0)) {
+    group.commit_seen = commit;
+    group.reads_seen = reads;
+    return;
+  }
+  const Waiting& waiting = waiting_.of(group);
   if (std::exchange(group.commit_seen, commit) != commit) {
     if (!waiting.appends.empty() || !waiting.retries.empty()) appends_.on_committed(group);
     if (!waiting.trims.empty()) trims_.on_committed(group);
@@ -81,6 +87,7 @@ void ClientRequests::on_progress(group::Group& group) {
     appends_.on_stepped_down(group);
     log_ends_.on_stepped_down(group);
   }
+  group.has_waiters = !waiting_.of(group).empty();
 }
 
 void ClientRequests::let_groups_go() {

@@ -49,7 +49,9 @@ class ClientRequests {
   net::Connection::Taken on_frame(ClientSession& from, const FrameView& frame);
 
   /// Before the messages of the group's Raft leave: they may ask for a read index.
-  void ask_read_index(group::Group& group) { waiting_.of(group).ask_read_index(group.raft); }
+  void ask_read_index(group::Group& group) {
+    if (group.has_waiters) waiting_.of(group).ask_read_index(group.raft);
+  }
   /// The group was visited: answers who waited, if its commit index or role changed. Committed
   /// trims are applied already.
   void on_progress(group::Group& group);

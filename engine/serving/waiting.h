@@ -108,6 +108,11 @@ struct Waiting {
   bool reads_listed = false, ends_listed = false;  // see GroupsWith
   bool read_index_due = false;  // Raft was not asked yet for some of `ends` and `reads`
 
+  [[nodiscard]] bool empty() const {
+    return appends.empty() && retries.empty() && trims.empty() && ends.empty() && reads.empty() &&
+           transfers.empty() && parked.empty();
+  }
+
   /// Asks Raft one question for all who wait and were not asked for yet.
   void ask_read_index(raft::Raft& raft) {
     if (!std::exchange(read_index_due, false)) return;
@@ -129,6 +134,7 @@ class WaitingClients {
   [[nodiscard]] Waiting& of(const group::Group& group) {
     if (group.position >= all_.size()) [[unlikely]]
       grow(group.position);
+    group.has_waiters = true;  // the caller may add one
     return all_[group.position];
   }
 

@@ -128,7 +128,7 @@ void Shard::look_after(group::Group& group) {
     group.leader_awaited = false;
     leader_known_ = true;
   }
-  if (!raft.at_rest()) groups_.note_awake(group);
+  if (!raft.at_rest()) groups_.note_busy(group);
 }
 
 // --- the time --------------------------------------------------------------------------------
@@ -234,7 +234,9 @@ bool Shard::tick(group::Group& group, std::uint64_t passed_ticks) {
 void Shard::look_at_load() {
   const std::uint64_t batches = groups_.counters().batches_appended;
   const std::uint64_t recent = batches - std::exchange(batches_at_tick_, batches);
-  crowded_ = std::min<std::uint64_t>(recent, groups_.awake_count()) >= kCrowdedGroups;
+  const std::uint64_t busy_groups = std::min<std::uint64_t>(recent, groups_.awake_count());
+  crowded_ = busy_groups >= kCrowdedGroups;
+  groups_.allow_skipped_ticks(busy_groups >= 2 * std::uint64_t{options_.many_groups});
 }
 
 void Shard::look_at_backlogs() {

@@ -41,6 +41,22 @@ std::string drain(SendQueue& queue, std::size_t piece) {
   return sent;
 }
 
+TEST(SendQueue, NeighboursInAChunkAreOneSlice) {
+  storage::Tail tail(16u << 10, 4u << 10);
+  const std::span<std::byte> chunk = tail.open(ChunkSeq(1));
+  SendQueue queue;
+  for (const std::size_t at : {0u, 2u, 6u})
+    queue.append_pinned(chunk.subspan(at, 2), tail, ChunkSeq(1));
+  queue.begin();
+  ASSERT_EQ(queue.pending().size(), 2u);
+  EXPECT_EQ(queue.pending()[0].iov_len, 4u);
+  EXPECT_FALSE(queue.advance(5));
+  EXPECT_EQ(queue.pending()[0].iov_base, chunk.data() + 7);
+  EXPECT_TRUE(tail.oldest_is_pinned());
+  EXPECT_TRUE(queue.advance(1));
+  EXPECT_FALSE(tail.oldest_is_pinned());
+}
+
 TEST(SendQueue, KeepsTheOrderOfStagedAndReferredBytes) {
   const std::string first(300, 'a'), second(500, 'b');
   for (std::size_t piece : {1u, 7u, 299u, 300u, 301u, 4096u}) {

@@ -339,6 +339,36 @@ TEST(RaftRest, ALeaderThatDiesAfterAnEarlyRestIsReplaced) {
   EXPECT_TRUE(lab.run_until([&] { return lab.leader() != 0; }, 2 * kTicksMin));
 }
 
+TEST(RaftRest, TicksAreSkippedOnlyAtTheStartOfASilence) {
+  RestingLab lab(3);
+  const std::uint32_t leader = lab.rest();
+  ASSERT_TRUE(lab.propose(leader));
+  for (Raft* const raft : {&lab.at(leader), &lab.at(lab.follower())}) {
+    EXPECT_GT(raft->ticks_to_skip(), 0u);
+    EXPECT_LE(raft->ticks_to_skip(), kTicksMin / 4);
+    raft->tick();
+    raft->tick();
+    EXPECT_EQ(raft->ticks_to_skip(), 0u);
+  }
+}
+
+TEST(RaftRest, AFollowerThatWaitsForSomethingSkipsNoTick) {
+  const auto skipped_after = [](auto&& fact) {
+    RestingLab lab(3);
+    const std::uint32_t leader = lab.rest();
+    EXPECT_TRUE(lab.propose(leader));
+    Raft& follower = lab.at(lab.follower());
+    follower.tick();
+    EXPECT_GT(follower.ticks_to_skip(), 0u);
+    fact(follower, NodeId(leader));
+    return follower.ticks_to_skip();
+  };
+  EXPECT_EQ(skipped_after([](Raft& raft, NodeId leader) { raft.on_node_gone(leader); }), 0u);
+  EXPECT_EQ(skipped_after([](Raft& raft, NodeId leader) { raft.on_arriving_from(leader); }), 0u);
+  EXPECT_EQ(skipped_after([](Raft& raft, NodeId) { (void)raft.ask_read_index(); }), 0u);
+  EXPECT_EQ(skipped_after([](Raft& raft, NodeId) { raft.on_storage_blocked(true); }), 0u);
+}
+
 TEST(RaftRest, ACrowdedLeaderThatExpectsEntriesDoesNotRestBetweenThem) {
   RestingLab lab(3);
   const std::uint32_t leader = lab.elect();

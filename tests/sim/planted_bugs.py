@@ -1416,6 +1416,31 @@ REST = (
         unit_test="AGroupWithoutTicksIsWokenWhenItsEntriesLeave",
     ),
     PlantedBug(
+        "ticks-skipped-during-a-silence",
+        ("own",),
+        "A follower skips ticks although its leader is silent, so its time-out takes many times as long.",
+        (
+            Edit(
+                "engine/raft/rest.cc",
+                " && ticks_since_leader_ <= 1",
+                "",
+            ),
+        ),
+        unit_test="TicksAreSkippedOnlyAtTheStartOfASilence",
+    ),
+    PlantedBug(
+        "group-that-skips-ticks-gets-no-more",
+        ("own",),
+        "A group that may skip ticks does not return into the timer wheel.",
+        (
+            Edit(
+                "engine/shard/shard.cc",
+                "  return !raft.at_rest() || settles;",
+                "  return (!raft.at_rest() && raft.ticks_to_skip() == 0) || settles;",
+            ),
+        ),
+    ),
+    PlantedBug(
         "early-rest-before-the-commit",
         ("own",),
         "A leader rests when its followers have everything, although its own disk lags: the group is "
