@@ -8,6 +8,14 @@ target_compile_options(sluice_options INTERFACE
   # A failed check names its file from the root of the project, and ccache serves all clones.
   -fmacro-prefix-map=${PROJECT_SOURCE_DIR}/=)
 
+# g++ spends a tenth of its time on collecting garbage, which saves less than a GiB.
+cmake_host_system_information(RESULT host_mib QUERY TOTAL_PHYSICAL_MEMORY)
+cmake_host_system_information(RESULT host_cores QUERY NUMBER_OF_LOGICAL_CORES)
+math(EXPR job_mib "${host_mib} / (${host_cores} + 2)")  # as many jobs as Ninja runs at most
+if(PROJECT_IS_TOP_LEVEL AND SLUICE_UNITY AND job_mib GREATER 3000)
+  target_compile_options(sluice_options INTERFACE $<$<COMPILE_LANG_AND_ID:CXX,GNU>:--param=ggc-min-heapsize=1048576>)
+endif()
+
 if(SLUICE_SANITIZE)
   # Line numbers are all that a report needs, and a file compiles in two thirds of the time.
   set(CMAKE_CXX_FLAGS_RELWITHDEBINFO "-O1 -g1")
@@ -41,9 +49,20 @@ macro(sluice_library_flags)
   endif()
 endmacro()
 
+option(SLUICE_QUICK_TOOLS "Optimise the commands less, for a faster build of the tests" OFF)
+function(sluice_quick_code)
+  if(SLUICE_QUICK_TOOLS)
+    foreach(target ${ARGN})
+      target_compile_options(${target} PRIVATE -Og $<$<CXX_COMPILER_ID:GNU>:-Wno-maybe-uninitialized>)
+    endforeach()
+  endif()
+endfunction()
+
 # For code that handles no entries: options, reports, repair tools. It compiles faster.
 function(sluice_cold_code)
-  if(CMAKE_BUILD_TYPE MATCHES "^Rel")
+  if(SLUICE_QUICK_TOOLS)
+    sluice_quick_code(${ARGN})
+  elseif(CMAKE_BUILD_TYPE MATCHES "^Rel")
     foreach(target ${ARGN})
       # At -O1 g++ 12 sees overflows in std::fill that are not there.
       target_compile_options(${target} PRIVATE -O1 $<$<CXX_COMPILER_ID:GNU>:-Wno-stringop-overflow>)

@@ -69,6 +69,7 @@ sluice_tools_part(reports
   tune/run.cc tune/search.cc tune/verdict.cc
   commands/bench.cc commands/tune.cc)
 sluice_cold_code(sluice_tools_options sluice_tools_admin sluice_tools_node sluice_tools_reports)
+sluice_quick_code(sluice_tools_backup)
 target_link_libraries(sluice_tools PRIVATE sluice_join)
 target_link_libraries(sluice_tools_options PRIVATE CLI11::CLI11 tomlplusplus::tomlplusplus)
 target_link_libraries(sluice_tools_node PRIVATE spdlog::spdlog)
