@@ -133,8 +133,8 @@ void Raft::on_node_silent(NodeId node, std::uint64_t silent_ticks) {
   if (leader_ == node) end_followers_rest(silent_ticks);
 }
 
-/// Skipped ticks do not count, so they delay the time-outs. That happens once for each silence:
-/// only a follower that has just heard its leader skips ticks, and a leader that has just proposed.
+/// Skipped ticks do not count, so they delay the time-outs. A leader skips some once after a
+/// proposal, and a follower twice after a message of its leader.
 std::uint32_t Raft::ticks_to_skip() const {
   const bool waits = hurry_ticks_ > 0 || poll_ticks_left_ > 0 || reads_asked_ != reads_answered_ ||
                      unproven_ || storage_blocked_ || stalled_ticks_ > 1;
@@ -144,7 +144,7 @@ std::uint32_t Raft::ticks_to_skip() const {
   if (role_ == Role::kLeader) return pause_ticks_ == 0 && !followers_apply_ ? ticks : 0;
   const bool has_heard =
       leader_ != kNoNode && ticks_since_leader_ <= 1 && patience_with_leader_.is_whole();
-  return has_heard ? 2 * ticks : 0;
+  return has_heard ? ticks : 0;
 }
 
 /// Only what waits for an answer needs the time.

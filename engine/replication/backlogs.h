@@ -50,7 +50,7 @@ class Backlogs {
       if (lane.carries(group)) raft.on_arriving_at(peer);
     }
   }
-  /// All groups have had their tick.
+  /// The groups that were due have had their tick.
   void clear() {
     from_.clear();
     at_.clear();

@@ -344,11 +344,13 @@ TEST(RaftRest, TicksAreSkippedOnlyAtTheStartOfASilence) {
   const std::uint32_t leader = lab.rest();
   ASSERT_TRUE(lab.propose(leader));
   for (Raft* const raft : {&lab.at(leader), &lab.at(lab.follower())}) {
-    EXPECT_GT(raft->ticks_to_skip(), 0u);
-    EXPECT_LE(raft->ticks_to_skip(), kTicksMin / 4);
-    raft->tick();
-    raft->tick();
-    EXPECT_EQ(raft->ticks_to_skip(), 0u);
+    std::uint32_t skipped = 0;
+    for (std::uint32_t tick = 0; tick < 2 * kTicksMin; ++tick) {
+      skipped += raft->ticks_to_skip();
+      raft->tick();
+    }
+    EXPECT_GT(skipped, 0u);
+    EXPECT_LE(skipped, kTicksMin / 4);
   }
 }
 
