@@ -115,6 +115,7 @@ void Leadership::spread(std::uint64_t now_ns, bool disk_blocked) {
 
 void Leadership::follow_claims(std::uint64_t now_ns, bool disk_blocked) {
   constexpr std::uint64_t kRetryNs = 100'000'000;
+  constexpr std::size_t kGroupsPerTick = 512;
   const group::Claims& claims = groups_.claims();
   if (claims.empty()) return;
   const std::uint64_t elections = groups_.counters().elections_won;
@@ -122,12 +123,20 @@ void Leadership::follow_claims(std::uint64_t now_ns, bool disk_blocked) {
   const bool has_won = std::exchange(elections_seen_, elections) != elections;
   const bool has_changed = std::exchange(claims_seen_, claims.revision()) != claims.revision();
   // The listeners hear of a new group at slightly different times. That must not move it.
-  if (has_listener && has_changed) next_claims_ns_ = now_ns + kLookPauseNs;
+  if (has_listener && has_changed) {
+    next_claims_ns_ = now_ns + kLookPauseNs;
+    claims_at_ = 0;
+  }
   if (!has_listener && (has_won || has_changed)) next_claims_ns_ = now_ns;
-  if (now_ns < next_claims_ns_) return;
-  bool is_settled = true;
-  for (const auto& group : groups_.all()) is_settled &= follow_claim(*group, disk_blocked);
-  next_claims_ns_ = now_ns + (is_settled ? kLookPauseNs : kRetryNs);
+  if (claims_at_ == 0 && now_ns < next_claims_ns_) return;
+  if (claims_at_ == 0) next_claims_ns_ = now_ns + kLookPauseNs;
+  const auto groups = groups_.all();
+  const std::size_t end = std::min(claims_at_ + kGroupsPerTick, groups.size());
+  for (; claims_at_ < end; ++claims_at_) {
+    if (!follow_claim(*groups[claims_at_], disk_blocked))
+      next_claims_ns_ = std::min(next_claims_ns_, now_ns + kRetryNs);
+  }
+  if (end == groups.size()) claims_at_ = 0;
 }
 
 /// False: this node leads a group that it should not lead.

@@ -93,7 +93,8 @@ class Leadership {
   std::uint32_t relief_pause_s_ = 0;                      // the whole of that wait
   std::uint32_t expiry_wait_s_ = 0, expiry_pause_s_ = 0;  // the same for leave_if_expired()
 
-  std::uint64_t next_claims_ns_ = 0;                    // when follow_claims() looks at all groups
+  std::uint64_t next_claims_ns_ = 0;                    // when follow_claims() begins its next pass
+  std::size_t claims_at_ = 0;                           // the next group of its pass
   std::uint64_t claims_seen_ = 0, elections_seen_ = 0;  // the counters at its last call
 
   std::vector<group::Group*> leaving_;  // groups that are not handed over yet
