@@ -121,6 +121,23 @@ TEST_F(FilesTest, RenameReplacesAndUnlinkRemoves) {
   EXPECT_EQ(await(op), -ENOENT);
 }
 
+TEST_F(FilesTest, TwoFilesExchangeTheirNames) {
+  const std::string one = path("one"), other = path("other");
+  const Handle file = open(one);
+  ASSERT_EQ(write(file, bytes_of("one"), 0), 3);
+  io_->close(file);
+  Op op;
+  ASSERT_TRUE(io_->exchange(op.completion, one.c_str(), other.c_str()));
+  EXPECT_EQ(await(op), -ENOENT);
+
+  io_->close(open(other));
+  ASSERT_TRUE(io_->exchange(op.completion, one.c_str(), other.c_str()));
+  EXPECT_EQ(await(op), 0);
+  int error = 0;
+  EXPECT_EQ(io_->file_size(one.c_str(), error), 0u);
+  EXPECT_EQ(io_->file_size(other.c_str(), error), 3u);
+}
+
 // S33: a name is durable only when its directory was synced.
 TEST_F(FilesTest, S33_DirectoryAndFileAreSynced) {
   const Handle file = open(path("file"));

@@ -120,6 +120,7 @@ std::int32_t Disk::rename(const std::string& from, const std::string& to) {
 
 std::int32_t Disk::exchange(const std::string& one, const std::string& other) {
   SLUICE_CHECK(parent(one) == parent(other));
+  if (!can_allocate) return -EINVAL;  // a simple filesystem lacks both
   if (!find(one) || !find(other)) return -ENOENT;
   log_change(parent(one), {one, other, {}, /*exchanges=*/true});
   return 0;

@@ -1416,6 +1416,19 @@ REST = (
         unit_test="AGroupWithoutTicksIsWokenWhenItsEntriesLeave",
     ),
     PlantedBug(
+        "file-of-a-stub-used-before-the-exchange-is-durable",
+        ("own",),
+        "The file that a stub replaced gets a new epoch, and has its old name again after a power failure.",
+        (
+            Edit(
+                "segments/file_plan.cc",
+                "  constexpr int kLastPhase = 4;",
+                "  const int kLastPhase = stub_->keeps_file ? 3 : 4;",
+            ),
+        ),
+        unit_test="TheReplacedFileBecomesASpare",
+    ),
+    PlantedBug(
         "ticks-skipped-during-a-silence",
         ("own",),
         "A follower skips ticks although its leader is silent, so its time-out takes many times as long.",

@@ -11,7 +11,8 @@ namespace sluice::tools {
 SegmentCounter::SegmentCounter(const std::vector<std::string>& directories)
     : inotify_(::inotify_init1(IN_NONBLOCK | IN_CLOEXEC)) {
   for (const std::string& directory : directories)
-    complete_ &= ::inotify_add_watch(inotify_, directory.c_str(), IN_MOVE | IN_DELETE) >= 0;
+    complete_ &=
+        ::inotify_add_watch(inotify_, directory.c_str(), IN_MOVE | IN_DELETE | IN_CREATE) >= 0;
 }
 
 SegmentCounter::~SegmentCounter() {
@@ -28,7 +29,11 @@ void SegmentCounter::look() {
       if (event->len == 0) continue;
       const File file{event->wd, event->name};
       if ((event->mask & IN_MOVED_FROM) != 0) renamed_[event->cookie] = file;
-      if ((event->mask & IN_DELETE) != 0) retired_.erase(file);
+      if ((event->mask & IN_CREATE) != 0) created_.insert(file);
+      if ((event->mask & IN_DELETE) != 0) {
+        retired_.erase(file);
+        created_.erase(file);
+      }
       if ((event->mask & IN_MOVED_TO) == 0) continue;
       if (const auto from = renamed_.extract(event->cookie)) on_rename(from.mapped(), file);
     }
@@ -37,9 +42,10 @@ void SegmentCounter::look() {
 
 void SegmentCounter::on_rename(const File& from, const File& to) {
   const bool was_segment = from.second.ends_with(".segment") || retired_.erase(from) > 0;
+  const bool was_created = created_.erase(from) > 0;
   if (!to.second.ends_with(".segment")) {
     if (was_segment) retired_.insert(to);
-  } else if (!from.second.ends_with(".tmp")) {  // A stub replaces a segment, and gets no entries.
+  } else if (!was_created) {  // Only a stub gets a segment's name with its first rename.
     ++(was_segment ? counts_.recycled : counts_.created);
   }
 }

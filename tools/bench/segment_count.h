@@ -34,6 +34,7 @@ class SegmentCounter {
 
   int inotify_ = -1;
   bool complete_ = true;
+  std::set<File> created_;                 // and not renamed yet
   std::set<File> retired_;                 // spares that were segments
   std::map<std::uint32_t, File> renamed_;  // by cookie: old names whose new ones have not come yet
   SegmentCounts counts_;

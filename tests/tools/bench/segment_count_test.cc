@@ -1,6 +1,8 @@
 #include "tools/bench/segment_count.h"
 
+#include <fcntl.h>
 #include <gtest/gtest.h>
+#include <stdio.h>
 #include <stdlib.h>
 
 #include <filesystem>
@@ -54,6 +56,17 @@ TEST_F(SegmentCounterTest, AStubIsNoSegment) {
   create("a/spare-1.tmp");
   move("a/spare-1.tmp", "a/1.segment");
   EXPECT_EQ(counts_of(counter), Counts(0, 0));
+}
+
+TEST_F(SegmentCounterTest, AFileThatHasExchangedItsNameWithAStubIsRecycled) {
+  create("a/1.segment");
+  SegmentCounter counter({root_ / "a"});
+  create("a/spare-1");
+  ASSERT_EQ(::renameat2(AT_FDCWD, (root_ / "a/spare-1").c_str(), AT_FDCWD,
+                        (root_ / "a/1.segment").c_str(), RENAME_EXCHANGE),
+            0);
+  move("a/spare-1", "a/2.segment");
+  EXPECT_EQ(counts_of(counter), Counts(0, 1));
 }
 
 TEST_F(SegmentCounterTest, EqualNamesInTwoDirectoriesAreTwoFiles) {
