@@ -90,7 +90,8 @@ def beside_baseline(text: str, load: Load, at_least: float | None, figure: str =
 
 
 def new_files(text: str, load: Retention) -> Line:
-    return Line(f"{text}: share of segments in new files", load, None, at_most=0.02, figure=NEW_FILES)
+    return Line(f"{text}: share of segments in new files", load, None, at_most=0.02, figure=NEW_FILES,
+                runs_baseline=load.rate == 0)
 
 
 def beside_native(entry_bytes: int, partitions: int, batch_records: int = 256) -> list[Line]:

@@ -39,7 +39,7 @@ GrpcConnection::GrpcConnection(const std::string& address) : address_(address), 
   put_number(settings, NGHTTP2_SETTINGS_INITIAL_WINDOW_SIZE, 2);
   put_number(settings, NGHTTP2_MAX_WINDOW_SIZE, 4);
   put_frame(NGHTTP2_SETTINGS, 0, 0, settings);
-  put_window(kWindowBytes);
+  put_window(0, kWindowBytes);
 }
 
 void GrpcConnection::put_frame(std::uint8_t type, std::uint8_t flags, std::uint32_t stream,
@@ -53,10 +53,10 @@ void GrpcConnection::put_frame(std::uint8_t type, std::uint8_t flags, std::uint3
   socket_.put(body);
 }
 
-void GrpcConnection::put_window(std::size_t bytes) {
+void GrpcConnection::put_window(std::uint32_t stream, std::size_t bytes) {
   std::string increment;
   put_number(increment, bytes, 4);
-  put_frame(NGHTTP2_WINDOW_UPDATE, 0, 0, increment);
+  put_frame(NGHTTP2_WINDOW_UPDATE, 0, stream, increment);
 }
 
 /// A repeated field is sent as its index, as Go's client does.
@@ -144,8 +144,11 @@ void GrpcConnection::on_frame(std::uint8_t type, std::uint8_t flags, std::uint32
 
 void GrpcConnection::on_data(std::uint32_t stream, std::string_view body) {
   received_bytes_ += body.size();
-  if (received_bytes_ >= kWindowBytes / 2) put_window(std::exchange(received_bytes_, 0));
+  if (received_bytes_ >= kWindowBytes / 2) put_window(0, std::exchange(received_bytes_, 0));
   Call& call = calls_.at(stream);
+  call.received_bytes += body.size();
+  if (call.received_bytes >= kWindowBytes)
+    put_window(stream, std::exchange(call.received_bytes, 0));
   call.in += body;
   while (call.tag == kStreamTag && call.in.size() >= kPrefixBytes) {
     const std::size_t length = number_in(std::string_view(call.in).substr(1, 4));

@@ -44,13 +44,14 @@ class GrpcConnection {
   struct Call {
     std::uint32_t tag = 0;
     std::int64_t credit_bytes = 0;  // beyond the first window of a stream
+    std::size_t received_bytes = 0;
     std::string out = {}, in = {};
   };
 
   void put_frame(std::uint8_t type, std::uint8_t flags, std::uint32_t stream,
                  std::string_view body);
   void put_headers(std::string_view path, std::uint32_t stream);
-  void put_window(std::size_t bytes);
+  void put_window(std::uint32_t stream, std::size_t bytes);
   [[nodiscard]] bool put_data(std::uint32_t stream, Call& call);
   void on_frame(std::uint8_t type, std::uint8_t flags, std::uint32_t stream, std::string_view body);
   void on_data(std::uint32_t stream, std::string_view body);
