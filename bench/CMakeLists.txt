@@ -18,6 +18,7 @@ if(SLUICE_BENCH)
                               ${PROJECT_SOURCE_DIR}/tools/cli/usage.cc)
   target_link_libraries(sluice_floor PRIVATE sluice_options PkgConfig::URING PkgConfig::XXHASH
                                              fmt::fmt CLI11::CLI11 nlohmann_json::nlohmann_json)
+  sluice_quick_code(sluice_floor)
 endif()
 
 # The drivers of perf/compare for other systems (perf/peers), as far as their libraries are there

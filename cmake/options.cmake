@@ -49,7 +49,7 @@ macro(sluice_library_flags)
   endif()
 endmacro()
 
-option(SLUICE_QUICK_TOOLS "Optimise the commands less, for a faster build of the tests" OFF)
+option(SLUICE_QUICK_TOOLS "Optimise less outside of the nodes' core, for a faster build of the tests" OFF)
 function(sluice_quick_code)
   if(SLUICE_QUICK_TOOLS)
     foreach(target ${ARGN})

@@ -5,6 +5,12 @@ else()
   set(SLUICE_TIME_FACTOR 1)
 endif()
 
+# A wrapper like pyenv's, and compiling the harness, would each cost a test more than Python's start.
+find_package(Python3 REQUIRED COMPONENTS Interpreter)
+execute_process(COMMAND ${Python3_EXECUTABLE} -c "import sys; print(sys.executable, end='')"
+                OUTPUT_VARIABLE SLUICE_PYTHON COMMAND_ERROR_IS_FATAL ANY)
+set(SLUICE_PYTHON_CACHE PYTHONDONTWRITEBYTECODE= PYTHONPYCACHEPREFIX=${PROJECT_BINARY_DIR}/pycache)
+
 # sluice_python_methods(<variable> <file>): the list of CLASS.METHOD in the file.
 function(sluice_python_methods variable file)
   set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${file})
@@ -30,7 +36,7 @@ function(sluice_listener_tests name)
   endif()
   math(EXPR timeout_s "180 * ${SLUICE_TIME_FACTOR}")
   math(EXPR long_timeout_s "600 * ${SLUICE_TIME_FACTOR}")
-  set(environment ${ARGN} PYTHONDONTWRITEBYTECODE=1 PYTHONPATH=${PROJECT_SOURCE_DIR}/tests/process
+  set(environment ${ARGN} ${SLUICE_PYTHON_CACHE} PYTHONPATH=${PROJECT_SOURCE_DIR}/tests/process
                   SLUICE_BIN=$<TARGET_FILE:sluice> SLUICE_TIME_FACTOR=${SLUICE_TIME_FACTOR}
                   SLUICE_TEST_DIR=${CMAKE_CURRENT_BINARY_DIR}/data)
   add_dependencies(sluice_tests sluice_programs)

@@ -7,3 +7,4 @@ target_sources(sluice_session PRIVATE default_offsets.cc entry_ids.cc forgetter.
 # LINK_ONLY: in a host project, sluice_client passes the forms of 0.1 on (cmake/public.cmake).
 target_link_libraries(sluice_session PUBLIC sluice_wire sluice_io Threads::Threads PRIVATE sluice_offsets_fbs
                       INTERFACE $<LINK_ONLY:sluice_client>)
+sluice_quick_code(sluice_session)

@@ -1,11 +1,9 @@
 # One ctest test for each test method of the Python files beside this one.
-find_package(Python3 REQUIRED COMPONENTS Interpreter)
-
 set(time_factor ${SLUICE_TIME_FACTOR})
 math(EXPR timeout_s "180 * ${time_factor}")
 
 function(process_test name test)
-  set(environment ${ARGN} PYTHONDONTWRITEBYTECODE=1 SLUICE_TIME_FACTOR=${time_factor}
+  set(environment ${ARGN} ${SLUICE_PYTHON_CACHE} SLUICE_TIME_FACTOR=${time_factor}
                   SLUICE_TEST_DIR=${CMAKE_CURRENT_BINARY_DIR}/data)
   if(TARGET sluice)
     list(APPEND environment SLUICE_BIN=$<TARGET_FILE:sluice>
@@ -15,7 +13,7 @@ function(process_test name test)
       list(APPEND environment SLUICE_LIBRARY=$<TARGET_FILE:sluice_shared> SLUICE_FAULTS=$<TARGET_FILE:sluice_faults>)
     endif()
   endif()
-  add_test(NAME process.${name} COMMAND Python3::Interpreter -m unittest -v ${test}
+  add_test(NAME process.${name} COMMAND ${SLUICE_PYTHON} -m unittest -v ${test}
            WORKING_DIRECTORY ${CMAKE_CURRENT_SOURCE_DIR})
   set(test_timeout_s ${timeout_s})
   if(name MATCHES "^PatroniTest")  # a lost leader alone takes 20 s, and three servers are copied

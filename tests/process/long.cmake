@@ -72,6 +72,17 @@ sluice_long(postgres-faults TESTS ${tests_of_test_postgres_faults} ${tests_of_te
 sluice_long(postgres-restores TESTS ${tests_of_test_postgres_archive} ${tests_of_test_postgres_check}
             ${tests_of_test_postgres_restore})
 
+# PostgreSQL, Prometheus and Chromium take most of their time.
+sluice_long(heavy TESTS
+  process.LossTest.test_servers_die_and_no_commit_is_missing
+  process.tls.test_postgres.ContentTest.test_a_restored_server_has_equal_content
+  process.CheckTest.test_a_gap_asks_for_a_new_backup
+  process.CheckTest.test_expired_backups_and_their_log_go
+  process.CopyTest.test_a_copy_of_an_earlier_time_leaves_the_server_alone
+  process.CopyTest.test_tablespaces_and_a_directory_for_the_backup
+  process.MonitorTest.test_prometheus_takes_the_metrics_the_rules_and_the_dashboard
+  process.MonitorTest.test_the_page_follows_the_cluster)
+
 # Another seed in each run. lifetime/run_seeds.py runs a range of them.
 set(each_step_once process.LifetimeTest.test_each_step_once_with_etcd process.LifetimeTest.test_each_step_once_with_redis)
 sluice_long(lifetime TESTS ${each_step_once} process.LifetimeTest.test_drawn_steps)

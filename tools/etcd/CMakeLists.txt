@@ -61,3 +61,4 @@ target_link_libraries(sluice-etcd PRIVATE sluice_etcd_control sluice_etcd_import
 set_target_properties(sluice-etcd PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR}/tools)
 sluice_cold_code(sluice_etcd_control sluice-etcd)
 add_dependencies(sluice_programs sluice-etcd)
+sluice_quick_code(sluice_etcd_net sluice_etcd_server)

@@ -47,3 +47,4 @@ add_library(sluice_kafka_state STATIC
   control/topic_service.cc)
 target_link_libraries(sluice_kafka_state PUBLIC sluice_kafka_groups PRIVATE sluice_engine sluice_client)
 sluice_cold_code(sluice_kafka_groups sluice_kafka_state)
+sluice_quick_code(sluice_kafka sluice_kafka_protocol)

@@ -25,3 +25,4 @@ set_target_properties(sluice-postgres PROPERTIES RUNTIME_OUTPUT_DIRECTORY
                                                  ${PROJECT_BINARY_DIR}/tools)
 target_link_libraries(sluice-postgres PRIVATE sluice_jemalloc)
 add_dependencies(sluice_programs sluice-postgres)
+sluice_quick_code(sluice_wal_get sluice-postgres)
