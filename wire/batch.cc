@@ -1,7 +1,9 @@
 #include "wire/batch.h"
 
+#ifndef SLUICE_FUZZING
 #define XXH_INLINE_ALL  // for the header, whose size is constant
 #include <xxhash.h>
+#endif
 
 #include <algorithm>
 #include <array>
@@ -45,7 +47,11 @@ wire::BatchHeader& header_of(std::span<std::byte> bytes) {
   std::array<std::byte, kBatchHeaderBytes> header;
   std::memcpy(header.data(), batch.data(), header.size());
   std::memset(header.data() + kHeaderChecksumOffset, 0, sizeof(std::uint64_t));
+#ifdef SLUICE_FUZZING
+  return checksum(header);  // the fuzzer replaces it, so that its mutations pass
+#else
   return XXH3_64bits(header.data(), header.size());
+#endif
 }
 
 /// Size of the batch that the header at the front claims, once that size can be true.

@@ -37,6 +37,7 @@ set_source_files_properties(${kafka_messages} PROPERTIES GENERATED ON)
 add_executable(sluice_fuzz decoders.cc access_decoders.cc kafka_decoders.cc ${decoders} ${kafka_messages})
 add_dependencies(sluice_fuzz sluice_kafka_messages)
 target_sources(sluice_fuzz PRIVATE redis_decoders.cc)
+target_compile_definitions(sluice_fuzz PRIVATE SLUICE_FUZZING)
 target_compile_options(sluice_fuzz PRIVATE -fsanitize=fuzzer)
 target_link_options(sluice_fuzz PRIVATE -fsanitize=fuzzer)
 target_link_libraries(sluice_fuzz PRIVATE
