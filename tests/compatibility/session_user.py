@@ -14,12 +14,19 @@ import sluice
 OFFSETS = 4  # as in the example work_queue.py
 
 
+def first_index(session: sluice.Session, group: int) -> int:
+    try:
+        return session.read(group, 0, 1).entries[0].index
+    except sluice.Trimmed:  # 0.2.0 finds the start, and then reads there. The awaited trim can come in between.
+        return session.read(group, 0, 1).entries[0].index
+
+
 def commit_until_trimmed(session: sluice.Session, group: int, name: str, offsets_group: int) -> None:
     """Afterwards, all earlier records of the offsets group are only in a checkpoint of this session."""
     with session.consumer(group, name, count_max=5) as consumer:
         batch = consumer.next()
         end = session.end(offsets_group)
-        while session.read(offsets_group, 0, 1).entries[0].index < end:
+        while first_index(session, offsets_group) < end:
             for commit in [consumer.submit_commit(batch) for _ in range(200)]:
                 commit.result()
 
