@@ -23,6 +23,7 @@
 #include <string_view>
 #include <type_traits>
 #include <utility>
+#include <vector>
 
 #include "engine/client/future.h"
 #include "engine/engine.h"
@@ -125,6 +126,15 @@ class AnyReplica {
   virtual Future<Result<Index>> snapshot() = 0;
 
   [[nodiscard]] virtual ReplicaStatus status() const = 0;
+
+  /// Like propose() for each command, but the node sees all of them at once, so that they can share
+  /// a write. It is not atomic: each command has its own outcome. The commands are copied.
+  virtual std::vector<Future<Result<Reply>>> propose_many(
+      std::span<const std::string_view> commands) {
+    std::vector<Future<Result<Reply>>> futures;
+    for (const std::string_view command : commands) futures.push_back(propose(command));
+    return futures;
+  }
 };
 
 template <class Machine>
@@ -150,6 +160,10 @@ class Replica final : public AnyReplica {
   using AnyReplica::propose;
   Future<Result<Reply>> propose(std::span<const std::byte> command) override {
     return replica_->propose(command);
+  }
+  std::vector<Future<Result<Reply>>> propose_many(
+      std::span<const std::string_view> commands) override {
+    return replica_->propose_many(commands);
   }
   void visit(bool linearizable, Visitor visitor) override {
     replica_->visit(linearizable, std::move(visitor));

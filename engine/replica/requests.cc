@@ -24,18 +24,40 @@ Errc Requests::admit(std::size_t size_bytes) {
   return Errc::kOk;
 }
 
+void Requests::add(std::span<const std::byte> command, Promise<Result<Reply>> promise) {
+  if (const Errc refusal = admit(command.size()); refusal != Errc::kOk)
+    return promise.set(fail(refusal));
+  port_.commands.bytes.insert(port_.commands.bytes.end(), command.begin(), command.end());
+  port_.commands.sizes.push_back(static_cast<std::uint32_t>(command.size()));
+  new_commands_.push_back({.promise = std::move(promise), .size_bytes = command.size()});
+}
+
 Future<Result<Reply>> Requests::propose(std::span<const std::byte> command) {
-  const Promise<Result<Reply>> promise;
+  Promise<Result<Reply>> promise;
+  Future<Result<Reply>> future = promise.future();
   std::unique_lock lock(port_.mutex);
-  const Errc refusal = admit(command.size());
-  if (refusal == Errc::kOk) {
-    port_.commands.bytes.insert(port_.commands.bytes.end(), command.begin(), command.end());
-    port_.commands.sizes.push_back(static_cast<std::uint32_t>(command.size()));
-    new_commands_.push_back({.promise = promise, .size_bytes = command.size()});
-  }
+  add(command, std::move(promise));
+  send_commands(lock);
+  return future;
+}
+
+std::vector<Future<Result<Reply>>> Requests::propose_many(
+    std::span<const std::string_view> commands) {
+  std::vector<Promise<Result<Reply>>> promises(commands.size());
+  std::vector<Future<Result<Reply>>> futures;
+  futures.reserve(commands.size());
+  for (const auto& promise : promises) futures.push_back(promise.future());
+  std::unique_lock lock(port_.mutex);
+  for (std::size_t i = 0; i < commands.size(); ++i)
+    add(std::as_bytes(std::span(commands[i])), std::move(promises[i]));
+  send_commands(lock);
+  return futures;
+}
+
+void Requests::send_commands(std::unique_lock<std::mutex>& lock) {
+  const bool has_commands = !port_.commands.sizes.empty();
   lock.unlock();
-  refusal == Errc::kOk ? port_.call() : promise.set(fail(refusal));
-  return promise.future();
+  if (has_commands) port_.call();
 }
 
 void Requests::visit(bool linearizable, AnyReplica::Visitor visitor) {

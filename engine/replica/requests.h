@@ -6,6 +6,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <deque>
+#include <mutex>
 #include <optional>
 #include <span>
 #include <string>
@@ -24,6 +25,7 @@ class Requests {
 
   // Any thread: see AnyReplica.
   Future<Result<Reply>> propose(std::span<const std::byte> command);
+  std::vector<Future<Result<Reply>>> propose_many(std::span<const std::string_view> commands);
   void visit(bool linearizable, AnyReplica::Visitor visitor);
   Future<Result<Index>> snapshot();
 
@@ -62,6 +64,10 @@ class Requests {
 
   /// Counts a new request, or returns why it is refused. Call it under the port's lock.
   [[nodiscard]] Errc admit(std::size_t size_bytes);
+  /// Call it under the port's lock, before anybody has the future: a refusal sets it at once.
+  void add(std::span<const std::byte> command, Promise<Result<Reply>> promise);
+  /// Releases the port's lock, and wakes the shard if commands wait for it.
+  void send_commands(std::unique_lock<std::mutex>& lock);
   [[nodiscard]] Command* find(std::uint64_t sequence);
   [[nodiscard]] Command* find(const LogEntry& entry);
   void finish(Command& command, Result<Reply> outcome);

@@ -179,6 +179,20 @@ TEST_F(ReplicaTest, ABlockedMachineFillsItsQueueAndStopsNoAppend) {
   EXPECT_EQ(replica->propose(std::string((1u << 20) - 100, 'x')).get().value().data, "802");
 }
 
+TEST_F(ReplicaTest, EachOfManyCommandsHasItsOwnOutcome) {
+  const auto replica = start();
+  EXPECT_TRUE(replica->propose_many({}).empty());
+  const std::string large(1u << 20, 'x');
+  auto futures = replica->propose_many(std::vector<std::string_view>{"a", large, "b", large});
+  ASSERT_EQ(futures.size(), 4u);
+  EXPECT_TRUE(futures[1].ready() && futures[3].ready());
+  EXPECT_EQ(replica->propose("c").get().value().data, "3");
+  EXPECT_EQ(futures[0].get().value().data, "1");
+  EXPECT_EQ(futures[1].get().error(), Errc::kTooLarge);
+  EXPECT_EQ(futures[2].get().value().data, "2");
+  EXPECT_EQ(futures[3].get().error(), Errc::kTooLarge);
+}
+
 TEST_F(ReplicaTest, ExceptionsEndOnlyWhatThrew) {
   std::atomic<bool> writes = false;
   const auto replica = start(kPatient, [&](auto what) {
