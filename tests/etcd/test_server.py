@@ -1,9 +1,10 @@
 """The start and the stop of a node: its group, its options, and its clients meanwhile."""
 
 import struct
+from itertools import islice
 
 import raw_http2 as raw
-from etcd_api import HAS_LEADER, Code, Error, message
+from etcd_api import HAS_LEADER, Code, Error, message, prefix
 from etcd_case import GROUP, EtcdCase
 from harness.env import seconds, wait_until
 from harness.metrics import get
@@ -43,6 +44,22 @@ class ServerTest(EtcdCase):
                 (["--watch-progress-notify-interval", "often"], "such as 5s"),
                 (["--group", 0], "--group")):
             self.assertIn(text, self.sluice(*node, *options, check=2).stderr.decode())
+
+    def test_puts_that_wait_for_company_are_applied_in_order_and_answered(self):
+        self.etcd_cluster()
+        leader = self.leader()
+        for node in leader, next(node for node in self.nodes.values() if node is not leader):
+            connection = raw.RawConnection(node.etcd_port)
+            self.addCleanup(connection.close)
+            keys = {stream: b"%d/%04d" % (node.id, stream) for stream in range(1, 800, 2)}
+            calls = (raw.headers(stream, raw.PUT) + raw.data(stream, raw.prefixed(message("PutRequest")(key=key)), raw.END_STREAM)
+                     for stream, key in keys.items())
+            for burst in [b"".join(islice(calls, count)) for count in (70, 1, 129, 3, 196, 1)]:
+                connection.send(burst)
+            answered = (stream for kind, _, stream, _ in connection.frames() if kind == raw.DATA)
+            self.assertEqual(sorted(islice(answered, len(keys))), list(keys))
+            stored = self.connect().Range(**prefix(b"%d/" % node.id)).kvs
+            self.assertEqual([pair.mod_revision - stored[0].mod_revision for pair in stored], list(range(len(keys))))
 
     def test_a_node_that_stops_answers_the_calls_that_were_on_their_way(self):
         self.etcd_cluster(1)

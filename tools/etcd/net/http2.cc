@@ -30,6 +30,13 @@ nghttp2_nv header(std::string_view name, std::string_view value) {
   return {bytes_of(name), bytes_of(value), name.size(), value.size(), NGHTTP2_NV_FLAG_NO_COPY_NAME};
 }
 
+/// Both are literals.
+nghttp2_nv fixed_header(std::string_view name, std::string_view value) {
+  nghttp2_nv field = header(name, value);
+  field.flags |= NGHTTP2_NV_FLAG_NO_COPY_VALUE;
+  return field;
+}
+
 }  // namespace
 
 std::unique_ptr<Session> make_session(std::string_view first, Peer& peer, Service& service,
@@ -173,7 +180,8 @@ void Http2::submit_headers(Call& call) {
     const std::array headers{header(":status", status), header("content-type", "application/json")};
     nghttp2_submit_response(session_, call.id_, headers.data(), headers.size(), &body);
   } else if (call.unsent_bytes() > 0) {
-    const std::array headers{header(":status", "200"), header("content-type", "application/grpc")};
+    const std::array headers{fixed_header(":status", "200"),
+                             fixed_header("content-type", "application/grpc")};
     nghttp2_submit_response(session_, call.id_, headers.data(), headers.size(), &body);
   } else {
     const std::string code = std::to_string(std::to_underlying(call.code_));

@@ -10,7 +10,11 @@ constexpr std::size_t kFutureBytes = 384;  // of a command, beside its bytes
 constexpr std::uint32_t kReservedRenewalsMax = 4096;
 constexpr std::size_t kKeptCommandBytesMax = 4u << 20;
 /// The disks write these commands while this thread parses the rest of its round.
-constexpr std::size_t kUnproposedCountMax = 64;
+constexpr std::size_t kUnproposedCountMax = 128, kUnproposedBytesMax = 64u << 10;
+/// A commit costs the nodes as much as about 50 puts. So while this many commands are under way,
+/// new ones wait a moment for company: 1.09 times the puts/s with 256 in flight.
+constexpr std::size_t kBusyCountMin = 64;
+constexpr std::uint64_t kCompanyWaitNs = 2 * net::kMsNs;
 
 }  // namespace
 
@@ -26,7 +30,8 @@ void Writes::add(const CallPtr& call, CommandKind kind, std::string_view message
   ++unproposed_count_;
   ++call->unanswered_count;
   pending_.push_back({call, size_bytes, context_.io.now_ns()});
-  if (unproposed_count_ >= kUnproposedCountMax) propose();
+  if (unproposed_count_ >= kUnproposedCountMax || unproposed_.size() >= kUnproposedBytesMax)
+    propose();
 }
 
 void Writes::add_audited(const CallPtr& call, CommandKind kind, std::string_view message) {
@@ -42,28 +47,45 @@ Caller::Act Writes::act_of(const Call& call) const {
 }
 
 void Writes::settle() {
-  if (unproposed_count_ > 0) propose();
   outcomes_.empty_into([this](Outcome& outcome) {
     finish(pending_[outcome.number - first_number_], outcome.reply);
   });
+  if (unproposed_count_ > 0) propose_or_wait();
   for (; !pending_.empty() && pending_.front().call == nullptr; ++first_number_)
     pending_.pop_front();
   context_.backend.unsent_reply_bytes.store(context_.memory.capped_answer_bytes(),
                                             std::memory_order_relaxed);
 }
 
+void Writes::propose_or_wait() {
+  const std::uint64_t due_ns =
+      pending_[pending_.size() - unproposed_count_].began_ns + kCompanyWaitNs;
+  if (proposed_count_ < kBusyCountMin || context_.io.now_ns() >= due_ns) return propose();
+  if (!timer_.pending()) context_.io.timer(timer_, due_ns);
+}
+
 void Writes::propose() {
-  AnyReplica& replica = *context_.backend.replica();
+  const std::size_t first = pending_.size() - std::exchange(unproposed_count_, 0);
   std::string_view rest = unproposed_;
-  for (std::size_t at = pending_.size() - std::exchange(unproposed_count_, 0); at < pending_.size();
-       ++at) {
-    const std::size_t size_bytes = pending_[at].size_bytes;
-    replica.propose(rest.substr(0, size_bytes))
-        .then([this, number = first_number_ + at](Result<Reply> reply) {
+  commands_.clear();
+  for (std::size_t at = first; at < pending_.size(); ++at) {
+    commands_.push_back(rest.substr(0, pending_[at].size_bytes));
+    rest.remove_prefix(commands_.back().size());
+  }
+  proposed_count_ += commands_.size();
+  std::vector<Future<Result<Reply>>> futures = context_.backend.replica()->propose_many(commands_);
+  // Replies come in order, and only the last one wakes this thread. Refusals are ready at once.
+  // If a commit stalls in the middle of them, the next tick finds the earlier replies.
+  std::size_t last = futures.size() - 1;
+  while (last > 0 && futures[last].ready()) --last;
+  for (std::size_t i = 0; i < futures.size(); ++i) {
+    futures[i].then(
+        [this, number = first_number_ + first + i, is_last = i >= last](Result<Reply> reply) {
+          const bool rings = is_last || !reply;
           if (reply) context_.backend.passing_reply_bytes += reply->data.size();
-          outcomes_.post({number, std::move(reply)});
+          outcomes_.leave({number, std::move(reply)});
+          if (rings) context_.bell.ring();
         });
-    rest.remove_prefix(size_bytes);
   }
   unproposed_.clear();
   if (unproposed_.capacity() > kKeptCommandBytesMax) unproposed_.shrink_to_fit();
@@ -72,6 +94,7 @@ void Writes::propose() {
 void Writes::finish(Pending& pending, const Result<Reply>& reply) {
   const CallPtr call = std::move(pending.call);
   --call->unanswered_count;
+  --proposed_count_;
   context_.memory.change_request(pending.size_bytes + kFutureBytes, 0);
   context_.counters.writes.add(context_.io.now_ns() - pending.began_ns);
   if (!reply) {

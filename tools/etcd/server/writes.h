@@ -35,6 +35,7 @@ class Writes {
     Result<Reply> reply;
   };
 
+  void propose_or_wait();
   void propose();
   void finish(Pending& pending, const Result<Reply>& reply);
   [[nodiscard]] Caller::Act act_of(const Call& call) const;
@@ -44,7 +45,10 @@ class Writes {
   std::uint64_t first_number_ = 0;    // of pending_.front()
   std::size_t unproposed_count_ = 0;  // the last ones of pending_
   std::string unproposed_;            // their commands
+  std::size_t proposed_count_ = 0;    // without an outcome
   std::string command_;
+  std::vector<std::string_view> commands_;
+  io::Completion timer_{nullptr, [](void*, std::int32_t) {}};  // only causes a round
   Inbox<Outcome> outcomes_;
 };
 
