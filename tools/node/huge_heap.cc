@@ -2,13 +2,18 @@
 
 #include <dlfcn.h>
 #include <jemalloc/jemalloc.h>
+#include <pthread.h>
 #include <sys/mman.h>
+#include <unistd.h>
 
 #include <atomic>
 #include <cstdlib>
 #include <cstring>
+#include <mutex>
 #include <string>
 #include <string_view>
+#include <thread>
+#include <tuple>
 
 namespace sluice::tools {
 namespace {
@@ -17,21 +22,66 @@ extent_hooks_t* usual_hooks = nullptr;
 extent_hooks_t huge_hooks;
 std::atomic<bool> advises_huge_pages = false;
 
+constexpr std::size_t kHugePageBytes = 2u << 20, kHeapStepBytes = 2 * kHugePageBytes;
+std::atomic<void*> next_heap_step = nullptr;  // resident, and full of zeros
+
 void* allocate_huge(extent_hooks_t*, void* at, std::size_t size, std::size_t alignment, bool* zero,
                     bool* commit, unsigned arena) {
+  if (at == nullptr && size == kHeapStepBytes && alignment <= kHugePageBytes) {
+    if (void* const step = next_heap_step.exchange(nullptr)) {
+      next_heap_step.notify_one();
+      *zero = *commit = true;
+      return step;
+    }
+  }
   void* const memory = usual_hooks->alloc(usual_hooks, at, size, alignment, zero, commit, arena);
   if (memory != nullptr && advises_huge_pages) (void)::madvise(memory, size, MADV_HUGEPAGE);
   return memory;
 }
 
-}  // namespace
+/// Ends if the system refuses memory. The heap then grows as usual.
+void prepare_heap_steps() {
+  constexpr std::size_t kPageBytes = 4096;
+  ::pthread_setname_np(::pthread_self(), "heap");
+  // Not the lowest priority: a page fault holds locks that other threads need.
+  std::ignore = ::nice(5);
+  for (;;) {
+    bool zero = true, commit = true;
+    void* const step = usual_hooks->alloc(usual_hooks, nullptr, kHeapStepBytes, kHugePageBytes,
+                                          &zero, &commit, /*arena=*/0);
+    if (step == nullptr) return;
+    (void)::madvise(step, kHeapStepBytes, MADV_HUGEPAGE);
+    for (std::size_t at = 0; at < kHeapStepBytes; at += kPageBytes)
+      static_cast<volatile char*>(step)[at] = 0;
+    // Else the kernel would fill the holes that jemalloc gives back.
+    if (!advises_huge_pages) (void)::madvise(step, kHeapStepBytes, MADV_NOHUGEPAGE);
+    next_heap_step = step;
+    next_heap_step.wait(step);
+  }
+}
 
-/// jemalloc's own option `thp` is read before main(), when the number of groups is not known.
-bool use_huge_heap() {
+/// nullptr in a program with a sanitizer, which has another allocator.
+auto heap_control() {
+  return reinterpret_cast<decltype(&mallctl)>(::dlsym(RTLD_DEFAULT, "mallctl"));
+}
+
+template <class Value>
+void set_in_all_arenas(const char* setting, Value value) {
+  const auto control = heap_control();
+  unsigned arenas = 0;
+  std::size_t size = sizeof arenas;
+  (void)control("opt.narenas", &arenas, &size, nullptr, 0);
+  for (unsigned arena = 0; arena < arenas; ++arena) {
+    const std::string name = "arena." + std::to_string(arena) + "." + setting;
+    (void)control(name.c_str(), nullptr, nullptr, &value, sizeof(Value));
+  }
+}
+
+/// jemalloc's own option `thp` is read before main(), when the node's options are not known.
+bool hook_heap() {
   const char* const options = std::getenv("MALLOC_CONF");
   if (options != nullptr && std::string_view(options).contains("thp:")) return false;
-  // A program with a sanitizer has another allocator.
-  const auto control = reinterpret_cast<decltype(&mallctl)>(::dlsym(RTLD_DEFAULT, "mallctl"));
+  const auto control = heap_control();
   if (control == nullptr) return false;
   if (usual_hooks != nullptr) return true;
   // Before 5.3, the usual hook needs the arena that it is about to make.
@@ -40,20 +90,27 @@ bool use_huge_heap() {
   if (control("version", &version, &size, nullptr, 0) != 0 || ::strverscmp(version, "5.3") < 0) {
     return false;
   }
-  unsigned arenas = 0;
-  size = sizeof arenas;
-  if (control("opt.narenas", &arenas, &size, nullptr, 0) != 0) return false;
   size = sizeof(extent_hooks_t*);
   if (control("arena.0.extent_hooks", &usual_hooks, &size, nullptr, 0) != 0) return false;
   huge_hooks = *usual_hooks;
   huge_hooks.alloc = allocate_huge;
-  extent_hooks_t* hooks = &huge_hooks;
-  for (unsigned arena = 0; arena < arenas; ++arena) {
-    const std::string name = "arena." + std::to_string(arena) + ".extent_hooks";
-    (void)control(name.c_str(), nullptr, nullptr, &hooks, size);
-  }
-  // Only now: the loop has made all arenas, and those without a thread need no huge page.
-  advises_huge_pages = true;
+  set_in_all_arenas("extent_hooks", &huge_hooks);
+  return true;
+}
+
+}  // namespace
+
+bool use_huge_heap() {
+  // Only afterwards: the hooks make all arenas, and those without a thread need no huge page.
+  advises_huge_pages = hook_heap();
+  return advises_huge_pages;
+}
+
+bool grow_heap_ahead() {
+  if (!hook_heap()) return false;
+  set_in_all_arenas("retain_grow_limit", kHeapStepBytes);
+  static std::once_flag started;
+  std::call_once(started, [] { std::thread(prepare_heap_steps).detach(); });
   return true;
 }
 

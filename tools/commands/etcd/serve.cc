@@ -12,6 +12,7 @@
 #include "tools/cli/sizes.h"
 #include "tools/commands/etcd/serve.h"
 #include "tools/etcd/server/server.h"
+#include "tools/node/huge_heap.h"
 #include "tools/node/options.h"
 
 namespace sluice::tools {
@@ -108,6 +109,7 @@ class EtcdService final : public NodeService {
   }
 
   void start(const Node& node) override {
+    grow_heap_ahead();
     auto started = etcd::server::Server::start(node.engine, node.config, server_, node.fail);
     if (!started) throw Failure(started.error());
     running_ = std::move(*started);
