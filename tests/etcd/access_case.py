@@ -16,7 +16,7 @@ class AccessCase(EtcdCase, SecureCase):
             self.wait_until_serving(node, **self.login(self.operator))
 
     def give_certificate(self, node):
-        self.sluice("tls", "node", node.id, "--dir", self.tls, "--host", "127.0.0.1", check=0)
+        self.sluice("tls", "node", node.id, "--dir", self.tls, "--host", "127.0.0.1,etcd.example", check=0)
         node.options["tls-dir"] = self.tls / f"node-{node.id}"
 
     def login(self, tls_dir):

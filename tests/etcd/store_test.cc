@@ -203,6 +203,14 @@ TEST(EtcdFormats, CommandsRepliesAndSnapshotsKeepTheirBytes) {
     01000000 01000000 6b 76)"));
 }
 
+TEST(EtcdFormats, ASnapshotOfALaterFormatIsRefused) {
+  Store store;
+  std::string snapshot = snapshot_of(store);
+  restore(store, snapshot);
+  ++snapshot[0];
+  EXPECT_THROW(restore(store, snapshot), std::runtime_error);
+}
+
 TEST(EtcdFormats, DecodersSurviveEachCutAndEachChangedByte) {
   const auto mutate = [](auto decoder, const std::vector<sluice::test::Bytes>& seeds) {
     for (sluice::test::Bytes seed : seeds) {

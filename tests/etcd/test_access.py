@@ -105,8 +105,11 @@ class AccessTest(AccessCase):
         context = ssl.create_default_context(cafile=f"{user}/ca.crt")
         context.load_cert_chain(f"{user}/tls.crt", f"{user}/tls.key")
         context.set_alpn_protocols(["http/1.1"])
+        with self.assertRaisesRegex(ssl.SSLCertVerificationError, "mismatch"):
+            context.wrap_socket(socket.create_connection(("127.0.0.1", node.etcd_port), seconds(20)),
+                                server_hostname="other.example")
         with context.wrap_socket(socket.create_connection(("127.0.0.1", node.etcd_port), seconds(20)),
-                                 server_hostname="127.0.0.1") as connection:
+                                 server_hostname="etcd.example") as connection:
             connection.sendall(b"GET /health HTTP/1.1\r\nHost: localhost\r\n\r\n")
             self.assertIn(b" 200 ", connection.recv(1000))
 

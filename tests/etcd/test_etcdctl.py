@@ -1,7 +1,6 @@
 """Debian's etcdctl against real nodes."""
 
 import json
-import re
 import signal
 
 from etcd_api import prefix
@@ -125,11 +124,11 @@ class EtcdctlTest(EtcdctlCase):
 
 class EtcdctlLongTest(EtcdctlCase):
     def test_check_perf(self):
-        """It writes for a minute. Whether it passes depends on the machine, so only its errors count here."""
+        """It writes 150 keys a second for a minute. Its verdict on the slowest request depends on the machine."""
         self.etcd_cluster()
         said = self.etcdctl("check", "perf", check=None, timeout_s=200)
         self.assertNotIn("too many errors", said)
-        self.assertGreater(int(re.search(r"Throughput\D+(\d+) writes/s", said)[1]), 0, said[-500:])
+        self.assertIn("PASS: Throughput", said[-500:])
         client = self.connect()
         self.assertGreater(client.revision(), 100)
         self.assertEqual(client.Range(**prefix(b"/etcdctl-check-perf/")).count, 0)

@@ -56,6 +56,7 @@ class OperationTest(OperationCase):
         wait_until(lambda: scrape(addresses[1])["etcd_has_leader"] == 0, "the node misses its leader", pause_s=0.2)
         status, body = get(node.endpoint, "/health")
         self.assertEqual((status, json.loads(body)["health"], get(node.endpoint, "/livez")[0]), (503, "false", 200))
+        self.assertEqual(get(node.endpoint, "/health?serializable=true")[0], 200)
 
     def test_a_restored_store_starts_far_above_all_revisions_that_clients_have_seen(self):
         self.etcd_cluster(1)
