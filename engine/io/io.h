@@ -89,6 +89,9 @@ struct FileTraits {
   std::uint32_t direct_bytes = 4096;
   /// A write to blocks that were written before needs new ones, so that a full disk refuses it.
   bool copies_on_write = false;
+  /// The first write to an allocated block needs a commit of the filesystem's journal. It is false
+  /// only where that is known.
+  bool has_journal = true;
 };
 
 struct OpenFlags {

@@ -7,6 +7,7 @@
 #include <sys/file.h>
 #include <sys/ioctl.h>
 #include <sys/stat.h>
+#include <sys/sysmacros.h>
 #include <sys/vfs.h>
 #include <unistd.h>
 
@@ -16,6 +17,7 @@
 #include <cstddef>
 #include <new>
 #include <string>
+#include <string_view>
 #include <utility>
 
 #include "engine/io/fork_guard.h"
@@ -94,6 +96,20 @@ bool copies_on_write(int fd) {
   return shares_blocks(fd);
 }
 
+bool lacks_journal(int fd) {
+  struct stat about{};
+  if (filesystem_of(fd) != EXT4_SUPER_MAGIC || ::fstat(fd, &about) != 0) return false;
+  const std::string device = "/sys/dev/block/" + std::to_string(major(about.st_dev)) + ":" +
+                             std::to_string(minor(about.st_dev));
+  std::array<char, 1024> text{};
+  if (::readlink(device.c_str(), text.data(), text.size() - 1) <= 0) return false;
+  const std::string target = text.data();
+  const std::string path = "/sys/fs/ext4/" + target.substr(target.rfind('/') + 1) + "/journal_task";
+  const OpenFile task(path.c_str(), O_RDONLY);
+  return task && ::read(task.fd(), text.data(), text.size() - 1) > 0 &&
+         std::string_view(text.data()).starts_with("<none>");
+}
+
 }  // namespace
 
 void overwrite_in_place(const char* directory) {
@@ -130,6 +146,7 @@ FileTraits SystemIo::file_traits(const char* path) {
   FileTraits traits{.direct_bytes = direct_bytes(path)};
   const OpenFile file(path, O_RDONLY);
   traits.copies_on_write = file && copies_on_write(file.fd());
+  traits.has_journal = !file || !lacks_journal(file.fd());
   return traits;
 }
 

@@ -43,7 +43,10 @@ SegmentPreparer::SegmentPreparer(io::Io& io, std::string directory, bool direct,
       log_(log),
       events_(events),
       zero_fill_(log.options().segment_bytes),
-      load_(std::min(WriteLoad::kLargeBytes, log.options().segment_bytes / 16)),
+      load_(std::min(io.file_traits(directory_.c_str()).has_journal
+                         ? WriteLoad::kLargeBytes
+                         : WriteLoad::kLargeBytesWithoutJournal,
+                     log.options().segment_bytes / 16)),
       zeros_(zero_fill_.piece_bytes()),
       header_(2 * segments::kBlockBytes),
       files_(io, log) {}

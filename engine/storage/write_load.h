@@ -25,6 +25,9 @@ namespace sluice::storage {
 class WriteLoad {
  public:
   static constexpr std::uint64_t kLargeBytes = 128u << 10;
+  /// Without a journal, zeros save a write of metadata but no flush. Skipping them at 256 x 256 B
+  /// on a disk of 400 MB/s gave 1.2 to 1.5 times the entries/s, and 0.9 times with a journal.
+  static constexpr std::uint64_t kLargeBytesWithoutJournal = 24u << 10;
   /// How many times as long as the fastest write. The limit lies between the loads that gain by
   /// zeros and those that lose. Measured with three nodes on one disk (N x B: N entries of B bytes
   /// wait for an answer; times: of the fastest of 1,500 writes):

@@ -89,6 +89,11 @@ TEST_F(FilesTest, TheTraitsOfAFileAreThoseThatItsWritesHave) {
   io_->close(Handle{direct});
 }
 
+TEST_F(FilesTest, AnUnknownFilesystemCountsAsOneWithAJournal) {
+  EXPECT_TRUE(io_->file_traits(path("missing").c_str()).has_journal);
+  EXPECT_TRUE(io_->file_traits("/proc").has_journal);
+}
+
 TEST_F(FilesTest, ReadIsShortAtTheEndAndZeroPastIt) {
   const Handle file = open(path("file"));
   ASSERT_EQ(write(file, bytes_of("hello"), 0), 5);
