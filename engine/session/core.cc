@@ -101,7 +101,14 @@ void Core::read(GroupId group, Index from, std::uint32_t count_max, Done<Batch> 
                                       .timeout_ms = calls_.timeout_ms(),
                                       .level = client::ReadLevel::kLinearizable,
                                       .fail_if_trimmed = true};
-  read_on(group, std::make_unique<client::Cursor>(options), std::move(done));
+  auto finish = [this, group, from, count_max,
+                 reply = std::move(done)](Outcome<Batch> batch) mutable {
+    // A trim has overtaken the cursor, which had passed only entries of the cluster.
+    if (from == Index(0) && !batch && batch.error().code == Errc::kTrimmed)
+      return read(group, from, count_max, std::move(reply));
+    reply(std::move(batch));
+  };
+  read_on(group, std::make_unique<client::Cursor>(options), std::move(finish));
 }
 
 /// Reads until an answer has data, or the log ends.

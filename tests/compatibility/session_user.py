@@ -17,7 +17,9 @@ OFFSETS = 4  # as in the example work_queue.py
 def first_index(session: sluice.Session, group: int) -> int:
     try:
         return session.read(group, 0, 1).entries[0].index
-    except sluice.Trimmed:  # 0.2.0 finds the start, and then reads there. The awaited trim can come in between.
+    except sluice.Trimmed:  # 0.2.0 raises this if the awaited trim comes while it skips entries of the cluster.
+        if not sluice.__version__.startswith("0.2."):
+            raise
         return session.read(group, 0, 1).entries[0].index
 
 

@@ -39,6 +39,18 @@ TEST_F(SessionTest, AppendsReadsAndTrims) {
   EXPECT_EQ(error_of(session.append(kOffsets, "x")).code, Errc::kInvalidRequest);
 }
 
+TEST_F(SessionTest, AReadFromTheStartOutlastsATrim) {
+  const Session session = open();
+  std::vector<Index> old;
+  for (int i = 0; i < 200; ++i) old.push_back(value_of(session.append(kLog, "old")));
+  // The log then begins with the entries of these trims, which the read skips one by one.
+  for (const Index index : old) (void)value_of(session.trim(kLog, index.next()));
+  const Index kept = value_of(session.append(kLog, "kept"));
+  auto read = session.read(kLog, Index(0), 1);
+  EXPECT_EQ(value_of(session.trim(kLog, kept)), kept);
+  EXPECT_EQ(texts_of(value_of(std::move(read))), Texts{"kept"});
+}
+
 TEST_F(SessionTest, AnEntryThatFailsStopsNoOther) {
   const Session session = open();
   const std::string large(2u << 20, 'x');
