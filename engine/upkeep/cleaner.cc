@@ -151,6 +151,7 @@ void Cleaner::search() {
                 ? log.batch(i).first_index
                 : Index{};
     if (from_ != Index{}) break;
+    if (left > 0) --left;  // an empty log takes time too
   }
   std::ranges::sort(moves_, {},
                     [](const Move& move) { return std::pair(move.at.epoch, move.at.offset); });

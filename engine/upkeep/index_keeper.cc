@@ -148,13 +148,15 @@ void IndexKeeper::continue_checkpoint() {
     checkpoint_has_tables_ = false;
   }
   const std::size_t enough = checkpoint_->size_bytes() + kCheckpointBytesPerTick;
+  constexpr std::size_t kGroupsPerTick = 1024;
+  std::size_t visited = 0;
   const auto groups = context_.groups.all();
   for (auto at = std::ranges::lower_bound(groups, checkpoint_next_, {},
                                           [](const auto& group) { return group->id; });
        at != groups.end(); ++at) {
     const group::Group& group = **at;
     checkpoint_next_ = group.id;
-    if (checkpoint_->size_bytes() >= enough) return;
+    if (checkpoint_->size_bytes() >= enough || ++visited > kGroupsPerTick) return;
     if (group.producers.producer_count() == 0) continue;
     const Index index = std::max(group.raft.commit_index(), group.producers_settled);
     if (!group.raft.log().has(group.raft.commit_index(), group.raft.term())) {

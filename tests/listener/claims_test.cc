@@ -77,5 +77,23 @@ TEST(Claims, GroupsMoveToListenersAndStayAmongThem) {
   EXPECT_TRUE(led_by(1));
 }
 
+TEST(Claims, APassOfSeveralTicksReachesEveryGroup) {
+  Nodes nodes(
+      {.nodes = 3, .groups = 1030, .election_timeout_ms = 1000, .adjust = [](Config& config) {
+         config.spread_leaders = false;
+       }});
+  Watcher watcher(*nodes.node(0));
+  // A tick looks at 512 groups.
+  const ListenerHost::Claim claim{
+      {GroupId(0), GroupId(511), GroupId(512), GroupId(1023), GroupId(1024), GroupId(1029)}};
+  // The second claim has to move each group, whoever won the first election.
+  for (const std::uint32_t node : {2u, 3u}) {
+    const auto host = nodes.node(node - 1)->listener_host();
+    host->claim(claim);
+    for (const GroupId group : claim.groups)
+      ASSERT_TRUE(watcher.until_led_by(NodeId(node), group)) << group.value();
+  }
+}
+
 }  // namespace
 }  // namespace sluice

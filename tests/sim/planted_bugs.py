@@ -1429,6 +1429,26 @@ REST = (
         unit_test="TheReplacedFileBecomesASpare",
     ),
     PlantedBug(
+        "deposed-leader-wakes-nobody",
+        ("own",),
+        "A group loses its leader on a living link, and its followers go on resting.",
+        (
+            Edit(
+                "engine/raft/rest.cc",
+                "void Raft::tell_end_of_leadership() {\n  if (!may_rest_) return;",
+                "void Raft::tell_end_of_leadership() {\n  if (may_rest_) return;",
+            ),
+        ),
+        unit_test="ALeaderThatIsDeposedAtRestTellsWhoRests",
+    ),
+    PlantedBug(
+        "rest-before-each-acknowledgement",
+        ("own",),
+        "The heartbeat of a link stands for a group whose last entry that follower has not acknowledged.",
+        (Edit("engine/raft/rest.cc", "    if (!has_everything) return false;\n", ""),),
+        unit_test="NoEarlyRestBeforeEachFollowerHasAcknowledged",
+    ),
+    PlantedBug(
         "ticks-skipped-during-a-silence",
         ("own",),
         "A follower skips ticks although its leader is silent, so its time-out takes many times as long.",

@@ -123,10 +123,8 @@ void Leadership::follow_claims(std::uint64_t now_ns, bool disk_blocked) {
   const bool has_won = std::exchange(elections_seen_, elections) != elections;
   const bool has_changed = std::exchange(claims_seen_, claims.revision()) != claims.revision();
   // The listeners hear of a new group at slightly different times. That must not move it.
-  if (has_listener && has_changed) {
-    next_claims_ns_ = now_ns + kLookPauseNs;
-    claims_at_ = 0;
-  }
+  if (has_listener && has_changed) claims_calm_ns_ = now_ns + kLookPauseNs;
+  if (has_listener && now_ns < claims_calm_ns_) return;
   if (!has_listener && (has_won || has_changed)) next_claims_ns_ = now_ns;
   if (claims_at_ == 0 && now_ns < next_claims_ns_) return;
   if (claims_at_ == 0) next_claims_ns_ = now_ns + kLookPauseNs;

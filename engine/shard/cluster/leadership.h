@@ -94,6 +94,7 @@ class Leadership {
   std::uint32_t expiry_wait_s_ = 0, expiry_pause_s_ = 0;  // the same for leave_if_expired()
 
   std::uint64_t next_claims_ns_ = 0;                    // when follow_claims() begins its next pass
+  std::uint64_t claims_calm_ns_ = 0;                    // until then its pass pauses
   std::size_t claims_at_ = 0;                           // the next group of its pass
   std::uint64_t claims_seen_ = 0, elections_seen_ = 0;  // the counters at its last call
 
