@@ -18,7 +18,7 @@ PREPARE_SECONDS = 5  # new nodes fill their first segments with zeros, which tak
 def commands_of(sluice: str | None, directory: str, clients: list[str], nodes: list[str], fills: bool) -> list[list[str]]:
     if sluice:
         return [[sluice, "etcd", f"--node-id={i + 1}", "--cluster-id=perf", f"--data-dir={directory}/node-{i}",
-                 f"--listen={nodes[i]}", f"--listen-client-urls=http://{client}", "--no-pin",
+                 f"--listen={nodes[i]}", f"--listen-client-urls=http://{client}", "--no-pin", "--no-spread-leaders",
                  *(f"--peer={j + 1}={node}" for j, node in enumerate(nodes))] for i, client in enumerate(clients)]
     if not shutil.which("etcd"):
         raise process.Failed("the package etcd-server is missing (tools/install-deps peers)")

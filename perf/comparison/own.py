@@ -38,6 +38,10 @@ class Floor:
     CLIENT_WAYS = (("--disk-depth=2", "--parts=2", "--deeper-bytes=0"),
                    ("--disk-depth=4", "--parts=4", "--deeper-bytes=0"))
 
+    # `sluice bench` fills its segments before it warms up. A disk can be a tenth slower in the first
+    # seconds of a load, so the floor gets as long.
+    SETTLE_SECONDS = 4
+
     def __init__(self, binary, data_dir, client=False, options=()):
         self.binary, self.data_dir, self.client = binary, data_dir, client
         self.options = options  # of the runs that count
@@ -74,7 +78,8 @@ class Floor:
         return self.ways[workload]
 
     def run(self, workload, rate, seconds, warmup):
-        raw = self.measure(workload, rate, seconds, warmup, [*self.best_way(workload, rate), *self.options])
+        raw = self.measure(workload, rate, seconds, warmup + self.SETTLE_SECONDS,
+                           [*self.best_way(workload, rate), *self.options])
         cpu = raw["cpu_us_per_entry"]
         followers = [cpu["follower_1"], cpu["follower_2"]]
         return {
