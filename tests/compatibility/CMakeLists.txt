@@ -2,7 +2,6 @@ add_subdirectory(programs)
 if(NOT TARGET sluice)
   return()
 endif()
-find_package(Python3 REQUIRED COMPONENTS Interpreter)
 
 # The program of each release is a fixture: only the tests that need it build it, once.
 set(releases_directory ${CMAKE_CURRENT_BINARY_DIR}/releases)
@@ -26,7 +25,7 @@ endforeach()
 # WITH_RELEASE: each needs the programs of the release in its name.
 function(compatibility_tests module)
   cmake_parse_arguments(arg WITH_RELEASE "" PROPERTIES ${ARGN})
-  set(environment PYTHONDONTWRITEBYTECODE=1 SLUICE_BIN=$<TARGET_FILE:sluice> CXX=${CMAKE_CXX_COMPILER}
+  set(environment ${SLUICE_PYTHON_CACHE} SLUICE_BIN=$<TARGET_FILE:sluice> CXX=${CMAKE_CXX_COMPILER}
       SLUICE_TEST_DIR=${CMAKE_CURRENT_BINARY_DIR}/data SLUICE_RELEASES=${releases_directory}
       SLUICE_BUILD=${PROJECT_BINARY_DIR} PYTHONPATH=${PROJECT_SOURCE_DIR}/engine/python
       SLUICE_LIBRARY=$<TARGET_FILE:sluice_shared>)
@@ -37,7 +36,7 @@ function(compatibility_tests module)
       set(class ${CMAKE_MATCH_1})
     elseif(line MATCHES "def (test_[a-z0-9_]+)")
       set(test ${class}.${CMAKE_MATCH_1})
-      add_test(NAME compatibility.${test} COMMAND Python3::Interpreter -m unittest -v ${module}.${test}
+      add_test(NAME compatibility.${test} COMMAND ${SLUICE_PYTHON} -m unittest -v ${module}.${test}
                WORKING_DIRECTORY ${CMAKE_CURRENT_SOURCE_DIR})
       set_tests_properties(compatibility.${test} PROPERTIES LABELS process PROCESSORS 2 TIMEOUT 300
                            ENVIRONMENT "${environment}" ${arg_PROPERTIES})

@@ -83,6 +83,28 @@ sluice_long(heavy TESTS
   process.MonitorTest.test_prometheus_takes_the_metrics_the_rules_and_the_dashboard
   process.MonitorTest.test_the_page_follows_the_cluster)
 
+# Slow, and wanted for every commit.
+sluice_long(heavy TESTS
+  process.LifetimeTest.test_short_course
+  process.KillTest.test_during_rollover_and_recycling_of_segments
+  process.ModeTest.test_open_to_secure_to_open_under_load_and_kills
+  process.ThreadsTest.test_each_node_changes_its_number_under_load
+  process.TakeOverTest.test_a_standby_takes_what_it_lacks_and_is_promoted)
+
+# Slow cases of subjects whose main paths are in the suite.
+sluice_long(variants TESTS
+  process.BurstTest.test_a_thousand_clients_are_answered_with_tls
+  process.DigestTest.test_a_flipped_bit_in_a_span_is_repaired
+  process.DigestTest.test_a_node_that_cuts_its_log_keeps_the_digests_before_the_cut
+  process.DigestTest.test_a_running_node_reads_on_when_its_index_is_deleted
+  process.FullDiskTest.test_s36_a_trim_makes_room_on_a_follower_that_alone_is_full
+  process.FullDiskTest.test_s36_nor_does_the_start_after_a_kill
+  process.LeadershipTest.test_leaders_spread_over_the_nodes_again
+  process.LeadershipTest.test_sigterm_of_the_leader_costs_no_election_time_out
+  process.MemoryTest.test_s43_a_client_that_never_reads_its_replies
+  process.PauseTest.test_a_follower_that_was_away_catches_up_while_appends_go_on
+  process.TakeOverTest.test_a_server_that_lacks_commits_is_refused)
+
 # Another seed in each run. lifetime/run_seeds.py runs a range of them.
 set(each_step_once process.LifetimeTest.test_each_step_once_with_etcd process.LifetimeTest.test_each_step_once_with_redis)
 sluice_long(lifetime TESTS ${each_step_once} process.LifetimeTest.test_drawn_steps)

@@ -35,13 +35,16 @@ add_test(NAME sim.PlantedBugsFitTheSources
 if(SLUICE_SANITIZE)
   set(seeds 4)
 else()
-  set(seeds 100)
+  set(seeds 30)
 endif()
 add_test(NAME sim.SafetySeeds
          COMMAND sluice_sim --seeds 1..${seeds} --directory ${CMAKE_CURRENT_BINARY_DIR})
 add_test(NAME sim.LivenessSeeds
          COMMAND sluice_sim --seeds 1..${seeds} --liveness --directory ${CMAKE_CURRENT_BINARY_DIR})
-math(EXPR seeds "2 + ${seeds} / 10")
+add_test(NAME sim.MoreSafetySeeds COMMAND sluice_sim --seeds 31..100 --directory ${CMAKE_CURRENT_BINARY_DIR})
+add_test(NAME sim.MoreLivenessSeeds COMMAND sluice_sim --seeds 31..100 --liveness --directory ${CMAKE_CURRENT_BINARY_DIR})
+sluice_long(variants TESTS sim.MoreSafetySeeds sim.MoreLivenessSeeds)
+math(EXPR seeds "2 + ${seeds} / 3")
 add_test(NAME sim.BottleneckSeeds
          COMMAND sluice_sim --seeds 1..${seeds} --bottlenecks --directory ${CMAKE_CURRENT_BINARY_DIR})
 
