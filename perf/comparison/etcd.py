@@ -12,7 +12,8 @@ from . import own, process
 from .rows import MEMORY_MIB, START_S, EtcdLoad
 
 FILL_TIMEOUT_S = 600
-PREPARE_SECONDS = 5  # new nodes fill their first segments with zeros, which takes all of the disk
+# New nodes fill their first segments with zeros, which takes all of the disk. A run of 2 s then ends before the first snapshot.
+PREPARE_SECONDS = 3
 
 
 def commands_of(sluice: str | None, directory: str, clients: list[str], nodes: list[str], fills: bool) -> list[list[str]]:
