@@ -188,6 +188,25 @@ class StreamLimitTest(LimitCase):
         self.assert_serves()
 
 
+class HeapTest(LimitCase):
+    def prepared_bytes(self):
+        """Of the resident mappings that were prepared ahead: these have the flag `nh`."""
+        text = Path(f"/proc/{self.node.process.pid}/smaps").read_text()
+        return sum(int(kib) << 10 for kib, flags in re.findall(r"^Rss: +(\d+).*?^VmFlags:(.*?)$", text, re.M | re.S) if " nh" in flags)
+
+    def test_pages_are_prepared_for_small_values_only(self):
+        self.start_node()
+        has_jemalloc = "jemalloc" in Path(f"/proc/{self.node.process.pid}/maps").read_text()
+        if not has_jemalloc or not Path("/sys/kernel/mm/transparent_hugepage").exists():
+            self.skipTest("it needs jemalloc and huge pages")
+        for _ in range(64):
+            self.client.Put(key=b"large", value=b"x" * MIB)
+        self.assertLess(self.prepared_bytes(), 16 * MIB)
+        for _ in range(256):
+            self.client.Txn(success=[{"request_put": {"key": b"%d" % key, "value": b"x" * 4000}} for key in range(128)])
+        self.assertGreater(self.prepared_bytes(), 16 * MIB)
+
+
 class LargeAnswerTest(LimitCase):
     PUT_AND_RANGES = [{"request_put": {"key": b"k", "value": b"applied"}}, *[{"request_range": prefix(b"large/")}] * 127]
 

@@ -14,6 +14,7 @@
 #include <string_view>
 #include <thread>
 #include <tuple>
+#include <utility>
 
 namespace sluice::tools {
 namespace {
@@ -23,7 +24,7 @@ extent_hooks_t huge_hooks;
 std::atomic<bool> advises_huge_pages = false;
 
 constexpr std::size_t kHugePageBytes = 2u << 20, kHeapStepBytes = 2 * kHugePageBytes;
-std::atomic<void*> next_heap_step = nullptr;  // resident, and full of zeros
+std::atomic<void*> next_heap_step = nullptr;  // full of zeros
 
 void* allocate_huge(extent_hooks_t*, void* at, std::size_t size, std::size_t alignment, bool* zero,
                     bool* commit, unsigned arena) {
@@ -39,30 +40,49 @@ void* allocate_huge(extent_hooks_t*, void* at, std::size_t size, std::size_t ali
   return memory;
 }
 
-/// Ends if the system refuses memory. The heap then grows as usual.
-void prepare_heap_steps() {
+/// nullptr in a program with a sanitizer, which has another allocator.
+auto heap_control() {
+  return reinterpret_cast<decltype(&mallctl)>(::dlsym(RTLD_DEFAULT, "mallctl"));
+}
+
+std::size_t small_objects_bytes() {
+  const auto control = heap_control();
+  std::uint64_t epoch = 1;
+  (void)control("epoch", nullptr, nullptr, &epoch, sizeof epoch);  // renews the statistics
+  const std::string name =
+      "stats.arenas." + std::to_string(MALLCTL_ARENAS_ALL) + ".small.allocated";
+  std::size_t bytes = 0, size = sizeof bytes;
+  (void)control(name.c_str(), &bytes, &size, nullptr, 0);
+  return bytes;
+}
+
+void make_resident(void* step) {
   constexpr std::size_t kPageBytes = 4096;
+  (void)::madvise(step, kHeapStepBytes, MADV_HUGEPAGE);
+  for (std::size_t at = 0; at < kHeapStepBytes; at += kPageBytes)
+    static_cast<volatile char*>(step)[at] = 0;
+  // Else the kernel would fill the holes that jemalloc gives back.
+  if (!advises_huge_pages) (void)::madvise(step, kHeapStepBytes, MADV_NOHUGEPAGE);
+}
+
+/// When it has ended, jemalloc maps its steps itself.
+void prepare_heap_steps() {
+  constexpr int kStepsMax = 8192;  // each can count against vm.max_map_count
   ::pthread_setname_np(::pthread_self(), "heap");
   // Not the lowest priority: a page fault holds locks that other threads need.
   std::ignore = ::nice(5);
-  for (;;) {
+  std::size_t small_bytes = small_objects_bytes();
+  for (int steps = 0; steps < kStepsMax; ++steps) {
     bool zero = true, commit = true;
     void* const step = usual_hooks->alloc(usual_hooks, nullptr, kHeapStepBytes, kHugePageBytes,
                                           &zero, &commit, /*arena=*/0);
     if (step == nullptr) return;
-    (void)::madvise(step, kHeapStepBytes, MADV_HUGEPAGE);
-    for (std::size_t at = 0; at < kHeapStepBytes; at += kPageBytes)
-      static_cast<volatile char*>(step)[at] = 0;
-    // Else the kernel would fill the holes that jemalloc gives back.
-    if (!advises_huge_pages) (void)::madvise(step, kHeapStepBytes, MADV_NOHUGEPAGE);
+    // Large objects leave gaps in a step, which cost nothing as long as nobody touches them.
+    const std::size_t before = std::exchange(small_bytes, small_objects_bytes());
+    if (small_bytes >= before + kHeapStepBytes / 2) make_resident(step);
     next_heap_step = step;
     next_heap_step.wait(step);
   }
-}
-
-/// nullptr in a program with a sanitizer, which has another allocator.
-auto heap_control() {
-  return reinterpret_cast<decltype(&mallctl)>(::dlsym(RTLD_DEFAULT, "mallctl"));
 }
 
 template <class Value>
