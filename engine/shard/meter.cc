@@ -129,7 +129,7 @@ void Meter::read_conditions(Figures& figures) const {
   figures.add(Figure::kDiskHung, blocked_ms >= patience_ms && !parts_.commit.full());
   figures.add(Figure::kDiskSlow, parts_.slow_disk.is_slow());
   figures.add(Figure::kDescriptorsMissing,
-              parts_.connections.accept_failed() || parts_.commit.files().open_refused());
+              parts_.connections.lacks_descriptors() || parts_.commit.files().open_refused());
   figures.add(Figure::kSlotsMissing, !parts_.hellos.has_slot(parts_.connections));
   const GroupId next = parts_.groups.next_id();
   figures.add(Figure::kGroupsMissing, parts_.groups.all().size() >= kGroupsPerShardMax &&

@@ -331,7 +331,7 @@ void Shard::report_states(std::uint64_t now_ns) {
                      : hangs        ? Reporter::Disk::kHung
                                     : Reporter::Disk::kWell);
   reporter_.see_slow_disk(slow_disk_.is_slow());
-  reporter_.see_descriptors(connections_.accept_failed() || commit_.files().open_refused());
+  reporter_.see_descriptors(connections_.lacks_descriptors() || commit_.files().open_refused());
   reporter_.tell(now_ns);
 }
 

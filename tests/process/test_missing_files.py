@@ -140,6 +140,18 @@ class MissingFilesTest(ProcessTest):
         shutil.rmtree(os.path.join(node.directory, "shard-1"))
         self.refuses(cluster, node, "shard-1 is missing", "serve --join")
 
+    def test_a_shard_does_not_blame_descriptors_if_another_cannot_start(self):
+        """The socket then never listens. Short ticks let the first shard see that before it stops."""
+        cluster, node = self.filled(shards=2, groups=2)
+        shutil.rmtree(os.path.join(node.directory, "shard-1"))
+        node.options["tick-ms"] = 1
+        for _ in range(20):
+            node.spawn()
+            wait_until(lambda: not node.running(), "the node ends")
+            said = node.log().rsplit("--- node ", 1)[1]
+            self.assertIn("shard-1 is missing", said)
+            self.assertNotIn("descriptor", said)
+
     def test_s109_a_copy_under_another_name(self):
         cluster, node = self.filled()
         copy = os.path.join(node.directory, "shard-0", "f" * 16 + ".segment")

@@ -1,11 +1,13 @@
 #include "engine/shard/inbound/connections.h"
 
 #include <algorithm>
+#include <cerrno>
 #include <utility>
 
 #include "engine/net/frames.h"
 #include "engine/shard/inbound/gate.h"
 #include "engine/shard/inbound/hellos.h"
+#include "engine/storage/segment_preparer.h"
 
 namespace sluice::shard {
 namespace {
@@ -51,7 +53,7 @@ void Connections::start() {
 }
 
 void Connections::accept() {
-  accept_due_ = false;
+  accept_due_ = lacks_descriptors_ = false;
   for (const auto& listener : listeners_) {
     if (!stopping_ && !listener->accepted.pending()) {
       io_.accept(listener->accepted, listener->socket);
@@ -64,6 +66,8 @@ void Connections::on_accepted(Listener& listener, std::int32_t result) {
     // Out of descriptors or memory (S51): the log goes on; new connections are tried again with the
     // next tick, not in a loop.
     accept_due_ = !stopping_;
+    // There are other causes: a client is gone, or the start failed and the socket never listened.
+    lacks_descriptors_ |= storage::is_passing(-result) || result == -ENOBUFS;
     return;
   }
   const auto socket = static_cast<io::Handle>(result);

@@ -141,7 +141,7 @@ class Connections : private net::Connection::Owner {
   /// No node's requests are taken any more.
   [[nodiscard]] bool stopping() const { return stopping_; }
   /// Accepting failed, for want of descriptors or memory.
-  [[nodiscard]] bool accept_failed() const { return accept_due_; }
+  [[nodiscard]] bool lacks_descriptors() const { return lacks_descriptors_; }
   /// Everything was sent.
   [[nodiscard]] bool all_sent() const;
 
@@ -212,7 +212,8 @@ class Connections : private net::Connection::Owner {
   std::size_t count_ = 0;
   std::size_t resume_from_ = 0;  // the place in active_ whose turn is first
   std::vector<std::unique_ptr<Listener>> listeners_;
-  bool accept_due_ = false;  // accepting failed; again with the next tick
+  bool accept_due_ = false;         // accepting failed; again with the next tick
+  bool lacks_descriptors_ = false;  // or memory, and that is why
   bool stopping_ = false;
 };
 
