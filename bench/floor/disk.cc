@@ -21,8 +21,8 @@ constexpr std::size_t kFillBytes = 1u << 20;
   throw std::system_error(errno, std::generic_category(), what);
 }
 
-/// A file of zeros that are written, not merely allocated: a write to it changes no metadata.
-int make_file(const std::string& directory, std::uint64_t size_bytes) {
+/// If its zeros are written, and not merely allocated, a write to it changes no metadata.
+int make_file(const std::string& directory, std::uint64_t size_bytes, bool writes_zeros) {
   std::string path = directory + "/sluice-floor-XXXXXX";
   const int file = ::mkostemp(path.data(), O_CLOEXEC | O_DIRECT);
   if (file < 0) fail("a file for direct writes in " + directory);
@@ -32,7 +32,7 @@ int make_file(const std::string& directory, std::uint64_t size_bytes) {
   const std::unique_ptr<void, decltype(&::free)> zeros(::aligned_alloc(kBlockBytes, kFillBytes),
                                                        &::free);
   std::memset(zeros.get(), 0, kFillBytes);
-  for (std::uint64_t at = 0; at < size_bytes; at += kFillBytes)
+  for (std::uint64_t at = 0; writes_zeros && at < size_bytes; at += kFillBytes)
     if (::pwrite(file, zeros.get(), kFillBytes, static_cast<off_t>(at)) != kFillBytes)
       fail("filling the file in " + directory);
   if (::fsync(file) != 0) fail("fsync in " + directory);
@@ -48,7 +48,7 @@ Disk::Disk(const Options& options, const ByteRing& ring, std::uint64_t first_tag
       deeper_bytes_(options.deeper_bytes),
       file_bytes_(std::max(options.file_bytes, file_bytes_min(ring))) {
   file_bytes_ = (file_bytes_ + kFillBytes - 1) / kFillBytes * kFillBytes;
-  file_ = make_file(options.data_dir, file_bytes_);
+  file_ = make_file(options.data_dir, file_bytes_, !options.no_zeros);
 }
 
 Disk::~Disk() { ::close(file_); }

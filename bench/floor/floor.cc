@@ -155,6 +155,7 @@ Json options_json(const Options& options) {
           {"deeper_bytes", options.deeper_bytes},
           {"parts", options.parts},
           {"poll_us", options.poll_us},
+          {"no_zeros", options.no_zeros},
           {"client", options.client},
           {"rate", options.rate > 0 ? Json(options.rate) : Json()},
           {"file_bytes", options.file_bytes},
@@ -299,6 +300,7 @@ int main(int argc, char** argv) {
       ->check(CLI::ExistingDirectory);
   app.add_flag("--client", options.client,
                "a fourth process makes the entries, and sends them to the leader");
+  app.add_flag("--no-zeros", options.no_zeros, "allocate the files, but do not fill them first");
   app.add_flag("--json", as_json, "print one JSON object");
   app.option_defaults()->always_capture_default();
   CLI11_PARSE(app, argc, argv);

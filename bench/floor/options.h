@@ -26,6 +26,8 @@ struct Options {
   double rate = 0;
   /// Size of the file that each process overwrites again and again.
   std::uint64_t file_bytes = 256ull << 20;
+  /// The files are only allocated, like the segments of a node whose disk is the limit.
+  bool no_zeros = false;
   /// A fourth process makes the entries, and sends them to the leader.
   bool client = false;
   std::string data_dir;

@@ -38,8 +38,8 @@ class Floor:
     CLIENT_WAYS = (("--disk-depth=2", "--parts=2", "--deeper-bytes=0"),
                    ("--disk-depth=4", "--parts=4", "--deeper-bytes=0"))
 
-    # `sluice bench` fills its segments before it warms up. A disk can be a tenth slower in the first
-    # seconds of a load, so the floor gets as long.
+    # `sluice bench` fills its segments before it warms up. The floor gets as long to write its
+    # files once.
     SETTLE_SECONDS = 4
 
     def __init__(self, binary, data_dir, client=False, options=()):
@@ -74,7 +74,10 @@ class Floor:
             best = sorted(trials, key=trials.get)[-3:]
             for way in best * 2:
                 trials[way].append(merit(way))
-            self.ways[workload] = max(best, key=lambda way: statistics.median(trials[way]))
+            way = max(best, key=lambda way: statistics.median(trials[way]))
+            # A virtual disk can overwrite blocks 1.5 times as fast if the load itself wrote them first.
+            bare = (*way, "--no-zeros")
+            self.ways[workload] = bare if sum(merit(bare) > merit(way) for _ in range(3)) >= 2 else way
         return self.ways[workload]
 
     def run(self, workload, rate, seconds, warmup):
