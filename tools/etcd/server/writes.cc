@@ -11,7 +11,7 @@ constexpr std::uint32_t kReservedRenewalsMax = 4096;
 constexpr std::size_t kKeptCommandBytesMax = 4u << 20;
 /// The disks write these commands while this thread parses the rest of its round.
 constexpr std::size_t kUnproposedCountMax = 128, kUnproposedBytesMax = 64u << 10;
-/// A commit costs the nodes as much as about 50 puts. So while this many commands are under way,
+/// Each commit costs the nodes a write and messages. So while this many commands are under way,
 /// new ones wait a moment for company: 1.09 times the puts/s with 256 in flight.
 constexpr std::size_t kBusyCountMin = 64;
 constexpr std::uint64_t kCompanyWaitNs = 2 * net::kMsNs;
