@@ -32,6 +32,11 @@ class BenchCase(ProcessTest):
 
 
 class BenchScaleTest(BenchCase):
+    def test_a_short_run_goes_on_until_an_entry_is_acknowledged(self):
+        """Entries are due after 0 and 2 s: like a stall, this leaves the asked time without any."""
+        report = json.loads(self.bench("--nodes", 1, "--rate", 0.5, "--warmup-seconds", 0.5, "--seconds", 0.2, "--json").stdout)
+        self.assertGreater(report["entries_per_s"], 0)
+
     def test_the_limits_of_files_and_connections_rise_with_the_clients(self):
         done = self.with_open_files(256, 2048, "--nodes", 1, "--clients", 600, "--idle-connections", 600,
                                     "--outstanding", 1200)

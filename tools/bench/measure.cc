@@ -168,6 +168,13 @@ void run_load(BenchLoop& loop, BenchDriver& driver, BenchLoad& load, BenchConsum
     driver.drive(measuring, begin.at_ns + ns_of(report.seconds / 2), latency);
     node_begin = loop.board().nodes()[loop.main_node()];
     if (!driver.disk_full()) driver.drive(measuring, begin.at_ns + ns_of(report.seconds), latency);
+    // One stall of the disk can cover a short run, which then has nothing to report.
+    const auto has_figures = [&] {
+      return driver.acknowledged() > begin.acknowledged &&
+             (report.consumers == 0 || consumers.received() > begin.consumed);
+    };
+    if (!driver.disk_full() && !has_figures())
+      driver.drive(measuring, begin.at_ns + ns_of(timeout_ms / 1e3), latency, has_figures);
   } catch (const Stopped&) {
     // What was measured until now counts.
     loop.go_on();
