@@ -14,7 +14,7 @@ class BatchLimitTest(ReleaseCase):
         raised, behind, _ = cluster.nodes.values()
         raised.options["batch-bytes-max"] = "4MiB"
         self.change_program(cluster, raised, TODAY, [0])
-        self.command(TODAY, cluster, "leader", "transfer", "--group", 0, "--to", raised.id, *ON)
+        self.move_leaders(cluster, "--group", 0, "--to", raised.id)
         self.assertEqual(behind.stop(), 0)
         for program in old, TODAY:
             self.command(program, cluster, *APPEND, stdin=LINES)

@@ -52,7 +52,7 @@ class MachineVersionsTest(ReleaseCase):
                        "the node without a replica has trimmed its log")
 
         nodes, replicas = map(list, zip(*map(embed, hosts)))
-        self.command(TODAY, cluster, "leader", "transfer", "--group", 0, "--to", plain.id, *ON)
+        self.move_leaders(cluster, "--group", 0, "--to", plain.id)
         work_as(b"0")
         wait_until(lambda: replicas[0].status().differs_index or not replicas[0].snapshot(), "digests are compared",
                    pause_s=0.3)

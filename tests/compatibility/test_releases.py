@@ -226,7 +226,7 @@ class RollingTest(ReleaseCase):
         self.assertIn(b"sluice upgrade", self.sluice(*node.arguments()[1:], check=1).stderr)
         node.options["shards"] = 2
         node.start()
-        self.assertIn("--shards 1 is not used", cluster.join(shards=1).log())
+        cluster.join(shards=1).wait_for_log("--shards 1 is not used")
         cluster.wait_until_equal(GROUPS)
 
     def test_shards_beside_join_keep_what_0_1_1_accepted(self):

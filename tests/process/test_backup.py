@@ -133,7 +133,7 @@ class BackupTest(CopiesCase):
         source = self.cluster(groups=40, batch_bytes_max=4096, no_spread_leaders=None)
         self.lines(source, 0, *["x" * 1024] * 64)
         source.wait_until_equal(range(40))
-        self.sluice("leader", "transfer", "--from=1", *at(source), check=0)
+        self.move_leaders(source, "--from=1")
         run = self.spawn("backup", self.store, *at(source), "--bytes-per-s=64KiB", "--timeout-ms=3000")
         wait_until((self.store / "00000001.part").exists, "it has chosen node 1")
         source.nodes[1].kill()

@@ -299,6 +299,8 @@ class GarbageTest(ProcessTest):
 
     def test_the_example_of_the_documentation_works(self):
         """The bytes of wire/README.md, sent as they stand, are an append: so another language can."""
+        self.nodes = self.cluster(size=1, groups=4)  # these bytes cannot follow a change of the leader
+        self.nodes.wait_until_equal((3,))
         leader = self.nodes.wait_for_leader(3)
         connection = self.hello_done(leader)
         connection.sendall(example("append") + example("batch-unsealed"))

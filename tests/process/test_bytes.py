@@ -48,7 +48,7 @@ class BytesTest(ProcessTest):
         return data
 
     def test_disk_wire_and_disk_of_the_others_are_equal(self):
-        cluster = self.cluster(groups=GROUP + 1)
+        cluster = self.cluster(groups=GROUP + 1, no_spread_leaders=None)
         pipe = cluster.pipe()
         for i in range(20):
             self.append_ok(pipe, f"sealed once {i}", GROUP, timeout_ms=15_000)

@@ -92,7 +92,7 @@ class CompressionTest(CompressionCase):
     def test_bench_reads_back_what_it_compressed(self) -> None:
         for options in ["--compression", "zstd", "--consumers", 1], ["--compression", "lz4", "--in-process"]:
             done = self.sluice("bench", "--nodes", 1, "--seconds", 0.3, "--warmup-seconds", 0, "--outstanding", 512,
-                               "--entry-bytes", 256, "--data-dir", self.directory, "--json", *options, check=0)
+                               "--entry-bytes", 256, "--segment-bytes", "8MiB", "--data-dir", self.directory, "--json", *options, check=0)
             report = json.loads(done.stdout)
             self.assertTrue(report["verified"], report)
             self.assertEqual((report["refused"], report["options"]["content"]), (0, "json"))

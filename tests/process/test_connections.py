@@ -147,6 +147,7 @@ class ConnectionsTest(ProcessTest):
     def test_health_does_not_miss_the_slot_that_it_holds(self):
         cluster = self.cluster(size=1, connections_max=16)
         node = cluster.nodes[1]
+        self.append_ok(cluster.control, "it leads")
         clients = []
         while not (greeted := self.greet(node))[1]:
             clients.append(greeted[0])

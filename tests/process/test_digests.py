@@ -97,7 +97,7 @@ class DigestTest(ProcessTest):
         ports = with_metrics(own)
         own.start().wait_until_equal()
         away = own.follower()
-        own.nodes[away].kill()
+        own.nodes[away].kill_and_settle()
         for i in range(200):
             self.append_ok(own.control, f"{i}".ljust(55_000, "."), timeout_ms=30_000)
         node = own.nodes[own.wait_for_leader()]
@@ -125,7 +125,7 @@ class DigestTest(ProcessTest):
         self.fill()
         self.restart()
         self.trim(1, ENTRIES - 9)
-        self.node.kill()
+        self.node.kill_and_settle()
         oldest = used_segments(self.node.directory)[0]
         self.node.start()
         wait_until(lambda: not oldest.exists(), "the oldest segment is gone", 60)
@@ -149,7 +149,7 @@ class DigestTest(ProcessTest):
         zero_chunk_header(segment, at)
         summary_of(segment).unlink()
         self.node.start()
-        self.assertIn("does not vote until then", self.node.log())
+        self.node.wait_for_log("does not vote until then")
         wait_until(lambda: is_whole(self.node), "the node is whole", 60, 0.2)
         self.assertEqual({path: path.stat().st_mtime_ns for path in kept}, kept)
         self.restart()

@@ -5,6 +5,7 @@ the last of them, however they end. Where the kernel permits no mount the tests 
 """
 
 import ctypes
+import errno
 import os
 import re
 import shlex
@@ -180,10 +181,13 @@ class FullDiskTest(ProcessTest):
 
     def fill(self, leave_bytes, node=NODE, syncs=False):
         """Somebody else's file takes the disk but for some bytes."""
-        with open(self.filler(node), "wb") as file:
-            while self.free_bytes(node) > leave_bytes:
-                file.write(bytes(min(1 << 20, self.free_bytes(node) - leave_bytes)))
-                file.flush()
+        with open(self.filler(node), "wb", buffering=0) as file:
+            while (surplus := self.free_bytes(node) - leave_bytes) > 0:
+                try:
+                    file.write(bytes(min(1 << 20, surplus)))
+                except OSError as error:  # the node has taken the rest meanwhile
+                    self.assertEqual(error.errno, errno.ENOSPC)
+                    return
                 if syncs:
                     os.fdatasync(file.fileno())
 

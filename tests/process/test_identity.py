@@ -17,6 +17,7 @@ class ClusterIdTest(ProcessTest):
         cluster = self.cluster()
         pipe = self.pipe_to([cluster.nodes[1].address, cluster.nodes[2].address], "demo")
         self.append_ok(pipe, "zero", timeout_ms=15_000)
+        cluster.wait_until_founded()
         third = cluster.nodes[3]
         right = third.options["data-dir"]
         self.assertEqual(third.stop(), 0)

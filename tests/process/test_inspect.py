@@ -21,7 +21,7 @@ class InspectTest(ProcessTest):
         return done.returncode, json.loads(done.stdout)
 
     def filled_cluster(self):
-        cluster = self.cluster()
+        cluster = self.cluster(no_spread_leaders=None)
         pipe = cluster.pipe()
         for i in range(300):
             self.append_ok(pipe, f"entry-{i:04d}-".ljust(200, "."))
@@ -49,7 +49,7 @@ class InspectTest(ProcessTest):
     def test_it_changes_nothing(self):
         cluster = self.filled_cluster()
         node = cluster.nodes[1]
-        node.kill()
+        node.kill_and_settle()
 
         def content():
             files = {}
@@ -82,7 +82,7 @@ class InspectTest(ProcessTest):
         for i in range(10):
             load.wait_for(200)
             node = cluster.nodes[1 + i % 3]
-            node.kill()
+            node.kill_and_settle()
             _, report = self.inspect(node, check=0)
             torn += bool(report["torn_tail"])
             node.start()
@@ -94,7 +94,7 @@ class InspectTest(ProcessTest):
         one was never acknowledged."""
         cluster = self.filled_cluster()
         node = cluster.nodes[1]
-        node.kill()
+        node.kill_and_settle()
         _, report = self.inspect(node, check=0)
         live = [s for s in report["shards"][0]["segments"] if s["last_live_chunk"]][-1]
         path = next(p for p in segments(node) if p.endswith(live["file"]))

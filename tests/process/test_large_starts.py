@@ -69,7 +69,7 @@ class MemoryLimitTest(LargeCase):
         serve = node.arguments()
         node.arguments = lambda: container + serve
         cluster.start()
-        self.assertIn("runs 1 thread, for a memory limit of 256 MiB", node.log())
+        node.wait_for_log("runs 1 thread, for a memory limit of 256 MiB")
         peak_bytes = self.grow(cluster, LIMIT_BYTES)
         shutil.rmtree(Path(node.directory, "shard-0/index"))  # so the start reads the whole log
         node.start()

@@ -56,22 +56,13 @@ class LeadershipTest(ProcessTest):
         def given():
             for other in cluster.nodes:
                 if other != node:
-                    self.transfer(cluster, "--from", other, "--to", node)
+                    self.move_leaders(cluster, "--from", other, "--to", node)
             return self.leaders(cluster) == dict.fromkeys(range(groups), node)
         wait_until(given, f"node {node} leads all groups")
 
     def try_transfer(self, cluster, *arguments):
         return self.sluice("leader", "transfer", "--cluster", ",".join(cluster.addresses()),
                            "--cluster-id", cluster.name, *arguments)
-
-    def transfer(self, cluster, *arguments):
-        """As an operator does it: again while the node that is to lead is late."""
-        def done():
-            tried = self.try_transfer(cluster, *arguments)
-            late = b"try again" in tried.stderr or b"does not follow closely" in tried.stderr
-            self.assertTrue(tried.returncode == 0 or late, tried.stderr)
-            return tried.returncode == 0 and tried
-        return wait_until(done, f"leader transfer {arguments}")
 
     def stop_leader_under_load(self, groups, rounds, kind, pause_ms):
         """Stops the node that leads all groups, again and again. For each time the longest append of
@@ -159,7 +150,7 @@ class LeadershipTest(ProcessTest):
             self.give_all_to(cluster, node.id, groups)
             time.sleep(0.3)
             load.process.send_signal(signal.SIGSTOP)
-            self.transfer(cluster, "--from", node.id)
+            self.move_leaders(cluster, "--from", node.id)
             self.assertEqual(node.stop(), 0)
             load.process.send_signal(signal.SIGCONT)
             node.start()
@@ -171,12 +162,12 @@ class LeadershipTest(ProcessTest):
         cluster = self.cluster(groups=8)
         load = self.load(cluster, "load", producer=3, rate=500)
         self.leaders(cluster)
-        self.transfer(cluster, "--group", 3, "--to", 2)
+        self.move_leaders(cluster, "--group", 3, "--to", 2)
         self.assertEqual(self.leaders(cluster)[3], 2)
-        done = self.transfer(cluster, "--from", 2)
+        done = self.move_leaders(cluster, "--from", 2)
         self.assertIn(b"node 2 leads no group", done.stdout)
         self.assertNotIn(2, self.leaders(cluster).values())
-        again = self.transfer(cluster, "--from", 2)
+        again = self.move_leaders(cluster, "--from", 2)
         self.assertEqual(again.stdout, b"node 2 leads no group\n")
 
         self.assertEqual(cluster.nodes[2].stop(), 0)

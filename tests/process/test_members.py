@@ -33,6 +33,7 @@ class MembersTest(ProcessTest):
         cluster = self.cluster(groups=GROUPS)
         load = self.load(cluster, "load", producer=7, timeout_ms=5000)
         wait_until(lambda: load.acknowledged > 0, "the cluster is founded")
+        cluster.wait_until_founded()
         for _ in range(REPLACE_ROUNDS):
             for lost in sorted(cluster.nodes):
                 before = load.acknowledged
@@ -59,6 +60,7 @@ class MembersTest(ProcessTest):
         cluster = self.cluster(size=1, groups=GROUPS)
         load = self.load(cluster, "load", producer=7, timeout_ms=5000)
         wait_until(lambda: load.acknowledged > 0, "the cluster is founded")
+        cluster.wait_until_founded()
         for _ in range(4):
             self.member(cluster, "promote", cluster.join().id)
         for node_id in (1, 3):  # among them the one that founded the cluster, and leads
@@ -115,6 +117,7 @@ class MembersTest(ProcessTest):
         cluster = self.cluster(groups=GROUPS)
         load = self.load(cluster, "load", producer=7, timeout_ms=5000)
         wait_until(lambda: load.acknowledged > 0, "the cluster is founded")
+        cluster.wait_until_founded()
         for node_id, node in cluster.nodes.items():
             before = load.acknowledged
             self.assertEqual(node.stop(), 0)
@@ -140,6 +143,7 @@ class MembersTest(ProcessTest):
     def test_a_lost_node_is_not_taken_for_the_one_at_its_address(self):
         cluster = self.cluster()
         self.append_ok(cluster.pipe(), "the cluster is founded")
+        cluster.wait_until_founded()
         lost = 3
         port = cluster.nodes[lost].port
         self.lose(cluster, lost)
@@ -160,6 +164,7 @@ class MembersTest(ProcessTest):
         cluster = self.cluster()
         pipe = cluster.pipe()
         self.append_ok(pipe, "the cluster is founded")
+        cluster.wait_until_founded()
         moved = cluster.nodes[3]
         self.assertEqual(moved.stop(), 0)
         cluster.join(moved.port)
@@ -212,6 +217,7 @@ class MembersTest(ProcessTest):
         cluster = self.cluster(groups=1, shards=2)
         load = self.load(cluster, "load", producer=7, timeout_ms=5000)
         wait_until(lambda: load.acknowledged > 0, "the cluster is founded")
+        cluster.wait_until_founded()
         cluster.nodes[3].kill()
         create = ("--cluster", ",".join(cluster.addresses()), "--cluster-id", cluster.name)
         done = self.sluice("group", "create", "--count", 2, *create, check=0)
@@ -277,6 +283,8 @@ class MembersTest(ProcessTest):
         removed = cluster.nodes.pop(leader)
         wait_until(lambda: "was removed from the cluster" in removed.log(), "it hears so")
         cluster._control = None
+        cluster.wait_for_leader()
+        cluster.wait_until_equal()
         next_leader = cluster.wait_for_leader()
         terms = {i: one["term"] for i, one in cluster.group_status().items()}
         self.assertEqual(removed.stop(), 0)

@@ -45,7 +45,7 @@ class StartsTest(ProcessTest):
             cluster.wait_for_leader()
             if i % 3 == 0:
                 self.append_ok(cluster.pipe(), f"entry {i}", timeout_ms=15_000)
-            node.kill() if i % 4 else self.assertEqual(node.stop(), 0)
+            node.kill_and_settle() if i % 4 else self.assertEqual(node.stop(), 0)
             self.assertLessEqual(disk_bytes(node), bytes_max, f"after start {i}")
             self.assertLessEqual(len(summaries(node)), 2, f"after start {i}")  # this start's and the one before
         node.start()
@@ -57,7 +57,7 @@ class StartsTest(ProcessTest):
         node = cluster.nodes[1]
         for _ in range(12):
             load.wait_for(60)
-            node.kill()
+            node.kill_and_settle()
             node.start()
         load.finish()
         cluster.wait_until_equal()
@@ -95,7 +95,7 @@ class MissingFilesTest(ProcessTest):
             wait_until(ended, "the node ends")
         finally:
             if node.running():
-                node.kill()
+                node.kill_and_settle()
         self.assertEqual(node.process.returncode, 1, node.log())
         line = self.assert_one_clear_line(node.log().rsplit("--- node ", 1)[1].split("\n", 1)[1])
         self.assertLess(len(line), 1000)

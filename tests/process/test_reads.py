@@ -96,6 +96,7 @@ class ReadTest(ProcessTest):
         cluster = self.cluster()
         pipe = cluster.pipe()
         self.append_ok(pipe, "one")
+        cluster.wait_until_equal()
         leader = cluster.wait_for_leader()
         for node in cluster.nodes:
             answer = self.append(pipe, f"to {node}", node=node)
@@ -256,7 +257,8 @@ class StatusTest(ProcessTest):
         self.append_ok(cluster.pipe(), "x")
         cluster.wait_until_equal()
         cluster.nodes[3].kill()
-        cluster.wait_for_leader()
+        index = self.append_ok(cluster.pipe(), "after any election")["index"]
+        wait_until(lambda: all(one["commit_index"] >= index for one in cluster.group_status().values()), "both know of it")
         done = self.sluice("status", "--json", "--cluster", ",".join(cluster.addresses()), check=0)
         nodes = json.loads(done.stdout)
         self.assertEqual([n["reachable"] for n in nodes], [True, True, False])

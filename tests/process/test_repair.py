@@ -194,22 +194,22 @@ class RepairTest(RepairCase):
 class LostEndTest(RepairCase):
     def lose_end(self, node):
         """No summary tells what the chunk had."""
-        node.kill()
+        node.kill_and_settle()
         zero_chunk_header(*find(node, needle(ENTRIES - 10)))
         shutil.rmtree(Path(node.directory, "shard-0/index"))
 
     def test_a_node_abstains_rejoins_and_votes_again(self):
         self.fill()
         node = self.nodes[1]
-        self.nodes[3].kill()
+        self.nodes[3].kill_and_settle()
         self.lose_end(node)
         status, shard = inspect(node.directory)
         self.assertEqual((status, shard["start"], shard["lost_end"]), (1, "cuts", None))
         node.start()
-        self.assertIn("does not vote until then", node.log())
+        node.wait_for_log("does not vote until then")
         wait_until(lambda: "does not vote in 2 groups" in self.health()[1], "health names the node", pause_s=0.2)
         self.assertEqual(scrape(self.ports[1])["groups_abstaining"], 2)
-        node.kill()
+        node.kill_and_settle()
         status, shard = inspect(node.directory)
         self.assertEqual((status, shard["start"]), (0, "serves"))
         self.assertIn("missing or damaged", shard["lost_end"])
@@ -220,7 +220,7 @@ class LostEndTest(RepairCase):
         self.nodes[3].start()
         self.assert_heals(1)
         for number in 2, 3:
-            self.nodes[number].kill()
+            self.nodes[number].kill_and_settle()
         self.nodes[2].start()
         for group in GROUPS:
             self.append_ok(self.own.control, f"with the vote of node 1 in {group}", group, timeout_ms=30_000)
@@ -228,7 +228,7 @@ class LostEndTest(RepairCase):
     def test_a_cut_takes_the_durable_mark_of_a_damaged_payload(self):
         self.fill()
         node = self.nodes[1]
-        node.kill()
+        node.kill_and_settle()
         for entry in range(ENTRIES - 10, 0, -1):
             segment, at = find(node, needle(entry))
             if len(behind := [chunk for chunk in chunks(segment) if chunk.start > at]) >= 3:
@@ -246,7 +246,7 @@ class LostEndTest(RepairCase):
             self.lose_end(node)
         for node in cut:
             node.start()
-            node.kill()
+            node.kill_and_settle()
             self.assertIsNotNone(inspect(node.directory)[1]["lost_end"])
             node.options["accept-data-loss"] = None
         aside = [sorted(Path(node.directory).rglob("*.cut")) for node in cut]
@@ -265,7 +265,7 @@ class LostEndTest(RepairCase):
         node = self.nodes[1]
         self.lose_end(node)
         node.start()
-        node.kill()
+        node.kill_and_settle()
         self.sluice("recover", "--accept-data-loss", "--cluster-id", self.own.name, "--data-dir", node.directory,
                     "--segment-bytes", SMALL["segment_bytes"], "--batch-bytes-max", SMALL["batch_bytes_max"], check=0)
         del node.options["peer"]

@@ -105,7 +105,7 @@ class DerivedFilesTest(LimitsCase):
         self.node.resume()
         self.assert_has()
         wait_until(lambda: "cannot write into" in self.node.log(), "the node reports it")
-        self.node.kill()
+        self.node.kill_and_settle()
         self.node.start()
         self.assert_has()
         index.unlink()
@@ -125,7 +125,7 @@ class KnownEndTest(LimitsCase):
         self.assertEqual(inspect(self.node.directory)[1]["start"], "repairs")
         self.node.start()
         self.assert_takes_appends()
-        self.node.kill()
+        self.node.kill_and_settle()
         self.node.start()
         self.assert_has()
         wait_until(lambda: is_whole(self.node), "its files are whole", 60, 0.2)
@@ -156,6 +156,7 @@ class KnownEndTest(LimitsCase):
     def test_damage_in_the_prepared_segment_counts_only_after_a_kill(self):
         self.own = self.cluster(3, groups=2, **SMALL)
         self.nodes, self.node = self.own.nodes, self.own.nodes[1]
+        self.own.wait_until_founded()
         self.own.wait_until_equal(GROUPS)
         self.stop(3)
 
@@ -172,10 +173,10 @@ class KnownEndTest(LimitsCase):
             self.assert_takes_appends()
         self.assertEqual(self.cut_files(), [])
         path = wait_until(prepared, "a segment is prepared")
-        self.node.kill()
+        self.node.kill_and_settle()
         flip(path, 20)
         self.node.start()
-        self.assertIn("does not vote until then", self.node.log())
+        self.node.wait_for_log("does not vote until then")
 
 
 class GoingAloneTest(LimitsCase):
@@ -258,7 +259,7 @@ class GoingAloneTest(LimitsCase):
 
     def test_a_salvage_that_was_refused_loses_nothing(self):
         self.fill(size=1)
-        self.node.kill()
+        self.node.kill_and_settle()
         self.lose_batch_header(41)
         directory = Path(self.node.directory)
         shutil.rmtree(directory / "shard-0/index")
@@ -290,7 +291,7 @@ class GoingAloneTest(LimitsCase):
 
     def test_salvage_keeps_each_readable_entry_at_its_index(self):
         self.fill(size=1)
-        self.node.kill()
+        self.node.kill_and_settle()
         for entry in 41, 43, 100:
             self.lose_batch_header(entry)
         shutil.rmtree(Path(self.node.directory, "shard-0/index"))
@@ -313,6 +314,7 @@ class GoingAloneTest(LimitsCase):
 class ForgottenPeersTest(ProcessTest):
     def test_after_a_cut_a_peer_with_an_empty_directory_is_still_refused(self):
         cluster = self.cluster(**SMALL)
+        cluster.wait_until_founded()
         cluster.wait_until_equal()
         node, third = cluster.nodes[1], cluster.nodes[3]
         copy = Path(node.directory, "shard-0.peers")

@@ -18,13 +18,16 @@ class RetentionTest(ProcessTest):
     def test_entries_that_are_too_old_go_on_every_node(self):
         cluster = self.cluster(groups=2, **{"retain-age": "3s"})
         pipe = cluster.pipe()
-        last = self.append_ok(pipe, "old")["index"]
-        wait_until(lambda: self.first_indexes(cluster, 0) == {last + 1}, "the entry is gone", 20)
-        # The trim is an entry, too. It alone is no reason for another one.
-        ends = cluster.wait_until_equal((0, 1))
-        young = self.append_ok(pipe, "young")["index"]
-        self.assertEqual(young, ends[0] + 1, "trims follow trims")
-        self.assertEqual(self.first_indexes(cluster, 0), {last + 1})
+        old = self.append_ok(pipe, "old")
+        first = wait_until(lambda: len(seen := self.first_indexes(cluster, 0)) == 1 and min(seen) > old["index"] and min(seen),
+                           "the entry is gone", 20)
+        # The trim is an entry, too. It alone is no reason for another one. Each election adds an entry.
+        cluster.wait_until_equal((0, 1))
+        young = self.append_ok(pipe, "young")
+        elections = young["term"] - old["term"]
+        self.assertLessEqual(first, old["index"] + 1 + elections)
+        self.assertLessEqual(young["index"], old["index"] + 2 + elections, "trims follow trims")
+        self.assertEqual(self.first_indexes(cluster, 0), {first})
         self.assertEqual(self.first_indexes(cluster, 1), {1}, "it has no data")
 
     def test_a_group_has_a_size_of_its_own(self):

@@ -140,5 +140,5 @@ class ThreadsTest(ProcessTest):
         identities[0].write_bytes(new)
         node.options["shards"] = 0
         node.start()
-        self.assertIn("runs 3 threads", node.log())
+        node.wait_for_log("runs 3 threads")
         self.check(cluster, GROUPS)

@@ -12,7 +12,7 @@ import tempfile
 import unittest
 
 from .cluster import Cluster
-from .env import BINARY, DATA_ROOT, SEED, die_with_parent, free_port, seconds
+from .env import BINARY, DATA_ROOT, SEED, die_with_parent, free_port, seconds, wait_until
 from .history import History
 from .load import Load
 from .slow_link import SlowLink
@@ -124,6 +124,16 @@ class ProcessTest(unittest.TestCase):
             self.assertEqual(done.returncode, check,
                              f"sluice {arguments}: {done.stderr.decode(errors='replace')}")
         return done
+
+    def move_leaders(self, cluster, *arguments):
+        """`sluice leader transfer`, again while it says that the next leader is late: one slow flush is enough for that."""
+        def moved():
+            done = self.sluice("leader", "transfer", "--cluster", ",".join(cluster.addresses()), "--cluster-id", cluster.name,
+                               *arguments)
+            late = b"try again" in done.stderr or b"closely" in done.stderr
+            self.assertTrue(done.returncode == 0 or late, done.stderr)
+            return done.returncode == 0 and done
+        return wait_until(moved, f"leader transfer {arguments}")
 
     def assert_one_clear_line(self, stderr):
         text = stderr.decode() if isinstance(stderr, bytes) else stderr

@@ -139,8 +139,15 @@ class Cluster:
         leader = self.wait_for_leader(group)
         return next(i for i, node in self.nodes.items() if i != leader and node.running())
 
+    def wait_until_founded(self):
+        """Every node takes part and has activated its features. A first commit needs only a majority, and no feature."""
+        def is_founded(node_id):
+            formats = self.control.status(node_id).get("formats")
+            return formats and formats["active"] == formats["possible"]
+        wait_until(lambda: all(map(is_founded, self.nodes)), "all features are active on all nodes")
+
     def wait_until_equal(self, groups=(0,), timeout_s=60.0):
-        """Every node runs, knows the leader and has everything committed that any has in its log.
+        """Every node runs, knows the leader and has everything committed and on its disk that any has in its log.
         {group: commit index}."""
         agreed = {}
 
@@ -149,10 +156,11 @@ class Cluster:
             if len(by_node) < len(self.nodes):
                 return False
             for group in groups:
-                ends = {(one["commit_index"], one["last_index"], one["leader_id"], one["term"])
-                        for one in (node.get(group) for node in by_node.values()) if one}
+                written = [node[group] for node in by_node.values()
+                           if group in node and node[group]["durable_index"] >= node[group]["last_index"]]
+                ends = {(one["commit_index"], one["last_index"], one["leader_id"], one["term"]) for one in written}
                 commit, last, leader, _ = next(iter(ends), (0, 0, 0, 0))
-                if len(ends) == 1 and commit == last and leader != 0:
+                if len(written) == len(by_node) and len(ends) == 1 and commit == last and leader != 0:
                     agreed[group] = commit
                 else:
                     agreed.pop(group, None)

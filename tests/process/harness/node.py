@@ -1,5 +1,7 @@
 """One `sluice serve`."""
 
+import fcntl
+import glob
 import os
 import signal
 import subprocess
@@ -71,6 +73,10 @@ class Node:
                 f"node {self.id} did not start: exit {self.process.returncode}\n{self.log()}")
         return "listens on" in self.log().rsplit("--- node ", 1)[1]
 
+    def wait_for_log(self, text):
+        """Another thread writes the log, so a line of the start can follow "listens on"."""
+        wait_until(lambda: text in self.log(), f"node {self.id} logs {text!r}")
+
     def running(self):
         return self.process is not None and self.process.poll() is None
 
@@ -83,6 +89,14 @@ class Node:
         self.send_signal(signal.SIGKILL)
         self.process.wait(seconds(20))
 
+    def kill_and_settle(self):
+        """For tests that look at the files next: the kernel finishes writes after the process is gone."""
+        self.kill()
+        for pattern in "shard-*.manifest.*", "shard-*/*":
+            for path in filter(os.path.isfile, glob.glob(os.path.join(glob.escape(self.directory), pattern))):
+                with open(path, "rb") as file:
+                    fcntl.flock(file, fcntl.LOCK_EX)
+
     def pause(self):
         """SIGSTOP. Returns once every thread stands still: the signal alone is not the state."""
         self.send_signal(signal.SIGSTOP)
@@ -91,8 +105,11 @@ class Node:
     def _thread_states(self):
         tasks = f"/proc/{self.process.pid}/task"
         for task in os.listdir(tasks):
-            with open(f"{tasks}/{task}/stat") as stat:
-                yield stat.read().rsplit(")", 1)[1].split()[0]
+            try:
+                with open(f"{tasks}/{task}/stat") as stat:
+                    yield stat.read().rsplit(")", 1)[1].split()[0]
+            except (FileNotFoundError, ProcessLookupError):  # a worker of io_uring has ended
+                continue
 
     def resume(self):
         self.send_signal(signal.SIGCONT)
