@@ -179,7 +179,7 @@ void GroupCommit::pump() {
   }
   if (!log_.chunk_open() || log_.chunk_empty()) return;
   const bool large = log_.chunk_bytes() >= options_.deep_bytes;
-  if (large && writes_inflight_ >= WriteDepth::kShallow) depth_.on_contended();
+  if (large && writes_inflight_ > 0) depth_.on_contended();
   const bool deep = large && writes_inflight_ < depth_.depth();
   if (writes_inflight_ == 0 || deep) close_and_write();
 }
@@ -203,6 +203,7 @@ void GroupCommit::close_and_write() {
   write.submitted_ns = io_.now_ns();
   const std::uint64_t entries = std::exchange(open_entries_, 0);
   write.has_batches = entries > 0;
+  write.begun_ns = write.has_batches ? first_batch_ns_ : write.submitted_ns;
   if (write.has_batches) {
     stages_.queue_ns.record(write.submitted_ns - first_batch_ns_);
     stages_.chunk_entries.record(entries);
@@ -255,7 +256,7 @@ void GroupCommit::on_chunk_written(Write& write) {
   counters_.write_ns += taken_ns;
   counters_.bytes_written += write.chunk.bytes.size();
   files_.on_chunk_written(write.chunk.bytes.size(), write.submitted_ns, now_ns);
-  depth_.on_written(write.chunk.bytes.size(), now_ns);
+  depth_.on_written(write.chunk.bytes.size(), write.begun_ns, now_ns);
   ++counters_.chunks_written;
   if (write.durable) ++counters_.flushes;
   if (write.has_batches) stages_.disk_ns.record(now_ns - write.submitted_ns);

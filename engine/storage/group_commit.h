@@ -171,7 +171,7 @@ class GroupCommit : private SegmentPreparer::Events {
     SegmentFiles::Use file;
     std::size_t done_bytes = 0;
     bool durable = false;  // with RWF_DSYNC
-    std::uint64_t submitted_ns = 0;
+    std::uint64_t begun_ns = 0, submitted_ns = 0;
     bool has_batches = false;  // if not, no client waited for it, and StageTimes leaves it out
   };
 
