@@ -15,6 +15,9 @@ namespace {
 constexpr const char* kHomeRule =
     "the group belongs to another shard than the client's home thread";
 constexpr std::size_t kLargeBytesMax = 16u << 20;
+/// Batches in flight before further groups wait. With 1,000 groups, 128 leave the nodes idle, and
+/// with 1,024 the batches do not grow. The groups that wait need buffers too.
+constexpr std::uint32_t kPacedMin = 128, kPacedMax = 512;
 
 const char* unless(bool holds, const char* rule) { return holds ? nullptr : rule; }
 
@@ -285,11 +288,13 @@ void LocalClientImpl::flush() {
 /// further groups wait for answers, and their batches grow meanwhile.
 void LocalClientImpl::flush_at_pace() {
   ShardQueue& queue = *queues_.front();
+  const std::uint32_t inflight_max = std::clamp(options_.batches / 2, kPacedMin, kPacedMax);
   auto next = gathering_.begin();
   for (; next != gathering_.end(); ++next) {
     OfGroup& of = groups_[next->value()];
     if (of.open != kNoBatch) {
-      if (!client::SendPace::has_turn(of.queued_ns, load_, queue.port.now_ns)) break;
+      const bool is_late = queue.port.now_ns >= client::SendPace::turn_ns(of.queued_ns, load_);
+      if (load_.inflight_batches >= inflight_max && !is_late) break;
       hand_over(queue, of.open);
     }
     of.gathering = false;

@@ -10,9 +10,9 @@
 //                      join the next disk write without a switch of threads. The shard waits for
 //                      each event, so an event must be short and must not block.
 //
-// Pace: on a shard's thread, with 128 batches in flight, the entries of further groups wait for
-// answers, for three times the usual time of an answer at most. So their batches grow. A call of
-// flush() passes them on at once.
+// Pace: on a shard's thread, with half of LocalOptions::batches in flight (128 to 512), the entries
+// of further groups wait for answers, for three times the usual time of an answer at most. So their
+// batches grow. A call of flush() passes them on at once.
 //
 // Memory: entries are copied into batches, in buffers that exist from the start. An append
 // allocates nothing and takes no lock. If no buffer is free, append() returns kOverloaded. Then
