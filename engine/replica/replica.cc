@@ -66,9 +66,8 @@ class ThreadedReplica final : public AnyReplica {
   Future<Result<Reply>> propose(std::span<const std::byte> command) override {
     return runner().requests().propose(command);
   }
-  std::vector<Future<Result<Reply>>> propose_many(
-      std::span<const std::string_view> commands) override {
-    return runner().requests().propose_many(commands);
+  void propose_many(std::span<const std::string_view> commands, Receiver receiver) override {
+    runner().requests().propose_many(commands, std::move(receiver));
   }
   void visit(bool linearizable, Visitor visitor) override {
     runner().requests().visit(linearizable, std::move(visitor));

@@ -127,13 +127,23 @@ class AnyReplica {
 
   [[nodiscard]] virtual ReplicaStatus status() const = 0;
 
+  struct Outcome {
+    std::size_t position = 0;  // of the command, among those of its propose_many()
+    Result<Reply> reply;
+  };
+  using Receiver = std::function<void(std::vector<Outcome>)>;
   /// Like propose() for each command, but the node sees all of them at once, so that they can share
-  /// a write. It is not atomic: each command has its own outcome. The commands are copied.
-  virtual std::vector<Future<Result<Reply>>> propose_many(
-      std::span<const std::string_view> commands) {
-    std::vector<Future<Result<Reply>>> futures;
-    for (const std::string_view command : commands) futures.push_back(propose(command));
-    return futures;
+  /// a write. It is not atomic. The commands are copied.
+  /// `receiver` gets each command's outcome once, usually all in one call on the machine's thread.
+  /// It can also run within this call, even at the same time, so it must be thread-safe. It must
+  /// not throw: that stops the replica, or leaves this call with the other commands proposed.
+  virtual void propose_many(std::span<const std::string_view> commands, Receiver receiver) {
+    const auto shared = std::make_shared<Receiver>(std::move(receiver));
+    for (std::size_t i = 0; i < commands.size(); ++i) {
+      propose(commands[i]).then([shared, i](Result<Reply> reply) {
+        (*shared)({Outcome{i, std::move(reply)}});
+      });
+    }
   }
 };
 
@@ -161,9 +171,8 @@ class Replica final : public AnyReplica {
   Future<Result<Reply>> propose(std::span<const std::byte> command) override {
     return replica_->propose(command);
   }
-  std::vector<Future<Result<Reply>>> propose_many(
-      std::span<const std::string_view> commands) override {
-    return replica_->propose_many(commands);
+  void propose_many(std::span<const std::string_view> commands, Receiver receiver) override {
+    replica_->propose_many(commands, std::move(receiver));
   }
   void visit(bool linearizable, Visitor visitor) override {
     replica_->visit(linearizable, std::move(visitor));

@@ -24,40 +24,37 @@ Errc Requests::admit(std::size_t size_bytes) {
   return Errc::kOk;
 }
 
-void Requests::add(std::span<const std::byte> command, Promise<Result<Reply>> promise) {
-  if (const Errc refusal = admit(command.size()); refusal != Errc::kOk)
-    return promise.set(fail(refusal));
-  port_.commands.bytes.insert(port_.commands.bytes.end(), command.begin(), command.end());
-  port_.commands.sizes.push_back(static_cast<std::uint32_t>(command.size()));
-  new_commands_.push_back({.promise = std::move(promise), .size_bytes = command.size()});
+Errc Requests::add(std::span<const std::byte> bytes, Command&& command) {
+  if (const Errc refusal = admit(bytes.size()); refusal != Errc::kOk) return refusal;
+  port_.commands.bytes.insert(port_.commands.bytes.end(), bytes.begin(), bytes.end());
+  port_.commands.sizes.push_back(static_cast<std::uint32_t>(bytes.size()));
+  new_commands_.emplace_back(std::move(command)).size_bytes = bytes.size();
+  return Errc::kOk;
 }
 
 Future<Result<Reply>> Requests::propose(std::span<const std::byte> command) {
-  Promise<Result<Reply>> promise;
-  Future<Result<Reply>> future = promise.future();
+  const Promise<Result<Reply>> promise;
   std::unique_lock lock(port_.mutex);
-  add(command, std::move(promise));
-  send_commands(lock);
-  return future;
-}
-
-std::vector<Future<Result<Reply>>> Requests::propose_many(
-    std::span<const std::string_view> commands) {
-  std::vector<Promise<Result<Reply>>> promises(commands.size());
-  std::vector<Future<Result<Reply>>> futures;
-  futures.reserve(commands.size());
-  for (const auto& promise : promises) futures.push_back(promise.future());
-  std::unique_lock lock(port_.mutex);
-  for (std::size_t i = 0; i < commands.size(); ++i)
-    add(std::as_bytes(std::span(commands[i])), std::move(promises[i]));
-  send_commands(lock);
-  return futures;
-}
-
-void Requests::send_commands(std::unique_lock<std::mutex>& lock) {
-  const bool has_commands = !port_.commands.sizes.empty();
+  const Errc refusal = add(command, {.promise = promise});
   lock.unlock();
-  if (has_commands) port_.call();
+  refusal == Errc::kOk ? port_.call() : promise.set(fail(refusal));
+  return promise.future();
+}
+
+void Requests::propose_many(std::span<const std::string_view> commands,
+                            AnyReplica::Receiver receiver) {
+  SLUICE_CHECK(receiver != nullptr);
+  const auto shared = std::make_shared<const AnyReplica::Receiver>(std::move(receiver));
+  std::vector<AnyReplica::Outcome> refusals;
+  std::unique_lock lock(port_.mutex);
+  for (std::size_t i = 0; i < commands.size(); ++i) {
+    const Errc refusal =
+        add(std::as_bytes(std::span(commands[i])), {.receiver = shared, .position = i});
+    if (refusal != Errc::kOk) refusals.push_back({i, fail(refusal)});
+  }
+  lock.unlock();
+  if (refusals.size() < commands.size()) port_.call();
+  if (!refusals.empty()) (*shared)(std::move(refusals));
 }
 
 void Requests::visit(bool linearizable, AnyReplica::Visitor visitor) {
@@ -110,7 +107,7 @@ void Requests::take(std::uint64_t now_ns) {
 Requests::Command* Requests::find(std::uint64_t sequence) {
   if (sequence < first_sequence_ || sequence - first_sequence_ >= commands_.size()) return nullptr;
   Command& command = commands_[sequence - first_sequence_];
-  return command.promise ? &command : nullptr;
+  return command.is_open() ? &command : nullptr;
 }
 
 Requests::Command* Requests::find(const LogEntry& entry) {
@@ -128,18 +125,31 @@ void Requests::on_applied(std::span<const LogEntry> entries) {
     Command* const command = find(entry);
     if (command != nullptr) finish(*command, Reply{entry.index, std::move(command->reply)});
   }
+  report_outcomes();
 }
 
 /// The room is free before the caller hears of it, so that it can propose again at once.
 void Requests::finish(Command& command, Result<Reply> outcome) {
+  if (command.receiver != receiver_) {
+    report_outcomes();
+    receiver_ = command.receiver;
+  }
   inflight_bytes_ -= command.size_bytes + kRequestBytes;
-  std::exchange(command.promise, std::nullopt)->set(std::move(outcome));
+  if (command.promise) return std::exchange(command.promise, std::nullopt)->set(std::move(outcome));
+  outcomes_.push_back({command.position, std::move(outcome)});
+  command.receiver.reset();
+}
+
+void Requests::report_outcomes() {
+  if (const SharedReceiver receiver = std::exchange(receiver_, nullptr))
+    (*receiver)(std::exchange(outcomes_, {}));
 }
 
 void Requests::fail_commands(std::uint64_t first, std::uint64_t end, Errc code) {
   for (std::uint64_t sequence = std::max(first, first_sequence_); sequence < end; ++sequence) {
     if (Command* const command = find(sequence)) finish(*command, fail(code));
   }
+  report_outcomes();
 }
 
 void Requests::finish_first(std::deque<Read>& reads, Result<const StateMachine*> outcome) {
@@ -161,7 +171,8 @@ void Requests::settle(const StateMachine* machine, Index applied, std::uint64_t 
   for (const state::Verdict& verdict : failed_)
     fail_commands(verdict.first, verdict.end, verdict.code);
   failed_.clear();
-  for (; !commands_.empty() && !commands_.front().promise; ++first_sequence_) commands_.pop_front();
+  for (; !commands_.empty() && !commands_.front().is_open(); ++first_sequence_)
+    commands_.pop_front();
   for (; !committed_.empty(); committed_.pop_front()) {
     const auto& [verdict, deadline_ns] = committed_.front();
     const bool passed = machine != nullptr && applied >= verdict.index;

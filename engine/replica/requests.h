@@ -6,7 +6,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <deque>
-#include <mutex>
+#include <memory>
 #include <optional>
 #include <span>
 #include <string>
@@ -25,7 +25,7 @@ class Requests {
 
   // Any thread: see AnyReplica.
   Future<Result<Reply>> propose(std::span<const std::byte> command);
-  std::vector<Future<Result<Reply>>> propose_many(std::span<const std::string_view> commands);
+  void propose_many(std::span<const std::string_view> commands, AnyReplica::Receiver receiver);
   void visit(bool linearizable, AnyReplica::Visitor visitor);
   Future<Result<Index>> snapshot();
 
@@ -46,10 +46,16 @@ class Requests {
   void close();
 
  private:
+  using SharedReceiver = std::shared_ptr<const AnyReplica::Receiver>;
+  /// It has a promise or a receiver until it has its outcome.
   struct Command {
-    std::optional<Promise<Result<Reply>>> promise;  // nothing: it has its outcome
+    std::optional<Promise<Result<Reply>>> promise{};
+    SharedReceiver receiver{};
+    std::size_t position = 0;  // for the receiver
     std::size_t size_bytes = 0;
     std::string reply{};
+
+    [[nodiscard]] bool is_open() const { return promise || receiver; }
   };
   struct Read {
     AnyReplica::Visitor visitor;
@@ -64,13 +70,12 @@ class Requests {
 
   /// Counts a new request, or returns why it is refused. Call it under the port's lock.
   [[nodiscard]] Errc admit(std::size_t size_bytes);
-  /// Call it under the port's lock, before anybody has the future: a refusal sets it at once.
-  void add(std::span<const std::byte> command, Promise<Result<Reply>> promise);
-  /// Releases the port's lock, and wakes the shard if commands wait for it.
-  void send_commands(std::unique_lock<std::mutex>& lock);
+  /// Queues a command, or returns why it is refused. Call it under the port's lock.
+  [[nodiscard]] Errc add(std::span<const std::byte> bytes, Command&& command);
   [[nodiscard]] Command* find(std::uint64_t sequence);
   [[nodiscard]] Command* find(const LogEntry& entry);
   void finish(Command& command, Result<Reply> outcome);
+  void report_outcomes();
   void fail_commands(std::uint64_t first, std::uint64_t end, Errc code);
   void finish_first(std::deque<Read>& reads, Result<const StateMachine*> outcome);
   void finish_first_snapshot(Result<Index> outcome);
@@ -89,6 +94,8 @@ class Requests {
   state::Facts facts_;
   std::deque<Command> commands_;
   std::uint64_t first_sequence_ = 0;  // of commands_.front()
+  SharedReceiver receiver_;
+  std::vector<AnyReplica::Outcome> outcomes_;  // that receiver_ has yet to get
   std::vector<state::Verdict> failed_;
   std::deque<Committed> committed_;
   std::deque<Read> reads_, stale_reads_;

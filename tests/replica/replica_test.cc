@@ -179,18 +179,46 @@ TEST_F(ReplicaTest, ABlockedMachineFillsItsQueueAndStopsNoAppend) {
   EXPECT_EQ(replica->propose(std::string((1u << 20) - 100, 'x')).get().value().data, "802");
 }
 
+/// The second outcome of a command would end the process.
+std::vector<Future<Result<Reply>>> propose_many(AnyReplica& replica,
+                                                const std::vector<std::string_view>& commands,
+                                                bool throws = false) {
+  const std::vector<Promise<Result<Reply>>> promises(commands.size());
+  std::vector<Future<Result<Reply>>> futures;
+  for (const auto& promise : promises) futures.push_back(promise.future());
+  replica.propose_many(commands, [=](const std::vector<AnyReplica::Outcome>& outcomes) {
+    EXPECT_FALSE(outcomes.empty());
+    for (const auto& [position, reply] : outcomes) promises.at(position).set(reply);
+    if (throws) throw std::runtime_error("on purpose");
+  });
+  return futures;
+}
+
 TEST_F(ReplicaTest, EachOfManyCommandsHasItsOwnOutcome) {
   const auto replica = start();
-  EXPECT_TRUE(replica->propose_many({}).empty());
+  propose_many(*replica, {});
   const std::string large(1u << 20, 'x');
-  auto futures = replica->propose_many(std::vector<std::string_view>{"a", large, "b", large});
-  ASSERT_EQ(futures.size(), 4u);
+  auto futures = propose_many(*replica, {"a", large, "b", large});
   EXPECT_TRUE(futures[1].ready() && futures[3].ready());
-  EXPECT_EQ(replica->propose("c").get().value().data, "3");
+  auto single = replica->propose("c");
+  EXPECT_EQ(propose_many(*replica, {"d"})[0].get().value().data, "4");
+  EXPECT_EQ(single.get().value().data, "3");
   EXPECT_EQ(futures[0].get().value().data, "1");
   EXPECT_EQ(futures[1].get().error(), Errc::kTooLarge);
   EXPECT_EQ(futures[2].get().value().data, "2");
   EXPECT_EQ(futures[3].get().error(), Errc::kTooLarge);
+}
+
+TEST_F(ReplicaTest, AReceiverThatThrowsLeavesNoCommandWaiting) {
+  std::latch proposed(1);
+  const auto replica = start(kPatient, [&](auto) { proposed.wait(); });
+  auto first = propose_many(*replica, {"a"}, /*throws=*/true);
+  auto second = propose_many(*replica, {"b", "c"}, /*throws=*/true);
+  auto third = propose_many(*replica, {"d"});
+  proposed.count_down();
+  EXPECT_EQ(first[0].get().value().data, "1");
+  EXPECT_FALSE(second[0].get() || second[1].get() || third[0].get());
+  EXPECT_EQ(replica->status().problem, "on purpose");
 }
 
 TEST_F(ReplicaTest, ExceptionsEndOnlyWhatThrew) {

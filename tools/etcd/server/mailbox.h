@@ -42,12 +42,6 @@ class Inbox {
     if (is_first) bell_.ring();
   }
 
-  /// The same without the bell, which the caller rings after several items. Do not mix the two.
-  void leave(Item item) {
-    const std::lock_guard lock(mutex_);
-    items_.push_back(std::move(item));
-  }
-
   /// Passes the posted items to `take`, in their order.
   template <class Take>
   void empty_into(Take take) {

@@ -5,7 +5,7 @@
 namespace sluice::etcd::server {
 namespace {
 
-constexpr std::size_t kFutureBytes = 384;  // of a command, beside its bytes
+constexpr std::size_t kPendingBytes = 384;  // of a command, beside its bytes
 /// So many renewals of one stream may use the reserve.
 constexpr std::uint32_t kReservedRenewalsMax = 4096;
 constexpr std::size_t kKeptCommandBytesMax = 4u << 20;
@@ -21,10 +21,10 @@ constexpr std::uint64_t kCompanyWaitNs = 2 * net::kMsNs;
 void Writes::add(const CallPtr& call, CommandKind kind, std::string_view message) {
   const std::size_t size_bytes = kCommandHeaderBytes + message.size();
   const bool has_reserve = call->streams && call->unanswered_count < kReservedRenewalsMax;
-  if (has_reserve ? !context_.memory.takes_renewal(size_bytes + kFutureBytes)
-                  : !context_.memory.takes_request(size_bytes + kFutureBytes))
+  if (has_reserve ? !context_.memory.takes_renewal(size_bytes + kPendingBytes)
+                  : !context_.memory.takes_request(size_bytes + kPendingBytes))
     return refuse(*call, Errc::kOverloaded);
-  context_.memory.change_request(0, size_bytes + kFutureBytes);
+  context_.memory.change_request(0, size_bytes + kPendingBytes);
   Command{kind, context_.node.value(), message}.encode(command_);
   unproposed_ += command_;
   ++unproposed_count_;
@@ -47,8 +47,9 @@ Caller::Act Writes::act_of(const Call& call) const {
 }
 
 void Writes::settle() {
-  outcomes_.empty_into([this](Outcome& outcome) {
-    finish(pending_[outcome.number - first_number_], outcome.reply);
+  outcomes_.empty_into([this](const Outcomes& outcomes) {
+    for (const auto& [position, reply] : outcomes.list)
+      finish(pending_[outcomes.first_number + position - first_number_], reply);
   });
   if (unproposed_count_ > 0) propose_or_wait();
   for (; !pending_.empty() && pending_.front().call == nullptr; ++first_number_)
@@ -73,20 +74,13 @@ void Writes::propose() {
     rest.remove_prefix(commands_.back().size());
   }
   proposed_count_ += commands_.size();
-  std::vector<Future<Result<Reply>>> futures = context_.backend.replica()->propose_many(commands_);
-  // Replies come in order, and only the last one wakes this thread. Refusals are ready at once.
-  // If a commit stalls in the middle of them, the next tick finds the earlier replies.
-  std::size_t last = futures.size() - 1;
-  while (last > 0 && futures[last].ready()) --last;
-  for (std::size_t i = 0; i < futures.size(); ++i) {
-    futures[i].then(
-        [this, number = first_number_ + first + i, is_last = i >= last](Result<Reply> reply) {
-          const bool rings = is_last || !reply;
-          if (reply) context_.backend.passing_reply_bytes += reply->data.size();
-          outcomes_.leave({number, std::move(reply)});
-          if (rings) context_.bell.ring();
-        });
-  }
+  context_.backend.replica()->propose_many(
+      commands_, [this, number = first_number_ + first](std::vector<AnyReplica::Outcome> list) {
+        std::size_t reply_bytes = 0;
+        for (const auto& [position, reply] : list) reply_bytes += reply ? reply->data.size() : 0;
+        context_.backend.passing_reply_bytes += reply_bytes;
+        outcomes_.post({number, std::move(list)});
+      });
   unproposed_.clear();
   if (unproposed_.capacity() > kKeptCommandBytesMax) unproposed_.shrink_to_fit();
 }
@@ -95,7 +89,7 @@ void Writes::finish(Pending& pending, const Result<Reply>& reply) {
   const CallPtr call = std::move(pending.call);
   --call->unanswered_count;
   --proposed_count_;
-  context_.memory.change_request(pending.size_bytes + kFutureBytes, 0);
+  context_.memory.change_request(pending.size_bytes + kPendingBytes, 0);
   context_.counters.writes.add(context_.io.now_ns() - pending.began_ns);
   if (!reply) {
     if (pending.audited) pending.audited->end_change(act_of(*call), reply.error());

@@ -30,9 +30,9 @@ class Writes {
     std::uint64_t began_ns = 0;
     std::shared_ptr<const Caller> audited{};
   };
-  struct Outcome {
-    std::uint64_t number = 0;
-    Result<Reply> reply;
+  struct Outcomes {
+    std::uint64_t first_number = 0;  // of the commands that were proposed together
+    std::vector<AnyReplica::Outcome> list;
   };
 
   void propose_or_wait();
@@ -49,7 +49,7 @@ class Writes {
   std::string command_;
   std::vector<std::string_view> commands_;
   io::Completion timer_{nullptr, [](void*, std::int32_t) {}};  // only causes a round
-  Inbox<Outcome> outcomes_;
+  Inbox<Outcomes> outcomes_;
 };
 
 }  // namespace sluice::etcd::server
