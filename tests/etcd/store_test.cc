@@ -237,6 +237,27 @@ std::int64_t indexed_keys(const Store& store) {
   return count;
 }
 
+TEST(EtcdStore, KeysOfEachLengthAreInTheOrderOfTheirBytes) {
+  std::set<std::string> keys;
+  std::vector<Record::Owner> records;
+  KeyIndex index;
+  for (std::size_t size = 1; size <= 70; ++size) {
+    for (std::size_t at = 0; at < size; ++at) {
+      for (const char letter : {'\xFF', '\0', 'a'}) {
+        const std::string key = std::string(size, 'a').replace(at, 1, 1, letter);
+        records.push_back(Record::make(key, {}));
+        ASSERT_EQ(index.put(*records.back()) == nullptr, keys.insert(key).second);
+      }
+    }
+  }
+  std::vector<std::string> scanned;
+  index.scan(KeyRange::all(), [&](const Record& record) {
+    scanned.emplace_back(record.key());
+    return true;
+  });
+  EXPECT_EQ(scanned, std::vector(keys.begin(), keys.end()));
+}
+
 TEST(EtcdStore, ACompactionFreesInStepsWhileAnotherThreadWritesASnapshot) {
   constexpr int kKeys = 12'000;  // an index of three levels
   const auto key = [](int number) { return std::to_string(100'000 + number * 7919 % kKeys); };

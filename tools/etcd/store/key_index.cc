@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <array>
 #include <atomic>
+#include <bit>
+#include <cstring>
 #include <span>
 #include <string>
 #include <utility>
@@ -24,13 +26,27 @@ namespace {
 
 using Node = KeyIndex::Node;
 
+/// `left < right`. Keys are short, so a call of memcmp would cost more than the comparison.
+[[gnu::always_inline]] inline bool is_less(std::string_view left, std::string_view right) {
+  static_assert(std::endian::native == std::endian::little);
+  const std::size_t size = std::min(left.size(), right.size());
+  if (size < 8 || size > 64) return left < right;
+  for (std::size_t at = 0;; at = std::min(at + 8, size - 8)) {
+    std::uint64_t left_word = 0, right_word = 0;
+    std::memcpy(&left_word, left.data() + at, 8);
+    std::memcpy(&right_word, right.data() + at, 8);
+    if (left_word != right_word) return std::byteswap(left_word) < std::byteswap(right_word);
+    if (at == size - 8) return left.size() < right.size();
+  }
+}
+
 struct Leaf : Node {
   static constexpr std::size_t kSizeMax = 64;
   Leaf() : Node(true) {}
 
   /// Returns the slot of the first record that is not below `key`.
   [[nodiscard]] std::size_t slot_of(std::string_view key) const {
-    const auto is_below = [key](const Record* record) { return record->key() < key; };
+    const auto is_below = [key](const Record* record) { return is_less(record->key(), key); };
     return static_cast<std::size_t>(
         std::partition_point(items.data(), items.data() + size, is_below) - items.data());
   }
@@ -59,7 +75,7 @@ struct Branch : Node {
 
   /// Returns the slot of the child that has `key`, or would have it.
   [[nodiscard]] std::size_t slot_of(std::string_view key) const {
-    const auto is_reached = [key](const Child& child) { return child.low <= key; };
+    const auto is_reached = [key](const Child& child) { return !is_less(key, child.low); };
     return static_cast<std::size_t>(
         std::partition_point(items.data() + 1, items.data() + size, is_reached) - items.data() - 1);
   }
