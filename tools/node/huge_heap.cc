@@ -77,6 +77,7 @@ void prepare_heap_steps() {
     void* const step = usual_hooks->alloc(usual_hooks, nullptr, kHeapStepBytes, kHugePageBytes,
                                           &zero, &commit, /*arena=*/0);
     if (step == nullptr) return;
+    if (advises_huge_pages) (void)::madvise(step, kHeapStepBytes, MADV_HUGEPAGE);
     // Large objects leave gaps in a step, which cost nothing as long as nobody touches them.
     const std::size_t before = std::exchange(small_bytes, small_objects_bytes());
     if (small_bytes >= before + kHeapStepBytes / 2) make_resident(step);
