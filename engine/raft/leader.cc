@@ -275,7 +275,7 @@ void Raft::step(NodeId from, const AppendReply& reply) {
   } else if (reply.match_index <= log_.last_index()) {
     if (peer->progress.on_accepted(reply.match_index)) {
       advance_commit();
-      if (followers_apply_) tell_commit_index(peer->progress);
+      if (followers_apply_ && !own_stream_) tell_commit_index(peer->progress);
       if (transfer_to() != kNoNode) hand_over_if_ready();
     }
   }
@@ -320,7 +320,7 @@ void Raft::advance_commit() {
   // it (Figure 8, S1). It commits with the first entry of this term above it.
   if (!log_.has(reached, hard_state_.term)) return;
   commit_to(reached);
-  if (followers_apply_) {
+  if (followers_apply_ && !own_stream_) {
     for (Peer& peer : peers_) tell_commit_index(peer.progress);
   }
   if (unproven_) end_proof();

@@ -200,6 +200,9 @@ class Raft {
   /// The followers have state machines, whose clients wait for each commit. Then a leader tells an
   /// idle follower its commit index at once, and not with the next tick.
   void on_followers_apply(bool apply) { followers_apply_ = apply; }
+  /// Only this node proposes, and without a pause. While that lasts, its next entries or the next
+  /// tick carry the commit index to followers with state machines too.
+  void on_own_stream(bool flows) { own_stream_ = flows; }
 
   /// For a node that started with Options::lost: since then, every other member has named its term,
   /// and none is above `bound`. Until this call the node takes no message.
@@ -588,6 +591,7 @@ class Raft {
   bool disk_full_ = false;
   bool crowded_ = false;
   bool followers_apply_ = false;
+  bool own_stream_ = false;
   // Ticks since the last proposal, and those before it. Neither counts beyond a heartbeat.
   std::uint32_t pause_ticks_ = 0;
   std::uint32_t last_pause_ticks_ = 0;

@@ -91,6 +91,10 @@ void Proposer::pump(bool may_send, std::vector<Verdict>& verdicts) {
   if (!epoch_sent_) send_epoch();
 }
 
+void Proposer::tick() {
+  group_.raft.on_own_stream(stream_.tick(group_.raft.log().last_index(), context_.io.now_ns()));
+}
+
 void Proposer::note_committed(std::vector<Verdict>& verdicts) {
   const Index commit = group_.raft.commit_index();
   const auto standing = group_.producers.standing(producer_.id, /*with_epochs=*/true, commit);
@@ -178,6 +182,7 @@ void Proposer::send_batches() {
     address(batch.bytes, producer_);
     if (!to_leader_.send(group_, batch.bytes)) return;
     batch.has_left = true;
+    stream_.on_sent(batch.end - batch.first);
     sent_bytes_ += batch.bytes.size();
   }
 }

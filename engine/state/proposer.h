@@ -13,6 +13,7 @@
 #include <cstdint>
 #include <vector>
 
+#include "engine/state/own_stream.h"
 #include "engine/state/port.h"
 #include "engine/state/to_leader.h"
 #include "wire/ring.h"
@@ -27,6 +28,7 @@ class Proposer {
   void add(Commands& commands);
   /// Notes what is committed or late in `verdicts`. If `may_send`, sends what is due.
   void pump(bool may_send, std::vector<Verdict>& verdicts);
+  void tick();
   [[nodiscard]] ProducerId id() const { return producer_.id; }
 
  private:
@@ -54,6 +56,7 @@ class Proposer {
   EpochState epoch_state_ = EpochState::kUnused;
   std::uint64_t next_sequence_ = 0;
   Ring<Batch> batches_;
+  OwnStream stream_;
 
   // The current attempt.
   Term term_;

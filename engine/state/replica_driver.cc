@@ -57,6 +57,7 @@ void ReplicaDriver::turn(bool called) {
 
 void ReplicaDriver::tick() {
   Driver::tick();
+  proposer_.tick();
   watch_replicas();
   plan_.answer(snapshots_asked_, phase_ == Phase::kFollowing, facts_);
   const bool may_mark =
@@ -94,6 +95,7 @@ void ReplicaDriver::stop(ReplicaState cause, std::string problem) {
 void ReplicaDriver::close() {
   take_reports();
   use_files(false);
+  group_.raft.on_own_stream(false);
   snapshots_.needs = {};
   snapshots_.replicas.on_close();
   snapshots_.spare_bytes = 0;  // a write that was interrupted leaves its file as the spare one

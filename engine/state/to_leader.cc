@@ -57,6 +57,7 @@ Taken ToLeader::take(std::span<std::byte> bytes) {
   if (!valid) return Taken::kClose;
   group::Group* const group = led(batch->group());
   if (group == nullptr || !is_next(*group, *batch)) return Taken::kYes;
+  group->raft.on_own_stream(false);
   const bool waits = context_.groups.propose(*group, bytes).answer == Answer::kLater;
   return waits ? Taken::kLater : Taken::kYes;
 }

@@ -87,6 +87,17 @@ TEST_F(RaftCommitNews, LeavesAtOnceForEachIdleFollowerWithAStateMachine) {
   }
 }
 
+TEST_F(RaftCommitNews, TheLeadersOwnStreamCarriesItUntilATick) {
+  raft_.on_followers_apply(true);
+  raft_.on_own_stream(true);
+  commit_and_pause(0);
+  EXPECT_FALSE(send_all(raft_, 2));
+  EXPECT_EQ(commit_and_pause(2), 1u);
+  raft_.on_own_stream(false);
+  commit_and_pause(0);
+  EXPECT_TRUE(send_all(raft_, 2));
+}
+
 TEST_F(RaftCommitNews, LeavesAtOnceForAFollowerThatAskedForTheReadIndex) {
   commit_and_pause(0);
   raft_.step(node(2),

@@ -1376,8 +1376,15 @@ COMMIT_NEWS = (
         "slower-replica-waits-for-a-tick",
         ("own",),
         "The follower that answers after the commit hears of it with the next tick: its machine's clients wait.",
-        (Edit("engine/raft/leader.cc", "      if (followers_apply_) tell_commit_index(peer->progress);\n", ""),),
+        (Edit("engine/raft/leader.cc", "      if (followers_apply_ && !own_stream_) tell_commit_index(peer->progress);\n", ""),),
         unit_test="LeavesAtOnceForEachIdleFollowerWithAStateMachine",
+    ),
+    PlantedBug(
+        "end-of-a-stream-is-not-told",
+        ("own",),
+        "The followers hear of the last commit of the leader's own stream only with a heartbeat.",
+        (Edit("engine/raft/leader.cc", "if (tells_commit) tell", "if (tells_commit && !own_stream_) tell"),),
+        unit_test="TheLeadersOwnStreamCarriesItUntilATick",
     ),
     PlantedBug(
         "read-index-without-the-commit-index",
