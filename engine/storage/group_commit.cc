@@ -236,7 +236,7 @@ void GroupCommit::on_write_done(Write& write, std::int32_t result) {
 }
 
 std::uint32_t GroupCommit::write_us() const {
-  std::uint64_t longest_ns = write_ns_;
+  std::uint64_t longest_ns = write_time_.mean_ns();
   for (const auto& write : writes_) {
     if (write->completion.pending()) {
       longest_ns = std::max(longest_ns, io_.now_ns() - write->submitted_ns);
@@ -248,12 +248,8 @@ std::uint32_t GroupCommit::write_us() const {
 
 void GroupCommit::on_chunk_written(Write& write) {
   const std::uint64_t now_ns = io_.now_ns();
-  // One slow write of many does not show; a disk that became slow does after some writes.
-  constexpr std::uint64_t kWritesOfMean = 8;
-  const std::uint64_t taken_ns = now_ns - write.submitted_ns;
-  write_ns_ =
-      write_ns_ == 0 ? taken_ns : (write_ns_ * (kWritesOfMean - 1) + taken_ns) / kWritesOfMean;
-  counters_.write_ns += taken_ns;
+  write_time_.record(write.submitted_ns, now_ns);
+  counters_.write_ns += now_ns - write.submitted_ns;
   counters_.bytes_written += write.chunk.bytes.size();
   files_.on_chunk_written(write.chunk.bytes.size(), write.submitted_ns, now_ns);
   depth_.on_written(write.chunk.bytes.size(), write.begun_ns, now_ns);

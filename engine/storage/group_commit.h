@@ -36,6 +36,7 @@
 #include "engine/storage/tail.h"
 #include "engine/storage/unlink_pace.h"
 #include "engine/storage/write_depth.h"
+#include "engine/storage/write_time.h"
 #include "segments/segment_log.h"
 
 namespace sluice::storage {
@@ -217,9 +218,9 @@ class GroupCommit : private SegmentPreparer::Events {
   std::uint64_t rollover_ns_ = 0;    // when the active segment was begun
   std::uint64_t segment_ns_ = 0;     // how long the one before it lasted
   StallWatch stall_;
-  std::uint64_t write_ns_ = 0;  // mean of the latest writes
-  bool failed_ = false;         // a write or a sync: for good
-  bool stopping_ = false;       // may hold together with failed_
+  WriteTime write_time_;
+  bool failed_ = false;    // a write or a sync: for good
+  bool stopping_ = false;  // may hold together with failed_
 
   WriteDepth depth_{options_.writes_inflight_max};
 

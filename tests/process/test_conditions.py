@@ -178,6 +178,15 @@ class DiskConditionTest(ConditionCase):
         fault.unlink()
         self.note_well()
 
+    def test_one_stall_leaves_a_quiet_cluster_healthy(self) -> None:
+        fault = self.begin_with_faults(3) / "disk_hangs"
+        self.own.wait_until_equal()
+        fault.touch()
+        self.append_ok(self.own.control, "on two disks", timeout_ms=30_000)
+        wait_until(lambda: max(self.own.control.status(i)["space"]["write_ms"] for i in self.nodes) > 2000, "a write hangs")
+        fault.unlink()
+        wait_until(lambda: self.health()[0] == 0, "the cluster is healthy", pause_s=0.2)
+
     def test_a_disk_is_slow(self) -> None:
         (self.begin_with_faults(3) / "disk_is_slow").touch()
         self.load(self.own, "load", producer=1, rate=20)

@@ -50,7 +50,10 @@ class RepairCase(ProcessTest):
         for number in numbers:
             wait_until(lambda: is_whole(self.nodes[number]), f"the files of node {number} are whole", 60, 0.2)
         self.check(self.own, GROUPS)
-        wait_until(lambda: self.health()[0] == 0, "the cluster is healthy", pause_s=0.2)
+        try:
+            wait_until(lambda: self.health()[0] == 0, "the cluster is healthy", pause_s=0.2)
+        except AssertionError as error:
+            raise AssertionError(f"{error}: {self.health()}") from None
 
 
 class SummariesTest(RepairCase):

@@ -1,0 +1,36 @@
+// The mean time of the latest writes, without single stalls.
+//
+// A quiet node writes nothing. One stall would stay in a plain mean, and `sluice health` would call
+// the disk slow until the next load.
+#pragma once
+
+#include <algorithm>
+#include <cstdint>
+#include <utility>
+
+namespace sluice::storage {
+
+class WriteTime {
+ public:
+  void record(std::uint64_t submitted_ns, std::uint64_t done_ns) {
+    if (submitted_ns < done_ns_) return;  // one stall holds up all writes in flight
+    done_ns_ = done_ns;
+    const std::uint64_t taken_ns = done_ns - submitted_ns;
+    const std::uint64_t before_ns = std::exchange(taken_ns_, taken_ns);
+    const std::uint64_t ns = std::min(taken_ns, std::max(kStallNs, kStallTimes * before_ns));
+    mean_ns_ = mean_ns_ == 0 ? ns : (mean_ns_ * (kWritesOfMean - 1) + ns) / kWritesOfMean;
+  }
+
+  /// 0: there was no write.
+  [[nodiscard]] std::uint64_t mean_ns() const { return mean_ns_; }
+
+ private:
+  static constexpr std::uint64_t kWritesOfMean = 8;
+  /// A write counts with at most this time, or so many times that of the write before.
+  static constexpr std::uint64_t kStallNs = 40'000'000, kStallTimes = 4;
+
+  std::uint64_t mean_ns_ = 0;
+  std::uint64_t taken_ns_ = 0, done_ns_ = 0;  // of the last write that counted
+};
+
+}  // namespace sluice::storage
