@@ -58,10 +58,11 @@ endif()
 
 if(CMAKE_INTERPROCEDURAL_OPTIMIZATION AND CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
   # These objects have code for this compiler's linker alone. Here they get machine code.
+  # With several partitions, GCC 12 can crash in such a partial link (add_symbol_to_partition_1).
   separate_arguments(flags UNIX_COMMAND "${CMAKE_CXX_FLAGS} ${CMAKE_CXX_FLAGS_RELEASE}")
   add_custom_command(
     OUTPUT ${PROJECT_BINARY_DIR}/sluice.o
-    COMMAND ${CMAKE_CXX_COMPILER} ${flags} -fPIC -flto=auto -r -flinker-output=nolto-rel
+    COMMAND ${CMAKE_CXX_COMPILER} ${flags} -fPIC -flto=auto -flto-partition=one -r -flinker-output=nolto-rel
             -o ${PROJECT_BINARY_DIR}/sluice.o ${objects}
     DEPENDS ${objects} COMMAND_EXPAND_LISTS VERBATIM COMMENT "Optimising libsluice.a")
   set(objects ${PROJECT_BINARY_DIR}/sluice.o)
