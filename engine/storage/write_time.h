@@ -5,8 +5,8 @@
 #pragma once
 
 #include <algorithm>
+#include <bitset>
 #include <cstdint>
-#include <utility>
 
 namespace sluice::storage {
 
@@ -15,9 +15,9 @@ class WriteTime {
   void record(std::uint64_t submitted_ns, std::uint64_t done_ns) {
     if (submitted_ns < done_ns_) return;  // one stall holds up all writes in flight
     done_ns_ = done_ns;
-    const std::uint64_t taken_ns = done_ns - submitted_ns;
-    const std::uint64_t before_ns = std::exchange(taken_ns_, taken_ns);
-    const std::uint64_t ns = std::min(taken_ns, std::max(kStallNs, kStallTimes * before_ns));
+    std::uint64_t ns = done_ns - submitted_ns;
+    (stalled_ <<= 1)[0] = ns > kStallNs;
+    if (stalled_.count() < kStallsMin) ns = std::min(ns, kStallNs);
     mean_ns_ = mean_ns_ == 0 ? ns : (mean_ns_ * (kWritesOfMean - 1) + ns) / kWritesOfMean;
   }
 
@@ -26,11 +26,12 @@ class WriteTime {
 
  private:
   static constexpr std::uint64_t kWritesOfMean = 8;
-  /// A write counts with at most this time, or so many times that of the write before.
-  static constexpr std::uint64_t kStallNs = 40'000'000, kStallTimes = 4;
+  /// A write counts with at most this time, unless so many of the latest ones took longer.
+  static constexpr std::uint64_t kStallNs = 40'000'000, kStallsMin = 4;
 
   std::uint64_t mean_ns_ = 0;
-  std::uint64_t taken_ns_ = 0, done_ns_ = 0;  // of the last write that counted
+  std::uint64_t done_ns_ = 0;  // of the last write that counted
+  std::bitset<kWritesOfMean> stalled_;
 };
 
 }  // namespace sluice::storage

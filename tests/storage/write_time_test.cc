@@ -6,7 +6,7 @@
 namespace sluice::storage {
 namespace {
 
-TEST(WriteTime, OnlySlowWritesInARowReachTheLimitOfHealth) {
+TEST(WriteTime, OnlyFrequentSlowWritesReachTheLimitOfHealth) {
   constexpr std::uint64_t kSlowMs = 50;
   WriteTime time;
   std::uint64_t now_ns = 0;
@@ -19,6 +19,7 @@ TEST(WriteTime, OnlySlowWritesInARowReachTheLimitOfHealth) {
   for (int i = 0; i < 50; ++i) mean_after(2);
   EXPECT_EQ(mean_after(2), 2u);
   EXPECT_LT(mean_after(900, /*in_flight=*/4), kSlowMs);
+  for (const std::uint64_t ms : {900u, 2u, 900u, 2u}) EXPECT_LT(mean_after(ms), kSlowMs);
   EXPECT_GT(mean_after(900), kSlowMs);
 }
 
