@@ -8,8 +8,8 @@ from collections.abc import Callable
 from dataclasses import dataclass, field
 from typing import Any
 
-from . import etcd, kafka, own, process, recycling
-from .rows import EtcdLoad, Load, Retention, Run
+from . import etcd, instructions, kafka, own, process, recycling
+from .rows import Counted, EtcdLoad, Load, Retention, Run
 from .workloads import Workload
 
 Result = dict[str, Any]
@@ -39,6 +39,8 @@ class Programs:
         if isinstance(run.load, EtcdLoad):
             return etcd.run(None if run.system == "etcd" else binary, self.etcd_load, self.disk_dir, run.load, self.seconds,
                             self.warmup)
+        if isinstance(run.load, Counted):
+            return instructions.run(binary, self.memory_dir, run.load)
         if run.load.kafka:
             return kafka.run(binary, self.kafka_load, self.place(run.load), run.load, self.seconds, self.warmup)
         if run.system.startswith("floor"):

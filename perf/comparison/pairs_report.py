@@ -6,11 +6,11 @@ from typing import Any
 
 from . import plots
 from .report import machine_lines, table
-from .rows import CONSUMED, CPU, MEMORY_MIB, NEW_FILES, NODE_CPU, P99, RATE, ROWS, START_S, Curve, Line, Run, curves
+from .rows import CONSUMED, CPU, INSTRUCTIONS, MEMORY_MIB, NEW_FILES, NODE_CPU, P99, RATE, ROWS, START_S, Curve, Line, Run, curves
 from .summary import Spread, number, take
 
 UNITS = {RATE: "entries/s", P99: "ms", NEW_FILES: "", CONSUMED: "entries/s read", CPU: "us an entry",
-         NODE_CPU: "us an entry", MEMORY_MIB: "MiB", START_S: "s"}
+         NODE_CPU: "us an entry", MEMORY_MIB: "MiB", START_S: "s", INSTRUCTIONS: "instructions"}
 DRIVEN = "Its nodes ran under the newer `sluice bench` and its client library."
 
 

@@ -6,7 +6,7 @@ from dataclasses import dataclass, replace
 
 RATE, P99, NEW_FILES = "entries_per_s", "latency_ms.p99", "new_share"
 CONSUMED, CPU, NODE_CPU = "consumed_per_s", "cpu_us_per_entry", "node_cpu_us_per_entry"
-MEMORY_MIB, START_S = "memory_mib", "start_s"
+MEMORY_MIB, START_S, INSTRUCTIONS = "memory_mib", "start_s", "instructions_per_batch"
 ENTRY_OVERHEAD_BYTES = 8  # in a batch, at most
 
 
@@ -36,6 +36,12 @@ class Retention:
 
 
 @dataclass(frozen=True)
+class Counted:
+    """A load whose instructions are counted."""
+    groups: int
+
+
+@dataclass(frozen=True)
 class EtcdLoad:
     """call: put, get or watch, on three nodes; fill or start, on one. rate: calls a second; 0: a closed loop."""
     call: str
@@ -48,7 +54,7 @@ class EtcdLoad:
 class Run:
     """system: sluice, baseline (the older program), floor, floor-client, or etcd."""
     system: str
-    load: Load | Retention | EtcdLoad
+    load: Load | Retention | Counted | EtcdLoad
 
     @property
     def key(self) -> str:
@@ -63,7 +69,7 @@ class Line:
     """A figure of Sluice under `load`, divided by that of `against` in the same round if there is one.
     The median of the rounds has to keep the limit, or with `every_round` each of them."""
     text: str
-    load: Load | Retention | EtcdLoad
+    load: Load | Retention | Counted | EtcdLoad
     against: Run | None
     at_least: float | None = None
     at_most: float | None = None
@@ -135,6 +141,8 @@ ROWS: dict[str, list[Line]] = {
         beside_baseline("1,000 groups, disk: processor time of client and nodes", THOUSAND, None, CPU),
         Line("1,000 groups, disk: in process, times the network", replace(THOUSAND, in_process=True),
              Run("sluice", THOUSAND), at_least=1)],
+    "instructions": [Line("1,000 groups: instructions of client and nodes for a batch", Counted(1000), None,
+                          at_most=12_000, figure=INSTRUCTIONS, runs_baseline=False)],
     "groups-deep": [Line("1,000 groups, 65,536 in flight, disk: share of one group",
                          replace(DEEP, groups=1000), Run("sluice", DEEP), at_least=0.9)],
     "groups-10000": [
