@@ -59,8 +59,6 @@ std::string NodeStart::open_data(std::uint32_t shards_default) {
          std::strerror(-result);
 }
 
-/// Before a shard removes its mark. Else a crash could leave a changed log without the mark, and
-/// with the old members: the node would vote among them.
 std::string NodeStart::write_members() {
   std::optional<std::int32_t> result;
   storage::MembersWriter file(io_, config_.data_dir, [&](std::int32_t done) { result = done; });
@@ -74,9 +72,14 @@ std::string NodeStart::write_members() {
 std::string NodeStart::prepare_streams(std::optional<std::uint64_t> free_bytes) {
   if (config_.recover_alone) {
     auto why = take_back_streams(io_, shard_options(ShardId(0)), was_only_voter_, free_bytes);
+    // Before a shard removes its mark. Else a crash could leave a changed log without the mark, and
+    // with the old members: the node would vote among them.
     if (why.empty()) why = write_members();
     if (!why.empty()) return why;
   }
+  // The next start must not need the node that this one asked, however soon this one ends. After a
+  // failure the first shard tries again.
+  if (joins_ && write_members().empty()) members_are_new_ = false;
   if (config_.shards == identity_.shards) return {};
   const auto record = reshard(io_, shard_options(ShardId(0)), next_stream_, free_bytes);
   if (!record) return record.error();
@@ -133,6 +136,8 @@ std::string NodeStart::open_members() {
       auto decoded = catalogue::decode(config_.catalogue);
       if (!decoded) return "what the cluster said of its members makes no sense";
       members = std::move(*decoded);
+      // A founder stores them only after the founding, because the file ends the restore mark.
+      joins_ = members.revision > 0;
     } else if (!config_.peers.empty()) {
       members = catalogue::founded_by(config_.peers);
       members.groups = groups;

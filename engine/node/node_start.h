@@ -29,7 +29,8 @@ class NodeStart {
   NodeStart(const NodeStart&) = delete;
   NodeStart& operator=(const NodeStart&) = delete;
 
-  /// Gives the directory the wanted number of shards (reshard.h). Blocks; before shard_options().
+  /// Stores the members of a node that joins, and gives the directory the wanted number of shards
+  /// (reshard.h). Blocks; before shard_options().
   /// `free_bytes`: of its disk. Errors  one line for people.
   [[nodiscard]] std::string prepare_streams(std::optional<std::uint64_t> free_bytes = {});
 
@@ -73,6 +74,7 @@ class NodeStart {
   std::uint64_t restored_digest_ = 0;
   std::shared_ptr<NodeFacts> facts_;
   bool founds_ = false;     // the members are those of Config::peers
+  bool joins_ = false;      // Config::catalogue names a cluster that is founded
   bool reachable_ = false;  // it listens on more than loopback
   AccessStart access_;
   io::Handle lock_ = io::Handle::kNone;
