@@ -4,7 +4,8 @@
 // smaller, and needs a flush of its own. Disks with many queues or a long way may gain. So a log
 // begins with one write. Now and then it tries twice or half the depth: for one slice of time,
 // which it compares with the slice before. Only slices in which a large chunk was ready beside a
-// write are compared.
+// write are compared. The first chunk of a trial has waited under the old depth, so a gain may not
+// show on a disk that needs half a slice for a write.
 #pragma once
 
 #include <algorithm>
@@ -45,8 +46,8 @@ class WriteDepth {
     // A longer slice had a pause in it, or the disk is too slow for trials.
     if (std::exchange(contended_, false) && length_ns < 2 * kSliceNs) {
       end_slice(slice);
-    } else {
-      in_trial_ = false;
+    } else if (std::exchange(in_trial_, false)) {
+      slices_ = wins_ = 0;
     }
   }
 

@@ -64,6 +64,15 @@ TEST_F(WriteDepthTest, ALightLoadHasNoTrials) {
   EXPECT_EQ(run(2, 1000), 0);
 }
 
+TEST_F(WriteDepthTest, ATrialThatWasCutShortIsFollowedByAPause) {
+  double trials = 0;
+  for (int slice = 0; slice < 1000; ++slice) {
+    contended_ = slice % 2 == 0;
+    trials += run(2, 1);
+  }
+  EXPECT_LE(trials, 1000 / WriteDepth::kSlicesPerTrialMin);
+}
+
 TEST_F(WriteDepthTest, TheLimitOfWritesHolds) {
   for (const std::uint32_t limit : {1u, 3u}) {
     depth_ = WriteDepth(limit);
