@@ -136,8 +136,14 @@ std::string NodeStart::open_members() {
       auto decoded = catalogue::decode(config_.catalogue);
       if (!decoded) return "what the cluster said of its members makes no sense";
       members = std::move(*decoded);
-      // A founder stores them only after the founding, because the file ends the restore mark.
-      joins_ = members.revision > 0;
+      members_were_asked_for_ = true;
+      // A founder stores them once it takes part, because the file ends the check of its directory.
+      joins_ = std::ranges::count(members.founders, identity_.node) == 0;
+      if (joins_ && restored_digest_ != 0) {
+        return "data directory " + config_.data_dir +
+               " is restored from a backup, so it can only found a new cluster, with --peer. To "
+               "join a cluster, use an empty directory";
+      }
     } else if (!config_.peers.empty()) {
       members = catalogue::founded_by(config_.peers);
       members.groups = groups;
@@ -259,6 +265,7 @@ Shard::Options NodeStart::shard_options(ShardId shard) const {
   options.members = members_;
   options.restored_digest = restored_digest_;
   options.members_are_new = members_are_new_;
+  options.members_were_asked_for = members_were_asked_for_;
   if (shard == ShardId(0)) options.listeners = listeners_;
   options.on_notice = config_.on_notice;
   options.node = facts_;
