@@ -5,6 +5,7 @@
 
 #include "wire/check.h"
 #include "wire/checksum.h"
+#include "wire/prefetch.h"
 
 namespace sluice::client {
 namespace {
@@ -33,6 +34,16 @@ bool AppendBatch::append(BufferPool& buffers, std::span<const std::byte> data,
   }
   note(entry, data.size());
   return true;
+}
+
+void AppendBatch::expect_entry(std::size_t data_bytes) const {
+  constexpr std::size_t kGrowingEntriesMin = 8, kAheadBytesMax = 512;
+  if (entries.size() < kGrowingEntriesMin) return;
+  const std::size_t begin = kBatchHeaderBytes + load_bytes;
+  const std::size_t end = begin + kEntryLengthBytes + std::min(data_bytes, kAheadBytesMax);
+  if (end > buffer_.size_bytes) return;
+  prefetch_range(buffer_.memory.get() + begin, buffer_.memory.get() + end);
+  if (entries.size() < entries.capacity()) prefetch_line(entries.data() + entries.size() + 1);
 }
 
 void AppendBatch::set_atomic(std::span<const std::byte> payload, std::uint32_t record_count,

@@ -76,6 +76,9 @@ class AppendBatch {
   /// Adds an entry. False: the batch is full, or sealed.
   [[nodiscard]] bool append(BufferPool& buffers, std::span<const std::byte> data,
                             const PendingEntry& entry);
+  /// Prefetches the memory for another entry of this size. The processor does that itself for a few
+  /// batches that grow in turns, but not for a thousand. Precondition: not sealed.
+  void expect_entry(std::size_t data_bytes) const;
   /// Makes it an atomic batch, with one entry. Precondition: it is empty, and was opened for so
   /// many bytes.
   void set_atomic(std::span<const std::byte> payload, std::uint32_t record_count, Codec codec,

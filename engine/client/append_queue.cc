@@ -39,6 +39,7 @@ AppendQueue::AppendQueue(const Options& options, ClientIo& io, Router& router, B
     return refuse_invalid(tag, options, broken_rule(options, payload));
   }
   const std::uint64_t now_ns = io_.now_ns();
+  const Lane* const lane_before = last_lane_;
   Lane& lane = lane_of({options.group, options.producer, options.node, options.epoch});
   if (lane.batches().empty() && lane.used_ns + kLoadRestNs < now_ns) lane.pace = {};
   if (lane.is_behind_gap(options.sequence)) {
@@ -48,6 +49,7 @@ AppendQueue::AppendQueue(const Options& options, ClientIo& io, Router& router, B
          {.tag = tag,
           .deadline_ns = now_ns + std::uint64_t{options.timeout_ms} * 1'000'000,
           .timeout_ms = options.timeout_ms});
+  if (&lane != lane_before) lane.batches().back()->expect_entry(payload.data.size());
   lane.used_ns = now_ns;
   lane.expect_outcome();
   sender_.add(lane);
