@@ -9,6 +9,7 @@
 #include <atomic>
 #include <cstdlib>
 #include <cstring>
+#include <ctime>
 #include <mutex>
 #include <string>
 #include <string_view>
@@ -23,6 +24,7 @@ extent_hooks_t* usual_hooks = nullptr;
 extent_hooks_t huge_hooks;
 std::atomic<bool> advises_huge_pages = false;
 
+constexpr std::size_t kPageBytes = 4096;
 constexpr std::size_t kHugePageBytes = 2u << 20, kHeapStepBytes = 2 * kHugePageBytes;
 std::atomic<void*> next_heap_step = nullptr;  // full of zeros
 
@@ -56,22 +58,44 @@ std::size_t small_objects_bytes() {
   return bytes;
 }
 
-void make_resident(void* step) {
-  constexpr std::size_t kPageBytes = 4096;
+std::int64_t thread_time_ns() {
+  timespec time{};
+  ::clock_gettime(CLOCK_THREAD_CPUTIME_ID, &time);
+  return time.tv_sec * 1'000'000'000 + time.tv_nsec;
+}
+
+/// Returns true if that was slow, as in a virtual machine whose host provides memory at its first
+/// use. A huge page then holds a core for milliseconds, and all threads that wait for this core.
+bool touch_huge_pages(void* step) {
+  constexpr std::int64_t kSlowStepNs = 2'000'000;
+  const std::int64_t began_ns = thread_time_ns();
   (void)::madvise(step, kHeapStepBytes, MADV_HUGEPAGE);
   for (std::size_t at = 0; at < kHeapStepBytes; at += kPageBytes)
     static_cast<volatile char*>(step)[at] = 0;
   // Else the kernel would fill the holes that jemalloc gives back.
   if (!advises_huge_pages) (void)::madvise(step, kHeapStepBytes, MADV_NOHUGEPAGE);
+  return thread_time_ns() - began_ns > kSlowStepNs;
+}
+
+/// It takes more processor time, but leaves the core to any thread that needs it.
+void touch_small_pages(void* step) {
+  constexpr std::size_t kBytesPerTurn = 4 * kPageBytes;
+  (void)::madvise(step, kHeapStepBytes, MADV_NOHUGEPAGE);
+  for (std::size_t at = 0; at < kHeapStepBytes; at += kPageBytes) {
+    if (at % kBytesPerTurn == 0) std::this_thread::yield();
+    static_cast<volatile char*>(step)[at] = 0;
+  }
 }
 
 /// When it has ended, jemalloc maps its steps itself.
 void prepare_heap_steps() {
   constexpr int kStepsMax = 8192;  // each can count against vm.max_map_count
+  constexpr int kSlowStepsMax = 3;
   ::pthread_setname_np(::pthread_self(), "heap");
   // Not the lowest priority: a page fault holds locks that other threads need.
   std::ignore = ::nice(5);
   std::size_t small_bytes = small_objects_bytes();
+  int slow_steps = 0;  // in a row
   for (int steps = 0; steps < kStepsMax; ++steps) {
     bool zero = true, commit = true;
     void* const step = usual_hooks->alloc(usual_hooks, nullptr, kHeapStepBytes, kHugePageBytes,
@@ -80,7 +104,13 @@ void prepare_heap_steps() {
     if (advises_huge_pages) (void)::madvise(step, kHeapStepBytes, MADV_HUGEPAGE);
     // Large objects leave gaps in a step, which cost nothing as long as nobody touches them.
     const std::size_t before = std::exchange(small_bytes, small_objects_bytes());
-    if (small_bytes >= before + kHeapStepBytes / 2) make_resident(step);
+    if (small_bytes >= before + kHeapStepBytes / 2) {
+      if (slow_steps < kSlowStepsMax || advises_huge_pages) {
+        slow_steps = touch_huge_pages(step) ? slow_steps + 1 : 0;
+      } else {
+        touch_small_pages(step);
+      }
+    }
     next_heap_step = step;
     next_heap_step.wait(step);
   }

@@ -15,8 +15,8 @@ inline constexpr std::uint32_t kHugeHeapGroupsMin = 2048;
 /// allocate.
 bool use_huge_heap();
 
-/// For a store that grows by small objects. A virtual machine takes milliseconds to provide a new
-/// huge page, so a thread keeps the next 4 MiB ready. It inherits the caller's blocked signals.
+/// For a store that grows by small objects. A thread keeps the next 4 MiB ready, in small pages if
+/// the machine takes milliseconds to provide a huge one. It inherits the caller's blocked signals.
 bool grow_heap_ahead();
 
 }  // namespace sluice::tools
