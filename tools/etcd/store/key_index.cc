@@ -30,7 +30,13 @@ using Node = KeyIndex::Node;
 [[gnu::always_inline]] inline bool is_less(std::string_view left, std::string_view right) {
   static_assert(std::endian::native == std::endian::little);
   const std::size_t size = std::min(left.size(), right.size());
-  if (size < 8 || size > 64) return left < right;
+  if (size > 64) return left < right;
+  if (size < 8) {
+    for (std::size_t at = 0; at < size; ++at) {
+      if (left[at] != right[at]) return std::char_traits<char>::lt(left[at], right[at]);
+    }
+    return left.size() < right.size();
+  }
   for (std::size_t at = 0;; at = std::min(at + 8, size - 8)) {
     std::uint64_t left_word = 0, right_word = 0;
     std::memcpy(&left_word, left.data() + at, 8);
