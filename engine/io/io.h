@@ -10,8 +10,8 @@
 //   - A Completion has one operation at a time. pending() is true until its handler runs.
 //   - result >= 0 is success (bytes moved; the new handle for open, accept, connect), < 0 is
 //     -errno. Reads, writes, sends and receives may be short. Completions come in any order.
-//   - Nothing is submitted to the kernel before run_once(): a ring takes one system call per loop,
-//     beside those that wait.
+//   - Nothing is submitted to the kernel before run_once() or submit_now(): a ring takes one system
+//     call per loop, beside those that wait.
 //   - An exception of a handler leaves run_once(). The remaining handlers run in the next call.
 #pragma once
 
@@ -259,6 +259,12 @@ class Io {
   [[nodiscard]] virtual bool exchange(Completion&, const char* /*one*/, const char* /*other*/) {
     return false;
   }
+
+  // --- the loop, continued -----------------------------------------------------------------------
+
+  /// A hint, before long work of this thread: the queued operations should begin now. It costs a
+  /// system call, and runs no handler. Only the thread of run_once() may call it.
+  virtual void submit_now() {}
 };
 
 }  // namespace sluice::io

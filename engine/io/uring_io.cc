@@ -107,6 +107,8 @@ void UringIo::run_once() {
   run_ready();
 }
 
+void UringIo::submit_now() { ring_->enter(/*block=*/false); }
+
 bool UringIo::may_block() {
   if (has_ready()) return false;
   if (timers_.empty()) return true;

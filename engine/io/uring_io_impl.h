@@ -21,6 +21,7 @@ class UringIo : public SystemIo {
   ~UringIo() override;
 
   void run_once() override;
+  void submit_now() override;
   [[nodiscard]] int waker_flags() const override;
   void wait_for_wake(Completion& completion, Waker& waker) override;
 

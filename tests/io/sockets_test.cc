@@ -2,6 +2,7 @@
 #include <fcntl.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
+#include <poll.h>
 #include <sys/resource.h>
 #include <sys/socket.h>
 
@@ -64,6 +65,20 @@ TEST_F(SocketTest, GatheredBytesComeBackInOrder) {
   EXPECT_EQ(send(server_, reply), 5);
   EXPECT_EQ(recv(client_, buffer), 5);
   EXPECT_EQ(text_of(std::span(buffer).first(5)), "reply");
+}
+
+TEST_F(SocketTest, AnEarlySubmissionLeavesTheHandlerToTheLoop) {
+  const std::array<iovec, 1> slices = {slice_of("early")};
+  Op sent;
+  io_->send(sent.completion, client_, slices);
+  io_->submit_now();
+  if (std::getenv("SLUICE_IO") == nullptr) {  // epoll ignores the hint
+    pollfd arrival{.fd = static_cast<int>(server_), .events = POLLIN, .revents = 0};
+    EXPECT_EQ(::poll(&arrival, 1, 10'000), 1);
+  }
+  EXPECT_EQ(sent.fired, 0);
+  EXPECT_EQ(await(sent), 5);
+  EXPECT_EQ(sent.fired, 1);
 }
 
 TEST_F(SocketTest, BothEndsSendWithoutDelayAndCloseOnExec) {

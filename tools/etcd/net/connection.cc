@@ -12,6 +12,8 @@ namespace {
 
 constexpr std::size_t kInputBytesMin = 4u << 10, kInputBytesMax = 64u << 10;
 constexpr std::size_t kOutputBytesMax = 64u << 10;
+/// A client works on so many answers while this thread prepares those of the next one.
+constexpr std::size_t kEarlySendBytesMin = 1024;
 constexpr std::uint64_t kFirstBytesNs = 30'000 * kMsNs;
 constexpr std::uint64_t kRefusedNs = 3000 * kMsNs, kUnreadNs = 5000 * kMsNs;
 /// A socket that is closed with unread input is reset, and the client may lose the last answers.
@@ -170,6 +172,7 @@ void Connection::send() {
   slice_ = {output_.data() + sent_bytes_, output_.size() - sent_bytes_};
   send_began_ns_ = now_ns();
   io_.send(send_, socket_, {&slice_, 1});
+  if (slice_.iov_len >= kEarlySendBytesMin) io_.submit_now();
 }
 
 void Connection::on_send(std::int32_t result) {
