@@ -9,6 +9,7 @@
 #include "engine/io/blocking.h"
 #include "engine/node/going_alone.h"
 #include "engine/node/reshard.h"
+#include "engine/storage/founder_mark.h"
 #include "engine/storage/members_file.h"
 #include "engine/storage/other_streams.h"
 #include "engine/storage/restore_mark.h"
@@ -41,7 +42,7 @@ std::string NodeStart::open_data(std::uint32_t shards_default) {
                                          .node = config_.node_id,
                                          .cluster_name = config_.cluster_name,
                                          .shards = config_.shards},
-                                        shards_default);
+                                        shards_default, /*founds=*/config_.catalogue.empty());
   if (!opened) return opened.error();
   lock_ = opened->lock;
   identity_ = opened->identity;
@@ -118,6 +119,9 @@ std::string NodeStart::list_problem(const catalogue::Catalogue& members) const {
 /// node believed its own list, two lists could have a majority each.
 std::string NodeStart::open_members() {
   auto stored = storage::read_members(io_, config_.data_dir);
+  // An older version leaves the mark, and so can a crash. A damaged file was stored too.
+  if (int error = 0; io_.file_size((config_.data_dir + "/members").c_str(), error))
+    storage::remove_founder_mark(io_, config_.data_dir);
   if (!stored) return stored.error();
   catalogue::Catalogue members;
   std::uint32_t groups = 0;
@@ -136,13 +140,14 @@ std::string NodeStart::open_members() {
       auto decoded = catalogue::decode(config_.catalogue);
       if (!decoded) return "what the cluster said of its members makes no sense";
       members = std::move(*decoded);
-      members_were_asked_for_ = true;
-      // A founder stores them once it takes part, because the file ends the check of its directory.
-      joins_ = std::ranges::count(members.founders, identity_.node) == 0;
-      if (joins_ && restored_digest_ != 0) {
+      // A founder stores them only after the founding, because the file ends the restore mark.
+      joins_ = members.revision > 0;
+      if (joins_ && storage::has_founder_mark(io_, config_.data_dir)) {
         return "data directory " + config_.data_dir +
-               " is restored from a backup, so it can only found a new cluster, with --peer. To "
-               "join a cluster, use an empty directory";
+               " was made to found a cluster, so it cannot join one as node " +
+               std::to_string(identity_.node.value()) +
+               ": join with an empty directory. If this cluster was founded with it, start it once "
+               "with --peer and without --join";
       }
     } else if (!config_.peers.empty()) {
       members = catalogue::founded_by(config_.peers);
@@ -265,7 +270,6 @@ Shard::Options NodeStart::shard_options(ShardId shard) const {
   options.members = members_;
   options.restored_digest = restored_digest_;
   options.members_are_new = members_are_new_;
-  options.members_were_asked_for = members_were_asked_for_;
   if (shard == ShardId(0)) options.listeners = listeners_;
   options.on_notice = config_.on_notice;
   options.node = facts_;

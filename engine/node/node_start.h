@@ -73,10 +73,9 @@ class NodeStart {
   bool was_only_voter_ = false;   // before Config::recover_alone made it so
   std::uint64_t restored_digest_ = 0;
   std::shared_ptr<NodeFacts> facts_;
-  bool founds_ = false;                  // the members are those of Config::peers
-  bool members_were_asked_for_ = false;  // they are those of Config::catalogue
-  bool joins_ = false;                   // and this node is no founder
-  bool reachable_ = false;               // it listens on more than loopback
+  bool founds_ = false;     // the members are those of Config::peers
+  bool joins_ = false;      // Config::catalogue names a cluster that is founded
+  bool reachable_ = false;  // it listens on more than loopback
   AccessStart access_;
   io::Handle lock_ = io::Handle::kNone;
   std::vector<io::Handle> listeners_;

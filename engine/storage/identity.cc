@@ -9,6 +9,7 @@
 #include <string_view>
 
 #include "engine/io/blocking.h"
+#include "engine/storage/founder_mark.h"
 #include "engine/storage/identity_generated.h"
 #include "engine/storage/identity_version_3.h"
 #include "engine/storage/manifest_file.h"
@@ -293,7 +294,8 @@ std::int32_t write_identity(io::Io& io, const std::string& data_dir, const NodeR
 
 std::expected<OpenDirectory, std::string> open_directory(io::Io& io, const std::string& data_dir,
                                                          const DirectoryIdentity& wanted,
-                                                         std::uint32_t shards_default) {
+                                                         std::uint32_t shards_default,
+                                                         bool founds) {
   int error = 0;
   if (!io.make_directory(data_dir.c_str(), error)) {
     return std::unexpected("cannot make data directory " + data_dir + ": " + errno_text(error) +
@@ -316,7 +318,9 @@ std::expected<OpenDirectory, std::string> open_directory(io::Io& io, const std::
     DirectoryIdentity identity = wanted;
     identity.directory = {io.random(), io.random()};
     if (identity.shards == 0) identity.shards = shards_default;
-    const auto result = create(io, data_dir, paths, identity);
+    if (!founds) remove_founder_mark(io, data_dir);  // of a start that was killed here
+    auto result = founds ? set_founder_mark(io, data_dir) : 0;
+    if (result == 0) result = create(io, data_dir, paths, identity);
     if (result < 0) {
       return give_up("cannot write the identity of " + data_dir + ": " + errno_text(result));
     }

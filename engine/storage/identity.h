@@ -66,10 +66,11 @@ struct OpenDirectory {
 /// (or `shards_default` in a new directory), and so does `wanted.node` kNoNode (not in a new one);
 /// `wanted.directory` is ignored. The result has the shards that are there: another number is
 /// refused only without the feature kThreads. Blocks; for start-up.
+/// With `founds`, a new directory gets the mark of founder_mark.h.
 /// Errors  one line for people: in use, another node's or cluster's, no rights, damaged.
 [[nodiscard]] std::expected<OpenDirectory, std::string> open_directory(
     io::Io& io, const std::string& data_dir, const DirectoryIdentity& wanted,
-    std::uint32_t shards_default);
+    std::uint32_t shards_default, bool founds = false);
 
 struct NodeRecord;
 /// Writes both copies, durably. One of them is whole at any time. Blocks. Returns 0 or -errno.

@@ -17,42 +17,30 @@ class JoinDirectoriesTest(CopiesCase):
         cluster.wait_until_founded()
         return cluster
 
-    def start_with_join(self, node, other):
-        node.options.pop("peer", None)
-        node.options["join"] = other.address
-        node.start()
+    def assert_cannot_join(self, node, other):
+        options = [f"--{name}={value}" for name, value in node.options.items()
+                   if name in ("cluster-id", "data-dir", "listen", "tls-dir")]
+        for _ in range(2):
+            refused = self.sluice("serve", *options, "--join", other.address, check=1)
+            self.assertIn(f"cannot join one as node {node.id}", refused.stderr.decode())
 
-    def assert_stays_out(self, cluster, node, other):
-        self.start_with_join(node, other)
-        wait_until(lambda: "founded with this data directory" in node.log(), "it says why it takes no part")
-        self.assertRegex(self.sluice("status", *at(cluster)).stdout.decode(), f"{node.address} +takes no part")
-        self.assertEqual(node.stop(), 0)
-        self.assertFalse(Path(node.directory, "members").exists(), "the next start would take part")
-
-    def test_a_founder_with_another_directory_takes_no_part(self):
+    def test_another_directory_cannot_join_under_the_number_of_a_lost_node(self):
         cluster = self.restored_cluster(3)
-        lost = cluster.nodes[3]
-        lost.kill()
-        stranger = cluster.join()  # It has never met node 3, so it accepts any directory.
-        shutil.rmtree(lost.directory)
-        lost.start()  # The empty directory gets the old number.
-        lost.kill()
-        self.assert_stays_out(cluster, lost, stranger)
-
-        shutil.rmtree(lost.directory)
-        self.restore_node(lost)
-        self.assert_stays_out(cluster, lost, stranger)
-
-    def test_a_restored_directory_cannot_take_the_number_of_a_node_that_joined(self):
-        cluster = self.restored_cluster(1)
-        joined = cluster.join()
+        founder, joined = cluster.nodes[3], cluster.join()
+        founder.kill()
         joined.kill()
-        shutil.rmtree(joined.directory)
-        joined.options["node-id"] = joined.id
-        self.restore_node(joined)
-        options = [f"--{name}={joined.options[name]}" for name in ("cluster-id", "data-dir", "listen")]
-        refused = self.sluice("serve", *options, "--join", cluster.nodes[1].address, check=1)
-        self.assertIn(b"can only found a new cluster", refused.stderr)
+        stranger = cluster.join()  # It has met neither of them, so it would accept any directory.
+        del joined.options["join"]
+        joined.options.update({"node-id": joined.id, "peer": [*founder.options["peer"], f"{joined.id}={joined.address}"]})
+        for lost in founder, joined:
+            shutil.rmtree(lost.directory)
+            lost.start()  # The empty directory gets the old number.
+            lost.kill()
+            self.assert_cannot_join(lost, stranger)
+
+            shutil.rmtree(lost.directory)
+            self.restore_node(lost)
+            self.assert_cannot_join(lost, stranger)
 
     def test_a_founder_that_lost_the_file_returns_while_the_other_founders_are_down(self):
         cluster = self.restored_cluster(2)
@@ -60,10 +48,13 @@ class JoinDirectoriesTest(CopiesCase):
         self.sluice("member", "promote", joined.id, *at(cluster), check=0)
         cluster.wait_until_equal((0, 1))
         founder = cluster.nodes[1]
+        wait_until(lambda: not Path(founder.directory, "unfounded").exists(), "it has stored its members")
         founder.kill()
         cluster.nodes[2].kill()
         Path(founder.directory, "members").unlink()
-        self.start_with_join(founder, joined)
+        del founder.options["peer"]
+        founder.options["join"] = joined.address
+        founder.start()
         for group in 0, 1:
             self.lines(cluster, group, "two of three")
         wait_until(Path(founder.directory, "members").exists, "it stores the members")

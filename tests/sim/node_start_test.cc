@@ -47,6 +47,22 @@ TEST_F(JoiningStart, TheNextStartKnowsTheCluster) {
   }
 }
 
+TEST_F(JoiningStart, ADirectoryThatWasMadeToFoundCannotJoin) {
+  founders_.push_back({config_.node_id, config_.listen});
+  config_.peers = founders_;
+  start_and_crash([](SimIo&, shard::NodeStart&) {});
+  config_.peers.clear();
+  const auto grown =
+      catalogue::apply(catalogue::founded_by(founders_),
+                       {.kind = catalogue::Change::Kind::kJoin, .address = "m2:80", .token = 7});
+  config_.catalogue = catalogue::encode(grown.value().catalogue);
+  lab_.run_program([&](SimIo& io) {
+    const auto node = shard::NodeStart::open(io, config_, 1);
+    ASSERT_FALSE(node);
+    EXPECT_TRUE(node.error().contains("cannot join one as node 2")) << node.error();
+  });
+}
+
 TEST_F(JoiningStart, ARestoredFounderStillHasToCompareItsLogs) {
   founders_.push_back({config_.node_id, config_.listen});
   config_.catalogue = catalogue::encode(catalogue::founded_by(founders_));

@@ -117,7 +117,7 @@ std::uint64_t restore_node(const std::string& directory, const Manifest& manifes
                                                .node = config.node_id,
                                                .cluster_name = config.cluster_name,
                                                .shards = config.shards},
-                                              config.shards);
+                                              config.shards, /*founds=*/true);
   if (!opened) throw Failure(opened.error());
   mark_directory(io, config.data_dir, {});
   require_features(io, config.data_dir, opened->identity, plan);

@@ -7,6 +7,7 @@
 
 #include "engine/shard/cluster/node_list.h"
 #include "engine/shard/common/units.h"
+#include "engine/storage/founder_mark.h"
 
 namespace sluice::shard {
 namespace {
@@ -15,11 +16,9 @@ constexpr std::uint64_t kFileRetryNs = 5'000'000'000;
 constexpr std::uint64_t kFoundingNsMax = 3'000'000'000;  // until people are told what it waits for
 
 /// Who joined founds nothing: it copies first. Who has a log has taken part, unless it is restored.
-/// So has a founder that stored later members. To be told them proves nothing about its directory.
 bool takes_part_at_start(const ShardOptions& options, bool has_log) {
   const bool is_founder = contains(options.members->founders, options.identity.node);
-  return !is_founder || (has_log && options.restored_digest == 0) ||
-         (options.members->revision > 0 && !options.members_were_asked_for);
+  return !is_founder || (has_log && options.restored_digest == 0) || options.members->revision > 0;
 }
 
 }  // namespace
@@ -243,11 +242,6 @@ void Members::hear_founder(NodeId node) {
 
 void Members::found() {
   if (founding_.takes_part()) return;
-  // The other founders may be gone by now. The catalogue tells which directories they had.
-  if (catalogue_->revision > 0 && catalogue_->founding != 0) {
-    if (founders_checksum(true) != catalogue_->founding) return report_waiting();
-    founding_.take_part();
-  }
   const std::uint64_t own = founding_word().directories;
   for (const NodeId node : catalogue_->founders) hear_founder(node);
   if (!founding_.begin_if_all_know(own, catalogue_->founders)) return ask_founders_again();
@@ -261,6 +255,7 @@ void Members::found() {
 }
 
 void Members::ask_founders_again() {
+  const std::vector<NodeId> missing = founding_.missing(catalogue_->founders);
   // They say it in a hello only. Those who know the directories are asked too: they may have begun
   // since, with a founder that is gone now.
   constexpr std::uint64_t kHelloPauseNs = 100'000'000;
@@ -273,26 +268,15 @@ void Members::ask_founders_again() {
       }
     }
   }
-  report_waiting();
-}
-
-void Members::report_waiting() {
   if (io_.now_ns() < founding_notice_ns_) return;
   founding_notice_ns_ = ~std::uint64_t{0};
-  // The other shards wait for the same nodes.
-  const auto level = is_first_shard() ? Notice::Level::kWarning : Notice::Level::kDebug;
-  if (catalogue_->revision > 0) {
-    return reporter_.tell_now(
-        {level, "founding",
-         "takes no part, because nothing shows that the cluster was founded with this data "
-         "directory: start it with its old directory, or with an empty one and --join"});
-  }
   std::string names;
-  for (const NodeId node : founding_.missing(catalogue_->founders)) {
+  for (const NodeId node : missing) {
     names += (names.empty() ? "node " : ", node ") + std::to_string(node.value());
   }
+  // The other shards wait for the same nodes.
   reporter_.tell_now(
-      {level, "founding",
+      {is_first_shard() ? Notice::Level::kWarning : Notice::Level::kDebug, "founding",
        "waits for " + names + ": a new cluster begins when all nodes of the --peer list have met" +
            (options_.restored_digest != 0 ? ", and were restored with the same digest" : "")});
 }
@@ -378,6 +362,7 @@ void Members::write_file() {
 
 void Members::on_file(std::int32_t result) {
   if (result >= 0) {
+    storage::remove_founder_mark(io_, options_.config.data_dir);
     // New groups begin now: a restart that did not know them could not read what they wrote.
     if (std::exchange(options_.config.groups, groups_written_) == groups_written_) return;
     links_due_ = true;

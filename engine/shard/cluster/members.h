@@ -134,7 +134,6 @@ class Members : public serving::ClusterView {
   void report_lack_of_room();
   void report_many_links();
   void ask_founders_again();
-  void report_waiting();
   void use(std::shared_ptr<const catalogue::Catalogue> catalogue);
   void adopt(std::shared_ptr<const catalogue::Catalogue> catalogue);
   void spread(std::shared_ptr<const catalogue::Catalogue> catalogue);

@@ -45,7 +45,6 @@ struct ShardOptions {
   ShardId shard;
   std::shared_ptr<const catalogue::Catalogue> members;  // of the cluster, at the start
   bool members_are_new = false;                         // the data directory has others, or none
-  bool members_were_asked_for = false;                  // it has none, and another node named them
   std::uint64_t restored_digest = 0;  // of logs from a backup, until the cluster is founded
   /// Shard 0 takes the connections and hands them over by their hello.
   std::vector<io::Handle> listeners = {};
