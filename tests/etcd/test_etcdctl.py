@@ -93,6 +93,8 @@ class EtcdctlTest(EtcdctlCase):
         wait_until(lambda: {member["ID"]: member.get("clientURLs")
                             for member in self.json("member", "list", endpoints=one)["members"]} == urls, "all have URLs")
         self.assertEqual(self.etcdctl("endpoint", "health", "--cluster", endpoints=one).count("is healthy"), 3)
+        for command in "status", "hashkv":  # These send a whole URL as the name of the host.
+            self.assertEqual(len(self.json("endpoint", command, "--cluster", endpoints=f"http://{one}")), 3)
 
         statuses = [row["Status"] for row in self.json("endpoint", "status")]
         self.assertEqual([status["header"]["member_id"] for status in statuses], [1, 2, 3])

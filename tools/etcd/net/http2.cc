@@ -100,6 +100,9 @@ Http2::Http2(Peer& peer, Service& service, Memory& memory) : Session(peer, servi
   nghttp2_session_callbacks_set_on_frame_send_callback(callbacks, Callbacks::sent);
   nghttp2_session_callbacks_set_on_stream_close_callback(callbacks, Callbacks::closed);
   nghttp2_option_set_no_closed_streams(options, 1);
+  // etcdctl 3.4 can send a whole URL as `:authority`, which nghttp2 would refuse.
+  // No header is passed on, and open() checks those that count.
+  nghttp2_option_set_no_http_messaging(options, 1);
   // A client cancels all its calls when their deadline passes, which is more than nghttp2 expects.
   nghttp2_option_set_stream_reset_rate_limit(options, 4 * kCallsMax, kCallsMax);
   const int error = nghttp2_session_server_new2(&session_, callbacks, this, options);
