@@ -210,9 +210,10 @@ TEST(RaftRest, AReadIndexThatNobodyConfirmsEndsTheRest) {
   RestingLab lab(3);
   const std::uint32_t leader = lab.rest();
   lab.isolate(leader);
-  (void)lab.at(leader).ask_read_index();
+  const std::uint64_t question = lab.at(leader).ask_read_index();
   EXPECT_TRUE(lab.run_until([&] { return lab.at(leader).role() != Role::kLeader; }))
       << "it hears no majority";
+  EXPECT_LT(lab.at(leader).reads_answered(), question);
 }
 
 // A majority cannot elect while the others take the node's life for that of a leader.

@@ -1456,6 +1456,14 @@ REST = (
         unit_test="NoEarlyRestBeforeEachFollowerHasAcknowledged",
     ),
     PlantedBug(
+        "heartbeat-of-a-link-confirms-a-read",
+        ("own",),
+        "A leader at rest answers a linearizable read without asking a majority.",
+        (Edit("engine/raft/read_index.cc", "  if (!is_majority(confirmed)) return;\n",
+              "  if (!resting_ && !is_majority(confirmed)) return;\n"),),
+        unit_test="AReadIndexThatNobodyConfirmsEndsTheRest",
+    ),
+    PlantedBug(
         "ticks-skipped-during-a-silence",
         ("own",),
         "A follower skips ticks although its leader is silent, so its time-out takes many times as long.",
