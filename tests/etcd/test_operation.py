@@ -2,6 +2,7 @@
 
 import json
 import os
+import re
 import subprocess
 import unittest
 
@@ -49,6 +50,7 @@ class OperationTest(OperationCase):
         names = {line.split()[2].removeprefix("sluice_etcd_") for line in get(addresses[1], "/metrics")[1].splitlines()
                  if line.startswith("# TYPE sluice_etcd_")}
         self.assertEqual([name for name in names if f"`{name}`" not in text], [], "the page lacks these metrics")
+        self.assertLessEqual(set(re.findall(r"sluice_etcd_(\w+)", (page.ROOT / "tools/monitor/alerts.yml").read_text())), names)
         wait_until(lambda: self.sluice("health", "--cluster", node.address).returncode == 0, "all is healthy", 60, 0.2)
 
         for number in 2, 3:

@@ -277,3 +277,24 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The copy at {{ $labels.instance }} is {{ $value | humanizeDuration }} behind."
+
+      - alert: SluiceEtcdStoreFills
+        expr: max without (instance) (sluice_etcd_size_bytes / (sluice_etcd_quota_bytes > 0)) > 0.8
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "The store of etcd's API uses {{ $value | humanizePercentage }} of its quota. Compact it, or raise the quota."
+
+      - alert: SluiceEtcdStoreFull
+        expr: max without (instance) (sluice_etcd_full) == 1
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "The store of etcd's API is full and refuses writes. Delete keys and compact it, or raise the quota."
+
+      - alert: SluiceEtcdNotReady
+        expr: sluice_etcd_ready == 0
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} does not serve etcd's clients. Unless an import is running, read its log."

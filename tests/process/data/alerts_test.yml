@@ -164,3 +164,20 @@ tests:
       - expr: ALERTS
         eval_time: 25h10m
         exp_samples: []
+
+  - interval: 1m
+    input_series:
+      - {series: 'sluice_etcd_size_bytes{job="etcd",instance="a"}', values: '50x20 99x20'}
+      - {series: 'sluice_etcd_quota_bytes{job="etcd",instance="a"}', values: '100x41'}
+      - {series: 'sluice_etcd_full{job="etcd",instance="a"}', values: '0x20 1x20'}
+      - {series: 'sluice_etcd_ready{job="etcd",instance="a"}', values: '1x20 0x20'}
+    promql_expr_test:
+      - expr: ALERTS
+        eval_time: 19m
+        exp_samples: []
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 40m
+        exp_samples:
+          - {labels: '{alertname="SluiceEtcdStoreFills"}', value: 1}
+          - {labels: '{alertname="SluiceEtcdStoreFull"}', value: 1}
+          - {labels: '{alertname="SluiceEtcdNotReady"}', value: 1}
