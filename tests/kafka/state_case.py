@@ -58,7 +58,14 @@ class StateCase(KafkaCase):
     def produce(self, topic, values, partition=0):
         """Returns the offset of the first record."""
         data = batch([str(value).encode() for value in values])
-        result = self.ask_once(self.leader(topic, partition), lambda client: client.produce(topic, data, partition=partition))
+
+        def attempt():
+            # Leaders also move without a fault: after a restart, to the listener that is ready first.
+            leader = self.leader(topic, partition)
+            result = self.ask_once(leader, lambda client: client.produce(topic, data, partition=partition))
+            return None if result.error == 6 else result  # not the leader: it has stored nothing
+
+        result = wait_until(attempt, f"the leader of {topic}/{partition} stays", 60)
         self.assertEqual(result.error, 0)
         return result.offset
 
