@@ -118,10 +118,17 @@ std::string NodeStart::list_problem(const catalogue::Catalogue& members) const {
 /// The list of members founds a cluster once. From then on it is what the directory says: if each
 /// node believed its own list, two lists could have a majority each.
 std::string NodeStart::open_members() {
+  if (storage::kFoundedTwice.is_set(io_, config_.data_dir)) {
+    return "data directory " + config_.data_dir +
+           " has founded a cluster that existed already: start this node with its old directory, "
+           "or with an empty one and --join. To keep the new cluster instead, stop all nodes of "
+           "the old one and remove " +
+           storage::kFoundedTwice.path(config_.data_dir);
+  }
   auto stored = storage::read_members(io_, config_.data_dir);
   // An older version leaves the mark, and so can a crash. A damaged file was stored too.
   if (int error = 0; io_.file_size((config_.data_dir + "/members").c_str(), error))
-    storage::remove_founder_mark(io_, config_.data_dir);
+    storage::kUnfounded.remove(io_, config_.data_dir);
   if (!stored) return stored.error();
   catalogue::Catalogue members;
   std::uint32_t groups = 0;
@@ -142,7 +149,7 @@ std::string NodeStart::open_members() {
       members = std::move(*decoded);
       // A founder stores them only after the founding, because the file ends the restore mark.
       joins_ = members.revision > 0;
-      if (joins_ && storage::has_founder_mark(io_, config_.data_dir)) {
+      if (joins_ && storage::kUnfounded.is_set(io_, config_.data_dir)) {
         return "data directory " + config_.data_dir +
                " was made to found a cluster, so it cannot join one as node " +
                std::to_string(identity_.node.value()) +

@@ -1,10 +1,10 @@
-// The empty folder `unfounded` of a data directory. The directory was made to found a cluster, with
-// --peer or by a restore, and has not stored its members yet. It must not join a running cluster
-// under its node number: the node of that number has voted and acknowledged with another directory.
+// Two empty folders of a data directory. They keep a new directory from taking the place of a lost
+// one: the node of that number has voted and acknowledged with the lost one.
 //
-// Older versions ignore the mark. It is a folder because Io makes and removes those without a wait.
+// Older versions ignore them. They are folders because Io makes and removes those without a wait.
 #pragma once
 
+#include <cerrno>
 #include <cstdint>
 #include <string>
 
@@ -12,21 +12,35 @@
 
 namespace sluice::storage {
 
-inline constexpr const char* kFounderMark = "/unfounded";
+class FolderMark {
+ public:
+  explicit constexpr FolderMark(const char* name) : name_(name) {}
 
-/// It is durable after the next sync of `data_dir`. Returns 0 or -errno.
-[[nodiscard]] inline std::int32_t set_founder_mark(io::Io& io, const std::string& data_dir) {
-  int error = 0;
-  return io.make_directory((data_dir + kFounderMark).c_str(), error) ? 0 : -error;
-}
+  [[nodiscard]] std::string path(const std::string& data_dir) const {
+    return data_dir + "/" + name_;
+  }
 
-inline void remove_founder_mark(io::Io& io, const std::string& data_dir) {
-  io.remove_directory((data_dir + kFounderMark).c_str());
-}
+  /// It is durable after the next sync of `data_dir`. Returns 0 or -errno.
+  [[nodiscard]] std::int32_t set(io::Io& io, const std::string& data_dir) const {
+    int error = 0;
+    return io.make_directory(path(data_dir).c_str(), error) ? 0 : -error;
+  }
+  void remove(io::Io& io, const std::string& data_dir) const {
+    io.remove_directory(path(data_dir).c_str());
+  }
+  /// A mark that this user may not read counts too.
+  [[nodiscard]] bool is_set(io::Io& io, const std::string& data_dir) const {
+    int error = 0;
+    return io.list_directory(path(data_dir).c_str(), error).has_value() || error == EACCES;
+  }
 
-[[nodiscard]] inline bool has_founder_mark(io::Io& io, const std::string& data_dir) {
-  int error = 0;
-  return io.list_directory((data_dir + kFounderMark).c_str(), error).has_value();
-}
+ private:
+  const char* name_;
+};
+
+/// The directory was made with --peer or by a restore, and has not stored its members yet.
+inline constexpr FolderMark kUnfounded("unfounded");
+/// The directory has founded a cluster, and then met a node of an earlier one with the same name.
+inline constexpr FolderMark kFoundedTwice("founded-twice");
 
 }  // namespace sluice::storage

@@ -318,8 +318,8 @@ std::expected<OpenDirectory, std::string> open_directory(io::Io& io, const std::
     DirectoryIdentity identity = wanted;
     identity.directory = {io.random(), io.random()};
     if (identity.shards == 0) identity.shards = shards_default;
-    if (!founds) remove_founder_mark(io, data_dir);  // of a start that was killed here
-    auto result = founds ? set_founder_mark(io, data_dir) : 0;
+    if (!founds) kUnfounded.remove(io, data_dir);  // of a start that was killed here
+    auto result = founds ? kUnfounded.set(io, data_dir) : 0;
     if (result == 0) result = create(io, data_dir, paths, identity);
     if (result < 0) {
       return give_up("cannot write the identity of " + data_dir + ": " + errno_text(result));

@@ -1,10 +1,10 @@
-"""`--join` with a directory that has a node number and no file `members`."""
+"""Which data directories may take the place of a node."""
 
 import shutil
 from pathlib import Path
 
 from harness.copies import CopiesCase, at
-from harness.env import wait_until
+from harness.env import seconds, wait_until
 
 
 class JoinDirectoriesTest(CopiesCase):
@@ -17,12 +17,14 @@ class JoinDirectoriesTest(CopiesCase):
         cluster.wait_until_founded()
         return cluster
 
-    def assert_cannot_join(self, node, other):
+    def refusal_of(self, node, *more):
         options = [f"--{name}={value}" for name, value in node.options.items()
                    if name in ("cluster-id", "data-dir", "listen", "tls-dir")]
+        return self.sluice("serve", *options, *more, check=1).stderr.decode()
+
+    def assert_cannot_join(self, node, other):
         for _ in range(2):
-            refused = self.sluice("serve", *options, "--join", other.address, check=1)
-            self.assertIn(f"cannot join one as node {node.id}", refused.stderr.decode())
+            self.assertIn(f"cannot join one as node {node.id}", self.refusal_of(node, "--join", other.address))
 
     def test_another_directory_cannot_join_under_the_number_of_a_lost_node(self):
         cluster = self.restored_cluster(3)
@@ -41,6 +43,22 @@ class JoinDirectoriesTest(CopiesCase):
             shutil.rmtree(lost.directory)
             self.restore_node(lost)
             self.assert_cannot_join(lost, stranger)
+
+    def test_a_sole_founder_that_founds_its_cluster_again_stays_down(self):
+        cluster = self.cluster(1)
+        founder, joined = cluster.nodes[1], cluster.join()
+        self.sluice("member", "promote", joined.id, *at(cluster), check=0)
+        founder.kill()
+        joined.kill()
+        shutil.rmtree(founder.directory)
+        founder.start()
+        joined.start()
+        self.assertEqual(founder.process.wait(seconds(30)), 1)
+        self.assertIn("knew this node with another data directory", founder.log())
+        joined.kill()
+        self.assertIn("a cluster that existed already", self.refusal_of(founder, "--node-id=1", f"--peer=1={founder.address}"))
+        Path(founder.directory, "founded-twice").rmdir()
+        founder.start()
 
     def test_a_founder_that_lost_the_file_returns_while_the_other_founders_are_down(self):
         cluster = self.restored_cluster(2)

@@ -213,6 +213,12 @@ bool Members::forgot_cluster(const wire::Hello& hello) const {
          word->directories() != own;
 }
 
+void Members::bar_further_starts(NodeId witness) const {
+  // A member can be wrong about another founder's directory, which is no fault of this one.
+  if (catalogue_->find(witness) != nullptr) return;
+  (void)storage::kFoundedTwice.set(io_, options_.config.data_dir);  // the node fails either way
+}
+
 void Members::leave() {
   if (std::exchange(left_, true)) return;
   groups_.set_open(false);
@@ -362,7 +368,7 @@ void Members::write_file() {
 
 void Members::on_file(std::int32_t result) {
   if (result >= 0) {
-    storage::remove_founder_mark(io_, options_.config.data_dir);
+    storage::kUnfounded.remove(io_, options_.config.data_dir);
     // New groups begin now: a restart that did not know them could not read what they wrote.
     if (std::exchange(options_.config.groups, groups_written_) == groups_written_) return;
     links_due_ = true;

@@ -92,9 +92,11 @@ Taken Hellos::take_peer(Connections& all, Inbound& from, const wire::Hello& hell
       break;
   }
   if (members_.forgot_cluster(hello)) {
+    members_.bar_further_starts(peer);
     on_forgotten_("node " + std::to_string(peer.value()) +
                   " belongs to a cluster of this name that runs already, and knew this node with "
-                  "another data directory: start it with that one, or join with --join");
+                  "another data directory: start it with that one, or join with --join and an "
+                  "empty directory");
     return Taken::kClose;
   }
   const replication::Lane lane = HelloRules::lane_of(hello);
