@@ -8,6 +8,8 @@
 //   until the end, by key and then from old to new: a RecordHead, the key, the value
 //
 // Equal states have equal bytes, so the bytes are also the digest.
+#include <array>
+#include <cstdint>
 #include <stdexcept>
 #include <type_traits>
 #include <vector>
@@ -65,26 +67,78 @@ class SnapshotOutput {
   std::string buffer_;
 };
 
-void write_records(const View& view, SnapshotOutput& out) {
-  const Revision first_revision = view.history.first_revision();
-  const History::Position first = view.history.find(first_revision);
-  out.add(view.history.end() - first);
-  std::vector<const Record*> versions;
-  view.keys.scan(KeyRange::all(), [&](const Record& newest) {
-    const Record* record = &newest;
-    for (; record != nullptr && record->mod_revision >= first_revision; record = record->previous)
-      versions.push_back(record);
-    if (record != nullptr && !record->is_deletion()) versions.push_back(record);
-    for (; !versions.empty(); versions.pop_back()) {
-      const Record& each = *versions.back();
-      out.add(RecordHead{each.mod_revision, each.create_revision, each.version, each.lease,
-                         each.mod_revision >= first_revision ? each.position - first + 1 : 0,
-                         each.key_bytes, each.value_bytes});
-      out.add_bytes({each.key().data(), std::size_t{each.key_bytes} + each.value_bytes});
+/// Writes the versions of each key. Each step to an older version is a cache miss, so it follows
+/// several keys side by side: their misses then overlap.
+class RecordWriter {
+ public:
+  RecordWriter(const View& view, SnapshotOutput& out)
+      : view_(view),
+        out_(out),
+        first_revision_(view.history.first_revision()),
+        first_(view.history.find(first_revision_)) {}
+
+  void run() {
+    out_.add(view_.history.end() - first_);
+    view_.keys.scan(KeyRange::all(), [this](const Record& newest) {
+      prefetch(&newest);
+      Key& key = keys_[unfinished_.size()];
+      key.next = &newest;
+      unfinished_.push_back(&key);
+      if (unfinished_.size() == keys_.size()) write_keys();
+      return true;
+    });
+    write_keys();
+  }
+
+ private:
+  struct Key {
+    const Record* next = nullptr;
+    std::vector<const Record*> versions;  // from new to old
+  };
+
+  /// It does not read the record's size, because that would wait for the memory.
+  static void prefetch(const Record* record) {
+    for (std::uintptr_t at = 0; at < 384; at += 64)
+      __builtin_prefetch(
+          reinterpret_cast<const void*>(reinterpret_cast<std::uintptr_t>(record) + at));
+  }
+
+  /// Returns false after the oldest version.
+  bool take_next(Key& key) const {
+    const Record& record = *key.next;
+    const bool is_event = record.mod_revision >= first_revision_;
+    if (is_event || !record.is_deletion()) key.versions.push_back(&record);
+    key.next = is_event ? record.previous : nullptr;
+    __builtin_prefetch(key.next);
+    return key.next != nullptr;
+  }
+
+  void write_keys() {
+    constexpr std::size_t kAhead = 8;
+    while (!unfinished_.empty())
+      std::erase_if(unfinished_, [this](Key* key) { return !take_next(*key); });
+    for (Key& key : keys_) {
+      for (auto& left = key.versions; !left.empty(); left.pop_back()) {
+        if (left.size() >= kAhead) prefetch(left[left.size() - kAhead]);
+        write(*left.back());
+      }
     }
-    return true;
-  });
-}
+  }
+
+  void write(const Record& record) {
+    out_.add(RecordHead{record.mod_revision, record.create_revision, record.version, record.lease,
+                        record.mod_revision >= first_revision_ ? record.position - first_ + 1 : 0,
+                        record.key_bytes, record.value_bytes});
+    out_.add_bytes({record.key().data(), std::size_t{record.key_bytes} + record.value_bytes});
+  }
+
+  const View& view_;
+  SnapshotOutput& out_;
+  const Revision first_revision_;
+  const History::Position first_;
+  std::array<Key, 32> keys_;
+  std::vector<Key*> unfinished_;
+};
 
 void expect_sound(bool condition, const char* part) {
   if (!condition) throw std::runtime_error(std::string("the store's snapshot has bad ") + part);
@@ -224,7 +278,7 @@ std::unique_ptr<Snapshot> Store::freeze() {
     for (const auto& bucket : buckets) {
       for (const auto& [id, lease] : *bucket) out.add(lease);
     }
-    write_records(frozen, out);
+    RecordWriter(frozen, out).run();
     out.flush();
   });
 }
