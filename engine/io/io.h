@@ -265,6 +265,9 @@ class Io {
   /// A hint, before long work of this thread: the queued operations should begin now. It costs a
   /// system call, and runs no handler. Only the thread of run_once() may call it.
   virtual void submit_now() {}
+
+  /// Takes the synced pages of a file out of the page cache. It blocks, so no shard calls it.
+  virtual void drop_cached(Handle /*file*/) {}
 };
 
 }  // namespace sluice::io

@@ -102,6 +102,10 @@ void SystemIo::close(Handle handle) {
   close_guarded(descriptor(handle));
 }
 
+void SystemIo::drop_cached(Handle file) {
+  (void)::posix_fadvise(descriptor(file), 0, 0, POSIX_FADV_DONTNEED);
+}
+
 // --- clocks, randomness, wakers ------------------------------------------------------------------
 
 std::uint64_t SystemIo::wall_ns() const { return clock_ns(CLOCK_REALTIME); }

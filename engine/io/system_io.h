@@ -80,6 +80,7 @@ class SystemIo : public Io {
   void timer(Completion& completion, std::uint64_t deadline_ns) override;
   void cancel(Completion& completion) override;
   void close(Handle handle) override;
+  void drop_cached(Handle file) override;
   [[nodiscard]] std::unique_ptr<Waker> make_waker() override;
 
   [[nodiscard]] Result<Endpoint> resolve(std::string_view address) override;

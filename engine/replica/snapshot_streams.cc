@@ -62,7 +62,7 @@ void FileWriter::check() {
 
 void FileWriter::flush() {
   check();
-  if (!piece_.empty()) error_ = output_.add(piece_).wait(io_);
+  if (!piece_.empty()) error_ = output_.add_gently(piece_).wait(io_);
   piece_.clear();
   check();
 }

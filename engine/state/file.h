@@ -30,6 +30,7 @@ class File {
   Task write(std::span<const std::byte> bytes, std::uint64_t offset);
   Task allocate(std::uint64_t size_bytes);
   Task sync();
+  void drop_cached() { io_.drop_cached(handle_); }
 
  private:
   io::Io& io_;

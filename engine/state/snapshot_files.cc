@@ -11,6 +11,8 @@ using segments::kSnapshotContentOffset;
 
 /// One sync of gigabytes would delay the writes of the log for seconds.
 constexpr std::size_t kPiecesPerSync = 32;
+/// With fewer, a disk that takes 10 ms for a sync would write less than 100 MiB/s.
+constexpr std::size_t kPiecesPerGentleSync = 4;
 
 std::uint64_t offset_of_sum(const segments::Snapshot& snapshot, std::size_t piece) {
   return segments::snapshot_sums_offset(snapshot.size_bytes) + sizeof(std::uint64_t) * piece;
@@ -71,11 +73,19 @@ Task SnapshotOutput::create() {
   co_return error;
 }
 
-Task SnapshotOutput::add(std::span<const std::byte> piece) {
+Task SnapshotOutput::add(std::span<const std::byte> piece, std::size_t pieces_per_sync) {
   int error = co_await file_.write(piece, kSnapshotContentOffset + size_bytes_);
   sums_.push_back(checksum(piece));
   size_bytes_ += piece.size();
-  if (error == 0 && sums_.size() % kPiecesPerSync == 0) error = co_await file_.sync();
+  if (error == 0 && sums_.size() % pieces_per_sync == 0) error = co_await file_.sync();
+  co_return error;
+}
+
+Task SnapshotOutput::add(std::span<const std::byte> piece) { return add(piece, kPiecesPerSync); }
+
+Task SnapshotOutput::add_gently(std::span<const std::byte> piece) {
+  const int error = co_await add(piece, kPiecesPerGentleSync);
+  if (error == 0 && sums_.size() % kPiecesPerGentleSync == 0) file_.drop_cached();
   co_return error;
 }
 

@@ -70,6 +70,9 @@ class SnapshotOutput {
   Task create();
   /// Every piece but the last has kPieceBytes.
   Task add(std::span<const std::byte> piece);
+  /// For a snapshot that all nodes write at once, so that commits wait behind each sync. It syncs
+  /// less at a time, and frees those pages of the cache. That blocks, so no shard calls it.
+  Task add_gently(std::span<const std::byte> piece);
   /// Makes the file durable under the name of a whole snapshot.
   Task finish(const segments::Snapshot& snapshot);
 
@@ -83,6 +86,8 @@ class SnapshotOutput {
   [[nodiscard]] std::uint64_t content_checksum() const { return sluice::content_checksum(sums_); }
 
  private:
+  Task add(std::span<const std::byte> piece, std::size_t pieces_per_sync);
+
   io::Io& io_;
   SnapshotPaths paths_;
   std::string path_;

@@ -3,6 +3,7 @@
 
 #include <algorithm>
 #include <cerrno>
+#include <vector>
 
 #include "engine/io/buffer.h"
 #include "tests/io/fixture.h"
@@ -29,6 +30,18 @@ TEST_F(FilesTest, DirectDurableWriteReadsBack) {
 
   // Not a multiple of 4,096: refused, not rounded.
   EXPECT_EQ(write(file, out.span().subspan(0, 100), 0, true), -EINVAL);
+  io_->close(file);
+}
+
+TEST_F(FilesTest, DroppingTheCacheLosesNothing) {
+  const Handle file = open(path("snapshot"), {.create = true});
+  const std::vector<std::byte> out(8192, std::byte{0x5a});
+  EXPECT_EQ(write(file, out, 0, /*durable=*/true), 8192);
+  EXPECT_EQ(write(file, out, 8192, /*durable=*/false), 8192);
+  io_->drop_cached(file);
+  std::vector<std::byte> in(16384);
+  EXPECT_EQ(read(file, in, 0), 16384);
+  EXPECT_EQ(std::ranges::count(in, std::byte{0x5a}), 16384);
   io_->close(file);
 }
 
