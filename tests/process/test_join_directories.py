@@ -59,6 +59,26 @@ class JoinDirectoriesTest(CopiesCase):
         self.assertIn("a cluster that existed already", self.refusal_of(founder, "--node-id=1", f"--peer=1={founder.address}"))
         Path(founder.directory, "founded-twice").rmdir()
         founder.start()
+        shutil.rmtree(joined.directory)
+        joined.start()
+        self.sluice("member", "promote", joined.id, *at(cluster), check=0)
+
+    def test_a_leftover_node_does_not_bar_several_founders(self):
+        cluster = self.cluster(2)
+        cluster.wait_until_founded()
+        founders, leftover = list(cluster.nodes.values()), cluster.join()
+        self.sluice("member", "promote", leftover.id, *at(cluster), check=0)
+        for node in cluster.nodes.values():
+            node.kill()
+        for node in founders:
+            shutil.rmtree(node.directory)
+            node.start()
+        wait_until(lambda: all(Path(node.directory, "members").exists() for node in founders), "the new cluster begins")
+        leftover.start()
+        self.assertEqual([node.process.wait(seconds(30)) for node in founders], [1, 1])
+        leftover.kill()
+        for node in founders:
+            node.start()
 
     def test_a_founder_that_lost_the_file_returns_while_the_other_founders_are_down(self):
         cluster = self.restored_cluster(2)

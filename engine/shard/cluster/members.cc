@@ -213,9 +213,14 @@ bool Members::forgot_cluster(const wire::Hello& hello) const {
          word->directories() != own;
 }
 
-void Members::bar_further_starts(NodeId witness) const {
-  // A member can be wrong about another founder's directory, which is no fault of this one.
-  if (catalogue_->find(witness) != nullptr) return;
+bool Members::founded_twice(const wire::Hello& hello) const {
+  // With more voters an operator has built the new cluster, and the peer is a leftover.
+  return forgot_cluster(hello) && catalogue_->founders.size() == 1 &&
+         catalogue_->with(catalogue::State::kVoter) == catalogue_->founders &&
+         catalogue_->find(NodeId(hello.node_id())) == nullptr;
+}
+
+void Members::bar_further_starts() const {
   (void)storage::kFoundedTwice.set(io_, options_.config.data_dir);  // the node fails either way
 }
 

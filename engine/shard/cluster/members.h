@@ -88,8 +88,9 @@ class Members : public serving::ClusterView {
   [[nodiscard]] replication::FoundingWord founding_word() const;
   /// This node began a cluster anew, and a founder goes on with the one that it has forgotten.
   [[nodiscard]] bool forgot_cluster(const wire::Hello& hello) const;
-  /// After forgot_cluster(), which a restarted node could not tell any more.
-  void bar_further_starts(NodeId witness) const;
+  /// The same, and this node is the only voter: after a restart it would lead again.
+  [[nodiscard]] bool founded_twice(const wire::Hello& hello) const;
+  void bar_further_starts() const;
 
   /// The groups that this node leads and that have the members of the catalogue, committed, and the
   /// forgotten ones: one bit for each number of this shard. Removed nodes may forget them.

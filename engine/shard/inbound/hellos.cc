@@ -67,6 +67,11 @@ Taken Hellos::take_peer(Connections& all, Inbound& from, const wire::Hello& hell
   if (all.stopping()) return Taken::kClose;
   const NodeId peer(hello.node_id());
   const DirectoryId directory{hello.directory_id()->high(), hello.directory_id()->low()};
+  // Before the peer's directory is stored: the next node that joins can get its number.
+  if (members_.founded_twice(hello)) {
+    members_.bar_further_starts();
+    return fail_as_forgotten(peer);
+  }
   if (hello.founding() != nullptr && hello.founding()->takes_part() != 0) {
     directories_.vouch(peer, directory);
   }
@@ -91,14 +96,7 @@ Taken Hellos::take_peer(Connections& all, Inbound& from, const wire::Hello& hell
     case PeerDirectories::Answer::kSame:
       break;
   }
-  if (members_.forgot_cluster(hello)) {
-    members_.bar_further_starts(peer);
-    on_forgotten_("node " + std::to_string(peer.value()) +
-                  " belongs to a cluster of this name that runs already, and knew this node with "
-                  "another data directory: start it with that one, or join with --join and an "
-                  "empty directory");
-    return Taken::kClose;
-  }
+  if (members_.forgot_cluster(hello)) return fail_as_forgotten(peer);
   const replication::Lane lane = HelloRules::lane_of(hello);
   std::vector<net::Connection*> replaced;
   for (const auto& inbound : all.all()) {
@@ -115,6 +113,14 @@ Taken Hellos::take_peer(Connections& all, Inbound& from, const wire::Hello& hell
   from.session.emplace<replication::PeerSession>(peer, *from.connection, lane);
   from.connection->let_buffer_grow();
   return welcome(from);
+}
+
+Taken Hellos::fail_as_forgotten(NodeId peer) {
+  on_forgotten_("node " + std::to_string(peer.value()) +
+                " belongs to a cluster of this name that runs already, and knew this node with "
+                "another data directory: start it with that one, or join with --join and an "
+                "empty directory. If that node is left over from an earlier cluster, stop it");
+  return Taken::kClose;
 }
 
 Taken Hellos::welcome(Inbound& from) {

@@ -63,6 +63,7 @@ class Hellos {
 
   Taken take_peer(Connections& all, Inbound& from, const wire::Hello& hello);
   Taken welcome(Inbound& from);
+  [[nodiscard]] Taken fail_as_forgotten(NodeId peer);
   Taken refuse(Inbound& from, const HelloVerdict& verdict, std::vector<std::uint8_t> released = {});
   void tell_members(Inbound& peer);
   void tell_claim(Inbound& peer);
