@@ -253,6 +253,11 @@ class SegmentLog {
   /// active segment, and leave most of it.
   [[nodiscard]] std::vector<Epoch> sparse_segments(std::uint32_t alive_percent) const;
 
+  /// A segment has died, and its file stays until a chunk is durable that is not so yet.
+  [[nodiscard]] bool frees_when_durable() const {
+    return !statements_.empty() || last_death_ != ChunkSeq{};
+  }
+
   /// See StreamEnd::held_to.
   [[nodiscard]] bool holds_segments() const { return held_to_ != Epoch{}; }
   void end_hold();

@@ -295,12 +295,20 @@ void GroupCommit::tick() {
   // Perhaps nobody else asks: other nodes lead, and get the appends, while this disk is full.
   if (stall_.full()) (void)make_room(1);
   sync_if_due();
+  if (needs_sync_for_space()) sync_written();
   // Recovery cuts a damaged last chunk as a torn write, unless a later chunk says that it was
   // durable. So an idle node writes an empty chunk behind its last records (S29).
   ++idle_ticks_;
   const bool unmarked = last_record_seq_ > log_.marked_seq() &&
                         log_.durable_seq() >= last_record_seq_ && writes_inflight_ == 0;
   if (unmarked && idle_ticks_ >= kIdleTicksBeforeMark) mark_wanted_ = true;
+}
+
+/// A weak policy may sync only with the next segment, which a full or quiet log does not begin.
+bool GroupCommit::needs_sync_for_space() const {
+  if (stopping_ || log_.durable_seq() >= log_.written_seq()) return false;
+  const bool is_time = idle_ticks_ >= kIdleTicksBeforeMark || io_.now_ns() < space_wanted_ns_;
+  return full() || (is_time && log_.frees_when_durable());
 }
 
 void GroupCommit::give_back_spares() {

@@ -186,6 +186,7 @@ class GroupCommit : private SegmentPreparer::Events {
   void on_chunk_written(Write& write);
   void on_interval_over(std::int32_t result);
   void sync_if_due();
+  [[nodiscard]] bool needs_sync_for_space() const;
   void give_back_files();
   void begin_sync();
   void sync_next_segment();

@@ -144,9 +144,9 @@ class FullDiskTest(ProcessTest):
 
     # --- building blocks -----------------------------------------------------------------------
 
-    def start_cluster(self, mounts, disk_bytes=DISK_BYTES, nodes=(NODE,)):
+    def start_cluster(self, mounts, disk_bytes=DISK_BYTES, nodes=(NODE,), **options):
         """Three nodes; `nodes` have small disks, made by the first of `mounts` that works."""
-        cluster = self.cluster(start=False, **SMALL)
+        cluster = self.cluster(start=False, **SMALL, **options)
         for i in nodes:
             node = cluster.nodes[i]
             disk = node.directory + ".disk"
@@ -318,9 +318,9 @@ class FullDiskTest(ProcessTest):
             said += self.sluice(*(names.get(word, word) for word in words), check=0).stdout.decode()
         return said
 
-    def fill_every_disk(self, mounts):
+    def fill_every_disk(self, mounts, **options):
         """A cluster whose log has filled all three disks, by nobody's help."""
-        cluster = self.start_cluster(mounts, SMALL_DISK_BYTES, nodes=(1, 2, 3))
+        cluster = self.start_cluster(mounts, SMALL_DISK_BYTES, nodes=(1, 2, 3), **options)
         load = self.load(cluster, "load", **{**LOAD, "timeout_ms": 2000})
 
         def stands_still():
@@ -368,6 +368,21 @@ class FullDiskTest(ProcessTest):
         self.assertGreaterEqual(said.count("FULL"), 2, said)  # a majority is enough
         self.append_ok(cluster.pipe(), "after the trim", timeout_ms=20_000)
         self.check_behind_trims(cluster)
+
+    def test_s36_a_trim_makes_room_under_fsync_never(self):
+        cluster = self.fill_every_disk([mount_ext4, mount_tmpfs], fsync="never")
+        self.follow_the_page(cluster, max(self.commit_index(cluster, i) for i in cluster.nodes))
+        self.append_ok(cluster.pipe(), "after the trim", timeout_ms=20_000)
+        self.check_behind_trims(cluster)
+
+    def test_a_trim_of_a_quiet_log_frees_its_segments_under_fsync_never(self):
+        cluster = self.cluster(1, fsync="never", **SMALL)
+        target = "--cluster", cluster.nodes[1].address, "--cluster-id", cluster.name
+        self.sluice("append", *target, stdin=(b"x" * 3999 + b"\n") * 1100, check=0)
+        for first in 400, 1100:  # the first trim moves the vote, which is synced under every policy
+            oldest = used_segments(cluster.nodes[1].directory)[0]
+            self.trim(cluster, first)
+            wait_until(lambda path=oldest: not path.exists(), f"{oldest.name} is gone")
 
     def test_s36_restarts_on_full_disks_leave_room_for_a_trim(self):
         cluster = self.fill_every_disk([mount_ext4, mount_tmpfs])

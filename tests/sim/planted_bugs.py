@@ -529,6 +529,13 @@ PROGRESS = (
         LIVENESS,
     ),
     PlantedBug(
+        "trim-waits-for-a-sync-that-never-comes",
+        ("S36",),
+        "Under the fsync policy never, a full node keeps the segments that a trim has emptied.",
+        (Edit("engine/storage/group_commit.cc", "  if (needs_sync_for_space()) sync_written();\n", ""),),
+        rare=True,
+    ),
+    PlantedBug(
         "full-node-never-leads",
         ("S36",),
         "Nobody campaigns whose disk is full: if all are, there is no leader, and no trim.",
