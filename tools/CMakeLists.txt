@@ -28,7 +28,7 @@ sluice_tools_part(entries
   cli/input_reader.cc cli/output_writer.cc cli/text.cc cli/text_decoder.cc
   client/failed_lines.cc client/formats.cc client/line_appender.cc client/loop.cc client/pipe_id.cc
   client/pipe_request.cc client/placed_read.cc
-  commands/append.cc commands/pipe.cc commands/read.cc commands/topic_records.cc)
+  commands/append.cc commands/pipe.cc commands/read.cc commands/kafka/topic_records.cc)
 sluice_tools_part(load
   bench/consumer.cc bench/consumers.cc bench/dialer.cc bench/driver.cc bench/json_events.cc bench/load.cc
   bench/local.cc bench/loop.cc bench/measure.cc bench/segment_count.cc bench/segment_watch.cc
@@ -47,7 +47,7 @@ sluice_tools_part(admin
   client/conditions.cc client/replica_report.cc client/time_search.cc
   commands/access.cc commands/group.cc commands/health.cc commands/leader.cc commands/member.cc commands/status.cc
   commands/tls.cc commands/trim.cc commands/upgrade.cc commands/user.cc
-  commands/kafka_link.cc commands/topic.cc)
+  commands/kafka/kafka_link.cc commands/kafka/topic.cc)
 sluice_tools_part(node
   node/descriptors.cc node/directory.cc node/disk_watch.cc node/huge_heap.cc node/inspect_directory.cc node/inspect_report.cc
   node/inspect_start.cc node/notices.cc node/options.cc node/service_manager.cc node/stop_deadline.cc
@@ -56,7 +56,7 @@ sluice_tools_part(node
   monitor/cluster_watch.cc monitor/http_server.cc monitor/node_monitor.cc monitor/overview.cc monitor/page_feed.cc
   monitor/process_metrics.cc
   commands/doctor.cc commands/inspect.cc commands/join.cc commands/more_groups.cc commands/recover.cc commands/serve.cc
-  commands/kafka_options.cc)
+  commands/kafka/kafka_options.cc)
 sluice_tools_part(consumers
   consumers/consumers.cc consumers/lag.cc consumers/link.cc consumers/named_read.cc consumers/report.cc
   consumers/kafka_store.cc consumers/session_store.cc monitor/consumer_watch.cc commands/consumer.cc)
@@ -105,7 +105,5 @@ target_link_libraries(sluice PRIVATE sluice_tools sluice_wal_get sluice_jemalloc
 # What is installed: the folders below add their programs.
 add_custom_target(sluice_programs DEPENDS sluice)
 add_subdirectory(postgres)
-add_subdirectory(kafka)
-add_subdirectory(etcd)
-add_subdirectory(redis)
+add_subdirectory(listeners)
 target_link_libraries(sluice_tools_headers INTERFACE sluice_kafka)

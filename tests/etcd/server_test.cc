@@ -7,7 +7,7 @@
 #include <vector>
 
 #include "tests/fuzz/etcd_connection.h"
-#include "tools/etcd/server/watch_index.h"
+#include "tools/listeners/etcd/server/watch_index.h"
 
 namespace sluice::etcd {
 namespace {

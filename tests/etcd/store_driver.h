@@ -4,7 +4,7 @@
 #include <string>
 #include <string_view>
 
-#include "tools/etcd/store/store.h"
+#include "tools/listeners/etcd/store/store.h"
 
 namespace sluice::etcd::test {
 

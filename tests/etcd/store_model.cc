@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <tuple>
 
-#include "tools/etcd/store/checks.h"
+#include "tools/listeners/etcd/store/checks.h"
 
 namespace sluice::etcd::test {
 namespace {

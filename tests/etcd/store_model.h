@@ -8,9 +8,9 @@
 #include <vector>
 
 #include "engine/replica/log_entry.h"
-#include "tools/etcd/proto/rpc.pb.h"
-#include "tools/etcd/proto/store.pb.h"
-#include "tools/etcd/store/store.h"
+#include "tools/listeners/etcd/proto/rpc.pb.h"
+#include "tools/listeners/etcd/proto/store.pb.h"
+#include "tools/listeners/etcd/store/store.h"
 
 namespace sluice::etcd::test {
 

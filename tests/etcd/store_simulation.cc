@@ -7,7 +7,7 @@
 
 #include "tests/etcd/store_requests.h"
 #include "tests/sim/states/simulate.h"
-#include "tools/etcd/store/encoding.h"
+#include "tools/listeners/etcd/store/encoding.h"
 
 namespace sluice::etcd::test {
 namespace {

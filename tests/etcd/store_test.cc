@@ -6,10 +6,10 @@
 
 #include "tests/etcd/store_driver.h"
 #include "tests/fuzz/etcd_decoders.h"
-#include "tools/etcd/proto/store.pb.h"
-#include "tools/etcd/store/checks.h"
-#include "tools/etcd/store/encoding.h"
-#include "tools/etcd/store/machine.h"
+#include "tools/listeners/etcd/proto/store.pb.h"
+#include "tools/listeners/etcd/store/checks.h"
+#include "tools/listeners/etcd/store/encoding.h"
+#include "tools/listeners/etcd/store/machine.h"
 
 namespace sluice::etcd::test {
 namespace {

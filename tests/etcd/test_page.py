@@ -1,4 +1,4 @@
-"""The commands of tools/etcd/README.md."""
+"""The commands of tools/listeners/etcd/README.md."""
 
 import os
 import re
@@ -12,7 +12,7 @@ from harness.env import BINARY, die_with_parent, free_port, seconds
 from harness.node import DEFAULT_OPTIONS, Node
 from harness.page import replaced
 
-SECTIONS = page.sections("tools/etcd/README.md")
+SECTIONS = page.sections("tools/listeners/etcd/README.md")
 
 
 class PageTest(EtcdCase):
@@ -30,7 +30,7 @@ class PageTest(EtcdCase):
         self.assertEqual(lines[0], "tools/quickstart --etcd")
         clients, nodes = ([str(free_port()) for _ in range(3)] for _ in range(2))
         script = self.enterContext(subprocess.Popen(
-            [page.ROOT / "tools/etcd/three-nodes", BINARY, "--etcd-ports", ",".join(clients), "--ports", ",".join(nodes),
+            [page.ROOT / "tools/listeners/etcd/three-nodes", BINARY, "--etcd-ports", ",".join(clients), "--ports", ",".join(nodes),
              "--shards", "1", "--segment-bytes", "12MiB"],
             env={**os.environ, "TMPDIR": self.directory}, stdout=subprocess.PIPE, text=True, start_new_session=True))
         self.addCleanup(script.terminate)

@@ -29,10 +29,12 @@ set(decoders
   tools/client/pipe_id.cc tools/client/pipe_request.cc
   tools/postgres/history.cc tools/postgres/record.cc tools/postgres/wal_position.cc
   tools/postgres/wal_record.cc
-  tools/redis/entry.cc tools/redis/ledger.cc tools/redis/resp.cc tools/redis/settings.cc
-  tools/kafka/protocol/codec.cc tools/kafka/protocol/record_batch.cc tools/kafka/protocol/record_reader.cc)
+  tools/listeners/redis/log/entry.cc tools/listeners/redis/log/ledger.cc
+  tools/listeners/redis/child/resp.cc tools/listeners/redis/child/settings.cc
+  tools/listeners/kafka/protocol/codec.cc tools/listeners/kafka/protocol/record_batch.cc
+  tools/listeners/kafka/protocol/record_reader.cc)
 list(TRANSFORM decoders PREPEND ${PROJECT_SOURCE_DIR}/)
-set(kafka_messages ${PROJECT_BINARY_DIR}/generated/tools/kafka/protocol/messages_generated.cc)
+set(kafka_messages ${PROJECT_BINARY_DIR}/generated/tools/listeners/kafka/protocol/messages_generated.cc)
 set_source_files_properties(${kafka_messages} PROPERTIES GENERATED ON)
 add_executable(sluice_fuzz decoders.cc access_decoders.cc kafka_decoders.cc ${decoders} ${kafka_messages})
 add_dependencies(sluice_fuzz sluice_kafka_messages)
@@ -49,7 +51,7 @@ add_dependencies(sluice_tests sluice_fuzz)
 if(TARGET sluice_etcd_store)
   get_target_property(store sluice_etcd_store SOURCES)
   list(APPEND store net/call.cc net/http1.cc net/http2.cc net/http2_input.cc)
-  list(TRANSFORM store PREPEND ${PROJECT_SOURCE_DIR}/tools/etcd/)
+  list(TRANSFORM store PREPEND ${PROJECT_SOURCE_DIR}/tools/listeners/etcd/)
   add_library(sluice_fuzz_etcd OBJECT etcd_connection.cc etcd_decoders.cc ${store})
   target_compile_options(sluice_fuzz_etcd PRIVATE -fsanitize=fuzzer)
   target_link_libraries(sluice_fuzz_etcd PUBLIC sluice_etcd_proto PkgConfig::NGHTTP2 PkgConfig::XXHASH fmt::fmt)

@@ -5,9 +5,9 @@
 #include <string_view>
 #include <utility>
 
-#include "tools/etcd/net/session.h"
-#include "tools/etcd/server/methods.h"
-#include "tools/etcd/store/checks.h"
+#include "tools/listeners/etcd/net/session.h"
+#include "tools/listeners/etcd/server/methods.h"
+#include "tools/listeners/etcd/store/checks.h"
 #include "wire/check.h"
 
 namespace sluice::fuzz {

@@ -3,8 +3,8 @@
 #include <stdexcept>
 
 #include "tests/etcd/store_driver.h"
-#include "tools/etcd/proto/store.pb.h"
-#include "tools/etcd/store/encoding.h"
+#include "tools/listeners/etcd/proto/store.pb.h"
+#include "tools/listeners/etcd/store/encoding.h"
 #include "wire/check.h"
 
 namespace sluice::fuzz {

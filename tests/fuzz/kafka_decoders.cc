@@ -2,8 +2,8 @@
 
 #include "tests/fuzz/kafka_samples.h"
 #include "tests/kafka/sample_batches.h"
-#include "tools/kafka/protocol/record_reader.h"
-#include "tools/kafka/protocol/request_header.h"
+#include "tools/listeners/kafka/protocol/record_reader.h"
+#include "tools/listeners/kafka/protocol/request_header.h"
 #include "wire/check.h"
 
 namespace sluice::fuzz {

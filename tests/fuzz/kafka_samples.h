@@ -4,7 +4,7 @@
 #include <cstdint>
 #include <string>
 
-#include "tools/kafka/protocol/messages_generated.h"
+#include "tools/listeners/kafka/protocol/messages_generated.h"
 
 namespace sluice::fuzz {
 

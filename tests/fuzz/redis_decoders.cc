@@ -2,10 +2,10 @@
 
 #include <algorithm>
 
-#include "tools/redis/error.h"
-#include "tools/redis/ledger.h"
-#include "tools/redis/resp.h"
-#include "tools/redis/settings.h"
+#include "tools/listeners/redis/child/resp.h"
+#include "tools/listeners/redis/child/settings.h"
+#include "tools/listeners/redis/error.h"
+#include "tools/listeners/redis/log/ledger.h"
 #include "wire/check.h"
 
 namespace sluice::fuzz {

@@ -1,7 +1,7 @@
 #include <gtest/gtest.h>
 
-#include "tools/kafka/net/input_buffer.h"
-#include "tools/kafka/net/output_queue.h"
+#include "tools/listeners/kafka/net/input_buffer.h"
+#include "tools/listeners/kafka/net/output_queue.h"
 
 namespace sluice::kafka {
 namespace {

@@ -1,10 +1,10 @@
-#include "tools/kafka/protocol/codec.h"
+#include "tools/listeners/kafka/protocol/codec.h"
 
 #include <gtest/gtest.h>
 
 #include "tests/fuzz/kafka_decoders.h"
 #include "tests/fuzz/kafka_samples.h"
-#include "tools/kafka/protocol/request_header.h"
+#include "tools/listeners/kafka/protocol/request_header.h"
 
 namespace sluice::kafka {
 namespace {

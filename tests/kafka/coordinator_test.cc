@@ -1,5 +1,5 @@
 // Single steps of the protocol. group_simulation.cc has the races.
-#include "tools/kafka/groups/coordinator.h"
+#include "tools/listeners/kafka/groups/coordinator.h"
 
 #include <gtest/gtest.h>
 

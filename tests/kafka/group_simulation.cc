@@ -28,8 +28,8 @@
 #include <vector>
 
 #include "tests/kafka/consumer_bytes.h"
-#include "tools/kafka/groups/consumer_protocol.h"
-#include "tools/kafka/groups/coordinator.h"
+#include "tools/listeners/kafka/groups/consumer_protocol.h"
+#include "tools/listeners/kafka/groups/coordinator.h"
 
 namespace sluice::kafka {
 namespace {

@@ -1,11 +1,11 @@
-#include "tools/kafka/protocol/record_batch.h"
+#include "tools/listeners/kafka/protocol/record_batch.h"
 
 #include <gtest/gtest.h>
 
 #include "tests/kafka/sample_batches.h"
-#include "tools/kafka/data/appender.h"
-#include "tools/kafka/data/time_spans.h"
-#include "tools/kafka/protocol/record_reader.h"
+#include "tools/listeners/kafka/data/appender.h"
+#include "tools/listeners/kafka/data/time_spans.h"
+#include "tools/listeners/kafka/protocol/record_reader.h"
 
 namespace sluice::kafka {
 namespace {

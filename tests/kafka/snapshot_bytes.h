@@ -4,7 +4,7 @@
 #include <string>
 #include <string_view>
 
-#include "tools/kafka/state/state.h"
+#include "tools/listeners/kafka/state/state.h"
 
 namespace sluice::kafka::test {
 

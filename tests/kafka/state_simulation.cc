@@ -2,7 +2,7 @@
 // disks. Every replica must have the same state and replies, whichever snapshots it has read.
 #include "tests/kafka/snapshot_bytes.h"
 #include "tests/sim/states/simulate.h"
-#include "tools/kafka/state/machine.h"
+#include "tools/listeners/kafka/state/machine.h"
 
 namespace sluice::kafka {
 namespace {

@@ -1,10 +1,10 @@
-#include "tools/kafka/state/state.h"
+#include "tools/listeners/kafka/state/state.h"
 
 #include <gtest/gtest.h>
 
 #include "tests/kafka/snapshot_bytes.h"
-#include "tools/kafka/control/report.h"
-#include "tools/kafka/state/topic_options.h"
+#include "tools/listeners/kafka/control/report.h"
+#include "tools/listeners/kafka/state/topic_options.h"
 
 namespace sluice::kafka {
 namespace {

@@ -95,12 +95,10 @@ TOOLS = {
     "tools/node": ["tools/cli/", "engine/", "segments/", "wire/"],
     "tools/bench": ["tools/cli/", "tools/client/", "tools/node/", "engine/", "wire/"],
     "tools/doctor": ["tools/cli/", "tools/node/", "tools/tune/disk_facts.h", "engine/", "wire/"],
-    "tools/consumers": ["tools/cli/", "tools/client/", "tools/kafka/", "engine/session/", "engine/client/", "engine/io/", "wire/"],
+    "tools/consumers": ["tools/cli/", "tools/client/", "tools/listeners/kafka/", "engine/session/", "engine/client/", "engine/io/", "wire/"],
     "tools/monitor": ["tools/cli/", "tools/client/", "tools/consumers/", "engine/", "wire/"],
     "tools/backup": ["tools/cli/", "tools/client/", "engine/", "segments/", "wire/"],
-    "tools/kafka": [],  # and the installed headers: it shows that they suffice for such a listener
-    "tools/etcd": [],  # likewise
-    "tools/redis": [],  # likewise
+    "tools/listeners": [],  # Each one includes itself, common/ and the installed headers, which must suffice.
     "tools/postgres": ["tools/cli/", "tools/client/", "engine/client/", "engine/io/", "wire/"],
     "tools/tune": ["tools/cli/", "tools/client/", "tools/node/", "tools/bench/", "engine/", "wire/"],
 }
@@ -208,11 +206,12 @@ def tools_problem(path, header):
         return None
     if len(parts) == 2:
         return "a command belongs into tools/commands"
+    if parts[1] == "listeners":
+        folder = "/".join(parts[:3])
+        is_allowed = header.startswith((folder + "/", "tools/listeners/common/")) or header in installed_headers()
+        return None if is_allowed else f"{folder} may include only: itself, common, and the headers of cmake/public.cmake"
     folder = "/".join(parts[:2])
     allowed = TOOLS.get(folder, [])
-    if folder in ("tools/kafka", "tools/etcd", "tools/redis"):
-        is_allowed = header.startswith(folder + "/") or header in installed_headers()
-        return None if is_allowed else f"{folder} may include only: itself, and the headers of cmake/public.cmake"
     if header.startswith((folder + "/", *allowed)):
         return None
     return f"{folder} may include only: {', '.join(allowed) or 'itself'}"
@@ -377,10 +376,13 @@ PLANTED = [
     ("tools/bench/b.cc", '#include "tools/tune/search.h"\n', "tools/tune/search.h"),
     ("tools/tune/a.cc", '#include "tools/bench/run.h"\n#include "engine/io/io.h"\n', None),
     ("tools/tune/b.cc", '#include "tools/commands/commands.h"\n', "tools/commands/commands.h"),
-    ("tools/kafka/net/a.cc", '#include "tools/kafka/call.h"\n#include "engine/io/io.h"\n', None),
-    ("tools/kafka/net/b.cc", '#include "engine/io/blocking.h"\n', "engine/io/blocking.h"),
-    ("tools/kafka/c.cc", '#include "wire/batch.h"\n', "cmake/public.cmake"),
-    ("tools/kafka/d.cc", '#include "tools/client/loop.h"\n', "tools/client/loop.h"),
+    ("tools/listeners/kafka/net/a.cc", '#include "tools/listeners/kafka/call.h"\n#include "engine/io/io.h"\n', None),
+    ("tools/listeners/kafka/net/b.cc", '#include "engine/io/blocking.h"\n', "engine/io/blocking.h"),
+    ("tools/listeners/kafka/c.cc", '#include "wire/batch.h"\n', "cmake/public.cmake"),
+    ("tools/listeners/kafka/d.cc", '#include "tools/client/loop.h"\n', "tools/client/loop.h"),
+    ("tools/listeners/etcd/a.cc", '#include "tools/listeners/common/port.h"\n', None),
+    ("tools/listeners/etcd/b.cc", '#include "tools/listeners/kafka/call.h"\n', "tools/listeners/kafka/call.h"),
+    ("tools/listeners/common/a.cc", '#include "tools/listeners/redis/error.h"\n', "tools/listeners/redis/error.h"),
     ("tools/new/a.cc", '#include "tools/cli/text.h"\n', "tools/new may include only: itself"),
 ]
 

@@ -2,8 +2,8 @@
 #include <gtest/gtest.h>
 
 #include "tests/redis/stream_model.h"
-#include "tools/redis/cutter.h"
-#include "tools/redis/rounds.h"
+#include "tools/listeners/redis/log/cutter.h"
+#include "tools/listeners/redis/log/rounds.h"
 
 namespace sluice::redis::test {
 namespace {

@@ -9,8 +9,8 @@
 #include <vector>
 
 #include "tests/redis/stream_model.h"
-#include "tools/redis/cutter.h"
-#include "tools/redis/rounds.h"
+#include "tools/listeners/redis/log/cutter.h"
+#include "tools/listeners/redis/log/rounds.h"
 
 namespace sluice::redis::test {
 namespace {

@@ -16,7 +16,7 @@ from redis_nodes import GROUP, ask_own, try_port, wait_for_primary, with_redis
 from resp import Connection
 from workload import LIBRARY, Workload
 
-PAGE = "tools/redis/README.md"
+PAGE = "tools/listeners/redis/README.md"
 INSTALLED = page.ROOT / "build/redis-clients"
 SERVER = os.environ.get("SLUICE_REDIS_SERVER", "redis-server")
 SMALL_LOG = {"redis_snapshot_every": "128KiB", "redis_keep_bytes": "4KiB"}

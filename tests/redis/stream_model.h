@@ -6,7 +6,7 @@
 #include <string_view>
 #include <utility>
 
-#include "tools/redis/ledger.h"
+#include "tools/listeners/redis/log/ledger.h"
 
 namespace sluice::redis::test {
 

@@ -200,7 +200,7 @@ class OperationTest(OperationCase):
         ports = {default: str(free_port()) for default in ("6380", "6381", "6382", "7001", "7002", "7003")}
         chosen = list(ports.values())
         script = self.enterContext(subprocess.Popen(
-            [page.ROOT / "tools/redis/three-nodes", BINARY, "--redis-ports", ",".join(chosen[:3]), "--ports", ",".join(chosen[3:]),
+            [page.ROOT / "tools/listeners/redis/three-nodes", BINARY, "--redis-ports", ",".join(chosen[:3]), "--ports", ",".join(chosen[3:]),
              "--shards", "1", "--segment-bytes", "8MiB"],
             env={**os.environ, "TMPDIR": self.directory}, stdout=subprocess.PIPE, text=True, start_new_session=True,
             preexec_fn=lambda: signal.signal(signal.SIGINT, signal.SIG_DFL)))  # A shell's background job ignores it.

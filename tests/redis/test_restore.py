@@ -25,7 +25,7 @@ def snapshot_ahead(node):
 
 
 def count_increments(entries, end):
-    """In the pieces that count when the log ends at this index (tools/redis/entry.h)."""
+    """In the pieces that count when the log ends at this index (tools/listeners/redis/log/entry.h)."""
     whole = unfinished = b""
     for entry in map(json.loads, entries):
         data = base64.b64decode(entry["data_base64"]) if "data_base64" in entry else entry["data"].encode()

@@ -24,7 +24,7 @@
 #include "tools/client/status_board.h"
 #include "tools/client/time_search.h"
 #include "tools/commands/commands.h"
-#include "tools/commands/topic_records.h"
+#include "tools/commands/kafka/topic_records.h"
 #include "tools/consumers/consumers.h"
 #include "tools/consumers/named_read.h"
 

@@ -30,7 +30,7 @@
 #include "tools/cli/version.h"
 #include "tools/commands/commands.h"
 #include "tools/commands/join.h"
-#include "tools/commands/kafka_options.h"
+#include "tools/commands/kafka/kafka_options.h"
 #include "tools/commands/more_groups.h"
 #include "tools/consumers/consumers.h"
 #include "tools/monitor/node_monitor.h"

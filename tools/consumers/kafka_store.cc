@@ -11,11 +11,11 @@
 
 #include "tools/cli/errors.h"
 #include "tools/consumers/link.h"
-#include "tools/kafka/control/admin.h"
-#include "tools/kafka/control/remote_store.h"
-#include "tools/kafka/control/report.h"
-#include "tools/kafka/control/state_group.h"
-#include "tools/kafka/groups/consumer_protocol.h"
+#include "tools/listeners/kafka/control/admin.h"
+#include "tools/listeners/kafka/control/remote_store.h"
+#include "tools/listeners/kafka/control/report.h"
+#include "tools/listeners/kafka/control/state_group.h"
+#include "tools/listeners/kafka/groups/consumer_protocol.h"
 
 namespace sluice::tools {
 namespace {

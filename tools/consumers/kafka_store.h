@@ -1,5 +1,5 @@
-// The consumer groups of Kafka's clients (tools/kafka/README.md). Their offsets are shown and given
-// as indexes, like those of sessions.
+// The consumer groups of Kafka's clients (tools/listeners/kafka/README.md). Their offsets are shown
+// and given as indexes, like those of sessions.
 #pragma once
 
 #include <memory>

@@ -10,7 +10,7 @@
 #include "tools/cli/errors.h"
 #include "tools/cli/progress.h"
 #include "tools/cli/sizes.h"
-#include "tools/etcd/import/importer.h"
+#include "tools/listeners/etcd/import/importer.h"
 
 namespace sluice::tools {
 namespace {

@@ -11,7 +11,7 @@
 #include "tools/cli/errors.h"
 #include "tools/cli/sizes.h"
 #include "tools/commands/etcd/serve.h"
-#include "tools/etcd/server/server.h"
+#include "tools/listeners/etcd/server/server.h"
 #include "tools/node/huge_heap.h"
 #include "tools/node/options.h"
 

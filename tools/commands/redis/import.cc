@@ -1,5 +1,5 @@
 // sluice redis import: moves the data of an RDB file into a store that was never written.
-#include "tools/redis/import.h"
+#include "tools/listeners/redis/import.h"
 
 #include <fmt/format.h>
 

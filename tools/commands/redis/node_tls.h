@@ -5,7 +5,7 @@
 #include <string>
 
 #include "engine/listener/listener_host.h"
-#include "tools/redis/proxy.h"
+#include "tools/listeners/redis/proxy/proxy.h"
 
 namespace sluice::tools {
 

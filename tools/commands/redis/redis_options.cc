@@ -8,7 +8,7 @@
 
 #include "engine/config.h"
 #include "tools/cli/errors.h"
-#include "tools/redis/error.h"
+#include "tools/listeners/redis/error.h"
 
 namespace sluice::tools {
 namespace {

@@ -5,7 +5,7 @@
 #include <string>
 
 #include "tools/cli/option_set.h"
-#include "tools/redis/server.h"
+#include "tools/listeners/redis/child/server.h"
 #include "wire/ids.h"
 
 namespace sluice::tools {

@@ -12,10 +12,10 @@
 #include "tools/commands/redis/commands.h"
 #include "tools/commands/redis/node_tls.h"
 #include "tools/commands/redis/redis_options.h"
+#include "tools/listeners/redis/child/secrets.h"
+#include "tools/listeners/redis/error.h"
+#include "tools/listeners/redis/service.h"
 #include "tools/node/directory.h"
-#include "tools/redis/error.h"
-#include "tools/redis/secrets.h"
-#include "tools/redis/service.h"
 
 namespace sluice::tools {
 namespace {

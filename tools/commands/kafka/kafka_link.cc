@@ -1,0 +1,32 @@
+#include "tools/commands/kafka/kafka_link.h"
+
+#include "tools/cli/errors.h"
+#include "tools/listeners/kafka/control/state_group.h"
+
+namespace sluice::tools {
+namespace {
+
+client::Options kafka_client_options(const ClusterOptions& options) {
+  return {.nodes = options.cluster,
+          .cluster_name = options.cluster_id,
+          .from_operator = options.from_operator,
+          .credentials = options.login.credentials()};
+}
+
+GroupId existing_state_group(kafka::Cluster& cluster) {
+  if (const auto group = kafka::find_state_group(cluster)) return *group;
+  throw Failure("the cluster has no topics: start its nodes with --kafka HOST:PORT");
+}
+
+}  // namespace
+
+KafkaLink::KafkaLink(const ClusterOptions& options)
+    : cluster(kafka_client_options(options), options.timeout_ms),
+      store(cluster, existing_state_group(cluster)) {}
+
+kafka::Topic find_topic(const ClusterOptions& options, const std::string& name) {
+  KafkaLink link(options);
+  return kafka::existing_topic(link.store.current().view(), name);
+}
+
+}  // namespace sluice::tools

@@ -1,0 +1,88 @@
+#include "tools/commands/kafka/kafka_options.h"
+
+#include <fmt/format.h>
+#include <sys/resource.h>
+
+#include <algorithm>
+
+#include "tools/cli/errors.h"
+#include "tools/node/options.h"
+#include "wire/address.h"
+
+namespace sluice::tools {
+namespace {
+
+/// Java's client sends batches of almost 1 MiB, and the log adds a header.
+constexpr std::uint32_t kKafkaBatchBytes = 2u << 20;
+
+kafka::Broker broker_of(std::string_view option, const std::string& address) {
+  if (!is_address(address, /*port_may_be_zero=*/true))
+    throw UsageError(fmt::format("{}: \"{}\" is not HOST:PORT", option, address));
+  const std::size_t colon = address.rfind(':');
+  const std::size_t brackets = address.starts_with('[') ? 1 : 0;
+  return {address.substr(brackets, colon - 2 * brackets),
+          static_cast<std::uint16_t>(std::stoul(address.substr(colon + 1)))};
+}
+
+/// Keeps the limit if the other sizes that the user gave are too small for a higher one.
+void raise_batch_bytes(Config& config) {
+  Config raised = config;
+  raised.batch_bytes_max = kKafkaBatchBytes;
+  fit_to_batch(raised);
+  const std::string problem = raised.problem();
+  if (problem.empty()) {
+    config = raised;
+  } else if (config.on_notice) {
+    config.on_notice({Notice::Level::kWarning, "options",
+                      fmt::format("--batch-bytes-max stays at 1 MiB, which is too small for the "
+                                  "largest batches of Kafka's Java client. With 2 MiB: {}",
+                                  problem)});
+  }
+}
+
+}  // namespace
+
+void KafkaOptions::declare(OptionSet& options) {
+  options.text("kafka", service_.listen, "HOST:PORT",
+               "address for clients of Kafka's protocol; the default of --batch-bytes-max is then "
+               "2MiB (default: no such port)");
+  options.text(
+      "kafka-advertise", advertised_, "HOST:PORT",
+      "where Kafka clients reach this node; they learn it from any node (default: --kafka)");
+  options.flag("kafka-auto-create", service_.auto_create,
+               "create a topic when a Kafka client asks for it");
+  options.number("kafka-partitions", service_.default_partitions, {1, 10'000},
+                 "partitions of a topic that is created automatically, or without a number");
+  options.number("kafka-connections-max", service_.connections_max, {1, 1'000'000},
+                 "connections of Kafka clients; at most half the limit of open files");
+  options.size("kafka-memory-bytes", service_.memory_bytes, {4u << 20, 1ull << 40},
+               "memory for the requests and answers of Kafka clients");
+}
+
+std::optional<kafka::ServiceOptions> KafkaOptions::resolve(const OptionSet& options,
+                                                           Config& config) const {
+  if (service_.listen.empty()) {
+    for (const char* const name : {"kafka-advertise", "kafka-auto-create", "kafka-partitions",
+                                   "kafka-connections-max", "kafka-memory-bytes"}) {
+      if (options.given_here(name)) throw UsageError(fmt::format("--{} needs --kafka", name));
+    }
+    return std::nullopt;
+  }
+  kafka::ServiceOptions service = service_;
+  service.advertised = broker_of("--kafka", service.listen);
+  if (!advertised_.empty()) service.advertised = broker_of("--kafka-advertise", advertised_);
+  if (service.advertised.host.find_first_not_of("0.:") == std::string::npos) {
+    throw UsageError(fmt::format(
+        "clients cannot connect to {}: name this machine in --kafka-advertise HOST:PORT",
+        service.advertised.host));
+  }
+  // The node needs descriptors too.
+  if (rlimit files{}; ::getrlimit(RLIMIT_NOFILE, &files) == 0) {
+    service.connections_max =
+        static_cast<std::uint32_t>(std::min<rlim_t>(service.connections_max, files.rlim_cur / 2));
+  }
+  if (!options.given("batch-bytes-max")) raise_batch_bytes(config);
+  return service;
+}
+
+}  // namespace sluice::tools

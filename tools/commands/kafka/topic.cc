@@ -1,0 +1,292 @@
+// sluice topic: the topics of Kafka's clients.
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <cstdio>
+#include <map>
+#include <memory>
+#include <optional>
+#include <set>
+#include <string>
+#include <vector>
+
+#include "tools/cli/errors.h"
+#include "tools/cli/json.h"
+#include "tools/cli/sizes.h"
+#include "tools/cli/table.h"
+#include "tools/client/answers.h"
+#include "tools/client/cluster_name.h"
+#include "tools/client/members.h"
+#include "tools/commands/commands.h"
+#include "tools/commands/kafka/kafka_link.h"
+#include "tools/listeners/kafka/control/report.h"
+#include "tools/listeners/kafka/state/topic_options.h"
+
+namespace sluice::tools {
+namespace {
+
+std::string topic_retention_text(const kafka::TopicOptions& options) {
+  if (kafka::keeps_everything(options))
+    return "keeps every record: with cleanup.policy=compact nothing is compacted or deleted";
+  const auto part = [&](std::string_view name, std::string_view of_nodes) {
+    const auto set = options.find(name);
+    return set == options.end() ? fmt::format("{} of the nodes", of_nodes)
+                                : fmt::format("{}={}", name, set->second);
+  };
+  return fmt::format("deletes old records by {} and by {}",
+                     part(kafka::kRetentionMs, "--retain-age"),
+                     part(kafka::kRetentionBytes, "--retain-bytes"));
+}
+
+class TopicCommand : public Command {
+ public:
+  const char* name() const override { return "topic"; }
+  const char* summary() const override {
+    return "Shows, creates, changes and deletes the topics of Kafka's clients. 'grow' adds "
+           "partitions. 'configure' changes options. 'trim' deletes old records. 'delete' deletes "
+           "a topic with its records and offsets.";
+  }
+
+  void declare(OptionSet& options) override {
+    cluster_.declare_for_writers(options);
+    cluster_.from_operator = true;
+    cluster_.declare_timeout(options);
+    options.positional("ACTION", action_,
+                       "list, describe, create, grow, configure, trim or delete");
+    options.require("ACTION");
+    options.positional("NAME", name_, "the name of the topic");
+    options.number("partitions", partitions_, {1, kafka::Admin::kPartitionsMax},
+                   "create, grow: the number of partitions that the topic shall have");
+    options.list("set", set_, "OPTION=VALUE",
+                 "create, configure: an option of Kafka's topics, such as retention.ms=86400000");
+    options.list("unset", unset_, "OPTION", "configure: an option that gets its default again");
+    options.number("partition", partition_, {0, kafka::Admin::kPartitionsMax - 1},
+                   "trim: the partition; without the option, all of them");
+    options.text("before", before_, "OFFSET",
+                 "trim: delete the records before this offset; 'end' deletes all");
+    options.flag("json", json_, "list, describe: print JSON");
+  }
+
+  int run(const OptionSet& options) override {
+    check_usage(options);
+    if (action_ == "list" || action_ == "describe") {
+      KafkaLink link(cluster_);
+      action_ == "list" ? list(link.store.current().view()) : describe(link);
+      return kExitOk;
+    }
+    const std::vector<kafka::OptionChange> changes = option_changes();
+    name_cluster(cluster_);
+    KafkaLink link(cluster_);
+    kafka::Admin admin(link.store, link.cluster);
+    for (const std::string& surprise : admin.adopt()) fmt::print(stderr, "{}\n", surprise);
+    if (action_ == "create") return create(admin, changes);
+
+    const kafka::Topic topic = kafka::existing_topic(admin.view(), name_);
+    if (action_ == "grow") {
+      admin.grow(topic, static_cast<std::int32_t>(partitions_));
+      fmt::print("topic {} has {}\n", name_, counted(partitions_, "partition"));
+    } else if (action_ == "configure") {
+      admin.configure(topic, changes, /*replaces_all=*/false);
+      fmt::print("topic {} has new options\n", name_);
+    } else if (action_ == "trim") {
+      trim(admin, topic, options.given_here("partition"));
+    } else {
+      admin.remove(topic);
+      fmt::print("topic {} is deleted\n", name_);
+      free_space(admin);
+    }
+    return kExitOk;
+  }
+
+ private:
+  void check_usage(const OptionSet& options) const {
+    const auto is = [this](auto... actions) { return ((action_ == actions) || ...); };
+    if (!is("list", "describe", "create", "grow", "configure", "trim", "delete"))
+      throw UsageError(fmt::format(
+          "\"{}\" is no action: list, describe, create, grow, configure, trim or delete", action_));
+    for (const auto& [option, fits] : {std::pair("partitions", is("create", "grow")),
+                                       {"set", is("create", "configure")},
+                                       {"unset", is("configure")},
+                                       {"partition", is("trim")},
+                                       {"before", is("trim")},
+                                       {"json", is("list", "describe")}}) {
+      if (!fits && options.given_here(option))
+        throw UsageError(fmt::format("--{} does not go with '{}'", option, action_));
+    }
+    if (is("list") && !name_.empty()) throw UsageError("'list' takes no name");
+    if (!is("list") && name_.empty())
+      throw UsageError(fmt::format("which topic? For example: sluice topic {} orders", action_));
+    if (is("grow") && !options.given_here("partitions"))
+      throw UsageError("say how many partitions the topic shall have: --partitions");
+    if (is("configure") && set_.empty() && unset_.empty())
+      throw UsageError("say what changes: --set OPTION=VALUE or --unset OPTION");
+    if (is("trim") && before_ != "end" && parse_number(before_).value_or(~0ull) >> 63 != 0)
+      throw UsageError("say which records go: --before OFFSET or --before end");
+    if (is("trim", "delete") && cluster_.cluster_id.empty())
+      throw UsageError("--cluster-id is missing: a deletion names its cluster");
+  }
+
+  [[nodiscard]] std::vector<kafka::OptionChange> option_changes() const {
+    std::vector<kafka::OptionChange> changes;
+    for (const std::string& item : set_) {
+      if (const std::size_t equals = item.find('='); equals != std::string::npos) {
+        changes.push_back({item.substr(0, equals), item.substr(equals + 1)});
+      } else if (!changes.empty()) {
+        *changes.back().value += "," + item;  // the list was split in "compact,delete"
+      } else {
+        throw UsageError(fmt::format("--set: \"{}\" is not OPTION=VALUE", item));
+      }
+    }
+    for (const std::string& option : unset_) changes.push_back({option, std::nullopt});
+    return changes;
+  }
+
+  int create(kafka::Admin& admin, const std::vector<kafka::OptionChange>& changes) const {
+    const auto errors =
+        admin.create({{name_, static_cast<std::int32_t>(partitions_), -1, changes}});
+    if (errors.front()) throw Failure(errors.front()->what());
+    fmt::print("topic {} is ready, with {}\n", name_, counted(partitions_, "partition"));
+    return kExitOk;
+  }
+
+  void trim(kafka::Admin& admin, const kafka::Topic& topic, bool has_partition) const {
+    if (has_partition && partition_ >= topic.partitions.size())
+      throw Failure(
+          fmt::format("topic {} has {}", name_, counted(topic.partitions.size(), "partition")));
+    if (!has_partition && before_ != "end" && topic.partitions.size() > 1)
+      throw UsageError("each partition has its own offsets: give --partition");
+    const std::int64_t before =
+        before_ == "end" ? -1 : static_cast<std::int64_t>(*parse_number(before_));
+    std::map<std::int32_t, std::int64_t> offsets;
+    for (std::uint32_t i = 0; i < topic.partitions.size(); ++i) {
+      if (!has_partition || i == partition_) offsets[static_cast<std::int32_t>(i)] = before;
+    }
+    for (const auto& [partition, start] : admin.delete_records(topic, offsets)) {
+      if (start < 0)
+        throw Failure(fmt::format("partition {} ends before offset {}, or its group is deleted",
+                                  partition, before_));
+      fmt::print("partition {} starts at offset {}\n", partition, start);
+    }
+    free_space(admin);
+  }
+
+  static void free_space(kafka::Admin& admin) {
+    if (const std::string problem = admin.do_chores(); !problem.empty())
+      fmt::print(stderr, "the listeners free the disk space later, because {}\n", problem);
+  }
+
+  void list(const kafka::View& view) const {
+    Json topics = Json::array();
+    std::vector<std::vector<std::string>> rows{{"TOPIC", "PARTITIONS", "FIRST GROUP", "OPTIONS"}};
+    for (const auto& [name, topic] : view.topics) {
+      std::string options;
+      for (const auto& [option, value] : topic->options)
+        options += fmt::format("{}{}={}", options.empty() ? "" : " ", option, value);
+      const std::uint32_t first = topic->partitions.front().group.value();
+      rows.push_back({name, std::to_string(topic->partitions.size()), std::to_string(first),
+                      options.empty() ? "-" : options});
+      topics.push_back({{"name", name},
+                        {"partitions", topic->partitions.size()},
+                        {"first_group", first},
+                        {"options", topic->options}});
+    }
+    if (!json_) return fmt::print("{}", table_text(rows));
+    print_json({{"state_group", view.state_group.value()}, {"topics", topics}});
+  }
+
+  void describe(KafkaLink& link) const {
+    const kafka::State& state = link.store.current();
+    const kafka::Topic& topic = kafka::existing_topic(state.view(), name_);
+    std::set<GroupId> logs;
+    for (const kafka::Partition& partition : topic.partitions) logs.insert(partition.group);
+    const auto ends = link.cluster.ends(logs);
+    const AllNodes all = ask_all_nodes(cluster_);
+    std::map<GroupId, const client::GroupState*> led;
+    for (const client::NodeStatus& node : all.nodes) {
+      for (const client::GroupState& group : node.groups) {
+        if (!is_leader(group) || group.deleted) continue;
+        auto& known = led[group.group];
+        if (known == nullptr || known->term < group.term) known = &group;
+      }
+    }
+
+    Json partitions = Json::array();
+    std::map<GroupId, kafka::Extent> extents;
+    std::vector<std::vector<std::string>> rows{
+        {"PARTITION", "GROUP", "LEADER", "START", "END", "SIZE"}};
+    for (const auto& [log, exact_start] : topic.partitions) {
+      Json row{{"partition", partitions.size()}, {"group", log.value()}};
+      rows.push_back({std::to_string(partitions.size()), std::to_string(log.value())});
+      if (ends.contains(log))
+        extents[log] = {exact_start, kafka::offset_after(ends.at(log).data_index)};
+      if (!ends.contains(log) || !led.contains(log)) {
+        row["leader"] = nullptr;
+        rows.back().push_back(ends.contains(log) ? "none" : "deleted");
+      } else {
+        const client::GroupState& group = *led.at(log);
+        auto& [start, end, has_leader] = extents.at(log);
+        start = std::min(end, std::max(start, kafka::offset_of(group.first_index)));
+        row.update({{"leader", group.leader.value()},
+                    {"start_offset", start},
+                    {"end_offset", end},
+                    {"size_bytes", group.size_bytes}});
+        rows.back().insert(rows.back().end(),
+                           {std::to_string(group.leader.value()), std::to_string(start),
+                            std::to_string(end), rounded_size(group.size_bytes)});
+      }
+      partitions.push_back(row);
+    }
+    const Json groups = consumers_of(state, extents);
+    if (json_)
+      return print_json({{"name", name_},
+                         {"options", topic.options},
+                         {"keeps_everything", kafka::keeps_everything(topic.options)},
+                         {"partitions", partitions},
+                         {"consumer_groups", groups}});
+    fmt::print("topic {} {}\n", name_, topic_retention_text(topic.options));
+    for (const auto& [option, value] : topic.options) {
+      const kafka::OptionRule* const rule = kafka::find_option(option);
+      const bool tunes = rule != nullptr && rule->effect == kafka::OptionRule::Effect::kTuning;
+      fmt::print("  {}={}{}\n", option, value, tunes ? " (has no effect)" : "");
+    }
+    fmt::print("{}", table_text(rows));
+    rows = {{"CONSUMER GROUP", "MEMBERS", "LAG"}};
+    for (const Json& group : groups)
+      rows.push_back(
+          {group["name"].get<std::string>(), group["members"].dump(), group["lag"].dump()});
+    if (!groups.empty()) fmt::print("\n{}", table_text(rows));
+  }
+
+  /// Returns the consumer groups that have an offset in one of the logs.
+  static Json consumers_of(const kafka::State& state,
+                           const std::map<GroupId, kafka::Extent>& extents) {
+    Json groups = Json::array();
+    for (const auto& [name, group] : state.groups()) {
+      std::optional<std::int64_t> lag;
+      for (const auto& [log, committed] : group.offsets) {
+        if (extents.contains(log)) lag = lag.value_or(0) + extents.at(log).lag_of(committed.offset);
+      }
+      if (!lag) continue;
+      groups.push_back({{"name", kafka::printable(name)},
+                        {"members", group.generation.members.size()},
+                        {"lag", *lag}});
+    }
+    return groups;
+  }
+
+  static void print_json(const Json& json) {
+    fmt::print("{}\n", json.dump(-1, ' ', false, Json::error_handler_t::replace));
+  }
+
+  ClusterOptions cluster_;
+  std::string action_, name_, before_;
+  std::vector<std::string> set_, unset_;
+  std::uint32_t partitions_ = 1, partition_ = 0;
+  bool json_ = false;
+};
+
+}  // namespace
+
+std::unique_ptr<Command> make_topic_command() { return std::make_unique<TopicCommand>(); }
+
+}  // namespace sluice::tools

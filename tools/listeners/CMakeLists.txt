@@ -1,0 +1,3 @@
+add_subdirectory(kafka)
+add_subdirectory(etcd)
+add_subdirectory(redis)

@@ -1,0 +1,66 @@
+# A program of its own: `sluice` builds and runs without these libraries.
+pkg_check_modules(NGHTTP2 IMPORTED_TARGET GLOBAL libnghttp2)
+pkg_check_modules(PROTOBUF_LITE IMPORTED_TARGET GLOBAL protobuf-lite)
+find_program(SLUICE_PROTOC protoc)
+if(NOT NGHTTP2_FOUND OR NOT PROTOBUF_LITE_FOUND OR NOT SLUICE_PROTOC)
+  message(STATUS "no nghttp2, protobuf or protoc (tools/install-deps etcd): `sluice etcd` is not built")
+  return()
+endif()
+
+set(commands ${PROJECT_SOURCE_DIR}/tools/commands/etcd)
+
+# The messages. Their folder is a system folder, because protoc's code does not pass our warnings.
+set(generated ${PROJECT_BINARY_DIR}/generated/protobuf)
+set(descriptions)
+set(outputs)
+foreach(name kv rpc store)
+  list(APPEND descriptions ${CMAKE_CURRENT_SOURCE_DIR}/proto/${name}.proto)
+  list(APPEND outputs ${generated}/tools/listeners/etcd/proto/${name}.pb.h ${generated}/tools/listeners/etcd/proto/${name}.pb.cc)
+endforeach()
+file(MAKE_DIRECTORY ${generated})
+add_custom_command(
+  OUTPUT ${outputs}
+  COMMAND ${SLUICE_PROTOC} --proto_path=${PROJECT_SOURCE_DIR} --cpp_out=${generated} ${descriptions}
+  DEPENDS ${descriptions}
+  COMMENT "etcd's messages" VERBATIM)
+add_custom_target(sluice_etcd_messages DEPENDS ${outputs})
+add_library(sluice_etcd_proto STATIC ${outputs})
+add_dependencies(sluice_etcd_proto sluice_etcd_messages)
+set_target_properties(sluice_etcd_proto PROPERTIES UNITY_BUILD OFF)
+target_include_directories(sluice_etcd_proto SYSTEM PUBLIC ${generated})
+target_link_libraries(sluice_etcd_proto PUBLIC sluice_options PkgConfig::PROTOBUF_LITE)
+target_compile_options(sluice_etcd_proto PRIVATE -w)
+sluice_cold_code(sluice_etcd_proto)
+
+# The replicated state. It does no IO.
+add_library(sluice_etcd_store STATIC
+  store/applier.cc store/checks.cc store/command.cc store/encoding.cc store/history.cc store/key_index.cc
+  store/keyspace.cc store/lease_timers.cc store/leases.cc store/machine.cc store/record.cc store/snapshot.cc
+  store/status.cc store/store.cc store/transaction.cc store/view.cc)
+target_link_libraries(sluice_etcd_store PUBLIC sluice_etcd_proto PRIVATE PkgConfig::XXHASH)
+
+# `sluice etcd import`.
+add_library(sluice_etcd_import STATIC import/grpc_client.cc import/importer.cc ${commands}/import.cc)
+target_link_libraries(sluice_etcd_import PRIVATE sluice_etcd_store sluice_tools PkgConfig::NGHTTP2 OpenSSL::SSL)
+sluice_cold_code(sluice_etcd_import)
+
+# HTTP, gRPC and the ports. It knows nothing of the store.
+add_library(sluice_etcd_net STATIC
+  net/call.cc net/connection.cc net/http1.cc net/http2.cc net/http2_input.cc net/listener.cc)
+target_link_libraries(sluice_etcd_net PUBLIC sluice_options PRIVATE PkgConfig::NGHTTP2 fmt::fmt)
+
+# The calls, and the threads that run them in a node.
+add_library(sluice_etcd_server STATIC
+  server/backend.cc server/context.cc server/reads.cc server/router.cc server/watches.cc server/writes.cc)
+target_link_libraries(sluice_etcd_server PUBLIC sluice_etcd_net sluice_etcd_store sluice_engine PRIVATE sluice_etcd_control)
+add_library(sluice_etcd_control STATIC
+  server/cluster_link.cc server/controller.cc server/metrics.cc server/options.cc server/reports.cc server/server.cc
+  server/store_group.cc)
+target_link_libraries(sluice_etcd_control PUBLIC sluice_etcd_server PRIVATE sluice_client fmt::fmt)
+
+add_executable(sluice-etcd ${commands}/main.cc ${commands}/serve.cc)
+target_link_libraries(sluice-etcd PRIVATE sluice_etcd_control sluice_etcd_import sluice_tools sluice_jemalloc)
+set_target_properties(sluice-etcd PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR}/tools)
+sluice_cold_code(sluice_etcd_control sluice-etcd)
+add_dependencies(sluice_programs sluice-etcd)
+sluice_quick_code(sluice_etcd_net sluice_etcd_server)

@@ -1,0 +1,125 @@
+#include "tools/listeners/etcd/server/backend.h"
+
+#include <algorithm>
+#include <chrono>
+#include <utility>
+
+namespace sluice::etcd::server {
+namespace {
+
+constexpr std::size_t kEarlierHistoriesMax = 16;
+/// As in etcd, with its default election time-out.
+constexpr std::uint32_t kRequestTimeoutMs = 7000;
+
+bool is_compaction(const LogEntry& entry) {
+  const std::optional<Command> command = Command::decode(entry.text());
+  return command && command->kind == CommandKind::kCompact;
+}
+
+}  // namespace
+
+class Backend::Publisher final : public Machine {
+ public:
+  Publisher(Backend& backend, const Machine::Options& options)
+      : Machine(options), backend_(backend) {}
+
+  void apply(std::span<const Entry> batch, Replies& replies) override {
+    std::size_t room_bytes = reply_room_bytes();
+    std::size_t begin = 0;
+    for (std::size_t at = 0; backend_.has_watches_ && at < batch.size(); ++at) {
+      if (!is_compaction(batch[at])) continue;
+      if (at > begin) apply_within(batch.subspan(begin, at - begin), replies, room_bytes);
+      begin = at;
+      const std::lock_guard lock(backend_.mutex_);
+      if (backend_.earlier_.size() < kEarlierHistoriesMax)
+        backend_.earlier_.push_back(store().history());
+    }
+    apply_within(batch.subspan(begin), replies, room_bytes);
+  }
+
+  /// A published history would keep the old store in memory beside the new one.
+  void restore(SnapshotReader& reader) override {
+    {
+      const std::lock_guard lock(backend_.mutex_);
+      backend_.is_restoring_ = true;
+      backend_.earlier_.clear();
+      backend_.history_ = {};
+    }
+    Machine::restore(reader);
+  }
+
+ private:
+  [[nodiscard]] std::size_t reply_room_bytes() const {
+    if (!backend_.has_clients_) return kNoReply;
+    const std::size_t bytes_max = backend_.options_.memory_bytes;
+    const std::size_t used_bytes = backend_.passing_reply_bytes + backend_.unsent_reply_bytes;
+    return std::clamp(bytes_max - std::min(used_bytes, bytes_max), kSmallReplyBytes,
+                      kResponseBytesMax);
+  }
+
+  void on_change() override {
+    const StoreFacts facts{.availability = availability(),
+                           .revision = store().revision(),
+                           .compact_revision = store().view().compact_revision,
+                           .term = store().term(),
+                           .key_count = store().key_count(),
+                           .lease_count = store().leases().size(),
+                           .size_bytes = store().size_bytes(),
+                           .quota_bytes = store().quota_bytes(),
+                           .is_full = store().is_full()};
+    History history = store().history();  // the old one is freed after the lock
+    std::unique_lock lock(backend_.mutex_);
+    const StoreFacts old = std::exchange(backend_.facts_, facts);
+    std::swap(backend_.history_, history);
+    backend_.is_restoring_ = false;
+    lock.unlock();
+    if (backend_.has_watches_ || old.availability != facts.availability) backend_.bell_.ring();
+  }
+
+  Backend& backend_;
+};
+
+std::string Backend::start(Engine& engine, std::uint64_t members_revision) {
+  auto machine =
+      std::make_unique<Publisher>(*this, Machine::Options{.node = engine.node().value(),
+                                                          .quota_bytes = options_.quota_bytes,
+                                                          .members_revision = members_revision});
+  machine_ = machine.get();
+  // net::Memory is the limit that counts.
+  auto replica = AnyReplica::start(engine, options_.group,
+                                   {.snapshot_every = options_.snapshot_every_bytes,
+                                    .inflight_max = options_.memory_bytes,
+                                    .keep_bytes = options_.snapshot_every_bytes / 4,
+                                    .timeout_ms = kRequestTimeoutMs,
+                                    .version = kMachineVersion},
+                                   std::move(machine));
+  if (!replica) return replica.error();
+  owned_ = std::move(*replica);
+  replica_ = owned_.get();
+  return {};
+}
+
+void Backend::tick() {
+  AnyReplica* const replica = replica_;
+  if (replica == nullptr || is_ticking_.exchange(true)) return;
+  replica->visit(/*linearizable=*/false, [this, replica](Result<const StateMachine*> usable) {
+    is_ticking_ = false;
+    if (!usable) return;
+    const std::chrono::nanoseconds now = std::chrono::steady_clock::now().time_since_epoch();
+    for (const std::string& command : machine_->tick(static_cast<std::uint64_t>(now.count())))
+      (void)replica->propose(command);
+  });
+}
+
+StoreFacts Backend::facts() const {
+  const std::lock_guard lock(mutex_);
+  return facts_;
+}
+
+std::vector<History> Backend::take_histories() {
+  const std::lock_guard lock(mutex_);
+  if (!is_restoring_) earlier_.push_back(history_);
+  return std::exchange(earlier_, {});
+}
+
+}  // namespace sluice::etcd::server

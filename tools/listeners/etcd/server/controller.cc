@@ -1,0 +1,201 @@
+#include "tools/listeners/etcd/server/controller.h"
+
+#include <pthread.h>
+
+#include <algorithm>
+#include <utility>
+
+#include "tools/listeners/etcd/server/cluster_link.h"
+#include "tools/listeners/etcd/server/store_group.h"
+
+namespace sluice::etcd::server {
+namespace {
+
+using namespace std::chrono_literals;
+
+/// Returns what `function` returns for the machine. Throws Delay.
+template <class Function>
+bool ask_machine(AnyReplica& replica, bool linearizable, const std::stop_token& stop,
+                 Function function) {
+  const Promise<Result<bool>> promise;
+  Future<Result<bool>> answer = promise.future();
+  replica.visit(linearizable, [promise, function](Result<const StateMachine*> machine) {
+    if (!machine) return promise.set(fail(machine.error()));
+    promise.set(function(static_cast<const Machine&>(**machine)));
+  });
+  while (!answer.wait_for(20))
+    if (stop.stop_requested()) throw Delay("the node stops");
+  const Result<bool> result = answer.get();
+  if (!result) throw Delay("the store waits for a leader, or for entries that it has missed");
+  return *result;
+}
+
+}  // namespace
+
+Controller::Controller(Engine& engine, ListenerHost& host, Backend& backend, const Options& options,
+                       bool port_is_exposed, Events events)
+    : engine_(engine),
+      host_(host),
+      backend_(backend),
+      options_(options),
+      port_is_exposed_(port_is_exposed),
+      events_(std::move(events)) {}
+
+void Controller::start() {
+  thread_ = std::jthread([this](const std::stop_token& stop) { run(stop); });
+}
+
+void Controller::run(const std::stop_token& stop) {
+  ::pthread_setname_np(::pthread_self(), "etcd-control");
+  std::string problem;
+  std::uint64_t members_revision = 0;
+  const auto take = [&] {
+    ClusterLink cluster(host_.client_options(), 3000, stop);
+    problem = take_group(cluster, options_.group, engine_.node());
+    if (problem.empty()) problem = access_problem(stop);
+    members_revision = cluster.members().revision;
+  };
+  if (!repeat(stop, take)) return;
+  if (problem.empty() && !repeat(stop, [&] {
+        if (const std::string why = backend_.start(engine_, members_revision); !why.empty())
+          throw Delay(why);
+      }))
+    return;
+  if (!problem.empty()) return events_.on_failure(problem);
+  host_.claim({.groups = {options_.group}});  // Only a leader with a replica expires leases.
+  if (!repeat(stop, [&] { catch_up(stop); })) return;
+  // A node with a full disk cannot announce itself, and serves all the same.
+  bool is_announced = announce(stop);
+  if (announcement_.valid()) (void)announcement_.wait_for(500);
+  refresh_members(stop);
+  backend_.expect_clients();
+  events_.on_caught_up();
+  events_.on_notice({Notice::Level::kInfo, "etcd_ready",
+                     "serves etcd's clients; group " + std::to_string(options_.group.value()) +
+                         " has the store"});
+
+  for (; !stop.stop_requested() && is_in_service(stop); sleep(stop, 500ms, /*for_requests=*/true)) {
+    std::unique_lock lock(mutex_);
+    auto requests = std::exchange(requests_, {});
+    lock.unlock();
+    if (!requests.empty() || members_.empty() || is_learner()) refresh_members(stop);
+    for (auto& done : requests) done(members_);
+    is_announced = is_announced || announce(stop);
+  }
+}
+
+bool Controller::repeat(const std::stop_token& stop, const std::function<void()>& step) {
+  // A cluster that starts has no majority at first. That is not worth a line.
+  auto tell_at = std::chrono::steady_clock::now() + 10s;
+  for (auto pause = 10ms;; pause = std::min(2 * pause, 200ms)) {
+    try {
+      step();
+      return true;
+    } catch (const Delay& delay) {
+      sleep(stop, pause, /*for_requests=*/false);
+      if (stop.stop_requested() || (backend_.replica() != nullptr && !is_in_service(stop)))
+        return false;
+      if (std::chrono::steady_clock::now() < tell_at) continue;
+      tell_at += 60s;
+      events_.on_notice({Notice::Level::kWarning, "etcd_waits",
+                         std::string("does not serve etcd's clients yet: ") + delay.what()});
+    }
+  }
+}
+
+void Controller::catch_up(const std::stop_token& stop) {
+  const auto is_adopted = [](const Machine& machine) {
+    return machine.availability() != Status::kStarting;
+  };
+  if (!ask_machine(*backend_.replica(), /*linearizable=*/true, stop, is_adopted))
+    throw Delay("no node with 'sluice etcd' has led the group yet");
+}
+
+bool Controller::announce(const std::stop_token& stop) try {
+  if (announcement_.valid() && !announcement_.ready()) return false;
+  etcdserverpb::Member own;
+  own.set_id(engine_.node().value());
+  own.set_name(options_.name);
+  for (const Url& url : options_.advertised) own.add_clienturls(url.text());
+  const std::string message = own.SerializeAsString();
+  const auto is_known = [message, id = own.id()](const Machine& machine) {
+    const auto found = machine.store().members().find(id);
+    return found != machine.store().members().end() && found->second.SerializeAsString() == message;
+  };
+  if (ask_machine(*backend_.replica(), /*linearizable=*/false, stop, is_known)) return true;
+  announcement_ = backend_.replica()->propose(
+      Command{CommandKind::kAnnounce, engine_.node().value(), message}.encode());
+  return false;
+} catch (const Delay&) {
+  return false;
+}
+
+void Controller::refresh_members(const std::stop_token& stop) try {
+  Members members = ClusterLink(host_.client_options(), 1000, stop).members().members;
+  std::erase_if(members, [](const client::Member& member) {
+    return member.state == client::Member::State::kRemoved;
+  });
+  const std::lock_guard lock(mutex_);
+  members_ = std::move(members);
+} catch (const Delay&) {
+  return;
+}
+
+void Controller::fetch_members(std::move_only_function<void(const Members&)> done) {
+  const std::lock_guard lock(mutex_);
+  requests_.push_back(std::move(done));
+  changed_.notify_one();
+}
+
+bool Controller::is_learner() const {
+  const std::lock_guard lock(mutex_);
+  return std::ranges::any_of(members_, [this](const client::Member& member) {
+    return member.node == engine_.node() && member.state == client::Member::State::kLearner;
+  });
+}
+
+bool Controller::is_in_service(const std::stop_token& stop) {
+  const ReplicaStatus status = backend_.replica()->status();
+  if (status.phase != ReplicaStatus::Phase::kStopped) {
+    if (std::chrono::steady_clock::now() < check_access_at_) return true;
+    check_access_at_ = std::chrono::steady_clock::now() + 10s;
+    try {
+      const std::string problem = access_problem(stop);
+      if (!problem.empty()) leave_service(problem);
+      return problem.empty();
+    } catch (const Delay&) {
+      return true;
+    }
+  }
+  const Result<Figures> figures = engine_.figures(1000);
+  if (figures || figures.error() != Errc::kShuttingDown) leave_service(status.problem);
+  return false;
+}
+
+std::string Controller::access_problem(const std::stop_token& stop) const {
+  if (!options_.needs_certificate || options_.allows_open_node_port || !port_is_exposed_) return {};
+  const client::Options own = host_.client_options();
+  // A client of the node has credentials in every mode but `open`.
+  if (!own.credentials.tls_dir.empty() &&
+      !ClusterLink(own, 1000, stop).is_open_to_all(options_.group))
+    return {};
+  return "the cluster is open to clients without a login, so everybody who reaches --listen "
+         "bypasses "
+         "--client-cert-auth: run 'sluice access secure', listen on loopback, or pass "
+         "--allow-open-node-port";
+}
+
+void Controller::leave_service(const std::string& why) {
+  host_.claim({});
+  events_.on_out_of_service();
+  events_.on_notice({Notice::Level::kError, "etcd_failed",
+                     "does not serve etcd's clients until it is restarted: " + why});
+}
+
+void Controller::sleep(const std::stop_token& stop, std::chrono::milliseconds time,
+                       bool for_requests) {
+  std::unique_lock lock(mutex_);
+  (void)changed_.wait_for(lock, stop, time, [&] { return for_requests && !requests_.empty(); });
+}
+
+}  // namespace sluice::etcd::server

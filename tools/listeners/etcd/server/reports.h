@@ -1,0 +1,38 @@
+// The calls that report on the node and its cluster: Status, MemberList, Alarm and health.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <string>
+
+#include "tools/listeners/etcd/server/context.h"
+#include "tools/listeners/etcd/server/controller.h"
+
+namespace sluice::etcd::server {
+
+class Reports {
+ public:
+  Reports(Context& context, Controller& controller) : context_(context), controller_(controller) {}
+
+  // These work at any time.
+  void status(Call& call);
+  void health_check(Call& call);
+  void get(const CallPtr& call);
+
+  // These need the replica.
+  void members(const CallPtr& call, bool linearizable);
+  void alarms(const CallPtr& call);
+
+ private:
+  /// Appends the fields of a response, on the machine's thread.
+  using Question = std::move_only_function<Status(const Machine&, std::string& fields)>;
+  void ask(CallPtr call, bool linearizable, Question question);
+  void health(const CallPtr& call, bool linearizable, bool may_be_full);
+  /// Returns why the node is not healthy, or nothing.
+  [[nodiscard]] std::string_view illness() const;
+
+  Context& context_;
+  Controller& controller_;
+};
+
+}  // namespace sluice::etcd::server

@@ -1,0 +1,232 @@
+#include "tools/listeners/etcd/server/server.h"
+
+#include <fmt/format.h>
+#include <netinet/in.h>
+#include <pthread.h>
+
+#include <cerrno>
+#include <chrono>
+#include <cstring>
+#include <optional>
+#include <system_error>
+#include <thread>
+#include <utility>
+
+#include "engine/io/make_io.h"
+#include "tools/listeners/etcd/net/listener.h"
+#include "tools/listeners/etcd/server/metrics.h"
+#include "tools/listeners/etcd/server/router.h"
+
+namespace sluice::etcd::server {
+namespace {
+
+constexpr std::uint64_t kTickNs = 100 * net::kMsNs;
+constexpr std::uint64_t kProbePeriodNs = 2000 * net::kMsNs;
+constexpr std::uint32_t kDrainMsMax = 3000;
+
+std::expected<io::Handle, std::string> open_port(io::Io& io, const Url& url) {
+  const Result<io::Endpoint> endpoint = io.resolve(url.address());
+  if (!endpoint)
+    return std::unexpected(fmt::format("cannot resolve {}: check --listen-client-urls", url.host));
+  // The ring of a killed process holds its port for a moment.
+  int error = 0;
+  for (int tries = 60; tries > 0; --tries) {
+    if (const Result<io::Handle> socket = io.listen(*endpoint, error)) return *socket;
+    if (error != EADDRINUSE) break;
+    std::this_thread::sleep_for(std::chrono::milliseconds(50));
+  }
+  return std::unexpected(fmt::format("cannot listen on {}: {}; check --listen-client-urls",
+                                     url.address(), std::generic_category().message(error)));
+}
+
+bool is_loopback(const io::Endpoint& endpoint) {
+  sockaddr_in v4{};
+  sockaddr_in6 v6{};
+  std::memcpy(&v4, endpoint.storage, sizeof v4);
+  std::memcpy(&v6, endpoint.storage, sizeof v6);
+  const bool own = v4.sin_family == AF_INET ? ntohl(v4.sin_addr.s_addr) >> 24 == IN_LOOPBACKNET
+                                            : IN6_IS_ADDR_LOOPBACK(&v6.sin6_addr);
+  return own && std::ranges::all_of(endpoint.others, is_loopback);
+}
+
+class RunningServer final : public Server {
+ public:
+  RunningServer(std::unique_ptr<io::Io> io, Engine& engine, const Config& config, Options options,
+                std::function<void(std::string)> fail)
+      : io_(std::move(io)),
+        waker_(io_->make_waker()),
+        options_(std::move(options)),
+        leaderless_ns_(2 * std::uint64_t{config.election_timeout_ms} * net::kMsNs),
+        host_(engine.listener_host()),
+        context_(*io_, *waker_, options_, engine.node(), config.cluster_name),
+        controller_(engine, *host_, context_.backend, options_,
+                    !is_loopback(io_->resolve(config.listen).value_or(io::Endpoint{})),
+                    events(config, std::move(fail))),
+        listener_(std::in_place, *io_, *host_, router_, context_.memory,
+                  net::ListenerOptions{options_.connections_max, options_.needs_certificate,
+                                       config.on_notice}) {
+    if (options_.name.empty()) options_.name = fmt::format("node-{}", engine.node().value());
+  }
+
+  /// The replica's last calls post jobs. They are dropped with the mailbox.
+  ~RunningServer() override {
+    controller_.stop();
+    if (thread_.joinable()) {
+      context_.mailbox.post([this] { stops_ = true; });
+      thread_.join();
+    }
+    context_.backend.stop();
+  }
+
+  /// Returns what is wrong, or nothing.
+  std::string start() {
+    for (Url& url : options_.listen) {
+      const std::expected<io::Handle, std::string> socket = open_port(*io_, url);
+      if (!socket) return socket.error();
+      url.port = io_->local_port(*socket);
+      listener_->add_port(*socket, url.has_tls);
+    }
+    if (options_.advertised.empty()) options_.advertised = options_.listen;
+    thread_ = std::thread([this] { run(); });
+    controller_.start();
+    return {};
+  }
+
+  const std::vector<Url>& urls() const override { return options_.listen; }
+
+  std::string metrics() override {
+    const Promise<std::string> promise;
+    Future<std::string> text = promise.future();
+    context_.mailbox.post([this, promise] {
+      promise.set(metrics_text(context_, router_, serves_, listener_->connection_count()));
+    });
+    return text.wait_for(2000) ? text.get() : "";
+  }
+
+  void drain() override {
+    const Promise<bool> promise;
+    const Future<bool> drained = promise.future();
+    context_.mailbox.post([this, promise] {
+      drained_ = promise;
+      leave_service();
+    });
+    (void)drained.wait_for(kDrainMsMax);
+  }
+
+ private:
+  Controller::Events events(const Config& config, std::function<void(std::string)> fail) {
+    return {.on_notice =
+                [tell = config.on_notice](const Notice& notice) {
+                  if (tell) tell(notice);
+                },
+            .on_caught_up =
+                [this] {
+                  context_.mailbox.post([this] {
+                    context_.has_caught_up = true;
+                    look_for_leader();
+                  });
+                },
+            .on_out_of_service = [this] { context_.mailbox.post([this] { leave_service(); }); },
+            .on_failure = std::move(fail)};
+  }
+
+  void leave_service() {
+    serves_ = false;
+    listener_->drain();
+  }
+
+  void run() {
+    ::pthread_setname_np(::pthread_self(), "etcd-clients");
+    for (settle(); !stops_; settle()) {
+      if (!wake_.pending()) io_->wait_for_wake(wake_, *waker_);
+      if (!timer_.pending()) io_->timer(timer_, io_->now_ns() + kTickNs);
+      io_->run_once();
+    }
+    listener_->stop();
+    io_->cancel(wake_);
+    io_->cancel(timer_);
+    while (io_->pending() > 0) io_->run_once();
+    listener_.reset();
+  }
+
+  /// Does the batched work of a round. Output frees memory, for which other answers may wait.
+  void settle() {
+    context_.bell.reset();
+    context_.facts = context_.backend.facts();
+    context_.mailbox.empty_into([](Job& job) { job(); });
+    do {
+      router_.settle();
+    } while (listener_->settle());
+    if (drained_ && listener_->connection_count() == 0) std::exchange(drained_, {})->set(true);
+  }
+
+  void on_tick(std::int32_t result) {
+    if (result == -ECANCELED || stops_) return;
+    look_for_leader();
+    probe();
+    context_.backend.tick();
+    router_.tick();
+    listener_->tick();
+  }
+
+  /// A change of the leader takes less than the time that this waits.
+  void look_for_leader() {
+    const AnyReplica* const replica = context_.backend.replica();
+    if (leader_seen_ns_ == 0 || (replica != nullptr && replica->status().leader != kNoNode))
+      leader_seen_ns_ = io_->now_ns();
+    context_.is_leaderless = is_stuck_ || io_->now_ns() - leader_seen_ns_ > leaderless_ns_;
+  }
+
+  /// A node can have a leader and still apply nothing, for example with a full disk. Its watches
+  /// would look like those of a store in which nothing changes.
+  void probe() {
+    const bool matters = is_stuck_ || router_.watches().count() > 0;
+    if (!matters || is_probing_ || io_->now_ns() < probe_again_ns_) return;
+    is_probing_ = true;
+    context_.backend.replica()->visit(
+        /*linearizable=*/true, [this](Result<const StateMachine*> machine) {
+          context_.mailbox.post([this, is_late = !machine && machine.error() == Errc::kTimeout] {
+            is_probing_ = false;
+            is_stuck_ = is_late;
+            probe_again_ns_ = is_late ? 0 : io_->now_ns() + kProbePeriodNs;
+          });
+        });
+  }
+
+  const std::unique_ptr<io::Io> io_;
+  const std::unique_ptr<io::Waker> waker_;
+  Options options_;
+  const std::uint64_t leaderless_ns_;
+  const std::shared_ptr<ListenerHost> host_;
+  Context context_;
+  Controller controller_;
+  Router router_{context_, controller_};
+  std::optional<net::Listener> listener_;
+
+  std::uint64_t leader_seen_ns_ = 0, probe_again_ns_ = 0;
+  bool is_probing_ = false, is_stuck_ = false;
+  bool serves_ = true, stops_ = false;
+  std::optional<Promise<bool>> drained_;
+  io::Completion wake_{nullptr, [](void*, std::int32_t) {}};
+  io::Completion timer_ = io::Completion::bind<&RunningServer::on_tick>(this);
+  std::thread thread_;
+};
+
+}  // namespace
+
+std::expected<std::unique_ptr<Server>, std::string> Server::start(
+    Engine& engine, const Config& config, Options options, std::function<void(std::string)> fail) {
+  io::IoOptions io_options{.busy_poll_ns = std::uint64_t{config.busy_poll_us} * 1000};
+  if (config.io_backend == IoBackend::kUring) io_options.backend = io::Backend::kUring;
+  if (config.io_backend == IoBackend::kEpoll) io_options.backend = io::Backend::kEpoll;
+  int error = 0;
+  Result<std::unique_ptr<io::Io>> io = io::make_io(io_options, error);
+  if (!io) return std::unexpected(io::explain_io_error(error));
+  auto server = std::make_unique<RunningServer>(std::move(*io), engine, config, std::move(options),
+                                                std::move(fail));
+  if (std::string problem = server->start(); !problem.empty())
+    return std::unexpected(std::move(problem));
+  return server;
+}
+
+}  // namespace sluice::etcd::server

@@ -1,0 +1,112 @@
+#include "tools/listeners/etcd/store/machine.h"
+
+#include <algorithm>
+
+#include "tools/listeners/etcd/proto/store.pb.h"
+
+namespace sluice::etcd {
+
+/// `sluice recover` and `sluice salvage` raise the revision to the next multiple of 65,536.
+/// Ordinary changes that reach such a multiple look the same.
+std::uint64_t Machine::recoveries() const { return options_.members_revision >> 16; }
+
+Status Machine::availability() const {
+  if (log_id_.empty() || !store_.is_adopted(log_id_, recoveries())) return Status::kStarting;
+  return store_.is_importing() ? Status::kImporting : Status::kOk;
+}
+
+bool Machine::must_lead() const {
+  return availability() == Status::kStarting || store_.term() != term_ ||
+         (options_.quota_bytes != 0 && options_.quota_bytes != store_.quota_bytes());
+}
+
+std::vector<std::string> Machine::tick(std::uint64_t now_ns) {
+  constexpr int kSweepsMax = 16;  // a few milliseconds
+  int sweeps = 0;
+  while (sweeps < kSweepsMax && store_.sweep()) ++sweeps;
+  if (sweeps > 0) on_change();  // an older copy of the history would keep the memory
+
+  std::vector<std::string> commands;
+  if (!leads_ || log_id_.empty()) return commands;
+  if (must_lead() && now_ns >= lead_again_ns_) {
+    pb::Lead lead;
+    lead.set_log_id(log_id_);
+    lead.set_recoveries(recoveries());
+    lead.set_quota_bytes(options_.quota_bytes);
+    commands.push_back(
+        Command{.kind = CommandKind::kLead, .message = lead.SerializeAsString()}.encode());
+    lead_again_ns_ = now_ns + kLeaseSecondNs;
+  }
+  // TimeToLive counts from the term's first command, so no timer may start before it.
+  if (availability() == Status::kOk && store_.term() == term_) run_timers(now_ns, commands);
+  return commands;
+}
+
+void Machine::run_timers(std::uint64_t now_ns, std::vector<std::string>& commands) {
+  const Leases& leases = store_.leases();
+  if (!std::exchange(timers_run_, true)) {
+    for (const Lease& lease : leases.list()) timers_.start(lease, now_ns);
+  }
+  for (const LeaseId id : std::exchange(renewed_, {})) {
+    if (const Lease* const lease = leases.find(id)) timers_.start(*lease, now_ns);
+  }
+  timers_.prune(leases);
+  if (std::string command = timers_.expire(leases, now_ns); !command.empty())
+    commands.push_back(std::move(command));
+}
+
+void Machine::stop_timers() {
+  timers_run_ = false;
+  timers_ = {};
+  renewed_.clear();
+}
+
+void Machine::apply(std::span<const Entry> batch, Replies& replies) {
+  std::size_t room_bytes = kResponseBytesMax;
+  apply_within(batch, replies, room_bytes);
+}
+
+void Machine::apply_within(std::span<const Entry> batch, Replies& replies,
+                           std::size_t& room_bytes) {
+  // A sweep frees up to 1,024 events, so this outruns the writes.
+  constexpr std::size_t kEntriesPerSweep = 256;
+  constexpr std::size_t kKeptReplyBytesMax = 4 << 20;
+  for (std::size_t i = 0; i < batch.size(); ++i) {
+    store_.apply(batch[i], reply_, room_bytes);
+    replies.set(batch[i], reply_);
+    if (reply_.size() > kSmallReplyBytes)
+      room_bytes -= std::min(reply_.size(), room_bytes - kSmallReplyBytes);
+    if (timers_run_ && store_.is_importing()) stop_timers();
+    if (i % kEntriesPerSweep == 0) store_.sweep();
+  }
+  if (reply_.capacity() > kKeptReplyBytesMax) std::string().swap(reply_);
+  const std::vector<LeaseId> renewed = store_.take_renewed();
+  if (timers_run_) renewed_.insert(renewed_.end(), renewed.begin(), renewed.end());
+  on_change();
+}
+
+void Machine::restore(SnapshotReader& reader) {
+  stop_timers();
+  store_.restore(reader);
+  on_change();
+}
+
+void Machine::clear() {
+  stop_timers();
+  store_.clear();
+  on_change();
+}
+
+void Machine::on_role(Role role, Term term) {
+  leads_ = role == Role::kLeader;
+  term_ = term.value();
+  lead_again_ns_ = 0;
+  stop_timers();
+}
+
+void Machine::save_log_id(std::string_view id) {
+  log_id_ = id;
+  on_change();
+}
+
+}  // namespace sluice::etcd

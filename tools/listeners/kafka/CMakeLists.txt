@@ -1,0 +1,50 @@
+find_package(Python3 REQUIRED COMPONENTS Interpreter)
+# ISA-L has CRC-32C with the processor's instructions, and gzip.
+pkg_check_modules(KAFKA_CODECS REQUIRED IMPORTED_TARGET GLOBAL libisal snappy liblz4 libzstd)
+
+set(generated ${PROJECT_BINARY_DIR}/generated/tools/listeners/kafka/protocol)
+set(descriptions)
+set(outputs ${generated}/messages_generated.h ${generated}/messages_generated.cc)
+foreach(name data groups topics)
+  list(APPEND descriptions ${CMAKE_CURRENT_SOURCE_DIR}/protocol/${name}.api)
+  list(APPEND outputs ${generated}/${name}_generated.h)
+endforeach()
+add_custom_command(
+  OUTPUT ${outputs}
+  COMMAND Python3::Interpreter ${CMAKE_CURRENT_SOURCE_DIR}/protocol/generate.py ${generated} ${descriptions}
+  DEPENDS protocol/generate.py ${descriptions}
+  COMMENT "Kafka's messages" VERBATIM)
+add_custom_target(sluice_kafka_messages DEPENDS ${outputs})
+
+# Messages and record batches. It needs no engine.
+add_library(sluice_kafka_protocol STATIC protocol/codec.cc protocol/record_batch.cc protocol/record_reader.cc ${outputs})
+add_dependencies(sluice_kafka_protocol sluice_kafka_messages)
+target_include_directories(sluice_kafka_protocol PUBLIC ${PROJECT_BINARY_DIR}/generated)
+target_link_libraries(sluice_kafka_protocol PUBLIC sluice_options PRIVATE PkgConfig::KAFKA_CODECS)
+
+# The listener and its data path.
+add_library(sluice_kafka STATIC
+  net/connection.cc net/connection_requests.cc net/listener.cc net/loop.cc net/output_queue.cc
+  data/appender.cc data/directory.cc data/fetcher.cc data/logs.cc data/offset_finder.cc data/produce.cc data/record_set.cc
+  service.cc)
+target_link_libraries(sluice_kafka
+  PUBLIC sluice_kafka_protocol sluice_kafka_state PRIVATE sluice_kafka_access sluice_engine fmt::fmt)
+
+# TLS and SASL.
+add_library(sluice_kafka_access STATIC access.cc)
+target_link_libraries(sluice_kafka_access PUBLIC sluice_kafka_protocol)
+
+# The replicated state and the coordinator. They do no IO.
+add_library(sluice_kafka_groups STATIC
+  state/commands.cc state/snapshot.cc state/state.cc state/topic_options.cc
+  groups/consumer_protocol.cc groups/coordinator.cc groups/membership.cc groups/offsets.cc)
+target_link_libraries(sluice_kafka_groups PUBLIC sluice_kafka_protocol PRIVATE sluice_replica)
+
+# The code that runs them in a node, or in a command.
+add_library(sluice_kafka_state STATIC
+  control/admin.cc control/cluster.cc control/controller.cc control/extents.cc control/group_service.cc
+  control/local_store.cc control/remote_store.cc control/report.cc control/state_group.cc control/topic_requests.cc
+  control/topic_service.cc)
+target_link_libraries(sluice_kafka_state PUBLIC sluice_kafka_groups PRIVATE sluice_engine sluice_client)
+sluice_cold_code(sluice_kafka_groups sluice_kafka_state)
+sluice_quick_code(sluice_kafka sluice_kafka_protocol)

@@ -1,0 +1,60 @@
+// What a handler gets with a request: the caller, and the way to answer.
+#pragma once
+
+#include <cstdint>
+#include <memory>
+#include <string>
+#include <utility>
+
+#include "engine/listener/caller.h"
+#include "tools/listeners/kafka/protocol/codec.h"
+
+namespace sluice::kafka {
+
+/// A request that waits for its answer. The listener derives from it, and so can a test.
+class Exchange {
+ public:
+  /// If there was no answer, the listener closes the connection.
+  virtual ~Exchange() = default;
+  /// Sends the body of the answer. `owner` keeps its records alive. Only the first call counts.
+  virtual void finish(Encoded body, std::shared_ptr<const void> owner) = 0;
+  /// Returns true if the connection has ended.
+  [[nodiscard]] virtual bool abandoned() const { return false; }
+
+  std::int16_t version = 0;
+  std::string client_id{};
+  std::string host{};                      // of the client, without the port
+  std::shared_ptr<const Caller> caller{};  // null for the requests of a login
+};
+
+/// A handle of an Exchange. Copy it, keep it, and answer once, from any thread. It may outlive the
+/// connection and the listener.
+///
+/// A connection begins its next request after the answer. Only Produce requests overlap.
+class Call {
+ public:
+  Call() = default;
+  explicit Call(std::shared_ptr<Exchange> exchange) : exchange_(std::move(exchange)) {}
+
+  [[nodiscard]] std::int16_t version() const { return exchange_->version; }
+  [[nodiscard]] const std::string& client_id() const { return exchange_->client_id; }
+  [[nodiscard]] const std::string& host() const { return exchange_->host; }
+  [[nodiscard]] const Caller& caller() const { return *exchange_->caller; }
+  [[nodiscard]] bool abandoned() const { return exchange_->abandoned(); }
+
+  /// Encodes `response` in the request's version, on this thread. Fields that the version does not
+  /// have are left out.
+  template <class Response>
+  void answer(const Response& response, std::shared_ptr<const void> owner = nullptr) const {
+    Encoded body;
+    encode(response, version(), body);
+    exchange_->finish(std::move(body), std::move(owner));
+  }
+  /// Sends nothing, and goes on with the next request: for a Produce request with acks=0.
+  void answer_nothing() const { exchange_->finish({}, nullptr); }
+
+ private:
+  std::shared_ptr<Exchange> exchange_;
+};
+
+}  // namespace sluice::kafka

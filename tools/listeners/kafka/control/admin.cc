@@ -1,0 +1,353 @@
+#include "tools/listeners/kafka/control/admin.h"
+
+#include <algorithm>
+#include <set>
+#include <utility>
+
+#include "tools/listeners/kafka/control/report.h"
+#include "tools/listeners/kafka/state/topic_options.h"
+
+namespace sluice::kafka {
+namespace {
+
+/// Groups in one command. So many fit into the smallest batch.
+constexpr std::size_t kPortion = 150;
+
+Refusal no_such_topic(std::string_view name) {
+  return {ErrorCode::kUnknownTopicOrPartition,
+          "there is no topic " + std::string(name.substr(0, 250))};
+}
+
+Refusal topic_exists(const std::string& name) {
+  return {ErrorCode::kTopicAlreadyExists, "topic " + name + " exists already"};
+}
+
+void check_partitions(std::int32_t count) {
+  if (count >= 1 && count <= Admin::kPartitionsMax) return;
+  throw Refusal(ErrorCode::kInvalidPartitions, "a topic has 1 to " +
+                                                   std::to_string(Admin::kPartitionsMax) +
+                                                   " partitions, not " + std::to_string(count));
+}
+
+Retention retention_after(const std::vector<OptionChange>& changes) {
+  TopicOptions options;
+  for (const auto& [name, value] : changes) options[name] = value.value_or("");
+  return retention_of(options);
+}
+
+TopicId new_topic_id(Cluster& cluster) {
+  TopicId id;
+  std::uint64_t bits = 0;
+  for (std::size_t i = 0; i < id.size(); ++i, bits >>= 8) {
+    if (i % 8 == 0) bits = cluster.random();
+    id[i] = static_cast<std::uint8_t>(bits);
+  }
+  id[0] = (id[0] & 0x7F) | 0x40;  // not zero, and its text does not begin with a dash
+  return id;
+}
+
+template <class Element, class Function>
+void in_portions(const std::vector<Element>& all, Function function) {
+  for (auto first = all.begin(); first != all.end();) {
+    const auto end = first + std::min<std::ptrdiff_t>(kPortion, all.end() - first);
+    function(std::vector<Element>(std::exchange(first, end), end));
+  }
+}
+
+}  // namespace
+
+const Topic& existing_topic(const View& view, std::string_view name) {
+  const Topic* const topic = view.find(name);
+  if (topic == nullptr) throw no_such_topic(name);
+  return *topic;
+}
+
+View Admin::view() {
+  View copy;
+  store_.read([&](const State& state) { copy = state.view(); });
+  return copy;
+}
+
+std::size_t Admin::voters() {
+  if (voters_ == 0) voters_ = cluster_.voters().size();
+  return voters_;
+}
+
+void Admin::submit(const std::string& topic, const Command& command) {
+  switch (const ErrorCode error = store_.submit(command).error) {
+    case ErrorCode::kNone:
+      return;
+    case ErrorCode::kTopicAlreadyExists:
+      throw topic_exists(topic);
+    case ErrorCode::kUnknownTopicOrPartition:
+      throw no_such_topic(topic);
+    case ErrorCode::kInvalidPartitions:
+      throw Refusal(error, "somebody else has just added partitions to topic " + topic);
+    default:
+      throw Refusal(error, "the change of topic " + topic + " was refused with Kafka's error " +
+                               std::to_string(std::to_underlying(error)));
+  }
+}
+
+// --- topics --------------------------------------------------------------------------------------
+
+void Admin::check_options(const std::vector<OptionChange>& changes) {
+  std::set<std::string_view> names;
+  for (const auto& [name, value] : changes) {
+    if (value || find_option(name) == nullptr) {
+      const std::string problem = option_problem(name, value.value_or(""), voters());
+      if (!problem.empty()) throw Refusal(ErrorCode::kInvalidConfig, problem);
+    }
+    if (!names.insert(name).second)
+      throw Refusal(ErrorCode::kInvalidRequest, "the option " + name + " is given twice");
+  }
+}
+
+void Admin::check_new(const NewTopic& topic, const View& now) {
+  if (!is_topic_name(topic.name))
+    throw Refusal(ErrorCode::kInvalidTopic,
+                  "the name of a topic has 1 to 249 letters, digits, '.', '_' or '-', and is not "
+                  "'.' or '..'");
+  if (now.find(topic.name) != nullptr) throw topic_exists(topic.name);
+  check_partitions(topic.partitions);
+  if (topic.replicas != -1 && (topic.replicas < 1 || std::cmp_greater(topic.replicas, voters())))
+    throw Refusal(ErrorCode::kInvalidReplicationFactor,
+                  "the replication factor " + std::to_string(topic.replicas) +
+                      " is not between 1 and the number of voters, " + std::to_string(voters()));
+  check_options(topic.options);
+}
+
+/// Clients repeat a creation that timed out. Each attempt must not leave its groups behind.
+void Admin::prepare(const GroupRange& groups, const std::map<GroupId, Retention>& retentions) {
+  try {
+    cluster_.prepare(retentions);
+  } catch (const Refusal&) {
+    (void)store_.submit(command::DiscardGroups{groups});
+    throw;
+  }
+}
+
+std::vector<std::optional<Refusal>> Admin::create(const std::vector<NewTopic>& topics) {
+  const View now = view();
+  (void)voters();  // if this fails, it fails once
+  std::vector<std::optional<Refusal>> errors(topics.size());
+  std::map<std::size_t, command::CreateTopic> commands;
+  std::set<std::string_view> names;
+  std::uint32_t count = 0;
+  for (std::size_t i = 0; i < topics.size(); ++i) {
+    try {
+      const NewTopic& topic = topics[i];
+      check_new(topic, now);
+      if (!names.insert(topic.name).second) throw topic_exists(topic.name);
+      const GroupRange groups{GroupId(count), static_cast<std::uint32_t>(topic.partitions)};
+      if (count + groups.count > State::kPartitionsMax)
+        throw Refusal(ErrorCode::kPolicyViolation,
+                      "a cluster has at most " + std::to_string(State::kPartitionsMax) + " groups");
+      commands[i] = {topic.name, new_topic_id(cluster_), groups, topic.options};
+      std::erase_if(commands[i].options, [](const OptionChange& change) { return !change.value; });
+      count += groups.count;
+    } catch (const Refusal& refusal) {
+      errors[i] = refusal;
+    }
+  }
+  if (only_checks_ || count == 0) return errors;
+
+  try {
+    const GroupRange all = cluster_.add_groups(count, cluster_.random());
+    std::map<GroupId, Retention> retentions;
+    for (auto& [position, command] : commands) {
+      command.groups.first = all.at(command.groups.first.value());
+      const Retention retention = retention_after(command.options);
+      for (std::uint32_t i = 0; i < command.groups.count; ++i)
+        retentions[command.groups.at(i)] = retention;
+    }
+    prepare(all, retentions);
+    for (; !commands.empty(); commands.erase(commands.begin())) {
+      const auto& [position, command] = *commands.begin();
+      try {
+        submit(command.name, command);
+      } catch (const Refusal& refusal) {
+        if (refusal.code == ErrorCode::kRequestTimedOut) throw;
+        errors[position] = refusal;
+      }
+    }
+  } catch (const Refusal& refusal) {
+    for (const auto& [position, command] : commands) errors[position] = refusal;
+  }
+  return errors;
+}
+
+void Admin::grow(const Topic& topic, std::int32_t partitions) {
+  const auto before = static_cast<std::uint32_t>(topic.partitions.size());
+  if (std::cmp_less_equal(partitions, before))
+    throw Refusal(ErrorCode::kInvalidPartitions, "topic " + topic.name + " has " +
+                                                     std::to_string(before) +
+                                                     " partitions, and can only get more");
+  check_partitions(partitions);
+  if (only_checks_) return;
+  const GroupRange groups =
+      cluster_.add_groups(static_cast<std::uint32_t>(partitions) - before, cluster_.random());
+  const Retention retention = retention_of(topic.options);
+  std::map<GroupId, Retention> retentions;
+  for (std::uint32_t i = 0; i < groups.count; ++i) retentions[groups.at(i)] = retention;
+  prepare(groups, retentions);
+  submit(topic.name, command::GrowTopic{topic.name, topic.id, before, groups, retention});
+}
+
+void Admin::configure(const Topic& topic, const std::vector<OptionChange>& changes,
+                      bool replaces_all) {
+  check_options(changes);
+  if (only_checks_) return;
+  submit(topic.name, command::ConfigureTopic{topic.name, topic.id, replaces_all, changes});
+  const std::string problem = do_chores(/*only_retention=*/true);
+  if (problem.empty()) return;
+  throw Refusal(ErrorCode::kRequestTimedOut,
+                "the options are stored, but a retention does not hold yet: " + problem);
+}
+
+void Admin::remove(const Topic& topic) {
+  if (!only_checks_) submit(topic.name, command::DeleteTopic{topic.name, topic.id});
+}
+
+std::map<std::int32_t, std::int64_t> Admin::delete_records(
+    const Topic& topic, const std::map<std::int32_t, std::int64_t>& offsets) {
+  if (keeps_everything(topic.options))
+    throw Refusal(ErrorCode::kPolicyViolation,
+                  "topic " + topic.name + " keeps every record, by cleanup.policy=compact");
+  std::set<GroupId> logs;
+  for (const auto& [partition, offset] : offsets) logs.insert(topic.find(partition)->group);
+  const auto ends = cluster_.ends(logs);
+  std::map<std::int32_t, std::int64_t> results;
+  std::vector<LogOffset> starts;
+  for (const auto& [partition, offset] : offsets) {
+    const auto [log, before] = *topic.find(partition);
+    const std::int64_t end = ends.contains(log) ? offset_after(ends.at(log).data_index) : -1;
+    const std::int64_t start = offset == -1 ? end : offset;
+    const bool fits = start >= 0 && start <= end;
+    results[partition] = fits ? std::max(start, before) : -1;
+    if (fits && start > before && !only_checks_) starts.push_back({log, start});
+  }
+  in_portions(starts, [&](auto part) { (void)store_.submit(command::DeleteRecords{part}); });
+  return results;
+}
+
+// --- chores --------------------------------------------------------------------------------------
+
+std::string Admin::do_chores(bool only_retention) {
+  std::int64_t round = 0;
+  std::map<GroupId, Retention> retentions, changes;  // of the topics; what the groups get
+  std::map<GroupId, Index> firsts;
+  std::set<GroupId> unused;
+  store_.read([&](const State& state) {
+    round = state.chores().retain_round;
+    for (const GroupId log : state.chores().retain_size) {
+      changes[log] = retentions[log] = retention_of(state.place_of(log).topic->options);
+      if (changes[log].age_ns != Retention::kAll) changes[log].age_ns = Retention::kAsBefore;
+    }
+    for (const GroupId log : state.chores().retain)
+      changes[log] = retentions[log] = retention_of(state.place_of(log).topic->options);
+    if (only_retention) return;
+    for (const GroupId log : state.chores().trim)
+      firsts[log] = index_of(state.place_of(log).start_offset());
+    unused = state.chores().remove;
+  });
+
+  std::string problem;
+  // A group that somebody has deleted needs nothing more.
+  const auto finished = [&](const std::string& what, const Cluster::Codes& codes) {
+    std::vector<GroupId> logs;
+    for (const auto& [log, code] : codes) {
+      if (code == Errc::kOk || code == Errc::kUnknownGroup) {
+        logs.push_back(log);
+      } else if (problem.empty()) {
+        problem = refusal_for(what + " group " + std::to_string(log.value()), code).what();
+      }
+    }
+    return logs;
+  };
+  in_portions(finished("setting the retention of", cluster_.set_retentions(changes)),
+              [&](const std::vector<GroupId>& logs) {
+                command::ChoresDone done{.retain_round = round};
+                for (const GroupId log : logs) done.retained.push_back({log, retentions.at(log)});
+                (void)store_.submit(done);
+              });
+  in_portions(finished("deleting", cluster_.remove(unused)), [&](const std::vector<GroupId>& logs) {
+    (void)store_.submit(command::ChoresDone{.deleted = logs});
+  });
+  in_portions(finished("trimming", cluster_.trim(firsts)), [&](const std::vector<GroupId>& logs) {
+    command::ChoresDone done;
+    for (const GroupId log : logs) done.trimmed.push_back({log, offset_of(firsts.at(log))});
+    (void)store_.submit(done);
+  });
+  return problem;
+}
+
+std::size_t Admin::expire_groups(std::int64_t now_ms) {
+  std::vector<command::DeleteGroup> expired;
+  store_.read([&](const State& state) {
+    if (state.is_crowded()) expired = state.expired_groups(now_ms);
+  });
+  std::size_t count = 0;
+  for (const command::DeleteGroup& command : expired)
+    count += store_.submit(command).error == ErrorCode::kNone ? 1u : 0u;
+  return count;
+}
+
+// --- a restored cluster --------------------------------------------------------------------------
+
+std::vector<std::string> Admin::adopt(bool after_loss) {
+  const std::uint32_t numbers = cluster_.members().groups;
+  const std::string name = cluster_.name();
+  std::optional<State> old;
+  store_.read([&](const State& state) {
+    if (after_loss || state.cluster() != name) old = state;
+  });
+  if (!old) return {};
+  const bool is_restored = old->cluster() != name;
+
+  std::set<GroupId> logs;
+  for (const auto& [topic_name, topic] : old->view().topics) {
+    for (const Partition& partition : topic->partitions) {
+      if (partition.group.value() < numbers) logs.insert(partition.group);
+    }
+  }
+  std::map<GroupId, std::int64_t> ends;
+  for (const auto& [log, end] : cluster_.ends(logs)) ends[log] = offset_after(end.data_index);
+
+  std::vector<std::string> surprises;
+  std::set<GroupId> short_logs;
+  const auto partition_text = [&](GroupId log) {
+    const auto [topic, partition] = old->place_of(log);
+    return "partition " + std::to_string(partition) + " of topic " + topic->name;
+  };
+  for (const auto& [topic_name, topic] : old->view().topics) {
+    for (const auto& [log, start] : topic->partitions) {
+      if (!is_restored && !ends.contains(log)) continue;  // the topic has just changed
+      if (log.value() >= numbers) {
+        surprises.push_back(partition_text(log) + " is newer than the backup, and is removed");
+      } else if (!ends.contains(log)) {
+        surprises.push_back(partition_text(log) + " was not restored, and stays unavailable");
+      } else if (start > ends.at(log)) {
+        short_logs.insert(log);
+      }
+    }
+  }
+  for (const auto& [group_name, group] : old->groups()) {
+    for (const auto& [log, committed] : group.offsets) {
+      if (!ends.contains(log) || committed.offset <= ends.at(log)) continue;
+      short_logs.insert(log);
+      surprises.push_back("consumer group " + printable(group_name) + " had committed offset " +
+                          std::to_string(committed.offset) + " in " + partition_text(log) +
+                          ", but the log ends earlier: it continues at " +
+                          std::to_string(ends.at(log)));
+    }
+  }
+  std::vector<LogOffset> clamps;
+  for (const GroupId log : short_logs) clamps.push_back({log, ends.at(log)});
+  const std::string unless_of = is_restored ? name : "";
+  in_portions(clamps, [&](auto part) { (void)store_.submit(command::Clamp{unless_of, part}); });
+  if (is_restored) (void)store_.submit(command::Adopt{name, numbers});
+  return surprises;
+}
+
+}  // namespace sluice::kafka

@@ -1,0 +1,83 @@
+// Changes topics, for the listener and for `sluice topic`. Its functions block, and throw Refusal.
+// The caller checks the rights.
+//
+// What a crash leaves:
+//   create, grow   The groups are made first, with their retention. They stay unused.
+//   the others     The state changes first, and notes the rest as Chores. The controller does them.
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <memory>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "tools/listeners/kafka/control/cluster.h"
+#include "tools/listeners/kafka/control/store.h"
+
+namespace sluice::kafka {
+
+struct NewTopic {
+  std::string name;
+  std::int32_t partitions = 1;
+  std::int32_t replicas = -1;  // -1: any. Every voter has every partition
+  std::vector<OptionChange> options{};
+};
+
+class Admin {
+ public:
+  static constexpr std::int32_t kPartitionsMax = 10'000;  // of one topic
+
+  /// With `only_checks`, the functions change nothing.
+  Admin(Store& store, Cluster& cluster, bool only_checks = false)
+      : store_(store), cluster_(cluster), only_checks_(only_checks) {}
+
+  [[nodiscard]] View view();
+  [[nodiscard]] std::size_t voters();
+
+  /// Creates the groups of all topics at once. Returns the error of each topic.
+  [[nodiscard]] std::vector<std::optional<Refusal>> create(const std::vector<NewTopic>& topics);
+  void grow(const Topic& topic, std::int32_t partitions);
+  /// Returns when the groups have the new retention.
+  void configure(const Topic& topic, const std::vector<OptionChange>& changes, bool replaces_all);
+  void remove(const Topic& topic);
+
+  /// Deletes the records before an offset in each partition. The offset -1 is the end of the log.
+  /// Returns the new start of each partition, or -1 if the offset lies beyond the end.
+  /// Precondition: the partitions exist.
+  [[nodiscard]] std::map<std::int32_t, std::int64_t> delete_records(
+      const Topic& topic, const std::map<std::int32_t, std::int64_t>& offsets);
+
+  /// Returns an empty string if no chore is left, otherwise the problem of one.
+  [[nodiscard]] std::string do_chores(bool only_retention = false);
+
+  /// Deletes some expired consumer groups if the state is crowded, and returns their number.
+  [[nodiscard]] std::size_t expire_groups(std::int64_t now_ms);
+
+  /// Makes the state that of this cluster, unless it is. After a restore, the state can be newer
+  /// than a log. Offsets beyond the end would skip the next records, so they move back to the end.
+  /// Returns a sentence for each surprise.
+  ///
+  /// With `after_loss` it also checks a state of this cluster: a log may have lost its end.
+  [[nodiscard]] std::vector<std::string> adopt(bool after_loss = false);
+
+ private:
+  void check_options(const std::vector<OptionChange>& changes);
+  void check_new(const NewTopic& topic, const View& now);
+  /// Prepares new groups for their topics. If that fails, it has them deleted.
+  void prepare(const GroupRange& groups, const std::map<GroupId, Retention>& retentions);
+  /// Throws if the state refuses the command.
+  void submit(const std::string& topic, const Command& command);
+
+  Store& store_;
+  Cluster& cluster_;
+  const bool only_checks_;
+  std::size_t voters_ = 0;
+};
+
+/// Throws if there is no such topic.
+[[nodiscard]] const Topic& existing_topic(const View& view, std::string_view name);
+
+}  // namespace sluice::kafka

@@ -1,0 +1,334 @@
+// A controller starts in these steps, on a thread of its own. It repeats a step until it succeeds.
+//
+// 1. It finds or creates the state group, and starts its replica.
+// 2. It adopts the state if that is new or restored. It also checks the offsets if a log may have
+//    lost its end.
+// 3. It announces its address. From then on view() is set, and the listener serves.
+//
+// Afterwards the thread does the Chores of the state, while this node leads the state group.
+#include "tools/listeners/kafka/control/controller.h"
+
+#include <atomic>
+#include <chrono>
+#include <condition_variable>
+#include <mutex>
+#include <thread>
+#include <utility>
+
+#include "tools/listeners/kafka/control/admin.h"
+#include "tools/listeners/kafka/control/extents.h"
+#include "tools/listeners/kafka/control/group_service.h"
+#include "tools/listeners/kafka/control/local_store.h"
+#include "tools/listeners/kafka/control/state_group.h"
+#include "tools/listeners/kafka/control/topic_service.h"
+
+namespace sluice::kafka {
+namespace {
+
+using namespace std::chrono_literals;
+
+class NodeController final : public Controller, private LocalStore::Observer {
+ public:
+  NodeController(Engine& engine, const Config& config, ControllerOptions options)
+      : engine_(engine),
+        on_notice_(config.on_notice),
+        may_lose_entries_(config.fsync.kind != FsyncPolicy::Kind::kAlways ||
+                          config.accept_data_loss),
+        options_(std::move(options)),
+        groups_(engine.node(), store_),
+        topics_(store_, *options_.host,
+                {.node = engine.node(),
+                 .partitions = static_cast<std::int32_t>(options_.default_partitions),
+                 .auto_create = options_.auto_create,
+                 .retention = {config.retain_bytes, config.retain_age_ns}}),
+        thread_([this](const std::stop_token& stop) { run(stop); }) {}
+
+  ~NodeController() override {
+    thread_ = {};
+    topics_.stop();
+    groups_.stop_timer();
+    store_.stop();
+  }
+
+  void add_routes(Dispatcher& dispatcher) override {
+    groups_.add_routes(dispatcher);
+    topics_.add_routes(dispatcher);
+    dispatcher.on<FindCoordinatorRequest>([this](const auto& request, const Call& call) {
+      if (!is_cut_off()) call.answer(find_coordinator(request));
+    });
+    dispatcher.on<InitProducerIdRequest>([this](const auto& request, const Call& call) {
+      if (!is_cut_off()) init_producer(request, call);
+    });
+  }
+
+  std::shared_ptr<const View> view() const override {
+    const std::lock_guard lock(mutex_);
+    return view_;
+  }
+
+  void refresh(std::move_only_function<void(bool)> done) override {
+    store_.visit(/*linearizable=*/true, [this, to = std::move(done)](const State* state) mutable {
+      to(state != nullptr && view() != nullptr);
+    });
+  }
+
+  void create_missing(std::string topic, std::move_only_function<void(ErrorCode)> done) override {
+    topics_.create_missing(std::move(topic), std::move(done));
+  }
+
+  Report report() override {
+    const std::shared_ptr<const View> now = view();
+    if (now == nullptr) return {};
+    const Promise<Report> promise;
+    Future<Report> made = promise.future();
+    store_.visit(/*linearizable=*/false,
+                 [promise, extents = local_extents(engine_, *now)](const State* state) {
+                   promise.set(state != nullptr ? make_report(*state, extents) : Report{});
+                 });
+    Report result = made.wait_for(500) ? made.get() : Report{};
+    result.coordinates = result.ready && leads_;
+    return result;
+  }
+
+ private:
+  // --- requests ----------------------------------------------------------------------------------
+
+  /// Clients keep asking the node to which they are connected. Without an answer, the listener
+  /// closes the connection, and they try another node.
+  bool is_cut_off() const {
+    const std::shared_ptr<const View> now = view();
+    return now != nullptr && store_.status().leader == kNoNode &&
+           2 * options_.host->connected_nodes().size() <= now->brokers.size();
+  }
+
+  FindCoordinatorResponse find_coordinator(const FindCoordinatorRequest& request) const {
+    if (request.key_type == 1)
+      return {.error_code = ErrorCode::kTransactionalIdAuthorizationFailed,
+              .error_message = "Sluice does not support transactions: remove transactional.id"};
+    if (request.key_type != 0)
+      return {.error_code = ErrorCode::kInvalidRequest,
+              .error_message = "Sluice has only consumer groups with the classic protocol"};
+    const std::shared_ptr<const View> now = view();
+    const NodeId leader = store_.status().leader;
+    if (now == nullptr || !now->brokers.contains(leader))
+      return {.error_code = ErrorCode::kCoordinatorNotAvailable};
+    const Broker& broker = now->brokers.at(leader);
+    return {.node_id = static_cast<std::int32_t>(leader.value()),
+            .host = broker.host,
+            .port = broker.port};
+  }
+
+  /// A producer that has an id gets a new one too, as from Kafka.
+  void init_producer(const InitProducerIdRequest& request, const Call& call) {
+    const auto refuse = [call](ErrorCode error) {
+      call.answer(InitProducerIdResponse{.error_code = error});
+    };
+    if (request.transactional_id) return refuse(ErrorCode::kTransactionalIdAuthorizationFailed);
+    if (!call.caller().may_on_some_group(Grant::kAppend)) {
+      call.caller().note_refusal({.name = "kafka_init_producer"});
+      return refuse(ErrorCode::kClusterAuthorizationFailed);
+    }
+    if (view() == nullptr) return refuse(ErrorCode::kCoordinatorLoadInProgress);
+    store_.propose(command::NewProducer{}, [call, refuse](Result<Verdict> verdict) {
+      if (!verdict) return refuse(ErrorCode::kCoordinatorLoadInProgress);
+      if (verdict->error != ErrorCode::kNone) return refuse(verdict->error);
+      call.answer(InitProducerIdResponse{.producer_id = verdict->producer_id, .producer_epoch = 0});
+    });
+  }
+
+  // --- the machine's thread ----------------------------------------------------------------------
+
+  void on_state(const State& state, bool replaced) override {
+    if (!serves_) return;
+    has_chores_ = !state.chores().empty();
+    is_crowded_ = state.is_crowded();
+    if (replaced) groups_.lead(state, term_);
+    if (replaced || state.view_revision() != view_revision_) publish(state);
+  }
+
+  void on_leadership(const State& state, Term term) override {
+    term_ = term;
+    leads_ = term != Term{};
+    if (serves_) groups_.lead(state, term);
+  }
+
+  void publish(const State& state) {
+    view_revision_ = state.view_revision();
+    std::vector<GroupId> groups{state.view().state_group};
+    for (const auto& [name, topic] : state.view().topics) {
+      for (const Partition& partition : topic->partitions) groups.push_back(partition.group);
+    }
+    set_view(std::make_shared<const View>(state.view()));
+    if (groups == claimed_) return;
+    claimed_ = std::move(groups);
+    options_.host->claim({.groups = claimed_});
+  }
+
+  void set_view(std::shared_ptr<const View> view) {
+    {
+      const std::lock_guard lock(mutex_);
+      view_.swap(view);
+    }
+    if (options_.on_view) options_.on_view();
+  }
+
+  // --- the controller's thread -------------------------------------------------------------------
+
+  void run(const std::stop_token& stop) {
+    OpenedStateGroup opened;
+    const bool started =
+        repeat(stop, [&](Cluster& cluster) { opened = find_or_create_state_group(cluster); }) &&
+        repeat(stop, [&](Cluster&) { store_.start(engine_, opened.group, *this); }) &&
+        repeat(stop, [&](Cluster& cluster) { begin_to_serve(cluster); });
+    if (!started) return;
+    if (opened.replaces)
+      tell(Notice::Level::kWarning, "kafka_state_lost",
+           "Kafka's state group " + std::to_string(opened.replaces->value()) +
+               " is gone: the listener begins without topics and offsets");
+    topics_.open();
+    tell(Notice::Level::kInfo, "kafka_ready",
+         "serves Kafka's clients; group " + std::to_string(opened.group.value()) +
+             " has the topics and offsets");
+
+    for (std::chrono::seconds pause = 1s; sleep(stop, pause) && !has_failed();) {
+      pause = leads_ && has_chores_ && !do_chores(stop) ? std::min(2 * pause, 16s) : 1s;
+      if (leads_ && is_crowded_) make_room(stop);
+    }
+  }
+
+  void make_room(const std::stop_token& stop) try {
+    if (std::chrono::steady_clock::now() < make_room_at_) return;
+    const auto now = std::chrono::system_clock::now().time_since_epoch();
+    Cluster cluster = connect(stop);
+    const std::size_t count =
+        Admin(store_, cluster)
+            .expire_groups(std::chrono::floor<std::chrono::milliseconds>(now).count());
+    if (count == 0) make_room_at_ = std::chrono::steady_clock::now() + 10min;
+    tell(Notice::Level::kWarning, "kafka_crowded",
+         "the consumer groups are near their limit; " +
+             (count == 0 ? "delete unused ones"
+                         : std::to_string(count) + " that were idle for 7 days are deleted"));
+  } catch (const Refusal&) {
+    return;  // the next round tries again
+  }
+
+  void begin_to_serve(Cluster& cluster) {
+    constexpr std::size_t kLinesMax = 100;
+    // After `sluice recover` or `sluice salvage`, the node is the only voter.
+    Admin admin(store_, cluster);
+    const std::vector<std::string> surprises =
+        admin.adopt(/*after_loss=*/may_lose_entries_ || admin.voters() == 1);
+    for (std::size_t i = 0; i < std::min(surprises.size(), kLinesMax); ++i)
+      tell(Notice::Level::kWarning, "kafka_restored", surprises[i]);
+    if (surprises.size() > kLinesMax)
+      tell(Notice::Level::kWarning, "kafka_restored",
+           "there are " + std::to_string(surprises.size() - kLinesMax) + " more such changes");
+
+    Broker address = options_.address;
+    address.format_max = kStateFormat;
+    // A node with a full disk must be able to start, so it appends only what is new.
+    if (admin.view().brokers[engine_.node()] != address)
+      (void)store_.submit(command::Announce{engine_.node(), address});
+    store_.read([this](const State& state) {
+      serves_ = true;
+      on_state(state, /*replaced=*/true);
+    });
+  }
+
+  /// Returns false if the controller stops first.
+  bool repeat(const std::stop_token& stop, const std::function<void(Cluster&)>& step) {
+    // A cluster that starts has no majority at first. That is not worth a line.
+    auto tell_at = std::chrono::steady_clock::now() + 10s;
+    for (auto pause = 10ms;; pause = std::min(2 * pause, 500ms)) {
+      try {
+        Cluster cluster = connect(stop);
+        step(cluster);
+        return true;
+      } catch (const Refusal& refusal) {
+        if (!sleep(stop, pause) || has_failed()) return false;
+        if (std::chrono::steady_clock::now() < tell_at) continue;
+        tell_at += 60s;
+        tell(Notice::Level::kWarning, "kafka_waits",
+             std::string("does not serve Kafka's clients yet: ") + refusal.what());
+      }
+    }
+  }
+
+  /// Returns true if none is left.
+  bool do_chores(const std::stop_token& stop) {
+    std::string problem;
+    try {
+      Cluster cluster = connect(stop);
+      problem = Admin(store_, cluster).do_chores();
+    } catch (const Refusal& refusal) {
+      problem = refusal.what();
+    }
+    const bool lasts = !problem.empty() && problem == std::exchange(last_problem_, problem);
+    if (lasts && problem != std::exchange(told_problem_, problem))
+      tell(Notice::Level::kWarning, "kafka_waits", "a change of a topic waits: " + problem);
+    return problem.empty();
+  }
+
+  /// If the replica has stopped, its view gets old. Then other nodes must lead the partitions.
+  bool has_failed() {
+    const ReplicaStatus status = store_.status();
+    if (status.phase != ReplicaStatus::Phase::kStopped) return false;
+    if (const auto figures = engine_.figures(1000);
+        !figures && figures.error() == Errc::kShuttingDown)
+      return true;
+    leads_ = false;
+    set_view(nullptr);
+    options_.host->claim({});
+    tell(Notice::Level::kError, "kafka_failed",
+         "does not serve Kafka's clients until it is restarted: " + status.problem);
+    return true;
+  }
+
+  Cluster connect(const std::stop_token& stop) const {
+    return {options_.host->client_options(), 5000, [stop] { return stop.stop_requested(); }};
+  }
+
+  /// Returns false if the controller stops.
+  static bool sleep(const std::stop_token& stop, std::chrono::milliseconds time) {
+    std::mutex mutex;
+    std::unique_lock lock(mutex);
+    (void)std::condition_variable_any().wait_for(lock, stop, time, [] { return false; });
+    return !stop.stop_requested();
+  }
+
+  void tell(Notice::Level level, std::string_view event, std::string text) const {
+    if (on_notice_) on_notice_({level, event, std::move(text)});
+  }
+
+  Engine& engine_;
+  const std::function<void(const Notice&)> on_notice_;
+  const bool may_lose_entries_;
+  const ControllerOptions options_;
+  LocalStore store_;
+  GroupService groups_;
+  TopicService topics_;
+
+  mutable std::mutex mutex_;
+  std::shared_ptr<const View> view_;
+  std::atomic<bool> leads_ = false, has_chores_ = false, is_crowded_ = false;
+
+  // Of the machine's thread.
+  bool serves_ = false;
+  Term term_{};
+  std::uint64_t view_revision_ = 0;
+  std::vector<GroupId> claimed_;
+
+  // Of the controller's thread.
+  std::chrono::steady_clock::time_point make_room_at_{};
+  std::string last_problem_, told_problem_;
+  std::jthread thread_;
+};
+
+}  // namespace
+
+std::unique_ptr<Controller> Controller::start(Engine& engine, const Config& config,
+                                              ControllerOptions options) {
+  return std::make_unique<NodeController>(engine, config, std::move(options));
+}
+
+}  // namespace sluice::kafka

@@ -1,0 +1,40 @@
+#include "tools/listeners/kafka/control/extents.h"
+
+#include <chrono>
+#include <set>
+
+namespace sluice::kafka {
+namespace {
+
+struct Watcher final : LocalEvents {
+  void on_append(std::uint64_t, const client::AppendOutcome&) override {}
+  void on_group(const GroupView& group) override {
+    if (missing.erase(group.group) == 0 || group.deleted) return;
+    extents[group.group] = {offset_after(group.trimmed_index), offset_after(group.data_index),
+                            group.leader != kNoNode};
+  }
+
+  std::set<GroupId> missing;
+  std::map<GroupId, Extent> extents;
+};
+
+}  // namespace
+
+/// The client lives only for this call, because the shards work for each watcher.
+std::map<GroupId, Extent> local_extents(Engine& engine, const View& view) {
+  Watcher watcher;
+  for (const auto& [name, topic] : view.topics) {
+    for (const Partition& partition : topic->partitions) watcher.missing.insert(partition.group);
+  }
+  if (watcher.missing.empty()) return {};
+  const auto client = engine.local_client({.batches = 1, .watch_groups = true}, watcher);
+  if (!client) return {};
+  const auto end = std::chrono::steady_clock::now() + std::chrono::milliseconds(500);
+  while (!watcher.missing.empty() && std::chrono::steady_clock::now() < end) {
+    (*client)->wait(10);
+    (*client)->poll();
+  }
+  return watcher.extents;
+}
+
+}  // namespace sluice::kafka

@@ -1,0 +1,220 @@
+#include "tools/listeners/kafka/control/group_service.h"
+
+#include <chrono>
+#include <type_traits>
+#include <utility>
+
+#include "wire/access.h"
+
+namespace sluice::kafka {
+namespace {
+
+template <class Request>
+constexpr bool kOnlyLooks =
+    std::is_same_v<Request, DescribeGroupsRequest> || std::is_same_v<Request, ListGroupsRequest>;
+
+Coordinator::MayRead rights_of(const Call& call, bool only_looks) {
+  return [call, only_looks](const Topic& topic) {
+    const Caller& caller = call.caller();
+    const GroupId first = topic.partitions.front().group;
+    if (caller.may(Grant::kRead, first)) return true;
+    if (only_looks) return caller.may_on_all_groups(Grant::kStatus);
+    caller.note_refusal({"kafka_consume", topic.name, first});
+    return false;
+  };
+}
+
+template <class Response>
+Answer<Response> answer_to(const Call& call) {
+  return [call](const Response& response) { call.answer(response); };
+}
+
+ErrorCode first_error(const OffsetDeleteResponse& response) { return response.error_code; }
+
+ErrorCode first_error(const DeleteGroupsResponse& response) {
+  for (const auto& result : response.results) {
+    if (result.error_code != ErrorCode::kNone) return result.error_code;
+  }
+  return ErrorCode::kNone;
+}
+
+/// Returns the answer for a change that the audit log notes. If that refuses, it answers the call
+/// and returns nothing.
+template <class Request>
+Answer<typename Request::Response> audited_answer(const Request& request, const Call& call,
+                                                  std::string_view name, std::string detail) {
+  if (!call.caller().begin_change({name, detail})) {
+    call.answer(refusal(request, ErrorCode::kCoordinatorLoadInProgress));
+    return nullptr;
+  }
+  return [call, name, detail](const typename Request::Response& response) {
+    call.caller().end_change({name, detail}, audit_outcome(first_error(response)));
+    call.answer(response);
+  };
+}
+
+}  // namespace
+
+GroupService::GroupService(NodeId node, LocalStore& store)
+    : node_(node),
+      store_(store),
+      timer_([this](const std::stop_token& stop) { run_timer(stop); }) {}
+
+// --- requests ------------------------------------------------------------------------------------
+
+void GroupService::visit(bool linearizable, Handler handler) {
+  store_.visit(linearizable, [this, to = std::move(handler)](const State* state) mutable {
+    if (state != nullptr && coordinator_) return run([&] { to(&*coordinator_, ErrorCode::kNone); });
+    const NodeId leader = store_.status().leader;
+    const bool is_elsewhere = leader != kNoNode && leader != node_;
+    to(nullptr, is_elsewhere ? ErrorCode::kNotCoordinator : ErrorCode::kCoordinatorNotAvailable);
+  });
+}
+
+template <class Request, class Function>
+void GroupService::route(Dispatcher& dispatcher, Function function) {
+  dispatcher.on<Request>([this, function](Request request, const Call& call) {
+    const Caller& caller = call.caller();
+    if (!caller.may_on_some_group(Grant::kRead) &&
+        !(kOnlyLooks<Request> && caller.may_on_all_groups(Grant::kStatus))) {
+      caller.note_refusal({"kafka_consume", Request::kApi.name});
+      return call.answer(refusal(request, ErrorCode::kGroupAuthorizationFailed));
+    }
+    // A deposed coordinator must neither answer with old offsets nor give out ids of members.
+    constexpr bool kLinearizable = std::is_same_v<Request, JoinGroupRequest> ||
+                                   std::is_same_v<Request, OffsetFetchRequest> ||
+                                   kOnlyLooks<Request>;
+    visit(kLinearizable, [function, request = std::move(request), call](Coordinator* coordinator,
+                                                                        ErrorCode error) mutable {
+      // The late join of a static member's last process would fence the next one.
+      if (std::is_same_v<Request, JoinGroupRequest> && call.abandoned()) return;
+      if (coordinator != nullptr)
+        return function(*coordinator, request, call, rights_of(call, kOnlyLooks<Request>));
+      // Clients ask each broker for its groups.
+      if (std::is_same_v<Request, ListGroupsRequest> && error == ErrorCode::kNotCoordinator)
+        error = ErrorCode::kNone;
+      // Older Java consumers throw if this request gets kCoordinatorNotAvailable.
+      if (std::is_same_v<Request, OffsetFetchRequest>) error = ErrorCode::kNotCoordinator;
+      call.answer(refusal(request, error));
+    });
+  });
+}
+
+void GroupService::add_routes(Dispatcher& dispatcher) {
+  using MayRead = const Coordinator::MayRead&;
+  route<JoinGroupRequest>(
+      dispatcher, [](Coordinator& to, auto& request, const Call& call, MayRead may) {
+        to.join(std::move(request), {call.client_id(), call.host(), call.version() >= 4}, may,
+                answer_to<JoinGroupResponse>(call));
+      });
+  route<SyncGroupRequest>(dispatcher,
+                          [](Coordinator& to, auto& request, const Call& call, MayRead) {
+                            to.sync(std::move(request), answer_to<SyncGroupResponse>(call));
+                          });
+  route<HeartbeatRequest>(dispatcher, [](Coordinator& to, auto& request, const Call& call,
+                                         MayRead) { call.answer(to.heartbeat(request)); });
+  route<LeaveGroupRequest>(dispatcher, [](Coordinator& to, auto& request, const Call& call,
+                                          MayRead may) { call.answer(to.leave(request, may)); });
+  route<OffsetCommitRequest>(dispatcher,
+                             [](Coordinator& to, auto& request, const Call& call, MayRead may) {
+                               to.commit(request, may, answer_to<OffsetCommitResponse>(call));
+                             });
+  route<OffsetFetchRequest>(dispatcher, [](Coordinator& to, auto& request, const Call& call,
+                                           MayRead may) { call.answer(to.fetch(request, may)); });
+  route<DescribeGroupsRequest>(dispatcher,
+                               [](Coordinator& to, auto& request, const Call& call, MayRead may) {
+                                 call.answer(to.describe(request, may));
+                               });
+  route<ListGroupsRequest>(dispatcher, [](Coordinator& to, auto& request, const Call& call,
+                                          MayRead may) { call.answer(to.list(request, may)); });
+  route<OffsetDeleteRequest>(
+      dispatcher, [](Coordinator& to, auto& request, const Call& call, MayRead may) {
+        if (auto answer = audited_answer(request, call, "kafka_delete_offsets", request.group_id))
+          to.delete_offsets(request, may, std::move(answer));
+      });
+  route<DeleteGroupsRequest>(
+      dispatcher, [](Coordinator& to, auto& request, const Call& call, MayRead may) {
+        std::string names;
+        for (const std::string& name : request.groups_names) {
+          if (names.size() < 1000) names.append(names.empty() ? "" : ", ").append(name);
+        }
+        if (auto answer = audited_answer(request, call, "kafka_delete_groups", names))
+          to.delete_groups(request, may, std::move(answer));
+      });
+  // If this request is not offered, librdkafka silently looks for another coordinator forever.
+  // Kafka gives the same error while the protocol is switched off.
+  dispatcher.on<ConsumerGroupHeartbeatRequest>([](const auto&, const Call& call) {
+    call.answer(ConsumerGroupHeartbeatResponse{
+        .error_code = ErrorCode::kUnsupportedVersion,
+        .error_message = "Sluice does not support group.protocol=consumer: set it to classic"});
+  });
+}
+
+// --- the machine's thread ------------------------------------------------------------------------
+
+void GroupService::lead(const State& state, Term term) {
+  run([&] {
+    coordinator_.reset();
+    if (term != Term{}) coordinator_.emplace(term, state, static_cast<Coordinator::Host&>(*this));
+  });
+}
+
+void GroupService::run(std::move_only_function<void()> work) {
+  work_.push_back(std::move(work));
+  if (std::exchange(runs_, true)) return;
+  for (; !work_.empty(); work_.pop_front()) work_.front()();
+  runs_ = false;
+  if (coordinator_) wake_at(coordinator_->deadline_ms());
+}
+
+void GroupService::propose(const Command& command, std::function<void(ErrorCode)> done) {
+  store_.propose(command, [this, to = std::move(done)](Result<Verdict> verdict) mutable {
+    const ErrorCode error = verdict ? verdict->error
+                            : verdict.error() == Errc::kTooLarge
+                                ? ErrorCode::kMessageTooLarge
+                                : ErrorCode::kCoordinatorNotAvailable;
+    run([call = std::move(to), error] { call(error); });
+  });
+}
+
+std::uint64_t GroupService::random() { return std::uint64_t{random_()} << 32 | random_(); }
+
+// --- the timer -----------------------------------------------------------------------------------
+
+std::int64_t GroupService::now_ms() const {
+  const auto now = std::chrono::steady_clock::now().time_since_epoch();
+  return std::chrono::duration_cast<std::chrono::milliseconds>(now).count();
+}
+
+void GroupService::wake_at(std::int64_t time_ms) {
+  const std::lock_guard lock(mutex_);
+  if (time_ms >= wake_ms_) return;
+  wake_ms_ = time_ms;
+  changed_.notify_one();
+}
+
+void GroupService::run_timer(const std::stop_token& stop) {
+  // A tick visits all members. With many of them, some deadline is always near.
+  constexpr std::int64_t kPauseMs = 20;
+  std::int64_t not_before_ms = 0;
+  for (std::unique_lock lock(mutex_); !stop.stop_requested();) {
+    const std::int64_t asked_ms = wake_ms_;
+    const std::int64_t wait_ms = std::max(asked_ms, not_before_ms) - now_ms();
+    if (wait_ms > 0) {
+      (void)changed_.wait_for(lock, stop,
+                              std::chrono::milliseconds(std::min<std::int64_t>(wait_ms, 3'600'000)),
+                              [&] { return wake_ms_ != asked_ms; });
+      continue;
+    }
+    wake_ms_ = kNeverMs;
+    not_before_ms = now_ms() + kPauseMs;
+    lock.unlock();
+    store_.visit(/*linearizable=*/false, [this](const State* state) {
+      if (state == nullptr) return wake_at(now_ms() + 1000);
+      if (coordinator_) run([this] { coordinator_->tick(); });
+    });
+    lock.lock();
+  }
+}
+
+}  // namespace sluice::kafka

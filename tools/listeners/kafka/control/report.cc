@@ -1,0 +1,136 @@
+#include "tools/listeners/kafka/control/report.h"
+
+#include <algorithm>
+#include <functional>
+
+#include "tools/listeners/kafka/state/state.h"
+
+namespace sluice::kafka {
+namespace {
+
+template <class Row>
+void keep_largest(std::vector<Row>& rows, std::int64_t Row::* size) {
+  if (rows.size() <= Report::kRowsMax) return;
+  std::ranges::stable_sort(rows, std::greater(), size);
+  rows.resize(Report::kRowsMax);
+}
+
+std::string in_quotes(std::string_view name) { return '"' + printable(name) + '"'; }
+
+class Metrics {
+ public:
+  void begin(std::string_view name, std::string_view help) {
+    name_ = "sluice_kafka_" + std::string(name);
+    text += "# HELP " + name_ + " " + std::string(help) + "\n# TYPE " + name_ + " gauge\n";
+  }
+  template <class Number>
+  void add(const std::string& labels, Number value) {
+    text += name_ + (labels.empty() ? "" : "{" + labels + "}") + " " + std::to_string(value) + "\n";
+  }
+  std::string text;
+
+ private:
+  std::string name_;
+};
+
+}  // namespace
+
+std::string printable(std::string_view name) {
+  std::string text;
+  for (const char c : name) {
+    const auto byte = static_cast<unsigned char>(c);
+    if (byte >= 0x20 && byte < 0x7F && c != '"' && c != '\\' && c != '%') {
+      text += c;
+    } else {
+      text += {'%', "0123456789ABCDEF"[byte >> 4], "0123456789ABCDEF"[byte & 15]};
+    }
+  }
+  return text;
+}
+
+Report make_report(const State& state, const std::map<GroupId, Extent>& extents) {
+  Report report{.ready = true,
+                .topic_count = state.view().topics.size(),
+                .group_count = state.groups().size()};
+  for (const auto& [name, topic] : state.view().topics) {
+    Report::Topic& row = report.topics.emplace_back(Report::Topic{name, topic->partitions.size()});
+    for (const auto& [log, start] : topic->partitions) {
+      const auto found = extents.find(log);
+      const Extent extent = found != extents.end() ? found->second : Extent{};
+      row.leaderless += extent.has_leader ? 0 : 1;
+      row.retained += extent.lag_of(start);
+      row.end += extent.end;
+    }
+  }
+  for (const auto& [name, group] : state.groups()) {
+    std::map<std::string_view, std::int64_t> lags;
+    for (const auto& [log, committed] : group.offsets) {
+      const State::Place place = state.place_of(log);
+      if (const auto extent = extents.find(log); extent != extents.end())
+        lags[place.topic->name] +=
+            extent->second.lag_of(std::max(committed.offset, place.start_offset()));
+    }
+    for (const auto& [topic, lag] : lags)
+      report.lags.push_back({name, std::string(topic), group.generation.members.size(), lag});
+  }
+  keep_largest(report.topics, &Report::Topic::retained);
+  keep_largest(report.lags, &Report::Lag::lag);
+  return report;
+}
+
+std::string metrics_text(const Report& report) {
+  Metrics out;
+  out.begin("ready", "1 if the listener for Kafka's clients knows the topics.");
+  out.add("", report.ready ? 1 : 0);
+  if (!report.ready) return out.text;
+  out.begin("coordinator", "1 if this node coordinates the consumer groups.");
+  out.add("", report.coordinates ? 1 : 0);
+  out.begin("topics", "Topics of the cluster.");
+  out.add("", report.topic_count);
+  out.begin("consumer_groups", "Consumer groups with members or offsets.");
+  out.add("", report.group_count);
+
+  const auto add_topics = [&](std::string_view name, std::string_view help, auto field) {
+    out.begin(name, help);
+    for (const Report::Topic& row : report.topics)
+      out.add("topic=" + in_quotes(row.name), row.*field);
+  };
+  add_topics("topic_partitions", "Partitions of a topic.", &Report::Topic::partitions);
+  add_topics("topic_partitions_leaderless", "Partitions whose leader this node does not know.",
+             &Report::Topic::leaderless);
+  add_topics("topic_retained_offsets", "Offsets between the starts and the ends of the partitions.",
+             &Report::Topic::retained);
+  add_topics("topic_end_offsets", "The sum of the end offsets of the partitions.",
+             &Report::Topic::end);
+
+  out.begin("consumer_lag", "Offsets between the commits of a group and the ends of a topic.");
+  std::map<std::string_view, std::size_t> members;
+  for (const Report::Lag& row : report.lags) {
+    out.add("group=" + in_quotes(row.group) + ",topic=" + in_quotes(row.topic), row.lag);
+    members[row.group] = row.members;
+  }
+  out.begin("consumer_members", "Members of a group after its last rebalance.");
+  for (const auto& [group, count] : members) out.add("group=" + in_quotes(group), count);
+  return out.text;
+}
+
+std::string status_json(const Report& report) {
+  const auto number = [](std::string_view key, auto value) {
+    return ",\"" + std::string(key) + "\":" + std::to_string(value);
+  };
+  std::string topics, lags;
+  for (const Report::Topic& row : report.topics) {
+    topics += (topics.empty() ? "{\"name\":" : ",{\"name\":") + in_quotes(row.name) +
+              number("partitions", row.partitions) + number("leaderless", row.leaderless) +
+              number("retained", row.retained) + number("end", row.end) + "}";
+  }
+  for (const Report::Lag& row : report.lags) {
+    lags += (lags.empty() ? "{\"group\":" : ",{\"group\":") + in_quotes(row.group) +
+            ",\"topic\":" + in_quotes(row.topic) + number("members", row.members) +
+            number("lag", row.lag) + "}";
+  }
+  return std::string("{\"ready\":") + (report.ready ? "true" : "false") + ",\"topics\":[" + topics +
+         "],\"lags\":[" + lags + "]}";
+}
+
+}  // namespace sluice::kafka

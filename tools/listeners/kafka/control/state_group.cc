@@ -1,0 +1,83 @@
+#include "tools/listeners/kafka/control/state_group.h"
+
+namespace sluice::kafka {
+namespace {
+
+constexpr ProducerId kPointer{kProducerIdMax};
+/// No application has so many entries, so its fence is never taken for the pointer.
+constexpr std::uint64_t kPointerBase = std::uint64_t{1} << 63;
+
+struct Pointer {
+  ProducerEpoch epoch{};  // kNoEpoch: there is none
+  GroupId group{};
+  bool is_alive = false;
+};
+
+Pointer read_pointer(Cluster& cluster) {
+  const auto ends = cluster.ends({GroupId(0)}, kPointer);
+  if (ends.empty() || !ends.begin()->second.producer) return {};
+  const client::LogEndOutcome::Producer& producer = *ends.begin()->second.producer;
+  const std::uint64_t number = producer.next.value() - kPointerBase;
+  if (!producer.fence || number == 0 || number >= kGroupNumbersMax)
+    throw Refusal(ErrorCode::kUnknownServerError,
+                  "an application uses the producer id " + std::to_string(kProducerIdMax) +
+                      " in group 0, which is reserved for Kafka's state");
+  // The group must carry the same fence. A restored cluster may have given its number to another.
+  const GroupId group(static_cast<std::uint32_t>(number));
+  const auto own = cluster.ends({group}, kPointer);
+  const auto mark = own.empty() ? std::nullopt : own.begin()->second.producer;
+  return {producer.epoch, group, mark && mark->next == producer.next};
+}
+
+/// A restore of group 0 to an earlier index loses the pointer, but not the state group's own fence.
+std::optional<GroupId> find_marked_group(Cluster& cluster) {
+  std::set<GroupId> groups;
+  for (std::uint32_t number = cluster.members().groups; number > 1;) groups.emplace(--number);
+  for (const auto& [group, end] : cluster.ends(groups, kPointer)) {
+    if (end.producer && end.producer->fence &&
+        end.producer->next.value() == kPointerBase + group.value())
+      return group;
+  }
+  return std::nullopt;
+}
+
+/// kFenced means that another node was first.
+void set_fence(Cluster& cluster, GroupId in, ProducerEpoch epoch, GroupId state_group) {
+  const Errc code = cluster
+                        .begin_epoch({in, kPointer, epoch,
+                                      Sequence(kPointerBase + state_group.value()), /*fence=*/true})
+                        .code;
+  if (code != Errc::kFenced) cluster.check("marking the state group", code);
+}
+
+}  // namespace
+
+std::optional<GroupId> find_state_group(Cluster& cluster) {
+  const Pointer pointer = read_pointer(cluster);
+  return pointer.is_alive ? std::optional(pointer.group) : std::nullopt;
+}
+
+OpenedStateGroup find_or_create_state_group(Cluster& cluster) {
+  const Pointer old = read_pointer(cluster);
+  if (old.is_alive) return {old.group};
+
+  const ProducerEpoch epoch(static_cast<std::uint16_t>(old.epoch.value() + 1));
+  if (const std::optional<GroupId> marked = find_marked_group(cluster)) {
+    set_fence(cluster, GroupId(0), epoch, *marked);
+    if (const Pointer now = read_pointer(cluster); now.is_alive) return {now.group};
+    throw Refusal(ErrorCode::kRequestTimedOut, "the state group is deleted");
+  }
+
+  // Nodes that start together send the same token, and so create one group.
+  const GroupId created = cluster.add_groups(1, 0x6B61'666B'6100'0000u + epoch.value()).first;
+  cluster.prepare({{created, Retention{Retention::kAll, Retention::kAll}}});
+  set_fence(cluster, created, epoch, created);  // only admins can append to it from now on
+  set_fence(cluster, GroupId(0), epoch, created);
+
+  const Pointer now = read_pointer(cluster);
+  if (!now.is_alive) throw Refusal(ErrorCode::kRequestTimedOut, "the new state group is deleted");
+  if (now.group != created) (void)cluster.remove({created});
+  return {now.group, old.epoch == kNoEpoch ? std::nullopt : std::optional(old.group)};
+}
+
+}  // namespace sluice::kafka

@@ -1,0 +1,424 @@
+#include "tools/listeners/kafka/control/topic_requests.h"
+
+#include <algorithm>
+#include <map>
+#include <optional>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "tools/listeners/kafka/state/topic_options.h"
+#include "wire/access.h"
+
+namespace sluice::kafka {
+namespace {
+
+constexpr std::int8_t kTopicResource = 2, kBrokerResource = 4;
+constexpr std::int8_t kSetForTopic = 1, kSetForBroker = 4, kDefault = 5;
+/// Bounds the time and the memory of one request.
+constexpr std::size_t kItemsMax = 10'000;
+
+void check_items(std::size_t count) {
+  if (count <= kItemsMax) return;
+  throw Refusal(ErrorCode::kInvalidRequest,
+                "a request can name at most " + std::to_string(kItemsMax) + " topics");
+}
+
+template <class Result>
+void set_error(Result& result, const Refusal& refusal) {
+  result.error_code = refusal.code;
+  result.error_message = refusal.what();
+}
+
+/// Calls `work(item, result)` for each item of a request. An error belongs to its item. But after a
+/// time-out the others would only wait as long, so they get the same.
+template <class Item, class Result, class Work>
+void serve_each(const std::vector<Item>& items, std::vector<Result>& results, Work work) {
+  check_items(items.size());
+  std::optional<Refusal> timeout;
+  for (std::size_t i = 0; i < items.size(); ++i) {
+    results[i].error_code = ErrorCode::kNone;
+    results[i].error_message.reset();
+    try {
+      if (timeout) throw Refusal(*timeout);
+      work(items[i], results[i]);
+    } catch (const Refusal& refusal) {
+      set_error(results[i], refusal);
+      if (refusal.code == ErrorCode::kRequestTimedOut) timeout = refusal;
+    }
+  }
+}
+
+/// Returns a response whose results have their names.
+template <class Request>
+auto blank(const Request& request) {
+  return refusal(request, Refusal(ErrorCode::kNone, ""));
+}
+
+void require(const Caller& caller, const Caller::Act& act, bool allowed, std::string_view right) {
+  if (allowed) return;
+  caller.note_refusal(act);
+  throw Refusal(ErrorCode::kTopicAuthorizationFailed,
+                "user " + std::string(caller.user()) + " needs the right " + std::string(right));
+}
+
+void begin_change(const Caller& caller, const Caller::Act& act) {
+  if (caller.begin_change(act)) return;
+  throw Refusal(ErrorCode::kRequestTimedOut, "the audit log takes no line now: try again later");
+}
+
+template <class Change>
+void audited(const Caller& caller, const Caller::Act& act, bool only_checks, Change change) {
+  if (only_checks) return change();
+  begin_change(caller, act);
+  try {
+    change();
+  } catch (const Refusal& refusal) {
+    caller.end_change(act, audit_outcome(refusal.code));
+    throw;
+  }
+  caller.end_change(act, Errc::kOk);
+}
+
+GroupId first_group(const Topic& topic) { return topic.partitions.front().group; }
+
+Refusal no_assignments() {
+  return {ErrorCode::kInvalidReplicaAssignment,
+          "replica assignments are not supported: every node has every partition"};
+}
+
+// --- options -------------------------------------------------------------------------------------
+
+std::string limit_text(std::uint64_t limit, std::uint64_t unit) {
+  return limit == Retention::kAll ? "-1" : std::to_string(limit / unit);
+}
+
+std::string default_value(const OptionRule& rule, const TopicOptions& options,
+                          const AdminContext& context) {
+  const Retention retention = keeps_everything(options)
+                                  ? Retention{Retention::kAll, Retention::kAll}
+                                  : context.settings.retention;
+  if (rule.name == kRetentionMs) return limit_text(retention.age_ns, 1'000'000);
+  if (rule.name == kRetentionBytes) return limit_text(retention.bytes, 1);
+  if (rule.name == kMessageBytesMax) return std::to_string(context.settings.batch_bytes_max);
+  if (rule.name == kInSyncMin) return std::to_string(context.admin.voters() / 2 + 1);
+  return std::string(rule.fallback);
+}
+
+std::optional<std::string> documentation(const OptionRule& rule, const TopicOptions& options) {
+  if (rule.effect == OptionRule::Effect::kTuning) return "Sluice stores it, and does not use it.";
+  if (rule.effect == OptionRule::Effect::kFixed) return "Sluice supports only this value.";
+  if (rule.name == kMessageBytesMax || !keeps_everything(options)) return std::nullopt;
+  return "Sluice does not compact. With cleanup.policy=compact it keeps every record.";
+}
+
+std::vector<DescribeConfigsResponse::Config> topic_configs(const TopicOptions& options,
+                                                           const AdminContext& context) {
+  std::vector<DescribeConfigsResponse::Config> configs;
+  for (const OptionRule& rule : option_rules()) {
+    const auto set = options.find(rule.name);
+    const bool is_set = set != options.end();
+    configs.push_back({.name = std::string(rule.name),
+                       .value = is_set ? set->second : default_value(rule, options, context),
+                       .is_default = !is_set,
+                       .config_source = is_set ? kSetForTopic : kDefault,
+                       .config_type = std::to_underlying(rule.type),
+                       .documentation = documentation(rule, options)});
+  }
+  return configs;
+}
+
+std::vector<DescribeConfigsResponse::Config> broker_configs(const AdminContext& context) {
+  using Type = OptionRule::Type;
+  const NodeSettings& settings = context.settings;
+  std::vector<DescribeConfigsResponse::Config> configs;
+  const auto add = [&](std::string name, Type type, std::string value) {
+    configs.push_back({.name = std::move(name),
+                       .value = std::move(value),
+                       .read_only = true,
+                       .config_source = kSetForBroker,
+                       .config_type = std::to_underlying(type)});
+  };
+  const auto add_default = [&](std::string name, std::string_view topic_option) {
+    const OptionRule& rule = *find_option(topic_option);
+    add(std::move(name), rule.type, default_value(rule, {}, context));
+  };
+  add("auto.create.topics.enable", Type::kBool, settings.auto_create ? "true" : "false");
+  add("broker.id", Type::kInt, std::to_string(settings.node.value()));
+  add("default.replication.factor", Type::kInt, std::to_string(context.admin.voters()));
+  add("delete.topic.enable", Type::kBool, "true");
+  add_default("log.cleanup.policy", kCleanupPolicy);
+  add_default("log.message.timestamp.type", "message.timestamp.type");
+  add_default("log.retention.bytes", kRetentionBytes);
+  add_default("log.retention.ms", kRetentionMs);
+  add_default("message.max.bytes", kMessageBytesMax);
+  add_default("min.insync.replicas", kInSyncMin);
+  add("num.partitions", Type::kInt, std::to_string(settings.partitions));
+  return configs;
+}
+
+OptionChange change_of(const AlterConfigsRequest::Config& config, const Topic&) {
+  return {config.name, config.value};
+}
+
+OptionChange change_of(const IncrementalAlterConfigsRequest::Config& config, const Topic& topic) {
+  constexpr std::int8_t kSet = 0, kDelete = 1, kAppend = 2, kSubtract = 3;
+  if (config.operation == kDelete) return {config.name, std::nullopt};
+  if (!config.value || config.operation < kSet || config.operation > kSubtract)
+    throw Refusal(ErrorCode::kInvalidRequest,
+                  "a change lacks its value, or its operation is unknown");
+  const OptionRule* const rule = find_option(config.name);
+  if (config.operation == kSet || rule == nullptr) return {config.name, config.value};
+  if (rule->type != OptionRule::Type::kList)
+    throw Refusal(ErrorCode::kInvalidConfig, config.name + " is no list");
+  const auto set = topic.options.find(config.name);
+  const std::string_view list = set != topic.options.end() ? set->second : rule->fallback;
+  return {config.name, config.operation == kAppend ? list_with(list, *config.value)
+                                                   : list_without(list, *config.value)};
+}
+
+template <class Request>
+typename Request::Response alter(const Request& request, const AdminContext& context,
+                                 bool replaces_all) {
+  const View view = context.admin.view();
+  auto response = blank(request);
+  serve_each(request.resources, response.results, [&](const auto& resource, auto&) {
+    if (resource.resource_type != kTopicResource)
+      throw Refusal(ErrorCode::kInvalidRequest,
+                    "only topics can be changed: a node has the options of 'sluice serve'");
+    const Topic& topic = existing_topic(view, resource.resource_name);
+    if (resource.configs.size() > 2 * option_rules().size())
+      throw Refusal(ErrorCode::kInvalidRequest, "a topic does not have so many options");
+    std::vector<OptionChange> changes;
+    std::string detail = topic.name;
+    for (const auto& config : resource.configs) {
+      changes.push_back(change_of(config, topic));
+      detail +=
+          " " + config.name.substr(0, 50) + "=" + changes.back().value.value_or("").substr(0, 50);
+    }
+    const Caller::Act act{"kafka_configure_topic", detail, first_group(topic)};
+    require(context.caller, act, context.caller.may(Grant::kTrim, first_group(topic)), "trim");
+    audited(context.caller, act, request.validate_only,
+            [&] { context.admin.configure(topic, changes, replaces_all); });
+  });
+  return response;
+}
+
+template <class Request>
+typename Request::Response refuse_resources(const Request& request, const Refusal& why) {
+  typename Request::Response response;
+  for (const auto& resource : request.resources) {
+    auto& result = response.results.emplace_back();
+    result.resource_type = resource.resource_type;
+    result.resource_name = resource.resource_name;
+    set_error(result, why);
+  }
+  return response;
+}
+
+template <class Request>
+typename Request::Response refuse_topics(const Request& request, const Refusal& why) {
+  typename Request::Response response;
+  for (const auto& topic : request.topics) {
+    response.topics.push_back({.name = topic.name});
+    set_error(response.topics.back(), why);
+  }
+  return response;
+}
+
+}  // namespace
+
+// --- topics --------------------------------------------------------------------------------------
+
+CreateTopicsResponse serve(const CreateTopicsRequest& request, const AdminContext& context) {
+  const Caller& caller = context.caller;
+  const auto act_of = [](const std::string& name) {
+    return Caller::Act{"kafka_create_topic", name};
+  };
+  const auto replicas = static_cast<std::int16_t>(context.admin.voters());
+  CreateTopicsResponse response = blank(request);
+  std::vector<NewTopic> topics;
+  std::vector<CreateTopicsResponse::Topic*> results;
+  serve_each(request.topics, response.topics, [&](const auto& topic, auto& result) {
+    require(caller, act_of(topic.name), caller.may_on_all_groups(Grant::kAdmin),
+            "admin on all groups");
+    if (!topic.assignments.empty()) throw no_assignments();
+    NewTopic wanted{topic.name,
+                    topic.num_partitions == -1 ? context.settings.partitions : topic.num_partitions,
+                    topic.replication_factor};
+    for (const auto& [name, value] : topic.configs) wanted.options.push_back({name, value});
+    if (!request.validate_only) begin_change(caller, act_of(topic.name));
+    topics.push_back(std::move(wanted));
+    results.push_back(&result);
+  });
+
+  std::vector<std::optional<Refusal>> errors;
+  try {
+    errors = context.admin.create(topics);
+  } catch (const Refusal& refusal) {
+    errors.assign(topics.size(), refusal);
+  }
+  for (std::size_t i = 0; i < topics.size(); ++i) {
+    CreateTopicsResponse::Topic& result = *results[i];
+    if (errors[i]) set_error(result, *errors[i]);
+    if (!request.validate_only)
+      caller.end_change(act_of(result.name), audit_outcome(result.error_code));
+    if (errors[i]) continue;
+    result.num_partitions = topics[i].partitions;
+    result.replication_factor = replicas;
+    TopicOptions options;
+    for (const auto& [name, value] : topics[i].options) {
+      if (value) options[name] = *value;
+    }
+    result.configs.emplace();
+    for (const auto& config : topic_configs(options, context))
+      result.configs->push_back({config.name, config.value, false, config.config_source});
+  }
+  return response;
+}
+
+CreatePartitionsResponse serve(const CreatePartitionsRequest& request,
+                               const AdminContext& context) {
+  const View view = context.admin.view();
+  CreatePartitionsResponse response = blank(request);
+  serve_each(request.topics, response.topics, [&](const auto& wanted, auto&) {
+    const Topic& topic = existing_topic(view, wanted.name);
+    const std::string detail = topic.name + " to " + std::to_string(wanted.count);
+    const Caller::Act act{"kafka_grow_topic", detail, first_group(topic)};
+    require(context.caller, act, context.caller.may_on_all_groups(Grant::kAdmin),
+            "admin on all groups");
+    if (wanted.assignments && !wanted.assignments->empty()) throw no_assignments();
+    audited(context.caller, act, request.validate_only,
+            [&] { context.admin.grow(topic, wanted.count); });
+  });
+  return response;
+}
+
+DeleteTopicsResponse serve(const DeleteTopicsRequest& request, const AdminContext& context) {
+  const View view = context.admin.view();
+  DeleteTopicsResponse response = blank(request);
+  serve_each(request.topic_names, response.topics, [&](const std::string& name, auto&) {
+    const Topic& topic = existing_topic(view, name);
+    const Caller::Act act{"kafka_delete_topic", name, first_group(topic)};
+    require(context.caller, act, context.caller.may(Grant::kAdmin, first_group(topic)), "admin");
+    audited(context.caller, act, /*only_checks=*/false, [&] { context.admin.remove(topic); });
+  });
+  return response;
+}
+
+DeleteRecordsResponse serve(const DeleteRecordsRequest& request, const AdminContext& context) {
+  const View view = context.admin.view();
+  check_items(request.topics.size());
+  DeleteRecordsResponse response =
+      refusal(request, Refusal(ErrorCode::kUnknownTopicOrPartition, ""));
+  for (std::size_t i = 0; i < request.topics.size(); ++i) {
+    const Topic* const topic = view.find(request.topics[i].name);
+    if (topic == nullptr) continue;
+    std::map<std::int32_t, std::int64_t> offsets, starts;
+    std::string detail = topic->name;
+    for (const auto& [index, offset] : request.topics[i].partitions) {
+      if (topic->find(index) != nullptr) offsets[index] = offset;
+      if (detail.size() < 500) detail += " " + std::to_string(index) + ":" + std::to_string(offset);
+    }
+    ErrorCode error = ErrorCode::kNone;
+    try {
+      const Caller::Act act{"kafka_delete_records", detail, first_group(*topic)};
+      require(context.caller, act, context.caller.may(Grant::kTrim, first_group(*topic)), "trim");
+      audited(context.caller, act, /*only_checks=*/false,
+              [&] { starts = context.admin.delete_records(*topic, offsets); });
+    } catch (const Refusal& refusal) {
+      if (refusal.code == ErrorCode::kRequestTimedOut) throw;
+      error = refusal.code;
+    }
+    for (DeleteRecordsResponse::Partition& result : response.topics[i].partitions) {
+      if (!offsets.contains(result.index)) continue;
+      result.error_code = error;
+      if (error != ErrorCode::kNone) continue;
+      result.low_watermark = starts.at(result.index);
+      if (result.low_watermark < 0) result.error_code = ErrorCode::kOffsetOutOfRange;
+    }
+  }
+  return response;
+}
+
+// --- options -------------------------------------------------------------------------------------
+
+DescribeConfigsResponse serve(const DescribeConfigsRequest& request, const AdminContext& context) {
+  const View view = context.admin.view();
+  DescribeConfigsResponse response = blank(request);
+  serve_each(request.resources, response.results, [&](const auto& resource, auto& result) {
+    if (resource.resource_type == kTopicResource) {
+      const Topic& topic = existing_topic(view, resource.resource_name);
+      require(context.caller, {"kafka_describe_topic", topic.name, first_group(topic)},
+              context.caller.may(Grant::kAnyRight, first_group(topic)), "read");
+      result.configs = topic_configs(topic.options, context);
+    } else if (resource.resource_type != kBrokerResource) {
+      throw Refusal(ErrorCode::kInvalidRequest, "only topics and brokers have options");
+    } else if (resource.resource_name == std::to_string(context.settings.node.value())) {
+      result.configs = broker_configs(context);
+    } else if (!resource.resource_name.empty()) {  // the empty name asks for changed defaults
+      throw Refusal(ErrorCode::kInvalidRequest, "ask each broker for its own options");
+    }
+    const auto& keys = resource.configuration_keys;
+    std::erase_if(result.configs, [&](const DescribeConfigsResponse::Config& config) {
+      return keys && !keys->empty() && std::ranges::count(*keys, config.name) == 0;
+    });
+    for (DescribeConfigsResponse::Config& config : result.configs) {
+      if (!request.include_documentation) config.documentation.reset();
+      if (request.include_synonyms)
+        config.synonyms.push_back({config.name, config.value, config.config_source});
+    }
+  });
+  return response;
+}
+
+AlterConfigsResponse serve(const AlterConfigsRequest& request, const AdminContext& context) {
+  return alter(request, context, /*replaces_all=*/true);
+}
+
+IncrementalAlterConfigsResponse serve(const IncrementalAlterConfigsRequest& request,
+                                      const AdminContext& context) {
+  return alter(request, context, /*replaces_all=*/false);
+}
+
+// --- refusals ------------------------------------------------------------------------------------
+
+CreateTopicsResponse refusal(const CreateTopicsRequest& request, const Refusal& why) {
+  return refuse_topics(request, why);
+}
+
+CreatePartitionsResponse refusal(const CreatePartitionsRequest& request, const Refusal& why) {
+  return refuse_topics(request, why);
+}
+
+DeleteTopicsResponse refusal(const DeleteTopicsRequest& request, const Refusal& why) {
+  DeleteTopicsResponse response;
+  for (const std::string& name : request.topic_names)
+    response.topics.push_back({name, why.code, why.what()});
+  return response;
+}
+
+DeleteRecordsResponse refusal(const DeleteRecordsRequest& request, const Refusal& why) {
+  DeleteRecordsResponse response;
+  for (const auto& [name, partitions] : request.topics) {
+    response.topics.push_back({.name = name});
+    for (const auto& [index, offset] : partitions)
+      response.topics.back().partitions.push_back({.index = index, .error_code = why.code});
+  }
+  return response;
+}
+
+DescribeConfigsResponse refusal(const DescribeConfigsRequest& request, const Refusal& why) {
+  return refuse_resources(request, why);
+}
+
+AlterConfigsResponse refusal(const AlterConfigsRequest& request, const Refusal& why) {
+  return refuse_resources(request, why);
+}
+
+IncrementalAlterConfigsResponse refusal(const IncrementalAlterConfigsRequest& request,
+                                        const Refusal& why) {
+  return refuse_resources(request, why);
+}
+
+}  // namespace sluice::kafka

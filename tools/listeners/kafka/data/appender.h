@@ -1,0 +1,71 @@
+// Appends record batches, and maps Kafka's idempotent producers to Sluice's producers with epochs.
+//
+// The id is the same. Sluice's epoch is Kafka's + 1. Kafka's sequence has 31 bits and wraps, and
+// Sluice's has 64. So before a producer's first batch in each term, the appender asks the log for
+// its position. Its batches wait meanwhile, and keep their order.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <optional>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "tools/listeners/kafka/data/logs.h"
+#include "tools/listeners/kafka/protocol/record_batch.h"
+
+namespace sluice::kafka {
+
+/// Returns the sequence nearest to `next` whose lower 31 bits are `sequence`. Nothing: it would be
+/// negative.
+[[nodiscard]] constexpr std::optional<Sequence> widen(std::int32_t sequence, Sequence next) {
+  constexpr std::uint64_t kRange = std::uint64_t{1} << 31;
+  const std::uint64_t ahead = (static_cast<std::uint64_t>(sequence) - next.value()) % kRange;
+  if (ahead < kRange / 2) return next + ahead;
+  if (next.value() < kRange - ahead) return std::nullopt;
+  return next - (kRange - ahead);
+}
+
+class Appender {
+ public:
+  /// `base_offset` is -1 with an error, and for a retry whose offset the group has forgotten.
+  using Done = std::move_only_function<void(const BatchRefusal& refusal, std::int64_t base_offset)>;
+
+  explicit Appender(Logs& logs) : logs_(logs) {}
+
+  /// Copies the batch. `done` can run inside this call. It also takes batches for a group that
+  /// another node leads, to refuse them.
+  void append(GroupId group, const RecordBatch& batch, Done done);
+
+ private:
+  using Key = std::pair<GroupId, ProducerId>;
+  struct Held {
+    RecordBatch batch;
+    std::string bytes;
+    Done done;
+  };
+  struct Producer {
+    Term term{};            // in which the next two fields hold; 0: ask the log
+    ProducerEpoch epoch{};  // kNoEpoch: the group does not know the producer
+    Sequence next{};        // as far as batches are acknowledged
+    /// An epoch that has not begun, although its first batch was here. The client sends it again.
+    ProducerEpoch announced{};
+    bool waits = false;  // for log_end() or begin_epoch()
+    std::vector<Held> held{};
+  };
+
+  /// `confirmed`: a majority has just answered about this producer.
+  void append_idempotent(const Key& key, const RecordBatch& batch, Done done, bool confirmed);
+  void hold(Producer& producer, const RecordBatch& batch, Done done);
+  void ask_position(const Key& key, Term term);
+  void begin_epoch(const Key& key, ProducerEpoch epoch);
+  void release(const Key& key, const BatchRefusal& refusal);
+  void append_in_epoch(const Key& key, const RecordBatch& batch, Sequence sequence, Done done);
+
+  Logs& logs_;
+  std::map<Key, Producer> producers_;  // only a cache, except for those that wait
+};
+
+}  // namespace sluice::kafka

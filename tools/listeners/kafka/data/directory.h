@@ -1,0 +1,60 @@
+// The request Metadata: brokers, topics, and the leaders of their partitions.
+//
+// It names no leader epochs. Clients need them only to find records that a new leader has removed,
+// and Sluice serves only committed records.
+#pragma once
+
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "engine/listener/listener_host.h"
+#include "tools/listeners/kafka/call.h"
+#include "tools/listeners/kafka/control/controller.h"
+#include "tools/listeners/kafka/data/logs.h"
+#include "tools/listeners/kafka/net/loop.h"
+#include "tools/listeners/kafka/protocol/data_generated.h"
+
+namespace sluice::kafka {
+
+class Directory {
+ public:
+  struct Options {
+    std::string cluster_name;
+    NodeId node{};
+    Broker address;  // of this node
+    bool auto_create = false;
+  };
+
+  /// The references must outlive it.
+  Directory(Loop& loop, const Logs& logs, Controller& controller, const ListenerHost& host,
+            Options options)
+      : loop_(loop),
+        logs_(logs),
+        controller_(controller),
+        host_(host),
+        options_(std::move(options)) {}
+
+  void describe(MetadataRequest request, const Call& call);
+
+ private:
+  struct Inquiry;
+  using InquiryPtr = std::shared_ptr<Inquiry>;
+
+  [[nodiscard]] bool reaches_majority(const View& view) const;
+  void begin(const InquiryPtr& inquiry, std::uint64_t asked_ns);
+  void create_missing(const InquiryPtr& inquiry);
+  void answer(Inquiry& inquiry);
+  [[nodiscard]] std::vector<MetadataResponse::Broker> brokers(const View& view) const;
+  [[nodiscard]] MetadataResponse::Topic describe(
+      const Topic& topic, const Call& call, const std::vector<MetadataResponse::Broker>& brokers,
+      const std::vector<NodeId>& connected) const;
+
+  Loop& loop_;
+  const Logs& logs_;
+  Controller& controller_;
+  const ListenerHost& host_;
+  const Options options_;
+};
+
+}  // namespace sluice::kafka

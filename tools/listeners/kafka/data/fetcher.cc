@@ -1,0 +1,251 @@
+#include "tools/listeners/kafka/data/fetcher.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "tools/listeners/kafka/data/partitions.h"
+#include "tools/listeners/kafka/data/record_set.h"
+
+namespace sluice::kafka {
+namespace {
+
+/// Of an answer while the memory is tight. The kernel's buffers take that much.
+constexpr std::size_t kTightBytesMax = 128u << 10;
+constexpr std::size_t kShareBytesMin = 4096;
+/// A longer poll gets an empty answer, and its client asks again.
+constexpr std::size_t kWaitMsMax = 60'000;
+/// So often, a long poll looks whether its client is still there.
+constexpr std::uint64_t kSleepNsMax = 1000 * kMsNs;
+
+std::size_t size_of(std::int32_t bytes) { return static_cast<std::size_t>(std::max(bytes, 0)); }
+
+}  // namespace
+
+struct Fetcher::Part {
+  enum class State : std::uint8_t {
+    kOpen,     // read it if it has new records
+    kHasMore,  // it has more records than its share took
+    kAtEnd,    // of the log, when it was read
+    kDone,     // it takes no more, or has an error
+  };
+  FetchResponse::Partition* result = nullptr;
+  Partition partition{};
+  std::int64_t next_offset = 0;
+  std::size_t room_bytes = 0;
+  State state = State::kOpen;
+  /// The first batch of an answer may be of any size. Otherwise a consumer could be stuck.
+  bool comes_first = false;
+  bool asks_for_all = false;  // its read may take all the room, not only a share
+
+  void fail(ErrorCode error) {
+    state = State::kDone;
+    // The client gets the error with its next request.
+    if (result->records.slices.empty()) result->error_code = error;
+  }
+  void describe(const GroupView& group) const {
+    result->high_watermark = result->last_stable_offset = high_watermark(group);
+    result->log_start_offset = log_start(partition, group);
+  }
+};
+
+struct Fetcher::Fetch {
+  Fetch(Call its_call, const std::shared_ptr<Memory>& memory)
+      : call(std::move(its_call)), records(std::make_shared<RecordSet>(memory)), reserved(memory) {}
+
+  Call call;
+  FetchResponse response;
+  std::vector<Part> parts;
+  std::shared_ptr<RecordSet> records;
+  Hold reserved;  // for the reads of this round
+
+  std::uint64_t deadline_ns = 0;
+  std::size_t min_bytes = 0, room_bytes = 0, taken_bytes = 0;
+  std::size_t pending = 0;  // reads and questions
+  bool hurries = false;     // it has an error, or more records than fit
+  bool is_full = false;
+
+  bool sleeps = false, is_woken = false;
+  Loop::Timer timer{};
+};
+
+void Fetcher::fetch(FetchRequest request, const Call& call, const View* view) {
+  if (request.session_id != 0)
+    return call.answer(FetchResponse{.error_code = ErrorCode::kFetchSessionIdNotFound});
+  const auto fetch = std::make_shared<Fetch>(call, memory_);
+  fetch->deadline_ns = loop_.now_ns() + std::min(size_of(request.max_wait_ms), kWaitMsMax) * kMsNs;
+  fetch->room_bytes = std::min(size_of(request.max_bytes), kAnswerBytesMax);
+  fetch->min_bytes = std::min(size_of(request.min_bytes), kAnswerBytesMax);
+  fetch->response.topics.reserve(request.topics.size());  // the parts point into it
+  Repeats repeats;
+  for (FetchRequest::Topic& asked : request.topics) {
+    const RequestedTopic topic(view, asked.name, call, Grant::kRead, "kafka_fetch");
+    auto& results = fetch->response.topics.emplace_back(std::move(asked.name)).partitions;
+    results.reserve(asked.partitions.size());
+    for (const FetchRequest::Partition& wanted : asked.partitions) {
+      const RequestedTopic::Found found = topic.find(wanted.index, logs_);
+      if (results.emplace_back(wanted.index, repeats.check(found)).error_code != ErrorCode::kNone) {
+        fetch->hurries = true;
+        continue;
+      }
+      fetch->parts.push_back(
+          {&results.back(), *found.partition, wanted.fetch_offset, size_of(wanted.max_bytes)});
+      fetch->parts.back().describe(*found.group);
+    }
+  }
+  for (Part& part : fetch->parts)
+    if (part.next_offset > part.result->high_watermark) confirm_end(fetch, part);
+  if (fetch->pending == 0) advance(fetch);
+}
+
+/// A leader that was replaced knows a lower end. Its "out of range" would reset the consumer.
+void Fetcher::confirm_end(const FetchPtr& fetch, Part& part) {
+  ++fetch->pending;
+  logs_.log_end({.group = part.partition.group},
+                [this, fetch, &part](const client::LogEndOutcome& outcome) {
+                  if (outcome.code != Errc::kOk) {
+                    part.fail(retry_error(outcome.code));
+                  } else if (part.next_offset > offset_after(outcome.data_index)) {
+                    part.fail(ErrorCode::kOffsetOutOfRange);
+                  }
+                  if (--fetch->pending == 0) advance(fetch);
+                });
+}
+
+std::vector<Fetcher::Part*> Fetcher::find_readable(Fetch& fetch) const {
+  std::vector<Part*> readable;
+  for (Part& part : fetch.parts) {
+    if (part.state == Part::State::kOpen) {
+      const GroupView* const group = logs_.view(part.partition.group);
+      if (const ErrorCode error = leadership_error(group); error != ErrorCode::kNone) {
+        part.fail(error);
+      } else if (part.next_offset <= high_watermark(*group)) {  // else the view is not there yet
+        part.describe(*group);
+        if (part.next_offset < part.result->log_start_offset)
+          part.fail(ErrorCode::kOffsetOutOfRange);
+      }
+      if (part.state == Part::State::kOpen && part.next_offset >= high_watermark(*group))
+        part.state = Part::State::kAtEnd;
+    }
+    if (part.state == Part::State::kDone) {
+      fetch.hurries = true;
+    } else if (part.state != Part::State::kAtEnd && !fetch.is_full) {
+      readable.push_back(&part);
+    }
+  }
+  return readable;
+}
+
+void Fetcher::advance(const FetchPtr& fetch) {
+  fetch->reserved.set(0);
+  if (fetch->call.abandoned()) return;
+  if (memory_->is_tight()) {
+    fetch->room_bytes = std::min(fetch->room_bytes, kTightBytesMax);
+    fetch->min_bytes = std::min<std::size_t>(fetch->min_bytes, 1);
+  }
+  if (fetch->taken_bytes > 0 && fetch->room_bytes == 0) fetch->is_full = true;
+  const std::vector<Part*> readable = find_readable(*fetch);
+  if (!readable.empty() && !memory_->is_full()) return read(fetch, readable);
+  if (fetch->hurries || fetch->is_full || fetch->taken_bytes >= fetch->min_bytes ||
+      loop_.now_ns() >= fetch->deadline_ns) {
+    return fetch->call.answer(fetch->response, fetch->records);
+  }
+  if (!readable.empty()) starved_.push_back(fetch);
+  sleep(fetch);
+}
+
+void Fetcher::read(const FetchPtr& fetch, const std::vector<Part*>& parts) {
+  const std::size_t share_bytes = std::max(fetch->room_bytes / parts.size(), kShareBytesMin);
+  std::size_t left_bytes = fetch->room_bytes;
+  for (Part* const part : parts) {
+    const bool is_first = fetch->pending == 0;
+    const std::size_t all_bytes = std::min(part->room_bytes, fetch->room_bytes);
+    const std::size_t size_bytes =
+        part->state == Part::State::kHasMore ? all_bytes : std::min(all_bytes, share_bytes);
+    if (size_bytes > left_bytes) break;
+    left_bytes -= size_bytes;
+    ++fetch->pending;
+    part->comes_first = is_first && fetch->taken_bytes == 0;
+    part->asks_for_all = size_bytes == all_bytes;
+    logs_.read({.group = part->partition.group,
+                .from = index_of(part->next_offset),
+                .bytes_max = static_cast<std::uint32_t>(size_bytes),
+                .at_least_one = part->comes_first},
+               [this, fetch, part](LocalReadOutcome&& outcome) {
+                 take(*fetch, *part, std::move(outcome));
+                 if (--fetch->pending == 0) advance(fetch);
+               });
+  }
+  fetch->reserved.set(fetch->room_bytes - left_bytes);
+}
+
+void Fetcher::take(Fetch& fetch, Part& part, LocalReadOutcome&& outcome) {
+  if (outcome.code == Errc::kOk || outcome.code == Errc::kTrimmed) part.describe(outcome.view);
+  if (outcome.code == Errc::kTrimmed) return part.fail(ErrorCode::kOffsetOutOfRange);
+  if (outcome.code != Errc::kOk) return part.fail(retry_error(outcome.code));
+  part.state = part.asks_for_all ? Part::State::kDone : Part::State::kHasMore;
+  if (outcome.entries.empty()) {
+    // The batches of other partitions will hardly fit either.
+    if (part.asks_for_all && fetch.room_bytes < part.room_bytes) fetch.is_full = true;
+    return;
+  }
+  // The first batch was larger than its share. It stays, and other records give way.
+  if (outcome.size_bytes > fetch.room_bytes && fetch.taken_bytes > 0) {
+    fetch.is_full = true;
+    if (!part.comes_first) return;
+    for (Part& other : fetch.parts) other.result->records = {};
+  }
+  part.next_offset = offset_of(outcome.entries.back().next());
+  if (part.next_offset >= part.result->high_watermark) part.state = Part::State::kAtEnd;
+  const std::size_t size_bytes = fetch.records->add(std::move(outcome), part.result->records);
+  fetch.taken_bytes += size_bytes;
+  fetch.room_bytes -= std::min(fetch.room_bytes, size_bytes);
+  part.room_bytes -= std::min(part.room_bytes, size_bytes);
+}
+
+void Fetcher::sleep(const FetchPtr& fetch) {
+  fetch->sleeps = true;
+  for (const Part& part : fetch->parts) sleepers_[part.partition.group].fetches.push_back(fetch);
+  fetch->timer = loop_.at(std::min(fetch->deadline_ns, loop_.now_ns() + kSleepNsMax),
+                          [this, fetch] { wake(fetch); });
+}
+
+void Fetcher::wake(const FetchPtr& fetch) {
+  if (fetch->sleeps && !std::exchange(fetch->is_woken, true)) woken_.push_back(fetch);
+}
+
+void Fetcher::stop_sleeping(Fetch& fetch) {
+  fetch.sleeps = fetch.is_woken = false;
+  loop_.cancel(fetch.timer);
+  for (Part& part : fetch.parts)
+    if (part.state == Part::State::kAtEnd) part.state = Part::State::kOpen;
+}
+
+void Fetcher::on_change(GroupId group) {
+  if (const auto found = sleepers_.find(group); found != sleepers_.end())
+    for (const FetchPtr& fetch : found->second.fetches) wake(fetch);
+}
+
+bool Fetcher::settle() {
+  if (!starved_.empty() && !memory_->is_full())
+    for (const FetchPtr& fetch : starved_) wake(fetch);
+  if (woken_.empty()) return false;
+  const std::vector<FetchPtr> woken = std::exchange(woken_, {});
+  const auto is_woken = [](const FetchPtr& fetch) { return fetch->is_woken; };
+  std::erase_if(starved_, is_woken);
+  // Each list is cleaned once, however many fetches it has.
+  ++round_;
+  for (const FetchPtr& fetch : woken) {
+    for (const Part& part : fetch->parts) {
+      Sleepers& sleepers = sleepers_[part.partition.group];
+      if (std::exchange(sleepers.cleaned_in, round_) != round_)
+        std::erase_if(sleepers.fetches, is_woken);
+    }
+  }
+  for (const FetchPtr& fetch : woken) {
+    stop_sleeping(*fetch);
+    advance(fetch);
+  }
+  return true;
+}
+
+}  // namespace sluice::kafka

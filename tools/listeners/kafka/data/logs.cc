@@ -1,0 +1,107 @@
+#include "tools/listeners/kafka/data/logs.h"
+
+#include <utility>
+
+namespace sluice::kafka {
+
+std::string Logs::open(Engine& engine, const Config& config,
+                       std::function<void(GroupId)> on_change) {
+  appending_bytes_max_ = config.uncommitted_bytes_max / 2;
+  on_change_ = std::move(on_change);
+  auto made =
+      engine.local_client({.batches = 1024, .watch_groups = true, .waker = &loop_.waker()}, *this);
+  if (!made) return made.error();
+  client_ = std::move(*made);
+  return {};
+}
+
+void Logs::submit(std::deque<Attempt>& queue, Attempt attempt) {
+  if (!queue.empty() || !attempt()) queue.push_back(std::move(attempt));
+}
+
+bool Logs::settles_append(std::uint64_t tag, Errc code) {
+  if (code == Errc::kOverloaded) return false;
+  if (code == Errc::kOk) return true;
+  loop_.mailbox()->post([this, tag, code] {
+    on_append(tag, {.status = client::Status::kRefused, .code = code});
+    retry();
+  });
+  return true;
+}
+
+void Logs::append(const LocalEpochAppend& where, Slice payload, std::uint32_t records,
+                  OnAppend done) {
+  const std::uint64_t tag = ++last_tag_;
+  appends_.emplace(tag, Append{std::move(done)});
+  const auto attempt = [this, tag, where, records](Slice bytes) {
+    if (appending_bytes_ > 0 && appending_bytes_ + bytes.size() > appending_bytes_max_)
+      return false;
+    if (!settles_append(tag, client_->append_atomic(tag, where, bytes, records))) return false;
+    appending_bytes_ += appends_.at(tag).size_bytes = bytes.size();
+    return true;
+  };
+  if (waiting_appends_.empty() && attempt(payload)) return;
+  waiting_appends_.emplace_back(
+      [attempt, copy = std::string(text_of(payload))] { return attempt(slice_of(copy)); });
+}
+
+void Logs::begin_epoch(const LocalEpoch& epoch, OnAppend done) {
+  const std::uint64_t tag = ++last_tag_;
+  appends_.emplace(tag, Append{std::move(done)});
+  submit(waiting_appends_,
+         [this, tag, epoch] { return settles_append(tag, client_->begin_epoch(tag, epoch)); });
+}
+
+void Logs::log_end(const LocalLogEnd& question, OnLogEnd done) {
+  const std::uint64_t tag = ++last_tag_;
+  log_ends_.emplace(tag, std::move(done));
+  submit(waiting_questions_, [this, tag, question] {
+    const Errc code = client_->log_end(tag, question);
+    if (code != Errc::kOk && code != Errc::kOverloaded)
+      loop_.mailbox()->post([this, tag, code] { on_log_end(tag, {.code = code}); });
+    return code != Errc::kOverloaded;
+  });
+}
+
+void Logs::read(const LocalRead& what, OnRead done) {
+  const std::uint64_t tag = ++last_tag_;
+  reads_.emplace(tag, std::move(done));
+  submit(waiting_questions_, [this, tag, what] {
+    const Errc code = client_->read(tag, what);
+    if (code != Errc::kOk && code != Errc::kOverloaded)
+      loop_.mailbox()->post([this, tag, code] { on_read(tag, {.code = code}); });
+    return code != Errc::kOverloaded;
+  });
+}
+
+void Logs::poll() {
+  client_->poll();
+  retry();
+}
+
+void Logs::retry() {
+  // Questions first: their buffers come back sooner.
+  for (std::deque<Attempt>* const queue : {&waiting_questions_, &waiting_appends_})
+    while (!queue->empty() && queue->front()()) queue->pop_front();
+}
+
+void Logs::prepare_sleep() {
+  client_->flush();
+  client_->arm();
+}
+
+void Logs::on_append(std::uint64_t tag, const client::AppendOutcome& outcome) {
+  Append append = std::move(appends_.extract(tag).mapped());
+  appending_bytes_ -= append.size_bytes;
+  append.done(outcome);
+}
+
+void Logs::on_log_end(std::uint64_t tag, const client::LogEndOutcome& outcome) {
+  log_ends_.extract(tag).mapped()(outcome);
+}
+
+void Logs::on_read(std::uint64_t tag, LocalReadOutcome&& outcome) {
+  reads_.extract(tag).mapped()(std::move(outcome));
+}
+
+}  // namespace sluice::kafka

@@ -1,0 +1,41 @@
+// The request ListOffsets: the start of a partition, its end, or its first record since a time.
+#pragma once
+
+#include <cstdint>
+#include <memory>
+#include <unordered_map>
+
+#include "tools/listeners/kafka/call.h"
+#include "tools/listeners/kafka/data/logs.h"
+#include "tools/listeners/kafka/data/time_spans.h"
+#include "tools/listeners/kafka/net/memory.h"
+#include "tools/listeners/kafka/protocol/data_generated.h"
+#include "tools/listeners/kafka/state/view.h"
+
+namespace sluice::kafka {
+
+class OffsetFinder {
+ public:
+  OffsetFinder(Logs& logs, std::shared_ptr<Memory> memory)
+      : logs_(logs), memory_(std::move(memory)) {}
+
+  /// `view` may be null.
+  void list(ListOffsetsRequest request, const Call& call, const View* view);
+  void forget(GroupId group) { spans_.erase(group); }
+
+ private:
+  struct Question;
+  struct Listing;
+  using ListingPtr = std::shared_ptr<Listing>;
+
+  void take_end(Listing& listing, Question& question, const client::LogEndOutcome& outcome);
+  void search(const ListingPtr& listing);
+  /// Returns true if the search is over.
+  [[nodiscard]] bool look_through(Question& question, const LocalReadOutcome& outcome);
+
+  Logs& logs_;
+  const std::shared_ptr<Memory> memory_;
+  std::unordered_map<GroupId, TimeSpans> spans_;
+};
+
+}  // namespace sluice::kafka

@@ -1,0 +1,87 @@
+// From a topic and a number to a group that this node leads, and from its indexes to offsets.
+#pragma once
+
+#include <algorithm>
+#include <cstdint>
+#include <string_view>
+#include <unordered_set>
+
+#include "tools/listeners/kafka/call.h"
+#include "tools/listeners/kafka/data/logs.h"
+#include "tools/listeners/kafka/state/view.h"
+
+namespace sluice::kafka {
+
+/// The offset after the last committed record. The cluster's own entries do not count: clients
+/// would wait for records at their offsets.
+[[nodiscard]] inline std::int64_t high_watermark(const GroupView& group) {
+  return offset_after(group.data_index);
+}
+
+/// The offset after the last deleted record. The first index of the log would be too high: a
+/// consumer in the gap before it has missed nothing, and must not be reset.
+[[nodiscard]] inline std::int64_t log_start(const Partition& partition, const GroupView& group) {
+  return std::max(std::min(partition.start_offset, high_watermark(group)),
+                  offset_after(group.trimmed_index));
+}
+
+/// Returns kNone if this node leads the group. `group` may be null.
+[[nodiscard]] inline ErrorCode leadership_error(const GroupView* group) {
+  if (group != nullptr && group->deleted) return ErrorCode::kUnknownTopicOrPartition;
+  return group != nullptr && group->leads ? ErrorCode::kNone : ErrorCode::kNotLeaderOrFollower;
+}
+
+/// For a read or a question that failed. Clients ask for metadata, and try again.
+[[nodiscard]] inline ErrorCode retry_error(Errc code) {
+  return code == Errc::kUnknownGroup ? ErrorCode::kUnknownTopicOrPartition
+                                     : ErrorCode::kNotLeaderOrFollower;
+}
+
+/// A topic of a request, with the caller's right on it.
+class RequestedTopic {
+ public:
+  /// `view` may be null, and must outlive this. `act` names the request in the audit log.
+  RequestedTopic(const View* view, std::string_view name, const Call& call, std::uint32_t rights,
+                 std::string_view act) {
+    if (view == nullptr) return;
+    topic_ = view->find(name);
+    error_ = topic_ == nullptr ? ErrorCode::kUnknownTopicOrPartition : ErrorCode::kNone;
+    if (topic_ == nullptr || call.caller().may(rights, topic_->partitions.front().group)) return;
+    call.caller().note_refusal({act, name, topic_->partitions.front().group});
+    error_ = ErrorCode::kTopicAuthorizationFailed;
+  }
+
+  struct Found {
+    ErrorCode error = ErrorCode::kNone;
+    const Partition* partition = nullptr;  // also if another node leads it
+    const GroupView* group = nullptr;      // with kNone; valid until Logs::poll()
+  };
+  [[nodiscard]] Found find(std::int32_t index, const Logs& logs) const {
+    if (error_ != ErrorCode::kNone) return {error_};
+    const Partition* const partition = topic_->find(index);
+    if (partition == nullptr) return {ErrorCode::kUnknownTopicOrPartition};
+    const GroupView* const group = logs.view(partition->group);
+    return {leadership_error(group), partition, group};
+  }
+  /// Precondition: find() has returned a partition.
+  [[nodiscard]] const Topic& topic() const { return *topic_; }
+
+ private:
+  const Topic* topic_ = nullptr;
+  ErrorCode error_ = ErrorCode::kNotLeaderOrFollower;
+};
+
+/// The partitions of one request. Repeated ones are refused: they would multiply its work.
+class Repeats {
+ public:
+  /// Returns the error of `found`, or that for a repeat.
+  [[nodiscard]] ErrorCode check(const RequestedTopic::Found& found) {
+    if (found.error != ErrorCode::kNone) return found.error;
+    return seen_.insert(found.partition->group).second ? found.error : ErrorCode::kInvalidRequest;
+  }
+
+ private:
+  std::unordered_set<GroupId> seen_;
+};
+
+}  // namespace sluice::kafka

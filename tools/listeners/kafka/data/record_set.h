@@ -1,0 +1,32 @@
+// The entries of a log, as the record batches of an answer to Fetch.
+#pragma once
+
+#include <cstddef>
+#include <forward_list>
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "engine/local/group_view.h"
+#include "tools/listeners/kafka/net/memory.h"
+#include "tools/listeners/kafka/protocol/codec.h"
+
+namespace sluice::kafka {
+
+/// Owns the records of one answer.
+class RecordSet {
+ public:
+  explicit RecordSet(std::shared_ptr<Memory> memory) : hold_(std::move(memory)) {}
+
+  /// Adds the entries of a read to `records`, and returns the number of added bytes. A batch of
+  /// Kafka stays where it is, and gets its offset. Entries of native clients become records without
+  /// keys: if they were left out, consumers would never reach the high watermark.
+  std::size_t add(LocalReadOutcome&& read, Records& records);
+
+ private:
+  std::vector<std::unique_ptr<std::byte[]>> reads_;
+  std::forward_list<std::string> wrapped_;
+  Hold hold_;
+};
+
+}  // namespace sluice::kafka

@@ -1,0 +1,247 @@
+// Coordinator: members and groups. offsets.cc has the rest.
+#include "tools/listeners/kafka/groups/coordinator.h"
+
+#include <algorithm>
+#include <set>
+#include <utility>
+
+namespace sluice::kafka {
+namespace {
+
+bool equal_without_case(std::string_view a, std::string_view b) {
+  const auto lower = [](char c) { return c >= 'A' && c <= 'Z' ? c - 'A' + 'a' : c; };
+  return std::ranges::equal(a, b, {}, lower, lower);
+}
+
+}  // namespace
+
+Coordinator::Coordinator(Term term, const State& state, Host& host)
+    : term_(term), state_(state), host_(host) {
+  for (const auto& [name, stored] : state.groups()) {
+    if (!stored.generation.members.empty())
+      settle(groups_.emplace(name, Group{{stored.generation, host.now_ms()}}).first);
+  }
+}
+
+Coordinator::~Coordinator() {
+  *self_ = nullptr;
+  for (auto& [name, group] : groups_) group.members.resign();
+}
+
+void Coordinator::settle(Groups::iterator group) {
+  Membership& members = group->second.members;
+  if (auto generation = members.take_store(++last_serial_)) {
+    host_.propose(command::StoreGeneration{term_, group->first, std::move(*generation)},
+                  [self = self_, name = group->first, serial = last_serial_](ErrorCode error) {
+                    Coordinator* const that = *self;
+                    if (that == nullptr) return;
+                    const auto found = that->groups_.find(name);
+                    if (found == that->groups_.end()) return;
+                    found->second.members.on_stored(serial, error, that->host_.now_ms());
+                    that->settle(found);
+                  });
+  }
+  size_bytes_ -= group->second.size_bytes;
+  if (members.is_idle()) {
+    groups_.erase(group);
+    return;
+  }
+  group->second.size_bytes = members.size_bytes() + group->first.size();
+  size_bytes_ += group->second.size_bytes;
+  deadline_ms_ = std::min(deadline_ms_, members.deadline_ms());
+}
+
+void Coordinator::tick() {
+  const std::int64_t now_ms = host_.now_ms();
+  if (now_ms < deadline_ms_) return;
+  deadline_ms_ = kNeverMs;
+  for (auto group = groups_.begin(); group != groups_.end();) {
+    group->second.members.tick(now_ms);
+    settle(group++);
+  }
+}
+
+bool Coordinator::may_use(std::string_view name, const MayRead& may_read) const {
+  const StoredGroup* const stored = state_.find_group(name);
+  return stored == nullptr || std::ranges::all_of(stored->offsets, [&](const auto& offset) {
+           return may_read(*state_.place_of(offset.first).topic);
+         });
+}
+
+const Membership* Coordinator::find_busy(std::string_view name) const {
+  const auto found = groups_.find(name);
+  if (found == groups_.end()) return nullptr;
+  const Membership& members = found->second.members;
+  return members.phase() == Membership::Phase::kEmpty ? nullptr : &members;
+}
+
+// --- members -------------------------------------------------------------------------------------
+
+void Coordinator::join(JoinGroupRequest request, const Joiner& joiner, const MayRead& may_read,
+                       Answer<JoinGroupResponse> answer) {
+  const auto refuse = [&](ErrorCode error) { answer(refusal(request, error)); };
+  if (request.group_id.empty() || request.group_id.size() > kNameBytesMax)
+    return refuse(ErrorCode::kInvalidGroupId);
+  if (!may_use(request.group_id, may_read)) return refuse(ErrorCode::kGroupAuthorizationFailed);
+  if (request.session_timeout_ms < kSessionMsMin || request.session_timeout_ms > kSessionMsMax)
+    return refuse(ErrorCode::kInvalidSessionTimeout);
+  if (size_bytes_ > kMemoryBytesMax) return refuse(ErrorCode::kGroupMaxSizeReached);
+
+  auto group = groups_.find(request.group_id);
+  if (group == groups_.end()) {
+    Generation last;
+    if (const StoredGroup* const stored = state_.find_group(request.group_id))
+      last.number = stored->generation.number;
+    group = groups_.emplace(request.group_id, Group{{last, host_.now_ms()}}).first;
+  }
+  group->second.members.join(std::move(request), joiner, {term_, ++last_serial_, host_.random()},
+                             host_.now_ms(), std::move(answer));
+  settle(group);
+}
+
+void Coordinator::sync(SyncGroupRequest request, Answer<SyncGroupResponse> answer) {
+  const auto group = groups_.find(request.group_id);
+  if (group == groups_.end()) return answer(refusal(request, ErrorCode::kUnknownMemberId));
+  if (size_bytes_ > 2 * kMemoryBytesMax)
+    return answer(refusal(request, ErrorCode::kCoordinatorNotAvailable));
+  group->second.members.sync(std::move(request), host_.now_ms(), std::move(answer));
+  settle(group);
+}
+
+HeartbeatResponse Coordinator::heartbeat(const HeartbeatRequest& request) {
+  const auto group = groups_.find(request.group_id);
+  if (group == groups_.end()) return refusal(request, ErrorCode::kUnknownMemberId);
+  return {.error_code = group->second.members.heartbeat(request, host_.now_ms())};
+}
+
+LeaveGroupResponse Coordinator::leave(const LeaveGroupRequest& request, const MayRead& may_read) {
+  if (!may_use(request.group_id, may_read))
+    return refusal(request, ErrorCode::kGroupAuthorizationFailed);
+  if (request.members.size() > Membership::kMembersMax)
+    return refusal(request, ErrorCode::kInvalidRequest);
+  const auto group = groups_.find(request.group_id);
+  const auto remove = [&](const LeaveGroupRequest::Member& who) {
+    if (group == groups_.end()) return ErrorCode::kUnknownMemberId;
+    return group->second.members.leave(who, host_.now_ms());
+  };
+  LeaveGroupResponse response;
+  if (!request.member_id.empty()) response.error_code = remove({.member_id = request.member_id});
+  for (const LeaveGroupRequest::Member& who : request.members)
+    response.members.push_back({who.member_id, who.group_instance_id, remove(who)});
+  if (group != groups_.end()) settle(group);
+  return response;
+}
+
+// --- groups --------------------------------------------------------------------------------------
+
+DescribeGroupsResponse Coordinator::describe(const DescribeGroupsRequest& request,
+                                             const MayRead& may_read) const {
+  DescribeGroupsResponse response;
+  std::set<std::string_view> seen;  // a short request must not get a huge answer
+  for (const std::string& name : request.groups) {
+    if (!seen.insert(name).second) continue;
+    DescribeGroupsResponse::Group& group = response.groups.emplace_back();
+    group.group_id = name;
+    if (!may_use(name, may_read)) {
+      group.error_code = ErrorCode::kGroupAuthorizationFailed;
+    } else if (const Membership* const members = find_busy(name)) {
+      members->describe(group);
+    } else if (const StoredGroup* const stored = state_.find_group(name)) {
+      group.group_state = "Empty";
+      group.protocol_type = stored->generation.protocol_type;
+    } else {
+      group.group_state = "Dead";
+    }
+  }
+  return response;
+}
+
+ListGroupsResponse Coordinator::list(const ListGroupsRequest& request,
+                                     const MayRead& may_read) const {
+  constexpr std::size_t kFiltersMax = 64;
+  if (request.states_filter.size() > kFiltersMax)
+    return refusal(request, ErrorCode::kInvalidRequest);
+  ListGroupsResponse response;
+  const auto add = [&](const std::string& name, const std::string& type, std::string_view phase) {
+    const auto matches = [&](const std::string& wanted) {
+      return equal_without_case(wanted, phase);
+    };
+    if (!request.states_filter.empty() && std::ranges::none_of(request.states_filter, matches))
+      return;
+    if (may_use(name, may_read)) response.groups.push_back({name, type, std::string(phase)});
+  };
+  for (const auto& [name, group] : groups_) {
+    if (const Membership* const members = find_busy(name))
+      add(name, members->protocol_type(), members->phase_name());
+  }
+  for (const auto& [name, stored] : state_.groups()) {
+    if (find_busy(name) == nullptr) add(name, stored.generation.protocol_type, "Empty");
+  }
+  return response;
+}
+
+void Coordinator::delete_groups(const DeleteGroupsRequest& request, const MayRead& may_read,
+                                Answer<DeleteGroupsResponse> answer) {
+  struct Waiting {
+    DeleteGroupsResponse response;
+    Answer<DeleteGroupsResponse> answer;
+    std::size_t missing = 1;
+    void count() {
+      if (--missing == 0) answer(response);
+    }
+  };
+  const auto waiting =
+      std::make_shared<Waiting>(Waiting{refusal(request, ErrorCode::kNone), std::move(answer)});
+  for (DeleteGroupsResponse::Result& result : waiting->response.results) {
+    if (!may_use(result.group_id, may_read)) {
+      result.error_code = ErrorCode::kGroupAuthorizationFailed;
+    } else if (find_busy(result.group_id) != nullptr) {
+      result.error_code = ErrorCode::kNonEmptyGroup;
+    } else if (state_.find_group(result.group_id) == nullptr) {
+      result.error_code = ErrorCode::kGroupIdNotFound;
+    } else {
+      ++waiting->missing;
+      host_.propose(command::DeleteGroup{term_, result.group_id},
+                    [waiting, &result](ErrorCode error) {
+                      result.error_code = error;
+                      waiting->count();
+                    });
+    }
+  }
+  waiting->count();
+}
+
+JoinGroupResponse refusal(const JoinGroupRequest& request, ErrorCode error) {
+  return {.error_code = error, .member_id = request.member_id};
+}
+
+SyncGroupResponse refusal(const SyncGroupRequest&, ErrorCode error) {
+  return {.error_code = error};
+}
+
+HeartbeatResponse refusal(const HeartbeatRequest&, ErrorCode error) {
+  return {.error_code = error};
+}
+
+LeaveGroupResponse refusal(const LeaveGroupRequest&, ErrorCode error) {
+  return {.error_code = error};
+}
+
+ListGroupsResponse refusal(const ListGroupsRequest&, ErrorCode error) {
+  return {.error_code = error};
+}
+
+DescribeGroupsResponse refusal(const DescribeGroupsRequest& request, ErrorCode error) {
+  DescribeGroupsResponse response;
+  for (const std::string& name : request.groups)
+    response.groups.push_back({.error_code = error, .group_id = name});
+  return response;
+}
+
+DeleteGroupsResponse refusal(const DeleteGroupsRequest& request, ErrorCode error) {
+  DeleteGroupsResponse response;
+  for (const std::string& name : request.groups_names) response.results.push_back({name, error});
+  return response;
+}
+
+}  // namespace sluice::kafka

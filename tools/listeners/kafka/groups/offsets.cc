@@ -1,0 +1,160 @@
+// Coordinator: committed offsets.
+#include <algorithm>
+#include <set>
+#include <utility>
+
+#include "tools/listeners/kafka/groups/consumer_protocol.h"
+#include "tools/listeners/kafka/groups/coordinator.h"
+
+namespace sluice::kafka {
+namespace {
+
+ErrorCode partition_problem(const Topic* topic, std::int32_t partition,
+                            const Coordinator::MayRead& may_read) {
+  if (topic != nullptr && !may_read(*topic)) return ErrorCode::kTopicAuthorizationFailed;
+  const bool exists = topic != nullptr && topic->find(partition) != nullptr;
+  return exists ? ErrorCode::kNone : ErrorCode::kUnknownTopicOrPartition;
+}
+
+}  // namespace
+
+ErrorCode Coordinator::admit_commit(const OffsetCommitRequest& request) {
+  if (request.group_id.size() > kNameBytesMax) return ErrorCode::kInvalidGroupId;
+  const auto group = groups_.find(request.group_id);
+  if (group != groups_.end()) return group->second.members.admit_commit(request, host_.now_ms());
+  // Without a generation, a consumer chooses its partitions itself.
+  return request.generation_id < 0 ? ErrorCode::kNone : ErrorCode::kUnknownMemberId;
+}
+
+void Coordinator::commit(const OffsetCommitRequest& request, const MayRead& may_read,
+                         Answer<OffsetCommitResponse> answer) {
+  if (request.generation_id < 0 && !may_use(request.group_id, may_read))
+    return answer(refusal(request, ErrorCode::kGroupAuthorizationFailed));
+  if (const ErrorCode error = admit_commit(request); error != ErrorCode::kNone)
+    return answer(refusal(request, error));
+
+  OffsetCommitResponse response;
+  command::Commit commit{term_, request.group_id};
+  for (const auto& [name, partitions] : request.topics) {
+    const Topic* const topic = state_.view().find(name);
+    response.topics.push_back({.name = name});
+    for (const OffsetCommitRequest::Partition& partition : partitions) {
+      std::string metadata = partition.committed_metadata.value_or("");
+      ErrorCode error = partition_problem(topic, partition.index, may_read);
+      if (metadata.size() > kMetadataBytesMax) error = ErrorCode::kOffsetMetadataTooLarge;
+      response.topics.back().partitions.push_back({partition.index, error});
+      if (error != ErrorCode::kNone) continue;
+      commit.offsets.push_back(
+          {topic->find(partition.index)->group, partition.committed_offset, std::move(metadata)});
+    }
+  }
+  if (commit.offsets.empty()) return answer(response);
+  host_.propose(std::move(commit), [response = std::move(response),
+                                    answer = std::move(answer)](ErrorCode error) mutable {
+    if (error == ErrorCode::kMessageTooLarge) error = ErrorCode::kInvalidCommitOffsetSize;
+    for (auto& topic : response.topics) {
+      for (auto& partition : topic.partitions) {
+        if (partition.error_code == ErrorCode::kNone) partition.error_code = error;
+      }
+    }
+    answer(response);
+  });
+}
+
+OffsetFetchResponse Coordinator::fetch(const OffsetFetchRequest& request,
+                                       const MayRead& may_read) const {
+  static const StoredGroup kNoGroup;
+  const StoredGroup* const stored = state_.find_group(request.group_id);
+  const auto& offsets = (stored != nullptr ? *stored : kNoGroup).offsets;
+  OffsetFetchResponse response;
+  if (!request.topics) {
+    std::map<std::string_view, std::vector<OffsetFetchResponse::Partition>> topics;
+    for (const auto& [log, committed] : offsets) {
+      const auto [topic, partition] = state_.place_of(log);
+      if (!may_read(*topic)) continue;
+      topics[topic->name].push_back({.index = partition,
+                                     .committed_offset = committed.offset,
+                                     .metadata = committed.metadata});
+    }
+    for (auto& [name, partitions] : topics)
+      response.topics.push_back({std::string(name), std::move(partitions)});
+    return response;
+  }
+  std::set<GroupId> seen;  // a short request must not get a huge answer
+  for (const auto& [name, indexes] : *request.topics) {
+    const Topic* const topic = state_.view().find(name);
+    response.topics.push_back({.name = name});
+    for (const std::int32_t index : indexes) {
+      OffsetFetchResponse::Partition& partition = response.topics.back().partitions.emplace_back();
+      partition.index = index;
+      // A partition that does not exist has no offset. That is no error.
+      const ErrorCode error = partition_problem(topic, index, may_read);
+      if (error == ErrorCode::kTopicAuthorizationFailed) partition.error_code = error;
+      if (error != ErrorCode::kNone) continue;
+      const auto found = offsets.find(topic->find(index)->group);
+      if (found == offsets.end()) continue;
+      partition.committed_offset = found->second.offset;
+      if (seen.insert(found->first).second) partition.metadata = found->second.metadata;
+    }
+  }
+  return response;
+}
+
+void Coordinator::delete_offsets(const OffsetDeleteRequest& request, const MayRead& may_read,
+                                 Answer<OffsetDeleteResponse> answer) {
+  const auto refuse = [&](ErrorCode error) { answer(refusal(request, error)); };
+  const Membership* const members = find_busy(request.group_id);
+  if (!may_use(request.group_id, may_read)) return refuse(ErrorCode::kGroupAuthorizationFailed);
+  if (members != nullptr && members->protocol_type() != kConsumerProtocol)
+    return refuse(ErrorCode::kNonEmptyGroup);
+  const bool is_stored = state_.find_group(request.group_id) != nullptr;
+  if (members == nullptr && !is_stored) return refuse(ErrorCode::kGroupIdNotFound);
+
+  const auto used = members != nullptr ? members->subscriptions() : std::set<std::string>();
+  OffsetDeleteResponse response;
+  command::DeleteOffsets remove{term_, request.group_id};
+  for (const auto& [name, partitions] : request.topics) {
+    const Topic* const topic = state_.view().find(name);
+    response.topics.push_back({.name = name});
+    for (const auto& [index] : partitions) {
+      ErrorCode error = partition_problem(topic, index, may_read);
+      if (error == ErrorCode::kNone && (!used || used->contains(name)))
+        error = ErrorCode::kGroupSubscribedToTopic;
+      response.topics.back().partitions.push_back({index, error});
+      if (error == ErrorCode::kNone) remove.logs.push_back(topic->find(index)->group);
+    }
+  }
+  if (remove.logs.empty() || !is_stored) return answer(response);
+  host_.propose(std::move(remove), [response = std::move(response),
+                                    answer = std::move(answer)](ErrorCode error) {
+    answer(error == ErrorCode::kNone ? response : OffsetDeleteResponse{.error_code = error});
+  });
+}
+
+OffsetCommitResponse refusal(const OffsetCommitRequest& request, ErrorCode error) {
+  OffsetCommitResponse response;
+  for (const auto& [name, partitions] : request.topics) {
+    response.topics.push_back({.name = name});
+    for (const OffsetCommitRequest::Partition& partition : partitions)
+      response.topics.back().partitions.push_back({partition.index, error});
+  }
+  return response;
+}
+
+/// Version 1 has errors only in the partitions.
+OffsetFetchResponse refusal(const OffsetFetchRequest& request, ErrorCode error) {
+  OffsetFetchResponse response{.error_code = error};
+  if (!request.topics) return response;
+  for (const auto& [name, indexes] : *request.topics) {
+    response.topics.push_back({.name = name});
+    for (const std::int32_t index : indexes)
+      response.topics.back().partitions.push_back({.index = index, .error_code = error});
+  }
+  return response;
+}
+
+OffsetDeleteResponse refusal(const OffsetDeleteRequest&, ErrorCode error) {
+  return {.error_code = error};
+}
+
+}  // namespace sluice::kafka

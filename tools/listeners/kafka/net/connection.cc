@@ -1,0 +1,175 @@
+// The bytes of a connection. connection_requests.cc has its requests and answers.
+#include "tools/listeners/kafka/net/connection.h"
+
+#include <algorithm>
+#include <cerrno>
+#include <utility>
+
+#include "tools/listeners/kafka/net/listener.h"
+
+namespace sluice::kafka {
+namespace {
+
+constexpr std::size_t kCiphertextBytes = 32u << 10;
+constexpr std::uint64_t kFirstRequestNs = 30'000 * kMsNs;
+/// Kafka's default. Clients close their own idle connections a minute earlier.
+constexpr std::uint64_t kIdleNs = 600'000 * kMsNs;
+
+}  // namespace
+
+Connection::Connection(Listener& listener, std::uint64_t id, io::Handle socket)
+    : listener_(listener),
+      loop_(listener.loop()),
+      id_(id),
+      socket_(socket),
+      address_(loop_.io().peer_address(socket)),
+      gate_(listener.options().make_gate(address_)),
+      hold_(listener.memory()),
+      progress_ns_(loop_.now_ns()) {}
+
+Connection::~Connection() { loop_.io().close(socket_); }
+
+bool Connection::has_ended() const { return *closed_ && !receive_.pending() && !send_.pending(); }
+
+std::size_t Connection::held_bytes() const {
+  if (*closed_) return 0;
+  // sweep() frees an empty buffer.
+  const std::size_t input_bytes = input_.size_bytes() == 0 ? 0 : input_.capacity_bytes();
+  return input_bytes + (producing_ ? 0 : slot_bytes_) + output_.unsent_bytes();
+}
+
+void Connection::touch() {
+  if (!std::exchange(touched_, true)) listener_.touch(id_);
+}
+
+void Connection::advance() {
+  touched_ = false;
+  if (!*closed_) write_answers();
+  if (!*closed_) begin_requests();
+  if (*closed_) return;
+  if (!output_.empty() && !send_.pending()) loop_.io().send(send_, socket_, output_.slices());
+  const bool has_work = input_.request().has_value();
+  if (refused_ || (input_ended_ && !has_work)) {
+    // A client that has gone needs no answer, and its long poll need not end.
+    if (!refused_ || (slots_.empty() && output_.empty())) close("");
+  } else if (!has_work && !receive_.pending()) {
+    receive();
+  }
+  count_memory();
+}
+
+void Connection::count_memory() {
+  // The listener's limit of connections bounds the small buffers.
+  hold_.set(input_.capacity_bytes() - InputBuffer::kSmallBytes + slot_bytes_ + output_.own_bytes());
+}
+
+void Connection::close(std::string_view why) {
+  if (closed_->exchange(true)) return;
+  if (!why.empty()) listener_.note_refusal(address_, why);
+  loop_.cancel(resume_);
+  loop_.io().shutdown(socket_);
+  listener_.end_overdraft(id_);
+  abandon_slots();
+  touch();
+}
+
+void Connection::sweep() {
+  if (*closed_) return;
+  const std::uint64_t still_ns = loop_.now_ns() - progress_ns_;
+  if (!has_request_ && still_ns > kFirstRequestNs) return close("it sent no request for 30 s");
+  // A rebalance may take longer. But without a receive, the end of the client would not be noticed.
+  if (still_ns > kIdleNs && (slots_.empty() || !receive_.pending())) return close("");
+  if (admitted_ && gate_->caller() == nullptr) return close(gate_->refusal());
+  const bool too_large = std::exchange(input_peak_bytes_, 0) < input_.capacity_bytes() / 8 ||
+                         listener_.memory()->is_full();
+  if (too_large && input_.size_bytes() == 0 && input_.capacity_bytes() > InputBuffer::kSmallBytes) {
+    shrinks_ = true;
+    loop_.io().cancel(receive_);
+  }
+}
+
+void Connection::receive() {
+  if (std::exchange(shrinks_, false) && input_.size_bytes() == 0) input_.shrink();
+  // With TLS, the buffer grows in decrypt().
+  const bool needs_memory =
+      ciphertext_ ? input_.size_bytes() >= std::max(input_.capacity_bytes() / 2, kCiphertextBytes)
+                  : input_.is_full();
+  if (needs_memory && !listener_.may_grow(id_, input_.announced_bytes().value_or(0))) return;
+  if (ciphertext_) return loop_.io().recv(receive_, socket_, {ciphertext_.get(), kCiphertextBytes});
+  if (needs_memory || (input_.should_grow() && !listener_.memory()->is_tight())) input_.grow();
+  loop_.io().recv(receive_, socket_, input_.room());
+}
+
+void Connection::on_receive(std::int32_t result) {
+  touch();
+  if (*closed_ || result == -ECANCELED) return;
+  if (result <= 0) {
+    input_ended_ = true;
+    return;
+  }
+  const auto size_bytes = static_cast<std::size_t>(result);
+  // The time since the last request was no stall.
+  if (has_request_ && input_.size_bytes() == 0 && output_.empty()) progress_ns_ = loop_.now_ns();
+  if (ciphertext_) {
+    decrypt({ciphertext_.get(), size_bytes});
+  } else {
+    input_.received(size_bytes);
+    if (!std::exchange(has_transport_, true)) choose_transport();
+  }
+  input_peak_bytes_ = std::max(input_peak_bytes_, input_.size_bytes());
+}
+
+void Connection::choose_transport() {
+  const Gate::Transport transport = gate_->begin(input_.bytes().front());
+  if (transport == Gate::Transport::kPlain) return;
+  if (transport == Gate::Transport::kRefused)
+    return close("it uses TLS, and this node has no certificate (--tls-dir)");
+  const std::string received(text_of(input_.bytes()));
+  input_.consume(received.size());
+  ciphertext_ = std::make_unique_for_overwrite<std::byte[]>(kCiphertextBytes);
+  decrypt(slice_of(received));
+}
+
+void Connection::decrypt(Slice received) {
+  std::string plain, to_send;
+  const bool goes_on = gate_->decrypt(received, plain, to_send);
+  input_.append(slice_of(plain));
+  output_.add(to_send);
+  if (goes_on) return;
+  if (has_request_ || !plain.empty()) {
+    input_ended_ = true;
+  } else {
+    refuse("its TLS handshake failed");
+  }
+}
+
+void Connection::write(std::string_view head, const Encoded& body,
+                       std::shared_ptr<const void> owner) {
+  if (!ciphertext_) {
+    output_.add(head);
+    output_.add(body, std::move(owner));
+    return;
+  }
+  // Small parts share a record of TLS.
+  std::string gathered(head), to_send;
+  body.for_each_slice([&](Slice slice) {
+    if (gathered.size() + slice.size() <= kCiphertextBytes) {
+      gathered.append(text_of(slice));
+      return;
+    }
+    if (!gathered.empty()) gate_->encrypt(slice_of(gathered), to_send);
+    gathered.clear();
+    gate_->encrypt(slice, to_send);
+  });
+  if (!gathered.empty()) gate_->encrypt(slice_of(gathered), to_send);
+  output_.add(to_send);
+}
+
+void Connection::on_send(std::int32_t result) {
+  touch();
+  if (result <= 0) return close("");
+  output_.sent(static_cast<std::size_t>(result));
+  progress_ns_ = loop_.now_ns();
+}
+
+}  // namespace sluice::kafka

@@ -1,0 +1,135 @@
+// One client's connection: it cuts the received bytes into requests, passes them to their handlers,
+// and sends the answers in the order of the requests.
+//
+// Only Produce requests overlap. Any other request begins after all earlier answers, as in Kafka.
+// The connection receives only while it has no complete request. So a client that sends too fast,
+// or does not read, is stopped by TCP.
+#pragma once
+
+#include <atomic>
+#include <cstddef>
+#include <cstdint>
+#include <deque>
+#include <memory>
+#include <string>
+#include <string_view>
+
+#include "tools/listeners/kafka/dispatcher.h"
+#include "tools/listeners/kafka/gate.h"
+#include "tools/listeners/kafka/net/input_buffer.h"
+#include "tools/listeners/kafka/net/loop.h"
+#include "tools/listeners/kafka/net/memory.h"
+#include "tools/listeners/kafka/net/output_queue.h"
+#include "tools/listeners/kafka/protocol/request_header.h"
+
+namespace sluice::kafka {
+
+class Listener;
+
+class Connection {
+ public:
+  static constexpr std::size_t kRequestBytesMax = 32u << 20;
+
+  Connection(Listener& listener, std::uint64_t id, io::Handle socket);
+  /// Precondition: has_ended().
+  ~Connection();
+
+  /// Does what can be done now. The listener calls it after Listener::touch().
+  void advance();
+  /// Looks at the time-outs and the user, and frees a buffer that is too large.
+  void sweep();
+  /// Ends the connection at once. `why` goes to the node's log, unless it is empty.
+  void close(std::string_view why);
+
+  /// Returns true if it is closed, and its operations have ended.
+  [[nodiscard]] bool has_ended() const;
+  /// Returns true until its first request that needs a user.
+  [[nodiscard]] bool is_stranger() const { return !admitted_ && !*closed_; }
+  /// Returns the bytes that close() would free.
+  [[nodiscard]] std::size_t held_bytes() const;
+  /// Returns the last time at which a request began, or bytes were sent.
+  [[nodiscard]] std::uint64_t progress_ns() const { return progress_ns_; }
+
+ private:
+  class Request;
+  enum class Form : std::uint8_t {
+    kPlain,     // the header of the answer has only the correlation id
+    kFlexible,  // and tagged fields
+    kToken,     // a bare token of SASL, without a header
+  };
+  /// The place of a request's answer.
+  struct Slot {
+    std::int32_t correlation_id = 0;
+    Form form = Form::kPlain;
+    bool is_login = false;
+    std::size_t held_bytes = 0;
+    enum class State : std::uint8_t { kWaits, kAnswered, kDropped } state = State::kWaits;
+    Encoded body{};
+    std::shared_ptr<const void> owner{};
+    std::weak_ptr<Request> request{};
+  };
+
+  // connection_requests.cc
+  void begin_requests();
+  [[nodiscard]] bool may_begin(bool is_produce) const;
+  [[nodiscard]] bool admit();
+  void begin_request(Slice request);
+  void begin_token(Slice token);
+  [[nodiscard]] const Api* find_api(std::int16_t key) const;
+  [[nodiscard]] bool handle(const Api& api, Slice body, const Call& call);
+  [[nodiscard]] ApiVersionsResponse versions(ErrorCode error) const;
+  [[nodiscard]] Call open_slot(const Slot& slot, RequestHeader header);
+  void count_request(std::size_t size_bytes);
+  void abandon_slots();
+  void write_answers();
+  void write_answer(Slot& slot);
+  void charge(std::uint32_t requests, std::size_t size_bytes);
+  void refuse(std::string_view why);
+
+  // connection.cc
+  void write(std::string_view head, const Encoded& body, std::shared_ptr<const void> owner);
+  void receive();
+  void on_receive(std::int32_t result);
+  void choose_transport();
+  void decrypt(Slice received);
+  void on_send(std::int32_t result);
+  void touch();
+  void count_memory();
+
+  Listener& listener_;
+  Loop& loop_;
+  const std::uint64_t id_;
+  const io::Handle socket_;
+  const std::string address_;
+  std::unique_ptr<Gate> gate_;
+  std::shared_ptr<const Caller> caller_;
+  std::shared_ptr<std::atomic<bool>> closed_ = std::make_shared<std::atomic<bool>>(false);
+
+  InputBuffer input_;
+  std::unique_ptr<std::byte[]> ciphertext_;  // with TLS: where it receives
+  OutputQueue output_;
+  Hold hold_;  // of the buffers and the slots
+
+  std::deque<Slot> slots_;
+  std::uint64_t first_slot_ = 0;  // the number of slots_.front()
+  std::size_t slot_bytes_ = 0;
+  bool producing_ = false;  // the slots are of Produce requests
+
+  bool has_transport_ = false;
+  bool has_request_ = false;
+  bool admitted_ = false;
+  bool bare_tokens_ = false;
+  bool input_ended_ = false;  // complete requests are still served: acks=0 waits for nothing
+  bool refused_ = false;      // it ends after the answers so far
+  bool shrinks_ = false;
+  bool touched_ = false;
+  std::size_t input_peak_bytes_ = 0;  // since the last sweep
+  std::uint64_t progress_ns_;
+  std::uint64_t paused_until_ns_ = 0;
+  Loop::Timer resume_{};
+
+  io::Completion receive_ = io::Completion::bind<&Connection::on_receive>(this);
+  io::Completion send_ = io::Completion::bind<&Connection::on_send>(this);
+};
+
+}  // namespace sluice::kafka

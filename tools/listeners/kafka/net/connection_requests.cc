@@ -1,0 +1,270 @@
+// The requests and answers of a connection.
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <array>
+#include <utility>
+
+#include "tools/listeners/kafka/net/connection.h"
+#include "tools/listeners/kafka/net/listener.h"
+
+namespace sluice::kafka {
+namespace {
+
+/// Of a request before the client is admitted.
+constexpr std::size_t kStrangerBytesMax = 64u << 10;
+/// Of the Produce requests that wait for their answers.
+constexpr std::size_t kOverlapMax = 512;
+constexpr std::size_t kOverlapBytesMax = 8u << 20;
+/// With more unsent bytes, no request begins.
+constexpr std::size_t kUnsentBytesMax = 64u << 10;
+/// An element of a request takes about so much memory, with its part of the answer.
+constexpr std::size_t kElementBytes = 256;
+
+/// The requests that the connection serves itself. They need no user.
+constexpr std::array kOwnApis{ApiVersionsRequest::kApi, SaslHandshakeRequest::kApi,
+                              SaslAuthenticateRequest::kApi};
+
+bool is_produce(Slice request) {
+  return request.size() >= 2 && Codec(request, 0, false).integer(0, 2) == ProduceRequest::kApi.key;
+}
+
+}  // namespace
+
+/// Any thread may end it. It reaches its connection by the mailbox.
+class Connection::Request final : public Exchange {
+ public:
+  Request(Connection& connection, std::uint64_t slot)
+      : mailbox_(connection.loop_.mailbox()),
+        closed_(connection.closed_),
+        connection_(&connection),
+        slot_(slot) {}
+  ~Request() override { end(Slot::State::kDropped, {}, nullptr); }
+
+  void finish(Encoded body, std::shared_ptr<const void> owner) override {
+    end(Slot::State::kAnswered, std::move(body), std::move(owner));
+  }
+  bool abandoned() const override { return *closed_; }
+
+  // A Produce request lives until each batch has an outcome, so these cover the batches' copies.
+  std::optional<Hold> producing;  // of Listener::producing()
+  std::optional<Hold> inherited;  // of Listener::memory(), after its connection has closed
+
+ private:
+  void end(Slot::State state, Encoded body, std::shared_ptr<const void> owner) {
+    if (ended_.exchange(true)) return;
+    mailbox_->post([closed = closed_, connection = connection_, number = slot_, state,
+                    body = std::move(body), owner = std::move(owner)]() mutable {
+      if (*closed) return;  // otherwise the connection exists
+      Slot& slot = connection->slots_[number - connection->first_slot_];
+      slot.state = state;
+      slot.body = std::move(body);
+      slot.owner = std::move(owner);
+      connection->touch();
+    });
+  }
+
+  const std::shared_ptr<Mailbox> mailbox_;
+  const std::shared_ptr<std::atomic<bool>> closed_;
+  Connection* const connection_;
+  const std::uint64_t slot_;
+  std::atomic<bool> ended_ = false;
+};
+
+void Connection::refuse(std::string_view why) {
+  if (!std::exchange(refused_, true)) listener_.note_refusal(address_, why);
+}
+
+bool Connection::admit() {
+  caller_ = gate_->caller();
+  admitted_ = caller_ != nullptr;
+  if (!admitted_) refuse(gate_->refusal());
+  return admitted_;
+}
+
+void Connection::charge(std::uint32_t requests, std::size_t size_bytes) {
+  if (!admitted_) return;
+  const std::uint64_t until_ns = gate_->charge(requests, size_bytes, loop_.now_ns());
+  if (until_ns <= std::max(paused_until_ns_, loop_.now_ns())) return;
+  paused_until_ns_ = until_ns;
+  loop_.cancel(resume_);
+  resume_ = loop_.at(until_ns, [this] { touch(); });
+}
+
+bool Connection::may_begin(bool produces) const {
+  if (output_.unsent_bytes() > kUnsentBytesMax || loop_.now_ns() < paused_until_ns_) return false;
+  return slots_.empty() || (produces && producing_ && slots_.size() < kOverlapMax &&
+                            slot_bytes_ < kOverlapBytesMax && !listener_.memory()->is_full());
+}
+
+void Connection::begin_requests() {
+  while (!refused_) {
+    const std::size_t announced = input_.announced_bytes().value_or(0);
+    if (announced > kRequestBytesMax) {
+      return refuse(fmt::format("it announced a request of {} bytes, and the limit is {}",
+                                announced, kRequestBytesMax));
+    }
+    if (announced > kStrangerBytesMax && !admitted_ && !admit()) return;
+    const std::optional<Slice> request = input_.request();
+    if (!request) return;
+    has_request_ = true;
+    const bool produces = is_produce(*request);
+    // It keeps its overdraft. Otherwise one connection after the other would fill a large buffer.
+    if (produces && !listener_.may_produce()) return listener_.hold_back(id_);
+    listener_.end_overdraft(id_);
+    if (!may_begin(produces)) return;
+    progress_ns_ = loop_.now_ns();
+    input_.consume(kSizeBytes + request->size());
+    if (bare_tokens_ && gate_->logs_in()) {
+      begin_token(*request);
+    } else {
+      begin_request(*request);
+    }
+    charge(1, request->size());
+  }
+}
+
+const Api* Connection::find_api(std::int16_t key) const {
+  const auto& routes = listener_.dispatcher().routes();
+  if (const auto route = routes.find(key); route != routes.end()) return &route->second.api;
+  const auto own = std::ranges::find(kOwnApis, key, &Api::key);
+  return own == kOwnApis.end() ? nullptr : &*own;
+}
+
+void Connection::begin_request(Slice request) {
+  std::optional<RequestHeader> header = take_header(request);
+  if (!header) return refuse("it sent a request without a header");
+  const std::int16_t version = header->version;
+  const Api* const api = find_api(header->key);
+  if (api == nullptr)
+    return refuse(
+        fmt::format("it sent a request with key {}, which is not supported", header->key));
+  const bool asks_versions = api->key == ApiVersionsRequest::kApi.key;
+  const bool is_own = std::ranges::find(kOwnApis, api->key, &Api::key) != kOwnApis.end();
+  producing_ = api->key == ProduceRequest::kApi.key;
+  const Slot slot{
+      .correlation_id = header->correlation_id,
+      .form = version >= api->flexible_from && !asks_versions ? Form::kFlexible : Form::kPlain,
+      .is_login = is_own && !asks_versions};
+  if (version < api->version_min || version > api->version_max) {
+    // No other answer has a form that each version understands.
+    if (!asks_versions) {
+      return refuse(fmt::format("it sent {} in version {}, and {} to {} are supported", api->name,
+                                version, api->version_min, api->version_max));
+    }
+    header->version = 0;
+    return open_slot(slot, std::move(*header)).answer(versions(ErrorCode::kUnsupportedVersion));
+  }
+  if (!is_own && !admit()) return;
+  if (!take_tagged_fields(request, *api, version) ||
+      !handle(*api, request, open_slot(slot, std::move(*header)))) {
+    refuse(fmt::format("its request {} of version {} is malformed, or has more than {} elements",
+                       api->name, version, Codec::kElementsMax));
+  }
+}
+
+bool Connection::handle(const Api& api, Slice body, const Call& call) {
+  if (api.key == ApiVersionsRequest::kApi.key) {
+    call.answer(versions(ErrorCode::kNone));  // the request only names the client's software
+  } else if (api.key == SaslHandshakeRequest::kApi.key) {
+    SaslHandshakeRequest request;
+    if (!decode(body, call.version(), request)) return false;
+    bare_tokens_ = call.version() == 0;
+    gate_->handshake(request, call);
+  } else if (api.key == SaslAuthenticateRequest::kApi.key) {
+    SaslAuthenticateRequest request;
+    if (!decode(body, call.version(), request)) return false;
+    gate_->authenticate(request, call);
+  } else {
+    Codec codec(body, call.version(), call.version() >= api.flexible_from);
+    listener_.dispatcher().routes().at(api.key).handle(codec, call);
+    count_request(body.size() - codec.rest().size() + kElementBytes * codec.elements_read());
+    return codec.ok();
+  }
+  return true;
+}
+
+void Connection::begin_token(Slice token) {
+  producing_ = false;
+  gate_->authenticate({.auth_bytes = Bytes(text_of(token))},
+                      open_slot({.form = Form::kToken, .is_login = true}, {}));
+}
+
+ApiVersionsResponse Connection::versions(ErrorCode error) const {
+  ApiVersionsResponse response{.error_code = error};
+  const auto add = [&](const Api& api) {
+    response.api_keys.push_back({api.key, api.version_min, api.version_max});
+  };
+  for (const auto& [key, route] : listener_.dispatcher().routes()) add(route.api);
+  for (const Api& api : kOwnApis) add(api);
+  std::ranges::sort(response.api_keys, {}, &ApiVersionsResponse::Offer::api_key);
+  return response;
+}
+
+Call Connection::open_slot(const Slot& slot, RequestHeader header) {
+  auto request = std::make_shared<Request>(*this, first_slot_ + slots_.size());
+  request->version = header.version;
+  request->client_id = std::move(header.client_id);
+  request->host = address_.substr(0, address_.rfind(':'));
+  request->caller = caller_;
+  slots_.emplace_back(slot).request = request;
+  return Call(std::move(request));
+}
+
+/// Precondition: the Call of the last slot exists.
+void Connection::count_request(std::size_t size_bytes) {
+  Slot& slot = slots_.back();
+  slot.held_bytes = size_bytes;
+  slot_bytes_ += size_bytes;
+  if (producing_) slot.request.lock()->producing.emplace(listener_.producing()).set(size_bytes);
+  count_memory();
+}
+
+/// Batches are appended although their client has gone: that is usual with acks=0.
+void Connection::abandon_slots() {
+  if (!producing_) return;
+  for (Slot& slot : slots_) {
+    const std::shared_ptr<Request> request = slot.request.lock();
+    if (request == nullptr) continue;
+    request->inherited.emplace(listener_.memory()).set(slot.held_bytes);
+    slot_bytes_ -= std::exchange(slot.held_bytes, 0);
+  }
+  count_memory();
+}
+
+void Connection::write_answers() {
+  // A dropped request stays in front, so that no later answer passes it.
+  for (; !slots_.empty() && slots_.front().state == Slot::State::kAnswered; ++first_slot_) {
+    if (slots_.front().body.size_bytes() > 0) write_answer(slots_.front());
+    slot_bytes_ -= slots_.front().held_bytes;
+    slots_.pop_front();
+    if (!send_.pending()) progress_ns_ = loop_.now_ns();
+  }
+  if (slots_.empty() || slots_.front().state != Slot::State::kDropped) return;
+  refused_ = true;
+  if (output_.empty()) close("");
+}
+
+void Connection::write_answer(Slot& slot) {
+  // Both answers of a login begin with their error code.
+  const bool failed = slot.is_login && !slot.body.bytes.starts_with(std::string_view("\0\0", 2));
+  if (failed) refuse("its login failed");
+  Encoded head;
+  Codec codec(head, 0, /*flexible=*/true);
+  if (slot.form == Form::kToken) {
+    SaslAuthenticateResponse response;
+    if (failed || !decode(slice_of(slot.body.bytes), 0, response)) return;
+    slot.body = {.bytes = std::move(response.auth_bytes)};
+    codec.integer(slot.body.size_bytes(), kSizeBytes);
+  } else {
+    const bool flexible = slot.form == Form::kFlexible;
+    codec.integer(sizeof slot.correlation_id + (flexible ? 1 : 0) + slot.body.size_bytes(),
+                  kSizeBytes);
+    code(codec, slot.correlation_id);
+    if (flexible) codec.tagged_fields();
+  }
+  write(head.bytes, slot.body, std::move(slot.owner));
+  charge(0, slot.body.size_bytes());
+}
+
+}  // namespace sluice::kafka

@@ -1,0 +1,130 @@
+#include "tools/listeners/kafka/protocol/record_batch.h"
+
+#include <isa-l/crc.h>
+
+#include <algorithm>
+#include <bit>
+#include <cstring>
+#include <utility>
+
+namespace sluice::kafka {
+namespace {
+
+constexpr std::size_t kLengthAt = 8, kLeaderEpochAt = 12, kVersionAt = 16, kCrcAt = 17,
+                      kAttributesAt = 21, kLastDeltaAt = 23, kBaseTimeAt = 27, kMaxTimeAt = 35,
+                      kProducerAt = 43, kProducerEpochAt = 51, kSequenceAt = 53, kRecordsAt = 57;
+constexpr std::uint16_t kTransactional = 0x10, kControl = 0x20;
+
+static_assert(std::endian::native == std::endian::little);
+
+template <class Number>
+Number load(Slice bytes, std::size_t at) {
+  Number value;
+  std::memcpy(&value, bytes.data() + at, sizeof value);
+  return std::byteswap(value);
+}
+
+template <class Number>
+void store(std::span<std::byte> bytes, std::size_t at, Number value) {
+  value = std::byteswap(value);
+  std::memcpy(bytes.data() + at, &value, sizeof value);
+}
+
+std::uint32_t checksum_of(Slice batch) {
+  const Slice covered = batch.subspan(kAttributesAt);
+  // ISA-L only reads the bytes.
+  auto* const data = reinterpret_cast<unsigned char*>(const_cast<std::byte*>(covered.data()));
+  return ~::crc32_iscsi(data, static_cast<int>(covered.size()), ~0u);
+}
+
+std::unexpected<BatchRefusal> refused(ErrorCode code, std::string_view why) {
+  return std::unexpected(BatchRefusal{code, why});
+}
+
+std::expected<RecordBatch, BatchRefusal> read_batch_header(Slice bytes) {
+  if (bytes.size() > kVersionAt && bytes[kVersionAt] < std::byte{2}) {
+    return refused(ErrorCode::kUnsupportedForMessageFormat,
+                   "records need the format of Kafka 0.11 or later");
+  }
+  if (bytes.size() < RecordBatch::kHeaderBytes || bytes[kVersionAt] != std::byte{2})
+    return refused(ErrorCode::kInvalidRecord, "this is no record batch");
+  if (load<std::uint32_t>(bytes, kLengthAt) != bytes.size() - kLeaderEpochAt)
+    return refused(ErrorCode::kInvalidRecord, "send exactly one whole batch for each partition");
+  const RecordBatch batch{.bytes = bytes,
+                          .attributes = load<std::uint16_t>(bytes, kAttributesAt),
+                          .base_time_ms = load<std::int64_t>(bytes, kBaseTimeAt),
+                          .max_time_ms = load<std::int64_t>(bytes, kMaxTimeAt),
+                          .producer_id = load<std::int64_t>(bytes, kProducerAt),
+                          .producer_epoch = load<std::int16_t>(bytes, kProducerEpochAt),
+                          .base_sequence = load<std::int32_t>(bytes, kSequenceAt),
+                          .records = load<std::uint32_t>(bytes, kRecordsAt)};
+  if (batch.records == 0 || load<std::uint32_t>(bytes, kLastDeltaAt) != batch.records - 1)
+    return refused(ErrorCode::kInvalidRecord, "the batch needs one record for each of its offsets");
+  if (batch.records > RecordBatch::kRecordsMax)
+    return refused(ErrorCode::kMessageTooLarge, "a batch has at most 1,048,576 records");
+  if (batch.compression() > Compression::kZstd)
+    return refused(ErrorCode::kUnsupportedCompressionType, "the compression is not known");
+  if ((batch.attributes & (kTransactional | kControl)) != 0)
+    return refused(ErrorCode::kInvalidRecord, "Sluice does not support transactions");
+  return batch;
+}
+
+void append_varint(std::string& bytes, std::int64_t value) {
+  auto left = static_cast<std::uint64_t>(value) << 1 ^ static_cast<std::uint64_t>(value >> 63);
+  for (; left >= 0x80; left >>= 7) bytes.push_back(static_cast<char>(left | 0x80));
+  bytes.push_back(static_cast<char>(left));
+}
+
+}  // namespace
+
+std::expected<RecordBatch, BatchRefusal> check_batch(Slice bytes) {
+  const std::expected<RecordBatch, BatchRefusal> batch = read_batch_header(bytes);
+  if (batch && checksum_of(bytes) != load<std::uint32_t>(bytes, kCrcAt))
+    return refused(ErrorCode::kCorruptMessage, "the checksum of the batch is wrong");
+  return batch;
+}
+
+std::optional<RecordBatch> stored_batch(Slice bytes, std::uint32_t records) {
+  const std::expected<RecordBatch, BatchRefusal> batch = read_batch_header(bytes);
+  return batch && batch->records == records ? std::optional(*batch) : std::nullopt;
+}
+
+void set_offset(std::span<std::byte> batch, std::int64_t base_offset) {
+  store(batch, 0, base_offset);
+  store(batch, kLeaderEpochAt, std::int32_t{-1});
+}
+
+void BatchBuilder::add(std::int64_t offset, std::int64_t time_ms, Slice value) {
+  if (records_++ == 0) {
+    bytes_.assign(RecordBatch::kHeaderBytes, '\0');
+    base_offset_ = offset;
+    base_time_ms_ = max_time_ms_ = time_ms;
+  }
+  last_offset_ = offset;
+  max_time_ms_ = std::max(max_time_ms_, time_ms);
+  std::string front(1, '\0');  // the attributes
+  append_varint(front, time_ms - base_time_ms_);
+  append_varint(front, offset - base_offset_);
+  append_varint(front, -1);  // no key
+  append_varint(front, std::ssize(value));
+  append_varint(bytes_, std::ssize(front) + std::ssize(value) + 1);
+  bytes_.append(front).append(text_of(value)).push_back('\0');  // no headers
+}
+
+std::string BatchBuilder::finish() {
+  const std::span<std::byte> batch = std::as_writable_bytes(std::span(bytes_));
+  set_offset(batch, base_offset_);
+  store(batch, kLengthAt, static_cast<std::uint32_t>(batch.size() - kLeaderEpochAt));
+  batch[kVersionAt] = std::byte{2};
+  store(batch, kLastDeltaAt, static_cast<std::int32_t>(last_offset_ - base_offset_));
+  store(batch, kBaseTimeAt, base_time_ms_);
+  store(batch, kMaxTimeAt, max_time_ms_);
+  store(batch, kProducerAt, std::int64_t{-1});
+  store(batch, kProducerEpochAt, std::int16_t{-1});
+  store(batch, kSequenceAt, std::int32_t{-1});
+  store(batch, kRecordsAt, std::exchange(records_, 0));
+  store(batch, kCrcAt, checksum_of(batch));
+  return std::exchange(bytes_, {});
+}
+
+}  // namespace sluice::kafka

@@ -1,0 +1,74 @@
+// Kafka's record batch, version 2. All numbers are big-endian.
+//
+//    0  8  base offset          21  2  attributes           43  8  producer id
+//    8  4  bytes that follow    23  4  last offset delta    51  2  producer epoch
+//   12  4  leader epoch         27  8  base time, ms        53  4  base sequence
+//   16  1  version              35  8  highest time, ms     57  4  records
+//   17  4  CRC-32C of all that follows                      61     the records, perhaps compressed
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <expected>
+#include <optional>
+#include <span>
+#include <string>
+#include <string_view>
+
+#include "tools/listeners/kafka/protocol/codec.h"
+
+namespace sluice::kafka {
+
+enum class Compression : std::uint8_t { kNone, kGzip, kSnappy, kLz4, kZstd };
+
+struct RecordBatch {
+  static constexpr std::size_t kHeaderBytes = 61;
+  /// The limit of an atomic batch.
+  static constexpr std::uint32_t kRecordsMax = 1u << 20;
+
+  Slice bytes{};  // with the header
+  std::uint16_t attributes = 0;
+  std::int64_t base_time_ms = 0;
+  std::int64_t max_time_ms = 0;   // some clients leave it at -1
+  std::int64_t producer_id = -1;  // -1: the producer is not idempotent
+  std::int16_t producer_epoch = -1;
+  std::int32_t base_sequence = -1;
+  std::uint32_t records = 0;
+
+  [[nodiscard]] Compression compression() const { return Compression(attributes & 7); }
+  /// Returns true if `max_time_ms` is the time of each record.
+  [[nodiscard]] bool has_one_time() const { return (attributes & 8) != 0; }
+};
+
+struct BatchRefusal {
+  ErrorCode code = ErrorCode::kNone;
+  std::string_view why{};  // a literal
+};
+
+/// Checks a producer's batch: its header and its checksum. It does not look at the records.
+[[nodiscard]] std::expected<RecordBatch, BatchRefusal> check_batch(Slice bytes);
+
+/// Returns the batch that an atomic batch of the log holds. Nothing: a native client appended it,
+/// in an encoding of its own.
+[[nodiscard]] std::optional<RecordBatch> stored_batch(Slice bytes, std::uint32_t records);
+
+/// Writes the two fields that the checksum leaves out: the offset, and "no leader epoch".
+void set_offset(std::span<std::byte> batch, std::int64_t base_offset);
+
+/// Makes one uncompressed batch of values without keys.
+class BatchBuilder {
+ public:
+  [[nodiscard]] bool empty() const { return records_ == 0; }
+  /// Offsets rise. They may have gaps, and lie less than 2^31 apart.
+  void add(std::int64_t offset, std::int64_t time_ms, Slice value);
+  /// Returns the batch, and begins a new one. Precondition: !empty().
+  [[nodiscard]] std::string finish();
+
+ private:
+  std::string bytes_;
+  std::uint32_t records_ = 0;
+  std::int64_t base_offset_ = 0, last_offset_ = 0;
+  std::int64_t base_time_ms_ = 0, max_time_ms_ = 0;
+};
+
+}  // namespace sluice::kafka

@@ -1,0 +1,57 @@
+// The records in a batch, for searches by time and for `sluice read`. Produce and Fetch never
+// decode them.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "tools/listeners/kafka/protocol/record_batch.h"
+
+namespace sluice::kafka {
+
+/// Its texts live as long as the reader and the batch.
+struct Record {
+  struct Header {
+    std::string_view key{};
+    std::optional<std::string_view> value{};
+  };
+  std::uint32_t position = 0;  // in the batch, from 0
+  std::int64_t time_ms = 0;
+  std::optional<std::string_view> key{};
+  std::optional<std::string_view> value{};
+  std::vector<Header> headers{};
+};
+
+class RecordReader {
+ public:
+  /// A batch that is larger after decompression counts as malformed.
+  static constexpr std::size_t kPlainBytesMax = 64u << 20;
+  /// The same holds for a record with more headers.
+  static constexpr std::int64_t kHeadersMax = 1 << 16;
+
+  /// Decompresses the batch.
+  explicit RecordReader(const RecordBatch& batch);
+  RecordReader(const RecordReader&) = delete;
+  RecordReader& operator=(const RecordReader&) = delete;
+
+  /// Returns nothing after the last record, and at a malformed one.
+  [[nodiscard]] std::optional<Record> next();
+  [[nodiscard]] bool malformed() const { return malformed_; }
+  [[nodiscard]] std::size_t decompressed_bytes() const { return plain_.size(); }
+
+ private:
+  std::int64_t varint();
+  std::optional<std::string_view> text();
+
+  RecordBatch batch_;
+  std::string plain_;
+  std::string_view rest_;
+  std::uint32_t position_ = 0;
+  bool malformed_ = false;
+};
+
+}  // namespace sluice::kafka

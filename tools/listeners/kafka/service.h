@@ -1,0 +1,40 @@
+// The Kafka listener of a node: its port, its thread and its controller.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <expected>
+#include <memory>
+#include <string>
+
+#include "engine/engine.h"
+#include "tools/listeners/kafka/control/controller.h"
+
+namespace sluice::kafka {
+
+struct ServiceOptions {
+  std::string listen;  // HOST:PORT; port 0 takes any free port
+  Broker advertised;   // port 0: that of `listen`
+  bool auto_create = false;
+  std::uint32_t default_partitions = 1;
+  std::uint32_t connections_max = 4096;
+  /// For the requests and answers of all connections (net/memory.h).
+  std::size_t memory_bytes = 256u << 20;
+};
+
+class Service {
+ public:
+  /// When it returns, the port accepts connections.
+  ///
+  /// Errors    One line of text: the port is in use, or the address is not of this machine.
+  /// Lifetime  `engine` must outlive the service. `config` is the engine's, and is copied.
+  [[nodiscard]] static std::expected<std::unique_ptr<Service>, std::string> start(
+      Engine& engine, const Config& config, const ServiceOptions& options);
+  /// Closes all connections, and waits for the threads.
+  virtual ~Service() = default;
+
+  [[nodiscard]] virtual std::uint16_t port() const = 0;
+  [[nodiscard]] virtual Controller& controller() = 0;
+};
+
+}  // namespace sluice::kafka

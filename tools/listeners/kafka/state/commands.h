@@ -1,0 +1,197 @@
+// The entries of the state group. State::apply() gives them their meaning.
+//
+// A command is "SLKC", its format (1 byte), its kind (1 byte: the position in Command), and its
+// fields in the compact encoding of Kafka's protocol. A later format may add kinds and fields. It
+// may be written only when Broker::format_max of every listener allows it.
+#pragma once
+
+#include <cstdint>
+#include <expected>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <variant>
+#include <vector>
+
+#include "tools/listeners/kafka/protocol/error_code.h"
+#include "tools/listeners/kafka/state/view.h"
+#include "wire/retention.h"
+
+namespace sluice::kafka {
+
+/// Of commands and of snapshots.
+inline constexpr std::uint8_t kStateFormat = 1;
+
+/// Groups that were created together.
+struct GroupRange {
+  GroupId first{};
+  std::uint32_t count = 0;
+  [[nodiscard]] GroupId at(std::uint32_t position) const {
+    return GroupId(first.value() + position);
+  }
+};
+
+struct LogOffset {
+  GroupId log{};
+  std::int64_t offset = 0;
+};
+
+struct OptionChange {
+  std::string name;
+  std::optional<std::string> value;  // nothing: back to the default
+};
+
+/// The members of a consumer group after a rebalance. A new coordinator continues with them.
+struct Generation {
+  struct Protocol {
+    std::string name;
+    std::string metadata;
+    bool operator==(const Protocol&) const = default;
+  };
+  struct Member {
+    std::string id;
+    std::optional<std::string> instance_id{};  // of a static member
+    std::string client_id{};
+    std::string host{};
+    std::int32_t session_ms = 0;
+    std::int32_t rebalance_ms = 0;
+    std::vector<Protocol> protocols{};
+    std::string assignment{};
+  };
+  std::int32_t number = 0;
+  std::string protocol_type{};
+  std::string protocol{};
+  std::string leader{};
+  std::vector<Member> members{};
+};
+
+namespace command {
+
+struct Announce {
+  NodeId node{};
+  Broker broker{};
+};
+
+/// After a restore: moves committed offsets and log starts back to the ends of their logs. It has
+/// no effect once `cluster` has adopted the state.
+struct Clamp {
+  std::string cluster;
+  std::vector<LogOffset> ends{};
+};
+
+/// Makes the state that of a new or restored cluster, which has the groups below `group_numbers`.
+struct Adopt {
+  std::string cluster;
+  std::uint32_t group_numbers = 0;
+};
+
+/// The groups have the retention of `options` already. If the command is refused, they are deleted.
+struct CreateTopic {
+  std::string name;
+  TopicId id{};
+  GroupRange groups{};
+  std::vector<OptionChange> options{};
+};
+
+/// The groups have `retention` already. If the command is refused, they are deleted.
+struct GrowTopic {
+  std::string name;
+  TopicId id{};
+  std::uint32_t partitions_before = 0;
+  GroupRange groups{};
+  Retention retention{};
+};
+
+struct ConfigureTopic {
+  std::string name;
+  TopicId id{};
+  bool replaces_all = false;
+  std::vector<OptionChange> changes{};
+};
+
+struct DeleteTopic {
+  std::string name;
+  TopicId id{};
+};
+
+struct DeleteRecords {
+  std::vector<LogOffset> starts{};
+};
+
+/// Reports work on the groups (Chores in state.h).
+struct ChoresDone {
+  struct Retained {
+    GroupId log{};
+    Retention retention{};
+  };
+  std::int64_t retain_round = 0;
+  std::vector<Retained> retained{};
+  std::vector<LogOffset> trimmed{};
+  std::vector<GroupId> deleted{};
+};
+
+struct NewProducer {};
+
+// The following commands have the term of the coordinator that made them, and have no effect in
+// another term: a replica forwards its commands, so those of a deposed coordinator could overwrite
+// newer ones. An operator's command has the term 0, and has no effect while the group has members.
+
+struct StoreGeneration {
+  Term term{};
+  std::string group;
+  Generation generation{};
+};
+
+struct Commit {
+  struct Offset {
+    GroupId log{};
+    std::int64_t offset = 0;
+    std::string metadata{};
+  };
+  Term term{};
+  std::string group;
+  std::vector<Offset> offsets{};
+};
+
+struct DeleteOffsets {
+  Term term{};
+  std::string group;
+  std::vector<GroupId> logs{};
+};
+
+struct DeleteGroup {
+  Term term{};
+  std::string group;
+  std::int64_t active_ms = 0;  // unless 0, StoredGroup::active_ms must still have this value
+};
+
+/// Has groups deleted that were created for a topic in vain. It has no term.
+struct DiscardGroups {
+  GroupRange groups{};
+};
+
+}  // namespace command
+
+/// Add new kinds at the end.
+using Command = std::variant<command::Announce, command::Clamp, command::Adopt,
+                             command::CreateTopic, command::GrowTopic, command::ConfigureTopic,
+                             command::DeleteTopic, command::DeleteRecords, command::ChoresDone,
+                             command::NewProducer, command::StoreGeneration, command::Commit,
+                             command::DeleteOffsets, command::DeleteGroup, command::DiscardGroups>;
+
+/// The reply to a command.
+struct Verdict {
+  ErrorCode error = ErrorCode::kNone;
+  std::int64_t producer_id = 0;  // of NewProducer
+};
+
+enum class Unreadable : std::uint8_t { kMalformed, kNewerFormat };
+
+[[nodiscard]] std::string encode_command(const Command& command);
+[[nodiscard]] std::expected<Command, Unreadable> decode_command(std::string_view bytes);
+
+/// A reply never leaves its process, so it has no format.
+[[nodiscard]] std::string encode_verdict(const Verdict& verdict);
+[[nodiscard]] Verdict decode_verdict(std::string_view bytes);
+
+}  // namespace sluice::kafka

@@ -1,0 +1,127 @@
+// State: its snapshots. Each record is "SLKS", the format, its kind (the position in Part), and its
+// fields, as in a command. The first record is a Head.
+#include <stdexcept>
+#include <utility>
+
+#include "tools/listeners/kafka/state/records.h"
+#include "tools/listeners/kafka/state/state.h"
+
+namespace sluice::kafka {
+namespace snapshot {
+
+constexpr std::string_view kMagic = "SLKS";
+
+struct Head {
+  std::string cluster;
+  std::int64_t last_producer_id = 0;
+  std::int64_t retain_round = 0;
+};
+
+struct TopicPart {
+  std::string name;
+  TopicId id{};
+  std::vector<Partition> partitions{};
+  std::vector<OptionChange> options{};
+};
+
+struct Chore {
+  std::int8_t kind = 0;  // the position in kChoreKinds
+  GroupId log{};
+};
+constexpr std::set<GroupId> Chores::* kChoreKinds[] = {&Chores::retain, &Chores::trim,
+                                                       &Chores::remove, &Chores::retain_size};
+
+struct Activity {
+  std::string group;
+  std::int64_t active_ms = 0;
+};
+
+using Part = std::variant<Head, command::Announce, TopicPart, Chore, command::StoreGeneration,
+                          command::Commit, Activity>;
+
+}  // namespace snapshot
+
+static void code(Codec& codec, Partition& value) {
+  code_fields(codec, value.group, value.start_offset);
+}
+
+static void code(Codec& codec, snapshot::Head& value) {
+  code_fields(codec, value.cluster, value.last_producer_id, value.retain_round);
+}
+
+static void code(Codec& codec, snapshot::TopicPart& value) {
+  code_fields(codec, value.name, value.id, value.partitions, value.options);
+}
+
+static void code(Codec& codec, snapshot::Activity& value) {
+  code_fields(codec, value.group, value.active_ms);
+}
+
+static void code(Codec& codec, snapshot::Chore& value) {
+  code_fields(codec, value.kind, value.log);
+  if (value.kind < 0 || value.kind >= std::ssize(snapshot::kChoreKinds)) codec.refuse();
+}
+
+void State::write(SnapshotWriter& writer) const {
+  const auto add = [&](const snapshot::Part& part) {
+    writer.put(encode_record(snapshot::kMagic, part));
+  };
+  add(snapshot::Head{cluster_, last_producer_id_, chores_.retain_round});
+  for (const auto& [node, broker] : view_.brokers) add(command::Announce{node, broker});
+  for (const auto& [name, topic] : view_.topics) {
+    snapshot::TopicPart part{name, topic->id, topic->partitions};
+    for (const auto& [option, value] : topic->options) part.options.push_back({option, value});
+    add(std::move(part));
+  }
+  for (std::int8_t kind = 0; kind < std::ssize(snapshot::kChoreKinds); ++kind) {
+    for (const GroupId log : chores_.*snapshot::kChoreKinds[kind]) add(snapshot::Chore{kind, log});
+  }
+  for (const auto& [name, group] : groups_) {
+    add(command::StoreGeneration{.group = name, .generation = group.generation});
+    command::Commit offsets{.group = name};
+    for (const auto& [log, committed] : group.offsets)
+      offsets.offsets.push_back({log, committed.offset, committed.metadata});
+    add(std::move(offsets));
+    add(snapshot::Activity{name, group.active_ms});
+  }
+}
+
+void State::read(SnapshotReader& reader) {
+  const std::uint64_t revision = view_revision_;
+  *this = State(view_.state_group);
+  view_revision_ = revision + 1;
+  bool is_first = true;
+  while (const auto bytes = reader.get()) {
+    auto part = decode_record<snapshot::Part>(snapshot::kMagic, *bytes);
+    if (!part && part.error() == Unreadable::kNewerFormat)
+      throw std::runtime_error("the snapshot of Kafka's state needs a newer version of Sluice");
+    if (!part || std::exchange(is_first, false) != std::holds_alternative<snapshot::Head>(*part))
+      throw std::runtime_error("the snapshot is not one of Kafka's state");
+
+    if (auto* const head = std::get_if<snapshot::Head>(&*part)) {
+      cluster_ = std::move(head->cluster);
+      last_producer_id_ = head->last_producer_id;
+      chores_.retain_round = head->retain_round;
+    } else if (auto* const announce = std::get_if<command::Announce>(&*part)) {
+      view_.brokers[announce->node] = std::move(announce->broker);
+    } else if (auto* const topic = std::get_if<snapshot::TopicPart>(&*part)) {
+      TopicOptions options;
+      for (const auto& [name, value] : topic->options) options[name] = value.value_or("");
+      put({std::move(topic->name), topic->id, std::move(topic->partitions), std::move(options)});
+    } else if (auto* const chore = std::get_if<snapshot::Chore>(&*part)) {
+      (chores_.*snapshot::kChoreKinds[chore->kind]).insert(chore->log);
+    } else if (auto* const store = std::get_if<command::StoreGeneration>(&*part)) {
+      groups_[store->group].generation = std::move(store->generation);
+    } else if (auto* const activity = std::get_if<snapshot::Activity>(&*part)) {
+      groups_[activity->group].active_ms = activity->active_ms;
+    } else {
+      auto& commit = std::get<command::Commit>(*part);
+      for (auto& [log, offset, metadata] : commit.offsets)
+        groups_[commit.group].offsets[log] = {offset, std::move(metadata)};
+    }
+  }
+  if (is_first) throw std::runtime_error("the snapshot of Kafka's state is empty");
+  for (auto group = groups_.begin(); group != groups_.end();) settle(group++);
+}
+
+}  // namespace sluice::kafka

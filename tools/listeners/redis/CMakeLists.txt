@@ -1,0 +1,26 @@
+# Claims, offsets and pieces. They do no IO, so the simulator runs them.
+add_library(sluice_redis_log STATIC log/entry.cc log/ledger.cc)
+target_link_libraries(sluice_redis_log PUBLIC sluice_options)
+
+# What is parsed of Redis and its settings.
+add_library(sluice_redis_text STATIC child/resp.cc child/settings.cc)
+target_link_libraries(sluice_redis_text PUBLIC sluice_options)
+
+# The path of commands and replies.
+add_library(sluice_redis_proxy STATIC
+  proxy/cipher.cc proxy/connection.cc proxy/loop.cc proxy/primary.cc proxy/proxy.cc proxy/sockets.cc)
+target_link_libraries(sluice_redis_proxy PUBLIC sluice_redis_log sluice_redis_text sluice_engine OpenSSL::SSL)
+
+# Redis' process, and its replica.
+add_library(sluice_redis STATIC
+  child/acl.cc child/channel.cc child/process.cc child/secrets.cc child/server.cc
+  cluster.cc import.cc machine.cc service.cc)
+target_link_libraries(sluice_redis PUBLIC sluice_redis_proxy sluice_client fmt::fmt)
+
+set(commands ${PROJECT_SOURCE_DIR}/tools/commands/redis)
+add_executable(sluice-redis
+  ${commands}/import.cc ${commands}/main.cc ${commands}/node_tls.cc ${commands}/redis_options.cc ${commands}/serve.cc)
+target_link_libraries(sluice-redis PRIVATE sluice_redis sluice_tools sluice_tls sluice_jemalloc)
+set_target_properties(sluice-redis PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR}/tools)
+add_dependencies(sluice_programs sluice-redis)
+sluice_cold_code(sluice_redis_text sluice_redis sluice-redis)

@@ -1,0 +1,60 @@
+#include "tools/listeners/redis/child/acl.h"
+
+#include <algorithm>
+#include <array>
+
+#include "tools/listeners/redis/child/settings.h"
+
+namespace sluice::redis {
+namespace {
+
+/// The other commands of the category `admin` are refused, also those of later versions of Redis.
+/// MONITOR would never rest: it shows the ROLE of each round, and that line needs another round.
+constexpr auto kHarmlessCommands = std::to_array<std::string_view>(
+    {"acl|log", "client|list", "client|no-evict", "client|unblock", "commandlog", "config|get",
+     "config|resetstat", "lastsave", "latency", "module|list", "pfselftest", "role", "slowlog"});
+
+std::vector<std::string> refusing_rules(Channel& redis) {
+  // MIGRATE sends writes away before they are durable. The debugger answers for writes that it
+  // then rolls back.
+  std::vector<std::string> rules{"-migrate", "-script|debug"};
+  const Value admin = redis.call({"ACL", "CAT", "admin"});
+  for (const Value& command : admin.items) {
+    const std::string_view name = command.text;
+    const bool is_harmless = std::ranges::any_of(kHarmlessCommands, [&](std::string_view harmless) {
+      return harmless == name || harmless == name.substr(0, name.find('|'));
+    });
+    if (!is_harmless) rules.push_back('-' + command.text);
+  }
+  return rules;
+}
+
+/// `selector` has names and values in turn, and each value is a list of rules.
+std::string restricted_selector(const Value& selector, const std::vector<std::string>& rules) {
+  std::string text = "(resetchannels";
+  for (std::size_t i = 1; i < selector.items.size(); i += 2) text += ' ' + selector.items[i].text;
+  for (const std::string& rule : rules) text += ' ' + rule;
+  return text + ')';
+}
+
+}  // namespace
+
+void restrict_users(Channel& redis) {
+  const std::vector<std::string> rules = refusing_rules(redis);
+  const Value users = redis.call({"ACL", "USERS"});
+  for (const Value& user : users.items) {
+    if (user.text == kNodeUser) continue;
+    std::vector<std::string> command{"ACL", "SETUSER", user.text, "clearselectors"};
+    command.insert(command.end(), rules.begin(), rules.end());
+    const Value fields = redis.call({"ACL", "GETUSER", user.text});
+    for (std::size_t i = 0; i < fields.items.size(); i += 2) {
+      if (fields.at(i).text != "selectors") continue;
+      for (const Value& selector : fields.at(i + 1).items) {
+        command.push_back(restricted_selector(selector, rules));
+      }
+    }
+    redis.call(command);
+  }
+}
+
+}  // namespace sluice::redis

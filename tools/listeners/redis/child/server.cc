@@ -1,0 +1,363 @@
+#include "tools/listeners/redis/child/server.h"
+
+#include <fcntl.h>
+#include <fmt/format.h>
+#include <netinet/in.h>
+#include <netinet/tcp.h>
+#include <poll.h>
+#include <sys/stat.h>
+#include <sys/un.h>
+
+#include <algorithm>
+#include <array>
+#include <charconv>
+#include <chrono>
+#include <filesystem>
+
+#include "tools/listeners/redis/child/acl.h"
+#include "tools/listeners/redis/child/secrets.h"
+#include "tools/listeners/redis/error.h"
+
+namespace sluice::redis {
+namespace {
+
+constexpr const char* kMarkFile = "made-by-sluice";
+constexpr const char* kSocketFile = "redis.sock";
+constexpr int kStartTimeoutMs = 60'000;
+constexpr int kAcknowledgeIntervalMs = 1000;
+constexpr std::uint32_t kOwnClients = 16;
+
+/// The user's settings can replace these. A check of all memory after a crash delays the failover.
+constexpr const char* kDefaultSettings = "loglevel warning\ncrash-memcheck-enabled no\n";
+
+/// Without pings an idle log stays idle. The backlog counts towards `maxmemory`, and Valkey's
+/// default is 10 MB.
+/// Redis multiplies repl-timeout by 1,000 in an int while it loads, so load() raises it afterwards.
+constexpr const char* kFixedSettings = R"(port 0
+unixsocket redis.sock
+unixsocketperm 600
+save ""
+enable-debug-command local
+shutdown-timeout 0
+repl-backlog-size 1mb
+repl-diskless-sync yes
+repl-diskless-sync-delay 0
+repl-diskless-load on-empty-db
+repl-ping-replica-period 2147483647
+repl-timeout 2000000
+client-output-buffer-limit replica 0 0 0
+)";
+
+/// Redis would load a dump.rdb that an earlier one has left.
+Fd open_emptied(const std::string& path) {
+  namespace fs = std::filesystem;
+  if (::mkdir(path.c_str(), 0700) != 0 && errno != EEXIST) throw_errno("cannot create " + path);
+  try {
+    if (!fs::is_empty(path) && !fs::exists(fs::path(path) / kMarkFile)) {
+      throw Error(path + " has files that sluice redis has not made: move them away");
+    }
+    fs::permissions(path, fs::perms::owner_all);
+    for (const fs::directory_entry& entry : fs::directory_iterator(path)) {
+      if (entry.path().filename() != kMarkFile) fs::remove_all(entry.path());
+    }
+  } catch (const fs::filesystem_error& error) {
+    throw_errno("cannot empty " + path, error.code().value());
+  }
+  Fd directory(::open(path.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
+  if (!directory) throw_errno("cannot open " + path);
+  return directory;
+}
+
+std::string info_field(const std::string& info, const std::string& name) {
+  const std::size_t line = info.find('\n' + name + ':');
+  if (line == std::string::npos) return {};
+  const std::size_t begin = line + name.size() + 2;
+  return info.substr(begin, info.find('\r', begin) - begin);
+}
+
+void set_cork(const Fd& socket, int is_on) {
+  ::setsockopt(socket.get(), IPPROTO_TCP, TCP_CORK, &is_on, sizeof is_on);
+}
+
+/// Sleeps a little longer each time.
+class Pause {
+ public:
+  void sleep() {
+    std::this_thread::sleep_for(length_);
+    total_ += length_;
+    length_ = std::min(length_ * 2, std::chrono::microseconds(10'000));
+  }
+  [[nodiscard]] bool exceeds_ms(int limit) const {
+    return total_ > std::chrono::milliseconds(limit);
+  }
+
+ private:
+  std::chrono::microseconds length_{200}, total_{0};
+};
+
+}  // namespace
+
+void Dump::copy_to(const std::function<void(std::string_view)>& write) {
+  constexpr std::string_view kBegin = "$EOF:";
+  const std::string line = channel_.receive_line();
+  if (!line.starts_with(kBegin)) throw Error("Redis sends no RDB: " + line);
+  const std::string mark = line.substr(kBegin.size());
+  Buffer& input = channel_.input();
+  while (true) {
+    const bool is_end = input.view().ends_with(mark);
+    const std::size_t size = input.size() - std::min(input.size(), mark.size());
+    write(input.view().substr(0, size));
+    if (is_end) return;
+    input.consume(size);
+    channel_.receive_more();
+  }
+}
+
+// --- the process -------------------------------------------------------------------------------
+
+Server::Server(const ServerOptions& options, Events events)
+    : events_(std::move(events)),
+      password_(random_text()),
+      link_password_(random_text()),
+      replication_id_(random_text()),
+      silence_ms_max_(options.silence_ms_max),
+      directory_(open_emptied(options.directory)),
+      listener_(listen_at("127.0.0.1:0")) {
+  std::string path = options.directory + '/' + kSocketFile;
+  if (path.size() >= sizeof sockaddr_un::sun_path) {
+    path = fmt::format("/proc/self/fd/{}/{}", directory_.get(), kSocketFile);
+  }
+  address_ = unix_address(path);
+  write_file(kMarkFile, "");
+  write_file("password", password_);
+  // Not a file: a node must start with a full disk, to free it.
+  const std::string settings =
+      kDefaultSettings + options.settings.text + kFixedSettings +
+      fmt::format(
+          "databases {}\nmaxclients {}\nuser {} on >{} ~* &* +@all\n"
+          "masterauth {}\nreplicaof 127.0.0.1 {}\npropagation-error-behavior {}\n",
+          options.settings.databases, options.settings.clients_max + kOwnClients, kNodeUser,
+          password_, link_password_, port_of(listener_),
+          options.settings.skips_errors ? "ignore" : "panic");
+  process_.emplace(
+      std::vector<std::string>{options.program, "-"}, directory_, settings,
+      Process::Events{[this](const std::string& line) { on_output(line); },
+                      [this] { drain_link(); }, [this](const std::string& how) { on_end(how); }});
+}
+
+Server::~Server() { kill(); }
+
+/// Only operators need the content, so a full disk is no failure.
+void Server::write_file(const char* name, const std::string& content) const {
+  const Fd file(::openat(directory_.get(), name, O_WRONLY | O_CREAT | O_CLOEXEC, 0600));
+  if (!file) throw_errno(fmt::format("cannot create the file {} for Redis", name));
+  (void)!::write(file.get(), content.data(), content.size());
+}
+
+void Server::kill() {
+  is_killed_ = true;
+  process_->kill();
+}
+
+void Server::stop() {
+  kill();
+  for (Pause pause; !process_->has_ended();) pause.sleep();
+}
+
+void Server::on_output(const std::string& line) {
+  constexpr std::size_t kKeptBytes = 300;
+  events_.on_log(line);
+  const std::lock_guard lock(mutex_);
+  if (last_lines_.size() + line.size() > kKeptBytes) last_lines_.clear();
+  last_lines_ += last_lines_.empty() ? line : " / " + line;
+}
+
+void Server::on_end(const std::string& how) {
+  std::unique_lock lock(mutex_);
+  end_ = "Redis has ended " + how;
+  if (how.starts_with("with") && !last_lines_.empty()) end_ += " (" + last_lines_ + ")";
+  const std::string why = end_;
+  lock.unlock();
+  if (!is_killed_) events_.on_failure(why);
+}
+
+std::string Server::explain(const std::string& error) const {
+  // Its connections close a moment before its end is known.
+  for (Pause pause; !process_->has_ended() && !is_killed_ && !pause.exceeds_ms(50);) pause.sleep();
+  const std::lock_guard lock(mutex_);
+  return end_.empty() ? error : end_;
+}
+
+void Server::check_alive() const {
+  if (process_->has_ended()) throw Error(explain("Redis has ended"));
+}
+
+/// A replica acknowledges its offset each second, and sends empty lines while it loads. Only this
+/// shows a Redis that hangs while the socket still has room for the stream.
+void Server::drain_link() {
+  std::array<char, 4096> block{};
+  const auto now = std::chrono::steady_clock::now();
+  while (follows_) {
+    const ssize_t got = ::recv(link_.socket().get(), block.data(), block.size(), 0);
+    const bool is_silent = got < 0 && errno == EAGAIN;
+    if (got > 0 || !heard_at_) heard_at_ = now;
+    if (got > 0) continue;
+    const std::chrono::milliseconds limit(silence_ms_max_ + kAcknowledgeIntervalMs);
+    if (is_silent && (silence_ms_max_ < 0 || now - *heard_at_ < limit)) return;
+    if (follows_.exchange(false) && !is_killed_)
+      events_.on_failure(is_silent ? "Redis does not answer"
+                                   : "Redis has stopped following the log");
+  }
+}
+
+// --- its start ---------------------------------------------------------------------------------
+
+Channel Server::connect() const {
+  for (Pause pause;; pause.sleep()) {
+    if (Fd socket = begin_connect(address_)) {
+      Channel channel(std::move(socket));
+      channel.set_timeout_ms(std::max(kStartTimeoutMs, silence_ms_max_));
+      channel.call({"AUTH", kNodeUser, password_});
+      channel.set_timeout_ms(silence_ms_max_);
+      return channel;
+    }
+    if (pause.exceeds_ms(kStartTimeoutMs)) throw_errno("cannot connect to Redis");
+    check_alive();
+  }
+}
+
+void Server::prepare() {
+  write_file("redis.pid", std::to_string(process_id()) + '\n');
+  control_ = connect();
+  read_version();
+  restrict_users(control_);
+}
+
+void Server::read_version() {
+  const std::string info = control_.call({"INFO", "server"}).text;
+  valkey_version_ = info_field(info, "valkey_version");
+  const bool is_valkey = !valkey_version_.empty();
+  const std::string version = is_valkey ? valkey_version_ : info_field(info, "redis_version");
+  kind_ = (is_valkey ? "valkey " : "redis ") + version.substr(0, version.rfind('.'));
+}
+
+// --- as a follower -----------------------------------------------------------------------------
+
+/// Returns false for another program: any local user can connect to the port.
+bool Server::shake_hands(Channel& link) const try {
+  constexpr int kCommandsMax = 32;
+  link.set_timeout_ms(5000);
+  bool knows_password = false;
+  for (int count = 0; count < kCommandsMax; ++count) {
+    const Value command = link.receive();
+    const std::string& name = command.at(0).text;
+    if (name == "PSYNC") return knows_password;
+    if (name == "AUTH") knows_password = command.at(1).text == link_password_;
+    link.send(name == "PING" ? "+PONG\r\n" : "+OK\r\n");
+  }
+  return false;
+} catch (const Error&) {
+  return false;
+}
+
+void Server::accept_link() {
+  for (Pause pause;; pause.sleep()) {
+    check_alive();
+    if (pause.exceeds_ms(kStartTimeoutMs)) throw Error("Redis does not connect to its node");
+    Channel link(Fd(::accept4(listener_.get(), nullptr, nullptr, SOCK_NONBLOCK | SOCK_CLOEXEC)));
+    if (!link.socket()) continue;
+    tune_tcp(link.socket());
+    if (!shake_hands(link)) continue;
+    link.set_timeout_ms(silence_ms_max_);
+    link_ = std::move(link);
+    listener_ = Fd();
+    return;
+  }
+}
+
+void Server::load(std::uint64_t offset, std::uint64_t size_bytes,
+                  const std::function<std::string_view()>& next) {
+  accept_link();
+  link_.send(fmt::format("+FULLRESYNC {} {}\r\n${}\r\n", replication_id_, offset, size_bytes));
+  for (std::uint64_t sent = 0; sent < size_bytes;) {
+    const std::string_view part = next();
+    if (part.empty()) throw Error("the RDB ends early");
+    link_.send(part);
+    sent += part.size();
+  }
+  follows_ = true;
+  catch_up(offset);
+  control_.call({"CONFIG", "SET", "repl-timeout", "2147483647", "masterauth", ""});
+}
+
+void Server::load_nothing() {
+  // Only the end mark, and no checksum.
+  static constexpr std::string_view kEmpty("REDIS0009\xff\0\0\0\0\0\0\0\0", 18);
+  load(0, kEmpty.size(), [] { return kEmpty; });
+}
+
+void Server::catch_up(std::uint64_t offset) {
+  set_cork(link_.socket(), 0);
+  // The first connection may have been idle for longer than the user's `timeout`.
+  control_ = connect();
+  for (Pause pause;; pause.sleep()) {
+    const Value role = control_.ask({"ROLE"});
+    const auto applied = static_cast<std::uint64_t>(role.at(4).number);
+    if (role.at(3).text == "connected" && applied == offset) break;
+    if (role.at(3).text == "connected" && applied > offset)
+      throw Error("Redis is ahead of the log");
+    if (!follows_) throw Error("Redis has stopped following the log");
+  }
+  set_cork(link_.socket(), 1);
+}
+
+std::uint64_t Server::count_keys() {
+  constexpr std::string_view kField = ":keys=";
+  const std::string info = control_.call({"INFO", "keyspace"}).text;
+  std::uint64_t keys = 0;
+  for (auto at = info.find(kField); at != std::string::npos; at = info.find(kField, at + 1)) {
+    keys += std::strtoull(info.c_str() + at + kField.size(), nullptr, 10);
+  }
+  return keys;
+}
+
+// --- its stream and its RDB --------------------------------------------------------------------
+
+Channel Server::connect_as_replica() const {
+  Channel channel = connect();
+  channel.call({"REPLCONF", "capa", "eof", "capa", "psync2"});
+  // Otherwise Valkey writes an older format, which cannot hold all data. Version 7 refuses it.
+  if (!valkey_version_.empty()) (void)channel.ask({"REPLCONF", "version", valkey_version_});
+  return channel;
+}
+
+Server::Promoted Server::promote(std::uint64_t offset) {
+  catch_up(offset);
+  (void)control_.ask({"CLIENT", "NO-EVICT", "on"});
+  Channel stream = connect_as_replica();
+  follows_ = false;
+  // In one write, so that no expiry can push the offset out of the backlog in between. PSYNC is
+  // refused while a reply waits.
+  stream.send(encode_command({"CLIENT", "REPLY", "SKIP"}) +
+              encode_command({"REPLICAOF", "NO", "ONE"}) +
+              encode_command({"PSYNC", replication_id_, std::to_string(offset + 1)}));
+  const std::string answer = stream.receive_line();
+  if (!answer.starts_with("+CONTINUE"))
+    throw Error("Redis does not continue the stream: " + answer);
+  return {std::move(control_), std::move(stream)};
+}
+
+Dump Server::begin_dump() const {
+  Channel channel = connect_as_replica();
+  channel.call({"REPLCONF", "rdb-only", "1"});
+  const std::string answer = channel.call({"PSYNC", "?", "-1"}).text;
+  std::uint64_t offset = 0;
+  const char* const end = answer.data() + answer.size();
+  if (!answer.starts_with("FULLRESYNC ") ||
+      std::from_chars(answer.data() + answer.rfind(' ') + 1, end, offset).ec != std::errc()) {
+    throw Error("Redis sends no RDB: " + answer);
+  }
+  return {std::move(channel), offset};
+}
+
+}  // namespace sluice::redis

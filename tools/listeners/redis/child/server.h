@@ -1,0 +1,128 @@
+// One redis-server process, from its empty start to its end.
+//
+//   constructor -> load() -> feed() ... -> promote()
+//
+// It starts as a replica of this node, so it never answers from an empty state. It never becomes a
+// follower again: a former primary may have writes that the log has not.
+//
+// One thread calls the functions, except where they say otherwise. They block, and throw Error.
+#pragma once
+
+#include <atomic>
+#include <chrono>
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <mutex>
+#include <optional>
+#include <string>
+#include <string_view>
+
+#include "tools/listeners/redis/child/channel.h"
+#include "tools/listeners/redis/child/process.h"
+#include "tools/listeners/redis/child/settings.h"
+
+namespace sluice::redis {
+
+struct ServerOptions {
+  std::string program{};    // an absolute path
+  std::string directory{};  // each start empties it
+  Settings settings{};
+  int silence_ms_max = -1;  // Redis has failed if no byte moves for this time; -1: no limit
+};
+
+/// An RDB on its way from Redis.
+class Dump {
+ public:
+  Dump(Channel channel, std::uint64_t offset) : channel_(std::move(channel)), offset_(offset) {}
+
+  /// The RDB has the stream up to here.
+  [[nodiscard]] std::uint64_t offset() const { return offset_; }
+  void copy_to(const std::function<void(std::string_view)>& write);
+
+ private:
+  Channel channel_;
+  std::uint64_t offset_;
+};
+
+class Server {
+ public:
+  /// Another thread calls them.
+  struct Events {
+    std::function<void(const std::string& line)> on_log;
+    std::function<void(const std::string& why)> on_failure;  // not after kill()
+  };
+
+  /// The process dies with the calling thread.
+  Server(const ServerOptions& options, Events events);
+  ~Server();
+  Server(const Server&) = delete;
+  Server& operator=(const Server&) = delete;
+
+  /// Waits until Redis answers, and takes the refused commands from its users.
+  void prepare();
+
+  /// Gives Redis an RDB of `size_bytes`, after which the stream continues at `offset`. `next`
+  /// returns its parts.
+  void load(std::uint64_t offset, std::uint64_t size_bytes,
+            const std::function<std::string_view()>& next);
+  void load_nothing();
+  [[nodiscard]] bool is_fresh() const { return bool(listener_); }
+
+  /// The bytes can take 200 ms, so that Redis gets many commands at once.
+  void feed(std::string_view bytes) { link_.send(bytes); }
+  /// Waits until Redis has applied all bytes, which end at `offset`.
+  void catch_up(std::uint64_t offset);
+
+  /// In all databases.
+  [[nodiscard]] std::uint64_t count_keys();
+
+  struct Promoted {
+    Channel control;  // for ROLE
+    Channel stream;   // its input begins at the offset
+  };
+  [[nodiscard]] Promoted promote(std::uint64_t offset);
+
+  /// Returns when Redis has forked. Any thread.
+  [[nodiscard]] Dump begin_dump() const;
+
+  /// Ends the process, and with it all calls. Any thread.
+  void kill();
+  /// Also waits for the last event.
+  void stop();
+  /// Adds how the process ended to the text of an error, if it has.
+  [[nodiscard]] std::string explain(const std::string& error) const;
+
+  [[nodiscard]] const Address& address() const { return address_; }
+  [[nodiscard]] pid_t process_id() const { return process_->id(); }
+  /// "redis 7.0", after prepare().
+  [[nodiscard]] const std::string& kind() const { return kind_; }
+
+ private:
+  void write_file(const char* name, const std::string& content) const;
+  [[nodiscard]] Channel connect() const;
+  [[nodiscard]] Channel connect_as_replica() const;
+  void read_version();
+  [[nodiscard]] bool shake_hands(Channel& link) const;
+  void accept_link();
+  void check_alive() const;
+  void drain_link();
+  void on_output(const std::string& line);
+  void on_end(const std::string& how);
+
+  const Events events_;
+  const std::string password_, link_password_, replication_id_;
+  const int silence_ms_max_;
+  Fd directory_;
+  Address address_;
+  Fd listener_;  // until Redis has connected to it
+  Channel link_, control_;
+  std::string kind_, valkey_version_;
+  std::optional<std::chrono::steady_clock::time_point> heard_at_;  // only for drain_link()
+  std::atomic<bool> follows_ = false, is_killed_ = false;
+  mutable std::mutex mutex_;  // guards the next two
+  std::string last_lines_, end_;
+  std::optional<Process> process_;
+};
+
+}  // namespace sluice::redis

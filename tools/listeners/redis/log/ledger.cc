@@ -1,0 +1,189 @@
+#include "tools/listeners/redis/log/ledger.h"
+
+#include <stdexcept>
+#include <utility>
+
+#include "tools/listeners/redis/log/fields.h"
+
+namespace sluice::redis {
+namespace {
+
+/// `sluice restore` knows this beginning, and the index after it (tools/backup/README.md).
+constexpr std::string_view kSnapshotMagic = "SLUICE>>";
+constexpr std::size_t kSnapshotHeadBytes = 21, kFieldsBytesMax = 4096, kChunkBytes = 1u << 20;
+/// Redis keeps offsets in a signed number.
+constexpr std::uint64_t kOffsetMax = std::uint64_t{1} << 62;
+
+void require(bool condition) {
+  if (!condition) throw std::runtime_error("the snapshot is not one of sluice redis");
+}
+
+std::string read_exactly(SnapshotReader& reader, std::size_t size) {
+  std::string bytes(size, '\0');
+  require(reader.read(std::as_writable_bytes(std::span(bytes))) == size);
+  return bytes;
+}
+
+}  // namespace
+
+Ledger::Outcome Ledger::apply(const LogEntry& entry, Sink& sink) {
+  auto decoded = decode_entry(entry.text());
+  if (!decoded) return Outcome::kRefused;
+  if (auto* const claim = std::get_if<Claim>(&*decoded))
+    return take_claim(std::move(*claim), entry);
+  const Piece& piece = std::get<Piece>(*decoded);
+  return piece.is_import ? take_import(piece, entry.index, sink)
+                         : take_stream(piece, entry.index, sink);
+}
+
+Ledger::Outcome Ledger::take_claim(Claim claim, const LogEntry& entry) {
+  // A repeated claim must not discard the pieces of its own primary.
+  if (claim.term != entry.term.value() || claim.id == claim_.id) return Outcome::kRefused;
+  const bool is_ahead = skip_until_ > offset_;
+  begin_era(entry.index);
+  claim_ = std::move(claim);
+  return is_ahead ? Outcome::kClaimedAhead : Outcome::kClaimed;
+}
+
+Ledger::Outcome Ledger::take_stream(const Piece& piece, Index index, Sink& sink) {
+  if (piece.id != claim_.id || piece.offset != offset_ + unfinished_bytes_)
+    return Outcome::kRefused;
+  if (import_id_ != 0) discard_unfinished();
+  unfinished_bytes_ += piece.bytes.size();
+
+  std::string_view news = owns_stream_ ? std::string_view() : piece.bytes;
+  if (skip_until_ > piece.offset) {
+    news.remove_prefix(std::min<std::uint64_t>(skip_until_ - piece.offset, news.size()));
+  }
+  if (!piece.is_last) {
+    if (!news.empty()) held_.push_back(std::make_shared<const std::string>(news));
+    return Outcome::kAccepted;
+  }
+  offset_ += std::exchange(unfinished_bytes_, 0);
+  offset_index_ = index;
+  for (Chunk& chunk : held_) sink.on_stream(*std::exchange(chunk, nullptr));
+  held_.clear();
+  if (!news.empty()) sink.on_stream(news);
+  return Outcome::kAccepted;
+}
+
+Ledger::Outcome Ledger::take_import(const Piece& piece, Index index, Sink& sink) {
+  const bool continues = piece.id == import_id_ && piece.offset == import_bytes_;
+  if (is_written() || (piece.offset != 0 && !continues)) return Outcome::kRefused;
+  if (piece.offset == 0) discard_unfinished();
+  import_id_ = piece.id;
+  import_bytes_ += piece.bytes.size();
+  held_.push_back(std::make_shared<const std::string>(piece.bytes));
+  if (!piece.is_last) return Outcome::kAccepted;
+
+  const std::vector<Chunk> file = std::exchange(held_, {});
+  const std::uint64_t size_bytes = import_bytes_;
+  begin_era(index);
+  claim_ = {};
+  offset_ = size_bytes;
+  sink.on_import(file);
+  return Outcome::kImported;
+}
+
+void Ledger::begin_era(Index index) {
+  previous_ = {era_, offset_, offset_index_};
+  era_ = offset_index_ = index;
+  offset_ = fed_offset();
+  skip_until_ = 0;
+  owns_stream_ = false;
+  discard_unfinished();
+}
+
+void Ledger::discard_unfinished() {
+  unfinished_bytes_ = import_id_ = import_bytes_ = 0;
+  held_.clear();
+}
+
+Ledger::Cover Ledger::cover(const Ledger& frozen, Rdb& rdb) const {
+  rdb.needs_index = {};
+  if (rdb.offset <= frozen.offset_) return Cover::kCommitted;
+  const bool lasts = frozen.era_ == era_;
+  const Reach reach = lasts ? Reach{era_, offset_, offset_index_} : previous_;
+  // After another claim, the same offsets stand for other writes.
+  if (reach.era != frozen.era_) return Cover::kNever;
+  if (reach.offset < rdb.offset) return lasts ? Cover::kNotYet : Cover::kNever;
+  rdb.needs_index = reach.index;
+  return Cover::kCommitted;
+}
+
+void Ledger::write(SnapshotWriter& writer, const Rdb& rdb) const {
+  // An RDB ends with a whole command, but that may lie inside the unfinished pieces.
+  const std::uint64_t end = offset_ + unfinished_bytes_;
+  const std::uint64_t needed_bytes = import_bytes_ + end - std::min(end, rdb.offset);
+  std::uint64_t held_bytes = 0;
+  for (const Chunk& chunk : held_) held_bytes += chunk->size();
+  if (rdb.offset < fed_offset() || held_bytes < needed_bytes) {
+    throw SnapshotError("the RDB is older than the snapshot's position");
+  }
+
+  std::string fields;
+  put_text(fields, claim_.id != 0 ? encode(claim_) : "");
+  for (const std::uint64_t number :
+       {era_.value(), offset_, unfinished_bytes_, import_id_, import_bytes_}) {
+    put_number(fields, number);
+  }
+  writer.add_to_digest(fields);
+  put_number(fields, rdb.offset);
+
+  std::string head(kSnapshotMagic);
+  put_number(head, rdb.needs_index.value());
+  put_number(head, kFormatVersion);
+  put_text(head, fields);
+  writer.write(std::as_bytes(std::span(head)));
+
+  std::uint64_t surplus = held_bytes - needed_bytes;
+  for (const Chunk& chunk : held_) {
+    const std::size_t skipped = std::min<std::uint64_t>(surplus, chunk->size());
+    surplus -= skipped;
+    writer.write(std::as_bytes(std::span(*chunk)).subspan(skipped));
+  }
+}
+
+Ledger Ledger::read(SnapshotReader& reader) {
+  const std::string head = read_exactly(reader, kSnapshotHeadBytes);
+  require(head.starts_with(kSnapshotMagic));
+  FieldReader start(std::string_view(head).substr(kSnapshotMagic.size()));
+  Ledger ledger;
+  (void)start.number<std::uint64_t>();  // only a restore from a backup needs the index
+  if (const auto version = start.number<std::uint8_t>(); version != kFormatVersion) {
+    throw std::runtime_error("the snapshot has version " + std::to_string(version) +
+                             ": run a newer sluice redis");
+  }
+  const auto fields_bytes = start.number<std::uint32_t>();
+  require(fields_bytes <= kFieldsBytesMax);
+
+  const std::string fields = read_exactly(reader, fields_bytes);
+  FieldReader in(fields);
+  if (const std::string_view claim = in.text(kFieldsBytesMax); !claim.empty()) {
+    const auto decoded = decode_entry(claim);
+    require(decoded && std::holds_alternative<Claim>(*decoded));
+    ledger.claim_ = std::get<Claim>(*decoded);
+  }
+  ledger.era_ = Index(in.number<std::uint64_t>());
+  for (std::uint64_t* const number :
+       {&ledger.offset_, &ledger.unfinished_bytes_, &ledger.import_id_, &ledger.import_bytes_,
+        &ledger.skip_until_}) {
+    *number = in.number<std::uint64_t>();
+    require(number == &ledger.import_id_ || *number <= kOffsetMax);
+  }
+  require(in.ok() && in.rest().empty() && ledger.skip_until_ >= ledger.offset_);
+  require((ledger.import_id_ == 0) == (ledger.import_bytes_ == 0));
+  require(ledger.import_id_ == 0 || ledger.offset_ + ledger.unfinished_bytes_ == 0);
+
+  const std::uint64_t end = ledger.offset_ + ledger.unfinished_bytes_;
+  std::uint64_t left = ledger.import_bytes_ + end - std::min(end, ledger.skip_until_);
+  require(left <= reader.remaining_bytes());
+  while (left > 0) {
+    const std::size_t size = std::min<std::uint64_t>(left, kChunkBytes);
+    ledger.held_.push_back(std::make_shared<const std::string>(read_exactly(reader, size)));
+    left -= size;
+  }
+  return ledger;
+}
+
+}  // namespace sluice::redis

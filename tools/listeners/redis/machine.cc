@@ -1,0 +1,232 @@
+#include "tools/listeners/redis/machine.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <array>
+#include <chrono>
+
+#include "tools/listeners/redis/error.h"
+
+namespace sluice::redis {
+namespace {
+
+constexpr std::size_t kFeedBytes = 64u << 10;
+
+/// Redis 7 logs these as warnings at each start, snapshot or promotion.
+constexpr auto kRoutineLines = std::to_array<std::string_view>(
+    {"is starting oO0", "Reading config from stdin", ", just started", "Configuration loaded",
+     "Server initialized", "saved with checksum disabled", "Connection with replica",
+     "Connection with master lost", "Diskless rdb transfer, done",
+     "Setting secondary replication ID"});
+
+Notice notice_of_line(const std::string& line) {
+  const bool is_routine = std::ranges::any_of(
+      kRoutineLines, [&](std::string_view part) { return line.contains(part); });
+  return {is_routine ? Notice::Level::kDebug : Notice::Level::kInfo, "redis_log", "Redis: " + line};
+}
+
+}  // namespace
+
+// --- Redis -------------------------------------------------------------------------------------
+
+// A Promotion can keep the Server, but its events must not reach this machine any more.
+Machine::~Machine() {
+  if (server_) server_->stop();
+}
+
+void Machine::abandon() {
+  const std::lock_guard lock(server_mutex_);
+  has_ended_ = true;
+  if (server_) server_->kill();
+}
+
+void Machine::end(const std::string& why, bool is_failure) {
+  if (!has_ended_.exchange(true)) events_.on_end(why, is_failure);
+}
+
+void Machine::with_redis(const std::function<void()>& use) {
+  try {
+    if (!has_ended_) use();
+  } catch (const Error& error) {
+    end(server_ ? server_->explain(error.what()) : error.what(), /*is_failure=*/true);
+  }
+}
+
+void Machine::start_redis() {
+  std::unique_lock lock(server_mutex_);
+  std::shared_ptr<Server> old = std::exchange(server_, nullptr);
+  lock.unlock();
+  if (old) std::exchange(old, nullptr)->stop();
+
+  auto started = std::make_shared<Server>(
+      options_,
+      Server::Events{[this](const std::string& line) { events_.on_notice(notice_of_line(line)); },
+                     [this](const std::string& why) { end(why, /*is_failure=*/true); }});
+  lock.lock();
+  server_ = std::move(started);
+  if (has_ended_) server_->kill();
+  lock.unlock();
+
+  server_->prepare();
+  events_.on_server(server_->kind());
+  Notice notice(Notice::Level::kInfo, "redis_started",
+                fmt::format("{} runs as process {}", server_->kind(), server_->process_id()));
+  notice.numbers = {{"pid", static_cast<std::uint64_t>(server_->process_id())}};
+  events_.on_notice(notice);
+}
+
+Server& Machine::fresh_redis() {
+  unsent_.clear();
+  if (!server_->is_fresh()) start_redis();
+  return *server_;
+}
+
+Server& Machine::fed_redis() {
+  if (server_->is_fresh()) server_->load_nothing();
+  server_->feed(unsent_);
+  unsent_.clear();
+  return *server_;
+}
+
+StateMachine::Position Machine::open() {
+  with_redis([this] { start_redis(); });
+  return {};
+}
+
+// --- entries -----------------------------------------------------------------------------------
+
+void Machine::apply(std::span<const Entry> batch, Replies& replies) {
+  using Outcome = Ledger::Outcome;
+  for (const Entry& entry : batch) {
+    std::unique_lock lock(ledger_mutex_);
+    const Outcome outcome = ledger_.apply(entry, *this);
+    lock.unlock();
+    if (outcome == Outcome::kRefused) continue;
+    replies.set(entry, kAccepted);
+    if (outcome == Outcome::kClaimedAhead) is_ahead_ = true;
+    if (outcome != Outcome::kAccepted) follow_claim();
+  }
+  if (!unsent_.empty()) with_redis([this] { fed_redis(); });
+  offset_ = ledger_.offset();
+  ledger_changed_.notify_all();
+}
+
+void Machine::on_stream(std::string_view bytes) {
+  if (has_ended_) return;
+  unsent_ += bytes;
+  if (unsent_.size() >= kFeedBytes) with_redis([this] { fed_redis(); });
+}
+
+void Machine::on_import(std::span<const Ledger::Chunk> file) {
+  if (was_promoted_) return;
+  with_redis([&] {
+    fresh_redis().load(ledger_.offset(), /*size_bytes=*/ledger_.offset(),
+                       [next = file.begin()]() mutable { return std::string_view(**next++); });
+  });
+}
+
+void Machine::follow_claim() {
+  const Claim& claim = ledger_.claim();
+  events_.on_claim(ledger_.era(), claim);
+  if (was_promoted_) {
+    return end(claim.id == 0 ? "a file was imported"
+                             : fmt::format("node {} is the primary now", claim.node),
+               /*is_failure=*/false);
+  }
+  with_redis([&] {
+    Server& redis = fed_redis();
+    if (claim.id != claim_id_ || is_ahead_) return;
+    was_promoted_ = true;
+    {
+      const std::lock_guard lock(ledger_mutex_);
+      ledger_.skip_own_stream();
+    }
+    events_.on_promotion(
+        {claim.id, claim.term, ledger_.offset(), redis.promote(ledger_.offset()), server_});
+  });
+}
+
+void Machine::on_role(Role role, Term term) {
+  events_.on_leading(role == Role::kLeader ? term : Term{});
+}
+
+void Machine::on_replica_stopped(std::string_view problem) {
+  end(std::string(problem), /*is_failure=*/true);
+}
+
+// --- snapshots ---------------------------------------------------------------------------------
+
+std::unique_ptr<Snapshot> Machine::freeze() {
+  // A follower forks here, and so exactly at the position. The primary is ahead of it anyway, and
+  // its replies would wait for this thread.
+  std::optional<Dump> dump;
+  std::string problem = "Redis is being replaced";
+  with_redis([&] {
+    if (was_promoted_) return;
+    fed_redis().catch_up(ledger_.fed_offset());
+    try {
+      dump = server_->begin_dump();
+    } catch (const Error& error) {
+      problem = error.what();  // a fork that fails leaves Redis usable
+    }
+  });
+  const auto primary = was_promoted_ && !has_ended_ ? server_ : nullptr;
+  return Snapshot::of([this, frozen = ledger_, begun = std::move(dump), primary,
+                       problem](SnapshotWriter& writer) mutable {
+    if (!begun && !primary) throw SnapshotError(problem);
+    write_snapshot(frozen, begun ? std::move(*begun) : primary->begin_dump(), writer);
+  });
+}
+
+void Machine::write_snapshot(const Ledger& frozen, Dump dump, SnapshotWriter& writer) {
+  Ledger::Rdb rdb{.offset = dump.offset()};
+  std::unique_lock lock(ledger_mutex_);
+  while (ledger_.cover(frozen, rdb) == Ledger::Cover::kNotYet && !has_ended_) {
+    ledger_changed_.wait_for(lock, std::chrono::milliseconds(50));
+  }
+  if (ledger_.cover(frozen, rdb) != Ledger::Cover::kCommitted) {
+    throw SnapshotError("the primary has changed before its RDB was committed");
+  }
+  lock.unlock();
+  frozen.write(writer, rdb);
+  dump.copy_to([&](std::string_view bytes) { writer.write(std::as_bytes(std::span(bytes))); });
+}
+
+void Machine::restore(SnapshotReader& reader) {
+  if (was_promoted_) end("this node has missed a part of the log", /*is_failure=*/false);
+  Ledger restored = Ledger::read(reader);
+  {
+    const std::lock_guard lock(ledger_mutex_);
+    ledger_ = std::move(restored);
+  }
+  offset_ = ledger_.offset();
+  // Clients can be forwarded while Redis loads.
+  events_.on_claim(ledger_.era(), ledger_.claim());
+  // The snapshot has this machine's claim only if it was proposed, and never applied here.
+  if (is_primary()) end("this node has missed its own claim", /*is_failure=*/false);
+  with_redis([&] {
+    std::string block(4 * kFeedBytes, '\0');
+    try {
+      fresh_redis().load(ledger_.fed_offset(), reader.remaining_bytes(), [&] {
+        return std::string_view(block.data(),
+                                reader.read(std::as_writable_bytes(std::span(block))));
+      });
+    } catch (const SnapshotError&) {
+      server_->kill();  // restore() or clear() follows
+      throw;
+    }
+  });
+  if (!has_ended_) follow_claim();
+}
+
+void Machine::clear() {
+  if (was_promoted_) end("this node has missed a part of the log", /*is_failure=*/false);
+  {
+    const std::lock_guard lock(ledger_mutex_);
+    ledger_ = {};
+  }
+  with_redis([this] { fresh_redis(); });
+}
+
+}  // namespace sluice::redis

@@ -1,0 +1,108 @@
+// The state machine of the group: a Ledger, and the Redis that it feeds.
+//
+// A machine has at most one time as the primary. After that, and after any failure of Redis, it
+// only follows the claims, and its owner replaces it by a new one.
+#pragma once
+
+#include <atomic>
+#include <condition_variable>
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <mutex>
+#include <optional>
+#include <string>
+
+#include "engine/notice.h"
+#include "engine/replica/state_machine.h"
+#include "tools/listeners/redis/child/server.h"
+#include "tools/listeners/redis/log/ledger.h"
+
+namespace sluice::redis {
+
+/// A Redis that has become the primary.
+struct Promotion {
+  std::uint64_t claim_id = 0;
+  std::uint64_t term = 0;
+  std::uint64_t offset = 0;
+  Server::Promoted channels;
+  std::shared_ptr<const Server> server;
+};
+
+class Machine final : public StateMachine, private Ledger::Sink {
+ public:
+  /// The reply to an entry that counts.
+  static constexpr std::string_view kAccepted = "1";
+
+  /// Several threads call them.
+  class Events {
+   public:
+    virtual ~Events() = default;
+    virtual void on_notice(const Notice& notice) = 0;
+    virtual void on_server(const std::string& kind) = 0;
+    /// 0: this node does not lead.
+    virtual void on_leading(Term term) = 0;
+    /// The id is 0 after an import.
+    virtual void on_claim(Index era, const Claim& claim) = 0;
+    virtual void on_promotion(Promotion promotion) = 0;
+    /// `is_failure`: false if only another claim has ended this primary.
+    virtual void on_end(const std::string& why, bool is_failure) = 0;
+  };
+
+  /// It promotes its Redis at a claim with `claim_id`. The references outlive it.
+  Machine(const ServerOptions& options, std::uint64_t claim_id, Events& events)
+      : options_(options), claim_id_(claim_id), events_(events) {}
+
+  ~Machine() override;
+
+  /// Kills Redis, and so ends a call that blocks. Any thread.
+  void abandon();
+  /// Any thread.
+  [[nodiscard]] std::uint64_t offset() const { return offset_; }
+  /// True if the log has lost writes that Redis got from a snapshot. That takes a power failure
+  /// under a weak fsync policy. Such a Redis is never promoted. Any thread.
+  [[nodiscard]] bool is_ahead() const { return is_ahead_; }
+  /// For a read.
+  [[nodiscard]] bool is_primary() const { return ledger_.claim().id == claim_id_; }
+
+  Position open() override;
+  void apply(std::span<const Entry> batch, Replies& replies) override;
+  std::unique_ptr<Snapshot> freeze() override;
+  void restore(SnapshotReader& reader) override;
+  void clear() override;
+  void on_role(Role role, Term term) override;
+  void on_replica_stopped(std::string_view problem) override;
+
+ private:
+  void on_stream(std::string_view bytes) override;
+  void on_import(std::span<const Ledger::Chunk> file) override;
+
+  /// Runs `use` unless the machine has ended. An Error ends it.
+  void with_redis(const std::function<void()>& use);
+  void end(const std::string& why, bool is_failure);
+  void start_redis();
+  /// Returns a Redis that has loaded nothing.
+  Server& fresh_redis();
+  /// Returns a Redis that has all of the stream so far.
+  Server& fed_redis();
+  void follow_claim();
+  void write_snapshot(const Ledger& frozen, Dump dump, SnapshotWriter& writer);
+
+  const ServerOptions& options_;
+  const std::uint64_t claim_id_;
+  Events& events_;
+  std::string unsent_;  // of the stream
+  bool was_promoted_ = false;
+
+  // Only the machine's thread changes these two, so it reads them without their locks.
+  std::mutex ledger_mutex_;  // held while Redis is fed
+  std::condition_variable ledger_changed_;
+  Ledger ledger_;
+  std::mutex server_mutex_;
+  std::shared_ptr<Server> server_;
+
+  std::atomic<std::uint64_t> offset_ = 0;
+  std::atomic<bool> has_ended_ = false, is_ahead_ = false;
+};
+
+}  // namespace sluice::redis

@@ -1,0 +1,153 @@
+#include "tools/listeners/redis/proxy/cipher.h"
+
+#include <openssl/err.h>
+#include <openssl/ssl.h>
+
+#include <array>
+#include <filesystem>
+#include <utility>
+
+#include "tools/listeners/redis/error.h"
+#include "wire/check.h"
+
+namespace sluice::redis {
+namespace {
+
+class ClientCipher final : public Cipher {
+ public:
+  explicit ClientCipher(SSL_CTX& context)
+      : ssl_(SSL_new(&context), SSL_free), in_(BIO_new(BIO_s_mem())), out_(BIO_new(BIO_s_mem())) {
+    SLUICE_CHECK(ssl_ && in_ != nullptr && out_ != nullptr);
+    SSL_set_bio(ssl_.get(), in_, out_);
+    SSL_set_accept_state(ssl_.get());
+  }
+
+  bool decrypt(std::string_view received, std::string& plain, std::string& to_send) override {
+    ERR_clear_error();
+    std::size_t size = 0;
+    BIO_write_ex(in_, received.data(), received.size(), &size);
+    std::array<char, kRecordBytes> record;  // NOLINT(cppcoreguidelines-pro-type-member-init)
+    while (SSL_read_ex(ssl_.get(), record.data(), record.size(), &size) == 1) {
+      plain.append(record.data(), size);
+    }
+    const bool goes_on = SSL_get_error(ssl_.get(), 0) == SSL_ERROR_WANT_READ;
+    take_output(to_send);
+    if (goes_on && !early_.empty()) encrypt(std::exchange(early_, {}), to_send);
+    return goes_on;
+  }
+
+  void encrypt(std::string_view plain, std::string& to_send) override {
+    if (SSL_is_init_finished(ssl_.get()) != 1) {
+      early_ += plain;
+      return;
+    }
+    // Record by record, because a BIO keeps its largest size.
+    for (std::size_t size = 0; !plain.empty(); plain.remove_prefix(size)) {
+      if (SSL_write_ex(ssl_.get(), plain.data(), std::min(plain.size(), kRecordBytes), &size) != 1)
+        return;
+      take_output(to_send);
+    }
+  }
+
+ private:
+  static constexpr std::size_t kRecordBytes = 16u << 10;
+
+  void take_output(std::string& to_send) {
+    const std::size_t begin = to_send.size();
+    std::size_t size = BIO_ctrl_pending(out_);
+    to_send.resize(begin + size);
+    BIO_read_ex(out_, to_send.data() + begin, size, &size);
+  }
+
+  std::unique_ptr<SSL, decltype(&SSL_free)> ssl_;
+  BIO *in_, *out_;  // `ssl_` owns them
+  std::string early_;
+};
+
+class Certificates {
+ public:
+  Certificates(std::string directory, bool verifies_clients)
+      : directory_(std::move(directory)), verifies_clients_(verifies_clients) {}
+
+  /// Throws Error, once for each state of the files. The old context then stays.
+  void refresh() {
+    std::array<std::filesystem::file_time_type, 3> times;
+    std::error_code ignored;
+    for (std::size_t i = 0; i < times.size(); ++i) {
+      times[i] = std::filesystem::last_write_time(directory_ + kFiles[i], ignored);
+    }
+    if (std::exchange(times_, times) != times || !context_) context_ = load();
+  }
+  [[nodiscard]] SSL_CTX& context() const { return *context_; }
+
+ private:
+  static constexpr std::array kFiles{"/tls.crt", "/tls.key", "/ca.crt"};
+
+  [[nodiscard]] std::shared_ptr<SSL_CTX> load() const {
+    ERR_clear_error();
+    const std::shared_ptr<SSL_CTX> context(SSL_CTX_new(TLS_server_method()), SSL_CTX_free);
+    SSL_CTX* const ssl = context.get();
+    SLUICE_CHECK(ssl != nullptr);
+    SSL_CTX_set_min_proto_version(ssl, TLS1_2_VERSION);
+    SSL_CTX_set_options(ssl, SSL_OP_NO_RENEGOTIATION | SSL_OP_NO_TICKET);
+    SSL_CTX_set_mode(ssl, SSL_MODE_RELEASE_BUFFERS);
+    SSL_CTX_set_session_cache_mode(ssl, SSL_SESS_CACHE_OFF);
+    SSL_CTX_set_num_tickets(ssl, 0);
+    SSL_CTX_set_default_passwd_cb(ssl, [](char*, int, int, void*) { return -1; });
+    const std::string chain = directory_ + kFiles[0], key = directory_ + kFiles[1],
+                      trusted = directory_ + kFiles[2];
+    check(SSL_CTX_use_certificate_chain_file(ssl, chain.c_str()), chain);
+    check(use_fitting_key(ssl, key), key);
+    if (verifies_clients_) {
+      check(SSL_CTX_load_verify_file(ssl, trusted.c_str()), trusted);
+      SSL_CTX_set_verify(ssl, SSL_VERIFY_PEER | SSL_VERIFY_FAIL_IF_NO_PEER_CERT, nullptr);
+    }
+    return context;
+  }
+
+  /// After `sluice tls renew` the file has several keys.
+  static int use_fitting_key(SSL_CTX* ssl, const std::string& path) {
+    const std::unique_ptr<BIO, decltype(&BIO_free)> file(BIO_new_file(path.c_str(), "r"), BIO_free);
+    while (file) {
+      const std::unique_ptr<EVP_PKEY, decltype(&EVP_PKEY_free)> key(
+          PEM_read_bio_PrivateKey(file.get(), nullptr, SSL_CTX_get_default_passwd_cb(ssl), nullptr),
+          EVP_PKEY_free);
+      if (!key) break;
+      if (X509_check_private_key(SSL_CTX_get0_certificate(ssl), key.get()) == 1) {
+        return SSL_CTX_use_PrivateKey(ssl, key.get());
+      }
+    }
+    return 0;
+  }
+
+  static void check(int result, const std::string& path) {
+    if (result == 1) return;
+    const unsigned long error = ERR_get_error();
+    if (ERR_SYSTEM_ERROR(error)) throw_errno("cannot read " + path, ERR_GET_REASON(error));
+    const char* const reason = ERR_reason_error_string(error);
+    throw Error("cannot use " + path + ": " + (reason != nullptr ? reason : "it is malformed"));
+  }
+
+  const std::string directory_;
+  const bool verifies_clients_;
+  std::array<std::filesystem::file_time_type, 3> times_{};
+  std::shared_ptr<SSL_CTX> context_;
+};
+
+}  // namespace
+
+MakeCipher make_client_ciphers(const std::string& directory, bool verifies_clients,
+                               std::function<void(const std::string&)> warn) {
+  const auto certificates = std::make_shared<Certificates>(directory, verifies_clients);
+  certificates->refresh();
+  return [certificates, tell = std::move(warn)] {
+    try {
+      certificates->refresh();
+    } catch (const Error& error) {
+      tell(std::string(error.what()) + "; Redis' clients get the old certificate");
+    }
+    return std::make_unique<ClientCipher>(certificates->context());
+  };
+}
+
+}  // namespace sluice::redis

@@ -1,0 +1,115 @@
+#include "tools/listeners/redis/proxy/sockets.h"
+
+#include <netdb.h>
+#include <netinet/in.h>
+#include <netinet/tcp.h>
+#include <sys/un.h>
+
+#include <charconv>
+#include <cstring>
+
+#include "tools/listeners/redis/error.h"
+
+namespace sluice::redis {
+namespace {
+
+void set_option(const Fd& socket, int level, int name, int value) {
+  ::setsockopt(socket.get(), level, name, &value, sizeof value);
+}
+
+}  // namespace
+
+bool Address::is_loopback() const {
+  if (storage.ss_family == AF_INET) {
+    return ntohl(reinterpret_cast<const sockaddr_in&>(storage).sin_addr.s_addr) >> 24 == 127;
+  }
+  return IN6_IS_ADDR_LOOPBACK(&reinterpret_cast<const sockaddr_in6&>(storage).sin6_addr);
+}
+
+std::string host_of(const std::string& address) {
+  const std::size_t colon = address.rfind(':');
+  if (colon != std::string::npos && colon > 0) {
+    std::uint16_t port = 0;
+    const char* const end = address.data() + address.size();
+    const auto [last, error] = std::from_chars(address.data() + colon + 1, end, port);
+    if (error == std::errc() && last == end) return address.substr(0, colon);
+  }
+  throw Error("\"" + address + "\" is not HOST:PORT");
+}
+
+std::vector<Address> resolve(const std::string& address) {
+  std::string host = host_of(address);
+  const std::string port = address.substr(host.size() + 1);
+  if (host.starts_with('[') && host.ends_with(']')) host = host.substr(1, host.size() - 2);
+  addrinfo hints{};
+  hints.ai_socktype = SOCK_STREAM;
+  hints.ai_flags = AI_NUMERICSERV;
+  addrinfo* found = nullptr;
+  if (const int error = ::getaddrinfo(host.c_str(), port.c_str(), &hints, &found)) {
+    throw Error("cannot resolve " + address + ": " + ::gai_strerror(error));
+  }
+  std::vector<Address> all;
+  for (const addrinfo* each = found; each != nullptr; each = each->ai_next) {
+    Address& added = all.emplace_back();
+    std::memcpy(&added.storage, each->ai_addr, each->ai_addrlen);
+    added.size = each->ai_addrlen;
+  }
+  ::freeaddrinfo(found);
+  return all;
+}
+
+Address unix_address(const std::string& path) {
+  Address address{.size = sizeof(sockaddr_un)};
+  auto& local = reinterpret_cast<sockaddr_un&>(address.storage);
+  local.sun_family = AF_UNIX;
+  path.copy(local.sun_path, sizeof local.sun_path - 1);
+  return address;
+}
+
+Fd listen_at(const std::string& address) {
+  int error = 0;
+  for (const Address& local : resolve(address)) {
+    Fd socket(::socket(local.storage.ss_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0));
+    if (socket) {
+      set_option(socket, SOL_SOCKET, SO_REUSEADDR, 1);
+      if (::bind(socket.get(), local.get(), local.size) == 0 &&
+          ::listen(socket.get(), SOMAXCONN) == 0) {
+        return socket;
+      }
+    }
+    error = errno;
+    if (error == EADDRINUSE) break;
+  }
+  throw_errno("cannot listen at " + address, error);
+}
+
+std::uint16_t port_of(const Fd& socket) {
+  sockaddr_in6 address{};  // the port has the same place in both families
+  socklen_t size = sizeof address;
+  ::getsockname(socket.get(), reinterpret_cast<sockaddr*>(&address), &size);
+  return ntohs(address.sin6_port);
+}
+
+Fd begin_connect(const Address& address) {
+  const int family = address.storage.ss_family;
+  Fd socket(::socket(family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0));
+  if (!socket) return socket;
+  if (family != AF_UNIX) tune_tcp(socket);
+  if (::connect(socket.get(), address.get(), address.size) == 0 || errno == EINPROGRESS) {
+    return socket;
+  }
+  const int error = errno;
+  socket = Fd();
+  errno = error;
+  return socket;
+}
+
+void tune_tcp(const Fd& socket) {
+  set_option(socket, IPPROTO_TCP, TCP_NODELAY, 1);
+  set_option(socket, SOL_SOCKET, SO_KEEPALIVE, 1);
+  set_option(socket, IPPROTO_TCP, TCP_KEEPIDLE, 60);
+  set_option(socket, IPPROTO_TCP, TCP_KEEPINTVL, 20);
+  set_option(socket, IPPROTO_TCP, TCP_KEEPCNT, 3);
+}
+
+}  // namespace sluice::redis

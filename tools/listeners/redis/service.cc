@@ -1,0 +1,361 @@
+#include "tools/listeners/redis/service.h"
+
+#include <fmt/format.h>
+#include <pthread.h>
+
+#include <algorithm>
+
+#include "tools/listeners/redis/child/secrets.h"
+#include "tools/listeners/redis/cluster.h"
+
+namespace sluice::redis {
+namespace {
+
+using std::chrono::milliseconds;
+using std::chrono::seconds;
+
+constexpr milliseconds kServiceTick(100);
+constexpr seconds kSuccessorWait(1), kVerdictWait(2), kStableTime(10), kRestartPauseMax(30);
+
+}  // namespace
+
+/// Says if this node could serve soon after an election.
+class Service::Readiness {
+ public:
+  bool update(const ReplicaStatus& status, bool leads) {
+    const Clock::time_point now = Clock::now();
+    if (status.phase != ReplicaStatus::Phase::kRunning) {
+      has_goal_ = false;
+      goals_reached_ = 0;
+      return false;
+    }
+    if (!has_goal_ || status.applied_index >= goal_) {
+      if (std::exchange(has_goal_, true) || leads) ++goals_reached_;
+      goal_ = status.commit_index;
+      goal_set_at_ = now;
+    }
+    // A follower takes longer, so that the first leader of a cluster need not hand over to it.
+    return goals_reached_ >= (leads ? 1 : kFollowerGoals) && now - goal_set_at_ < kLagMax;
+  }
+
+ private:
+  static constexpr std::uint64_t kFollowerGoals = 3;
+  static constexpr seconds kLagMax{2};
+
+  bool has_goal_ = false;
+  Index goal_{};
+  Clock::time_point goal_set_at_;
+  std::uint64_t goals_reached_ = 0;
+};
+
+Service::Service(Engine& engine, std::shared_ptr<ListenerHost> host, ServiceOptions options)
+    : engine_(engine),
+      host_(std::move(host)),
+      options_(std::move(options)),
+      proxy_(options_.proxy, *host_) {
+  {
+    const auto ignore = [](const std::string&) {};
+    Server trial(options_.server, {ignore, ignore});
+    try {
+      trial.prepare();
+    } catch (const Error& error) {
+      throw Error(
+          fmt::format("{} does not start with these settings, or is older than version 7: {}",
+                      options_.server.program, trial.explain(error.what())));
+    }
+  }
+  thread_ = std::thread([this] { run(); });
+}
+
+Service::~Service() {
+  report([this](News&) { stops_ = true; });
+  thread_.join();
+}
+
+// --- the threads of the machine ----------------------------------------------------------------
+
+void Service::report(const std::function<void(News&)>& change) {
+  const std::lock_guard lock(mutex_);
+  change(news_);
+  news_.has_changed = true;
+  changed_.notify_one();
+}
+
+void Service::on_server(const std::string& kind) {
+  ++starts_;
+  report([&](News& news) { news.server = kind; });
+}
+
+void Service::on_leading(Term term) {
+  report([&](News& news) { news.leading = term; });
+}
+
+void Service::on_claim(Index era, const Claim& claim) {
+  report([&](News& news) {
+    news.claim = {era, claim};
+    if (claim.id == 0) news.claimed = {};
+  });
+}
+
+void Service::on_promotion(Promotion promotion) {
+  report([&](News& news) { news.promotion = std::move(promotion); });
+}
+
+void Service::on_end(const std::string& why, bool is_failure) {
+  report([&](News& news) {
+    if (!news.end.empty()) return;
+    news.end = why;
+    news.is_failure = is_failure;
+  });
+}
+
+// --- the service's thread ----------------------------------------------------------------------
+
+void Service::wait(Clock::duration time) {
+  std::unique_lock lock(mutex_);
+  changed_.wait_for(lock, time, [this] { return news_.has_changed; });
+  news_.has_changed = false;
+}
+
+void Service::pause(Clock::duration time) {
+  for (const auto end = Clock::now() + time; Clock::now() < end && !stops(); follow_claims()) {
+    wait(std::min<Clock::duration>(kServiceTick, end - Clock::now()));
+  }
+}
+
+void Service::run() {
+  ::pthread_setname_np(::pthread_self(), "redis-service");
+  try {
+    prepare_group();
+    while (!stops()) run_machine();
+  } catch (const Error& error) {
+    if (!stops()) options_.fail(error.what());
+  }
+}
+
+void Service::prepare_group() {
+  bool is_exposed = false;
+  auto warn_at = Clock::now() + kStableTime;
+  for (; !stops(); pause(kServiceTick)) {
+    try {
+      if (options_.group.value() >= engine_.groups()) {
+        throw Error(fmt::format("the cluster has no group {}", options_.group.value()));
+      }
+      Cluster cluster(host_->client_options(), options_.group, 2000, [this] { return stops(); });
+      cluster.adopt_group();
+      is_exposed = !options_.open_cluster_problem.empty() && !cluster.is_secure();
+      forward_address_ = !options_.forward_address.empty()
+                             ? options_.forward_address
+                             : fmt::format("{}:{}", host_of(cluster.address_of(engine_.node())),
+                                           proxy_.forward_port());
+      break;
+    } catch (const ForeignGroup&) {
+      throw;
+    } catch (const Error& error) {
+      if (Clock::now() < warn_at || stops()) continue;
+      warn_at = Clock::now() + std::chrono::minutes(1);
+      on_notice({Notice::Level::kWarning, "redis_waits",
+                 fmt::format("Redis waits for the cluster: {}", error.what())});
+    }
+  }
+  if (is_exposed) throw Error(options_.open_cluster_problem);
+}
+
+void Service::run_machine() {
+  report([](News& news) { news = {}; });
+  const Clock::time_point began = Clock::now();
+  const std::uint64_t claim_id = random_id();
+  auto owned = std::make_unique<Machine>(options_.server, claim_id, static_cast<Events&>(*this));
+  Machine& machine = *owned;
+  const auto replica =
+      AnyReplica::start(engine_, options_.group, options_.replica, std::move(owned));
+  if (!replica) throw Error(replica.error());
+
+  const bool was_primary = follow_machine(**replica, machine, claim_id);
+  proxy_.end_primary();
+  machine.abandon();
+  set_ready(false);
+  std::unique_lock lock(mutex_);
+  const std::string why = news_.end;
+  const bool is_failure = news_.is_failure;
+  lock.unlock();
+  if (stops()) return;
+  on_notice({is_failure ? Notice::Level::kWarning : Notice::Level::kInfo, "redis_rebuild",
+             why + ", so a new Redis is built from the log"});
+  if (was_primary) await_successor(claim_id);
+
+  // A Redis that has served was built well. One that fails while it is built may do so again.
+  const bool has_worked = was_primary || (has_been_ready_ && Clock::now() - began > kStableTime);
+  failures_ = has_worked || !is_failure ? 0 : std::min(failures_ + 1, 16u);
+  if (failures_ < 2) return;
+  // A stopped replica shows in `sluice health` and in the alerts.
+  (*replica)->visit(/*linearizable=*/false, [why](Result<const StateMachine*> state) {
+    if (state) throw Error(why);
+  });
+  pause(std::min<Clock::duration>(kServiceTick * (1 << failures_), kRestartPauseMax));
+}
+
+bool Service::follow_machine(AnyReplica& replica, const Machine& machine, std::uint64_t claim_id) {
+  Readiness readiness;
+  bool is_primary = false;
+  Clock::time_point leader_seen_at = Clock::now();
+  has_been_ready_ = false;
+  for (; !stops_; wait(kServiceTick)) {  // it still serves while the node drains
+    follow_claims();
+    offset_ = machine.offset();
+    const ReplicaStatus status = replica.status();
+    std::unique_lock lock(mutex_);
+    if (!news_.end.empty()) break;
+    const bool leads = news_.leading != Term{};
+    std::optional<Promotion> promotion = std::exchange(news_.promotion, std::nullopt);
+    lock.unlock();
+
+    if (status.leader != kNoNode) leader_seen_at = Clock::now();
+    if (Clock::now() - leader_seen_at > milliseconds(options_.proxy.timeout_ms)) {
+      proxy_.close_forwarded();  // this node would not hear of another primary
+      leader_seen_at = Clock::now();
+    }
+    if (machine.is_ahead()) {
+      compare_with_others(replica);
+      continue;
+    }
+    set_ready(readiness.update(status, leads));
+    if (promotion) {
+      is_primary = true;
+      Notice notice(
+          Notice::Level::kInfo, "redis_primary",
+          fmt::format("this node's Redis is the primary, from offset {} on", promotion->offset));
+      notice.numbers = {{"term", promotion->term}, {"offset", promotion->offset}};
+      proxy_.begin_primary(std::move(*promotion), replica,
+                           [this](const std::string& why) { on_end(why, /*is_failure=*/true); });
+      on_notice(notice);
+    }
+    if (!is_primary) propose_claim(replica, claim_id);
+  }
+  follow_claims();
+  return is_primary;
+}
+
+/// The digest of a snapshot shows if other nodes have the same writes. If a majority has not, the
+/// replica stops and sets its snapshots aside. Either way the next machine agrees with the
+/// majority.
+void Service::compare_with_others(AnyReplica& replica) {
+  set_ready(false);
+  on_notice(
+      {Notice::Level::kWarning, "redis_ahead",
+       "this node's snapshot has writes that the log has lost, so the nodes compare their states"});
+  Future<Result<Index>> taken = replica.snapshot();
+  while (!taken.ready() && !stops()) pause(kServiceTick);
+  pause(kVerdictWait);
+  if (taken.ready() && taken.get()) on_end("the states are compared", /*is_failure=*/false);
+}
+
+void Service::propose_claim(AnyReplica& replica, std::uint64_t claim_id) {
+  std::unique_lock lock(mutex_);
+  const Term term = news_.leading;
+  if (term == Term{} || std::exchange(news_.claimed, term) == term) return;
+  const Settings& settings = options_.server.settings;
+  const Claim claim{.id = claim_id,
+                    .term = term.value(),
+                    .node = engine_.node().value(),
+                    .databases = settings.databases,
+                    .settings = salted_digest(claim_id, settings.shared),
+                    .has_password = settings.has_password,
+                    .server = news_.server,
+                    .address = forward_address_};
+  lock.unlock();
+  replica.propose(encode(claim)).then([this, term](const Result<Reply>& reply) {
+    // It wakes nobody, so the next attempt waits for a tick.
+    const std::lock_guard guard(mutex_);
+    if (!reply && news_.claimed == term) news_.claimed = {};
+  });
+}
+
+/// The old replica soon learns where to forward clients. A new one would first load its snapshot.
+void Service::await_successor(std::uint64_t claim_id) {
+  const Clock::time_point end = Clock::now() + kSuccessorWait;
+  const auto has_candidate = [this] {
+    return std::ranges::any_of(host_->nodes_that_claim(options_.group),
+                               [this](NodeId node) { return node != engine_.node(); });
+  };
+  while (claim_.id == claim_id && has_candidate() && Clock::now() < end && !stops()) {
+    wait(kServiceTick);
+    follow_claims();
+  }
+}
+
+void Service::set_ready(bool is_ready) {
+  has_been_ready_ |= is_ready;
+  if (is_ready_.exchange(is_ready) == is_ready) return;
+  host_->claim({is_ready ? std::vector{options_.group} : std::vector<GroupId>()});
+}
+
+void Service::follow_claims() {
+  std::unique_lock lock(mutex_);
+  const auto news = std::exchange(news_.claim, std::nullopt);
+  lock.unlock();
+  // A new machine passes the old claims again.
+  if (news && news->first > era_) {
+    std::tie(era_, claim_) = *news;
+    const bool differ =
+        claim_.id != 0 &&
+        claim_.settings != salted_digest(claim_.id, options_.server.settings.shared);
+    if (!settings_differ_.exchange(differ) && differ) {
+      on_notice(
+          {Notice::Level::kWarning, "redis_settings_differ",
+           fmt::format("node {} became the primary with other users, databases or modules than "
+                       "this node has: give all nodes the same redis.conf",
+                       claim_.node)});
+    }
+    set_route();
+  } else if (resolve_at_ && Clock::now() >= *resolve_at_) {
+    set_route();
+  }
+}
+
+void Service::set_route() {
+  Route route{.claim_id = claim_.id};
+  resolve_at_.reset();
+  if (claim_.id == 0 || claim_.node == engine_.node().value()) return proxy_.set_route(route);
+  if (options_.server.settings.has_password && !claim_.has_password) {
+    route.obstacle =
+        fmt::format("this node needs a password, and the primary on node {} has none", claim_.node);
+    return proxy_.set_route(route);
+  }
+  try {
+    route.addresses = resolve(claim_.address);
+  } catch (const Error&) {
+    resolve_at_ = Clock::now() + seconds(1);
+  }
+  proxy_.set_route(route);
+}
+
+// --- any thread --------------------------------------------------------------------------------
+
+std::string Service::metrics() const {
+  std::string text;
+  const auto add = [&](std::string_view name, std::uint64_t value, std::string_view help) {
+    text += fmt::format(
+        "# HELP sluice_redis_{0} {1}\n# TYPE sluice_redis_{0} {2}\nsluice_redis_{0} {3}\n", name,
+        help, name.ends_with("_total") ? "counter" : "gauge", value);
+  };
+  const ProxyFigures& proxy = proxy_.figures();
+  add("up", is_ready_ ? 1 : 0, "1 if this node's Redis runs and follows the log closely.");
+  add("primary", proxy.is_primary, "1 if this node's Redis serves the clients.");
+  add("offset_bytes", offset_, "Committed bytes of the replication stream.");
+  add("connections", proxy.connections, "Connections of clients, direct or forwarded.");
+  add("forwarded_connections", proxy.forwarded_connections,
+      "Connections that this node forwards to the primary.");
+  add("buffered_bytes", proxy.buffered_bytes, "Commands and replies that wait in the proxy.");
+  add("uncommitted_bytes", proxy.uncommitted_bytes,
+      "Bytes by which the primary is ahead of the log.");
+  add("settings_differ", settings_differ_ ? 1 : 0,
+      "1 if the primary has other users, databases or modules.");
+  add("starts_total", starts_, "Redis processes that this node has started.");
+  add("rounds_total", proxy.rounds, "Rounds of replies.");
+  add("read_barriers_total", proxy.read_barriers,
+      "Rounds that a majority confirmed without a write.");
+  return text;
+}
+
+}  // namespace sluice::redis
