@@ -1,0 +1,160 @@
+"""Repeats the short tests of real processes in random order, beside processor hogs and disk stalls.
+
+Names each test that failed, with its rate. Exit status 1 if there is one. `tests/run --stress` builds first, and runs this.
+"""
+
+from __future__ import annotations
+
+import argparse
+import contextlib
+import os
+import random
+import re
+import shlex
+import signal
+import subprocess
+import sys
+import tempfile
+import time
+from collections import Counter
+from collections.abc import Iterator
+from dataclasses import dataclass, field
+from pathlib import Path
+
+from disturbances import hogs, stalling_disk
+from selection import Test, changed_tests, known_tests
+
+
+class Run:
+    """One execution of a test, with a seed of its own."""
+
+    def __init__(self, test: Test, data: Path, logs: Path) -> None:
+        self.test = test
+        self.seed = os.environ.get("SLUICE_SEED") or str(random.randrange(1 << 32))
+        self.deadline = time.monotonic() + test.timeout_s
+        descriptor, name = tempfile.mkstemp(prefix=f"{test.name}.", suffix=".log", dir=logs)
+        self.log = Path(name)
+        self.process = subprocess.Popen(
+            test.command, cwd=test.directory, stdin=subprocess.DEVNULL, stdout=descriptor, stderr=descriptor,
+            env={**os.environ, **test.environment, "SLUICE_TEST_DIR": str(data), "SLUICE_SEED": self.seed}, process_group=0)
+        os.close(descriptor)
+
+    def has_ended(self) -> bool:
+        if self.process.poll() is None and time.monotonic() > self.deadline:
+            self.kill()
+            with self.log.open("a", encoding="utf-8") as log:
+                log.write(f"\nERROR: no end after {self.test.timeout_s:.0f} s\n")
+        return self.process.returncode is not None
+
+    def kill(self) -> None:
+        with contextlib.suppress(ProcessLookupError):
+            os.killpg(self.process.pid, signal.SIGKILL)
+        self.process.wait()
+
+    def output(self) -> str:
+        return self.log.read_text("utf-8", "replace")
+
+
+@dataclass
+class Tally:
+    runs: Counter[str] = field(default_factory=Counter)
+    skips: Counter[str] = field(default_factory=Counter)
+    failures: dict[str, list[Run]] = field(default_factory=dict)
+
+    def add(self, run: Run) -> None:
+        name, output = run.test.name, run.output()
+        if any(re.search(pattern, output) for pattern in run.test.skip_patterns):
+            self.skips[name] += 1
+        else:
+            self.runs[name] += 1
+            if run.process.returncode != 0:
+                self.failures.setdefault(name, []).append(run)
+                print(f"FAILED: {name} ({self.runs.total()} runs so far): {run.log}", flush=True)
+                return
+        run.log.unlink()
+
+    def report(self, tests: list[Test]) -> Iterator[str]:
+        """The names come last, because CI may keep only the end."""
+        for runs in list(self.failures.values())[:3]:
+            lines = runs[0].output().splitlines()
+            first = next((i for i, line in enumerate(lines) if line.startswith(("FAIL: ", "ERROR: "))), 0)
+            yield from (line[:300] for line in lines[first:first + 18])
+        yield from (f"skipped: {name}" for name in sorted(self.skips))
+        counts = [self.runs[test.name] for test in tests if test.name not in self.skips] or [0]
+        yield (f"stress: {self.runs.total()} runs of {len(self.runs)} tests, {min(counts)} to {max(counts)} of each; "
+               f"{sum(map(len, self.failures.values()))} failed")
+        for name, runs in sorted(self.failures.items()):
+            yield f"FAILED in {len(runs)} of {self.runs[name]} runs: {name} ({runs[0].log})"
+            yield f"  repeat: SLUICE_SEED={runs[0].seed} tests/run --stress --filter {shlex.quote(f'^{name}$')}"
+
+
+def run_all(waiting: list[Test], jobs: int, end: float, data: Path, logs: Path, tally: Tally) -> None:
+    """Starts no test after `end`."""
+    running: list[Run] = []
+    try:
+        while running or (waiting and time.monotonic() < end):
+            for run in [run for run in running if run.has_ended()]:
+                running.remove(run)
+                tally.add(run)
+            held = {lock for run in running for lock in run.test.locks}
+            test = next((test for test in waiting if held.isdisjoint(test.locks)), None)
+            if test and len(running) < jobs and time.monotonic() < end:
+                waiting.remove(test)
+                running.append(Run(test, data, logs))
+            else:
+                time.sleep(0.05)
+    finally:
+        for run in running:
+            run.kill()
+            run.log.unlink()
+
+
+def at_least_one(text: str) -> int:
+    if int(text) < 1:
+        raise argparse.ArgumentTypeError("must be 1 or more")
+    return int(text)
+
+
+def parse_arguments() -> argparse.Namespace:
+    cores = len(os.sched_getaffinity(0))
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("build", type=Path, help="the build directory, or one of its folders of tests")
+    parser.add_argument("--rounds", type=at_least_one, default=10, help="runs of each test (default: %(default)s)")
+    parser.add_argument("--filter", default="", metavar="REGEX", help="only the tests whose name matches")
+    parser.add_argument("--changed", metavar="REVISION", help="only the tests that are new or changed since this commit")
+    parser.add_argument("--seconds", type=at_least_one, help="start no test after this time")
+    parser.add_argument("--jobs", type=at_least_one, default=3 * cores, help="tests at the same time (default: %(default)s)")
+    parser.add_argument("--hogs", type=int, default=cores, help="processes that only compute (default: %(default)s)")
+    return parser.parse_args()
+
+
+def main() -> int:
+    arguments = parse_arguments()
+    tests = known_tests(arguments.build, arguments.filter)
+    if not tests:
+        print("stress: no short test of real processes matches", file=sys.stderr)
+        return 2
+    if arguments.changed:
+        tests = changed_tests(tests, arguments.changed)
+        if not tests:
+            print(f"stress: no short test of real processes has changed since {arguments.changed}")
+            return 0
+    logs = arguments.build.resolve() / "stress"
+    logs.mkdir(exist_ok=True)
+    waiting = [test for _ in range(arguments.rounds) for test in random.sample(tests, len(tests))]
+    tally, is_interrupted = Tally(), False
+    for number in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP):
+        signal.signal(number, signal.default_int_handler)
+    try:
+        with stalling_disk(logs) as (data, stalls), hogs(arguments.hogs):
+            print(f"stress: {len(tests)} tests, {arguments.rounds} rounds, {arguments.jobs} at a time, "
+                  f"beside {arguments.hogs} hogs and {stalls}", flush=True)
+            run_all(waiting, arguments.jobs, time.monotonic() + (arguments.seconds or float("inf")), data, logs, tally)
+    except KeyboardInterrupt:
+        is_interrupted = True
+    print("\n".join(tally.report(tests)))
+    return 1 if tally.failures else 130 if is_interrupted else 0
+
+
+if __name__ == "__main__":
+    sys.exit(main())
