@@ -174,7 +174,9 @@ class BackupTest(CopiesCase):
         self.lines(old, 70_000, "far")
         shutil.rmtree(self.store)
         self.assertIn("has 2 groups", self.backup(old))
-        self.assertEqual(self.data(self.restored(name="again", shards=3), 70_000), ["far"])
+        # Not data(): it polls the status, which has a row for each number.
+        again = self.restored(name="again", shards=3)
+        self.assertEqual(self.sluice("read", *at(again), "--group", 70_000, "--level", "linearizable", check=0).stdout, b"far\n")
 
     @unittest.skipUnless(os.environ.get("SLUICE_LEDGER"), "needs the program of tests/replica/ledger.cc")
     def test_a_state_machine_goes_on_from_its_snapshot(self) -> None:

@@ -28,6 +28,8 @@ with sluice.Node(sys.argv[1], cluster_name=sys.argv[2], listen=sys.argv[3], node
                  groups=1, shards=1, pin=False, segment_bytes=8 << 20) as node:
     counter = Counter()
     replica = node.replicate(0, counter, keep_bytes=0)
+    while not replica.status().snapshot_index:  # that of the empty state is written beside the first commands
+        time.sleep(0.01)
     for line in sys.stdin:
         index = replica.propose(line.encode()).index
         if "snapshot" in line:

@@ -7,6 +7,7 @@ import unittest
 
 from harness.case import ProcessTest
 from harness.env import free_port, wait_until
+from harness.node import STEADY
 from harness.pipe import Pipe
 
 
@@ -14,19 +15,19 @@ class ClusterIdTest(ProcessTest):
     def test_a_node_of_another_cluster_takes_no_part(self):
         """Node 3 has the right id and address and another cluster's name: it dials the others and is
         refused, they dial it and are refused."""
-        cluster = self.cluster()
+        cluster = self.cluster(**STEADY)
         pipe = self.pipe_to([cluster.nodes[1].address, cluster.nodes[2].address], "demo")
         self.append_ok(pipe, "zero", timeout_ms=15_000)
         cluster.wait_until_founded()
         third = cluster.nodes[3]
         right = third.options["data-dir"]
         self.assertEqual(third.stop(), 0)
-        third.options.update({"cluster-id": "other", "data-dir": right + "-other"})
+        third.options.update({"cluster-id": "other", "data-dir": right + "-other", "election-timeout-ms": 300, "heartbeat-ms": 30})
         third.start()
         self.append_ok(pipe, "one", timeout_ms=15_000)
         leader = next(i for i in (1, 2) if pipe.status(i)["groups"][0]["role"] == "leader")
         term = pipe.status(leader)["groups"][0]["term"]
-        time.sleep(2)  # several election time-outs: it must not disturb
+        time.sleep(2)  # several of its election time-outs: it must not disturb
         status = pipe.status(leader)["groups"][0]
         self.assertEqual((status["role"], status["term"]), ("leader", term))
         self.append_ok(pipe, "two")

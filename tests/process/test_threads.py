@@ -34,9 +34,8 @@ class ThreadsTest(ProcessTest):
         for options, expected in (({}, cores), ({"first-core": 0}, {min(cores)})):
             node.options |= options
             node.start()
-            thread, = [task for task in Path(f"/proc/{node.process.pid}/task").iterdir()
-                       if (task / "comm").read_text() == "shard-0\n"]
-            self.assertEqual(os.sched_getaffinity(int(thread.name)), expected)
+            thread, = wait_until(lambda: len(found := node.threads_named("shard-0")) == 1 and found, "one thread is shard 0")
+            self.assertEqual(os.sched_getaffinity(thread), expected)
             node.kill()
 
     def refusal(self, node, shards, **options):

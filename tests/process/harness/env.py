@@ -36,14 +36,14 @@ def seconds(value):
 
 
 def wait_until(condition, what, timeout_s=20.0, pause_s=0.02):
-    """The first true value of condition(), polled; AssertionError after `timeout_s`."""
+    """The first true value of condition(), polled; AssertionError after `timeout_s`. `what` may be a function."""
     deadline = time.monotonic() + seconds(timeout_s)
     while True:
         value = condition()
         if value:
             return value
         if time.monotonic() > deadline:
-            raise AssertionError(f"after {seconds(timeout_s):.0f} s still not: {what}")
+            raise AssertionError(f"after {seconds(timeout_s):.0f} s still not: {what() if callable(what) else what}")
         time.sleep(pause_s)
 
 

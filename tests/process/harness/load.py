@@ -31,10 +31,15 @@ class Load(threading.Thread):
 
     def run(self):
         try:
+            due = time.monotonic()
             while not self._stopping:
                 self._submit(self._new())
                 self._wait_for_room()
-                time.sleep(1 / self.rate)
+                # On a busy machine each sleep ends late. The next entries make up for a tenth of a second.
+                now = time.monotonic()
+                due = max(due, now - 0.1) + 1 / self.rate
+                if due > now:
+                    time.sleep(due - now)
             self._drain()
         except AssertionError as error:
             self.error = error
@@ -103,8 +108,7 @@ class Load(threading.Thread):
                 raise self.error
             return self.acknowledged >= goal
 
-        wait_until(reached, f"{self.name} has {goal} acknowledgements ({self.acknowledged} now)",
-                   timeout_s)
+        wait_until(reached, lambda: f"{self.name} has {goal} acknowledgements ({self.acknowledged} now)", timeout_s)
 
     def finish(self):
         """Stops, waits for every outcome, and reports what went wrong."""

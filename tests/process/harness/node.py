@@ -1,5 +1,6 @@
 """One `sluice serve`."""
 
+import contextlib
 import fcntl
 import glob
 import os
@@ -19,6 +20,8 @@ DEFAULT_OPTIONS = {
     "shards": 1,
     "no-pin": None,
 }
+# For tests that claim that a leader stays. With the options above, a slow flush rightly ends its term.
+STEADY = {"election_timeout_ms": 2000, "heartbeat_ms": 100}
 
 
 def command_line(options):
@@ -110,6 +113,15 @@ class Node:
                     yield stat.read().rsplit(")", 1)[1].split()[0]
             except (FileNotFoundError, ProcessLookupError):  # a worker of io_uring has ended
                 continue
+
+    def threads_named(self, name: str) -> list[int]:
+        """A new worker of io_uring has the name of its parent for a moment."""
+        found = []
+        for task in os.scandir(f"/proc/{self.process.pid}/task"):
+            with contextlib.suppress(FileNotFoundError, ProcessLookupError), open(f"{task.path}/comm") as comm:
+                if comm.read() == name + "\n":
+                    found.append(int(task.name))
+        return found
 
     def resume(self):
         self.send_signal(signal.SIGCONT)
