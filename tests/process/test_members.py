@@ -12,6 +12,8 @@ import unittest
 from harness.case import ProcessTest
 from harness.env import BINARY, die_with_parent, free_port, seconds, wait_until
 from harness.frames import example, receive_frame
+from harness.metrics import scrape, with_metrics
+from harness.node import STEADY
 
 ELECTIONS_S = 3  # several election time-outs (harness/node.py)
 GROUPS = 3
@@ -28,6 +30,12 @@ class MembersTest(ProcessTest):
         node = cluster.nodes.pop(node_id)
         node.kill()
         shutil.rmtree(node.directory)
+
+    def wait_until_missed(self, ports, node_id):
+        """The connections of a killed node can outlive its process."""
+        for number, port in ports.items():
+            if number != node_id:
+                wait_until(lambda: scrape(port).get(f'peer_missing{{peer="{node_id}"}}'), f"node {number} misses it")
 
     def test_each_node_is_replaced_in_turn_under_load(self):
         cluster = self.cluster(groups=GROUPS)
@@ -185,7 +193,7 @@ class MembersTest(ProcessTest):
         cluster = self.cluster(groups=3, segment_bytes=1 << 20, batch_bytes_max=64 << 10)
         pipe = cluster.pipe()
         for group in (1, 2):
-            self.assertTrue(pipe.ask({"op": "append", "group": group, "data": "x" * 1000})["ok"])
+            self.append_ok(pipe, "x" * 1000, group)
         away = cluster.nodes[cluster.follower(1)]
         away.kill()  # it hears of it later
         change = ("--cluster", ",".join(cluster.addresses()), "--cluster-id", cluster.name)
@@ -211,7 +219,7 @@ class MembersTest(ProcessTest):
             node.start()
         cluster.wait_for_leader(2)
         wait_until(is_gone, "a restart brings nothing back")
-        self.assertTrue(pipe.ask({"op": "append", "group": 2, "data": "z"})["ok"])
+        self.append_ok(pipe, "z", 2)
 
     def test_groups_are_created_while_the_cluster_serves(self):
         cluster = self.cluster(groups=1, shards=2)
@@ -275,7 +283,7 @@ class MembersTest(ProcessTest):
         self.check(cluster, range(GROUPS))
 
     def test_a_removed_node_hears_so_and_disturbs_nobody(self):
-        cluster = self.cluster()
+        cluster = self.cluster(no_spread_leaders=None, **STEADY)
         pipe = cluster.pipe()
         self.append_ok(pipe, "before", timeout_ms=15_000)
         leader = cluster.wait_for_leader()
@@ -288,6 +296,7 @@ class MembersTest(ProcessTest):
         next_leader = cluster.wait_for_leader()
         terms = {i: one["term"] for i, one in cluster.group_status().items()}
         self.assertEqual(removed.stop(), 0)
+        removed.options.update({"election-timeout-ms": 300, "heartbeat-ms": 30})
         removed.start()
         time.sleep(ELECTIONS_S)
         self.assertEqual({i: one["term"] for i, one in cluster.group_status().items()}, terms)
@@ -296,12 +305,15 @@ class MembersTest(ProcessTest):
         self.check(cluster)
 
     def test_s121_a_learner_that_died_replaces_nobody(self):
-        cluster = self.cluster()
+        cluster = self.cluster(start=False)
+        ports = with_metrics(cluster)
+        cluster.start()
         self.append_ok(cluster.pipe(), "before", timeout_ms=15_000)
         learner = cluster.join().id
         cluster._control = None
         cluster.wait_until_equal()
         self.lose(cluster, learner)
+        self.wait_until_missed(ports, learner)
         done = self.sluice("member", "replace", 3, "--by", learner, "--timeout-ms", 1500,
                            "--cluster", ",".join(cluster.addresses()), "--cluster-id", cluster.name)
         self.assertEqual(done.returncode, 1)
@@ -323,10 +335,10 @@ class MembersTest(ProcessTest):
         def asked():
             """The new node is there when it is asked for, and does not copy the logs then."""
             new.pause()
-            if self.sluice(*command, "--no-wait", "--timeout-ms", 300).returncode == 0:
-                return True
-            new.resume()
-            return False
+            done = self.sluice(*command, "--no-wait", "--timeout-ms", 300)
+            if done.returncode != 0 and b"outcome is unknown" not in done.stderr:
+                new.resume()
+            return done.returncode == 0
         wait_until(asked, "the change is accepted")
         wait_until(lambda: "keep it running" in replaced.log(), "it hears that it was removed")
         time.sleep(ELECTIONS_S)
@@ -366,7 +378,7 @@ class MembersTest(ProcessTest):
 
     def test_a_leader_that_is_removed_hands_over_first(self):
         """Without a producer, an append that is in the log when its leader goes is never answered."""
-        cluster = self.cluster()
+        cluster = self.cluster(**STEADY)
         load = self.load(cluster, "load", timeout_ms=10_000)
         for _ in range(2):
             load.wait_for(50)
@@ -379,10 +391,12 @@ class MembersTest(ProcessTest):
         self.assertEqual(self.history.count("unknown"), 0)
 
     def test_a_change_that_would_leave_no_majority_is_refused(self):
-        cluster = self.cluster()
-        pipe = cluster.pipe()
+        cluster = self.cluster(start=False)
+        ports = with_metrics(cluster)
+        pipe = cluster.start().pipe()
         self.append_ok(pipe, "before", timeout_ms=15_000)
         cluster.nodes[3].kill()
+        self.wait_until_missed(ports, 3)
         done = self.sluice("member", "remove", 1 if cluster.wait_for_leader(but_not=(3,)) == 2 else 2,
                            "--cluster", ",".join(cluster.addresses()), "--cluster-id", cluster.name,
                            "--timeout-ms", 1500)
@@ -430,7 +444,7 @@ class FoundingTest(ProcessTest):
 
     def test_a_list_that_differs_later_is_named(self):
         cluster = self.cluster()
-        cluster.wait_for_leader()
+        cluster.wait_until_equal()
         node = cluster.nodes[1]
         self.assertEqual(node.stop(), 0)
         node.options["peer"] = [*cluster.peers, "4=127.0.0.1:7000"]

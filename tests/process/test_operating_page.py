@@ -9,6 +9,7 @@ from pathlib import Path
 from harness import page
 from harness.damage import find, flip
 from harness.env import wait_until
+from harness.node import STEADY
 from harness.page_case import PAGES, SECTIONS, PageCase
 
 
@@ -48,7 +49,7 @@ class OperatingPageTest(PageCase):
         self.type(health, statuses=(1,))
 
     def test_nodes_come_move_and_go(self) -> None:
-        self.found()
+        self.found(self.first_start + "".join(f" --{name.replace('_', '-')} {value}" for name, value in STEADY.items()))
         with self.section("Stop a node for maintenance"):
             self.step("leader transfer")
             self.assertNotIn("leader", [group["role"] for group in self.orders.statuses()[2].values()])

@@ -1,5 +1,6 @@
 """Nodes that stand still for a while (SIGSTOP) or were away: leadership, catching up."""
 
+import itertools
 import unittest
 
 from harness.case import ProcessTest
@@ -12,14 +13,14 @@ class PauseTest(ProcessTest):
         with requests waiting in its socket, must not look like success."""
         cluster = self.cluster()
         load = self.load(cluster, "all", rate=500)
-        stale_answers = []
+        stale_answers, tries = [], itertools.count()
         for round_number in range(3):
             load.wait_for(100)
             only_old = cluster.pipe()
 
             def lead():
                 node = cluster.wait_for_leader()
-                answer = self.append(only_old, f"before-{round_number}", node=node)
+                answer = self.append(only_old, f"before-{next(tries)}", node=node)
                 return answer.get("ok") and (node, answer["term"])
             old, term = wait_until(lead, "a leader takes an append")
             cluster.nodes[old].pause()
@@ -56,10 +57,11 @@ class PauseTest(ProcessTest):
     def test_a_stopped_leader_of_old_shows_no_leader_of_an_old_term(self):
         """leader_id is 0 while no leader of the current term is known."""
         cluster = self.cluster()
+        cluster.wait_until_equal()
         leader = cluster.wait_for_leader()
         others = [i for i in cluster.nodes if i != leader]
+        cluster.nodes[others[0]].kill()  # first, or the two would elect one of them
         cluster.nodes[leader].kill()
-        cluster.nodes[others[0]].kill()
         lonely = others[1]
         before = cluster.group_status()[lonely]["term"]
 

@@ -68,10 +68,10 @@ class PowerTest(ProcessTest):
         for node in cluster.nodes.values():
             self.lose_power(node)
             node.start()
-        leader = cluster.wait_for_leader()
+        cluster.wait_for_leader()
         self.append_ok(pipe, "after", timeout_ms=15_000)
-        wait_until(lambda: "entries that were acknowledged" in cluster.nodes[leader].log(),
-                   "the leader says that entries may be missing")
+        wait_until(lambda: any("entries that were acknowledged" in node.log() for node in cluster.nodes.values()),
+                   "the first leader says that entries may be missing")
         self.check(cluster)
 
     def test_an_operator_accepts_the_loss_when_a_member_is_gone_for_good(self):

@@ -4,6 +4,7 @@ import unittest
 
 from harness.case import ProcessTest
 from harness.env import wait_until
+from harness.node import STEADY
 
 REMEMBERED = 1024  # sequences of a producer, at least
 
@@ -13,6 +14,13 @@ class ProducerTest(ProcessTest):
         super().setUp()
         self.nodes = self.cluster()
         self.pipe = self.nodes.pipe()
+
+    def use_steady_cluster(self):
+        """Its leader still takes entries for a while when its followers stand still."""
+        self.nodes.close()
+        self.nodes = self.cluster(**STEADY)
+        self.pipe = self.nodes.pipe()
+        self.nodes.wait_for_leader()
 
     def produce(self, sequence, producer=7, data=None, **fields):
         data = data or f"p{producer}-{sequence}"
@@ -65,6 +73,7 @@ class ProducerTest(ProcessTest):
         self.check(self.nodes)
 
     def test_s48_an_append_without_a_majority_is_unknown_and_its_retry_lands_once(self):
+        self.use_steady_cluster()
         self.produce_ok(1)
         leader = self.nodes.wait_for_leader()
         others = [n for i, n in self.nodes.nodes.items() if i != leader]
@@ -83,6 +92,7 @@ class ProducerTest(ProcessTest):
 
     def test_the_leader_that_took_it_dies_and_the_retry_lands_once(self):
         """The entry is on the old leader's disk alone, which comes back later."""
+        self.use_steady_cluster()
         self.produce_ok(1)
         leader = self.nodes.wait_for_leader()
         others = [n for i, n in self.nodes.nodes.items() if i != leader]

@@ -7,6 +7,7 @@ import unittest
 
 from harness.case import ProcessTest
 from harness.env import wait_until
+from harness.node import STEADY
 
 STATUS_FIELDS = {"group", "role", "term", "leader_id", "first_index", "last_index", "durable_index",
                  "commit_index"}
@@ -29,8 +30,9 @@ class ReadTest(ProcessTest):
         for text in texts:
             self.append_ok(pipe, text)
         blobs = [b"\xff\xfe", bytes(range(256)), b"\x00" * 1000 + b"\x80"]
-        for blob in blobs:
-            answer = pipe.ask({"op": "append", "data_base64": base64.b64encode(blob).decode()})
+        for sequence, blob in enumerate(blobs, 1):
+            answer = pipe.ask({"op": "append", "data_base64": base64.b64encode(blob).decode(), "producer": 7,
+                               "sequence": sequence})
             self.assertTrue(answer["ok"], answer)
         logs = cluster.logs()[0]
         self.assertEqual(logs[1], logs[2])
@@ -93,7 +95,8 @@ class ReadTest(ProcessTest):
         self.check(cluster)
 
     def test_an_append_to_a_follower_is_not_redirected(self):
-        cluster = self.cluster()
+        cluster = self.cluster(no_spread_leaders=None, **STEADY)
+        cluster.wait_for_leader()
         pipe = cluster.pipe()
         self.append_ok(pipe, "one")
         cluster.wait_until_equal()
@@ -130,6 +133,7 @@ class ReadTest(ProcessTest):
         for node in cluster.nodes.values():  # and it stays so
             node.kill()
             node.start()
+        cluster.wait_until_equal()  # a kill can undo a trim that a node shows, until it learns the commit index
         for status in cluster.group_status().values():
             self.assertGreater(status["first_index"], 1)
         self.append_ok(pipe, "after", timeout_ms=15_000)
@@ -142,7 +146,7 @@ class ReadTest(ProcessTest):
         highest = 0
         end = time.monotonic() + 4
         killed = None
-        while time.monotonic() < end:
+        while killed is None or time.monotonic() < end:
             if killed is None and time.monotonic() > end - 3:
                 killed = cluster.wait_for_leader()
                 cluster.nodes[killed].kill()
@@ -236,14 +240,15 @@ class StatusTest(ProcessTest):
         for group in range(3):
             self.append_ok(pipe, "x", group, timeout_ms=15_000)
         commit = cluster.wait_until_equal((0, 1, 2))
-        for node in cluster.nodes:
-            status = pipe.status(node)
+        statuses = {node: pipe.status(node) for node in cluster.nodes}
+        later = cluster.wait_until_equal((0, 1, 2))  # the same, unless an election has added an entry
+        for node, status in statuses.items():
             self.assertEqual((status["ok"], status["reachable"], status["node_id"]),
                              (True, True, node))
             self.assertEqual([g["group"] for g in status["groups"]], [0, 1, 2])
             for one in status["groups"]:
                 self.assertLessEqual(STATUS_FIELDS, set(one))
-                self.assertEqual(one["commit_index"], commit[one["group"]])
+                self.assertIn(one["commit_index"], range(commit[one["group"]], later[one["group"]] + 1))
                 self.assertEqual(one["first_index"], 1)
                 self.assertEqual(one["role"] == "leader", one["leader_id"] == node)
                 self.assertLessEqual(one["durable_index"], one["last_index"])
@@ -253,10 +258,12 @@ class StatusTest(ProcessTest):
                 self.assertGreaterEqual(one["term"], 1)
 
     def test_the_command_says_the_same_as_the_pipe(self):
-        cluster = self.cluster()
+        cluster = self.cluster(no_spread_leaders=None, **STEADY)
+        cluster.wait_for_leader()
         self.append_ok(cluster.pipe(), "x")
         cluster.wait_until_equal()
         cluster.nodes[3].kill()
+        cluster.wait_for_leader()
         index = self.append_ok(cluster.pipe(), "after any election")["index"]
         wait_until(lambda: all(one["commit_index"] >= index for one in cluster.group_status().values()), "both know of it")
         done = self.sluice("status", "--json", "--cluster", ",".join(cluster.addresses()), check=0)

@@ -25,8 +25,13 @@ class RepairCase(ProcessTest):
         self.own = self.cluster(size, start=False, groups=2, scrub_period=scrub_period, **SMALL)
         self.ports = with_metrics(self.own)
         self.nodes = self.own.start().nodes
-        self.indexes = [self.append_ok(self.own.control, needle(i).decode().ljust(30_000, "."), group=i % 2,
-                                       timeout_ms=30_000)["index"] for i in range(ENTRIES)]
+        self.indexes = []
+        for i in range(ENTRIES):
+            self.indexes.append(self.append_ok(self.own.control, needle(i).decode().ljust(30_000, "."), group=i % 2,
+                                               timeout_ms=30_000)["index"])
+            # A node that lags writes many entries as one chunk. Entry 10 needs its own, and the lost end a later one.
+            if i in (9, 10, ENTRIES - 10):
+                self.own.wait_until_equal(GROUPS)
         self.own.wait_until_equal(GROUPS)
 
     def stop(self, *numbers):

@@ -93,14 +93,15 @@ class S56ReplacedDiskTest(ProcessTest):
         would be a majority without the entry."""
         cluster, pipe = self.cluster_that_knows_itself()
         one, two, three = (cluster.nodes[i] for i in (1, 2, 3))
-        end_of_two = self.status(cluster, 2)["last_index"]
         two.kill()
         cluster.wait_for_leader(but_not=(2,))
         for i in range(20):
             self.append_ok(pipe, f"without 2: {i}", timeout_ms=15_000)
         one.kill()
-        self.wipe(three)
+        three.kill()
         two.start()
+        end_of_two = self.status(cluster, 2)["last_index"]  # alone, so no election adds to it
+        self.wipe(three)
         self.refusal(two, 3)
         self.refusal(three, 3)  # its own operator reads it, too
         time.sleep(ELECTIONS_S)
@@ -114,7 +115,8 @@ class S56ReplacedDiskTest(ProcessTest):
         one.start()
         self.assertEqual(cluster.wait_for_leader(), 1)  # only 1 has everything
         for i in range(20):
-            self.append_ok(pipe, f"without 3: {i}", timeout_ms=15_000)
+            last = self.append_ok(pipe, f"without 3: {i}", timeout_ms=15_000)["index"]
+        wait_until(lambda: self.status(cluster, 1).get("commit_index", 0) >= last, "node 1 knows that all is committed")
         self.refusal(one, 3)
         self.assertEqual(self.status(cluster, 3)["last_index"], 0)
         entries = cluster.read_all(1, 0, 1, self.status(cluster, 1)["commit_index"])

@@ -38,6 +38,7 @@ class RetentionTest(ProcessTest):
         for group in (0, 1):
             self.fill(pipe, 200, 1000, group)
         wait_until(lambda: min(self.first_indexes(cluster, 1)) > 120, "the oldest entries are gone")
+        cluster.wait_until_equal((1,))
         # The trims are entries, too, and their number depends on how long the appends took.
         stay = min(one["last_index"] + 1 - one["first_index"]
                    for one in cluster.group_status(1).values())

@@ -408,6 +408,7 @@ class ModeTest(SecureCase):
         node.kill()
         node.options["listen"] = f"0.0.0.0:{node.port}"
         node.start()
+        node.wait_for_log("this cluster is open")
         cluster.wait_for_leader()
         for text in (node.log(), self.run_as(None, "status"), self.run_as(None, "health")):
             self.assertEqual(text.count("this cluster is open"), 1, text)

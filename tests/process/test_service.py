@@ -11,7 +11,7 @@ from unittest import mock
 
 from harness import page
 from harness.case import ProcessTest
-from harness.env import free_port, seconds
+from harness.env import free_port, seconds, wait_until
 from harness.node import DEFAULT_OPTIONS, Node
 
 PTRACE_DETACH, PTRACE_SEIZE, PTRACE_INTERRUPT, WAIT_FOR_THREADS = 17, 0x4206, 0x4207, 0x4000_0000
@@ -62,8 +62,7 @@ class ServiceTest(ProcessTest):
         manager = self.spawn(node, WATCHDOG_USEC="80000")
         self.assertRegex(manager.recv(999), b"^READY=1")
         self.assertEqual({manager.recv(999) for _ in range(5)}, {b"WATCHDOG=1"})
-        thread = next(int(task.name) for task in Path(f"/proc/{node.process.pid}/task").iterdir()
-                      if (task / "comm").read_text() == "shard-1\n")
+        thread, = wait_until(lambda: len(found := node.threads_named("shard-1")) == 1 and found, "one thread is shard 1")
         ptrace = ctypes.CDLL(None).ptrace
         if ptrace(PTRACE_SEIZE, thread, None, None) != 0:
             self.skipTest("this process may not trace its child")

@@ -93,6 +93,7 @@ class CertificateTest(SecureCase):
         load = Load(cluster.pipe("--tls-dir", self.operator), self.history, "load", producer=7, rate=200)
         self.loads.append(load)
         load.start()
+        wait_until(lambda: 1 in cluster.statuses(), "node 1 takes logins")
         held = Connection(cluster.addresses()[0], 0, cluster.name, Login(old))
         self.addCleanup(held.close)
 

@@ -23,6 +23,10 @@ class WriterTest(ProcessTest):
 
     def begin_ok(self, pipe, epoch, **fields):
         answer = self.begin(pipe, epoch, **fields)
+        if answer.get("error") == "unknown":  # the leader has changed, and the client sends no epoch twice
+            answer = self.begin(pipe, epoch, **fields)
+            if (answer.get("code"), answer.get("epoch")) == ("fenced", epoch):  # by the first try: nobody else begins it
+                return
         self.assertTrue(answer["ok"], answer)
 
     def write(self, epoch, sequence, pipe=None, **fields):
@@ -86,7 +90,7 @@ class WriterTest(ProcessTest):
         behind = self.write_ok(1, 10)
         self.assertGreaterEqual(behind["index"], batch["index"] + 10)
         self.assertEqual(self.write_ok(1, 0, records=10, codec="zstd")["index"], batch["index"])
-        answer = self.pipe.read(**{"from": batch["index"] + 4}, count=1)
+        answer = self.pipe.read(**{"from": batch["index"] + 4}, count=1, level="linearizable")
         self.assertEqual(answer["entries"], [{
             "index": batch["index"], "term": batch["term"], "records": 10, "codec": "zstd",
             "data": "epoch 1 sequence 0"}])

@@ -80,7 +80,7 @@ class WrongTimesTest(WrongTimesCase):
             node.kill()
         self.own.nodes[1].start()  # alone, it answers reads but knows no commit index
         with ThreadPoolExecutor() as pool:
-            trim = pool.submit(self.sluice, "trim", *at(self.own), "--before=0s", check=0)
+            trim = pool.submit(self.sluice, "trim", *at(self.own), "--before=0s", "--timeout-ms=20000", check=0)
             self.assertRaises(TimeoutError, trim.result, 1)
             for node in 2, 3:
                 self.own.nodes[node].start()

@@ -35,8 +35,8 @@ def summary_of(segment: Path) -> Path:
 
 
 def find(node: Node, needle: bytes) -> tuple[Path, int]:
-    """The only segment that has these bytes, and their offset."""
-    places = [(path, at) for path in used_segments(node.directory) if (at := path.read_bytes().find(needle)) >= 0]
+    """The only segment that has these bytes, and their last offset: an earlier copy is one that a new leader replaced."""
+    places = [(path, at) for path in used_segments(node.directory) if (at := path.read_bytes().rfind(needle)) >= 0]
     assert len(places) == 1, f"{needle!r}: {places}"
     return places[0]
 
