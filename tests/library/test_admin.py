@@ -12,6 +12,7 @@ import sluice
 import sluice.aio
 from harness.case import ProcessTest
 from harness.env import free_port, wait_until
+from harness.node import STEADY
 from sluice import _abi
 
 SMALL = {"cluster_name": "admin", "shards": 1, "pin": False, "segment_bytes": 1 << 20, "batch_bytes_max": 64 << 10,
@@ -47,9 +48,9 @@ class AdminTest(ProcessTest):
         self.assertRaisesRegex(sluice.Error, "list of members", session.delete_group, 0)
 
     def test_a_node_joins_leads_moves_and_leaves(self):
-        session, address = self.found(), new_address()
+        session, address = self.found(**STEADY), new_address()  # a transfer fails after one election time-out
         session.append(1, "old")
-        second = self.start("second", address, join=[self.address])
+        second = self.start("second", address, join=[self.address], **STEADY)
         self.assertEqual(session.members(), [sluice.Member(1, self.address, "voter"),
                                              sluice.Member(second.node_id, address, "learner")])
         self.assertRaisesRegex(sluice.Error, "not a voting member", session.transfer_leader, 1, 9)
