@@ -12,6 +12,7 @@ sys.path.insert(0, os.path.join(HERE, "..", "process"))
 
 from harness.case import ProcessTest  # noqa: E402
 from harness.env import BINARY, die_with_parent, free_port, seconds, wait_until  # noqa: E402
+from harness.node import STEADY  # noqa: E402
 
 
 class Command:
@@ -82,7 +83,7 @@ class CommandLineTest(ProcessTest):
     def test_0_2_0_secure(self):
         tls = os.path.join(self.directory, "tls")
         self.sluice("tls", "init", "--dir", tls, check=0)
-        cluster = self.cluster(name="orders", groups=16, start=False)
+        cluster = self.cluster(name="orders", groups=16, start=False, **STEADY)
         for node in cluster.nodes.values():
             node.options["tls-dir"] = f"{tls}/node-{node.id}"
         cluster._control = cluster.start().pipe("--tls-dir", f"{tls}/user-operator")
@@ -90,7 +91,9 @@ class CommandLineTest(ProcessTest):
         self.run_lines_of("0.2.0-secure", cluster)
 
     def run_lines_of(self, release, cluster=None):
-        cluster = cluster or self.cluster(name="orders", groups=16)
+        # The lines count on leaders that stay: they append without a producer, and move leaderships.
+        cluster = cluster or self.cluster(name="orders", groups=16, **STEADY)
+        cluster.wait_until_founded()
         cluster.wait_until_equal(range(16))
         events = os.path.join(self.directory, "events.txt")
         with open(events, "w", encoding="utf-8") as file:
