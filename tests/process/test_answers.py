@@ -69,9 +69,8 @@ class AnswersTest(ProcessTest):
                         "node-id": 9}
         for _ in range(2):  # the second start finds its directory
             node.start()
-            log = node.log()
-            self.assertIn("--node-id 9 is not used", log)
-            self.assertIn("on 2 shards,", log)
+            node.wait_for_log("--node-id 9 is not used")
+            self.assertIn("on 2 shards,", node.log())
             node.kill()
 
     def test_with_the_format_json_every_line_is_an_object(self):
@@ -122,8 +121,9 @@ class AnswersTest(ProcessTest):
         shutil.rmtree(lost.directory)
         lost.spawn()
         named = f"node {lost.id} ({lost.address}) takes no part".encode()
-        wait_until(lambda: named in self.on(cluster, "health", check=3).stdout, "health names it")
-        self.assertIn(named, self.on(cluster, "status", check=0).stderr)
+        # During an election, health has status 1, and status knows no leader that the node should follow.
+        wait_until(lambda: (done := self.on(cluster, "health")).returncode == 3 and named in done.stdout, "health names it")
+        wait_until(lambda: named in self.on(cluster, "status", check=0).stderr, "status names it")
         for where in ("--node", lost.id), ():
             done = self.sluice("read", "--cluster", lost.address, "--timeout-ms", 1000, *where, check=1)
             self.assertIn(b"no node that answers takes part", done.stderr)

@@ -72,7 +72,7 @@ class BenchScaleTest(BenchCase):
             file.write(f'#!/bin/sh\necho "$1" >> "{notes}"\nexec "{BINARY}" "$@"\n')
         self.assertIn("cannot run", self.assert_one_clear_line(self.short("--node-program", program, check=2).stderr))
         os.chmod(program, 0o755)
-        report = json.loads(self.short("--node-program", program).stdout)
+        report = json.loads(self.short("--node-program", program, "--producer").stdout)
         self.assertEqual((report["verified"], report["options"]["node_program"]), (True, program))
         with open(notes) as file:
             self.assertEqual(file.read().split(), ["serve"] * 3)

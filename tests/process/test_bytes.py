@@ -24,8 +24,8 @@ def receive_frame(connection):
 
 
 class BytesTest(ProcessTest):
-    def wire_batches(self, node):
-        """The batches of a read reply, as the node sends them."""
+    def wire_batches(self, node, last):
+        """The batches of a read reply, as the node sends them. An election can add one behind the index `last`."""
         with socket.create_connection(("127.0.0.1", node.port), timeout=seconds(5)) as connection:
             connection.sendall(example("hello"))
             receive_frame(connection)
@@ -38,7 +38,7 @@ class BytesTest(ProcessTest):
             size = struct.unpack_from("<I", batches, 88)[0]
             found.append(batches[:size])
             batches = batches[size:]
-        return found
+        return [batch for batch in found if struct.unpack_from("<Q", batch, 48)[0] <= last]
 
     def on_disk(self, node):
         data = b""
@@ -52,12 +52,12 @@ class BytesTest(ProcessTest):
         pipe = cluster.pipe()
         for i in range(20):
             self.append_ok(pipe, f"sealed once {i}", GROUP, timeout_ms=15_000)
-        cluster.wait_until_equal((GROUP,))
-        of_leader = self.wire_batches(cluster.nodes[cluster.wait_for_leader(GROUP)])
+        last = cluster.wait_until_equal((GROUP,))[GROUP]
+        of_leader = self.wire_batches(cluster.nodes[cluster.wait_for_leader(GROUP)], last)
         self.assertGreater(len(of_leader), 3)
         self.assertTrue(all(batch[:4] == b"SLUB" for batch in of_leader))
         for node in cluster.nodes.values():
-            self.assertEqual(self.wire_batches(node), of_leader, f"node {node.id} on the wire")
+            self.assertEqual(self.wire_batches(node, last), of_leader, f"node {node.id} on the wire")
         # What a segment holds it holds once; O_DIRECT writes are in the file when they completed.
         for node in cluster.nodes.values():
             disk = self.on_disk(node)

@@ -10,6 +10,7 @@ import xml.etree.ElementTree
 
 from harness.case import ProcessTest
 from harness.env import BINARY, die_with_parent, free_port, seconds, wait_until
+from harness.node import STEADY
 
 
 class CommandTest(ProcessTest):
@@ -27,8 +28,9 @@ class CommandTest(ProcessTest):
             file.write("\n".join(lines) + "\n")
         done = self.sluice("append", "--cluster", self.addresses, "--cluster-id", "demo", path, check=0)
         self.assertIn(b"20000", done.stdout)
-        last = self.nodes.wait_until_equal()[0]
-        self.assertIn(str(last).encode(), done.stdout)
+        last = int(done.stdout.split()[-1])
+        self.assertEqual(self.sluice("read", "--cluster", self.addresses, "--from", last, check=0).stdout.decode(),
+                         lines[-1] + "\n")
         done = self.sluice("append", "--cluster", self.addresses, "--cluster-id", "demo", "--group", 1,
                            stdin=b"without a newline at the end", check=0)
         raw = self.sluice("read", "--cluster", self.addresses, check=0).stdout.decode()
@@ -214,16 +216,16 @@ class BenchTest(ProcessTest):
         self.assertIn("--shards 1", self.assert_one_clear_line(done.stderr))
 
     def test_an_earlier_run_is_compared(self):
-        first = self.bench("--seconds", 0.3, "--warmup-seconds", 0.1, "--json")
+        short = ("--seconds", 0.3, "--warmup-seconds", 0.1, "--producer")  # so an election leaves nothing unknown
+        first = self.bench(*short, "--json")
         path = os.path.join(self.directory, "old.json")
         with open(path, "wb") as file:
             file.write(first.stdout)
-        second = self.bench("--seconds", 0.3, "--warmup-seconds", 0.1, "--rate", 500, "--compare",
-                            path)
+        second = self.bench(*short, "--rate", 500, "--compare", path)
         self.assertIn(b"open loop", second.stdout)
         self.assertIn(b"ratio", second.stdout)
         self.assertIn(b"not measured alike: rate", second.stdout)
-        third = self.bench("--seconds", 0.3, "--warmup-seconds", 0.1, "--json", "--compare", path)
+        third = self.bench(*short, "--json", "--compare", path)
         compared = json.loads(third.stdout)["compared"]["entries/s"]
         self.assertAlmostEqual(compared["ratio"], compared["now"] / compared["before"])
         with open(path, "w") as file:
@@ -233,7 +235,7 @@ class BenchTest(ProcessTest):
 
     def test_status_shows_members_that_the_command_line_leaves_out(self):
         cluster = self.cluster()
-        cluster.wait_for_leader()
+        cluster.wait_until_founded()
         cluster.nodes[3].kill()
         nodes = json.loads(self.sluice("status", "--json", "--timeout-ms", 1000, "--cluster",
                                        cluster.addresses()[1], check=0).stdout)
@@ -250,8 +252,9 @@ class BenchTest(ProcessTest):
                          [(1, True, names[0]), (2, True, names[1]), (3, False, names[2])])
 
     def test_the_status_of_a_node_has_the_stages(self):
-        cluster = self.cluster()
-        self.append_ok(cluster.pipe(), "x")
+        cluster = self.cluster(**STEADY)
+        self.append_ok(cluster.pipe(), "x", timeout_ms=15_000)
+        cluster.wait_until_equal()
         nodes = json.loads(self.sluice("status", "--json", "--cluster",
                                        ",".join(cluster.addresses()), check=0).stdout)
         leaders = [n for n in nodes if n["stages"]["commit_ms"] is not None]

@@ -20,7 +20,7 @@ class CompressionTest(CompressionCase):
         for from_disk in False, True:
             if from_disk:
                 for node in cluster.nodes.values():
-                    node.kill()
+                    node.kill_and_settle()
                 self.sluice("inspect", cluster.nodes[1].directory, check=0)
                 cluster.start()
             for group in 1, 2:
@@ -77,7 +77,7 @@ class CompressionTest(CompressionCase):
         restored = self.restored("--to-index", f"1={last - 7}")
         self.assert_same(self.read(restored, 0), lines)
         self.assert_same(self.read(restored, 1), lines[:-7])
-        self.assertEqual(self.log_bytes(restored, 0) // 2048, self.log_bytes(cluster, 0) // 2048)
+        self.assertAlmostEqual(self.log_bytes(restored, 0), self.log_bytes(cluster, 0), delta=1024)
 
     def test_a_copy_stays_compressed_and_finds_its_place_again(self) -> None:
         source, target = self.cluster(1), self.cluster(1, name="target")

@@ -250,6 +250,7 @@ class StartTest(ProcessTest):
         self.addCleanup(writer.close)
         fcntl.flock(writer, fcntl.LOCK_SH)
         node.spawn()
+        wait_until(lambda: node.threads_named("shard-0"), "it handles signals, and begins to read")
         time.sleep(seconds(1))
         self.assertNotIn("listens on", node.log().rsplit("--- node ", 1)[1])
         return node, writer

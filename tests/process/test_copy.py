@@ -219,7 +219,7 @@ class CopyTest(CopiesCase):
         copied = self.lines(self.source, 1, "a")
         self.spawn(*self.copy, "--all", "--follow", "--timeout-ms=500", "--metrics", port)
         wait_until(lambda: self.data(self.target, 1), "it copies")
-        wait_until(lambda: scrape(port)["copy_entries_total"] == 1, "it has the acknowledgement")
+        wait_until(lambda: scrape(port)["copy_lag_entries"] == 0, "it knows that the entry has arrived")
         self.target.nodes[1].kill()
         for line in "bc":
             lag = self.lines(self.source, 1, line) - copied

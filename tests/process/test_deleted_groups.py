@@ -44,7 +44,7 @@ class DeletedGroupsTest(ProcessTest):
     def test_the_transfer_of_a_deleted_group_names_a_real_node(self):
         """Version 0.1.1 asks for it, and prints the node."""
         cluster = self.cluster(groups=2)
-        self.ask(cluster, "upgrade")
+        cluster.wait_until_founded()
         self.ask(cluster, "group", "delete", 1)
         connection = Connection(cluster.nodes[1].address, 0, cluster.name)
         self.addCleanup(connection.close)
@@ -60,7 +60,7 @@ class DeletedGroupsTest(ProcessTest):
 
     def test_nodes_that_were_away_or_are_new_forget_them_too(self):
         cluster = self.cluster(groups=5, shards=2)
-        self.ask(cluster, "upgrade")
+        cluster.wait_until_founded()
         pipe = cluster.pipe()
         for group in range(5):
             self.append_ok(pipe, f"of {group}", group)

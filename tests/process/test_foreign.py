@@ -89,6 +89,7 @@ class ForeignClientTest(ProcessTest):
         cluster = self.cluster(shards=2, groups=3)
         client = self.client(cluster)
         places = client.append(GROUP, PRODUCER, 1, [b"one", b"", b"three"])
+        cluster.wait_until_equal(range(3))  # or node 1 may not take part yet
         for node in cluster.nodes.values():
             node.kill()
         cluster.nodes[1].start()  # without a majority

@@ -30,7 +30,8 @@ class InspectTest(ProcessTest):
 
     def test_a_node_that_stopped_cleanly_is_sound(self):
         cluster = self.filled_cluster()
-        last = cluster.group_status()[1]["last_index"]
+        last = cluster.wait_until_equal()[0]
+        term = cluster.read_all(1, 0, last, last)[0]["term"]
         # The leader last: it has nobody to hand over to, which would append an entry.
         leader = cluster.wait_for_leader()
         for node in sorted(cluster.nodes.values(), key=lambda node: node.id == leader):
@@ -41,8 +42,8 @@ class InspectTest(ProcessTest):
             self.assertFalse(any(shard["damage"] for shard in shards), shards)
             group = shards[0]["groups"][0]
             self.assertEqual((group["group"], group["first_index"]), (0, 1))
-            # An election while they stop adds an entry.
-            self.assertIn(group["last_index"], (last, last + 1))
+            # Each election while they stop can add an entry.
+            self.assertIn(group["last_index"] - last, range(group["last_term"] - term + 1))
             text = self.sluice("inspect", node.directory, check=0).stdout.decode()
             self.assertIn(os.path.basename(segments(node)[-1]), text)
 

@@ -7,6 +7,7 @@ import unittest
 
 from harness.case import ProcessTest
 from harness.env import SLOW_APPENDS, die_with_parent, seconds, wait_until
+from harness.node import STEADY
 
 
 class SlowAppends:
@@ -67,8 +68,7 @@ class LeadershipTest(ProcessTest):
     def stop_leader_under_load(self, groups, rounds, kind, pause_ms):
         """Stops the node that leads all groups, again and again. For each time the longest append of
         each group."""
-        cluster = self.cluster(groups=groups, election_timeout_ms=500, heartbeat_ms=50,
-                               no_spread_leaders=None)
+        cluster = self.cluster(groups=groups, no_spread_leaders=None, **STEADY)
         self.leaders(cluster)
         self.give_all_to(cluster, 1, groups)
         load = SlowAppends(cluster, groups, pause_ms, 0 if groups <= 16 else 2000, kind)
@@ -102,7 +102,7 @@ class LeadershipTest(ProcessTest):
 
     def test_sigterm_of_the_leader_costs_no_election_time_out(self):
         gaps = self.stop_leader_under_load(16, 4, "producer", 1)
-        # An election after a time-out takes 500 ms at least.
+        # An election after a time-out takes much longer.
         self.assertLess(min(one[-1] for one in gaps), seconds(250))
 
     def test_sigkill_of_the_leader_costs_no_election_time_out(self):
@@ -124,11 +124,12 @@ class LeadershipTest(ProcessTest):
         self.assertLess(gaps[-1], timeout_ms / 2)
 
     def test_a_leader_whose_address_refuses_stays_while_its_own_connections_work(self):
-        cluster = self.cluster(start=False, election_timeout_ms=1000, heartbeat_ms=50,
-                               no_spread_leaders=None)
+        cluster = self.cluster(start=False, no_spread_leaders=None, **STEADY)
         links = self.slow_links(cluster, 100_000_000)
-        leader = self.leaders(cluster.start())[0]
-        time.sleep(2.5)  # the group comes to rest: no heartbeat corrects a wrong report
+        cluster.start().wait_until_equal()
+        wait_until(lambda: [one["at_rest"] for one in cluster.group_status().values()] == [True] * 3,
+                   "the group is at rest, so that no heartbeat corrects a wrong report")
+        leader = self.leaders(cluster)[0]
         term = cluster.statuses()[leader][0]["term"]
         links[leader].vanish()
         time.sleep(1)
@@ -159,7 +160,7 @@ class LeadershipTest(ProcessTest):
         self.assertEqual([one for one in slow if one[3] != "ok"], [])
 
     def test_a_node_is_emptied_before_maintenance(self):
-        cluster = self.cluster(groups=8)
+        cluster = self.cluster(groups=8, no_spread_leaders=None, **STEADY)
         load = self.load(cluster, "load", producer=3, rate=500)
         self.leaders(cluster)
         self.move_leaders(cluster, "--group", 3, "--to", 2)

@@ -41,8 +41,8 @@ class LogTest(ProcessTest):
         last.kill()
         says(first, f"lost the connection to node 3 ({last.address})")
         # Its groups have no leader for a moment, and the cluster is said to serve again after that.
-        wait_until(lambda: self.sluice(*health).returncode == 3, "a node is missing", 20)
-        self.assertIn(b"is not reachable", self.sluice(*health, check=3).stdout)
+        degraded = wait_until(lambda: (done := self.sluice(*health)).returncode == 3 and done, "a node is missing", 20)
+        self.assertIn(b"is not reachable", degraded.stdout)
         last.start()
         says(first, f"node 3 ({last.address}) is connected after")
 
