@@ -112,6 +112,9 @@ class Cluster:
         for node in self.nodes.values():
             if node.running():
                 status = self.control.status(node.id)
+                # The short time-out is for nodes that a test has paused. A slow node is not an absent one.
+                if status.get("code") == "timeout" and node.running() and not node.is_paused():
+                    status = self.control.status(node.id, timeout_ms=5000)
                 if status.get("reachable"):
                     answers[node.id] = {one["group"]: one for one in status["groups"]}
         return answers

@@ -103,7 +103,10 @@ class Node:
     def pause(self):
         """SIGSTOP. Returns once every thread stands still: the signal alone is not the state."""
         self.send_signal(signal.SIGSTOP)
-        wait_until(lambda: set(self._thread_states()) <= {"T"}, f"node {self.id} stands still")
+        wait_until(self.is_paused, f"node {self.id} stands still")
+
+    def is_paused(self) -> bool:
+        return set(self._thread_states()) <= {"T"}
 
     def _thread_states(self):
         tasks = f"/proc/{self.process.pid}/task"
