@@ -5,6 +5,7 @@
 #include "tools/listeners/redis/child/resp.h"
 #include "tools/listeners/redis/child/settings.h"
 #include "tools/listeners/redis/error.h"
+#include "tools/listeners/redis/log/framer.h"
 #include "tools/listeners/redis/log/ledger.h"
 #include "wire/check.h"
 
@@ -43,6 +44,21 @@ struct RedisFile final : SnapshotReader, SnapshotWriter {
   std::string content;
   std::size_t taken = 0;
 };
+
+/// Returns the ends of the messages, if the bytes arrive in parts of this size.
+std::vector<std::size_t> redis_ends(redis::Framer::Source source, std::string_view text,
+                                    std::size_t part_bytes) {
+  redis::Framer framer(source);
+  std::vector<std::size_t> ends;
+  for (std::size_t at = 0; at < text.size() && !framer.is_lost();) {
+    std::string_view part = text.substr(at, part_bytes);
+    const std::size_t size = part.size();
+    const bool has_ended = framer.take(part);
+    at += size - part.size();
+    if (has_ended) ends.push_back(at);
+  }
+  return ends;
+}
 
 RedisFile redis_snapshot_of(const Ledger& ledger) {
   RedisFile file;
@@ -113,6 +129,9 @@ std::vector<test::Bytes> redis_snapshot_seeds() {
 
 void redis_reply(std::span<const std::byte> bytes) {
   std::string_view rest = redis_text(bytes);
+  using enum redis::Framer::Source;
+  for (const auto source : {kClient, kStream, kReplies})
+    SLUICE_CHECK(redis_ends(source, rest, 1) == redis_ends(source, rest, rest.size()));
   redis::Value value;
   if (parse_value(rest, value) != redis::Parsed::kWhole) {
     SLUICE_CHECK(rest.size() == bytes.size());
@@ -124,6 +143,7 @@ void redis_reply(std::span<const std::byte> bytes) {
 
 std::vector<test::Bytes> redis_reply_seeds() {
   return {redis_bytes("*3\r\n$6\r\nmaster\r\n:31\r\n*1\r\n*1\r\n$-1\r\n"),
+          redis_bytes("*2\r\n$4\r\nAUTH\r\n$1\r\na\r\nscript kill\r\n"),
           redis_bytes("-BUSY\r\n+OK\r\n")};
 }
 

@@ -12,6 +12,7 @@ namespace sluice::fuzz {
 /// Entries, each after its size in one byte. The ledger must survive a snapshot after them.
 void redis_entries(std::span<const std::byte> bytes);
 std::vector<test::Bytes> redis_entries_seeds();
+/// Also the ends of commands and replies, which must not depend on how the bytes arrive.
 void redis_reply(std::span<const std::byte> bytes);
 std::vector<test::Bytes> redis_reply_seeds();
 void redis_settings(std::span<const std::byte> bytes);

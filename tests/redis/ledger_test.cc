@@ -3,6 +3,7 @@
 
 #include "tests/redis/stream_model.h"
 #include "tools/listeners/redis/log/cutter.h"
+#include "tools/listeners/redis/log/reply_matcher.h"
 #include "tools/listeners/redis/log/rounds.h"
 
 namespace sluice::redis::test {
@@ -86,6 +87,90 @@ TEST_F(RedisLedger, ASnapshotThatIsCutOrOfAnotherVersionIsRefused) {
   }
   bytes[16] = 2;
   EXPECT_THROW((void)restore(bytes, redis), std::runtime_error);
+}
+
+const std::string kWhole = "*2\r\n$4\r\nINCR\r\n$4\r\nEXEC\r\n";
+const std::string kTransaction = "*1\r\n$5\r\nMULTI\r\n" + kWhole + "*1\r\n$4\r\nexec\r\n";
+
+TEST_F(RedisLedger, APartialWriteWaitsForItsRestOrBecomesAPingAtTheNextClaim) {
+  for (const std::string& write : {kWhole, kTransaction}) {
+    for (std::size_t size = 1; size < write.size(); ++size) {
+      const std::string part = write.substr(0, size), stream = kWhole + part;
+      ledger = {};
+      redis = {};
+      apply(kClaim);
+      apply(Piece{7, 0, false, stream.substr(0, size)});
+      apply(Piece{7, size, true, stream.substr(size)});
+      EXPECT_EQ(redis.data, kWhole);
+      EXPECT_EQ(ledger.offset(), stream.size());  // It is in the digest, which 0.3.0 compares.
+      const Ledger cut = ledger;
+      apply(Piece{7, stream.size(), true, write.substr(size)});
+      EXPECT_EQ(redis.data, kWhole + write);
+
+      ledger = cut;
+      redis.data = kWhole;
+      apply(Piece{7, stream.size(), false, write.substr(size)});
+      EXPECT_EQ(apply(Claim{.id = 8, .term = 2}), kClaimed);
+      EXPECT_EQ(redis.data,
+                kWhole + "*2\r\n$4\r\nPING\r\n$" + std::to_string(size) + "\r\n" + part + "\r\n");
+      EXPECT_EQ(ledger.offset(), redis.data.size());
+    }
+  }
+}
+
+/// Returns the exempt bytes at the front. The result must not depend on how the bytes arrive.
+std::string exempt_of(std::string_view commands, std::string_view replies) {
+  ReplyMatcher whole, in_parts;
+  whole.on_commands(commands);
+  whole.on_replies(replies);
+  for (const char& byte : commands) in_parts.on_commands({&byte, 1});
+  for (const char& byte : replies) in_parts.on_replies({&byte, 1});
+  EXPECT_EQ(whole.exempt_bytes(), in_parts.exempt_bytes());
+  return std::string(replies.substr(0, whole.exempt_bytes()));
+}
+
+TEST(RedisReplyMatcher, KnowsAReplyByItsCommand) {
+  const std::string hello =
+      "%2\r\n+a\r\n*3\r\n_\r\n,1.5\r\n#t\r\n=5\r\ntxt:\n\r\n~2\r\n$0\r\n\r\n*-1\r\n";
+  EXPECT_EQ(exempt_of("HELLO 3 AUTH a b\r\n\r\nSET a 1\n", hello + "+OK\r\n"), hello);
+  EXPECT_EQ(exempt_of("*2\r\n$8\r\nFunction\r\n$4\r\nKill\r\n", "+OK\r\n"), "+OK\r\n");
+  EXPECT_EQ(exempt_of("GET a\r\nAUTH a\r\n", "-BUSY a\r\n+OK\r\n"), "-BUSY a\r\n+OK\r\n");
+  for (const char* const commands :
+       {"SET a 1\r\nAUTH a\r\n", "FUNCTION FLUSH\r\n", "SCRIPT KILLS\r\n", "AUTHS\r\n", "AUTH a",
+        "*2\r\n$3\r\nSET\r\n$8\r\nAUTH a\r\n\r\n", ""}) {
+    EXPECT_EQ(exempt_of(commands, "+OK\r\n+OK\r\n"), "") << commands;
+  }
+  for (const char* const script : {"EVAL a 0\r\n", "evalsha a 0\r\n", "FCALL a 0\r\n", "m.run\r\n"})
+    EXPECT_EQ(exempt_of(script, "-BUSY a\r\n"), "") << script;
+  EXPECT_EQ(exempt_of("EXEC\r\n", "*1\r\n-BUSY a\r\n"), "");
+}
+
+TEST(RedisReplyMatcher, ExemptsNothingAfterBytesThatItCannotCount) {
+  for (const std::string& commands :
+       {"client REPLY skip\r\n"s, "CLIENT  REPLY OFF\r\n"s, "CLIENT \"REPLY\" OFF\r\n"s,
+        " SUBSCRIBE a\r\n"s, "PUNSUBSCRIBE a b\r\n"s, "*0\r\n"s, "*-1\r\n"s, "*1\r\n:1\r\n"s,
+        "*1\n"s, "*1\r\n\n"s, "*1\r\n$-1\r\n"s, "*99999999999999999999\r\n"s,
+        "*1\r\n$6\r\nsync\0a\r\n"s}) {
+    EXPECT_EQ(exempt_of(commands + "AUTH a\r\n", "-BUSY a\r\n+OK\r\n"), "") << commands;
+  }
+  for (const char* const replies :
+       {">1\r\n+OK\r\n", "|1\r\n+a\r\n+b\r\n+OK\r\n", "$x\r\n", "%-1\r\n", "\n"}) {
+    EXPECT_EQ(exempt_of("AUTH a\r\n", replies), "") << replies;
+  }
+}
+
+TEST(RedisReplyMatcher, AnExemptReplyWaitsForEarlierOnesAlsoInALongPipeline) {
+  for (const int depth : {1, 63, 64, 200}) {
+    ReplyMatcher matcher;
+    for (int count = 0; count < depth; ++count) matcher.on_commands("SET a 1\r\n");
+    matcher.on_commands("AUTH a\r\n");
+    for (int count = 0; count <= depth; ++count) matcher.on_replies("+OK\r\n");
+    for (int count = 0; count < depth; ++count) {
+      EXPECT_EQ(matcher.exempt_bytes(), 0u);
+      matcher.on_release(5);
+    }
+    EXPECT_EQ(matcher.exempt_bytes(), depth < 64 ? 5u : 0u);
+  }
 }
 
 TEST(RedisCutter, TakesNothingAfterTheLastCutAndMarksEachEnd) {

@@ -1,29 +1,32 @@
-// Runs the cutter, the rounds and the ledger as three nodes do, in an order that follows from a
+// Runs the gate, the matcher and the ledger as three nodes do, in an order that follows from a
 // seed. The log is a model that loses proposals, and a node can learn late that it was replaced.
+// Redis runs slow scripts, and may hold back its stream meanwhile. Some primaries end pieces
+// anywhere, as version 0.3.0 could.
 //
 // usage: redis_primary_simulation FIRST LAST
 #include <array>
 #include <cstdio>
+#include <map>
 #include <random>
-#include <stdexcept>
+#include <set>
 #include <vector>
 
+#include "tests/redis/client_model.h"
 #include "tests/redis/stream_model.h"
-#include "tools/listeners/redis/log/cutter.h"
-#include "tools/listeners/redis/log/rounds.h"
+#include "tools/listeners/redis/log/gate.h"
 
 namespace sluice::redis::test {
 namespace {
 
-void expect(bool condition, const char* rule) {
-  if (!condition) throw std::logic_error(rule);
+std::string bulk(const std::string& text) {
+  return '$' + std::to_string(text.size()) + "\r\n" + text + "\r\n";
 }
 
-struct Answer {
-  std::string shows;            // the data of Redis after the command
-  std::size_t known_bytes = 0;  // what any client had seen when the request was sent
-};
-using Answers = std::vector<Answer>;
+std::string command(std::initializer_list<std::string> words) {
+  std::string bytes = '*' + std::to_string(words.size()) + "\r\n";
+  for (const std::string& word : words) bytes += bulk(word);
+  return bytes;
+}
 
 struct Proposal {
   std::string entry;
@@ -36,12 +39,18 @@ struct Barrier {
   std::size_t index;  // the end of the log when it began
 };
 
+struct Script {
+  std::shared_ptr<ModelClient> client;
+  bool writes;
+  bool holds_stream;
+  std::size_t known_bytes;
+};
+
 struct Primary {
-  Primary(std::uint64_t claim_id, std::uint64_t offset)
-      : cutter(claim_id, offset), rounds(offset) {}
-  Cutter cutter;
-  Rounds<Answers> rounds;
-  Answers unsorted;
+  Primary(std::uint64_t claim_id, std::uint64_t offset) : gate(claim_id, offset) {}
+  Gate<ModelClient> gate;
+  std::array<std::shared_ptr<ModelClient>, 3> clients;
+  std::optional<Script> script;
   bool awaits_role = false;
   std::deque<Proposal> proposals;
   std::deque<Barrier> barriers;
@@ -68,12 +77,15 @@ struct Node {
   std::optional<Frozen> frozen;
 };
 
+struct Counts {
+  std::size_t replies = 0, during_scripts = 0, partial_writes = 0;
+};
+
 class World {
  public:
-  explicit World(std::uint64_t seed) : random_(seed) {}
+  World(std::uint64_t seed, Counts& counts) : random_(seed), counts_(counts) {}
 
-  /// Returns the number of replies that clients got.
-  std::size_t run() {
+  void run() {
     for (int step = 0; step < 6000; ++step) {
       Node& node = nodes_[below(nodes_.size())];
       if (node.primary && below(3) != 0) {
@@ -82,21 +94,40 @@ class World {
         follow(node);
       }
     }
+    commit(encode(Claim{.id = ++ids_, .term = term_.value()}));
     for (Node& node : nodes_) {
       restart(node);
       while (node.applied < log_.size()) apply(node);
       expect(node.redis.data == truth_.data, "each Redis ends with the stream of the log");
     }
-    return released_;
   }
 
  private:
   std::size_t below(std::size_t count) { return random_() % count; }
 
+  [[nodiscard]] static bool is_old_version(std::uint64_t claim_id) { return claim_id % 4 == 0; }
+
   void commit(const std::string& entry) {
     log_.emplace_back(term_, entry);
-    std::visit([&](const auto& content) { truth_.take(content, term_); }, *decode_entry(entry));
-    expect(truth_.data.size() % kCommandBytes == 0, "the log's stream ends with a whole command");
+    std::visit([&](const auto& content) { take(content); }, *decode_entry(entry));
+  }
+
+  void take(const Claim& claim) {
+    if (!truth_.take(claim, term_) || ends_.contains(truth_.data.size())) return;
+    const std::size_t end = *ends_.rbegin();
+    truth_.data = truth_.data.substr(0, end) + command({"PING", truth_.data.substr(end)});
+    ends_.insert(truth_.data.size());
+    ++counts_.partial_writes;
+  }
+
+  void take(const Piece& piece) {
+    if (!truth_.take(piece, term_)) return;
+    for (auto& ends = written_ends_[piece.id]; !ends.empty() && ends.front() <= truth_.data.size();
+         ends.pop_front()) {
+      ends_.insert(ends.front());
+    }
+    expect(ends_.contains(truth_.data.size()) || is_old_version(piece.id),
+           "the log's stream ends with a whole command");
   }
 
   void follow(Node& node) {
@@ -129,8 +160,9 @@ class World {
     expect(outcome != Ledger::Outcome::kClaimedAhead, "no RDB is ahead of a new claim");
     if (!node.primary) {
       expect(truth_.data.starts_with(node.redis.data), "a follower has only committed writes");
-      expect(node.redis.data.size() % kCommandBytes == 0, "a follower gets whole commands");
+      expect(ends_.contains(node.redis.data.size()), "a follower gets whole commands");
       if (outcome != Ledger::Outcome::kClaimed || node.ledger.claim().id != node.claim_id) return;
+      expect(node.redis.data.size() == node.ledger.offset(), "Redis reaches the offset of a claim");
       node.ledger.skip_own_stream();
       node.primary.emplace(node.claim_id, node.ledger.offset());
       return;
@@ -143,15 +175,15 @@ class World {
     if (primary.proposals.empty() || primary.proposals.front().index != node.applied) return;
     if (outcome == Ledger::Outcome::kRefused) return restart(node);
     const Proposal& accepted = primary.proposals.front();
-    primary.rounds.confirm(accepted.ticket);
-    if (accepted.is_last) primary.rounds.commit(accepted.end);
+    primary.gate.rounds.confirm(accepted.ticket);
+    if (accepted.is_last) primary.gate.rounds.commit(accepted.end);
     primary.proposals.pop_front();
   }
 
   /// One of its three steps.
   void take_snapshot(Node& node) {
     if (!node.frozen) {
-      node.frozen = Frozen{node.ledger, node.applied};
+      if (node.ledger.partial_bytes() == 0) node.frozen = Frozen{node.ledger, node.applied};
     } else if (!node.frozen->rdb) {
       node.frozen->rdb = node.redis.data;
     } else {
@@ -173,50 +205,157 @@ class World {
     Node restored;
     restart(restored);
     while (restored.applied < end) apply(restored);
-    expect(restored.ledger.offset() == restored.redis.data.size(),
+    expect(restored.ledger.offset() - restored.ledger.partial_bytes() == restored.redis.data.size(),
            "the index in a snapshot covers its RDB");
   }
 
   void serve(Node& node, Primary& primary) {
-    std::string& data = node.redis.data;
+    Gate<ModelClient>& gate = primary.gate;
     switch (below(8)) {
-      case 0:  // A write, or a read.
-        if (below(requests_a_write_) == 0) data += std::to_string(1000 + ++ids_ % 9000);
-        primary.unsorted.push_back({data, known_bytes_});
+      case 0:
+        use_connection(node, primary);
         break;
       case 1:
-        primary.cutter.add(std::string_view(data).substr(primary.cutter.received(), below(40)));
+        read_stream(node, primary);
         break;
       case 2:
         if (primary.awaits_role) {
-          primary.rounds.set_offset(data.size());
-          primary.cutter.cut(data.size());
+          answer_role(node, primary);
         } else {
-          primary.rounds.close(std::exchange(primary.unsorted, {}));
+          if (below(4) != 0) gate.close_round();
+          primary.awaits_role = true;
         }
-        primary.awaits_role = !primary.awaits_role;
         break;
       case 3:
-        if (auto taken = primary.cutter.take(1 + below(12))) {
+        if (auto taken = gate.cutter.take(1 + below(80))) {
           primary.proposals.push_back(
-              {taken->entry, primary.rounds.begin_confirmation(), taken->end, taken->is_last});
+              {taken->entry, gate.rounds.begin_confirmation(), taken->end, taken->is_last});
         }
         break;
       case 4:
-        if (primary.rounds.needs_confirmation()) {
-          primary.barriers.push_back({primary.rounds.begin_confirmation(), log_.size()});
+        if (gate.rounds.needs_confirmation()) {
+          primary.barriers.push_back({gate.rounds.begin_confirmation(), log_.size()});
         }
         break;
       case 5:
         while (!primary.barriers.empty() && primary.barriers.front().index <= node.applied) {
-          primary.rounds.confirm(primary.barriers.front().ticket);
+          gate.rounds.confirm(primary.barriers.front().ticket);
           primary.barriers.pop_front();
         }
         break;
       default:
         send_proposal(primary);
     }
-    while (const auto answers = primary.rounds.release()) deliver(*answers);
+    while (const auto round = gate.rounds.release()) round->replies.release();
+  }
+
+  void read_stream(const Node& node, Primary& primary) {
+    if (primary.script && primary.script->holds_stream) return;
+    Cutter& cutter = primary.gate.cutter;
+    const bool guesses = is_old_version(node.ledger.claim().id);
+    cutter.add(
+        std::string_view(node.redis.data).substr(cutter.received(), below(guesses ? 16 : 80)));
+    if (guesses) cutter.cut(cutter.received());
+  }
+
+  void answer_role(Node& node, Primary& primary) {
+    if (!primary.script) {
+      primary.awaits_role = false;
+      return primary.gate.on_offset(node.redis.data.size());
+    }
+    const std::size_t before = counts_.replies;
+    primary.gate.on_busy();
+    counts_.during_scripts += counts_.replies - before;
+    for (const auto& client : primary.clients) {
+      expect(!client || !client->has_urgent_answer(), "a client can log in and kill a script");
+    }
+    if (below(6) == 0) end_script(node, primary);
+  }
+
+  void use_connection(Node& node, Primary& primary) {
+    auto& client = primary.clients[below(primary.clients.size())];
+    if (!client || (!client->is_counted && below(10) == 0)) {
+      client = std::make_shared<ModelClient>();
+      client->on_answer = [this](const Answer& answer) { deliver(answer); };
+    }
+    const bool waits = primary.script && primary.script->client == client;
+    if (!waits && client->answers.size() < 20) run_command(node, primary, *client);
+    for (const auto& one : primary.clients) {
+      if (one && !one->unread.empty()) primary.gate.open.add(*one, one->read(1 + below(60)));
+    }
+  }
+
+  /// Many of the replies that show data look like those that do not.
+  void run_command(Node& node, Primary& primary, ModelClient& client) {
+    const std::size_t kind = below(9 + reads_);
+    if (kind == 0) {
+      send(client, below(2) == 0 ? command({"AUTH", "secret"}) : "auth secret\r\n\r\n");
+      return client.add_answer({.bytes = "+OK\r\n", .shows_data = false, .is_urgent = true});
+    }
+    if (kind == 1) {
+      send(client, command({"script", "KILL"}));
+      const bool kills = primary.script && !primary.script->writes;
+      client.add_answer(
+          {.bytes = kills ? "+OK\r\n" : "-NO\r\n", .shows_data = false, .is_urgent = true});
+      if (kills) end_script(node, primary);
+      return;
+    }
+    if (primary.script) {
+      send(client, command({"GET", "key"}));
+      return client.add_answer({.bytes = "-BUSY a script runs\r\n", .shows_data = false});
+    }
+    if (kind == 2 && below(2) == 0) {
+      send(client, command({"EVAL", "slow", "0"}));
+      primary.script = {client.shared_from_this(), below(2) == 0, below(2) == 0, known_bytes_};
+      return;
+    }
+    if (kind == 3 && below(2) == 0) return confuse(node, client);
+    std::string reply = "+OK\r\n";
+    if (kind < 7) {
+      send(client, command({"SET", "key", command({"AUTH", "secret"})}));
+      write(node, primary);
+    } else if (kind == 7) {
+      send(client, command({"RESTORE", "key"}));
+      reply = "-BUSYKEY it exists\r\n";
+    } else {
+      send(client, command({"MGET", "key", "none"}));
+      reply = "*2\r\n" + bulk("-BUSY a\r\n+OK") + "$-1\r\n";
+    }
+    client.add_answer({reply, true, node.redis.data, known_bytes_});
+  }
+
+  /// After these, the numbers of commands and replies differ.
+  void confuse(const Node& node, ModelClient& client) {
+    client.is_counted = false;
+    if (below(2) == 0)
+      return send(client, command({"CLIENT", "REPLY", "SKIP"}) + command({"AUTH", "secret"}));
+    send(client, command({"SUBSCRIBE", "news"}));
+    client.is_subscribed = true;
+    client.add_answer({"*1\r\n" + bulk("subscribe"), true, node.redis.data, known_bytes_});
+  }
+
+  void send(ModelClient& client, std::string_view bytes) {
+    const std::size_t first = below(bytes.size());
+    client.matcher.on_commands(bytes.substr(0, first));
+    client.matcher.on_commands(bytes.substr(first));
+  }
+
+  void write(Node& node, Primary& primary) {
+    const std::string set = command({std::to_string(++ids_)});
+    node.redis.data += below(4) == 0 ? command({"MULTI"}) + set + command({"EXEC"}) : set;
+    written_ends_[node.ledger.claim().id].push_back(node.redis.data.size());
+    for (const auto& client : primary.clients) {
+      if (!client || !client->is_subscribed) continue;
+      client->add_answer({"*1\r\n" + bulk("message"), true, node.redis.data, known_bytes_});
+    }
+  }
+
+  /// Its writes enter the stream only now.
+  void end_script(Node& node, Primary& primary) {
+    const Script script = *std::exchange(primary.script, std::nullopt);
+    if (script.writes) write(node, primary);
+    script.client->add_answer(
+        {"-BUSY says the script\r\n", true, node.redis.data, script.known_bytes});
   }
 
   /// The log gives up some, and takes the next.
@@ -228,24 +367,26 @@ class World {
     next->index = log_.size();
   }
 
-  void deliver(const Answers& answers) {
-    for (const Answer& answer : answers) {
-      expect(truth_.data.starts_with(answer.shows), "a reply shows only committed writes");
-      expect(answer.shows.size() >= answer.known_bytes, "no reply is stale");
-      known_bytes_ = std::max(known_bytes_, answer.shows.size());
-      ++released_;
-    }
+  void deliver(const Answer& answer) {
+    ++counts_.replies;
+    if (!answer.shows_data) return;
+    expect(truth_.data.starts_with(answer.shows), "a reply shows only committed writes");
+    expect(answer.shows.size() >= answer.known_bytes, "no reply is stale");
+    known_bytes_ = std::max(known_bytes_, answer.shows.size());
   }
 
   std::mt19937_64 random_;
-  std::size_t requests_a_write_ = 2 + below(20);
+  Counts& counts_;
+  std::size_t reads_ = below(40);  // the weight of reads among the commands
   std::array<Node, 3> nodes_;
   std::vector<std::pair<Term, std::string>> log_;
   Term term_{};
   Truth truth_;
+  std::set<std::size_t> ends_{0};  // of the whole commands and transactions in `truth_`
+  std::map<std::uint64_t, std::deque<std::size_t>> written_ends_;  // by claim; not in the log yet
   Stored snapshot_;
   std::uint64_t ids_ = 0;
-  std::size_t known_bytes_ = 0, released_ = 0;
+  std::size_t known_bytes_ = 0;
 };
 
 }  // namespace
@@ -253,15 +394,16 @@ class World {
 
 int main(int argc, char** argv) {
   if (argc != 3) return std::puts("usage: redis_primary_simulation FIRST LAST"), 2;
-  std::size_t replies = 0;
+  sluice::redis::test::Counts counts;
   for (auto seed = std::stoull(argv[1]); seed <= std::stoull(argv[2]); ++seed) {
     try {
-      replies += sluice::redis::test::World(seed).run();
+      sluice::redis::test::World(seed, counts).run();
     } catch (const std::exception& error) {
       std::printf("FAILED seed=%llu %s\n", seed, error.what());
       return 1;
     }
   }
-  std::printf("%zu replies were checked\n", replies);
-  return replies > 0 ? 0 : 1;
+  std::printf("%zu replies were checked, %zu of them during a script; %zu logs ended in a part\n",
+              counts.replies, counts.during_scripts, counts.partial_writes);
+  return counts.replies > 0 ? 0 : 1;
 }

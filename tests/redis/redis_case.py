@@ -19,6 +19,7 @@ from workload import LIBRARY, Workload
 PAGE = "tools/listeners/redis/README.md"
 INSTALLED = page.ROOT / "build/redis-clients"
 SERVER = os.environ.get("SLUICE_REDIS_SERVER", "redis-server")
+IO_THREADS = "io-threads 2\nio-threads-do-reads yes"
 SMALL_LOG = {"redis_snapshot_every": "128KiB", "redis_keep_bytes": "4KiB"}
 
 

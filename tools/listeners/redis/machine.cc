@@ -26,6 +26,13 @@ Notice notice_of_line(const std::string& line) {
   return {is_routine ? Notice::Level::kDebug : Notice::Level::kInfo, "redis_log", "Redis: " + line};
 }
 
+Notice notice_of_partial(Index claim, std::uint64_t size_bytes) {
+  return {Notice::Level::kWarning, "redis_partial_write",
+          fmt::format("the log has only {} bytes of the last write before entry {}, so that write "
+                      "is skipped",
+                      size_bytes, claim.value())};
+}
+
 }  // namespace
 
 // --- Redis -------------------------------------------------------------------------------------
@@ -99,12 +106,15 @@ StateMachine::Position Machine::open() {
 void Machine::apply(std::span<const Entry> batch, Replies& replies) {
   using Outcome = Ledger::Outcome;
   for (const Entry& entry : batch) {
+    const std::uint64_t partial_bytes = ledger_.partial_bytes();
     std::unique_lock lock(ledger_mutex_);
     const Outcome outcome = ledger_.apply(entry, *this);
     lock.unlock();
     if (outcome == Outcome::kRefused) continue;
     replies.set(entry, kAccepted);
     if (outcome == Outcome::kClaimedAhead) is_ahead_ = true;
+    if (outcome == Outcome::kClaimed && partial_bytes > 0)
+      events_.on_notice(notice_of_partial(entry.index, partial_bytes));
     if (outcome != Outcome::kAccepted) follow_claim();
   }
   if (!unsent_.empty()) with_redis([this] { fed_redis(); });
@@ -164,6 +174,10 @@ std::unique_ptr<Snapshot> Machine::freeze() {
   std::string problem = "Redis is being replaced";
   with_redis([&] {
     if (was_promoted_) return;
+    if (ledger_.partial_bytes() > 0) {
+      problem = "the log ends inside a command";
+      return;
+    }
     fed_redis().catch_up(ledger_.fed_offset());
     try {
       dump = server_->begin_dump();

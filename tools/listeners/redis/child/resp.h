@@ -1,4 +1,4 @@
-// RESP2, for the node's own commands to its Redis. The bytes of clients are never parsed.
+// RESP2, for the node's own commands to its Redis.
 #pragma once
 
 #include <cstddef>

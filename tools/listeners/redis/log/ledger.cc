@@ -30,17 +30,19 @@ Ledger::Outcome Ledger::apply(const LogEntry& entry, Sink& sink) {
   auto decoded = decode_entry(entry.text());
   if (!decoded) return Outcome::kRefused;
   if (auto* const claim = std::get_if<Claim>(&*decoded))
-    return take_claim(std::move(*claim), entry);
+    return take_claim(std::move(*claim), entry, sink);
   const Piece& piece = std::get<Piece>(*decoded);
   return piece.is_import ? take_import(piece, entry.index, sink)
                          : take_stream(piece, entry.index, sink);
 }
 
-Ledger::Outcome Ledger::take_claim(Claim claim, const LogEntry& entry) {
+Ledger::Outcome Ledger::take_claim(Claim claim, const LogEntry& entry, Sink& sink) {
   // A repeated claim must not discard the pieces of its own primary.
   if (claim.term != entry.term.value() || claim.id == claim_.id) return Outcome::kRefused;
   const bool is_ahead = skip_until_ > offset_;
+  const std::uint64_t added_bytes = cancel_partial(sink);
   begin_era(entry.index);
+  offset_ += added_bytes;
   claim_ = std::move(claim);
   return is_ahead ? Outcome::kClaimedAhead : Outcome::kClaimed;
 }
@@ -55,16 +57,52 @@ Ledger::Outcome Ledger::take_stream(const Piece& piece, Index index, Sink& sink)
   if (skip_until_ > piece.offset) {
     news.remove_prefix(std::min<std::uint64_t>(skip_until_ - piece.offset, news.size()));
   }
+  tail_.add(news);
   if (!piece.is_last) {
     if (!news.empty()) held_.push_back(std::make_shared<const std::string>(news));
     return Outcome::kAccepted;
   }
   offset_ += std::exchange(unfinished_bytes_, 0);
   offset_index_ = index;
+  partial_bytes_ = tail_.partial_bytes();
+  if (partial_bytes_ > 0) {
+    held_.push_back(std::make_shared<const std::string>(news));
+    feed_held(held_bytes() - partial_bytes_, sink);
+    return Outcome::kAccepted;
+  }
   for (Chunk& chunk : held_) sink.on_stream(*std::exchange(chunk, nullptr));
   held_.clear();
   if (!news.empty()) sink.on_stream(news);
   return Outcome::kAccepted;
+}
+
+std::uint64_t Ledger::held_bytes() const {
+  std::uint64_t size_bytes = 0;
+  for (const Chunk& chunk : held_) size_bytes += chunk->size();
+  return size_bytes;
+}
+
+void Ledger::feed_held(std::uint64_t size_bytes, Sink& sink) {
+  auto next = held_.begin();
+  for (; size_bytes > 0 && (*next)->size() <= size_bytes; ++next) {
+    size_bytes -= (*next)->size();
+    sink.on_stream(*std::exchange(*next, nullptr));
+  }
+  if (size_bytes > 0) {
+    sink.on_stream(std::string_view(**next).substr(0, size_bytes));
+    *next = std::make_shared<const std::string>((*next)->substr(size_bytes));
+  }
+  held_.erase(held_.begin(), next);
+}
+
+std::uint64_t Ledger::cancel_partial(Sink& sink) {
+  if (partial_bytes_ == 0) return 0;
+  const std::string before = "*2\r\n$4\r\nPING\r\n$" + std::to_string(partial_bytes_) + "\r\n";
+  constexpr std::string_view kAfter = "\r\n";
+  sink.on_stream(before);
+  feed_held(partial_bytes_, sink);
+  sink.on_stream(kAfter);
+  return before.size() + kAfter.size();
 }
 
 Ledger::Outcome Ledger::take_import(const Piece& piece, Index index, Sink& sink) {
@@ -95,7 +133,8 @@ void Ledger::begin_era(Index index) {
 }
 
 void Ledger::discard_unfinished() {
-  unfinished_bytes_ = import_id_ = import_bytes_ = 0;
+  unfinished_bytes_ = import_id_ = import_bytes_ = partial_bytes_ = 0;
+  tail_ = {};
   held_.clear();
 }
 
@@ -115,9 +154,7 @@ void Ledger::write(SnapshotWriter& writer, const Rdb& rdb) const {
   // An RDB ends with a whole command, but that may lie inside the unfinished pieces.
   const std::uint64_t end = offset_ + unfinished_bytes_;
   const std::uint64_t needed_bytes = import_bytes_ + end - std::min(end, rdb.offset);
-  std::uint64_t held_bytes = 0;
-  for (const Chunk& chunk : held_) held_bytes += chunk->size();
-  if (rdb.offset < fed_offset() || held_bytes < needed_bytes) {
+  if (rdb.offset < fed_offset() || held_bytes() < needed_bytes) {
     throw SnapshotError("the RDB is older than the snapshot's position");
   }
 
@@ -136,7 +173,7 @@ void Ledger::write(SnapshotWriter& writer, const Rdb& rdb) const {
   put_text(head, fields);
   writer.write(std::as_bytes(std::span(head)));
 
-  std::uint64_t surplus = held_bytes - needed_bytes;
+  std::uint64_t surplus = held_bytes() - needed_bytes;
   for (const Chunk& chunk : held_) {
     const std::size_t skipped = std::min<std::uint64_t>(surplus, chunk->size());
     surplus -= skipped;
@@ -182,6 +219,9 @@ Ledger Ledger::read(SnapshotReader& reader) {
     const std::size_t size = std::min<std::uint64_t>(left, kChunkBytes);
     ledger.held_.push_back(std::make_shared<const std::string>(read_exactly(reader, size)));
     left -= size;
+  }
+  if (ledger.import_id_ == 0) {
+    for (const Chunk& chunk : ledger.held_) ledger.tail_.add(*chunk);
   }
   return ledger;
 }

@@ -5,6 +5,10 @@
 // 3. Redis gets pieces only when their last one counts, and so never half a command.
 // 4. Redis does not get bytes that it has: from its RDB, or because it wrote them as the primary.
 //    A new claim ends all skipping.
+// 5. Version 0.3.0 could end a last piece inside a command or a transaction. Redis gets such a part
+//    only with its rest. If a claim comes first, Redis gets it as the argument of a PING, and the
+//    offset grows by the other bytes of that PING. So 0.3.0, whose Redis still waits for the rest,
+//    sees a hole before all later pieces, and cannot take them for that rest.
 //
 // A snapshot is this state, followed by an RDB:
 //
@@ -22,6 +26,7 @@
 
 #include "engine/replica/state_machine.h"
 #include "tools/listeners/redis/log/entry.h"
+#include "tools/listeners/redis/log/stream_tail.h"
 
 namespace sluice::redis {
 
@@ -57,9 +62,12 @@ class Ledger {
   [[nodiscard]] const Claim& claim() const { return claim_; }
   /// The index of the last claim or import.
   [[nodiscard]] Index era() const { return era_; }
-  /// The end of the stream's whole commands.
+  /// The end of the pieces that have taken effect.
   [[nodiscard]] std::uint64_t offset() const { return offset_; }
-  /// The offset that a follower's Redis reaches with the bytes that it was given.
+  /// The bytes before offset() that Redis does not get yet (rule 5).
+  [[nodiscard]] std::uint64_t partial_bytes() const { return partial_bytes_; }
+  /// The offset that a follower's Redis reaches with the bytes that it was given, if there are no
+  /// partial_bytes().
   [[nodiscard]] std::uint64_t fed_offset() const { return std::max(offset_, skip_until_); }
   [[nodiscard]] bool is_written() const { return fed_offset() + unfinished_bytes_ > 0; }
 
@@ -80,9 +88,14 @@ class Ledger {
   [[nodiscard]] static Ledger read(SnapshotReader& reader);
 
  private:
-  Outcome take_claim(Claim claim, const LogEntry& entry);
+  Outcome take_claim(Claim claim, const LogEntry& entry, Sink& sink);
   Outcome take_stream(const Piece& piece, Index index, Sink& sink);
   Outcome take_import(const Piece& piece, Index index, Sink& sink);
+  /// Gives Redis the first bytes of `held_`.
+  void feed_held(std::uint64_t size_bytes, Sink& sink);
+  /// Returns the number of bytes that it adds to the stream.
+  std::uint64_t cancel_partial(Sink& sink);
+  [[nodiscard]] std::uint64_t held_bytes() const;
   void begin_era(Index index);
   void discard_unfinished();
 
@@ -101,7 +114,10 @@ class Ledger {
   std::uint64_t import_bytes_ = 0;
 
   // The rest differs between nodes.
-  std::vector<Chunk> held_;  // the import, or the end of the unfinished bytes that is not skipped
+  /// The import. Or the partial bytes, and the end of the unfinished bytes that is not skipped.
+  std::vector<Chunk> held_;
+  StreamTail tail_;  // of the bytes that are not skipped
+  std::uint64_t partial_bytes_ = 0;
   std::uint64_t skip_until_ = 0;
   bool owns_stream_ = false;
   Index offset_index_{};

@@ -50,6 +50,11 @@ class Rounds {
     return replies;
   }
 
+  /// Visits the replies of each round, the oldest first.
+  void for_each(const auto& visit) {
+    for (Round& round : waiting_) visit(round.replies);
+  }
+
   /// Forgets all rounds. Their replies never leave.
   void drop() { waiting_.clear(); }
 

@@ -50,6 +50,7 @@ void Connection::take_greeting() {
 void Connection::serve(Fd redis) {
   if (is_from_node_) client_.send(kWelcome);
   server_.open(std::move(redis));
+  matcher_.on_commands(early_.view());
   begin_relay(State::kLocal);
 }
 
@@ -114,6 +115,7 @@ void Connection::on_client(bool is_readable) {
   if (is_readable) {
     const std::size_t room = relays() ? window_bytes(owner_.buffered_bytes) : kWindowBytesMin;
     const std::string_view bytes = client_.receive(std::min(room, Stream::kReadBytesMax));
+    if (state_ == State::kLocal) matcher_.on_commands(bytes);
     if (relays()) {
       server_.send(bytes);
     } else if (state_ != State::kRefused) {
@@ -135,6 +137,7 @@ void Connection::on_server(bool is_readable) {
       client_.send(bytes);
     } else {
       held_bytes_ += bytes.size();
+      matcher_.on_replies(bytes);
       owner_.hold(*this, bytes);
     }
   }
@@ -144,6 +147,7 @@ void Connection::on_server(bool is_readable) {
 void Connection::release(std::string_view replies) {
   if (state_ == State::kClosed) return;
   held_bytes_ -= replies.size();
+  matcher_.on_release(replies.size());
   client_.send(replies);
   update();
 }

@@ -10,6 +10,7 @@
 #include <optional>
 #include <string_view>
 
+#include "tools/listeners/redis/log/reply_matcher.h"
 #include "tools/listeners/redis/proxy/loop.h"
 
 namespace sluice::redis {
@@ -59,6 +60,10 @@ class Connection : public std::enable_shared_from_this<Connection> {
   void close_if_stalled();
 
   void release(std::string_view replies);
+  /// Returns how many of its oldest held bytes need no offset.
+  [[nodiscard]] std::size_t exempt_bytes() const {
+    return state_ == State::kLocal ? matcher_.exempt_bytes() : 0;
+  }
   /// Follows a change of its buffers or of the owner's limits.
   void update();
 
@@ -84,7 +89,8 @@ class Connection : public std::enable_shared_from_this<Connection> {
   State state_;
   const bool is_from_node_;
   bool is_paused_ = false;
-  Buffer early_;  // from the client, before the relay begins
+  Buffer early_;          // from the client, before the relay begins
+  ReplyMatcher matcher_;  // only in the state kLocal
   std::size_t held_bytes_ = 0, counted_bytes_ = 0;
   std::optional<std::uint64_t> taken_bytes_;  // by the client, while the connection lingers
 };

@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <cstring>
-#include <unordered_set>
 
 namespace sluice::redis {
 namespace {
@@ -10,25 +9,15 @@ namespace {
 using namespace std::chrono_literals;
 
 constexpr std::size_t kPieceBytesMax = 256u << 10;
-constexpr std::size_t kProposedBytesMax = 8u << 20;     // far below ReplicaOptions::inflight_max
-constexpr std::size_t kProposalBytes = 128;             // what a replica counts beside the entry
-constexpr std::size_t kStreamBytesMax = 2u << 20;       // the rest stays in Redis
-constexpr std::size_t kBusyStreamBytesMax = 64u << 20;  // on_busy() needs all of the stream
+constexpr std::size_t kProposedBytesMax = 8u << 20;  // far below ReplicaOptions::inflight_max
+constexpr std::size_t kProposalBytes = 128;          // what a replica counts beside the entry
+constexpr std::size_t kStreamBytesMax = 2u << 20;    // the rest stays in Redis
 constexpr std::uint64_t kUncommittedBytesMax = 16u << 20;
 /// Redis' `timeout` must not close the connection for ROLE.
 constexpr auto kRoleInterval = 400ms;
 constexpr auto kCheckInterval = 1s;
 constexpr auto kWriteWait = 2ms;
 constexpr auto kBusyInterval = 10ms;
-constexpr int kQuietAnswersMin = 3;
-
-/// True if each line is OK or an error, as are the answers to AUTH and SCRIPT KILL.
-bool has_only_status_lines(std::string_view bytes) {
-  while (bytes.starts_with("+OK\r\n") || (bytes.starts_with('-') && bytes.contains('\n'))) {
-    bytes.remove_prefix(bytes.find('\n') + 1);
-  }
-  return bytes.empty();
-}
 
 }  // namespace
 
@@ -38,9 +27,8 @@ Primary::Primary(const Context& context, Promotion promotion)
       server_(std::move(promotion.server)),
       control_(context.loop, [this](bool is_readable) { on_control(is_readable); }),
       stream_(context.loop, [this](bool is_readable) { on_stream(is_readable); }),
-      cutter_(claim_id_, promotion.offset),
-      rounds_(promotion.offset) {
-  cutter_.add(promotion.channels.stream.input().view());
+      gate_(claim_id_, promotion.offset) {
+  gate_.cutter.add(promotion.channels.stream.input().view());
   control_.open(promotion.channels.control.take_socket());
   stream_.open(promotion.channels.stream.take_socket());
 }
@@ -50,37 +38,31 @@ void Primary::fail(std::string problem) {
 }
 
 std::uint64_t Primary::uncommitted_bytes() const {
-  return std::max(cutter_.received(), cutter_.last_cut()) - rounds_.committed();
+  return std::max(gate_.cutter.received(), gate_.cutter.last_cut()) - gate_.rounds.committed();
 }
 
 bool Primary::admits_commands() const {
+  // Redis takes no write now. It may hold back its stream until SCRIPT KILL gets through.
+  if (is_busy_) return true;
   // Then the stream waits in Redis, and only the next tick's ROLE would show how long it is.
   const bool is_backed_up = proposed_bytes_ >= kProposedBytesMax && !has_stream_room();
   return uncommitted_bytes() < kUncommittedBytesMax && !is_backed_up;
 }
 
 bool Primary::has_stream_room() const {
-  return cutter_.received() - cutter_.taken() < (busy_ ? kBusyStreamBytesMax : kStreamBytesMax);
-}
-
-void Primary::Replies::add(Connection& connection, std::string_view replies) {
-  bytes += replies;
-  if (!parts.empty() && parts.back().connection.get() == &connection) {
-    parts.back().size_bytes += replies.size();
-  } else {
-    parts.push_back({connection.shared_from_this(), replies.size()});
-  }
+  return gate_.cutter.received() - gate_.cutter.taken() < kStreamBytesMax;
 }
 
 void Primary::hold(Connection& connection, std::string_view replies) {
-  open_.add(connection, replies);
+  gate_.open.add(connection, replies);
 }
 
 void Primary::step() {
   if (!problem_.empty()) return;
   propose_pieces();
   // A piece that is still to come confirms the round too.
-  if (rounds_.needs_confirmation() && !awaits_offset_ && cutter_.taken() == cutter_.last_cut()) {
+  if (gate_.rounds.needs_confirmation() && !awaits_offset_ &&
+      gate_.cutter.taken() == gate_.cutter.last_cut()) {
     context_.figures.read_barriers.fetch_add(1, std::memory_order_relaxed);
     confirm_by_read();
   }
@@ -101,34 +83,34 @@ void Primary::on_stream(bool is_readable) {
   // WAIT asks its replicas by this word. Its reply is held like any other, so the answer can come
   // before the commit. If the word is only data, or is cut in two, an answer is needless or late.
   const bool is_asked = ::memmem(bytes.data(), bytes.size(), "GETACK", 6) != nullptr;
-  cutter_.add(bytes);
+  gate_.cutter.add(bytes);
   if (is_asked) acknowledge();
   if (stream_.has_ended()) fail("Redis has closed its stream");
 }
 
 void Primary::acknowledge() {
   if (stream_.unsent_bytes() > 0) return;
-  stream_.send(encode_command({"REPLCONF", "ACK", std::to_string(cutter_.received())}));
+  stream_.send(encode_command({"REPLCONF", "ACK", std::to_string(gate_.cutter.received())}));
 }
 
 void Primary::ask_role() {
   const Clock::time_point now = context_.loop.now();
   if (awaits_offset_) {
     if (now >= asked_at_ + context_.silence_max) return fail("Redis does not answer");
-    if (!busy_ || now < busy_->ask_at) return;
-    busy_->ask_at = Clock::time_point::max();
+    if (now < ask_again_at_) return;
+    ask_again_at_ = Clock::time_point::max();
   } else {
-    const bool has_replies =
-        !open_.parts.empty() || (!deferred_.parts.empty() && rounds_.size() == 0);
+    const bool has_replies = !gate_.open.empty();
     // Expiry writes without a reply. But mostly a reply follows, and its round takes the write.
-    if (has_replies || cutter_.received() <= cutter_.last_cut()) {
+    if (has_replies || gate_.cutter.received() <= gate_.cutter.last_cut()) {
       writes_due_at_ = Clock::time_point::max();
     } else {
       writes_due_at_ = std::min(writes_due_at_, now + kWriteWait);
     }
-    const bool is_stream_stuck = !has_stream_room() && cutter_.taken() == cutter_.last_cut();
+    const bool is_stream_stuck =
+        !has_stream_room() && gate_.cutter.taken() == gate_.cutter.last_cut();
     const bool is_tick = now >= ticked_at_ + kRoleInterval;
-    if (has_replies && pace_.is_due(open_.parts.size(), open_.bytes.size(), now)) {
+    if (has_replies && pace_.is_due(gate_.open.clients(), gate_.open.size_bytes(), now)) {
       close_round();
     } else if (now < writes_due_at_ && !is_stream_stuck && !is_tick) {
       return;
@@ -145,17 +127,16 @@ void Primary::ask_role() {
 }
 
 void Primary::close_round() {
-  pace_.on_close(open_.parts.size());
-  closed_ = std::make_shared<Replies>(std::exchange(open_, {}));
-  rounds_.close(closed_);
+  pace_.on_close(gate_.open.clients());
+  gate_.close_round();
   context_.figures.rounds.fetch_add(1, std::memory_order_relaxed);
 }
 
 Clock::time_point Primary::next_step_at() const {
-  if (awaits_offset_)
-    return std::min(asked_at_ + context_.silence_max,
-                    busy_ ? busy_->ask_at : Clock::time_point::max());
-  return std::min(writes_due_at_, pace_.due_at().value_or(ticked_at_ + kRoleInterval));
+  if (awaits_offset_) return std::min(asked_at_ + context_.silence_max, ask_again_at_);
+  const Clock::time_point tick_at = ticked_at_ + kRoleInterval;
+  // The replies that were due may have left as exempt ones.
+  return std::min(writes_due_at_, gate_.open.empty() ? tick_at : pace_.due_at().value_or(tick_at));
 }
 
 void Primary::on_control(bool is_readable) {
@@ -171,47 +152,28 @@ void Primary::on_control(bool is_readable) {
 }
 
 void Primary::on_role(const Value& role) {
-  if (role.is_error() && role.text.starts_with("BUSY")) return on_busy();
-  if (role.at(0).text != "master") return fail("Redis is no longer a primary " + role.text);
-  take_offset(static_cast<std::uint64_t>(role.at(1).number));
-}
-
-/// Without replies, nobody could log in and kill the script. A script adds to the stream only when
-/// it ends, and Redis keeps sending earlier bytes meanwhile. So if several answers come and no byte
-/// of the stream, then all of it is here.
-void Primary::on_busy() {
-  while (has_stream_room() && problem_.empty()) {
-    const std::uint64_t before = cutter_.received();
-    on_stream(/*is_readable=*/true);
-    if (cutter_.received() == before) break;
+  is_busy_ = role.is_error() && role.text.starts_with("BUSY");
+  if (is_busy_) {
+    ask_again_at_ = context_.loop.now() + kBusyInterval;
+    if (problem_.empty() && !lost_replies_) gate_.on_busy();
+    return;
   }
-  const bool is_quiet = busy_ && busy_->received == cutter_.received() && has_stream_room();
-  busy_ = {context_.loop.now() + kBusyInterval, cutter_.received(),
-           is_quiet ? busy_->quiet_answers + 1 : 0};
-  if (busy_->quiet_answers < kQuietAnswersMin) return;
-  if (closed_) closed_->saw_script = true;
-  take_offset(cutter_.received());
-}
-
-void Primary::take_offset(std::uint64_t offset) {
+  if (role.at(0).text != "master") return fail("Redis is no longer a primary " + role.text);
   awaits_offset_ = false;
-  busy_.reset();
-  closed_.reset();
-  cutter_.cut(offset);
-  rounds_.set_offset(offset);
+  gate_.on_offset(static_cast<std::uint64_t>(role.at(1).number));
 }
 
 // --- the log -----------------------------------------------------------------------------------
 
 void Primary::propose_pieces() {
-  while (cutter_.taken() < cutter_.last_cut() && proposed_bytes_ < kProposedBytesMax) {
+  while (gate_.cutter.taken() < gate_.cutter.last_cut() && proposed_bytes_ < kProposedBytesMax) {
     const std::size_t room = context_.host.payload_bytes_max() - Piece::kHeaderBytes;
-    const auto piece = cutter_.take(std::min(room, kPieceBytesMax));
+    const auto piece = gate_.cutter.take(std::min(room, kPieceBytesMax));
     if (!piece) return;
     const std::size_t size_bytes = piece->entry.size() + kProposalBytes;
     proposed_bytes_ += size_bytes;
     checked_at_ = context_.loop.now();
-    auto on_outcome = [size_bytes, ticket = rounds_.begin_confirmation(),
+    auto on_outcome = [size_bytes, ticket = gate_.rounds.begin_confirmation(),
                        end = piece->is_last ? piece->end : 0](Primary& self,
                                                               const Result<Reply>& reply) {
       self.proposed_bytes_ -= size_bytes;
@@ -219,8 +181,8 @@ void Primary::propose_pieces() {
         return self.fail("a write was not committed (" + std::string(code_name(reply.error())) +
                          ")");
       if (reply->data != Machine::kAccepted) return self.fail("the log has refused a write");
-      self.rounds_.confirm(ticket);
-      self.rounds_.commit(end);
+      self.gate_.rounds.confirm(ticket);
+      self.gate_.rounds.commit(end);
     };
     context_.replica.propose(piece->entry)
         .then([&loop = context_.loop, weak = weak_from_this(), on_outcome](Result<Reply> reply) {
@@ -233,12 +195,12 @@ void Primary::propose_pieces() {
 
 void Primary::confirm_by_read() {
   checked_at_ = context_.loop.now();
-  auto on_outcome = [ticket = rounds_.begin_confirmation()](Primary& self, bool holds) {
-    if (holds) return self.rounds_.confirm(ticket);
+  auto on_outcome = [ticket = gate_.rounds.begin_confirmation()](Primary& self, bool holds) {
+    if (holds) return self.gate_.rounds.confirm(ticket);
     // Redis has no write that is lost, so it can stay. The machine ends it if it was replaced.
-    self.rounds_.drop();
+    self.gate_.rounds.drop();
     self.pace_ = {};
-    self.open_ = self.deferred_ = {};
+    self.gate_.open = {};
     self.lost_replies_ = true;
   };
   context_.replica.visit(/*linearizable=*/true, [&loop = context_.loop, weak = weak_from_this(),
@@ -253,29 +215,10 @@ void Primary::confirm_by_read() {
 void Primary::release_rounds() {
   // After lost replies, a later one would be taken for the answer to an earlier command.
   while (problem_.empty() && !lost_replies_) {
-    const auto replies = rounds_.release();
-    if (!replies) return;
-    pace_.on_release((*replies)->parts.size(), open_.parts.size());
-    if (!(*replies)->saw_script && !deferred_.parts.empty()) release(std::exchange(deferred_, {}));
-    release(**replies);
-  }
-}
-
-void Primary::release(const Replies& replies) {
-  std::unordered_set<const Connection*> waiting;
-  for (const Replies::Part& part : deferred_.parts) waiting.insert(part.connection.get());
-  std::string_view rest = replies.bytes;
-  for (const auto& [connection, size_bytes] : replies.parts) {
-    const std::string_view bytes = rest.substr(0, size_bytes);
-    rest.remove_prefix(size_bytes);
-    // A running script can publish a message about its writes.
-    if (replies.saw_script &&
-        (waiting.contains(connection.get()) || !has_only_status_lines(bytes))) {
-      waiting.insert(connection.get());
-      deferred_.add(*connection, bytes);
-    } else {
-      connection->release(bytes);
-    }
+    const auto round = gate_.rounds.release();
+    if (!round) return;
+    pace_.on_release(round->clients, gate_.open.clients());
+    round->replies.release();
   }
 }
 

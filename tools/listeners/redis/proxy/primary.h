@@ -1,19 +1,16 @@
 // The primary's part of the proxy: it moves Redis' stream into the log, and holds replies until
-// Rounds lets them go. It runs in the proxy's loop.
+// the Gate lets them go. It runs in the proxy's loop.
 #pragma once
 
 #include <atomic>
 #include <cstdint>
 #include <functional>
 #include <memory>
-#include <optional>
 #include <string>
-#include <vector>
 
 #include "engine/listener/listener_host.h"
 #include "engine/replica/replica.h"
-#include "tools/listeners/redis/log/cutter.h"
-#include "tools/listeners/redis/log/rounds.h"
+#include "tools/listeners/redis/log/gate.h"
 #include "tools/listeners/redis/machine.h"
 #include "tools/listeners/redis/proxy/connection.h"
 #include "tools/listeners/redis/proxy/pace.h"
@@ -51,42 +48,20 @@ class Primary : public std::enable_shared_from_this<Primary> {
   [[nodiscard]] bool take_lost_replies() { return std::exchange(lost_replies_, false); }
 
   [[nodiscard]] bool admits_commands() const;
-  [[nodiscard]] bool is_idle() const { return open_.parts.empty() && rounds_.size() == 0; }
+  [[nodiscard]] bool is_idle() const { return gate_.open.empty() && gate_.rounds.size() == 0; }
   [[nodiscard]] std::uint64_t claim_id() const { return claim_id_; }
   [[nodiscard]] const Address& redis_address() const { return server_->address(); }
 
  private:
-  struct Replies {
-    struct Part {
-      std::shared_ptr<Connection> connection;
-      std::size_t size_bytes;
-    };
-    std::string bytes;
-    std::vector<Part> parts;
-    bool saw_script = false;  // their offset lacks the writes of a script that still runs
-
-    void add(Connection& connection, std::string_view replies);
-  };
-
-  /// A script runs for so long that Redis answers ROLE with an error.
-  struct Busy {
-    Clock::time_point ask_at;
-    std::uint64_t received = 0;
-    int quiet_answers = 0;
-  };
-
   void on_stream(bool is_readable);
   void on_control(bool is_readable);
   void on_role(const Value& role);
-  void on_busy();
-  void take_offset(std::uint64_t offset);
   void ask_role();
   void close_round();
   void acknowledge();
   void propose_pieces();
   void confirm_by_read();
   void release_rounds();
-  void release(const Replies& replies);
   void fail(std::string problem);
   [[nodiscard]] std::uint64_t uncommitted_bytes() const;
   [[nodiscard]] bool has_stream_room() const;
@@ -96,15 +71,12 @@ class Primary : public std::enable_shared_from_this<Primary> {
   const std::shared_ptr<const Server> server_;
   Stream control_, stream_;
   Buffer answer_;
-  Cutter cutter_;
-  Rounds<std::shared_ptr<Replies>> rounds_;
+  Gate<Connection> gate_;
   Pace pace_;
-  Replies open_;                     // those that no ROLE covers yet
-  std::shared_ptr<Replies> closed_;  // the round that waits for its offset
-  Replies deferred_;                 // until the script has ended
   std::size_t proposed_bytes_ = 0;
   bool awaits_offset_ = false, lost_replies_ = false;
-  std::optional<Busy> busy_;
+  bool is_busy_ = false;  // a script runs for so long that Redis answers ROLE with an error
+  Clock::time_point ask_again_at_ = Clock::time_point::max();
   Clock::time_point asked_at_, ticked_at_, checked_at_, writes_due_at_ = Clock::time_point::max();
   std::string problem_;
 };
