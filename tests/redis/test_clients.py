@@ -1,4 +1,4 @@
-"""Clients that others wrote, and Valkey in the place of Redis."""
+"""Clients that others wrote, and Redis 8 and Valkey in the place of Debian's Redis."""
 
 import os
 import subprocess
@@ -68,13 +68,23 @@ class ClientsLongTest(RedisCase):
         self.assertEqual(script.communicate("go on\n", seconds(120))[0], "done\n")
 
 
-class ValkeyLongTest(RedisCase):
-    def run_with_valkey(self, *tests):
+class ServerCase(RedisCase):
+    def run_with(self, server, *tests):
         self.run_program(sys.executable, "-m", "unittest", *tests, timeout_s=550, cwd=Path(__file__).parent,
-                         env={**os.environ, "SLUICE_REDIS_SERVER": self.installed("valkey/bin/valkey-server")})
+                         env={**os.environ, "SLUICE_REDIS_SERVER": self.installed(server)})
+
+
+class Redis8LongTest(ServerCase):
+    def test_the_promise_and_scripts(self):
+        self.run_with("redis/bin/redis-server", "test_promise", "test_scripts")
+
+
+class ValkeyLongTest(ServerCase):
+    def run_with_valkey(self, *tests):
+        self.run_with("valkey/bin/valkey-server", *tests)
 
     def test_the_promise_and_the_clients(self):
-        self.run_with_valkey("test_promise", "test_histories.HistoryTest", "test_clients.ClientsTest")
+        self.run_with_valkey("test_promise", "test_scripts", "test_histories.HistoryTest", "test_clients.ClientsTest")
 
     def test_access_and_restores(self):
         self.run_with_valkey("test_access", "test_restore.RestoreTest")

@@ -2,10 +2,11 @@
 
 import os
 import signal
+from pathlib import Path
 
 from harness.env import wait_until
 from harness.network import Network
-from redis_case import SMALL_LOG, RedisCase, is_alive
+from redis_case import IO_THREADS, SMALL_LOG, RedisCase, is_alive
 from redis_nodes import ask_own, redis_pid
 
 ROUNDS = int(os.environ.get("SLUICE_REDIS_ROUNDS", "3"))
@@ -14,13 +15,13 @@ ROUNDS = int(os.environ.get("SLUICE_REDIS_ROUNDS", "3"))
 class HistoryCase(RedisCase):
     """A fault of one node lasts until the clients of the other two have been served."""
 
-    def run_faults(self, faults, network=False):
-        self.redis_cluster(start=False, election_timeout_ms=500, **SMALL_LOG)
+    def run_faults(self, faults, network=False, heavy=False, **options):
+        self.redis_cluster(start=False, election_timeout_ms=500, **{**SMALL_LOG, **options})
         if network:
             self.network = Network(self.nodes)
             self.addCleanup(self.network.close)
         self.start_nodes()
-        with self.checked_load():
+        with self.checked_load(heavy=heavy):
             for fault, of_primary in faults:
                 node = self.primary() if of_primary else self.follower()
                 self.reports.append(f"{fault.__name__} {node.id}, {'the primary' if of_primary else 'a follower'}")
@@ -95,3 +96,31 @@ class HistoryLongTest(HistoryCase):
 
     def test_pauses_partitions_and_transfers(self):
         self.run_faults(self.shuffled(self.pause, self.isolate, self.hand_over, self.restart), network=True)
+
+
+class ServersLongTest(HistoryCase):
+    """Slow scripts and large values on each supported server."""
+
+    def run_heavy(self, server, settings=""):
+        faults = self.shuffled(self.kill_redis, self.kill_node, self.pause, self.hand_over)
+        self.run_faults(faults, heavy=True, redis_server=server, redis_snapshot_every="4MiB", settings=f"busy-reply-threshold 10\n{settings}")
+        self.assertTrue(any("Slow script detected" in Path(node.log_path).read_text(errors="replace") for node in self.nodes.values()))
+
+    def test_redis_7(self):
+        self.run_heavy("redis-server")
+
+    def test_redis_7_with_io_threads(self):
+        self.run_heavy("redis-server", IO_THREADS)
+
+    def test_redis_8(self):
+        self.run_heavy(self.installed("redis/bin/redis-server"))
+
+    def test_redis_8_with_io_threads(self):
+        self.run_heavy(self.installed("redis/bin/redis-server"), IO_THREADS)
+
+    def test_valkey(self):
+        self.run_heavy(self.installed("valkey/bin/valkey-server"))
+
+    def test_valkey_with_io_threads(self):
+        """Otherwise Valkey uses its threads only under more load."""
+        self.run_heavy(self.installed("valkey/bin/valkey-server"), f"{IO_THREADS}\nio-threads-always-active yes")

@@ -10,6 +10,10 @@ from resp import Connection, Refusal
 
 LISTS = "a", "b", "c"
 BOTH = "return {redis.call('RPUSH', KEYS[1], ARGV[1]), redis.call('RPUSH', KEYS[2], ARGV[1])}"
+SLOW_BOTH = """local function now() local time = redis.call('TIME') return time[1] * 1000 + time[2] / 1000 end
+local first, began = redis.call('RPUSH', KEYS[1], ARGV[1]), now()
+while now() < began + ARGV[2] do end
+return {first, redis.call('RPUSH', KEYS[2], ARGV[1])}"""
 LIBRARY = """#!lua name=history
 redis.register_function('both', function(keys, args)
   return {redis.call('RPUSH', keys[1], args[1]), redis.call('RPUSH', keys[2], args[1])} end)"""
@@ -71,6 +75,23 @@ class Client(threading.Thread):
         for key, position in zip(keys, positions, strict=True):
             self.saw(key, position, token, True)
 
+    def push_both_slowly(self):
+        """Other clients get BUSY meanwhile, if `busy-reply-threshold` is low."""
+        self.rest()
+        keys = self.random.sample(LISTS, 2)
+        token = self.new_write(*keys)
+        for key, position in zip(keys, self.connection.ask("EVAL", SLOW_BOTH, 2, *keys, token, self.random.randrange(20, 100)), strict=True):
+            self.saw(key, position, token, True)
+
+    def push_with_large_value(self):
+        self.rest()
+        key = self.random.choice(LISTS)
+        token, value = self.new_write(key), self.random.randbytes(self.random.randrange(300_000, 3_000_000))
+        self.saw(key, self.transaction(("SET", "large", value), ("RPUSH", key, token))[1], token, True)
+
+    def rest(self):
+        self.workload.ends.wait(self.random.uniform(0.1, 0.6))
+
     def add_to_stream(self):
         token = self.new_write("stream")
         _, length, _ = self.transaction(("XADD", "stream", "*", "token", token), ("XLEN", "stream"), ("PUBLISH", "news", token))
@@ -103,15 +124,19 @@ class Client(threading.Thread):
 
 
 WRITER = Client.push, Client.push, Client.push_both, Client.add_to_stream, Client.enqueue, Client.read
+HEAVY_WRITER = Client.push_both_slowly, Client.push_both_slowly, Client.push_with_large_value
 WAITERS = (Client.dequeue,), (Client.wait_for_stream,), (Client.listen,)
 
 
 class Workload:
-    def __init__(self, ports, dice, pause_s=0.005):
-        """Each node gets two writers, a reader that is never behind a write of its own, and a client that blocks."""
+    def __init__(self, ports, dice, pause_s=0.005, heavy=False):
+        """Each node gets two writers, a reader that is never behind a write of its own, and a client that blocks.
+
+        With `heavy`, it also gets a client with slow scripts and large values."""
         self.history, self.pause_s, self.ends = History(), pause_s, threading.Event()
         self.clients = [Client(self, port, steps, dice.random()) for port, waiter in zip(ports, itertools.cycle(WAITERS))
                         for steps in (WRITER, WRITER, (Client.read,), waiter)]
+        self.clients += [Client(self, port, HEAVY_WRITER, dice.random()) for port in ports if heavy]
         for client in self.clients:
             client.start()
 
