@@ -97,6 +97,7 @@ class AccessTest(RedisCase):
         other.start()
         wait_until(lambda: self.metric(other, "settings_differ") == 1, "the node reports other users")
         self.transfer(other)
+        wait_until(lambda: self.metric(other, "primary"), "the node forwards no more")
         self.assertEqual(try_port(other, ("AUTH", "next"), ("GET", "n")), "3")
 
     def test_a_node_with_a_password_does_not_forward_to_a_primary_without_one(self):

@@ -1,5 +1,6 @@
 """Clients at all nodes under faults. The checker judges what they saw, and the digests must be equal afterwards."""
 
+import contextlib
 import os
 import signal
 from pathlib import Path
@@ -34,11 +35,17 @@ class HistoryCase(RedisCase):
         return chosen
 
     def running_redis(self, node):
-        wait_until(lambda: ask_own(node, "PING"), f"node {node.id} has a Redis", 60)
-        return redis_pid(node)
+        """A new Redis can answer before the node has written the file with its id."""
+        info = wait_until(lambda: ask_own(node, "INFO", "server"), f"node {node.id} has a Redis", 60)
+        return int(info.partition("process_id:")[2].split()[0])
 
     def kill_redis(self, node):
-        os.kill(self.running_redis(node), signal.SIGKILL)
+        def kill():
+            with contextlib.suppress(ProcessLookupError):  # The node has just replaced it.
+                os.kill(self.running_redis(node), signal.SIGKILL)
+                return True
+
+        wait_until(kill, f"the Redis of node {node.id} is killed", 60)
 
     def kill_each_redis(self, _):
         for pid in list(map(self.running_redis, self.nodes.values())):

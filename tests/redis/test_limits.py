@@ -57,10 +57,18 @@ class LimitsTest(LimitsCase):
                 stalled = self.connect(node)
                 stalled.socket.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 4096)
                 stalled.send(*[("GET", "large")] * 8)
-            counts = []
-            wait_until(lambda: counts.append(self.metric(node, "rounds_total")) or counts[-2:-1] == counts[-1:], "all stall", 60, 0.3)
+            counted = 0
+
+            def new_rounds():
+                """The node repeats its metrics for a moment, so this waits for a change."""
+                nonlocal counted
+                rounds = wait_until(lambda: self.metric(node, "rounds_total") - counted, "a round is counted")
+                counted += rounds
+                return rounds
+
+            wait_until(lambda: other.ask("PING") and new_rounds() == 1, "all stall", 60)
             self.assertEqual(len(other.ask("GET", "large")), MIB)
-        self.assertLess(wait_until(lambda: self.metric(node, "rounds_total") - counts[-1], "it is counted"), 64)
+        self.assertLess(new_rounds(), 64)
 
     def test_a_client_that_redis_has_dropped_is_closed_although_it_does_not_read(self):
         self.redis_cluster(settings="client-output-buffer-limit normal 64mb 0 0", redis_timeout_ms=int(seconds(2000)))
@@ -100,6 +108,7 @@ class LimitsTest(LimitsCase):
             for sent in range(1000):
                 client.socket.sendall(request)
         self.assertLess(sent, 100)
+        wait_until(lambda: not self.metric(node, "primary"), "the writes have failed")  # A read can fail first.
         with Connection(node.redis_port) as late:
             late.send(["PING"])
             self.assertIn("MASTERDOWN", str(late.receive()))

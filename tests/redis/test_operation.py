@@ -68,7 +68,7 @@ class OperationTest(OperationCase):
         for node in self.nodes.values():
             node.kill()
         self.redis.start()
-        self.assertEqual(self.connect(away).pipeline(("SELECT", 4), ("GET", "n"))[1], count)
+        self.assertEqual(wait_until(lambda: try_port(away, ("SELECT", 4), ("GET", "n")), "the count is read", 60), count)
         self.assertEqual(self.assert_equal_digests(), digest)
 
     def test_a_default_retention_deletes_nothing_that_no_snapshot_has(self):
@@ -120,7 +120,7 @@ class OperationTest(OperationCase):
         os.kill(redis_pid(self.nodes[1]), signal.SIGKILL)
         self.assertEqual(self.ask(self.nodes[2], "GET", "key"), "value")
         wait_until(lambda: "replica" in self.tool("health", check=None), "health reports it", 60, 0.2)
-        self.assertIn("Redis has ended with status 1", self.nodes[1].log())
+        self.nodes[1].wait_for_log("Redis has ended with status 1")
         Path(f"{script}.broken").unlink()
         self.assert_equal_digests()
 
@@ -163,7 +163,7 @@ class OperationTest(OperationCase):
         os.kill(hung := redis_pid(node), signal.SIGSTOP)
         wait_until(lambda: not is_alive(hung), "the node ends its Redis")
         self.assert_equal_digests()
-        self.assertIn("Redis does not answer", Path(node.log_path).read_text())
+        wait_until(lambda: "Redis does not answer" in Path(node.log_path).read_text(), "the log says why")
 
     def test_a_load_may_be_long_but_must_not_hang_and_ping_shows_a_node_that_cannot_forward(self):
         self.redis_cluster(**SMALL_LOG)

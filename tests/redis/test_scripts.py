@@ -105,7 +105,8 @@ class PartialWriteTest(RedisCase):
     def restart_after(self, whole, part):
         """Appends these bytes as a last piece of the last primary, while the nodes run without Redis."""
         options = {node: node.options for node in self.nodes.values()}
-        for node in options:
+        primary = self.primary()
+        for node in *self.others(primary), primary:  # In another order, a follower could append its claim.
             node.kill()
             node.command, node.options = "serve", {name: value for name, value in node.options.items() if not name.startswith("redis")}
         self.redis.start()
