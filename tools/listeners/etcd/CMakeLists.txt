@@ -47,7 +47,7 @@ sluice_cold_code(sluice_etcd_import)
 # HTTP, gRPC and the ports. It knows nothing of the store.
 add_library(sluice_etcd_net STATIC
   net/call.cc net/connection.cc net/http1.cc net/http2.cc net/http2_input.cc net/listener.cc)
-target_link_libraries(sluice_etcd_net PUBLIC sluice_options PRIVATE PkgConfig::NGHTTP2 fmt::fmt)
+target_link_libraries(sluice_etcd_net PUBLIC sluice_listeners_loop PRIVATE PkgConfig::NGHTTP2 fmt::fmt)
 
 # The calls, and the threads that run them in a node.
 add_library(sluice_etcd_server STATIC

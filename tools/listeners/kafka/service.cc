@@ -10,7 +10,6 @@
 #include <thread>
 #include <utility>
 
-#include "engine/io/make_io.h"
 #include "tools/listeners/kafka/access.h"
 #include "tools/listeners/kafka/data/directory.h"
 #include "tools/listeners/kafka/data/fetcher.h"
@@ -104,14 +103,14 @@ class RunningService final : public Service {
 
   void run() {
     ::pthread_setname_np(::pthread_self(), "sluice-kafka");
-    loop_.begin();
+    loop_.mailbox()->skip_own_wakes();
     for (settle(); !stops_; settle()) {
       logs_.prepare_sleep();
       loop_.wait();
     }
     listener_->stop();
+    loop_.mailbox()->close();
     loop_.end();
-    while (io_->pending() > 0) io_->run_once();
     listener_.reset();
   }
 
@@ -148,12 +147,8 @@ class RunningService final : public Service {
 std::expected<std::unique_ptr<Service>, std::string> Service::start(Engine& engine,
                                                                     const Config& config,
                                                                     const ServiceOptions& options) {
-  io::IoOptions io_options;
-  if (config.io_backend == IoBackend::kUring) io_options.backend = io::Backend::kUring;
-  if (config.io_backend == IoBackend::kEpoll) io_options.backend = io::Backend::kEpoll;
-  int error = 0;
-  Result<std::unique_ptr<io::Io>> io = io::make_io(io_options, error);
-  if (!io) return std::unexpected(io::explain_io_error(error));
+  auto io = listeners::make_loop_io(config, /*busy_poll_us=*/0);
+  if (!io) return std::unexpected(io.error());
   auto service = std::make_unique<RunningService>(std::move(*io), options);
   if (std::string problem = service->start(engine, config, options); !problem.empty())
     return std::unexpected(std::move(problem));

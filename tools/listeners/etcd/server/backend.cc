@@ -73,7 +73,7 @@ class Backend::Publisher final : public Machine {
     std::swap(backend_.history_, history);
     backend_.is_restoring_ = false;
     lock.unlock();
-    if (backend_.has_watches_ || old.availability != facts.availability) backend_.bell_.ring();
+    if (backend_.has_watches_ || old.availability != facts.availability) backend_.waker_.wake();
   }
 
   Backend& backend_;

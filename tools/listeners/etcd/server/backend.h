@@ -8,8 +8,8 @@
 #include <string>
 #include <vector>
 
+#include "engine/io/io.h"
 #include "engine/replica/replica.h"
-#include "tools/listeners/etcd/server/mailbox.h"
 #include "tools/listeners/etcd/server/options.h"
 #include "tools/listeners/etcd/store/machine.h"
 
@@ -28,8 +28,8 @@ struct StoreFacts {
 /// Any thread may call its functions.
 class Backend {
  public:
-  /// `bell` rings when the availability changes, and after each change while there are watches.
-  Backend(Bell& bell, const Options& options) : bell_(bell), options_(options) {}
+  /// `waker` is used when the availability changes, and after each change while there are watches.
+  Backend(io::Waker& waker, const Options& options) : waker_(waker), options_(options) {}
 
   /// Returns what is wrong, or nothing.
   [[nodiscard]] std::string start(Engine& engine, std::uint64_t members_revision);
@@ -59,7 +59,7 @@ class Backend {
  private:
   class Publisher;
 
-  Bell& bell_;
+  io::Waker& waker_;
   const Options& options_;
   std::atomic<bool> has_clients_ = false, has_watches_ = false, is_ticking_ = false;
 

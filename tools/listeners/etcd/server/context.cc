@@ -15,9 +15,9 @@ std::int64_t cluster_id_for(std::string_view name) {
 
 }  // namespace
 
-Context::Context(io::Io& its_io, io::Waker& waker, const Options& its_options, NodeId its_node,
+Context::Context(io::Io& its_io, const Options& its_options, NodeId its_node,
                  std::string_view cluster_name)
-    : io(its_io), options(its_options), node(its_node), memory(options.memory_bytes), bell(waker) {
+    : io(its_io), options(its_options), node(its_node), memory(options.memory_bytes) {
   append_number(identity_, 1, cluster_id_for(cluster_name));
   append_number(identity_, 2, node.value());
 }

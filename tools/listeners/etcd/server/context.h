@@ -7,9 +7,9 @@
 #include <string_view>
 
 #include "engine/io/io.h"
+#include "tools/listeners/common/loop.h"
 #include "tools/listeners/etcd/net/call.h"
 #include "tools/listeners/etcd/server/backend.h"
-#include "tools/listeners/etcd/server/mailbox.h"
 #include "tools/listeners/etcd/server/methods.h"
 #include "tools/listeners/etcd/server/options.h"
 
@@ -46,7 +46,7 @@ struct Counters {
 class Context {
  public:
   /// The references must outlive it.
-  Context(io::Io& its_io, io::Waker& waker, const Options& its_options, NodeId its_node,
+  Context(io::Io& its_io, const Options& its_options, NodeId its_node,
           std::string_view cluster_name);
 
   /// Appends the field `header` of a response.
@@ -62,9 +62,9 @@ class Context {
   const Options& options;
   const NodeId node;
   net::Memory memory;
-  Bell bell;
-  Mailbox mailbox{bell};
-  Backend backend{bell, options};
+  listeners::Loop loop{io};
+  listeners::Mailbox& mailbox = *loop.mailbox();
+  Backend backend{loop.waker(), options};
   Counters counters;
 
   StoreFacts facts;  // as of the last round

@@ -12,7 +12,6 @@
 #include <thread>
 #include <utility>
 
-#include "engine/io/make_io.h"
 #include "tools/listeners/etcd/net/listener.h"
 #include "tools/listeners/etcd/server/metrics.h"
 #include "tools/listeners/etcd/server/router.h"
@@ -54,11 +53,10 @@ class RunningServer final : public Server {
   RunningServer(std::unique_ptr<io::Io> io, Engine& engine, const Config& config, Options options,
                 std::function<void(std::string)> fail)
       : io_(std::move(io)),
-        waker_(io_->make_waker()),
         options_(std::move(options)),
         leaderless_ns_(2 * std::uint64_t{config.election_timeout_ms} * net::kMsNs),
         host_(engine.listener_host()),
-        context_(*io_, *waker_, options_, engine.node(), config.cluster_name),
+        context_(*io_, options_, engine.node(), config.cluster_name),
         controller_(engine, *host_, context_.backend, options_,
                     !is_loopback(io_->resolve(config.listen).value_or(io::Endpoint{})),
                     events(config, std::move(fail))),
@@ -137,31 +135,29 @@ class RunningServer final : public Server {
 
   void run() {
     ::pthread_setname_np(::pthread_self(), "etcd-clients");
-    for (settle(); !stops_; settle()) {
-      if (!wake_.pending()) io_->wait_for_wake(wake_, *waker_);
-      if (!timer_.pending()) io_->timer(timer_, io_->now_ns() + kTickNs);
-      io_->run_once();
-    }
+    plan_tick();
+    for (settle(); !stops_; settle()) context_.loop.wait();
     listener_->stop();
-    io_->cancel(wake_);
-    io_->cancel(timer_);
-    while (io_->pending() > 0) io_->run_once();
+    context_.loop.end();
     listener_.reset();
   }
 
   /// Does the batched work of a round. Output frees memory, for which other answers may wait.
   void settle() {
-    context_.bell.reset();
     context_.facts = context_.backend.facts();
-    context_.mailbox.empty_into([](Job& job) { job(); });
+    context_.loop.run_jobs();
     do {
       router_.settle();
     } while (listener_->settle());
     if (drained_ && listener_->connection_count() == 0) std::exchange(drained_, {})->set(true);
   }
 
-  void on_tick(std::int32_t result) {
-    if (result == -ECANCELED || stops_) return;
+  void plan_tick() {
+    context_.loop.at(io_->now_ns() + kTickNs, [this] { on_tick(); });
+  }
+
+  void on_tick() {
+    plan_tick();
     look_for_leader();
     probe();
     context_.backend.tick();
@@ -194,7 +190,6 @@ class RunningServer final : public Server {
   }
 
   const std::unique_ptr<io::Io> io_;
-  const std::unique_ptr<io::Waker> waker_;
   Options options_;
   const std::uint64_t leaderless_ns_;
   const std::shared_ptr<ListenerHost> host_;
@@ -207,8 +202,6 @@ class RunningServer final : public Server {
   bool is_probing_ = false, is_stuck_ = false;
   bool serves_ = true, stops_ = false;
   std::optional<Promise<bool>> drained_;
-  io::Completion wake_{nullptr, [](void*, std::int32_t) {}};
-  io::Completion timer_ = io::Completion::bind<&RunningServer::on_tick>(this);
   std::thread thread_;
 };
 
@@ -216,12 +209,8 @@ class RunningServer final : public Server {
 
 std::expected<std::unique_ptr<Server>, std::string> Server::start(
     Engine& engine, const Config& config, Options options, std::function<void(std::string)> fail) {
-  io::IoOptions io_options{.busy_poll_ns = std::uint64_t{config.busy_poll_us} * 1000};
-  if (config.io_backend == IoBackend::kUring) io_options.backend = io::Backend::kUring;
-  if (config.io_backend == IoBackend::kEpoll) io_options.backend = io::Backend::kEpoll;
-  int error = 0;
-  Result<std::unique_ptr<io::Io>> io = io::make_io(io_options, error);
-  if (!io) return std::unexpected(io::explain_io_error(error));
+  auto io = listeners::make_loop_io(config, config.busy_poll_us);
+  if (!io) return std::unexpected(io.error());
   auto server = std::make_unique<RunningServer>(std::move(*io), engine, config, std::move(options),
                                                 std::move(fail));
   if (std::string problem = server->start(); !problem.empty())

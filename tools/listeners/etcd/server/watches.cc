@@ -180,7 +180,7 @@ void Watches::settle() {
   }
   if (fields_.capacity() > kKeptFieldBytesMax) std::string().swap(fields_);
   if (!histories.empty() && !due_.empty() && context_.memory.takes_small_answer())
-    context_.bell.ring();
+    context_.loop.waker().wake();
 }
 
 void Watches::follow(const History& history) {

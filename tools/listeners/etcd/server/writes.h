@@ -14,7 +14,7 @@ namespace sluice::etcd::server {
 
 class Writes {
  public:
-  explicit Writes(Context& context) : context_(context), outcomes_(context.bell) {}
+  explicit Writes(Context& context) : context_(context), outcomes_(context.loop.waker()) {}
 
   /// Answers the call with the reply to the command. A call that streams stays open.
   void add(const CallPtr& call, CommandKind kind, std::string_view message);
@@ -49,7 +49,7 @@ class Writes {
   std::string command_;
   std::vector<std::string_view> commands_;
   io::Completion timer_{nullptr, [](void*, std::int32_t) {}};  // only causes a round
-  Inbox<Outcomes> outcomes_;
+  listeners::Inbox<Outcomes> outcomes_;
 };
 
 }  // namespace sluice::etcd::server

@@ -9,10 +9,10 @@
 #include <vector>
 
 #include "engine/listener/listener_host.h"
+#include "tools/listeners/common/loop.h"
 #include "tools/listeners/kafka/call.h"
 #include "tools/listeners/kafka/control/controller.h"
 #include "tools/listeners/kafka/data/logs.h"
-#include "tools/listeners/kafka/net/loop.h"
 #include "tools/listeners/kafka/protocol/data_generated.h"
 
 namespace sluice::kafka {

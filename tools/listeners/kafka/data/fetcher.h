@@ -14,9 +14,9 @@
 #include <unordered_map>
 #include <vector>
 
+#include "tools/listeners/common/loop.h"
 #include "tools/listeners/kafka/call.h"
 #include "tools/listeners/kafka/data/logs.h"
-#include "tools/listeners/kafka/net/loop.h"
 #include "tools/listeners/kafka/net/memory.h"
 #include "tools/listeners/kafka/protocol/data_generated.h"
 #include "tools/listeners/kafka/state/view.h"

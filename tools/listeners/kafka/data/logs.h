@@ -13,10 +13,13 @@
 #include <unordered_map>
 
 #include "engine/engine.h"
-#include "tools/listeners/kafka/net/loop.h"
+#include "tools/listeners/common/loop.h"
 #include "tools/listeners/kafka/protocol/codec.h"
 
 namespace sluice::kafka {
+
+using listeners::kMsNs;
+using listeners::Loop;
 
 class Logs : private LocalEvents {
  public:

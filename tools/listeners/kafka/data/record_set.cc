@@ -2,7 +2,7 @@
 
 #include <utility>
 
-#include "tools/listeners/kafka/net/loop.h"
+#include "tools/listeners/common/loop.h"
 #include "tools/listeners/kafka/protocol/record_batch.h"
 #include "tools/listeners/kafka/state/view.h"
 
@@ -20,8 +20,8 @@ std::size_t RecordSet::add(LocalReadOutcome&& read, Records& records) {
   for (const LocalEntry& entry : read.entries) {
     if (!stored_batch(entry.data, entry.records)) {
       // An atomic batch becomes one record, at its last offset.
-      builder.add(offset_of(entry.next().prev()), static_cast<std::int64_t>(entry.time_ns / kMsNs),
-                  entry.data);
+      builder.add(offset_of(entry.next().prev()),
+                  static_cast<std::int64_t>(entry.time_ns / listeners::kMsNs), entry.data);
       stored_end = nullptr;
       continue;
     }

@@ -14,15 +14,18 @@
 #include <string>
 #include <string_view>
 
+#include "tools/listeners/common/loop.h"
 #include "tools/listeners/kafka/dispatcher.h"
 #include "tools/listeners/kafka/gate.h"
 #include "tools/listeners/kafka/net/input_buffer.h"
-#include "tools/listeners/kafka/net/loop.h"
 #include "tools/listeners/kafka/net/memory.h"
 #include "tools/listeners/kafka/net/output_queue.h"
 #include "tools/listeners/kafka/protocol/request_header.h"
 
 namespace sluice::kafka {
+
+using listeners::kMsNs;
+using listeners::Loop;
 
 class Listener;
 

@@ -64,7 +64,7 @@ class Connection::Request final : public Exchange {
     });
   }
 
-  const std::shared_ptr<Mailbox> mailbox_;
+  const std::shared_ptr<listeners::Mailbox> mailbox_;
   const std::shared_ptr<std::atomic<bool>> closed_;
   Connection* const connection_;
   const std::uint64_t slot_;

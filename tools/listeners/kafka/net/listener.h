@@ -14,10 +14,10 @@
 #include <vector>
 
 #include "engine/notice.h"
+#include "tools/listeners/common/loop.h"
 #include "tools/listeners/kafka/dispatcher.h"
 #include "tools/listeners/kafka/gate.h"
 #include "tools/listeners/kafka/net/connection.h"
-#include "tools/listeners/kafka/net/loop.h"
 #include "tools/listeners/kafka/net/memory.h"
 
 namespace sluice::kafka {

@@ -35,7 +35,7 @@ void Watch::want(std::uint32_t events) {
 Loop::Loop()
     : epoll_(::epoll_create1(EPOLL_CLOEXEC)),
       received_(Stream::kReadBytesMax),
-      waker_(*this, [this](std::uint32_t) { run_posted(); }),
+      waker_(*this, [this](std::uint32_t) { mailbox_.empty_into([](Work& work) { work(); }); }),
       alarm_(*this, [this](std::uint32_t) { alarm_at_ = Clock::time_point::max(); }) {
   waker_.reset(Fd(::eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK)));
   alarm_.reset(Fd(::timerfd_create(CLOCK_MONOTONIC, TFD_CLOEXEC | TFD_NONBLOCK)));
@@ -67,22 +67,7 @@ void Loop::turn() {
   events_count_ = 0;
 }
 
-void Loop::post(Work work) {
-  std::unique_lock lock(mutex_);
-  posted_.push_back(std::move(work));
-  if (posted_.size() > 1) return;
-  lock.unlock();
-  ::eventfd_write(waker_.descriptor().get(), 1);
-}
-
-void Loop::run_posted() {
-  {
-    const std::lock_guard lock(mutex_);
-    running_.swap(posted_);
-  }
-  for (Work& work : running_) work();
-  running_.clear();
-}
+void Loop::wake() { ::eventfd_write(waker_.descriptor().get(), 1); }
 
 Stream::Stream(Loop& loop, std::function<void(bool)> on_ready)
     : loop_(loop),

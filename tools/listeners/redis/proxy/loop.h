@@ -8,11 +8,11 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
-#include <mutex>
 #include <string>
 #include <string_view>
 #include <vector>
 
+#include "tools/listeners/common/mailbox.h"
 #include "tools/listeners/redis/proxy/buffer.h"
 #include "tools/listeners/redis/proxy/cipher.h"
 #include "tools/listeners/redis/proxy/sockets.h"
@@ -46,9 +46,9 @@ class Watch {
   std::uint32_t events_ = 0;
 };
 
-class Loop {
+class Loop final : private io::Waker {
  public:
-  using Work = std::move_only_function<void()>;
+  using Work = listeners::Job;
 
   /// Throws Error.
   Loop();
@@ -58,14 +58,14 @@ class Loop {
   /// The next turn ends at this time at the latest.
   void wake_at(Clock::time_point time);
   /// Runs `work` in a turn. Any thread.
-  void post(Work work);
+  void post(Work work) { mailbox_.post(std::move(work)); }
   /// The time at which this turn woke up.
   [[nodiscard]] Clock::time_point now() const { return now_; }
 
  private:
   friend class Watch;
   friend class Stream;
-  void run_posted();
+  void wake() override;
 
   Fd epoll_;
   std::array<epoll_event, 256> events_{};
@@ -73,8 +73,7 @@ class Loop {
   Clock::time_point now_ = Clock::now();
   std::vector<char> received_;
   std::string plain_, encrypted_;
-  std::mutex mutex_;  // guards `posted_`
-  std::vector<Work> posted_, running_;
+  listeners::Mailbox mailbox_{*this};
   Clock::time_point alarm_at_ = Clock::time_point::max();
   Watch waker_, alarm_;
 };

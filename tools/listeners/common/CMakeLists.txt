@@ -1,0 +1,3 @@
+# What the listeners share. It is not installed.
+add_library(sluice_listeners_loop STATIC loop.cc)
+target_link_libraries(sluice_listeners_loop PUBLIC sluice_options PRIVATE sluice_io)
