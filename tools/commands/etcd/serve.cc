@@ -1,9 +1,7 @@
 #include "tools/commands/serve.h"
 
 #include <fmt/format.h>
-#include <sys/resource.h>
 
-#include <algorithm>
 #include <string>
 #include <utility>
 #include <vector>
@@ -11,6 +9,7 @@
 #include "tools/cli/errors.h"
 #include "tools/cli/sizes.h"
 #include "tools/commands/etcd/serve.h"
+#include "tools/listeners/common/sockets.h"
 #include "tools/listeners/etcd/server/server.h"
 #include "tools/node/huge_heap.h"
 #include "tools/node/options.h"
@@ -91,11 +90,8 @@ class EtcdService final : public NodeService {
           progress_interval_));
     }
     server_.progress_interval_ns = *interval_ns;
-    // The node needs descriptors too.
-    if (rlimit files{}; ::getrlimit(RLIMIT_NOFILE, &files) == 0) {
-      server_.connections_max =
-          static_cast<std::uint32_t>(std::min<rlim_t>(server_.connections_max, files.rlim_cur / 2));
-    }
+    server_.connections_max =
+        listeners::connections_that_fit(server_.connections_max, /*descriptors_each=*/1);
     if (config.fsync.kind != FsyncPolicy::Kind::kAlways) {
       config.on_notice({Notice::Level::kWarning, "options",
                         "without --fsync always, a power failure can give the same revisions to "

@@ -1,11 +1,9 @@
 #include "tools/commands/kafka/kafka_options.h"
 
 #include <fmt/format.h>
-#include <sys/resource.h>
-
-#include <algorithm>
 
 #include "tools/cli/errors.h"
+#include "tools/listeners/common/sockets.h"
 #include "tools/node/options.h"
 #include "wire/address.h"
 
@@ -76,11 +74,8 @@ std::optional<kafka::ServiceOptions> KafkaOptions::resolve(const OptionSet& opti
         "clients cannot connect to {}: name this machine in --kafka-advertise HOST:PORT",
         service.advertised.host));
   }
-  // The node needs descriptors too.
-  if (rlimit files{}; ::getrlimit(RLIMIT_NOFILE, &files) == 0) {
-    service.connections_max =
-        static_cast<std::uint32_t>(std::min<rlim_t>(service.connections_max, files.rlim_cur / 2));
-  }
+  service.connections_max =
+      listeners::connections_that_fit(service.connections_max, /*descriptors_each=*/1);
   if (!options.given("batch-bytes-max")) raise_batch_bytes(config);
   return service;
 }

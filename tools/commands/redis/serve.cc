@@ -3,7 +3,6 @@
 
 #include <fmt/format.h>
 #include <fmt/ranges.h>
-#include <sys/resource.h>
 
 #include <algorithm>
 #include <filesystem>
@@ -12,6 +11,7 @@
 #include "tools/commands/redis/commands.h"
 #include "tools/commands/redis/node_tls.h"
 #include "tools/commands/redis/redis_options.h"
+#include "tools/listeners/common/sockets.h"
 #include "tools/listeners/redis/child/secrets.h"
 #include "tools/listeners/redis/error.h"
 #include "tools/listeners/redis/service.h"
@@ -24,13 +24,6 @@ bool is_only_local(const char* option, const std::string& address) try {
   return std::ranges::all_of(redis::resolve(address), &redis::Address::is_loopback);
 } catch (const redis::Error& error) {
   throw UsageError(fmt::format("--{}: {}", option, error.what()));
-}
-
-/// A connection has two descriptors, and the node keeps half of all.
-std::uint32_t connections_that_fit(std::uint32_t wanted) {
-  rlimit limit{};
-  if (::getrlimit(RLIMIT_NOFILE, &limit) != 0) return wanted;
-  return static_cast<std::uint32_t>(std::min<rlim_t>(wanted, limit.rlim_cur / 4));
 }
 
 class RedisService final : public NodeService {
@@ -88,8 +81,9 @@ class RedisService final : public NodeService {
     const auto host = node.engine.listener_host();
     if (!node.config.tls_dir.empty()) use_node_tls(service_.proxy, node.config.tls_dir, host);
     const redis::Settings& settings = service_.server.settings;
-    service_.proxy.connections_max = connections_that_fit(settings.clients_max);
-    service_.on_notice = node.config.on_notice;
+    service_.proxy.connections_max =
+        listeners::connections_that_fit(settings.clients_max, /*descriptors_each=*/2);
+    service_.on_notice = service_.proxy.on_notice = node.config.on_notice;
     service_.is_stopping = node.is_stopping;
     service_.fail = node.fail;
     tell_of_settings();

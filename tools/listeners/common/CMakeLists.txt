@@ -1,3 +1,4 @@
 # What the listeners share. It is not installed.
-add_library(sluice_listeners_loop STATIC loop.cc)
+add_library(sluice_listeners_loop STATIC loop.cc port.cc refusal_log.cc sockets.cc)
 target_link_libraries(sluice_listeners_loop PUBLIC sluice_options PRIVATE sluice_io)
+sluice_quick_code(sluice_listeners_loop)

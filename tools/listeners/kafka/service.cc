@@ -1,15 +1,12 @@
 #include "tools/listeners/kafka/service.h"
 
-#include <fmt/format.h>
 #include <pthread.h>
 
-#include <cerrno>
-#include <chrono>
 #include <optional>
-#include <system_error>
 #include <thread>
 #include <utility>
 
+#include "tools/listeners/common/sockets.h"
 #include "tools/listeners/kafka/access.h"
 #include "tools/listeners/kafka/data/directory.h"
 #include "tools/listeners/kafka/data/fetcher.h"
@@ -19,20 +16,6 @@
 
 namespace sluice::kafka {
 namespace {
-
-std::expected<io::Handle, std::string> open_port(io::Io& io, const std::string& address) {
-  const Result<io::Endpoint> endpoint = io.resolve(address);
-  if (!endpoint) return std::unexpected(fmt::format("cannot resolve {}: check --kafka", address));
-  // The ring of a killed process holds its port for a moment.
-  int error = 0;
-  for (int tries = 60; tries > 0; --tries) {
-    if (const Result<io::Handle> socket = io.listen(*endpoint, error)) return *socket;
-    if (error != EADDRINUSE) break;
-    std::this_thread::sleep_for(std::chrono::milliseconds(50));
-  }
-  return std::unexpected(fmt::format("cannot listen on {}: {}; check --kafka", address,
-                                     std::generic_category().message(error)));
-}
 
 class RunningService final : public Service {
  public:
@@ -53,7 +36,7 @@ class RunningService final : public Service {
         !problem.empty()) {
       return problem;
     }
-    const std::expected<io::Handle, std::string> socket = open_port(*io_, options.listen);
+    const auto socket = listeners::open_port(*io_, options.listen, "--kafka");
     if (!socket) return socket.error();
     port_ = io_->local_port(*socket);
     Broker address = options.advertised;

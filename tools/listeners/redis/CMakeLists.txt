@@ -9,7 +9,8 @@ target_link_libraries(sluice_redis_text PUBLIC sluice_options)
 # The path of commands and replies.
 add_library(sluice_redis_proxy STATIC
   proxy/cipher.cc proxy/connection.cc proxy/loop.cc proxy/primary.cc proxy/proxy.cc proxy/sockets.cc)
-target_link_libraries(sluice_redis_proxy PUBLIC sluice_redis_log sluice_redis_text sluice_engine OpenSSL::SSL)
+target_link_libraries(sluice_redis_proxy
+  PUBLIC sluice_redis_log sluice_redis_text sluice_listeners_loop sluice_engine OpenSSL::SSL)
 
 # Redis' process, and its replica.
 add_library(sluice_redis STATIC

@@ -3,17 +3,14 @@
 
 #include <cstdint>
 #include <functional>
-#include <list>
-#include <map>
-#include <memory>
 #include <set>
 #include <string>
 #include <string_view>
-#include <vector>
 
 #include "engine/io/io.h"
 #include "engine/listener/listener_host.h"
 #include "engine/notice.h"
+#include "tools/listeners/common/port.h"
 #include "tools/listeners/etcd/net/call.h"
 #include "tools/listeners/etcd/net/connection.h"
 
@@ -27,23 +24,23 @@ struct ListenerOptions {
 
 class Listener {
  public:
-  /// The references must outlive it. Before it is destroyed, call stop() and run the Io until
-  /// nothing is pending.
-  Listener(io::Io& io, ListenerHost& host, Service& service, Memory& memory,
+  /// The references must outlive it. Before it is destroyed, call stop() and then Loop::end().
+  Listener(listeners::Loop& loop, ListenerHost& host, Service& service, Memory& memory,
            ListenerOptions options);
-  ~Listener();
 
   /// Takes a listening socket.
   void add_port(io::Handle socket, bool needs_tls);
   /// Starts the operations that are due. Returns false if there were none.
-  bool settle();
+  bool settle() {
+    return ports_.settle([](std::uint64_t) {});
+  }
   /// Call it ten times a second.
   void tick();
   /// Takes no more connections, and asks the clients to leave.
   void drain();
   /// Closes all connections.
-  void stop();
-  [[nodiscard]] std::size_t connection_count() const { return connections_.size(); }
+  void stop() { ports_.stop(); }
+  [[nodiscard]] std::size_t connection_count() const { return ports_.connections().size(); }
 
   // For connections.
   [[nodiscard]] io::Io& io() const { return io_; }
@@ -56,38 +53,22 @@ class Listener {
     scratch_.clear();
     return scratch_;
   }
-  void touch(std::uint64_t id) { touched_.push_back(id); }
+  void touch(std::uint64_t id) { ports_.touch(id); }
   void touch_at_tick(std::uint64_t id) { paused_.insert(id); }
-  void note_refusal(std::string_view address, std::string_view why);
+  void note_refusal(std::string_view address, std::string_view why) {
+    ports_.note_refusal(address, why);
+  }
 
  private:
-  struct Port {
-    Listener& listener;
-    io::Handle socket;
-    bool needs_tls;
-    bool is_paused = false;  // until the next tick
-    io::Completion accept = io::Completion::bind<&Port::on_accept>(this);
-    void on_accept(std::int32_t result) { listener.on_accept(*this, result); }
-  };
-
-  void on_accept(Port& port, std::int32_t result);
-  [[nodiscard]] bool make_room();
-  void close_ports();
-
   io::Io& io_;
   ListenerHost& host_;
   Service& service_;
   Memory& memory_;
   const ListenerOptions options_;
-  std::list<Port> ports_;
-  bool accepts_ = true;
-  std::uint64_t last_id_ = 0, tick_count_ = 0;
-  std::vector<std::uint64_t> touched_, advancing_;
+  std::uint64_t tick_count_ = 0;
   std::set<std::uint64_t> paused_;
   std::string scratch_;
-  std::uint64_t note_again_ns_ = 0, unnoted_count_ = 0;
-  std::uint32_t notes_left_ = 0;
-  std::map<std::uint64_t, std::unique_ptr<Connection>> connections_;
+  listeners::Ports<Connection> ports_;  // last, because its connections use the other members
 };
 
 }  // namespace sluice::etcd::net

@@ -1,17 +1,13 @@
 #include "tools/listeners/etcd/server/server.h"
 
 #include <fmt/format.h>
-#include <netinet/in.h>
 #include <pthread.h>
 
-#include <cerrno>
-#include <chrono>
-#include <cstring>
 #include <optional>
-#include <system_error>
 #include <thread>
 #include <utility>
 
+#include "tools/listeners/common/sockets.h"
 #include "tools/listeners/etcd/net/listener.h"
 #include "tools/listeners/etcd/server/metrics.h"
 #include "tools/listeners/etcd/server/router.h"
@@ -23,31 +19,6 @@ constexpr std::uint64_t kTickNs = 100 * net::kMsNs;
 constexpr std::uint64_t kProbePeriodNs = 2000 * net::kMsNs;
 constexpr std::uint32_t kDrainMsMax = 3000;
 
-std::expected<io::Handle, std::string> open_port(io::Io& io, const Url& url) {
-  const Result<io::Endpoint> endpoint = io.resolve(url.address());
-  if (!endpoint)
-    return std::unexpected(fmt::format("cannot resolve {}: check --listen-client-urls", url.host));
-  // The ring of a killed process holds its port for a moment.
-  int error = 0;
-  for (int tries = 60; tries > 0; --tries) {
-    if (const Result<io::Handle> socket = io.listen(*endpoint, error)) return *socket;
-    if (error != EADDRINUSE) break;
-    std::this_thread::sleep_for(std::chrono::milliseconds(50));
-  }
-  return std::unexpected(fmt::format("cannot listen on {}: {}; check --listen-client-urls",
-                                     url.address(), std::generic_category().message(error)));
-}
-
-bool is_loopback(const io::Endpoint& endpoint) {
-  sockaddr_in v4{};
-  sockaddr_in6 v6{};
-  std::memcpy(&v4, endpoint.storage, sizeof v4);
-  std::memcpy(&v6, endpoint.storage, sizeof v6);
-  const bool own = v4.sin_family == AF_INET ? ntohl(v4.sin_addr.s_addr) >> 24 == IN_LOOPBACKNET
-                                            : IN6_IS_ADDR_LOOPBACK(&v6.sin6_addr);
-  return own && std::ranges::all_of(endpoint.others, is_loopback);
-}
-
 class RunningServer final : public Server {
  public:
   RunningServer(std::unique_ptr<io::Io> io, Engine& engine, const Config& config, Options options,
@@ -58,9 +29,9 @@ class RunningServer final : public Server {
         host_(engine.listener_host()),
         context_(*io_, options_, engine.node(), config.cluster_name),
         controller_(engine, *host_, context_.backend, options_,
-                    !is_loopback(io_->resolve(config.listen).value_or(io::Endpoint{})),
+                    !listeners::is_loopback(io_->resolve(config.listen).value_or(io::Endpoint{})),
                     events(config, std::move(fail))),
-        listener_(std::in_place, *io_, *host_, router_, context_.memory,
+        listener_(std::in_place, context_.loop, *host_, router_, context_.memory,
                   net::ListenerOptions{options_.connections_max, options_.needs_certificate,
                                        config.on_notice}) {
     if (options_.name.empty()) options_.name = fmt::format("node-{}", engine.node().value());
@@ -79,7 +50,7 @@ class RunningServer final : public Server {
   /// Returns what is wrong, or nothing.
   std::string start() {
     for (Url& url : options_.listen) {
-      const std::expected<io::Handle, std::string> socket = open_port(*io_, url);
+      const auto socket = listeners::open_port(*io_, url.address(), "--listen-client-urls");
       if (!socket) return socket.error();
       url.port = io_->local_port(*socket);
       listener_->add_port(*socket, url.has_tls);

@@ -3,44 +3,44 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <cerrno>
 #include <utility>
 
 namespace sluice::kafka {
 namespace {
 
 constexpr std::uint64_t kSweepNs = 1000 * kMsNs;
-/// While the memory is full, or no descriptor is free.
+/// While the memory is full.
 constexpr std::uint64_t kHurriedSweepNs = 100 * kMsNs;
 /// While the memory is full, a connection is closed if it holds this much, and stands still so
 /// long.
 constexpr std::size_t kStalledBytesMin = 64u << 10;
 constexpr std::uint64_t kStalledNs = 1000 * kMsNs;
 
-constexpr std::uint64_t kNotePeriodNs = 10'000 * kMsNs;
-constexpr std::uint32_t kNotesInPeriod = 10;
+std::string why_refused(std::size_t connection_count) {
+  return fmt::format("the listener has {} connections: raise --kafka-connections-max",
+                     connection_count);
+}
 
 }  // namespace
 
 Listener::Listener(Loop& loop, io::Handle socket, const Dispatcher& dispatcher,
                    std::shared_ptr<Memory> memory, ListenerOptions options)
     : loop_(loop),
-      socket_(socket),
       dispatcher_(dispatcher),
       memory_(std::move(memory)),
       producing_(std::make_shared<Memory>(memory_->bytes_max() / 4)),
-      options_(std::move(options)) {}
-
-Listener::~Listener() { loop_.io().close(socket_); }
-
-void Listener::stop() {
-  accepts_ = false;
-  loop_.io().cancel(accept_);
-  for (const auto& [id, connection] : connections_) connection->close("");
+      options_(std::move(options)),
+      ports_(loop,
+             {options_.connections_max, why_refused,
+              "it was idle, and a new client needed its place: raise --kafka-connections-max"},
+             {"kafka_refused", "closes the Kafka connection of", options_.on_notice}) {
+  ports_.add(socket, [this](std::uint64_t id, io::Handle client) {
+    return std::make_unique<Connection>(*this, id, client);
+  });
 }
 
 bool Listener::settle() {
-  if (accepts_ && !accept_.pending()) loop_.io().accept(accept_, socket_);
+  const auto forget = [this](std::uint64_t id) { std::erase(held_back_, id); };
   if (!starved_.empty() && (overdrawn_ == 0 || !memory_->is_full())) {
     for (const auto& [request_bytes, id] : starved_) touch(id);
     starved_.clear();
@@ -49,56 +49,11 @@ bool Listener::settle() {
   for (; !held_back_.empty() && may_produce(); had_news = true) {
     const std::uint64_t id = held_back_.front();
     held_back_.pop_front();
-    advance(id);
+    if (!ports_.advance(id)) forget(id);
   }
-  advancing_.swap(touched_);
-  for (const std::uint64_t id : advancing_) advance(id);
-  had_news |= !advancing_.empty();
-  advancing_.clear();
+  had_news |= ports_.settle(forget);
   plan_sweep();
   return had_news;
-}
-
-void Listener::advance(std::uint64_t id) {
-  const auto found = connections_.find(id);
-  if (found == connections_.end()) return;
-  found->second->advance();
-  if (!found->second->has_ended()) return;
-  connections_.erase(found);
-  std::erase(held_back_, id);
-}
-
-void Listener::on_accept(std::int32_t result) {
-  if (result == -ECANCELED || result == -ECONNABORTED) return;
-  if (result < 0) {
-    note_refusal("a client", fmt::format("accepting it failed with errno {}: check the limit of "
-                                         "open files",
-                                         -result));
-    accepts_ = false;
-    loop_.at(loop_.now_ns() + kHurriedSweepNs, [this] { accepts_ = true; });
-    return;
-  }
-  const io::Handle socket{result};
-  if (!accepts_) return loop_.io().close(socket);
-  if (connections_.size() >= options_.connections_max && !make_room()) {
-    note_refusal(loop_.io().peer_address(socket),
-                 fmt::format("the listener has {} connections: raise --kafka-connections-max",
-                             connections_.size()));
-    return loop_.io().close(socket);
-  }
-  ++last_id_;
-  connections_.emplace(last_id_, std::make_unique<Connection>(*this, last_id_, socket));
-  touch(last_id_);
-}
-
-/// Clients that never log in must not keep users out.
-bool Listener::make_room() {
-  const auto oldest = std::ranges::find_if(
-      connections_, [](const auto& entry) { return entry.second->is_stranger(); });
-  if (oldest == connections_.end()) return false;
-  oldest->second->close(
-      "it was idle, and a new client needed its place: raise --kafka-connections-max");
-  return true;
 }
 
 bool Listener::may_grow(std::uint64_t id, std::size_t request_bytes) {
@@ -118,7 +73,7 @@ void Listener::hold_back(std::uint64_t id) {
 }
 
 void Listener::plan_sweep() {
-  if (connections_.empty()) return;
+  if (ports_.connections().empty()) return;
   const std::uint64_t due_ns = loop_.now_ns() + (memory_->is_full() ? kHurriedSweepNs : kSweepNs);
   if (sweep_ != Loop::Timer{} && sweep_.first <= due_ns) return;
   loop_.cancel(sweep_);
@@ -127,7 +82,7 @@ void Listener::plan_sweep() {
 
 void Listener::sweep() {
   sweep_ = {};
-  for (const auto& [id, connection] : connections_) connection->sweep();
+  for (const auto& [id, connection] : ports_.connections()) connection->sweep();
   if (memory_->is_full()) close_stalled();
 }
 
@@ -135,7 +90,7 @@ void Listener::sweep() {
 /// just because it waits for their memory.
 void Listener::close_stalled() {
   std::vector<Connection*> holders;
-  for (const auto& [id, connection] : connections_)
+  for (const auto& [id, connection] : ports_.connections())
     if (connection->held_bytes() >= kStalledBytesMin) holders.push_back(connection.get());
   std::ranges::sort(holders, std::greater(), &Connection::held_bytes);
   std::size_t left_bytes = memory_->used_bytes();
@@ -149,21 +104,6 @@ void Listener::close_stalled() {
                     "--kafka-memory-bytes was used up",
                     held_bytes));
   }
-}
-
-void Listener::note_refusal(std::string_view address, std::string_view why) {
-  if (loop_.now_ns() >= note_again_ns_) {
-    note_again_ns_ = loop_.now_ns() + kNotePeriodNs;
-    notes_left_ = kNotesInPeriod;
-  }
-  if (notes_left_ == 0) {
-    ++unnoted_;
-    return;
-  }
-  --notes_left_;
-  std::string text = fmt::format("closes the Kafka connection of {}: {}", address, why);
-  if (unnoted_ > 0) text += fmt::format(" ({} more were not logged)", std::exchange(unnoted_, 0));
-  if (options_.on_notice) options_.on_notice({Notice::Level::kWarning, "kafka_refused", text});
 }
 
 }  // namespace sluice::kafka

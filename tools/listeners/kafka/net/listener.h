@@ -5,16 +5,14 @@
 #include <cstdint>
 #include <deque>
 #include <functional>
-#include <map>
 #include <memory>
 #include <set>
 #include <string>
 #include <string_view>
 #include <utility>
-#include <vector>
 
 #include "engine/notice.h"
-#include "tools/listeners/common/loop.h"
+#include "tools/listeners/common/port.h"
 #include "tools/listeners/kafka/dispatcher.h"
 #include "tools/listeners/kafka/gate.h"
 #include "tools/listeners/kafka/net/connection.h"
@@ -30,16 +28,15 @@ struct ListenerOptions {
 
 class Listener {
  public:
-  /// Takes `socket`, which listens. `loop` and `dispatcher` must outlive it.
+  /// Takes `socket`, which listens. `loop` and `dispatcher` must outlive it. Before it is
+  /// destroyed, call stop() and then Loop::end().
   Listener(Loop& loop, io::Handle socket, const Dispatcher& dispatcher,
            std::shared_ptr<Memory> memory, ListenerOptions options);
-  /// Precondition: after stop(), the Io has no pending operation.
-  ~Listener();
 
   /// Advances the connections that have news. Returns false if there were none.
   bool settle();
   /// Closes all connections, and accepts no more.
-  void stop();
+  void stop() { ports_.stop(); }
 
   // For its connections.
   [[nodiscard]] Loop& loop() const { return loop_; }
@@ -47,7 +44,7 @@ class Listener {
   [[nodiscard]] const std::shared_ptr<Memory>& memory() const { return memory_; }
   [[nodiscard]] const ListenerOptions& options() const { return options_; }
   /// The next settle() advances the connection.
-  void touch(std::uint64_t id) { touched_.push_back(id); }
+  void touch(std::uint64_t id) { ports_.touch(id); }
   /// Asks for a larger input buffer. After false, the connection is touched when it may ask again.
   /// If the memory is full, one connection at a time may complete its request: otherwise all could
   /// wait for each other.
@@ -60,38 +57,27 @@ class Listener {
   [[nodiscard]] bool may_produce() const { return !memory_->is_full() || !producing_->is_full(); }
   /// Advances the connection when may_produce() is true.
   void hold_back(std::uint64_t id);
-  /// Logs why a connection ends. Of a flood it logs ten lines in ten seconds.
-  void note_refusal(std::string_view address, std::string_view why);
+  /// Logs why a connection ends.
+  void note_refusal(std::string_view address, std::string_view why) {
+    ports_.note_refusal(address, why);
+  }
 
  private:
-  void advance(std::uint64_t id);
-  void on_accept(std::int32_t result);
-  [[nodiscard]] bool make_room();
   void plan_sweep();
   void sweep();
   void close_stalled();
 
   Loop& loop_;
-  const io::Handle socket_;
   const Dispatcher& dispatcher_;
   const std::shared_ptr<Memory> memory_;
   const std::shared_ptr<Memory> producing_;
   const ListenerOptions options_;
 
-  std::map<std::uint64_t, std::unique_ptr<Connection>> connections_;  // by id: the oldest first
-  std::uint64_t last_id_ = 0;
-  std::vector<std::uint64_t> touched_, advancing_;
+  listeners::Ports<Connection> ports_;
   std::set<std::pair<std::size_t, std::uint64_t>> starved_;  // ids; the smallest request first
   std::uint64_t overdrawn_ = 0;                              // 0: none
   std::deque<std::uint64_t> held_back_;                      // ids, in the order of their arrival
-  bool accepts_ = true;
-  Loop::Timer sweep_{};  // zeros: none is planned
-
-  std::uint64_t note_again_ns_ = 0;
-  std::uint32_t notes_left_ = 0;
-  std::uint64_t unnoted_ = 0;
-
-  io::Completion accept_ = io::Completion::bind<&Listener::on_accept>(this);
+  Loop::Timer sweep_{};                                      // zeros: none is planned
 };
 
 }  // namespace sluice::kafka

@@ -31,6 +31,7 @@ class ClientCipher final : public Cipher {
       plain.append(record.data(), size);
     }
     const bool goes_on = SSL_get_error(ssl_.get(), 0) == SSL_ERROR_WANT_READ;
+    if (on_handshake) report_handshake(goes_on);
     take_output(to_send);
     if (goes_on && !early_.empty()) encrypt(std::exchange(early_, {}), to_send);
     return goes_on;
@@ -51,6 +52,15 @@ class ClientCipher final : public Cipher {
 
  private:
   static constexpr std::size_t kRecordBytes = 16u << 10;
+
+  void report_handshake(bool goes_on) {
+    if (SSL_is_init_finished(ssl_.get()) == 1) return std::exchange(on_handshake, nullptr)("");
+    if (goes_on) return;
+    const long verdict = SSL_get_verify_result(ssl_.get());
+    const char* const reason = verdict != X509_V_OK ? X509_verify_cert_error_string(verdict)
+                                                    : ERR_reason_error_string(ERR_get_error());
+    std::exchange(on_handshake, nullptr)(reason != nullptr ? reason : "no reason is known");
+  }
 
   void take_output(std::string& to_send) {
     const std::size_t begin = to_send.size();

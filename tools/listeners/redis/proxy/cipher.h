@@ -16,6 +16,9 @@ class Cipher {
                                      std::string& to_send) = 0;
   /// Appends to `to_send`. It keeps `plain` until the handshake is complete.
   virtual void encrypt(std::string_view plain, std::string& to_send) = 0;
+
+  /// A cipher for clients calls it once, inside decrypt(). `problem` is empty after a success.
+  std::function<void(std::string_view problem)> on_handshake;
 };
 
 /// The proxy's thread calls it.

@@ -12,6 +12,13 @@ constexpr auto kDrainTimeMax = std::chrono::seconds(1);
 /// A refused client has this time to read its error.
 constexpr auto kRefusalTime = std::chrono::milliseconds(200);
 constexpr std::size_t kRefusedMax = 64;
+constexpr auto kHandshakeTimeMax = std::chrono::seconds(30);
+constexpr std::string_view kNoSlot =
+    "all connection slots are taken: raise maxclients, or the limit of open files";
+
+std::uint64_t ns_of(Clock::time_point time) {
+  return static_cast<std::uint64_t>(std::chrono::nanoseconds(time.time_since_epoch()).count());
+}
 
 }  // namespace
 
@@ -133,7 +140,7 @@ void Proxy::drop_primary() {
 
 void Proxy::close_all(State state) {
   std::vector<Connection*> chosen;
-  for (const auto& [connection, owned] : connections_) {
+  for (const auto& [connection, client] : connections_) {
     if (connection->state() == state) chosen.push_back(connection);
   }
   for (Connection* const connection : chosen) connection->close();
@@ -144,28 +151,70 @@ void Proxy::close_all(State state) {
 void Proxy::accept(Watch& listener, bool is_from_node) {
   constexpr int kAcceptsPerTurn = 32;
   for (int count = 0; count < kAcceptsPerTurn; ++count) {
-    Fd socket(
-        ::accept4(listener.descriptor().get(), nullptr, nullptr, SOCK_NONBLOCK | SOCK_CLOEXEC));
+    Address address{.size = sizeof(sockaddr_storage)};
+    Fd socket(::accept4(listener.descriptor().get(), reinterpret_cast<sockaddr*>(&address.storage),
+                        &address.size, SOCK_NONBLOCK | SOCK_CLOEXEC));
     if (!socket) {
-      if (errno != EAGAIN && errno != ECONNABORTED) accepts_ = false;  // until retry()
+      if (errno == EAGAIN || errno == ECONNABORTED) return;
+      refusals_.note_failed_accept(ns_of(loop_.now()), errno);
+      accepts_ = false;  // until retry()
       return;
     }
-    if (connections_.size() >= options_.connections_max + kRefusedMax) continue;
-    tune_tcp(socket);
-    const MakeCipher& make_cipher = is_from_node ? options_.accept_cipher : options_.client_cipher;
-    const auto connection =
-        std::make_shared<Connection>(loop_, static_cast<Owner&>(*this), std::move(socket),
-                                     make_cipher ? make_cipher() : nullptr, is_from_node);
-    connection->deadline = loop_.now() + std::chrono::milliseconds(options_.timeout_ms);
-    connections_.emplace(connection.get(), connection);
-    unplaced_.insert(connection.get());
-    if (!is_from_node) place(*connection);
-    connection->update();
+    admit(std::move(socket), address, is_from_node);
   }
+}
+
+void Proxy::admit(Fd socket, const Address& address, bool is_from_node) {
+  // Clients without a certificate must not keep users out.
+  if (connections_.size() >= options_.connections_max && !unproven_.empty()) {
+    Connection* const oldest = unproven_.begin()->second;
+    note_refusal(connections_.at(oldest).address,
+                 "it was idle, and a new client needs its slot: raise maxclients");
+    oldest->close();
+  }
+  if (connections_.size() >= options_.connections_max + kRefusedMax)
+    return note_refusal(address, kNoSlot);
+  tune_tcp(socket);
+  const std::uint64_t number = ++last_number_;
+  const MakeCipher& make_cipher = is_from_node ? options_.accept_cipher : options_.client_cipher;
+  std::unique_ptr<Cipher> cipher = make_cipher ? make_cipher() : nullptr;
+  const bool shakes_hands = cipher && !is_from_node;
+  if (shakes_hands)
+    cipher->on_handshake = [this, number](std::string_view why) { on_handshake(number, why); };
+  const auto connection = std::make_shared<Connection>(
+      loop_, static_cast<Owner&>(*this), std::move(socket), std::move(cipher), is_from_node);
+  connection->deadline =
+      loop_.now() +
+      (shakes_hands ? kHandshakeTimeMax : std::chrono::milliseconds(options_.timeout_ms));
+  connections_.emplace(connection.get(), Client{connection, number, address});
+  unplaced_.insert(connection.get());
+  if (shakes_hands || is_from_node) {
+    unproven_.emplace(number, connection.get());
+  } else {
+    place(*connection);
+  }
+  connection->update();
+}
+
+/// It runs inside the connection's own handler, so retry() places the connection after this turn.
+void Proxy::on_handshake(std::uint64_t number, std::string_view problem) {
+  Connection* const connection = unproven_.at(number);
+  if (!problem.empty()) {
+    return note_refusal(connections_.at(connection).address,
+                        "its TLS handshake failed: " + std::string(problem));
+  }
+  unproven_.erase(number);
+  connection->deadline = loop_.now() + std::chrono::milliseconds(options_.timeout_ms);
+  retry_at_ = {};
+}
+
+void Proxy::note_refusal(const Address& address, std::string_view why) {
+  refusals_.note(ns_of(loop_.now()), address.text(), why);
 }
 
 void Proxy::place(Connection& connection) {
   if (connections_.size() > options_.connections_max) {
+    note_refusal(connections_.at(&connection).address, kNoSlot);
     connection.refuse("-ERR max number of clients reached\r\n");
   } else if (primary_) {
     // It fails while Redis' backlog is full.
@@ -188,8 +237,13 @@ void Proxy::retry() {
   ++retries_;
   for (Connection* const connection : std::vector(unplaced_.begin(), unplaced_.end())) {
     const State state = connection->state();
+    const Client& client = connections_.at(connection);
+    const bool shakes_hands = state == State::kWaiting && unproven_.contains(client.number);
     if (loop_.now() < connection->deadline) {
-      if (state == State::kWaiting) place(*connection);
+      if (state == State::kWaiting && !shakes_hands) place(*connection);
+    } else if (shakes_hands) {
+      note_refusal(client.address, "its TLS handshake took more than 30 s");
+      connection->close();
     } else if (state == State::kWaiting || state == State::kDialing) {
       connection->refuse(
           "-MASTERDOWN this node finds no primary: try again, or try another node\r\n");
@@ -213,8 +267,10 @@ void Proxy::on_lingering(Connection& connection) {
 }
 
 void Proxy::on_greeting(Connection& connection, std::uint64_t key) {
-  const bool is_wanted = primary_ && (primary_->claim_id() ^ options_.cluster) == key && !drains_ &&
-                         connections_.size() <= options_.connections_max;
+  const bool has_slot = connections_.size() <= options_.connections_max;
+  if (!has_slot) note_refusal(connections_.at(&connection).address, kNoSlot);
+  const bool is_wanted =
+      primary_ && (primary_->claim_id() ^ options_.cluster) == key && !drains_ && has_slot;
   Fd redis = is_wanted ? begin_connect(primary_->redis_address()) : Fd();
   redis ? connection.serve(std::move(redis)) : connection.close();
 }
@@ -237,10 +293,12 @@ void Proxy::on_state(Connection& connection, State before) {
   if (state == State::kLocal || state == State::kForwarded || state == State::kClosed) {
     unplaced_.erase(&connection);
   }
+  if (before == State::kGreeting || state == State::kClosed)
+    unproven_.erase(connections_.at(&connection).number);
   if (state != State::kClosed) return;
   paused_.erase(&connection);
   lingering_.erase(&connection);
-  closed_.push_back(std::move(connections_.extract(&connection).mapped()));
+  closed_.push_back(std::move(connections_.extract(&connection).mapped().connection));
 }
 
 }  // namespace sluice::redis

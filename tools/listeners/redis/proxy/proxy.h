@@ -3,6 +3,7 @@
 
 #include <cstdint>
 #include <functional>
+#include <map>
 #include <memory>
 #include <string>
 #include <thread>
@@ -10,6 +11,7 @@
 #include <unordered_set>
 #include <vector>
 
+#include "tools/listeners/common/refusal_log.h"
 #include "tools/listeners/redis/proxy/primary.h"
 
 namespace sluice::redis {
@@ -25,6 +27,7 @@ struct ProxyOptions {
   MakeCipher client_cipher{};    // empty: no TLS
   /// For the two ends of a forwarded connection. They return nullptr in an open cluster.
   MakeCipher dial_cipher{}, accept_cipher{};
+  std::function<void(const Notice&)> on_notice{};
 
   /// A Redis that is silent for this time hangs. One command, such as FLUSHALL, can take many
   /// seconds.
@@ -62,6 +65,12 @@ class Proxy final : private Connection::Owner {
  private:
   using State = Connection::State;
 
+  struct Client {
+    std::shared_ptr<Connection> connection;
+    std::uint64_t number = 0;  // in the order of arrival
+    Address address;
+  };
+
   void on_greeting(Connection& connection, std::uint64_t key) override;
   void hold(Connection& connection, std::string_view replies) override;
   bool admits_commands(Connection& connection) override;
@@ -73,6 +82,9 @@ class Proxy final : private Connection::Owner {
   void follow_primary();
   void drop_primary();
   void accept(Watch& listener, bool is_from_node);
+  void admit(Fd socket, const Address& address, bool is_from_node);
+  void on_handshake(std::uint64_t number, std::string_view problem);
+  void note_refusal(const Address& address, std::string_view why);
   void place(Connection& connection);
   void retry();
   void end_lingering();
@@ -84,7 +96,11 @@ class Proxy final : private Connection::Owner {
   Loop loop_;
   Watch clients_, nodes_;
   std::uint16_t port_ = 0, forward_port_ = 0;
-  std::unordered_map<Connection*, std::shared_ptr<Connection>> connections_;
+  listeners::RefusalLog refusals_{"redis_refused", "refuses Redis' client at", options_.on_notice};
+  std::unordered_map<Connection*, Client> connections_;
+  std::uint64_t last_number_ = 0;
+  /// The connections before the end of their TLS handshake or their greeting, by Client::number.
+  std::map<std::uint64_t, Connection*> unproven_;
   std::unordered_set<Connection*> unplaced_, paused_, lingering_;
   std::vector<std::shared_ptr<Connection>> closed_;  // until their handlers have returned
   std::shared_ptr<Primary> primary_;

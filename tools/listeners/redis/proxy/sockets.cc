@@ -5,9 +5,11 @@
 #include <netinet/tcp.h>
 #include <sys/un.h>
 
+#include <array>
 #include <charconv>
 #include <cstring>
 
+#include "tools/listeners/common/sockets.h"
 #include "tools/listeners/redis/error.h"
 
 namespace sluice::redis {
@@ -20,10 +22,7 @@ void set_option(const Fd& socket, int level, int name, int value) {
 }  // namespace
 
 bool Address::is_loopback() const {
-  if (storage.ss_family == AF_INET) {
-    return ntohl(reinterpret_cast<const sockaddr_in&>(storage).sin_addr.s_addr) >> 24 == 127;
-  }
-  return IN6_IS_ADDR_LOOPBACK(&reinterpret_cast<const sockaddr_in6&>(storage).sin6_addr);
+  return listeners::is_loopback(std::as_bytes(std::span(&storage, 1)));
 }
 
 std::string host_of(const std::string& address) {
@@ -67,20 +66,27 @@ Address unix_address(const std::string& path) {
 }
 
 Fd listen_at(const std::string& address) {
-  int error = 0;
-  for (const Address& local : resolve(address)) {
-    Fd socket(::socket(local.storage.ss_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0));
-    if (socket) {
-      set_option(socket, SOL_SOCKET, SO_REUSEADDR, 1);
-      if (::bind(socket.get(), local.get(), local.size) == 0 &&
-          ::listen(socket.get(), SOMAXCONN) == 0) {
-        return socket;
-      }
-    }
-    error = errno;
-    if (error == EADDRINUSE) break;
-  }
-  throw_errno("cannot listen at " + address, error);
+  const std::vector<Address> all = resolve(address);
+  Fd socket;
+  const int error = listeners::listen_at_first(all.size(), [&](std::size_t i) {
+    socket = Fd(::socket(all[i].storage.ss_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0));
+    if (!socket) return errno;
+    set_option(socket, SOL_SOCKET, SO_REUSEADDR, 1);
+    const bool listens = ::bind(socket.get(), all[i].get(), all[i].size) == 0 &&
+                         ::listen(socket.get(), SOMAXCONN) == 0;
+    return listens ? 0 : errno;
+  });
+  if (error != 0) throw_errno("cannot listen at " + address, error);
+  return socket;
+}
+
+std::string Address::text() const {
+  std::array<char, NI_MAXHOST> host{};
+  std::array<char, NI_MAXSERV> port{};
+  ::getnameinfo(get(), size, host.data(), host.size(), port.data(), port.size(),
+                NI_NUMERICHOST | NI_NUMERICSERV);
+  const bool is_v6 = storage.ss_family == AF_INET6;
+  return std::string(is_v6 ? "[" : "") + host.data() + (is_v6 ? "]:" : ":") + port.data();
 }
 
 std::uint16_t port_of(const Fd& socket) {

@@ -37,6 +37,8 @@ struct Address {
 
   [[nodiscard]] const sockaddr* get() const { return reinterpret_cast<const sockaddr*>(&storage); }
   [[nodiscard]] bool is_loopback() const;
+  /// Returns "10.0.0.1:4711" or "[::1]:4711".
+  [[nodiscard]] std::string text() const;
 };
 
 /// Returns the host of "host:port" or "[host]:port", as it is written. Throws Error.
