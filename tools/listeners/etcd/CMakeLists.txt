@@ -54,9 +54,9 @@ add_library(sluice_etcd_server STATIC
   server/backend.cc server/context.cc server/reads.cc server/router.cc server/watches.cc server/writes.cc)
 target_link_libraries(sluice_etcd_server PUBLIC sluice_etcd_net sluice_etcd_store sluice_engine PRIVATE sluice_etcd_control)
 add_library(sluice_etcd_control STATIC
-  server/cluster_link.cc server/controller.cc server/metrics.cc server/options.cc server/reports.cc server/server.cc
+  server/controller.cc server/metrics.cc server/options.cc server/reports.cc server/server.cc
   server/store_group.cc)
-target_link_libraries(sluice_etcd_control PUBLIC sluice_etcd_server PRIVATE sluice_client fmt::fmt)
+target_link_libraries(sluice_etcd_control PUBLIC sluice_etcd_server PRIVATE sluice_listeners_control fmt::fmt)
 
 add_executable(sluice-etcd ${commands}/main.cc ${commands}/serve.cc)
 target_link_libraries(sluice-etcd PRIVATE sluice_etcd_control sluice_etcd_import sluice_tools sluice_jemalloc)

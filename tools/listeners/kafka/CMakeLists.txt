@@ -46,6 +46,6 @@ add_library(sluice_kafka_state STATIC
   control/admin.cc control/cluster.cc control/controller.cc control/extents.cc control/group_service.cc
   control/local_store.cc control/remote_store.cc control/report.cc control/state_group.cc control/topic_requests.cc
   control/topic_service.cc)
-target_link_libraries(sluice_kafka_state PUBLIC sluice_kafka_groups PRIVATE sluice_engine sluice_client)
+target_link_libraries(sluice_kafka_state PUBLIC sluice_kafka_groups sluice_listeners_control PRIVATE sluice_engine sluice_client)
 sluice_cold_code(sluice_kafka_groups sluice_kafka_state)
 sluice_quick_code(sluice_kafka sluice_kafka_protocol)

@@ -151,7 +151,9 @@ Import::Unwritten Import::read_log(Cluster& cluster) {
     if (!entry.internal) ledger.apply({entry.index, entry.term, entry.data}, nobody);
   };
   for (Index next(1); next <= standing.end.data_index && !ledger.is_written();) {
-    const client::ReadOutcome outcome = cluster.read(next, [&](const client::Entry& entry) {
+    const client::ReadOptions part{
+        .group = cluster.group(), .from = next, .level = client::ReadLevel::kLinearizable};
+    const client::ReadOutcome outcome = cluster.read(part, [&](const client::Entry& entry) {
       apply(entry);
       next = entry.next();
     });
@@ -159,7 +161,8 @@ Import::Unwritten Import::read_log(Cluster& cluster) {
       cluster.check("reading the log", outcome.code);
       continue;
     }
-    const client::SnapshotPiece piece = cluster.read_snapshot_start(outcome.node);
+    const client::SnapshotPiece piece =
+        cluster.read_snapshot({.group = cluster.group(), .node = outcome.node});
     cluster.check("reading the snapshot", piece.code);
     if (piece.index < next) throw Error("a node waits for its snapshot: try again");
     SnapshotStart start(piece);
@@ -221,9 +224,10 @@ std::uint64_t Import::try_file(const Claim& claim, const std::function<bool()>& 
 /// there.
 void Import::append_file(Cluster& cluster, client::Condition condition) {
   const std::uint64_t id = random_id();
-  client::AppendOptions where{.producer = ProducerId(id % (kProducerIdMax - 1) + 1),
+  client::AppendOptions where{.group = cluster.group(),
+                              .producer = ProducerId(id % (kProducerIdMax - 1) + 1),
                               .epoch = ProducerEpoch(1)};
-  cluster.begin_epoch({.producer = where.producer, .epoch = where.epoch});
+  cluster.check("appending", cluster.begin_epoch({where.group, where.producer, where.epoch}));
   std::size_t piece_bytes = kImportPieceBytes;
   for (std::uint64_t offset = 0; offset < size_bytes_;) {
     const std::string_view part = read_part(offset, piece_bytes);

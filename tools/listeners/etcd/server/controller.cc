@@ -3,15 +3,41 @@
 #include <pthread.h>
 
 #include <algorithm>
+#include <stdexcept>
 #include <utility>
 
-#include "tools/listeners/etcd/server/cluster_link.h"
+#include "tools/listeners/common/cluster_calls.h"
 #include "tools/listeners/etcd/server/store_group.h"
 
 namespace sluice::etcd::server {
 namespace {
 
 using namespace std::chrono_literals;
+using listeners::ClusterCalls;
+
+/// A later attempt may succeed.
+struct Delay : std::runtime_error {
+  using std::runtime_error::runtime_error;
+};
+
+/// Its functions throw Delay.
+ClusterCalls call_cluster(client::Options own, std::uint32_t timeout_ms,
+                          const std::stop_token& stop) {
+  return {std::move(own),
+          {timeout_ms, ClusterCalls::error_of<Delay>, [stop] { return stop.stop_requested(); }}};
+}
+
+/// Returns true if a client without a login can read or trim the group.
+bool is_open_to_all(const client::AccessOutcome& access, GroupId group) {
+  if (access.mode != AccessMode::kBoth) return access.mode == AccessMode::kOpen;
+  const auto opens = [group](const Grant& grant) {
+    return (grant.rights & (Grant::kRead | Grant::kTrim)) != 0 && grant.first <= group.value() &&
+           group.value() <= grant.last;
+  };
+  return std::ranges::any_of(access.users, [&](const client::AccessOutcome::User& user) {
+    return user.name == kAnonymous && std::ranges::any_of(user.grants, opens);
+  });
+}
 
 /// Returns what `function` returns for the machine. Throws Delay.
 template <class Function>
@@ -50,7 +76,7 @@ void Controller::run(const std::stop_token& stop) {
   std::string problem;
   std::uint64_t members_revision = 0;
   const auto take = [&] {
-    ClusterLink cluster(host_.client_options(), 3000, stop);
+    ClusterCalls cluster = call_cluster(host_.client_options(), 3000, stop);
     problem = take_group(cluster, options_.group, engine_.node());
     if (problem.empty()) problem = access_problem(stop);
     members_revision = cluster.members().revision;
@@ -131,7 +157,7 @@ bool Controller::announce(const std::stop_token& stop) try {
 }
 
 void Controller::refresh_members(const std::stop_token& stop) try {
-  Members members = ClusterLink(host_.client_options(), 1000, stop).members().members;
+  Members members = call_cluster(host_.client_options(), 1000, stop).members().members;
   std::erase_if(members, [](const client::Member& member) {
     return member.state == client::Member::State::kRemoved;
   });
@@ -177,7 +203,7 @@ std::string Controller::access_problem(const std::stop_token& stop) const {
   const client::Options own = host_.client_options();
   // A client of the node has credentials in every mode but `open`.
   if (!own.credentials.tls_dir.empty() &&
-      !ClusterLink(own, 1000, stop).is_open_to_all(options_.group))
+      !is_open_to_all(call_cluster(own, 1000, stop).access(), options_.group))
     return {};
   return "the cluster is open to clients without a login, so everybody who reaches --listen "
          "bypasses "

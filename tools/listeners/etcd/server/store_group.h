@@ -3,12 +3,12 @@
 
 #include <string>
 
-#include "tools/listeners/etcd/server/cluster_link.h"
+#include "tools/listeners/common/cluster_calls.h"
 
 namespace sluice::etcd::server {
 
 /// Creates the group if the cluster lacks it, and sets its admin mark. Several nodes may do that
-/// at the same time. Returns why the group can never be used, or nothing. Throws Delay.
-[[nodiscard]] std::string take_group(ClusterLink& cluster, GroupId group, NodeId own);
+/// at the same time. Returns why the group can never be used, or nothing.
+[[nodiscard]] std::string take_group(listeners::ClusterCalls& cluster, GroupId group, NodeId own);
 
 }  // namespace sluice::etcd::server

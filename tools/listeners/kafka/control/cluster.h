@@ -1,37 +1,28 @@
-// A client of the cluster whose functions wait for their outcomes. They throw Refusal (store.h).
+// The calls to the cluster that topics need, mostly for many groups. They throw Refusal (store.h).
 #pragma once
 
 #include <cstdint>
 #include <functional>
 #include <map>
-#include <memory>
 #include <set>
 #include <string>
 #include <string_view>
 #include <vector>
 
-#include "engine/client/client.h"
-#include "engine/io/io.h"
+#include "tools/listeners/common/cluster_calls.h"
 #include "tools/listeners/kafka/control/store.h"
 
 namespace sluice::kafka {
 
 /// Use it on one thread.
-class Cluster : private client::Events {
+class Cluster : public listeners::ClusterCalls {
  public:
   using Codes = std::map<GroupId, Errc>;
 
   /// `timeout_ms` is for each request. `stopped` may be empty; if it returns true, a wait ends.
   Cluster(client::Options options, std::uint32_t timeout_ms, std::function<bool()> stopped = {});
-  ~Cluster() override;
-  Cluster(const Cluster&) = delete;
-  Cluster& operator=(const Cluster&) = delete;
 
-  [[nodiscard]] client::MembersOutcome members();
   [[nodiscard]] std::vector<NodeId> voters();
-  /// Valid after the first answer.
-  [[nodiscard]] std::string name() const { return std::string(client_->cluster_name()); }
-  [[nodiscard]] std::uint64_t random() { return io_->random(); }
 
   /// A request with the token of the cluster's last creation returns the same groups.
   [[nodiscard]] GroupRange add_groups(std::uint32_t count, std::uint64_t token);
@@ -49,45 +40,16 @@ class Cluster : private client::Events {
   /// Precondition: the group has had a leader, so a majority knows it.
   [[nodiscard]] bool is_deleted(GroupId group);
 
-  [[nodiscard]] client::AppendOutcome begin_epoch(client::EpochOptions options);
-  [[nodiscard]] client::AppendOutcome append(GroupId group, std::string_view data);
-  /// Makes one linearizable read, and passes its entries to `take`, which must not call this class.
-  [[nodiscard]] Errc read(GroupId group, Index from,
-                          const std::function<void(const client::Entry&)>& take);
-  [[nodiscard]] client::SnapshotPiece read_snapshot(client::SnapshotOptions options);
-
-  /// Throws unless `code` is kOk.
-  void check(const std::string& what, Errc code) const;
+  /// The client repeats it after a change of leader, and it lands once.
+  [[nodiscard]] client::AppendOutcome append_once(GroupId group, std::string_view data);
 
  private:
-  /// Calls `ask` for each group. The tag of its request is the group's number.
-  Codes ask_each(const std::set<GroupId>& groups, const std::function<void(GroupId)>& ask);
-  /// Like ask_each(), and asks again while a node has not heard of a group that exists.
+  /// Calls `ask` for each group, and again while a node has not heard of a group that exists. The
+  /// tag of its request is the group's number.
   Codes ask_until_known(std::set<GroupId> groups, bool may_be_deleted,
                         const std::function<void(GroupId)>& ask);
-  void await(std::size_t pending_max = 0);
-  void turn();
 
-  void on_append(std::uint64_t, const client::AppendOutcome& outcome) override;
-  void on_read(std::uint64_t tag, const client::ReadOutcome& outcome) override;
-  void on_trim(std::uint64_t tag, const client::TrimOutcome& outcome) override;
-  void on_log_end(std::uint64_t tag, const client::LogEndOutcome& outcome) override;
-  void on_members(std::uint64_t, const client::MembersOutcome& outcome) override;
-  void on_snapshot(std::uint64_t, const client::SnapshotPiece& piece) override;
-
-  const std::uint32_t timeout_ms_;
-  const std::function<bool()> stopped_;
-  std::unique_ptr<io::Io> io_;
-  io::Completion tick_{nullptr, [](void*, std::int32_t) {}};
-  std::unique_ptr<client::Client> client_;
-
-  // The outcomes of the current call.
-  Codes codes_;
-  std::map<GroupId, client::LogEndOutcome> ends_;
-  client::AppendOutcome appended_;
-  client::MembersOutcome members_;
-  client::SnapshotPiece piece_;
-  std::function<void(const client::Entry&)> take_;
+  std::map<GroupId, client::LogEndOutcome> ends_;  // of the last ask_until_known()
 };
 
 }  // namespace sluice::kafka

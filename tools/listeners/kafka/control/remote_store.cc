@@ -35,7 +35,7 @@ const State& RemoteStore::current() {
 
 Verdict RemoteStore::submit(const Command& command) {
   if (applied_ == Index{}) (void)current();
-  const client::AppendOutcome outcome = cluster_.append(group(), encode_command(command));
+  const client::AppendOutcome outcome = cluster_.append_once(group(), encode_command(command));
   cluster_.check("changing Kafka's state", outcome.code);
   if (const auto verdict = catch_up(outcome.index, outcome.index)) return *verdict;
   throw Refusal(ErrorCode::kRequestTimedOut, "the change is stored, but its outcome is not known");
@@ -68,13 +68,18 @@ std::optional<Verdict> RemoteStore::catch_up(Index last, Index wanted) {
   std::optional<Verdict> verdict;
   while (applied_ < last) {
     const Index before = applied_;
-    const Errc code = cluster_.read(group(), applied_.next(), [&](const client::Entry& entry) {
+    const auto take = [&](const client::Entry& entry) {
       applied_ = entry.next().prev();
       if (entry.internal) return;
       const Verdict result = state_.apply(
           {.index = entry.index, .term = entry.term, .data = entry.data, .time_ns = entry.time_ns});
       if (entry.index == wanted) verdict = result;
-    });
+    };
+    const client::ReadOptions next{.group = group(),
+                                   .from = applied_.next(),
+                                   .count_max = 100'000,
+                                   .level = client::ReadLevel::kLinearizable};
+    const Errc code = cluster_.read(next, take).code;
     if (code == Errc::kTrimmed) load_snapshot();
     if (applied_ == before)
       cluster_.check("reading Kafka's state", code == Errc::kOk ? Errc::kTimeout : code);

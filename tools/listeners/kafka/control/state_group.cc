@@ -43,10 +43,8 @@ std::optional<GroupId> find_marked_group(Cluster& cluster) {
 
 /// kFenced means that another node was first.
 void set_fence(Cluster& cluster, GroupId in, ProducerEpoch epoch, GroupId state_group) {
-  const Errc code = cluster
-                        .begin_epoch({in, kPointer, epoch,
-                                      Sequence(kPointerBase + state_group.value()), /*fence=*/true})
-                        .code;
+  const Errc code = cluster.begin_epoch(
+      {in, kPointer, epoch, Sequence(kPointerBase + state_group.value()), /*fence=*/true});
   if (code != Errc::kFenced) cluster.check("marking the state group", code);
 }
 
