@@ -5,9 +5,18 @@
 namespace sluice::redis {
 namespace {
 
-/// An admin mark (SECURITY.md). The sequence spells "redis", and is no group's number as Kafka's.
-constexpr ProducerId kMarkProducer{kProducerIdMax};
-constexpr Sequence kMarkSequence{0x8000'0072'6564'6973};
+using listeners::GroupUser;
+
+/// The sequence spells "redis", and is no group's number as Kafka's. Version 0.3.0 knows one epoch.
+constexpr listeners::Mark kRedisMark{Sequence(0x8000'0072'6564'6973), ProducerEpoch(1)};
+
+void refuse_foreign(GroupId group, GroupUser user) {
+  if (user == GroupUser::kNobody || user == GroupUser::kListener) return;
+  const bool has_data = user == GroupUser::kOtherData || user == GroupUser::kOtherService;
+  throw ForeignGroup(fmt::format("group {} {}: name an empty group with --redis-group",
+                                 group.value(),
+                                 has_data ? "has other data than that of Redis" : describe(user)));
+}
 
 }  // namespace
 
@@ -18,25 +27,14 @@ Cluster::Cluster(const client::Options& options, GroupId group, std::uint32_t ti
       group_(group),
       has_tls_(!options.credentials.tls_dir.empty()) {}
 
-Cluster::Standing Cluster::look_at_group() {
-  const client::LogEndOutcome end = log_end({group_, kMarkProducer, /*with_epochs=*/true});
-  check(fmt::format("asking for group {}", group_.value()), end.code);
-  if (end.producer && end.producer->fence && end.producer->next == kMarkSequence)
-    return {true, end};
-  if (!end.producer && end.data_index == Index{}) return {false, end};
-  throw ForeignGroup(fmt::format(
-      "group {} has other data than that of Redis: name an empty group with --redis-group",
-      group_.value()));
+listeners::GroupStanding Cluster::look_at_group() {
+  const listeners::GroupStanding standing = listeners::look_at_group(*this, group_, kRedisMark);
+  refuse_foreign(group_, standing.user);
+  return standing;
 }
 
-void Cluster::adopt_group() {
-  if (look_at_group().is_marked) return;
-  // The node's default retention would only force snapshots.
-  check("setting the retention", set_retention(group_, {Retention::kAll, Retention::kAll}));
-  const Errc code =
-      begin_epoch({group_, kMarkProducer, ProducerEpoch(1), kMarkSequence, /*fence=*/true});
-  if (code != Errc::kFenced) check("marking the group", code);  // another node may have been first
-  if (!look_at_group().is_marked) throw Error("the group has lost its mark");
+void Cluster::adopt_group(NodeId own) {
+  refuse_foreign(group_, listeners::take_group(*this, group_, kRedisMark, own));
 }
 
 bool Cluster::is_secure() {

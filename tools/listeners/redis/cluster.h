@@ -5,7 +5,7 @@
 #include <functional>
 #include <string>
 
-#include "tools/listeners/common/cluster_calls.h"
+#include "tools/listeners/common/own_group.h"
 #include "tools/listeners/redis/error.h"
 
 namespace sluice::redis {
@@ -24,15 +24,10 @@ class Cluster final : public listeners::ClusterCalls {
 
   [[nodiscard]] GroupId group() const { return group_; }
 
-  /// Returns whether the group has Redis' admin mark, and the end of its log. Throws ForeignGroup
-  /// if it has another mark, or data without one.
-  struct Standing {
-    bool is_marked = false;
-    client::LogEndOutcome end;
-  };
-  [[nodiscard]] Standing look_at_group();
-  /// Marks the group unless it is marked. From then on only admins can append to it.
-  void adopt_group();
+  /// Throws ForeignGroup unless the group is unused, or has Redis' mark.
+  [[nodiscard]] listeners::GroupStanding look_at_group();
+  /// Marks the group unless it is marked. Throws ForeignGroup. `own` is this node.
+  void adopt_group(NodeId own);
 
   /// In the other modes, a client without a login may be able to read the log.
   [[nodiscard]] bool is_secure();

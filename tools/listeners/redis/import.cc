@@ -144,7 +144,7 @@ void Import::check_unchanged() const {
 }
 
 Import::Unwritten Import::read_log(Cluster& cluster) {
-  const Cluster::Standing standing = cluster.look_at_group();
+  const listeners::GroupStanding standing = cluster.look_at_group();
   Ledger ledger;
   NoRedis nobody;
   const auto apply = [&](const client::Entry& entry) {
@@ -170,7 +170,7 @@ Import::Unwritten Import::read_log(Cluster& cluster) {
     next = piece.index.next();
   }
   if (ledger.is_written()) throw Error(kWritten);
-  if (!standing.is_marked || ledger.claim().id == 0) {
+  if (standing.user != listeners::GroupUser::kListener || ledger.claim().id == 0) {
     throw Error(
         "no Redis has served this group yet: start the nodes with 'sluice redis', or check "
         "--redis-group");

@@ -142,7 +142,7 @@ void Service::prepare_group() {
         throw Error(fmt::format("the cluster has no group {}", options_.group.value()));
       }
       Cluster cluster(host_->client_options(), options_.group, 2000, [this] { return stops(); });
-      cluster.adopt_group();
+      cluster.adopt_group(engine_.node());
       is_exposed = !options_.open_cluster_problem.empty() && !cluster.is_secure();
       forward_address_ = !options_.forward_address.empty()
                              ? options_.forward_address

@@ -77,7 +77,7 @@ void Controller::run(const std::stop_token& stop) {
   std::uint64_t members_revision = 0;
   const auto take = [&] {
     ClusterCalls cluster = call_cluster(host_.client_options(), 3000, stop);
-    problem = take_group(cluster, options_.group, engine_.node());
+    problem = take_store_group(cluster, options_.group, engine_.node());
     if (problem.empty()) problem = access_problem(stop);
     members_revision = cluster.members().revision;
   };

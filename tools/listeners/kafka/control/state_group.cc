@@ -1,11 +1,15 @@
 #include "tools/listeners/kafka/control/state_group.h"
 
+#include "tools/listeners/common/own_group.h"
+
 namespace sluice::kafka {
 namespace {
 
-constexpr ProducerId kPointer{kProducerIdMax};
+constexpr ProducerId kPointer = kAdminProducer;
 /// No application has so many entries, so its fence is never taken for the pointer.
 constexpr std::uint64_t kPointerBase = std::uint64_t{1} << 63;
+
+Sequence pointer_to(GroupId group) { return Sequence(kPointerBase + group.value()); }
 
 struct Pointer {
   ProducerEpoch epoch{};  // kNoEpoch: there is none
@@ -25,8 +29,8 @@ Pointer read_pointer(Cluster& cluster) {
   // The group must carry the same fence. A restored cluster may have given its number to another.
   const GroupId group(static_cast<std::uint32_t>(number));
   const auto own = cluster.ends({group}, kPointer);
-  const auto mark = own.empty() ? std::nullopt : own.begin()->second.producer;
-  return {producer.epoch, group, mark && mark->next == producer.next};
+  return {producer.epoch, group,
+          own.contains(group) && listeners::has_mark(own.at(group), {producer.next})};
 }
 
 /// A restore of group 0 to an earlier index loses the pointer, but not the state group's own fence.
@@ -34,18 +38,9 @@ std::optional<GroupId> find_marked_group(Cluster& cluster) {
   std::set<GroupId> groups;
   for (std::uint32_t number = cluster.members().groups; number > 1;) groups.emplace(--number);
   for (const auto& [group, end] : cluster.ends(groups, kPointer)) {
-    if (end.producer && end.producer->fence &&
-        end.producer->next.value() == kPointerBase + group.value())
-      return group;
+    if (listeners::has_mark(end, {pointer_to(group)})) return group;
   }
   return std::nullopt;
-}
-
-/// kFenced means that another node was first.
-void set_fence(Cluster& cluster, GroupId in, ProducerEpoch epoch, GroupId state_group) {
-  const Errc code = cluster.begin_epoch(
-      {in, kPointer, epoch, Sequence(kPointerBase + state_group.value()), /*fence=*/true});
-  if (code != Errc::kFenced) cluster.check("marking the state group", code);
 }
 
 }  // namespace
@@ -61,7 +56,7 @@ OpenedStateGroup find_or_create_state_group(Cluster& cluster) {
 
   const ProducerEpoch epoch(static_cast<std::uint16_t>(old.epoch.value() + 1));
   if (const std::optional<GroupId> marked = find_marked_group(cluster)) {
-    set_fence(cluster, GroupId(0), epoch, *marked);
+    listeners::set_mark(cluster, GroupId(0), pointer_to(*marked), epoch);
     if (const Pointer now = read_pointer(cluster); now.is_alive) return {now.group};
     throw Refusal(ErrorCode::kRequestTimedOut, "the state group is deleted");
   }
@@ -69,8 +64,8 @@ OpenedStateGroup find_or_create_state_group(Cluster& cluster) {
   // Nodes that start together send the same token, and so create one group.
   const GroupId created = cluster.add_groups(1, 0x6B61'666B'6100'0000u + epoch.value()).first;
   cluster.prepare({{created, Retention{Retention::kAll, Retention::kAll}}});
-  set_fence(cluster, created, epoch, created);  // only admins can append to it from now on
-  set_fence(cluster, GroupId(0), epoch, created);
+  listeners::set_mark(cluster, created, pointer_to(created), epoch);
+  listeners::set_mark(cluster, GroupId(0), pointer_to(created), epoch);
 
   const Pointer now = read_pointer(cluster);
   if (!now.is_alive) throw Refusal(ErrorCode::kRequestTimedOut, "the new state group is deleted");
