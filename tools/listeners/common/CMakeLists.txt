@@ -3,6 +3,6 @@ add_library(sluice_listeners_loop STATIC loop.cc port.cc refusal_log.cc sockets.
 target_link_libraries(sluice_listeners_loop PUBLIC sluice_options PRIVATE sluice_io)
 sluice_quick_code(sluice_listeners_loop)
 
-add_library(sluice_listeners_control STATIC cluster_calls.cc own_group.cc)
+add_library(sluice_listeners_control STATIC cluster_calls.cc metrics_text.cc own_group.cc)
 target_link_libraries(sluice_listeners_control PUBLIC sluice_options PRIVATE sluice_client)
 sluice_cold_code(sluice_listeners_control)

@@ -5,6 +5,7 @@
 
 #include <algorithm>
 
+#include "tools/listeners/common/metrics_text.h"
 #include "tools/listeners/redis/child/secrets.h"
 #include "tools/listeners/redis/cluster.h"
 
@@ -333,29 +334,26 @@ void Service::set_route() {
 // --- any thread --------------------------------------------------------------------------------
 
 std::string Service::metrics() const {
-  std::string text;
-  const auto add = [&](std::string_view name, std::uint64_t value, std::string_view help) {
-    text += fmt::format(
-        "# HELP sluice_redis_{0} {1}\n# TYPE sluice_redis_{0} {2}\nsluice_redis_{0} {3}\n", name,
-        help, name.ends_with("_total") ? "counter" : "gauge", value);
-  };
+  listeners::MetricsText out("sluice_redis_");
   const ProxyFigures& proxy = proxy_.figures();
-  add("up", is_ready_ ? 1 : 0, "1 if this node's Redis runs and follows the log closely.");
-  add("primary", proxy.is_primary, "1 if this node's Redis serves the clients.");
-  add("offset_bytes", offset_, "Committed bytes of the replication stream.");
-  add("connections", proxy.connections, "Connections of clients, direct or forwarded.");
-  add("forwarded_connections", proxy.forwarded_connections,
-      "Connections that this node forwards to the primary.");
-  add("buffered_bytes", proxy.buffered_bytes, "Commands and replies that wait in the proxy.");
-  add("uncommitted_bytes", proxy.uncommitted_bytes,
-      "Bytes by which the primary is ahead of the log.");
-  add("settings_differ", settings_differ_ ? 1 : 0,
-      "1 if the primary has other users, databases or modules.");
-  add("starts_total", starts_, "Redis processes that this node has started.");
-  add("rounds_total", proxy.rounds, "Rounds of replies.");
-  add("read_barriers_total", proxy.read_barriers,
-      "Rounds that a majority confirmed without a write.");
-  return text;
+  out.gauge("up", is_ready_ ? 1 : 0, "1 if this node's Redis runs and follows the log closely.");
+  out.gauge("primary", proxy.is_primary.load(), "1 if this node's Redis serves the clients.");
+  out.gauge("offset_bytes", offset_.load(), "Committed bytes of the replication stream.");
+  out.gauge("connections", proxy.connections.load(),
+            "Connections of clients, direct or forwarded.");
+  out.gauge("forwarded_connections", proxy.forwarded_connections.load(),
+            "Connections that this node forwards to the primary.");
+  out.gauge("buffered_bytes", proxy.buffered_bytes.load(),
+            "Commands and replies that wait in the proxy.");
+  out.gauge("uncommitted_bytes", proxy.uncommitted_bytes.load(),
+            "Bytes by which the primary is ahead of the log.");
+  out.gauge("settings_differ", settings_differ_ ? 1 : 0,
+            "1 if the primary has other users, databases or modules.");
+  out.counter("starts_total", starts_.load(), "Redis processes that this node has started.");
+  out.counter("rounds_total", proxy.rounds.load(), "Rounds of replies.");
+  out.counter("read_barriers_total", proxy.read_barriers.load(),
+              "Rounds that a majority confirmed without a write.");
+  return out.take();
 }
 
 }  // namespace sluice::redis

@@ -4,7 +4,8 @@
 
 #include <algorithm>
 #include <array>
-#include <iterator>
+
+#include "tools/listeners/common/metrics_text.h"
 
 namespace sluice::etcd::server {
 namespace {
@@ -15,40 +16,18 @@ constexpr std::array<std::string_view, net::kCodeCount> kCodeNames{
     "Aborted",  "OutOfRange",     "Unimplemented",    "Internal",          "Unavailable",
     "DataLoss", "Unauthenticated"};
 
-class MetricsText {
- public:
-  void family(std::string_view name, std::string_view type, std::string_view help) {
-    name_ = name;
-    fmt::format_to(std::back_inserter(text),
-                   "# HELP sluice_etcd_{0} {1}\n# TYPE sluice_etcd_{0} {2}\n", name, help, type);
+void add_histogram(listeners::MetricsText& out, std::string_view name, const Latencies& latencies,
+                   std::string_view help) {
+  out.family(name, "histogram", help);
+  std::uint64_t count = 0;
+  for (std::size_t i = 0; i < Latencies::kBoundsUs.size(); ++i) {
+    const double bound_s = static_cast<double>(Latencies::kBoundsUs[i]) / 1e6;
+    out.sample(fmt::format("_bucket{{le=\"{}\"}}", bound_s), count += latencies.counts[i]);
   }
-  void sample(std::string_view suffix, std::string_view value) {
-    fmt::format_to(std::back_inserter(text), "sluice_etcd_{}{} {}\n", name_, suffix, value);
-  }
-  void sample(std::string_view suffix, std::uint64_t value) {
-    sample(suffix, std::to_string(value));
-  }
-  void gauge(std::string_view name, std::uint64_t value, std::string_view help) {
-    family(name, "gauge", help);
-    sample("", value);
-  }
-  void histogram(std::string_view name, const Latencies& latencies, std::string_view help) {
-    family(name, "histogram", help);
-    std::uint64_t count = 0;
-    for (std::size_t i = 0; i < Latencies::kBoundsUs.size(); ++i) {
-      const double bound_s = static_cast<double>(Latencies::kBoundsUs[i]) / 1e6;
-      sample(fmt::format("_bucket{{le=\"{}\"}}", bound_s), count += latencies.counts[i]);
-    }
-    sample("_bucket{le=\"+Inf\"}", count += latencies.counts.back());
-    sample("_sum", fmt::format("{}", static_cast<double>(latencies.sum_ns) / 1e9));
-    sample("_count", count);
-  }
-
-  std::string text;
-
- private:
-  std::string_view name_;
-};
+  out.sample("_bucket{le=\"+Inf\"}", count += latencies.counts.back());
+  out.sample("_sum", fmt::format("{}", static_cast<double>(latencies.sum_ns) / 1e9));
+  out.sample("_count", count);
+}
 
 }  // namespace
 
@@ -58,7 +37,7 @@ std::string metrics_text(const Context& context, const Router& router, bool serv
     return static_cast<std::uint64_t>(std::max<std::int64_t>(number, 0));
   };
   const StoreFacts facts = context.backend.facts();
-  MetricsText out;
+  listeners::MetricsText out("sluice_etcd_");
   out.gauge("ready", serves && context.has_caught_up && facts.availability == Status::kOk,
             "1 if this node serves etcd's clients.");
   out.gauge("has_leader", !context.is_leaderless, "1 if this node knows the leader of the store.");
@@ -85,11 +64,10 @@ std::string metrics_text(const Context& context, const Router& router, bool serv
   out.family("failures_total", "counter", "Calls that ended with an error, by its code.");
   for (std::size_t code = 1; code < kCodeNames.size(); ++code)
     out.sample(fmt::format("{{code=\"{}\"}}", kCodeNames[code]), counters.failures[code]);
-  out.family("watch_events_total", "counter", "Events that were sent.");
-  out.sample("", counters.events_sent);
-  out.histogram("read_seconds", counters.reads, "Time from a read of keys to its answer.");
-  out.histogram("write_seconds", counters.writes, "Time from a write to its answer.");
-  return std::move(out.text);
+  out.counter("watch_events_total", counters.events_sent, "Events that were sent.");
+  add_histogram(out, "read_seconds", counters.reads, "Time from a read of keys to its answer.");
+  add_histogram(out, "write_seconds", counters.writes, "Time from a write to its answer.");
+  return out.take();
 }
 
 }  // namespace sluice::etcd::server

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <functional>
 
+#include "tools/listeners/common/metrics_text.h"
 #include "tools/listeners/kafka/state/state.h"
 
 namespace sluice::kafka {
@@ -16,22 +17,6 @@ void keep_largest(std::vector<Row>& rows, std::int64_t Row::* size) {
 }
 
 std::string in_quotes(std::string_view name) { return '"' + printable(name) + '"'; }
-
-class Metrics {
- public:
-  void begin(std::string_view name, std::string_view help) {
-    name_ = "sluice_kafka_" + std::string(name);
-    text += "# HELP " + name_ + " " + std::string(help) + "\n# TYPE " + name_ + " gauge\n";
-  }
-  template <class Number>
-  void add(const std::string& labels, Number value) {
-    text += name_ + (labels.empty() ? "" : "{" + labels + "}") + " " + std::to_string(value) + "\n";
-  }
-  std::string text;
-
- private:
-  std::string name_;
-};
 
 }  // namespace
 
@@ -79,21 +64,19 @@ Report make_report(const State& state, const std::map<GroupId, Extent>& extents)
 }
 
 std::string metrics_text(const Report& report) {
-  Metrics out;
-  out.begin("ready", "1 if the listener for Kafka's clients knows the topics.");
-  out.add("", report.ready ? 1 : 0);
-  if (!report.ready) return out.text;
-  out.begin("coordinator", "1 if this node coordinates the consumer groups.");
-  out.add("", report.coordinates ? 1 : 0);
-  out.begin("topics", "Topics of the cluster.");
-  out.add("", report.topic_count);
-  out.begin("consumer_groups", "Consumer groups with members or offsets.");
-  out.add("", report.group_count);
+  listeners::MetricsText out("sluice_kafka_");
+  out.gauge("ready", report.ready ? 1 : 0,
+            "1 if the listener for Kafka's clients knows the topics.");
+  if (!report.ready) return out.take();
+  out.gauge("coordinator", report.coordinates ? 1 : 0,
+            "1 if this node coordinates the consumer groups.");
+  out.gauge("topics", report.topic_count, "Topics of the cluster.");
+  out.gauge("consumer_groups", report.group_count, "Consumer groups with members or offsets.");
 
   const auto add_topics = [&](std::string_view name, std::string_view help, auto field) {
-    out.begin(name, help);
+    out.family(name, "gauge", help);
     for (const Report::Topic& row : report.topics)
-      out.add("topic=" + in_quotes(row.name), row.*field);
+      out.sample("{topic=" + in_quotes(row.name) + "}", row.*field);
   };
   add_topics("topic_partitions", "Partitions of a topic.", &Report::Topic::partitions);
   add_topics("topic_partitions_leaderless", "Partitions whose leader this node does not know.",
@@ -103,15 +86,16 @@ std::string metrics_text(const Report& report) {
   add_topics("topic_end_offsets", "The sum of the end offsets of the partitions.",
              &Report::Topic::end);
 
-  out.begin("consumer_lag", "Offsets between the commits of a group and the ends of a topic.");
+  out.family("consumer_lag", "gauge",
+             "Offsets between the commits of a group and the ends of a topic.");
   std::map<std::string_view, std::size_t> members;
   for (const Report::Lag& row : report.lags) {
-    out.add("group=" + in_quotes(row.group) + ",topic=" + in_quotes(row.topic), row.lag);
+    out.sample("{group=" + in_quotes(row.group) + ",topic=" + in_quotes(row.topic) + "}", row.lag);
     members[row.group] = row.members;
   }
-  out.begin("consumer_members", "Members of a group after its last rebalance.");
-  for (const auto& [group, count] : members) out.add("group=" + in_quotes(group), count);
-  return out.text;
+  out.family("consumer_members", "gauge", "Members of a group after its last rebalance.");
+  for (const auto& [group, count] : members) out.sample("{group=" + in_quotes(group) + "}", count);
+  return out.take();
 }
 
 std::string status_json(const Report& report) {
