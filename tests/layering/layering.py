@@ -103,6 +103,9 @@ TOOLS = {
     "tools/tune": ["tools/cli/", "tools/client/", "tools/node/", "tools/bench/", "engine/", "wire/"],
 }
 
+# The one exception for listeners: a second reader of ca.crt would come to trust other certificates than a node does.
+LISTENERS_TRUST = ("tools/listeners/common/certificates.cc", "engine/tls/trust.h")
+
 # Libraries, by the beginning of the header's name, and the folders below OUTER that may use them.
 LIBRARIES = {
     "xxhash": {"wire"},
@@ -208,7 +211,8 @@ def tools_problem(path, header):
         return "a command belongs into tools/commands"
     if parts[1] == "listeners":
         folder = "/".join(parts[:3])
-        is_allowed = header.startswith((folder + "/", "tools/listeners/common/")) or header in installed_headers()
+        is_allowed = (header.startswith((folder + "/", "tools/listeners/common/")) or header in installed_headers()
+                      or (path, header) == LISTENERS_TRUST)
         return None if is_allowed else f"{folder} may include only: itself, common, and the headers of cmake/public.cmake"
     folder = "/".join(parts[:2])
     allowed = TOOLS.get(folder, [])
@@ -383,6 +387,8 @@ PLANTED = [
     ("tools/listeners/etcd/a.cc", '#include "tools/listeners/common/port.h"\n', None),
     ("tools/listeners/etcd/b.cc", '#include "tools/listeners/kafka/call.h"\n', "tools/listeners/kafka/call.h"),
     ("tools/listeners/common/a.cc", '#include "tools/listeners/redis/error.h"\n', "tools/listeners/redis/error.h"),
+    ("tools/listeners/common/certificates.cc", '#include "engine/tls/trust.h"\n', None),
+    ("tools/listeners/common/b.cc", '#include "engine/tls/trust.h"\n', "engine/tls/trust.h"),
     ("tools/new/a.cc", '#include "tools/cli/text.h"\n', "tools/new may include only: itself"),
 ]
 

@@ -6,3 +6,7 @@ sluice_quick_code(sluice_listeners_loop)
 add_library(sluice_listeners_control STATIC cluster_calls.cc metrics_text.cc own_group.cc)
 target_link_libraries(sluice_listeners_control PUBLIC sluice_options PRIVATE sluice_client)
 sluice_cold_code(sluice_listeners_control)
+
+add_library(sluice_listeners_tls STATIC certificates.cc)
+target_link_libraries(sluice_listeners_tls PUBLIC sluice_options PRIVATE sluice_tls)
+sluice_cold_code(sluice_listeners_tls)

@@ -41,7 +41,8 @@ target_link_libraries(sluice_etcd_store PUBLIC sluice_etcd_proto PRIVATE PkgConf
 
 # `sluice etcd import`.
 add_library(sluice_etcd_import STATIC import/grpc_client.cc import/importer.cc ${commands}/import.cc)
-target_link_libraries(sluice_etcd_import PRIVATE sluice_etcd_store sluice_tools PkgConfig::NGHTTP2 OpenSSL::SSL)
+target_link_libraries(sluice_etcd_import
+  PRIVATE sluice_etcd_store sluice_listeners_tls sluice_tools PkgConfig::NGHTTP2 OpenSSL::SSL)
 sluice_cold_code(sluice_etcd_import)
 
 # HTTP, gRPC and the ports. It knows nothing of the store.

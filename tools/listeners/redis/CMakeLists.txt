@@ -10,7 +10,7 @@ target_link_libraries(sluice_redis_text PUBLIC sluice_options)
 add_library(sluice_redis_proxy STATIC
   proxy/cipher.cc proxy/connection.cc proxy/loop.cc proxy/primary.cc proxy/proxy.cc proxy/sockets.cc)
 target_link_libraries(sluice_redis_proxy
-  PUBLIC sluice_redis_log sluice_redis_text sluice_listeners_loop sluice_engine OpenSSL::SSL)
+  PUBLIC sluice_redis_log sluice_redis_text sluice_listeners_loop sluice_listeners_tls sluice_engine OpenSSL::SSL)
 
 # Redis' process, and its replica.
 add_library(sluice_redis STATIC

@@ -18,6 +18,8 @@
 #include <utility>
 #include <vector>
 
+#include "tools/listeners/common/certificates.h"
+
 namespace sluice::etcd {
 
 template <auto function>
@@ -99,13 +101,12 @@ struct GrpcClient::Target {
     SSL_CTX_set_alpn_protos(tls.get(), reinterpret_cast<const unsigned char*>("\2h2"), 3);
     if (endpoint.cacert.empty()) {
       expect(SSL_CTX_set_default_verify_paths(tls.get()), "the system's authorities");
-    } else {
-      expect(SSL_CTX_load_verify_file(tls.get(), endpoint.cacert.c_str()), endpoint.cacert);
+    } else if (const auto loaded = listeners::load_authorities(*tls, endpoint.cacert); !loaded) {
+      throw std::invalid_argument(loaded.error());
     }
     if (endpoint.cert.empty()) return;
-    expect(SSL_CTX_use_certificate_chain_file(tls.get(), endpoint.cert.c_str()), endpoint.cert);
-    expect(SSL_CTX_use_PrivateKey_file(tls.get(), endpoint.key.c_str(), SSL_FILETYPE_PEM),
-           endpoint.key);
+    if (const auto own = listeners::load_certificate(*tls, endpoint.cert, endpoint.key); !own)
+      throw std::invalid_argument(own.error());
   }
 
   std::uint32_t timeout_ms;

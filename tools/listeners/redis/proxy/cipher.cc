@@ -2,11 +2,13 @@
 
 #include <openssl/err.h>
 #include <openssl/ssl.h>
+#include <sys/stat.h>
 
 #include <array>
-#include <filesystem>
+#include <tuple>
 #include <utility>
 
+#include "tools/listeners/common/certificates.h"
 #include "tools/listeners/redis/error.h"
 #include "wire/check.h"
 
@@ -76,25 +78,41 @@ class ClientCipher final : public Cipher {
 
 class Certificates {
  public:
-  Certificates(std::string directory, bool verifies_clients)
-      : directory_(std::move(directory)), verifies_clients_(verifies_clients) {}
+  using Warn = std::function<void(const std::string&)>;
 
-  /// Throws Error, once for each state of the files. The old context then stays.
-  void refresh() {
-    std::array<std::filesystem::file_time_type, 3> times;
-    std::error_code ignored;
-    for (std::size_t i = 0; i < times.size(); ++i) {
-      times[i] = std::filesystem::last_write_time(directory_ + kFiles[i], ignored);
-    }
-    if (std::exchange(times_, times) != times || !context_) context_ = load();
+  /// Throws Error.
+  Certificates(std::string directory, bool verifies_clients, Warn warn)
+      : directory_(std::move(directory)),
+        verifies_clients_(verifies_clients),
+        warn_(std::move(warn)),
+        stamps_(read_stamps()),
+        context_(load()) {}
+
+  /// Warns once for each state of the files that cannot be used.
+  void refresh() try {
+    if (const Stamps now = read_stamps(); std::exchange(stamps_, now) != now) context_ = load();
+  } catch (const Error& error) {
+    warn_(std::string(error.what()) + "; Redis' clients get the old certificate");
   }
   [[nodiscard]] SSL_CTX& context() const { return *context_; }
 
  private:
   static constexpr std::array kFiles{"/tls.crt", "/tls.key", "/ca.crt"};
 
+  /// The time of the last write is not enough: `cp -p` sets it, and two writes can have the same.
+  using Stamps = std::array<std::tuple<ino_t, off_t, time_t, long>, kFiles.size()>;
+
+  [[nodiscard]] Stamps read_stamps() const {
+    Stamps stamps{};
+    for (std::size_t i = 0; i < stamps.size(); ++i) {
+      struct stat file{};
+      if (::stat((directory_ + kFiles[i]).c_str(), &file) == 0)
+        stamps[i] = {file.st_ino, file.st_size, file.st_ctim.tv_sec, file.st_ctim.tv_nsec};
+    }
+    return stamps;
+  }
+
   [[nodiscard]] std::shared_ptr<SSL_CTX> load() const {
-    ERR_clear_error();
     const std::shared_ptr<SSL_CTX> context(SSL_CTX_new(TLS_server_method()), SSL_CTX_free);
     SSL_CTX* const ssl = context.get();
     SLUICE_CHECK(ssl != nullptr);
@@ -103,44 +121,21 @@ class Certificates {
     SSL_CTX_set_mode(ssl, SSL_MODE_RELEASE_BUFFERS);
     SSL_CTX_set_session_cache_mode(ssl, SSL_SESS_CACHE_OFF);
     SSL_CTX_set_num_tickets(ssl, 0);
-    SSL_CTX_set_default_passwd_cb(ssl, [](char*, int, int, void*) { return -1; });
-    const std::string chain = directory_ + kFiles[0], key = directory_ + kFiles[1],
-                      trusted = directory_ + kFiles[2];
-    check(SSL_CTX_use_certificate_chain_file(ssl, chain.c_str()), chain);
-    check(use_fitting_key(ssl, key), key);
-    if (verifies_clients_) {
-      check(SSL_CTX_load_verify_file(ssl, trusted.c_str()), trusted);
-      SSL_CTX_set_verify(ssl, SSL_VERIFY_PEER | SSL_VERIFY_FAIL_IF_NO_PEER_CERT, nullptr);
-    }
+    const auto own =
+        listeners::load_certificate(*ssl, directory_ + kFiles[0], directory_ + kFiles[1]);
+    if (!own) throw Error(own.error());
+    if (!verifies_clients_) return context;
+    const auto warning = listeners::load_authorities(*ssl, directory_ + kFiles[2]);
+    if (!warning) throw Error(warning.error());
+    if (!warning->empty()) warn_(*warning);
+    SSL_CTX_set_verify(ssl, SSL_VERIFY_PEER | SSL_VERIFY_FAIL_IF_NO_PEER_CERT, nullptr);
     return context;
-  }
-
-  /// After `sluice tls renew` the file has several keys.
-  static int use_fitting_key(SSL_CTX* ssl, const std::string& path) {
-    const std::unique_ptr<BIO, decltype(&BIO_free)> file(BIO_new_file(path.c_str(), "r"), BIO_free);
-    while (file) {
-      const std::unique_ptr<EVP_PKEY, decltype(&EVP_PKEY_free)> key(
-          PEM_read_bio_PrivateKey(file.get(), nullptr, SSL_CTX_get_default_passwd_cb(ssl), nullptr),
-          EVP_PKEY_free);
-      if (!key) break;
-      if (X509_check_private_key(SSL_CTX_get0_certificate(ssl), key.get()) == 1) {
-        return SSL_CTX_use_PrivateKey(ssl, key.get());
-      }
-    }
-    return 0;
-  }
-
-  static void check(int result, const std::string& path) {
-    if (result == 1) return;
-    const unsigned long error = ERR_get_error();
-    if (ERR_SYSTEM_ERROR(error)) throw_errno("cannot read " + path, ERR_GET_REASON(error));
-    const char* const reason = ERR_reason_error_string(error);
-    throw Error("cannot use " + path + ": " + (reason != nullptr ? reason : "it is malformed"));
   }
 
   const std::string directory_;
   const bool verifies_clients_;
-  std::array<std::filesystem::file_time_type, 3> times_{};
+  const Warn warn_;
+  Stamps stamps_;
   std::shared_ptr<SSL_CTX> context_;
 };
 
@@ -148,14 +143,10 @@ class Certificates {
 
 MakeCipher make_client_ciphers(const std::string& directory, bool verifies_clients,
                                std::function<void(const std::string&)> warn) {
-  const auto certificates = std::make_shared<Certificates>(directory, verifies_clients);
-  certificates->refresh();
-  return [certificates, tell = std::move(warn)] {
-    try {
-      certificates->refresh();
-    } catch (const Error& error) {
-      tell(std::string(error.what()) + "; Redis' clients get the old certificate");
-    }
+  const auto certificates =
+      std::make_shared<Certificates>(directory, verifies_clients, std::move(warn));
+  return [certificates] {
+    certificates->refresh();
     return std::make_unique<ClientCipher>(certificates->context());
   };
 }

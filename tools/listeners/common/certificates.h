@@ -1,0 +1,28 @@
+// Loads PEM files into a context of OpenSSL, with the code that the nodes use for their own. It is
+// for connections that ListenerHost::accept() cannot serve, because the other side is no user of
+// the cluster.
+#pragma once
+
+#include <expected>
+#include <string>
+
+struct ssl_ctx_st;
+
+namespace sluice::listeners {
+
+/// Judges the other side by the authorities and revocation lists of a file (SECURITY.md). A file
+/// that a node would refuse is left to OpenSSL if it can hold no revocation list, because version
+/// 0.3.0 took such files. The result is then a warning, and otherwise empty.
+///
+/// Errors    One line of text.
+[[nodiscard]] std::expected<std::string, std::string> load_authorities(ssl_ctx_st& context,
+                                                                       const std::string& path);
+
+/// Loads the own certificate. Of several keys, as after `sluice tls renew`, the fitting one counts.
+///
+/// Errors    One line of text.
+[[nodiscard]] std::expected<void, std::string> load_certificate(ssl_ctx_st& context,
+                                                                const std::string& chain_path,
+                                                                const std::string& key_path);
+
+}  // namespace sluice::listeners
