@@ -150,7 +150,7 @@ class ImportTest(ImportCase):
         self.assertIn("has no TLS", run(2, source=f"http://{secure}"))
         self.assertIn("authentication failed", run(1, password="wrong"))
         self.assertIn("permission denied", run(1, user=self.add_user("writer", "read,append")))
-        self.assertIn("imported 1 key", run(0))
+        self.assertIn("imported 1 key", run(0, password="\ufeffsecret\r"))  # as Windows saves it
         self.assertEqual(self.connect(**self.login(self.operator)).get(b"a"), b"1")
 
     def test_a_small_quota_and_a_wrong_target_are_named(self):

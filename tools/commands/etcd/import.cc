@@ -4,12 +4,12 @@
 #include <fmt/format.h>
 
 #include <csignal>
-#include <fstream>
 #include <string>
 
 #include "tools/cli/errors.h"
 #include "tools/cli/progress.h"
 #include "tools/cli/sizes.h"
+#include "tools/client/login.h"
 #include "tools/listeners/etcd/import/importer.h"
 
 namespace sluice::tools {
@@ -65,11 +65,7 @@ class EtcdImport : public Command {
     if (import_.from.url == import_.to.url) throw UsageError("--from and --to are the same");
     if (import_.from_user.empty() != password_file_.empty())
       throw UsageError("give both --from-user and --from-password-file");
-    if (!password_file_.empty()) {
-      std::ifstream file(password_file_);
-      if (!std::getline(file, import_.from_password))
-        throw UsageError("cannot read a password from " + password_file_);
-    }
+    if (!password_file_.empty()) import_.from_password = read_new_password(password_file_);
     ProgressBar bar;
     import_.on_progress = [&](std::uint64_t keys, std::uint64_t total) {
       bar.show("keys", keys, total);
