@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "tools/listeners/common/cluster_calls.h"
+#include "tools/listeners/common/node_runs.h"
 #include "tools/listeners/etcd/server/store_group.h"
 
 namespace sluice::etcd::server {
@@ -193,8 +194,7 @@ bool Controller::is_in_service(const std::stop_token& stop) {
       return true;
     }
   }
-  const Result<Figures> figures = engine_.figures(1000);
-  if (figures || figures.error() != Errc::kShuttingDown) leave_service(status.problem);
+  if (listeners::node_runs(engine_, stop)) leave_service(status.problem);
   return false;
 }
 

@@ -15,6 +15,7 @@
 #include <thread>
 #include <utility>
 
+#include "tools/listeners/common/node_runs.h"
 #include "tools/listeners/kafka/control/admin.h"
 #include "tools/listeners/kafka/control/extents.h"
 #include "tools/listeners/kafka/control/group_service.h"
@@ -190,7 +191,7 @@ class NodeController final : public Controller, private LocalStore::Observer {
          "serves Kafka's clients; group " + std::to_string(opened.group.value()) +
              " has the topics and offsets");
 
-    for (std::chrono::seconds pause = 1s; sleep(stop, pause) && !has_failed();) {
+    for (std::chrono::seconds pause = 1s; sleep(stop, pause) && !has_failed(stop);) {
       pause = leads_ && has_chores_ && !do_chores(stop) ? std::min(2 * pause, 16s) : 1s;
       if (leads_ && is_crowded_) make_room(stop);
     }
@@ -245,7 +246,7 @@ class NodeController final : public Controller, private LocalStore::Observer {
         step(cluster);
         return true;
       } catch (const Refusal& refusal) {
-        if (!sleep(stop, pause) || has_failed()) return false;
+        if (!sleep(stop, pause) || has_failed(stop)) return false;
         if (std::chrono::steady_clock::now() < tell_at) continue;
         tell_at += 60s;
         tell(Notice::Level::kWarning, "kafka_waits",
@@ -270,12 +271,10 @@ class NodeController final : public Controller, private LocalStore::Observer {
   }
 
   /// If the replica has stopped, its view gets old. Then other nodes must lead the partitions.
-  bool has_failed() {
+  bool has_failed(const std::stop_token& stop) {
     const ReplicaStatus status = store_.status();
     if (status.phase != ReplicaStatus::Phase::kStopped) return false;
-    if (const auto figures = engine_.figures(1000);
-        !figures && figures.error() == Errc::kShuttingDown)
-      return true;
+    if (!listeners::node_runs(engine_, stop)) return true;
     leads_ = false;
     set_view(nullptr);
     options_.host->claim({});
