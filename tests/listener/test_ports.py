@@ -1,0 +1,249 @@
+"""The rules that hold at every port of a node. Each test is a row of the table in tools/listeners/README.md."""
+
+import contextlib
+import itertools
+import json
+import os
+import re
+import select
+import shutil
+import ssl
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+
+from harness.env import seconds, wait_until
+from ports import ALL, GROUP, LISTENERS, PROTOCOLS, EtcdPort, KafkaPort, MetricsPort, PortCase, RedisPort
+
+LIMIT = 16
+
+
+def replace(path, text):
+    Path(f"{path}.new").write_text(text)
+    os.replace(f"{path}.new", path)
+
+
+def whole_log(node):
+    return Path(node.log_path).read_text()
+
+
+def is_closed(connection):
+    with contextlib.suppress(ConnectionError):
+        while select.select([connection], [], [], 0)[0]:
+            if not connection.recv(4096):
+                return True
+        return False
+    return True
+
+
+class CertificatesTest(PortCase):
+    def test_a_revoked_or_expired_certificate_opens_no_connection(self):
+        revoked = self.certificate("anna")
+        valid, expired = (shutil.copytree(revoked, Path(self.directory, name)) for name in ("valid", "expired"))
+        self.sign_again(valid, "20900101000000Z")  # So only the end makes the difference.
+        self.sign_again(expired, "20200102000000Z")
+        trusted, crl = self.tls / "node-1/ca.crt", self.revocation(revoked)
+        authorities = trusted.read_text()
+
+        def row(kind):
+            replace(trusted, authorities)
+            port = self.port(kind, has_tls=True)
+            self.admin("user", "add", "anna", "--rights", "read", "--on", "all")
+            port.connect(self.client_tls(revoked))
+            port.connect(self.client_tls(valid))
+            self.assertIsNone(port.attempt(self.client_tls(expired)))
+
+            replace(trusted, trusted.read_text() + crl)
+            self.wait_for_audit(event="certificates")
+            self.assertIsNone(port.attempt(self.client_tls(revoked)))
+            port.connect(self.client_tls(valid))
+            if kind in LISTENERS:
+                port.node.wait_for_log("its TLS handshake failed")
+
+        self.for_each(PROTOCOLS, row)
+
+    def test_redis_keeps_taking_the_files_of_another_authority(self):
+        """Its clients are no users of the cluster, so their certificates need no name of Sluice."""
+        place = Path(self.directory, "own")
+        place.mkdir()
+
+        def issue(name, issuer, *extensions):
+            signer = ["-CA", place / f"{issuer}.crt", "-CAkey", place / f"{issuer}.key"] if issuer else []
+            self.openssl("req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-noenc", "-subj", f"/CN={name}",
+                         "-keyout", place / f"{name}.key", "-out", place / f"{name}.crt", *signer,
+                         *(word for extension in extensions for word in ("-addext", extension)))
+            return (place / f"{name}.crt").read_text()
+
+        root, middle = issue("root", None), issue("middle", "root")
+        issue("tls", "middle", "subjectAltName=IP:127.0.0.1", "basicConstraints=CA:FALSE")
+        (place / "ca.crt").write_text(root + middle)
+        client = self.client_tls(place)
+        client.load_verify_locations(cadata=root)  # The node must send the certificate between.
+        client.maximum_version = ssl.TLSVersion.TLSv1_2
+        port = self.port(RedisPort, start=False)
+        port.node.options.update({"redis-tls-dir": place, "redis-tls-verify-clients": None})
+        port.node.start()
+        port.connect(client)
+        self.assertIsNone(port.attempt(self.client_tls(self.operator)))
+
+        # A node refuses such a block, and version 0.3.0 took it for Redis.
+        marked = self.openssl("x509", "-in", place / "root.crt", "-addtrust", "clientAuth") + middle
+        replace(place / "ca.crt", marked)
+        port.connect(client)
+        port.node.wait_for_log("cannot take a revocation list")
+        self.assertIsNone(port.attempt(self.client_tls(self.operator)))
+        self.assertEqual(port.node.stop(), 0)
+        replace(place / "ca.crt", marked + self.revocation(self.operator))
+        self.assertIn(b"TRUSTED CERTIFICATE", self.sluice(*port.node.arguments()[1:], check=2).stderr)
+
+    def test_etcd_import_takes_the_fitting_key_and_refuses_a_revoked_node(self):
+        def row(kind):
+            port = self.port(kind, has_tls=True)
+            port.connect(self.client_tls(self.operator))
+            trusted, keys = Path(self.directory, "trusted"), Path(self.directory, "keys")
+            keys.write_text("".join(Path(each, "tls.key").read_text() for each in (self.certificate("anna"), self.operator)))
+            words = ("etcd", "import", "--abort", "--to", f"https://{port.address}", "--cacert", trusted,
+                     "--cert", f"{self.operator}/tls.crt", "--key", keys)
+            trusted.write_text((self.tls / "public/ca.crt").read_text())
+            self.sluice(*words, check=0)
+            trusted.write_text(trusted.read_text() + self.revocation(self.tls / "node-1"))
+            self.assertIn(b"certificate revoked", self.sluice(*words, check=1).stderr)
+
+        self.for_each([EtcdPort], row)
+
+
+class ConnectionLimitTest(PortCase):
+    def test_at_the_limit_a_new_client_is_refused_until_another_one_leaves(self):
+        def row(kind):
+            port = self.port(kind, limit=LIMIT)
+            clients = [port.connect() for _ in range(LIMIT)]
+            self.assertIsNone(port.attempt())
+            self.assertTrue(all(map(port.serves_again, clients)))
+            if kind in LISTENERS:
+                port.node.wait_for_log(port.limit_option)
+            else:
+                self.assertIn(port.limit_option, port.tool("read", "--timeout-ms", 1000, check=1).stderr.decode())
+            clients.pop().close()
+            port.connect()
+
+        self.for_each(PROTOCOLS, row)
+
+    def test_silent_connections_give_way_to_a_user(self):
+        def row(kind):
+            port = self.port(kind, has_tls=True, limit=LIMIT)
+            tls = None if kind is MetricsPort else self.client_tls(self.operator)
+            earlier = port.connect(tls)
+            silent = [port.dial() for _ in range(100)]
+            wait_until(lambda: is_closed(silent[0]), "the oldest one is closed")
+            port.connect(tls)
+            self.assertLess(sum(not is_closed(connection) for connection in silent), 50)
+            if kind is not MetricsPort:  # There the oldest connection of any kind gives way.
+                self.assertTrue(port.serves_again(earlier))
+
+        self.for_each(ALL, row)
+
+
+class GroupTest(PortCase):
+    def leaves_alone(self, kind, cluster, reason):
+        """The node of `cluster` has stopped, and group 1 is in use. Afterwards it runs without a listener."""
+        node = cluster.nodes[1]
+        plain = dict(node.options)
+        port = self.port(kind, start=False, cluster=cluster)
+        node.spawn()
+        if kind is KafkaPort:  # It has no option for its group, and always creates one.
+            wait_until(lambda: re.search(rf"group {GROUP + 1} has the topics", whole_log(node)), "it has a new group", 60)
+            self.assertEqual(node.stop(), 0)
+        else:
+            self.assertEqual(node.process.wait(seconds(60)), 1)
+            self.assertRegex(node.log(), f"group {GROUP} {reason}.*{port.group_option}")
+        node.command, node.options = "serve", plain
+        return port
+
+    def used_cluster(self, *command, stdin=b"", **options):
+        cluster = self.cluster(1, segment_bytes=12 << 20, batch_bytes_max=2 << 20, **options)
+        self.run_as(None, *command, stdin=stdin)
+        self.assertEqual(cluster.nodes[1].stop(), 0)
+        cluster.nodes[1].options.pop("groups", None)
+        return cluster
+
+    def test_a_group_with_other_data_is_left_alone(self):
+        def row(kind):
+            cluster = self.used_cluster("append", "--group", GROUP, stdin=b"mine\n", groups=2)
+            self.leaves_alone(kind, cluster, "has other data").node.start()
+            self.assertEqual(self.run_as(None, "read", "--group", GROUP, "--level", "linearizable"), "mine\n")
+
+        self.for_each(LISTENERS, row)
+
+    def test_the_empty_offsets_group_of_consumers_is_left_alone(self):
+        def row(kind):
+            cluster = self.used_cluster("consumer", "init")
+            self.leaves_alone(kind, cluster, "holds the offsets of consumers").node.start()
+            self.run_as(None, "append", stdin=b"entry\n")
+            self.assertIn("entry\n", self.run_as(None, "read", "--consumer", "reader"))
+
+        self.for_each(LISTENERS, row)
+
+    def test_the_group_of_another_listener_is_left_alone(self):
+        def row(kind):
+            cluster = self.cluster(1, start=False, segment_bytes=12 << 20, batch_bytes_max=2 << 20)
+            plain = dict(cluster.nodes[1].options)
+            owner = self.port(KafkaPort if kind is RedisPort else RedisPort, cluster=cluster)
+            owner.connect()
+            self.assertEqual(owner.node.stop(), 0)
+            options, owner.node.options = owner.node.options, plain
+            self.leaves_alone(kind, cluster, "(belongs to another service|has other data)")
+            owner.node.command, owner.node.options = owner.command, options
+            owner.node.start()
+            owner.connect()
+
+        self.for_each(LISTENERS, row)
+
+    def test_the_own_port_keeps_users_out_of_the_group_of_a_listener(self):
+        anna = self.certificate("anna")
+
+        def row(kind):
+            self.port(kind, has_tls=True).connect(self.client_tls(self.operator))
+            self.admin("user", "add", "anna", "--rights", "read,append", "--on", "all")
+            self.run_as(anna, "append", stdin=b"entry\n")
+            self.assertIn("admin", self.run_as(anna, "append", "--group", GROUP, stdin=b"entry\n", check=1))
+
+        self.for_each(LISTENERS, row)
+
+
+class StopTest(PortCase):
+    def test_a_stop_under_load_is_clean_and_loses_no_acknowledged_write(self):
+        def row(kind):
+            port = self.port(kind, start=False)
+            port.node.options["log-format"] = "json"
+            port.node.start()
+            connections, acknowledged = [port.connect() for _ in range(4)], []
+            port.prepare_writes()
+
+            def load(connection):
+                with contextlib.suppress(ConnectionError):
+                    for number in itertools.count():
+                        value = b"<%d-%d>" % (connections.index(connection), number)
+                        if port.write(connection, value):
+                            acknowledged.append(value)
+                        if not port.node.running():
+                            return
+
+            with ThreadPoolExecutor(len(connections)) as threads:
+                loads = [threads.submit(load, connection) for connection in connections]
+                try:
+                    wait_until(lambda: len(acknowledged) >= 100, "the load runs", 60)
+                    self.assertEqual(port.node.stop(), 0)
+                finally:
+                    port.node.process.kill()
+                for each in loads:
+                    each.result()
+            lines = [json.loads(line) for line in whole_log(port.node).splitlines() if line.startswith("{")]
+            self.assertIn("stopped", [line.get("event") for line in lines])
+            self.assertEqual([line for line in lines if line["level"] == "error"], [])
+            wait_until(lambda: all(map(is_closed, connections)), "the connections are closed")
+
+            port.node.start()
+            connection = port.connect()
+            if port.stored:
+                self.assertEqual(set(acknowledged) - set(re.findall(rb"<\d+-\d+>", port.stored(connection))), set())
+
+        self.for_each(ALL, row)
