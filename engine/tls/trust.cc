@@ -54,13 +54,27 @@ bool has_issuer_among(X509& certificate, const std::vector<Owned<X509>>& all) {
   });
 }
 
+constexpr const char* kBinaryData =
+    "ca.crt has binary data: convert certificates and CRLs from DER to PEM";
+
+/// These are tags of DER, and no text has them.
+bool has_binary_data(std::string_view pem) {
+  return std::ranges::any_of(pem, [](char c) { return c > 0 && c < '\t'; });
+}
+
+std::string without_indentation(std::string_view pem) {
+  std::string text;
+  for (const char c : pem) {
+    const bool begins_line = text.empty() || text.back() == '\n';
+    if (!begins_line || (c != ' ' && c != '\t')) text += c;
+  }
+  return text;
+}
+
 }  // namespace
 
 std::expected<Trust, std::string> Trust::parse(std::string_view pem) {
-  // These are tags of DER, and no text has them.
-  if (std::ranges::any_of(pem, [](char c) { return c > 0 && c < '\t'; })) {
-    return std::unexpected("ca.crt has binary data: convert certificates and CRLs from DER to PEM");
-  }
+  if (has_binary_data(pem)) return std::unexpected(kBinaryData);
   const auto counts = count_blocks(pem);
   if (!counts) return std::unexpected(counts.error());
   const auto certificates = certificates_in(pem);
@@ -85,6 +99,16 @@ std::expected<Trust, std::string> Trust::parse(std::string_view pem) {
   ERR_clear_error();
   if (trust.anchors_.empty()) {
     return std::unexpected("the certificates of ca.crt only sign each other: add their root");
+  }
+  return trust;
+}
+
+std::expected<Trust, std::string> Trust::parse_revocations(std::string_view pem) {
+  if (has_binary_data(pem)) return std::unexpected(kBinaryData);
+  Trust trust;
+  trust.revocations_ = revocation_lists_in(without_indentation(pem));
+  if (trust.revocations_.size() != count_revocation_lists(pem)) {
+    return std::unexpected("ca.crt has a damaged X509 CRL");
   }
   return trust;
 }

@@ -17,6 +17,10 @@ class Trust {
  public:
   /// Errors  one line for people: the text is damaged, or has a restriction that is not supported.
   [[nodiscard]] static std::expected<Trust, std::string> parse(std::string_view pem);
+  /// Has only the revocation lists of the text, also indented ones. The caller fills the store.
+  ///
+  /// Errors  one line for people: the text may have a list that cannot be read.
+  [[nodiscard]] static std::expected<Trust, std::string> parse_revocations(std::string_view pem);
 
   [[nodiscard]] bool add_anchors_to(X509_STORE& store) const;
   /// Replaces X509_verify_cert(). Precondition: the store of `check` has the anchors. Any thread.

@@ -8,10 +8,12 @@ import re
 import select
 import shutil
 import ssl
+import subprocess
+import textwrap
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
-from harness.env import seconds, wait_until
+from harness.env import BINARY, seconds, wait_until
 from ports import ALL, GROUP, LISTENERS, PROTOCOLS, EtcdPort, KafkaPort, MetricsPort, PortCase, RedisPort
 
 LIMIT = 16
@@ -76,24 +78,39 @@ class CertificatesTest(PortCase):
         root, middle = issue("root", None), issue("middle", "root")
         issue("tls", "middle", "subjectAltName=IP:127.0.0.1", "basicConstraints=CA:FALSE")
         (place / "ca.crt").write_text(root + middle)
-        client = self.client_tls(place)
-        client.load_verify_locations(cadata=root)  # The node must send the certificate between.
+        client, operator = self.client_tls(place), self.client_tls(self.operator)
+        for context in client, operator:
+            context.load_verify_locations(cadata=root)  # The node must send the certificate between.
         client.maximum_version = ssl.TLSVersion.TLSv1_2
         port = self.port(RedisPort, start=False)
         port.node.options.update({"redis-tls-dir": place, "redis-tls-verify-clients": None})
         port.node.start()
         port.connect(client)
-        self.assertIsNone(port.attempt(self.client_tls(self.operator)))
+        self.assertIsNone(port.attempt(operator))
 
         # A node refuses such a block, and version 0.3.0 took it for Redis.
         marked = self.openssl("x509", "-in", place / "root.crt", "-addtrust", "clientAuth") + middle
         replace(place / "ca.crt", marked)
         port.connect(client)
-        port.node.wait_for_log("cannot take a revocation list")
-        self.assertIsNone(port.attempt(self.client_tls(self.operator)))
+        port.node.wait_for_log("a node would refuse it")
+        self.assertIsNone(port.attempt(operator))
+
+        # A revocation list counts in such a file too.
+        marked += (self.tls / "public/ca.crt").read_text()
+        replace(place / "ca.crt", marked)
+        port.connect(operator)
         self.assertEqual(port.node.stop(), 0)
-        replace(place / "ca.crt", marked + self.revocation(self.operator))
-        self.assertIn(b"TRUSTED CERTIFICATE", self.sluice(*port.node.arguments()[1:], check=2).stderr)
+        crl = self.revocation(self.operator)
+        replace(place / "ca.crt", marked + crl.replace("\n", "\n!", 1))
+        self.assertIn(b"damaged X509 CRL", self.sluice(*port.node.arguments()[1:], check=2).stderr)
+        replace(place / "ca.crt", marked + crl)
+        port.node.start()
+        port.connect(client)
+        self.assertIsNone(port.attempt(operator))
+        replace(place / "ca.crt", marked + textwrap.indent(crl, "  "))
+        self.assertIsNone(port.attempt(operator))
+        wait_until(lambda: whole_log(port.node).count("certificate revoked") == 2, "the node names the reason")
+        self.assertNotIn("the old certificate", whole_log(port.node))
 
     def test_etcd_import_takes_the_fitting_key_and_refuses_a_revoked_node(self):
         def row(kind):
@@ -105,6 +122,10 @@ class CertificatesTest(PortCase):
                      "--cert", f"{self.operator}/tls.crt", "--key", keys)
             trusted.write_text((self.tls / "public/ca.crt").read_text())
             self.sluice(*words, check=0)
+            self.openssl("pkey", "-in", f"{self.operator}/tls.key", "-aes128", "-passout", "pass:secret", "-out", f"{keys}.locked")
+            # Without a terminal, OpenSSL reads the passphrase from the standard input.
+            subprocess.run([BINARY, *words[:-1], f"{keys}.locked"], input=b"secret\n", start_new_session=True, timeout=seconds(30),
+                           check=True)
             trusted.write_text(trusted.read_text() + self.revocation(self.tls / "node-1"))
             self.assertIn(b"certificate revoked", self.sluice(*words, check=1).stderr)
 

@@ -3,7 +3,6 @@
 #include <openssl/err.h>
 #include <openssl/pem.h>
 
-#include <algorithm>
 #include <array>
 #include <cerrno>
 #include <cstdio>
@@ -55,11 +54,6 @@ bool add_certificates(std::string_view pem, X509_STORE& store) {
   return has_added;
 }
 
-bool may_have_revocations(std::string_view pem) {
-  const auto is_tag_of_der = [](char c) { return c > 0 && c < '\t'; };
-  return pem.contains("X509 CRL") || std::ranges::any_of(pem, is_tag_of_der);
-}
-
 /// The context owns `trust`, because a connection can outlive the caller's pointer to the context.
 bool verify_with(SSL_CTX& context, tls::Trust trust) {
   static const int index = SSL_CTX_get_ex_new_index(
@@ -67,10 +61,7 @@ bool verify_with(SSL_CTX& context, tls::Trust trust) {
         delete static_cast<tls::Trust*>(owned);
       });
   auto owned = std::make_unique<tls::Trust>(std::move(trust));
-  if (!owned->add_anchors_to(*SSL_CTX_get_cert_store(&context)) ||
-      SSL_CTX_set_ex_data(&context, index, owned.get()) != 1) {
-    return false;
-  }
+  if (SSL_CTX_set_ex_data(&context, index, owned.get()) != 1) return false;
   SSL_CTX_set_cert_verify_callback(
       &context,
       [](X509_STORE_CTX* check, void* by) {
@@ -80,7 +71,7 @@ bool verify_with(SSL_CTX& context, tls::Trust trust) {
   return true;
 }
 
-/// OpenSSL completes the own chain from a store. That of verify_with() lacks the intermediates.
+/// OpenSSL completes the own chain from a store. That of the anchors lacks the intermediates.
 void complete_chain_from(SSL_CTX& context, std::string_view pem) {
   X509_STORE* const all = X509_STORE_new();
   if (all != nullptr && add_certificates(pem, *all)) SSL_CTX_set1_chain_cert_store(&context, all);
@@ -93,13 +84,17 @@ std::expected<std::string, std::string> load_authorities(ssl_ctx_st& context,
                                                          const std::string& path) {
   const auto pem = read_pem(path);
   if (!pem) return std::unexpected(pem.error());
+  X509_STORE& store = *SSL_CTX_get_cert_store(&context);
   auto trust = tls::Trust::parse(*pem);
   if (!trust) {
-    if (may_have_revocations(*pem) || !add_certificates(*pem, *SSL_CTX_get_cert_store(&context)))
-      return unusable(path, trust.error());
-    return path + " is in use, but cannot take a revocation list: " + trust.error();
+    auto revocations = tls::Trust::parse_revocations(*pem);
+    if (!revocations) return unusable(path, revocations.error());
+    if (!add_certificates(*pem, store)) return unusable(path, trust.error());
+    if (!verify_with(context, std::move(*revocations))) return unusable(path, tls::take_error());
+    return path + " is in use, but a node would refuse it: " + trust.error();
   }
-  if (!verify_with(context, std::move(*trust))) return unusable(path, tls::take_error());
+  if (!trust->add_anchors_to(store) || !verify_with(context, std::move(*trust)))
+    return unusable(path, tls::take_error());
   complete_chain_from(context, *pem);
   return std::string();
 }
@@ -108,7 +103,6 @@ std::expected<void, std::string> load_certificate(ssl_ctx_st& context,
                                                   const std::string& chain_path,
                                                   const std::string& key_path) {
   ERR_clear_error();
-  SSL_CTX_set_default_passwd_cb(&context, [](char*, int, int, void*) { return -1; });
   if (SSL_CTX_use_certificate_chain_file(&context, chain_path.c_str()) != 1) {
     const unsigned long error = ERR_peek_error();
     const std::string why = tls::take_error();
@@ -124,7 +118,13 @@ std::expected<void, std::string> load_certificate(ssl_ctx_st& context,
     if (SSL_CTX_use_PrivateKey(&context, key.get()) == 1) return {};
     return unusable(key_path, tls::take_error());
   }
-  return unusable(key_path, "it has no unencrypted key that fits " + chain_path);
+  const bool is_decrypted =
+      pem->contains("ENCRYPTED") &&
+      SSL_CTX_use_PrivateKey_file(&context, key_path.c_str(), SSL_FILETYPE_PEM) == 1 &&
+      SSL_CTX_check_private_key(&context) == 1;
+  ERR_clear_error();
+  if (is_decrypted) return {};
+  return unusable(key_path, "it has no readable key that fits " + chain_path);
 }
 
 }  // namespace sluice::listeners

@@ -10,15 +10,16 @@ struct ssl_ctx_st;
 
 namespace sluice::listeners {
 
-/// Judges the other side by the authorities and revocation lists of a file (SECURITY.md). A file
-/// that a node would refuse is left to OpenSSL if it can hold no revocation list, because version
-/// 0.3.0 took such files. The result is then a warning, and otherwise empty.
+/// Judges the other side by the authorities and revocation lists of a file (SECURITY.md). If a node
+/// would refuse the file, OpenSSL reads its authorities as in version 0.3.0, and its lists still
+/// count. The result is then a warning, and otherwise empty.
 ///
 /// Errors    One line of text.
 [[nodiscard]] std::expected<std::string, std::string> load_authorities(ssl_ctx_st& context,
                                                                        const std::string& path);
 
 /// Loads the own certificate. Of several keys, as after `sluice tls renew`, the fitting one counts.
+/// The context's callback gives the passphrase of an encrypted key. By default it asks the user.
 ///
 /// Errors    One line of text.
 [[nodiscard]] std::expected<void, std::string> load_certificate(ssl_ctx_st& context,

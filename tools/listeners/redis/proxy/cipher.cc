@@ -121,6 +121,7 @@ class Certificates {
     SSL_CTX_set_mode(ssl, SSL_MODE_RELEASE_BUFFERS);
     SSL_CTX_set_session_cache_mode(ssl, SSL_SESS_CACHE_OFF);
     SSL_CTX_set_num_tickets(ssl, 0);
+    SSL_CTX_set_default_passwd_cb(ssl, [](char*, int, int, void*) { return -1; });
     const auto own =
         listeners::load_certificate(*ssl, directory_ + kFiles[0], directory_ + kFiles[1]);
     if (!own) throw Error(own.error());
