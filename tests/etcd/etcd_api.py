@@ -4,6 +4,7 @@ Its messages are etcd's own: their description is read from the program etcdctl.
 Sluice's .proto files fails a test.
 """
 
+import functools
 import os
 import queue
 import re
@@ -63,12 +64,20 @@ def prefix(key):
 EVERYTHING = {"key": b"\0", "range_end": b"\0"}
 
 
+@functools.cache
+def _keep_grpc_running():
+    """After its last channel, gRPC ends its threads in the background, and a fork() meanwhile aborts the process. This channel
+    stays, and never connects. It is not made at the import, because a process with threads cannot enter a user namespace."""
+    return grpc.insecure_channel("127.0.0.1:0", [("grpc.enable_http_proxy", 0)])
+
+
 class Client:
     """One connection. Each call without a stream is a method: client.Put(key=b"k", value=b"v"). Nested messages are
     dictionaries. A failed call raises Error, which has code() and details()."""
 
     def __init__(self, address, authority=None, tls_dir=None, timeout_s=30.0):
         """`authority` is a file, and switches TLS on. `tls_dir` has the client's certificate."""
+        _keep_grpc_running()
         self.timeout_s = timeout_s
         options = [("grpc.enable_http_proxy", 0), ("grpc.use_local_subchannel_pool", 1), ("grpc.enable_retries", 0),
                    ("grpc.initial_reconnect_backoff_ms", 100), ("grpc.max_reconnect_backoff_ms", 200),
