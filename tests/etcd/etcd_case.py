@@ -5,7 +5,7 @@ import shutil
 import subprocess
 import tempfile
 
-from etcd_api import Client, Error
+from etcd_api import HAS_LEADER, Client, Code, Error
 from harness.case import ProcessTest
 from harness.env import die_with_parent, free_port, seconds, wait_until
 
@@ -27,6 +27,18 @@ def answers_at(address, **tls):
         return answers(client)
     finally:
         client.close()
+
+
+def watch_with_leader(client, **fields):
+    """A watch with the header `hasleader`. A node refuses it during a slow election."""
+    def attempt():
+        try:
+            return client.watch(HAS_LEADER, **fields)
+        except Error as error:
+            assert (error.code(), error.details()) == (Code.UNAVAILABLE, "etcdserver: no leader"), error
+            return None
+
+    return wait_until(attempt, "the node has a leader")
 
 
 def client_options(port, scheme="http"):

@@ -96,7 +96,11 @@ class EtcdctlTest(EtcdctlCase):
         for command in "status", "hashkv":  # These send a whole URL as the name of the host.
             self.assertEqual(len(self.json("endpoint", command, "--cluster", endpoints=f"http://{one}")), 3)
 
-        statuses = [row["Status"] for row in self.json("endpoint", "status")]
+        def statuses_with_leader():
+            found = [row["Status"] for row in self.json("endpoint", "status")]
+            return all(status.get("leader") for status in found) and found
+
+        statuses = wait_until(statuses_with_leader, "all nodes know a leader")
         self.assertEqual([status["header"]["member_id"] for status in statuses], [1, 2, 3])
         self.assertEqual(len({status["header"]["cluster_id"] for status in statuses}), 1)
         for status in statuses:
@@ -105,6 +109,8 @@ class EtcdctlTest(EtcdctlCase):
             self.assertGreater(status["dbSize"], 0)
 
         def hashes():
+            for node in self.nodes.values():  # During an election a node hashes what it has.
+                self.wait_until_serving(node)
             return {row["HashKV"]["hash"] for row in self.json("endpoint", "hashkv")}
 
         before = hashes()

@@ -1,7 +1,7 @@
 """Calls are linearizable, watches are complete and a lock has one holder, while nodes fail."""
 
 from etcd_api import HAS_LEADER, Code
-from etcd_case import GROUP, answers
+from etcd_case import GROUP, answers, watch_with_leader
 from harness.env import wait_until
 from harness.network import Network
 from history_case import HistoryCase
@@ -75,7 +75,7 @@ class HistoryTest(FaultCase):
         node = self.leader()
         client, other = self.connect(node), self.connect(self.nodes[node.id % 3 + 1])
         client.Put(key=b"k", value=b"old")
-        strict, patient = client.watch(HAS_LEADER, key=b"k"), client.watch(key=b"k")
+        strict, patient = watch_with_leader(client, key=b"k"), client.watch(key=b"k")
 
         network.isolate(node.id)
         self.assert_fails(Code.UNAVAILABLE, "etcdserver: no leader", strict.next)

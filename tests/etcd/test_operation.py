@@ -40,8 +40,8 @@ class OperationTest(OperationCase):
         client.Compact(revision=5)
         client.watch(key=b"k")
         self.assertRegex(json.loads(get(node.endpoint, "/version")[1])["etcdserver"], r"^3\.6\.")
-        status, body = get(node.endpoint, "/health")
-        self.assertEqual((status, json.loads(body)["health"]), (200, "true"))
+        _, body = wait_until(lambda: (answer := get(node.endpoint, "/health"))[0] == 200 and answer, "the node is healthy")
+        self.assertEqual(json.loads(body)["health"], "true")
         wanted = {"ready": 1, "has_leader": 1, "revision": 14, "compact_revision": 5, "keys": 4, "leases": 1, "watches": 1,
                   "full": 0, "quota_bytes": 2 << 30, "size_bytes": client.Status().dbSize, 'requests_total{method="Put"}': 12}
         wait_until(lambda: {f"etcd_{name}": value for name, value in wanted.items()}.items() <= scrape(addresses[1]).items(),

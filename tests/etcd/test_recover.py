@@ -1,13 +1,14 @@
 """The store after `sluice recover`, which keeps the name of the cluster and can lose acknowledged writes."""
 
 from etcd_api import Code
-from etcd_case import EtcdCase
+from etcd_case import GROUP, EtcdCase
 
 
 class RecoverTest(EtcdCase):
     def test_a_recovered_store_starts_far_above_the_lost_revisions(self):
         survivor, *others = self.etcd_cluster(3).nodes.values()
         self.connect(survivor).Put(key=b"kept", value=b"1")
+        self.etcd.wait_until_equal((0, GROUP))
         survivor.stop()
         self.wait_until_serving(others[0])
         seen = self.connect(others[0]).Put(key=b"lost").header.revision

@@ -4,8 +4,8 @@ import struct
 from itertools import islice
 
 import raw_http2 as raw
-from etcd_api import HAS_LEADER, Code, Error, message, prefix
-from etcd_case import GROUP, EtcdCase
+from etcd_api import Code, Error, message, prefix
+from etcd_case import GROUP, EtcdCase, watch_with_leader
 from harness.env import seconds, wait_until
 from harness.metrics import get
 
@@ -81,7 +81,7 @@ class ServerTest(EtcdCase):
         self.etcd_cluster()
         survivor = self.leader()
         client, others = self.connect(survivor), [node for node in self.nodes.values() if node is not survivor]
-        patient, strict = client.watch(key=b"k"), client.watch(key=b"k", metadata=HAS_LEADER)
+        patient, strict = client.watch(key=b"k"), watch_with_leader(client, key=b"k")
         for node in others:
             node.pause()
         self.assert_fails(Code.UNAVAILABLE, "etcdserver: no leader", strict.next)
@@ -96,7 +96,7 @@ class ServerTest(EtcdCase):
     def test_a_node_that_starts_without_a_majority_is_not_ready_and_serves_no_reads(self):
         self.etcd_cluster()
         first, second, _ = self.nodes.values()
-        self.assertEqual(get(first.endpoint, "/readyz")[0], 200)
+        wait_until(lambda: get(first.endpoint, "/readyz")[0] == 200, "the node is ready")
         for node in self.nodes.values():
             node.kill()
         first.start()

@@ -1,6 +1,7 @@
 """The quota, leases that expire, and the parts of Watch that the differential test cannot compare."""
 
 import time
+from unittest.mock import ANY
 
 from etcd_api import EVERYTHING, Code, Error, prefix
 from etcd_case import EtcdCase
@@ -30,8 +31,8 @@ class StoreTest(EtcdCase):
         client.Put(key=b"leased", lease=brief)
         self.fill(client)
         self.assertIn("alarm:NOSPACE", self.etcdctl("alarm", "list"))
-        self.assertEqual([get(self.nodes[1].endpoint, path)[0] for path in ("/health", "/health?exclude=NOSPACE", "/readyz")],
-                         [503, 200, 200])
+        wait_until(lambda: [get(self.nodes[1].endpoint, path) for path in ("/health", "/health?exclude=NOSPACE", "/readyz")] ==
+                   [(503, '{"health":"false","reason":"ALARM NOSPACE"}'), (200, ANY), (200, ANY)], "only the alarm counts")
 
         # The quota is replicated: a node without the option refuses the same writes.
         other = self.nodes[self.leader().id % 3 + 1]
@@ -53,7 +54,8 @@ class StoreTest(EtcdCase):
         self.assertGreater(deleted.responses[0].response_delete_range.deleted, 9)
         self.assertEqual(self.etcdctl("alarm", "list"), "")
         self.assertLess(client.Status().dbSize, 10_000)
-        self.assertEqual(len({self.connect(node).HashKV().hash for node in self.nodes.values()}), 1)
+        clients = [self.connect(node) for node in self.nodes.values()]
+        self.assertEqual(len({one.HashKV(revision=one.revision()).hash for one in clients}), 1)
 
     def test_a_disarmed_alarm_returns_with_the_next_write_that_does_not_fit(self):
         self.etcd_cluster(1, quota_backend_bytes="1MiB")
