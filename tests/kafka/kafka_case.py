@@ -86,8 +86,7 @@ class KafkaCase(ProcessTest):
         return json.loads(self.tool("topic", "describe", topic, "--json"))["partitions"][partition]["group"]
 
     def transfer(self, topic, node, partition=0):
-        self.tool("leader", "transfer", "--group", self.group_of(topic, partition), "--to", node.id,
-                  "--cluster-id", self.kafka.name)
+        self.move_leaders(self.kafka, "--group", self.group_of(topic, partition), "--to", node.id)
         self.leader(topic, partition, but_not=[other for other in self.nodes.values() if other is not node])
 
     def kcat(self, *arguments, stdin=b"", check=0, timeout_s=60):

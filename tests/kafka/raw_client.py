@@ -17,8 +17,8 @@ from harness.env import seconds
 
 LATEST, EARLIEST = -1, -2
 GZIP, SNAPPY, LZ4, ZSTD = 1, 2, 3, 4
-(OUT_OF_RANGE, CORRUPT, UNKNOWN_TOPIC, NOT_LEADER, TOO_LARGE, UNSUPPORTED_VERSION, OLD_FORMAT, OUT_OF_ORDER, OLD_EPOCH,
- UNKNOWN_PRODUCER, INVALID_RECORD) = 1, 2, 3, 6, 10, 35, 43, 45, 47, 59, 87
+(OUT_OF_RANGE, CORRUPT, UNKNOWN_TOPIC, NOT_LEADER, MAY_BE_STORED, TOO_LARGE, UNSUPPORTED_VERSION, OLD_FORMAT, OUT_OF_ORDER,
+ OLD_EPOCH, UNKNOWN_PRODUCER, INVALID_RECORD) = 1, 2, 3, 6, 7, 10, 35, 43, 45, 47, 59, 87
 
 Produced = collections.namedtuple("Produced", "error offset log_start")
 Fetched = collections.namedtuple("Fetched", "error high_watermark log_start bytes")

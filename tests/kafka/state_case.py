@@ -1,5 +1,6 @@
 """Requests about topics, offsets and producers, for the tests of the replicated state."""
 
+import itertools
 import json
 import urllib.request
 
@@ -9,9 +10,10 @@ from kafka.protocol.types import Array, Boolean, Int8, Int16, Int32, Int64, Sche
 
 from harness.env import seconds, wait_until
 from kafka_case import KafkaCase
-from raw_client import batch
+from raw_client import MAY_BE_STORED, NOT_LEADER, batch
 
 TEXT = String("utf-8")
+PRODUCERS = itertools.count(1)
 
 
 def api(key, request, response):
@@ -55,15 +57,17 @@ class StateCase(KafkaCase):
     def state_group(self):
         return json.loads(self.tool("topic", "list", "--json"))["state_group"]
 
-    def produce(self, topic, values, partition=0):
-        """Returns the offset of the first record."""
-        data = batch([str(value).encode() for value in values])
+    def produce(self, topic, values, partition=0, idempotent=False):
+        """Returns the offset of the first record. An idempotent batch outlasts a change of leader, and follows a gap."""
+        producer = (next(PRODUCERS), 0, 0) if idempotent else ()
+        data = batch([str(value).encode() for value in values], *producer)
+        again = (NOT_LEADER, MAY_BE_STORED) if idempotent else (NOT_LEADER,)
 
         def attempt():
             # Leaders also move without a fault: after a restart, to the listener that is ready first.
             leader = self.leader(topic, partition)
             result = self.ask_once(leader, lambda client: client.produce(topic, data, partition=partition))
-            return None if result.error == 6 else result  # not the leader: it has stored nothing
+            return None if result.error in again else result
 
         result = wait_until(attempt, f"the leader of {topic}/{partition} stays", 60)
         self.assertEqual(result.error, 0)

@@ -4,6 +4,8 @@ import unittest
 
 from kafka_case import KafkaCase
 
+ONCE = "-X", "enable.idempotence=true"  # also if the leader changes
+
 
 class ClaimsTest(KafkaCase):
     def test_a_node_without_a_listener_votes_and_keeps_no_partition(self):
@@ -13,13 +15,13 @@ class ClaimsTest(KafkaCase):
         cluster.start()
         self.wait_for_brokers(first, 2)
         self.create_topic("orders", 6)
-        self.kcat("-P", "-t", "orders", stdin=b"one\n")
+        self.kcat("-P", "-t", "orders", *ONCE, stdin=b"one\n")
         self.tool("leader", "transfer", "--group", self.group_of("orders"), "--to", third.id, "--cluster-id", cluster.name,
                   "--timeout-ms", 500, check=1)
         second.kill()
         for partition in range(6):
             self.assertIs(self.leader("orders", partition), first)
-            self.kcat("-P", "-t", "orders", "-p", partition, stdin=b"two\n")
+            self.kcat("-P", "-t", "orders", "-p", partition, *ONCE, stdin=b"two\n")
         first.kill()
         second.start()  # only the third node has all records, so it wins the elections
         self.assertEqual({self.leader("orders", partition).id for partition in range(6)}, {second.id})

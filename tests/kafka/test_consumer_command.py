@@ -37,6 +37,7 @@ class ConsumerCommandTest(StateCase):
         wait_until(lambda: "other is forgotten" in self.change("consumer", "forget", "--idle", "1s"), "the idle group goes")
         member.terminate()
         member.wait(seconds(30))
+        wait_until(lambda: not self.described("g")["logs"][0]["owner"], "the empty group is stored")
         self.change("consumer", "forget", "g")
         self.assertEqual((self.committed("g"), self.committed("other")), ({}, {}))
 

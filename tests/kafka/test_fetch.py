@@ -5,6 +5,7 @@ import time
 
 import raw_client as raw
 from harness.env import wait_until
+from harness.node import STEADY
 from kafka_case import KafkaCase
 from raw_client import EARLIEST, LATEST, batch, fetch_request, fetched, records
 
@@ -44,7 +45,7 @@ class FetchTest(KafkaCase):
             self.assertEqual(reader.fetch("t", offset, 1, wait_ms=600_000)[:3], (raw.OUT_OF_RANGE, 10, 0))
 
     def test_gaps_at_the_start_and_the_end_neither_reset_nor_hold_a_consumer(self):
-        self.kafka_cluster(no_spread_leaders=None)
+        self.kafka_cluster(no_spread_leaders=None, **STEADY)
         self.create_topic("t")
         old = self.leader("t")
         self.connect(old).produce("t", batch([b"a", b"b", b"c"]))
@@ -68,13 +69,19 @@ class FetchTest(KafkaCase):
     def test_a_replaced_leader_does_not_answer_with_its_old_end(self):
         self.kafka_cluster(no_spread_leaders=None)
         self.create_topic("t")
-        old = self.leader("t")
-        fetcher, lister = self.connect(old), self.connect(old)
-        fetcher.produce("t", batch([b"a"]))
-        lister.offset("t", LATEST)
+
+        def leader_with_clients():
+            node = self.leader("t")
+            one, other = self.connect(node), self.connect(node)
+            return one.produce("t", batch([b"a"])).error == other.find("t", LATEST)[0] == 0 and (node, one, other)
+
+        def produce_at_the_next_leader():
+            result = self.connect(self.leader("t", but_not=[old])).produce("t", batch([b"b"]))
+            return result.error == 0 and result
+
+        old, fetcher, lister = wait_until(leader_with_clients, "a leader serves two clients")
         old.pause()
-        new = self.leader("t", but_not=[old])
-        offset = self.connect(new).produce("t", batch([b"b"])).offset
+        offset = wait_until(produce_at_the_next_leader, "the next leader takes a record").offset
         for node in self.nodes.values():  # nobody tells the old leader
             if node is not old:
                 node.kill()

@@ -56,7 +56,7 @@ class GroupCase(StateCase):
         """Returns when each record so far was printed. None may be printed twice."""
         for partition in range(PARTITIONS):
             self.values.append(f"{name}{partition}")
-            self.ends["t", partition] = self.produce("t", self.values[-1:], partition) + 1
+            self.ends["t", partition] = self.produce("t", self.values[-1:], partition, idempotent=True) + 1
 
         def printed():
             return sorted(line for consumer in self.consumers for line in consumer.lines())
@@ -78,7 +78,8 @@ class GroupCase(StateCase):
         members = self.wait_for_shares(2, 2)
         self.produce_round("a")
         self.assertEqual(self.ask_coordinator(DeleteGroupsRequest[0](["g"]), lambda answer: answer.results[0][1]).results[0][1], 68)
-        self.assertEqual(sum((self.ask(ListGroupsRequest[1](), node).groups for node in self.listening()), []), [("g", "consumer")])
+        wait_until(lambda: sum((self.ask(ListGroupsRequest[1](), node).groups for node in self.listening()), []) == [("g", "consumer")],
+                   "exactly one node lists the group")
 
         rebalances = second.rebalances()
         self.commit("other", "t", 7)

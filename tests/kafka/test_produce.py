@@ -8,13 +8,14 @@ from kafka.record.legacy_records import LegacyRecordBatchBuilder
 
 import raw_client as raw
 from harness.env import seconds, wait_until
+from harness.node import STEADY
 from kafka_case import KafkaCase
 from raw_client import batch, produce_request, produced, records
 
 
 class ProduceTest(KafkaCase):
     def test_kcat_reads_what_it_wrote_with_each_compression_and_each_acks(self):
-        self.kafka_cluster(kafka_auto_create=None)
+        self.kafka_cluster(kafka_auto_create=None, no_spread_leaders=None, **STEADY)  # acks=0 needs its leader to stay
         expected, value = [], "v" * 200
         for codec, acks in ("none", "all"), ("gzip", 1), ("snappy", "all"), ("lz4", "all"), ("zstd", 0):
             self.kcat("-P", "-t", "t", "-K:", "-Z", "-H", f"codec={codec}", "-z", codec, "-X", f"acks={acks}",
@@ -98,7 +99,7 @@ class ProduceTest(KafkaCase):
 
 class IdempotenceTest(KafkaCase):
     def test_a_retry_lands_once_also_at_a_new_leader_and_across_the_wrap(self):
-        self.kafka_cluster(no_spread_leaders=None)
+        self.kafka_cluster(no_spread_leaders=None, **STEADY)
         self.create_topic("t")
         leader = self.leader("t")
         client = self.connect(leader)
@@ -127,7 +128,7 @@ class IdempotenceTest(KafkaCase):
         self.assertEqual(self.consume("t"), list("abcdefg"))
 
     def test_a_later_batch_does_not_begin_the_epoch_of_a_refused_one(self):
-        self.kafka_cluster(no_spread_leaders=None)
+        self.kafka_cluster(no_spread_leaders=None, **STEADY)
         self.create_topic("t")
         leader = self.leader("t")
         follower = next(node for node in self.nodes.values() if node is not leader)

@@ -101,7 +101,7 @@ class LossTest(RestoreCase):
     def commit_ahead_and_kill(self, **options):
         self.kafka_cluster(**options)
         self.create_topic("t")
-        end = self.produce("t", "abc") + 3
+        end = self.produce("t", "abc", idempotent=True) + 3
         self.commit("slow", "t", end - 1)
         self.commit("fast", "t", end + 5)
         self.kafka.wait_until_equal((0, self.state_group(), self.group_of("t")))
@@ -109,7 +109,7 @@ class LossTest(RestoreCase):
             node.kill()
 
     def assert_nothing_is_skipped(self):
-        self.produce("t", "stuvwxyz")
+        self.produce("t", "stuvwxyz", idempotent=True)
         self.assertEqual(self.read_as("fast", 1), ["s"])
         self.assertEqual(self.read_as("slow", 2), ["c", "s"])
         self.assertIn("consumer group fast had committed", "".join(node.log() for node in self.nodes.values()))

@@ -9,7 +9,7 @@ import subprocess
 from harness import page
 from harness.env import BINARY, die_with_parent, free_port, seconds, wait_until
 from kafka_case import KafkaCase
-from raw_client import GZIP, LZ4, SNAPPY, TOO_LARGE, UNKNOWN_TOPIC, ZSTD, batch
+from raw_client import GZIP, LZ4, NOT_LEADER, SNAPPY, TOO_LARGE, UNKNOWN_TOPIC, ZSTD, batch
 
 
 class ServeTest(KafkaCase):
@@ -50,7 +50,9 @@ class ServeTest(KafkaCase):
             self.wait_for_brokers(node, count)
             if count == 1:
                 self.create_topic("t", 3)
-                self.assertEqual(self.connect(node).produce("t", large).error, TOO_LARGE)
+                client = self.connect(node)
+                errors = wait_until(lambda: {client.produce("t", large).error} - {NOT_LEADER}, "the node leads the partition")
+                self.assertEqual(errors, {TOO_LARGE})
             self.kcat("-P", "-t", "t", "-X", "enable.idempotence=true", stdin=b"%d\n" % count)
         load.finish()
         self.assertEqual(sorted(self.consume("t")), ["1", "2", "3"])
