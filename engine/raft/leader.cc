@@ -176,7 +176,8 @@ bool Raft::quorum_in_contact() const {
   return is_majority(in_contact);
 }
 
-Raft::Due Raft::due_for(const Progress& progress) const {
+Raft::Due Raft::due_for(const Peer& peer) const {
+  const Progress& progress = peer.progress;
   if (!progress.link_up()) return Due::kNothing;
   const Index prev_index = progress.next_index().prev();
   if (prev_index < log_.first_index().prev() || progress.lacks_start()) {
@@ -184,22 +185,27 @@ Raft::Due Raft::due_for(const Progress& progress) const {
     // It is kept from starting elections, at least.
     return progress.heartbeat_due() ? Due::kEmptyAtStart : Due::kNothing;
   }
-  if (log_.last_index() > prev_index && progress.may_send_entries()) return Due::kEntries;
+  // A learner must not be alone with an entry of this term. Another log may have promoted it: it
+  // would refuse the vote that this log needs, and could not campaign itself.
+  const bool is_held_back = peer.seats == 0 && !log_.has(commit_index_, hard_state_.term);
+  if (log_.last_index() > prev_index && progress.may_send_entries() && !is_held_back)
+    return Due::kEntries;
   // Passes a full window too: a follower with a slow disk must still know that its leader lives.
   return progress.empty_request_due() ? Due::kEmpty : Due::kNothing;
 }
 
 bool Raft::append_due(NodeId to) const {
   if (role_ != Role::kLeader) return false;
-  const Progress* progress = this->progress(to);
-  return progress != nullptr && due_for(*progress) != Due::kNothing;
+  const auto peer = std::ranges::find(peers_, to, &Peer::id);
+  return peer != peers_.end() && due_for(*peer) != Due::kNothing;
 }
 
 std::optional<AppendPlan> Raft::plan_append(NodeId to) const {
   if (role_ != Role::kLeader) return std::nullopt;
-  const Progress* progress = this->progress(to);
-  if (progress == nullptr) return std::nullopt;
-  switch (due_for(*progress)) {
+  const auto peer = std::ranges::find(peers_, to, &Peer::id);
+  if (peer == peers_.end()) return std::nullopt;
+  const Progress* const progress = &peer->progress;
+  switch (due_for(*peer)) {
     case Due::kNothing:
       return std::nullopt;
     case Due::kEmptyAtStart:

@@ -490,7 +490,7 @@ class Raft {
   [[nodiscard]] NodeId find_full_node() const;
   void work_around_full_disks();
   void on_rejected(Progress& progress, const AppendReply& reply);
-  [[nodiscard]] Due due_for(const Progress& progress) const;
+  [[nodiscard]] Due due_for(const Peer& peer) const;
   [[nodiscard]] AppendPlan plan_empty(Index prev_index) const;
 
   // follower.cc

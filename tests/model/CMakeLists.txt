@@ -10,7 +10,7 @@ target_link_libraries(sluice_model PRIVATE sluice_raft CLI11::CLI11)
 add_dependencies(sluice_tests sluice_model)
 
 # The worlds that end soon. The others are run by hand: see README.md.
-foreach(world elections leaders members learners transfer log-start reads lost-ends
+foreach(world elections leaders members learners promotion transfer log-start reads lost-ends
               damage damage-restart damage-late damage-truncation damage-slow-disks)
   add_test(NAME model.${world} COMMAND sluice_model --world ${world})
   set_tests_properties(model.${world} PROPERTIES TIMEOUT 300)

@@ -381,4 +381,10 @@ BUGS = (
             ),
         ),
     ),
+    PlantedBug(
+        "learner-ahead-of-the-voters",
+        "promotion",
+        "A new leader sends entries to a learner before it has committed in its term.",
+        (Edit("leader.cc", "is_held_back = peer.seats == 0 &&", "is_held_back = false &&"),),
+    ),
 )

@@ -9,6 +9,7 @@
 
 #include "engine/raft/quorum.h"
 #include "tests/model/damage_rules.h"
+#include "tests/model/state_fold.h"
 
 namespace sluice::raft::model {
 
@@ -261,6 +262,7 @@ void Search::reach(const State& state, Event event) {
   if (!seen_.insert(hash(state), number)) return;
   ways_.push_back({state.number, event});
   pack(state, number);
+  if (!world_.changes.empty()) check_electable(state);
 }
 
 // --- what happens ----------------------------------------------------------------------------
@@ -359,6 +361,32 @@ void Search::check(const State& state, std::size_t node, std::uint32_t before,
     if (node_of(state, node).raft().commit_index().value() > committed) {
       check_commits(state, node, steps_.nodes()[before], committed);
     }
+  }
+}
+
+/// Whichever nodes go down now: if the others are a majority of every configuration in force, one
+/// of them can win their votes. Without changes of the members, the best log always can.
+void Search::check_electable(const State& state) {
+  const auto raft_of = [&](NodeId id) -> const Raft& {
+    return node_of(state, id.value() - 1).raft();
+  };
+  const auto end_of = [&](NodeId id) {
+    return std::pair(raft_of(id).log().last_term(), raft_of(id).log().last_index());
+  };
+  for (NodeSet up = 1; up < NodeSet{1} << world_.nodes; ++up) {
+    const auto is_up = [up](NodeId id) { return (up >> (id.value() - 1) & 1) != 0; };
+    bool has_majorities = true, has_winner = false;
+    for (std::size_t node = 0; node < world_.nodes; ++node) {
+      const NodeId self = id_of(node);
+      const Configuration& members = raft_of(self).configuration().configuration;
+      const auto grants = [&](NodeId voter) {
+        return is_up(voter) && end_of(voter) <= end_of(self);
+      };
+      has_majorities &= is_majority(members, is_up);
+      has_winner |=
+          is_up(self) && StateFold::may_campaign(raft_of(self)) && is_majority(members, grants);
+    }
+    if (has_majorities && !has_winner) broken_ = "a majority that can elect no leader";
   }
 }
 

@@ -94,6 +94,7 @@ class Search {
                      std::size_t committed_before);
   [[nodiscard]] bool majority_holds(const State& state, const Configuration& members,
                                     const Node& leader, Index index) const;
+  void check_electable(const State& state);
   void check_votes(const State& state, std::size_t node);
   void check_logs(const State& state, std::size_t node);
   [[nodiscard]] std::uint32_t note(std::uint32_t history, std::uint32_t node);

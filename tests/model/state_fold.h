@@ -23,6 +23,8 @@ class StateFold {
   /// The log is known to equal that of the present leader up to here.
   [[nodiscard]] static Index verified_index(const Raft& raft) { return raft.verified_index_; }
 
+  [[nodiscard]] static bool may_campaign(const Raft& raft) { return raft.may_campaign(); }
+
   /// True if a leader has not committed all that its own count of the copies allows.
   [[nodiscard]] static bool could_commit(Raft raft);
 
