@@ -446,9 +446,9 @@ bool ReadRequests::answer_parked(group::Group& group, std::size_t count_max) {
     const bool takes_stored_bytes = to->decompresses && to->version >= 2 &&
                                     to->queued_bytes() <= batch_bytes_max_ &&
                                     request.from >= group.index.first_index();
-    const bool asks_the_same = answered && answered->from == request.from &&
-                               answered->count_max == request.count_max &&
-                               answered->bytes_max == request.bytes_max;
+    const bool asks_the_same =
+        answered && answered->from == request.from && answered->count_max == request.count_max &&
+        answered->bytes_max == request.bytes_max && answered->since_ns == request.since_ns;
     if (takes_stored_bytes && asks_the_same && repeat_reply(*to, request.id)) return true;
     reply_from_memory(*to, group, request);
     answered = takes_stored_bytes ? std::optional(request) : std::nullopt;

@@ -30,6 +30,7 @@ class ReadTest : public ServingTest {
     Index commit_index;
     std::size_t batch_bytes = 0;
     std::uint64_t request_id = 0;
+    Index older_below{};
   };
 
   void SetUp() override {
@@ -96,7 +97,7 @@ class ReadTest : public ServingTest {
     EXPECT_TRUE(reply);
     EXPECT_EQ((*reply)->batch_bytes(), frame->batches.size());
     return Reply{static_cast<Errc>((*reply)->code()), Index((*reply)->commit_index()),
-                 frame->batches.size(), (*reply)->request_id()};
+                 frame->batches.size(), (*reply)->request_id(), Index((*reply)->older_below())};
   }
   void finish_reads() {
     while (!reads_->gone()) node_.io().run_once();
@@ -315,6 +316,43 @@ TEST_F(ReadTest, AReadWaitsForItsEntryToCommit) {
   EXPECT_EQ(reply->commit_index, next);
   EXPECT_EQ(reply->batch_bytes, node_.batch_bytes().size());
   EXPECT_EQ(waiting().parked.size(), 0u);
+}
+
+TEST_F(ReadTest, ReadersAtOnePlaceGetTheOlderEntriesOfTheirOwnTimes) {
+  constexpr std::uint64_t kSinceNs[] = {~std::uint64_t{0}, 1, 0, ~std::uint64_t{0}};
+  open(4);
+  const Index first = node_.group().raft.commit_index().next();
+  const auto ask_all = [&](std::uint32_t wait_ms) {
+    for (std::size_t i = 0; i < 4; ++i) {
+      clients_[i].session.decompresses = true;
+      flatbuffers::FlatBufferBuilder envelope;
+      wire::ClientReadBuilder read(envelope);
+      read.add_request_id(i + 1);
+      read.add_from_index(first.value());
+      read.add_wait_ms(wait_ms);
+      read.add_since_ns(kSinceNs[i]);
+      envelope.Finish(read.Finish());
+      const auto bytes = std::as_bytes(std::span(envelope.GetBufferPointer(), envelope.GetSize()));
+      ASSERT_EQ(reads_->on_frame(clients_[i].session, {FrameKind::kClientRead, bytes, {}, 0}),
+                Taken::kYes);
+    }
+  };
+  const auto answers = [&] {
+    std::vector<Index> all;
+    for (std::size_t i = 0; i < 4; ++i) all.push_back(sent(i).value().older_below);
+    return all;
+  };
+  ask_all(60'000);
+  // A later stamp ends the span of times of the batch before.
+  node_.groups().set_stamp_offset(node_.io().wall_ns() - node_.io().boot_ns() + 10'000'000'000);
+  ASSERT_EQ(node_.propose().answer, group::Proposed::Answer::kPlaced);
+  node_.commit_all();
+  reads_->on_committed(node_.group());
+  const std::vector<Index> together = answers();
+  ask_all(0);
+  const std::vector<Index> alone = answers();
+  ASSERT_NE(alone[0], alone[1]);
+  EXPECT_EQ(together, alone);
 }
 
 TEST_F(ReadTest, ReadersAtOnePlaceShareAReplyAndKeepTheirOwnIdsAndLimits) {
