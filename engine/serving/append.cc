@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "engine/access/guest.h"
+#include "wire/compressed_batch.h"
 
 namespace sluice::serving {
 
@@ -116,6 +117,7 @@ bool AppendRequests::needs_admin(GroupId id, BatchView batch) const {
 Taken AppendRequests::append(const ClientRef& from, std::uint64_t request_id,
                              std::span<std::byte> batch_bytes, const Terms& terms) {
   const BatchView batch = BatchView::trusted(batch_bytes);
+  if (has_parts_for(batch.group())) return Taken::kLater;
   const std::uint32_t count = batch.entry_count();
   group::Group* group = groups_.find_log(batch.group());
   if (batch.version() > groups_.active_version() ||
@@ -150,6 +152,15 @@ Taken AppendRequests::append_new(const ClientRef& from, group::Group& group,
                                  std::uint64_t request_id, std::uint32_t offset,
                                  std::span<std::byte> batch_bytes, std::uint64_t stamp_ns) {
   const BatchView batch = BatchView::trusted(batch_bytes);
+  const std::size_t size_bytes =
+      batch.is_compressed() ? plain_size_bytes(batch) : batch_bytes.size();
+  if (size_bytes > groups_.batch_limit().bytes()) [[unlikely]] {
+    // A copy has a stamp. The next batch names its checksum, so it stays whole.
+    if (may_be_cut(batch) && stamp_ns == 0)
+      return append_in_parts(from, group, request_id, offset, batch);
+    refuse(from, request_id, offset, batch.entry_count(), Errc::kTooLarge, group.raft.leader());
+    return Taken::kYes;
+  }
   const group::Proposed proposed = groups_.propose(group, batch_bytes, stamp_ns);
   switch (proposed.answer) {
     case group::Proposed::Answer::kPlaced:
@@ -157,22 +168,31 @@ Taken AppendRequests::append_new(const ClientRef& from, group::Group& group,
     case group::Proposed::Answer::kLater:
       return Taken::kLater;
     case group::Proposed::Answer::kRefused:
-      // With kNoSpace the node is one whose disk is full: this one, if Raft names no other.
       refuse(from, request_id, offset, batch.entry_count(), proposed.refusal,
-             proposed.refusal == Errc::kNoSpace && group.raft.full_node() != kNoNode
-                 ? group.raft.full_node()
-                 : group.raft.leader());
+             node_to_name(group, proposed.refusal));
       return Taken::kYes;
   }
+  await_commit(from, group, request_id, offset, batch);
+  return Taken::kYes;
+}
+
+/// With kNoSpace it is a node whose disk is full: this one, if Raft names no other.
+NodeId AppendRequests::node_to_name(const group::Group& group, Errc refusal) {
+  const bool names_full = refusal == Errc::kNoSpace && group.raft.full_node() != kNoNode;
+  return names_full ? group.raft.full_node() : group.raft.leader();
+}
+
+void AppendRequests::await_commit(const ClientRef& from, group::Group& group,
+                                  std::uint64_t request_id, std::uint32_t offset,
+                                  BatchView sealed) {
   waiting_.of(group).appends.push_back({.client = from,
                                         .request_id = request_id,
-                                        .first = proposed.place.first_index,
-                                        .last = batch.last_index(),
-                                        .term = proposed.place.term,
+                                        .first = sealed.first_index(),
+                                        .last = sealed.last_index(),
+                                        .term = sealed.term(),
                                         .offset = offset,
-                                        .has_producer = batch.producer() != kNoProducer,
+                                        .has_producer = sealed.producer() != kNoProducer,
                                         .taken_ns = io_.now_ns()});
-  return Taken::kYes;
 }
 
 // --- producers: entries that may be here already ---------------------------------------------

@@ -12,6 +12,7 @@
 
 #include <cstdint>
 #include <functional>
+#include <optional>
 #include <span>
 #include <utility>
 #include <vector>
@@ -64,6 +65,10 @@ class AppendRequests {
   [[nodiscard]] net::Connection::Taken append(const ClientRef& from, std::uint64_t request_id,
                                               std::span<std::byte> batch_bytes, const Terms& terms);
 
+  /// True if parts of a batch that was taken are not in this group's log yet.
+  [[nodiscard]] bool has_parts_for(GroupId group) const { return cut_ && cut_->group == group; }
+  /// There may be room again. Call it before requests that had to wait are repeated.
+  void resume();
   /// The group's commit index rose.
   void on_committed(group::Group& group);
   /// This node led the group and does so no more.
@@ -74,12 +79,26 @@ class AppendRequests {
   /// Sends the results that gathered, if the socket takes them.
   void flush(ClientSession& to);
   /// From now on appends are refused.
-  void stop() { stopping_ = true; }
+  void stop() {
+    stopping_ = true;
+    resume();
+  }
   /// When a client was last told that another node leads.
   [[nodiscard]] std::uint64_t redirected_ns() const { return redirected_ns_; }
 
  private:
   using Taken = net::Connection::Taken;
+
+  /// A batch that enters the log in parts. Other appends to its group wait, which keeps the order.
+  struct Cut {
+    ClientRef from;
+    std::uint64_t request_id = 0;
+    GroupId group;
+    Term term;
+    std::uint32_t offset = 0;          // of its first entry in the request
+    std::uint32_t done = 0;            // entries that are in the log, or were refused
+    std::vector<std::uint64_t> words;  // the plain batch
+  };
 
   // append.cc: from a batch to its place in the log
   [[nodiscard]] static bool verify(const wire::ClientAppend& request,
@@ -90,6 +109,9 @@ class AppendRequests {
   Taken append_new(const ClientRef& from, group::Group& group, std::uint64_t request_id,
                    std::uint32_t offset, std::span<std::byte> batch_bytes,
                    std::uint64_t stamp_ns = 0);
+  void await_commit(const ClientRef& from, group::Group& group, std::uint64_t request_id,
+                    std::uint32_t offset, BatchView sealed);
+  [[nodiscard]] static NodeId node_to_name(const group::Group& group, Errc refusal);
   Taken append_numbered(const ClientRef& from, group::Group& group, std::uint64_t request_id,
                         std::span<std::byte> batch_bytes, const Terms& terms);
   Taken begin_epoch(const ClientRef& from, group::Group& group, std::uint64_t request_id,
@@ -111,6 +133,12 @@ class AppendRequests {
   Taken append_copy(const ClientRef& from, group::Group& group, std::uint64_t request_id,
                     std::span<std::byte> batch_bytes);
 
+  // append_parts.cc
+  [[nodiscard]] static bool may_be_cut(BatchView batch);
+  Taken append_in_parts(const ClientRef& from, group::Group& group, std::uint64_t request_id,
+                        std::uint32_t offset, BatchView batch);
+  void refuse_rest(Errc code, NodeId leader);
+
   // append_results.cc: from a place in the log to the client's answer
   void refuse(const ClientRef& from, std::uint64_t request_id, std::uint32_t offset,
               std::uint32_t count, Errc code, NodeId leader = kNoNode, std::uint64_t expected = 0);
@@ -125,6 +153,7 @@ class AppendRequests {
   RequestEvents& events_;
   bool stopping_ = false;
   Crowd crowd_;
+  std::optional<Cut> cut_;  // one at a time, which bounds the memory
   std::uint64_t redirected_ns_ = 0;
   std::vector<group::ProducerTable::Known> known_;  // of the retry at hand
   std::vector<std::uint64_t> scratch_;              // aligned to 8: the rest of another batch

@@ -1,6 +1,4 @@
 // AppendRequests: compressed batches (wire/README.md, "Compressed batches").
-#include <algorithm>
-
 #include "engine/serving/append.h"
 #include "wire/compressed_batch.h"
 
@@ -10,8 +8,7 @@ namespace sluice::serving {
 /// and from then on the checksums protect it like any other.
 Errc AppendRequests::problem_of_compressed(BatchView batch) {
   if (!options_.takes_compressed()) return Errc::kVersionInactive;
-  const std::uint32_t bytes_max = std::min(options_.batch_bytes_max, groups_.batch_limit().bytes());
-  if (plain_size_bytes(batch) > bytes_max) return Errc::kTooLarge;
+  if (plain_size_bytes(batch) > options_.batch_bytes_max) return Errc::kTooLarge;
   decompressor_.clear();
   const Result<BatchView> plain = decompressor_.plain(batch);
   if (plain) return Errc::kOk;

@@ -113,12 +113,13 @@ void LocalClients::take_batches(LocalPort& port) {
       if (!try_read(read)) reads_.push_back(std::move(read));
       continue;
     }
-    if (batch->question != nullptr) {
+    if (batch->question == nullptr) {
+      const AppendRequests::Terms terms{.follows = batch->follows, .condition = batch->condition};
+      if (appends_.append(port.ref_, id, batch->bytes, terms) != Taken::kLater) continue;
+    } else if (!appends_.has_parts_for(batch->question->log_end.group)) {
       log_ends_.ask(port.ref_, id, batch->question->log_end);
       continue;
     }
-    const AppendRequests::Terms terms{.follows = batch->follows, .condition = batch->condition};
-    if (appends_.append(port.ref_, id, batch->bytes, terms) != Taken::kLater) continue;
     SLUICE_CHECK(batch->results.empty());
     batch->unanswered = 0;
     port.waiting_ = batch;

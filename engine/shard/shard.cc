@@ -74,6 +74,7 @@ void Shard::settle() {
 /// are one more: before the sockets every other time, behind them (in settle()) otherwise.
 void Shard::resume_stalled() {
   if (!std::exchange(resume_, false)) return;
+  client_requests_.appends().resume();
   local_clients_.resume();
   for (const auto& link : members_.links().all()) {
     net::Connection* connection = link->connection();

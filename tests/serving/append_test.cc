@@ -122,6 +122,102 @@ class AppendTest : public ServingTest {
   std::optional<AppendRequests> appends_;
 };
 
+// --- batches above a limit that has fallen -------------------------------------------------------
+
+class PartsTest : public AppendTest {
+ protected:
+  static constexpr std::uint32_t kLimit = 4096;
+
+  void SetUp() override {
+    AppendTest::SetUp();
+    node_.groups().batch_limit().set_own(kLimit);
+    first_ = last_index().next();
+  }
+  static Item hundreds(std::size_t count, Item item = {}) {
+    item.entries.assign(count, std::string(100, 'x'));
+    return item;
+  }
+  /// The code of each entry of the last request. Committed entries must follow each other.
+  std::vector<Errc> finish() {
+    for (int round = 0; round < 3; ++round) {
+      node_.commit_all();
+      appends_->resume();
+    }
+    appends_->on_committed(node_.group());
+    auto sorted = results();
+    std::ranges::sort(sorted, {}, &wire::AppendResult::offset);
+    std::vector<Errc> codes;
+    Index next = first_;
+    for (const wire::AppendResult& result : sorted) {
+      EXPECT_EQ(result.offset(), codes.size());
+      codes.insert(codes.end(), result.count(), code(result));
+      if (code(result) != Errc::kOk) continue;
+      EXPECT_EQ(Index(result.first_index()), std::exchange(next, next + result.count()));
+      EXPECT_LE(node_.group().index.find(Index(result.first_index()))->location.size_bytes, kLimit);
+    }
+    EXPECT_EQ(last_index().next(), next);
+    return codes;
+  }
+  /// Fills the memory for chunks, but for one part.
+  void leave_little_room() {
+    node_.groups().batch_limit().set_own(kBatchBytesMax);
+    while (send({hundreds(300)}) == Taken::kYes) ASSERT_TRUE(results().empty());
+    node_.groups().batch_limit().set_own(kLimit);
+    waiting_.of(node_.group()).appends = {};
+    first_ = last_index().next();
+  }
+
+  Index first_;
+};
+
+TEST_F(PartsTest, SmallEntriesLandInOrderAlsoFromACompressedBatch) {
+  takes_compressed_ = true;
+  for (const Codec codec : {Codec::kNone, Codec::kLz4}) {
+    first_ = last_index().next();
+    Item item = hundreds(200, {.compression = codec});
+    for (std::size_t i = 0; i < item.entries.size(); ++i) item.entries[i] += std::to_string(i * i);
+    ASSERT_EQ(send({item}), Taken::kYes);
+    EXPECT_EQ(finish(), std::vector(200, Errc::kOk));
+  }
+}
+
+TEST_F(PartsTest, ARetryAddsOnlyItsNewEntries) {
+  for (const std::size_t count : {100u, 250u}) {
+    ASSERT_EQ(send({hundreds(count, data(kWriter, 1, 0))}), Taken::kYes);
+    EXPECT_EQ(finish(), std::vector(count, Errc::kOk));
+  }
+}
+
+TEST_F(PartsTest, OnlyWhatCannotFitIsRefused) {
+  Item item{.entries = {"a", std::string(kLimit, 'b'), "c"}};
+  ASSERT_EQ(send({item}), Taken::kYes);
+  EXPECT_EQ(finish(), (std::vector{Errc::kOk, Errc::kTooLarge, Errc::kOk}));
+  first_ = last_index().next();
+  item.options = data(kWriter, 1, 0).options;
+  ASSERT_EQ(send({item}), Taken::kYes);
+  EXPECT_EQ(finish(), (std::vector{Errc::kOk, Errc::kTooLarge, Errc::kTooLarge}));
+  EXPECT_EQ(code(append({.entries = {std::string(kLimit, 'b')}, .records = 2})), Errc::kTooLarge);
+}
+
+TEST_F(PartsTest, PartsWaitForRoomAndNothingOvertakesThem) {
+  leave_little_room();
+  ASSERT_EQ(send({hundreds(300)}), Taken::kYes);
+  ASSERT_LT(last_index().next(), first_ + 300);
+  node_.commit_all();
+  EXPECT_EQ(send({Item{}}), Taken::kLater);
+  EXPECT_EQ(finish(), std::vector(300, Errc::kOk));
+  EXPECT_EQ(code(append({})), Errc::kOk);
+}
+
+TEST_F(PartsTest, AStopRefusesThePartsThatWait) {
+  leave_little_room();
+  ASSERT_EQ(send({hundreds(300)}), Taken::kYes);
+  appends_->stop();
+  const std::vector<Errc> codes = finish();
+  ASSERT_EQ(codes.size(), 300u);
+  EXPECT_EQ(codes.back(), Errc::kShuttingDown);
+}
+
 // --- compressed batches --------------------------------------------------------------------------
 
 const Item kCompressed{.entries = {std::string(1000, 'a'), "b"}, .compression = Codec::kLz4};
