@@ -15,7 +15,7 @@ from . import _abi
 from ._abi import lib
 from ._convert import check, entries_of, number, sized
 from ._events import in_callback
-from ._hooks import call_optional, check_methods, data_of, finished, refusal, write_result
+from ._hooks import call_optional, check_methods, data_of, finished, optional_data, refusal, write_result
 from ._threads import ThreadState, pause_if_killed
 from .machine import Digest, Frozen, Position, StateMachine
 
@@ -52,6 +52,20 @@ class SnapshotFile(io.RawIOBase):
         return size
 
 
+class SnapshotWriter(io.BufferedWriter):
+    """Notes that a function writes its snapshot, also if the state is empty."""
+
+    is_used = False
+
+    def write(self, data: Any) -> int:
+        self.is_used = True
+        return super().write(data)
+
+    def writelines(self, lines: Any) -> None:
+        self.is_used = True
+        super().writelines(lines)
+
+
 def position_at(pointer: Any) -> Position:
     return Position(pointer[0].index, pointer[0].term, pointer[0].checksum)
 
@@ -63,7 +77,7 @@ class Bridge:
         check_methods(machine)
         self.machine = machine
         self._thread_state: ThreadState | None = None
-        self._has_entries = False
+        self._has_entries = self._returns_notes = False
         self._warnings: set[str] = set()
         self.keys = itertools.count(1)
         self.frozen: dict[int, tuple[Frozen, bool, Digest | None]] = {}
@@ -81,6 +95,9 @@ class Bridge:
         if text not in self._warnings:
             self._warnings.add(text)
             logging.getLogger("sluice").warning("%s: %s", type(self.machine).__name__, text)
+
+    def _call_optional(self, name: str, *arguments: object) -> Any:
+        return call_optional(self.machine, name, self._warn_once, *arguments)
 
     def _guarded(self, method: Callable[..., None]) -> Callable[..., int]:
         on_machine_thread = method.__name__ not in ("write", "release")
@@ -119,18 +136,23 @@ class Bridge:
         state = self.machine.freeze()
         if not callable(state):
             state = data_of("freeze()", state, "return bytes, str or a function")
-        digest = call_optional(self.machine, "snapshot_digest")
-        if digest is not None and not callable(digest):
-            digest = data_of("snapshot_digest()", digest, "return bytes, str, a function or None")
+        digest = self._call_optional("snapshot_digest")
+        if not callable(digest):
+            digest = optional_data("snapshot_digest()", digest, self._warn_once)
         out[0] = key = next(self.keys)
         self.frozen[key] = state, self._has_entries, digest
 
     def write(self, key: int, writer: int) -> None:
         state, has_entries, digest = self.frozen[key]
         raw = SnapshotFile(writer, writes=True)
-        with io.BufferedWriter(raw, BUFFER_BYTES) as file:
+        with SnapshotWriter(raw, BUFFER_BYTES) as file:
             result = state(file) if callable(state) else state
-            write_result(result, file, raw.done_bytes if file.closed else file.tell())
+            # A function that loops over no rows does not touch its file, and still returns its note.
+            has_written = file.is_used or file.closed or (callable(state) and self._returns_notes)
+            if write_result(result, file, has_written):
+                self._returns_notes = True
+                self._warn_once("the snapshot function returned data after it wrote some: "
+                                "only the written data is in the snapshot")
             del result  # a wrapper of the file writes its rest now
         if digest is not None:
             item = data_of("the digest function", digest() if callable(digest) else digest, "return bytes or str")
@@ -150,7 +172,8 @@ class Bridge:
         self._has_entries |= raw.done_bytes > 0
         if result is None or result is self.machine or isinstance(result, int):
             return
-        if isinstance(result, StateMachine):
+        is_its_part = any(result is part for part in getattr(self.machine, "__dict__", {}).values())
+        if isinstance(result, StateMachine) and not is_its_part:
             raise refusal("restore()", result, "change this machine, not make another one")
         self._warn_once(f"restore() returned an object of type {type(result).__name__}, which is not used; "
                         "it must change the machine itself")
@@ -167,25 +190,24 @@ class Bridge:
         self._has_entries = False
 
     def on_role(self, is_leader: int, term: int) -> None:
-        on_role: Callable[[bool, int], object] = self.machine.on_role
-        finished("on_role()", on_role(bool(is_leader), term))
+        self._call_optional("on_role", bool(is_leader), term)
 
     def save_log_id(self, log_id: bytes) -> None:
-        call_optional(self.machine, "save_log_id", log_id.decode(errors="surrogateescape"))
+        self._call_optional("save_log_id", log_id.decode(errors="surrogateescape"))
 
     def load_log_id(self, buffer: int, size: int) -> None:
-        stored = call_optional(self.machine, "load_log_id")
+        stored = self._call_optional("load_log_id")
         if isinstance(stored, str):
             stored = stored.encode(errors="surrogateescape")
-        if stored is not None:
-            data = data_of("load_log_id()", stored, "return the text of save_log_id(), or None")
+        data = optional_data("load_log_id()", stored, self._warn_once)
+        if data is not None:
             ctypes.memmove(buffer, data, min(len(data), size))
 
     def on_active_version(self, version: int) -> None:
-        call_optional(self.machine, "on_active_version", version)
+        self._call_optional("on_active_version", version)
 
     def on_replica_stopped(self, problem: bytes) -> None:
-        call_optional(self.machine, "on_replica_stopped", problem.decode(errors="replace"))
+        self._call_optional("on_replica_stopped", problem.decode(errors="replace"))
 
     def look(self, key: int) -> None:
         self.reads[key]()
