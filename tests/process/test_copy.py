@@ -71,6 +71,21 @@ class CopyTest(CopiesCase):
         follower.terminate()
         self.assertEqual(follower.wait(seconds(20)), 1)
 
+    def test_a_follower_for_a_service_manager_ends_at_a_gap_but_not_at_an_outage(self) -> None:
+        self.refused("needs --follow", *self.copy, "--all", "--exit-on-failure", status=2)
+        follower = self.spawn(*self.copy, "--all", "--follow", "--exit-on-failure", "--timeout-ms=1000", stderr=subprocess.PIPE)
+        self.lines(self.source, 1, "before")
+        wait_until(lambda: self.data(self.target, 1), "it copies")
+        self.source.nodes[1].kill()
+        self.assertTrue(any(b"trying on" in line for line in iter(follower.stderr.readline, b"")))
+        self.lines(self.source.start(), 1, "after")
+        wait_until(lambda: self.data(self.target, 1) == ["before", "after"], "it goes on")
+        follower.send_signal(signal.SIGSTOP)
+        self.trim(self.source, 1, self.lines(self.source, 1, "lost") + 1)
+        follower.send_signal(signal.SIGCONT)
+        self.assertIn(b"is not complete: 1", follower.communicate(timeout=seconds(20))[1])
+        self.assertEqual(follower.returncode, 1)
+
     def test_a_follower_notices_another_history(self) -> None:
         self.lines(self.source, 0, "old")
         follower = self.spawn(*self.copy, "--follow", stdout=subprocess.DEVNULL, stderr=subprocess.PIPE)

@@ -53,6 +53,9 @@ class CopyCommand : public Command {
     options.flag(
         "follow", follow_,
         "copy new entries until a signal stops it, and wait for clusters that do not answer");
+    options.flag("exit-on-failure", exits_on_failure_,
+                 "with --all --follow: end with status 1 when a group cannot be copied on, as "
+                 "after a gap (default: copy the other groups on, and try this one again)");
     options.size("bytes-per-s", bytes_per_s_, {64u << 10},
                  "highest rate at which it reads from the cluster");
     options.text("metrics", metrics_, "HOST:PORT",
@@ -65,6 +68,8 @@ class CopyCommand : public Command {
                  options.given_here("from")))
       throw UsageError("--all excludes --group, --to-group and --from");
     if (!all_ && options.given_here("except")) throw UsageError("--except needs --all");
+    if (!follow_ && options.given_here("exit-on-failure"))
+      throw UsageError("--exit-on-failure needs --follow");
     for (const std::string& text : except_) {
       const auto number = parse_number(text);
       if (!number || *number > 0xFFFF'FFFF)
@@ -86,11 +91,7 @@ class CopyCommand : public Command {
       copy_once();
     }
     report();
-    std::vector<std::uint32_t> failed;
-    for (const auto& [group, log] : logs_) {
-      if (!log.problem.empty() && !(follow_ && log.may_pass)) failed.push_back(group.value());
-    }
-    if (!failed.empty())
+    if (const auto failed = failed_groups(); !failed.empty())
       throw Failure(
           fmt::format("the copy of these groups is not complete: {}", fmt::join(failed, ",")));
     return kExitOk;
@@ -113,6 +114,14 @@ class CopyCommand : public Command {
     [[nodiscard]] Index next() const { return copier ? copier->next() : Index{}; }
   };
 
+  [[nodiscard]] std::vector<std::uint32_t> failed_groups() const {
+    std::vector<std::uint32_t> failed;
+    for (const auto& [group, log] : logs_) {
+      if (!log.problem.empty() && !(follow_ && log.may_pass)) failed.push_back(group.value());
+    }
+    return failed;
+  }
+
   void copy_once() try {
     survey_source();
     survey_target();
@@ -124,7 +133,7 @@ class CopyCommand : public Command {
     throw;
   }
 
-  /// After a signal. A copy that gets no note in time goes on as after a kill.
+  /// Before it ends early. A copy that gets no note in time goes on as after a kill.
   void note_places() try {
     const std::uint64_t deadline_ns = monotonic_ns() + 2 * kSecondNs;
     target_->go_on_until(deadline_ns);
@@ -157,7 +166,9 @@ class CopyCommand : public Command {
           survey_target();
           survey_ns = monotonic_ns() + kSurveyNs;
         }
-        if (copy_round()) wait_for_entries();
+        const bool is_at_ends = copy_round();
+        if (exits_on_failure_ && !failed_groups().empty()) return note_places();
+        if (is_at_ends) wait_for_entries();
         trouble.clear();
       } catch (const backup::Unavailable& why) {
         if (std::exchange(trouble, why.what()) != why.what())
@@ -394,7 +405,7 @@ class CopyCommand : public Command {
   ClusterOptions cluster_, to_;
   std::uint32_t group_ = 0, to_group_ = 0;
   std::uint64_t from_ = 1, if_last_ = 0;
-  bool all_ = false, follow_ = false;
+  bool all_ = false, follow_ = false, exits_on_failure_ = false;
   std::uint64_t bytes_per_s_ = 128u << 20;
   std::string metrics_;
   std::vector<std::string> except_;
