@@ -222,6 +222,16 @@ class GoingAloneTest(LimitsCase):
         self.assertIn(f"group 0: entries {self.indexes[60]} to {self.indexes[60]} are damaged",
                       self.go_alone("recover").stdout.decode())
 
+    def test_recover_names_damaged_entries_also_without_a_cut(self):
+        self.fill(size=3)
+        self.stop(1)
+        for number in 2, 3:
+            self.own.forget(number)
+        flip(*find(self.node, needle(60)))
+        self.assertIn(f"group 0: entries {self.indexes[60]} to {self.indexes[60]} are damaged",
+                      self.go_alone("recover").stdout.decode())
+        self.assertEqual(self.cut_files(), [])
+
     def test_recover_takes_back_the_last_chunk_of_an_old_segment(self):
         self.fill(size=3)
         self.stop(1)

@@ -36,6 +36,7 @@ void print_loss(const Notice& notice) {
   (void)std::fflush(stdout);  // after a kill, the next run would not print it again
 }
 
+/// Reads the whole log. A start reads only its end, and so misses damage in older entries.
 void print_damaged_entries(const std::string& data_dir) {
   for (const ShardFacts& shard : inspect_directory(data_dir).shards) {
     for (const DamagedEntries& each : shard.damaged_entries) {
@@ -88,10 +89,7 @@ class GoingAlone : public Command {
     config_.listen = "127.0.0.1:0";
     config_.groups = 0;
     config_.recover_alone = true;
-    config_.on_notice = [this](const Notice& notice) {
-      was_cut_ |= notice.event == "end_lost";
-      print_loss(notice);
-    };
+    config_.on_notice = print_loss;
     fit_to_batch(config_);
     raise_descriptor_limit();
     auto started = Engine::start(config_);
@@ -115,7 +113,6 @@ class GoingAlone : public Command {
 
   Config config_;
   bool accepted_ = false;
-  bool was_cut_ = false;  // the thread of the notices sets it, and has ended after go_alone()
 };
 
 class Recover : public GoingAlone {
@@ -136,7 +133,7 @@ class Recover : public GoingAlone {
           "acknowledged entries may be lost, and the other nodes never come back: "
           "confirm with --accept-data-loss");
     const Alone alone = go_alone();
-    if (was_cut_) print_damaged_entries(config_.data_dir);  // it reads the whole log
+    print_damaged_entries(config_.data_dir);
     fmt::print("node {} is the only member now, with {}. Entries that it did not have are lost\n",
                alone.node.value(), counted(alone.groups, "group"));
     return kExitOk;
