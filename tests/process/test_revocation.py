@@ -62,6 +62,31 @@ class RenewalTest(TrustCase):
         self.secure_cluster()
         self.assertIn("TLS failed", self.run_as(copies[3], "user", "list", check=1))
 
+    def test_routine_renewals_work_with_the_first_ca_file(self) -> None:
+        for _ in range(2):  # the second time, a new authority is pending
+            first = self.keep("node-2", "first")
+            authority = (self.tls / "authority.pem").read_text()
+            for _ in range(3):
+                before = (self.tls / "node-2/tls.key").read_text()
+                self.assertIn("stay valid until they expire", self.run_tls("renew", "--keep-authority"))
+                self.assertNotEqual((self.tls / "node-2/tls.key").read_text(), before)
+                self.assertEqual((self.tls / "node-2/ca.crt").read_text(), (first / "ca.crt").read_text())
+                self.openssl("verify", "-CAfile", first / "ca.crt", self.tls / "node-2/tls.crt")
+                self.assertEqual(self.problem((first / "ca.crt").read_text(), self.tls / "user-operator"), "")
+            self.assertEqual((self.tls / "authority.pem").read_text(), authority)
+            shutil.rmtree(first)
+            self.run_tls("renew")
+        self.assertIn(b"is for 'renew'", self.sluice("tls", "retire", "--keep-authority", "--dir", self.tls, check=2).stderr)
+
+    def test_a_routine_renewal_makes_no_certificate_that_outlasts_the_authority(self) -> None:
+        pem = self.tls / "authority.pem"
+        short = Path(self.directory, "short.crt")
+        self.openssl("x509", "-in", pem, "-signkey", pem, "-days", 100, "-out", short)
+        pem.write_text(pem.read_text().partition("-----BEGIN CERTIFICATE")[0] + short.read_text())
+        refused = self.sluice("tls", "renew", "--keep-authority", "--dir", self.tls, check=1)
+        self.assertIn(b"the authority expires within 365 days", refused.stderr)
+        self.run_tls("renew", "--keep-authority", "--days", "90")
+
     def test_commands_that_end_no_trust_say_so(self) -> None:
         self.assertIn("earlier certificate stays valid", self.run_tls("node", "2"))
         said = self.run_tls("retire")

@@ -6,6 +6,7 @@
 #include <array>
 #include <bit>
 #include <charconv>
+#include <ctime>
 #include <utility>
 
 #include "engine/tls/scram.h"
@@ -162,6 +163,11 @@ std::string Authority::pem() const {
 
 std::uint64_t Authority::made_s() const {
   return tls::end_of(*certificates_[kOwn]) - std::uint64_t{kAuthorityDays} * 86'400;
+}
+
+bool Authority::lasts(std::uint32_t days) const {
+  const auto now_s = static_cast<std::uint64_t>(std::time(nullptr));
+  return tls::end_of(*certificates_[kOwn]) >= now_s + std::uint64_t{days} * 86'400;
 }
 
 std::string Authority::trusted() const {

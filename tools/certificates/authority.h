@@ -35,6 +35,8 @@ class Authority {
   [[nodiscard]] std::uint64_t origin() const { return origin_; }
   /// When it was made, in seconds since 1970.
   [[nodiscard]] std::uint64_t made_s() const;
+  /// True if it is still valid after this number of days.
+  [[nodiscard]] bool lasts(std::uint32_t days) const;
   /// The content of ca.crt.
   [[nodiscard]] std::string trusted() const;
   /// Precondition: is_plain_name(name). `more_names`: from alternative_names() of hosts.h.

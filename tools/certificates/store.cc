@@ -103,6 +103,17 @@ void CertificateStore::renew(std::uint32_t days) {
   for (const Holder& holder : holders()) issue(authority, holder, days);
 }
 
+void CertificateStore::reissue(std::uint32_t days) {
+  const Authority authority = load();
+  if (!authority.lasts(days)) {
+    throw Failure(
+        fmt::format("the authority expires within {} days, before the new certificates would: give "
+                    "fewer --days, or replace it with 'sluice tls renew' without --keep-authority",
+                    days));
+  }
+  for (const Holder& holder : holders()) issue(authority, holder, days);
+}
+
 std::optional<std::uint64_t> CertificateStore::retire() {
   Authority authority = load();
   for (const Holder& holder : holders()) {

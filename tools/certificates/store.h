@@ -39,6 +39,8 @@ class CertificateStore {
   void issue(const Holder& holder, std::uint32_t days);
   /// A new authority, and new certificates for all.
   void renew(std::uint32_t days);
+  /// New certificates for all, from the same authority.
+  void reissue(std::uint32_t days);
   /// Nobody trusts the certificates from before the newest authority any more. Returns when that
   /// was made, in seconds since 1970. Nothing: no renewal was pending.
   std::optional<std::uint64_t> retire();

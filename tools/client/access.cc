@@ -41,9 +41,9 @@ void judge_expiry(const std::string& whose, std::uint64_t warns_s, std::uint64_t
                   AccessFindings& findings) {
   const auto now_s = static_cast<std::uint64_t>(std::time(nullptr));
   if (expires_s == 0 || now_s < warns_s) return;
-  findings.problems.push_back(fmt::format("the certificate of {} {} on {}: run 'sluice tls renew'",
-                                          whose, expires_s > now_s ? "expires" : "expired",
-                                          date_text(expires_s)));
+  findings.problems.push_back(
+      fmt::format("the certificate of {} {} on {}: run 'sluice tls renew --keep-authority'", whose,
+                  expires_s > now_s ? "expires" : "expired", date_text(expires_s)));
 }
 
 std::string anonymous_text(const std::vector<client::NodeStatus>& nodes) {

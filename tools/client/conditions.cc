@@ -84,7 +84,7 @@ std::string absence_problem(const client::NodeStatus& node,
                             const std::vector<client::NodeStatus>& nodes) {
   return fmt::format("{} is not reachable ({}){}", name_of(node), code_name(node.code),
                      is_known_as_expired(node, nodes)
-                         ? ": its certificate has expired. Run 'sluice tls renew'"
+                         ? ": its certificate has expired. Run 'sluice tls renew --keep-authority'"
                          : "");
 }
 

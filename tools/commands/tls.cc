@@ -26,8 +26,10 @@ class TlsCommand : public Command {
   const char* summary() const override {
     return "Makes and renews the certificates of a cluster. 'init' makes an authority, and a "
            "--tls-dir for each node and for the first admin. 'node NAME' and 'user NAME' make one "
-           "more. 'renew' replaces all certificates and the authority; old and new ones work "
-           "together. 'retire' ends the trust in all certificates from before the last 'renew'. "
+           "more. 'renew --keep-authority' replaces all certificates: use it before they expire. "
+           "'renew' alone also replaces the authority, as a stolen key needs; old and new ones "
+           "work "
+           "together. 'retire' then ends the trust in all certificates of earlier authorities. "
            "'list' shows them.";
   }
 
@@ -39,6 +41,8 @@ class TlsCommand : public Command {
     options.require("dir");
     options.number("nodes", nodes_, {1, 12}, "init: number of nodes");
     options.number("days", days_, {1, 3'650}, "how long new certificates are valid");
+    options.flag("keep-authority", keeps_authority_,
+                 "renew: ca.crt stays as it is, so clients that read it only once keep working");
     options.list("host", hosts_, "HOST",
                  "init, node: a host name or IP address of the node, for Kafka's clients. Later "
                  "certificates keep the hosts");
@@ -48,6 +52,8 @@ class TlsCommand : public Command {
     const bool issues = action_ == "node" || action_ == "user";
     check(issues);
     check_hosts(options.given_here("host"));
+    if (options.given_here("keep-authority") && action_ != "renew")
+      throw UsageError("--keep-authority is for 'renew'");
     CertificateStore store(directory_, /*creates=*/action_ == "init");
     if (issues) {
       const CertificateStore::Holder holder{action_ == "node", name_, hosts_};
@@ -106,12 +112,17 @@ class TlsCommand : public Command {
       const auto renewed_s = store.retire();
       if (!renewed_s) {
         return "Nothing was retired: no renewal is pending, and the certificates of this authority "
-               "stay valid. To end one, run 'sluice tls renew' first.\n";
+               "stay valid. To end one, run 'sluice tls renew' first, without --keep-authority.\n";
       }
       // Not "before the last renewal": version 0.2.0 could renew and keep the authority.
       return "Retired all certificates from before the authority of " + date_text(*renewed_s) +
              ". Later ones stay valid, and so do open connections.\n"
              "Copy the directories again. Then the old certificates open no connection.\n";
+    }
+    if (keeps_authority_) {
+      store.reissue(days_);
+      return "Copy the directories, in any order. The earlier certificates stay valid until they "
+             "expire.\n";
     }
     store.renew(days_);
     return "Copy the directories, also 'public', in any order. Then run 'sluice tls retire'.\n";
@@ -137,6 +148,7 @@ class TlsCommand : public Command {
   std::string action_, name_, directory_;
   std::vector<std::string> hosts_;
   std::uint32_t nodes_ = 3, days_ = 365;
+  bool keeps_authority_ = false;
 };
 
 }  // namespace

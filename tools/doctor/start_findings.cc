@@ -78,7 +78,7 @@ Finding judge_certificates(const MachineFacts& facts, const Config& config) {
                                        fmt::gmtime(static_cast<std::time_t>(own.expires_s)));
   if (!own.ends_soon) return {kOk, text};
   return {kWarning, text, "then no new connection to the node succeeds, and it does not start",
-          "run 'sluice tls renew'"};
+          "run 'sluice tls renew --keep-authority'"};
 }
 
 Finding judge_audit_log(const std::optional<AuditFacts>& facts, const Config& config) {

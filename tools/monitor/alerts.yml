@@ -160,13 +160,13 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "The certificate of {{ $labels.instance }} expires soon. Run sluice tls renew."
+          summary: "The certificate of {{ $labels.instance }} expires soon. Run sluice tls renew --keep-authority."
 
       - alert: SluiceCertificateExpired
         expr: sluice_certificate_expired == 1
         labels: {severity: critical}
         annotations:
-          summary: "The certificate of {{ $labels.instance }} has expired. Run sluice tls renew."
+          summary: "The certificate of {{ $labels.instance }} has expired. Run sluice tls renew --keep-authority."
 
       - alert: SluiceAccessProblem
         expr: sluice_access_problem == 1

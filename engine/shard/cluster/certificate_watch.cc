@@ -29,11 +29,12 @@ std::optional<Notice> CertificateWatch::look(Own own, std::uint64_t now_s) {
       state == State::kExpired
           ? Notice(Notice::Level::kError, "certificate_expired",
                    "the certificate of this node has expired, so no new connection to it succeeds: "
-                   "renew it (sluice tls renew). It gives its leaderships to nodes with valid "
+                   "renew it (sluice tls renew --keep-authority). It gives its leaderships to "
+                   "nodes with valid "
                    "certificates, if there are any")
           : Notice(Notice::Level::kWarning, "certificate_expires",
                    "the certificate of this node expires in " + time_left_text(own.end_s - now_s) +
-                       ": renew it (sluice tls renew)");
+                       ": renew it (sluice tls renew --keep-authority)");
   notice.numbers = {{"expires_s", own.end_s}};
   return notice;
 }
