@@ -54,6 +54,7 @@ endfunction()
 
 # Nodes remember their ports, so two stores cannot be open at the same time.
 compatibility_tests(test_stores PROPERTIES RESOURCE_LOCK golden_ports TIMEOUT 600)
+compatibility_tests(test_listener_stores PROPERTIES RESOURCE_LOCK listener_ports SKIP_REGULAR_EXPRESSION "${SLUICE_PYTHON_SKIPPED}")
 compatibility_tests(test_command_lines)
 compatibility_tests(test_releases WITH_RELEASE)
 compatibility_tests(test_compression WITH_RELEASE)

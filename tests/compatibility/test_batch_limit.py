@@ -1,6 +1,8 @@
-"""A higher --batch-bytes-max beside nodes of 0.2.0, and the way back."""
+"""A higher --batch-bytes-max beside nodes of 0.2.0, and the way back. A lower one under running clients."""
 
-from releases import TODAY, ReleaseCase  # first: it finds the harness
+import subprocess
+
+from releases import TODAY, ReleaseCase, die_with_parent, seconds, wait_until  # first: it finds the harness
 
 ON = ("--cluster-id", "demo", "--timeout-ms", 30_000)
 APPEND = ("append", *ON, "--batch-bytes-max", "4MiB")
@@ -25,3 +27,29 @@ class BatchLimitTest(ReleaseCase):
         raised.options["batch-bytes-max"] = "64KiB"
         self.change_program(cluster, raised, old, [0])
         self.assertEqual(self.command(old, cluster, "read", *ON).stdout, 2 * LINES)
+
+    def test_running_clients_of_0_2_0_survive_a_lower_limit(self):
+        self.lower_the_limit_under(self.release("0.2.0"))
+
+    def test_running_clients_of_0_3_0_survive_a_lower_limit(self):
+        self.lower_the_limit_under(self.release("0.3.0"))
+
+    def lower_the_limit_under(self, old):
+        cluster = self.cluster_of(TODAY, size=1, groups=2)
+        clients = [self.enterContext(subprocess.Popen(
+            [program, "append", *map(str, ON), "--cluster", *cluster.addresses(), "--group", str(group)], text=True,
+            stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, preexec_fn=die_with_parent))
+            for group, program in enumerate((old, TODAY))]
+
+        def read(group):
+            return self.command(TODAY, cluster, "read", *ON, "--group", group).stdout
+        for group, client in enumerate(clients):
+            print("early", file=client.stdin, flush=True)
+            wait_until(lambda: read(group), "the client has heard the limit")
+        cluster.join(batch_bytes_max="8KiB")
+        cluster.nodes[1].wait_for_log("8192")
+        for group, client in enumerate(clients):
+            said = client.communicate(LINES, timeout=seconds(60))[0]
+            self.assertEqual(client.returncode, 0, said)
+            self.assertTrue(read(group) == "early\n" + LINES)
+        cluster.wait_until_equal((0, 1))

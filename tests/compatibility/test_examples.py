@@ -51,6 +51,12 @@ class ExamplesTest(ProcessTest):
         self.run_map(sys.executable, EXAMPLES / "map.py")
         self.run_queue(sys.executable, EXAMPLES / "work_queue.py")
 
+    def test_python_of_0_3_0(self):
+        """Its other examples are those of 0.2.0."""
+        node = (sys.executable, EXAMPLES.with_name("0.3.0") / "replicated_sqlite.py", 1, "data", f"127.0.0.1:{free_port()}")
+        self.sh(*node, stdin="CREATE TABLE users (name TEXT)\nINSERT INTO users VALUES ('ada')\n")
+        self.assertEqual(self.sh(*node, stdin="SELECT * FROM users\n").stdout, '{"rows": [["ada"]]}\n')
+
 
 if __name__ == "__main__":
     unittest.main()

@@ -65,6 +65,13 @@ class ClientsTest(ReleaseCase):
         self.operate(old, cluster)
         self.bench(old, TODAY, *NAMED)
 
+    def test_clients_of_0_3_0_at_todays_nodes(self):
+        old = self.release("0.3.0")
+        cluster = self.use(old, TODAY, *NAMED)
+        self.back_up(old, cluster)
+        self.operate(old, cluster)
+        self.bench(old, TODAY, *NAMED)
+
     def test_running_clients_of_0_1_0_follow_a_node_to_other_numbers_of_threads(self):
         self.follow_threads(self.release("0.1.0"))
 
@@ -99,6 +106,13 @@ class ClientsTest(ReleaseCase):
 
     def test_todays_clients_at_nodes_of_0_2_0(self):
         old = self.release("0.2.0")
+        cluster = self.use(TODAY, old)
+        self.back_up(TODAY, cluster)
+        self.operate(TODAY, cluster)
+        self.bench(TODAY, old)
+
+    def test_todays_clients_at_nodes_of_0_3_0(self):
+        old = self.release("0.3.0")
         cluster = self.use(TODAY, old)
         self.back_up(TODAY, cluster)
         self.operate(TODAY, cluster)
@@ -251,6 +265,9 @@ class RollingTest(ReleaseCase):
     def test_from_0_2_0_with_nodes_put_back(self):
         self.upgrade_and_go_back(self.release("0.2.0"))
 
+    def test_from_0_3_0_with_nodes_put_back(self):
+        self.upgrade_and_go_back(self.release("0.3.0"))
+
     def upgrade_and_go_back(self, old):
         cluster = self.begin(old, *NAMED)
         for number, program in ((1, TODAY), (2, TODAY), (1, old), (3, TODAY), (1, TODAY), (2, old), (2, TODAY)):
@@ -258,7 +275,12 @@ class RollingTest(ReleaseCase):
         self.end(old, cluster)
 
     def test_all_nodes_go_back_to_0_2_0(self):
-        old = self.release("0.2.0")
+        self.all_go_back(self.release("0.2.0"))
+
+    def test_all_nodes_go_back_to_0_3_0(self):
+        self.all_go_back(self.release("0.3.0"))
+
+    def all_go_back(self, old):
         cluster = self.begin(old, *NAMED)
         for program in TODAY, old:
             for node in cluster.nodes.values():
@@ -266,7 +288,12 @@ class RollingTest(ReleaseCase):
         self.end(old, cluster)
 
     def test_todays_node_replaces_a_lost_one_of_0_2_0(self):
-        old = self.release("0.2.0")
+        self.replace_a_lost_one(self.release("0.2.0"))
+
+    def test_todays_node_replaces_a_lost_one_of_0_3_0(self):
+        self.replace_a_lost_one(self.release("0.3.0"))
+
+    def replace_a_lost_one(self, old):
         cluster = self.begin(old, *NAMED)
         cluster.forget(3)
         self.command(old, cluster, "member", "replace", 3, "--by", cluster.join(shards=1).id, *NAMED, *PATIENT)
@@ -277,7 +304,12 @@ class RollingTest(ReleaseCase):
         self.end(old, cluster)
 
     def test_a_secure_cluster_with_a_node_of_0_2_0(self):
-        old = self.release("0.2.0")
+        self.secure_cluster_with(self.release("0.2.0"))
+
+    def test_a_secure_cluster_with_a_node_of_0_3_0(self):
+        self.secure_cluster_with(self.release("0.3.0"))
+
+    def secure_cluster_with(self, old):
         tls = os.path.join(self.directory, "tls")
         self.sluice("tls", "init", "--dir", tls, check=0)
         self.sluice("tls", "user", "shop", "--dir", tls, check=0)

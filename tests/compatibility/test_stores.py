@@ -211,8 +211,8 @@ class ListTest(unittest.TestCase):
         for name in (line.split()[0] for line in lines if not line.startswith("#")):
             for pattern in f"stores/{name}.tar.xz", f"command_lines/{name}.txt", f"programs/{name}*":
                 self.assertTrue(list(here.glob(pattern)), f"{pattern} is missing")
-            for tests in "test_stores.py", "test_command_lines.py", "test_releases.py":
-                self.assertRegex((here / tests).read_text(), rf"def test_\w*{name.replace('.', '_')}", tests)
+            for tests in "test_*stores.py", "test_command_lines.py", "test_releases.py":
+                self.assertRegex("".join(file.read_text() for file in here.glob(tests)), rf"def test_\w*{name.replace('.', '_')}", tests)
 
 
 if __name__ == "__main__":

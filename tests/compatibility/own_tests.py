@@ -1,0 +1,97 @@
+#!/usr/bin/env python3
+"""Runs the short process and Python tests of a release, as they were, against today's programs and library.
+
+own_tests/RELEASE.txt lists those that cannot pass, each with its reason. Further options go to ctest.
+"""
+
+from __future__ import annotations
+
+import argparse
+import ast
+import os
+import re
+import shutil
+import subprocess
+import sys
+from collections.abc import Iterator
+from pathlib import Path
+
+HERE = Path(__file__).resolve().parent
+ROOT = HERE.parents[1]
+PROGRAMS = {
+    "SLUICE_BIN": "tools/sluice",
+    "SLUICE_LIBRARY": "lib/libsluice.so.0",
+    "SLUICE_FAULTS": "tests/process/libsluice_faults.so",
+    "SLUICE_SLOW_APPENDS": "tests/process/sluice_slow_appends",
+    "SLUICE_LEDGER": "tests/replica/replica_ledger",
+    "SLUICE_WORK_QUEUE": "tests/library/example_work_queue",
+}
+
+
+def rows_of(file: Path) -> dict[str, str]:
+    """The first word of each line, and the rest."""
+    lines = (line.partition(" ") for line in file.read_text("utf-8").splitlines() if line and not line.startswith("#"))
+    return {first: rest.strip() for first, _, rest in lines}
+
+
+def unpack(commit: str, sources: Path) -> None:
+    """The tests keep their pages and examples, and get today's Python package and C header."""
+    shutil.rmtree(sources, ignore_errors=True)
+    sources.mkdir(parents=True)
+    archive = subprocess.run(["git", "-C", ROOT, "archive", commit], stdout=subprocess.PIPE, check=True)
+    subprocess.run(["tar", "-x", "-C", sources], input=archive.stdout, check=True)
+    for folder in "engine/python", "engine/c":
+        shutil.rmtree(sources / folder)
+        (sources / folder).symlink_to(ROOT / folder)
+
+
+def short_tests(sources: Path) -> Iterator[tuple[str, Path, str]]:
+    """Yields the name, the file and CLASS.METHOD. A test is long if the release or today's suite says so."""
+    lists = [root / "tests/process/long.cmake" for root in (sources, ROOT)]
+    long = set(re.findall(r"(?:process\.|tests_of_)([\w.]+)", "".join(one.read_text("utf-8") for one in lists if one.exists())))
+    for folder in "library", "process":
+        for file in sorted((sources / "tests" / folder).glob("test_*.py")):
+            for case in ast.parse(file.read_text("utf-8")).body:
+                if not isinstance(case, ast.ClassDef) or not case.name.endswith("Test"):
+                    continue
+                methods = [f"{case.name}.{one.name}" for one in case.body
+                           if isinstance(one, ast.FunctionDef) and one.name.startswith("test_")]
+                yield from ((f"{folder}.{method}", file, method) for method in methods
+                            if folder == "library" or long.isdisjoint((file.stem, method)))
+
+
+def main() -> int:
+    releases = rows_of(HERE / "releases.txt")
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("release", choices=[name for name in releases if (HERE / f"own_tests/{name}.txt").exists()])
+    parser.add_argument("--build", type=Path, default=ROOT / "build/test", help="of tests/run (default: build/test)")
+    parser.add_argument("--part", type=int, nargs=2, default=(0, 1), metavar=("K", "N"),
+                        help="only every Nth test, from number K modulo N on")
+    arguments, for_ctest = parser.parse_known_args()
+    build, (part, parts) = arguments.build.resolve(), arguments.part
+    place = build / "tests/compatibility/own_tests" / arguments.release
+    unpack(releases[arguments.release], place / "sources")
+
+    tests = list(short_tests(place / "sources"))
+    left_out = rows_of(HERE / f"own_tests/{arguments.release}.txt")
+    for name, reason in left_out.items():
+        if not reason or name not in (test[0] for test in tests):
+            parser.error(f"own_tests/{arguments.release}.txt: {name} is no short test, or has no reason")
+    chosen = [test for test in tests if test[0] not in left_out][part % parts::parts]
+    (place / "CTestTestfile.cmake").write_text("".join(
+        f'add_test({name} "{sys.executable}" -m unittest -v {file.stem}.{method})\n'
+        f'set_tests_properties({name} PROPERTIES WORKING_DIRECTORY "{file.parent}" TIMEOUT 300)\n'
+        for name, file, method in chosen), "utf-8")
+    environment = {**os.environ, **{name: str(build / path) for name, path in PROGRAMS.items()},
+                   "SLUICE_TEST_DIR": str(place / "data"), "PYTHONPYCACHEPREFIX": str(build / "pycache"),
+                   "PYTHONPATH": f"{place}/sources/tests/process:{ROOT}/engine/python"}
+    # The races of a released test cannot be fixed. A broken promise fails it every time.
+    status = subprocess.call(["ctest", "--test-dir", str(place), "--output-on-failure", "--no-tests=error", "--repeat",
+                              "until-pass:3", "--parallel", str(2 * len(os.sched_getaffinity(0))), *for_ctest], env=environment)
+    if status != 0:
+        print(f"repeat: tests/compatibility/own_tests.py {arguments.release} --tests-regex NAME", file=sys.stderr)
+    return status
+
+
+if __name__ == "__main__":
+    sys.exit(main())
