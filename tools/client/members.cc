@@ -30,10 +30,12 @@ class Asker : private client::Events {
     if (!done_) throw Failure("stopped before an answer came");
     if (outcome_.code == Errc::kOk) return outcome_;
     if (is_unknown(outcome_.code) && options.change != client::MembersOptions::Change::kNone) {
+      // A refusal that may pass is asked again, so the deadline can come between question and
+      // answer.
       throw Failure(
           "no answer came in time, so the outcome is unknown: the change may still be made. "
-          "'sluice "
-          "member list' and 'sluice group list' show it");
+          "'sluice member list' and 'sluice group list' show it" +
+          (outcome_.message.empty() ? "" : ". The answer before was: " + outcome_.message));
     }
     throw Failure(outcome_.message.empty() ? explain(outcome_.code) + loop.refusal()
                                            : outcome_.message);
