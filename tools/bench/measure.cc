@@ -166,6 +166,9 @@ void run_load(BenchLoop& loop, BenchDriver& driver, BenchLoad& load, BenchConsum
   client::NodeStatus node_begin;
   try {
     driver.drive(measuring, begin.at_ns + ns_of(report.seconds / 2), latency);
+    const auto has_counters = [&] { return loop.board().complete(); };
+    if (!driver.disk_full() && !has_counters())
+      driver.drive(measuring, begin.at_ns + ns_of(timeout_ms / 1e3), latency, has_counters);
     node_begin = loop.board().nodes()[loop.main_node()];
     if (!driver.disk_full()) driver.drive(measuring, begin.at_ns + ns_of(report.seconds), latency);
     // One stall of the disk can cover a short run, which then has nothing to report.
