@@ -42,6 +42,16 @@ Proposer::Proposer(Context& context, ToLeader& to_leader, group::Group& group,
       producer_(new_producer(context.io)) {}
 
 void Proposer::add(Commands& commands) {
+  if (commands.sizes.empty()) return;
+  push_batches(commands,
+               {.first = next_sequence_, .deadline_ns = context_.io.now_ns() + timeout_ns_});
+  next_sequence_ = batches_.back().end;
+  commands.bytes.clear();
+  commands.sizes.clear();
+}
+
+void Proposer::push_batches(const Commands& commands, const Batch& like) {
+  std::uint64_t first = like.first;
   const std::size_t bytes_max = std::min<std::size_t>(
       {kBatchBytes, context_.config.batch_bytes_max, context_.groups.batch_limit().bytes()});
   std::span<const std::byte> bytes = commands.bytes;
@@ -51,9 +61,10 @@ void Proposer::add(Commands& commands) {
       if (BatchBuilder::size_for(payload + kLengthBytes + sizes[count]) > bytes_max) break;
     }
     Batch batch{.bytes = std::vector<std::byte>(BatchBuilder::size_for(payload)),
-                .first = next_sequence_,
-                .end = next_sequence_ + count,
-                .deadline_ns = context_.io.now_ns() + timeout_ns_};
+                .first = first,
+                .end = first + count,
+                .deadline_ns = like.deadline_ns,
+                .has_left = like.has_left};
     BatchBuilder builder(batch.bytes, {.cluster = context_.cluster(),
                                        .group = group_.id,
                                        .producer = producer_.id,
@@ -64,12 +75,32 @@ void Proposer::add(Commands& commands) {
       bytes = bytes.subspan(size);
     }
     builder.finish();
-    next_sequence_ = batch.end;
+    first = batch.end;
     sizes = sizes.subspan(count);
     batches_.push_back(std::move(batch));
   }
-  commands.bytes.clear();
-  commands.sizes.clear();
+}
+
+bool Proposer::needs_cut(const Batch& batch) const {
+  return batch.bytes.size() > context_.groups.batch_limit().bytes() && batch.end - batch.first > 1;
+}
+
+/// The cluster's limit has fallen. A leader takes only the batch that begins with the next
+/// sequence, so no command lands twice if the uncut batch is still on its way.
+void Proposer::cut_unsent_batches() {
+  Ring<Batch> old = std::exchange(batches_, {});
+  for (std::size_t i = 0; i < old.size(); ++i) {
+    if (i < sent_ || !needs_cut(old[i])) {
+      batches_.push_back(std::move(old[i]));
+      continue;
+    }
+    Commands commands;
+    for (const auto command : BatchView::trusted(old[i].bytes)) {
+      commands.bytes.insert(commands.bytes.end(), command.begin(), command.end());
+      commands.sizes.push_back(static_cast<std::uint32_t>(command.size()));
+    }
+    push_batches(commands, old[i]);
+  }
 }
 
 void Proposer::pump(bool may_send, std::vector<Verdict>& verdicts) {
@@ -178,6 +209,7 @@ void Proposer::send_batches() {
   // The leader drops what exceeds its limit, so each replica keeps to a share of it.
   const std::uint64_t window_bytes = context_.config.uncommitted_bytes_max / 8;
   for (; sent_ < batches_.size() && sent_bytes_ <= window_bytes; ++sent_) {
+    if (needs_cut(batches_[sent_])) cut_unsent_batches();
     Batch& batch = batches_[sent_];
     address(batch.bytes, producer_);
     if (!to_leader_.send(group_, batch.bytes)) return;

@@ -33,13 +33,17 @@ class Proposer {
 
  private:
   struct Batch {
-    std::vector<std::byte> bytes;
+    std::vector<std::byte> bytes{};
     std::uint64_t first = 0, end = 0;  // sequences
     std::uint64_t deadline_ns = 0;
     bool has_left = false;
   };
   enum class EpochState : std::uint8_t { kUnused, kSent, kCommitted };
 
+  /// Makes batches of the commands, with the first sequence, the deadline and `has_left` of `like`.
+  void push_batches(const Commands& commands, const Batch& like);
+  [[nodiscard]] bool needs_cut(const Batch& batch) const;
+  void cut_unsent_batches();
   void note_committed(std::vector<Verdict>& verdicts);
   void give_up_late(std::vector<Verdict>& verdicts);
   void next_epoch();

@@ -3,6 +3,7 @@
 
 #include <atomic>
 #include <string>
+#include <vector>
 
 #include "engine/replica/replica.h"
 #include "tests/listener/watcher.h"
@@ -104,6 +105,22 @@ TEST_F(BatchLimitTest, ACommandAboveTheLimitIsRefusedAndHoldsUpNoOther) {
   ASSERT_TRUE(leader->until([&] { return propose_at(replica, 1).has_value(); }));
   EXPECT_EQ(propose_at(replica, kSmall).error(), Errc::kTooLarge);
   EXPECT_TRUE(propose_at(replica, 1).has_value());
+}
+
+TEST_F(BatchLimitTest, CommandsThatWaitWhileTheLimitFallsAreCommitted) {
+  (void)leader_of(nodes_);
+  for (const std::size_t position : {0u, 1u, 2u}) restart(position, kLarge);
+  const auto leader = lead(0, kLarge);
+  const auto replica =
+      std::move(nodes_.node(0)->replicate<Idle>(GroupId(0), {.timeout_ms = kPatienceMs}).value());
+  ASSERT_TRUE(leader->until([&] { return replica->propose("x").get().has_value(); }));
+  for (const std::size_t position : {1u, 2u}) nodes_.stop(position);
+  ASSERT_TRUE(leader->until([&] { return !leader->views[{}].leads; }));
+  const std::string half(kSmall / 2, 'x');
+  std::vector<decltype(replica->propose(half))> waiting;
+  for (int i = 0; i < 100; ++i) waiting.push_back(replica->propose(half));
+  for (const std::size_t position : {1u, 2u}) restart(position, kSmall);
+  for (auto& command : waiting) ASSERT_TRUE(command.get().has_value());
 }
 
 TEST_F(BatchLimitTest, ANodeThatCannotTakeTheLogIsRefusedAndLowersNothing) {
