@@ -96,13 +96,25 @@ bool SystemIo::is_open_directory(Handle file) const {
   return std::ranges::find(directories_, descriptor(file)) != directories_.end();
 }
 
+SystemIo::CallTimer::CallTimer(SlowCalls& calls)
+    : calls_(calls), began_ns_(clock_ns(CLOCK_MONOTONIC)) {}
+
+SystemIo::CallTimer::~CallTimer() {
+  const std::uint64_t ns = clock_ns(CLOCK_MONOTONIC) - began_ns_;
+  if (ns < kSlowCallNs) return;
+  ++calls_.count;
+  calls_.sum_ns += ns;
+}
+
 void SystemIo::close(Handle handle) {
+  const CallTimer timer(slow_calls_);
   SLUICE_CHECK(handle != Handle::kNone);
   std::erase(directories_, descriptor(handle));
   close_guarded(descriptor(handle));
 }
 
 void SystemIo::drop_cached(Handle file) {
+  const CallTimer timer(slow_calls_);
   (void)::posix_fadvise(descriptor(file), 0, 0, POSIX_FADV_DONTNEED);
 }
 

@@ -14,6 +14,7 @@
 
 #include "engine/io/dialer.h"
 #include "engine/io/io.h"
+#include "engine/io/metadata_io.h"
 #include "engine/io/name_lookup.h"
 #include "engine/io/timer_heap.h"
 
@@ -67,7 +68,7 @@ class EventWaker final : public Waker {
   std::atomic<bool> signalled_{false};
 };
 
-class SystemIo : public Io {
+class SystemIo : public Io, public MetadataIo {
  public:
   ~SystemIo() override;
 
@@ -105,6 +106,8 @@ class SystemIo : public Io {
   void remove_orphan() override { --orphans_; }
   bool add_tenant(Tenant& tenant) override;
   void remove_tenant(Tenant& tenant) override { std::erase(tenants_, &tenant); }
+
+  [[nodiscard]] SlowCalls slow_calls() const override { return slow_calls_; }
 
  protected:
   SystemIo();
@@ -186,11 +189,23 @@ class SystemIo : public Io {
   Dialer dialer_;
 
  private:
+  /// Adds its own lifetime to `calls`, if that is long.
+  class CallTimer {
+   public:
+    explicit CallTimer(SlowCalls& calls);
+    ~CallTimer();
+
+   private:
+    SlowCalls& calls_;
+    std::uint64_t began_ns_;
+  };
+
   void cancel_lookup(Completion& completion);
   void on_names_found(std::int32_t result);
 
   std::size_t pending_ = 0;
   std::size_t orphans_ = 0;
+  SlowCalls slow_calls_;
   std::vector<Tenant*> tenants_;
   std::vector<int> directories_;  // that are open
 

@@ -169,6 +169,7 @@ void SystemIo::cancel_lookup(Completion& completion) {
 }
 
 Result<std::vector<std::string>> SystemIo::list_directory(const char* path, int& error) {
+  const CallTimer timer(slow_calls_);
   const std::unique_ptr<DIR, int (*)(DIR*)> directory(::opendir(path), &::closedir);
   if (!directory) return io_failure(error);
   std::vector<std::string> names;
@@ -184,6 +185,7 @@ Result<std::vector<std::string>> SystemIo::list_directory(const char* path, int&
 }
 
 Result<void> SystemIo::make_directory(const char* path, int& error) {
+  const CallTimer timer(slow_calls_);
   error = ::mkdir(path, kDirectoryMode) == 0 ? 0 : errno;
   if (error == EEXIST && is_directory(path)) error = 0;
   if (error != 0) return fail(Errc::kIo);
@@ -209,6 +211,7 @@ Result<Handle> SystemIo::lock_file(const char* path, int& error) {
 }
 
 Result<std::uint64_t> SystemIo::file_size(const char* path, int& error) {
+  const CallTimer timer(slow_calls_);
   struct stat about{};
   if (::stat(path, &about) != 0) return io_failure(error);
   if (!S_ISREG(about.st_mode)) {

@@ -110,12 +110,15 @@ GroupCommit::Room GroupCommit::find_room(std::size_t size_bytes, Use use) {
     files_.hurry(true);
     const bool has_reserve =
         use == Use::kOwn && log_.can_use_spares() && log_.empty_segments() > kept;
-    return log_.out_of_space() && !has_reserve ? Room::kNoSpace : Room::kLater;
+    if (log_.out_of_space() && !has_reserve) return Room::kNoSpace;
+    segment_wait_.on_no_segment(io_.now_ns());
+    return Room::kLater;
   }
   files_.hurry(false);
   if (log_.empty_segments() < empty_segments) {
     if (rollover_ns_ != 0) segment_ns_ = io_.now_ns() - rollover_ns_;
     rollover_ns_ = io_.now_ns();
+    segment_wait_.on_segment(rollover_ns_);
   }
   SLUICE_CHECK(log_.fits(size_bytes));
   return Room::kYes;
@@ -236,7 +239,7 @@ void GroupCommit::on_write_done(Write& write, std::int32_t result) {
 }
 
 std::uint32_t GroupCommit::write_us() const {
-  std::uint64_t longest_ns = write_time_.mean_ns();
+  std::uint64_t longest_ns = std::max(write_time_.mean_ns(), segment_wait_.current_ns());
   for (const auto& write : writes_) {
     if (write->completion.pending()) {
       longest_ns = std::max(longest_ns, io_.now_ns() - write->submitted_ns);
@@ -286,6 +289,7 @@ void GroupCommit::tick() {
                .step_inflight = files_.in_flight() || files_.open_refused(),
                .steps_completed = files_.completions()});
   files_.tick(/*idle=*/idle_ticks_ > 0 && writes_inflight_ == 0);
+  count_stalls();
   if (log_.out_of_space() && io_.now_ns() >= next_retry_ns_) {
     next_retry_ns_ = io_.now_ns() + kRetrySpaceNs;
     log_.retry_steps();
@@ -302,6 +306,14 @@ void GroupCommit::tick() {
   const bool unmarked = last_record_seq_ > log_.marked_seq() &&
                         log_.durable_seq() >= last_record_seq_ && writes_inflight_ == 0;
   if (unmarked && idle_ticks_ >= kIdleTicksBeforeMark) mark_wanted_ = true;
+}
+
+void GroupCommit::count_stalls() {
+  segment_wait_.tick(io_.now_ns());
+  const auto calls = metadata_ != nullptr ? metadata_->slow_calls() : io::MetadataIo::SlowCalls{};
+  counters_.stalled_ns = segment_wait_.sum_ns() + calls.sum_ns;
+  counters_.file_operations = files_.steps_begun() + calls.count;
+  counters_.file_operations_ns = files_.busy_ns() + calls.sum_ns;
 }
 
 /// A weak policy may sync only with the next segment, which a full or quiet log does not begin.

@@ -28,9 +28,11 @@
 
 #include "engine/config.h"
 #include "engine/io/io.h"
+#include "engine/io/metadata_io.h"
 #include "engine/storage/obstacles.h"
 #include "engine/storage/segment_preparer.h"
 #include "engine/storage/segment_sync.h"
+#include "engine/storage/segment_wait.h"
 #include "engine/storage/stage_times.h"
 #include "engine/storage/stall_watch.h"
 #include "engine/storage/tail.h"
@@ -47,6 +49,11 @@ struct CommitCounters {
   std::uint64_t bytes_written = 0;
   std::uint64_t write_ns = 0;  // sum over the chunks
   std::uint64_t sync_ns = 0;   // sum over the syncs
+  // These three are as of the last tick.
+  /// Records waited so long for a segment (segment_wait.h), or for a call that blocked the thread.
+  std::uint64_t stalled_ns = 0;
+  /// The steps of SegmentPreparer, and those calls.
+  std::uint64_t file_operations = 0, file_operations_ns = 0;
 };
 
 class GroupCommit : private SegmentPreparer::Events {
@@ -110,7 +117,8 @@ class GroupCommit : private SegmentPreparer::Events {
   segments::Location append_deleted(GroupId first, const segments::DeletedPage& page);
 
   /// How long the latest writes took, on average, in microseconds; 0: there was none. A disk that
-  /// hangs shows as well: the oldest write under way counts once it takes longer.
+  /// hangs shows as well: the oldest write under way counts once it takes longer. So does a wait
+  /// for a segment.
   [[nodiscard]] std::uint32_t write_us() const;
 
   /// Number of the chunk that the next record goes to.
@@ -188,6 +196,7 @@ class GroupCommit : private SegmentPreparer::Events {
   void sync_if_due();
   [[nodiscard]] bool needs_sync_for_space() const;
   void give_back_files();
+  void count_stalls();
   void begin_sync();
   void sync_next_segment();
   void on_synced(std::int32_t result);
@@ -220,6 +229,8 @@ class GroupCommit : private SegmentPreparer::Events {
   std::uint64_t segment_ns_ = 0;     // how long the one before it lasted
   StallWatch stall_;
   WriteTime write_time_;
+  SegmentWait segment_wait_;
+  const io::MetadataIo* metadata_ = io::MetadataIo::of(io_);
   bool failed_ = false;    // a write or a sync: for good
   bool stopping_ = false;  // may hold together with failed_
 

@@ -64,6 +64,22 @@ void SegmentPreparer::close_step_file() {
   step_file_name_.clear();
 }
 
+/// The last close of a removed file frees its blocks, which can take long and would block this
+/// thread. If the file is closed first, the step does that.
+void SegmentPreparer::close_doomed_file() {
+  if (step_->kind != Kind::kUnlink && step_->kind != Kind::kRename) return;
+  const std::string& name = step_->kind == Kind::kUnlink ? step_->name : step_->new_name;
+  if (step_file_name_ == name) close_step_file();
+  if (const auto epoch = epoch_of(name)) files_.retire(*epoch);
+}
+
+/// Call it whenever a step begins, pauses, continues or ends.
+void SegmentPreparer::count_time() {
+  const std::uint64_t now_ns = io_.now_ns();
+  busy_ns_ += now_ns - busy_since_ns_.value_or(now_ns);
+  busy_since_ns_ = step_ && !zero_fill_.waiting() ? std::optional(now_ns) : std::nullopt;
+}
+
 void SegmentPreparer::pump() {
   if (step_ || stopping_) return;
   step_ = log_.next_step();
@@ -72,6 +88,9 @@ void SegmentPreparer::pump() {
   from_path_ = outside ? manifest_path(directory_, step_->name) : path(step_->name);
   to_path_ = path(step_->new_name);
   if (step_->kind == Kind::kZeroFill) zero_fill_.begin(step_->size_bytes);
+  ++steps_begun_;
+  count_time();
+  close_doomed_file();
   begin();
 }
 
@@ -194,6 +213,7 @@ void SegmentPreparer::write_header() {
 
 void SegmentPreparer::write_zeros() {
   const std::size_t piece = zero_fill_.next_piece();
+  if (busy_since_ns_.has_value() != (piece > 0)) count_time();
   if (piece == 0) return;
   io_.write(done_, step_file_, zeros_.span().first(piece),
             step_->offset + zero_fill_.filled_bytes(), false);
@@ -242,11 +262,13 @@ void SegmentPreparer::on_done(std::int32_t result) {
 
 void SegmentPreparer::do_without_exchange() {
   step_.reset();
+  count_time();
   log_.exchange_failed();
   pump();
 }
 
 void SegmentPreparer::tick(bool idle) {
+  count_time();
   files_.tick();
   if (std::exchange(open_refused_, false) && !stopping_) begin();
   zero_fill_.tick(idle);
@@ -277,6 +299,7 @@ void SegmentPreparer::finish() {
 }
 
 void SegmentPreparer::step_ended() {
+  count_time();
   pump();
   skip_needless_zeros();  // if the next step writes zeros: before more than a piece is written
   events_.on_step_done();

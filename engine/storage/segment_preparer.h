@@ -65,6 +65,9 @@ class SegmentPreparer {
   /// not among them.
   [[nodiscard]] std::uint64_t completions() const { return completions_; }
   [[nodiscard]] std::uint64_t zeros_written() const { return zeros_written_; }  // bytes, so far
+  [[nodiscard]] std::uint64_t steps_begun() const { return steps_begun_; }
+  /// The time that all steps took, up to the last tick at least. Pauses between zeros do not count.
+  [[nodiscard]] std::uint64_t busy_ns() const { return busy_ns_; }
   /// No further operation is begun.
   void stop() { stopping_ = true; }
 
@@ -86,6 +89,8 @@ class SegmentPreparer {
   void step_ended();
   void fail(int error);
   void close_step_file();
+  void close_doomed_file();
+  void count_time();
 
   io::Io& io_;
   std::string directory_;
@@ -111,6 +116,8 @@ class SegmentPreparer {
   std::size_t header_written_ = 0;
   SegmentFiles files_;
   std::uint64_t completions_ = 0;
+  std::uint64_t steps_begun_ = 0, busy_ns_ = 0;
+  std::optional<std::uint64_t> busy_since_ns_;  // busy_ns_ lacks the time since then
 };
 
 }  // namespace sluice::storage

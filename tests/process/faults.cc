@@ -1,6 +1,7 @@
 // A library for LD_PRELOAD that gives a node with --io epoll the faults of a machine. Each fault
 // lasts while its file is in the directory $SLUICE_FAULT_DIR (harness/faults.py).
 #include <dlfcn.h>
+#include <fcntl.h>
 #include <sys/epoll.h>
 #include <sys/prctl.h>
 #include <sys/syscall.h>
@@ -28,6 +29,10 @@ void hang_while(const char* fault) {
   while (has_fault(fault)) ::usleep(10'000);
 }
 
+void delay_if(const char* fault) {
+  if (has_fault(fault)) ::usleep(400'000);
+}
+
 template <class Function>
 Function* original(const char* name) {
   return reinterpret_cast<Function*>(::dlsym(RTLD_NEXT, name));
@@ -43,6 +48,17 @@ ssize_t pwritev2(int file, const iovec* parts, int count, off_t offset, int flag
   hang_while("disk_hangs");
   if (has_fault("disk_is_slow")) ::usleep(250'000);
   return next(file, parts, count, offset, flags);
+}
+
+int rename(const char* from, const char* to) noexcept {
+  delay_if("renames_are_slow");
+  return ::renameat(AT_FDCWD, from, AT_FDCWD, to);
+}
+
+/// The node uses it for directories only.
+int fsync(int file) {
+  delay_if("directory_syncs_are_slow");
+  return static_cast<int>(::syscall(SYS_fsync, file));
 }
 
 int epoll_wait(int set, epoll_event* events, int count, int timeout_ms) {

@@ -24,6 +24,17 @@ class SlowDiskTest : public testing::Test {
     return disk_.is_slow();
   }
 
+  /// Seconds pass, each with quick writes, a wait of `stalled_ms`, and file operations of 250 ms.
+  bool slow_after_stalls(std::uint32_t seconds, std::uint64_t stalled_ms) {
+    for (; seconds > 0; --seconds) {
+      counters_.stalled_ns += stalled_ms * 1'000'000;
+      counters_.file_operations += 4;
+      counters_.file_operations_ns += 1'000'000'000;
+      (void)slow_after(1, stalled_ms < 1'000 ? 1 : 0);
+    }
+    return disk_.is_slow();
+  }
+
   SlowDisk disk_;
   storage::CommitCounters counters_;
 };
@@ -51,6 +62,32 @@ TEST_F(SlowDiskTest, AMajorityMustBeKnownToBeFaster) {
   EXPECT_FALSE(slow_after(100, 500));
   disk_.hear(NodeId(3), 0);
   EXPECT_FALSE(slow_after(100, 500));
+}
+
+TEST_F(SlowDiskTest, WaitsForSegmentsCountAlthoughNothingIsWritten) {
+  EXPECT_TRUE(slow_after_stalls(4, 1'000));
+  EXPECT_TRUE(slow_after(SlowDisk::kLooksOfStalls, 1));
+  EXPECT_FALSE(slow_after(SlowDisk::kLooksToWell, 1));
+}
+
+TEST_F(SlowDiskTest, WaitsAddUpOverQuickSecondsBetweenThem) {
+  for (int i = 0; i < 4; ++i) {
+    (void)slow_after_stalls(1, 700);
+    (void)slow_after_stalls(1, 0);
+  }
+  EXPECT_TRUE(disk_.is_slow());
+}
+
+TEST_F(SlowDiskTest, SlowFileOperationsThatHoldUpLittleDoNotCount) {
+  EXPECT_FALSE(slow_after_stalls(100, 150));
+  EXPECT_EQ(disk_.write_us(), 250'000u) << "this node is no better than a leader that waits";
+  for (const NodeId node : {NodeId(2), NodeId(3)}) disk_.hear(node, disk_.write_us());
+  EXPECT_FALSE(slow_after_stalls(100, 1'000));
+}
+
+TEST_F(SlowDiskTest, OnePauseOfTheProcessIsNoStall) {
+  (void)slow_after_stalls(1, 60'000);
+  for (int i = 0; i < 20; ++i) EXPECT_FALSE(slow_after(1, 1));
 }
 
 }  // namespace

@@ -5,15 +5,25 @@
 #include <utility>
 
 namespace sluice::shard {
+namespace {
+
+std::uint32_t mean_us(std::uint64_t sum_ns, std::uint64_t count) {
+  return static_cast<std::uint32_t>(std::clamp<std::uint64_t>(
+      sum_ns / count / 1'000, 1, std::numeric_limits<std::uint32_t>::max()));
+}
+
+}  // namespace
 
 void SlowDisk::look(const storage::CommitCounters& counters, std::span<const NodeId> voters) {
   const storage::CommitCounters before = std::exchange(seen_, counters);
   const std::uint64_t writes = counters.chunks_written - before.chunks_written;
-  write_us_ = 0;
-  if (writes == 0) return;
-  write_us_ = static_cast<std::uint32_t>(
-      std::clamp<std::uint64_t>((counters.write_ns - before.write_ns) / writes / 1'000, 1,
-                                std::numeric_limits<std::uint32_t>::max()));
+  write_us_ = writes == 0 ? 0 : mean_us(counters.write_ns - before.write_ns, writes);
+  // One pause of the whole process must not fill the history.
+  constexpr std::uint64_t kLookNs = 1'000'000'000;
+  look_at_stalls({std::min(counters.stalled_ns - before.stalled_ns, kLookNs),
+                  counters.file_operations - before.file_operations,
+                  counters.file_operations_ns - before.file_operations_ns});
+  if (writes == 0 && !stalls_) return;
   const auto faster =
       std::ranges::count_if(voters, [this](NodeId node) { return is_outrun_by(node); });
   const bool looks_slow = faster > std::ssize(voters) / 2;
@@ -23,11 +33,29 @@ void SlowDisk::look(const storage::CommitCounters& counters, std::span<const Nod
   contrary_looks_ = 0;
 }
 
+void SlowDisk::look_at_stalls(const Look& newest) {
+  std::shift_right(looks_.begin(), looks_.end(), 1);
+  looks_.front() = newest;
+  Look sum;
+  for (const Look& look : looks_) {
+    sum.stalled_ns += look.stalled_ns;
+    sum.operations += look.operations;
+    sum.operations_ns += look.operations_ns;
+  }
+  stalls_ = sum.stalled_ns >= (slow_ ? kStalledNs / 2 : kStalledNs);
+  const bool is_busy = stalls_ || sum.operations_ns >= kStalledNs;
+  operation_us_ =
+      is_busy ? mean_us(sum.operations_ns, std::max<std::uint64_t>(sum.operations, 1)) : 0;
+}
+
 bool SlowDisk::is_outrun_by(NodeId peer) const {
   const auto other = others_us_.find(peer);
   if (other == others_us_.end() || other->second == 0) return false;
-  const std::uint64_t limit_us = std::max(kSlowUs, kTimes * other->second);
-  return write_us_ >= (slow_ ? limit_us / 2 : limit_us);
+  const auto reaches = [this](std::uint64_t us, std::uint64_t limit_us) {
+    return us >= (slow_ ? limit_us / 2 : limit_us);
+  };
+  return reaches(write_us_, std::max(kSlowUs, kTimes * other->second)) ||
+         (stalls_ && reaches(operation_us_, kTimes * other->second));
 }
 
 }  // namespace sluice::shard

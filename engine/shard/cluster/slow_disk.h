@@ -2,8 +2,14 @@
 //
 // A disk is slow only if a majority of the voters is much faster. That majority commits without
 // this node, so one of them leads better. If most disks are slow, no leadership moves.
+//
+// Writes can be slow, or the file operations that make the next segment. The latter matter only if
+// records wait for them. A follower with the same disk may never wait, because its leader does. So
+// the nodes compare the operations, and not the waits.
 #pragma once
 
+#include <algorithm>
+#include <array>
 #include <cstdint>
 #include <map>
 #include <span>
@@ -19,22 +25,34 @@ class SlowDisk {
   /// kLooksToSlow looks in a row. It is well again below half of that, in kLooksToWell looks.
   static constexpr std::uint64_t kSlowUs = 50'000, kTimes = 10;
   static constexpr std::uint32_t kLooksToSlow = 3, kLooksToWell = 10;
+  /// It also becomes slow if records have waited for kStalledNs in the last kLooksOfStalls looks,
+  /// and file operations take kTimes as long as the writes and operations of a majority.
+  static constexpr std::uint64_t kStalledNs = 2'000'000'000, kLooksOfStalls = 10;
 
   /// The latest writes of `peer` took so long. 0: not known any more.
   void hear(NodeId peer, std::uint32_t write_us) { others_us_[peer] = write_us; }
-  /// Once a second. A look without a write since the one before counts for nothing.
+  /// Once a second. A look without a write and without stalls counts for nothing.
   void look(const storage::CommitCounters& counters, std::span<const NodeId> voters);
 
   [[nodiscard]] bool is_slow() const { return slow_; }
-  /// Mean of the writes between the last two looks; 0: there was none.
-  [[nodiscard]] std::uint32_t write_us() const { return write_us_; }
+  /// For the peers: the mean of the writes between the last two looks, or that of the file
+  /// operations if it is higher and they keep the disk busy. 0: no news.
+  [[nodiscard]] std::uint32_t write_us() const { return std::max(write_us_, operation_us_); }
   /// True if the disk of `peer` was much faster than this one at the last look.
   [[nodiscard]] bool is_outrun_by(NodeId peer) const;
 
  private:
+  struct Look {
+    std::uint64_t stalled_ns = 0, operations = 0, operations_ns = 0;
+  };
+  void look_at_stalls(const Look& newest);
+
   std::map<NodeId, std::uint32_t> others_us_;
   storage::CommitCounters seen_;
   std::uint32_t write_us_ = 0;
+  std::array<Look, kLooksOfStalls> looks_{};  // the newest first
+  std::uint32_t operation_us_ = 0;            // their mean; 0: they took little time in all
+  bool stalls_ = false;
   std::uint32_t contrary_looks_ = 0;  // in a row, that contradict slow_
   bool slow_ = false;
 };
