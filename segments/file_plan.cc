@@ -134,12 +134,18 @@ std::optional<FileStep> FilePlan::next_step() {
     task_ = choose();
     phase_ = 0;
   } else if (stalled_) {
-    return std::nullopt;
+    // A retired file may be unlinked, and so make room. A spare with a header is still a spare.
+    constexpr int kRenamePhase = 2;
+    if (task_ != Task::kPrepare || phase_ > kRenamePhase || retiring_.empty()) return std::nullopt;
+    task_ = Task::kRetire;
+    phase_ = 0;
+    stalled_ = false;
   }
   if (task_ == Task::kNone) return std::nullopt;
   step_out_ = true;
   FileStep step = current_step();
   kind_ = step.kind;
+  step.grows = task_ == Task::kMake || (task_ == Task::kStub && kind_ == Kind::kWriteHeader);
   return step;
 }
 
@@ -216,6 +222,8 @@ bool FilePlan::step_failed_no_space() {
     end_task();
   } else if (task_ == Task::kStub) {
     return give_up_stub();
+  } else if (task_ == Task::kRetire && kind_ == Kind::kRename && spares_.size() >= 2) {
+    retiring_.front().reusable = false;  // an unlink needs no space, and starts have their spares
   } else {
     stalled_ = held_up_ = true;
   }

@@ -130,7 +130,7 @@ class FilePlan {
   void exchange_failed();
   void retry_steps() { out_of_space_ = stalled_ = false; }
   [[nodiscard]] bool out_of_space() const { return out_of_space_; }
-  /// A step other than making a spare found no space. Nothing goes on before retry_steps().
+  /// A step other than making a spare found no space. It waits for retry_steps().
   [[nodiscard]] bool stalled() const { return stalled_; }
   /// Like stalled(), but until the task ends. Meanwhile no spare becomes a segment.
   [[nodiscard]] bool held_up() const { return held_up_; }

@@ -97,9 +97,9 @@ Result<void> SegmentLog::open_chunk(std::span<std::byte> buffer, std::uint32_t k
   SLUICE_CHECK(reinterpret_cast<std::uintptr_t>(buffer.data()) % kBlockBytes == 0);
   const bool fits_active =
       active_ && active_->end_offset + options_.chunk_bytes_max <= options_.segment_bytes;
-  const bool leaves_damage =
-      active_is_damaged() && prepared_ && !reserve_is_short_ && empty_segments_ > kept_segments;
-  if (!fits_active || leaves_damage) {
+  const bool leaves = active_ && (active_->is_left || (active_->damaged && !reserve_is_short_)) &&
+                      prepared_ && empty_segments_ > kept_segments;
+  if (!fits_active || leaves) {
     if (empty_segments_ <= kept_segments) return fail(Errc::kNoSegment);
     if (!prepared_) {
       files_->hurry();
@@ -351,36 +351,21 @@ std::optional<Epoch> SegmentLog::blocked_by_states() const {
 
 std::vector<Epoch> SegmentLog::sparse_segments(std::uint32_t alive_percent) const {
   if (!taken_over_ || !active_) return {};
-  std::vector<const SegmentInfo*> sparse;
+  if (reserve_is_short_) return segments_for_full_disk();
+  std::vector<Epoch> sparse;
   std::uint64_t live_bytes = 0, dead_bytes = 0;
   for (std::size_t i = 0; i < table_.size(); ++i) {
     const SegmentInfo& segment = table_.at(i);
     if (segment.epoch >= active_->epoch) break;
-    if (segment.dead()) {
-      // On a full disk nothing more moves before this gives its space back.
-      if (reserve_is_short_ && segment.stands_to == Epoch{} &&
-          (segment.died_in > durable_seq_ || may_lose_records(segment))) {
-        return {};
-      }
-      continue;
-    }
+    if (segment.dead()) continue;
     live_bytes += segment.live_bytes;
     dead_bytes += segment.dead_bytes();
     const bool is_sparse = segment.dead_bytes() >= segment.file_bytes / 100 * (100 - alive_percent);
     // What is not durable yet cannot be read back.
-    if (is_sparse && segment.last_seq <= durable_seq_) sparse.push_back(&segment);
+    if (is_sparse && segment.last_seq <= durable_seq_) sparse.push_back(segment.epoch);
   }
-  if (!reserve_is_short_ && dead_bytes <= dead_bytes_allowed(live_bytes / 8)) return {};
-  std::ranges::stable_sort(sparse, {}, &SegmentInfo::live_bytes);
-  std::uint64_t left = reserve_is_short_ ? active_bytes_left() / 4 : ~std::uint64_t{0};
-  std::vector<Epoch> epochs;
-  for (const SegmentInfo* segment : sparse) {
-    if (segment->live_bytes > left) break;
-    left -= segment->live_bytes;
-    epochs.push_back(segment->epoch);
-  }
-  std::ranges::sort(epochs);
-  return epochs;
+  if (dead_bytes <= dead_bytes_allowed(live_bytes / 8)) return {};
+  return sparse;
 }
 
 std::uint64_t SegmentLog::dead_bytes_allowed(std::uint64_t share) const {
@@ -487,8 +472,9 @@ void SegmentLog::plan_stub(const SegmentInfo& first, const SegmentInfo& last) {
   stub_ = Stub{first.epoch, last.epoch};
   const Epoch to = std::max(last.epoch, last.stands_to);
   const StubRecord record(first.first_seq.value(), last.last_checksum, to.value());
+  // On a full disk, too: another program could take the blocks of a file that is removed.
   files_->leave_stub(first, last.last_seq, table_.front().epoch,
-                     std::as_bytes(std::span(&record, 1)), /*keeps_file=*/!reserve_is_short_);
+                     std::as_bytes(std::span(&record, 1)), /*keeps_file=*/true);
 }
 
 void SegmentLog::stub_left() {
@@ -537,15 +523,23 @@ void SegmentLog::step_done() {
 
 void SegmentLog::count_empty_segments() {
   empty_segments_ = static_cast<std::uint32_t>(files_->spare_count()) + (prepared_ ? 1 : 0);
-  if (empty_segments_ >= options_.reserve_segments && can_use_spares()) reserve_is_short_ = false;
+  if (empty_segments_ >= options_.reserve_segments && can_use_spares() && !writes_refused_) {
+    reserve_is_short_ = false;
+  }
+}
+
+void SegmentLog::set_writes_refused(bool refused) {
+  writes_refused_ = refused;
+  reserve_is_short_ |= refused;
+  count_empty_segments();
 }
 
 void SegmentLog::step_failed_no_space() {
   // A stub that was given up is made with the space of a spare, if there was one.
   some_died_ |= files_->step_failed_no_space();
   if (!files_->leaves_stub()) stub_.reset();
+  reserve_is_short_ = true;
   count_empty_segments();
-  reserve_is_short_ = empty_segments_ < options_.reserve_segments || !can_use_spares();
 }
 
 void SegmentLog::exchange_failed() { files_->exchange_failed(); }

@@ -94,6 +94,7 @@ struct FileStep {
   std::string new_name = {};
   std::uint64_t offset = 0;
   std::uint64_t size_bytes = 0;
+  bool grows = false;  // it belongs to a new spare, or writes the blocks of a stub
 };
 
 /// What recovery hands over (segments/recovery.h).
@@ -249,9 +250,12 @@ class SegmentLog {
 
   /// If dead records take much space between live ones: the segments of which no more than
   /// `alive_percent` is alive, by epoch. When all that is alive in them was appended again and
-  /// released, they go. On a full disk: those that fit behind each other into what is left of the
-  /// active segment, and leave most of it.
+  /// released, they go. On a full disk, whatever `alive_percent` is: the sparsest ones that give
+  /// back space, as far as the reserve has room for their records (README.md, "Cleaning").
   [[nodiscard]] std::vector<Epoch> sparse_segments(std::uint32_t alive_percent) const;
+  /// On a full disk, if sparse_segments() has none: true if the next chunk begins a new segment, so
+  /// that the dead part of the active one can be freed.
+  [[nodiscard]] bool leave_sparse_active();
 
   /// A segment has died, and its file stays until a chunk is durable that is not so yet.
   [[nodiscard]] bool frees_when_durable() const {
@@ -293,6 +297,10 @@ class SegmentLog {
   [[nodiscard]] std::uint64_t active_bytes_left() const {
     return options_.segment_bytes - active_->end_offset;
   }
+  /// Precondition: has_active().
+  [[nodiscard]] std::uint64_t active_live_bytes() const {
+    return table_.find(active_->epoch)->live_bytes;
+  }
   /// The spare on its way is wanted as it is: what of it has no zeros yet need not get them.
   /// Precondition: kAllocate succeeded, so that it reads as zeros all the same. (Chunks are written
   /// into it at half the speed, which is much faster than zeros first.) False: it needs them, since
@@ -315,6 +323,8 @@ class SegmentLog {
   /// The disk was full, and the reserve is not whole or not usable yet. Unlike out_of_space() this
   /// stays while the disk is asked again.
   [[nodiscard]] bool reserve_is_short() const { return reserve_is_short_; }
+  /// While the filesystem refuses the writes of chunks, the reserve counts as short.
+  void set_writes_refused(bool refused);
   /// This process cannot take over for want of space.
   [[nodiscard]] bool cannot_begin() const;
   /// Empty segments: the prepared one and the spares.
@@ -347,6 +357,7 @@ class SegmentLog {
     std::uint64_t end_offset = 0;  // of the last closed chunk
     bool has_chunks = false;
     bool damaged = false;
+    bool is_left = false;  // see leave_sparse_active()
   };
 
   Result<Placed> append(const ChunkBuilder::Identity& identity, std::span<const std::byte> bytes);
@@ -356,6 +367,11 @@ class SegmentLog {
   void leave_stub_if_due();
   /// So many bytes of dead records may lie between live ones before something is done about them.
   [[nodiscard]] std::uint64_t dead_bytes_allowed(std::uint64_t share) const;
+  [[nodiscard]] std::vector<Epoch> segments_for_full_disk() const;
+  /// Those that are worth cleaning on a full disk, the best first. Nothing: it is not the time.
+  [[nodiscard]] std::optional<std::vector<const SegmentInfo*>> gainful_segments() const;
+  [[nodiscard]] std::uint64_t bytes_when_moved(std::uint64_t live_bytes) const;
+  [[nodiscard]] std::uint64_t room_for_moves() const;
   [[nodiscard]] bool may_lose_records(const SegmentInfo& segment) const;
   void plan_stub(const SegmentInfo& first, const SegmentInfo& last);
   void stub_left();
@@ -386,6 +402,7 @@ class SegmentLog {
   std::optional<Epoch> prepared_;
   std::uint32_t empty_segments_ = 0;
   bool reserve_is_short_ = false;
+  bool writes_refused_ = false;
   std::uint64_t segments_gone_ = 0;
   Epoch held_to_;
   Epoch next_epoch_;

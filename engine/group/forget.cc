@@ -46,7 +46,9 @@ std::vector<std::unique_ptr<Group>> Groups::erase_leaving() {
   pending_.erase_if(is_of_leaving);
   pending_states_.erase_if(is_of_leaving);
   for (const auto& group : groups_) {
-    if (group->leaves) release_records(*group);
+    if (!group->leaves) continue;
+    release_records(*group);
+    reserve_.forget(group->id);
   }
   erase_leaving_of(ids_);
   std::vector<std::unique_ptr<Group>> left;

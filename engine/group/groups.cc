@@ -63,10 +63,13 @@ Proposed Groups::propose(Group& group, std::span<std::byte> batch_bytes, std::ui
     return {.answer = Answer::kRefused, .refusal = Errc::kTooLarge};
   }
   // Without room on a majority the entry would wait for as long as the disks are full.
-  if (from_client && group.raft.full_node() != kNoNode) {
-    return {.answer = Answer::kRefused, .refusal = Errc::kNoSpace};
+  Use use = from_client ? Use::kClients : Use::kOwn;
+  if (from_client && (group.raft.full_node() != kNoNode || commit_.full())) [[unlikely]] {
+    if (!reserve_.admits(group, batch))
+      return {.answer = Answer::kRefused, .refusal = Errc::kNoSpace};
+    use = Use::kSmall;
   }
-  switch (commit_.make_room(batch_bytes.size(), from_client ? Use::kClients : Use::kOwn)) {
+  switch (commit_.make_room(batch_bytes.size(), use)) {
     case storage::GroupCommit::Room::kYes:
       break;
     case storage::GroupCommit::Room::kLater:
@@ -88,7 +91,14 @@ Proposed Groups::propose(Group& group, std::span<std::byte> batch_bytes, std::ui
   if (stamp_ns == 0) stamp_ns = io_.boot_ns() + stamp_offset_ns_;
   seal_batch(batch_bytes, {place->term, place->first_index, group.index.last_checksum(), stamp_ns});
   append(group, batch);
+  if (use == Use::kSmall) [[unlikely]]
+    reserve_.on_placed(group, batch);
   return {.answer = Answer::kPlaced, .place = *place};
+}
+
+storage::GroupCommit::Room Groups::make_room_in_reserve(const Group& group, BatchView batch) {
+  if (!is_small_write(group, batch)) return storage::GroupCommit::Room::kNoSpace;
+  return commit_.make_room(batch.size_bytes(), Use::kSmallFollowing);
 }
 
 Proposed Groups::propose_entry(Group& group, BatchKind kind, std::span<const std::byte> entry) {

@@ -17,6 +17,7 @@
 #include "engine/group/group.h"
 #include "engine/group/refusals.h"
 #include "engine/group/remembered.h"
+#include "engine/group/reserve_use.h"
 #include "engine/group/tick_wheel.h"
 #include "engine/io/io.h"
 #include "engine/storage/group_commit.h"
@@ -135,6 +136,9 @@ class Groups {
   /// Refusals     kNoSpace, kTooLarge; kNotLeader and kOverloaded as Raft::propose() has them.
   [[nodiscard]] Proposed propose(Group& group, std::span<std::byte> batch_bytes,
                                  std::uint64_t stamp_ns = 0);
+  /// Makes room for a batch from a leader, for which the room of ordinary entries is used up.
+  [[nodiscard]] storage::GroupCommit::Room make_room_in_reserve(const Group& group,
+                                                                BatchView batch);
   /// True while the leadership is being handed over. Whoever asks leaves its request where it is:
   /// in a few milliseconds the group is visited, and the next leader can be named.
   [[nodiscard]] bool awaits_leader(Group& group);
@@ -336,6 +340,7 @@ class Groups {
   Refusals refusals_;
   BatchLimit batch_limit_;
   Claims claims_;
+  ReserveUse reserve_{commit_.log().options()};
 };
 
 }  // namespace sluice::group

@@ -6,6 +6,7 @@
 
 #include <cstdint>
 #include <span>
+#include <string_view>
 #include <vector>
 
 #include "wire/batch.h"
@@ -22,6 +23,7 @@ struct StateFacts {
   Index trim_wanted;      // the first index by the committed trims
   Index keep_from;        // this node delays trims beyond it
   bool has_room = false;  // the log may grow while trims wait for a learner
+  bool (*may_use_reserve)(std::string_view command) = nullptr;  // of this node's replica
   struct Held {
     NodeId node;
     Index index;

@@ -102,7 +102,7 @@ SystemIo::CallTimer::CallTimer(SlowCalls& calls)
 SystemIo::CallTimer::~CallTimer() {
   const std::uint64_t ns = clock_ns(CLOCK_MONOTONIC) - began_ns_;
   if (ns < kSlowCallNs) return;
-  ++calls_.count;
+  calls_.sum_us2 += (ns / 1'000) * (ns / 1'000);
   calls_.sum_ns += ns;
 }
 

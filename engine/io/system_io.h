@@ -7,7 +7,9 @@
 #include <atomic>
 #include <cstddef>
 #include <cstdint>
+#include <future>
 #include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -108,6 +110,9 @@ class SystemIo : public Io, public MetadataIo {
   void remove_tenant(Tenant& tenant) override { std::erase(tenants_, &tenant); }
 
   [[nodiscard]] SlowCalls slow_calls() const override { return slow_calls_; }
+  [[nodiscard]] bool needs_metadata_space(const char* directory) override;
+  void begin_metadata_file(std::string path, std::size_t size_bytes) override;
+  [[nodiscard]] std::optional<std::int32_t> metadata_file_result() override;
 
  protected:
   SystemIo();
@@ -206,6 +211,7 @@ class SystemIo : public Io, public MetadataIo {
   std::size_t pending_ = 0;
   std::size_t orphans_ = 0;
   SlowCalls slow_calls_;
+  std::future<std::int32_t> metadata_file_;
   std::vector<Tenant*> tenants_;
   std::vector<int> directories_;  // that are open
 

@@ -9,15 +9,19 @@
 #include <sys/stat.h>
 #include <sys/sysmacros.h>
 #include <sys/vfs.h>
+#include <sys/xattr.h>
 #include <unistd.h>
 
 #include <algorithm>
 #include <array>
 #include <cerrno>
+#include <chrono>
 #include <cstddef>
+#include <cstdio>
 #include <new>
 #include <string>
 #include <string_view>
+#include <system_error>
 #include <utility>
 
 #include "engine/io/fork_guard.h"
@@ -110,7 +114,42 @@ bool lacks_journal(int fd) {
          std::string_view(text.data()).starts_with("<none>");
 }
 
+/// btrfs keeps extended attributes with its metadata, and each must fit into a node of 4 KiB.
+std::int32_t make_metadata_file(const std::string& path, std::size_t size_bytes) {
+  const std::string unfinished = path + ".tmp";
+  const int fd = ::open(unfinished.c_str(), O_WRONLY | O_CREAT | O_CLOEXEC, kFileMode);
+  if (fd < 0) return -errno;
+  const std::array<char, 3500> value{};
+  int result = 0;
+  for (std::size_t i = 0; i < size_bytes / value.size() && result == 0; ++i) {
+    const std::string name = "user.sluice." + std::to_string(i);
+    result = ::fsetxattr(fd, name.c_str(), value.data(), value.size(), 0);
+  }
+  if (result == 0) result = std::rename(unfinished.c_str(), path.c_str());
+  const int error = result == 0 ? 0 : errno;
+  if (error != 0) ::unlink(unfinished.c_str());
+  ::close(fd);
+  return -error;
+}
+
 }  // namespace
+
+bool SystemIo::needs_metadata_space(const char* directory) {
+  const OpenFile file(directory, O_RDONLY | O_DIRECTORY);
+  return file && filesystem_of(file.fd()) == BTRFS_SUPER_MAGIC;
+}
+
+void SystemIo::begin_metadata_file(std::string path, std::size_t size_bytes) try {
+  metadata_file_ = std::async(std::launch::async, make_metadata_file, std::move(path), size_bytes);
+} catch (const std::system_error&) {
+  metadata_file_ = {};  // the process may start no more threads
+}
+
+std::optional<std::int32_t> SystemIo::metadata_file_result() {
+  if (!metadata_file_.valid()) return -EAGAIN;
+  if (metadata_file_.wait_for(std::chrono::seconds(0)) != std::future_status::ready) return {};
+  return metadata_file_.get();
+}
 
 void overwrite_in_place(const char* directory) {
   const OpenFile file(directory, O_RDONLY | O_DIRECTORY);

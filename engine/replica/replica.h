@@ -52,6 +52,10 @@ struct ReplicaOptions {
   std::uint32_t version = 0;
   /// Replaces a stored state of another log (StateMachine::load_log_id()), instead of stopping.
   bool clear_foreign_state = false;
+  /// Returns true for the commands that may use the reserve of a full disk: small ones that lead
+  /// out, such as deletions. While the disk is full, propose() then refuses the others at once.
+  /// Give all replicas the same function. It runs on any thread, and must neither block nor throw.
+  bool (*may_use_reserve)(std::string_view command) = nullptr;
 };
 
 struct Reply {
@@ -98,6 +102,7 @@ class AnyReplica {
   /// Errors    is_refused(): the command is never applied.
   ///             kOverloaded, kTooLarge  at once: `inflight_max`, Config::batch_bytes_max
   ///             kUnreachable, kNoSpace  until the time-out, there was no leader or no disk space
+  ///             kNoSpace                at once: `may_use_reserve`
   ///             kVersionInactive        the cluster needs `sluice upgrade`
   ///             kShuttingDown           the replica has stopped
   ///           is_unknown(): it may be applied, but not after a later command of this replica.

@@ -25,6 +25,11 @@ Errc Requests::admit(std::size_t size_bytes) {
 }
 
 Errc Requests::add(std::span<const std::byte> bytes, Command&& command) {
+  // It would wait for space, and hold up the commands that need none.
+  if (port_.may_use_reserve != nullptr && port_.is_full &&
+      !port_.may_use_reserve({reinterpret_cast<const char*>(bytes.data()), bytes.size()})) {
+    return Errc::kNoSpace;
+  }
   if (const Errc refusal = admit(bytes.size()); refusal != Errc::kOk) return refusal;
   port_.commands.bytes.insert(port_.commands.bytes.end(), bytes.begin(), bytes.end());
   port_.commands.sizes.push_back(static_cast<std::uint32_t>(bytes.size()));

@@ -31,6 +31,7 @@ std::shared_ptr<state::ReplicaPort> make_port(io::Io& io, GroupId group,
   port->timeout_ns = std::uint64_t{options.timeout_ms} * 1'000'000;
   port->version = options.version;
   port->clear_foreign_state = options.clear_foreign_state;
+  port->may_use_reserve = options.may_use_reserve;
   return port;
 }
 

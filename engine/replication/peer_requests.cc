@@ -177,7 +177,10 @@ Taken PeerRequests::take_append(PeerSession& from, const wire::AppendRequest& re
     if (!batch || !follows(*group, rest, *batch)) return Taken::kClose;
     const bool from_client = batch->kind() == BatchKind::kData || batch->producer() != kNoProducer;
     using Use = storage::GroupCommit::Use;
-    switch (commit_.make_room(batch->size_bytes(), from_client ? Use::kFollowing : Use::kOwn)) {
+    auto room = commit_.make_room(batch->size_bytes(), from_client ? Use::kFollowing : Use::kOwn);
+    if (room == storage::GroupCommit::Room::kNoSpace)
+      room = groups_.make_room_in_reserve(*group, *batch);
+    switch (room) {
       case storage::GroupCommit::Room::kYes:
         break;
       case storage::GroupCommit::Room::kLater:

@@ -4,8 +4,8 @@
 
 #include <algorithm>
 #include <span>
-#include <string_view>
 
+#include "engine/group/reserve_use.h"
 #include "engine/state/delivery.h"
 
 namespace sluice::state {
@@ -20,7 +20,7 @@ class OffsetsGuard {
       if (is_decided_) break;
       const auto data = std::ranges::find(delivery->batches, BatchKind::kData, &BatchView::kind);
       if (data == delivery->batches.end()) continue;
-      if (has_record(*data)) return false;
+      if (group::has_offsets_record(*data)) return false;
       is_decided_ = true;
     }
     return true;
@@ -28,15 +28,6 @@ class OffsetsGuard {
   [[nodiscard]] bool is_decided() const { return is_decided_; }
 
  private:
-  /// Sessions write as producers, and neither compress their records nor make them atomic.
-  [[nodiscard]] static bool has_record(BatchView batch) {
-    if (batch.is_compressed() || batch.is_atomic() || batch.producer() == kNoProducer) return false;
-    const std::span<const std::byte> entry = *batch.begin();
-    const std::string_view text(reinterpret_cast<const char*>(entry.data()), entry.size());
-    // A FlatBuffers buffer begins with the small offset of its root, and its file identifier.
-    return text.size() > 8 && text.substr(1, 7) == std::string_view("\0\0\0SLOF", 7);
-  }
-
   bool is_decided_;
 };
 

@@ -10,6 +10,7 @@
 #include <mutex>
 #include <optional>
 #include <string>
+#include <string_view>
 #include <utility>
 #include <vector>
 
@@ -143,6 +144,9 @@ struct ReplicaPort final : Port {
   std::uint64_t snapshot_every = 0, keep_bytes = 0, lag_bytes_max = 0, timeout_ns = 0;
   std::uint32_t version = 0;
   bool clear_foreign_state = false;
+  bool (*may_use_reserve)(std::string_view command) = nullptr;
+
+  std::atomic<bool> is_full{false};  // this node's disk, or those of a majority if it leads
 
   // Under the lock.
   Commands commands;

@@ -33,6 +33,7 @@ ReplicaDriver::ReplicaDriver(Context& context, Deliveries& deliveries, ToLeader&
                       .log_from = {},
                       .lag_bytes_max = port->lag_bytes_max,
                       .snapshot_every = port->snapshot_every};
+  group::state_of(group_).may_use_reserve = port->may_use_reserve;
   snapshots_.replicas.on_start(port->version);
   start_.question = group_.raft.ask_read_index();
   context_.groups.mark_dirty(group_);
@@ -57,6 +58,7 @@ void ReplicaDriver::turn(bool called) {
 
 void ReplicaDriver::tick() {
   Driver::tick();
+  replica_.is_full = context_.commit.full() || group_.raft.full_node() != kNoNode;
   proposer_.tick();
   watch_replicas();
   plan_.answer(snapshots_asked_, phase_ == Phase::kFollowing, facts_);
@@ -96,6 +98,7 @@ void ReplicaDriver::close() {
   take_reports();
   use_files(false);
   group_.raft.on_own_stream(false);
+  group_.state->may_use_reserve = nullptr;
   snapshots_.needs = {};
   snapshots_.replicas.on_close();
   snapshots_.spare_bytes = 0;  // a write that was interrupted leaves its file as the spare one

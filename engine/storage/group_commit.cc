@@ -17,9 +17,17 @@ constexpr std::size_t kSparesAtOnceMax = 4;
 constexpr std::uint64_t kSpaceWantedNs = 2'000'000'000;
 constexpr std::uint64_t kSpareRestNsMin = 10'000'000'000, kSpareRestNsMax = 600'000'000'000;
 
-/// Empty segments that entries leave to the node's own records and to restarts, on a full disk.
+constexpr std::uint64_t kRetryWriteNs = 100'000'000, kRefusedNsMax = 3'000'000'000;
+
+/// Two for starts and the node's own records. One more, if the reserve has it, for small writes and
+/// the cleaner.
+std::uint32_t kept_at_least(const segments::Options& options) {
+  return options.reserve_segments > 3 ? 3 : 2;
+}
+
+/// Empty segments that ordinary entries leave, on a full disk.
 std::uint32_t kept_for_own_records(const segments::Options& options) {
-  return std::max(2u, options.reserve_segments / 2);
+  return std::max(kept_at_least(options), options.reserve_segments / 2);
 }
 
 /// A small limit for batches does not make the writes small: a flush should serve all that wait.
@@ -53,7 +61,7 @@ ChunkSeq GroupCommit::stable_seq() const {
 
 GroupCommit::Room GroupCommit::make_room(std::size_t size_bytes, Use use) {
   // The watch is about the node's own records. Entries that have to wait for space block nothing.
-  if (full() && !may_use_reserve(use)) return Room::kNoSpace;
+  if (full() && !may_use_reserve(use, size_bytes)) return Room::kNoSpace;
   const Room room = find_room(size_bytes, use);
   switch (room) {
     case Room::kYes:
@@ -70,17 +78,31 @@ GroupCommit::Room GroupCommit::make_room(std::size_t size_bytes, Use use) {
 }
 
 /// Precondition: full().
-bool GroupCommit::may_use_reserve(Use use) const {
+bool GroupCommit::may_use_reserve(Use use, std::size_t size_bytes) const {
   if (use == Use::kOwn) return true;
   // Raft commits nothing new, no trim either, before the entries that leaders took until they knew
   // of the full disk.
   if (use == Use::kClients || !log_.has_active()) return false;
-  if (log_.can_use_spares() && log_.empty_segments() > kept_for_own_records(log_.options()))
-    return true;
+  const std::uint32_t empty = log_.empty_segments();
+  if (cleaning_ && empty <= 2) return false;
+  if (log_.can_use_spares() && empty > kept_segments(use)) return true;
   // Each start needs an empty segment, and gives the one before back if that is no more than a
   // quarter full (segments/shorten.h). The last empty one must come back.
   const std::uint64_t quarter = log_.options().segment_bytes / 4;
-  return log_.active_bytes_left() >= (log_.empty_segments() > 1 ? quarter : 3 * quarter);
+  const std::uint64_t left = log_.active_bytes_left();
+  if (empty < 2) return use == Use::kFollowing && left >= 3 * quarter;
+  if (left < quarter) return false;
+  if (use == Use::kFollowing && empty >= kept_at_least(log_.options())) return true;
+  // The cleaner can renew the active segment as long as less than a quarter of it is alive.
+  const std::uint64_t eighths = use == Use::kFollowing ? 4 : use == Use::kSmall ? 6 : 7;
+  return log_.active_live_bytes() + size_bytes <= quarter / 8 * eighths;
+}
+
+/// A record begins a new segment only if so many empty ones are left.
+std::uint32_t GroupCommit::kept_segments(Use use) const {
+  if (use == Use::kOwn) return kept_for_next_start();
+  if (!full()) return options_.segments.reserve_segments - 1;
+  return use == Use::kFollowing ? kept_for_own_records(options_.segments) : 2;
 }
 
 /// A start needs an empty segment, and gives back the one before if little is alive in it. So a
@@ -101,15 +123,13 @@ GroupCommit::Room GroupCommit::find_room(std::size_t size_bytes, Use use) {
   if (buffer.empty()) return Room::kLater;
   // The rules for the reserve count closed chunks only.
   if (full()) buffer = buffer.first(options_.segments.chunk_bytes_max);
-  const std::uint32_t kept = use == Use::kOwn ? kept_for_next_start()
-                             : full()         ? kept_for_own_records(options_.segments)
-                                              : options_.segments.reserve_segments - 1;
+  const std::uint32_t kept = kept_segments(use);
   const std::uint32_t empty_segments = log_.empty_segments();
   if (const auto opened = log_.open_chunk(buffer, kept); !opened) {
     tail_.abandon();
     files_.hurry(true);
     const bool has_reserve =
-        use == Use::kOwn && log_.can_use_spares() && log_.empty_segments() > kept;
+        use != Use::kClients && log_.can_use_spares() && log_.empty_segments() > kept;
     if (log_.out_of_space() && !has_reserve) return Room::kNoSpace;
     segment_wait_.on_no_segment(io_.now_ns());
     return Room::kLater;
@@ -198,7 +218,7 @@ void GroupCommit::close_and_write() {
   tail_.close(write.chunk.bytes.size());
   write.file = files_.files().use(write.chunk.epoch);
   SLUICE_CHECK(write.file);
-  write.done_bytes = 0;
+  write.done_bytes = write.piece_bytes = write.refused_since_ns = 0;
   write.durable = options_.fsync.kind == FsyncPolicy::Kind::kAlways;
   if (!write.durable) sync_.on_write(write.chunk);
   ++writes_inflight_;
@@ -217,31 +237,60 @@ void GroupCommit::close_and_write() {
 }
 
 void GroupCommit::submit(Write& write) {
-  io_.write(write.completion, write.file.handle(), write.chunk.bytes.subspan(write.done_bytes),
+  const auto rest = write.chunk.bytes.subspan(write.done_bytes);
+  io_.write(write.completion, write.file.handle(),
+            write.piece_bytes == 0 ? rest : rest.first(std::min(rest.size(), write.piece_bytes)),
             write.chunk.offset + write.done_bytes, write.durable);
 }
 
 void GroupCommit::on_write_done(Write& write, std::int32_t result) {
-  stall_.on_completed();
   if (result <= 0) {
-    fail("write of a chunk", result == 0 ? EIO : -result);
+    on_write_refused(write, result == 0 ? EIO : -result);
     return;
   }
+  stall_.on_completed();
   // A short write is no error. The rest is written with the same durability, from a block's
   // beginning on since O_DIRECT demands that, and the chunk counts when it is whole (S37).
   write.done_bytes += static_cast<std::size_t>(result);
   if (write.done_bytes < write.chunk.bytes.size()) {
     write.done_bytes -= write.done_bytes % segments::kBlockBytes;
+    write.refused_since_ns = 0;
     submit(write);
     return;
   }
   on_chunk_written(write);
 }
 
+/// btrfs needs space also to overwrite, and less for a smaller write. The chunk is still in memory,
+/// so all that the failed write may have left is written again.
+void GroupCommit::on_write_refused(Write& write, int error) {
+  // A durable write through the page cache can report the error of another write's pages (S35).
+  const bool is_own_error = files_.direct() || !write.durable;
+  if ((error != ENOSPC && error != EDQUOT) || !is_own_error) return fail("write of a chunk", error);
+  refused_ns_ = io_.now_ns();
+  log_.set_writes_refused(true);
+  if (failed_ || stopping_) return;
+  const std::size_t rest = write.chunk.bytes.size() - write.done_bytes;
+  const std::size_t blocks =
+      (write.piece_bytes == 0 ? rest : std::min(rest, write.piece_bytes)) / segments::kBlockBytes;
+  write.piece_bytes = std::max<std::size_t>(blocks / 4, 1) * segments::kBlockBytes;
+  if (blocks > 1) return submit(write);
+  if (write.refused_since_ns == 0) write.refused_since_ns = refused_ns_;
+  files_.release_ballast();
+  if (!retry_timer_.pending()) io_.timer(retry_timer_, refused_ns_ + kRetryWriteNs);
+}
+
+void GroupCommit::on_retry_due(std::int32_t) {
+  if (failed_ || stopping_) return;
+  for (const auto& write : writes_) {
+    if (!write->chunk.bytes.empty() && !write->completion.pending()) submit(*write);
+  }
+}
+
 std::uint32_t GroupCommit::write_us() const {
   std::uint64_t longest_ns = std::max(write_time_.mean_ns(), segment_wait_.current_ns());
   for (const auto& write : writes_) {
-    if (write->completion.pending()) {
+    if (!write->chunk.bytes.empty()) {
       longest_ns = std::max(longest_ns, io_.now_ns() - write->submitted_ns);
     }
   }
@@ -290,6 +339,10 @@ void GroupCommit::tick() {
                .steps_completed = files_.completions()});
   files_.tick(/*idle=*/idle_ticks_ > 0 && writes_inflight_ == 0);
   count_stalls();
+  if (refused_ns_ != 0 && io_.now_ns() >= refused_ns_ + kSpaceWantedNs) {
+    refused_ns_ = 0;
+    log_.set_writes_refused(false);
+  }
   if (log_.out_of_space() && io_.now_ns() >= next_retry_ns_) {
     next_retry_ns_ = io_.now_ns() + kRetrySpaceNs;
     log_.retry_steps();
@@ -312,7 +365,7 @@ void GroupCommit::count_stalls() {
   segment_wait_.tick(io_.now_ns());
   const auto calls = metadata_ != nullptr ? metadata_->slow_calls() : io::MetadataIo::SlowCalls{};
   counters_.stalled_ns = segment_wait_.sum_ns() + calls.sum_ns;
-  counters_.file_operations = files_.steps_begun() + calls.count;
+  counters_.file_operations_us2 = files_.busy_us2() + calls.sum_us2;
   counters_.file_operations_ns = files_.busy_ns() + calls.sum_ns;
 }
 
@@ -351,17 +404,24 @@ void GroupCommit::give_back_files() {
 }
 
 bool GroupCommit::quiet() const {
-  return !sync_done_.pending() && !sync_timer_.pending() && !files_.in_flight() &&
+  return !sync_done_.pending() && !sync_timer_.pending() && !retry_timer_.pending() &&
+         !files_.in_flight() &&
          std::ranges::none_of(writes_, [](const auto& w) { return w->completion.pending(); });
 }
 
 void GroupCommit::stop() {
   stopping_ = true;
   io_.cancel(sync_timer_);
+  io_.cancel(retry_timer_);
   files_.stop();
 }
 
 void GroupCommit::sync_now() {
+  const auto is_stuck = [this](const auto& write) {
+    return !write->chunk.bytes.empty() && write->refused_since_ns != 0 &&
+           io_.now_ns() >= write->refused_since_ns + kRefusedNsMax;
+  };
+  if (std::ranges::any_of(writes_, is_stuck)) fail("write of a chunk", ENOSPC);
   if (!failed_ && sync_.may_begin() && writes_inflight_ == 0) begin_sync();
 }
 

@@ -52,8 +52,9 @@ struct CommitCounters {
   // These three are as of the last tick.
   /// Records waited so long for a segment (segment_wait.h), or for a call that blocked the thread.
   std::uint64_t stalled_ns = 0;
-  /// The steps of SegmentPreparer, and those calls.
-  std::uint64_t file_operations = 0, file_operations_ns = 0;
+  /// The times of the steps of SegmentPreparer and of those calls: the sum of the squares, and the
+  /// sum.
+  std::uint64_t file_operations_us2 = 0, file_operations_ns = 0;
 };
 
 class GroupCommit : private SegmentPreparer::Events {
@@ -93,11 +94,16 @@ class GroupCommit : private SegmentPreparer::Events {
   /// What a record is for. On a full disk it decides how much of the reserve the record may use
   /// (README.md, "A full disk").
   enum class Use : std::uint8_t {
-    kClients,    // entries that a leader takes from clients: nothing
-    kFollowing,  // entries that a leader has taken: half
-    kOwn,        // votes, trims, members, the first entry of a term: all but what a start needs
+    kClients,         // entries that a leader takes from clients: nothing
+    kFollowing,       // entries that a leader has taken: half
+    kSmall,           // small writes that lead out (group/reserve_use.h): a part of their own
+    kSmallFollowing,  // those that a leader has taken: a little more
+    kOwn,  // votes, trims, members, the first entry of a term: all but what a start needs
   };
   [[nodiscard]] Room make_room(std::size_t size_bytes, Use use = Use::kOwn);
+
+  /// The cleaner moves records into the reserve, and needs the room that it has counted on.
+  void set_cleaning(bool cleaning) { cleaning_ = cleaning; }
 
   /// True if there is no room even for the node's own records, or if an awaited operation made no
   /// progress since the last tick.
@@ -137,7 +143,8 @@ class GroupCommit : private SegmentPreparer::Events {
   /// which chunks before it are durable.
   void write_mark();
 
-  /// Begins a sync whatever the policy, if no write is in flight. For the start and the end.
+  /// Begins a sync whatever the policy, if no write is in flight. For the start and the end,
+  /// which cannot wait long for space: a write that the filesystem goes on refusing fails here.
   void sync_now();
   /// The same for the chunks that are written, also while others are in flight.
   void sync_written() {
@@ -179,18 +186,23 @@ class GroupCommit : private SegmentPreparer::Events {
     segments::ChunkWrite chunk;
     SegmentFiles::Use file;
     std::size_t done_bytes = 0;
-    bool durable = false;  // with RWF_DSYNC
+    std::size_t piece_bytes = 0;         // of one request, after ENOSPC; 0: no limit
+    std::uint64_t refused_since_ns = 0;  // not even one block was taken; 0: it was
+    bool durable = false;                // with RWF_DSYNC
     std::uint64_t begun_ns = 0, submitted_ns = 0;
     bool has_batches = false;  // if not, no client waited for it, and StageTimes leaves it out
   };
 
   [[nodiscard]] Room find_room(std::size_t size_bytes, Use use);
-  [[nodiscard]] bool may_use_reserve(Use use) const;
+  [[nodiscard]] bool may_use_reserve(Use use, std::size_t size_bytes) const;
+  [[nodiscard]] std::uint32_t kept_segments(Use use) const;
   [[nodiscard]] std::uint32_t kept_for_next_start() const;
   segments::Location appended(const Result<segments::Location>& location);
   void close_and_write();
   void submit(Write& write);
   void on_write_done(Write& write, std::int32_t result);
+  void on_write_refused(Write& write, int error);
+  void on_retry_due(std::int32_t result);
   void on_chunk_written(Write& write);
   void on_interval_over(std::int32_t result);
   void sync_if_due();
@@ -227,6 +239,8 @@ class GroupCommit : private SegmentPreparer::Events {
   std::uint64_t next_retry_ns_ = 0;  // of a full disk
   std::uint64_t rollover_ns_ = 0;    // when the active segment was begun
   std::uint64_t segment_ns_ = 0;     // how long the one before it lasted
+  std::uint64_t refused_ns_ = 0;     // when a write last found no space; 0: long ago
+  bool cleaning_ = false;
   StallWatch stall_;
   WriteTime write_time_;
   SegmentWait segment_wait_;
@@ -241,6 +255,7 @@ class GroupCommit : private SegmentPreparer::Events {
   SegmentFiles::Use synced_file_;  // while sync_done_ is pending
   io::Completion sync_done_{io::Completion::bind<&GroupCommit::on_synced>(this)};
   io::Completion sync_timer_{io::Completion::bind<&GroupCommit::on_interval_over>(this)};
+  io::Completion retry_timer_{io::Completion::bind<&GroupCommit::on_retry_due>(this)};
 };
 
 }  // namespace sluice::storage

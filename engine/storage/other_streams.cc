@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "engine/io/blocking.h"
+#include "engine/storage/ballast.h"
 #include "engine/storage/index_files.h"
 #include "engine/storage/lost_end.h"
 #include "engine/storage/manifest_file.h"
@@ -57,6 +58,7 @@ bool has_manifest(io::Io& io, const std::string& directory) {
 bool is_of_stream(const std::string& name) {
   return segments::parse_segment_name(name) || segments::parse_spare_name(name) ||
          segments::parse_unfinished_spare_name(name) || name == "run" ||
+         name.starts_with(Ballast::kNamePrefix) ||
          (name.starts_with("run.") && name.ends_with(".tmp"));
 }
 

@@ -73,25 +73,46 @@ void SegmentPreparer::close_doomed_file() {
   if (const auto epoch = epoch_of(name)) files_.retire(*epoch);
 }
 
+std::uint64_t SegmentPreparer::busy_ns() const {
+  return busy_ns_ + (busy_since_ns_ ? io_.now_ns() - *busy_since_ns_ : 0);
+}
+
+std::uint64_t SegmentPreparer::busy_us2() const {
+  const std::uint64_t current_us = (busy_ns() - busy_ns_) / 1'000;
+  return busy_us2_ + current_us * current_us;
+}
+
 /// Call it whenever a step begins, pauses, continues or ends.
 void SegmentPreparer::count_time() {
-  const std::uint64_t now_ns = io_.now_ns();
-  busy_ns_ += now_ns - busy_since_ns_.value_or(now_ns);
-  busy_since_ns_ = step_ && !zero_fill_.waiting() ? std::optional(now_ns) : std::nullopt;
+  busy_us2_ = busy_us2();
+  busy_ns_ = busy_ns();
+  busy_since_ns_ = step_ && !zero_fill_.waiting() ? std::optional(io_.now_ns()) : std::nullopt;
 }
 
 void SegmentPreparer::pump() {
-  if (step_ || stopping_) return;
+  if (step_ || stopping_ || ballast_.busy()) return;
   step_ = log_.next_step();
   if (!step_) return;
+  if (ballast_.lacks_space() && step_->grows && step_->kind == Kind::kCreate && log_.has_active()) {
+    step_.reset();
+    log_.step_failed_no_space();
+    return pump();
+  }
   const bool outside = step_->kind == Kind::kWriteManifest;
   from_path_ = outside ? manifest_path(directory_, step_->name) : path(step_->name);
   to_path_ = path(step_->new_name);
   if (step_->kind == Kind::kZeroFill) zero_fill_.begin(step_->size_bytes);
-  ++steps_begun_;
   count_time();
   close_doomed_file();
   begin();
+}
+
+void SegmentPreparer::on_ballast_done() {
+  if (stopping_) return;
+  if (std::exchange(awaits_ballast_, false)) return begin();
+  ballast_.refill();
+  pump();
+  events_.on_step_done();
 }
 
 void SegmentPreparer::begin() {
@@ -268,9 +289,9 @@ void SegmentPreparer::do_without_exchange() {
 }
 
 void SegmentPreparer::tick(bool idle) {
-  count_time();
   files_.tick();
   if (std::exchange(open_refused_, false) && !stopping_) begin();
+  if (!stopping_) ballast_.refill();
   zero_fill_.tick(idle);
   write_zeros_if_waiting();
 }
@@ -310,6 +331,8 @@ void SegmentPreparer::fail(int error) {
   // space.
   const bool syncs = step_->kind == Kind::kSyncFile || step_->kind == Kind::kSyncDirectory;
   const bool no_space = !syncs && (error == ENOSPC || error == EDQUOT);
+  awaits_ballast_ = no_space && !step_->grows && ballast_.release();
+  if (awaits_ballast_) return;
   const std::string what = from_path_;
   step_.reset();
   if (no_space) {

@@ -8,6 +8,7 @@
 
 #include "engine/io/buffer.h"
 #include "engine/io/io.h"
+#include "engine/storage/ballast.h"
 #include "engine/storage/segment_files.h"
 #include "engine/storage/write_load.h"
 #include "engine/storage/zero_fill.h"
@@ -53,11 +54,16 @@ class SegmentPreparer {
   /// disk was full during the fill: then the allocated blocks may be missing.
   void skip_zeros();
 
+  /// The write of a chunk has found no space.
+  void release_ballast() { (void)ballast_.release(); }
+
   /// Once per tick: retries an open that lacked descriptors, closes files that nobody used lately.
   /// `idle`: no chunk was written since the last tick, and none is in flight.
   void tick(bool idle);
 
-  [[nodiscard]] bool in_flight() const { return done_.pending() || opened_.pending(); }
+  [[nodiscard]] bool in_flight() const {
+    return done_.pending() || opened_.pending() || ballast_.busy();
+  }
   /// True if a file could not be opened for want of descriptors or memory (S51). The next tick
   /// tries again.
   [[nodiscard]] bool open_refused() const { return open_refused_; }
@@ -65,9 +71,10 @@ class SegmentPreparer {
   /// not among them.
   [[nodiscard]] std::uint64_t completions() const { return completions_; }
   [[nodiscard]] std::uint64_t zeros_written() const { return zeros_written_; }  // bytes, so far
-  [[nodiscard]] std::uint64_t steps_begun() const { return steps_begun_; }
-  /// The time that all steps took, up to the last tick at least. Pauses between zeros do not count.
-  [[nodiscard]] std::uint64_t busy_ns() const { return busy_ns_; }
+  /// The time that all steps took until now. Pauses between zeros do not count.
+  [[nodiscard]] std::uint64_t busy_ns() const;
+  /// The sum of the squares of these times.
+  [[nodiscard]] std::uint64_t busy_us2() const;
   /// No further operation is begun.
   void stop() { stopping_ = true; }
 
@@ -91,6 +98,7 @@ class SegmentPreparer {
   void close_step_file();
   void close_doomed_file();
   void count_time();
+  void on_ballast_done();
 
   io::Io& io_;
   std::string directory_;
@@ -115,9 +123,11 @@ class SegmentPreparer {
   io::AlignedBuffer zeros_, header_;
   std::size_t header_written_ = 0;
   SegmentFiles files_;
+  Ballast ballast_{io_, directory_, [this] { on_ballast_done(); }};
+  bool awaits_ballast_ = false;  // step_ has found no space, and is repeated
   std::uint64_t completions_ = 0;
-  std::uint64_t steps_begun_ = 0, busy_ns_ = 0;
-  std::optional<std::uint64_t> busy_since_ns_;  // busy_ns_ lacks the time since then
+  std::uint64_t busy_us2_ = 0, busy_ns_ = 0;
+  std::optional<std::uint64_t> busy_since_ns_;  // both lack the time since then
 };
 
 }  // namespace sluice::storage

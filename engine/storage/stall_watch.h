@@ -24,7 +24,7 @@ class StallWatch {
   void on_no_room_yet() { room_awaited_ = true; }
   void on_disk_full() { full_ = true; }
 
-  /// A write or a sync completed, in part or with an error too.
+  /// A write or a sync completed, also in part.
   void on_completed() { ++completions_; }
 
   struct Operations {

@@ -9,6 +9,7 @@ namespace sluice::shard {
 namespace {
 
 constexpr std::uint64_t kPauseNs = 1'000'000'000;
+constexpr std::uint64_t kPauseOnFullDiskNs = 50'000'000;  // while passes free segments
 constexpr std::size_t kWindowBytes = 256u << 10;
 constexpr std::size_t kSearchedPerTick = 1u << 16;  // batches
 constexpr std::size_t kMovesMax = 1u << 16;
@@ -48,9 +49,11 @@ void Cleaner::tick() {
   renew_budget();
   if (stopping_ || window_.reading()) return;
   const segments::SegmentLog& log = commit_.log();
+  const bool has_spares = log.empty_segments() >= 2 && log.can_use_spares();
   const bool no_room =
-      full_ && (!log.has_active() || log.active_bytes_left() < 2 * log.options().chunk_bytes_max);
+      full_ && !has_spares && log.active_bytes_left() < 2 * log.options().chunk_bytes_max;
   if (state_ != State::kIdle && (commit_.full() != full_ || no_room)) state_ = State::kIdle;
+  if (state_ == State::kIdle) commit_.set_cleaning(false);
   switch (state_) {
     case State::kIdle:
       return choose();
@@ -79,7 +82,8 @@ void Cleaner::renew_budget() {
   const std::uint64_t own = std::min(bytes, moved_bytes_);
   moved_bytes_ -= own;
   const std::uint64_t others = bytes - own;
-  const std::uint64_t least = elapsed_ns * kLeastBytesPerS / 1'000'000'000;
+  const std::uint64_t least =
+      elapsed_ns * kLeastBytesPerS / 1'000'000'000 * (commit_.full() ? 8 : 1);
   const std::uint64_t more = least + std::min(3 * others, others / 2 + 2 * least);
   budget_bytes_ = std::min(budget_bytes_ + static_cast<std::int64_t>(more), kBudgetMax);
   allowed_bytes_ += more;
@@ -88,7 +92,10 @@ void Cleaner::renew_budget() {
 
 void Cleaner::choose() {
   if (io_.now_ns() < next_look_ns_) return;
-  next_look_ns_ = io_.now_ns() + kPauseNs;
+  // A pass that moves nothing, such as one over damaged batches, is not repeated at once.
+  const bool hurries = commit_.full() && (has_moved_ || chosen_.empty());
+  next_look_ns_ = io_.now_ns() + (hurries ? kPauseOnFullDiskNs : kPauseNs);
+  has_moved_ = false;
   const std::uint64_t allowed = std::exchange(allowed_bytes_, 0);
   const std::uint64_t all = std::max<std::uint64_t>(allowed + std::exchange(others_bytes_, 0), 1);
   full_ = commit_.full();
@@ -107,7 +114,11 @@ void Cleaner::choose() {
   if (commit_.obstacles().damage().size() >= kDamagedMax) condemned.clear();
   evacuates_ = !condemned.empty() && (chosen_.empty() || !evacuates_);
   if (evacuates_) chosen_ = std::move(condemned);
-  if (!chosen_.empty()) state_ = State::kStates;
+  if (!chosen_.empty()) {
+    state_ = State::kStates;
+  } else if (commit_.log().leave_sparse_active()) {
+    commit_.write_mark();
+  }
 }
 
 void Cleaner::move_states() {
@@ -135,8 +146,8 @@ void Cleaner::search() {
     std::size_t i = log.position_of(from_).value_or(0);
     for (; i < log.batch_count() && left > 0 && moves_.size() < kMovesMax; ++i, --left) {
       const segments::GroupIndex::Entry& entry = log.batch(i);
-      // What is not committed may leave the log by itself.
-      if (entry.first_index > group.raft.commit_index() && !evacuates_) break;
+      // What is not committed may leave the log by itself. A full disk cannot wait for that.
+      if (entry.first_index > group.raft.commit_index() && !evacuates_ && !full_) break;
       if (!is_chosen(entry)) continue;
       if (entry.folded != 0) {
         unfold_ahead(i);
@@ -227,6 +238,8 @@ bool Cleaner::append(const Move& move) {
   using Use = storage::GroupCommit::Use;
   const auto room = commit_.make_room(bytes.size(), full_ ? Use::kOwn : Use::kClients);
   if (room != storage::GroupCommit::Room::kYes) return false;
+  has_moved_ = true;
+  commit_.set_cleaning(full_);
   const segments::Location old = entry.location;
   group->index.move(*position, commit_.append_moved(BatchView::trusted(bytes)).location);
   commit_.log().release(old, segments::RecordKind::kBatch);

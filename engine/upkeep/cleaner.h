@@ -12,8 +12,9 @@
 //   kMove    they are read and appended, much faster than others write, or half as fast where they
 //            write a lot
 //
-// So each batch soon lies in a dense segment, and does not move again. On a full disk only a little
-// moves: what fits into the segment that is there and frees others (SegmentLog::sparse_segments()).
+// So each batch soon lies in a dense segment, and does not move again. On a full disk batches move
+// into the reserve, a segment or so in each pass, until the freed segments have made it whole again
+// (SegmentLog::sparse_segments()).
 //
 // Damaged segments are cleaned however dense they are. That verifies each live batch in them. The
 // damaged ones stay behind until they are repaired (engine/upkeep).
@@ -92,6 +93,7 @@ class Cleaner : private storage::ReadWindow::Events {
   std::uint64_t allowed_bytes_ = 0, others_bytes_ = 0;  // since the last look
   bool full_ = false;                                   // the disk was, when the pass began
   bool evacuates_ = false;                              // the chosen segments are damaged
+  bool has_moved_ = false;                              // a batch, in this pass or the last
   bool stopping_ = false;
   std::uint64_t last_tick_ns_ = 0;
   std::uint64_t next_look_ns_ = 0;

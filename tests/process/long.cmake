@@ -1,7 +1,12 @@
 # Tests that need the packages of `tools/install-deps long`, or the program of a release. `tests/run --long` runs them.
 sluice_long(filesystems TESTS process.FullDiskTest.test_s36_where_files_are_copied_on_write
             process.FullDiskTest.test_a_disk_with_large_sectors_works_and_the_node_says_that_it_is_slower
+            process.FullDiskTest.test_s36_it_does_so_on_xfs
+            process.FullDiskTest.test_s36_it_does_so_on_btrfs
+            process.FullDiskTest.test_s36_a_node_runs_starts_and_trims_on_a_btrfs_that_another_program_fills
+            process.FullDiskTest.test_s36_also_if_the_space_for_metadata_is_apart
             # These need no package. They vary the full disks of the suite.
+            process.FullDiskTest.test_s36_it_does_so_on_three_nodes
             process.FullDiskTest.test_s36_likewise_on_a_filesystem_in_memory
             process.FullDiskTest.test_s36_where_every_disk_is_full_service_resumes_with_the_room
             process.FullDiskTest.test_s36_restarts_on_full_disks_leave_room_for_a_trim

@@ -4,8 +4,11 @@ Mounts are made in a mount namespace of this process and its children, which tak
 the last of them, however they end. Where the kernel permits no mount the tests are skipped.
 """
 
+import contextlib
 import ctypes
 import errno
+import glob
+import itertools
 import os
 import re
 import shlex
@@ -88,6 +91,19 @@ def mount_btrfs(directory, image, _size_bytes):
             _run("mount", "-o", "loop", image, directory))
 
 
+def mount_btrfs_with_metadata_apart(directory, image, _size_bytes):
+    """As on each disk of a normal size."""
+    with open(image, "wb") as file:
+        file.truncate(BTRFS_BYTES)
+    return _run("mkfs.btrfs", "-q", "-f", image) or _run("mount", "-o", "loop", image, directory)
+
+
+def mount_xfs(directory, image, _size_bytes):
+    with open(image, "wb") as file:
+        file.truncate(XFS_BYTES)
+    return _run("mkfs.xfs", "-q", "-f", image) or _run("mount", "-o", "loop", image, directory)
+
+
 def mount_large_sectors(directory, image, _size_bytes):
     """A disk that takes no direct write of less than 16 KiB."""
     with open(image, "wb") as file:
@@ -145,7 +161,7 @@ class FullDiskTest(ProcessTest):
     # --- building blocks -----------------------------------------------------------------------
 
     def start_cluster(self, mounts, disk_bytes=DISK_BYTES, nodes=(NODE,), **options):
-        """Three nodes; `nodes` have small disks, made by the first of `mounts` that works."""
+        """Three nodes by default; `nodes` have small disks, made by the first of `mounts` that works."""
         cluster = self.cluster(start=False, **SMALL, **options)
         for i in nodes:
             node = cluster.nodes[i]
@@ -425,6 +441,110 @@ class FullDiskTest(ProcessTest):
 
     def test_s36_nor_does_the_start_after_a_kill(self):
         self.restart_beside_a_neighbour([mount_ext4, mount_tmpfs], lambda node: node.kill())
+
+    def append_until_refused(self, cluster, groups, stored):
+        """Appends to the groups in turns, until the disks have stayed full for a while. Adds what is
+        acknowledged to `stored`, {group: {index: data}}, and returns the number of these entries."""
+        pipe, count, refusals = cluster.pipe(), 0, 0
+        for number in itertools.count():
+            group, data = groups[number % len(groups)], f"{number}".ljust(28_000, ".")
+            answer = pipe.append(data, group=group, timeout_ms=1000)
+            if answer.get("ok"):
+                stored.setdefault(group, {})[answer["index"]] = data
+                count, refusals = count + 1, 0
+            elif answer.get("code") == "no_space" and (refusals := refusals + 1) == 3:
+                return count
+            self.assertTrue(all(node.running() for node in cluster.nodes.values()))
+
+    def trim_whole(self, cluster, group):
+        end = cluster.group_status(group)[cluster.wait_for_leader(group)]["commit_index"]
+        self.sluice("trim", "--cluster", ",".join(cluster.addresses()), "--cluster-id", "demo",
+                    "--group", group, "--first", end + 1, check=0)
+
+    def assert_stored(self, cluster, group, entries):
+        leader = cluster.wait_for_leader(group)  # a full follower can lack entries
+        wait_until(lambda: cluster.group_status(group)[leader]["commit_index"] >= max(entries), "the entries are committed")
+        found = {entry["index"]: entry.get("data") for entry in cluster.read_all(leader, group, 1, max(entries))}
+        self.assertEqual([index for index, data in entries.items() if found[index] != data], [])
+
+    def trim_every_second_group(self, mount, size=1):
+        nodes = range(1, size + 1)
+        cluster = self.start_cluster([mount], 24 << 20, nodes=nodes, size=size, groups=4)
+        wait_until(lambda: mount is not mount_btrfs or len(self.ballast()) == 4, "the node has its ballast")
+        self.fill(16 << 20, syncs=True)
+        stored = {}
+        before = self.append_until_refused(cluster, (0, 1, 2, 3), stored)
+        self.assertGreater(before, 200)
+        for group in 1, 3:
+            self.trim_whole(cluster, group)
+        self.append_ok(cluster.pipe(), "after the trim", group=1, timeout_ms=30_000)
+        after = self.append_until_refused(cluster, (0, 2), stored)
+        # Half of the entries are gone. Space comes back in whole segments, of 36 entries each.
+        self.assertGreater(after, before // 2 - 2 * 36)
+        for node in cluster.nodes.values():
+            node.kill()
+        cluster.start()
+        for group in 0, 2:
+            self.assert_stored(cluster, group, stored[group])
+
+    def test_s36_a_trim_of_half_of_each_segment_frees_that_half(self):
+        self.trim_every_second_group(mount_ext4)
+
+    def test_s36_it_does_so_on_three_nodes(self):
+        self.trim_every_second_group(mount_ext4, size=3)
+
+    def test_s36_it_does_so_on_xfs(self):
+        self.trim_every_second_group(mount_xfs)
+
+    def test_s36_it_does_so_on_btrfs(self):
+        self.trim_every_second_group(mount_btrfs)
+
+    def ballast(self):
+        return glob.glob(os.path.join(self.disk, "data/shard-0/ballast-?"))
+
+    def fill_data_and_metadata(self):
+        with open(self.filler(), "ab", buffering=0) as file:
+            for size in 4 << 20, 64 << 10, 4096:
+                with contextlib.suppress(OSError):
+                    while file.write(bytes(size)):
+                        os.fsync(file.fileno())
+        with contextlib.suppress(OSError):
+            for number in itertools.count():
+                os.setxattr(self.filler(), f"user.{number}", bytes(3500))
+
+    def another_program_fills(self, mount):
+        cluster = self.start_cluster([mount], size=1, groups=2)
+        node, stored = cluster.nodes[NODE], {}
+        self.sluice("append", "--cluster", node.address, "--cluster-id", "demo", "--group", 1,
+                    stdin=(b"x" * 3999 + b"\n") * 2000, check=0)
+        neighbour = threading.Thread(target=self.fill_data_and_metadata)
+        neighbour.start()
+        while neighbour.is_alive():
+            self.append_until_refused(cluster, (0,), stored)
+        for end in node.kill, node.stop, node.kill:
+            end()
+            node.start()
+            self.assert_stored(cluster, 0, stored[0])
+        self.trim_whole(cluster, 0)
+        self.trim_whole(cluster, 1)
+        self.append_ok(cluster.pipe(), "after the trim", timeout_ms=30_000)
+        os.unlink(self.filler())
+        wait_until(lambda: len(self.ballast()) == 4, "the node has its ballast again", 60)
+
+    def test_s36_a_node_runs_starts_and_trims_on_a_btrfs_that_another_program_fills(self):
+        self.another_program_fills(mount_btrfs)
+
+    def test_s36_also_if_the_space_for_metadata_is_apart(self):
+        self.another_program_fills(mount_btrfs_with_metadata_apart)
+
+    def test_s36_consumers_commit_on_full_disks(self):
+        cluster = self.start_cluster([mount_tmpfs], 8 << 20, nodes=(1, 2, 3))
+        stored = {}
+        self.append_until_refused(cluster, (0,), stored)
+        read = ("read", "--cluster", ",".join(cluster.addresses()), "--consumer", "mail", "--count", 1, "--timeout-ms", 20_000)
+        lines = [self.sluice(*read, check=0).stdout.decode().strip() for _ in range(3)]
+        self.assertEqual(lines, [data for _, data in sorted(stored[0].items())][:3])
+        self.assertEqual(cluster.control.append("ordinary", timeout_ms=1000).get("code"), "no_space")
 
     def test_s36_where_files_are_copied_on_write(self):
         """btrfs: without the attribute that the node sets, overwriting would need free blocks."""

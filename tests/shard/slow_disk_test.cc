@@ -28,7 +28,7 @@ class SlowDiskTest : public testing::Test {
   bool slow_after_stalls(std::uint32_t seconds, std::uint64_t stalled_ms) {
     for (; seconds > 0; --seconds) {
       counters_.stalled_ns += stalled_ms * 1'000'000;
-      counters_.file_operations += 4;
+      counters_.file_operations_us2 += std::uint64_t{4} * 250'000 * 250'000;
       counters_.file_operations_ns += 1'000'000'000;
       (void)slow_after(1, stalled_ms < 1'000 ? 1 : 0);
     }
@@ -80,7 +80,7 @@ TEST_F(SlowDiskTest, WaitsAddUpOverQuickSecondsBetweenThem) {
 
 TEST_F(SlowDiskTest, SlowFileOperationsThatHoldUpLittleDoNotCount) {
   EXPECT_FALSE(slow_after_stalls(100, 150));
-  EXPECT_EQ(disk_.write_us(), 250'000u) << "this node is no better than a leader that waits";
+  EXPECT_NEAR(disk_.write_us(), 250'000, 1) << "this node is no better than a leader that waits";
   for (const NodeId node : {NodeId(2), NodeId(3)}) disk_.hear(node, disk_.write_us());
   EXPECT_FALSE(slow_after_stalls(100, 1'000));
 }

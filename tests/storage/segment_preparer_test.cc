@@ -191,11 +191,13 @@ class IoWithFullDisk final : public io::UringIo {
   void write(io::Completion& completion, io::Handle file, std::span<const std::byte> bytes,
              std::uint64_t offset, bool durable) override {
     // The header of a segment has its block already.
-    const bool refused = full && !durable && bytes.size() > segments::kBlockBytes;
+    const bool refused = (full && !durable && bytes.size() > segments::kBlockBytes) ||
+                         (durable && bytes.size() > overwrite_bytes_max);
     UringIo::write(completion, refused ? static_cast<io::Handle>(device_.fd) : file, bytes, offset,
                    durable);
   }
   bool full = false;
+  std::size_t overwrite_bytes_max = ~std::size_t{0};
 
  private:
   struct Device {
@@ -238,14 +240,16 @@ TEST_F(SegmentPreparerOnFullDiskTest, WhereZerosFoundNoSpaceTheyAreAllWritten) {
 // S36: what may be written when the disk is full.
 class ReserveTest : public SegmentPreparerOnFullDiskTest {
  protected:
+  explicit ReserveTest(std::uint32_t segments = 3) : segments_(segments) {}
+
   void SetUp() override {
     segments::Options options = StreamOnDisk::options(kSegmentBytes, 64u << 10);
-    options.reserve_segments = 3;
+    options.reserve_segments = segments_;
     (void)stream_.start(options);
     stream_.write_mark();
     commit().files().hurry(true);
     settle();
-    ASSERT_EQ(commit().log().empty_segments(), 3u);
+    ASSERT_EQ(commit().log().empty_segments(), segments_);
   }
 
   /// Writes chunks until there is no space for more. Returns their bytes.
@@ -269,6 +273,7 @@ class ReserveTest : public SegmentPreparerOnFullDiskTest {
   }
 
   const std::vector<std::byte> record_ = std::vector<std::byte>(32u << 10);
+  const std::uint32_t segments_;
 };
 
 TEST_F(ReserveTest, S36_TheDiskIsFullIfARenameFindsNoSpace) {
@@ -332,6 +337,49 @@ TEST_F(ReserveTest, S36_AStartOnAFullDiskUsesTheReserve) {
   settle();
   EXPECT_TRUE(commit().log().has_active());
   EXPECT_GE(commit().log().empty_segments() + 1, before);
+}
+
+TEST_F(ReserveTest, S36_AChunkThatFindsNoSpaceIsWrittenInPiecesOrLater) {
+  const auto append = [this] {
+    EXPECT_EQ(commit().make_room(record_.size()), GroupCommit::Room::kYes);
+    return commit().append_producers(GroupId(0), record_).seq;
+  };
+  disk_.overwrite_bytes_max = segments::kBlockBytes;
+  ASSERT_NO_FATAL_FAILURE(stream_.run_until(append()));
+  EXPECT_TRUE(commit().full());
+
+  disk_.overwrite_bytes_max = 0;
+  const ChunkSeq last = append();
+  for (int i = 0; i < 6; ++i) {
+    ASSERT_NO_FATAL_FAILURE(stream_.turn());
+    commit().tick();
+  }
+  EXPECT_LT(commit().stable_seq(), last);
+  EXPECT_TRUE(commit().blocked());
+
+  disk_.overwrite_bytes_max = ~std::size_t{0};
+  ASSERT_NO_FATAL_FAILURE(stream_.run_until(last));
+  const segments::Options options = commit().log().options();
+  EXPECT_EQ(stream_.start(options).end.last_seq, last);
+}
+
+class DefaultReserveTest : public ReserveTest {
+ protected:
+  DefaultReserveTest() : ReserveTest(4) {}
+};
+
+TEST_F(DefaultReserveTest, S36_OrdinaryEntriesLeaveRoomForSmallWrites) {
+  using Use = GroupCommit::Use;
+  disk_.full = true;
+  (void)fill(Use::kClients);
+  EXPECT_GT(fill(Use::kFollowing), kSegmentBytes / 2);
+  EXPECT_EQ(commit().log().empty_segments(), 3u);
+  EXPECT_GT(fill(Use::kSmall), kSegmentBytes / 4);
+  EXPECT_GT(fill(Use::kSmallFollowing), 0u) << "a follower takes what its leader took";
+  EXPECT_EQ(fill(Use::kFollowing), 0u);
+  EXPECT_EQ(commit().log().empty_segments(), 2u);
+  EXPECT_LT(commit().log().active_live_bytes(), kSegmentBytes / 4) << "the cleaner can renew it";
+  EXPECT_GT(fill(Use::kOwn), kSegmentBytes);
 }
 
 /// Its clock goes on by `step_ns` with each look at it.

@@ -69,10 +69,11 @@ Finding judge_space(const DataDirFacts& facts, const Config& config) {
                                              static_cast<double>(all_bytes));
   const std::string text =
       fmt::format("{} MiB are free, {} % are used", facts.available_bytes >> 20, percent);
-  // Each thread needs a segment for entries beside its reserve of three.
+  // Each thread needs a segment for entries beside its reserve: four, or at least three.
   const std::uint64_t one_each_bytes = config.shards * config.segment_bytes;
   const std::uint64_t needed_bytes =
-      one_each_bytes + std::max(3 * one_each_bytes, config.disk_reserve_bytes);
+      one_each_bytes + std::max((config.disk_reserve_bytes == 0 ? 4 : 3) * one_each_bytes,
+                                config.disk_reserve_bytes);
   if (facts.shards == 0 && facts.available_bytes < needed_bytes) {
     return {kFailure, fmt::format("{}; a new node needs {} MiB", text, needed_bytes >> 20),
             "the node has no room for entries beside its reserve",

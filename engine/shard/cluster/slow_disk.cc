@@ -7,9 +7,9 @@
 namespace sluice::shard {
 namespace {
 
-std::uint32_t mean_us(std::uint64_t sum_ns, std::uint64_t count) {
-  return static_cast<std::uint32_t>(std::clamp<std::uint64_t>(
-      sum_ns / count / 1'000, 1, std::numeric_limits<std::uint32_t>::max()));
+std::uint32_t clamped_us(std::uint64_t us) {
+  return static_cast<std::uint32_t>(
+      std::clamp<std::uint64_t>(us, 1, std::numeric_limits<std::uint32_t>::max()));
 }
 
 }  // namespace
@@ -17,11 +17,11 @@ std::uint32_t mean_us(std::uint64_t sum_ns, std::uint64_t count) {
 void SlowDisk::look(const storage::CommitCounters& counters, std::span<const NodeId> voters) {
   const storage::CommitCounters before = std::exchange(seen_, counters);
   const std::uint64_t writes = counters.chunks_written - before.chunks_written;
-  write_us_ = writes == 0 ? 0 : mean_us(counters.write_ns - before.write_ns, writes);
+  write_us_ = writes == 0 ? 0 : clamped_us((counters.write_ns - before.write_ns) / writes / 1'000);
   // One pause of the whole process must not fill the history.
   constexpr std::uint64_t kLookNs = 1'000'000'000;
   look_at_stalls({std::min(counters.stalled_ns - before.stalled_ns, kLookNs),
-                  counters.file_operations - before.file_operations,
+                  counters.file_operations_us2 - before.file_operations_us2,
                   counters.file_operations_ns - before.file_operations_ns});
   if (writes == 0 && !stalls_) return;
   const auto faster =
@@ -39,13 +39,13 @@ void SlowDisk::look_at_stalls(const Look& newest) {
   Look sum;
   for (const Look& look : looks_) {
     sum.stalled_ns += look.stalled_ns;
-    sum.operations += look.operations;
+    sum.operations_us2 += look.operations_us2;
     sum.operations_ns += look.operations_ns;
   }
   stalls_ = sum.stalled_ns >= (slow_ ? kStalledNs / 2 : kStalledNs);
   const bool is_busy = stalls_ || sum.operations_ns >= kStalledNs;
-  operation_us_ =
-      is_busy ? mean_us(sum.operations_ns, std::max<std::uint64_t>(sum.operations, 1)) : 0;
+  // Each operation weighs as much as it takes. In a plain mean, quick ones would hide a slow one.
+  operation_us_ = is_busy ? clamped_us(sum.operations_us2 / (sum.operations_ns / 1'000 + 1)) : 0;
 }
 
 bool SlowDisk::is_outrun_by(NodeId peer) const {

@@ -43,7 +43,7 @@ class SlowDisk {
 
  private:
   struct Look {
-    std::uint64_t stalled_ns = 0, operations = 0, operations_ns = 0;
+    std::uint64_t stalled_ns = 0, operations_us2 = 0, operations_ns = 0;
   };
   void look_at_stalls(const Look& newest);
 

@@ -1,0 +1,64 @@
+#include "engine/group/reserve_use.h"
+
+#include <algorithm>
+#include <string_view>
+
+namespace sluice::group {
+namespace {
+
+std::string_view entry_text(std::span<const std::byte> entry) {
+  return {reinterpret_cast<const char*>(entry.data()), entry.size()};
+}
+
+/// Sessions and replicas write as producers, and neither compress nor make atomic batches.
+bool has_plain_entries(BatchView batch) {
+  return batch.kind() == BatchKind::kData && !batch.is_compressed() && !batch.is_atomic() &&
+         batch.producer() != kNoProducer;
+}
+
+}  // namespace
+
+bool has_offsets_record(BatchView batch) {
+  if (!has_plain_entries(batch)) return false;
+  const std::string_view text = entry_text(*batch.begin());
+  // A FlatBuffers buffer begins with the small offset of its root, and its file identifier.
+  return text.size() > 8 && text.substr(1, 7) == std::string_view("\0\0\0SLOF", 7);
+}
+
+bool is_small_write(const Group& group, BatchView batch) {
+  const bool is_epoch = batch.kind() == BatchKind::kEpoch;
+  if (group.state != nullptr) {
+    const auto may_use = group.state->may_use_reserve;
+    if (may_use == nullptr || is_epoch) return may_use != nullptr;
+    return has_plain_entries(batch) && std::all_of(batch.begin(), batch.end(), [&](auto entry) {
+             return may_use(entry_text(entry));
+           });
+  }
+  // A session turns off the retention of its offsets group, and then begins an epoch.
+  const Retention& retention = group.newest_retention();
+  if (is_epoch) return retention.bytes == Retention::kAll && retention.age_ns == Retention::kAll;
+  return has_offsets_record(batch);
+}
+
+ReserveUse::ReserveUse(const segments::Options& options)
+    : growth_bytes_max_(options.segment_bytes / 8 * (std::max(options.reserve_segments, 4u) - 3)) {}
+
+bool ReserveUse::admits(Group& group, BatchView batch) {
+  if (!is_small_write(group, batch)) return false;
+  const std::uint64_t size_bytes = group.index.size_bytes();
+  const Index data_end = group.data_ends.last(group.index, group.raft.commit_index()).last_index;
+  const auto [at, is_new] = logs_.try_emplace(group.id);
+  Log& log = at->second;
+  if (is_new || data_end > log.last) log = {.base_bytes = size_bytes, .last = data_end};
+  log.base_bytes = std::min(log.base_bytes, size_bytes);
+  if (batch.kind() == BatchKind::kEpoch && log.epochs == kEpochsInARowMax) return false;
+  return size_bytes + batch.size_bytes() <= log.base_bytes + growth_bytes_max_;
+}
+
+void ReserveUse::on_placed(const Group& group, BatchView batch) {
+  Log& log = logs_.at(group.id);
+  log.last = batch.last_index();
+  log.epochs = batch.kind() == BatchKind::kEpoch ? log.epochs + 1 : 0;
+}
+
+}  // namespace sluice::group

@@ -1,0 +1,99 @@
+// Which entries a leader takes while the disks of a majority are full.
+#include "engine/group/reserve_use.h"
+
+#include <gtest/gtest.h>
+
+#include <initializer_list>
+#include <string>
+#include <vector>
+
+#include "tests/group/lone_node.h"
+
+namespace sluice::group {
+namespace {
+
+class ReserveUseTest : public testing::Test {
+ protected:
+  ReserveUseTest() {
+    node_.groups().set_active_version(2);
+    node_.lead();
+    node_.group().raft.on_disk_full(true);
+  }
+
+  static std::string offsets_record(std::size_t size_bytes) {
+    return std::string("\x10\0\0\0SLOF", 8) + std::string(size_bytes, '.');
+  }
+  bool takes(std::initializer_list<std::string> entries, BatchKind kind = BatchKind::kData) {
+    std::vector<std::uint64_t> words(8192);
+    const auto buffer = std::as_writable_bytes(std::span(words));
+    if (kind == BatchKind::kEpoch) ++epoch_;
+    BatchBuilder builder(buffer,
+                         {.cluster = LoneNode::kCluster,
+                          .kind = kind,
+                          .producer = ProducerId(kind == BatchKind::kEpoch ? 8 : 7),
+                          .first_sequence = Sequence(sequence_),
+                          .epoch = kind == BatchKind::kEpoch ? ProducerEpoch(epoch_) : kNoEpoch});
+    for (const std::string& entry : entries)
+      EXPECT_TRUE(builder.append(std::as_bytes(std::span(entry))));
+    const auto batch = buffer.first(builder.finish().size_bytes());
+    const Proposed proposed = node_.groups().propose(node_.group(), batch);
+    if (proposed.answer != Proposed::Answer::kPlaced) {
+      EXPECT_EQ(proposed.refusal, Errc::kNoSpace);
+      return false;
+    }
+    if (kind == BatchKind::kData) sequence_ += entries.size();
+    node_.commit_all();
+    return true;
+  }
+  /// Returns how many records of 50,000 bytes the log takes.
+  std::size_t fill() {
+    std::size_t count = 0;
+    while (count < 100 && takes({offsets_record(50'000)})) ++count;
+    return count;
+  }
+
+  LoneNode node_;
+  std::uint64_t sequence_ = 1;
+  std::uint16_t epoch_ = 0;
+};
+
+TEST_F(ReserveUseTest, ALogOfOffsetsGrowsByAnEighthOfASegmentUntilItIsTrimmedOrThereIsSpace) {
+  EXPECT_FALSE(takes({"an ordinary entry"}));
+  EXPECT_EQ(fill(), 20u);
+
+  ASSERT_EQ(node_.groups().propose_trim(node_.group(), Index(12)).answer,
+            Proposed::Answer::kPlaced);
+  node_.commit_all();
+  node_.groups().apply_trims(node_.group());
+  EXPECT_EQ(fill(), 10u);
+
+  node_.group().raft.on_disk_full(false);
+  EXPECT_TRUE(takes({"an ordinary entry"}));
+  node_.group().raft.on_disk_full(true);
+  EXPECT_EQ(fill(), 20u);
+}
+
+TEST_F(ReserveUseTest, EpochsWithoutRecordsDoNotUseItUp) {
+  EXPECT_FALSE(takes({""}, BatchKind::kEpoch));
+  node_.group().retention = {Retention::kAll, Retention::kAll};
+  for (std::uint32_t i = 0; i < ReserveUse::kEpochsInARowMax; ++i) {
+    ASSERT_TRUE(takes({""}, BatchKind::kEpoch));
+  }
+  EXPECT_FALSE(takes({""}, BatchKind::kEpoch));
+  EXPECT_TRUE(takes({offsets_record(10)}));
+  EXPECT_TRUE(takes({""}, BatchKind::kEpoch));
+}
+
+TEST_F(ReserveUseTest, AReplicaNamesItsCommands) {
+  StateFacts& state = state_of(node_.group());
+  EXPECT_FALSE(takes({"delete"}));
+  EXPECT_FALSE(takes({""}, BatchKind::kEpoch));
+  state.may_use_reserve = [](std::string_view command) { return command == "delete"; };
+  EXPECT_TRUE(takes({""}, BatchKind::kEpoch));
+  EXPECT_TRUE(takes({"delete", "delete"}));
+  EXPECT_FALSE(takes({"delete", "put"}));
+  EXPECT_FALSE(takes({offsets_record(10)}));
+}
+
+}  // namespace
+}  // namespace sluice::group

@@ -1,0 +1,61 @@
+// A replica whose log has filled its disk.
+#include <sched.h>
+#include <sys/mount.h>
+#include <unistd.h>
+
+#include <filesystem>
+
+#include "engine/replica/replica.h"
+#include "tests/replica/helpers.h"
+
+namespace sluice {
+namespace {
+
+struct Forgetful : StateMachine {
+  void apply(std::span<const Entry>, Replies&) override {}
+  std::unique_ptr<Snapshot> freeze() override {
+    return Snapshot::of([](SnapshotWriter&) {});
+  }
+  void restore(SnapshotReader&) override {}
+};
+
+void propose_on_full_disk(const std::string& directory) {
+  Nodes nodes({.groups = 2,
+               .batch_bytes_max = 64u << 10,
+               .directory = directory,
+               .adjust = [](Config& config) { config.segment_bytes = 1u << 20; }});
+  const ReplicaOptions options{
+      .keep_bytes = ReplicaOptions::kKeepAll,
+      .timeout_ms = 2'000,
+      .may_use_reserve = [](std::string_view command) { return command == "delete"; }};
+  const auto replica = nodes.node(0)->replicate<Forgetful>(GroupId(1), options).value();
+  const std::string put(60'000, 'p');
+  wait_until([&] {
+    auto reply = replica->propose(put);
+    const bool is_at_once = reply.ready();
+    const Result<Reply> result = reply.get();
+    return is_at_once && !result && result.error() == Errc::kNoSpace;
+  });
+  // Each takes a block, so together they need several times the space that is left.
+  for (int i = 0; i < 800; ++i)
+    wait_until([&] { return replica->propose("delete").get().has_value(); });
+}
+
+TEST(Reserve, TheCommandsThatAReplicaNamesGoOnAndTheOthersAreRefusedAtOnce) {
+  const std::string directory =
+      std::filesystem::absolute("small-disk-" + std::to_string(::getpid()));
+  std::filesystem::create_directory(directory);
+  const bool is_mounted = ::unshare(CLONE_NEWNS) == 0 &&
+                          ::mount(nullptr, "/", nullptr, MS_REC | MS_PRIVATE, nullptr) == 0 &&
+                          ::mount("tmpfs", directory.c_str(), "tmpfs", 0, "size=10m") == 0;
+  if (is_mounted) {
+    std::filesystem::create_directory(directory + "/nodes");
+    propose_on_full_disk(directory + "/nodes");
+    ::umount2(directory.c_str(), MNT_DETACH);
+  }
+  std::filesystem::remove(directory);
+  if (!is_mounted) GTEST_SKIP() << "no small filesystem can be mounted here";
+}
+
+}  // namespace
+}  // namespace sluice
