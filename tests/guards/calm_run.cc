@@ -234,7 +234,8 @@ class CalmRun {
     config.groups = shape_.groups + shape_.idle;
     config.pin = false;
     config.segment_bytes = shape_.segment_bytes;
-    config.tail_bytes = 0;  // as little as there may be
+    config.disk_reserve_bytes = 1;  // the least, so that a start is soon done with its spares
+    config.tail_bytes = 0;          // as little as there may be
     if (shape_.slow) config.catch_up_bytes_per_s_min = 1u << 20;
     return config;
   }
