@@ -7,6 +7,7 @@
 #include <cstddef>
 
 #include "wire/address.h"
+#include "wire/cluster_identity.h"
 #include "wire/feature_set.h"
 
 namespace sluice {
@@ -46,6 +47,11 @@ std::string problem_of_identity(const Config& config) {
     return "node_id is missing: number the nodes from 1";
   if (config.cluster_name.empty() || config.cluster_name.size() > 64)
     return "the cluster's name must have 1 to 64 characters";
+  if (!config.cluster_identity.empty() && parse_cluster_identity(config.cluster_identity) == 0)
+    return fmt::format(
+        "cluster_identity \"{}\" is not the 16 hexadecimal digits that 'sluice status --identity' "
+        "prints",
+        config.cluster_identity);
   if (config.data_dir.empty()) return "data_dir is missing: name the directory of this node";
   if (!is_address(config.listen, /*port_may_be_zero=*/true))
     return fmt::format("listen address \"{}\" is not of the form HOST:PORT", config.listen);

@@ -190,6 +190,15 @@ struct Config {
   /// ones too. Only for the one start by `sluice salvage`.
   bool salvage = false;
 
+  /// The identity of the cluster: 16 hexadecimal digits, from `sluice status --identity`. With it
+  /// the node never founds a cluster, and refuses a directory of another one. Empty: a new
+  /// directory founds a cluster with `peers`.
+  std::string cluster_identity{};
+  /// Each start counts as one from an old copy of the data directory, because no node can detect
+  /// all of these (tools/IDENTITY.md). So a node that starts while another member is down waits for
+  /// that member. Give it to all nodes.
+  bool strict_start = false;
+
   /// Returns an empty string if the configuration is valid, otherwise one line that says what to
   /// change.
   ///

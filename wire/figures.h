@@ -26,6 +26,7 @@ enum class Figure : std::uint16_t {
   kStageCounts = 11,  // by 65,536 * stage + bucket (wire/README.md, StageBucket)
   kBatchesRepaired = 12,
   kBytesScrubbed = 13,
+  kRollbacks = 20,  // the node has found that its data directory is an old copy
 
   // States. The node has the sum of its shards.
   kShards = 100,
@@ -94,6 +95,10 @@ enum class Figure : std::uint16_t {
   kPeerExpired = 1031,          // by node: 1 if it is connected, and its certificate has expired
   kIndexUnwritable = 1032,      // 1: summaries or other files of index/ cannot be written
   kOffsetsGroup = 1040,         // the default one of consumers; 0: none
+  kRolledBack = 1050,           // 1: the data directory is an old copy, and has not caught up yet
+  kTookPartRolledBack = 1051,   // 1: it took part before a witness told it, so entries may be lost
+  kSecondCluster = 1052,        // 1: another cluster with this name counts this node as its member
+  kUnconfirmed = 1053,          // 1: Config::strict_start keeps its vote from counting
 };
 
 /// The values of Figure::kReplicaState. All from kFailed on say why a replica has stopped.

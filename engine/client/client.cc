@@ -181,6 +181,7 @@ class ClientImpl final : public Client, private Connection::Owner, private io::T
     deliver_soon();
   }
 
+  void accept_restored_cluster() override { router_.accept_restored_cluster(); }
   std::string_view last_refusal() const override { return router_.last_refusal(); }
   std::string_view why_invalid() const override { return router_.why_invalid(); }
   std::string_view cluster_name() const override { return router_.cluster_name(); }
@@ -252,6 +253,10 @@ class ClientImpl final : public Client, private Connection::Owner, private io::T
     }
     if (frame.kind == FrameKind::kHelloReply) {
       const Result<const wire::HelloReply*> reply = envelope_as<wire::HelloReply>(frame);
+      if (reply && !router_.learn_identity(connection, **reply)) {
+        connection.lose(Errc::kWrongCluster);
+        return false;
+      }
       if (reply) router_.on_news(connection, **reply);
       ways_changed_ = true;
       return reply.has_value();

@@ -93,6 +93,9 @@ struct Options {
   Codec compression = Codec::kNone;
   /// Entries for these groups are not compressed. A session adds its offsets group.
   std::vector<GroupId> uncompressed_groups{};
+  /// The client uses only nodes of the cluster with this identity (NodeStatus::cluster_identity),
+  /// also if `nodes` has others with the same name. 0: the first node that names one decides.
+  std::uint64_t cluster_identity = 0;
 };
 
 struct AppendOptions {
@@ -292,6 +295,8 @@ struct NodeStatus {
   AccessStatus access{};
   std::uint32_t listed_below = 0;  // a group below this number that is not in `groups` is deleted
   Figures figures{};               // only from Client::figures(); empty: an older node
+  /// Two clusters with one name never share it. 0: the node does not know it, or is an older one.
+  std::uint64_t cluster_identity = 0;
 };
 
 struct TrimOutcome {
@@ -606,6 +611,11 @@ class Client {
 
   /// Adds a group to Options::uncompressed_groups. Call it before the first append to this group.
   virtual void keep_uncompressed(GroupId) {}
+
+  /// A client keeps the identity of the first cluster that it meets, and refuses another one with
+  /// the same name (kWrongCluster). After this call it goes on in a cluster that `sluice restore`
+  /// has made, once it has no connection to the old one.
+  virtual void accept_restored_cluster() {}
 };
 
 }  // namespace sluice::client

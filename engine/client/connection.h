@@ -127,9 +127,10 @@ class Connection {
   /// When bytes of the send under way moved last.
   [[nodiscard]] std::uint64_t moved_ns() const { return moved_ns_; }
 
-  bool pump_wanted = false;       // for the owner
-  bool names_cluster = false;     // for the router: its hello does
-  bool takes_compressed = false;  // from the router: the node has the feature active
+  bool pump_wanted = false;            // for the owner
+  bool names_cluster = false;          // for the router: its hello does
+  bool takes_compressed = false;       // from the router: the node has the feature active
+  std::uint64_t cluster_identity = 0;  // from the router: as the node has named it
 
  private:
   void on_found(std::int32_t result);

@@ -315,6 +315,7 @@ bool Requests::on_status_reply(Connection& connection, const FrameView& frame) {
   }
   if (reply.program()) job.status.program = reply.program()->str();
   job.status.features = reply.features();
+  if (connection.cluster_identity != 0) job.status.cluster_identity = connection.cluster_identity;
   job.status.raised_features |= reply.raised_features();
   job.status.active_features |= reply.active_features();
   if (reply.access()) job.status.access = access_status_of(*reply.access());

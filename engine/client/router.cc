@@ -6,6 +6,7 @@
 #include "engine/client/constants.h"
 #include "engine/codec/codec.h"
 #include "wire/checksum.h"
+#include "wire/cluster_identity.h"
 #include "wire/feature_set.h"
 
 namespace sluice::client {
@@ -32,6 +33,8 @@ Router::Router(const Options& options, std::vector<io::Endpoint> endpoints, Clie
       login_(std::move(login)),
       cluster_(cluster_name_.empty() ? ClusterId() : cluster_id_of(cluster_name_)),
       pinned_(!cluster_name_.empty()),
+      is_identity_given_(options.cluster_identity != 0),
+      identity_(options.cluster_identity),
       batch_bytes_max_(options.batch_bytes_max) {
   for (std::size_t i = 0; i < endpoints.size(); ++i) {
     addresses_.emplace_back();
@@ -162,6 +165,7 @@ void Router::write_hello(Connection& connection, SendBuffer& out) {
   hello.add_from_operator(from_operator_);
   hello.add_knows_forbidden(true);
   hello.add_features(decompresses_ ? kCompression : 0);
+  hello.add_cluster_identity(accepts_restored_ ? 0 : identity_);
   envelope.Finish(hello.Finish());
   connection.names_cluster = !cluster_name_.empty();
 }
@@ -173,8 +177,9 @@ bool Router::is_ours(const wire::HelloReply& reply) const {
 /// Before the first request went out, one foreign node means that the list is wrong. Later it means
 /// that something else answers at this address now: only this connection is refused, and the next
 /// dial judges anew (S65).
-Errc Router::refuse_cluster() {
-  if (!all_asked()) fault_ = Errc::kWrongCluster;
+Errc Router::refuse_cluster(const wire::HelloReply& reply) {
+  const bool is_decided = is_identity_given_ && is_ours(reply);
+  if (!is_decided && !all_asked()) fault_ = Errc::kWrongCluster;
   return Errc::kWrongCluster;
 }
 
@@ -182,14 +187,14 @@ Errc Router::on_hello(Connection& connection, const wire::HelloReply& reply) {
   Address& address = addresses_[connection.place().address];
   const auto code = static_cast<Errc>(reply.code());
   if (code != Errc::kOk) note_refusal(connection, flatbuffers::GetStringView(reply.message()));
-  if (code == Errc::kWrongCluster) return refuse_cluster();
+  if (code == Errc::kWrongCluster) return refuse_cluster(reply);
   if (code != Errc::kOk) return code;
   const bool makes_sense = reply.node_id() != 0 && reply.shards() > 0 &&
                            reply.shards() <= kShardsMax &&
                            reply.shard() == connection.place().shard.value() &&
                            reply.batch_bytes_max() >= kBatchBytesLeast;
   if (!makes_sense) return Errc::kUnreachable;
-  if (!is_ours(reply)) return refuse_cluster();
+  if (!is_ours(reply) || !learn_identity(connection, reply)) return refuse_cluster(reply);
   learn_cluster(reply);
   batch_bytes_max_ = std::min(batch_bytes_max_, reply.batch_bytes_max() & ~7u);
   address.node = address.answered = NodeId(reply.node_id());
@@ -208,6 +213,27 @@ void Router::learn_cluster(const wire::HelloReply& reply) {
   if (!cluster_name_.empty() || reply.cluster_name() == nullptr) return;
   std::string name = reply.cluster_name()->str();
   if (cluster_id_of(name) == cluster_) cluster_name_ = std::move(name);
+}
+
+bool Router::learn_identity(Connection& connection, const wire::HelloReply& reply) {
+  const std::uint64_t identity = reply.cluster_identity();
+  if (identities_differ(identity, identity_)) {
+    const auto is_of_old = [this](const Connection* other) {
+      return other->ready() && other->cluster_identity == identity_;
+    };
+    if (!accepts_restored_ || !reply.restored() || std::ranges::any_of(connections_, is_of_old) ||
+        std::ranges::count(former_identities_, identity) != 0) {
+      note_refusal(connection, "it belongs to another cluster with this name: its identity is " +
+                                   cluster_identity_text(identity) + ", not " +
+                                   cluster_identity_text(identity_));
+      return false;
+    }
+    former_identities_.push_back(identity_);
+    learned_revision_ = 0;
+  }
+  connection.cluster_identity = identity;
+  if (identity != 0) identity_ = identity;
+  return true;
 }
 
 void Router::on_news(Connection& connection, const wire::HelloReply& reply) {

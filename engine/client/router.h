@@ -5,6 +5,7 @@
 // it refuses a list with nodes of two clusters before an entry enters the wrong one (S55). If the
 // user named no cluster, the first answer does, for as long as the client lives. Nodes take changes
 // only from clients that name the cluster, so the client then greets again with this name.
+// Likewise the first identity counts: a cluster that is founded anew under the name is another one.
 #pragma once
 
 #include <cstddef>
@@ -98,6 +99,10 @@ class Router {
 
   void write_hello(Connection& connection, SendBuffer& out);
   [[nodiscard]] Errc on_hello(Connection& connection, const wire::HelloReply& reply);
+  /// False: the node belongs to another cluster with this name.
+  [[nodiscard]] bool learn_identity(Connection& connection, const wire::HelloReply& reply);
+  /// See Client::accept_restored_cluster().
+  void accept_restored_cluster() { accepts_restored_ = true; }
   /// A node tells the members and the features in its first reply, and again when they change.
   void on_news(Connection& connection, const wire::HelloReply& reply);
   void on_lost(Connection& connection, Errc why);
@@ -137,7 +142,7 @@ class Router {
   [[nodiscard]] bool is_usable(const Connection& connection) const;
   [[nodiscard]] Route pick(std::size_t start, GroupId group, std::size_t* picked);
   [[nodiscard]] bool is_ours(const wire::HelloReply& reply) const;
-  Errc refuse_cluster();
+  Errc refuse_cluster(const wire::HelloReply& reply);
   void learn_cluster(const wire::HelloReply& reply);
   void learn_members(const wire::HelloReply& reply);
 
@@ -156,6 +161,10 @@ class Router {
   std::map<NodeId, std::string> learned_;  // the members, and where they listen, by their own word
   ClusterId cluster_;
   bool pinned_ = false;  // cluster_ is known
+  const bool is_identity_given_;
+  std::uint64_t identity_;  // of the cluster; 0: not known yet
+  std::vector<std::uint64_t> former_identities_;
+  bool accepts_restored_ = false;
   Errc fault_ = Errc::kOk;
   std::string last_refusal_;
   bool open_ = false;  // requests may go out

@@ -11,8 +11,10 @@
 #include <thread>
 #include <utility>
 
+#include "engine/catalogue/catalogue.h"
 #include "engine/io/make_io.h"
 #include "engine/join/directory.h"
+#include "wire/cluster_identity.h"
 
 namespace sluice::joining {
 namespace {
@@ -40,6 +42,7 @@ class Joiner {
       take_identity(begun->node);
       return {};
     }
+    if (Joined checked = check_cluster(); !checked) return checked;
     if (begun->node != kNoNode) return ask_cluster({}, begun->node);
     if (Joined checked = check_address(); !checked) return checked;
     if (Joined checked = check_listen(); !checked) return checked;
@@ -56,6 +59,18 @@ class Joiner {
     if (!options_.from_command_line) return field;
     std::ranges::replace(field, '_', '-');
     return "--" + field;
+  }
+
+  [[nodiscard]] Joined check_cluster() const {
+    if (config_.cluster_identity.empty()) return {};
+    const auto members = catalogue::decode(options_.ask({.timeout_ms = 30'000}).catalogue);
+    const std::uint64_t found = members ? members->founding : 0;
+    if (!identities_differ(found, parse_cluster_identity(config_.cluster_identity))) return {};
+    return not_joined(Errc::kWrongCluster,
+                      fmt::format("the cluster at {} has the identity {}, not {} ({}): this node "
+                                  "did not join",
+                                  option("join"), cluster_identity_text(found),
+                                  config_.cluster_identity, option("cluster_identity")));
   }
 
   [[nodiscard]] Joined check_address() const {

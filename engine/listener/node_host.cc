@@ -14,6 +14,8 @@ std::unique_ptr<ListenerConnection> NodeHost::accept(std::string address) {
 client::Options NodeHost::client_options() const {
   client::Options options{.cluster_name = node_.cluster_name, .from_operator = true};
   const auto members = node_.board->cluster()->members;
+  // Founders that lost their disks may answer at the addresses of members.
+  options.cluster_identity = members->founding;
   for (const catalogue::Member& member : members->members) {
     if (member.state == catalogue::State::kRemoved) continue;
     std::string& address = options.nodes.emplace_back(member.address);

@@ -10,9 +10,13 @@
 #include "engine/node/going_alone.h"
 #include "engine/node/reshard.h"
 #include "engine/storage/founder_mark.h"
+#include "engine/storage/lost_end.h"
 #include "engine/storage/members_file.h"
 #include "engine/storage/other_streams.h"
 #include "engine/storage/restore_mark.h"
+#include "engine/storage/small_file.h"
+#include "segments/number_file.h"
+#include "wire/cluster_identity.h"
 
 namespace sluice::shard {
 namespace {
@@ -24,6 +28,7 @@ std::expected<std::unique_ptr<NodeStart>, std::string> NodeStart::open(
     io::Io& io, const Config& config, std::uint32_t shards_default) {
   std::unique_ptr<NodeStart> node(new NodeStart(io, config));
   auto why = node->open_data(shards_default);
+  if (why.empty()) why = node->open_admission();
   if (why.empty()) why = node->open_members();
   if (why.empty()) why = node->bind();
   if (why.empty()) why = node->open_access();
@@ -37,6 +42,12 @@ NodeStart::~NodeStart() {
 }
 
 std::string NodeStart::open_data(std::uint32_t shards_default) {
+  if (!config_.cluster_identity.empty() && config_.catalogue.empty() && !has_file("identity.a") &&
+      !has_file("identity.b")) {
+    return "data directory " + config_.data_dir +
+           " is new, and a node with --cluster-identity founds no cluster: mount the disk of this "
+           "node. If it is lost, start a new node with --join in place of --peer";
+  }
   auto opened = storage::open_directory(io_, config_.data_dir,
                                         {.directory = {},
                                          .node = config_.node_id,
@@ -58,6 +69,65 @@ std::string NodeStart::open_data(std::uint32_t shards_default) {
   if (result >= 0) return {};
   return "cannot remove the files of another number of threads from " + config_.data_dir + ": " +
          std::strerror(-result);
+}
+
+bool NodeStart::has_file(const std::string& name) const {
+  int error = 0;
+  return io_.file_size((config_.data_dir + "/" + name).c_str(), error) || error != ENOENT;
+}
+
+std::string NodeStart::open_admission() {
+  // A killed process may have a rename under way, which would look like a rollback later.
+  auto result = storage::remove_temporaries(io_, config_.data_dir);
+  storage::AdmissionRecord record = storage::read_admission(io_, config_.data_dir);
+  if (auto why = bar_problem(record); !why.empty()) return why;
+  const storage::AdmissionRecord found = record;
+  if (config_.accept_data_loss || config_.recover_alone) record.may_have_lost = false;
+  if (config_.recover_alone && record.rolled_back) {
+    NodeAdmission::forget_history(record, storage::wall_ms(io_));
+  }
+  if (result >= 0 && record != found) {
+    result = storage::write_admission(io_, config_.data_dir, record);
+  }
+  if (result < 0) {
+    return "cannot write the file admission in " + config_.data_dir + ": " + std::strerror(-result);
+  }
+  facts_->admission.open(std::move(record), identity_.directory, config_.shards);
+  is_restored_ = has_file("restored");
+  return {};
+}
+
+/// With Config::cluster_identity the shards compare the identity, and lift the bar.
+std::string NodeStart::bar_problem(const storage::AdmissionRecord& record) const {
+  const bool has_mark = storage::kFoundedTwice.is_set(io_, config_.data_dir);
+  if ((!record.barred && !has_mark) || !config_.cluster_identity.empty()) return {};
+  return "data directory " + config_.data_dir +
+         " has founded a cluster that existed already: start this node with its old directory, "
+         "or with an empty one and --join. To keep the new cluster instead, stop all nodes of "
+         "the old one and " +
+         (record.barred
+              ? "start this one with --cluster-identity " + cluster_identity_text(record.identity)
+              : "remove " + storage::kFoundedTwice.path(config_.data_dir));
+}
+
+/// A directory without members may take its number in a running cluster only if a join has made it,
+/// or if it is one of those that founded this cluster. Any other lacks the votes of that node.
+bool NodeStart::may_join(const catalogue::Catalogue& members) const {
+  const storage::AdmissionRecord record = facts_->admission.record();
+  const bool has_mark = storage::kUnfounded.is_set(io_, config_.data_dir);
+  if (identities_differ(record.identity, members.founding)) return false;
+  if (std::ranges::count(members.founders, identity_.node) == 0) {
+    return !record.founds && !has_mark && restored_digest_ == 0;
+  }
+  if (record.identity != 0) return true;
+  const Shard::Options first = shard_options(ShardId(0));
+  auto met =
+      segments::read_peers(storage::read_small_file(io_, storage::peers_path(directory_of(first))),
+                           segment_options(first));
+  met.push_back({identity_.node, identity_.directory, kVersion});
+  const std::uint64_t identity = replication::identity_of(members.founders, met);
+  if (members.founding != 0) return identity == members.founding;
+  return !record.founds && !has_mark && (identity != 0 || restored_digest_ == 0);
 }
 
 std::string NodeStart::write_members() {
@@ -118,15 +188,8 @@ std::string NodeStart::list_problem(const catalogue::Catalogue& members) const {
 /// The list of members founds a cluster once. From then on it is what the directory says: if each
 /// node believed its own list, two lists could have a majority each.
 std::string NodeStart::open_members() {
-  if (storage::kFoundedTwice.is_set(io_, config_.data_dir)) {
-    return "data directory " + config_.data_dir +
-           " has founded a cluster that existed already: start this node with its old directory, "
-           "or with an empty one and --join. To keep the new cluster instead, stop all nodes of "
-           "the old one and remove " +
-           storage::kFoundedTwice.path(config_.data_dir);
-  }
   auto stored = storage::read_members(io_, config_.data_dir);
-  // An older version leaves the mark, and so can a crash. A damaged file was stored too.
+  // The mark of version 0.3.0 ends with the members. A damaged file was stored too.
   if (int error = 0; io_.file_size((config_.data_dir + "/members").c_str(), error))
     storage::kUnfounded.remove(io_, config_.data_dir);
   if (!stored) return stored.error();
@@ -149,7 +212,7 @@ std::string NodeStart::open_members() {
       members = std::move(*decoded);
       // A founder stores them only after the founding, because the file ends the restore mark.
       joins_ = members.revision > 0;
-      if (joins_ && storage::kUnfounded.is_set(io_, config_.data_dir)) {
+      if (joins_ && !may_join(members)) {
         return "data directory " + config_.data_dir +
                " was made to found a cluster, so it cannot join one as node " +
                std::to_string(identity_.node.value()) +
@@ -276,6 +339,7 @@ Shard::Options NodeStart::shard_options(ShardId shard) const {
   options.shard = shard;
   options.members = members_;
   options.restored_digest = restored_digest_;
+  options.is_restored = is_restored_;
   options.members_are_new = members_are_new_;
   if (shard == ShardId(0)) options.listeners = listeners_;
   options.on_notice = config_.on_notice;

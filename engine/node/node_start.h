@@ -54,6 +54,10 @@ class NodeStart {
  private:
   NodeStart(io::Io& io, Config config) : io_(io), config_(std::move(config)) {}
   [[nodiscard]] std::string open_data(std::uint32_t shards_default);
+  [[nodiscard]] bool has_file(const std::string& name) const;
+  [[nodiscard]] std::string open_admission();
+  [[nodiscard]] std::string bar_problem(const storage::AdmissionRecord& record) const;
+  [[nodiscard]] bool may_join(const catalogue::Catalogue& members) const;
   [[nodiscard]] std::string open_members();
   [[nodiscard]] std::string list_problem(const catalogue::Catalogue& members) const;
   [[nodiscard]] std::string leave_alone(catalogue::Catalogue& members);
@@ -72,6 +76,7 @@ class NodeStart {
   bool members_are_new_ = false;  // the directory has others, or none
   bool was_only_voter_ = false;   // before Config::recover_alone made it so
   std::uint64_t restored_digest_ = 0;
+  bool is_restored_ = false;
   std::shared_ptr<NodeFacts> facts_;
   bool founds_ = false;     // the members are those of Config::peers
   bool joins_ = false;      // Config::catalogue names a cluster that is founded

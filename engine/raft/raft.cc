@@ -151,6 +151,17 @@ void Raft::on_hard_state_durable(const HardState& state) {
   }
 }
 
+void Raft::doubt(bool abstain) {
+  retire();
+  role_ = Role::kFollower;
+  leader_ = pending_grant_ = kNoNode;
+  votes_ = proven_votes_ = 0;
+  pending_answer_.reset();
+  options_.lost = abstain || abstains();
+  unproven_ = term_lost_ = true;
+  proof_index_ = Index{};
+}
+
 void Raft::on_term_bound(Term bound) {
   if (!std::exchange(term_lost_, false)) return;
   bound = std::min(bound, kTermMax);

@@ -210,6 +210,9 @@ class Raft {
   /// A candidate stores its term before it asks for votes, and so does a leader's majority. So this
   /// node has neither voted nor followed in a higher term. It may have voted in this one.
   void on_term_bound(Term bound);
+  /// The stored state may be an old copy. From now on this node behaves as after a start with
+  /// Options::lost. Without `abstain` it votes again after on_term_bound(), as an unproven node.
+  void doubt(bool abstain);
   [[nodiscard]] bool awaits_term_bound() const { return term_lost_; }
 
   /// The bytes of the batch that begins at `first` are damaged here, and may still be repaired. 0:

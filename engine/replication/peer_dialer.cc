@@ -10,6 +10,7 @@
 #include "engine/net/frames.h"
 #include "engine/tls/session.h"
 #include "wire/checksum.h"
+#include "wire/cluster_identity.h"
 
 namespace sluice::replication {
 
@@ -114,12 +115,15 @@ void PeerDialer::say_hello() {
   const auto founder_list = envelope.CreateVector(founders);
   const FoundingWord word = options_.founding ? options_.founding() : FoundingWord{};
   const wire::Founding founding(word.directories, std::uint8_t{word.takes_part}, 0, 0, 0);
-  envelope.Finish(
-      wire::CreateHello(envelope, wire::Role::Peer, name, cluster_id_of(self.cluster_name).value(),
-                        self.node.value(), options_.peer.value(), &directory,
-                        options_.lane.shard.value(), self.shards, self.groups, kVersion,
-                        /*from_operator=*/false, founder_list, &founding, kFeatures,
-                        /*knows_forbidden=*/false, self.shard.value(), options_.lane.shards));
+  const Testimony said = self.admitter ? self.admitter->testimony_for(options_.peer) : Testimony{};
+  envelope.Finish(wire::CreateHello(
+      envelope, wire::Role::Peer, name, cluster_id_of(self.cluster_name).value(), self.node.value(),
+      options_.peer.value(), &directory, options_.lane.shard.value(), self.shards, self.groups,
+      kVersion,
+      /*from_operator=*/false, founder_list, &founding, kFeatures,
+      /*knows_forbidden=*/false, self.shard.value(), options_.lane.shards, said.cluster_identity,
+      said.founded_ms, said.has_majority, said.witnessed ? &*said.witnessed : nullptr,
+      /*is_witness=*/self.admitter != nullptr));
   net::stage_frame(connection_->out(), FrameKind::kHello, envelope, 0);
 }
 
@@ -162,6 +166,7 @@ Taken PeerDialer::on_frame(net::Connection&, const FrameView& frame) {
     heard_ = {.directories = word->directories(), .takes_part = word->takes_part() != 0};
   }
   hear_limits(**reply);
+  if (options_.self.admitter != nullptr) options_.self.admitter->hear(options_.peer, **reply);
   events_.on_dialled(std::move(connection_));
   return Taken::kYes;
 }
@@ -173,6 +178,12 @@ std::optional<std::string> PeerDialer::why_unusable(const wire::HelloReply& repl
   }
   if (reply.cluster() != cluster_id_of(options_.self.cluster_name).value()) {
     return "a node of another cluster answers there";
+  }
+  if (const Admitter* const admitter = options_.self.admitter;
+      admitter != nullptr &&
+      identities_differ(reply.cluster_identity(),
+                        admitter->testimony_for(options_.peer).cluster_identity)) {
+    return "a node of another cluster with this name answers there";
   }
   if (reply.node_id() != options_.peer.value()) return "another node answers at its address";
   constexpr std::uint32_t kLeastBytes = 4096;  // of Config::batch_bytes_max

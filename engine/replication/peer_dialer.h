@@ -38,6 +38,23 @@ class NodeAccess;
 
 namespace sluice::replication {
 
+/// What a node says in a hello about its cluster, and about the other node. See wire::Hello.
+struct Testimony {
+  std::uint64_t cluster_identity = 0;
+  std::uint64_t founded_ms = 0;
+  bool has_majority = false;
+  std::optional<wire::Incarnation> witnessed{};
+};
+
+/// Gives and hears the testimonies of a shard (shard::Admission).
+class Admitter {
+ public:
+  virtual ~Admitter() = default;
+  [[nodiscard]] virtual Testimony testimony_for(NodeId peer) const = 0;
+  /// The peer has accepted a hello. No message has passed on that connection yet.
+  virtual void hear(NodeId peer, const wire::HelloReply& reply) = 0;
+};
+
 /// What this node says of itself in every Hello.
 struct Introduction {
   std::string cluster_name;
@@ -48,6 +65,7 @@ struct Introduction {
   std::uint32_t groups = 0;
   std::vector<NodeId> founders = {};           // of the cluster
   const access::NodeAccess* access = nullptr;  // its certificates; nullptr: it has none
+  Admitter* admitter = nullptr;                // nullptr: it testifies nothing
 };
 
 /// What two shards tell each other of the beginning of their cluster (wire::Founding).

@@ -111,18 +111,22 @@ std::uint8_t PeerDirectories::active_version() const {
 
 std::uint64_t PeerDirectories::checksum_of(std::span<const NodeId> founders, NodeId self,
                                            DirectoryId own) const {
+  std::vector<segments::PeerDirectory> remembered = {{self, own, kVersion}};
+  for (const auto& [node, peer] : peers_) {
+    if (peer.directory && !peer.write_due && commit_.log().durable_seq() >= peer.counts_from) {
+      remembered.push_back({node, *peer.directory, peer.version});
+    }
+  }
+  return identity_of(founders, remembered);
+}
+
+std::uint64_t identity_of(std::span<const NodeId> founders,
+                          std::span<const segments::PeerDirectory> directories) {
   std::vector<std::uint64_t> numbers;
   for (const NodeId node : founders) {
-    DirectoryId directory = own;
-    if (node != self) {
-      const auto found = peers_.find(node);
-      const bool remembered = found != peers_.end() && found->second.directory &&
-                              !found->second.write_due &&
-                              commit_.log().durable_seq() >= found->second.counts_from;
-      if (!remembered) return 0;
-      directory = *found->second.directory;
-    }
-    numbers.insert(numbers.end(), {node.value(), directory.high, directory.low});
+    const auto found = std::ranges::find(directories, node, &segments::PeerDirectory::node);
+    if (found == directories.end()) return 0;
+    numbers.insert(numbers.end(), {node.value(), found->directory.high, found->directory.low});
   }
   return std::max<std::uint64_t>(checksum(std::as_bytes(std::span(numbers))), 1);
 }

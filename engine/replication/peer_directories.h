@@ -18,7 +18,8 @@
 // A cut of the stream can take these records. So they have a copy in a file (upkeep/peer_copy.h).
 // If that is lost too, the shard meets no peer for the first time that has never taken part.
 //
-// What it cannot tell: a peer that was never met before, and an old copy of the same directory.
+// It cannot tell a peer that was never met before. An old copy of the same directory is found by
+// shard/cluster/admission.h.
 #pragma once
 
 #include <cstddef>
@@ -37,6 +38,10 @@
 #include "wire/ids.h"
 
 namespace sluice::replication {
+
+/// The identity of the cluster that these directories found. 0: that of a founder is missing.
+[[nodiscard]] std::uint64_t identity_of(std::span<const NodeId> founders,
+                                        std::span<const segments::PeerDirectory> directories);
 
 class PeerDirectories {
  public:

@@ -177,6 +177,9 @@ void Core::forget(std::string name, Done<void> done) {
 void Core::add_member(std::uint64_t number, std::vector<GroupId> groups,
                       client::ConsumerOptions options, bool alone,
                       std::shared_ptr<LossCount> losses) {
+  if (options.on_lost == client::ConsumerOptions::OnLost::kRewind) {
+    calls_.client().accept_restored_cluster();
+  }
   members_.try_emplace(number, calls_, *offsets_, std::move(groups), std::move(options), alone,
                        std::move(losses));
 }

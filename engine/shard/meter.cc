@@ -58,10 +58,11 @@ Figures Meter::read() {
   if (parts_.options.node_figures) parts_.options.node_figures(figures);
   read_storage(figures);
   read_clients(figures);
+  parts_.upkeep.read(figures);
+  parts_.admission.read(figures);
   read_members(figures);
   read_groups(figures);
   read_conditions(figures);
-  parts_.upkeep.read(figures);
   parts_.states.read(figures);
   read_lost_runs(figures);
   read_ns_ = parts_.io.now_ns();
@@ -205,7 +206,8 @@ void Meter::read_groups(Figures& figures) {
   figures.add(Figure::kGroupsLeaderless, leaderless);
   figures.add(Figure::kGroupsAtRest, at_rest);
   figures.add(Figure::kGroupsBehind, behind);
-  figures.add(Figure::kGroupsUnproven, unproven);
+  const bool is_doubted = figures.of(Figure::kUnconfirmed) != 0 || parts_.admission.is_behind();
+  figures.add(Figure::kGroupsUnproven, is_doubted ? 0 : unproven);  // not because of its power
   figures.add(Figure::kUncommittedBytes, uncommitted);
   figures.add(Figure::kLogBytes, bytes);
   const group::LogCounters& counters = parts_.groups.counters();

@@ -30,6 +30,7 @@ class Meter {
     const Connections& connections;
     const upkeep::Upkeep& upkeep;
     const Hellos& hellos;
+    const Admission& admission;
     const Reporter& reporter;
     const CertificateWatch& certificates;
     const SlowDisk& slow_disk;

@@ -17,6 +17,12 @@ constexpr std::uint64_t kTicksAtOnceMax = 5;
 /// A shard is crowded if so many groups are awake, and so many batches come in a tick.
 constexpr std::uint64_t kCrowdedGroups = 128;
 
+/// Then all voters elect a leader after each stop of the whole cluster, and nothing is lost.
+bool starts_are_only_strict(const Config& config) {
+  return config.strict_start && !config.accept_data_loss &&
+         config.fsync.kind == FsyncPolicy::Kind::kAlways;
+}
+
 }  // namespace
 
 // --- the loop --------------------------------------------------------------------------------
@@ -109,7 +115,8 @@ void Shard::look_after(group::Group& group) {
   if (group.hard_state_due) groups_.write_hard_state(group);
   if (raft.noop_due()) groups_.propose_noop(group);
   const bool may_have_lost = raft.may_have_lost_entries() && !raft.noop_due();
-  if (may_have_lost) reporter_.on_possible_loss(group.id, raft.term());
+  if (may_have_lost && !starts_are_only_strict(options_.config))
+    reporter_.on_possible_loss(group.id, raft.term());
   if (raft.configuration_due() != nullptr) groups_.propose_configuration(group);
   if (outbox.members_changed) members_.on_configuration(group);
   const auto links = members_.links().all();
@@ -143,6 +150,10 @@ void Shard::on_tick(std::int32_t) {
   io_.timer(tick_, now + tick_ns_);
   if (reporter_.due(now)) report_states(now);
   watch_disk(passed);
+  admission_.tick(passed);
+  if (std::exchange(wakes_leaders_, false)) {
+    for (const auto& link : members_.links().all()) connections_.close_those_of(link->peer());
+  }
   constexpr std::uint64_t kExpiryPauseNs = 1'000'000'000;
   const bool expires = now >= next_expiry_ns_ && takes_part() && !stopping_;
   if (expires) {
@@ -170,6 +181,7 @@ void Shard::on_tick(std::int32_t) {
   look_at_own_claim();
   if (!leadership_.hands_over()) leadership_.follow_claims(now, disk_ails);
   members_.tick();
+  hellos_.tell_identity(connections_);
   upgrade_.tick();
   if (!stopping_ && deletions_.tick()) forget_groups();
   if (expires) expiry_.look_at_resting();
@@ -213,7 +225,7 @@ bool Shard::tick(group::Group& group, std::uint64_t passed_ticks) {
   raft.on_followers_apply(group.state != nullptr);
   raft.on_many_groups(groups_.all().size() >= options_.many_groups);
   backlogs_.tell(group.id, raft);
-  if (!stopping_ && takes_part()) {
+  if (!stopping_ && members_.is_admitted()) {
     for (std::uint64_t i = 0; i < passed_ticks; ++i) raft.tick();
   }
   report_leader(group);
@@ -398,6 +410,7 @@ void Shard::on_link_down(NodeId peer, replication::Lane lane) {
 
 /// A node that listens at another address now is not gone: its own connection to this node stands.
 void Shard::on_peer_gone(NodeId peer, replication::Lane lane) {
+  admission_.on_no_witness(peer);
   bool first = true;
   for (const auto& group : groups_.all()) {
     if (group->raft.leader() != peer || !lane.carries(group->id)) continue;
@@ -408,22 +421,30 @@ void Shard::on_peer_gone(NodeId peer, replication::Lane lane) {
 }
 
 void Shard::on_link_refused(NodeId peer, const std::string& why) {
+  admission_.on_no_witness(peer);
   reporter_.on_link_refused(peer, why);
 }
 
 bool Shard::on_replies(NodeId peer, replication::Lane lane, const wire::PeerMessages& messages) {
   if (messages.arriving()) backlogs_.hear(peer, lane);
   if (messages.write_us() != 0) slow_disk_.hear(peer, messages.write_us());
+  if (messages.append_replies() == nullptr && !hear_news(peer, messages)) return false;
+  if (messages.features() != nullptr) upgrade_.hear(peer, *messages.features());
+  if (messages.deleted() != nullptr && !deletions_.hear(messages)) return false;
+  return members_.hear(messages) && peer_requests_.on_replies(peer, messages);
+}
+
+/// These come in frames of their own.
+bool Shard::hear_news(NodeId peer, const wire::PeerMessages& messages) {
   if (messages.certificate_end_s() != 0) certificates_.hear(peer, messages.certificate_end_s());
+  if (messages.incarnation() != nullptr) admission_.witness(peer, *messages.incarnation());
   if (const auto* const claimed = messages.claimed()) {
     group::GroupBounds bounds(claimed->begin(), claimed->end());
     if (!group::are_bounds(bounds)) return false;
     groups_.claims().set(peer, std::move(bounds));
     look_at_members();
   }
-  if (messages.features() != nullptr) upgrade_.hear(peer, *messages.features());
-  if (messages.deleted() != nullptr && !deletions_.hear(messages)) return false;
-  return members_.hear(messages) && peer_requests_.on_replies(peer, messages);
+  return true;
 }
 
 replication::PeerSession* Shard::session_of(NodeId peer, GroupId group) {
@@ -445,6 +466,30 @@ void Shard::on_members() {
   hellos_.tell_members(connections_);
   const std::string why = options_.access.node->problem_with(members_.catalogue()->access);
   if (!why.empty()) fail(why);
+}
+
+/// A leader at rest sends nothing until it has dialled again. So its connection has to end, but not
+/// here, where one may be in the middle of its hello.
+void Shard::on_rolled_back() {
+  doubt_groups(/*is_lost=*/true);
+  peer_directories_.set_forgetful(true);
+  wakes_leaders_ = true;
+}
+
+void Shard::doubt_groups(bool is_lost) {
+  // A vote that counts only if all voters agree elects the best log that is left. Two voters elect
+  // nobody without it, and neither do nodes after a strict start.
+  const Config& config = options_.config;
+  const std::size_t voters = members_.voters().voters.size();
+  const bool needs_all = voters == 2 || (voters > 2 && config.strict_start);
+  const bool abstain = is_lost && !needs_all && !config.accept_data_loss;
+  group_maker_.doubt(abstain);
+  for (const auto& group : groups_.all()) {
+    group->raft.doubt(abstain);
+    groups_.note_awake(*group);
+    groups_.mark_dirty(*group);
+  }
+  upkeep_.begin_rejoin(is_lost);
 }
 
 void Shard::on_left(NodeId node) { connections_.close_those_of(node); }
@@ -505,6 +550,7 @@ void Shard::begin_stop() {
   connections_.stop();
   members_.stop();
   upgrade_.stop();
+  admission_.stop();
 }
 
 bool Shard::may_end() const {
@@ -540,8 +586,8 @@ void Shard::end() {
   members_.stop();
   while (tick_.pending() || wake_.pending() || !connections_.gone() || !members_.gone() ||
          !client_requests_.gone() || !local_clients_.gone() || !cleaner_.gone() ||
-         !upgrade_.gone() || !upkeep_.gone() || !states_.gone() || (gate_ && !gate_->gone()) ||
-         !commit_.quiet()) {
+         !upgrade_.gone() || !admission_.gone() || !upkeep_.gone() || !states_.gone() ||
+         (gate_ && !gate_->gone()) || !commit_.quiet()) {
     io_.run_once();
     connections_.sweep();
   }

@@ -22,6 +22,7 @@
 #include "engine/replication/peer_requests.h"
 #include "engine/serving/client_requests.h"
 #include "engine/serving/local_clients.h"
+#include "engine/shard/cluster/admission.h"
 #include "engine/shard/cluster/deletions.h"
 #include "engine/shard/cluster/group_maker.h"
 #include "engine/shard/cluster/leadership.h"
@@ -49,6 +50,7 @@ class Shard : private storage::GroupCommit::Events,
               private replication::PeerRequests::Events,
               private serving::RequestEvents,
               private Members::Events,
+              private Admission::Events,
               private Connections::Events {
  public:
   using Options = ShardOptions;
@@ -88,6 +90,7 @@ class Shard : private storage::GroupCommit::Events,
   [[nodiscard]] bool unproven() const { return run_mark_->unproven(); }
   /// Its stream has lost its end, and it has not caught up since (storage/lost_end.h).
   [[nodiscard]] bool rejoins() const { return upkeep_.rejoins(); }
+  [[nodiscard]] const NodeAdmission& admission() const { return options_.node->admission; }
 
  private:
   Shard(io::Io& io, Options options, const group::Recovered& recovered,
@@ -103,6 +106,7 @@ class Shard : private storage::GroupCommit::Events,
   [[nodiscard]] std::string open_again();
   [[nodiscard]] std::string rewrite_tail(Epoch from);
   void start();
+  void doubt_groups(bool is_lost);
 
   // One round.
   void settle();
@@ -165,6 +169,8 @@ class Shard : private storage::GroupCommit::Events,
   void on_window_read() override { resume_ = true; }
   void on_founded() override { resume_ = true; }
   void on_members() override;
+  void on_rolled_back() override;
+  [[nodiscard]] bool hear_news(NodeId peer, const wire::PeerMessages& messages);
   void on_left(NodeId node) override;
   void on_peer_silent(const replication::PeerSession& session) override;
   void on_room() override { resume_ = true; }
@@ -188,6 +194,7 @@ class Shard : private storage::GroupCommit::Events,
   Reporter reporter_;
   replication::PeerDirectories peer_directories_;
   Members members_;
+  Admission admission_{io_, options_, members_, groups_, commit_, *this, reporter_, *this};
   Release release_{options_, members_, reporter_};
   Upgrade upgrade_{io_, options_, members_, peer_directories_, *this, reporter_};
   Deletions deletions_{options_, members_, groups_, *this};
@@ -207,8 +214,8 @@ class Shard : private storage::GroupCommit::Events,
   state::States states_{state_context()};
   upkeep::Upkeep upkeep_;
   Meter meter_{{io_, options_, commit_, groups_, members_, leadership_, client_requests_,
-                connections_, upkeep_, hellos_, reporter_, certificates_, slow_disk_, clock_,
-                disk_blocked_ticks_, states_}};
+                connections_, upkeep_, hellos_, admission_, reporter_, certificates_, slow_disk_,
+                clock_, disk_blocked_ticks_, states_}};
 
   io::Completion tick_{io::Completion::bind<&Shard::on_tick>(this)};
   io::Completion wake_{io::Completion::bind<&Shard::on_wake>(this)};
@@ -225,6 +232,7 @@ class Shard : private storage::GroupCommit::Events,
   bool local_first_ = false;              // local_clients_ goes before the sockets' clients
   bool resume_ = false;                   // something changed that stalled connections wait for
   bool leader_known_ = false;             // likewise: who leads a group that was handed over
+  bool wakes_leaders_ = false;            // with the next tick
   std::uint32_t opens_refused_ = 0;       // during the start
   bool started_ = false;
   bool stopping_ = false;

@@ -22,6 +22,11 @@ bool can_rejoin(const ShardOptions& options) {
          options.members->with(catalogue::State::kVoter).size() >= 3;
 }
 
+bool is_strict(const ShardOptions& options) {
+  return options.config.strict_start && !options.config.accept_data_loss &&
+         options.members->with(catalogue::State::kVoter).size() > 1;
+}
+
 void tell_of_start(const ShardOptions& options, const group::Recovered& recovered) {
   const auto tell = [&](Notice::Level level, std::string_view event, const std::string& text) {
     Notice notice(level, event, text);
@@ -114,7 +119,8 @@ std::expected<std::unique_ptr<Shard>, std::string> Shard::open(io::Io& io, Optio
   }
   shard->peer_directories_.set_forgetful(recovered->lost);
   shard->make_groups(std::move(*recovered));
-  std::string why = shard->void_logs(broken);
+  std::string why = shard->admission_.problem();
+  if (why.empty()) why = shard->void_logs(broken);
   if (why.empty()) why = shard->write_first_chunk();
   if (!why.empty()) {
     shard->stopped_ = true;
@@ -183,7 +189,7 @@ Shard::Shard(io::Io& io, Options options, const group::Recovered& recovered,
       local_clients_(io, client_requests_.appends(), client_requests_.log_ends(),
                      {groups_, commit_, *this, options_.shard, options_.identity.shards}),
       gate_(Gate::make(io, options_, members_, groups_, client_requests_)),
-      hellos_(options_, members_, groups_, peer_directories_, reporter_, gate_.get(),
+      hellos_(options_, members_, admission_, groups_, peer_directories_, reporter_, gate_.get(),
               [this](const std::string& why) { fail(why); }),
       connections_(io, options_, commit_, peer_requests_, client_requests_, hellos_, reporter_,
                    *this),
@@ -236,6 +242,7 @@ upkeep::Context Shard::upkeep_context() {
               [this] {
                 group_maker_.end_abstention();
                 peer_directories_.set_forgetful(false);
+                admission_.on_caught_up();
               },
           .fail = [this](const std::string& why) { fail(why); }};
 }
@@ -337,7 +344,11 @@ void Shard::start() {
          "count again when a leader has brought its logs up to date"});
   }
   groups_.set_active_version(peer_directories_.active_version());
-  members_.start();
+  const bool is_log_whole = !run_mark_->unproven() && !upkeep_.rejoins();
+  // Also without a log: the copy may be from the time of the founding.
+  if (is_strict(options_) && !upkeep_.rejoins()) doubt_groups(/*is_lost=*/false);
+  members_.start(admission_);
+  admission_.start(is_log_whole);
   look_at_members();
   upkeep_.start();
   for (const auto& group : groups_.all()) groups_.mark_dirty(*group);

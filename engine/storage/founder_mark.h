@@ -1,11 +1,8 @@
-// Two empty folders of a data directory. They keep a new directory from taking the place of a lost
-// one: the node of that number has voted and acknowledged with the lost one.
-//
-// Older versions ignore them. They are folders because Io makes and removes those without a wait.
+// Two empty folders that version 0.3.0 leaves in a data directory. The file `admission` has taken
+// their place, so this version only heeds and removes them.
 #pragma once
 
 #include <cerrno>
-#include <cstdint>
 #include <string>
 
 #include "engine/io/io.h"
@@ -20,11 +17,6 @@ class FolderMark {
     return data_dir + "/" + name_;
   }
 
-  /// It is durable after the next sync of `data_dir`. Returns 0 or -errno.
-  [[nodiscard]] std::int32_t set(io::Io& io, const std::string& data_dir) const {
-    int error = 0;
-    return io.make_directory(path(data_dir).c_str(), error) ? 0 : -error;
-  }
   void remove(io::Io& io, const std::string& data_dir) const {
     io.remove_directory(path(data_dir).c_str());
   }

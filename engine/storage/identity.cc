@@ -9,6 +9,7 @@
 #include <string_view>
 
 #include "engine/io/blocking.h"
+#include "engine/storage/admission_file.h"
 #include "engine/storage/founder_mark.h"
 #include "engine/storage/identity_generated.h"
 #include "engine/storage/identity_version_3.h"
@@ -318,9 +319,13 @@ std::expected<OpenDirectory, std::string> open_directory(io::Io& io, const std::
     DirectoryIdentity identity = wanted;
     identity.directory = {io.random(), io.random()};
     if (identity.shards == 0) identity.shards = shards_default;
-    if (!founds) kUnfounded.remove(io, data_dir);  // of a start that was killed here
-    auto result = founds ? kUnfounded.set(io, data_dir) : 0;
-    if (result == 0) result = create(io, data_dir, paths, identity);
+    kUnfounded.remove(io, data_dir);  // of a start that was killed here
+    auto result = remove_temporaries(io, data_dir);
+    if (result >= 0) {
+      result =
+          write_admission(io, data_dir, {.founded_ms = founds ? wall_ms(io) : 0, .founds = founds});
+    }
+    if (result >= 0) result = create(io, data_dir, paths, identity);
     if (result < 0) {
       return give_up("cannot write the identity of " + data_dir + ": " + errno_text(result));
     }

@@ -3,6 +3,7 @@
 //   DIR/LOCK                      flock of the process that uses the directory
 //   DIR/identity.a, identity.b    two checksummed copies of the identity (identity.fbs)
 //   DIR/members                   the members of the cluster (members_file.h)
+//   DIR/admission                 the history of the directory and of its peers (admission_file.h)
 //   DIR/shard-0/ shard-1/ ...     one stream of segments per shard (segments/README.md). They
 //                                 get new numbers when the number of shards changes
 //   DIR/shard-0.manifest.a, .b    which segments that stream has (manifest_file.h)
@@ -66,7 +67,7 @@ struct OpenDirectory {
 /// (or `shards_default` in a new directory), and so does `wanted.node` kNoNode (not in a new one);
 /// `wanted.directory` is ignored. The result has the shards that are there: another number is
 /// refused only without the feature kThreads. Blocks; for start-up.
-/// With `founds`, a new directory gets the mark of founder_mark.h.
+/// A new directory keeps `founds` in its file `admission`.
 /// Errors  one line for people: in use, another node's or cluster's, no rights, damaged.
 [[nodiscard]] std::expected<OpenDirectory, std::string> open_directory(
     io::Io& io, const std::string& data_dir, const DirectoryIdentity& wanted,

@@ -65,9 +65,9 @@ std::int32_t remove_temporaries(io::Io& io, const std::string& directory) {
   for (const std::string& name : *names) {
     const bool is_ours =
         name.starts_with("identity.") || name.starts_with("members.") ||
-        name.starts_with("access.") || name.find(".manifest.") != std::string::npos ||
-        name.find(".peers.") != std::string::npos || name.find(".lost.") != std::string::npos ||
-        name.find(".cut.") != std::string::npos;
+        name.starts_with("access.") || name.starts_with("admission.") ||
+        name.find(".manifest.") != std::string::npos || name.find(".peers.") != std::string::npos ||
+        name.find(".lost.") != std::string::npos || name.find(".cut.") != std::string::npos;
     if (!is_ours || !name.ends_with(kTemporary)) continue;
     const std::string path = directory + "/" + name;
     const auto gone = io::run_blocking(io, [&](io::Completion& c) { io.unlink(c, path.c_str()); });

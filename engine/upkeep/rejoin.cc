@@ -26,12 +26,24 @@ Rejoin::Rejoin(Context& context, FileQueue& files, bool lost, std::vector<std::s
     : context_(context),
       files_(files),
       phase_(lost ? Phase::kAsking : Phase::kDone),
+      has_mark_(lost),
+      is_lost_(lost),
       cut_files_(std::move(cut_files)),
       keeps_files_(keeps_files),
       number_(lost ? context.io.random() : 0),
       next_reminder_ns_(context.io.now_ns() + kFirstReminderNs) {
   const bool asks_nobody = context.config.accept_data_loss || context.config.recover_alone;
   if (lost && asks_nobody) phase_ = Phase::kFollowing;
+}
+
+void Rejoin::begin(bool is_lost) {
+  is_lost_ = is_lost;
+  phase_ = context_.config.accept_data_loss ? Phase::kFollowing : Phase::kAsking;
+  number_ = context_.io.random();
+  parts_.clear();
+  answers_.clear();
+  old_terms_.clear();
+  next_reminder_ns_ = context_.io.now_ns() + kFirstReminderNs;
 }
 
 void Rejoin::tick() {
@@ -50,7 +62,7 @@ void Rejoin::on_question(NodeId from, const Message& question) {
                        .topic = wire::RepairTopic::Terms,
                        .is_answer = true,
                        .items = items,
-                       .terms_lost = phase_ == Phase::kAsking,
+                       .terms_lost = phase_ == Phase::kAsking && is_lost_,
                        .members_revision = context_.members().revision,
                        .lane = question.lane});
 }
@@ -118,7 +130,7 @@ std::string Rejoin::what_is_awaited() const {
     }
     if (member.state != catalogue::State::kVoter) continue;
     ++voters;
-    lost_voters += is_self || answer->second.terms_lost;
+    lost_voters += is_self ? is_lost_ : answer->second.terms_lost;
   }
   // A removed node can still vote in a group. What this node knows of that is from before the cut.
   for (const auto& [node, answer] : answers_) {
@@ -146,7 +158,8 @@ void Rejoin::follow() {
     if (context_.config.recover_alone) is_whole &= has_committed_members(raft, context_.members());
   }
   if (is_whole) return remove_mark();
-  if (context_.commit.full() && !keeps_files_) make_room();
+  if (!is_lost_) return remind("no leader has given it all entries yet");
+  if (has_mark_ && context_.commit.full() && !keeps_files_) make_room();
   remind(
       "no leader has given it all entries yet. If a majority abstains, committed entries may be "
       "gone; to go on with what is left, start these nodes with --accept-data-loss");
@@ -189,15 +202,20 @@ void Rejoin::end_hold() {
 void Rejoin::remove_mark() {
   phase_ = Phase::kRemoving;
   context_.on_rejoined();
+  // Without the mark, any cut files are the operator's.
+  if (!std::exchange(has_mark_, false)) return finish();
   if (!keeps_files_) remove_cut_files();
   end_hold();
   files_.remove(storage::lost_mark_path(context_.directory), [this](bool) {
-    phase_ = Phase::kDone;
-    bounds_.clear();
-    old_terms_.clear();
-    context_.tell(
-        {Notice::Level::kInfo, "rejoined", "its logs are up to date, and it votes again"});
+    if (phase_ == Phase::kRemoving) finish();
   });
+}
+
+void Rejoin::finish() {
+  phase_ = Phase::kDone;
+  bounds_.clear();
+  old_terms_.clear();
+  context_.tell({Notice::Level::kInfo, "rejoined", "its logs are up to date, and it votes again"});
 }
 
 std::vector<GroupId> Rejoin::abstaining() const {
@@ -219,6 +237,7 @@ void Rejoin::remind(const std::string& why) {
 
 void Rejoin::read(Figures& figures) const {
   figures.add(Figure::kGroupsAbstaining, abstaining().size());
+  figures.add(Figure::kUnconfirmed, is_under_way() && !is_lost_);
 }
 
 }  // namespace sluice::upkeep

@@ -15,6 +15,10 @@
 // elected a leader must have a voter whose answer counts. Otherwise the shard waits for an
 // operator. With Config::accept_data_loss it asks nobody, and its vote counts if all voters agree:
 // so the best log that is left wins (raft::Raft::unproven()).
+//
+// An old copy of the data directory comes back in the same way, without a mark or cut files. So
+// does each start with Config::strict_start, except that its terms count for others, and that it
+// votes as an unproven node.
 #pragma once
 
 #include <cstdint>
@@ -36,12 +40,15 @@ class Rejoin {
   Rejoin(Context& context, FileQueue& files, bool lost, std::vector<std::string> cut_files,
          bool keeps_files = false);
 
+  /// Begins with step 1. The caller has made the groups doubt (raft::Raft::doubt()). `is_lost`: the
+  /// state is known to be an old one.
+  void begin(bool is_lost);
   void tick();
   void on_question(NodeId from, const Message& question);
   /// `nodes`: as PeerRepair has them.
   void on_answer(NodeId from, const Message& answer, std::vector<NodeId> nodes = {});
 
-  /// True while the shard has the mark.
+  /// True until the shard has caught up.
   [[nodiscard]] bool is_under_way() const { return phase_ != Phase::kDone; }
   void read(Figures& figures) const;
 
@@ -61,12 +68,15 @@ class Rejoin {
   void remove_cut_files();
   void end_hold();
   void remove_mark();
+  void finish();
   [[nodiscard]] std::vector<GroupId> abstaining() const;
   void remind(const std::string& why);
 
   Context& context_;
   FileQueue& files_;
   Phase phase_;
+  bool has_mark_;
+  bool is_lost_;  // false: only Config::strict_start doubts the state
   std::vector<std::string> cut_files_;
   const bool keeps_files_;
   std::uint64_t number_ = 0;  // random: an answer to an earlier process must not count

@@ -171,6 +171,8 @@ bool Upkeep::on_frame(NodeId from, replication::Lane lane, const FrameView& fram
 
 bool Upkeep::holds(GroupId group) const { return parts_->repairer.holds_back(group); }
 
+void Upkeep::begin_rejoin(bool is_lost) { parts_->rejoin.begin(is_lost); }
+
 bool Upkeep::rejoins() const { return parts_->rejoin.is_under_way(); }
 
 void Upkeep::read(Figures& figures) const {

@@ -29,6 +29,8 @@ class Upkeep {
 
   /// True if another node should lead the group, because this one has damaged entries.
   [[nodiscard]] bool holds_back(GroupId group) const { return holds_any_ && holds(group); }
+  /// See Rejoin::begin().
+  void begin_rejoin(bool is_lost);
   /// True until a shard that has lost its end has all entries again.
   [[nodiscard]] bool rejoins() const;
   void read(Figures& figures) const;

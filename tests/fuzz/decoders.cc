@@ -22,6 +22,7 @@
 #include "engine/group/producer_checkpoint.h"
 #include "engine/group/remembered.h"
 #include "engine/session/ledger.h"
+#include "engine/storage/admission_file.h"
 #include "engine/storage/identity.h"
 #include "engine/storage/identity_generated.h"
 #include "engine/storage/identity_version_3.h"
@@ -250,6 +251,8 @@ void backup_record(std::span<const std::byte> bytes) {
   std::copy_n(bytes.begin() + kChecksumAt, kChecksumBytes, written.begin() + kChecksumAt);
   SLUICE_CHECK(std::ranges::equal(written, bytes));
 }
+
+void admission_file(std::span<const std::byte> bytes) { (void)storage::decode_admission(bytes); }
 
 void restore_mark(std::span<const std::byte> bytes) { (void)storage::decode_restore_mark(bytes); }
 
@@ -545,6 +548,11 @@ std::vector<Bytes> backup_record_seeds() {
   return seeds;
 }
 
+std::vector<Bytes> admission_file_seeds() {
+  return {
+      copy(storage::encode_admission({.runs = {{1, 2}}, .witnessed = {{NodeId(3), {4, 5, 6}}}}))};
+}
+
 std::vector<Bytes> restore_mark_seeds() { return {copy(storage::encode_restore_mark({1, 16}))}; }
 
 std::vector<Bytes> members_file_seeds() {
@@ -635,6 +643,7 @@ struct Decoder {
 };
 
 constexpr std::array kDecoders = {
+    Decoder{"admission_file", admission_file, admission_file_seeds},
     Decoder{"backup_manifest", backup_manifest, backup_manifest_seeds},
     Decoder{"backup_record", backup_record, backup_record_seeds},
     Decoder{"batch", batch, batch_seeds},

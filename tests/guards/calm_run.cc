@@ -19,7 +19,8 @@ namespace {
 constexpr std::size_t kNodes = 3;
 constexpr std::uint16_t kPort = 7000;
 /// Until then the nodes are among themselves: they elect a leader and prepare their segments.
-constexpr sim::Time kClientsStart = 5 * sim::kSecond;
+/// They also store an incarnation every 5 s, which would fall into some windows and not others.
+constexpr sim::Time kClientsStart = 5300 * sim::kMs;
 constexpr std::uint32_t kTimeoutMs = 60'000;  // longer than any run
 constexpr std::uint64_t kEventsMax = 200'000'000;
 const std::string kCluster = "calm";

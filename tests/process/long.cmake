@@ -116,3 +116,10 @@ sluice_long(variants TESTS
 set(each_step_once process.LifetimeTest.test_each_step_once_with_etcd process.LifetimeTest.test_each_step_once_with_redis)
 sluice_long(lifetime TESTS ${each_step_once} process.LifetimeTest.test_drawn_steps)
 set_property(TEST ${each_step_once} PROPERTY TIMEOUT 600)  # they grow with each feature
+
+# Each combination of kept, lost and old volumes.
+set(volume_tables ${tests_of_test_admission})
+list(FILTER volume_tables INCLUDE REGEX "test_table_")
+sluice_long(volumes TESTS ${volume_tables} process.AdmissionConditionTest.test_an_old_copy_takes_part_before_its_witness_returns
+            process.AdmissionConditionTest.test_a_node_of_an_earlier_cluster_is_left_over
+            process.AdmissionConditionTest.test_a_strict_start_lacks_a_node)

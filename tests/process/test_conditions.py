@@ -21,6 +21,7 @@ from harness.faults import with_faults
 from harness.frames import receive_frame
 from harness.metrics import get, scrape
 from harness.secure_case import SecureCase
+from harness.volumes import lose, roll_back, take_copy, wait_until_copy_is_old
 
 
 class ConditionTableTest(unittest.TestCase):
@@ -346,6 +347,49 @@ class DamageConditionTest(ConditionCase):
         wait_until(ends_alike, "both logs end at the same index and term", 90)
         self.nodes[3].start()
         self.assert_row("Nodes have different committed entries", "has other committed entries")
+
+
+class AdmissionConditionTest(ConditionCase):
+    def test_an_old_copy_takes_part_before_its_witness_returns(self) -> None:
+        self.begin()
+        one, two, three = self.nodes.values()
+        two.stop()
+        take_copy(three)
+        three.start()
+        wait_until_copy_is_old(three, [one])
+        one.stop()
+        roll_back(three)
+        two.start()
+        three.start()
+        self.append_ok(self.own.control, "without the witness", timeout_ms=30_000)
+        two.stop()
+        one.start()
+        self.assert_row("A node runs on an old copy, and another one is down", "runs on an old copy")
+        two.start()
+        self.assert_row("An old copy has taken part", "acknowledged entries may be lost")
+
+    def test_a_node_of_an_earlier_cluster_is_left_over(self) -> None:
+        self.begin(1)
+        del self.own.options["log-format"]  # join() reads the text
+        founder, leftover = self.nodes[1], self.own.join()
+        self.ask("member", "promote", leftover.id, timeout_s=90, check=0)
+        self.own.forget(leftover.id)
+        lose(founder)
+        founder.start()
+        self.note_well()
+        founder.stop()
+        founder.start()
+        self.note_well()
+        leftover.start()
+        self.addCleanup(leftover.kill)
+        self.assert_row("A node of a second cluster dials this one", "another cluster with this name")
+
+    def test_a_strict_start_lacks_a_node(self) -> None:
+        self.begin(strict_start=None)
+        self.nodes[2].kill()
+        self.nodes[3].kill()
+        self.nodes[3].start()
+        self.assert_row("A strict start waits for a node that is down", "has --strict-start")
 
 
 class CertificateConditionTest(ConditionCase, SecureCase):

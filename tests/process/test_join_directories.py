@@ -1,5 +1,6 @@
 """Which data directories may take the place of a node."""
 
+import re
 import shutil
 from pathlib import Path
 
@@ -57,7 +58,7 @@ class JoinDirectoriesTest(CopiesCase):
         self.assertIn("knew this node with another data directory", founder.log())
         joined.kill()
         self.assertIn("a cluster that existed already", self.refusal_of(founder, "--node-id=1", f"--peer=1={founder.address}"))
-        Path(founder.directory, "founded-twice").rmdir()
+        founder.options["cluster-identity"] = re.search(r"--cluster-identity (\w+)", founder.log())[1]
         founder.start()
         shutil.rmtree(joined.directory)
         joined.start()
@@ -86,7 +87,7 @@ class JoinDirectoriesTest(CopiesCase):
         self.sluice("member", "promote", joined.id, *at(cluster), check=0)
         cluster.wait_until_equal((0, 1))
         founder = cluster.nodes[1]
-        wait_until(lambda: not Path(founder.directory, "unfounded").exists(), "it has stored its members")
+        wait_until(Path(founder.directory, "members").exists, "it has stored its members")
         founder.kill()
         cluster.nodes[2].kill()
         Path(founder.directory, "members").unlink()

@@ -42,6 +42,7 @@ Remote::Survey Remote::survey() {
     loop_.client().members(0, {.timeout_ms = timeout_ms_});
     await();
     check(members_.code);
+    has_answered_ = true;
     for (const client::Member& member : members_.members) {
       if (member.state != client::Member::State::kVoter) continue;
       loop_.client().status(0, member.node, std::min(timeout_ms_, kStatusMsMax));
@@ -366,6 +367,8 @@ void Remote::check(Errc code, std::optional<GroupId> group) const {
                                    : explain(code),
                   loop_.refusal());
   if (code == Errc::kUnknownGroup) throw NoSuchGroup(text);
+  if (code == Errc::kWrongCluster && has_answered_)
+    throw Failure(text + ", which does not continue the logs of the first one");
   constexpr Errc kPassing[] = {Errc::kUnreachable, Errc::kNoSpace, Errc::kOverloaded,
                                Errc::kShuttingDown, Errc::kVersionInactive};
   if (!is_refused(code) || std::ranges::count(kPassing, code) > 0) throw Unavailable(text);

@@ -124,6 +124,7 @@ class Remote : private client::Events {
   client::SnapshotPiece snapshot_;
   client::NodeStatus status_;
   client::MembersOutcome members_;
+  bool has_answered_ = false;  // to a survey
   client::AccessOutcome access_;
   std::map<GroupId, client::LogEndOutcome> ends_;
   std::map<GroupId, std::size_t> denials_;  // voters that do not know the group

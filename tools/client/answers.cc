@@ -12,6 +12,7 @@
 #include "tools/client/formats.h"
 #include "tools/client/replica_report.h"
 #include "tools/client/stage_report.h"
+#include "wire/cluster_identity.h"
 
 namespace sluice::tools {
 
@@ -253,6 +254,8 @@ Json status_json(const client::NodeStatus& status) {
   }
   json["fsync"] = status.fsync_policy;
   if (!status.program.empty()) json["version"] = status.program;
+  if (status.cluster_identity != 0)
+    json["cluster_identity"] = cluster_identity_text(status.cluster_identity);
   json["takes_part"] = status.takes_part;
   if (status.access.known) json["access"] = access_json(status.access);
   json["formats"] = {{"possible", feature_names(status.features)},

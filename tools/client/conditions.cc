@@ -19,6 +19,22 @@ std::vector<NodeCondition> conditions_of(const client::NodeStatus& node) {
   };
   add(Figure::kDiskHung, "disk hangs",
       fmt::format("the disk of {} completes no operation: check the disk", name));
+  add(Figure::kSecondCluster, "second cluster",
+      fmt::format("another cluster with this name counts {} as its member: its log has both "
+                  "identities (second_cluster). Stop one of the two",
+                  name));
+  add(Figure::kRolledBack, "rolled back",
+      fmt::format(
+          "{} runs on an old copy of its data directory, and does not vote until it has "
+          "caught up: all other members must run. If this lasts, its log says why (abstains)",
+          name));
+  add(Figure::kTookPartRolledBack, "may have lost entries",
+      fmt::format("{} took part as an old copy of its data directory, so acknowledged entries may "
+                  "be lost: check the data, then restart it once with --accept-data-loss",
+                  name));
+  add(Figure::kUnconfirmed, "unconfirmed",
+      fmt::format("{} has --strict-start, and its vote does not count yet: start all other members",
+                  name));
   add(Figure::kGroupsUnproven, "lost power",
       fmt::format("{} lost power, and its vote does not count in {} until a leader has brought it "
                   "up to date: start the other voters",

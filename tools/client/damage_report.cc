@@ -88,7 +88,7 @@ std::vector<std::string> damage_problems(const client::NodeStatus& node) {
                           })));
   }
   if (figures.of(Figure::kBatchesDamaged) != 0) problems.push_back(damaged_entries_problem(node));
-  if (abstains(node)) {
+  if (abstains(node) && figures.of(Figure::kRolledBack) == 0) {
     problems.push_back(fmt::format(
         "{} lost the end of its log, and does not vote in {} until it has the entries again: all "
         "other members must run. If this lasts, its log says why (abstains)",

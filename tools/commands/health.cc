@@ -5,6 +5,7 @@
 
 #include <algorithm>
 #include <memory>
+#include <span>
 #include <string>
 #include <vector>
 
@@ -35,7 +36,7 @@ class HealthCommand : public Command {
            "than the others. 3: all groups take appends, but there is a problem, such as a missing "
            "node, damaged entries, a stopped replica, or a certificate that expires soon. 1: a "
            "group takes no "
-           "appends, or no node can be reached.";
+           "appends, no node can be reached, or --cluster names nodes of two clusters.";
   }
 
   void declare(OptionSet& options) override {
@@ -51,9 +52,15 @@ class HealthCommand : public Command {
 
   int run(const OptionSet&) override {
     AllNodes all = ask_all_nodes(cluster_, /*with_figures=*/true);
+    const bool has_two_clusters = names_two_clusters(all);
     use_members(all);
     Health health = judge_health(all.nodes, rules_);
-    if (!all.reachable() && !all.refusal.empty())
+    if (has_two_clusters) {
+      health.serves = false;
+      health.problems.insert(health.problems.begin(),
+                             "--cluster names a node of another cluster" + all.refusal);
+    }
+    if (!all.reachable() && !all.refusal.empty() && !has_two_clusters)
       health.problems.push_back("no node accepts the connection" + all.refusal);
     const AccessFindings findings = judge_access(all.nodes, cluster_.login);
     for (const std::string& problem : findings.problems) health.problems.push_back(problem);
@@ -69,6 +76,12 @@ class HealthCommand : public Command {
   }
 
  private:
+  /// Clients with this list do not start, or write into either cluster.
+  [[nodiscard]] bool names_two_clusters(const AllNodes& all) const {
+    const auto given = std::span(all.nodes).first(cluster_.cluster.size());
+    return std::ranges::count(given, Errc::kWrongCluster, &client::NodeStatus::code) != 0;
+  }
+
   /// Only members count, also those that --cluster leaves out. If no node names them, the given
   /// addresses have to do, and the answers say what is wrong.
   void use_members(AllNodes& all) {

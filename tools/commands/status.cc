@@ -23,6 +23,7 @@
 #include "tools/client/replica_report.h"
 #include "tools/commands/commands.h"
 #include "tools/monitor/cluster_watch.h"
+#include "wire/cluster_identity.h"
 
 namespace sluice::tools {
 namespace {
@@ -48,6 +49,8 @@ class StatusCommand : public Command {
     options.flag("replicas", replicas_,
                  "also show the replicas of state machines, with their versions (default: only if "
                  "one has stopped, or differs from another)");
+    options.flag("identity", identity_,
+                 "print only the identity of the cluster, for 'sluice serve --cluster-identity'");
     options.flag("watch", watch_,
                  "show nodes, leaders, rates, latencies, lag and disks until a signal stops it; "
                  "with --json as one object on each line");
@@ -63,6 +66,7 @@ class StatusCommand : public Command {
     }
     const AllNodes all = ask_all_nodes(cluster_, /*with_figures=*/true);
     const std::vector<client::NodeStatus>& nodes = all.nodes;
+    if (identity_) return print_identity(all);
     if (json_) {
       Json list = Json::array();
       for (const client::NodeStatus& node : nodes) list.push_back(status_json(node));
@@ -91,13 +95,7 @@ class StatusCommand : public Command {
     const AccessFindings findings = judge_access(nodes, cluster_.login);
     for (const auto* lines : {&findings.problems, &findings.notes})
       for (const std::string& line : *lines) fmt::print(stderr, "{}\n", line);
-    // At the address of a member, another cluster's node is no mistake of the command line.
-    const std::span given = std::span(nodes).first(cluster_.cluster.size());
-    for (const client::NodeStatus& node : given)
-      if (node.code == Errc::kWrongCluster)
-        throw Failure(fmt::format(
-            "{} belongs to another cluster than {}: list nodes of one cluster", node.address,
-            cluster_.cluster_id.empty() ? "the others" : cluster_.cluster_id));
+    check_one_cluster(all);
     if (all.reachable()) return kExitOk;
     throw Failure(fmt::format(
         "no node can be reached{}: check --cluster and --cluster-id, and that the nodes run",
@@ -105,6 +103,28 @@ class StatusCommand : public Command {
   }
 
  private:
+  /// At the address of a member, another cluster's node is no mistake of the command line.
+  void check_one_cluster(const AllNodes& all) const {
+    for (const client::NodeStatus& node : std::span(all.nodes).first(cluster_.cluster.size())) {
+      if (node.code != Errc::kWrongCluster) continue;
+      throw Failure(fmt::format(
+          "{} belongs to another cluster than {}: list nodes of one cluster{}", node.address,
+          cluster_.cluster_id.empty() ? "the others" : cluster_.cluster_id, all.refusal));
+    }
+  }
+
+  int print_identity(const AllNodes& all) const {
+    check_one_cluster(all);
+    for (const client::NodeStatus& node : all.nodes) {
+      if (node.cluster_identity == 0) continue;
+      fmt::print("{}\n", cluster_identity_text(node.cluster_identity));
+      return kExitOk;
+    }
+    throw Failure(fmt::format(
+        "no node names an identity{}: the cluster must have begun, and run version 0.4.0 or later",
+        all.refusal));
+  }
+
   static void print_people(const std::vector<client::NodeStatus>& nodes) {
     std::vector<std::vector<std::string>> rows = {{"NODE", "ADDRESS", "FSYNC", "GROUP", "ROLE",
                                                    "TERM", "LEADER", "FIRST", "LAST", "DURABLE",
@@ -167,6 +187,7 @@ class StatusCommand : public Command {
 
   ClusterOptions cluster_;
   bool json_ = false;
+  bool identity_ = false;
   bool space_ = false;
   bool scrub_ = false;
   bool replicas_ = false;

@@ -202,6 +202,24 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} lost the end of its log, and does not vote. Its log says why."
 
+      - alert: SluiceRolledBack
+        expr: sluice_rolled_back == 1 or (sluice_rollbacks_total > 0 unless sluice_rollbacks_total offset 1h > 0)
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has started from an old copy of its data directory. Find out why."
+
+      - alert: SluiceTookPartRolledBack
+        expr: sluice_took_part_rolled_back == 1
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} took part as an old copy, so acknowledged entries may be lost."
+
+      - alert: SluiceSecondCluster
+        expr: sluice_second_cluster == 1
+        labels: {severity: critical}
+        annotations:
+          summary: "Another cluster with this name counts {{ $labels.instance }} as its member. Stop one of the two."
+
       - alert: SluiceUnproven
         expr: sluice_groups_unproven > 0
         for: 5m

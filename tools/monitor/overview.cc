@@ -75,6 +75,7 @@ std::string_view node_state(NodeId id, const Readings& all, double lag_seconds) 
   if (figures.of(Figure::kMajorityMissing) != 0) return "no majority";
   if (figures.of(Figure::kDiskFull) != 0) return "disk full";
   if (!figures.values(Figure::kDiffersFrom).empty()) return "log differs";
+  if (figures.of(Figure::kRolledBack) != 0) return "rolled back";
   if (figures.of(Figure::kGroupsAbstaining) != 0) return "abstains";
   if (figures.of(Figure::kBatchesDamaged) != 0) return "damaged";
   if (const auto conditions = conditions_of(node); !conditions.empty()) return conditions[0].name;

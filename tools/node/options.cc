@@ -75,6 +75,14 @@ void NodeOptions::declare_identity(OptionSet& options) {
       "cluster-id", config_.cluster_name, "NAME",
       "name of the cluster, 1 to 64 characters; the node refuses nodes and data of another "
       "cluster");
+  options.text("cluster-identity", config_.cluster_identity, "HEX",
+               "the identity of the cluster, from 'sluice status --identity'. Add it after the "
+               "first start: the node then never founds a cluster, not even with an empty disk, "
+               "and refuses a directory of another one");
+  options.flag("strict-start", config_.strict_start,
+               "treat each start as one from an old copy of the data directory, for machines that "
+               "can be rolled back: the node needs an answer of all other members before it votes. "
+               "Give it to all nodes");
   options.text("data-dir", config_.data_dir, "DIR",
                "directory for the data of this node only; created if it is missing");
   options.text("listen", config_.listen, "HOST:PORT",
@@ -109,7 +117,8 @@ void NodeOptions::declare_identity(OptionSet& options) {
                "under --fsync interval or never may have taken acknowledged entries. Only when a "
                "member is lost for good and the others wait for it. Also when a majority abstains, "
                "because damage has cut the end of its logs: then all voters together elect the "
-               "best log that is left");
+               "best log that is left. It also overrides --strict-start, and ends the report of a "
+               "node that took part as an old copy");
   options.choice(
       "io", io_, {"auto", "uring", "epoll"},
       "interface to the kernel. auto: as the environment variable SLUICE_IO says; else "

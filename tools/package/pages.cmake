@@ -6,7 +6,7 @@ file(REAL_PATH ${CMAKE_CURRENT_LIST_DIR}/../.. SLUICE_SOURCES)
 file(GLOB SLUICE_PAGES RELATIVE ${SLUICE_SOURCES} ${SLUICE_SOURCES}/*.md)
 list(REMOVE_ITEM SLUICE_PAGES README.md CONTRIBUTING.md)
 list(APPEND SLUICE_PAGES
-  tools/README.md tools/OPERATING.md tools/EVENTS.md tools/backup/README.md tools/backup/AGE_LIMITS.md
+  tools/README.md tools/OPERATING.md tools/EVENTS.md tools/IDENTITY.md tools/backup/README.md tools/backup/AGE_LIMITS.md
   tools/backup/SECURE.md tools/bench/README.md tools/consumers/README.md tools/listeners/etcd/README.md tools/listeners/redis/README.md
   tools/listeners/kafka/README.md tools/monitor/README.md tools/package/README.md tools/postgres/README.md tools/tune/README.md
   perf/README.md wire/README.md)

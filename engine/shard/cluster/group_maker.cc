@@ -24,9 +24,11 @@ raft::Options GroupMaker::raft_options(GroupId group, const catalogue::Catalogue
 
 std::unique_ptr<group::Group> GroupMaker::make(GroupId id,
                                                const catalogue::Catalogue& members) const {
-  return std::make_unique<group::Group>(id, raft_options(id, members), raft::HardState{},
-                                        raft::LogView{}, segments::GroupIndex{},
-                                        group::ProducerTable(producers_max(options_)));
+  auto group = std::make_unique<group::Group>(id, raft_options(id, members), raft::HardState{},
+                                              raft::LogView{}, segments::GroupIndex{},
+                                              group::ProducerTable(producers_max(options_)));
+  if (doubt_) group->raft.doubt(*doubt_);
+  return group;
 }
 
 std::unique_ptr<group::Group> GroupMaker::make(GroupId id, const catalogue::Catalogue& members,

@@ -2,6 +2,7 @@
 #pragma once
 
 #include <memory>
+#include <optional>
 
 #include "engine/catalogue/catalogue.h"
 #include "engine/group/group.h"
@@ -21,7 +22,12 @@ class GroupMaker {
       : io_(io), options_(options), mark_(mark), abstains_(abstains) {}
 
   /// The shard has all entries again: groups that are made from now on are new.
-  void end_abstention() { abstains_ = false; }
+  void end_abstention() {
+    abstains_ = false;
+    doubt_.reset();
+  }
+  /// Until then, each new group gets raft::Raft::doubt(): a lost state may have had it.
+  void doubt(bool abstain) { doubt_ = abstain; }
 
   /// A group without a log. `members` name its first voters.
   [[nodiscard]] std::unique_ptr<group::Group> make(GroupId id,
@@ -37,6 +43,7 @@ class GroupMaker {
   const ShardOptions& options_;
   const storage::RunMark& mark_;
   bool abstains_;
+  std::optional<bool> doubt_;
 };
 
 }  // namespace sluice::shard

@@ -33,6 +33,9 @@ class Links {
         limit_(limit),
         events_(events) {}
 
+  /// Before the first dial().
+  void set_admitter(replication::Admitter& admitter) { admitter_ = &admitter; }
+
   [[nodiscard]] std::span<const std::unique_ptr<replication::PeerLink>> all() const {
     return links_;
   }
@@ -109,6 +112,7 @@ class Links {
   replication::PeerDirectories& directories_;
   group::BatchLimit& limit_;
   replication::PeerLink::Events& events_;
+  replication::Admitter* admitter_ = nullptr;
   std::map<NodeId, std::uint32_t> shards_;  // of the nodes that have named a number
   std::vector<std::unique_ptr<replication::PeerLink>> links_;
   std::vector<std::unique_ptr<replication::PeerLink>> leaving_;  // until nothing is in flight

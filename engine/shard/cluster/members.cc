@@ -7,7 +7,6 @@
 
 #include "engine/shard/cluster/node_list.h"
 #include "engine/shard/common/units.h"
-#include "engine/storage/founder_mark.h"
 
 namespace sluice::shard {
 namespace {
@@ -49,7 +48,8 @@ Members::Members(io::Io& io, ShardOptions& options, bool has_log, const GroupMak
   use(options.members);
 }
 
-void Members::start() {
+void Members::start(replication::Admitter& admitter) {
+  links_.set_admitter(admitter);
   groups_.set_open(takes_part());
   found();
   update_links();
@@ -197,6 +197,7 @@ std::uint64_t Members::founders_checksum(bool founded) const {
 }
 
 catalogue::Catalogue Members::with_founding(catalogue::Catalogue members) const {
+  if (members.founding == 0) members.founding = options_.node->admission.identity();
   if (members.founding == 0 && founding_.takes_part()) members.founding = founders_checksum(true);
   return members;
 }
@@ -205,23 +206,11 @@ replication::FoundingWord Members::founding_word() const {
   return {.directories = founders_checksum(founding_.takes_part()), .takes_part = takes_part()};
 }
 
-bool Members::forgot_cluster(const wire::Hello& hello) const {
-  const wire::Founding* const word = hello.founding();
-  if (word == nullptr || !founding_.began_here()) return false;
-  const std::uint64_t own = founding_word().directories;
-  return word->takes_part() != 0 && word->directories() != 0 && own != 0 &&
-         word->directories() != own;
-}
-
-bool Members::founded_twice(const wire::Hello& hello) const {
-  // With more voters an operator has built the new cluster, and the peer is a leftover.
-  return forgot_cluster(hello) && catalogue_->founders.size() == 1 &&
-         catalogue_->with(catalogue::State::kVoter) == catalogue_->founders &&
-         catalogue_->find(NodeId(hello.node_id())) == nullptr;
-}
-
-void Members::bar_further_starts() const {
-  (void)storage::kFoundedTwice.set(io_, options_.config.data_dir);  // the node fails either way
+/// A node that joined may have met a founder only after that one lost its disk.
+std::uint64_t Members::identity() const {
+  if (!founding_.takes_part()) return 0;
+  if (catalogue_->founding != 0) return catalogue_->founding;
+  return contains(catalogue_->founders, voters_.self) ? founders_checksum(true) : 0;
 }
 
 void Members::leave() {
@@ -373,7 +362,6 @@ void Members::write_file() {
 
 void Members::on_file(std::int32_t result) {
   if (result >= 0) {
-    storage::kUnfounded.remove(io_, options_.config.data_dir);
     // New groups begin now: a restart that did not know them could not read what they wrote.
     if (std::exchange(options_.config.groups, groups_written_) == groups_written_) return;
     links_due_ = true;

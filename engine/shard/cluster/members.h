@@ -49,7 +49,7 @@ class Members : public serving::ClusterView {
           replication::PeerLink::Events& link_events, Events& events);
 
   /// The groups are there: dials the other members.
-  void start();
+  void start(replication::Admitter& admitter);
 
   /// Once per tick.
   void tick();
@@ -81,16 +81,21 @@ class Members : public serving::ClusterView {
 
   /// This shard votes and answers.
   [[nodiscard]] bool takes_part() const override { return founding_.takes_part() && !left_; }
+  /// It takes part, and its witnesses have had their time (Admission). Until then its groups get no
+  /// ticks and no messages.
+  [[nodiscard]] bool is_admitted() const { return takes_part() && !waits_for_witnesses_; }
+  void set_waits_for_witnesses(bool waits) { waits_for_witnesses_ = waits; }
   /// This process saw the cluster begin.
   [[nodiscard]] bool began_here() const { return founding_.began_here(); }
   /// This node was removed, and no group of this shard needs it any more.
   void leave();
   [[nodiscard]] replication::FoundingWord founding_word() const;
-  /// This node began a cluster anew, and a founder goes on with the one that it has forgotten.
-  [[nodiscard]] bool forgot_cluster(const wire::Hello& hello) const;
-  /// The same, and this node is the only voter: after a restart it would lead again.
-  [[nodiscard]] bool founded_twice(const wire::Hello& hello) const;
-  void bar_further_starts() const;
+  /// Of the cluster, as far as this shard can tell. 0: not known.
+  [[nodiscard]] std::uint64_t identity() const;
+  /// The identity that the founders get if they begin. 0: this shard has not met all of them.
+  [[nodiscard]] std::uint64_t identity_to_found() const { return founders_checksum(true); }
+  /// This node is connected to a majority of the voters.
+  [[nodiscard]] bool majority_answers() const;
 
   /// The groups that this node leads and that have the members of the catalogue, committed, and the
   /// forgotten ones: one bit for each number of this shard. Removed nodes may forget them.
@@ -129,7 +134,6 @@ class Members : public serving::ClusterView {
   [[nodiscard]] std::uint64_t founders_checksum(bool founded) const;
   /// See MemberChanges::Answers.
   [[nodiscard]] bool answers(NodeId node, std::optional<GroupId> group) const;
-  [[nodiscard]] bool majority_answers() const;
   void await_news_of_groups();
   void found();
   void hear_founder(NodeId node);
@@ -164,6 +168,7 @@ class Members : public serving::ClusterView {
   MemberChanges changes_;
   bool links_due_ = true;  // others are needed now, or groups have to be made
   bool left_ = false;
+  bool waits_for_witnesses_ = false;
   bool stopping_ = false;
 
   std::size_t configured_ = 0;       // so many of the first groups have a committed configuration

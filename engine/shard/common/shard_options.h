@@ -16,6 +16,7 @@
 #include "engine/shard/common/access_start.h"
 #include "engine/shard/common/listener_board.h"
 #include "engine/shard/common/mailbox.h"
+#include "engine/shard/common/node_admission.h"
 #include "engine/storage/identity.h"
 #include "segments/segment_log.h"
 
@@ -37,6 +38,7 @@ struct NodeFacts {
   /// The connections that others dialled, on all shards.
   std::atomic<std::size_t> inbound_count{0};
   ListenerBoard listeners;
+  NodeAdmission admission;
 };
 
 struct ShardOptions {
@@ -69,6 +71,9 @@ struct ShardOptions {
   /// From this number of groups on a shard, they rest between their entries (engine/raft/rest.cc).
   std::uint32_t many_groups = 64;
   AccessStart access{};
+  bool is_restored = false;  // `sluice restore` has made the directory
+  /// A node that writes makes a new incarnation after this number of election time-outs.
+  std::uint32_t incarnation_timeouts = 10;
 };
 
 /// Of the shard's stream.

@@ -53,6 +53,7 @@ struct Inbound {
   bool active = false;                     // in Connections::active()
   std::size_t counted_bytes = 0;           // its memory, when it was last active
   std::uint64_t certificate_told_s = 0;    // see Hellos::tell_certificate()
+  std::uint64_t cluster_identity = 0;      // that its hello named
 
   [[nodiscard]] bool is_new() const { return session.index() == 0; }
   /// It has not said hello. (One that waits until its hello can be judged has a frame in stock.)

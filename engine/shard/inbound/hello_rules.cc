@@ -147,6 +147,9 @@ void HelloRules::reply(net::SendQueue& out, const HelloVerdict& verdict, Reply o
   const auto released = verdict.was_removed ? envelope.CreateVector(options.released) : 0;
   const auto program = envelope.CreateString(config_.program);
   const auto limit_list = limits.empty() ? 0 : envelope.CreateVector(limits);
+  const auto acknowledged =
+      options.acknowledged.empty() ? 0 : envelope.CreateVectorOfStructs(options.acknowledged);
+  const auto& witnessed = options.testimony.witnessed;
   const std::uint32_t batch_bytes_max = options.to_peer || options.limit == nullptr
                                             ? config_.batch_bytes_max
                                             : options.limit->bytes();
@@ -156,7 +159,8 @@ void HelloRules::reply(net::SendQueue& out, const HelloVerdict& verdict, Reply o
       options.to_peer ? &directory : nullptr, options.shard.value(), identity_.shards,
       config_.groups, batch_bytes_max, policy, kVersion, options.active_version, node_list,
       address_list, members_->revision, options.to_peer ? &founding : nullptr, released, program,
-      kFeatures, options.active_features, limit_list));
+      kFeatures, options.active_features, limit_list, options.testimony.cluster_identity,
+      options.is_restored, witnessed ? &*witnessed : nullptr, acknowledged));
   net::stage_frame(out, FrameKind::kHelloReply, envelope, 0);
 }
 

@@ -73,6 +73,9 @@ class HelloRules {
     replication::FoundingWord founding{};      // for a peer
     std::vector<std::uint8_t> released{};      // for a removed node: see wire::HelloReply
     const group::BatchLimit* limit = nullptr;  // nullptr: only this node's own limit is named
+    replication::Testimony testimony{};
+    bool is_restored = false;
+    std::vector<wire::Acknowledged> acknowledged{};  // for a peer
   };
   /// Stages the HelloReply: what this node is, and the verdict. Only a peer whose hello was taken
   /// hears the id of the data directory: whoever knows it could pose as this node.

@@ -5,6 +5,8 @@
 
 #include "engine/net/frames.h"
 #include "engine/shard/inbound/gate.h"
+#include "wire/checksum.h"
+#include "wire/cluster_identity.h"
 
 namespace sluice::shard {
 
@@ -26,6 +28,7 @@ Taken Hellos::on_frame(Connections& all, Inbound& from, const FrameView& frame) 
   const wire::Hello& hello = **envelope;
   from.asked_shard = ShardId(hello.shard());
   if (gate_ != nullptr && !gate_->admits(all, from, hello)) return Taken::kYes;
+  if (const auto taken = turn_away_other_cluster(from, hello)) return *taken;
   const bool is_trusted = !from.guest || from.guest->rights().on_all(Grant::kAdmin);
   // There is a link to every member of a group (Members::nodes_needed()).
   const bool takes_part = members_.links().find(NodeId(hello.node_id())) != nullptr;
@@ -46,6 +49,7 @@ Taken Hellos::on_frame(Connections& all, Inbound& from, const FrameView& frame) 
     return Taken::kMoved;
   }
   from.version = hello.version();
+  from.cluster_identity = hello.cluster_identity();
   if (hello.role() == wire::Role::Peer) return take_peer(all, from, hello);
   from.session.emplace<serving::ClientSession>(from.ref, *from.connection,
                                                HelloRules::names_cluster(hello), hello.version());
@@ -67,11 +71,6 @@ Taken Hellos::take_peer(Connections& all, Inbound& from, const wire::Hello& hell
   if (all.stopping()) return Taken::kClose;
   const NodeId peer(hello.node_id());
   const DirectoryId directory{hello.directory_id()->high(), hello.directory_id()->low()};
-  // Before the peer's directory is stored: the next node that joins can get its number.
-  if (members_.founded_twice(hello)) {
-    members_.bar_further_starts();
-    return fail_as_forgotten(peer);
-  }
   if (hello.founding() != nullptr && hello.founding()->takes_part() != 0) {
     directories_.vouch(peer, directory);
   }
@@ -96,7 +95,7 @@ Taken Hellos::take_peer(Connections& all, Inbound& from, const wire::Hello& hell
     case PeerDirectories::Answer::kSame:
       break;
   }
-  if (members_.forgot_cluster(hello)) return fail_as_forgotten(peer);
+  admission_.hear(peer, hello);
   const replication::Lane lane = HelloRules::lane_of(hello);
   std::vector<net::Connection*> replaced;
   for (const auto& inbound : all.all()) {
@@ -111,28 +110,55 @@ Taken Hellos::take_peer(Connections& all, Inbound& from, const wire::Hello& hell
   // The peer dialled again because it believes the old connection dead. Answers go to the new one.
   for (net::Connection* const connection : replaced) connection->close();
   from.session.emplace<replication::PeerSession>(peer, *from.connection, lane);
+  from.peer()->is_witness = hello.is_witness();
   from.connection->let_buffer_grow();
   return welcome(from);
 }
 
-Taken Hellos::fail_as_forgotten(NodeId peer) {
-  on_forgotten_("node " + std::to_string(peer.value()) +
+/// Before all other rules: they compare the peer with members that are not its own.
+std::optional<Taken> Hellos::turn_away_other_cluster(Inbound& from, const wire::Hello& hello) {
+  using Verdict = SecondCluster::Verdict;
+  const storage::DirectoryIdentity& own = options_.identity;
+  if (hello.cluster() != cluster_id_of(own.cluster_name).value()) return std::nullopt;
+  std::optional<Verdict> verdict;
+  if (hello.role() == wire::Role::Peer && hello.target_node_id() == own.node.value()) {
+    verdict = admission_.judge_cluster(hello);
+  } else if (identities_differ(hello.cluster_identity(), admission_.identity())) {
+    verdict = Verdict::kRefuse;
+  }
+  if (!verdict) return std::nullopt;
+  const std::string identity = cluster_identity_text(admission_.identity());
+  if (verdict == Verdict::kRefuse) {
+    return refuse(
+        from, {Errc::kWrongCluster, "this is node " + std::to_string(own.node.value()) +
+                                        " of another cluster with the name '" + own.cluster_name +
+                                        "': its identity is " + identity});
+  }
+  on_forgotten_("node " + std::to_string(hello.node_id()) +
                 " belongs to a cluster of this name that runs already, and knew this node with "
                 "another data directory: start it with that one, or join with --join and an "
-                "empty directory. If that node is left over from an earlier cluster, stop it");
+                "empty directory. If that node is left over from an earlier cluster, stop it, and "
+                "start this one with --cluster-identity " +
+                identity);
   return Taken::kClose;
 }
 
 Taken Hellos::welcome(Inbound& from) {
   if (gate_ != nullptr) gate_->on_welcome(from);
   from.connection->allow_frames(net::frame_bytes_max(options_.config.batch_bytes_max));
+  const replication::PeerSession* const peer = from.peer();
   rules_.reply(from.connection->out(), {},
                {.shard = from.asked_shard,
                 .to_peer = from.peer() != nullptr,
                 .active_version = groups_.active_version(),
                 .active_features = members_.features().active,
                 .founding = members_.founding_word(),
-                .limit = &groups_.batch_limit()});
+                .limit = &groups_.batch_limit(),
+                .testimony = admission_.testimony_for(peer != nullptr ? peer->peer : kNoNode),
+                .is_restored = options_.is_restored,
+                .acknowledged = peer != nullptr && peer->is_witness
+                                    ? admission_.acknowledged_by(peer->peer, peer->lane)
+                                    : std::vector<wire::Acknowledged>{}});
   if (from.client() != nullptr) from.client()->reply_bytes_max = groups_.batch_limit().bytes();
   if (from.peer() != nullptr && options_.shard == ShardId(0)) tell_members(from);
   if (from.peer() != nullptr && !groups_.claims().of(options_.identity.node).empty()) {
@@ -180,6 +206,18 @@ void Hellos::tell_features(Connections& all) {
   }
 }
 
+void Hellos::tell_identity(Connections& all) {
+  if (identity_told_ != 0 || (identity_told_ = admission_.identity()) == 0) return;
+  for (const auto& inbound : all.all()) {
+    if (!inbound || inbound->is_new() || inbound->ends()) continue;
+    if (identities_differ(inbound->cluster_identity, identity_told_)) {
+      inbound->connection->close();
+    } else if (inbound->client() != nullptr) {
+      all.repeat_welcome(*inbound);
+    }
+  }
+}
+
 void Hellos::tell_certificate(Connections& all, std::uint64_t end_s) {
   for (Inbound* const inbound : all.active()) {
     if (inbound->peer() == nullptr || inbound->version < 2 || inbound->ends()) continue;
@@ -198,7 +236,9 @@ void Hellos::repeat_welcome(Inbound& client) {
                {.shard = client.asked_shard,
                 .active_version = groups_.active_version(),
                 .active_features = members_.features().active,
-                .limit = &groups_.batch_limit()});
+                .limit = &groups_.batch_limit(),
+                .testimony = {.cluster_identity = admission_.identity()},
+                .is_restored = options_.is_restored});
 }
 
 void Hellos::tell_claim(Connections& all) {

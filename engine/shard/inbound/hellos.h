@@ -4,11 +4,13 @@
 // remembers for it (PeerDirectories).
 #pragma once
 
+#include <optional>
 #include <span>
 #include <string>
 
 #include "engine/group/groups.h"
 #include "engine/replication/peer_directories.h"
+#include "engine/shard/cluster/admission.h"
 #include "engine/shard/cluster/members.h"
 #include "engine/shard/common/reporter.h"
 #include "engine/shard/common/shard_options.h"
@@ -21,11 +23,12 @@ namespace sluice::shard {
 class Hellos {
  public:
   /// All outlive this. on_forgotten: this node must stop, and why.
-  Hellos(const ShardOptions& options, const Members& members, group::Groups& groups,
-         replication::PeerDirectories& directories, Reporter& reporter, Gate* gate,
-         std::function<void(const std::string&)> on_forgotten)
+  Hellos(const ShardOptions& options, const Members& members, Admission& admission,
+         group::Groups& groups, replication::PeerDirectories& directories, Reporter& reporter,
+         Gate* gate, std::function<void(const std::string&)> on_forgotten)
       : options_(options),
         members_(members),
+        admission_(admission),
         groups_(groups),
         directories_(directories),
         reporter_(reporter),
@@ -41,6 +44,9 @@ class Hellos {
   void tell_members(Connections& all);
   /// Once per tick. If features became active, clients that may wait for compression hear of it.
   void tell_features(Connections& all);
+  /// Once per tick. When the identity of the cluster becomes known, clients hear of it, and the
+  /// connections end that expect another one.
+  void tell_identity(Connections& all);
   /// Tells the nodes that are connected when the certificate of this one ends, unless they know it.
   static void tell_certificate(Connections& all, std::uint64_t end_s);
   /// The claim of this node has changed: the nodes that are connected hear of it.
@@ -51,7 +57,7 @@ class Hellos {
 
   /// nullptr: this node lets everybody in.
   [[nodiscard]] Gate* gate() const { return gate_; }
-  [[nodiscard]] bool takes_part() const { return members_.takes_part(); }
+  [[nodiscard]] bool takes_part() const { return members_.is_admitted(); }
   /// For monitoring. The connections of operators count only after a client was turned away:
   /// otherwise `health` would report the last slot, which it holds itself, as missing.
   [[nodiscard]] bool has_slot(const Connections& all) const;
@@ -63,13 +69,15 @@ class Hellos {
 
   Taken take_peer(Connections& all, Inbound& from, const wire::Hello& hello);
   Taken welcome(Inbound& from);
-  [[nodiscard]] Taken fail_as_forgotten(NodeId peer);
+  [[nodiscard]] std::optional<Taken> turn_away_other_cluster(Inbound& from,
+                                                             const wire::Hello& hello);
   Taken refuse(Inbound& from, const HelloVerdict& verdict, std::vector<std::uint8_t> released = {});
   void tell_members(Inbound& peer);
   void tell_claim(Inbound& peer);
 
   const ShardOptions& options_;
   const Members& members_;
+  Admission& admission_;
   group::Groups& groups_;
   replication::PeerDirectories& directories_;
   Reporter& reporter_;
@@ -77,6 +85,7 @@ class Hellos {
   std::function<void(const std::string&)> on_forgotten_;
   HelloRules rules_;
   Features features_told_ = 0;
+  std::uint64_t identity_told_ = 0;
   bool has_turned_away_ = false;  // a client, and no later one found a free slot
 };
 

@@ -65,6 +65,12 @@ tests:
       - {series: 'sluice_repaired_batches_total{job="sick"}', values: '0x10 4x19'}
       - {series: 'sluice_groups_abstaining{job="well"}', values: '0x29 3'}
       - {series: 'sluice_groups_abstaining{job="sick"}', values: '3x30'}
+      - {series: 'sluice_rollbacks_total{job="well"}', values: '0x30'}
+      - {series: 'sluice_rollbacks_total{job="sick"}', values: '1x30'}
+      - {series: 'sluice_took_part_rolled_back{job="well"}', values: '0x30'}
+      - {series: 'sluice_took_part_rolled_back{job="sick"}', values: '1x30'}
+      - {series: 'sluice_second_cluster{job="well"}', values: '0x30'}
+      - {series: 'sluice_second_cluster{job="sick"}', values: '1x30'}
       - {series: 'sluice_logs_differ{job="well"}', values: '0x30'}
       - {series: 'sluice_logs_differ{job="sick"}', values: '1x30'}
       - {series: 'sluice_scrub_age_seconds{job="well"}', values: '2000000x30'}
@@ -114,6 +120,9 @@ tests:
           - {labels: '{job="sick",alertname="SluiceEntriesUnrepairable"}', value: 1}
           - {labels: '{job="sick",alertname="SluiceDiskRots"}', value: 1}
           - {labels: '{job="sick",alertname="SluiceAbstains"}', value: 1}
+          - {labels: '{job="sick",alertname="SluiceRolledBack"}', value: 1}
+          - {labels: '{job="sick",alertname="SluiceTookPartRolledBack"}', value: 1}
+          - {labels: '{job="sick",alertname="SluiceSecondCluster"}', value: 1}
           - {labels: '{job="sick",alertname="SluiceLogsDiffer"}', value: 1}
           - {labels: '{job="sick",alertname="SluiceScrubOverdue"}', value: 1}
           - {labels: '{job="sick",alertname="SluiceConnectionsRunOut"}', value: 1}
