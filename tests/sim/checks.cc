@@ -46,6 +46,10 @@ std::optional<Checks::Entry> Checks::batch_at(const group::Group& group, Index i
 
 void Checks::on_step(Node& node, shard::Shard& shard) {
   check_durable(node, shard);
+  if (shard.admission().rollbacks() != 0 && !node.has_had_old_copy &&
+      !node.machine().disk->has_lied()) {
+    world_.report(node.name() + " takes its own directory for an old copy");
+  }
   if (auto why = features_.on_step(node, shard, nodes_); !why.empty())
     world_.report(node.name() + " " + why);
   for (const auto& group : shard.groups().all()) check_group(node, shard, *group);
@@ -65,6 +69,20 @@ void Checks::set_back(const Node& node) {
     if (key.first == node.number()) was = {};
   }
   std::erase_if(met_, [&](const auto& met) { return std::get<0>(met) == node.number(); });
+}
+
+void Checks::roll_back(const Node& node) {
+  const auto before = seen_;
+  set_back(node);
+  for (const auto& [key, old] : before) {
+    const GroupId group(key.second);
+    if (key.first != node.number() || is_passing(group)) continue;
+    Seen& was = seen_[key];
+    was.acknowledged = old.acknowledged;
+    was.acknowledged.on_loss();
+    was.rolled_back_from =
+        std::max(old.rolled_back_from, std::min(old.promise_index, shadow_.last_index(group)));
+  }
 }
 
 void Checks::on_gone(Node& node) {

@@ -51,6 +51,8 @@ class Checks final : public Node::Watcher {
 
   /// The node's disk was set back to what it held earlier: what it promised since is not there.
   void set_back(const Node& node);
+  /// The same, and its vote must not count until it has the committed entries again.
+  void roll_back(const Node& node);
 
   /// The cluster is at rest: has the node marked its newest chunks durable? (S29)
   [[nodiscard]] bool has_marks(const Node& node) const;
@@ -102,6 +104,7 @@ class Checks final : public Node::Watcher {
     bool awaits_term = false;  // its stream has lost its end, and it has not heard the others yet
     bool has_lost = false;     // ever: its votes up to then are replaced by one for itself
     Index owed_index;          // committed when it lost it
+    Index rolled_back_from;    // committed, and acknowledged with a directory that is gone
     Term durable_term;         // that the node took for durable
     // The newest acknowledgement, to a leader of this term, of everything up to this index; and the
     // batch that stood there.

@@ -26,7 +26,8 @@ void Checks::on_recovered(Node& node, shard::Shard& shard) {
     was.awaits_term = group->raft.awaits_term_bound();
     was.has_lost |= was.awaits_term;
     if (was.awaits_term) was.acknowledged.on_loss();
-    if (was.awaits_term && !node.machine().disk->has_failed_anywhere()) {
+    const bool may_doubt = node.has_had_old_copy || node.config().strict_start;
+    if (was.awaits_term && !may_doubt && !node.machine().disk->has_failed_anywhere()) {
       violated(node, group->id, "gave up the end of its log, though durable records prove it");
     }
     if (was.awaits_term) {

@@ -64,6 +64,11 @@ void Checks::on_vote(Node& node, std::size_t to, const wire::VoteReply& reply) {
         node, group,
         "votes without the committed entry " + number(was.owed_index) + ", which it has lost (S4)");
   }
+  if (reply.unproven() == 0 && was.last_index < was.rolled_back_from) {
+    violated(node, group,
+             "votes as an old copy, without the committed entry " + number(was.rolled_back_from) +
+                 " (S57)");
+  }
   record_vote(node, group, Term(reply.term()), nodes_[to]->id());
 }
 

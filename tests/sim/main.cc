@@ -27,6 +27,7 @@ struct Options {
   bool bottlenecks = false;
   bool damage = false;
   bool threads = false;
+  bool admission = false;
 };
 
 struct Totals {
@@ -108,7 +109,7 @@ class Runner {
             if (over || (options_.minutes <= 0 && seed > last)) return false;
             scenario =
                 draw_scenario(seed++, {options_.liveness, options_.calm, options_.bottlenecks,
-                                       options_.damage, options_.threads});
+                                       options_.damage, options_.threads, options_.admission});
           }
           run_begun = seconds();
           return true;
@@ -148,6 +149,7 @@ class Runner {
                 options_.commit.c_str(), ull(scenario.seed), ull(scenario.seed),
                 options_.bottlenecks ? " --bottlenecks"
                 : options_.damage    ? (options_.liveness ? " --damage --liveness" : " --damage")
+                : options_.admission ? " --admission"
                 : scenario.liveness  ? " --liveness"
                                      : "",
                 options_.threads ? " --threads" : "");
@@ -245,6 +247,7 @@ int main(int argc, char** argv) {
   app.add_option("--minutes", options.minutes, "run seeds until so many minutes are over");
   app.add_flag("--liveness", options.liveness, "faults stop for a quorum, which must then go on");
   app.add_flag("--damage", options.damage, "each seed has damage on disk, and restarts");
+  app.add_flag("--admission", options.admission, "each seed has old copies or missing disks");
   app.add_flag("--threads", options.threads, "in each seed, starts change the number of shards");
   app.add_flag("--bottlenecks", options.bottlenecks, "no faults, but slow links or a slow disk");
   app.add_flag("--trace", options.trace, "print what happens");

@@ -117,6 +117,7 @@ void Node::run_shard(SimIo& io, ShardId id) {
   const auto count = static_cast<std::uint32_t>(shards_.size());
   shard::Shard::Options options = running.start->shard_options(id);
   options.founds_with_features = founds_with_features;
+  options.incarnation_timeouts = 2;  // runs are short
   if (rests_early) options.many_groups = 0;
   options.hand_over = [this](ShardId to, net::Connection::Moved moved) {
     shard::Shard* const shard = shards_[to.value()];

@@ -50,6 +50,8 @@ class Node {
 
   /// The next process is that of a node which joins the cluster, on an empty disk.
   void join_as(NodeId id, std::vector<std::byte> catalogue);
+  /// For the next starts.
+  void configure_identity(const std::string& identity) { config_.cluster_identity = identity; }
 
   [[nodiscard]] State state() const { return state_; }
   [[nodiscard]] const std::string& failure() const { return failure_; }
@@ -87,6 +89,8 @@ class Node {
   bool final = false;
   /// Its disk was exchanged for an empty one: whatever it says, the others refuse it (S56).
   bool replaced = false;
+  /// It has started from an old copy of its directory at some time.
+  bool has_had_old_copy = false;
 
   /// Under a weak fsync policy: it lost power, and no leader has brought its logs up to date since.
   [[nodiscard]] bool unproven() const;

@@ -63,6 +63,25 @@ TEST_F(JoiningStart, ADirectoryThatWasMadeToFoundCannotJoin) {
   });
 }
 
+TEST_F(JoiningStart, ADirectoryThatAnOlderVersionRestoredCannotJoin) {
+  founders_.push_back({config_.node_id, config_.listen});
+  lab_.run_program([&](SimIo& io) {
+    const auto made = storage::open_directory(
+        io, "/data", {.directory = {}, .node = config_.node_id, .cluster_name = "joined"}, 1);
+    io.close(made.value().lock);
+    EXPECT_EQ(storage::write_restore_mark(io, "/data", {.digest = 5, .groups = 1}), 0);
+    for (const std::uint64_t identity : {0u, 7u}) {
+      catalogue::Catalogue members = catalogue::founded_by(founders_);
+      members.revision = 1;
+      members.founding = identity;
+      config_.catalogue = catalogue::encode(members);
+      const auto node = shard::NodeStart::open(io, config_, 1);
+      ASSERT_FALSE(node);
+      EXPECT_TRUE(node.error().contains("cannot join one as node 2")) << node.error();
+    }
+  });
+}
+
 TEST_F(JoiningStart, ARestoredFounderStillHasToCompareItsLogs) {
   founders_.push_back({config_.node_id, config_.listen});
   config_.catalogue = catalogue::encode(catalogue::founded_by(founders_));

@@ -1885,6 +1885,144 @@ FEATURES = (
 
 DAMAGE = ("--damage",)
 
+ADMISSION = (
+    PlantedBug(
+        "witness-is-not-believed",
+        ("S57",),
+        "An old copy ignores the incarnation that a peer has witnessed, and votes.",
+        (
+            Edit(
+                "engine/shard/common/node_admission.cc",
+                "witnessed.count <= run->last_count",
+                "witnessed.count != 0",
+            ),
+        ),
+        ("--admission",),
+    ),
+    PlantedBug(
+        "incarnation-is-announced-before-it-is-durable",
+        ("S57",),
+        "After a crash, a healthy node takes itself for an old copy.",
+        (
+            Edit(
+                "engine/shard/common/node_admission.cc",
+                "  return announced_;",
+                "  return newest_;",
+            ),
+        ),
+        ("--admission",),
+    ),
+    PlantedBug(
+        "old-copy-votes-before-it-has-caught-up",
+        ("S57",),
+        "The groups of an old copy go on as before.",
+        (
+            Edit(
+                "engine/shard/shard.cc",
+                "    group->raft.doubt(abstain);\n",
+                "",
+            ),
+        ),
+        ("--admission",),
+    ),
+    PlantedBug(
+        "strict-start-trusts-the-log",
+        ("S57",),
+        "With --strict-start, an old copy without a witness votes at once.",
+        (
+            Edit(
+                "engine/shard/shard_open.cc",
+                "is_strict(options_) && !upkeep_.rejoins()",
+                "is_strict(options_) && upkeep_.rejoins()",
+            ),
+        ),
+        ("--admission",),
+    ),
+    PlantedBug(
+        "configured-identity-founds",
+        ("S57",),
+        "Nodes with empty disks found a second cluster, although they are told the identity of the first.",
+        (
+            Edit(
+                "engine/node/node_start.cc",
+                "!has_file(\"identity.a\")",
+                "has_file(\"identity.a\")",
+            ),
+            Edit(
+                "engine/shard/cluster/admission.cc",
+                "if (wanted == 0 || members_.takes_part()",
+                "if (wanted == 0 || !members_.began_here()",
+            ),
+        ),
+        ("--admission",),
+    ),
+    PlantedBug(
+        "witness-forgets-at-a-restart",
+        ("S57",),
+        "A restart takes the evidence of a rollback.",
+        (
+            Edit(
+                "engine/shard/common/node_admission.cc",
+                "  shards_ = shards;\n",
+                "  shards_ = shards;\n  record_.witnessed.clear();\n",
+            ),
+        ),
+        unit_test="AWitnessRemembersAfterARestart",
+    ),
+    PlantedBug(
+        "old-copy-replaces-the-evidence",
+        ("S57",),
+        "An old copy announces new incarnations before it has caught up.",
+        (
+            Edit(
+                "engine/shard/common/node_admission.cc",
+                "if (record_.rolled_back || (newest_.count == 0 && !new_nonce)) return;",
+                "if (newest_.count == 0 && !new_nonce) return;",
+            ),
+        ),
+        unit_test="ACopyIsRolledBackUntilAllShardsHaveCaughtUp",
+    ),
+    PlantedBug(
+        "replaced-entries-count-as-lost",
+        ("S57",),
+        "A node whose entries a later leader has replaced takes itself for an old copy.",
+        (
+            Edit(
+                "engine/shard/cluster/admission.h",
+                "(term == Term(acknowledged.term()) &&",
+                "(term >= Term(acknowledged.term()) &&",
+            ),
+        ),
+        unit_test="EntriesAreMissingOnlyUpToTheTermOfTheirLeader",
+    ),
+    PlantedBug(
+        "older-cluster-gives-way",
+        ("S57",),
+        "A new cluster stops the one that has the data.",
+        (
+            Edit(
+                "engine/shard/cluster/second_cluster.h",
+                "other_founded_ms < founded_ms",
+                "other_founded_ms != founded_ms",
+            ),
+        ),
+        unit_test="OnlyTheYoungerOneGivesWayToAMajority",
+    ),
+    PlantedBug(
+        "restored-directory-joins",
+        ("S57",),
+        "A directory with restored logs takes the number of a lost founder.",
+        (
+            Edit(
+                "engine/node/node_start.cc",
+                "return identity == members.founding;",
+                "return !record.founds;",
+            ),
+        ),
+        unit_test="ADirectoryThatAnOlderVersionRestoredCannotJoin",
+    ),
+)
+
 UPKEEP = (
     PlantedBug(
         "summary-of-chunks-that-are-not-durable",
@@ -2741,5 +2879,6 @@ DIGESTS = (
 BUGS: tuple[PlantedBug, ...] = (
     CONSENSUS + PROGRESS + STORAGE + CLIENTS + READS + WRITERS + TRANSFERS + MEMBERS + REST + STARTS + RESOURCES
     + RETENTION + FILES + SPACE + BOTTLENECKS + STOPS + FEATURES + UPKEEP + RESHARDING + DIGESTS
+    + ADMISSION
     + SUCCESSION + COMMIT_NEWS
 )

@@ -4,6 +4,7 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <memory>
 #include <set>
@@ -122,9 +123,8 @@ class Run {
   [[nodiscard]] bool may_lose_power(const Node& node) const;
   void power_off_between_files(Node& node);
 
-  // An old copy of a directory (S57). Nobody can tell it from the directory itself, so what it
-  // lacks must be on every other node when it comes back, and no vote that it forgot may still
-  // count: the same as before an operator vouches for a new directory (README of the engine).
+  // An old copy of a directory (S57) that may have no witness. So what it lacks must be on every
+  // other node when it comes back, and no vote that it forgot may still count.
 
   struct Backup {
     std::shared_ptr<const Disk::Backup> disk;
@@ -136,6 +136,16 @@ class Run {
   /// In every group one of the others leads, all the others follow it in its term and hold and have
   /// committed the same, and what the copy lacks was not trimmed.
   [[nodiscard]] bool others_hold_all(const Node& node, const Backup& backup) const;
+
+  // Those that the cluster must survive by itself (run_admission.cc).
+
+  /// Waits until the last rollback is over, and the cluster can notice this one.
+  void roll_back(const Fault& fault);
+  [[nodiscard]] bool is_over_rollback(Node& node);
+  [[nodiscard]] bool all_others_have_witnessed(
+      Node& node, const std::function<bool(const storage::Incarnation&)>& is_wanted);
+  void unmount(const Fault& fault);
+
   void reset(const Fault& fault);
   void start(Node& node);
 
@@ -238,6 +248,7 @@ class Run {
   std::vector<std::unique_ptr<WorkloadClient>> clients_;
   std::unique_ptr<PassingGroups> passing_;  // nullptr: the scenario has none
   std::map<const Fault*, Backup> backups_;
+  Node* rolled_back_ = nullptr;  // the last one
   std::map<const Node*, unsigned> failed_starts_;
   std::string quorum_names_;
   std::vector<Fault*> waiting_;  // for an election

@@ -133,7 +133,10 @@ void Run::begin(const Fault& fault) {
     case FaultKind::kTamper:
       return tamper(node(fault.a));
     case FaultKind::kOldDisk:
+    case FaultKind::kRollback:
       return back_up(fault);
+    case FaultKind::kUnmount:
+      return unmount(fault);
     default:
       *disk_rate(fault) = static_cast<std::uint32_t>(fault.amount);
       return;
@@ -159,6 +162,8 @@ void Run::end(const Fault& fault) {
       return start(node(fault.a));
     case FaultKind::kOldDisk:
       return set_back(fault);
+    case FaultKind::kRollback:
+      return roll_back(fault);
     case FaultKind::kPause:
       return node(fault.a).resume();
     case FaultKind::kCut:
@@ -192,6 +197,7 @@ void Run::end(const Fault& fault) {
     case FaultKind::kRot:
     case FaultKind::kDecay:
     case FaultKind::kWipe:
+    case FaultKind::kUnmount:
       return;
     default:
       *disk_rate(fault) = 0;
@@ -378,7 +384,7 @@ void Run::power_off_between_files(Node& node) {
 void Run::back_up(const Fault& fault) {
   if (passing_) return;  // others_hold_all() does not know these groups
   Node& node = this->node(fault.a);
-  if (node.state() != Node::State::kUp) return;
+  if (node.state() != Node::State::kUp || node.replaced) return;
   Backup backup;
   for (std::uint32_t g = 0; g < scenario_.groups; ++g) {
     const group::Group* group = group_of(node, GroupId(g));
@@ -400,6 +406,7 @@ void Run::set_back(const Fault& fault) {
   if (world_.tracing) world_.trace("fault", node.name() + "'s disk is as it was");
   node.power_off();
   node.machine().disk->restore(*backup->second.disk);
+  node.has_had_old_copy = true;
   checks_.set_back(node);
   network_.power_on(fault.a);
   start(node);

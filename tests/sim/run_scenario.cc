@@ -130,6 +130,7 @@ void Run::make_nodes() {
       config.peers.push_back({NodeId(static_cast<std::uint32_t>(j + 1)), address(j)});
     }
     config.groups = scenario_.groups;
+    config.strict_start = scenario_.strict;
     config.shards = scenario_.shards;
     if (Random random = world_.random_for("first shards", i); scenario_.threads && random.coin()) {
       config.shards = static_cast<std::uint32_t>(random.between(1, kDrawnShardsMax));

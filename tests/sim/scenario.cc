@@ -37,7 +37,9 @@ constexpr std::array<std::string_view, kFaultKinds> kNames = {"kill",
                                                               "pair",
                                                               "mute",
                                                               "tamper",
-                                                              "decay"};
+                                                              "decay",
+                                                              "rollback",
+                                                              "unmount"};
 
 bool needs_liar(FaultKind kind) {
   switch (kind) {
@@ -74,6 +76,7 @@ class Drawer {
       if (options_.damage) scenario_.fsync = "always";
       draw_faults();
       if (options_.damage) draw_damage();
+      if (!options_.damage && !options_.liveness) draw_admission();
       draw_threads();
       scenario_.compression =
           scenario_.upgrades && Random(scenario_.seed, "compression").below(3) == 0;
@@ -201,8 +204,8 @@ class Drawer {
     // A disk that lies under a policy that does not wait for it would be two failures.
     if (s.fsync != "always") s.liars = 0;
     std::vector<FaultKind> kinds;
-    // The last two kinds have generators of their own.
-    for (std::size_t i = 0; i < kFaultKinds - 2; ++i) {
+    // The last four kinds have generators of their own.
+    for (std::size_t i = 0; i < kFaultKinds - 4; ++i) {
       const auto kind = static_cast<FaultKind>(i);
       const bool on = random_.coin();
       if (!on || (needs_liar(kind) && s.liars == 0)) continue;
@@ -321,6 +324,48 @@ class Drawer {
   }
 
   /// Restarts, and crashes in the middle of the starts.
+  /// One node after the other is rolled back. Often a second one lags then, and a third one dies.
+  void draw_admission() {
+    Scenario& s = scenario_;
+    Random random(s.seed, "admission");
+    if (random.below(8) != 0 && !options_.admission) return;
+    std::erase_if(s.faults, [&](const Fault& fault) {
+      return needs_liar(fault.kind) || fault.kind == FaultKind::kDecay || random.below(4) != 0;
+    });
+    s.liars = 0;
+    s.fsync = "always";
+    s.passing = s.full_disks = false;
+    s.strict = random.below(3) == 0;
+    const Time election = s.election_ms * kMs;
+    Time at = random.between(election, 4 * election);
+    for (std::uint64_t left = random.between(1, 3); left > 0; --left) {
+      if (random.below(4) == 0) {
+        const std::uint64_t all = (1u << s.nodes) - 1;
+        s.faults.push_back({.kind = FaultKind::kUnmount,
+                            .at = at,
+                            .until = at + 4 * election,
+                            .amount = random.coin() ? all : random.between(1, all)});
+        at += 7 * election;
+        continue;
+      }
+      const std::size_t node = random.below(s.nodes);
+      const Time lags = at + (s.strict ? 0 : 3 * election), back = lags + 3 * election;
+      if (random.below(4) != 0) {
+        s.faults.push_back(
+            {.kind = FaultKind::kIsolate, .at = lags, .until = back, .a = (node + 1) % s.nodes});
+      }
+      s.faults.push_back({.kind = FaultKind::kRollback,
+                          .at = at,
+                          .until = back,
+                          .a = node,
+                          .b = (node + 2) % s.nodes,
+                          .amount = random.below(4) != 0 ? 4 * s.election_ms : 0});
+      at = back + random.between(election, 6 * election);
+    }
+    s.faults_end = std::max(s.faults_end, at);
+    std::ranges::stable_sort(s.faults, {}, &Fault::at);
+  }
+
   void draw_threads() {
     Scenario& s = scenario_;
     Random random(s.seed, "threads");
@@ -612,6 +657,7 @@ void for_settings(S& s, F&& field) {
   field("passing", s.passing);
   field("threads", s.threads);
   field("compression", s.compression);
+  field("strict", s.strict);
   field("upgrades", s.upgrades);
   field("rests_early", s.rests_early);
   field("full_disks", s.full_disks);

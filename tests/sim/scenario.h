@@ -34,17 +34,20 @@ enum class FaultKind : std::uint8_t {
   kMisdirectedWrite,
   kMisdirectedRead,
   kFlipOnRead,
-  kRot,      // a sector of a segment of disk a is damaged, or of the file that `amount` names
-  kWipe,     // disk a is replaced by an empty one; the node is down from `at` to `until`
-  kOldDisk,  // machine a loses power at `until` and its disk comes back as it was at `at`, if
-             // all others hold by then whatever it knew
-  kIsolate,  // nothing passes between a and the other nodes; clients still reach it
-  kPair,     // nothing passes between a and b and the other nodes; clients still reach them
-  kMute,     // what a says to the other nodes is `amount` us late; it hears them as before
-  kTamper,   // machine a loses power, comes back at `until`, and somebody handled its files
-  kDecay,    // `amount` tries to flip a bit that the cluster must survive, on any disk (decay.h)
+  kRot,       // a sector of a segment of disk a is damaged, or of the file that `amount` names
+  kWipe,      // disk a is replaced by an empty one; the node is down from `at` to `until`
+  kOldDisk,   // machine a loses power at `until` and its disk comes back as it was at `at`, if
+              // all others hold by then whatever it knew
+  kIsolate,   // nothing passes between a and the other nodes; clients still reach it
+  kPair,      // nothing passes between a and b and the other nodes; clients still reach them
+  kMute,      // what a says to the other nodes is `amount` us late; it hears them as before
+  kTamper,    // machine a loses power, comes back at `until`, and somebody handled its files
+  kDecay,     // `amount` tries to flip a bit that the cluster must survive, on any disk (decay.h)
+  kRollback,  // as kOldDisk, as soon as all others can tell, or at once with Scenario::strict.
+              // Node b is killed then, for `amount` ms
+  kUnmount,   // the nodes get --cluster-identity; those with a bit in `amount` have empty disks
 };
-inline constexpr std::size_t kFaultKinds = 27;
+inline constexpr std::size_t kFaultKinds = 29;
 
 /// In Fault::a: the node that leads group (a - kLeaderOf) at that time; node 0 while none does.
 inline constexpr std::size_t kLeaderOf = 1000;
@@ -97,6 +100,7 @@ struct Scenario {
   bool threads = false;      // nodes have other numbers of shards, and starts change them
   bool rests_early = false;  // as among many groups
   bool compression = false;  // all clients but the first compress their batches
+  bool strict = false;       // Config::strict_start
   bool upgrades = true;      // the new cluster activates the features by itself
   std::uint32_t retain_ms = 0, retain_kib = 0;  // how much of a log stays; 0: no bound
   std::uint32_t scrub_ms = 0;                   // the period of scrubbing; 0: as by default
@@ -123,6 +127,7 @@ struct DrawOptions {
   bool bottlenecks = false;  // no faults, but slow links or one slow disk
   bool damage = false;       // always with damage on disk, and restarts behind it
   bool threads = false;      // always with different and changing numbers of shards
+  bool admission = false;    // always with old copies and missing disks
 };
 
 /// The scenario that is `seed`.

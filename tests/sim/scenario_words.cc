@@ -81,6 +81,11 @@ std::string what_happens(const Fault& fault, const Scenario& scenario) {
       return a + " loses power, and comes back with files that somebody changed";
     case FaultKind::kDecay:
       return "bits flip in old batches and summaries, at different places on each disk";
+    case FaultKind::kRollback:
+      return a + " starts in the end from a copy of the beginning" +
+             (fault.amount != 0 ? ", while " + b + " is down" : "");
+    case FaultKind::kUnmount:
+      return "the nodes with a bit in " + amount + " start with empty disks, and get theirs back";
   }
   return "?";
 }
