@@ -58,6 +58,7 @@ compatibility_tests(test_listener_stores PROPERTIES RESOURCE_LOCK listener_ports
 compatibility_tests(test_command_lines)
 compatibility_tests(test_releases WITH_RELEASE)
 compatibility_tests(test_compression WITH_RELEASE)
+compatibility_tests(test_admission WITH_RELEASE)
 compatibility_tests(test_copies WITH_RELEASE)
 compatibility_tests(test_batch_limit WITH_RELEASE)
 

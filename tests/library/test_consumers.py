@@ -92,6 +92,28 @@ class LossTest(ConsumerCase):
             self.assertEqual(texts(session.consumer(group, "mail").next(60)), ["later"])
         self.assertEqual(texts(session.consumer(2, "early").next(60))[0], f"old {early}", "its entry is still there")
 
+    def test_only_a_session_that_rewinds_goes_on_in_a_cluster_that_is_restored_again(self):
+        with self.session() as session:
+            self.put(session, 1, ["kept"])
+        backup = os.path.join(self.directory, "backup")
+        self.command("backup", backup)
+
+        def restore(folder):
+            self.stop()
+            self.data = os.path.join(self.directory, folder)
+            self.sluice("restore", backup, "--cluster-id", "restored", "--data-dir", self.data, "--shards", 1,
+                        "--segment-bytes", "8MiB", check=0)
+            self.start(cluster_name="restored")
+        restore("first")
+        strict, lax = self.session(), self.session()
+        lax.consumer(1, "lax", rewind=True).close()
+        self.put(strict, 1, ["lost"])
+        restore("second")
+        self.assertEqual(texts(lax.consumer(1, "lax", rewind=True).next(60)), ["kept"])
+        with self.assertRaises(sluice.Error) as caught:
+            strict.end(1)
+        self.assertEqual(caught.exception.code, "wrong_cluster", caught.exception)
+
     def test_a_running_consumer_notices_that_the_log_lost_its_end_and_grew_again(self):
         session = self.session()
         self.put(session, 1, ["kept"])
