@@ -337,6 +337,7 @@ std::int32_t Disk::end_write(WriteId id, bool* changed) {
     if (make_room(file, offset + size)) store(file, write.bytes.first(size), offset, false);
     return -EIO;
   }
+  if (size / kPageBytes > write_pages_max) return -ENOSPC;
   if (size > kPageBytes && random_.chance(faults.short_transfer)) {
     size = random_.between(1, size / kPageBytes) * kPageBytes;
   }

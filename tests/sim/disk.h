@@ -98,6 +98,8 @@ class Disk {
   bool can_allocate = true;
   /// Blocks that may be in use; above it writes that need new ones fail with ENOSPC.
   std::uint64_t capacity_pages = ~std::uint64_t{0};
+  /// As on a full btrfs: a larger write fails with ENOSPC, also where its file has the blocks.
+  std::uint64_t write_pages_max = ~std::uint64_t{0};
   [[nodiscard]] std::uint64_t pages_in_use() const { return pages_in_use_; }
 
   /// Power failure: only what is durable is left, and of the rest what chance keeps. No file is

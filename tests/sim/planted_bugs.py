@@ -2876,9 +2876,51 @@ DIGESTS = (
     ),
 )
 
+WAYS_OUT = (
+    PlantedBug(
+        "wait-for-a-segment-not-counted",
+        ("S23",),
+        "Only writes count for a slow disk: a leader with slow renames holds up its appends, and keeps the lead.",
+        (Edit("engine/storage/group_commit.cc", "    segment_wait_.on_no_segment(io_.now_ns());\n", ""),),
+        ("--bottlenecks",),
+    ),
+    PlantedBug(
+        "full-disk-cleans-only-sparse-segments",
+        ("S36",),
+        "A full node moves no more than a quarter of a segment: a trim of half of its data frees nothing.",
+        (Edit("segments/full_disk.cc", "if (empty_segments_ < 2 || !can_use_spares()) return", "if (empty_segments_ > 0) return"),),
+    ),
+    PlantedBug(
+        "overwrite-without-space-is-fatal",
+        ("S36",),
+        "A chunk that finds no space ends the node, as any other error does.",
+        (Edit("engine/storage/group_commit.cc", "files_.direct() || !write.durable;", "false;"),),
+    ),
+    PlantedBug(
+        "refused-write-is-not-repeated",
+        ("S36",),
+        "A chunk of which not even a block was taken waits for ever, also when there is space again.",
+        (Edit("engine/storage/group_commit.cc", "!write->completion.pending()) submit(*write);", "false) submit(*write);"),),
+    ),
+    PlantedBug(
+        "cleaner-takes-the-room-of-the-next-start",
+        ("S36",),
+        "The cleaner fills the last segment but one: after two kills the node has no segment to start with.",
+        (Edit("segments/full_disk.cc", "+ options_.segment_bytes / 4 +", "+ options_.segment_bytes +"),),
+        unit_test="S36_NoMoveTakesTheRoomOfTheNextStart",
+    ),
+    PlantedBug(
+        "ordinary-entries-take-the-room-of-small-writes",
+        ("S36",),
+        "A follower that lags fills the segment that offsets and deletions need.",
+        (Edit("engine/storage/group_commit.cc", "options.reserve_segments > 3 ? 3 : 2;", "std::min(options.reserve_segments, 2u);"),),
+        unit_test="S36_OrdinaryEntriesLeaveRoomForSmallWrites",
+    ),
+)
+
 BUGS: tuple[PlantedBug, ...] = (
     CONSENSUS + PROGRESS + STORAGE + CLIENTS + READS + WRITERS + TRANSFERS + MEMBERS + REST + STARTS + RESOURCES
-    + RETENTION + FILES + SPACE + BOTTLENECKS + STOPS + FEATURES + UPKEEP + RESHARDING + DIGESTS
+    + RETENTION + FILES + SPACE + WAYS_OUT + BOTTLENECKS + STOPS + FEATURES + UPKEEP + RESHARDING + DIGESTS
     + ADMISSION
     + SUCCESSION + COMMIT_NEWS
 )

@@ -32,7 +32,8 @@ void Run::check_slow_disk() {
   if (!start_clients_of_settled_cluster()) return;
   Node& slow = node(checks_.newest_leader(GroupId(0)).node->number());
   const auto times = slow.machine().times;
-  slow.machine().times.durable_write = Time{scenario_.slow_disk_ms} * kMs;
+  (scenario_.slow_names ? slow.machine().times.name : slow.machine().times.durable_write) =
+      Time{scenario_.slow_disk_ms} * kMs;
   const auto leads_nothing = [&] {
     for (std::uint32_t g = 0; g < scenario_.groups; ++g) {
       if (checks_.newest_leader(GroupId(g)).node == &slow) return false;

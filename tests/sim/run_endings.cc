@@ -160,8 +160,32 @@ bool Run::live_with_full_disks() {
     node->kill();
     start(*node);
   }
+  Node& refused = *nodes_[random.below(nodes_.size())];
+  // A start would give up, so only a node that is up gets this fault.
+  if (sound(refused)) refused.machine().disk->write_pages_max = random.below(2);
+  for (const Time end = world_.now() + random.below(2 * kSecond); world_.now() < end;) {
+    if (!until(world_.now() + kLook)) return false;
+    const std::string& failure = refused.failure();
+    if (!failure.starts_with("write of a chunk") || !failure.contains("No space")) continue;
+    world_.report(refused.name() + " ended for want of space (S36): " + refused.failure());
+    return false;
+  }
+  refused.machine().disk->write_pages_max = ~std::uint64_t{0};
   for (const auto& client : clients_) client->drain();
   local_.draining = true;
+  const auto wastes_space = [](storage::GroupCommit& commit) {
+    const segments::SegmentLog& log = commit.log();
+    for (std::size_t i = 0; commit.full() && i < log.segments().size(); ++i) {
+      const segments::SegmentInfo& segment = log.segments().at(i);
+      if (log.writes_to(segment.epoch) || segment.dead()) continue;
+      if (log.empty_segments() > 2 && segment.dead_bytes() >= segment.file_bytes / 2) return true;
+    }
+    return false;
+  };
+  if (!wait_for(kRestMax, "a full node keeps a segment that is half dead (S36)",
+                [&] { return !any_log(wastes_space); })) {
+    return false;
+  }
   world_.trace("world", "logs are trimmed");
   const Time deadline = world_.now() + kRestMax;
   const auto is_served = [&] {

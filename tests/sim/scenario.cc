@@ -176,6 +176,13 @@ class Drawer {
       s.slow_disk_ms = static_cast<std::uint32_t>(random_.between(100, s.election_ms / 2));
       s.entry_bytes_max = 16;
       s.segment_bytes = 2u << 20;
+      s.slow_names = s.seed % 4 == 0;
+      if (!s.slow_names) return;
+      // A segment is used up sooner than the next one gets its name.
+      s.batch_bytes_max = 4096;
+      s.segment_bytes = 48u << 10;
+      s.interval_us = 10'000;
+      s.operations_max = 1'000'000;
       return;
     }
     // The window of a connection, and a frame behind it, take 2 to 10 election time-outs.
@@ -668,6 +675,7 @@ void for_settings(S& s, F&& field) {
   field("clock_error_s", s.clock_error_s);
   field("link_bytes_per_ms", s.link_bytes_per_ms);
   field("slow_disk_ms", s.slow_disk_ms);
+  field("slow_names", s.slow_names);
   field("faults_end", s.faults_end);
   field("events_max", s.events_max);
   field("liars", s.liars);

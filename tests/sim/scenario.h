@@ -110,6 +110,7 @@ struct Scenario {
   // Bottlenecks, in runs without faults (run_bottlenecks.cc). 0: none.
   std::uint32_t link_bytes_per_ms = 0;  // between all nodes
   std::uint32_t slow_disk_ms = 0;       // a write on the node that leads group 0
+  bool slow_names = false;              // not its writes take so long, but renames and the like
 
   Time faults_end = 5 * kSecond;
   std::vector<Fault> faults;
