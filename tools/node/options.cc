@@ -153,8 +153,8 @@ void NodeOptions::declare_bounds(OptionSet& options) {
                "size of a segment file; a multiple of 4096");
   options.size("disk-reserve-bytes", config_.disk_reserve_bytes, {0, kTiB},
                "space that is kept for when the disk is full, so that the node can vote, trim and "
-               "restart; entries never use it. Rounded up to whole segments, at least three for "
-               "each thread");
+               "restart; ordinary entries never use it. Rounded up to whole segments, at least "
+               "three for each thread; 0: four");
   options.size("retain-bytes", config_.retain_bytes, {0, std::uint64_t{1} << 60},
                "delete the oldest entries of a group when its log is larger than this. 0: never. "
                "The node that leads the group decides, so give it to all nodes; 'sluice group set' "
