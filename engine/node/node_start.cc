@@ -200,6 +200,7 @@ std::string NodeStart::open_members() {
     if (!decoded) return "the file members in " + config_.data_dir + " makes no sense";
     members = std::move(*decoded);
     groups = (*stored)->groups;
+    config_.catalogue.clear();  // so the shards see that this start has not joined
     if (auto why = list_problem(members); !why.empty()) return why;
   } else {
     const auto restored = storage::read_restore_mark(io_, config_.data_dir);

@@ -23,6 +23,14 @@ bool starts_are_only_strict(const Config& config) {
          config.fsync.kind == FsyncPolicy::Kind::kAlways;
 }
 
+std::string copy_without_peers(const Config& config) {
+  return "data directory " + config.data_dir +
+         " is an old copy from the time when this node was the only member, so it cannot catch up. "
+         "Appends that it has acknowledged as a copy are not in the cluster. Start the node with "
+         "its newest directory, or replace it: --join with an empty one, and 'sluice member "
+         "replace'. If all other nodes are permanently lost, use 'sluice recover'";
+}
+
 }  // namespace
 
 // --- the loop --------------------------------------------------------------------------------
@@ -152,6 +160,8 @@ void Shard::on_tick(std::int32_t) {
   watch_disk(passed);
   admission_.tick(passed);
   if (std::exchange(wakes_leaders_, false)) {
+    // A node hears of newer members only from those that it dials.
+    if (members_.links().all().empty()) fail(copy_without_peers(options_.config));
     for (const auto& link : members_.links().all()) connections_.close_those_of(link->peer());
   }
   constexpr std::uint64_t kExpiryPauseNs = 1'000'000'000;

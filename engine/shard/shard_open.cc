@@ -27,6 +27,14 @@ bool is_strict(const ShardOptions& options) {
          options.members->with(catalogue::State::kVoter).size() > 1;
 }
 
+/// This start has joined the cluster, so the directory is no copy. It must not wait for the terms
+/// of all members: it may be there to replace one that is lost.
+bool has_just_joined(const ShardOptions& options, const group::Groups& groups) {
+  const auto is_new = [](const auto& group) { return group->raft.term() == Term{}; };
+  return !options.config.catalogue.empty() && std::ranges::all_of(groups.all(), is_new) &&
+         std::ranges::count(options.members->founders, options.identity.node) == 0;
+}
+
 void tell_of_start(const ShardOptions& options, const group::Recovered& recovered) {
   const auto tell = [&](Notice::Level level, std::string_view event, const std::string& text) {
     Notice notice(level, event, text);
@@ -346,7 +354,9 @@ void Shard::start() {
   groups_.set_active_version(peer_directories_.active_version());
   const bool is_log_whole = !run_mark_->unproven() && !upkeep_.rejoins();
   // Also without a log: the copy may be from the time of the founding.
-  if (is_strict(options_) && !upkeep_.rejoins()) doubt_groups(/*is_lost=*/false);
+  if (is_strict(options_) && !upkeep_.rejoins() && !has_just_joined(options_, groups_)) {
+    doubt_groups(/*is_lost=*/false);
+  }
   members_.start(admission_);
   admission_.start(is_log_whole);
   look_at_members();

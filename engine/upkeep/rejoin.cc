@@ -11,6 +11,9 @@ namespace {
 
 constexpr std::uint64_t kTermsPauseNs = 200 * kMillisecondNs;
 constexpr std::uint64_t kFirstReminderNs = 5 * kSecondNs, kReminderPauseNs = 60 * kSecondNs;
+constexpr const char* kWithoutStrictStart =
+    ". If that node is lost, and this directory is no old copy, start this node once without "
+    "--strict-start";
 
 /// A group that goes on alone has its new voters only in memory at first. Until its log has them,
 /// only the mark keeps a start from voting among the old ones.
@@ -123,7 +126,8 @@ std::string Rejoin::what_is_awaited() const {
     const auto answer = answers_.find(member.node);
     const bool is_self = member.node == context_.self;
     if (!is_self && answer == answers_.end()) {
-      return "it needs the terms of " + name(member.node) + ": start that node, or replace it";
+      return "it needs the terms of " + name(member.node) + ": start that node, or replace it" +
+             (is_lost_ ? "" : kWithoutStrictStart);
     }
     if (!is_self && answer->second.members_revision > members.revision) {
       return name(member.node) + " knows of newer members";
@@ -137,7 +141,8 @@ std::string Rejoin::what_is_awaited() const {
     const NodeId unheard = unheard_among(answer.nodes);
     if (unheard == kNoNode) continue;
     return name(unheard) + " still takes part in groups of " + name(node) +
-           ". If it is lost, and this node was to take its place, replace this node too";
+           (is_lost_ ? ". If it is lost, and this node was to take its place, replace this node too"
+                     : kWithoutStrictStart);
   }
   if (2 * lost_voters <= voters) return {};
   return "a majority of the voters has lost the end of its logs, so committed entries may be gone. "

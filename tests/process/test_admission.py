@@ -8,7 +8,7 @@ from pathlib import Path
 
 from harness.copies import CopiesCase, at
 from harness.env import seconds, wait_until
-from harness.volumes import admission, lose, roll_back, take_copy, wait_until_copy_is_old
+from harness.volumes import admission, lose, roll_back, run_count, take_copy, wait_until_copy_is_old
 
 ELECTIONS_MS = 1500  # several election time-outs (harness/node.py)
 
@@ -80,6 +80,28 @@ class SecondClusterTest(AdmissionCase):
         self.add(cluster, "new")
         self.assertEqual(self.texts(cluster), ["old", "new"])
         self.wait_for_health(cluster, 3, "is not reachable")
+
+    def test_leftovers_without_a_leader_do_not_bar_a_new_cluster(self):
+        cluster = self.founded()
+        one, *leftovers = cluster.nodes.values()
+        for node in leftovers:
+            take_copy(node)
+        for node in leftovers:
+            node.start()
+        for node in leftovers:
+            wait_until_copy_is_old(node, [one])
+        for node in leftovers:
+            roll_back(node)
+        for node in leftovers:
+            node.start()
+            node.wait_for_log("is an old copy")
+        lose(one)
+        one.options["peer"] = cluster.peers[:1]
+        for _ in range(2):  # A bar would refuse the second start.
+            one.start()
+            wait_until(lambda: "counts this node as its member" in one.log().rsplit("--- node ", 1)[1], "a leftover dials")
+            self.sluice("append", "--cluster", one.address, "--timeout-ms", 30_000, stdin=b"new\n", check=0)
+            one.stop()
 
     def test_clients_and_commands_refuse_a_second_identity(self):
         cluster, namesake = self.founded(1), self.founded(1)
@@ -255,6 +277,69 @@ class OldCopyTest(AdmissionCase):
         for node in cluster.nodes.values():
             self.assertNotIn("power", node.log())
 
+    def test_a_strict_node_replaces_a_lost_one(self):
+        cluster = self.founded(strict_start=None)
+        self.wait_for_health(cluster, 0)
+        cluster.forget(3)
+        new = cluster.join()
+        self.sluice("member", "replace", 3, "--by", new.id, *at(cluster), "--timeout-ms", 30_000, timeout_s=90, check=0)
+        self.wait_for_health(cluster, 0)
+        self.assertEqual(self.texts(cluster), ["old"])
+        new.stop()
+        new.start()
+        new.wait_for_log("it votes again")  # Its later starts are strict.
+
+    def test_a_strict_node_that_restarts_before_the_replacement_names_the_way_out(self):
+        cluster = self.founded(strict_start=None)
+        self.wait_for_health(cluster, 0)
+        cluster.forget(3)
+        new = cluster.join()
+        new.stop()
+        new.start()
+        new.wait_for_log("once without --strict-start")
+        new.stop()
+        del new.options["strict-start"]
+        new.start()
+        self.sluice("member", "replace", 3, "--by", new.id, *at(cluster), "--timeout-ms", 30_000, timeout_s=90, check=0)
+        self.wait_for_health(cluster, 0)
+
+    def test_a_copy_of_the_only_member_stops_when_later_members_dial_it(self):
+        cluster = self.founded(1)
+        one = cluster.nodes[1]
+        take_copy(one)
+        one.start()
+        joined = [cluster.join() for _ in range(2)]
+        for node in joined:
+            self.sluice("member", "promote", node.id, *at(cluster), timeout_s=90, check=0)
+        self.add(cluster, "new")
+        wait_until_copy_is_old(one, joined)
+        for node in joined:
+            node.pause()
+        roll_back(one)
+        one.start()
+        self.sluice("append", "--cluster", one.address, "--timeout-ms", 30_000, stdin=b"by the copy alone\n", check=0)
+        for node in joined:
+            node.resume()
+        self.assertEqual(one.process.wait(seconds(30)), 1)
+        self.assertIn("took part in the cluster as an old copy", one.log())
+        one.options["accept-data-loss"] = None  # It must not lead alone again.
+        self.assert_refuses_to_start(one, "'sluice member replace'")
+        new = cluster.join()
+        cluster.forget(1)
+        self.sluice("member", "replace", 1, "--by", new.id, *at(cluster), timeout_s=90, check=0)
+        self.assertEqual(self.texts(cluster), ["old", "new"])
+
+    def test_pauses_between_appends_do_not_use_up_the_evidence(self):
+        cluster = self.founded(1, election_timeout_ms=100)  # an incarnation each second
+        cluster.join()
+        directory = cluster.nodes[1].directory
+        runs = wait_until(lambda: run_count(directory), "a first incarnation")
+        wait_until(lambda: time.time() * 1000 - admission(directory)[0] > 2500, "a pause of more than two periods")
+        before = admission(directory)[0]
+        self.add(cluster, "after the pause")
+        wait_until(lambda: admission(directory)[0] > before, "a new incarnation")
+        self.assertEqual(run_count(directory), runs)
+
     def test_one_of_two_voters_catches_up(self):
         cluster = self.founded(2)
         one, two = cluster.nodes.values()
@@ -316,6 +401,8 @@ class StatefulSetTest(AdmissionCase):
             if rolling and "lost" not in volumes[:number + 1]:  # as the readiness probe does
                 self.wait_for_health(cluster, 0)
                 self.wait_until_witnessed(node, nodes)
+            elif rolling and volume == "old" and node is not nodes[-1]:  # The next step may kill its only witness.
+                node.wait_for_log("is an old copy")
         self.check_end(cluster, volumes, rolling)
         cluster.close()
 

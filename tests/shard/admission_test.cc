@@ -123,6 +123,15 @@ TEST(SecondCluster, OnlyTheYoungerOneGivesWayToAMajority) {
   EXPECT_EQ(meeting.verdict(), kRefuse);
 }
 
+TEST(SecondCluster, HavingSeenTheFoundingCountsOnlyIfAnAgeIsNotKnown) {
+  using enum SecondCluster::Verdict;
+  SecondCluster meeting{
+      .began_here = true, .founded_ms = 100, .other_founded_ms = 200, .other_has_majority = true};
+  EXPECT_EQ(meeting.verdict(), kRefuse);
+  meeting.other_founded_ms = 0;
+  EXPECT_EQ(meeting.verdict(), kBar);
+}
+
 TEST(SecondCluster, ALeftoverKeepsOnlyANewSoleVoterDown) {
   using enum SecondCluster::Verdict;
   SecondCluster meeting{.founded_ms = 200, .other_founded_ms = 100, .other_has_grown = true};

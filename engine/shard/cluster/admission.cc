@@ -91,10 +91,17 @@ void Admission::wait_for_witnesses(std::uint64_t passed_ticks) {
 // --- hellos --------------------------------------------------------------------------------------
 
 replication::Testimony Admission::testimony_for(NodeId peer) const {
-  replication::Testimony testimony{
-      .cluster_identity = identity(),
-      .founded_ms = node_.founded_ms(),
-      .has_majority = members_.takes_part() && members_.majority_answers()};
+  // Nodes that abstain answer each other, too.
+  const auto is_led = [this](const auto& group) {
+    const NodeId leader = group->raft.leader();
+    return leader == options_.identity.node ||
+           (leader != kNoNode && members_.links().is_up(leader));
+  };
+  replication::Testimony testimony{.cluster_identity = identity(),
+                                   .founded_ms = node_.founded_ms(),
+                                   .has_majority = members_.takes_part() &&
+                                                   members_.majority_answers() &&
+                                                   std::ranges::any_of(groups_.all(), is_led)};
   if (const storage::Incarnation seen = node_.witnessed(peer); seen.count != 0) {
     testimony.witnessed.emplace(seen.count, seen.nonce, seen.directory);
   }
@@ -175,12 +182,15 @@ std::optional<SecondCluster::Verdict> Admission::judge_cluster(const wire::Hello
       hello.founders() != nullptr &&
       std::ranges::equal(std::vector(hello.founders()->begin(), hello.founders()->end()),
                          members.founders, {}, {}, [](NodeId node) { return node.value(); });
+  // An older version has made the directory, which says nothing of a founding that came later.
+  const bool is_undated =
+      members_.began_here() && node_.founded_ms() == storage::AdmissionRecord::kLongAgo;
   const SecondCluster meeting{
       .is_configured = !options_.config.cluster_identity.empty(),
       .is_restored = options_.is_restored,
       .began_here = members_.began_here(),
       .is_sole_voter = members.founders.size() == 1 && members_.voters().voters == members.founders,
-      .founded_ms = node_.founded_ms(),
+      .founded_ms = is_undated ? 0 : node_.founded_ms(),
       .other_founded_ms = hello.founded_ms(),
       .other_has_majority = hello.has_majority(),
       .other_has_grown = same_founders && members.find(NodeId(hello.node_id())) == nullptr};
@@ -209,19 +219,22 @@ std::uint64_t Admission::period_ns() const {
 
 void Admission::advance() {
   const std::uint64_t now_ns = io_.now_ns();
-  const bool is_due =
-      advanced_ns_ == 0 || (node_.has_written && now_ns - advanced_ns_ >= period_ns());
-  if (!is_due || !members_.is_admitted() || commit_.full() || members_.links().all().empty() ||
-      !members_.majority_answers() || node_.is_rolled_back()) {
+  // A node without peers needs only the first one. That shows that it has taken part, if it is a
+  // copy from the time before the others joined.
+  const bool is_due = advanced_ns_ == 0 || (node_.has_written && !members_.links().all().empty() &&
+                                            now_ns - advanced_ns_ >= period_ns());
+  if (!is_due || !members_.is_admitted() || commit_.full() || !members_.majority_answers() ||
+      node_.is_rolled_back()) {
     return;
   }
   // After a strict start the node takes no part yet, and an incarnation would say that it did.
   if (groups_.all().front()->raft.awaits_term_bound()) return;
   // A virtual machine that resumes from a snapshot has the old nonce in its memory, and a gap in
-  // its clock. With that nonce, its new counts would cover the ones that it has lost.
+  // its wall clock. With that nonce, its new counts would cover the ones that it has lost. A mere
+  // pause begins no run, because each run pushes an old one out of the record.
   const std::uint64_t wall_ms = storage::wall_ms(io_);
-  const bool begins_run =
-      node_.announced().count == 0 || wall_ms - advanced_ms_ > 2 * period_ns() / kNsPerMs;
+  const bool has_gap = wall_ms > advanced_ms_ + (now_ns - advanced_ns_ + period_ns()) / kNsPerMs;
+  const bool begins_run = node_.announced().count == 0 || has_gap;
   node_.has_written = false;
   node_.advance(wall_ms, begins_run ? std::optional(io_.random()) : std::nullopt);
   advanced_ns_ = std::max<std::uint64_t>(now_ns, 1);

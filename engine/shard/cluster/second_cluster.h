@@ -24,14 +24,15 @@ struct SecondCluster {
 
   // The other cluster.
   std::uint64_t other_founded_ms = 0;
-  bool other_has_majority = false;
+  bool other_has_majority = false;  // and a leader
   /// The peer has joined a cluster with the same founders, and its number is not known here.
   bool other_has_grown = false;
 
   /// The younger cluster gives way to one that can acknowledge appends. A node that is merely left
   /// over must not keep a cluster down which an operator has built.
   [[nodiscard]] constexpr Verdict verdict() const {
-    const bool is_younger = began_here || (other_founded_ms != 0 && other_founded_ms < founded_ms);
+    const bool are_dated = founded_ms != 0 && other_founded_ms != 0;
+    const bool is_younger = are_dated ? other_founded_ms < founded_ms : began_here;
     if (is_configured || !is_younger) return Verdict::kRefuse;
     if (other_has_majority) return Verdict::kBar;
     if (!began_here || is_restored || !other_has_grown) return Verdict::kRefuse;

@@ -18,6 +18,11 @@ def admission(directory: str) -> tuple[int, dict[int, int]]:
             {words[at]: words[at + 1] for at in range(peers_at, len(words) - 1, 4)})
 
 
+def run_count(directory: str) -> int:
+    """How many nonces the directory remembers."""
+    return struct.unpack_from("<Q", Path(directory, "admission").read_bytes(), 5 * 8)[0]
+
+
 def take_copy(node: Node) -> None:
     """Leaves the node stopped."""
     if node.running():
