@@ -2021,6 +2021,58 @@ ADMISSION = (
         ),
         unit_test="ADirectoryThatAnOlderVersionRestoredCannotJoin",
     ),
+    PlantedBug(
+        "start-waits-for-no-witness",
+        ("S57",),
+        "An old copy and a lagging node elect a leader, a moment before the witness answers.",
+        (
+            Edit(
+                "engine/shard/cluster/admission.cc",
+                "set_waits_for_witnesses(waiting_ticks_ > 0)",
+                "set_waits_for_witnesses(false)",
+            ),
+        ),
+        unit_test="test_it_waits_for_a_witness_that_is_slow",
+    ),
+    PlantedBug(
+        "evidence-is-replaced-before-it-is-judged",
+        ("S57",),
+        "An old copy announces its incarnation to a witness whose hello it has not judged.",
+        (
+            Edit(
+                "engine/shard/cluster/admission.cc",
+                "  judge(peer, hello.witnessed());",
+                "  (void)peer;",
+            ),
+        ),
+        unit_test="test_a_copy_of_the_only_member_stops_when_later_members_dial_it",
+    ),
+    PlantedBug(
+        "leader-is-not-believed",
+        ("S57",),
+        "An old copy ignores that it has acknowledged entries which it lacks.",
+        (
+            Edit(
+                "engine/shard/cluster/admission.cc",
+                "reply.acknowledged() == nullptr || !is_log_whole_",
+                "reply.acknowledged() == nullptr || is_log_whole_",
+            ),
+        ),
+        unit_test="test_a_leader_knows_what_it_had_acknowledged",
+    ),
+    PlantedBug(
+        "client-takes-a-second-identity",
+        ("S57",),
+        "A client takes the nodes of two clusters for one.",
+        (
+            Edit(
+                "engine/client/router.cc",
+                "  if (identities_differ(identity, identity_)) {",
+                "  if (accepts_restored_ && identities_differ(identity, identity_)) {",
+            ),
+        ),
+        unit_test="test_clients_and_commands_refuse_a_second_identity",
+    ),
 )
 
 UPKEEP = (
