@@ -36,7 +36,7 @@ class StartsTest(ProcessTest):
         node = cluster.nodes[1]
         pattern = os.path.join(node.directory, "shard-0", "[!i]*")  # without the folder "index"
         # The segment in use and the reserve.
-        wait_until(lambda: len(glob.glob(pattern)) == 4 and not glob.glob(pattern + ".tmp"),
+        wait_until(lambda: len(glob.glob(pattern)) == 5 and not glob.glob(pattern + ".tmp"),
                    "the first start has made its reserve")
         self.assertEqual(node.stop(), 0)
         bytes_max = disk_bytes(node)
