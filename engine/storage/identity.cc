@@ -10,6 +10,7 @@
 
 #include "engine/io/blocking.h"
 #include "engine/storage/admission_file.h"
+#include "engine/storage/directory_id.h"
 #include "engine/storage/founder_mark.h"
 #include "engine/storage/identity_generated.h"
 #include "engine/storage/identity_version_3.h"
@@ -317,7 +318,7 @@ std::expected<OpenDirectory, std::string> open_directory(io::Io& io, const std::
                      " is new: found a cluster with --node-id and --peer, or join one with --join");
     }
     DirectoryIdentity identity = wanted;
-    identity.directory = {io.random(), io.random()};
+    identity.directory = new_directory_id({io.random(), io.random()});
     if (identity.shards == 0) identity.shards = shards_default;
     kUnfounded.remove(io, data_dir);  // of a start that was killed here
     auto result = remove_temporaries(io, data_dir);

@@ -10,6 +10,7 @@
 #include <string>
 
 #include "engine/io/uring_io.h"
+#include "engine/storage/directory_id.h"
 
 namespace sluice::storage {
 namespace {
@@ -56,6 +57,13 @@ class IdentityTest : public ::testing::Test {
   std::string root_, dir_;
   std::unique_ptr<io::Io> io_;
 };
+
+TEST_F(IdentityTest, S36_OnlyANewDirectoryKeepsAFourthSegmentInReserve) {
+  for (int start = 0; start < 2; ++start) {
+    EXPECT_EQ(default_reserve_segments(open(wanted()).value().identity.directory), 4u);
+  }
+  EXPECT_EQ(default_reserve_segments({0x9e37'79b9'7f4a'7c15, 0xbf58'476d'1ce4'e5b9}), 3u);
+}
 
 TEST(Identity, RoundTripAndEveryByteFlipped) {
   const DirectoryIdentity identity{
