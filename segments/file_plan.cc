@@ -116,6 +116,7 @@ FilePlan::Task FilePlan::choose() const {
     if (!waits) return Task::kRetire;
   }
   if (stub_) return Task::kStub;
+  if (stub_file_wanted_ && !has_stub_file() && !reserve_is_whole()) return Task::kHold;
   // Retiring comes first: it may yield a spare, and on a full disk it is the only way to get one.
   // A start takes over before it makes the reserve: its zeros take long.
   const bool makes = taken_over_ || (wants_segment() && spares_.empty());
@@ -131,8 +132,16 @@ bool FilePlan::reserve_is_whole() const {
 std::optional<FileStep> FilePlan::next_step() {
   SLUICE_CHECK(!step_out_);
   if (task_ == Task::kNone) {
+    if (has_stub_file() && !stub_ && reserve_is_whole()) {
+      rubbish_.push_back(std::exchange(stub_file_, {}));
+      names_due_ = true;
+    }
     task_ = choose();
     phase_ = 0;
+    if (task_ == Task::kStub && has_stub_file()) {
+      stub_->name = std::exchange(stub_file_, {});
+      phase_ = 1;  // it is created
+    }
   } else if (stalled_) {
     // A retired file may be unlinked, and so make room. A spare with a header is still a spare.
     constexpr int kRenamePhase = 2;
@@ -145,7 +154,8 @@ std::optional<FileStep> FilePlan::next_step() {
   step_out_ = true;
   FileStep step = current_step();
   kind_ = step.kind;
-  step.grows = task_ == Task::kMake || (task_ == Task::kStub && kind_ == Kind::kWriteHeader);
+  const bool is_for_stub = task_ == Task::kStub || task_ == Task::kHold;
+  step.grows = task_ == Task::kMake || (is_for_stub && kind_ == Kind::kWriteHeader);
   return step;
 }
 
@@ -165,6 +175,8 @@ FileStep FilePlan::current_step() {
       return retire_step();
     case Task::kStub:
       return stub_step();
+    case Task::kHold:
+      return hold_step();
     case Task::kNone:
       break;
   }
@@ -190,6 +202,8 @@ FilePlan::Event FilePlan::step_done() {
       return retire_done();
     case Task::kStub:
       return stub_done();
+    case Task::kHold:
+      return hold_done();
     case Task::kNone:
       break;
   }
@@ -222,6 +236,15 @@ bool FilePlan::step_failed_no_space() {
     end_task();
   } else if (task_ == Task::kStub) {
     return give_up_stub();
+  } else if (task_ == Task::kHold) {
+    if (phase_ > 0) {
+      rubbish_.push_back(new_stub_file_);
+      names_due_ = true;
+    }
+    stub_file_wanted_ = false;
+    stub_file_refused_ = true;
+    give_up_unfinished();  // it may have the last blocks
+    end_task();
   } else if (task_ == Task::kRetire && kind_ == Kind::kRename && spares_.size() >= 2) {
     retiring_.front().reusable = false;  // an unlink needs no space, and starts have their spares
   } else {
@@ -237,6 +260,7 @@ void FilePlan::end_task() {
 }
 
 std::span<const std::byte> FilePlan::header_bytes() const {
+  if (task_ == Task::kHold) return header_->bytes;
   return task_ == Task::kStub ? std::span<const std::byte>(stub_->bytes->bytes) : header_->first();
 }
 
@@ -495,6 +519,25 @@ FilePlan::Event FilePlan::stub_done() {
   stub_.reset();
   end_task();
   return Event::kStubLeft;
+}
+
+// --- hold --------------------------------------------------------------------------------------
+
+FileStep FilePlan::hold_step() {
+  if (phase_ == 0) {
+    new_stub_file_ = spare_name(next_spare_number_++);
+    return {.kind = Kind::kCreate, .name = new_stub_file_};
+  }
+  std::ranges::fill(header_->bytes, std::byte{0});
+  return {.kind = Kind::kWriteHeader, .name = new_stub_file_, .size_bytes = 2 * kBlockBytes};
+}
+
+FilePlan::Event FilePlan::hold_done() {
+  if (phase_++ == 0) return Event::kNone;
+  stub_file_ = new_stub_file_;
+  stub_file_wanted_ = false;
+  end_task();
+  return Event::kNone;
 }
 
 }  // namespace sluice::segments

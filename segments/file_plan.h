@@ -30,6 +30,8 @@
 //            exists, sync directory                        same of the chunks around them
 //            or create it as spare-N, and exchange   left: the same, and spare-N: the old file, or
 //            the two names                                 the stub, which is rubbish by its size
+//   hold     create spare-N, two blocks of zeros,    left: spare-N, which is rubbish by its size
+//            for the next stub
 //   retire   rename EPOCH.segment to spare-N or      left: either name or none. Nobody misses the
 //            unlink it, sync directory               file: see SegmentLog::on_durable()
 //
@@ -107,6 +109,10 @@ class FilePlan {
   void leave_stub(const SegmentInfo& segment, ChunkSeq last, Epoch oldest,
                   std::span<const std::byte> record, bool keeps_file = false);
   [[nodiscard]] bool leaves_stub() const { return stub_.has_value(); }
+  /// Makes the file of the next stub ahead, so that this stub needs no free block. It is removed
+  /// when the reserve is whole.
+  void want_stub_file() { stub_file_wanted_ = !has_stub_file() && !stub_file_refused_; }
+  [[nodiscard]] bool has_stub_file() const { return !stub_file_.empty(); }
   /// False: it was begun, and will be there before the file's turn to be retired.
   [[nodiscard]] bool cancel_stub();
 
@@ -128,7 +134,7 @@ class FilePlan {
   /// True: a spare was given up, so that a stub may find space now.
   bool step_failed_no_space();
   void exchange_failed();
-  void retry_steps() { out_of_space_ = stalled_ = false; }
+  void retry_steps() { out_of_space_ = stalled_ = stub_file_refused_ = false; }
   [[nodiscard]] bool out_of_space() const { return out_of_space_; }
   /// A step other than making a spare found no space. It waits for retry_steps().
   [[nodiscard]] bool stalled() const { return stalled_; }
@@ -137,7 +143,17 @@ class FilePlan {
   [[nodiscard]] std::size_t spare_count() const { return spares_.size(); }
 
  private:
-  enum class Task : std::uint8_t { kNone, kList, kClean, kSync, kMake, kPrepare, kRetire, kStub };
+  enum class Task : std::uint8_t {
+    kNone,
+    kList,
+    kClean,
+    kSync,
+    kMake,
+    kPrepare,
+    kRetire,
+    kStub,
+    kHold
+  };
   struct Retired {
     Epoch epoch;
     bool reusable = false;
@@ -176,6 +192,8 @@ class FilePlan {
   [[nodiscard]] FileStep prepare_step();
   [[nodiscard]] FileStep retire_step();
   [[nodiscard]] FileStep stub_step() const;
+  [[nodiscard]] FileStep hold_step();
+  Event hold_done();
   Event list_done();
   Event clean_done();
   Event sync_done();
@@ -213,10 +231,14 @@ class FilePlan {
   bool zeros_needed_ = false;  // what was allocated turned out not to be there
   std::unique_ptr<Blocks> header_;
   std::optional<Stub> stub_;
-  bool spare_given_up_ = false;  // for a stub; since then neither a stub nor a spare was made
+  std::string stub_file_;      // see want_stub_file(); empty: none
+  std::string new_stub_file_;  // of kHold
+  bool stub_file_wanted_ = false;
+  bool stub_file_refused_ = false;  // until retry_steps()
+  bool spare_given_up_ = false;     // for a stub; since then neither a stub nor a spare was made
 
   Task task_ = Task::kNone;
-  int phase_ = 0;              // of kList, kPrepare, kRetire, kStub
+  int phase_ = 0;              // of kList, kPrepare, kRetire, kStub, kHold
   std::string retired_as_;     // kRetire: name of the new spare; empty if the file is unlinked
   FileStep::Kind kind_{};      // of the step that was handed out last
   bool step_out_ = false;      // a step was handed out and not answered yet

@@ -1,10 +1,34 @@
 // SegmentLog: which segments are cleaned on a full disk, where their records move into the reserve.
+#include "segments/full_disk.h"
+
 #include <algorithm>
 
 #include "segments/file_plan.h"
 #include "segments/segment_log.h"
 
 namespace sluice::segments {
+
+bool is_needed_for_cut(const SegmentTable& table, const SegmentInfo& segment) {
+  if (segment.cut_from == Epoch{}) return false;
+  for (std::size_t i = 0; i < table.size() && table.at(i).epoch < segment.epoch; ++i) {
+    const SegmentInfo& older = table.at(i);
+    if (older.epoch >= segment.cut_from && older.stands_to == Epoch{}) return true;
+  }
+  return false;
+}
+
+bool frees_previous_segment(const SegmentLog& log) {
+  const SegmentTable& table = log.segments();
+  const std::uint64_t size = log.options().segment_bytes;
+  std::size_t end = table.size();
+  while (end > 0 && table.at(end - 1).first_seq == ChunkSeq{}) --end;
+  const bool active_has_chunks = log.active_bytes_left() < size - kBlockBytes;
+  if (active_has_chunks) --end;
+  if (end == 0) return false;
+  const SegmentInfo& previous = table.at(end - 1);
+  return previous.has_chunks() && previous.live_bytes <= log.active_bytes_left() / 4 &&
+         previous.dead_bytes() >= size / 2 && !is_needed_for_cut(table, previous);
+}
 
 /// With the padding of their chunks, which end where the cleaner's reads end.
 std::uint64_t SegmentLog::bytes_when_moved(std::uint64_t live_bytes) const {
@@ -18,7 +42,8 @@ std::uint64_t SegmentLog::room_for_moves() const {
   const std::uint64_t left = active_bytes_left();
   if (empty_segments_ < 2 || !can_use_spares()) return left / 4;
   const std::uint64_t unused = options_.chunk_bytes_max;  // at the end of a segment, at most
-  return left - std::min(left, unused) + options_.segment_bytes / 4 +
+  const std::uint64_t in_active = active_->is_left ? 0 : left - std::min(left, unused);
+  return in_active + options_.segment_bytes / 4 +
          (empty_segments_ - 2) * (options_.segment_bytes - unused);
 }
 
@@ -36,7 +61,9 @@ std::optional<std::vector<const SegmentInfo*>> SegmentLog::gainful_segments() co
     const std::uint64_t padding = bytes_when_moved(segment.live_bytes) - segment.live_bytes;
     const bool gains = segment.dead_bytes() >= padding + segment.file_bytes / 32;
     // What is not durable yet cannot be read back.
-    if (gains && segment.last_seq <= durable_seq_) gainful.push_back(&segment);
+    if (!gains || segment.last_seq > durable_seq_) continue;
+    if (segment.epoch > held_to_ && !is_needed_for_cut(table_, segment))
+      gainful.push_back(&segment);
   }
   // The oldest segment needs no stub, and so no free block.
   std::ranges::stable_sort(gainful, {}, [this](const SegmentInfo* segment) {
@@ -50,12 +77,20 @@ std::vector<Epoch> SegmentLog::segments_for_full_disk() const {
   if (!gainful) return {};
   // Entries of leaders can take a part of a larger room meanwhile.
   const std::uint64_t round_bytes = options_.segment_bytes * (std::max(empty_segments_, 3u) - 2);
-  std::uint64_t left = std::min(room_for_moves(), round_bytes);
+  const std::uint64_t room = room_for_moves();
+  // The last quarter leaves one empty segment, and none to give up for a stub. So it is used only
+  // if a segment is sure to come back.
+  const bool has_last_quarter = empty_segments_ >= 2 && can_use_spares();
+  bool is_sure = !has_last_quarter || files_->has_stub_file();
+  std::uint64_t planned = 0;
   std::vector<Epoch> epochs;
   for (const SegmentInfo* segment : *gainful) {
     const std::uint64_t bytes = bytes_when_moved(segment->live_bytes);
-    if (bytes > left) continue;
-    left -= bytes;
+    const bool is_oldest = segment == &table_.front();
+    const std::uint64_t kept = is_sure || is_oldest ? 0 : options_.segment_bytes / 4;
+    if (planned + bytes > std::min(room - kept, round_bytes)) continue;
+    planned += bytes;
+    is_sure |= is_oldest;
     epochs.push_back(segment->epoch);
   }
   std::ranges::sort(epochs);
@@ -72,7 +107,11 @@ bool SegmentLog::leave_sparse_active() {
   const std::uint64_t dead = active_->end_offset - std::min(active_->end_offset, needed);
   const bool can_move = empty_segments_ == 2 && can_use_spares() &&
                         bytes_when_moved(active.live_bytes) + 2 * kBlockBytes <= size / 4;
-  active_->is_left = gainful && can_move && dead >= (gainful->empty() ? size / 2 : size / 8);
+  const bool can_go = active.epoch > held_to_ && !is_needed_for_cut(table_, active);
+  const bool is_worth_it =
+      gainful && can_move && can_go && dead >= (gainful->empty() ? size / 2 : size / 8);
+  if (is_worth_it || (gainful && !gainful->empty())) files_->want_stub_file();
+  active_->is_left = is_worth_it && (files_->has_stub_file() || &active == &table_.front());
   if (active_->is_left && !prepared_) files_->hurry();
   return active_->is_left && prepared_;
 }

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "segments/file_plan.h"
+#include "segments/full_disk.h"
 #include "segments/names.h"
 #include "wire/check.h"
 
@@ -458,13 +459,7 @@ bool SegmentLog::may_lose_records(const SegmentInfo& segment) const {
   if (!segment.dead() || segment.first_seq == ChunkSeq{} || segment.epoch <= held_to_) return false;
   if (segment.last_seq > durable_seq_ || segment.died_in > durable_seq_) return false;
   if (segment.cut_from == Epoch{}) return true;
-  // Nothing that it cut may come back.
-  for (std::size_t i = 0; i < table_.size(); ++i) {
-    const SegmentInfo& older = table_.at(i);
-    if (older.epoch >= segment.epoch) break;
-    if (older.epoch >= segment.cut_from && older.stands_to == Epoch{}) return false;
-  }
-  return true;
+  return !is_needed_for_cut(table_, segment);
 }
 
 /// `first` is `last`, or a stub that is to stand for it, too.

@@ -6,6 +6,8 @@
 #include <limits>
 #include <utility>
 
+#include "segments/full_disk.h"
+
 namespace sluice::storage {
 namespace {
 
@@ -37,6 +39,12 @@ std::size_t write_bytes_max(const GroupCommit::Options& options) {
       {kWantedBytes, options.segments.segment_bytes / 4, options.tail_bytes / 8});
   return std::max<std::size_t>(options.segments.chunk_bytes_max,
                                bytes - bytes % segments::kBlockBytes);
+}
+
+bool overwrites_need_space(io::Io& io, const std::string& directory) {
+  io::MetadataIo* const metadata = io::MetadataIo::of(io);
+  return (metadata != nullptr && metadata->needs_metadata_space(directory.c_str())) ||
+         io.file_traits(directory.c_str()).copies_on_write;
 }
 
 }  // namespace
@@ -90,7 +98,9 @@ bool GroupCommit::may_use_reserve(Use use, std::size_t size_bytes) const {
   // quarter full (segments/shorten.h). The last empty one must come back.
   const std::uint64_t quarter = log_.options().segment_bytes / 4;
   const std::uint64_t left = log_.active_bytes_left();
-  if (empty < 2) return use == Use::kFollowing && left >= 3 * quarter;
+  if (empty < 2) {
+    return use == Use::kFollowing && left >= 3 * quarter && !segments::frees_previous_segment(log_);
+  }
   if (left < quarter) return false;
   if (use == Use::kFollowing && empty >= kept_at_least(log_.options())) return true;
   // The cleaner can renew the active segment as long as less than a quarter of it is alive.
@@ -267,6 +277,11 @@ void GroupCommit::on_write_refused(Write& write, int error) {
   // A durable write through the page cache can report the error of another write's pages (S35).
   const bool is_own_error = files_.direct() || !write.durable;
   if ((error != ENOSPC && error != EDQUOT) || !is_own_error) return fail("write of a chunk", error);
+  // Elsewhere an overwrite needs no space, so the error comes from a sync or from the device. An
+  // earlier refusal has answered that question.
+  if (refused_ns_ == 0 && !overwrites_need_space(io_, options_.directory)) {
+    return fail("write of a chunk", error);
+  }
   refused_ns_ = io_.now_ns();
   log_.set_writes_refused(true);
   if (failed_ || stopping_) return;

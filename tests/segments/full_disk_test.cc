@@ -39,6 +39,12 @@ class FullDiskTest : public testing::Test {
         step->kind == Kind::kExchange ? log_.exchange_failed() : log_.step_failed_no_space();
         continue;
       }
+      if (step->kind == Kind::kCreate) new_file_ = step->name;
+      if (step->kind == Kind::kWriteHeader && step->name == new_file_ && !has_blocks_) {
+        log_.step_failed_no_space();
+        continue;
+      }
+      if (step->kind == Kind::kWriteHeader) new_file_.clear();
       allocated_ += step->kind == Kind::kAllocate ? 1u : 0u;
       unlinked_ += step->kind == Kind::kUnlink && step->name.ends_with(".segment") ? 1u : 0u;
       log_.step_done();
@@ -92,6 +98,18 @@ class FullDiskTest : public testing::Test {
     }
   }
 
+  /// Until two segments are empty, and the active one has one batch and `dead_bytes` of marks.
+  void pad_active(std::uint64_t dead_bytes) {
+    while (log_.empty_segments() > 2) batches_.push_back(append(/*moved=*/false));
+    while (log_.active_bytes_left() + dead_bytes > options().segment_bytes) mark();
+  }
+  /// One look of the cleaner.
+  void look() {
+    clean();
+    if (log_.leave_sparse_active()) mark();
+    settle();
+  }
+
   const SealedBatch batch_{{.group = GroupId(1),
                             .term = Term(1),
                             .first_index = Index(1),
@@ -101,6 +119,8 @@ class FullDiskTest : public testing::Test {
   std::vector<Location> batches_;
   std::uint32_t allocated_ = 0, unlinked_ = 0;
   bool can_rename_ = true;
+  bool has_blocks_ = true;  // for a small new file
+  std::string new_file_;    // that has no blocks yet
 };
 
 TEST_F(FullDiskTest, S36_DenseSegmentsStay) { EXPECT_TRUE(log_.sparse_segments(100).empty()); }
@@ -144,6 +164,59 @@ TEST_F(FullDiskTest, S36_TheRoomOfSmallWritesComesBack) {
     if (log_.leave_sparse_active()) mark();
     ASSERT_GE(log_.empty_segments(), 2u);
   }
+}
+
+TEST_F(FullDiskTest, S36_TheActiveSegmentIsLeftOnlyWhenItsStubHasBlocks) {
+  pad_active(options().segment_bytes * 2 / 3);
+  const Epoch padded = batches_.back().epoch;
+  has_blocks_ = false;
+  for (int i = 0; i < 5; ++i) look();
+  ASSERT_EQ(log_.empty_segments(), 2u);
+  EXPECT_TRUE(log_.writes_to(padded));
+
+  has_blocks_ = true;
+  log_.retry_steps();
+  look();
+  has_blocks_ = false;  // another program has taken the rest
+  for (int i = 0; i < 5; ++i) look();
+  EXPECT_FALSE(log_.has_chunks(padded));
+  EXPECT_EQ(log_.empty_segments(), 2u);
+}
+
+TEST_F(FullDiskTest, S36_SoIsTheLastQuarterOfTheRoomForMoves) {
+  while (log_.empty_segments() > 2) append(/*moved=*/false);
+  while (log_.active_bytes_left() > options().segment_bytes / 8) append(/*moved=*/false);
+  std::erase_if(batches_, [](const Location& at) { return at.epoch != Epoch(3); });
+  trim(7, 8);
+  has_blocks_ = false;
+  look();
+  ASSERT_EQ(log_.empty_segments(), 2u);
+  EXPECT_TRUE(log_.has_records(Epoch(3)));
+
+  has_blocks_ = true;
+  log_.retry_steps();
+  look();
+  has_blocks_ = false;
+  look();
+  EXPECT_FALSE(log_.has_chunks(Epoch(3)));
+  EXPECT_EQ(log_.empty_segments(), 2u);
+}
+
+TEST_F(FullDiskTest, S36_ASegmentThatMustStayForItsCutIsNotCleaned) {
+  const Epoch cutting = append(/*moved=*/false).epoch;
+  log_.cuts_again(cutting.prev());
+  while (log_.writes_to(cutting)) mark();
+  EXPECT_TRUE(log_.sparse_segments(100).empty());
+}
+
+TEST_F(FullDiskTest, S36_NoPassCountsOnTheRestOfASegmentThatIsLeft) {
+  pad_active(options().segment_bytes * 9 / 16);
+  look();
+  ASSERT_FALSE(log_.leave_sparse_active()) << "the next segment is not prepared yet";
+  std::erase_if(batches_, [](const Location& at) { return at.epoch != Epoch(1); });
+  for (std::size_t i = 0; i < batches_.size(); i += 2)
+    log_.release(batches_[i], RecordKind::kBatch);
+  EXPECT_TRUE(log_.sparse_segments(100).empty()) << "a start could not write half of it again";
 }
 
 TEST_F(FullDiskTest, S36_ATrimUnlinksItsSegmentsWhereRenamesFindNoSpace) {

@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "engine/group/successor.h"
+#include "segments/full_disk.h"
 #include "tests/sim/run.h"
 
 namespace sluice::sim {
@@ -178,6 +179,7 @@ bool Run::live_with_full_disks() {
     for (std::size_t i = 0; commit.full() && i < log.segments().size(); ++i) {
       const segments::SegmentInfo& segment = log.segments().at(i);
       if (log.writes_to(segment.epoch) || segment.dead()) continue;
+      if (segments::is_needed_for_cut(log.segments(), segment)) continue;
       if (log.empty_segments() > 2 && segment.dead_bytes() >= segment.file_bytes / 2) return true;
     }
     return false;

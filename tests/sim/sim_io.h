@@ -60,6 +60,12 @@ class SimIo final : public io::Io {
   [[nodiscard]] Result<io::Handle> lock_file(const char* path, int& error) override;
   [[nodiscard]] Result<std::uint64_t> file_size(const char* path, int& error) override;
   [[nodiscard]] bool in_use(const char* path) override { return disk_.has_late_write(path); }
+  /// The directory of a stream passes for one that copies on write, so that a node expects
+  /// Disk::write_pages_max. Its files do not, or each start would warn.
+  [[nodiscard]] io::FileTraits file_traits(const char* path) override {
+    const std::string_view text(path);
+    return {.copies_on_write = text.substr(text.rfind('/') + 1).starts_with("shard-")};
+  }
 
   /// The process is gone: operations are forgotten, their completions never fire. With `power_lost`
   /// the disk has already decided what becomes of them.

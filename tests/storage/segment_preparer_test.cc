@@ -191,12 +191,19 @@ class IoWithFullDisk final : public io::UringIo {
   void write(io::Completion& completion, io::Handle file, std::span<const std::byte> bytes,
              std::uint64_t offset, bool durable) override {
     // The header of a segment has its block already.
-    const bool refused = (full && !durable && bytes.size() > segments::kBlockBytes) ||
+    const bool refused = (full && !durable && bytes.size() > new_bytes_max) ||
                          (durable && bytes.size() > overwrite_bytes_max);
     UringIo::write(completion, refused ? static_cast<io::Handle>(device_.fd) : file, bytes, offset,
                    durable);
   }
-  bool full = false;
+  io::FileTraits file_traits(const char* path) override {
+    io::FileTraits traits = UringIo::file_traits(path);
+    traits.copies_on_write = copies_on_write;
+    return traits;
+  }
+  bool needs_metadata_space(const char*) override { return false; }
+  bool full = false, copies_on_write = false;
+  std::size_t new_bytes_max = segments::kBlockBytes;  // of one write, while it is full
   std::size_t overwrite_bytes_max = ~std::size_t{0};
 
  private:
@@ -344,6 +351,7 @@ TEST_F(ReserveTest, S36_AChunkThatFindsNoSpaceIsWrittenInPiecesOrLater) {
     EXPECT_EQ(commit().make_room(record_.size()), GroupCommit::Room::kYes);
     return commit().append_producers(GroupId(0), record_).seq;
   };
+  disk_.copies_on_write = true;
   disk_.overwrite_bytes_max = segments::kBlockBytes;
   ASSERT_NO_FATAL_FAILURE(stream_.run_until(append()));
   EXPECT_TRUE(commit().full());
@@ -363,6 +371,15 @@ TEST_F(ReserveTest, S36_AChunkThatFindsNoSpaceIsWrittenInPiecesOrLater) {
   EXPECT_EQ(stream_.start(options).end.last_seq, last);
 }
 
+TEST_F(ReserveTest, S35_ElsewhereAChunkThatFindsNoSpaceIsNotWrittenAgain) {
+  disk_.overwrite_bytes_max = segments::kBlockBytes;
+  ASSERT_EQ(commit().make_room(record_.size()), GroupCommit::Room::kYes);
+  const ChunkSeq seq = commit().append_producers(GroupId(0), record_).seq;
+  while (!commit().idle()) ASSERT_NO_FATAL_FAILURE(stream_.turn());
+  EXPECT_LT(commit().stable_seq(), seq);
+  EXPECT_EQ(commit().make_room(1), GroupCommit::Room::kLater) << "the log has failed";
+}
+
 class DefaultReserveTest : public ReserveTest {
  protected:
   DefaultReserveTest() : ReserveTest(4) {}
@@ -380,6 +397,29 @@ TEST_F(DefaultReserveTest, S36_OrdinaryEntriesLeaveRoomForSmallWrites) {
   EXPECT_EQ(commit().log().empty_segments(), 2u);
   EXPECT_LT(commit().log().active_live_bytes(), kSegmentBytes / 4) << "the cleaner can renew it";
   EXPECT_GT(fill(Use::kOwn), kSegmentBytes);
+}
+
+TEST_F(DefaultReserveTest, S36_NorDoTheyTakeTheSegmentThatRenewsThisRoom) {
+  using Use = GroupCommit::Use;
+  disk_.full = true;
+  disk_.new_bytes_max = 2 * segments::kBlockBytes;
+  (void)fill(Use::kClients);
+  (void)fill(Use::kFollowing);
+  segments::SegmentLog& log = commit().log();
+  while (log.empty_segments() > 2 || log.active_bytes_left() > kSegmentBytes / 3) {
+    const bool dies = log.empty_segments() == 2;
+    while (commit().make_room(record_.size()) != GroupCommit::Room::kYes) settle();
+    const segments::Location at = commit().append_producers(GroupId(0), record_);
+    if (dies) log.release(at, segments::RecordKind::kProducers);
+    ASSERT_NO_FATAL_FAILURE(stream_.run_until(at.seq));
+  }
+  for (int looks = 0; !log.leave_sparse_active(); ++looks) {
+    ASSERT_LT(looks, 5);
+    settle();
+  }
+  stream_.write_mark();
+  ASSERT_EQ(log.empty_segments(), 1u);
+  EXPECT_EQ(fill(Use::kFollowing), 0u);
 }
 
 /// Its clock goes on by `step_ns` with each look at it.
