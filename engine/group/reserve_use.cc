@@ -16,13 +16,22 @@ bool has_plain_entries(BatchView batch) {
          batch.producer() != kNoProducer;
 }
 
+bool is_offsets_record(std::span<const std::byte> entry) {
+  const std::string_view text = entry_text(entry);
+  // A FlatBuffers buffer begins with the small offset of its root, and its file identifier.
+  return text.size() > 8 && text.substr(1, 7) == std::string_view("\0\0\0SLOF", 7);
+}
+
+/// A quarter of each segment above three. A reserve of three has only a part of the active one.
+std::uint64_t growth_bytes_max(const segments::Options& options) {
+  if (options.reserve_segments <= 3) return options.segment_bytes / 8;
+  return options.segment_bytes / 4 * (options.reserve_segments - 3);
+}
+
 }  // namespace
 
 bool has_offsets_record(BatchView batch) {
-  if (!has_plain_entries(batch)) return false;
-  const std::string_view text = entry_text(*batch.begin());
-  // A FlatBuffers buffer begins with the small offset of its root, and its file identifier.
-  return text.size() > 8 && text.substr(1, 7) == std::string_view("\0\0\0SLOF", 7);
+  return has_plain_entries(batch) && is_offsets_record(*batch.begin());
 }
 
 bool is_small_write(const Group& group, BatchView batch) {
@@ -36,12 +45,13 @@ bool is_small_write(const Group& group, BatchView batch) {
   }
   // A session turns off the retention of its offsets group, and then begins an epoch.
   const Retention& retention = group.newest_retention();
-  if (is_epoch) return retention.bytes == Retention::kAll && retention.age_ns == Retention::kAll;
-  return has_offsets_record(batch);
+  if (retention.bytes != Retention::kAll || retention.age_ns != Retention::kAll) return false;
+  return is_epoch ||
+         (has_plain_entries(batch) && std::all_of(batch.begin(), batch.end(), is_offsets_record));
 }
 
 ReserveUse::ReserveUse(const segments::Options& options)
-    : growth_bytes_max_(options.segment_bytes / 8 * (std::max(options.reserve_segments, 4u) - 3)) {}
+    : growth_bytes_max_(growth_bytes_max(options)) {}
 
 bool ReserveUse::admits(Group& group, BatchView batch) {
   if (!is_small_write(group, batch)) return false;

@@ -45,6 +45,7 @@ class ReserveUseTest : public testing::Test {
     node_.commit_all();
     return true;
   }
+  void turn_retention_off() { node_.group().retention = {Retention::kAll, Retention::kAll}; }
   /// Returns how many records of 50,000 bytes the log takes.
   std::size_t fill() {
     std::size_t count = 0;
@@ -58,6 +59,7 @@ class ReserveUseTest : public testing::Test {
 };
 
 TEST_F(ReserveUseTest, ALogOfOffsetsGrowsByAnEighthOfASegmentUntilItIsTrimmedOrThereIsSpace) {
+  turn_retention_off();
   EXPECT_FALSE(takes({"an ordinary entry"}));
   EXPECT_EQ(fill(), 20u);
 
@@ -73,9 +75,36 @@ TEST_F(ReserveUseTest, ALogOfOffsetsGrowsByAnEighthOfASegmentUntilItIsTrimmedOrT
   EXPECT_EQ(fill(), 20u);
 }
 
+TEST_F(ReserveUseTest, OtherEntriesDoNotPassForOffsets) {
+  EXPECT_FALSE(takes({offsets_record(10)})) << "in an ordinary group";
+  turn_retention_off();
+  EXPECT_FALSE(takes({offsets_record(10), "an ordinary entry"}));
+  EXPECT_TRUE(takes({offsets_record(10), offsets_record(10)}));
+}
+
+TEST_F(ReserveUseTest, WithFourSegmentsInReserveALogGrowsByAQuarterOfOne) {
+  turn_retention_off();
+  segments::Options options = node_.commit().log().options();
+  options.segment_bytes = 256u << 10;
+  options.reserve_segments = 4;
+  std::vector<std::uint64_t> words(16'384);
+  const auto admits = [&](std::size_t size_bytes) {
+    const auto buffer = std::as_writable_bytes(std::span(words));
+    BatchBuilder builder(
+        buffer,
+        {.cluster = LoneNode::kCluster, .producer = ProducerId(7), .first_sequence = Sequence(1)});
+    const std::string record = offsets_record(size_bytes);
+    EXPECT_TRUE(builder.append(std::as_bytes(std::span(record))));
+    const auto batch = BatchView::trusted(buffer.first(builder.finish().size_bytes()));
+    return ReserveUse(options).admits(node_.group(), batch);
+  };
+  EXPECT_TRUE(admits(60'000));
+  EXPECT_FALSE(admits(70'000));
+}
+
 TEST_F(ReserveUseTest, EpochsWithoutRecordsDoNotUseItUp) {
   EXPECT_FALSE(takes({""}, BatchKind::kEpoch));
-  node_.group().retention = {Retention::kAll, Retention::kAll};
+  turn_retention_off();
   for (std::uint32_t i = 0; i < ReserveUse::kEpochsInARowMax; ++i) {
     ASSERT_TRUE(takes({""}, BatchKind::kEpoch));
   }
