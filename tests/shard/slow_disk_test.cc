@@ -85,6 +85,13 @@ TEST_F(SlowDiskTest, SlowFileOperationsThatHoldUpLittleDoNotCount) {
   EXPECT_FALSE(slow_after_stalls(100, 1'000));
 }
 
+TEST_F(SlowDiskTest, WaitsAreNotComparedWithWhatAFormerLeaderHeardLongAgo) {
+  EXPECT_FALSE(slow_after(SlowDisk::kLooksOfStalls, 1));
+  EXPECT_FALSE(slow_after_stalls(20, 700));
+  for (const NodeId node : {NodeId(2), NodeId(3)}) disk_.hear(node, 1'000);
+  EXPECT_TRUE(slow_after_stalls(SlowDisk::kLooksToSlow, 700));
+}
+
 TEST_F(SlowDiskTest, OnePauseOfTheProcessIsNoStall) {
   (void)slow_after_stalls(1, 60'000);
   for (int i = 0; i < 20; ++i) EXPECT_FALSE(slow_after(1, 1));

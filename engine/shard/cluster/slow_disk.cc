@@ -16,6 +16,7 @@ std::uint32_t clamped_us(std::uint64_t us) {
 
 void SlowDisk::look(const storage::CommitCounters& counters, std::span<const NodeId> voters) {
   const storage::CommitCounters before = std::exchange(seen_, counters);
+  ++look_count_;
   const std::uint64_t writes = counters.chunks_written - before.chunks_written;
   write_us_ = writes == 0 ? 0 : clamped_us((counters.write_ns - before.write_ns) / writes / 1'000);
   // One pause of the whole process must not fill the history.
@@ -49,13 +50,16 @@ void SlowDisk::look_at_stalls(const Look& newest) {
 }
 
 bool SlowDisk::is_outrun_by(NodeId peer) const {
-  const auto other = others_us_.find(peer);
-  if (other == others_us_.end() || other->second == 0) return false;
+  const auto found = others_.find(peer);
+  if (found == others_.end() || found->second.write_us == 0) return false;
+  const Heard& other = found->second;
+  // Only a leader hears the times of its peers. Their disks may have become slow since.
+  const bool is_current = slow_ || look_count_ - other.look_count <= kLooksOfStalls;
   const auto reaches = [this](std::uint64_t us, std::uint64_t limit_us) {
     return us >= (slow_ ? limit_us / 2 : limit_us);
   };
-  return reaches(write_us_, std::max(kSlowUs, kTimes * other->second)) ||
-         (stalls_ && reaches(operation_us_, kTimes * other->second));
+  return reaches(write_us_, std::max(kSlowUs, kTimes * other.write_us)) ||
+         (stalls_ && is_current && reaches(operation_us_, kTimes * other.write_us));
 }
 
 }  // namespace sluice::shard

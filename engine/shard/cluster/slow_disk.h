@@ -30,7 +30,7 @@ class SlowDisk {
   static constexpr std::uint64_t kStalledNs = 2'000'000'000, kLooksOfStalls = 10;
 
   /// The latest writes of `peer` took so long. 0: not known any more.
-  void hear(NodeId peer, std::uint32_t write_us) { others_us_[peer] = write_us; }
+  void hear(NodeId peer, std::uint32_t write_us) { others_[peer] = {write_us, look_count_}; }
   /// Once a second. A look without a write and without stalls counts for nothing.
   void look(const storage::CommitCounters& counters, std::span<const NodeId> voters);
 
@@ -47,7 +47,13 @@ class SlowDisk {
   };
   void look_at_stalls(const Look& newest);
 
-  std::map<NodeId, std::uint32_t> others_us_;
+  struct Heard {
+    std::uint32_t write_us = 0;
+    std::uint64_t look_count = 0;  // at that time
+  };
+
+  std::map<NodeId, Heard> others_;
+  std::uint64_t look_count_ = 0;
   storage::CommitCounters seen_;
   std::uint32_t write_us_ = 0;
   std::array<Look, kLooksOfStalls> looks_{};  // the newest first
