@@ -148,6 +148,9 @@ class FullDiskTest(OperationCase):
                              acknowledged)
 
         self.assertTrue(put(10))
+        lease = client.LeaseGrant(TTL=3600).ID
+        client.Put(key=b"deleted", value=b"v")
+        client.Put(key=b"leased", value=b"v", lease=lease)
         neighbour = full_disk.Neighbour(os.path.join(disk, "other"))
         neighbour.start()
         self.addCleanup(neighbour.end)
@@ -155,6 +158,11 @@ class FullDiskTest(OperationCase):
         wait_until(lambda: not put(1 << 20), "a write is refused", 90, 0)
         assert_complete()
         self.assertIn("full", self.tool("health", check=None))
+        deletion = client.DeleteRange(key=b"deleted")
+        self.assertEqual(deletion.deleted, 1)
+        client.LeaseRevoke(ID=lease)
+        client.Compact(revision=deletion.header.revision)
+        self.assertEqual(client.Range(key=b"leased").count, 0)
 
         neighbour.end()
         os.remove(neighbour.path)

@@ -1,6 +1,7 @@
 #include "tools/listeners/etcd/server/backend.h"
 
 #include <algorithm>
+#include <array>
 #include <chrono>
 #include <utility>
 
@@ -14,6 +15,16 @@ constexpr std::uint32_t kRequestTimeoutMs = 7000;
 bool is_compaction(const LogEntry& entry) {
   const std::optional<Command> command = Command::decode(entry.text());
   return command && command->kind == CommandKind::kCompact;
+}
+
+/// The commands that lead out of a full disk, or keep the store and its leases alive meanwhile.
+bool may_use_reserve(std::string_view bytes) {
+  const std::optional<Command> command = Command::decode(bytes);
+  if (!command) return false;
+  using enum CommandKind;
+  constexpr std::array kKinds{kDeleteRange,     kCompact, kLeaseRevoke, kLeaseKeepAlive,
+                              kLeaseTimeToLive, kDisarm,  kLead,        kExpire};
+  return std::ranges::find(kKinds, command->kind) != kKinds.end();
 }
 
 }  // namespace
@@ -91,7 +102,8 @@ std::string Backend::start(Engine& engine, std::uint64_t members_revision) {
                                     .inflight_max = options_.memory_bytes,
                                     .keep_bytes = options_.snapshot_every_bytes / 4,
                                     .timeout_ms = kRequestTimeoutMs,
-                                    .version = kMachineVersion},
+                                    .version = kMachineVersion,
+                                    .may_use_reserve = may_use_reserve},
                                    std::move(machine));
   if (!replica) return replica.error();
   owned_ = std::move(*replica);
