@@ -247,8 +247,9 @@ class FullDiskTest(ProcessTest):
     def assert_others_go_on(self, cluster, load, rounds=6):
         for _ in range(rounds):
             load.wait_for(100, timeout_s=60)
-            self.assertNotEqual(cluster.group_status()[NODE]["role"], "leader",
-                                "a node without room must not lead")
+            # It can win an election after a stall, and then hands over.
+            wait_until(lambda: cluster.group_status()[NODE]["role"] != "leader",
+                       "the node without room does not lead")
         self.assertTrue(cluster.nodes[NODE].running(), cluster.nodes[NODE].log())
 
     def wait_until_caught_up(self, cluster):
@@ -338,14 +339,15 @@ class FullDiskTest(ProcessTest):
         """A cluster whose log has filled all three disks, by nobody's help."""
         cluster = self.start_cluster(mounts, SMALL_DISK_BYTES, nodes=(1, 2, 3), **options)
         load = self.load(cluster, "load", **{**LOAD, "timeout_ms": 2000})
+        wait_until(lambda: load.acknowledged > 100, "the first entries are acknowledged", 60)
 
         def stands_still():
             before = load.acknowledged
             time.sleep(seconds(2 * STANDSTILL_S))
-            return before == load.acknowledged
+            full = sum("the disk is full" in node.log() for node in cluster.nodes.values())
+            return before == load.acknowledged and full >= 2
         wait_until(stands_still, "nothing is taken any more", 90)
         load.finish()
-        self.assertGreater(load.acknowledged, 100)
         return cluster
 
     def test_s36_where_every_disk_is_full_service_resumes_with_the_room(self):
@@ -431,7 +433,11 @@ class FullDiskTest(ProcessTest):
                 node.kill()
             node.start()
         neighbour.end()
-        self.trim(cluster, self.commit_index(cluster, cluster.wait_for_leader()))
+
+        def commit_of_all_entries():  # a new leader does not know it at first
+            commit = self.commit_index(cluster, cluster.wait_for_leader())
+            return commit if commit >= load.acknowledged else None
+        self.trim(cluster, wait_until(commit_of_all_entries, "a leader has committed all entries", 60))
         os.unlink(self.filler())
         self.append_ok(cluster.pipe(), "after the trim", timeout_ms=20_000)
         cluster.wait_until_equal(timeout_s=30)
@@ -446,7 +452,9 @@ class FullDiskTest(ProcessTest):
         """Appends to the groups in turns, until the disks have stayed full for a while. Adds what is
         acknowledged to `stored`, {group: {index: data}}, and returns the number of these entries."""
         pipe, count, refusals = cluster.pipe(), 0, 0
+        deadline = time.monotonic() + seconds(120)
         for number in itertools.count():
+            self.assertLess(time.monotonic(), deadline, "the disks do not become full")
             group, data = groups[number % len(groups)], f"{number}".ljust(28_000, ".")
             answer = pipe.append(data, group=group, timeout_ms=1000)
             if answer.get("ok"):
@@ -543,7 +551,9 @@ class FullDiskTest(ProcessTest):
         self.append_until_refused(cluster, (0,), stored)
         read = ("read", "--cluster", ",".join(cluster.addresses()), "--consumer", "mail", "--count", 1, "--timeout-ms", 20_000)
         lines = [self.sluice(*read, check=0).stdout.decode().strip() for _ in range(3)]
-        self.assertEqual(lines, [data for _, data in sorted(stored[0].items())][:3])
+        # The log can also have entries whose appends timed out.
+        log = cluster.read_all(cluster.wait_for_leader(), 0, 1, sorted(stored[0])[2])
+        self.assertEqual(lines, [entry["data"] for entry in log if entry.get("data")][:3])
         self.assertEqual(cluster.control.append("ordinary", timeout_ms=1000).get("code"), "no_space")
 
     def test_s36_where_files_are_copied_on_write(self):
