@@ -99,7 +99,10 @@ bool GroupCommit::may_use_reserve(Use use, std::size_t size_bytes) const {
   const std::uint64_t quarter = log_.options().segment_bytes / 4;
   const std::uint64_t left = log_.active_bytes_left();
   if (empty < 2) {
-    return use == Use::kFollowing && left >= 3 * quarter && !segments::frees_previous_segment(log_);
+    // One block is left for votes and trims.
+    const bool fits = log_.active_live_bytes() + size_bytes + segments::kBlockBytes <= quarter;
+    return use == Use::kFollowing && left >= 3 * quarter && fits &&
+           !segments::frees_previous_segment(log_);
   }
   if (left < quarter) return false;
   if (use == Use::kFollowing && empty >= kept_at_least(log_.options())) return true;

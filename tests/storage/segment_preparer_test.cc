@@ -334,6 +334,24 @@ TEST_F(ReserveTest, S36_EachUseLeavesWhatTheNextOneNeeds) {
   EXPECT_EQ(commit().make_room(record_.size(), Use::kClients), GroupCommit::Room::kYes);
 }
 
+TEST_F(ReserveTest, S36_TheLastEntryOfALeaderLeavesTheNextStartItsSegment) {
+  using Use = GroupCommit::Use;
+  disk_.full = true;
+  const std::vector<std::byte> dense((56u << 10) - 256);  // its chunk has little padding
+  for (;;) {
+    const Use use = commit().log().empty_segments() > 1 ? Use::kOwn : Use::kFollowing;
+    const GroupCommit::Room room = commit().make_room(dense.size(), use);
+    if (room == GroupCommit::Room::kNoSpace) break;
+    if (room == GroupCommit::Room::kYes) {
+      ASSERT_NO_FATAL_FAILURE(stream_.run_until(commit().append_producers(GroupId(0), dense).seq));
+    }
+    settle();
+  }
+  ASSERT_EQ(commit().log().empty_segments(), 1u);
+  EXPECT_GT(commit().log().active_live_bytes(), kSegmentBytes / 5);
+  EXPECT_LE(commit().log().active_live_bytes(), kSegmentBytes / 4);
+}
+
 TEST_F(ReserveTest, S36_AStartOnAFullDiskUsesTheReserve) {
   disk_.full = true;
   (void)fill(GroupCommit::Use::kClients);
