@@ -151,6 +151,7 @@ class FullDiskTest(OperationCase):
         lease = client.LeaseGrant(TTL=3600).ID
         client.Put(key=b"deleted", value=b"v")
         client.Put(key=b"leased", value=b"v", lease=lease)
+        node.wait_for_reserve()
         neighbour = full_disk.Neighbour(os.path.join(disk, "other"))
         neighbour.start()
         self.addCleanup(neighbour.end)

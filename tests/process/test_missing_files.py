@@ -19,7 +19,10 @@ def segments(node, shard=0):
 def disk_bytes(node):
     """The space that the node's files take, without summaries. It must not run: it renames and unlinks files."""
     assert not node.running()
-    total = 0
+    # A kill can interrupt the write of this file. The next start removes what is left of it.
+    interrupted = glob.glob(os.path.join(node.directory, "admission.*"))
+    assert len(interrupted) <= 1, interrupted
+    total = -sum(os.stat(path).st_blocks * 512 for path in interrupted)
     for folder, _, names in os.walk(node.directory):
         total += sum(os.stat(os.path.join(folder, name)).st_blocks * 512 for name in names if ".summary" not in name)
     return total
@@ -34,10 +37,7 @@ class StartsTest(ProcessTest):
         """Kills and clean ends, with a few entries in between, and elections."""
         cluster = self.cluster(size=1, **SMALL)
         node = cluster.nodes[1]
-        pattern = os.path.join(node.directory, "shard-0", "[!i]*")  # without the folder "index"
-        # The segment in use and the reserve.
-        wait_until(lambda: len(glob.glob(pattern)) == 5 and not glob.glob(pattern + ".tmp"),
-                   "the first start has made its reserve")
+        node.wait_for_reserve()
         self.assertEqual(node.stop(), 0)
         bytes_max = disk_bytes(node)
         for i in range(60):

@@ -5,6 +5,7 @@ import unittest
 from harness.case import ProcessTest
 from harness.env import wait_until
 from harness.faults import with_faults
+from harness.node import STEADY
 
 NODE = 1  # whose filesystem is slow
 # A segment lasts for a tenth of a second.
@@ -14,7 +15,7 @@ LOAD = {"window": 16, "rate": 300, "entry_bytes": 30_000, "timeout_ms": 30_000}
 
 class StallTest(ProcessTest):
     def start_with(self, fault, nodes):
-        cluster = self.cluster(start=False, **SMALL)
+        cluster = self.cluster(start=False, **SMALL, **STEADY)
         switches = [with_faults(cluster.nodes[i]) / fault for i in nodes]
         cluster.start()
         self.move_leaders(cluster, "--group", 0, "--to", NODE)
