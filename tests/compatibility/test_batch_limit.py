@@ -46,7 +46,7 @@ class BatchLimitTest(ReleaseCase):
         for group, client in enumerate(clients):
             print("early", file=client.stdin, flush=True)
             wait_until(lambda: read(group), "the client has heard the limit")
-        cluster.join(batch_bytes_max="8KiB")
+        cluster.join(**{"batch-bytes-max": "8KiB"})
         cluster.nodes[1].wait_for_log("8192")
         for group, client in enumerate(clients):
             said = client.communicate(LINES, timeout=seconds(60))[0]
