@@ -516,6 +516,7 @@ FilePlan::Event FilePlan::stub_done() {
   for (Retired& retired : retiring_) retired.reusable &= retired.epoch != stub_->epoch;
   if (stub_->keeps_file) spares_.push_back(std::move(stub_->name));
   spare_given_up_ = false;
+  if (reserve_is_whole()) out_of_space_ = false;  // the next spare may be tried at once
   stub_.reset();
   end_task();
   return Event::kStubLeft;

@@ -521,6 +521,8 @@ void SegmentLog::count_empty_segments() {
   if (empty_segments_ >= options_.reserve_segments && can_use_spares() && !writes_refused_) {
     reserve_is_short_ = false;
   }
+  // No spare is even tried until retry_steps(). Entries would use up the reserve meanwhile.
+  reserve_is_short_ |= empty_segments_ < options_.reserve_segments && files_->out_of_space();
 }
 
 void SegmentLog::set_writes_refused(bool refused) {

@@ -145,6 +145,15 @@ TEST_F(FullDiskTest, S36_SegmentsBehindADenseOneBecomeSparesAndNotFreeBlocks) {
   EXPECT_EQ(log_.oldest_epoch(), Epoch(1));
 }
 
+TEST_F(FullDiskTest, S36_AfterCleaningTheDiskIsFullAgainWithTheFirstSegmentThatIsNotReplaced) {
+  std::erase_if(batches_, [](const Location& at) { return at.epoch == Epoch(1); });
+  trim(1, 4);
+  clean();
+  ASSERT_FALSE(log_.reserve_is_short());
+  while (log_.empty_segments() >= kReserve) append(/*moved=*/false);
+  EXPECT_TRUE(log_.reserve_is_short());
+}
+
 TEST_F(FullDiskTest, S36_NoMoveTakesTheRoomOfTheNextStart) {
   while (log_.empty_segments() > 2) append(/*moved=*/false);
   while (log_.active_bytes_left() > options().segment_bytes / 4) append(/*moved=*/false);
