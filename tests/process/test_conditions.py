@@ -345,6 +345,7 @@ class DamageConditionTest(ConditionCase):
                 self.nodes[number].kill()
             return False
         wait_until(ends_alike, "both logs end at the same index and term", 90)
+        Path(self.nodes[3].directory, "admission").unlink()  # as a witness, it would keep the others from voting
         self.nodes[3].start()
         self.assert_row("Nodes have different committed entries", "has other committed entries")
 

@@ -676,7 +676,9 @@ class FullDiskTest(ProcessTest):
         self.wait_until_full(cluster, load)
         self.assert_others_go_on(cluster, load)  # by more than a segment that was ready may hold
         load.finish()
-        self.trim(cluster, self.commit_index(cluster, NODE))
+        # The others can get further ahead than the small disk holds, if this test was slow.
+        fitting_from = max(self.commit_index(cluster, i) for i in cluster.nodes) - SMALL_DISK_BYTES // 2 // LOAD["entry_bytes"]
+        self.trim(cluster, max(self.commit_index(cluster, NODE), fitting_from))
         self.append_ok(cluster.pipe(), "after the trim", timeout_ms=20_000)
         cluster.wait_until_equal(timeout_s=15)
 
