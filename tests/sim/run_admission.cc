@@ -67,7 +67,9 @@ void Run::roll_back(const Fault& fault) {
   if (fault.amount == 0 || fault.b >= nodes_.size()) return;
   Node& other = this->node(fault.b);
   other.kill();
-  world_.after(fault.amount * kMs, [this, &other] { start(other); });
+  world_.after(fault.amount * kMs, [this, &other] {
+    if (!faults_over_) start(other);  // their end starts all nodes, and the run may be over
+  });
 }
 
 void Run::unmount(const Fault& fault) {
