@@ -66,7 +66,7 @@ class FilesTest(unittest.TestCase):
         archive = run("tar", "-tzf", *self.folder.glob("*.tar.gz"))
         for name in "etcd", "redis":
             for package, file in (("tools", f"bin/sluice-{name}"), ("tools", f"share/man/man1/sluice-{name}-serve.1.gz"),
-                                  ("tools", f"share/doc/sluice-tools/tools/{name}/README.md"),
+                                  ("tools", f"share/doc/sluice-tools/tools/listeners/{name}/README.md"),
                                   ("server", f"lib/systemd/system/sluice-{name}.service")):
                 self.assertTrue((self.folder / f"sluice-{package}/usr" / file).exists(), file)
                 self.assertIn(file.removesuffix(".gz").replace("sluice-tools", "sluice") + "\n", archive)
