@@ -47,6 +47,8 @@ class ClusterView {
   /// Of any member, as far as this node has heard. 0: not known.
   [[nodiscard]] virtual std::uint32_t shards_fewest() const { return 0; }
   [[nodiscard]] virtual FeatureState features() const { return {}; }
+  /// The cluster is new, and activates its features in a moment. A request that needs one waits.
+  [[nodiscard]] virtual bool awaits_features() const { return false; }
   /// Deleted groups that cost nothing any more, by shard. Empty: the feature is not active.
   [[nodiscard]] virtual std::vector<std::uint32_t> groups_forgotten() const { return {}; }
   [[nodiscard]] virtual MembersStanding standing_of(const group::Group& group) const = 0;

@@ -52,6 +52,7 @@ Taken MemberRequests::on_frame(ClientSession& from, const FrameView& frame) {
                       "program of the other nodes"});
   } else if (request.change() == wire::MemberChange::AddOffsetsGroup &&
              !has_all(cluster_.features().active, kDefaultOffsets)) {
+    if (cluster_.awaits_features()) return Taken::kLater;
     reply(from, id,
           {.code = Errc::kVersionInactive,
            .message = "a default offsets group needs 'sluice upgrade' first"});

@@ -75,11 +75,11 @@ void BenchLoop::ask_nodes(std::uint32_t timeout_ms) {
 }
 
 void BenchLoop::wait_ready() {
-  const std::uint64_t give_up_ns = monotonic_ns() + kReadyNs;
+  const std::uint64_t began_ns = monotonic_ns(), give_up_ns = began_ns + kReadyNs;
   for (;;) {
     ask_nodes(/*timeout_ms=*/1000);
     while (!board_.complete()) turn();
-    if (is_ready()) {
+    if (is_ready(monotonic_ns() - began_ns)) {
       progress_.clear();
       return know_nodes();
     }
@@ -123,13 +123,15 @@ void BenchLoop::on_log_end(std::uint64_t tag, const client::LogEndOutcome& outco
   }
 }
 
-bool BenchLoop::is_ready() {
+bool BenchLoop::is_ready(std::uint64_t waited_ns) {
+  constexpr std::uint64_t kActivationNs = 3'000'000'000;
   std::vector<bool> led(settings_.report.groups);
   for (const client::NodeStatus& node : board_.nodes()) {
     if (!node.reachable) return false;
     if (settings_.report.compression != "none" && !has_all(node.active_features, kCompression)) {
       // New nodes activate their features a moment after their start.
-      if (settings_.report.embedded && has_all(node.features, kCompression)) return false;
+      const bool may_be_new = settings_.report.embedded || waited_ns < kActivationNs;
+      if (may_be_new && has_all(node.features, kCompression)) return false;
       throw Failure(
           fmt::format("--compression: node {} does not take compressed batches: it needs version "
                       "0.3 and 'sluice upgrade'",

@@ -90,7 +90,7 @@ class BenchLoop : private client::Events {
   void set_verify(BenchVerify* verify) { verify_ = verify; }
 
  private:
-  [[nodiscard]] bool is_ready();
+  [[nodiscard]] bool is_ready(std::uint64_t waited_ns);
   void know_nodes();
 
   void on_append(std::uint64_t tag, const client::AppendOutcome& outcome) override {

@@ -1,5 +1,6 @@
 #include "engine/shard/cluster/upgrade.h"
 
+#include <algorithm>
 #include <cstring>
 #include <utility>
 #include <vector>
@@ -38,14 +39,40 @@ std::string Upgrade::begin() {
 
 void Upgrade::tick() {
   if (members_.features().active != required_) refuse_older_peers();
-  if (options_.shard != ShardId(0) || stopping_ || !members_.takes_part()) return;
+  if (!takes_steps()) return;
+  step();
+  tell_peers();
+}
+
+void Upgrade::stop() {
+  // Only the process that saw the founding activates the features without being asked.
+  if (takes_steps()) step();
+  stopping_ = true;
+}
+
+bool Upgrade::takes_steps() const {
+  return options_.shard == ShardId(0) && !stopping_ && members_.takes_part();
+}
+
+void Upgrade::step() {
   if (members_.began_here() && options_.founds_with_features && founds_with_ != kFeatures) {
     founds_with_ = kFeatures;
+    founded_ns_ = io_.now_ns();
     ++news_;
   }
-  tell_peers();
-  if (is_active(kFeatures) || file_.busy() || io_.now_ns() < next_write_ns_) return;
+  if (is_active(kFeatures)) return;
+  if (founds_with_ != 0) options_.node->features_are_late = is_late();
+  if (file_.busy() || io_.now_ns() < next_write_ns_) return;
   if (const FeatureState next = next_state(); next != members_.features()) write(next);
+}
+
+bool Upgrade::is_late() const {
+  constexpr std::uint64_t kPatienceNs = 3'000'000'000;
+  const bool only_writes = members_.features().raised != 0 || file_.busy();
+  if (io_.now_ns() >= founded_ns_ + (only_writes ? 5 : 1) * kPatienceNs) return true;
+  return std::ranges::any_of(members_.links().all(), [this](const auto& link) {
+    return link->up() && !has_all(directories_.features_of(link->peer()), kFeatures);
+  });
 }
 
 FeatureState Upgrade::next_state() const {

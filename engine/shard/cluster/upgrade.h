@@ -45,11 +45,15 @@ class Upgrade {
   void hear(NodeId peer, const wire::FeatureNews& news) { heard_[peer] = news; }
   void tick();
 
-  /// Nothing more is written. Run the Io until gone().
-  void stop() { stopping_ = true; }
+  /// Takes a last step. Run the Io until gone().
+  void stop();
   [[nodiscard]] bool gone() const { return !file_.busy(); }
 
  private:
+  [[nodiscard]] bool takes_steps() const;
+  void step();
+  /// See NodeFacts::features_are_late.
+  [[nodiscard]] bool is_late() const;
   [[nodiscard]] FeatureState next_state() const;
   void write(FeatureState state);
   void write_copy(const char* name);
@@ -65,10 +69,11 @@ class Upgrade {
   Reporter& reporter_;
 
   std::map<NodeId, wire::FeatureNews> heard_;
-  Features begun_ = 0;        // by begin()
-  Features founds_with_ = 0;  // see wire::FeatureNews
-  Features required_ = 0;     // of peers
-  std::uint32_t news_ = 1;    // rises when the peers must hear something new
+  Features begun_ = 0;            // by begin()
+  Features founds_with_ = 0;      // see wire::FeatureNews
+  Features required_ = 0;         // of peers
+  std::uint32_t news_ = 1;        // rises when the peers must hear something new
+  std::uint64_t founded_ns_ = 0;  // when `founds_with_` was set
 
   storage::NodeRecord record_;  // the newest one whose writing has begun
   bool writes_first_copy_ = false;

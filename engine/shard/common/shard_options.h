@@ -35,6 +35,8 @@ struct NodeFacts {
   std::vector<std::atomic<std::uint32_t>> forgotten;
   /// As both copies of the identity have them. Shard 0 changes them, `raised_features` first.
   std::atomic<Features> raised_features{0}, active_features{0};
+  /// A new cluster has not activated them at once: a founder is absent, or runs an older program.
+  std::atomic<bool> features_are_late{false};
   /// The connections that others dialled, on all shards.
   std::atomic<std::size_t> inbound_count{0};
   ListenerBoard listeners;

@@ -55,6 +55,7 @@ AccessKeeper::Answer AccessKeeper::step(const std::optional<access::Change>& cha
   const bool is_of_mode = change->kind == AccessChangeKind::kMode;
   if (*next == state()) return wait_for_nodes(is_of_mode && !state().mark.is_open());
   if (!has_all(options_.node->active_features, kAccess)) {
+    if (members_.awaits_features()) return {Errc::kTimeout, "the new cluster is still starting"};
     return {.code = Errc::kOverloaded,
             .message = "the cluster has no format for users yet: run 'sluice upgrade' first",
             .may_wait = false};

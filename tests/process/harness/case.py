@@ -72,7 +72,11 @@ class ProcessTest(unittest.TestCase):
         os.mkdir(directory)
         cluster = Cluster(directory, size, **self.node_options, **options)
         self.clusters.append(cluster)
-        return cluster.start() if start else cluster
+        if start:
+            cluster.start()
+            # A founder that a test kills before this leaves a cluster that needs `sluice upgrade`.
+            wait_until(lambda: all(node.has_stored_features() for node in cluster.nodes.values()), "the cluster is founded")
+        return cluster
 
     def slow_links(self, cluster, bytes_per_s):
         """Before the cluster starts: its nodes reach each other through proxies. {node: its proxy}"""

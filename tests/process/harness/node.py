@@ -76,6 +76,12 @@ class Node:
                 f"node {self.id} did not start: exit {self.process.returncode}\n{self.log()}")
         return "listens on" in self.log().rsplit("--- node ", 1)[1]
 
+    def has_stored_features(self) -> bool:
+        """IdentityTail::active of engine/storage/identity.fbs. Asking the node would show in its metrics and logs."""
+        assert self.running(), f"node {self.id} is gone by itself\n{self.log()}"
+        with open(os.path.join(self.directory, "identity.b"), "rb") as identity:
+            return any(identity.read(160)[152:])
+
     def wait_for_log(self, text):
         """Another thread writes the log, so a line of the start can follow "listens on"."""
         wait_until(lambda: text in self.log(), f"node {self.id} logs {text!r}")
