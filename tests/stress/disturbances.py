@@ -69,7 +69,7 @@ def mount_filesystem(directory: Path) -> bool:
 
 
 @contextlib.contextmanager
-def stalling_disk(parent: Path) -> Iterator[tuple[Path, str]]:
+def stalling_disk(parent: Path, stalls: bool = True) -> Iterator[tuple[Path, str]]:
     """A directory for the tests' data, and the kind of its stalls. Only root can freeze a filesystem."""
     directory = Path(tempfile.mkdtemp(prefix="data-", dir=parent))
     directory.chmod(0o755)  # PostgreSQL runs as another user
@@ -87,7 +87,7 @@ def stalling_disk(parent: Path) -> Iterator[tuple[Path, str]]:
 
     is_mounted = mount_filesystem(directory)
     try:
-        with now_and_then(freeze if is_mounted else flood):
+        with now_and_then(freeze if is_mounted else flood) if stalls else contextlib.nullcontext():
             yield directory, "a filesystem that freezes" if is_mounted else "large flushes (root gets a filesystem that freezes)"
     finally:
         if is_mounted:

@@ -125,7 +125,12 @@ def parse_arguments() -> argparse.Namespace:
     parser.add_argument("--seconds", type=at_least_one, help="start no test after this time")
     parser.add_argument("--jobs", type=at_least_one, default=3 * cores, help="tests at the same time (default: %(default)s)")
     parser.add_argument("--hogs", type=int, default=cores, help="processes that only compute (default: %(default)s)")
-    return parser.parse_args()
+    parser.add_argument("--fast", action="store_true",
+                        help="the other extreme: one test for each core, no hogs and no stalls; for root, a disk in memory")
+    arguments = parser.parse_args()
+    if arguments.fast:
+        arguments.jobs, arguments.hogs = cores, 0
+    return arguments
 
 
 def main() -> int:
@@ -146,9 +151,9 @@ def main() -> int:
     for number in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP):
         signal.signal(number, signal.default_int_handler)
     try:
-        with stalling_disk(logs) as (data, stalls), hogs(arguments.hogs):
+        with stalling_disk(logs, not arguments.fast) as (data, stalls), hogs(arguments.hogs):
             print(f"stress: {len(tests)} tests, {arguments.rounds} rounds, {arguments.jobs} at a time, "
-                  f"beside {arguments.hogs} hogs and {stalls}", flush=True)
+                  f"beside {arguments.hogs} hogs and {'no stalls' if arguments.fast else stalls}", flush=True)
             run_all(waiting, arguments.jobs, time.monotonic() + (arguments.seconds or float("inf")), data, logs, tally)
     except KeyboardInterrupt:
         is_interrupted = True
