@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "wire/distribution.h"
+#include "wire/listener_status.h"
 #include "wire/result.h"
 
 namespace sluice {
@@ -195,6 +196,25 @@ std::string damaged_groups_text(const Figures& figures) {
                             {{0, figures.values(Figure::kDiffersFrom).empty() ? 0 : 1}});
 }
 
+/// Labels have only names, which need no quoting. Texts would make a new series with each change.
+std::string listeners_text(const Figures& figures) {
+  if (figures.listeners().empty()) return "";
+  std::string serves =
+      metric_head("listener_serves", "gauge", "1 if a listener of this node serves its clients.");
+  std::string conditions =
+      metric_head("listener_condition", "gauge", "1 while a listener reports this condition.");
+  for (const ListenerReport& report : bounded(figures.listeners())) {
+    serves += fmt::format("sluice_listener_serves{{listener=\"{}\"}} {:d}\n", report.listener,
+                          report.serves());
+    for (const ListenerCondition& condition : report.conditions) {
+      conditions += fmt::format(
+          "sluice_listener_condition{{listener=\"{}\",condition=\"{}\",effect=\"{}\"}} 1\n",
+          report.listener, condition.name, severity_name(condition.severity));
+    }
+  }
+  return serves + conditions;
+}
+
 /// The node counts in finer buckets (Distribution), so bounds and sum are right to a sixteenth.
 std::string histogram_text(const Figures& figures, std::uint32_t stage, std::string_view name,
                            const std::string& label, std::span<const double> bounds, double unit) {
@@ -231,6 +251,7 @@ std::string prometheus_text(const Figures& figures) {
   text += certificate_end_text(figures);
   text += damaged_groups_text(figures);
   text += refusals_text(figures);
+  text += listeners_text(figures);
   text += metric_head("stage_duration_seconds", "histogram", "Time of each stage of a commit.");
   for (std::uint32_t stage = 0; stage < std::size(kTimedStages); ++stage) {
     text += histogram_text(figures, stage, "stage_duration_seconds",

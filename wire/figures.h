@@ -5,6 +5,9 @@
 #include <cstdint>
 #include <map>
 #include <utility>
+#include <vector>
+
+#include "wire/listener_report.h"
 
 #pragma GCC visibility push(default)
 
@@ -99,6 +102,7 @@ enum class Figure : std::uint16_t {
   kTookPartRolledBack = 1051,   // 1: it took part before a witness told it, so entries may be lost
   kSecondCluster = 1052,        // 1: another cluster with this name counts this node as its member
   kUnconfirmed = 1053,          // 1: Config::strict_start keeps its vote from counting
+  kListeners = 1060,            // that report. A node before 0.4.0 lacks the figure
 };
 
 /// The values of Figure::kReplicaState. All from kFailed on say why a replica has stopped.
@@ -131,7 +135,10 @@ class Figures {
     for (const auto& [figure, values] : other.all_) {
       for (const auto& [label, value] : values) add(figure, value, label);
     }
+    if (!other.listeners_.empty()) listeners_ = other.listeners_;
   }
+  /// Only shard 0 has them.
+  void set_listeners(std::vector<ListenerReport> reports) { listeners_ = std::move(reports); }
 
   [[nodiscard]] const Values& values(Figure figure) const {
     static const Values kNone;
@@ -146,9 +153,12 @@ class Figures {
   }
   [[nodiscard]] const std::map<Figure, Values>& all() const { return all_; }
   [[nodiscard]] bool empty() const { return all_.empty(); }
+  /// Returns the reports of the node's listeners, the worst first.
+  [[nodiscard]] const std::vector<ListenerReport>& listeners() const { return listeners_; }
 
  private:
   std::map<Figure, Values> all_;
+  std::vector<ListenerReport> listeners_;
 };
 
 }  // namespace sluice

@@ -9,6 +9,7 @@
 #include "engine/client/requests.h"
 #include "wire/batch.h"
 #include "wire/feature_set.h"
+#include "wire/listener_status.h"
 
 namespace sluice::client {
 namespace {
@@ -313,6 +314,7 @@ bool Requests::on_status_reply(Connection& connection, const FrameView& frame) {
       job.status.figures.add(Figure{one->figure()}, one->value(), one->label());
     }
   }
+  if (reply.listeners()) job.status.figures.set_listeners(decode_listeners(*reply.listeners()));
   if (reply.program()) job.status.program = reply.program()->str();
   job.status.features = reply.features();
   if (connection.cluster_identity != 0) job.status.cluster_identity = connection.cluster_identity;

@@ -11,6 +11,7 @@
 #include "engine/client/client.h"
 #include "engine/listener/listener_connection.h"
 #include "wire/ids.h"
+#include "wire/listener_report.h"
 
 #pragma GCC visibility push(default)
 namespace sluice {
@@ -24,7 +25,7 @@ class ListenerHost {
     std::vector<GroupId> groups{};
   };
 
-  /// Ends the claim.
+  /// Ends the claim, and withdraws the report.
   virtual ~ListenerHost() = default;
 
   /// Returns the state of a new connection from `address` ("10.0.0.1:4711").
@@ -49,6 +50,14 @@ class ListenerHost {
   [[nodiscard]] virtual std::vector<NodeId> connected_nodes() const = 0;
   /// Returns those of them whose listeners claim a group. A new claim counts after a tick.
   [[nodiscard]] virtual std::vector<NodeId> nodes_that_claim(GroupId group) const = 0;
+
+  /// Replaces what `sluice health`, the status page and the metrics show of this listener. Call it
+  /// at the start, and then at least once a second from the thread that serves the clients: a
+  /// report expires. It does not block.
+  virtual void report_conditions(const ListenerReport& /*report*/) {}
+
+  /// Returns the voters of the cluster, in ascending order.
+  [[nodiscard]] virtual std::vector<NodeId> voting_nodes() const { return connected_nodes(); }
 };
 
 }  // namespace sluice

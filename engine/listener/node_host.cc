@@ -1,11 +1,17 @@
 #include "engine/listener/node_host.h"
 
+#include <chrono>
 #include <utility>
 
 #include "engine/listener/node_connection.h"
 #include "wire/batch.h"
 
 namespace sluice::listener {
+
+NodeHost::~NodeHost() {
+  node_.board->claim(this, {});
+  node_.board->reports().erase(this);
+}
 
 std::unique_ptr<ListenerConnection> NodeHost::accept(std::string address) {
   return std::make_unique<NodeConnection>(*this, std::move(address));
@@ -40,6 +46,20 @@ std::vector<NodeId> NodeHost::nodes_that_claim(GroupId group) const {
   std::vector<NodeId> nodes = cluster->connected;
   std::erase_if(nodes, [&](NodeId node) { return !cluster->claims.has(node, group); });
   return nodes;
+}
+
+void NodeHost::report_conditions(const ListenerReport& report) {
+  const std::chrono::nanoseconds now = std::chrono::steady_clock::now().time_since_epoch();
+  node_.board->reports().set(this, report, static_cast<std::uint64_t>(now.count()));
+}
+
+std::vector<NodeId> NodeHost::voting_nodes() const {
+  std::vector<NodeId> voters;
+  const auto members = node_.board->cluster()->members;
+  for (const catalogue::Member& member : members->members) {
+    if (member.state == catalogue::State::kVoter) voters.push_back(member.node);
+  }
+  return voters;
 }
 
 bool NodeHost::enter(const std::string& user, std::uint64_t limit) {

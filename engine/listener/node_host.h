@@ -25,7 +25,7 @@ class NodeHost final : public ListenerHost {
   };
 
   explicit NodeHost(Node node) : node_(std::move(node)) {}
-  ~NodeHost() override { node_.board->claim(this, {}); }
+  ~NodeHost() override;
 
   std::unique_ptr<ListenerConnection> accept(std::string address) override;
   void claim(const Claim& claim) override { node_.board->claim(this, claim.groups); }
@@ -33,6 +33,8 @@ class NodeHost final : public ListenerHost {
   std::uint32_t payload_bytes_max() const override;
   std::vector<NodeId> connected_nodes() const override { return node_.board->cluster()->connected; }
   std::vector<NodeId> nodes_that_claim(GroupId group) const override;
+  void report_conditions(const ListenerReport& report) override;
+  std::vector<NodeId> voting_nodes() const override;
 
   // For its connections.
   [[nodiscard]] const std::shared_ptr<access::NodeAccess>& access() const { return node_.access; }

@@ -7,6 +7,7 @@
 #include "engine/access/guest.h"
 #include "engine/net/frames.h"
 #include "engine/serving/client_requests.h"
+#include "wire/listener_status.h"
 #include "wire/printable.h"
 
 namespace sluice::serving {
@@ -91,12 +92,15 @@ net::Connection::Taken ClientRequests::tell_figures(ClientSession& to, std::uint
   flatbuffers::FlatBufferBuilder envelope;
   const auto list = envelope.CreateVectorOfStructs(all);
   const auto program = envelope.CreateString(options_.program);
+  const auto listeners =
+      figures.listeners().empty() ? 0 : encode_listeners(envelope, figures.listeners());
   wire::ClientStatusReplyBuilder reply(envelope);
   reply.add_request_id(request_id);
   reply.add_node_id(options_.node.value());
   reply.add_shard(options_.shard.value());
   reply.add_program(program);
   reply.add_figures(list);
+  reply.add_listeners(listeners);
   envelope.Finish(reply.Finish());
   net::stage_frame(to.connection.out(), FrameKind::kClientStatusReply, envelope, 0);
   return Taken::kYes;

@@ -5,7 +5,8 @@ add_library(sluice_shard STATIC
   cluster/admission.cc cluster/certificate_watch.cc
   cluster/deletions.cc cluster/founding.cc cluster/group_maker.cc cluster/leadership.cc cluster/links.cc
   cluster/member_changes.cc cluster/members.cc cluster/release.cc cluster/slow_disk.cc cluster/upgrade.cc
-  common/access_start.cc common/node_admission.cc common/reporter.cc common/shard_options.cc
+  common/access_start.cc common/listener_reports.cc common/node_admission.cc common/reporter.cc
+  common/shard_options.cc
   # The simulator starts nodes too, and does not link sluice_engine.
   ../node/node_start.cc ../node/reshard.cc ../node/going_alone.cc)
 target_link_libraries(sluice_shard PUBLIC sluice_config sluice_replication sluice_serving sluice_state sluice_upkeep)

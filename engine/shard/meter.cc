@@ -65,6 +65,10 @@ Figures Meter::read() {
   read_conditions(figures);
   parts_.states.read(figures);
   read_lost_runs(figures);
+  if (parts_.options.shard == ShardId(0)) {
+    figures.set_listeners(parts_.options.node->listeners.reports().read(parts_.io.now_ns()));
+    figures.add(Figure::kListeners, figures.listeners().size());
+  }
   read_ns_ = parts_.io.now_ns();
   return figures;
 }

@@ -1,5 +1,5 @@
-// What the shards of a node and its listeners (engine/listener) tell each other. All of it changes
-// rarely. Any thread may call the functions.
+// What the shards of a node and its listeners (engine/listener) tell each other. Any thread may
+// call the functions.
 #pragma once
 
 #include <algorithm>
@@ -13,6 +13,7 @@
 
 #include "engine/catalogue/catalogue.h"
 #include "engine/group/claims.h"
+#include "engine/shard/common/listener_reports.h"
 #include "wire/ids.h"
 
 namespace sluice::shard {
@@ -61,7 +62,10 @@ class ListenerBoard {
   /// Returns the smallest limit of all shards.
   [[nodiscard]] std::uint32_t batch_bytes_max() const { return batch_bytes_max_; }
 
+  [[nodiscard]] ListenerReports& reports() { return reports_; }
+
  private:
+  ListenerReports reports_;
   mutable std::mutex mutex_;
   std::map<const void*, std::vector<GroupId>> claims_;
   group::GroupBounds claimed_;
