@@ -5,6 +5,7 @@ sluice_test(tools_test
           cli/stop_signal_test.cc
           cli/svg_plot_test.cc cli/text_test.cc cli/usage_test.cc
           client/answers_test.cc client/failed_lines_test.cc client/health_test.cc client/line_appender_test.cc
+          client/listener_health_test.cc
           client/log_end_test.cc client/participation_test.cc client/pipe_id_test.cc client/pipe_request_test.cc
           client/placed_read_test.cc client/stage_report_test.cc
           client/status_board_test.cc client/time_search_test.cc

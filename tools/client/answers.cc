@@ -10,6 +10,7 @@
 #include "tools/client/access.h"
 #include "tools/client/damage_report.h"
 #include "tools/client/formats.h"
+#include "tools/client/listener_health.h"
 #include "tools/client/replica_report.h"
 #include "tools/client/stage_report.h"
 #include "wire/cluster_identity.h"
@@ -303,6 +304,8 @@ Json status_json(const client::NodeStatus& status) {
   if (status.space.write_ns != 0) space["write_ms"] = ms_of(status.space.write_ns);
   json["stages"] = stages_json(StageCounts(status.stages));
   if (status.figures.of(Figure::kReplicas) != 0) json["replicas"] = replicas_json(status.figures);
+  if (!status.figures.listeners().empty())
+    json["listeners"] = listeners_json(status.figures.listeners());
   if (tells_of_damage(status)) {
     json["damage"] = damage_json(status.figures);
     json["scrub"] = scrub_json(status.figures);

@@ -11,6 +11,7 @@
 #include "tools/client/answers.h"
 #include "tools/client/conditions.h"
 #include "tools/client/damage_report.h"
+#include "tools/client/listener_health.h"
 #include "tools/client/participation.h"
 #include "wire/feature_set.h"
 
@@ -176,6 +177,12 @@ Health judge_health(const std::vector<client::NodeStatus>& nodes, const HealthRu
     for (NodeCondition& condition : conditions_of(node))
       health.problems.push_back(std::move(condition.problem));
   }
+  // A problem of the cluster is mostly the cause, unless only the listeners fail.
+  const Health listeners = judge_listeners(nodes);
+  const bool come_first = health.serves && !listeners.serves;
+  health.problems.insert(come_first ? health.problems.begin() : health.problems.end(),
+                         listeners.problems.begin(), listeners.problems.end());
+  health.serves &= listeners.serves;
   for (const Outsider& outsider : outsiders) {
     // If the node knows the reason itself, another line gives it.
     const client::NodeStatus& node = *outsider.node;

@@ -10,7 +10,7 @@
 namespace sluice::tools {
 
 struct Health {
-  /// Each group has a leader and a majority, so it takes appends.
+  /// Each group has a leader and a majority, so it takes appends. Listeners serve their clients.
   bool serves = true;
   /// One line for each problem, the worst first. Empty: all is well.
   std::vector<std::string> problems;

@@ -14,6 +14,7 @@
 #include "tools/cli/usage.h"
 #include "tools/client/answers.h"
 #include "tools/client/conditions.h"
+#include "tools/client/listener_health.h"
 #include "tools/client/participation.h"
 #include "tools/client/status_board.h"
 #include "wire/feature_set.h"
@@ -64,16 +65,29 @@ class StatusAsker : private client::Events {
     if (all.reachable()) add_others(all.nodes);
     look_again(all.nodes, /*at_links=*/with_figures);
     client::spread_deletions(all.nodes);
-    if (with_figures) add_figures(all.nodes);
+    if (with_figures) {
+      add_figures(all.nodes, /*is_first=*/true);
+      look_again_at_listeners(all.nodes);
+    }
     if (members_) all.members = members_->members;
     all.refusal = loop_.refusal();
     return all;
   }
 
  private:
+  static constexpr int kLooksMax = 10;
+  static constexpr std::uint64_t kPauseNs = 200'000'000;
+
+  void look_again_at_listeners(std::vector<client::NodeStatus>& nodes) {
+    for (int looks = 0; looks < kLooksMax && listeners_may_settle(nodes); ++looks) {
+      pause(kPauseNs);
+      if (loop_.stopped()) return;
+      add_figures(nodes, /*is_first=*/false);
+    }
+  }
+
   void look_again(std::vector<client::NodeStatus>& nodes, bool at_links) {
-    constexpr int kLooksMax = 10, kLooksOfUnreachableMax = 3;
-    constexpr std::uint64_t kPauseNs = 200'000'000;
+    constexpr int kLooksOfUnreachableMax = 3;
     for (int looks = 0; looks < kLooksMax && !loop_.stopped(); ++looks) {
       std::vector<std::size_t> again;
       for (std::size_t i = 0; i < nodes.size(); ++i) {
@@ -118,20 +132,20 @@ class StatusAsker : private client::Events {
     for (std::size_t i = 0; i < which.size(); ++i) nodes[which[i]] = std::move(others_[i]);
   }
 
-  /// Not for a user without the right to see them: the node would refuse the question.
-  void add_figures(std::vector<client::NodeStatus>& nodes) {
+  /// Not for a user without the right to see them: the node would refuse the question. A node
+  /// that fails to answer loses its earlier figures, and is not waited for again.
+  void add_figures(std::vector<client::NodeStatus>& nodes, bool is_first) {
     others_.assign(nodes.size(), {});
     others_tag_ += nodes.size();
     for (std::size_t i = 0; i < nodes.size(); ++i) {
       const client::NodeStatus& node = nodes[i];
       if (!node.takes_part || !node.access.known || !has_all(node.features, kRepair)) continue;
+      if (!is_first && node.figures.empty()) continue;
       ++missing_;
       loop_.client().figures(others_tag_ + i, node.node, cluster_.timeout_ms);
     }
     while (missing_ > 0) loop_.turn();
-    for (std::size_t i = 0; i < nodes.size(); ++i) {
-      if (others_[i].reachable) nodes[i].figures = std::move(others_[i].figures);
-    }
+    for (std::size_t i = 0; i < nodes.size(); ++i) nodes[i].figures = std::move(others_[i].figures);
   }
 
   /// The members that --cluster leaves out. If no node knows the members now, there are none.

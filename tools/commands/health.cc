@@ -7,12 +7,14 @@
 #include <memory>
 #include <span>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "tools/cli/errors.h"
 #include "tools/cli/json.h"
 #include "tools/cli/sizes.h"
 #include "tools/client/access.h"
+#include "tools/client/listener_health.h"
 #include "tools/client/members.h"
 #include "tools/commands/commands.h"
 #include "wire/feature_set.h"
@@ -31,12 +33,13 @@ class HealthCommand : public Command {
  public:
   const char* name() const override { return "health"; }
   const char* summary() const override {
-    return "Checks a cluster, for monitoring. Exit status 0: each group has a leader, and all "
-           "nodes are reachable, follow closely, and have room on disks that are not much slower "
-           "than the others. 3: all groups take appends, but there is a problem, such as a missing "
-           "node, damaged entries, a stopped replica, or a certificate that expires soon. 1: a "
-           "group takes no "
-           "appends, no node can be reached, or --cluster names nodes of two clusters.";
+    return "Checks a cluster, for monitoring. Exit status 0: each group has a leader, the "
+           "listeners for Kafka, etcd and Redis serve, and all nodes are reachable, follow "
+           "closely, and have room on disks that are not much slower than the others. 3: clients "
+           "are served, but there is a problem, such as a missing node, damaged entries, a stopped "
+           "replica, or a certificate that expires soon. 1: a group takes no appends, the clients "
+           "of a listener are not served, no node can be reached, or --cluster names nodes of two "
+           "clusters.";
   }
 
   void declare(OptionSet& options) override {
@@ -71,7 +74,7 @@ class HealthCommand : public Command {
     }
     // An open cluster may be a choice: what scripts read stays as it is.
     for (const std::string& note : findings.notes) fmt::print(stderr, "{}\n", note);
-    print(health, all.nodes.size());
+    print(health, all.nodes);
     return !health.serves ? kExitFailure : health.problems.empty() ? kExitOk : kExitDegraded;
   }
 
@@ -97,16 +100,22 @@ class HealthCommand : public Command {
     });
   }
 
-  void print(const Health& health, std::size_t nodes) const {
+  void print(const Health& health, const std::vector<client::NodeStatus>& nodes) const {
     if (json_) {
       Json json;
       json["healthy"] = health.problems.empty();
       json["serves"] = health.serves;
       json["problems"] = health.problems;
+      for (const client::NodeStatus& node : nodes) {
+        for (Json& listener : listeners_json(node.figures.listeners())) {
+          listener["node_id"] = node.node.value();
+          json["listeners"].push_back(std::move(listener));
+        }
+      }
       fmt::print("{}\n", json.dump());
       return;
     }
-    if (health.problems.empty()) fmt::print("healthy: {}\n", counted(nodes, "node"));
+    if (health.problems.empty()) fmt::print("healthy: {}\n", counted(nodes.size(), "node"));
     for (const std::string& problem : health.problems) fmt::print("{}\n", problem);
   }
 

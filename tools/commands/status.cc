@@ -18,6 +18,7 @@
 #include "tools/client/conditions.h"
 #include "tools/client/damage_report.h"
 #include "tools/client/formats.h"
+#include "tools/client/listener_health.h"
 #include "tools/client/members.h"
 #include "tools/client/participation.h"
 #include "tools/client/replica_report.h"
@@ -92,6 +93,8 @@ class StatusCommand : public Command {
     }
     for (const Outsider& outsider : outsiders_of(nodes))
       if (!abstains(*outsider.node)) fmt::print(stderr, "{}\n", outsider_text(outsider));
+    for (const std::string& line : judge_listeners(nodes).problems)
+      fmt::print(stderr, "{}\n", line);
     const AccessFindings findings = judge_access(nodes, cluster_.login);
     for (const auto* lines : {&findings.problems, &findings.notes})
       for (const std::string& line : *lines) fmt::print(stderr, "{}\n", line);

@@ -3,12 +3,14 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <utility>
 
 #include "tools/cli/json.h"
 #include "tools/cli/moment.h"
 #include "tools/cli/sizes.h"
 #include "tools/cli/table.h"
 #include "tools/client/conditions.h"
+#include "tools/client/listener_health.h"
 #include "tools/client/stage_report.h"
 
 namespace sluice::tools {
@@ -109,6 +111,9 @@ NodeOverview node_overview(NodeId id, const Readings& all) {
   }
   row.lag_is_known = row.lag_entries != 0 || (groups > 0 && led >= groups);
   row.state = node_state(id, all, row.lag_seconds);
+  row.listeners = node.figures.listeners();
+  if (std::string state = listener_state(node.figures); row.state == "ok" && !state.empty())
+    row.state = std::move(state);
   return row;
 }
 
@@ -117,7 +122,9 @@ NodeOverview node_overview(NodeId id, const Readings& all) {
 Overview overview_of(const Readings& before, const Readings& now) {
   Overview overview;
   Distribution commits;
+  std::vector<client::NodeStatus> statuses;
   for (const auto& [id, node] : now) {
+    statuses.push_back(node);
     overview.nodes.push_back(node_overview(id, now));
     if (const auto earlier = before.find(id); earlier != before.end())
       add_rates(earlier->second.figures, node.figures, overview.nodes.back(), commits);
@@ -138,7 +145,9 @@ Overview overview_of(const Readings& before, const Readings& now) {
       std::ranges::count_if(now, [](const auto& one) { return cannot_write(one.second); });
   const auto down =
       std::ranges::count_if(now, [](const auto& one) { return !one.second.reachable; });
-  if (all_led && (full == 0 || 2 * (full + down) < std::ssize(now)))
+  Health listeners = judge_listeners(statuses);
+  overview.listener_problems = std::move(listeners.problems);
+  if (all_led && listeners.serves && (full == 0 || 2 * (full + down) < std::ssize(now)))
     overview.health = with("ok") == std::ssize(now) ? "healthy" : "degraded";
   return overview;
 }
@@ -170,6 +179,7 @@ std::string overview_json(const Overview& overview) {
                      {"commit_p50_ms", known(row.commit_p50_ms)},
                      {"commit_p99_ms", known(row.commit_p99_ms)},
                      {"disk_p99_ms", known(row.disk_p99_ms)}});
+    if (!row.listeners.empty()) nodes.back()["listeners"] = listeners_json(row.listeners);
   }
   const Json all = {{"cluster", overview.cluster},
                     {"time_ms", overview.time_ms},
@@ -214,6 +224,7 @@ std::string overview_text(const Overview& overview) {
       "{}  {} is {}: {} of {} with a leader\n\n{}\n{}\n", moment_text(overview.time_ms * 1'000'000),
       overview.cluster, overview.health, overview.groups_led, counted(overview.groups, "group"),
       table_text(states), table_text(rates));
+  for (const std::string& line : overview.listener_problems) text += line + "\n";
   // Names come from the nodes, and must not control the terminal.
   std::ranges::replace_if(text, [](unsigned char c) { return c < ' ' && c != '\n'; }, '?');
   return text;

@@ -26,6 +26,7 @@ struct NodeOverview {
   // Between the two readings. Empty: nothing was measured.
   std::optional<double> entries_per_s, written_bytes_per_s, read_bytes_per_s, refusals_per_s;
   std::optional<double> commit_p50_ms, commit_p99_ms, disk_p99_ms;
+  std::vector<ListenerReport> listeners;
 };
 
 struct Overview {
@@ -35,8 +36,10 @@ struct Overview {
   std::optional<double> commit_p50_ms, commit_p99_ms;  // of all leaders
   std::vector<NodeOverview> nodes;
 
-  /// "healthy"; "degraded": a node is not well; "unavailable": a group takes no appends.
+  /// "healthy"; "degraded": a node is not well; "unavailable": a group takes no appends, or the
+  /// clients of a listener are not served.
   std::string_view health = "unavailable";
+  std::vector<std::string> listener_problems;
 };
 
 [[nodiscard]] Overview overview_of(const Readings& before, const Readings& now);

@@ -1,0 +1,133 @@
+#include "tools/client/listener_health.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <string_view>
+
+#include "tools/cli/json.h"
+#include "tools/client/participation.h"
+#include "wire/listener_status.h"
+
+namespace sluice::tools {
+namespace {
+
+/// One line stands for all nodes that say the same.
+struct SharedCondition {
+  std::string_view listener;
+  ListenerCondition::Severity severity;
+  std::string_view text;
+  std::vector<const client::NodeStatus*> nodes;
+};
+
+std::vector<SharedCondition> shared_conditions(const std::vector<client::NodeStatus>& nodes) {
+  std::vector<SharedCondition> all;
+  for (const client::NodeStatus& node : nodes) {
+    for (const ListenerReport& report : node.figures.listeners()) {
+      for (const ListenerCondition& one : report.conditions) {
+        auto same = std::ranges::find_if(all, [&](const SharedCondition& other) {
+          return other.listener == report.listener && other.severity == one.severity &&
+                 other.text == one.text;
+        });
+        if (same == all.end())
+          same = all.insert(same, {report.listener, one.severity, one.text, {}});
+        same->nodes.push_back(&node);
+      }
+    }
+  }
+  std::ranges::stable_sort(all, std::greater<>(), &SharedCondition::severity);
+  return all;
+}
+
+std::string shared_line(const SharedCondition& condition) {
+  std::string numbers;
+  for (const client::NodeStatus* node : condition.nodes)
+    numbers += fmt::format("{}{}", numbers.empty() ? "nodes " : ", ", node->node.value());
+  return fmt::format("{} on {}: {}", condition.listener,
+                     condition.nodes.size() == 1 ? name_of(*condition.nodes.front()) : numbers,
+                     condition.text);
+}
+
+bool may_hide_listeners(const client::NodeStatus& node) {
+  return node.reachable && node.takes_part && node.figures.values(Figure::kListeners).empty();
+}
+
+}  // namespace
+
+Health judge_listeners(const std::vector<client::NodeStatus>& nodes) {
+  std::map<std::string_view, bool> is_served;
+  for (const client::NodeStatus& node : nodes) {
+    for (const ListenerReport& report : node.figures.listeners()) {
+      is_served[report.listener] |=
+          report.serves() && report.role != ListenerReport::Role::kStandby;
+    }
+  }
+  Health health;
+  for (const auto& [listener, served] : is_served) {
+    if (served || std::ranges::any_of(nodes, may_hide_listeners)) continue;
+    health.serves = false;
+    health.problems.push_back(fmt::format("{}: no node serves its clients", listener));
+  }
+  for (const SharedCondition& condition : shared_conditions(nodes)) {
+    if (condition.severity == ListenerCondition::Severity::kOutage) health.serves = false;
+    health.problems.push_back(shared_line(condition));
+  }
+  return health;
+}
+
+bool listeners_may_settle(const std::vector<client::NodeStatus>& nodes) {
+  constexpr std::uint64_t kYoungMs = 2000;
+  constexpr std::uint64_t kFirstReportNs = 200'000'000;  // a listener starts after its node
+  bool has_condition = false;
+  for (const client::NodeStatus& node : nodes) {
+    const Figures& figures = node.figures;
+    if (!figures.values(Figure::kListeners).empty() &&
+        figures.of(Figure::kUptimeNs) < kFirstReportNs)
+      return true;
+    for (const ListenerReport& report : figures.listeners()) {
+      for (const ListenerCondition& condition : report.conditions) {
+        if (condition.age_ms < kYoungMs) return true;
+        has_condition = true;
+      }
+    }
+  }
+  // The reports of an old and a new primary are not from the same moment.
+  return !has_condition && !judge_listeners(nodes).serves;
+}
+
+std::string listener_state(const Figures& figures) {
+  for (const ListenerReport& report : figures.listeners()) {
+    if (report.conditions.empty()) continue;
+    std::string name = report.conditions.front().name;
+    std::ranges::replace(name, '_', ' ');
+    return fmt::format("{}: {}", report.listener, name);
+  }
+  return "";
+}
+
+Json listeners_json(const std::vector<ListenerReport>& reports) {
+  using enum ListenerReport::Role;
+  Json list = Json::array();
+  for (const ListenerReport& report : reports) {
+    Json& one = list.emplace_back();
+    one["listener"] = report.listener;
+    one["role"] = report.role == kPrimary   ? "primary"
+                  : report.role == kStandby ? "standby"
+                                            : "server";
+    one["serves"] = report.serves();
+    one["conditions"] = Json::array();
+    for (const ListenerCondition& condition : report.conditions) {
+      Json& row = one["conditions"].emplace_back();
+      row["name"] = condition.name;
+      row["effect"] = severity_name(condition.severity);
+      row["text"] = condition.text;
+      row["age_ms"] = condition.age_ms;
+    }
+  }
+  return list;
+}
+
+}  // namespace sluice::tools
