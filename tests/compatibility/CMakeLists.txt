@@ -61,6 +61,7 @@ compatibility_tests(test_compression WITH_RELEASE)
 compatibility_tests(test_admission WITH_RELEASE)
 compatibility_tests(test_copies WITH_RELEASE)
 compatibility_tests(test_batch_limit WITH_RELEASE)
+compatibility_tests(test_health WITH_RELEASE)
 
 # An interpreter cannot load a library with a sanitizer, and other programs would need it too.
 if(NOT SLUICE_SANITIZE)

@@ -55,7 +55,7 @@ add_library(sluice_etcd_server STATIC
   server/backend.cc server/context.cc server/reads.cc server/router.cc server/watches.cc server/writes.cc)
 target_link_libraries(sluice_etcd_server PUBLIC sluice_etcd_net sluice_etcd_store sluice_engine PRIVATE sluice_etcd_control)
 add_library(sluice_etcd_control STATIC
-  server/controller.cc server/metrics.cc server/options.cc server/reports.cc server/server.cc
+  server/conditions.cc server/controller.cc server/metrics.cc server/options.cc server/reports.cc server/server.cc
   server/store_group.cc)
 target_link_libraries(sluice_etcd_control PUBLIC sluice_etcd_server PRIVATE sluice_listeners_control fmt::fmt)
 

@@ -26,7 +26,7 @@ target_link_libraries(sluice_kafka_protocol PUBLIC sluice_options PRIVATE PkgCon
 add_library(sluice_kafka STATIC
   net/connection.cc net/connection_requests.cc net/listener.cc net/output_queue.cc
   data/appender.cc data/directory.cc data/fetcher.cc data/logs.cc data/offset_finder.cc data/produce.cc data/record_set.cc
-  service.cc)
+  reporter.cc service.cc)
 target_link_libraries(sluice_kafka
   PUBLIC sluice_kafka_protocol sluice_kafka_state sluice_listeners_loop
   PRIVATE sluice_kafka_access sluice_engine fmt::fmt)

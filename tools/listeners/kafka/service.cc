@@ -13,6 +13,7 @@
 #include "tools/listeners/kafka/data/offset_finder.h"
 #include "tools/listeners/kafka/data/produce.h"
 #include "tools/listeners/kafka/net/listener.h"
+#include "tools/listeners/kafka/reporter.h"
 
 namespace sluice::kafka {
 namespace {
@@ -50,6 +51,7 @@ class RunningService final : public Service {
     directory_.emplace(
         loop_, logs_, *controller_, *host_,
         Directory::Options{config.cluster_name, engine.node(), address, options.auto_create});
+    reporter_.emplace(loop_, logs_, *controller_, *host_, engine.node());
     add_routes();
     listener_.emplace(
         loop_, *socket, dispatcher_, memory_,
@@ -118,6 +120,7 @@ class RunningService final : public Service {
   OffsetFinder offsets_{logs_, memory_};
   std::unique_ptr<Controller> controller_;
   std::optional<Directory> directory_;
+  std::optional<Reporter> reporter_;
   Dispatcher dispatcher_;
   std::optional<Listener> listener_;
   std::uint16_t port_ = 0;

@@ -40,6 +40,8 @@ class Backend {
 
   /// Runs the timers of the machine.
   void tick();
+  /// Returns true if the machine's thread has not run the last tick() yet.
+  [[nodiscard]] bool is_tick_late() const { return is_ticking_; }
 
   [[nodiscard]] StoreFacts facts() const;
   /// Returns the history as it was before each compaction since the last call, and then the newest

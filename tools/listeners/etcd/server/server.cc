@@ -9,6 +9,7 @@
 
 #include "tools/listeners/common/sockets.h"
 #include "tools/listeners/etcd/net/listener.h"
+#include "tools/listeners/etcd/server/conditions.h"
 #include "tools/listeners/etcd/server/metrics.h"
 #include "tools/listeners/etcd/server/router.h"
 
@@ -35,6 +36,7 @@ class RunningServer final : public Server {
                   net::ListenerOptions{options_.connections_max, options_.needs_certificate,
                                        config.on_notice}) {
     if (options_.name.empty()) options_.name = fmt::format("node-{}", engine.node().value());
+    report();
   }
 
   /// The replica's last calls post jobs. They are dropped with the mailbox.
@@ -93,14 +95,18 @@ class RunningServer final : public Server {
                   context_.mailbox.post([this] {
                     context_.has_caught_up = true;
                     look_for_leader();
+                    report();
                   });
                 },
             .on_out_of_service = [this] { context_.mailbox.post([this] { leave_service(); }); },
             .on_failure = std::move(fail)};
   }
 
+  void report() { host_->report_conditions(conditions_of(context_, serves_)); }
+
   void leave_service() {
     serves_ = false;
+    report();
     listener_->drain();
   }
 
@@ -131,6 +137,7 @@ class RunningServer final : public Server {
     plan_tick();
     look_for_leader();
     probe();
+    report();
     context_.backend.tick();
     router_.tick();
     listener_->tick();

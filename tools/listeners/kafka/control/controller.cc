@@ -73,6 +73,10 @@ class NodeController final : public Controller, private LocalStore::Observer {
     });
   }
 
+  void ping(std::move_only_function<void()> done) override {
+    store_.visit(/*linearizable=*/false, [to = std::move(done)](const State*) mutable { to(); });
+  }
+
   void create_missing(std::string topic, std::move_only_function<void(ErrorCode)> done) override {
     topics_.create_missing(std::move(topic), std::move(done));
   }

@@ -48,6 +48,9 @@ class Controller {
   /// with false after a few seconds. Use it before you say that a topic does not exist.
   virtual void refresh(std::move_only_function<void(bool)> done) = 0;
 
+  /// Calls back when the thread of the state is free. It asks no other node.
+  virtual void ping(std::move_only_function<void()> done) = 0;
+
   /// Creates a topic with the default options, unless it exists. The caller checks the right
   /// (`admin` on all groups). With kNone, view() has the topic. Its partitions may still lack
   /// leaders.

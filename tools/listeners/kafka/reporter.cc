@@ -1,0 +1,73 @@
+#include "tools/listeners/kafka/reporter.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <cstdint>
+#include <vector>
+
+namespace sluice::kafka {
+
+Reporter::Reporter(Loop& loop, const Logs& logs, Controller& controller, ListenerHost& host,
+                   NodeId node)
+    : loop_(loop), logs_(logs), controller_(controller), host_(host), node_(node) {
+  tick();
+}
+
+void Reporter::tick() {
+  const std::shared_ptr<const View> view = controller_.view();
+  ListenerReport report{.listener = "kafka"};
+  report.add_if(view == nullptr, "no_state", ListenerCondition::Severity::kNotServing,
+                "the listener does not know the topics. If this lasts, the log says why "
+                "(kafka_waits, kafka_failed)");
+  if (view != nullptr) add_conditions(*view, report);
+  host_.report_conditions(report);
+  has_served_ |= report.serves();
+  // A look visits each partition. But the end of a problem should show soon.
+  loop_.at(loop_.now_ns() + (report.serves() ? 500 : 100) * kMsNs, [this] { tick(); });
+}
+
+void Reporter::add_conditions(const View& view, ListenerReport& report) {
+  using enum ListenerCondition::Severity;
+  constexpr std::uint32_t kSilenceMsMax = 5000;
+  // Clients retry through an election, and while the partitions of a new topic find their leaders.
+  const std::uint32_t patience_ms = has_served_ ? 2000 : 0;
+  const Leaders leaders = leaders_in(view);
+  if (leaders.coordinates || leaders.leads_partition) report.role = ListenerReport::Role::kPrimary;
+  report.add_if(!leaders.has_coordinator, "no_coordinator", kNotServing,
+                "no node with a listener leads the state group, so consumer groups and changes of "
+                "topics wait",
+                patience_ms);
+  report.add_if(leaders.offline_count > 0, "partitions_offline", kNotServing,
+                fmt::format("partitions without a leader that has a listener: {}, the first in {}",
+                            leaders.offline_count, leaders.offline_topic),
+                patience_ms);
+  const bool is_late = awaits_state_->exchange(true);
+  if (!is_late) controller_.ping([awaits = awaits_state_] { *awaits = false; });
+  report.add_if(is_late, "state_busy", leaders.coordinates ? kOutage : kNotServing,
+                "the state does not answer: it loads a snapshot, or its thread hangs",
+                kSilenceMsMax);
+}
+
+Reporter::Leaders Reporter::leaders_in(const View& view) const {
+  const std::vector<NodeId> brokers = host_.nodes_that_claim(view.state_group);
+  const auto leader_of = [&](GroupId group) {
+    const GroupView* const log = logs_.view(group);
+    if (log == nullptr || log->deleted) return kNoNode;
+    const bool listens = log->leader == node_ || (view.brokers.contains(log->leader) &&
+                                                  std::ranges::binary_search(brokers, log->leader));
+    return listens ? log->leader : kNoNode;
+  };
+  const NodeId coordinator = leader_of(view.state_group);
+  Leaders leaders{.has_coordinator = coordinator != kNoNode, .coordinates = coordinator == node_};
+  for (const auto& [name, topic] : view.topics) {
+    for (const Partition& partition : topic->partitions) {
+      const NodeId leader = leader_of(partition.group);
+      leaders.leads_partition |= leader == node_;
+      if (leader == kNoNode && leaders.offline_count++ == 0) leaders.offline_topic = name;
+    }
+  }
+  return leaders;
+}
+
+}  // namespace sluice::kafka

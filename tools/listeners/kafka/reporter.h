@@ -1,0 +1,44 @@
+// Tells `sluice health` whether this listener serves. tools/monitor/README.md has the table of
+// conditions. It runs on the loop's thread, so its reports end when that thread hangs.
+#pragma once
+
+#include <atomic>
+#include <cstddef>
+#include <memory>
+#include <string>
+
+#include "engine/listener/listener_host.h"
+#include "tools/listeners/kafka/control/controller.h"
+#include "tools/listeners/kafka/data/logs.h"
+
+namespace sluice::kafka {
+
+class Reporter {
+ public:
+  /// Makes the first report. The references must outlive it.
+  Reporter(Loop& loop, const Logs& logs, Controller& controller, ListenerHost& host, NodeId node);
+
+ private:
+  /// A leader counts only if it has a listener, as in the answer to Metadata.
+  struct Leaders {
+    bool has_coordinator = false;
+    bool coordinates = false;
+    bool leads_partition = false;
+    std::size_t offline_count = 0;  // partitions without a leader
+    std::string offline_topic{};    // the first topic with such a partition
+  };
+
+  void tick();
+  [[nodiscard]] Leaders leaders_in(const View& view) const;
+  void add_conditions(const View& view, ListenerReport& report);
+
+  Loop& loop_;
+  const Logs& logs_;
+  Controller& controller_;
+  ListenerHost& host_;
+  const NodeId node_;
+  const std::shared_ptr<std::atomic<bool>> awaits_state_ = std::make_shared<std::atomic<bool>>();
+  bool has_served_ = false;
+};
+
+}  // namespace sluice::kafka
