@@ -4,6 +4,8 @@ endif()
 
 sluice_listener_tests(redis)
 
+sluice_test(redis_conditions_test LIBS sluice_redis SOURCES conditions_test.cc)
+
 # Claims, offsets and pieces.
 sluice_test(redis_ledger_test LIBS sluice_redis_log SOURCES ledger_test.cc)
 add_executable(redis_primary_simulation primary_simulation.cc)

@@ -15,7 +15,7 @@ target_link_libraries(sluice_redis_proxy
 # Redis' process, and its replica.
 add_library(sluice_redis STATIC
   child/acl.cc child/channel.cc child/process.cc child/secrets.cc child/server.cc
-  cluster.cc import.cc machine.cc service.cc)
+  cluster.cc conditions.cc import.cc machine.cc service.cc)
 target_link_libraries(sluice_redis PUBLIC sluice_redis_proxy sluice_listeners_control sluice_client fmt::fmt)
 
 set(commands ${PROJECT_SOURCE_DIR}/tools/commands/redis)

@@ -1,0 +1,65 @@
+#include "tools/listeners/redis/conditions.h"
+
+#include <gtest/gtest.h>
+
+#include <string>
+
+#include "wire/listener_status.h"
+
+namespace sluice::redis {
+namespace {
+
+const HealthInputs kPrimary{.is_primary = true, .is_ready = true, .has_been_ready = true};
+const HealthInputs kFollower{.knows_primary = true, .is_ready = true, .has_been_ready = true};
+
+/// Returns "name effect patience_ms" for each condition.
+std::string said(const HealthInputs& inputs) {
+  std::string text;
+  for (const ListenerCondition& one : conditions_of(inputs).conditions) {
+    text += (text.empty() ? "" : ", ") + one.name + " " + std::string(severity_name(one.severity)) +
+            " " + std::to_string(one.patience_ms);
+  }
+  return text;
+}
+
+HealthInputs with(HealthInputs inputs, bool HealthInputs::* state, bool holds = true) {
+  inputs.*state = holds;
+  return inputs;
+}
+
+TEST(RedisConditions, ANodeDoesNotServeBeforeItKnowsAPrimary) {
+  EXPECT_EQ(said({}), "no_primary not_serving 0, follower_not_ready degraded 0");
+  EXPECT_EQ(said(kPrimary), "");
+  EXPECT_EQ(said(kFollower), "");
+  HealthInputs blocked = kFollower;
+  blocked.obstacle = "no password";
+  EXPECT_EQ(said(blocked), "cannot_forward not_serving 0");
+}
+
+TEST(RedisConditions, AScriptIsAnOutageOnlyAfterFiveSeconds) {
+  HealthInputs inputs = with(kPrimary, &HealthInputs::runs_script);
+  inputs.silence_ms = 5000;
+  EXPECT_EQ(said(inputs), "");
+  inputs.silence_ms = 5001;
+  EXPECT_EQ(said(inputs), "primary_busy outage 0");
+}
+
+TEST(RedisConditions, AFollowerMayLagBrieflyAndMayCheckASnapshotForLong) {
+  HealthInputs inputs = with(kFollower, &HealthInputs::is_ready, false);
+  EXPECT_EQ(said(inputs), "follower_not_ready degraded 5000");
+  inputs.silence_ms = 60'000;
+  EXPECT_EQ(said(with(inputs, &HealthInputs::checks_snapshot)),
+            "follower_not_ready degraded 600000");
+}
+
+TEST(RedisConditions, TheStatesOfARepairHaveTheirRows) {
+  EXPECT_EQ(said(with(kFollower, &HealthInputs::differs_from_primary)), "data_differs degraded 0");
+  EXPECT_EQ(said(with(kPrimary, &HealthInputs::majority_cannot_apply)), "log_not_applied outage 0");
+  EXPECT_EQ(said(with(kPrimary, &HealthInputs::snapshot_awaits_majority)),
+            "snapshot_pending degraded 0");
+  EXPECT_EQ(said(with(kPrimary, &HealthInputs::snapshot_check_blocked)),
+            "snapshot_unchecked degraded 0");
+}
+
+}  // namespace
+}  // namespace sluice::redis

@@ -1,0 +1,87 @@
+#include "tools/listeners/redis/conditions.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <utility>
+#include <vector>
+
+namespace sluice::redis {
+namespace {
+
+/// By default, Redis itself calls a script too slow after this time.
+constexpr std::uint64_t kSilenceMsMax = 5000;
+/// A follower may fall behind in a burst of writes.
+constexpr std::uint32_t kLagPatienceMs = 5000;
+/// Each snapshot is checked, and a large one takes minutes to load.
+constexpr std::uint32_t kCheckPatienceMs = 600'000;
+
+}  // namespace
+
+ListenerReport conditions_of(const HealthInputs& in) {
+  using enum ListenerCondition::Severity;
+  using enum ListenerReport::Role;
+  ListenerReport report{.listener = "redis", .role = in.is_primary ? kPrimary : kStandby};
+  const bool follows = !in.is_primary;
+  const bool is_silent = in.silence_ms > kSilenceMsMax;
+  const std::uint32_t lag_patience_ms = in.checks_snapshot  ? kCheckPatienceMs
+                                        : in.has_been_ready ? kLagPatienceMs
+                                                            : 0;
+
+  report.add_if(in.majority_cannot_apply, "log_not_applied", kOutage,
+                "no majority can apply the log, so replies wait for a new snapshot: keep the "
+                "primary running");
+  report.add_if(in.is_primary && is_silent && in.runs_script, "primary_busy", kOutage,
+                fmt::format("a script has blocked the primary for {} s: wait, or send SCRIPT KILL",
+                            in.silence_ms / 1000));
+  report.add_if(in.is_primary && is_silent && !in.runs_script, "primary_silent", kOutage,
+                fmt::format("the primary has not answered for {} s: a command is slow, or Redis "
+                            "hangs and will be replaced",
+                            in.silence_ms / 1000));
+  report.add_if(follows && !in.knows_primary, "no_primary", kNotServing,
+                "no primary is known: a leader is elected, or a Redis loads its data");
+  report.add_if(follows && in.knows_primary && !in.obstacle.empty(), "cannot_forward", kNotServing,
+                "clients cannot be forwarded: " + in.obstacle);
+  report.add_if(in.snapshot_awaits_majority, "snapshot_pending", kDegraded,
+                "a new snapshot replaces a part of the log, and no majority has it yet: keep the "
+                "primary running");
+  report.add_if(in.differs_from_primary, "data_differs", kDegraded,
+                "the data differs from that of the primary, so this Redis is rebuilt");
+  report.add_if(in.is_primary && in.lacks_follower, "no_follower", kDegraded,
+                "no other voter has a Redis that could take over", lag_patience_ms);
+  report.add_if(follows && !in.is_ready, "follower_not_ready", kDegraded,
+                "this Redis could not take over: it starts, loads its data, or lags",
+                lag_patience_ms);
+  report.add_if(follows && is_silent && !in.checks_snapshot, "follower_silent", kDegraded,
+                fmt::format("this Redis has not answered for {} s, so it could not take over",
+                            in.silence_ms / 1000));
+  report.add_if(in.snapshot_check_blocked, "snapshot_unchecked", kDegraded,
+                "no follower can check the newest snapshot, so the log is not trimmed, and the "
+                "disks fill");
+  report.add_if(in.settings_differ, "settings_differ", kDegraded,
+                "the primary has other users, databases or modules: give all nodes the same "
+                "redis.conf");
+  return report;
+}
+
+bool lacks_follower(const ListenerHost& host, GroupId group, NodeId own) {
+  std::vector<NodeId> others = host.voting_nodes();
+  std::erase(others, own);
+  const std::vector<NodeId> ready = host.nodes_that_claim(group);
+  return !others.empty() && std::ranges::find_first_of(others, ready) == others.end();
+}
+
+Reporter::Reporter(std::shared_ptr<ListenerHost> host, Post post)
+    : host_(std::move(host)), post_(std::move(post)) {
+  host_->report_conditions(conditions_of({}));
+}
+
+void Reporter::tell(const HealthInputs& inputs) {
+  if (is_posted_->exchange(true)) return;
+  post_([host = host_, is_posted = is_posted_, report = conditions_of(inputs)] {
+    host->report_conditions(report);
+    *is_posted = false;
+  });
+}
+
+}  // namespace sluice::redis

@@ -1,0 +1,63 @@
+// What a node with Redis tells `sluice health`. tools/monitor/README.md has the table of
+// conditions.
+#pragma once
+
+#include <atomic>
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <string>
+
+#include "engine/listener/listener_host.h"
+
+namespace sluice::redis {
+
+struct HealthInputs {
+  // The way to a primary.
+  bool is_primary = false;
+  bool knows_primary = false;  // another node leads the group, and its claim counts
+  std::string obstacle{};      // why this node cannot forward to it
+
+  std::uint64_t silence_ms = 0;  // since this node's Redis named its offset
+
+  // Of the primary.
+  bool runs_script = false;     // it answers BUSY
+  bool lacks_follower = false;  // there are other voters, and none could take over
+
+  // Of a follower.
+  bool is_ready = false;         // its Redis runs, and follows the log closely
+  bool has_been_ready = false;   // with this Redis
+  bool checks_snapshot = false;  // it reloads its Redis on purpose
+
+  bool settings_differ = false;
+  bool differs_from_primary = false;
+  bool majority_cannot_apply = false;     // the log; replies are held
+  bool snapshot_awaits_majority = false;  // a new snapshot replaces a part of the log
+  bool snapshot_check_blocked = false;    // so the log is not trimmed
+};
+
+[[nodiscard]] ListenerReport conditions_of(const HealthInputs& inputs);
+
+/// Passes the reports of the service's thread through the proxy's thread. So they end if either of
+/// the two hangs.
+class Reporter {
+ public:
+  /// It runs a function on the proxy's thread.
+  using Post = std::function<void(std::function<void()>)>;
+
+  /// Reports at once that nothing serves yet.
+  Reporter(std::shared_ptr<ListenerHost> host, Post post);
+
+  /// Does nothing while the last report is on its way.
+  void tell(const HealthInputs& inputs);
+
+ private:
+  const std::shared_ptr<ListenerHost> host_;
+  const Post post_;
+  const std::shared_ptr<std::atomic<bool>> is_posted_ = std::make_shared<std::atomic<bool>>();
+};
+
+/// Returns HealthInputs::lacks_follower.
+[[nodiscard]] bool lacks_follower(const ListenerHost& host, GroupId group, NodeId own);
+
+}  // namespace sluice::redis
