@@ -65,6 +65,7 @@ int epoll_wait(int set, epoll_event* events, int count, int timeout_ms) {
   std::array<char, 16> thread{};
   ::prctl(PR_GET_NAME, thread.data());
   if (std::string_view(thread.data()).starts_with("shard-")) hang_while("thread_hangs");
+  if (std::string_view(thread.data()) == "sluice-kafka") hang_while("listener_hangs");
   return ::epoll_pwait(set, events, count, timeout_ms, nullptr);
 }
 

@@ -26,7 +26,12 @@ from harness.volumes import lose, roll_back, take_copy, wait_until_copy_is_old
 
 class ConditionTableTest(unittest.TestCase):
     def test_each_row_has_a_test_and_each_alert_is_on_the_page(self) -> None:
-        tested = set(re.findall(r'assert_row\(\s*"([^"]+)"', Path(__file__).read_text()))
+        tests = Path(__file__).resolve().parents[1]
+        text = "".join(path.read_text() for path in (Path(__file__), *tests.glob("*/test_health.py")))
+        tested = set(re.findall(r'assert_row\(\s*"([^"]+)"', text))
+        # These have a unit test, and their alerts are in data/alerts_test.yml.
+        repairs = (tests / "redis/conditions_test.cc").read_text().split("TheStatesOfARepairHaveTheirRows")[1]
+        tested |= {title for name in re.findall(r'"(\w+) \w+ 0"', repairs) for title in ROWS if f"(`{name}`)" in title}
         self.assertEqual(set(ROWS), tested)
         page, events = (FOLDER / "README.md").read_text(), (FOLDER.parent / "EVENTS.md").read_text()
         for alert in re.findall(r"- alert: Sluice(\w+)", RULES.read_text()):

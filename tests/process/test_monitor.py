@@ -139,7 +139,7 @@ class MonitorTest(CopiesCase):
         self.promtool("check", "metrics", stdin=text)
         for name in re.findall(r"# TYPE (?:sluice_)?(\w+)", text):
             self.assertIn(f"`{name}`", PAGE)
-        for name in re.findall(r"sluice_(?!copy|backup|etcd)\w+", (FOLDER / "alerts.yml").read_text()):
+        for name in re.findall(r"sluice_(?!copy|backup|etcd|redis|listener)\w+", (FOLDER / "alerts.yml").read_text()):
             # Only a node with a certificate has values of it (test_conditions.py). Likewise with consumers.
             may_be_empty = "certificate" in name or "consumer_" in name
             self.assertRegex(text, rf"\n# TYPE {name} " if may_be_empty else rf"\n{name}\b")
@@ -161,7 +161,10 @@ class MonitorTest(CopiesCase):
         for panel in json.loads((FOLDER / "dashboard.json").read_text())["panels"]:
             for target in panel["targets"]:
                 query = target["expr"].replace("$job", "orders").replace("$__rate_interval", "1m")
-                wait_until(lambda: has_values(query), query, 60, pause_s=0.2)
+                if re.search("sluice_(listener|kafka|etcd|redis)_", query):  # test_health.py of each checks the names
+                    self.assertEqual(get(server, "/api/v1/query?query=" + urllib.parse.quote(query))[0], 200, query)
+                else:
+                    wait_until(lambda: has_values(query), query, 60, pause_s=0.2)
 
     @unittest.skipUnless(CHROMIUM, "needs Chromium")
     def test_the_page_follows_the_cluster(self) -> None:

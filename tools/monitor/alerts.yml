@@ -316,3 +316,50 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }} does not serve etcd's clients. Unless an import is running, read its log."
+
+      # A full store has its own alert.
+      - alert: SluiceListenerOutage
+        expr: >
+          (max by (job, listener) (sluice_listener_serves) == 0
+           or max by (job, listener) (sluice_listener_condition{effect="outage"}))
+          unless on (job, listener) sluice_listener_condition{listener="etcd",condition="full"}
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "The {{ $labels.listener }} clients of {{ $labels.job }} are not served. Run sluice health."
+
+      - alert: SluiceListenerNotServing
+        expr: sluice_listener_condition{effect="not_serving"} == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} does not serve {{ $labels.listener }} clients ({{ $labels.condition }}). Run sluice health."
+
+      - alert: SluiceListenerDegraded
+        expr: sluice_listener_condition{effect="degraded"} == 1
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "The {{ $labels.listener }} listener of {{ $labels.instance }} reports {{ $labels.condition }}. Run sluice health."
+
+      # Followers count as serving while they know whom to forward to.
+      - alert: SluiceRedisNoPrimary
+        expr: max by (job) (sluice_redis_primary) == 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "No Redis of {{ $labels.job }} is the primary. Run sluice health."
+
+      # A rebuild soon ends the condition, and the cause remains.
+      - alert: SluiceRedisDiffers
+        expr: max_over_time(sluice_listener_condition{listener="redis",condition="data_differs"}[1h]) == 1
+        labels: {severity: warning}
+        annotations:
+          summary: "The Redis of {{ $labels.instance }} had other data than the primary. Read its log."
+
+      - alert: SluiceRedisSnapshotPending
+        expr: max by (job) (sluice_listener_condition{listener="redis",condition="snapshot_pending"}) == 1
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "No majority of {{ $labels.job }} has Redis' new snapshot yet. Keep the primary running."

@@ -190,3 +190,27 @@ tests:
           - {labels: '{alertname="SluiceEtcdStoreFills"}', value: 1}
           - {labels: '{alertname="SluiceEtcdStoreFull"}', value: 1}
           - {labels: '{alertname="SluiceEtcdNotReady"}', value: 1}
+
+  # A failover, a follower that loads for some minutes, and a primary of 0.3.0 are no alarm.
+  - interval: 1m
+    input_series:
+      - {series: 'sluice_listener_serves{job="well",listener="redis",instance="a"}', values: '1x5 0 1x24'}
+      - {series: 'sluice_listener_condition{job="well",listener="redis",condition="no_primary",effect="not_serving"}', values: '_x6 1 stale'}
+      - {series: 'sluice_listener_condition{job="well",listener="redis",condition="follower_not_ready",effect="degraded"}', values: '_x6 1x8 stale'}
+      - {series: 'sluice_redis_primary{job="well",instance="a"}', values: '1x5 0x25'}
+      - {series: 'sluice_redis_primary{job="well",instance="old"}', values: '0x6 1x24'}
+      - {series: 'sluice_listener_condition{job="differs",listener="redis",condition="data_differs",effect="degraded"}', values: '_x5 1 stale'}
+      - {series: 'sluice_listener_condition{job="held",listener="redis",condition="log_not_applied",effect="outage"}', values: '1x30'}
+      - {series: 'sluice_listener_condition{job="pending",listener="redis",condition="snapshot_pending",effect="degraded"}', values: '_x25 1x5'}
+      - {series: 'sluice_listener_condition{job="unchecked",listener="redis",condition="snapshot_unchecked",effect="degraded"}', values: '1x30'}
+    promql_expr_test:
+      - expr: count_over_time(ALERTS{job="well",alertstate="firing"}[30m])
+        eval_time: 30m
+        exp_samples: []
+      - expr: count by (job, alertname) (ALERTS{alertstate="firing"})
+        eval_time: 30m
+        exp_samples:
+          - {labels: '{job="differs",alertname="SluiceRedisDiffers"}', value: 1}
+          - {labels: '{job="held",alertname="SluiceListenerOutage"}', value: 1}
+          - {labels: '{job="pending",alertname="SluiceRedisSnapshotPending"}', value: 1}
+          - {labels: '{job="unchecked",alertname="SluiceListenerDegraded"}', value: 1}

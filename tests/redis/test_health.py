@@ -1,0 +1,92 @@
+"""The rows of Redis in the table of conditions (tools/monitor/README.md)."""
+
+import json
+import os
+import signal
+import unittest
+from pathlib import Path
+
+from harness.env import wait_until
+from harness.listener_conditions import ListenerConditionCase
+from harness.node import STEADY
+from redis_case import RedisCase
+from redis_nodes import ask_own, redis_pid
+
+
+class RedisConditionCase(ListenerConditionCase, RedisCase):
+    def prepare_redis(self, size, **options):
+        """A silent Redis is replaced only after ten minutes."""
+        self.watch(self.redis_cluster(size, start=False, redis_timeout_ms=50_000, **options))
+
+    def begin_redis(self):
+        self.redis.start()
+        self.note_well()
+
+    def with_switch(self, node):
+        """Before the node starts. Returns a file. While it exists, the node cannot start a Redis."""
+        script = Path(self.write_file(f'#!/bin/sh\n[ -e "$0.broken" ] && exit 1\nexec {node.options["redis-server"]} "$@"'))
+        script.chmod(0o755)
+        node.options["redis-server"] = script
+        return Path(f"{script}.broken")
+
+    def pause_redis(self, node):
+        """Returns its process id. It dies with its node."""
+        os.kill(pid := redis_pid(node), signal.SIGSTOP)
+        return pid
+
+
+class HealthTest(RedisConditionCase):
+    def test_the_first_status_0_has_a_primary_and_two_followers(self):
+        self.prepare_redis(3)
+        self.redis.start()
+
+        def first_healthy():
+            done = self.ask("health", "--json", *self.health_options)
+            return done.returncode == 0 and json.loads(done.stdout)
+        listeners = wait_until(first_healthy, "the cluster is healthy", 60)["listeners"]
+        self.assertEqual(sorted((one["role"], one["conditions"]) for one in listeners),
+                         [("primary", []), ("standby", []), ("standby", [])])
+        self.assert_monitors_name_real_metrics("redis")
+
+
+class HealthLongTest(RedisConditionCase):
+    def test_the_primary_runs_a_script_hangs_and_cannot_start(self):
+        self.prepare_redis(1)
+        node = self.nodes[1]
+        broken = self.with_switch(node)
+        self.begin_redis()
+        self.connect(node).send(["EVAL", "while true do end", 0])
+        self.assert_row("Redis: a script runs for more than 5 s (`primary_busy`)", "SCRIPT KILL")
+        wait_until(lambda: ask_own(node, "SCRIPT", "KILL"), "the script ends")
+        self.note_well()
+        pid = self.pause_redis(node)
+        self.assert_row("Redis: the primary is silent for 5 s (`primary_silent`)", "the primary has not answered")
+        broken.touch()
+        os.kill(pid, signal.SIGKILL)
+        self.assert_row("Redis: there is no primary (`no_primary`)", "redis: no node serves its clients")
+        broken.unlink()
+        self.note_well()
+
+    def test_followers_hang_and_cannot_start(self):
+        self.prepare_redis(3, **STEADY)
+        switches = {node: self.with_switch(node) for node in self.nodes.values()}
+        self.begin_redis()
+        one, other = self.others(self.primary())
+        pid = self.pause_redis(one)
+        self.assert_row("Redis: a follower is silent for 5 s (`follower_silent`)", "so it could not take over")
+        switches[one].touch()
+        os.kill(pid, signal.SIGKILL)
+        self.assert_row("Redis: a follower starts, loads or lags (`follower_not_ready`)", "it starts, loads its data, or lags")
+        switches[other].touch()
+        os.kill(redis_pid(other), signal.SIGKILL)
+        self.assert_row("Redis: no follower could take over (`no_follower`)", "no other voter has a Redis")
+
+    def test_nodes_have_different_settings(self):
+        self.prepare_redis(3)
+        self.nodes[3].options["redis-config"] = self.write_file("user reader on nopass +get ~*")
+        self.redis.start()
+        self.assert_row("Redis: nodes have different settings (`settings_differ`)", "the same redis.conf")
+
+
+if __name__ == "__main__":
+    unittest.main()
