@@ -62,6 +62,11 @@ class Machine final : public StateMachine, private Ledger::Sink {
   /// True if the log has lost writes that Redis got from a snapshot. That takes a power failure
   /// under a weak fsync policy. Such a Redis is never promoted. Any thread.
   [[nodiscard]] bool is_ahead() const { return is_ahead_; }
+  /// As Server::silence_ms(). Any thread.
+  [[nodiscard]] std::uint64_t silence_ms() const {
+    const std::lock_guard lock(server_mutex_);
+    return server_ ? server_->silence_ms() : 0;
+  }
   /// For a read.
   [[nodiscard]] bool is_primary() const { return ledger_.claim().id == claim_id_; }
 
@@ -98,7 +103,7 @@ class Machine final : public StateMachine, private Ledger::Sink {
   std::mutex ledger_mutex_;  // held while Redis is fed
   std::condition_variable ledger_changed_;
   Ledger ledger_;
-  std::mutex server_mutex_;
+  mutable std::mutex server_mutex_;
   std::shared_ptr<Server> server_;
 
   std::atomic<std::uint64_t> offset_ = 0;

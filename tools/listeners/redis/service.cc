@@ -113,6 +113,7 @@ void Service::on_end(const std::string& why, bool is_failure) {
 // --- the service's thread ----------------------------------------------------------------------
 
 void Service::wait(Clock::duration time) {
+  report_conditions();
   std::unique_lock lock(mutex_);
   changed_.wait_for(lock, time, [this] { return news_.has_changed; });
   news_.has_changed = false;
@@ -173,6 +174,8 @@ void Service::run_machine() {
   if (!replica) throw Error(replica.error());
 
   const bool was_primary = follow_machine(**replica, machine, claim_id);
+  leader_ = kNoNode;
+  health_.silence_ms = 0;
   proxy_.end_primary();
   machine.abandon();
   set_ready(false);
@@ -205,6 +208,8 @@ bool Service::follow_machine(AnyReplica& replica, const Machine& machine, std::u
     follow_claims();
     offset_ = machine.offset();
     const ReplicaStatus status = replica.status();
+    leader_ = status.leader;
+    health_.silence_ms = machine.silence_ms();
     std::unique_lock lock(mutex_);
     if (!news_.end.empty()) break;
     const bool leads = news_.leading != Term{};
@@ -317,18 +322,38 @@ void Service::follow_claims() {
 void Service::set_route() {
   Route route{.claim_id = claim_.id};
   resolve_at_.reset();
+  health_.obstacle.clear();
   if (claim_.id == 0 || claim_.node == engine_.node().value()) return proxy_.set_route(route);
   if (options_.server.settings.has_password && !claim_.has_password) {
     route.obstacle =
         fmt::format("this node needs a password, and the primary on node {} has none", claim_.node);
+    health_.obstacle = route.obstacle;
     return proxy_.set_route(route);
   }
   try {
     route.addresses = resolve(claim_.address);
   } catch (const Error&) {
     resolve_at_ = Clock::now() + seconds(1);
+    health_.obstacle = claim_.address + " does not resolve";
   }
   proxy_.set_route(route);
+}
+
+void Service::report_conditions() {
+  const ProxyFigures& proxy = proxy_.figures();
+  const NodeId own = engine_.node();
+  health_.is_primary = proxy.is_primary != 0 && leader_ == own;
+  health_.knows_primary = claim_.id != 0 && claim_.node == leader_.value() && leader_ != own;
+  if (health_.is_primary) {
+    const Clock::time_point answered_at = proxy.answered_at;
+    health_.silence_ms = static_cast<std::uint64_t>((Clock::now() - answered_at) / milliseconds(1));
+    health_.runs_script = proxy.is_busy;
+    health_.lacks_follower = lacks_follower(*host_, options_.group, own);
+  }
+  health_.is_ready = is_ready_;
+  health_.has_been_ready = has_been_ready_ && leader_ != kNoNode;
+  health_.settings_differ = settings_differ_;
+  reporter_.tell(health_);
 }
 
 // --- any thread --------------------------------------------------------------------------------

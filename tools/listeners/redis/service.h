@@ -14,6 +14,7 @@
 
 #include "engine/engine.h"
 #include "engine/replica/replica.h"
+#include "tools/listeners/redis/conditions.h"
 #include "tools/listeners/redis/proxy/proxy.h"
 
 namespace sluice::redis {
@@ -82,6 +83,7 @@ class Service final : private Machine::Events {
   void follow_claims();
   void set_route();
   void set_ready(bool is_ready);
+  void report_conditions();
 
   Engine& engine_;
   const std::shared_ptr<ListenerHost> host_;
@@ -89,6 +91,9 @@ class Service final : private Machine::Events {
   Proxy proxy_;
 
   // Of the service's thread.
+  Reporter reporter_{host_, [this](std::function<void()> work) { proxy_.post(std::move(work)); }};
+  HealthInputs health_;  // report_conditions() sets most of it
+  NodeId leader_{};      // as the running machine knows it
   std::string forward_address_;
   Index era_{};
   Claim claim_;

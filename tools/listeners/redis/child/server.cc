@@ -201,6 +201,7 @@ void Server::drain_link() {
     const ssize_t got = ::recv(link_.socket().get(), block.data(), block.size(), 0);
     const bool is_silent = got < 0 && errno == EAGAIN;
     if (got > 0 || !heard_at_) heard_at_ = now;
+    silence_ms_ = static_cast<std::uint64_t>((now - *heard_at_) / std::chrono::milliseconds(1));
     if (got > 0) continue;
     const std::chrono::milliseconds limit(silence_ms_max_ + kAcknowledgeIntervalMs);
     if (is_silent && (silence_ms_max_ < 0 || now - *heard_at_ < limit)) return;

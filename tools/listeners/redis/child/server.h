@@ -93,6 +93,8 @@ class Server {
   /// Adds how the process ended to the text of an error, if it has.
   [[nodiscard]] std::string explain(const std::string& error) const;
 
+  /// Returns for how long a follower has not acknowledged its stream. Any thread.
+  [[nodiscard]] std::uint64_t silence_ms() const { return follows_ ? silence_ms_.load() : 0; }
   [[nodiscard]] const Address& address() const { return address_; }
   [[nodiscard]] pid_t process_id() const { return process_->id(); }
   /// "redis 7.0", after prepare().
@@ -120,6 +122,7 @@ class Server {
   std::string kind_, valkey_version_;
   std::optional<std::chrono::steady_clock::time_point> heard_at_;  // only for drain_link()
   std::atomic<bool> follows_ = false, is_killed_ = false;
+  std::atomic<std::uint64_t> silence_ms_ = 0;
   mutable std::mutex mutex_;  // guards the next two
   std::string last_lines_, end_;
   std::optional<Process> process_;

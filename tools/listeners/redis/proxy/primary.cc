@@ -28,6 +28,8 @@ Primary::Primary(const Context& context, Promotion promotion)
       control_(context.loop, [this](bool is_readable) { on_control(is_readable); }),
       stream_(context.loop, [this](bool is_readable) { on_stream(is_readable); }),
       gate_(claim_id_, promotion.offset) {
+  context_.figures.answered_at = Clock::now();
+  context_.figures.is_busy = false;
   gate_.cutter.add(promotion.channels.stream.input().view());
   control_.open(promotion.channels.control.take_socket());
   stream_.open(promotion.channels.stream.take_socket());
@@ -153,12 +155,14 @@ void Primary::on_control(bool is_readable) {
 
 void Primary::on_role(const Value& role) {
   is_busy_ = role.is_error() && role.text.starts_with("BUSY");
+  context_.figures.is_busy.store(is_busy_, std::memory_order_relaxed);
   if (is_busy_) {
     ask_again_at_ = context_.loop.now() + kBusyInterval;
     if (problem_.empty() && !lost_replies_) gate_.on_busy();
     return;
   }
   if (role.at(0).text != "master") return fail("Redis is no longer a primary " + role.text);
+  context_.figures.answered_at.store(context_.loop.now(), std::memory_order_relaxed);
   awaits_offset_ = false;
   gate_.on_offset(static_cast<std::uint64_t>(role.at(1).number));
 }

@@ -22,6 +22,8 @@ struct ProxyFigures {
   std::atomic<std::uint64_t> is_primary = 0, connections = 0, forwarded_connections = 0;
   std::atomic<std::uint64_t> buffered_bytes = 0, uncommitted_bytes = 0, rounds = 0,
                              read_barriers = 0;
+  std::atomic<Clock::time_point> answered_at{};  // when the primary last named its offset
+  std::atomic<bool> is_busy = false;             // it answers BUSY
 };
 
 class Primary : public std::enable_shared_from_this<Primary> {

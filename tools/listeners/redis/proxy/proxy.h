@@ -57,6 +57,8 @@ class Proxy final : private Connection::Owner {
   void end_primary();
   /// Takes no more commands, and waits a moment for the replies to earlier ones.
   void drain();
+  /// Runs `work` on the proxy's thread.
+  void post(Loop::Work work) { loop_.post(std::move(work)); }
 
   [[nodiscard]] std::uint16_t port() const { return port_; }
   [[nodiscard]] std::uint16_t forward_port() const { return forward_port_; }
