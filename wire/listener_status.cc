@@ -65,10 +65,18 @@ std::vector<ListenerReport> bounded(std::vector<ListenerReport> reports) {
 
 flatbuffers::Offset<ListenerStatuses> encode_listeners(flatbuffers::FlatBufferBuilder& out,
                                                        const std::vector<ListenerReport>& reports) {
+  // envelope_as() refuses more than 64 tables, and the reply is one. Each listener needs one for
+  // itself and one for its worst condition.
+  constexpr std::size_t kTablesMax = 63;
+  std::size_t spare = kTablesMax - std::min(kTablesMax, 2 * reports.size());
   std::vector<flatbuffers::Offset<wire::ListenerStatus>> statuses;
   for (const ListenerReport& report : reports) {
     std::vector<flatbuffers::Offset<wire::ListenerProblem>> problems;
     for (const ListenerCondition& condition : report.conditions) {
+      if (!problems.empty()) {
+        if (spare == 0) break;
+        --spare;
+      }
       problems.push_back(wire::CreateListenerProblemDirect(
           out, condition.name.c_str(), std::to_underlying(condition.severity),
           condition.text.c_str(), condition.age_ms));

@@ -18,6 +18,7 @@ namespace sluice {
 
 using ListenerStatuses = flatbuffers::Vector<flatbuffers::Offset<wire::ListenerStatus>>;
 
+/// Leaves out the last conditions if a reply cannot hold all, but never the first of a listener.
 [[nodiscard]] flatbuffers::Offset<ListenerStatuses> encode_listeners(
     flatbuffers::FlatBufferBuilder& out, const std::vector<ListenerReport>& reports);
 /// The result is bounded(), whatever the node has sent.

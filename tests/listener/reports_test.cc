@@ -6,6 +6,7 @@
 #include "engine/metrics.h"
 #include "engine/shard/common/listener_reports.h"
 #include "tests/listener/watcher.h"
+#include "wire/frame.h"
 #include "wire/listener_status.h"
 
 namespace sluice {
@@ -106,6 +107,29 @@ TEST(ListenerReports, TheLimitsOfANodeKeepTheWorst) {
   ASSERT_EQ(reports.size(), ListenerReport::kListenersMax);
   ASSERT_EQ(reports[0].conditions.size(), ListenerReport::kConditionsMax);
   EXPECT_EQ(reports[0].conditions[0].name, "last");
+}
+
+TEST(ListenerReports, AClientTakesTheLargestReplyAndItHasTheWorstOfEachListener) {
+  std::vector<ListenerReport> reports;
+  while (reports.size() < ListenerReport::kListenersMax) {
+    ListenerReport report{.listener = std::to_string(reports.size())};
+    for (std::size_t i = 0; i < ListenerReport::kConditionsMax; ++i)
+      report.add_if(true, std::to_string(i), i == 0 ? Severity::kOutage : Severity::kDegraded, "");
+    reports.push_back(std::move(report));
+  }
+  flatbuffers::FlatBufferBuilder out;
+  const auto listeners = encode_listeners(out, reports);
+  wire::ClientStatusReplyBuilder builder(out);
+  builder.add_listeners(listeners);
+  out.Finish(builder.Finish());
+  FrameView frame;
+  frame.envelope = std::as_bytes(std::span(out.GetBufferPointer(), out.GetSize()));
+  const auto reply = envelope_as<wire::ClientStatusReply>(frame);
+  ASSERT_TRUE(reply.has_value());
+  const std::vector<ListenerReport> got = decode_listeners(*(*reply)->listeners());
+  ASSERT_EQ(got.size(), reports.size());
+  EXPECT_EQ(got.front(), reports.front());
+  for (const ListenerReport& report : got) EXPECT_FALSE(report.serves());
 }
 
 TEST(ListenerReports, TheFiguresOfANodeHaveAReportWhileItsHostLives) {
