@@ -9,7 +9,7 @@ find_package(nlohmann_json REQUIRED)
 # The decoders are compiled again, with counters in each branch and without the project's checksums.
 set(decoders
   wire/address.cc wire/batch.cc wire/certificate_name.cc wire/frame.cc wire/pieces.cc wire/result.cc
-  wire/version_1.cc wire/compressed_batch.cc
+  wire/version_1.cc wire/compressed_batch.cc wire/listener_status.cc
   engine/codec/compressor.cc engine/codec/decompressor.cc engine/codec/libraries.cc
   wire/access_state.cc engine/access/changes.cc engine/access/needs.cc engine/access/rights.cc
   engine/tls/context.cc engine/tls/openssl.cc engine/tls/scram.cc engine/tls/session.cc engine/tls/trust.cc

@@ -59,6 +59,7 @@
 #include "wire/checksum.h"
 #include "wire/compressed_batch.h"
 #include "wire/frame.h"
+#include "wire/listener_status.h"
 #include "wire/version_1.h"
 
 namespace sluice {
@@ -149,6 +150,16 @@ void envelope_alone(std::span<const std::byte> bytes) {
   FrameView frame;
   frame.envelope = bytes;
   envelopes(frame);
+}
+
+/// A client passes the reports on to terminals, to JSON and to labels of metrics.
+void listener_status(std::span<const std::byte> bytes) {
+  FrameView frame;
+  frame.envelope = bytes;
+  const auto reply = envelope_as<wire::ClientStatusReply>(frame);
+  if (!reply || (*reply)->listeners() == nullptr) return;
+  const std::vector<ListenerReport> reports = decode_listeners(*(*reply)->listeners());
+  SLUICE_CHECK(reports == bounded(reports));
 }
 
 void segment_header(std::span<const std::byte> bytes) {
@@ -428,6 +439,18 @@ std::vector<Bytes> frame_seeds() {
   return seeds;
 }
 
+std::vector<Bytes> listener_status_seeds() {
+  ListenerReport report{.listener = "queue", .role = ListenerReport::Role::kPrimary};
+  report.add_if(true, "full", ListenerCondition::Severity::kOutage, "it is full");
+  report.add_if(true, "lags", ListenerCondition::Severity::kDegraded, std::string(299, 'x'));
+  return {test::envelope_of([&report](flatbuffers::FlatBufferBuilder& out) {
+    const auto listeners = encode_listeners(out, {report, ListenerReport{.listener = "other"}});
+    wire::ClientStatusReplyBuilder reply(out);
+    reply.add_listeners(listeners);
+    out.Finish(reply.Finish());
+  })};
+}
+
 std::vector<Bytes> segment_header_seeds() {
   Bytes file(kSegment.segment_bytes);
   segments::write_segment_header(std::span(file).first(kBlockBytes), kSegment, kEpoch, {});
@@ -664,6 +687,7 @@ constexpr std::array kDecoders = {
     Decoder{"identity", identity, identity_seeds},
     Decoder{"kafka_batch", fuzz::kafka_batch, fuzz::kafka_batch_seeds},
     Decoder{"kafka_request", fuzz::kafka_request, fuzz::kafka_request_seeds},
+    Decoder{"listener_status", listener_status, listener_status_seeds},
     Decoder{"login", fuzz::login, fuzz::login_seeds},
     Decoder{"manifest", manifest, manifest_seeds},
     Decoder{"members_file", members_file, members_file_seeds},
