@@ -66,7 +66,7 @@ class StatusAsker : private client::Events {
     look_again(all.nodes, /*at_links=*/with_figures);
     client::spread_deletions(all.nodes);
     if (with_figures) {
-      add_figures(all.nodes, /*is_first=*/true);
+      add_figures(all.nodes);
       look_again_at_listeners(all.nodes);
     }
     if (members_) all.members = members_->members;
@@ -82,7 +82,7 @@ class StatusAsker : private client::Events {
     for (int looks = 0; looks < kLooksMax && listeners_may_settle(nodes); ++looks) {
       pause(kPauseNs);
       if (loop_.stopped()) return;
-      add_figures(nodes, /*is_first=*/false);
+      add_figures(nodes);
     }
   }
 
@@ -133,19 +133,24 @@ class StatusAsker : private client::Events {
   }
 
   /// Not for a user without the right to see them: the node would refuse the question. A node
-  /// that fails to answer loses its earlier figures, and is not waited for again.
-  void add_figures(std::vector<client::NodeStatus>& nodes, bool is_first) {
+  /// that fails to answer is not waited for again. It keeps its earlier figures, since without any
+  /// it would pass for an older node that may serve.
+  void add_figures(std::vector<client::NodeStatus>& nodes) {
+    is_silent_.resize(nodes.size());
     others_.assign(nodes.size(), {});
     others_tag_ += nodes.size();
     for (std::size_t i = 0; i < nodes.size(); ++i) {
       const client::NodeStatus& node = nodes[i];
       if (!node.takes_part || !node.access.known || !has_all(node.features, kRepair)) continue;
-      if (!is_first && node.figures.empty()) continue;
+      if (is_silent_[i]) continue;
       ++missing_;
       loop_.client().figures(others_tag_ + i, node.node, cluster_.timeout_ms);
     }
     while (missing_ > 0) loop_.turn();
-    for (std::size_t i = 0; i < nodes.size(); ++i) nodes[i].figures = std::move(others_[i].figures);
+    for (std::size_t i = 0; i < nodes.size(); ++i) {
+      is_silent_[i] = !others_[i].reachable;
+      if (others_[i].reachable) nodes[i].figures = std::move(others_[i].figures);
+    }
   }
 
   /// The members that --cluster leaves out. If no node knows the members now, there are none.
@@ -202,6 +207,7 @@ class StatusAsker : private client::Events {
   StatusBoard board_;
   std::optional<client::MembersOutcome> members_;
   std::vector<client::NodeStatus> others_;  // of the questions from others_tag_ on
+  std::vector<bool> is_silent_;             // by node: it has not answered with its figures
   std::uint64_t others_tag_ = kOthersTag;
   std::size_t missing_ = 0;
   ClientLoop loop_;  // last: it calls the handlers above until it ends
