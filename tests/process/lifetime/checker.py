@@ -56,9 +56,14 @@ def check_logs(site: Site) -> None:
                 assert site.record.may_delete(log, newest, found.last_index), f"{where} has lost {newest}"
 
 
-def wait_until_healthy(site: Site) -> None:
+def wait_until_healthy(site: Site, but_for: tuple[str, ...] = ()) -> None:
+    """`but_for` has the texts of problems that may remain."""
+    def is_healthy() -> bool:
+        health = site.health()
+        lines = health.text.splitlines()
+        return health.status == 0 or (bool(lines) and all(any(text in line for text in but_for) for line in lines))
     try:
-        wait_until(lambda: site.health().status == 0, f"{site.name} is healthy", 60, 0.1)
+        wait_until(is_healthy, f"{site.name} is healthy", 60, 0.1)
     except AssertionError as error:
         raise AssertionError(f"{error}: {site.health().text}") from None
     assert all(node.running() for node in site.nodes()), "health is 0, but a node has ended"

@@ -47,7 +47,8 @@ class Kafka:
             assert node.stop() == 0
             site.add_listener(node)
             node.start(60)
-            wait_until_healthy(site)
+            # A restored topic can lack its groups if it was deleted later. check_restored() deletes it.
+            wait_until_healthy(site, but_for=("partitions without a leader", "kafka: no node serves") if is_restored else ())
         wait_until(self._metadata, "the listeners serve", 60, 0.1)
         site.record.states.add(json.loads(site.ask("topic", "list", "--json").text)["state_group"])
         if not is_restored:

@@ -36,7 +36,7 @@ class Store:
             assert node.stop() == 0
             site.add_store(node)
             node.start(60)
-            wait_until_healthy(site)
+            wait_until_healthy(site, but_for=("no other voter has a Redis",) if node is site.listeners()[0] else ())
 
     # --- clients -------------------------------------------------------------------------------
 
