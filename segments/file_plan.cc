@@ -241,9 +241,9 @@ bool FilePlan::step_failed_no_space() {
       rubbish_.push_back(new_stub_file_);
       names_due_ = true;
     }
-    stub_file_wanted_ = false;
-    stub_file_refused_ = true;
-    give_up_unfinished();  // it may have the last blocks
+    // A half-made spare may have the last blocks. After retry_steps() it would take them again.
+    stub_file_wanted_ = give_up_unfinished();
+    stub_file_refused_ = !stub_file_wanted_;
     end_task();
   } else if (task_ == Task::kRetire && kind_ == Kind::kRename && spares_.size() >= 2) {
     retiring_.front().reusable = false;  // an unlink needs no space, and starts have their spares
@@ -466,7 +466,8 @@ bool FilePlan::give_up_stub() {
 /// A stub gives back the space for another one. If somebody else takes it first, the other spares
 /// are kept. The last one is for the next start.
 bool FilePlan::give_up_spare() {
-  if (reserve_is_whole() || spares_.size() < 2 || hurried_ || spare_given_up_) return false;
+  if (reserve_is_whole() && !other_is_full_) return false;
+  if (spares_.size() < 2 || hurried_ || spare_given_up_) return false;
   spare_given_up_ = true;
   rubbish_.push_back(std::move(spares_.front()));
   spares_.pop_front();

@@ -91,6 +91,9 @@ class FilePlan {
   /// Unlinks up to `count_max` spares that the reserve does not need. Returns how many.
   std::size_t give_back_spares(std::size_t count_max = ~std::size_t{0});
 
+  /// As in SegmentLog.
+  void set_other_is_full(bool is_full) { other_is_full_ = is_full; }
+
   /// What this process has written so far takes its place in the stream: behind segment `kept`,
   /// instead of whatever follows that one. Chunks up to `durable_seq` are on stable storage.
   void take_over(Epoch kept, ChunkSeq durable_seq);
@@ -216,6 +219,7 @@ class FilePlan {
   bool takes_over_ = false;  // ... to say that this process takes over
   bool taken_over_ = false;
   bool hurried_ = false;
+  bool other_is_full_ = false;
   Epoch prepared_;  // newest segment of this process; 0: none
   std::vector<std::string> rubbish_;
   bool names_due_ = false;  // the directory's sync of kClean

@@ -5,6 +5,7 @@
 
 #include "segments/file_plan.h"
 #include "segments/segment_log.h"
+#include "segments/shorten.h"
 
 namespace sluice::segments {
 
@@ -45,6 +46,19 @@ std::uint64_t SegmentLog::room_for_moves() const {
   const std::uint64_t in_active = active_->is_left ? 0 : left - std::min(left, unused);
   return in_active + options_.segment_bytes / 4 +
          (empty_segments_ - 2) * (options_.segment_bytes - unused);
+}
+
+/// The same with all that a start can write again, and not just a quarter. Version 0.3.0 writes
+/// only a quarter again, so this is the last resort.
+std::uint64_t SegmentLog::room_for_large_move() const {
+  if (!can_use_spares()) return 0;
+  const std::uint64_t size = options_.segment_bytes;
+  // The rest is for records of the node that come meanwhile.
+  const std::uint64_t alive_max = std::min(size / 4 * 3, rewritten_bytes_max(options_) / 15 * 14);
+  if (empty_segments_ >= 2) return room_for_moves() - size / 4 + alive_max;
+  const std::uint64_t kept = std::max(size / 16, std::uint64_t{2} * options_.chunk_bytes_max);
+  return std::min(alive_max - std::min(alive_max, active_live_bytes()),
+                  active_bytes_left() - std::min(active_bytes_left(), kept));
 }
 
 std::optional<std::vector<const SegmentInfo*>> SegmentLog::gainful_segments() const {
@@ -94,7 +108,13 @@ std::vector<Epoch> SegmentLog::segments_for_full_disk() const {
     epochs.push_back(segment->epoch);
   }
   std::ranges::sort(epochs);
-  return epochs;
+  if (!epochs.empty()) return epochs;
+  for (const SegmentInfo* segment : *gainful) {
+    const bool comes_back = files_->has_stub_file() || segment == &table_.front();
+    if (comes_back && bytes_when_moved(segment->live_bytes) <= room_for_large_move())
+      return {segment->epoch};
+  }
+  return {};
 }
 
 /// Small writes leave mostly padding. With more empty segments, they begin the next one themselves.

@@ -352,7 +352,7 @@ std::optional<Epoch> SegmentLog::blocked_by_states() const {
 
 std::vector<Epoch> SegmentLog::sparse_segments(std::uint32_t alive_percent) const {
   if (!taken_over_ || !active_) return {};
-  if (reserve_is_short_) return segments_for_full_disk();
+  if (space_is_wanted()) return segments_for_full_disk();
   std::vector<Epoch> sparse;
   std::uint64_t live_bytes = 0, dead_bytes = 0;
   for (std::size_t i = 0; i < table_.size(); ++i) {
@@ -450,7 +450,7 @@ void SegmentLog::leave_stub_if_due() {
     }
     before = &segment;
   }
-  if (!reserve_is_short_ && dead_bytes <= dead_bytes_allowed(bytes / 32)) return;
+  if (!space_is_wanted() && dead_bytes <= dead_bytes_allowed(bytes / 32)) return;
   const auto& [first, last] = longer.first != nullptr ? longer : fresh;
   if (first != nullptr) plan_stub(*first, *last);
 }
@@ -529,6 +529,12 @@ void SegmentLog::set_writes_refused(bool refused) {
   writes_refused_ = refused;
   reserve_is_short_ |= refused;
   count_empty_segments();
+}
+
+void SegmentLog::set_other_is_full(bool is_full) {
+  some_died_ |= is_full && !other_is_full_;
+  other_is_full_ = is_full;
+  files_->set_other_is_full(is_full);
 }
 
 void SegmentLog::step_failed_no_space() {

@@ -250,8 +250,9 @@ class SegmentLog {
 
   /// If dead records take much space between live ones: the segments of which no more than
   /// `alive_percent` is alive, by epoch. When all that is alive in them was appended again and
-  /// released, they go. On a full disk, whatever `alive_percent` is: the sparsest ones that give
-  /// back space, as far as the reserve has room for their records (README.md, "Cleaning").
+  /// released, they go. While space_is_wanted(), whatever `alive_percent` is: the sparsest ones
+  /// that give back space, as far as the reserve has room for their records (README.md,
+  /// "Cleaning").
   [[nodiscard]] std::vector<Epoch> sparse_segments(std::uint32_t alive_percent) const;
   /// On a full disk, if sparse_segments() has none: true if the next chunk begins a new segment, so
   /// that the dead part of the active one can be freed.
@@ -325,6 +326,9 @@ class SegmentLog {
   [[nodiscard]] bool reserve_is_short() const { return reserve_is_short_; }
   /// While the filesystem refuses the writes of chunks, the reserve counts as short.
   void set_writes_refused(bool refused);
+  /// While another stream on the disk is full, this one frees its dead records as if it were.
+  void set_other_is_full(bool is_full);
+  [[nodiscard]] bool space_is_wanted() const { return reserve_is_short_ || other_is_full_; }
   /// This process cannot take over for want of space.
   [[nodiscard]] bool cannot_begin() const;
   /// Empty segments: the prepared one and the spares.
@@ -372,6 +376,7 @@ class SegmentLog {
   [[nodiscard]] std::optional<std::vector<const SegmentInfo*>> gainful_segments() const;
   [[nodiscard]] std::uint64_t bytes_when_moved(std::uint64_t live_bytes) const;
   [[nodiscard]] std::uint64_t room_for_moves() const;
+  [[nodiscard]] std::uint64_t room_for_large_move() const;
   [[nodiscard]] bool may_lose_records(const SegmentInfo& segment) const;
   void plan_stub(const SegmentInfo& first, const SegmentInfo& last);
   void stub_left();
@@ -403,6 +408,7 @@ class SegmentLog {
   std::uint32_t empty_segments_ = 0;
   bool reserve_is_short_ = false;
   bool writes_refused_ = false;
+  bool other_is_full_ = false;
   std::uint64_t segments_gone_ = 0;
   Epoch held_to_;
   Epoch next_epoch_;

@@ -4,13 +4,25 @@
 
 namespace sluice::segments {
 
+std::uint64_t rewritten_bytes_max(const Options& options) {
+  // Two chunks in a row hold more than chunk_bytes_max. Each has a header, and padding.
+  constexpr std::uint64_t kPairOverheadBytes = 2 * kBlockBytes + kBlockBytes / 4;
+  const std::uint64_t chunk = options.chunk_bytes_max, size = options.segment_bytes;
+  const std::uint64_t fitting =
+      (size - chunk - 2 * kBlockBytes) * chunk / (chunk + kPairOverheadBytes);
+  return std::clamp(fitting / 16 * 15, size / 4, size / 8 * 7);
+}
+
 void shorten(const Options& options, Verdict& verdict) {
   StreamEnd& end = verdict.end;
+  const bool is_short =
+      end.spares.size() + end.unused.size() < std::min(options.reserve_segments, 3u);
+  const std::uint64_t limit = is_short ? rewritten_bytes_max(options) : options.segment_bytes / 4;
   Epoch from;
   std::uint64_t live_bytes = 0;
   for (auto at = end.segments.rbegin(); at != end.segments.rend(); ++at) {
     live_bytes += at->live_bytes;
-    if (at->epoch < end.oldest_epoch || live_bytes > options.segment_bytes / 4) break;
+    if (at->epoch < end.oldest_epoch || live_bytes > limit) break;
     if (at->epoch <= end.held_to) break;
     // A start has verified only the segments that it has read.
     if ((at->summarized || at->damaged) && !at->dead()) break;

@@ -59,7 +59,7 @@ std::vector<Move> batches_from(Groups& groups, Epoch from) {
 }
 
 /// Reads what is not written again in the order in which it lies: each batch by itself would cost a
-/// read of a whole window. (A start writes no more than a quarter of a segment again.) Returns what
+/// read of a whole window. (A start writes less than one segment again.) Returns what
 /// is wrong.
 std::string read_ahead(std::vector<Move>& moves, RecordReader& reader) {
   std::ranges::sort(moves, {}, [](const Move& m) { return std::pair(m.at.epoch, m.at.offset); });

@@ -21,15 +21,10 @@ constexpr std::uint64_t kSpareRestNsMin = 10'000'000'000, kSpareRestNsMax = 600'
 
 constexpr std::uint64_t kRetryWriteNs = 100'000'000, kRefusedNsMax = 3'000'000'000;
 
-/// Two for starts and the node's own records. One more, if the reserve has it, for small writes and
-/// the cleaner.
-std::uint32_t kept_at_least(const segments::Options& options) {
-  return options.reserve_segments > 3 ? 3 : 2;
-}
-
-/// Empty segments that ordinary entries leave, on a full disk.
+/// Empty segments that ordinary entries leave, on a full disk: two for starts and the node's own
+/// records, and one for small writes and the cleaner.
 std::uint32_t kept_for_own_records(const segments::Options& options) {
-  return std::max(kept_at_least(options), options.reserve_segments / 2);
+  return std::max(3u, options.reserve_segments / 2);
 }
 
 /// A small limit for batches does not make the writes small: a flush should serve all that wait.
@@ -94,18 +89,15 @@ bool GroupCommit::may_use_reserve(Use use, std::size_t size_bytes) const {
   const std::uint32_t empty = log_.empty_segments();
   if (cleaning_ && empty <= 2) return false;
   if (log_.can_use_spares() && empty > kept_segments(use)) return true;
-  // Each start needs an empty segment, and gives the one before back if that is no more than a
-  // quarter full (segments/shorten.h). The last empty one must come back.
   const std::uint64_t quarter = log_.options().segment_bytes / 4;
   const std::uint64_t left = log_.active_bytes_left();
   if (empty < 2) {
-    // One block is left for votes and trims.
-    const bool fits = log_.active_live_bytes() + size_bytes + segments::kBlockBytes <= quarter;
-    return use == Use::kFollowing && left >= 3 * quarter && fits &&
-           !segments::frees_previous_segment(log_);
+    // The last empty segment is for a start, so the cleaner has only the rest of the active one.
+    if (use != Use::kFollowing || left < 3 * quarter) return false;
+    if (segments::frees_previous_segment(log_)) return false;
   }
   if (left < quarter) return false;
-  if (use == Use::kFollowing && empty >= kept_at_least(log_.options())) return true;
+  if (use == Use::kFollowing && empty >= 3) return true;
   // The cleaner can renew the active segment as long as less than a quarter of it is alive.
   const std::uint64_t eighths = use == Use::kFollowing ? 4 : use == Use::kSmall ? 6 : 7;
   return log_.active_live_bytes() + size_bytes <= quarter / 8 * eighths;
@@ -125,8 +117,24 @@ std::uint32_t GroupCommit::kept_for_next_start() const {
   return full() && log_.has_active() ? 1 : 0;
 }
 
+/// True if fewer segments are empty than entries of clients leave, although the disk is not full.
+bool GroupCommit::is_borrowed() const {
+  return !full() && log_.empty_segments() + 1 < options_.segments.reserve_segments;
+}
+
+/// A record of the node does not wait for a slow spare, and begins a segment of the reserve. If
+/// entries filled that one, the reserve would never become whole under load.
+bool GroupCommit::awaits_reserve(Use use) {
+  may_refuse_ = is_borrowed();
+  if (!may_refuse_ || use == Use::kOwn) return false;
+  files_.hurry(true);
+  segment_wait_.on_no_segment(io_.now_ns());
+  return true;
+}
+
 GroupCommit::Room GroupCommit::find_room(std::size_t size_bytes, Use use) {
-  if (failed_) return Room::kLater;
+  if (may_refuse_ && (failed_ || awaits_reserve(use))) [[unlikely]]
+    return Room::kLater;
   if (log_.chunk_open()) {
     if (log_.fits(size_bytes)) return Room::kYes;
     if (writes_inflight_ >= options_.writes_inflight_max) return Room::kLater;
@@ -149,6 +157,7 @@ GroupCommit::Room GroupCommit::find_room(std::size_t size_bytes, Use use) {
   }
   files_.hurry(false);
   if (log_.empty_segments() < empty_segments) {
+    may_refuse_ |= rollover_ns_ != 0 && is_borrowed();  // the first segment is a start's own
     if (rollover_ns_ != 0) segment_ns_ = io_.now_ns() - rollover_ns_;
     rollover_ns_ = io_.now_ns();
     segment_wait_.on_segment(rollover_ns_);
@@ -366,6 +375,7 @@ void GroupCommit::tick() {
     log_.retry_steps();
     files_.pump();
   }
+  if (io_.now_ns() >= space_wanted_ns_) log_.set_other_is_full(false);
   give_back_files();
   // Perhaps nobody else asks: other nodes lead, and get the appends, while this disk is full.
   if (stall_.full()) (void)make_room(1);
@@ -396,6 +406,7 @@ bool GroupCommit::needs_sync_for_space() const {
 
 void GroupCommit::give_back_spares() {
   space_wanted_ns_ = io_.now_ns() + kSpaceWantedNs;
+  if (!full()) log_.set_other_is_full(true);  // a full stream also hears itself
   (void)log_.give_back_spares(kSparesAtOnceMax);
   give_back_files();
 }
@@ -485,6 +496,7 @@ void GroupCommit::fail(const std::string& what, int error) {
   // After a failed write or sync nobody knows what the disk holds. A second attempt may report
   // success although pages were dropped (Rebello et al., ATC '20). So the node stops (S35).
   if (std::exchange(failed_, true)) return;
+  may_refuse_ = true;
   events_.on_commit_failed(what + " in " + options_.directory + " failed: " + std::strerror(error));
 }
 

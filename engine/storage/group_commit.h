@@ -95,7 +95,7 @@ class GroupCommit : private SegmentPreparer::Events {
   /// (README.md, "A full disk").
   enum class Use : std::uint8_t {
     kClients,         // entries that a leader takes from clients: nothing
-    kFollowing,       // entries that a leader has taken: half
+    kFollowing,       // entries that a leader has taken: a part
     kSmall,           // small writes that lead out (group/reserve_use.h): a part of their own
     kSmallFollowing,  // those that a leader has taken: a little more
     kOwn,  // votes, trims, members, the first entry of a term: all but what a start needs
@@ -104,6 +104,7 @@ class GroupCommit : private SegmentPreparer::Events {
 
   /// The cleaner moves records into the reserve, and needs the room that it has counted on.
   void set_cleaning(bool cleaning) { cleaning_ = cleaning; }
+  [[nodiscard]] bool cleaning() const { return cleaning_; }
 
   /// True if there is no room even for the node's own records, or if an awaited operation made no
   /// progress since the last tick.
@@ -130,7 +131,8 @@ class GroupCommit : private SegmentPreparer::Events {
   /// Number of the chunk that the next record goes to.
   [[nodiscard]] ChunkSeq next_seq() const { return log_.last_seq().next(); }
 
-  /// Removes the spare files that the reserve does not need: another stream lacks the space.
+  /// Another stream lacks space. Removes the spare files that the reserve does not need, and lets
+  /// the cleaner make more of them for a while.
   void give_back_spares();
 
   /// Once per round of the loop, after everything was appended: writes the open chunk if it may.
@@ -195,6 +197,8 @@ class GroupCommit : private SegmentPreparer::Events {
 
   [[nodiscard]] Room find_room(std::size_t size_bytes, Use use);
   [[nodiscard]] bool may_use_reserve(Use use, std::size_t size_bytes) const;
+  [[nodiscard]] bool is_borrowed() const;
+  [[nodiscard]] bool awaits_reserve(Use use);
   [[nodiscard]] std::uint32_t kept_segments(Use use) const;
   [[nodiscard]] std::uint32_t kept_for_next_start() const;
   segments::Location appended(const Result<segments::Location>& location);
@@ -245,8 +249,9 @@ class GroupCommit : private SegmentPreparer::Events {
   WriteTime write_time_;
   SegmentWait segment_wait_;
   const io::MetadataIo* metadata_ = io::MetadataIo::of(io_);
-  bool failed_ = false;    // a write or a sync: for good
-  bool stopping_ = false;  // may hold together with failed_
+  bool failed_ = false;      // a write or a sync: for good
+  bool may_refuse_ = false;  // failed_, or see awaits_reserve(): one test on the hot path
+  bool stopping_ = false;    // may hold together with failed_
 
   WriteDepth depth_{options_.writes_inflight_max};
 

@@ -93,7 +93,7 @@ void Cleaner::renew_budget() {
 void Cleaner::choose() {
   if (io_.now_ns() < next_look_ns_) return;
   // A pass that moves nothing, such as one over damaged batches, is not repeated at once.
-  const bool hurries = commit_.full() && (has_moved_ || chosen_.empty());
+  const bool hurries = commit_.log().space_is_wanted() && (has_moved_ || chosen_.empty());
   next_look_ns_ = io_.now_ns() + (hurries ? kPauseOnFullDiskNs : kPauseNs);
   has_moved_ = false;
   const std::uint64_t allowed = std::exchange(allowed_bytes_, 0);
@@ -116,6 +116,7 @@ void Cleaner::choose() {
   if (evacuates_) chosen_ = std::move(condemned);
   if (!chosen_.empty()) {
     state_ = State::kStates;
+    commit_.set_cleaning(full_);
   } else if (commit_.log().leave_sparse_active()) {
     commit_.write_mark();
   }
@@ -139,6 +140,8 @@ void Cleaner::search() {
     return;
   }
   std::size_t left = kSearchedPerTick;
+  // What is not committed may leave the log by itself. A full disk cannot wait for that.
+  const bool moves_uncommitted = evacuates_ || commit_.log().space_is_wanted();
   const auto groups = groups_.all();
   for (; group_ < groups.size() && left > 0 && moves_.size() < kMovesMax; ++group_) {
     const group::Group& group = *groups[group_];
@@ -146,8 +149,7 @@ void Cleaner::search() {
     std::size_t i = log.position_of(from_).value_or(0);
     for (; i < log.batch_count() && left > 0 && moves_.size() < kMovesMax; ++i, --left) {
       const segments::GroupIndex::Entry& entry = log.batch(i);
-      // What is not committed may leave the log by itself. A full disk cannot wait for that.
-      if (entry.first_index > group.raft.commit_index() && !evacuates_ && !full_) break;
+      if (entry.first_index > group.raft.commit_index() && !moves_uncommitted) break;
       if (!is_chosen(entry)) continue;
       if (entry.folded != 0) {
         unfold_ahead(i);
@@ -239,7 +241,6 @@ bool Cleaner::append(const Move& move) {
   const auto room = commit_.make_room(bytes.size(), full_ ? Use::kOwn : Use::kClients);
   if (room != storage::GroupCommit::Room::kYes) return false;
   has_moved_ = true;
-  commit_.set_cleaning(full_);
   const segments::Location old = entry.location;
   group->index.move(*position, commit_.append_moved(BatchView::trusted(bytes)).location);
   commit_.log().release(old, segments::RecordKind::kBatch);

@@ -14,7 +14,7 @@
 //
 // So each batch soon lies in a dense segment, and does not move again. On a full disk batches move
 // into the reserve, a segment or so in each pass, until the freed segments have made it whole again
-// (SegmentLog::sparse_segments()).
+// (SegmentLog::sparse_segments()). The other threads of the node clean in the same way meanwhile.
 //
 // Damaged segments are cleaned however dense they are. That verifies each live batch in them. The
 // damaged ones stay behind until they are repaired (engine/upkeep).

@@ -6,7 +6,9 @@
 #include <utility>
 #include <vector>
 
+#include "segments/file_plan.h"
 #include "segments/segment_log.h"
+#include "segments/shorten.h"
 #include "tests/segments/samples.h"
 
 namespace sluice::segments::test {
@@ -35,10 +37,11 @@ class FullDiskTest : public testing::Test {
   void settle() {
     while (const auto step = log_.next_step()) {
       const bool renames = step->kind == Kind::kRename || step->kind == Kind::kExchange;
-      if ((step->kind == Kind::kAllocate && allocated_ == kSegments) || (renames && !can_rename_)) {
+      if ((step->kind == Kind::kAllocate && allocated_ == capacity_) || (renames && !can_rename_)) {
         step->kind == Kind::kExchange ? log_.exchange_failed() : log_.step_failed_no_space();
         continue;
       }
+      has_blocks_ |= unlinks_free_blocks_ && step->kind == Kind::kUnlink && step->name != new_file_;
       if (step->kind == Kind::kCreate) new_file_ = step->name;
       if (step->kind == Kind::kWriteHeader && step->name == new_file_ && !has_blocks_) {
         log_.step_failed_no_space();
@@ -92,7 +95,7 @@ class FullDiskTest : public testing::Test {
       for (Location& at : batches_) {
         if (!std::ranges::binary_search(chosen, at.epoch)) continue;
         at = append(/*moved=*/true, &at);
-        const bool can_restart = log_.active_live_bytes() <= options().segment_bytes / 4;
+        const bool can_restart = log_.active_live_bytes() <= rewritten_bytes_max(options());
         ASSERT_GE(log_.empty_segments() + (can_restart ? 1 : 0), 2u);
       }
     }
@@ -102,6 +105,27 @@ class FullDiskTest : public testing::Test {
   void pad_active(std::uint64_t dead_bytes) {
     while (log_.empty_segments() > 2) batches_.push_back(append(/*moved=*/false));
     while (log_.active_bytes_left() + dead_bytes > options().segment_bytes) mark();
+  }
+  /// Until so many segments are empty, and an eighth of the active one.
+  void fill_reserve(std::uint32_t empty_segments) {
+    while (log_.empty_segments() > empty_segments) batches_.push_back(append(/*moved=*/false));
+    while (log_.active_bytes_left() > options().segment_bytes / 8)
+      batches_.push_back(append(/*moved=*/false));
+  }
+  /// The disk gets just the space that the reserve lacks.
+  void complete_reserve() {
+    ++capacity_;
+    log_.retry_steps();
+    settle();
+    ASSERT_FALSE(log_.reserve_is_short());
+  }
+  void trim_segments(Epoch first, Epoch last) {
+    const auto goes = [&](const Location& at) { return at.epoch >= first && at.epoch <= last; };
+    for (const Location& at : batches_) {
+      if (goes(at)) log_.release(at, RecordKind::kBatch);
+    }
+    std::erase_if(batches_, goes);
+    mark();
   }
   /// One look of the cleaner.
   void look() {
@@ -117,8 +141,9 @@ class FullDiskTest : public testing::Test {
   DirtyBuffer buffer_{options().chunk_bytes_max};
   SegmentLog log_{options(), StreamEnd{}};
   std::vector<Location> batches_;
-  std::uint32_t allocated_ = 0, unlinked_ = 0;
+  std::uint32_t capacity_ = kSegments, allocated_ = 0, unlinked_ = 0;
   bool can_rename_ = true;
+  bool unlinks_free_blocks_ = false;
   bool has_blocks_ = true;  // for a small new file
   std::string new_file_;    // that has no blocks yet
 };
@@ -154,10 +179,81 @@ TEST_F(FullDiskTest, S36_AfterCleaningTheDiskIsFullAgainWithTheFirstSegmentThatI
   EXPECT_TRUE(log_.reserve_is_short());
 }
 
+TEST_F(FullDiskTest, S36_AlsoWhileNoSpareIsTriedBecauseAStubFoundNoSpace) {
+  complete_reserve();
+  has_blocks_ = false;
+  trim_segments(Epoch(2), Epoch(6));
+  ASSERT_TRUE(log_.out_of_space());
+  ASSERT_FALSE(log_.reserve_is_short());
+  while (log_.empty_segments() >= kReserve) append(/*moved=*/false);
+  EXPECT_TRUE(log_.reserve_is_short());
+}
+
+TEST_F(FullDiskTest, S36_AfterCleaningTheDiskIsAskedAgainAtOnce) {
+  trim_segments(Epoch(2), Epoch(2));
+  ASSERT_FALSE(log_.reserve_is_short());
+  ++capacity_;
+  const Epoch prepared = log_.segments().back().epoch;
+  while (append(/*moved=*/false).epoch < prepared) {
+  }
+  EXPECT_FALSE(log_.reserve_is_short());
+}
+
+TEST_F(FullDiskTest, S36_AStreamWithRoomCleansWhileAnotherOneIsFull) {
+  complete_reserve();
+  trim(1, 10);
+  EXPECT_TRUE(log_.sparse_segments(85).empty());
+  log_.set_other_is_full(true);
+  EXPECT_FALSE(log_.sparse_segments(85).empty());
+}
+
+TEST_F(FullDiskTest, S36_AndGivesUpEachDeadSegmentAlthoughNoBlockIsFree) {
+  complete_reserve();
+  trim_segments(Epoch(2), Epoch(2));
+  ASSERT_TRUE(log_.has_chunks(Epoch(2)));
+  has_blocks_ = false;
+  unlinks_free_blocks_ = true;
+  log_.set_other_is_full(true);
+  settle();
+  EXPECT_FALSE(log_.has_chunks(Epoch(2)));
+}
+
+TEST_F(FullDiskTest, S36_NoPassBeginsBeforeTheSegmentsOfTheLastOneAreFree) {
+  trim(1, 2);
+  ASSERT_FALSE(log_.sparse_segments(100).empty());
+  for (const Location& at : batches_) {
+    if (at.epoch == Epoch(2)) log_.release(at, RecordKind::kBatch);
+  }
+  EXPECT_TRUE(log_.sparse_segments(100).empty());
+}
+
+/// So a follower is left by version 0.3.0, or by a disk that reports its lack of space late.
+TEST_F(FullDiskTest, S36_ATrimOfHalfAlsoHelpsIfEntriesHaveTakenTheRoomForMoves) {
+  fill_reserve(2);
+  trim(1, 2);
+  for (int i = 0; i < 5; ++i) look();
+  EXPECT_FALSE(log_.reserve_is_short());
+}
+
+TEST_F(FullDiskTest, S36_AndIfAStartHasLeftOneEmptySegment) {
+  while (log_.empty_segments() > 1) batches_.push_back(append(/*moved=*/false));
+  trim(1, 2);
+  for (int i = 0; i < 5; ++i) look();
+  EXPECT_FALSE(log_.reserve_is_short());
+}
+
+TEST_F(FullDiskTest, S36_SuchALargeMoveNeedsASegmentThatIsSureToComeBack) {
+  fill_reserve(2);
+  std::erase_if(batches_, [](const Location& at) { return at.epoch != Epoch(3); });
+  trim(1, 2);
+  has_blocks_ = false;
+  for (int i = 0; i < 3; ++i) look();
+  EXPECT_EQ(log_.empty_segments(), 2u);
+}
+
 TEST_F(FullDiskTest, S36_NoMoveTakesTheRoomOfTheNextStart) {
-  while (log_.empty_segments() > 2) append(/*moved=*/false);
-  while (log_.active_bytes_left() > options().segment_bytes / 4) append(/*moved=*/false);
-  trim(1, 4);
+  fill_reserve(2);
+  trim(1, 8);
   EXPECT_TRUE(log_.sparse_segments(100).empty());
   trim(3, 4);
   clean();
@@ -223,9 +319,9 @@ TEST_F(FullDiskTest, S36_NoPassCountsOnTheRestOfASegmentThatIsLeft) {
   look();
   ASSERT_FALSE(log_.leave_sparse_active()) << "the next segment is not prepared yet";
   std::erase_if(batches_, [](const Location& at) { return at.epoch != Epoch(1); });
-  for (std::size_t i = 0; i < batches_.size(); i += 2)
+  for (std::size_t i = 0; i < batches_.size(); i += 8)
     log_.release(batches_[i], RecordKind::kBatch);
-  EXPECT_TRUE(log_.sparse_segments(100).empty()) << "a start could not write half of it again";
+  EXPECT_TRUE(log_.sparse_segments(100).empty()) << "a start could not write so much again";
 }
 
 TEST_F(FullDiskTest, S36_ATrimUnlinksItsSegmentsWhereRenamesFindNoSpace) {
@@ -244,6 +340,69 @@ TEST_F(FullDiskTest, S36_ATrimUnlinksItsSegmentsWhereRenamesFindNoSpace) {
   log_.on_durable(last);
   settle();
   EXPECT_EQ(unlinked_, kSegments - kReserve);
+}
+
+TEST(StartOnAFullDisk, S36_ItFreesTheSegmentOfAnInterruptedPassIfTheReserveIsNearlyUsedUp) {
+  Options options;
+  options.reserve_segments = 4;
+  const auto frees = [&](std::size_t spares, std::uint64_t percent) {
+    Verdict verdict;
+    verdict.end.spares.resize(spares);
+    verdict.end.segments.push_back({.epoch = Epoch(1),
+                                    .live_batches = 1,
+                                    .live_bytes = options.segment_bytes / 100 * percent});
+    verdict.live.push_back({Epoch(1), ChunkSeq(1), ChunkSeq(9)});
+    shorten(options, verdict);
+    return verdict.end.rewrite_from == Epoch(1);
+  };
+  EXPECT_TRUE(frees(1, 80));
+  EXPECT_TRUE(frees(2, 35));
+  EXPECT_FALSE(frees(2, 95));
+  EXPECT_FALSE(frees(3, 35));
+}
+
+TEST(StartOnAFullDisk, S36_WhatItWritesAgainFitsIntoOneSegment) {
+  for (const std::uint32_t blocks : {3u, 6u, 18u, 64u}) {
+    Options options = small_options();
+    options.segment_bytes = 256 * kBlockBytes;
+    options.chunk_bytes_max = blocks * kBlockBytes;
+    SegmentLog log(options, StreamEnd{});
+    while (log.next_step()) log.step_done();
+    DirtyBuffer buffer(options.chunk_bytes_max);
+    // No two of these share a chunk, and each has nearly a block of padding.
+    const std::vector<std::byte> record((blocks + 1) / 2 * kBlockBytes);
+    const std::uint64_t each_bytes = record.size() + kDescriptorBytes;
+    for (std::uint64_t sum = each_bytes; sum <= rewritten_bytes_max(options); sum += each_bytes) {
+      ASSERT_TRUE(log.open_chunk(buffer.span())) << blocks;
+      ASSERT_EQ(log.append_producers(GroupId(0), record)->epoch, Epoch(1)) << blocks;
+      (void)log.close_chunk();
+    }
+  }
+}
+
+TEST(StubFile, S36_ItTakesTheBlocksOfAHalfMadeSpareBeforeThatOneIsBegunAgain) {
+  Options options = small_options();
+  options.reserve_segments = 2;
+  FilePlan files(options, {ChunkSeq{}, 0, Epoch(1)}, {});
+  files.prepare(Epoch(1));
+  std::string owner;  // of the last blocks
+  bool is_full = false;
+  const auto settle = [&] {
+    while (const auto step = files.next_step()) {
+      if (step->kind == Kind::kUnlink && step->name == owner) owner.clear();
+      if (is_full && step->kind == Kind::kZeroFill) owner = step->name;
+      const bool writes = step->kind == Kind::kZeroFill || step->kind == Kind::kWriteHeader;
+      writes && !owner.empty() ? (void)files.step_failed_no_space() : (void)files.step_done();
+    }
+  };
+  settle();
+  is_full = true;
+  files.take_over(Epoch{}, ChunkSeq(1));
+  settle();
+  ASSERT_TRUE(files.out_of_space());
+  files.want_stub_file();
+  settle();
+  EXPECT_TRUE(files.has_stub_file());
 }
 
 }  // namespace

@@ -8,6 +8,7 @@
 
 #include <cstdint>
 #include <filesystem>
+#include <functional>
 #include <memory>
 #include <string_view>
 #include <utility>
@@ -202,6 +203,19 @@ class IoWithFullDisk final : public io::UringIo {
     return traits;
   }
   bool needs_metadata_space(const char*) override { return false; }
+  void open(io::Completion& completion, const char* path, io::OpenFlags flags) override {
+    if (!flags.create || creations_left-- > 0) return UringIo::open(completion, path, flags);
+    creation_ = [=, this, &completion] { UringIo::open(completion, path, flags); };
+  }
+  void end_creation() {
+    if (creation_) std::exchange(creation_, nullptr)();
+  }
+  std::uint64_t now_ns() const override { return UringIo::now_ns() + skipped_ns; }
+  SlowCalls slow_calls() const override { return calls; }
+
+  int creations_left = 1'000'000;  // each further one waits for end_creation()
+  std::uint64_t skipped_ns = 0;
+  SlowCalls calls;
   bool full = false, copies_on_write = false;
   std::size_t new_bytes_max = segments::kBlockBytes;  // of one write, while it is full
   std::size_t overwrite_bytes_max = ~std::size_t{0};
@@ -215,6 +229,7 @@ class IoWithFullDisk final : public io::UringIo {
     const int fd = ::open("/dev/full", O_WRONLY | O_CLOEXEC);
   };
   Device device_;
+  std::function<void()> creation_;
 };
 
 class SegmentPreparerOnFullDiskTest : public SegmentPreparerTest {
@@ -318,8 +333,9 @@ TEST_F(ReserveTest, S36_EachUseLeavesWhatTheNextOneNeeds) {
   EXPECT_TRUE(commit().full());
   EXPECT_FALSE(commit().blocked()) << "this node can still vote, and lead";
   const std::uint64_t following = fill(Use::kFollowing);
-  EXPECT_GT(following, kSegmentBytes / 2);
-  EXPECT_LT(following, kSegmentBytes);
+  EXPECT_GT(following, kSegmentBytes / 16);
+  EXPECT_LE(commit().log().active_live_bytes(), kSegmentBytes / 8) << "the rest is the cleaner's";
+  EXPECT_GT(fill(Use::kSmall), 0u);
   EXPECT_EQ(commit().log().empty_segments(), 2u) << "for own records and starts";
   EXPECT_EQ(fill(Use::kClients), 0u);
   EXPECT_GT(fill(Use::kOwn), kSegmentBytes);
@@ -348,8 +364,34 @@ TEST_F(ReserveTest, S36_TheLastEntryOfALeaderLeavesTheNextStartItsSegment) {
     settle();
   }
   ASSERT_EQ(commit().log().empty_segments(), 1u);
-  EXPECT_GT(commit().log().active_live_bytes(), kSegmentBytes / 5);
-  EXPECT_LE(commit().log().active_live_bytes(), kSegmentBytes / 4);
+  EXPECT_GT(commit().log().active_live_bytes(), kSegmentBytes / 10);
+  EXPECT_LE(commit().log().active_live_bytes(), kSegmentBytes / 8);
+}
+
+TEST_F(ReserveTest, S36_EntriesLeaveTheRoomOfAPassToTheCleaner) {
+  using Use = GroupCommit::Use;
+  disk_.full = true;
+  (void)fill(Use::kClients);
+  commit().set_cleaning(true);
+  EXPECT_EQ(fill(Use::kFollowing), 0u);
+  commit().set_cleaning(false);
+  EXPECT_GT(fill(Use::kFollowing), 0u);
+}
+
+TEST_F(ReserveTest, S36_AStreamCleansForAnotherOneAsLongAsThatOneAsks) {
+  commit().give_back_spares();
+  commit().tick();
+  EXPECT_TRUE(commit().log().space_is_wanted());
+  disk_.skipped_ns += 3'000'000'000;
+  commit().tick();
+  EXPECT_FALSE(commit().log().space_is_wanted());
+}
+
+TEST_F(ReserveTest, S23_CallsThatBlockTheThreadCountAsWaits) {
+  disk_.calls = {.sum_us2 = 700'000ull * 700'000, .sum_ns = 700'000'000};
+  commit().tick();
+  EXPECT_GE(commit().counters().stalled_ns, disk_.calls.sum_ns);
+  EXPECT_GE(commit().counters().file_operations_us2, disk_.calls.sum_us2);
 }
 
 TEST_F(ReserveTest, S36_AStartOnAFullDiskUsesTheReserve) {
@@ -396,6 +438,50 @@ TEST_F(ReserveTest, S35_ElsewhereAChunkThatFindsNoSpaceIsNotWrittenAgain) {
   while (!commit().idle()) ASSERT_NO_FATAL_FAILURE(stream_.turn());
   EXPECT_LT(commit().stable_seq(), seq);
   EXPECT_EQ(commit().make_room(1), GroupCommit::Room::kLater) << "the log has failed";
+}
+
+/// A new stream has no reserve yet, and the next file takes long to create.
+class SlowCreationTest : public SegmentPreparerOnFullDiskTest {
+ protected:
+  using Room = GroupCommit::Room;
+  using Use = GroupCommit::Use;
+
+  void SetUp() override {
+    segments::Options options = StreamOnDisk::options(1u << 20, 64u << 10);
+    options.reserve_segments = 4;
+    (void)stream_.start(options);
+    disk_.creations_left = 1;
+    stream_.write_mark();
+    settle();
+    while (commit().make_room(record_.size(), Use::kClients) == Room::kYes)
+      stream_.run_until(commit().append_producers(GroupId(0), record_).seq);
+  }
+  void wait_for_room(Use use) {
+    for (int files = 0; commit().make_room(record_.size(), use) != Room::kYes; ++files) {
+      ASSERT_LT(files, 20);
+      disk_.end_creation();
+      settle();
+    }
+  }
+
+  const std::vector<std::byte> record_ = std::vector<std::byte>(32u << 10);
+};
+
+TEST_F(SlowCreationTest, S23_TheWaitAndTheCreationBothCount) {
+  constexpr std::uint64_t kSlowUs = 700'000;
+  disk_.skipped_ns += kSlowUs * 1'000;
+  commit().tick();
+  EXPECT_GE(commit().counters().stalled_ns, kSlowUs * 1'000);
+  EXPECT_GE(commit().counters().file_operations_us2, kSlowUs * kSlowUs);
+}
+
+TEST_F(SlowCreationTest, S36_EntriesDoNotFillASegmentThatAVoteTookFromTheReserve) {
+  ASSERT_NO_FATAL_FAILURE(wait_for_room(Use::kOwn));
+  ASSERT_LT(commit().log().empty_segments(), 3u);
+  EXPECT_EQ(commit().make_room(record_.size(), Use::kFollowing), Room::kLater);
+  EXPECT_EQ(commit().make_room(record_.size(), Use::kOwn), Room::kYes);
+  ASSERT_NO_FATAL_FAILURE(wait_for_room(Use::kClients));
+  EXPECT_GE(commit().log().empty_segments(), 3u);
 }
 
 class DefaultReserveTest : public ReserveTest {
