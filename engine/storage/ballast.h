@@ -10,6 +10,7 @@
 #include <functional>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "engine/io/io.h"
@@ -26,7 +27,11 @@ class Ballast {
   /// Finds the files that `directory` has. on_done: busy() has become false.
   Ballast(io::Io& io, const std::string& directory, std::function<void()> on_done);
 
-  /// Begins to remove a file, unless it is busy(). False: there is none, so waiting is in vain.
+  /// For a write of the start, before a Ballast exists: removes one file. Blocks. False: it cannot.
+  [[nodiscard]] static bool release_now(io::Io& io, const std::string& directory);
+
+  /// Begins to remove a file, unless it is busy(). False: there is none, or its removal has just
+  /// failed, so waiting is in vain.
   [[nodiscard]] bool release();
   /// Begins to make a missing file, unless it is busy() or that has just failed.
   void refill();
@@ -34,6 +39,9 @@ class Ballast {
   [[nodiscard]] bool busy() const { return removed_.pending() || poll_.pending(); }
   /// True from a release until all files are back. The log must not grow into their space.
   [[nodiscard]] bool lacks_space() const { return lacks_space_; }
+  /// Returns why a file cannot be made (errno), once for each series of failures. Otherwise 0. A
+  /// lack of space is no failure.
+  [[nodiscard]] int take_error() { return std::exchange(untold_error_, 0); }
 
  private:
   void on_removed(std::int32_t result);
@@ -44,7 +52,9 @@ class Ballast {
   std::function<void()> on_done_;
   std::vector<std::string> present_, missing_;  // paths
   bool lacks_space_ = false;
-  std::uint64_t refill_after_ns_ = 0;
+  bool fails_ = false;  // since the last file was made
+  int untold_error_ = 0;
+  std::uint64_t refill_after_ns_ = 0, release_after_ns_ = 0;
   io::Completion removed_{io::Completion::bind<&Ballast::on_removed>(this)};
   io::Completion poll_{io::Completion::bind<&Ballast::on_poll>(this)};
 };

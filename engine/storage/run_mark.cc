@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "engine/io/blocking.h"
+#include "engine/storage/ballast.h"
 #include "engine/storage/identity_generated.h"
 #include "engine/storage/small_file.h"
 #include "wire/check.h"
@@ -33,14 +34,24 @@ std::expected<std::unique_ptr<RunMark>, std::string> RunMark::open(io::Io& io,
   bool exists = false;
   if (auto why = mark->read(path, exists); !why.empty()) return std::unexpected(std::move(why));
   if (!exists && !weak) return mark;
+  // On btrfs, an overwrite needs space too. Each attempt writes the whole mark.
+  const auto with_space = [&](const auto& attempt) {
+    std::int32_t result = attempt();
+    while ((result == -ENOSPC || result == -EDQUOT) && Ballast::release_now(io, directory))
+      result = attempt();
+    return result;
+  };
   if (!exists) {
-    const auto handle = io::run_blocking(
-        io, [&](io::Completion& c) { io.open(c, path.c_str(), {.create = true, .in_use = true}); });
+    const auto handle = with_space([&] {
+      return io::run_blocking(io, [&](io::Completion& c) {
+        io.open(c, path.c_str(), {.create = true, .in_use = true});
+      });
+    });
     if (handle < 0) return std::unexpected(failed("making " + path, -handle));
     mark->file_ = static_cast<io::Handle>(handle);
   }
   mark->encode(/*running=*/true, mark->unproven_);
-  auto result = mark->write();
+  auto result = with_space([&] { return mark->write(); });
   // Also if it was there: whoever made it may have been killed before its name was durable (S33).
   if (result >= 0) result = sync_directory(io, directory);
   if (result < 0) return std::unexpected(failed("writing " + path, -result));

@@ -56,6 +56,8 @@ class SegmentPreparer {
 
   /// The write of a chunk has found no space.
   void release_ballast() { (void)ballast_.release(); }
+  /// See Ballast::take_error().
+  [[nodiscard]] int take_ballast_error() { return ballast_.take_error(); }
 
   /// Once per tick: retries an open that lacked descriptors, closes files that nobody used lately.
   /// `idle`: no chunk was written since the last tick, and none is in flight.

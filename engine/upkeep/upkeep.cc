@@ -111,6 +111,12 @@ void Upkeep::tick() {
 }
 
 void Upkeep::watch_files() {
+  if (const int error = context_.commit.files().take_ballast_error(); error != 0) {
+    context_.tell({Notice::Level::kWarning, "unsuitable_disk",
+                   "cannot make the files ballast-N in " + context_.directory + ": " +
+                       std::strerror(error) +
+                       "; without them, a trim may free nothing when the disk is full"});
+  }
   if (parts_->files.take_removal()) {
     parts_->keeper.on_files_removed();
     parts_->scrubber.on_files_removed();
