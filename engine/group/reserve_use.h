@@ -25,6 +25,8 @@ class ReserveUse {
  public:
   /// A client that fails on a full disk begins new epochs, and writes nothing else.
   static constexpr std::uint32_t kEpochsInARowMax = 256;
+  /// Each log gets some of them in any case. All logs of the thread share a limit for the others.
+  static constexpr std::uint32_t kEpochsInARowMin = 4, kSharedEpochsMax = 1024;
 
   explicit ReserveUse(const segments::Options& options);
 
@@ -43,6 +45,7 @@ class ReserveUse {
 
   std::uint64_t growth_bytes_max_;
   std::map<GroupId, Log> logs_;
+  std::uint32_t shared_epochs_ = 0;  // since a log has shown that there was space
 };
 
 }  // namespace sluice::group

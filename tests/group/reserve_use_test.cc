@@ -29,6 +29,7 @@ class ReserveUseTest : public testing::Test {
     if (kind == BatchKind::kEpoch) ++epoch_;
     BatchBuilder builder(buffer,
                          {.cluster = LoneNode::kCluster,
+                          .group = node_.group().id,
                           .kind = kind,
                           .producer = ProducerId(kind == BatchKind::kEpoch ? 8 : 7),
                           .first_sequence = Sequence(sequence_),
@@ -111,6 +112,19 @@ TEST_F(ReserveUseTest, EpochsWithoutRecordsDoNotUseItUp) {
   EXPECT_FALSE(takes({""}, BatchKind::kEpoch));
   EXPECT_TRUE(takes({offsets_record(10)}));
   EXPECT_TRUE(takes({""}, BatchKind::kEpoch));
+}
+
+TEST_F(ReserveUseTest, NorDoThoseOfManyGroups) {
+  std::vector<std::uint32_t> counts;
+  for (int i = 0; i < 6; ++i) {
+    node_.add({NodeId(1)});
+    node_.lead();
+    node_.group().raft.on_disk_full(true);
+    turn_retention_off();
+    std::uint32_t& count = counts.emplace_back();
+    while (takes({""}, BatchKind::kEpoch)) ++count;
+  }
+  EXPECT_EQ(counts, (std::vector<std::uint32_t>{256, 256, 256, 256, 20, 4}));
 }
 
 TEST_F(ReserveUseTest, AReplicaNamesItsCommands) {
