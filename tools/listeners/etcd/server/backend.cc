@@ -1,9 +1,10 @@
 #include "tools/listeners/etcd/server/backend.h"
 
 #include <algorithm>
-#include <array>
 #include <chrono>
 #include <utility>
+
+#include "tools/listeners/etcd/store/checks.h"
 
 namespace sluice::etcd::server {
 namespace {
@@ -15,16 +16,6 @@ constexpr std::uint32_t kRequestTimeoutMs = 7000;
 bool is_compaction(const LogEntry& entry) {
   const std::optional<Command> command = Command::decode(entry.text());
   return command && command->kind == CommandKind::kCompact;
-}
-
-/// The commands that lead out of a full disk, or keep the store and its leases alive meanwhile.
-bool may_use_reserve(std::string_view bytes) {
-  const std::optional<Command> command = Command::decode(bytes);
-  if (!command) return false;
-  using enum CommandKind;
-  constexpr std::array kKinds{kDeleteRange,     kCompact, kLeaseRevoke, kLeaseKeepAlive,
-                              kLeaseTimeToLive, kDisarm,  kLead,        kExpire};
-  return std::ranges::find(kKinds, command->kind) != kKinds.end();
 }
 
 }  // namespace

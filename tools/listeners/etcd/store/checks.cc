@@ -4,10 +4,13 @@
 #include <google/protobuf/wire_format_lite.h>
 
 #include <algorithm>
+#include <array>
 #include <set>
 #include <vector>
 
+#include "tools/listeners/etcd/store/command.h"
 #include "tools/listeners/etcd/store/record.h"
+#include "tools/listeners/etcd/store/transaction.h"
 
 namespace sluice::etcd {
 namespace {
@@ -142,6 +145,17 @@ bool all_operations(const TxnRequest& request, Predicate predicate) {
          std::all_of(request.failure().begin(), request.failure().end(), predicate);
 }
 
+/// True if no branch, at any depth, puts anything but the revision that kube-apiserver compacts at.
+bool adds_no_data(const TxnRequest& request) {
+  return all_operations(request, [](const RequestOp& operation) {
+    constexpr std::size_t kRevisionBytesMax = 32;
+    if (operation.has_request_txn()) return adds_no_data(operation.request_txn());
+    if (!operation.has_request_put()) return true;
+    const auto& put = operation.request_put();
+    return put.key() == kCompactRevisionKey && put.value().size() <= kRevisionBytesMax;
+  });
+}
+
 }  // namespace
 
 Status parse(std::string_view bytes, google::protobuf::MessageLite& message) {
@@ -202,6 +216,21 @@ bool is_serializable(const TxnRequest& request) {
          all_operations(request, [](const RequestOp& operation) {
            return operation.request_range().serializable();
          });
+}
+
+bool may_use_reserve(std::string_view bytes) {
+  const std::optional<Command> command = Command::decode(bytes);
+  if (!command) return false;
+  using enum CommandKind;
+  if (command->kind == kTxn) {
+    constexpr std::size_t kParsedBytesMax = 4 << 10;  // this runs on the thread of a shard
+    TxnRequest request;
+    return command->message.size() <= kParsedBytesMax &&
+           parse(command->message, request) == Status::kOk && adds_no_data(request);
+  }
+  constexpr std::array kKinds{kDeleteRange,     kCompact, kLeaseRevoke, kLeaseKeepAlive,
+                              kLeaseTimeToLive, kDisarm,  kLead,        kExpire};
+  return std::ranges::find(kKinds, command->kind) != kKinds.end();
 }
 
 }  // namespace sluice::etcd

@@ -32,4 +32,8 @@ inline constexpr int kTxnPartsMax = 8192;
 /// Returns true if it has operations, and all of them are serializable ranges.
 [[nodiscard]] bool is_serializable(const etcdserverpb::TxnRequest& request);
 
+/// Returns true for the commands that lead out of a full disk, or keep the store and its leases
+/// alive meanwhile. `bytes` is an encoded Command.
+[[nodiscard]] bool may_use_reserve(std::string_view bytes);
+
 }  // namespace sluice::etcd
