@@ -143,6 +143,10 @@ void Proposer::note_committed(std::vector<Verdict>& verdicts) {
   repeats_ = 0;
 }
 
+bool Proposer::lacks_space() const {
+  return context_.commit.full() || group_.raft.full_node() != kNoNode || to_leader_.is_full(group_);
+}
+
 /// All batches that have left end with the first: in a new epoch they could land twice.
 void Proposer::give_up_late(std::vector<Verdict>& verdicts) {
   std::uint64_t late_ns = context_.io.now_ns();
@@ -151,7 +155,7 @@ void Proposer::give_up_late(std::vector<Verdict>& verdicts) {
   // The next epoch needs time to commit. Under load, its first batch would be late before that.
   if (epoch_state_ != EpochState::kUnused)
     late_ns += std::min(2 * context_.election_ns(), timeout_ns_ / 2);
-  const bool full = context_.commit.full() || group_.raft.full_node() != kNoNode;
+  const bool full = lacks_space();
   const bool inactive = group_.raft.leader() != kNoNode && !context_.feature_active();
   const Errc refusal = inactive ? Errc::kVersionInactive
                        : full   ? Errc::kNoSpace

@@ -29,6 +29,8 @@ class Proposer {
   /// Notes what is committed or late in `verdicts`. If `may_send`, sends what is due.
   void pump(bool may_send, std::vector<Verdict>& verdicts);
   void tick();
+  /// True if the disk of this node is full, or if the leader has no room on a majority.
+  [[nodiscard]] bool lacks_space() const;
   [[nodiscard]] ProducerId id() const { return producer_.id; }
 
  private:

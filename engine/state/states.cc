@@ -140,6 +140,7 @@ void States::announce() {
   const bool repeats = context_.io.now_ns() >= next_news_ns_;
   if (repeats) next_news_ns_ = context_.io.now_ns() + context_.election_ns();
   announce_replicas(repeats);
+  announce_full_groups();
   std::vector<wire::SnapshotNews> news;
   for (auto& [id, snapshots] : parts_->snapshots) {
     const segments::Snapshot* const own = snapshots.held();
@@ -180,6 +181,33 @@ void States::announce_replicas(bool repeats) {
   }
 }
 
+/// A follower with room would send commands that the leader drops. They would hold up those that
+/// may use the reserve.
+void States::announce_full_groups() {
+  if (context_.io.now_ns() < next_full_news_ns_) return;
+  next_full_news_ns_ = context_.io.now_ns() + context_.election_ns() / 4;
+  const std::vector<GroupId> before = std::exchange(full_groups_, {});
+  for (const auto& [id, snapshots] : parts_->snapshots) {
+    const raft::Raft& raft = snapshots.group.raft;
+    if (raft.role() == raft::Role::kLeader && raft.full_node() != kNoNode)
+      full_groups_.push_back(id);
+  }
+  if (full_groups_.empty()) return;
+  for (const auto& link : context_.links()) {
+    std::vector<std::uint32_t> carried;
+    for (const GroupId id : full_groups_) {
+      // A leader that alone is full hands over before the second look.
+      if (link->lane().carries(id) && std::ranges::binary_search(before, id))
+        carried.push_back(id.value());
+    }
+    if (carried.empty()) continue;
+    flatbuffers::FlatBufferBuilder envelope;
+    const auto list = envelope.CreateVector(carried);
+    envelope.Finish(wire::CreatePeerStates(envelope, 0, nullptr, 0, list));
+    link->queue_frame(kPeerStates, envelope, {});
+  }
+}
+
 void States::read(Figures& figures) const {
   for (const Figure count :
        {Figure::kReplicas, Figure::kReplicasStopped, Figure::kReplicasDiffer}) {
@@ -213,6 +241,9 @@ States::Taken States::on_frame(replication::PeerSession& from, const FrameView& 
   if (const auto* const all = (*envelope)->replicas()) {
     for (const wire::ReplicaNews* news : *all) parts_->hear(from.peer, *news);
   }
+  if (const auto* const all = (*envelope)->full_groups()) {
+    for (const std::uint32_t id : *all) parts_->to_leader.hear_full(from.peer, GroupId(id));
+  }
   if (const wire::Wish* const wish = (*envelope)->wish()) parts_->to_leader.take(*wish);
   if (frame.batches.empty()) return Taken::kYes;
   return parts_->to_leader.take(from.connection.writable(frame.batches));
@@ -225,6 +256,7 @@ States::Taken States::on_fetch(serving::ClientSession& from, const FrameView& fr
 void States::let_groups_go(std::vector<std::unique_ptr<group::Group>> groups) {
   for (auto& group : groups) {
     group->deleted = true;
+    parts_->to_leader.forget(group->id);
     if (!let_go(*group)) forgotten_.push_back(std::move(group));
   }
 }

@@ -53,13 +53,15 @@ class States {
   void admit();
   void announce();
   void announce_replicas(bool repeats);
+  void announce_full_groups();
   [[nodiscard]] bool let_go(const group::Group& group);
 
   Context context_;
   std::vector<std::unique_ptr<group::Group>> forgotten_;
   std::unique_ptr<Parts> parts_;
   std::vector<std::shared_ptr<Port>> arriving_;  // their group may not be on this shard yet
-  std::uint64_t next_news_ns_ = 0;
+  std::uint64_t next_news_ns_ = 0, next_full_news_ns_ = 0;
+  std::vector<GroupId> full_groups_;  // at the last look, sorted
   bool has_ports_ = false;
   bool had_ports_ = false;
 };

@@ -48,6 +48,17 @@ void ToLeader::send(group::Group& group, wire::WishKind kind, Index index) {
   context_.send(group.raft.leader(), group.id, kPeerStates, envelope_);
 }
 
+void ToLeader::hear_full(NodeId from, GroupId group) {
+  if (context_.groups.find(group) != nullptr) full_[group] = {from, context_.io.now_ns()};
+}
+
+bool ToLeader::is_full(const group::Group& group) const {
+  const auto found = full_.find(group.id);
+  if (found == full_.end()) return false;
+  const auto [leader, heard_ns] = found->second;
+  return leader == group.raft.leader() && context_.io.now_ns() < heard_ns + context_.election_ns();
+}
+
 Taken ToLeader::take(std::span<std::byte> bytes) {
   const auto batch = BatchView::parse(bytes, context_.config.batch_bytes_max);
   const bool valid = batch && batch->size_bytes() == bytes.size() &&

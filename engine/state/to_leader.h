@@ -4,7 +4,10 @@
 #pragma once
 
 #include <cstddef>
+#include <cstdint>
+#include <map>
 #include <span>
+#include <utility>
 
 #include "engine/state/context.h"
 #include "wire/states.h"
@@ -19,6 +22,12 @@ class ToLeader {
   [[nodiscard]] bool send(group::Group& group, std::span<std::byte> batch);
   void send(group::Group& group, wire::WishKind kind, Index index);
 
+  /// `from` has said that it leads the group, and drops commands for want of space.
+  void hear_full(NodeId from, GroupId group);
+  /// True if the present leader has said so lately.
+  [[nodiscard]] bool is_full(const group::Group& group) const;
+  void forget(GroupId group) { full_.erase(group); }
+
   /// The leader's side, for what another node has sent.
   [[nodiscard]] net::Connection::Taken take(std::span<std::byte> bytes);
   void take(const wire::Wish& wish);
@@ -29,6 +38,7 @@ class ToLeader {
 
   Context& context_;
   flatbuffers::FlatBufferBuilder envelope_;
+  std::map<GroupId, std::pair<NodeId, std::uint64_t>> full_;  // who has said so, and when
 };
 
 }  // namespace sluice::state
