@@ -10,11 +10,11 @@
 
 #include "engine/io/blocking.h"
 #include "engine/storage/admission_file.h"
-#include "engine/storage/directory_id.h"
 #include "engine/storage/founder_mark.h"
 #include "engine/storage/identity_generated.h"
 #include "engine/storage/identity_version_3.h"
 #include "engine/storage/manifest_file.h"
+#include "engine/storage/reserve_mark.h"
 #include "engine/storage/small_file.h"
 #include "wire/checksum.h"
 
@@ -227,8 +227,9 @@ std::int32_t write_copies(io::Io& io, const std::string& data_dir, const Paths& 
 /// the next start would miss a log that never existed (S34).
 std::int32_t create(io::Io& io, const std::string& data_dir, const Paths& paths,
                     const DirectoryIdentity& identity) {
+  int error = 0;
+  if (!io.make_directory(kReserveOfFour.path(data_dir).c_str(), error)) return -error;
   for (std::uint32_t i = 0; i < identity.shards; ++i) {
-    int error = 0;
     const std::string directory = shard_directory(data_dir, ShardId(i));
     if (!io.make_directory(directory.c_str(), error)) return -error;
     const auto result =
@@ -318,7 +319,7 @@ std::expected<OpenDirectory, std::string> open_directory(io::Io& io, const std::
                      " is new: found a cluster with --node-id and --peer, or join one with --join");
     }
     DirectoryIdentity identity = wanted;
-    identity.directory = new_directory_id({io.random(), io.random()});
+    identity.directory = {io.random(), io.random()};
     if (identity.shards == 0) identity.shards = shards_default;
     kUnfounded.remove(io, data_dir);  // of a start that was killed here
     auto result = remove_temporaries(io, data_dir);

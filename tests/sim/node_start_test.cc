@@ -3,6 +3,7 @@
 
 #include <gtest/gtest.h>
 
+#include "engine/storage/reserve_mark.h"
 #include "engine/storage/restore_mark.h"
 #include "tests/sim/lab.h"
 
@@ -45,6 +46,20 @@ TEST_F(JoiningStart, TheNextStartKnowsTheCluster) {
     start_and_crash([](SimIo&, shard::NodeStart& node) { EXPECT_EQ(node.other_members(), 1u); });
     config_.catalogue.clear();
   }
+}
+
+TEST_F(JoiningStart, S36_ADirectoryOfAnOlderVersionKeepsAReserveOfThree) {
+  founders_.push_back({config_.node_id, config_.listen});
+  config_.peers = founders_;
+  for (int start = 0; start < 2; ++start) {
+    start_and_crash([&](SimIo&, shard::NodeStart& node) {
+      EXPECT_EQ(shard::segment_options(node.shard_options(ShardId(0))).reserve_segments, 4u);
+    });
+  }
+  lab_.run_program([&](SimIo& io) { storage::kReserveOfFour.remove(io, config_.data_dir); });
+  start_and_crash([&](SimIo&, shard::NodeStart& node) {
+    EXPECT_EQ(shard::segment_options(node.shard_options(ShardId(0))).reserve_segments, 3u);
+  });
 }
 
 TEST_F(JoiningStart, ADirectoryThatWasMadeToFoundCannotJoin) {

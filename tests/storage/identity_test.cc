@@ -10,7 +10,7 @@
 #include <string>
 
 #include "engine/io/uring_io.h"
-#include "engine/storage/directory_id.h"
+#include "engine/storage/reserve_mark.h"
 
 namespace sluice::storage {
 namespace {
@@ -59,10 +59,11 @@ class IdentityTest : public ::testing::Test {
 };
 
 TEST_F(IdentityTest, S36_OnlyANewDirectoryKeepsAFourthSegmentInReserve) {
-  for (int start = 0; start < 2; ++start) {
-    EXPECT_EQ(default_reserve_segments(open(wanted()).value().identity.directory), 4u);
-  }
-  EXPECT_EQ(default_reserve_segments({0x9e37'79b9'7f4a'7c15, 0xbf58'476d'1ce4'e5b9}), 3u);
+  ASSERT_TRUE(open(wanted()));
+  EXPECT_TRUE(kReserveOfFour.is_set(*io_, dir_));
+  kReserveOfFour.remove(*io_, dir_);  // as in a directory of version 0.3.0
+  ASSERT_TRUE(open(wanted()));
+  EXPECT_FALSE(kReserveOfFour.is_set(*io_, dir_));
 }
 
 TEST(Identity, RoundTripAndEveryByteFlipped) {

@@ -5,13 +5,14 @@
 #include "engine/group/groups.h"
 #include "engine/group/remembered.h"
 #include "engine/net/frames.h"
-#include "engine/storage/directory_id.h"
 #include "wire/checksum.h"
 
 namespace sluice::shard {
 namespace {
 /// One for the node's own records, and two for starts (storage::GroupCommit::may_use_reserve()).
 constexpr std::uint64_t kReserveSegmentsMin = 3;
+/// The fourth is for small writes and the cleaner.
+constexpr std::uint64_t kReserveSegmentsDefault = 4;
 }  // namespace
 
 std::string directory_of(const ShardOptions& options) {
@@ -31,8 +32,7 @@ segments::Options segment_options(const ShardOptions& options) {
       std::max(options.config.segment_bytes, std::uint64_t{4} * segments.chunk_bytes_max);
   const std::uint64_t reserve = options.config.disk_reserve_bytes / options.identity.shards;
   segments.reserve_segments = static_cast<std::uint32_t>(std::max<std::uint64_t>(
-      options.config.disk_reserve_bytes == 0 ? storage::default_reserve_segments(segments.directory)
-                                             : kReserveSegmentsMin,
+      options.config.disk_reserve_bytes == 0 ? kReserveSegmentsDefault : kReserveSegmentsMin,
       (reserve + segments.segment_bytes - 1) / segments.segment_bytes));
   // How much of the log is kept goes up and down with each trim. Files that come and go with it
   // would cost a journal commit for each write into them.
