@@ -134,6 +134,15 @@ class HooksTest(ProcessTest):
         self.assertEqual("".join(logs.output).count("only the written data is in the snapshot"), len(notes))
         self.assert_rows_survive_a_restart(len(notes))
 
+    def test_writes_to_the_raw_file_count(self):
+        results = [lambda count: count, lambda _: "a checksum"]
+        self.start()
+        with self.assertLogs("sluice", "WARNING"):
+            for replica in self.fill(Rows(lambda file, rows, result=result: result(sum(map(file.raw.write, rows))))
+                                     for result in results):
+                replica.snapshot()
+        self.assert_rows_survive_a_restart(len(results))
+
     def test_a_note_is_not_the_snapshot_of_an_empty_state(self):
         def loops(file, rows):
             for row in rows:

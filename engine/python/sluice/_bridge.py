@@ -148,7 +148,7 @@ class Bridge:
         with SnapshotWriter(raw, BUFFER_BYTES) as file:
             result = state(file) if callable(state) else state
             # A function that loops over no rows does not touch its file, and still returns its note.
-            has_written = file.is_used or file.closed or (callable(state) and self._returns_notes)
+            has_written = file.is_used or file.closed or file.tell() > 0 or (callable(state) and self._returns_notes)
             if write_result(result, file, has_written):
                 self._returns_notes = True
                 self._warn_once("the snapshot function returned data after it wrote some: "
