@@ -79,7 +79,15 @@ bool NodeStart::has_file(const std::string& name) const {
 std::string NodeStart::open_admission() {
   // A killed process may have a rename under way, which would look like a rollback later.
   auto result = storage::remove_temporaries(io_, config_.data_dir);
-  storage::AdmissionRecord record = storage::read_admission(io_, config_.data_dir);
+  const auto stored = storage::read_admission(io_, config_.data_dir);
+  // A damaged file must not stop a healthy node, so all incarnations up to now count as its own.
+  auto record = stored ? *stored : storage::AdmissionRecord{.count_min = storage::wall_ms(io_) + 1};
+  if (!stored && config_.on_notice) {
+    config_.on_notice({Notice::Level::kWarning, "admission_damaged",
+                       "the file admission in " + config_.data_dir +
+                           " is damaged, and a new one replaces it. A rollback of this node before "
+                           "now cannot be detected, and its evidence about the others is gone"});
+  }
   if (auto why = bar_problem(record); !why.empty()) return why;
   const storage::AdmissionRecord found = record;
   if (config_.accept_data_loss || config_.recover_alone) record.may_have_lost = false;
@@ -99,15 +107,16 @@ std::string NodeStart::open_admission() {
 
 /// With Config::cluster_identity the shards compare the identity, and lift the bar.
 std::string NodeStart::bar_problem(const storage::AdmissionRecord& record) const {
-  const bool has_mark = storage::kFoundedTwice.is_set(io_, config_.data_dir);
-  if ((!record.barred && !has_mark) || !config_.cluster_identity.empty()) return {};
+  const bool is_barred = storage::kFoundedTwice.is_set(io_, config_.data_dir);
+  if (!is_barred || !config_.cluster_identity.empty()) return {};
   return "data directory " + config_.data_dir +
          " has founded a cluster that existed already: start this node with its old directory, "
          "or with an empty one and --join. To keep the new cluster instead, stop all nodes of "
          "the old one and " +
-         (record.barred
-              ? "start this one with --cluster-identity " + cluster_identity_text(record.identity)
-              : "remove " + storage::kFoundedTwice.path(config_.data_dir));
+         (record.identity != 0 ? "start this one with --cluster-identity " +
+                                     cluster_identity_text(record.identity) + ", or "
+                               : "") +
+         "remove " + storage::kFoundedTwice.path(config_.data_dir);
 }
 
 /// A directory without members may take its number in a running cluster only if a join has made it,
@@ -189,7 +198,7 @@ std::string NodeStart::list_problem(const catalogue::Catalogue& members) const {
 /// node believed its own list, two lists could have a majority each.
 std::string NodeStart::open_members() {
   auto stored = storage::read_members(io_, config_.data_dir);
-  // The mark of version 0.3.0 ends with the members. A damaged file was stored too.
+  // The mark ends with the members, but a crash can leave it. A damaged file was stored too.
   if (int error = 0; io_.file_size((config_.data_dir + "/members").c_str(), error))
     storage::kUnfounded.remove(io_, config_.data_dir);
   if (!stored) return stored.error();

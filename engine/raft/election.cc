@@ -19,6 +19,8 @@ void Raft::tick_election() {
   leader_ = kNoNode;
   handed_over_ = false;
   if (!may_campaign()) return;
+  // The caller also blocks a group whose old log names too few voters. That has to hold at once.
+  if (unproven_ && storage_blocked_) return;
   // A disk that keeps a vote or entries waiting would keep the leader waiting that it makes (S23),
   // and a new attempt would only raise the term while the vote of the last one is not written yet.
   if (disk_stalled() || durable_hard_state_ != hard_state_) return;

@@ -157,7 +157,7 @@ void Raft::doubt(bool abstain) {
   leader_ = pending_grant_ = kNoNode;
   votes_ = proven_votes_ = 0;
   pending_answer_.reset();
-  options_.lost = abstain || abstains();
+  options_.lost = abstain;
   unproven_ = term_lost_ = true;
   proof_index_ = Index{};
 }

@@ -17,12 +17,6 @@ constexpr std::uint64_t kTicksAtOnceMax = 5;
 /// A shard is crowded if so many groups are awake, and so many batches come in a tick.
 constexpr std::uint64_t kCrowdedGroups = 128;
 
-/// Then all voters elect a leader after each stop of the whole cluster, and nothing is lost.
-bool starts_are_only_strict(const Config& config) {
-  return config.strict_start && !config.accept_data_loss &&
-         config.fsync.kind == FsyncPolicy::Kind::kAlways;
-}
-
 std::string copy_without_peers(const Config& config) {
   return "data directory " + config.data_dir +
          " is an old copy from the time when this node was the only member, so it cannot catch up. "
@@ -121,14 +115,13 @@ void Shard::look_after(group::Group& group) {
     report_leader(group);
   }
   if (group.hard_state_due) groups_.write_hard_state(group);
+  if (raft.noop_due()) report_election(group);
   if (raft.noop_due()) groups_.propose_noop(group);
-  const bool may_have_lost = raft.may_have_lost_entries() && !raft.noop_due();
-  if (may_have_lost && !starts_are_only_strict(options_.config))
-    reporter_.on_possible_loss(group.id, raft.term());
   if (raft.configuration_due() != nullptr) groups_.propose_configuration(group);
   if (outbox.members_changed) members_.on_configuration(group);
   const auto links = members_.links().all();
   if (!outbox.empty()) {
+    if (admission_.is_behind()) doubt_.drop_votes_for_removed_nodes(outbox);
     replication::queue_messages(group, links, *this, commit_.full());
     outbox.clear();
   }
@@ -159,6 +152,7 @@ void Shard::on_tick(std::int32_t) {
   if (reporter_.due(now)) report_states(now);
   watch_disk(passed);
   admission_.tick(passed);
+  look_at_doubt(passed);
   if (std::exchange(wakes_leaders_, false)) {
     // A node hears of newer members only from those that it dials.
     if (members_.links().all().empty()) fail(copy_without_peers(options_.config));
@@ -228,7 +222,7 @@ bool Shard::tick(group::Group& group, std::uint64_t passed_ticks) {
   // A group that gets no further tick would keep a blockage of a moment (watch_disk()).
   const bool sleeps = raft.at_rest() && raft.role() != raft::Role::kLeader;
   const bool blocked = disk_blocked_ticks_ >= (sleeps ? election_ticks(options_.config) : 1);
-  raft.on_storage_blocked(blocked || upkeep_.holds_back(group.id));
+  raft.on_storage_blocked(blocked || upkeep_.holds_back(group.id) || doubt_.holds_back(raft));
   raft.on_disk_full(disk_was_full_);
   // A state machine at a follower proposes its next command only when it has heard of the commit.
   raft.on_crowded(crowded_ && group.state == nullptr);
@@ -252,6 +246,20 @@ bool Shard::tick(group::Group& group, std::uint64_t passed_ticks) {
                                                               group, members_.links().all()));
   if (has_work || speaks || stepped_down) groups_.mark_dirty(group);
   return !raft.at_rest() || settles;
+}
+
+void Shard::look_at_doubt(std::uint64_t passed_ticks) {
+  if (!upkeep_.rejoins()) return doubt_.tick({}, passed_ticks);
+  // The copy's own catalogue gave the first answer. By a newer one, its vote may be needed.
+  if (admission_.is_behind() && copy_abstains_ && !doubt_.copy_abstains()) on_rolled_back();
+  const auto reaches = [this](NodeId voter) { return members_.reaches(voter); };
+  const auto groups = groups_.all();
+  doubt_.tick({.rejoins = true,
+               .is_copy = admission_.is_behind(),
+               .may_elect = members_.is_admitted() && !groups.empty() &&
+                            !groups.front()->raft.awaits_term_bound() &&
+                            std::ranges::all_of(members_.voters().voters, reaches)},
+              passed_ticks);
 }
 
 void Shard::look_at_load() {
@@ -337,6 +345,21 @@ void Shard::report_leader(group::Group& group) {
   group.leader_reported = raft.leader();
   group.term_reported = raft.term();
   reporter_.see_group(group.id, raft.leader(), raft.term());
+}
+
+/// This node has just won the group's election.
+void Shard::report_election(const group::Group& group) {
+  const raft::Raft& raft = group.raft;
+  if (!raft.may_have_lost_entries()) return;
+  const Config& config = options_.config;
+  const bool is_weak = config.fsync.kind != FsyncPolicy::Kind::kAlways;
+  // Each of two voters has all committed entries, and at most one of them is an old copy.
+  const bool has_two = raft.configuration().configuration.voters.size() == 2;
+  if (has_two && !raft.unproven()) return;
+  // Strict nodes elect by all votes after each stop of the whole cluster, and nothing is lost.
+  const bool is_routine = config.strict_start || (has_two && admission_.is_behind());
+  if (is_routine && !is_weak && !config.accept_data_loss) return;
+  reporter_.on_possible_loss(group.id, raft.term(), is_weak);
 }
 
 void Shard::report_states(std::uint64_t now_ns) {
@@ -472,6 +495,7 @@ void Shard::on_peer_silent(const replication::PeerSession& session) {
 }
 
 void Shard::on_members() {
+  doubt_.on_members();
   look_at_members();
   hellos_.tell_members(connections_);
   const std::string why = options_.access.node->problem_with(members_.catalogue()->access);
@@ -487,14 +511,10 @@ void Shard::on_rolled_back() {
 }
 
 void Shard::doubt_groups(bool is_lost) {
-  // A vote that counts only if all voters agree elects the best log that is left. Two voters elect
-  // nobody without it, and neither do nodes after a strict start.
-  const Config& config = options_.config;
-  const std::size_t voters = members_.voters().voters.size();
-  const bool needs_all = voters == 2 || (voters > 2 && config.strict_start);
-  const bool abstain = is_lost && !needs_all && !config.accept_data_loss;
-  group_maker_.doubt(abstain);
+  copy_abstains_ = is_lost && doubt_.copy_abstains();
+  group_maker_.doubt(copy_abstains_);
   for (const auto& group : groups_.all()) {
+    const bool abstain = copy_abstains_ || (group_maker_.is_cut() && group->raft.abstains());
     group->raft.doubt(abstain);
     groups_.note_awake(*group);
     groups_.mark_dirty(*group);

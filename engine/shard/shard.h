@@ -24,6 +24,7 @@
 #include "engine/serving/local_clients.h"
 #include "engine/shard/cluster/admission.h"
 #include "engine/shard/cluster/deletions.h"
+#include "engine/shard/cluster/doubt.h"
 #include "engine/shard/cluster/group_maker.h"
 #include "engine/shard/cluster/leadership.h"
 #include "engine/shard/cluster/members.h"
@@ -118,12 +119,14 @@ class Shard : private storage::GroupCommit::Events,
   void on_tick(std::int32_t result);
   void watch_disk(std::uint64_t passed_ticks);
   [[nodiscard]] bool tick(group::Group& group, std::uint64_t passed_ticks);
+  void look_at_doubt(std::uint64_t passed_ticks);
   void look_at_load();
   void look_at_backlogs();
   void look_at_clocks();
   void compare_disks();
   void look_at_certificate(std::uint64_t now_ns);
   void report_leader(group::Group& group);
+  void report_election(const group::Group& group);
   void report_states(std::uint64_t now_ns);
   void look_at_own_claim();
   void look_at_members();
@@ -195,6 +198,7 @@ class Shard : private storage::GroupCommit::Events,
   replication::PeerDirectories peer_directories_;
   Members members_;
   Admission admission_{io_, options_, members_, groups_, commit_, *this, reporter_, *this};
+  Doubt doubt_{options_.config, members_.voters()};
   Release release_{options_, members_, reporter_};
   Upgrade upgrade_{io_, options_, members_, peer_directories_, *this, reporter_};
   Deletions deletions_{options_, members_, groups_, *this};
@@ -233,6 +237,7 @@ class Shard : private storage::GroupCommit::Events,
   bool resume_ = false;                   // something changed that stalled connections wait for
   bool leader_known_ = false;             // likewise: who leads a group that was handed over
   bool wakes_leaders_ = false;            // with the next tick
+  bool copy_abstains_ = false;            // as doubt_groups() decided last
   std::uint32_t opens_refused_ = 0;       // during the start
   bool started_ = false;
   bool stopping_ = false;

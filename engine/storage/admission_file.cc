@@ -23,14 +23,14 @@ enum AdmissionWord : std::uint8_t {
   kAdmissionHeadWords
 };
 constexpr std::uint64_t kAdmissionMagic = 0x1'44554C53;  // "SLUD", version 1
-constexpr std::uint64_t kFoundsFlag = 1, kBarredFlag = 2, kRolledBackFlag = 4, kLossFlag = 8;
+constexpr std::uint64_t kFoundsFlag = 1, kRolledBackFlag = 4, kLossFlag = 8;
 
 }  // namespace
 
 std::vector<std::byte> encode_admission(const AdmissionRecord& record) {
-  const std::uint64_t flags =
-      (record.founds ? kFoundsFlag : 0) | (record.barred ? kBarredFlag : 0) |
-      (record.rolled_back ? kRolledBackFlag : 0) | (record.may_have_lost ? kLossFlag : 0);
+  const std::uint64_t flags = (record.founds ? kFoundsFlag : 0) |
+                              (record.rolled_back ? kRolledBackFlag : 0) |
+                              (record.may_have_lost ? kLossFlag : 0);
   std::vector<std::uint64_t> words = {
       kAdmissionMagic,  record.identity,    record.founded_ms,      flags,
       record.count_min, record.runs.size(), record.witnessed.size()};
@@ -57,7 +57,6 @@ std::optional<AdmissionRecord> decode_admission(std::span<const std::byte> bytes
   AdmissionRecord record{.identity = words[kIdentityAt],
                          .founded_ms = words[kFoundedAt],
                          .founds = has(kFoundsFlag),
-                         .barred = has(kBarredFlag),
                          .rolled_back = has(kRolledBackFlag),
                          .may_have_lost = has(kLossFlag),
                          .count_min = words[kCountMinAt]};
@@ -70,14 +69,14 @@ std::optional<AdmissionRecord> decode_admission(std::span<const std::byte> bytes
   return record;
 }
 
-AdmissionRecord read_admission(io::Io& io, const std::string& data_dir) {
+std::optional<AdmissionRecord> read_admission(io::Io& io, const std::string& data_dir) {
   const std::string path = data_dir + "/" + kAdmissionFileName;
   if (int error = 0; !io.file_size(path.c_str(), error) && error == ENOENT) {
-    return {.founded_ms = AdmissionRecord::kLongAgo};
+    return AdmissionRecord{.founded_ms = AdmissionRecord::kLongAgo};
   }
   auto record = decode_admission(read_small_file(io, path));
   if (!record) record = decode_admission(read_small_file(io, path));  // a read can fail once
-  return record.value_or(AdmissionRecord{.count_min = wall_ms(io) + 1});
+  return record;
 }
 
 std::int32_t write_admission(io::Io& io, const std::string& data_dir,

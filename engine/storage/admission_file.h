@@ -39,7 +39,6 @@ struct AdmissionRecord {
   std::uint64_t identity = 0;    // of the cluster; 0: not known yet
   std::uint64_t founded_ms = 0;  // since 1970; 0: not known yet
   bool founds = false;           // the directory was made with --peer, or by a restore
-  bool barred = false;           // an older cluster of this name runs
   bool rolled_back = false;      // the directory is an old copy, and has not caught up yet
   bool may_have_lost = false;    // it took part as an old copy, before a witness told it
   std::uint64_t count_min = 0;   // incarnations below it are not judged any more
@@ -53,9 +52,9 @@ struct AdmissionRecord {
 /// nullopt: it is damaged.
 [[nodiscard]] std::optional<AdmissionRecord> decode_admission(std::span<const std::byte> bytes);
 
-/// Blocks. Without the file, the directory is one of an older version. A damaged file must not stop
-/// a healthy node, so all incarnations up to now count as its own.
-[[nodiscard]] AdmissionRecord read_admission(io::Io& io, const std::string& data_dir);
+/// Blocks. Without the file, the directory is one of an older version. nullopt: it is damaged.
+[[nodiscard]] std::optional<AdmissionRecord> read_admission(io::Io& io,
+                                                            const std::string& data_dir);
 /// Blocks until it is durable. Returns 0 or -errno.
 [[nodiscard]] std::int32_t write_admission(io::Io& io, const std::string& data_dir,
                                            const AdmissionRecord& record);

@@ -1,8 +1,9 @@
-// Two empty folders that version 0.3.0 leaves in a data directory. The file `admission` has taken
-// their place, so this version only heeds and removes them.
+// Two empty folders of a data directory, which keep it from taking the place of a lost one. They
+// are not flags in the file `admission`, because version 0.3.0 heeds them too.
 #pragma once
 
 #include <cerrno>
+#include <cstdint>
 #include <string>
 
 #include "engine/io/io.h"
@@ -17,6 +18,11 @@ class FolderMark {
     return data_dir + "/" + name_;
   }
 
+  /// It is durable after the next sync of `data_dir`. Returns 0 or -errno.
+  [[nodiscard]] std::int32_t set(io::Io& io, const std::string& data_dir) const {
+    int error = 0;
+    return io.make_directory(path(data_dir).c_str(), error) ? 0 : -error;
+  }
   void remove(io::Io& io, const std::string& data_dir) const {
     io.remove_directory(path(data_dir).c_str());
   }

@@ -77,6 +77,7 @@ class SecondClusterTest(AdmissionCase):
         self.assertEqual([node.process.wait(seconds(60)) for node in founders], [1, 1])
         for node in founders:
             self.assert_refuses_to_start(node, "a cluster that existed already")
+            self.assertTrue(Path(node.directory, "founded-twice").is_dir(), "version 0.3.0 heeds only this mark")
         self.add(cluster, "new")
         self.assertEqual(self.texts(cluster), ["old", "new"])
         self.wait_for_health(cluster, 3, "is not reachable")
@@ -329,6 +330,27 @@ class OldCopyTest(AdmissionCase):
         self.sluice("member", "replace", 1, "--by", new.id, *at(cluster), timeout_s=90, check=0)
         self.assertEqual(self.texts(cluster), ["old", "new"])
 
+    def test_a_copy_from_before_a_promotion_does_not_lead_alone(self):
+        cluster = self.founded(1)
+        one, two = cluster.nodes[1], cluster.join()
+        cluster.wait_until_equal()
+        wait_until(lambda: two.address.encode() in Path(one.directory, "members").read_bytes(), "node 1 has stored the learner")
+        take_copy(one)
+        one.start()
+        self.sluice("member", "promote", two.id, *at(cluster), timeout_s=90, check=0)
+        self.add(cluster, "new")
+        wait_until_copy_is_old(one, [two])
+        roll_back(one)
+        one.options["election-timeout-ms"] = int(seconds(60_000))  # It waits so long for its witness.
+        one.start()
+        one.wait_for_log("is an old copy")
+        one.stop()
+        del one.options["election-timeout-ms"]
+        one.start()
+        self.wait_for_health(cluster, 0)
+        self.assertEqual(self.texts(cluster), ["old", "new"])
+        self.assertNotIn("longest log", one.log() + two.log())
+
     def test_pauses_between_appends_do_not_use_up_the_evidence(self):
         cluster = self.founded(1, election_timeout_ms=100)  # an incarnation each second
         cluster.join()
@@ -368,6 +390,7 @@ class OldCopyTest(AdmissionCase):
             three.start()
             self.wait_for_health(cluster, 0)
         self.assertNotIn("old copy", Path(three.log_path).read_text())
+        self.assertIn("is damaged, and a new one replaces it", Path(three.log_path).read_text())
 
 
 class StatefulSetTest(AdmissionCase):

@@ -3,6 +3,7 @@
 
 #include <gtest/gtest.h>
 
+#include "engine/shard/cluster/doubt.h"
 #include "wire/cluster_identity.h"
 
 namespace sluice::shard {
@@ -87,6 +88,24 @@ TEST(Incarnations, ACopyThatHasOvertakenItsOriginalMayHaveLostEntries) {
   EXPECT_TRUE(process.node.record().may_have_lost);
 }
 
+TEST(Incarnations, AClockThatWentBackHidesNoLoss) {
+  AdmissionRecord disk;
+  AdmittedProcess original(disk);
+  original.advance(100, 1);
+  const AdmissionRecord copy = disk;
+  const Incarnation of_same_run = original.advance(900);
+  const Incarnation of_later_run = AdmittedProcess(disk).advance(1000, 2);
+
+  disk = copy;
+  AdmittedProcess running(disk);
+  running.advance(110, 3);
+  AdmittedProcess restarted(disk);
+  EXPECT_TRUE(running.node.judge(of_later_run));
+  EXPECT_TRUE(running.node.record().may_have_lost);
+  EXPECT_TRUE(restarted.node.judge(of_same_run));
+  EXPECT_TRUE(restarted.node.record().may_have_lost);
+}
+
 TEST(Incarnations, EvidenceAboutAnotherDirectoryDoesNotCount) {
   AdmissionRecord disk, empty;
   const Incarnation other = AdmittedProcess(disk).advance(100, 1);
@@ -132,6 +151,36 @@ TEST(SecondCluster, HavingSeenTheFoundingCountsOnlyIfAnAgeIsNotKnown) {
   EXPECT_EQ(meeting.verdict(), kBar);
 }
 
+TEST(SecondCluster, AClusterThatHasGrownIsOlderThanANewOneWithAWrongClock) {
+  const SecondCluster meeting{.began_here = true,
+                              .founded_ms = 100,
+                              .other_founded_ms = 200,
+                              .other_has_majority = true,
+                              .other_has_grown = true};
+  EXPECT_EQ(meeting.verdict(), SecondCluster::Verdict::kBar);
+}
+
+TEST(Doubt, ALogWithTooFewVotersWaitsForABetterOneAndAKnownCopyForEver) {
+  Config config;
+  const group::Members members{.self = NodeId(1), .voters = {NodeId(1), NodeId(2)}};
+  raft::Raft raft({.self = NodeId(1), .voters = {NodeId(1)}}, {}, raft::LogView{});
+  raft.doubt(/*abstain=*/false);
+  raft.on_term_bound(Term(1));
+  Doubt doubt(config, members);
+  const auto is_held_after_a_wait = [&](const Doubt::Facts& facts) {
+    doubt.on_members();
+    doubt.tick(facts, 1);
+    EXPECT_TRUE(doubt.holds_back(raft));
+    doubt.tick(facts, Doubt::kPatienceTimeouts * election_ticks(config));
+    return doubt.holds_back(raft);
+  };
+  EXPECT_FALSE(is_held_after_a_wait({.rejoins = true, .may_elect = true}));
+  EXPECT_TRUE(is_held_after_a_wait({.rejoins = true, .may_elect = false}));
+  EXPECT_TRUE(is_held_after_a_wait({.rejoins = true, .is_copy = true, .may_elect = true}));
+  config.accept_data_loss = true;
+  EXPECT_FALSE(is_held_after_a_wait({.rejoins = true, .is_copy = true, .may_elect = true}));
+}
+
 TEST(SecondCluster, ALeftoverKeepsOnlyANewSoleVoterDown) {
   using enum SecondCluster::Verdict;
   SecondCluster meeting{.founded_ms = 200, .other_founded_ms = 100, .other_has_grown = true};
@@ -145,8 +194,7 @@ TEST(SecondCluster, ALeftoverKeepsOnlyANewSoleVoterDown) {
 }
 
 TEST(AdmissionFile, EachChangedOrMissingByteIsFound) {
-  const AdmissionRecord record{
-      1, 2, true, false, true, false, 3, {{4, 5}}, {{NodeId(6), {7, 8, 9}}}};
+  const AdmissionRecord record{1, 2, true, true, false, 3, {{4, 5}}, {{NodeId(6), {7, 8, 9}}}};
   const std::vector<std::byte> bytes = storage::encode_admission(record);
   EXPECT_EQ(storage::decode_admission(bytes), record);
   const std::vector<std::uint64_t> golden = {0x144554C53, 1, 2, 5, 3, 1, 1, 4, 5, 6, 7, 8, 9};

@@ -51,7 +51,6 @@ void Admission::start(bool is_log_whole) {
   is_log_whole_ = is_log_whole;
   if (members_.takes_part()) waiting_ticks_ = election_ticks(options_.config);
   if (options_.shard == ShardId(0) && !options_.config.cluster_identity.empty()) {
-    node_.set_barred(false);
     storage::kFoundedTwice.remove(io_, options_.config.data_dir);
   }
   if (options_.shard == ShardId(0) && node_.rollbacks() != 0) {
@@ -194,7 +193,10 @@ std::optional<SecondCluster::Verdict> Admission::judge_cluster(const wire::Hello
       .other_founded_ms = hello.founded_ms(),
       .other_has_majority = hello.has_majority(),
       .other_has_grown = same_founders && members.find(NodeId(hello.node_id())) == nullptr};
-  if (meeting.verdict() == SecondCluster::Verdict::kBar) node_.set_barred(true);
+  if (meeting.verdict() == SecondCluster::Verdict::kBar) {
+    (void)storage::kFoundedTwice.set(io_, options_.config.data_dir);  // the node fails either way
+    node_.request_write();  // which syncs the directory, and so the mark
+  }
   if (io_.now_ns() >= second_cluster_until_ns_) {
     Notice notice(Notice::Level::kError, "second_cluster",
                   "node " + std::to_string(hello.node_id()) +

@@ -27,7 +27,7 @@ std::unique_ptr<group::Group> GroupMaker::make(GroupId id,
   auto group = std::make_unique<group::Group>(id, raft_options(id, members), raft::HardState{},
                                               raft::LogView{}, segments::GroupIndex{},
                                               group::ProducerTable(producers_max(options_)));
-  if (doubt_) group->raft.doubt(*doubt_);
+  if (doubt_) group->raft.doubt(*doubt_ || group->raft.abstains());
   return group;
 }
 

@@ -26,6 +26,8 @@ class GroupMaker {
     abstains_ = false;
     doubt_.reset();
   }
+  /// True until then if the stream has lost its end.
+  [[nodiscard]] bool is_cut() const { return abstains_; }
   /// Until then, each new group gets raft::Raft::doubt(): a lost state may have had it.
   void doubt(bool abstain) { doubt_ = abstain; }
 

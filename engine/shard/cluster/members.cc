@@ -7,6 +7,7 @@
 
 #include "engine/shard/cluster/node_list.h"
 #include "engine/shard/common/units.h"
+#include "engine/storage/founder_mark.h"
 
 namespace sluice::shard {
 namespace {
@@ -362,6 +363,7 @@ void Members::write_file() {
 
 void Members::on_file(std::int32_t result) {
   if (result >= 0) {
+    storage::kUnfounded.remove(io_, options_.config.data_dir);
     // New groups begin now: a restart that did not know them could not read what they wrote.
     if (std::exchange(options_.config.groups, groups_written_) == groups_written_) return;
     links_due_ = true;

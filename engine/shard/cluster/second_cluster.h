@@ -32,7 +32,10 @@ struct SecondCluster {
   /// over must not keep a cluster down which an operator has built.
   [[nodiscard]] constexpr Verdict verdict() const {
     const bool are_dated = founded_ms != 0 && other_founded_ms != 0;
-    const bool is_younger = are_dated ? other_founded_ms < founded_ms : began_here;
+    // A cluster that has grown was there before this process saw a founding, whatever the clocks
+    // say.
+    const bool is_younger =
+        (began_here && other_has_grown) || (are_dated ? other_founded_ms < founded_ms : began_here);
     if (is_configured || !is_younger) return Verdict::kRefuse;
     if (other_has_majority) return Verdict::kBar;
     if (!began_here || is_restored || !other_has_grown) return Verdict::kRefuse;

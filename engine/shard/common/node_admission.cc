@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <array>
+#include <iterator>
 
 #include "wire/checksum.h"
 
@@ -43,9 +44,9 @@ void NodeAdmission::learn_founded(std::uint64_t founded_ms) {
   due_ = Due::kNow;
 }
 
-void NodeAdmission::set_barred(bool barred) {
+void NodeAdmission::request_write() {
   const std::lock_guard lock(mutex_);
-  if (std::exchange(record_.barred, barred) != barred) due_ = Due::kNow;
+  due_ = Due::kNow;
 }
 
 void NodeAdmission::witness(NodeId peer, const Incarnation& announced) {
@@ -93,8 +94,11 @@ bool NodeAdmission::judge(const Incarnation& witnessed) {
   const auto run = std::ranges::find(record_.runs, witnessed.nonce, &Record::Run::nonce);
   if (run != record_.runs.end() && witnessed.count <= run->last_count) return false;
   witnessed_count_max_ = std::max(witnessed_count_max_, witnessed.count);
-  // Only a node that is connected to a majority advances.
-  return roll_back(/*took_part=*/last_count() > witnessed.count);
+  // Only a node that is connected to a majority advances, and each start begins a run. The counts
+  // follow the clock, which may have gone back with the disk, so they are only the last resort.
+  const bool has_later_run =
+      run != record_.runs.end() ? std::next(run) != record_.runs.end() : newest_.count != 0;
+  return roll_back(/*took_part=*/has_later_run || last_count() > witnessed.count);
 }
 
 bool NodeAdmission::note_missing_entries() {

@@ -32,7 +32,6 @@ class NodeAdmission {
   void learn_identity(std::uint64_t identity);
   [[nodiscard]] std::uint64_t founded_ms() const;
   void learn_founded(std::uint64_t founded_ms);
-  void set_barred(bool barred);
 
   // As a witness.
   void witness(NodeId peer, const Incarnation& announced);
@@ -63,6 +62,7 @@ class NodeAdmission {
   // For the shard that stores the record.
   enum class Due : std::uint8_t { kNo, kLater, kNow };
   [[nodiscard]] Due due() const { return due_; }
+  void request_write();
   [[nodiscard]] Record begin_write();
   void end_write(bool is_durable);
 

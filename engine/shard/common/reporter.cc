@@ -50,12 +50,15 @@ void Reporter::say(Notice notice) {
   options_.tell(notice);
 }
 
-void Reporter::on_possible_loss(GroupId group, Term term) {
+void Reporter::on_possible_loss(GroupId group, Term term, bool has_weak_fsync) {
   if (std::exchange(losses_told_[group], term) == term) return;
   Notice notice(Notice::Level::kError, "entries_lost",
-                "a majority of its members lost power under an fsync policy that does not wait for "
-                "the disk; the longest log that is left goes on, and entries that were "
-                "acknowledged in the last moments before may be missing");
+                has_weak_fsync
+                    ? "a majority of its members lost power under an fsync policy that does not "
+                      "wait for the disk; the longest log that is left goes on, and entries that "
+                      "were acknowledged in the last moments before may be missing"
+                    : "no majority of its members has kept its logs whole; the longest log that is "
+                      "left goes on, and acknowledged entries may be missing");
   notice.groups = std::to_string(group.value());
   tell_now(std::move(notice));
 }

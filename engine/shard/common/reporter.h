@@ -47,7 +47,7 @@ class Reporter {
   /// The limit for batches has changed. `smallest`: as group::BatchLimit::smallest().
   void on_batch_limit(std::uint32_t bytes, NodeId smallest);
   /// The leader of `term` was elected without a majority that kept its logs. Told once.
-  void on_possible_loss(GroupId group, Term term);
+  void on_possible_loss(GroupId group, Term term, bool has_weak_fsync = true);
 
   [[nodiscard]] std::size_t groups_with_possible_loss() const { return losses_told_.size(); }
 
