@@ -80,6 +80,8 @@ class DoctorTest(ProcessTest):
         for check, options in (*(("certificates", {"tls-dir": place})
                                  for place in ([], keyless, tls / "user-operator", tls / "public", other / "node-1")),
                                ("node_files", {"cluster-id": "another"}),
+                               ("node_files", {"cluster-identity": "00000000000000ab"}),
+                               ("node_files", {"cluster-identity": "00000000000000ab", "data-dir": f"{data}.new"}),
                                ("node_files", {"node-id": 2, "peer": []}),
                                ("node_files", {"peer": [*good["peer"], "2=127.0.0.1:1"]})):
             node.options = good | options
@@ -101,6 +103,16 @@ class DoctorTest(ProcessTest):
             self.assertIn(name.encode(), self.sluice(*node.arguments()[1:], check=1).stderr)
             shutil.rmtree(data)
             shutil.copytree(whole, data)
+
+        (data / "founded-twice").mkdir()
+        self.assertEqual(failures(), ["node_files"])
+        report = json.loads(self.sluice("inspect", data, "--json", check=0).stdout)
+        self.assertIn("has founded a second cluster", report["notes"][0])
+        self.assertIn(report["cluster_identity"], node.log())
+        (data / "founded-twice").rmdir()
+        flip(data / "admission", 20)
+        self.assertIn(b"admission is damaged", self.sluice("inspect", data, check=0).stdout)
+        self.assertEqual(self.doctor(*node.arguments()[2:])["node_files"], "warning")
 
         flip(data / "identity.a", 20)
         self.assertIn(b"identity.a is missing or unusable", self.sluice("inspect", data, check=0).stdout)

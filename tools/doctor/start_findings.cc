@@ -7,6 +7,7 @@
 
 #include "tools/doctor/findings.h"
 #include "wire/access_export.h"
+#include "wire/cluster_identity.h"
 
 namespace sluice::tools {
 namespace {
@@ -33,15 +34,30 @@ Finding judge_store(const std::optional<StoreFacts>& facts, const Config& config
     return no_start("the directory does not name the members of a cluster",
                     "mount its disk. For a new node, give --peer or --join");
   }
+  // A seed of --join has no number. With that option, the node ignores --node-id and --shards.
+  const bool joins = !config.peers.empty() && config.peers.back().node == kNoNode;
+  const std::uint64_t wanted = parse_cluster_identity(config.cluster_identity);
+  if (wanted != 0 && (facts ? facts->files.is_unfounded : !joins)) {
+    return no_start("the directory is of no cluster yet, and --cluster-identity founds none",
+                    "mount its disk. For a new node, give --join and an empty directory. After a "
+                    "restore, leave --cluster-identity out");
+  }
   if (!facts) return {Finding::Level::kOk, "the directory is new"};
   const storage::DirectoryIdentity& own = facts->identity;
   const std::string whose =
       fmt::format("the directory is of node {} of cluster {}", own.node.value(), own.cluster_name);
-  // A seed of --join has no number. With that option, the node ignores --node-id and --shards.
-  const bool joins = !config.peers.empty() && config.peers.back().node == kNoNode;
   if ((!config.cluster_name.empty() && config.cluster_name != own.cluster_name) ||
       (config.node_id != kNoNode && config.node_id != own.node && !joins)) {
     return no_start(whose, "correct --data-dir, --cluster-id or --node-id");
+  }
+  if (identities_differ(facts->files.cluster_identity, wanted)) {
+    return no_start("the directory is of the cluster with the identity " +
+                        cluster_identity_text(facts->files.cluster_identity),
+                    "correct --data-dir or --cluster-identity");
+  }
+  if (facts->files.is_barred && wanted == 0) {
+    return no_start("the directory has founded a cluster that existed already",
+                    "mount the node's old disk. See \"Empty directories\" in IDENTITY.md");
   }
   if (config.shards != own.shards && !facts->shards_may_change && !joins) {
     return no_start(fmt::format("the directory was made with --shards {}", own.shards),
@@ -53,6 +69,11 @@ Finding judge_store(const std::optional<StoreFacts>& facts, const Config& config
     if (members->find(peer.node) != nullptr || members->was_removed(peer.node)) continue;
     return no_start(fmt::format("--peer names node {}, which is no member", peer.node.value()),
                     "leave --peer out");
+  }
+  if (!facts->files.doubts.empty()) {
+    return {Finding::Level::kWarning, facts->files.doubts.front(),
+            "the node starts, but may lack entries that it has acknowledged",
+            "see \"Old copies\" in IDENTITY.md"};
   }
   return {Finding::Level::kOk, whose};
 }

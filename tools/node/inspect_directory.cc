@@ -246,6 +246,7 @@ DirectoryFacts inspect_directory(const std::string& path) {
   const NodeFiles files = check_node_files(**ring, path, facts.identity);
   facts.damage = files.damage;
   facts.notes = files.notes;
+  facts.cluster_identity = files.cluster_identity;
   for (std::uint32_t shard = 0; shard < facts.identity.shards; ++shard)
     facts.shards.push_back(inspect_shard(**ring, path, *opened, files, ShardId(shard)));
   check_group_count(files, facts);

@@ -7,6 +7,8 @@
 
 #include "engine/access/access_file.h"
 #include "engine/access/register.h"
+#include "engine/storage/admission_file.h"
+#include "engine/storage/founder_mark.h"
 #include "engine/storage/identity_version_3.h"
 #include "engine/storage/members_file.h"
 #include "engine/storage/restore_mark.h"
@@ -70,6 +72,27 @@ void check_users(io::Io& io, const std::string& data_dir, NodeId self, NodeFiles
   }
 }
 
+void check_admission(io::Io& io, const std::string& data_dir, NodeFiles& files) {
+  files.is_barred = storage::kFoundedTwice.is_set(io, data_dir);
+  if (files.is_barred) {
+    files.notes.emplace_back(
+        "the directory has founded a second cluster: a start needs --cluster-identity");
+  }
+  if (files.members) files.cluster_identity = files.members->founding;
+  if (!check_type(data_dir + "/" + storage::kAdmissionFileName, files)) return;
+  if (const auto record = storage::read_admission(io, data_dir)) {
+    if (record->identity != 0) files.cluster_identity = record->identity;
+    files.is_unfounded = record->founds && record->identity == 0 && !files.members;
+    if (record->rolled_back)
+      files.doubts.emplace_back("the directory is an old copy, and has not caught up yet");
+    if (record->may_have_lost)
+      files.doubts.emplace_back("the node took part as an old copy, so entries may be lost");
+  } else {
+    files.doubts.emplace_back("the file admission is damaged: a start replaces it");
+  }
+  files.notes.insert(files.notes.end(), files.doubts.begin(), files.doubts.end());
+}
+
 }  // namespace
 
 NodeFiles check_node_files(io::Io& io, const std::string& data_dir,
@@ -78,6 +101,7 @@ NodeFiles check_node_files(io::Io& io, const std::string& data_dir,
   check_identity_copies(data_dir, files);
   check_members(io, data_dir, files);
   check_users(io, data_dir, identity.node, files);
+  check_admission(io, data_dir, files);
   for (std::uint32_t shard = 0; shard < identity.shards; ++shard) {
     const ShardId stream = identity.stream_of(ShardId(shard));
     (void)check_type(storage::shard_directory(data_dir, stream) + "/run", files);

@@ -19,6 +19,10 @@ struct NodeFiles {
   std::optional<catalogue::Catalogue> members;  // nothing: the file is missing or damaged
   std::uint32_t groups = 0;                     // that it names
   AccessMark access;                            // the newest that the files have
+  std::uint64_t cluster_identity = 0;           // 0: not known
+  bool is_barred = false;                       // as a founder of a second cluster
+  bool is_unfounded = false;                    // made to found a cluster, which has not begun
+  std::vector<std::string> doubts;  // from the file admission; the node starts. They are notes, too
 };
 
 /// Takes no lock and changes nothing. A node replaces these files atomically, so it may be running.

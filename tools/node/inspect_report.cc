@@ -7,6 +7,7 @@
 
 #include "tools/cli/json.h"
 #include "tools/cli/sizes.h"
+#include "wire/cluster_identity.h"
 
 namespace sluice::tools {
 namespace {
@@ -164,6 +165,8 @@ Json inspect_json(const DirectoryFacts& facts) {
   Json json;
   json["path"] = facts.path;
   json["cluster"] = facts.identity.cluster_name;
+  json["cluster_identity"] =
+      facts.cluster_identity != 0 ? Json(cluster_identity_text(facts.cluster_identity)) : Json();
   json["node_id"] = facts.identity.node.value();
   json["directory_id"] = storage::to_hex(facts.identity.directory);
   json["torn_tail"] = facts.torn_tail();
@@ -181,6 +184,9 @@ std::string inspect_text(const DirectoryFacts& facts) {
                   facts.identity.node.value(), facts.identity.cluster_name,
                   storage::to_hex(facts.identity.directory), facts.identity.shards);
   for (const ShardFacts& shard : facts.shards) text += shard_text(shard);
+  if (facts.cluster_identity != 0) {
+    text += "the cluster has the identity " + cluster_identity_text(facts.cluster_identity) + "\n";
+  }
   for (const std::string& note : facts.notes) text += note + "\n";
   for (const std::string& damage : facts.damage) text += fmt::format("DAMAGE: {}\n", damage);
   if (!facts.damaged()) return text + "no damage\n";

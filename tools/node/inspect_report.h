@@ -75,6 +75,7 @@ struct ShardFacts {
 struct DirectoryFacts {
   std::string path;
   storage::DirectoryIdentity identity;
+  std::uint64_t cluster_identity = 0;  // 0: not known
   std::vector<ShardFacts> shards;
   std::vector<std::string> damage, notes;  // of the files outside the logs (inspect_files.h)
 
