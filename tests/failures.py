@@ -32,7 +32,7 @@ def product():
 
 def names():
     """Of faults and planted bugs."""
-    for file in ("sim/planted_bugs.py", "model/planted_bugs.py", "sim/scenario.cc"):
+    for file in ("sim/planted_bugs.py", "sim/planted_admission.py", "model/planted_bugs.py", "sim/scenario.cc"):
         yield from re.findall(r'"([a-z]+(?:-[a-z]+)+)"', (TESTS / file).read_text("utf-8"))
 
 

@@ -13,6 +13,7 @@
 #include <string_view>
 #include <utility>
 
+#include "tests/sim/incidents.h"
 #include "wire/check.h"
 
 namespace sluice::sim {
@@ -78,7 +79,7 @@ class Child {
     while (read_text(in, text)) {
       const auto scenario = parse_scenario(text);
       SLUICE_CHECK(scenario.has_value());
-      const Outcome o = run_scenario(*scenario, options);
+      const Outcome o = (scenario->incident ? run_incident : run_scenario)(*scenario, options);
       const Numbers numbers{o.events,           o.simulated, o.hash,      o.entries,
                             o.acknowledgements, o.reads,     o.elections, o.faults};
       std::string answer(sizeof numbers, '\0');

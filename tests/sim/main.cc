@@ -28,6 +28,7 @@ struct Options {
   bool damage = false;
   bool threads = false;
   bool admission = false;
+  bool incidents = false;
 };
 
 struct Totals {
@@ -107,9 +108,9 @@ class Runner {
           if (!again) {
             const bool over = options_.minutes > 0 && seconds() >= options_.minutes * 60;
             if (over || (options_.minutes <= 0 && seed > last)) return false;
-            scenario =
-                draw_scenario(seed++, {options_.liveness, options_.calm, options_.bottlenecks,
-                                       options_.damage, options_.threads, options_.admission});
+            scenario = draw_scenario(
+                seed++, {options_.liveness, options_.calm, options_.bottlenecks, options_.damage,
+                         options_.threads, options_.admission, options_.incidents});
           }
           run_begun = seconds();
           return true;
@@ -149,6 +150,7 @@ class Runner {
                 options_.commit.c_str(), ull(scenario.seed), ull(scenario.seed),
                 options_.bottlenecks ? " --bottlenecks"
                 : options_.damage    ? (options_.liveness ? " --damage --liveness" : " --damage")
+                : options_.incidents ? " --incidents"
                 : options_.admission ? " --admission"
                 : scenario.liveness  ? " --liveness"
                                      : "",
@@ -248,6 +250,7 @@ int main(int argc, char** argv) {
   app.add_flag("--liveness", options.liveness, "faults stop for a quorum, which must then go on");
   app.add_flag("--damage", options.damage, "each seed has damage on disk, and restarts");
   app.add_flag("--admission", options.admission, "each seed has old copies or missing disks");
+  app.add_flag("--incidents", options.incidents, "each seed is an incident of admission");
   app.add_flag("--threads", options.threads, "in each seed, starts change the number of shards");
   app.add_flag("--bottlenecks", options.bottlenecks, "no faults, but slow links or a slow disk");
   app.add_flag("--trace", options.trace, "print what happens");

@@ -51,7 +51,7 @@ class Node {
   /// The next process is that of a node which joins the cluster, on an empty disk.
   void join_as(NodeId id, std::vector<std::byte> catalogue);
   /// For the next starts.
-  void configure_identity(const std::string& identity) { config_.cluster_identity = identity; }
+  [[nodiscard]] Config& next_config() { return config_; }
 
   [[nodiscard]] State state() const { return state_; }
   [[nodiscard]] const std::string& failure() const { return failure_; }

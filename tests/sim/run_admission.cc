@@ -4,22 +4,11 @@
 #include <optional>
 #include <utility>
 
-#include "engine/storage/admission_file.h"
+#include "tests/sim/durable_admission.h"
 #include "tests/sim/run.h"
 #include "wire/cluster_identity.h"
 
 namespace sluice::sim {
-namespace {
-
-/// nullopt: a power failure could change it.
-std::optional<storage::AdmissionRecord> durable_admission(const Disk& disk) {
-  const std::string path = std::string("/data/") + storage::kAdmissionFileName;
-  const auto size = disk.size(path);
-  if (!size || !disk.is_durable(path, 0, *size)) return std::nullopt;
-  return storage::decode_admission(disk.peek(path, 0, *size));
-}
-
-}  // namespace
 
 bool Run::all_others_have_witnessed(
     Node& node, const std::function<bool(const storage::Incarnation&)>& is_wanted) {
@@ -78,7 +67,7 @@ void Run::unmount(const Fault& fault) {
   if (identity == 0) return;
   for (const auto& each : nodes_) {
     Node& node = *each;
-    node.configure_identity(cluster_identity_text(identity));
+    node.next_config().cluster_identity = cluster_identity_text(identity);
     if ((fault.amount >> node.number() & 1) == 0) continue;
     node.power_off();
     const auto disk = node.machine().disk->backup();

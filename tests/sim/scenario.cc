@@ -70,7 +70,9 @@ class Drawer {
   Scenario draw() {
     draw_cluster();
     draw_workload();
-    if (options_.bottlenecks) {
+    if (is_incident()) {
+      draw_incident();
+    } else if (options_.bottlenecks) {
       draw_bottleneck();
     } else if (!options_.calm) {
       if (options_.damage) scenario_.fsync = "always";
@@ -85,6 +87,24 @@ class Drawer {
   }
 
  private:
+  [[nodiscard]] bool is_incident() const {
+    const DrawOptions& o = options_;
+    if (o.liveness || o.calm || o.bottlenecks || o.damage || o.threads) return false;
+    return o.incidents || Random(scenario_.seed, "is incident").below(o.admission ? 2 : 16) == 0;
+  }
+
+  /// A witness counts only if it answers within an election time-out, so nothing is that slow.
+  void draw_incident() {
+    const Scenario& s = scenario_;
+    scenario_ = {.seed = s.seed,
+                 .shards = s.shards,
+                 .groups = s.groups,
+                 .latency_us = std::min(s.latency_us, 2000u),
+                 .disk_us = std::min(s.disk_us, 2000u),
+                 .incident = true,
+                 .faults = {}};
+  }
+
   void draw_cluster() {
     static constexpr std::uint32_t kNodes[] = {3, 3, 5};
     static constexpr std::uint32_t kShards[] = {1, 1, 2, 3};
@@ -665,6 +685,7 @@ void for_settings(S& s, F&& field) {
   field("threads", s.threads);
   field("compression", s.compression);
   field("strict", s.strict);
+  field("incident", s.incident);
   field("upgrades", s.upgrades);
   field("rests_early", s.rests_early);
   field("full_disks", s.full_disks);

@@ -101,6 +101,7 @@ struct Scenario {
   bool rests_early = false;  // as among many groups
   bool compression = false;  // all clients but the first compress their batches
   bool strict = false;       // Config::strict_start
+  bool incident = false;     // the run is one of incidents.h
   bool upgrades = true;      // the new cluster activates the features by itself
   std::uint32_t retain_ms = 0, retain_kib = 0;  // how much of a log stays; 0: no bound
   std::uint32_t scrub_ms = 0;                   // the period of scrubbing; 0: as by default
@@ -129,6 +130,7 @@ struct DrawOptions {
   bool damage = false;       // always with damage on disk, and restarts behind it
   bool threads = false;      // always with different and changing numbers of shards
   bool admission = false;    // always with old copies and missing disks
+  bool incidents = false;    // always one of incidents.h
 };
 
 /// The scenario that is `seed`.

@@ -1,0 +1,123 @@
+// The cluster of an incident (incidents.h): up to five nodes, and a client that appends all the
+// time and remembers what was acknowledged. Functions that wait run the world meanwhile, and throw
+// Ended after a violation.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <memory>
+#include <optional>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "engine/client/client.h"
+#include "tests/sim/node.h"
+#include "tests/sim/run_scenario.h"
+
+namespace sluice::sim {
+
+class IncidentCluster final : private Node::Watcher, private client::Events {
+ public:
+  static constexpr std::size_t kNodesMax = 5;
+  static constexpr Time kElection = 400 * kMs;
+  struct Ended {};
+  using Nodes = std::vector<Node*>;
+
+  struct Copy {
+    std::shared_ptr<const Disk::Backup> disk;
+    std::uint64_t count = 0;  // the disk has no later incarnation
+  };
+
+  IncidentCluster(const Scenario& scenario, World& world);
+  ~IncidentCluster() override;
+
+  // Time.
+  void check(bool holds, const std::string& violation);
+  void sleep(Time time);
+  /// False: not within `longest`.
+  bool happens(Time longest, const std::function<bool()>& condition);
+  void wait(const std::string& what, const std::function<bool()>& condition);
+
+  // Members.
+  Nodes found(std::size_t founders, bool strict);
+  /// Starts a learner on the next machine.
+  Node& join();
+  client::MembersOutcome change_members(const client::MembersOptions& options);
+  /// Until all groups of this node have so many voters, and have committed that.
+  void wait_for_voters(const Node& node, std::size_t count);
+
+  // Disks and links.
+  [[nodiscard]] Copy take_copy(Node& node);
+  void wait_for_witnesses(const Node& node, const Copy& copy, const Nodes& witnesses);
+  /// The machine loses power, and has this disk when it is back. nullptr: an empty one. Returns the
+  /// disk that it had.
+  std::shared_ptr<const Disk::Backup> change_disk(Node& node, const Disk::Backup* disk);
+  void roll_back(Node& node, const Copy& copy);
+  void restart(Node& node);
+  void cut(const Nodes& some, const Nodes& others);
+  void mend();
+  [[nodiscard]] Network& network() { return network_; }
+
+  // The client.
+  void resume_appends() { appends_ = true; }
+  /// Returns when all appends have an outcome.
+  void stop_appends();
+  void append_at_once(GroupId group, std::uint32_t count);
+  /// Until each group has acknowledged a new entry.
+  void wait_for_service();
+  [[nodiscard]] std::uint64_t acknowledgements() const { return acknowledgements_; }
+  /// From now on two entries may be acknowledged for one index.
+  void allow_loss() { allows_loss_ = true; }
+  /// Until these nodes vote, and have committed the same logs. Appends must have stopped.
+  void wait_until_equal(const Nodes& nodes);
+  /// These nodes come to serve all acknowledged entries, and none of them reports a loss.
+  void check_recovery(const Nodes& nodes);
+
+  /// nullptr: the node is not up.
+  [[nodiscard]] static const raft::Raft* raft_of(const Node& node, GroupId group);
+  [[nodiscard]] static const shard::NodeAdmission* admission_of(const Node& node);
+  [[nodiscard]] static bool votes(const Node& node);
+  /// Waits for one among these nodes.
+  Node& leader_of(GroupId group, const Nodes& nodes);
+
+ private:
+  using Job = std::function<void(client::Client&)>;
+
+  void run_client(SimIo& io, std::vector<std::string> addresses);
+  void append(client::Client& client, GroupId group);
+  void on_pause(std::int32_t) {}
+  void check_log(GroupId group);
+  [[nodiscard]] std::string state_text() const;
+
+  void on_recovered(Node&, shard::Shard&) override {}
+  void on_step(Node& node, shard::Shard& shard) override;
+  void on_sent(Node&, const Socket&, std::span<const std::byte>) override {}
+  void on_gone(Node&) override {}
+  void on_append(std::uint64_t tag, const client::AppendOutcome& outcome) override;
+  void on_read(std::uint64_t tag, const client::ReadOutcome& outcome) override;
+  void on_members(std::uint64_t, const client::MembersOutcome& outcome) override {
+    members_ = outcome;
+  }
+
+  const Scenario& scenario_;
+  World& world_;
+  Network network_{world_, kNodesMax + 1};
+  std::vector<std::unique_ptr<Machine>> machines_;
+  std::vector<std::unique_ptr<Node>> nodes_;
+  std::unique_ptr<Process> client_;
+  Config config_;  // of all nodes
+
+  io::Completion pause_{io::Completion::bind<&IncidentCluster::on_pause>(this)};
+  std::vector<Job> jobs_;
+  bool appends_ = true, allows_loss_ = false;
+  std::uint64_t last_entry_ = 0, acknowledgements_ = 0;  // an entry is its number
+  std::map<std::uint64_t, GroupId> in_flight_;           // by entry
+  std::map<GroupId, std::map<Index, std::uint64_t>> acknowledged_;
+  std::map<Index, std::uint64_t> read_;  // of the group that check_log() reads
+  std::optional<client::ReadOutcome> last_read_;
+  std::optional<client::MembersOutcome> members_;
+};
+
+}  // namespace sluice::sim
