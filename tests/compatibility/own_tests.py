@@ -66,7 +66,7 @@ def main() -> int:
     parser.add_argument("release", choices=[name for name in releases if (HERE / f"own_tests/{name}.txt").exists()])
     parser.add_argument("--build", type=Path, default=ROOT / "build/test", help="of tests/run (default: build/test)")
     parser.add_argument("--part", type=int, nargs=2, default=(0, 1), metavar=("K", "N"),
-                        help="only every Nth test, from number K modulo N on")
+                        help="of the process tests only every Nth, from number K modulo N on")
     arguments, for_ctest = parser.parse_known_args()
     build, (part, parts) = arguments.build.resolve(), arguments.part
     place = build / "tests/compatibility/own_tests" / arguments.release
@@ -77,7 +77,8 @@ def main() -> int:
     for name, reason in left_out.items():
         if not reason or name not in (test[0] for test in tests):
             parser.error(f"own_tests/{arguments.release}.txt: {name} is no short test, or has no reason")
-    chosen = [test for test in tests if test[0] not in left_out][part % parts::parts]
+    chosen = [test for number, test in enumerate(test for test in tests if test[0] not in left_out)
+              if number % parts == part % parts or test[0].startswith("library.")]
     (place / "CTestTestfile.cmake").write_text("".join(
         f'add_test({name} "{sys.executable}" -m unittest -v {file.stem}.{method})\n'
         f'set_tests_properties({name} PROPERTIES WORKING_DIRECTORY "{file.parent}" TIMEOUT 300)\n'
