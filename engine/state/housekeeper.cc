@@ -207,6 +207,10 @@ Task Housekeeper::reserve(GroupSnapshots& snapshots) {
   snapshots.spare_bytes = snapshots.spare_bytes.value_or(0);
   error = co_await file.allocate(wanted);
   if (error == 0) snapshots.spare_bytes = wanted;
+  // After a failure, tmpfs frees all blocks that were never written, also those of earlier calls.
+  // The log would take them, and then not even an empty state would have room for its snapshot.
+  if (error == ENOSPC)
+    co_await file.allocate(std::max<std::uint64_t>(*snapshots.spare_bytes, kPieceBytes));
   if (error != EOPNOTSUPP) co_return error;
   const std::vector<std::byte> zeros(kPieceBytes);
   while (*snapshots.spare_bytes < wanted && !context_.stopping) {
