@@ -53,12 +53,22 @@ void MemberChanges::take_step(group::Group& group, const catalogue::Catalogue& w
       if (options_.recover_alone && write_recovered(group, wanted)) break;
       change.standing.revision = wanted.revision;
       change.catch_ups = {};
+      change.hand_over_end_ns = 0;
       break;
     case catalogue::Step::Kind::kChange:
       if (!std::ranges::is_permutation(step.voters, now.configuration.voters) &&
           !group::hold_trimmed_part(group, step.voters))
         break;
       if (!contains(step.voters, voters.self) && hands_over(group, voters, change)) break;
+      // A listener on a node that leaves may have just led the group. It needs the log to answer
+      // its last clients, and ends its claim afterwards.
+      if (std::ranges::any_of(now.configuration.voters, [&](NodeId node) {
+            return !contains(step.voters, node) && groups_.claims().has(node, group.id);
+          })) {
+        if (change.hand_over_end_ns == 0)
+          change.hand_over_end_ns = io_.now_ns() + 2 * options_.election_ns;
+        if (io_.now_ns() < change.hand_over_end_ns) break;
+      }
       if (!std::ranges::is_permutation(step.voters, now.configuration.voters) &&
           !majority_has_caught_up(group, change, step.voters, voters.self))
         break;
