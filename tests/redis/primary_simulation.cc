@@ -14,6 +14,7 @@
 #include "tests/redis/client_model.h"
 #include "tests/redis/stream_model.h"
 #include "tools/listeners/redis/log/gate.h"
+#include "tools/listeners/redis/log/reserve.h"
 
 namespace sluice::redis::test {
 namespace {
@@ -54,6 +55,7 @@ struct Primary {
   bool awaits_role = false;
   std::deque<Proposal> proposals;
   std::deque<Barrier> barriers;
+  std::map<std::size_t, bool> grows;  // for each command of the stream, by its offset
 };
 
 struct Stored {
@@ -128,6 +130,9 @@ class World {
     }
     expect(ends_.contains(truth_.data.size()) || is_old_version(piece.id),
            "the log's stream ends with a whole command");
+    const auto& later = written_ends_[piece.id];
+    expect(later.empty() || later.front() > truth_.end() || is_old_version(piece.id),
+           "a follower holds only one write");
   }
 
   void follow(Node& node) {
@@ -227,10 +232,7 @@ class World {
         }
         break;
       case 3:
-        if (auto taken = gate.cutter.take(1 + below(80))) {
-          primary.proposals.push_back(
-              {taken->entry, gate.rounds.begin_confirmation(), taken->end, taken->is_last});
-        }
+        take_piece(node, primary);
         break;
       case 4:
         if (gate.rounds.needs_confirmation()) {
@@ -247,6 +249,23 @@ class World {
         send_proposal(primary);
     }
     while (const auto round = gate.rounds.release()) round->replies.release();
+  }
+
+  void take_piece(const Node& node, Primary& primary) {
+    constexpr std::size_t kCommandBytesMax = 30;
+    const std::size_t begin = primary.gate.cutter.taken(), room = 1 + below(80);
+    const auto taken = primary.gate.cutter.take(room);
+    if (!taken) return;
+    primary.proposals.push_back(
+        {taken->entry, primary.gate.rounds.begin_confirmation(), taken->end, taken->is_last});
+    if (is_old_version(node.ledger.claim().id)) return;
+    const auto first = std::prev(primary.grows.upper_bound(begin));
+    const bool grows = std::any_of(first, primary.grows.lower_bound(taken->end),
+                                   [](const auto& one) { return one.second; });
+    const bool uses_reserve = may_use_reserve(taken->entry);
+    expect(!grows || !uses_reserve, "only deletions use the reserve");
+    expect(grows || uses_reserve || first->first != begin || room < kCommandBytesMax,
+           "deletions that fit into a piece may use the reserve");
   }
 
   void read_stream(const Node& node, Primary& primary) {
@@ -341,8 +360,15 @@ class World {
   }
 
   void write(Node& node, Primary& primary) {
-    const std::string set = command({std::to_string(++ids_)});
-    node.redis.data += below(4) == 0 ? command({"MULTI"}) + set + command({"EXEC"}) : set;
+    const auto add = [&](const std::string& bytes, bool grows) {
+      primary.grows[node.redis.data.size()] = grows;
+      node.redis.data += bytes;
+    };
+    const bool is_transaction = below(4) == 0, grows = below(2) == 0;
+    const std::string id = std::to_string(++ids_);
+    if (is_transaction) add(command({"MULTI"}), false);
+    add(grows ? command({id}) : command({"DEL", id}), grows);
+    if (is_transaction) add(command({"EXEC"}), false);
     written_ends_[node.ledger.claim().id].push_back(node.redis.data.size());
     for (const auto& client : primary.clients) {
       if (!client || !client->is_subscribed) continue;

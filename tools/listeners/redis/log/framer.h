@@ -34,6 +34,8 @@ class Framer {
   /// True after bytes that the source should not have. No later end is known then.
   [[nodiscard]] bool is_lost() const { return is_lost_; }
 
+  [[nodiscard]] bool is_between_messages() const { return values_left_ == 0 && !is_lost_; }
+
   // These describe the message that has just ended. Each has at most 32 bytes.
 
   /// The first word of a command, in lower case.

@@ -1,6 +1,6 @@
 // Holds the primary's replies, and takes the answers to ROLE. It does no IO.
 //
-// Only an offset that ROLE has named ends a piece, or lets a round leave. The bytes of the stream
+// Only an offset that ROLE has named admits a piece, or lets a round leave. The bytes of the stream
 // prove nothing: Redis can hold them back for as long as a script runs, even inside a command.
 #pragma once
 

@@ -17,7 +17,9 @@ class StreamTail {
       const std::size_t before = bytes.size();
       const bool has_ended = framer_.take(bytes);
       partial_bytes_ += before - bytes.size();
+      command_bytes_ += before - bytes.size();
       if (!has_ended) continue;
+      command_bytes_ = 0;
       if (framer_.name() == "multi") is_in_transaction_ = true;
       if (framer_.name() == "exec") is_in_transaction_ = false;
       if (!is_in_transaction_) partial_bytes_ = 0;
@@ -29,10 +31,14 @@ class StreamTail {
     return framer_.is_lost() ? 0 : partial_bytes_;
   }
 
+  /// The part of those that belongs to an unfinished command.
+  [[nodiscard]] std::uint64_t command_bytes() const { return command_bytes_; }
+  [[nodiscard]] bool is_malformed() const { return framer_.is_lost(); }
+
  private:
   Framer framer_{Framer::Source::kStream};
   bool is_in_transaction_ = false;
-  std::uint64_t partial_bytes_ = 0;
+  std::uint64_t partial_bytes_ = 0, command_bytes_ = 0;
 };
 
 }  // namespace sluice::redis
