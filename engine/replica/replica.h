@@ -78,6 +78,7 @@ struct ReplicaStatus {
   Index snapshot_index{};  // of the newest snapshot on this node; 0: none
   std::string problem;
   std::uint32_t active_version = 0;  // at commit_index
+  bool is_full = false;   // only the commands of ReplicaOptions::may_use_reserve find space
   Index differs_index{};  // of a snapshot where another replica has another digest; 0: none
 };
 

@@ -42,6 +42,8 @@ ReplicaDriver::ReplicaDriver(Context& context, Deliveries& deliveries, ToLeader&
 void ReplicaDriver::turn(bool called) {
   const std::uint32_t batch_bytes_max = context_.groups.batch_limit().bytes();
   if (replica_.batch_bytes_max != batch_bytes_max) replica_.batch_bytes_max = batch_bytes_max;
+  // The tick clears it. A caller that hears of a commit must know if the next one finds no space.
+  if (context_.commit.full() || group_.raft.full_node() != kNoNode) replica_.is_full = true;
   if (called) take_reports();
   if (ended_) return;
   if (group_.deleted) return end(Errc::kUnknownGroup);

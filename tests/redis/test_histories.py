@@ -17,7 +17,7 @@ class HistoryCase(RedisCase):
     """A fault of one node lasts until the clients of the other two have been served."""
 
     def run_faults(self, faults, network=False, heavy=False, **options):
-        self.redis_cluster(start=False, election_timeout_ms=500, **{**SMALL_LOG, **options})
+        self.redis_cluster(start=False, **{"election_timeout_ms": 500, **SMALL_LOG, **options})
         if network:
             self.network = Network(self.nodes)
             self.addCleanup(self.network.close)
@@ -28,6 +28,7 @@ class HistoryCase(RedisCase):
                 self.reports.append(f"{fault.__name__} {node.id}, {'the primary' if of_primary else 'a follower'}")
                 fault(node)
                 self.wait_until_served()
+            self.finished_writes = list(self.workload.history.writes)  # Their clients are served once more.
 
     def shuffled(self, *faults):
         chosen = [(fault, of_primary) for fault in faults for of_primary in (True, True, False)] * ROUNDS
@@ -104,12 +105,23 @@ class HistoryLongTest(HistoryCase):
     def test_pauses_partitions_and_transfers(self):
         self.run_faults(self.shuffled(self.pause, self.isolate, self.hand_over, self.restart), network=True)
 
+    def test_planned_steps_beside_slow_scripts_and_large_values_lose_no_reply(self):
+        def restart(node):
+            self.wait_until_up(*self.nodes.values())
+            self.restart(node)
+
+        self.run_faults(self.shuffled(self.hand_over, restart), heavy=True, redis_snapshot_every="4MiB", election_timeout_ms=3000)
+        history = self.workload.history
+        acknowledged = {sight.token for sight in history.sights if sight.acknowledges}
+        unanswered = {token for tokens in history.final.values() for token in tokens} - acknowledged
+        self.assertEqual([write for write in self.finished_writes if write.token in unanswered], [])
+
 
 class ServersLongTest(HistoryCase):
     """Slow scripts and large values on each supported server."""
 
     def run_heavy(self, server, settings=""):
-        faults = self.shuffled(self.kill_redis, self.kill_node, self.pause, self.hand_over)
+        faults = self.shuffled(self.kill_redis, self.kill_node, self.pause, self.hand_over, self.restart)
         self.run_faults(faults, heavy=True, redis_server=server, redis_snapshot_every="4MiB", settings=f"busy-reply-threshold 10\n{settings}")
         self.assertTrue(any("Slow script detected" in Path(node.log_path).read_text(errors="replace") for node in self.nodes.values()))
 

@@ -97,6 +97,30 @@ class LimitsTest(LimitsCase):
             time.sleep(seconds(0.1))
         self.assertTrue(received + client.file.read() == encode(bytes(16 * MIB))[4:] + b"+OK\r\n")
 
+    def test_a_pipeline_of_scripts_that_write_much_costs_little_memory(self):
+        self.redis_cluster(2, tail_bytes=8 * MIB)
+        client = self.connect(self.primary())
+        client.ask("SET", "document", self.random.randbytes(500_000))
+        script = client.ask("SCRIPT", "LOAD", "return redis.call('SET', 'document', redis.call('GET', 'document'))")
+        with self.growth_below(96 * MIB):
+            self.assertEqual(client.pipeline(*[("EVALSHA", script, 0)] * 300), ["OK"] * 300)
+            self.assert_equal_digests()
+        self.assertLess(int(client.info("memory")["used_memory_peak"]), 40 * MIB)
+        # The replies exceed all buffers before the client reads the first one.
+        replies = client.pipeline(*[("EVAL", "return ARGV[1]", 0, bytes(20_000))] * 1000)
+        self.assertEqual(set(map(len, replies)), {20_000})
+
+    def test_a_primary_that_must_evict_most_keys_is_promoted(self):
+        settings = "maxmemory-policy allkeys-random\nmaxmemory-eviction-tenacity 100\nmaxmemory "
+        node = self.redis_cluster(1, settings=settings + "100mb").nodes[1]
+        self.ask(node, "MSET", *(word for number in range(8000) for word in (f"{number:01000}", 1)))
+        self.assertEqual(node.stop(), 0)
+        node.options["redis-config"] = self.write_file(settings + "5mb")
+        node.start()
+        self.assertLess(self.ask(node, "DBSIZE"), 5000)
+        self.assertEqual(self.ask(node, "CONFIG", "GET", "maxmemory")[1], str(5 * MIB))
+        self.assertNotIn("does not continue", node.log())
+
     def test_without_a_majority_a_node_stops_reading_and_tells_new_clients(self):
         self.redis_cluster()
         node = self.primary()
@@ -119,6 +143,22 @@ class LimitsTest(LimitsCase):
 
 
 class LimitsLongTest(LimitsCase):
+    def test_a_subscriber_that_keeps_up_gets_all_messages_of_a_pipeline(self):
+        self.redis_cluster()
+        message, count = bytes(10_000), 15_000
+        for node in self.primary(), self.follower():
+            subscriber, publisher = self.connect(node), self.connect(self.primary(), timeout_s=300)
+            subscriber.ask("SUBSCRIBE", "news")
+            sender = threading.Thread(target=publisher.socket.sendall, args=[encode("PUBLISH", "news", message) * count])
+            sender.start()
+            left, block = count * len(encode("message", "news", message)), bytearray(4 * MIB)
+            while left and (size := subscriber.socket.recv_into(block)):
+                left -= size
+            sender.join()
+            self.assertEqual(left, 0)
+            self.assertEqual({publisher.receive() for _ in range(count)}, {1})
+            self.assertEqual(subscriber.ask("UNSUBSCRIBE")[2], 0)
+
     def test_a_value_of_100_mb_passes_beside_other_clients_and_survives(self):
         self.redis_cluster()
         primary, value = self.primary(), self.random.randbytes(100_000_000)

@@ -14,6 +14,7 @@
 #include "tools/listeners/common/sockets.h"
 #include "tools/listeners/redis/child/secrets.h"
 #include "tools/listeners/redis/error.h"
+#include "tools/listeners/redis/log/reserve.h"
 #include "tools/listeners/redis/service.h"
 #include "tools/node/directory.h"
 
@@ -66,6 +67,7 @@ class RedisService final : public NodeService {
     service_.server.directory = std::filesystem::absolute(config.data_dir) / "redis";
     service_.server.silence_ms_max = service_.proxy.silence_ms_max();
     service_.replica.timeout_ms = service_.proxy.timeout_ms;
+    service_.replica.may_use_reserve = redis::may_use_reserve;
     service_.replica.version = redis::kFormatVersion;
     service_.proxy.cluster = redis::salted_digest(0, config.cluster_name);
     check_access(config);

@@ -8,7 +8,8 @@ target_link_libraries(sluice_redis_text PUBLIC sluice_options)
 
 # The path of commands and replies.
 add_library(sluice_redis_proxy STATIC
-  proxy/cipher.cc proxy/connection.cc proxy/loop.cc proxy/primary.cc proxy/proxy.cc proxy/sockets.cc)
+  proxy/cipher.cc proxy/client_list.cc proxy/connection.cc proxy/loop.cc proxy/primary.cc proxy/proxy.cc
+  proxy/session.cc proxy/sockets.cc)
 target_link_libraries(sluice_redis_proxy
   PUBLIC sluice_redis_log sluice_redis_text sluice_listeners_loop sluice_listeners_tls sluice_engine OpenSSL::SSL)
 

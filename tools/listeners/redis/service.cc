@@ -270,6 +270,7 @@ void Service::propose_claim(AnyReplica& replica, std::uint64_t claim_id) {
                     .server = news_.server,
                     .address = forward_address_};
   lock.unlock();
+  proxy_.ask_to_hand_over();
   replica.propose(encode(claim)).then([this, term](const Result<Reply>& reply) {
     // It wakes nobody, so the next attempt waits for a tick.
     const std::lock_guard guard(mutex_);

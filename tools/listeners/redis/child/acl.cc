@@ -10,9 +10,11 @@ namespace {
 
 /// The other commands of the category `admin` are refused, also those of later versions of Redis.
 /// MONITOR would never rest: it shows the ROLE of each round, and that line needs another round.
+/// The proxy runs CLIENT KILL itself, and asks Redis only for the right to it.
 constexpr auto kHarmlessCommands = std::to_array<std::string_view>(
-    {"acl|log", "client|list", "client|no-evict", "client|unblock", "commandlog", "config|get",
-     "config|resetstat", "lastsave", "latency", "module|list", "pfselftest", "role", "slowlog"});
+    {"acl|log", "client|kill", "client|list", "client|no-evict", "client|unblock", "commandlog",
+     "config|get", "config|resetstat", "lastsave", "latency", "module|list", "pfselftest", "role",
+     "slowlog"});
 
 std::vector<std::string> refusing_rules(Channel& redis) {
   // MIGRATE sends writes away before they are durable. The debugger answers for writes that it

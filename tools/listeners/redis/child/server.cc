@@ -335,6 +335,9 @@ Channel Server::connect_as_replica() const {
 Server::Promoted Server::promote(std::uint64_t offset) {
   catch_up(offset);
   (void)control_.ask({"CLIENT", "NO-EVICT", "on"});
+  // A primary evicts before each command, also before PSYNC, and by more than the backlog holds.
+  const std::string memory_max = control_.call({"CONFIG", "GET", "maxmemory"}).at(1).text;
+  control_.call({"CONFIG", "SET", "maxmemory", "0"});
   Channel stream = connect_as_replica();
   follows_ = false;
   // In one write, so that no expiry can push the offset out of the backlog in between. PSYNC is
@@ -345,6 +348,7 @@ Server::Promoted Server::promote(std::uint64_t offset) {
   const std::string answer = stream.receive_line();
   if (!answer.starts_with("+CONTINUE"))
     throw Error("Redis does not continue the stream: " + answer);
+  control_.call({"CONFIG", "SET", "maxmemory", memory_max});
   return {std::move(control_), std::move(stream)};
 }
 

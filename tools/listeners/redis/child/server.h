@@ -96,6 +96,8 @@ class Server {
   /// Returns for how long a follower has not acknowledged its stream. Any thread.
   [[nodiscard]] std::uint64_t silence_ms() const { return follows_ ? silence_ms_.load() : 0; }
   [[nodiscard]] const Address& address() const { return address_; }
+  /// Of the node's user.
+  [[nodiscard]] const std::string& password() const { return password_; }
   [[nodiscard]] pid_t process_id() const { return process_->id(); }
   /// "redis 7.0", after prepare().
   [[nodiscard]] const std::string& kind() const { return kind_; }

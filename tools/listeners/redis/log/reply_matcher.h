@@ -31,11 +31,17 @@ class ReplyMatcher {
 
   /// Takes the next bytes that Redis has sent.
   void on_replies(std::string_view bytes) {
+    while (!bytes.empty() && !is_lost_) bytes.remove_prefix(take_one_reply(bytes));
     received_ += bytes.size();
-    while (!bytes.empty() && !is_lost_) {
-      if (replies_.take(bytes)) add_reply(received_ - bytes.size());
-      is_lost_ |= replies_.is_lost();
-    }
+  }
+  /// The same up to the end of one reply. Returns the number of bytes. Precondition: !is_lost().
+  [[nodiscard]] std::size_t take_one_reply(std::string_view bytes) {
+    std::string_view rest = bytes;
+    const bool has_ended = replies_.take(rest);
+    received_ += bytes.size() - rest.size();
+    if (has_ended) add_reply(received_);
+    is_lost_ |= replies_.is_lost();
+    return bytes.size() - rest.size();
   }
 
   /// The oldest of those bytes have left.
@@ -49,6 +55,22 @@ class ReplyMatcher {
   [[nodiscard]] std::size_t exempt_bytes() const {
     if (exempt_.empty() || exempt_.front().begin > released_) return 0;
     return exempt_.front().end - released_;
+  }
+
+  /// True if it cannot count any more. Then the next four are out of date.
+  [[nodiscard]] bool is_lost() const { return is_lost_; }
+  [[nodiscard]] std::uint64_t sent() const { return sent_; }
+  [[nodiscard]] std::uint64_t answered() const { return answered_; }
+  /// True after a reply that a client cannot get before it has logged in.
+  [[nodiscard]] bool has_success() const { return has_success_; }
+  [[nodiscard]] bool is_inside_reply() const { return !is_lost_ && received_ > reply_begin_; }
+  /// True if each command is known to have its reply.
+  [[nodiscard]] bool is_idle() const { return !is_lost_ && answered_ == sent_; }
+
+  /// Redis may read another word as something else, because of a quote or a zero byte.
+  static bool is_plain(std::string_view word) {
+    return !word.empty() &&
+           std::ranges::all_of(word, [](char c) { return c > ' ' && c != '"' && c != '\''; });
   }
 
  private:
@@ -84,12 +106,6 @@ class ReplyMatcher {
   /// A command with more unanswered ones before it counts as ordinary.
   static constexpr std::uint64_t kExemptDepthMax = 64;
 
-  /// Redis may read another word as something else, because of a quote or a zero byte.
-  static bool is_plain(std::string_view word) {
-    return !word.empty() &&
-           std::ranges::all_of(word, [](char c) { return c > ' ' && c != '"' && c != '\''; });
-  }
-
   [[nodiscard]] Kind kind_of_command() const {
     const std::string_view name = commands_.name();
     if (!is_plain(name) || name.ends_with("subscribe")) return Kind::kUncounted;
@@ -119,6 +135,7 @@ class ReplyMatcher {
       return;
     }
     ++answered_;
+    has_success_ |= replies_.error().empty() && end - reply_begin_ != sizeof "+RESET\r\n" - 1;
     const bool is_exempt = (exempt_bits_ & 1) != 0 || (answered_ > last_script_ && is_refusal());
     exempt_bits_ >>= 1;
     if (is_exempt && !exempt_.empty() && exempt_.back().end == reply_begin_) {
@@ -137,7 +154,7 @@ class ReplyMatcher {
   }
 
   Framer commands_{Framer::Source::kClient}, replies_{Framer::Source::kReplies};
-  bool is_lost_ = false;
+  bool is_lost_ = false, has_success_ = false;
   std::uint64_t sent_ = 0, answered_ = 0, last_script_ = 0;  // they count commands, from 1
   std::uint64_t exempt_bits_ = 0;  // the lowest is that of the oldest unanswered command
   std::uint64_t received_ = 0, released_ = 0, reply_begin_ = 0;

@@ -1,6 +1,7 @@
 #include "tools/listeners/redis/proxy/loop.h"
 
 #include <linux/sockios.h>
+#include <poll.h>
 #include <sys/eventfd.h>
 #include <sys/ioctl.h>
 #include <sys/timerfd.h>
@@ -93,6 +94,22 @@ std::uint64_t Stream::taken_bytes() const {
   int queued = 0;
   ::ioctl(watch_.descriptor().get(), SIOCOUTQ, &queued);
   return written_bytes_ - static_cast<std::uint64_t>(queued);
+}
+
+// The end of sending counts as one byte in the queue.
+bool Stream::has_delivered() const {
+  return unsent_.empty() && written_bytes_ - taken_bytes() <= (ends_sending_ ? 1 : 0);
+}
+
+std::size_t Stream::unread_bytes() const {
+  int queued = 0;
+  ::ioctl(watch_.descriptor().get(), SIOCINQ, &queued);
+  return static_cast<std::size_t>(queued);
+}
+
+bool Stream::is_closed_by_peer() const {
+  pollfd wanted{watch_.descriptor().get(), POLLRDHUP, 0};
+  return ::poll(&wanted, 1, 0) == 1;
 }
 
 void Stream::on_events(std::uint32_t events) {

@@ -105,7 +105,12 @@ class Stream {
   [[nodiscard]] std::size_t unsent_bytes() const { return unsent_.size(); }
   /// The bytes that the other side of a TCP socket has acknowledged. It makes a system call.
   [[nodiscard]] std::uint64_t taken_bytes() const;
-  [[nodiscard]] std::uint64_t written_bytes() const { return written_bytes_; }
+  /// True if the other side of a TCP socket has acknowledged all bytes. It makes a system call.
+  [[nodiscard]] bool has_delivered() const;
+  /// The bytes that receive() would find. It makes a system call.
+  [[nodiscard]] std::size_t unread_bytes() const;
+  /// Like has_hung_up(), but it asks the system.
+  [[nodiscard]] bool is_closed_by_peer() const;
   /// The other side has closed. Its last bytes may still be unread.
   [[nodiscard]] bool has_hung_up() const { return has_hung_up_ || has_ended_; }
   /// Nothing more can be received.

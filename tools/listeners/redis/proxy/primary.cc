@@ -18,6 +18,8 @@ constexpr auto kRoleInterval = 400ms;
 constexpr auto kCheckInterval = 1s;
 constexpr auto kWriteWait = 2ms;
 constexpr auto kBusyInterval = 10ms;
+constexpr auto kDisksInterval = 1ms;
+constexpr auto kSpaceInterval = 20ms;
 
 }  // namespace
 
@@ -33,6 +35,15 @@ Primary::Primary(const Context& context, Promotion promotion)
   gate_.cutter.add(promotion.channels.stream.input().view());
   control_.open(promotion.channels.control.take_socket());
   stream_.open(promotion.channels.stream.take_socket());
+  shared_->password = server_->password();
+  shared_->offset = promotion.offset;
+  for (auto* const names : {&shared_->reads, &shared_->writes}) {
+    ask({"ACL", "CAT", names == &shared_->reads ? "read" : "write"},
+        [this, names](const Value& category) {
+          if (category.items.empty()) fail("Redis does not name its commands " + category.text);
+          for (const Value& name : category.items) names->insert(name.text);
+        });
+  }
 }
 
 void Primary::fail(std::string problem) {
@@ -43,7 +54,13 @@ std::uint64_t Primary::uncommitted_bytes() const {
   return std::max(gate_.cutter.received(), gate_.cutter.last_cut()) - gate_.rounds.committed();
 }
 
-bool Primary::admits_commands() const {
+bool Primary::admits_commands() {
+  if (shared_->writes.empty()) return false;
+  if (context_.loop.now() >= disks_seen_at_ + kDisksInterval) {
+    disks_seen_at_ = context_.loop.now();
+    shared_->is_full = refused_ || context_.replica.status().is_full;
+    shared_->piece_bytes_max = piece_bytes_max();
+  }
   // Redis takes no write now. It may hold back its stream until SCRIPT KILL gets through.
   if (is_busy_) return true;
   // Then the stream waits in Redis, and only the next tick's ROLE would show how long it is.
@@ -90,6 +107,19 @@ void Primary::on_stream(bool is_readable) {
   if (stream_.has_ended()) fail("Redis has closed its stream");
 }
 
+void Primary::ask(const std::vector<std::string>& command,
+                  std::function<void(const Value&)> on_reply) {
+  askers_.push_back(std::move(on_reply));
+  control_.send(encode_command(command));
+  control_.want_input(true);
+}
+
+void Primary::unblock(std::uint64_t redis_id) {
+  if (!unblocking_.insert(redis_id).second) return;
+  ask({"CLIENT", "UNBLOCK", std::to_string(redis_id), "ERROR"},
+      [this, redis_id](const Value&) { unblocking_.erase(redis_id); });
+}
+
 void Primary::acknowledge() {
   if (stream_.unsent_bytes() > 0) return;
   stream_.send(encode_command({"REPLCONF", "ACK", std::to_string(gate_.cutter.received())}));
@@ -114,7 +144,7 @@ void Primary::ask_role() {
     const bool is_tick = now >= ticked_at_ + kRoleInterval;
     if (has_replies && pace_.is_due(gate_.open.clients(), gate_.open.size_bytes(), now)) {
       close_round();
-    } else if (now < writes_due_at_ && !is_stream_stuck && !is_tick) {
+    } else if (now < writes_due_at_ && !is_stream_stuck && !is_tick && !shared_->wants_role) {
       return;
     }
     if (is_tick) {
@@ -125,6 +155,9 @@ void Primary::ask_role() {
   awaits_offset_ = true;
   asked_at_ = now;
   writes_due_at_ = Clock::time_point::max();
+  shared_->wants_role = false;
+  ++shared_->roles_asked;
+  askers_.emplace_back([this](const Value& role) { on_role(role); });
   control_.send("*1\r\n$4\r\nROLE\r\n");
 }
 
@@ -135,8 +168,10 @@ void Primary::close_round() {
 }
 
 Clock::time_point Primary::next_step_at() const {
-  if (awaits_offset_) return std::min(asked_at_ + context_.silence_max, ask_again_at_);
-  const Clock::time_point tick_at = ticked_at_ + kRoleInterval;
+  const Clock::time_point retry_at = refused_ ? retry_at_ : Clock::time_point::max();
+  if (awaits_offset_) return std::min({asked_at_ + context_.silence_max, ask_again_at_, retry_at});
+  if (shared_->wants_role) return context_.loop.now();
+  const Clock::time_point tick_at = std::min(ticked_at_ + kRoleInterval, retry_at);
   // The replies that were due may have left as exempt ones.
   return std::min(writes_due_at_, gate_.open.empty() ? tick_at : pace_.due_at().value_or(tick_at));
 }
@@ -144,16 +179,22 @@ Clock::time_point Primary::next_step_at() const {
 void Primary::on_control(bool is_readable) {
   if (is_readable) answer_.append(control_.receive());
   if (control_.has_ended()) return fail("Redis has closed its connection");
-  Value role;
-  std::string_view rest = answer_.view();
-  const Parsed parsed = parse_value(rest, role);
-  if (parsed == Parsed::kPartial) return;
-  if (parsed == Parsed::kMalformed || !rest.empty()) return fail("a reply of Redis is malformed");
-  answer_.consume(answer_.size());
-  on_role(role);
+  while (!answer_.empty() && problem_.empty()) {
+    Value reply;
+    std::string_view rest = answer_.view();
+    const Parsed parsed = parse_value(rest, reply);
+    if (parsed == Parsed::kPartial) return;
+    if (parsed == Parsed::kMalformed || askers_.empty())
+      return fail("a reply of Redis is malformed");
+    answer_.consume(answer_.size() - rest.size());
+    const auto on_reply = std::move(askers_.front());
+    askers_.pop_front();
+    on_reply(reply);
+  }
 }
 
 void Primary::on_role(const Value& role) {
+  ++shared_->roles_answered;
   is_busy_ = role.is_error() && role.text.starts_with("BUSY");
   context_.figures.is_busy.store(is_busy_, std::memory_order_relaxed);
   if (is_busy_) {
@@ -164,37 +205,66 @@ void Primary::on_role(const Value& role) {
   if (role.at(0).text != "master") return fail("Redis is no longer a primary " + role.text);
   context_.figures.answered_at.store(context_.loop.now(), std::memory_order_relaxed);
   awaits_offset_ = false;
-  gate_.on_offset(static_cast<std::uint64_t>(role.at(1).number));
+  shared_->offset = static_cast<std::uint64_t>(role.at(1).number);
+  gate_.on_offset(shared_->offset);
 }
 
 // --- the log -----------------------------------------------------------------------------------
 
+std::size_t Primary::piece_bytes_max() const {
+  return std::min(context_.host.payload_bytes_max() - Piece::kHeaderBytes, kPieceBytesMax);
+}
+
+// Redis has run a refused write just before the disks were full. Often a trim soon makes room.
 void Primary::propose_pieces() {
-  while (gate_.cutter.taken() < gate_.cutter.last_cut() && proposed_bytes_ < kProposedBytesMax) {
-    const std::size_t room = context_.host.payload_bytes_max() - Piece::kHeaderBytes;
-    const auto piece = gate_.cutter.take(std::min(room, kPieceBytesMax));
-    if (!piece) return;
-    const std::size_t size_bytes = piece->entry.size() + kProposalBytes;
-    proposed_bytes_ += size_bytes;
-    checked_at_ = context_.loop.now();
-    auto on_outcome = [size_bytes, ticket = gate_.rounds.begin_confirmation(),
-                       end = piece->is_last ? piece->end : 0](Primary& self,
-                                                              const Result<Reply>& reply) {
-      self.proposed_bytes_ -= size_bytes;
-      if (!reply)
-        return self.fail("a write was not committed (" + std::string(code_name(reply.error())) +
-                         ")");
-      if (reply->data != Machine::kAccepted) return self.fail("the log has refused a write");
-      self.gate_.rounds.confirm(ticket);
-      self.gate_.rounds.commit(end);
-    };
-    context_.replica.propose(piece->entry)
-        .then([&loop = context_.loop, weak = weak_from_this(), on_outcome](Result<Reply> reply) {
-          loop.post([weak, on_outcome, outcome = std::move(reply)] {
-            if (const auto self = weak.lock()) on_outcome(*self, outcome);
-          });
-        });
+  const Clock::time_point now = context_.loop.now();
+  if (refused_) {
+    if (now < retry_at_) return;
+    retry_at_ = now + kSpaceInterval;
+    if (!propose(*refused_)) {
+      if (now >= refused_at_ + context_.timeout) fail("a write has found the disks full");
+      return;
+    }
+    refused_.reset();
   }
+  while (gate_.cutter.taken() < gate_.cutter.last_cut() && proposed_bytes_ < kProposedBytesMax) {
+    auto piece = gate_.cutter.take(piece_bytes_max());
+    if (!piece) return;
+    if (propose(*piece)) continue;
+    refused_ = std::move(piece);
+    refused_at_ = retry_at_ = now;
+    return;
+  }
+}
+
+bool Primary::propose(const Cutter::Taken& piece) {
+  const std::size_t size_bytes = piece.entry.size() + kProposalBytes;
+  auto on_outcome = [size_bytes, ticket = gate_.rounds.begin_confirmation(),
+                     end = piece.is_last ? piece.end : 0](Primary& self,
+                                                          const Result<Reply>& reply) {
+    self.proposed_bytes_ -= size_bytes;
+    if (!reply)
+      return self.fail("a write was not committed (" + std::string(code_name(reply.error())) + ")");
+    if (reply->data != Machine::kAccepted) return self.fail("the log has refused a write");
+    self.gate_.rounds.confirm(ticket);
+    self.gate_.rounds.commit(end);
+  };
+  auto post = [&loop = context_.loop, weak = weak_from_this(), on_outcome](Result<Reply> reply) {
+    loop.post([weak, on_outcome, outcome = std::move(reply)] {
+      if (const auto self = weak.lock()) on_outcome(*self, outcome);
+    });
+  };
+  Future<Result<Reply>> future = context_.replica.propose(piece.entry);
+  if (future.ready()) {
+    Result<Reply> reply = future.get();
+    if (!reply && reply.error() == Errc::kNoSpace) return false;
+    post(std::move(reply));
+  } else {
+    future.then(std::move(post));
+  }
+  proposed_bytes_ += size_bytes;
+  checked_at_ = context_.loop.now();
+  return true;
 }
 
 void Primary::confirm_by_read() {

@@ -4,9 +4,13 @@
 
 #include <atomic>
 #include <cstdint>
+#include <deque>
 #include <functional>
 #include <memory>
+#include <optional>
 #include <string>
+#include <unordered_set>
+#include <vector>
 
 #include "engine/listener/listener_host.h"
 #include "engine/replica/replica.h"
@@ -35,6 +39,7 @@ class Primary : public std::enable_shared_from_this<Primary> {
     const ListenerHost& host;
     ProxyFigures& figures;
     Clock::duration silence_max;  // of Redis, after which it is replaced
+    Clock::duration timeout;      // of a write that finds no space
   };
 
   Primary(const Context& context, Promotion promotion);
@@ -49,8 +54,17 @@ class Primary : public std::enable_shared_from_this<Primary> {
   /// True once after replies were dropped, because no majority confirmed them.
   [[nodiscard]] bool take_lost_replies() { return std::exchange(lost_replies_, false); }
 
-  [[nodiscard]] bool admits_commands() const;
-  [[nodiscard]] bool is_idle() const { return gate_.open.empty() && gate_.rounds.size() == 0; }
+  /// Call it before commands are read. It also tells the sessions whether the disks are full.
+  [[nodiscard]] bool admits_commands();
+  /// True while a script runs for so long that Redis answers ROLE with an error.
+  [[nodiscard]] bool is_busy() const { return is_busy_; }
+
+  /// Runs a command as the node's user. `on_reply` runs in a later turn, while the Primary lives.
+  void ask(const std::vector<std::string>& command, std::function<void(const Value&)> on_reply);
+  /// Ends the blocking command of a client with an error, if it has one.
+  void unblock(std::uint64_t redis_id);
+
+  [[nodiscard]] const std::shared_ptr<Session::Shared>& shared() const { return shared_; }
   [[nodiscard]] std::uint64_t claim_id() const { return claim_id_; }
   [[nodiscard]] const Address& redis_address() const { return server_->address(); }
 
@@ -62,6 +76,9 @@ class Primary : public std::enable_shared_from_this<Primary> {
   void close_round();
   void acknowledge();
   void propose_pieces();
+  /// Returns false if the disks are too full for it.
+  [[nodiscard]] bool propose(const Cutter::Taken& piece);
+  [[nodiscard]] std::size_t piece_bytes_max() const;
   void confirm_by_read();
   void release_rounds();
   void fail(std::string problem);
@@ -73,11 +90,16 @@ class Primary : public std::enable_shared_from_this<Primary> {
   const std::shared_ptr<const Server> server_;
   Stream control_, stream_;
   Buffer answer_;
+  std::deque<std::function<void(const Value&)>> askers_;  // of the unanswered commands
+  std::unordered_set<std::uint64_t> unblocking_;
+  const std::shared_ptr<Session::Shared> shared_ = std::make_shared<Session::Shared>();
+  std::optional<Cutter::Taken> refused_;  // for lack of space
+  Clock::time_point refused_at_, retry_at_, disks_seen_at_;
   Gate<Connection> gate_;
   Pace pace_;
   std::size_t proposed_bytes_ = 0;
   bool awaits_offset_ = false, lost_replies_ = false;
-  bool is_busy_ = false;  // a script runs for so long that Redis answers ROLE with an error
+  bool is_busy_ = false;
   Clock::time_point ask_again_at_ = Clock::time_point::max();
   Clock::time_point asked_at_, ticked_at_, checked_at_, writes_due_at_ = Clock::time_point::max();
   std::string problem_;

@@ -2,13 +2,16 @@
 
 #include <pthread.h>
 
+#include <atomic>
 #include <future>
 
 namespace sluice::redis {
 namespace {
 
 constexpr int kRetryMs = 20;
-constexpr auto kDrainTimeMax = std::chrono::seconds(1);
+/// A primary that does not answer its successor within so many retries counts as failed. A stall of
+/// the successor's own machine counts as one.
+constexpr int kAnswerRetriesMax = 12;
 /// A refused client has this time to read its error.
 constexpr auto kRefusalTime = std::chrono::milliseconds(200);
 constexpr std::size_t kRefusedMax = 64;
@@ -54,10 +57,8 @@ void Proxy::run_and_wait(const std::function<void()>& work) {
 void Proxy::set_route(Route route) {
   loop_.post([this, next = std::move(route)]() mutable {
     if (next.claim_id != route_.claim_id) {
-      close_all(State::kForwarded);
-      for (Connection* const connection : std::vector(unplaced_.begin(), unplaced_.end())) {
-        if (connection->state() == State::kDialing) connection->hang_up();
-      }
+      for (Connection* const connection : all_in(State::kForwarded)) connection->cut_off_if_open();
+      for (Connection* const connection : all_in(State::kDialing)) connection->hang_up();
     }
     route_ = std::move(next);
     retry_at_ = {};
@@ -65,7 +66,7 @@ void Proxy::set_route(Route route) {
 }
 
 void Proxy::close_forwarded() {
-  loop_.post([this] { close_all(State::kForwarded); });
+  loop_.post([this] { leave_all(State::kForwarded); });
 }
 
 void Proxy::begin_primary(Promotion promotion, AnyReplica& replica,
@@ -73,7 +74,8 @@ void Proxy::begin_primary(Promotion promotion, AnyReplica& replica,
   run_and_wait([&] {
     primary_ = std::make_shared<Primary>(
         Primary::Context{loop_, replica, host_, figures_,
-                         std::chrono::milliseconds(options_.silence_ms_max())},
+                         std::chrono::milliseconds(options_.silence_ms_max()),
+                         std::chrono::milliseconds(options_.timeout_ms)},
         std::move(promotion));
     on_failure_ = std::move(on_failure);
     figures_.is_primary = 1;
@@ -90,14 +92,56 @@ void Proxy::drain() {
     drains_ = true;
     clients_.reset();
     nodes_.reset();
+    for (Connection* const connection : std::vector(unplaced_.begin(), unplaced_.end()))
+      connection->close();
+    leave_all(State::kLocal);
+    leave_all(State::kForwarded);
   });
-  const auto deadline = Clock::now() + kDrainTimeMax;
-  for (bool is_idle = false; !is_idle && Clock::now() < deadline;) {
-    std::this_thread::sleep_for(std::chrono::milliseconds(kRetryMs));
-    run_and_wait([&] { is_idle = !primary_ || primary_->is_idle(); });
+  const auto deadline = Clock::now() + options_.drain_time();
+  for (bool owes = true; owes && Clock::now() < deadline;) {
+    run_and_wait([&] {
+      owes = std::ranges::any_of(connections_,
+                                 [](const auto& one) { return one.first->owes_replies(); });
+    });
+    if (owes) std::this_thread::sleep_for(std::chrono::milliseconds(kRetryMs / 4));
   }
-  // Clients look for the next primary while this node hands over.
-  run_and_wait([this] { close_all(State::kLocal); });
+}
+
+// The former leader's Redis stays the primary until the claim, and its writes go through this node.
+void Proxy::ask_to_hand_over() {
+  Route route;
+  run_and_wait([&] { route = route_; });
+  for (const Address& address : route.addresses) {
+    if (await_hand_over(address, route.claim_id ^ options_.cluster)) return;
+  }
+}
+
+bool Proxy::await_hand_over(const Address& address, std::uint64_t key) {
+  Fd node = begin_connect(address);
+  if (!node) return false;
+  std::optional<Stream> link;
+  std::atomic<bool> has_answered = false;
+  std::promise<void> tell;
+  const std::future<void> end = tell.get_future();
+  run_and_wait([&] {
+    link.emplace(loop_, [&](bool is_readable) {
+      if (is_readable && !link->receive().empty()) has_answered = true;
+      if (!link->has_ended()) return link->want_input(true);
+      link->close();
+      tell.set_value();
+    });
+    link->open(std::move(node), options_.dial_cipher ? options_.dial_cipher() : nullptr);
+    link->send(Greeting{.key = key, .asks_to_hand_over = true}.encode());
+    link->want_input(true);
+  });
+  const std::chrono::milliseconds pause(kRetryMs);
+  const auto deadline = Clock::now() + options_.drain_time();
+  for (int retries = 0; has_answered ? Clock::now() < deadline : retries < kAnswerRetriesMax;
+       ++retries) {
+    if (end.wait_for(pause) == std::future_status::ready) break;
+  }
+  run_and_wait([&] { link.reset(); });
+  return has_answered;
 }
 
 // --- the loop ----------------------------------------------------------------------------------
@@ -107,11 +151,14 @@ void Proxy::run() {
   while (!stops_) {
     clients_.want(accepts_ ? std::uint32_t{EPOLLIN} : 0);
     nodes_.want(accepts_ ? std::uint32_t{EPOLLIN} : 0);
-    if (!unplaced_.empty() || !lingering_.empty() || !accepts_) loop_.wake_at(retry_at_);
+    if (!unplaced_.empty() || !lingering_.empty() || !leaving_.empty() || has_successor_ ||
+        !accepts_)
+      loop_.wake_at(retry_at_);
     if (primary_) loop_.wake_at(primary_->next_step_at());
     loop_.turn();
     if (primary_) follow_primary();
     if (loop_.now() >= retry_at_) retry();
+    if (has_successor_) follow_hand_over();
     closed_.clear();
     figures_.connections.store(connections_.size(), std::memory_order_relaxed);
     figures_.buffered_bytes.store(buffered_bytes, std::memory_order_relaxed);
@@ -121,29 +168,77 @@ void Proxy::run() {
 }
 
 void Proxy::follow_primary() {
-  if (primary_->take_lost_replies()) close_all(State::kLocal);
+  if (primary_->take_lost_replies()) {
+    for (Connection* const connection : all_in(State::kLocal)) connection->cut_off();
+  }
   primary_->step();
   if (!primary_->problem().empty()) {
     on_failure_(primary_->problem());
     return drop_primary();
   }
-  if (paused_.empty() || drains_ || !primary_->admits_commands()) return;
+  if (paused_.empty() || !admits_commands()) return;
   for (Connection* const connection : std::exchange(paused_, {})) connection->update();
 }
 
 void Proxy::drop_primary() {
-  close_all(State::kLocal);
+  for (Connection* const connection : all_in(State::kLocal)) connection->cut_off();
   primary_.reset();
+  resume_at_ = {};
   on_failure_ = nullptr;
   figures_.is_primary = figures_.uncommitted_bytes = 0;
 }
 
-void Proxy::close_all(State state) {
+bool Proxy::serves() const { return primary_ && !drains_ && loop_.now() >= resume_at_; }
+
+// Redis holds no more for a subscriber than it would without the log. SCRIPT KILL must get through.
+bool Proxy::admits_commands() {
+  return primary_->admits_commands() && (lagging_subscribers == 0 || primary_->is_busy());
+}
+
+std::vector<Connection*> Proxy::all_in(State state) const {
   std::vector<Connection*> chosen;
   for (const auto& [connection, client] : connections_) {
     if (connection->state() == state) chosen.push_back(connection);
   }
-  for (Connection* const connection : chosen) connection->close();
+  return chosen;
+}
+
+// --- planned steps -----------------------------------------------------------------------------
+
+void Proxy::leave_all(State state) {
+  for (Connection* const connection : all_in(state)) {
+    connection->leave();
+    if (!connection->relays()) continue;
+    Clock::time_point& end = leaving_.at(connection);
+    end = std::min(end, loop_.now() + options_.drain_time());
+  }
+}
+
+void Proxy::on_leaving(Connection& connection) {
+  leaving_.emplace(&connection, Clock::time_point::max());
+  if (connection.is_awaiting_redis()) primary_->unblock(connection.redis_id());
+}
+
+// Redis may reach a blocking command only after the first attempt to unblock it.
+void Proxy::end_leaving() {
+  for (const auto& [connection, end] : std::vector(leaving_.begin(), leaving_.end())) {
+    if (loop_.now() >= end) {
+      connection->cut_off();
+    } else if (connection->is_awaiting_redis()) {
+      primary_->unblock(connection->redis_id());
+    }
+  }
+}
+
+void Proxy::follow_hand_over() {
+  while (!handed_over_.empty() && loop_.now() < resume_at_) {
+    const auto last = handed_over_.back().lock();
+    if (last && last->owes_replies()) return;
+    handed_over_.pop_back();
+  }
+  handed_over_.clear();
+  has_successor_ = false;
+  for (Connection* const successor : all_in(State::kSuccessor)) successor->close();
 }
 
 // --- connections -------------------------------------------------------------------------------
@@ -181,8 +276,10 @@ void Proxy::admit(Fd socket, const Address& address, bool is_from_node) {
   const bool shakes_hands = cipher && !is_from_node;
   if (shakes_hands)
     cipher->on_handshake = [this, number](std::string_view why) { on_handshake(number, why); };
+  Endpoints endpoints{address.text(), own_address(socket).text()};
   const auto connection = std::make_shared<Connection>(
       loop_, static_cast<Owner&>(*this), std::move(socket), std::move(cipher), is_from_node);
+  connection->endpoints = std::move(endpoints);
   connection->deadline =
       loop_.now() +
       (shakes_hands ? kHandshakeTimeMax : std::chrono::milliseconds(options_.timeout_ms));
@@ -218,23 +315,23 @@ void Proxy::place(Connection& connection) {
     connection.refuse("-ERR max number of clients reached\r\n");
   } else if (primary_) {
     // It fails while Redis' backlog is full.
-    if (Fd redis = begin_connect(primary_->redis_address())) connection.serve(std::move(redis));
+    if (Fd redis = serves() ? begin_connect(primary_->redis_address()) : Fd())
+      connection.serve(std::move(redis), primary_->shared());
   } else if (!route_.obstacle.empty()) {
     connection.refuse("-MASTERDOWN " + route_.obstacle + "\r\n");
   } else if (!route_.addresses.empty()) {
-    if (Fd node = begin_connect(route_.addresses[retries_ % route_.addresses.size()])) {
-      connection.dial(std::move(node), options_.dial_cipher ? options_.dial_cipher() : nullptr,
-                      route_.claim_id ^ options_.cluster);
-    }
+    Fd node = begin_connect(route_.addresses[connection.failed_dials() % route_.addresses.size()]);
+    if (!node) return connection.skip_address();
+    connection.dial(std::move(node), options_.dial_cipher ? options_.dial_cipher() : nullptr,
+                    route_.claim_id ^ options_.cluster);
   }
 }
 
 void Proxy::retry() {
   retry_at_ = loop_.now() + std::chrono::milliseconds(kRetryMs);
   accepts_ = true;
+  end_leaving();
   end_lingering();
-  if (unplaced_.empty()) return;
-  ++retries_;
   for (Connection* const connection : std::vector(unplaced_.begin(), unplaced_.end())) {
     const State state = connection->state();
     const Client& client = connections_.at(connection);
@@ -255,7 +352,8 @@ void Proxy::retry() {
 
 void Proxy::end_lingering() {
   for (Connection* const connection : std::vector(lingering_.begin(), lingering_.end())) {
-    if (loop_.now() < connection->deadline) continue;
+    connection->close_if_delivered();
+    if (connection->state() == State::kClosed || loop_.now() < connection->deadline) continue;
     connection->deadline = loop_.now() + std::chrono::milliseconds(options_.timeout_ms);
     connection->close_if_stalled();
   }
@@ -266,13 +364,42 @@ void Proxy::on_lingering(Connection& connection) {
   lingering_.insert(&connection);
 }
 
-void Proxy::on_greeting(Connection& connection, std::uint64_t key) {
+void Proxy::on_greeting(Connection& connection, const Greeting& greeting) {
+  if (!primary_ || (primary_->claim_id() ^ options_.cluster) != greeting.key)
+    return connection.decline();
+  if (greeting.asks_to_hand_over) {
+    has_successor_ = true;
+    resume_at_ = loop_.now() + options_.drain_time() + std::chrono::seconds(1);
+    for (Connection* const local : all_in(State::kLocal))
+      handed_over_.push_back(local->weak_from_this());
+    leave_all(State::kLocal);
+    return connection.keep_successor();
+  }
   const bool has_slot = connections_.size() <= options_.connections_max;
   if (!has_slot) note_refusal(connections_.at(&connection).address, kNoSlot);
-  const bool is_wanted =
-      primary_ && (primary_->claim_id() ^ options_.cluster) == key && !drains_ && has_slot;
-  Fd redis = is_wanted ? begin_connect(primary_->redis_address()) : Fd();
-  redis ? connection.serve(std::move(redis)) : connection.close();
+  Fd redis = serves() && has_slot ? begin_connect(primary_->redis_address()) : Fd();
+  redis ? connection.serve(std::move(redis), primary_->shared()) : connection.decline();
+}
+
+void Proxy::on_kill(Connection& connection, std::vector<std::string> words) {
+  primary_->ask({"CLIENT", "LIST"}, [this, killer = connection.shared_from_this(),
+                                     command = std::move(words)](const Value& list) {
+    if (list.is_error()) return killer->answer_kill('-' + list.text + "\r\n");
+    Kill kill = plan_kill(command, killer->redis_id(), list.text, primary_->shared()->clients);
+    for (Connection* const local : all_in(State::kLocal)) {
+      if (!kill.ids.contains(local->redis_id())) continue;
+      local == killer.get() ? local->leave() : local->cut_off();
+    }
+    killer->answer_kill(std::move(kill.reply));
+  });
+}
+
+void Proxy::on_waiting(Connection& connection) {
+  if (connection.state() == State::kWaiting) {
+    retry_at_ = {};
+  } else {
+    paused_.insert(&connection);
+  }
 }
 
 void Proxy::hold(Connection& connection, std::string_view replies) {
@@ -280,7 +407,7 @@ void Proxy::hold(Connection& connection, std::string_view replies) {
 }
 
 bool Proxy::admits_commands(Connection& connection) {
-  if (!drains_ && primary_->admits_commands()) return true;
+  if (admits_commands()) return true;
   paused_.insert(&connection);
   return false;
 }
@@ -290,9 +417,9 @@ void Proxy::on_state(Connection& connection, State before) {
   if (state == State::kForwarded) ++figures_.forwarded_connections;
   if (before == State::kForwarded) --figures_.forwarded_connections;
   if (state == State::kRefused) connection.deadline = loop_.now() + kRefusalTime;
-  if (state == State::kLocal || state == State::kForwarded || state == State::kClosed) {
+  if (connection.relays() || state == State::kSuccessor || state == State::kClosed)
     unplaced_.erase(&connection);
-  }
+  if (!connection.relays()) leaving_.erase(&connection);
   if (before == State::kGreeting || state == State::kClosed)
     unproven_.erase(connections_.at(&connection).number);
   if (state != State::kClosed) return;

@@ -1,6 +1,7 @@
 // The ports of a node, and the thread that relays their connections. Other threads call it.
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
 #include <functional>
 #include <map>
@@ -32,6 +33,11 @@ struct ProxyOptions {
   /// A Redis that is silent for this time hangs. One command, such as FLUSHALL, can take many
   /// seconds.
   [[nodiscard]] int silence_ms_max() const { return 12 * static_cast<int>(timeout_ms); }
+  /// A planned step waits so long for a slow script, or for a client that does not read. It is less
+  /// than new clients wait for the next primary.
+  [[nodiscard]] std::chrono::milliseconds drain_time() const {
+    return std::chrono::milliseconds(std::clamp(timeout_ms / 2, 1000u, 5000u));
+  }
 };
 
 /// The way to the primary, if another node has it.
@@ -47,7 +53,7 @@ class Proxy final : private Connection::Owner {
   Proxy(ProxyOptions options, const ListenerHost& host);
   ~Proxy() override;
 
-  /// Closes the connections that were forwarded to another claim.
+  /// Ends the connections that were forwarded to another claim.
   void set_route(Route route);
   void close_forwarded();
   /// The proxy's thread calls `on_failure` if Redis must be replaced. It uses `replica` and
@@ -55,10 +61,13 @@ class Proxy final : private Connection::Owner {
   void begin_primary(Promotion promotion, AnyReplica& replica,
                      std::function<void(const std::string&)> on_failure);
   void end_primary();
-  /// Takes no more commands, and waits a moment for the replies to earlier ones.
+  /// Takes no more commands. Returns when the clients have the replies to earlier ones, or after
+  /// ProxyOptions::drain_time().
   void drain();
   /// Runs `work` on the proxy's thread.
   void post(Loop::Work work) { loop_.post(std::move(work)); }
+  /// Call it before a claim. It asks the primary's node to drain, and waits for that if it answers.
+  void ask_to_hand_over();
 
   [[nodiscard]] std::uint16_t port() const { return port_; }
   [[nodiscard]] std::uint16_t forward_port() const { return forward_port_; }
@@ -73,9 +82,12 @@ class Proxy final : private Connection::Owner {
     Address address;
   };
 
-  void on_greeting(Connection& connection, std::uint64_t key) override;
+  void on_greeting(Connection& connection, const Greeting& greeting) override;
   void hold(Connection& connection, std::string_view replies) override;
   bool admits_commands(Connection& connection) override;
+  void on_waiting(Connection& connection) override;
+  void on_kill(Connection& connection, std::vector<std::string> words) override;
+  void on_leaving(Connection& connection) override;
   void on_lingering(Connection& connection) override;
   void on_state(Connection& connection, State before) override;
 
@@ -90,7 +102,14 @@ class Proxy final : private Connection::Owner {
   void place(Connection& connection);
   void retry();
   void end_lingering();
-  void close_all(State state);
+  void end_leaving();
+  void leave_all(State state);
+  [[nodiscard]] std::vector<Connection*> all_in(State state) const;
+  /// Returns true if the node at `address` has answered.
+  bool await_hand_over(const Address& address, std::uint64_t key);
+  void follow_hand_over();
+  [[nodiscard]] bool serves() const;
+  [[nodiscard]] bool admits_commands();
 
   const ProxyOptions options_;
   const ListenerHost& host_;
@@ -104,11 +123,15 @@ class Proxy final : private Connection::Owner {
   /// The connections before the end of their TLS handshake or their greeting, by Client::number.
   std::map<std::uint64_t, Connection*> unproven_;
   std::unordered_set<Connection*> unplaced_, paused_, lingering_;
+  std::unordered_map<Connection*, Clock::time_point> leaving_;  // with the time of their cut_off()
+  /// While a successor waits, or its claim is on its way: when this primary serves again.
+  Clock::time_point resume_at_;
+  std::vector<std::weak_ptr<Connection>> handed_over_;  // the successor waits for their replies
+  bool has_successor_ = false;
   std::vector<std::shared_ptr<Connection>> closed_;  // until their handlers have returned
   std::shared_ptr<Primary> primary_;
   std::function<void(const std::string&)> on_failure_;
   Route route_;
-  std::size_t retries_ = 0;
   Clock::time_point retry_at_;
   bool accepts_ = true, drains_ = false, stops_ = false;
   std::thread thread_;

@@ -89,6 +89,12 @@ std::string Address::text() const {
   return std::string(is_v6 ? "[" : "") + host.data() + (is_v6 ? "]:" : ":") + port.data();
 }
 
+Address own_address(const Fd& socket) {
+  Address address{.size = sizeof(sockaddr_storage)};
+  ::getsockname(socket.get(), reinterpret_cast<sockaddr*>(&address.storage), &address.size);
+  return address;
+}
+
 std::uint16_t port_of(const Fd& socket) {
   sockaddr_in6 address{};  // the port has the same place in both families
   socklen_t size = sizeof address;

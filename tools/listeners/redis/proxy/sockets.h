@@ -50,6 +50,7 @@ struct Address {
 
 /// The socket does not block. Throws Error.
 [[nodiscard]] Fd listen_at(const std::string& address);
+[[nodiscard]] Address own_address(const Fd& socket);
 [[nodiscard]] std::uint16_t port_of(const Fd& socket);
 
 /// Begins to connect, and does not block. After a failure the result is empty, and errno is set.

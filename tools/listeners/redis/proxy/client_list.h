@@ -1,0 +1,32 @@
+// CLIENT LIST and CLIENT KILL with the clients' real addresses. Redis itself sees only its Unix
+// socket. It does no IO.
+#pragma once
+
+#include <cstdint>
+#include <string>
+#include <string_view>
+#include <unordered_map>
+#include <unordered_set>
+#include <vector>
+
+namespace sluice::redis {
+
+/// The two ends of a client's connection to its node, as "10.0.0.1:4711".
+struct Endpoints {
+  std::string client{}, node{};
+};
+/// By Redis' id of the connection. The node's own connections are not in it.
+using ClientTable = std::unordered_map<std::uint64_t, Endpoints>;
+
+/// Takes a whole reply to CLIENT LIST or CLIENT INFO. It returns an error unchanged.
+[[nodiscard]] std::string with_real_addresses(std::string_view reply, const ClientTable& clients);
+
+struct Kill {
+  std::unordered_set<std::uint64_t> ids{};  // of the connections to close
+  std::string reply{};
+};
+/// `words` is a CLIENT KILL of the client `own_id`, and `list` is the text of Redis' CLIENT LIST.
+[[nodiscard]] Kill plan_kill(const std::vector<std::string>& words, std::uint64_t own_id,
+                             std::string_view list, const ClientTable& clients);
+
+}  // namespace sluice::redis
