@@ -11,6 +11,7 @@
 #include "tools/commands/redis/commands.h"
 #include "tools/commands/redis/node_tls.h"
 #include "tools/commands/redis/redis_options.h"
+#include "tools/commands/redis/sentinel_options.h"
 #include "tools/listeners/common/sockets.h"
 #include "tools/listeners/redis/child/secrets.h"
 #include "tools/listeners/redis/error.h"
@@ -36,6 +37,7 @@ class RedisService final : public NodeService {
   void declare(OptionSet& options) override {
     options.text("redis-listen", service_.proxy.listen, "HOST:PORT", "address for Redis' clients");
     redis_.declare(options);
+    sentinel_options_.declare(options);
     options.text("redis-tls-dir", tls_dir_, "DIR",
                  "directory with tls.crt and tls.key: clients must then use TLS. It may be that of "
                  "--tls-dir");
@@ -72,6 +74,7 @@ class RedisService final : public NodeService {
     service_.proxy.cluster = redis::salted_digest(0, config.cluster_name);
     check_access(config);
     prepare_forwarding(config);
+    sentinel_ = sentinel_options_.resolve(options, service_.proxy.listen);
     prepare_client_tls(config);
     ask_for_group(config);
     config.spread_leaders = false;  // each change of the leader closes all connections
@@ -99,14 +102,41 @@ class RedisService final : public NodeService {
                               running_->port()));
     notice.numbers = {{"port", running_->port()}};
     service_.on_notice(notice);
+    if (!sentinel_.listen.empty()) start_sentinel(node, host);
   }
 
   std::string metrics() override { return running_->metrics(); }
-  void drain() noexcept override { running_->drain(); }
-  void stop() noexcept override { running_.reset(); }
+  void drain() noexcept override {
+    running_sentinel_.reset();  // first, so that it names no port that is closed
+    running_->drain();
+  }
+  void stop() noexcept override {
+    running_sentinel_.reset();
+    running_.reset();
+  }
 
  private:
   static constexpr std::uint64_t kSizeMax = std::uint64_t{1} << 50;
+
+  void start_sentinel(const Node& node, const std::shared_ptr<ListenerHost>& host) try {
+    if (sentinel_.master.port == 0) sentinel_.master.port = running_->port();
+    sentinel_.others.erase(node.engine.node());
+    // Redis' clients have half of the open files, so these get an eighth.
+    sentinel_.connections_max = listeners::connections_that_fit(
+        service_.server.settings.clients_max, /*descriptors_each=*/4);
+    sentinel_.timeout_ms = service_.proxy.timeout_ms;
+    sentinel_.admit = [this](redis::Fd socket) { running_->admit_own(std::move(socket)); };
+    sentinel_.connected_nodes = [host] { return host->connected_nodes(); };
+    sentinel_.on_notice = service_.on_notice;
+    const std::uint16_t port = running_sentinel_.emplace(node.config, sentinel_).port();
+    Notice notice(Notice::Level::kInfo, "redis_sentinel",
+                  fmt::format("answers as a Sentinel for {} at {}:{}", sentinel_.name,
+                              redis::host_of(sentinel_.listen), port));
+    notice.numbers = {{"port", port}};
+    service_.on_notice(notice);
+  } catch (const redis::Error& error) {
+    throw Failure(error.what());
+  }
 
   void check_access(const Config& config) {
     const bool has_login = service_.server.settings.has_password || verifies_clients_;
@@ -147,6 +177,12 @@ class RedisService final : public NodeService {
     service_.proxy.client_cipher = redis::make_client_ciphers(
         tls_dir_, verifies_clients_, [tell = config.on_notice](const std::string& text) {
           tell({Notice::Level::kWarning, "redis_certificate", text});
+        });
+    if (sentinel_.listen.empty()) return;
+    // Another thread uses these.
+    sentinel_.cipher = redis::make_client_ciphers(
+        tls_dir_, verifies_clients_, [tell = config.on_notice](const std::string& text) {
+          tell({Notice::Level::kWarning, "redis_certificate", "Sentinel's port: " + text});
         });
   } catch (const redis::Error& error) {
     throw UsageError(fmt::format("--redis-tls-dir: {}", error.what()));
@@ -195,7 +231,10 @@ class RedisService final : public NodeService {
   redis::ServiceOptions service_{.proxy = {.listen = "127.0.0.1:6379", .timeout_ms = 5000}};
   std::string tls_dir_;
   bool verifies_clients_ = false, allows_no_password_ = false, allows_open_cluster_ = false;
+  SentinelOptions sentinel_options_;
+  redis::sentinel::Options sentinel_;
   std::optional<redis::Service> running_;
+  std::optional<redis::sentinel::Sentinel> running_sentinel_;
 };
 
 }  // namespace

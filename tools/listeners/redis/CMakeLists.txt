@@ -19,10 +19,16 @@ add_library(sluice_redis STATIC
   cluster.cc conditions.cc import.cc machine.cc service.cc)
 target_link_libraries(sluice_redis PUBLIC sluice_redis_proxy sluice_listeners_control sluice_client fmt::fmt)
 
+# The port that answers Sentinel's discovery commands.
+add_library(sluice_redis_sentinel STATIC sentinel/connection.cc sentinel/probe.cc sentinel/sentinel.cc sentinel/session.cc)
+target_link_libraries(sluice_redis_sentinel PUBLIC sluice_redis_proxy fmt::fmt)
+sluice_cold_code(sluice_redis_sentinel)
+
 set(commands ${PROJECT_SOURCE_DIR}/tools/commands/redis)
 add_executable(sluice-redis
   ${commands}/import.cc ${commands}/main.cc ${commands}/node_tls.cc ${commands}/redis_options.cc ${commands}/serve.cc)
-target_link_libraries(sluice-redis PRIVATE sluice_redis sluice_tools sluice_tls sluice_jemalloc)
+target_sources(sluice-redis PRIVATE ${commands}/sentinel_options.cc)
+target_link_libraries(sluice-redis PRIVATE sluice_redis sluice_redis_sentinel sluice_tools sluice_tls sluice_jemalloc)
 set_target_properties(sluice-redis PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR}/tools)
 add_dependencies(sluice_programs sluice-redis)
 sluice_cold_code(sluice_redis_text sluice_redis sluice-redis)
