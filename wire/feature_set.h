@@ -27,15 +27,18 @@ inline constexpr Features kCompression = 32;
 inline constexpr Features kMachineVersions = 64;
 /// The catalogue names a default offsets group.
 inline constexpr Features kDefaultOffsets = 128;
+/// The log of `sluice redis` can have the hold of an import that follows a running Redis.
+inline constexpr Features kRedisImport = 256;
 
 /// The names that people and scripts read, by the position of the bit.
-inline constexpr std::array<std::string_view, 8> kFeatureNames = {
-    "deleted_groups", "snapshots",   "access",           "repair",
-    "threads",        "compression", "machine_versions", "default_offsets"};
+inline constexpr std::array<std::string_view, 9> kFeatureNames = {
+    "deleted_groups", "snapshots",        "access",          "repair",      "threads",
+    "compression",    "machine_versions", "default_offsets", "redis_import"};
 
 /// The features of this program.
 inline constexpr Features kFeatures = kForgetsGroups | kSnapshots | kAccess | kRepair | kThreads |
-                                      kCompression | kMachineVersions | kDefaultOffsets;
+                                      kCompression | kMachineVersions | kDefaultOffsets |
+                                      kRedisImport;
 
 /// The most shards that a node has.
 inline constexpr std::uint32_t kNodeShardsMax = 64;

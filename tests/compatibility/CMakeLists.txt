@@ -62,6 +62,9 @@ compatibility_tests(test_admission WITH_RELEASE)
 compatibility_tests(test_copies WITH_RELEASE)
 compatibility_tests(test_batch_limit WITH_RELEASE)
 compatibility_tests(test_health WITH_RELEASE)
+if(TARGET sluice_redis_log)
+  compatibility_tests(test_redis_import WITH_RELEASE)
+endif()
 
 # An interpreter cannot load a library with a sanitizer, and other programs would need it too.
 if(NOT SLUICE_SANITIZE)

@@ -214,6 +214,12 @@ class RedisPort(Port):
         return receive(connection, int(self.ask(connection, "GET", "all")[1:]) + 2)
 
 
+class SentinelPort(RedisPort):
+    def configure(self, has_tls, limit):
+        super().configure(has_tls, limit)
+        self.node.options.update({"redis-listen": "127.0.0.1:0", "redis-sentinel-listen": self.address})
+
+
 class MetricsPort(Port):
     def configure(self, has_tls, limit):
         self.node.options["metrics"] = self.address

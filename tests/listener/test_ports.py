@@ -14,7 +14,7 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 from harness.env import BINARY, seconds, wait_until
-from ports import ALL, GROUP, LISTENERS, PROTOCOLS, EtcdPort, KafkaPort, MetricsPort, PortCase, RedisPort
+from ports import ALL, GROUP, LISTENERS, PROTOCOLS, EtcdPort, KafkaPort, MetricsPort, PortCase, RedisPort, SentinelPort
 
 LIMIT = 16
 
@@ -58,10 +58,10 @@ class CertificatesTest(PortCase):
             self.wait_for_audit(event="certificates")
             self.assertIsNone(port.attempt(self.client_tls(revoked)))
             port.connect(self.client_tls(valid))
-            if kind in LISTENERS:
+            if kind in (*LISTENERS, SentinelPort):
                 port.node.wait_for_log("its TLS handshake failed")
 
-        self.for_each(PROTOCOLS, row)
+        self.for_each((*PROTOCOLS, SentinelPort), row)
 
     def test_redis_keeps_taking_the_files_of_another_authority(self):
         """Its clients are no users of the cluster, so their certificates need no name of Sluice."""
@@ -139,14 +139,14 @@ class ConnectionLimitTest(PortCase):
             clients = [port.connect() for _ in range(LIMIT)]
             self.assertIsNone(port.attempt())
             self.assertTrue(all(map(port.serves_again, clients)))
-            if kind in LISTENERS:
+            if kind in (*LISTENERS, SentinelPort):
                 port.node.wait_for_log(port.limit_option)
             else:
                 self.assertIn(port.limit_option, port.tool("read", "--timeout-ms", 1000, check=1).stderr.decode())
             clients.pop().close()
             port.connect()
 
-        self.for_each(PROTOCOLS, row)
+        self.for_each((*PROTOCOLS, SentinelPort), row)
 
     def test_silent_connections_give_way_to_a_user(self):
         def row(kind):
@@ -160,7 +160,7 @@ class ConnectionLimitTest(PortCase):
             if kind is not MetricsPort:  # There the oldest connection of any kind gives way.
                 self.assertTrue(port.serves_again(earlier))
 
-        self.for_each(ALL, row)
+        self.for_each((*ALL, SentinelPort), row)
 
 
 class GroupTest(PortCase):

@@ -7,7 +7,7 @@ sluice_listener_tests(redis)
 sluice_test(redis_conditions_test LIBS sluice_redis SOURCES conditions_test.cc)
 
 # Claims, offsets and pieces.
-sluice_test(redis_ledger_test LIBS sluice_redis_log SOURCES ledger_test.cc)
+sluice_test(redis_ledger_test LIBS sluice_redis_log SOURCES hold_test.cc ledger_test.cc)
 add_executable(redis_primary_simulation primary_simulation.cc)
 target_link_libraries(redis_primary_simulation PRIVATE sluice_redis_log)
 add_executable(redis_state_simulation state_simulation.cc)

@@ -16,8 +16,15 @@ target_link_libraries(sluice_redis_proxy
 # Redis' process, and its replica.
 add_library(sluice_redis STATIC
   child/acl.cc child/channel.cc child/process.cc child/secrets.cc child/server.cc
-  cluster.cc conditions.cc import.cc machine.cc service.cc)
+  cluster.cc conditions.cc machine.cc service.cc)
 target_link_libraries(sluice_redis PUBLIC sluice_redis_proxy sluice_listeners_control sluice_client fmt::fmt)
+
+# Import and export.
+add_library(sluice_redis_move STATIC
+  import.cc move/export.cc move/hold_writer.cc move/live_import.cc move/log_reader.cc move/own_redis.cc move/rdb_file.cc
+  move/source.cc move/source_link.cc)
+target_link_libraries(sluice_redis_move PUBLIC sluice_redis)
+sluice_cold_code(sluice_redis_move)
 
 # The port that answers Sentinel's discovery commands.
 add_library(sluice_redis_sentinel STATIC sentinel/connection.cc sentinel/probe.cc sentinel/sentinel.cc sentinel/session.cc)
@@ -27,8 +34,8 @@ sluice_cold_code(sluice_redis_sentinel)
 set(commands ${PROJECT_SOURCE_DIR}/tools/commands/redis)
 add_executable(sluice-redis
   ${commands}/import.cc ${commands}/main.cc ${commands}/node_tls.cc ${commands}/redis_options.cc ${commands}/serve.cc)
-target_sources(sluice-redis PRIVATE ${commands}/sentinel_options.cc)
-target_link_libraries(sluice-redis PRIVATE sluice_redis sluice_redis_sentinel sluice_tools sluice_tls sluice_jemalloc)
+target_sources(sluice-redis PRIVATE ${commands}/export.cc ${commands}/sentinel_options.cc)
+target_link_libraries(sluice-redis PRIVATE sluice_redis_move sluice_redis_sentinel sluice_tools sluice_tls sluice_jemalloc)
 set_target_properties(sluice-redis PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR}/tools)
 add_dependencies(sluice_programs sluice-redis)
 sluice_cold_code(sluice_redis_text sluice_redis sluice-redis)

@@ -9,6 +9,7 @@
 #include "tools/listeners/redis/child/server.h"
 #include "tools/listeners/redis/cluster.h"
 #include "tools/listeners/redis/log/entry.h"
+#include "tools/listeners/redis/move/rdb_file.h"
 
 namespace sluice::redis {
 
@@ -16,33 +17,18 @@ namespace sluice::redis {
 class Import {
  public:
   /// `trial` needs no directory.
-  Import(std::string path, ServerOptions trial);
+  Import(const std::string& path, ServerOptions trial);
 
   /// Returns the number of keys.
   std::uint64_t run(Cluster& cluster, const std::function<bool()>& is_stopping);
 
  private:
-  /// The log of a store that was never written.
-  struct Unwritten {
-    Claim claim;
-    client::Condition end{client::Condition::Kind::kLastIs};
-  };
-
-  [[nodiscard]] static Unwritten read_log(Cluster& cluster);
   [[nodiscard]] std::uint64_t try_file(const Claim& claim,
                                        const std::function<bool()>& is_stopping);
   void append_file(Cluster& cluster, client::Condition condition);
-  /// Valid until the next call.
-  [[nodiscard]] std::string_view read_part(std::uint64_t offset, std::size_t size_max);
-  [[nodiscard]] bool ends_with_its_checksum();
-  void check_unchanged() const;
 
-  const std::string path_;
-  ServerOptions trial_;
-  Fd file_;
-  std::uint64_t size_bytes_ = 0;
-  timespec changed_{};
-  std::string part_;
+  RdbFile file_;
+  const ServerOptions trial_;
 };
 
 }  // namespace sluice::redis

@@ -7,6 +7,7 @@
 #include <chrono>
 
 #include "tools/listeners/redis/error.h"
+#include "tools/listeners/redis/log/hold.h"
 
 namespace sluice::redis {
 namespace {
@@ -130,6 +131,7 @@ void Machine::on_stream(std::string_view bytes) {
 
 void Machine::on_import(std::span<const Ledger::Chunk> file) {
   if (was_promoted_) return;
+  if (file.empty()) return with_redis([this] { fresh_redis(); });
   with_redis([&] {
     fresh_redis().load(ledger_.offset(), /*size_bytes=*/ledger_.offset(),
                        [next = file.begin()]() mutable { return std::string_view(**next++); });
@@ -140,6 +142,7 @@ void Machine::follow_claim() {
   const Claim& claim = ledger_.claim();
   events_.on_claim(ledger_.era(), claim);
   if (was_promoted_) {
+    if (is_hold(claim)) return end("an import has begun", /*is_failure=*/false);
     return end(claim.id == 0 ? "a file was imported"
                              : fmt::format("node {} is the primary now", claim.node),
                /*is_failure=*/false);

@@ -8,6 +8,7 @@
 #include "tools/listeners/common/metrics_text.h"
 #include "tools/listeners/redis/child/secrets.h"
 #include "tools/listeners/redis/cluster.h"
+#include "tools/listeners/redis/log/hold.h"
 
 namespace sluice::redis {
 namespace {
@@ -305,7 +306,7 @@ void Service::follow_claims() {
   if (news && news->first > era_) {
     std::tie(era_, claim_) = *news;
     const bool differ =
-        claim_.id != 0 &&
+        claim_.id != 0 && !is_hold(claim_) &&
         claim_.settings != salted_digest(claim_.id, options_.server.settings.shared);
     if (!settings_differ_.exchange(differ) && differ) {
       on_notice(
@@ -325,6 +326,10 @@ void Service::set_route() {
   resolve_at_.reset();
   health_.obstacle.clear();
   if (claim_.id == 0 || claim_.node == engine_.node().value()) return proxy_.set_route(route);
+  if (is_hold(claim_)) {
+    route.obstacle = "an import is unfinished: cut over, or run 'sluice redis import --abort'";
+    return proxy_.set_route(route);
+  }
   if (options_.server.settings.has_password && !claim_.has_password) {
     route.obstacle =
         fmt::format("this node needs a password, and the primary on node {} has none", claim_.node);

@@ -45,6 +45,7 @@ class Service final : private Machine::Events {
   /// Any thread.
   [[nodiscard]] std::string metrics() const;
   void drain() { proxy_.drain(); }
+  void admit_own(Fd socket) { proxy_.admit_own(std::move(socket)); }
 
  private:
   /// What the threads of one Machine have reported.

@@ -288,7 +288,9 @@ void Server::load(std::uint64_t offset, std::uint64_t size_bytes,
   }
   follows_ = true;
   catch_up(offset);
-  control_.call({"CONFIG", "SET", "repl-timeout", "2147483647", "masterauth", ""});
+  // 51 years. Redis 8 also multiplies it by 1,000 in an int when it sends an RDB, and then fails at
+  // a full socket unless the product wraps to a large number. This one wraps to 23 days.
+  control_.call({"CONFIG", "SET", "repl-timeout", "1612612736", "masterauth", ""});
 }
 
 void Server::load_nothing() {

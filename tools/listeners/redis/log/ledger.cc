@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "tools/listeners/redis/log/fields.h"
+#include "tools/listeners/redis/log/hold.h"
 
 namespace sluice::redis {
 namespace {
@@ -37,6 +38,8 @@ Ledger::Outcome Ledger::apply(const LogEntry& entry, Sink& sink) {
 }
 
 Ledger::Outcome Ledger::take_claim(Claim claim, const LogEntry& entry, Sink& sink) {
+  if (is_hold(claim) || is_release(claim)) return take_hold(std::move(claim), entry.index, sink);
+  if (is_hold(claim_)) return Outcome::kRefused;
   // A repeated claim must not discard the pieces of its own primary.
   if (claim.term != entry.term.value() || claim.id == claim_.id) return Outcome::kRefused;
   const bool is_ahead = skip_until_ > offset_;
@@ -45,6 +48,22 @@ Ledger::Outcome Ledger::take_claim(Claim claim, const LogEntry& entry, Sink& sin
   offset_ += added_bytes;
   claim_ = std::move(claim);
   return is_ahead ? Outcome::kClaimedAhead : Outcome::kClaimed;
+}
+
+Ledger::Outcome Ledger::take_hold(Claim claim, Index index, Sink& sink) {
+  const bool is_held = is_hold(claim_), was_written = is_written();
+  if (is_release(claim)) {
+    if (!is_held || claim.id != claim_.id) return Outcome::kRefused;
+    begin_era(index);
+    claim_ = {};
+    return Outcome::kImported;
+  }
+  if (was_written && !is_held) return Outcome::kRefused;
+  begin_era(index);
+  claim_ = std::move(claim);
+  offset_ = 0;
+  if (was_written) sink.on_import({});
+  return Outcome::kClaimed;
 }
 
 Ledger::Outcome Ledger::take_stream(const Piece& piece, Index index, Sink& sink) {
@@ -108,6 +127,7 @@ std::uint64_t Ledger::cancel_partial(Sink& sink) {
 Ledger::Outcome Ledger::take_import(const Piece& piece, Index index, Sink& sink) {
   const bool continues = piece.id == import_id_ && piece.offset == import_bytes_;
   if (is_written() || (piece.offset != 0 && !continues)) return Outcome::kRefused;
+  if (is_hold(claim_) && piece.id != claim_.id) return Outcome::kRefused;
   if (piece.offset == 0) discard_unfinished();
   import_id_ = piece.id;
   import_bytes_ += piece.bytes.size();
@@ -117,7 +137,7 @@ Ledger::Outcome Ledger::take_import(const Piece& piece, Index index, Sink& sink)
   const std::vector<Chunk> file = std::exchange(held_, {});
   const std::uint64_t size_bytes = import_bytes_;
   begin_era(index);
-  claim_ = {};
+  if (!is_hold(claim_)) claim_ = {};
   offset_ = size_bytes;
   sink.on_import(file);
   return Outcome::kImported;

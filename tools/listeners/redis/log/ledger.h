@@ -9,6 +9,7 @@
 //    only with its rest. If a claim comes first, Redis gets it as the argument of a PING, and the
 //    offset grows by the other bytes of that PING. So 0.3.0, whose Redis still waits for the rest,
 //    sees a hole before all later pieces, and cannot take them for that rest.
+// 6. An import that follows a running Redis holds the store (hold.h).
 //
 // A snapshot is this state, followed by an RDB:
 //
@@ -40,7 +41,7 @@ class Ledger {
    public:
     virtual ~Sink() = default;
     virtual void on_stream(std::string_view bytes) = 0;
-    /// Replaces all data by an RDB file. The stream continues at offset().
+    /// Replaces all data by an RDB file, or by nothing. The stream continues at offset().
     virtual void on_import(std::span<const Chunk> file) = 0;
   };
 
@@ -51,7 +52,7 @@ class Ledger {
     /// A claim came before the log reached the offset of the RDB, so this log was cut short. Redis
     /// has later writes than the log, and offset() now includes them.
     kClaimedAhead,
-    kImported,  // there is no claim now
+    kImported,  // there is no claim now, unless it is a hold
   };
 
   Outcome apply(const LogEntry& entry, Sink& sink);
@@ -89,6 +90,7 @@ class Ledger {
 
  private:
   Outcome take_claim(Claim claim, const LogEntry& entry, Sink& sink);
+  Outcome take_hold(Claim claim, Index index, Sink& sink);
   Outcome take_stream(const Piece& piece, Index index, Sink& sink);
   Outcome take_import(const Piece& piece, Index index, Sink& sink);
   /// Gives Redis the first bytes of `held_`.

@@ -69,6 +69,12 @@ void Proxy::close_forwarded() {
   loop_.post([this] { leave_all(State::kForwarded); });
 }
 
+void Proxy::admit_own(Fd socket) {
+  loop_.post([this, own = std::move(socket), address = resolve("127.0.0.1:0").front()]() mutable {
+    if (!drains_) admit(std::move(own), address, /*is_from_node=*/false, /*is_own=*/true);
+  });
+}
+
 void Proxy::begin_primary(Promotion promotion, AnyReplica& replica,
                           std::function<void(const std::string&)> on_failure) {
   run_and_wait([&] {
@@ -259,7 +265,7 @@ void Proxy::accept(Watch& listener, bool is_from_node) {
   }
 }
 
-void Proxy::admit(Fd socket, const Address& address, bool is_from_node) {
+void Proxy::admit(Fd socket, const Address& address, bool is_from_node, bool is_own) {
   // Clients without a certificate must not keep users out.
   if (connections_.size() >= options_.connections_max && !unproven_.empty()) {
     Connection* const oldest = unproven_.begin()->second;
@@ -272,7 +278,7 @@ void Proxy::admit(Fd socket, const Address& address, bool is_from_node) {
   tune_tcp(socket);
   const std::uint64_t number = ++last_number_;
   const MakeCipher& make_cipher = is_from_node ? options_.accept_cipher : options_.client_cipher;
-  std::unique_ptr<Cipher> cipher = make_cipher ? make_cipher() : nullptr;
+  std::unique_ptr<Cipher> cipher = make_cipher && !is_own ? make_cipher() : nullptr;
   const bool shakes_hands = cipher && !is_from_node;
   if (shakes_hands)
     cipher->on_handshake = [this, number](std::string_view why) { on_handshake(number, why); };

@@ -56,6 +56,8 @@ class Proxy final : private Connection::Owner {
   /// Ends the connections that were forwarded to another claim.
   void set_route(Route route);
   void close_forwarded();
+  /// Takes a client in this process, which uses no TLS.
+  void admit_own(Fd socket);
   /// The proxy's thread calls `on_failure` if Redis must be replaced. It uses `replica` and
   /// `on_failure` until end_primary() has returned.
   void begin_primary(Promotion promotion, AnyReplica& replica,
@@ -96,7 +98,7 @@ class Proxy final : private Connection::Owner {
   void follow_primary();
   void drop_primary();
   void accept(Watch& listener, bool is_from_node);
-  void admit(Fd socket, const Address& address, bool is_from_node);
+  void admit(Fd socket, const Address& address, bool is_from_node, bool is_own = false);
   void on_handshake(std::uint64_t number, std::string_view problem);
   void note_refusal(const Address& address, std::string_view why);
   void place(Connection& connection);

@@ -1,0 +1,182 @@
+#include "tools/listeners/redis/move/export.h"
+
+#include <fmt/format.h>
+
+#include <chrono>
+#include <optional>
+#include <thread>
+#include <vector>
+
+#include "tools/listeners/redis/log/hold.h"
+#include "tools/listeners/redis/move/log_reader.h"
+#include "tools/listeners/redis/move/own_redis.h"
+
+namespace sluice::redis {
+namespace {
+
+/// A newer snapshot, or that of another node, may help.
+struct Outrun : Error {
+  using Error::Error;
+};
+
+/// It gives out the last piece only if the checksum of the whole is right.
+class RemoteSnapshot final : public SnapshotReader {
+ public:
+  RemoteSnapshot(Cluster& cluster, const ExportOptions& options, NodeId node,
+                 client::SnapshotPiece first)
+      : cluster_(cluster),
+        options_(options),
+        next_{cluster.group(), node, first.index, first.checksum},
+        size_bytes_(first.size_bytes),
+        left_(first.size_bytes) {
+    take(std::move(first));
+  }
+
+  std::size_t read(std::span<std::byte> buffer) override {
+    std::size_t filled = 0;
+    while (filled < buffer.size() && left_ > 0) {
+      if (rest_.empty()) take(cluster_.read_snapshot(next_));
+      const std::size_t size = std::min(buffer.size() - filled, rest_.size());
+      std::ranges::copy(rest_.first(size), buffer.subspan(filled).begin());
+      rest_ = rest_.subspan(size);
+      filled += size;
+      left_ -= size;
+    }
+    return filled;
+  }
+  [[nodiscard]] std::uint64_t remaining_bytes() const override { return left_; }
+  [[nodiscard]] LogPosition position() const override { return {.index = next_.index}; }
+
+ private:
+  void take(client::SnapshotPiece piece) {
+    const std::string what = fmt::format("the snapshot of node {}", next_.node.value());
+    if (piece.code != Errc::kOk)
+      throw Outrun(listeners::explain_failure("reading " + what, piece.code));
+    bytes_ = std::move(piece.bytes);
+    rest_ = bytes_;
+    next_.offset += bytes_.size();
+    checksums_.push_back(options_.checksum_of_piece(bytes_));
+    const bool is_last = next_.offset >= size_bytes_;
+    if (bytes_.empty() || (is_last && options_.checksum_of_pieces(checksums_) != next_.checksum))
+      throw Outrun(what + " is damaged");
+  }
+
+  Cluster& cluster_;
+  const ExportOptions& options_;
+  client::SnapshotOptions next_;
+  const std::uint64_t size_bytes_;
+  std::uint64_t left_;
+  std::vector<std::byte> bytes_;
+  std::span<const std::byte> rest_;
+  std::vector<std::uint64_t> checksums_;
+};
+
+/// The data of the group, in a Redis on this machine.
+class Rebuild final : private Ledger::Sink {
+ public:
+  Rebuild(Cluster& cluster, const ExportOptions& options)
+      : cluster_(cluster), options_(options), databases_(options.server.settings.databases) {}
+
+  /// Returns the index of the last entry that it has.
+  Index run(Index last) {
+    // A snapshot saves time, and the log before it may have a write that no Redis can apply.
+    const client::ReadOptions one{.group = cluster_.group(), .from = last, .count_max = 1};
+    if (const NodeId node = cluster_.read(one, [](const client::Entry&) {}).node; node != kNoNode)
+      restore(node);
+    const auto never = [] { return false; };
+    if (const NodeId node = apply_log(cluster_, next_, last, ledger_, *this, never);
+        node != kNoNode) {
+      throw Outrun(fmt::format("node {} has trimmed the log meanwhile: raise --redis-keep-bytes",
+                               node.value()));
+    }
+    if (is_hold(ledger_.claim()))
+      throw Error("an import is unfinished, so the store has only a part of its data");
+    return Index(next_.value() - 1);
+  }
+
+  OwnRedis& redis() {
+    if (!redis_) fresh_redis().load_nothing();
+    return *redis_;
+  }
+  [[nodiscard]] std::uint32_t databases() const { return databases_; }
+
+ private:
+  void restore(NodeId node) {
+    client::SnapshotPiece first = cluster_.read_snapshot({.group = cluster_.group(), .node = node});
+    if (first.code == Errc::kTrimmed || first.code == Errc::kInvalidRequest) return;  // it has none
+    if (first.code == Errc::kForbidden) cluster_.check("reading the snapshot", first.code);
+    RemoteSnapshot snapshot(cluster_, options_, node, std::move(first));
+    ledger_ = Ledger::read(snapshot);
+    std::string block(RdbFile::kPartBytes, '\0');
+    fresh_redis().load("the snapshot", snapshot.remaining_bytes(), [&] {
+      return std::string_view(block.data(),
+                              snapshot.read(std::as_writable_bytes(std::span(block))));
+    });
+    next_ = snapshot.position().index.next();
+  }
+
+  OwnRedis& fresh_redis() {
+    databases_ = std::max(databases_, ledger_.claim().databases);
+    return redis_.emplace(options_.server, databases_);
+  }
+
+  void on_stream(std::string_view bytes) override { redis().feed(bytes); }
+
+  void on_import(std::span<const Ledger::Chunk> file) override {
+    if (file.empty()) return redis_.reset();
+    fresh_redis().load("the imported file", ledger_.offset(),
+                       [next = file.begin()]() mutable { return std::string_view(**next++); });
+  }
+
+  Cluster& cluster_;
+  const ExportOptions& options_;
+  std::uint32_t databases_;
+  Ledger ledger_;
+  Index next_{1};
+  std::optional<OwnRedis> redis_;
+};
+
+Exported export_once(Cluster& cluster, const ExportOptions& options) {
+  NewFile file(options.path);
+  const auto [user, end] = cluster.look_at_group();
+  if (user != listeners::GroupUser::kListener || end.data_index == Index{})
+    throw Error("no Redis has served this group yet: check --cluster and --redis-group");
+  Exported result;
+  std::uint32_t databases = 0;
+  {
+    Rebuild rebuild(cluster, options);
+    result.index = rebuild.run(end.data_index);
+    result.keys = rebuild.redis().count_keys();
+    rebuild.redis().dump([&](std::string_view bytes) {
+      if (options.is_stopping()) throw Error("stopped by a signal");
+      file.write(bytes);
+    });
+    databases = rebuild.databases();
+  }
+  // Redis can write an RDB that it refuses to read. The first one has freed its memory by now.
+  RdbFile written(file.path(), "the file that it has written");
+  OwnRedis trial(options.server, databases);
+  trial.load(written, options.is_stopping);
+  if (const std::uint64_t keys = trial.count_keys(); keys != result.keys)
+    throw Error(fmt::format("Redis has saved {} keys, and loads {} of them", result.keys, keys));
+  result.size_bytes = written.size_bytes();
+  file.publish();
+  return result;
+}
+
+}  // namespace
+
+Exported export_rdb(Cluster& cluster, const ExportOptions& options) {
+  constexpr int kAttemptsMax = 5;
+  for (int attempt = 1;; ++attempt) {
+    try {
+      return export_once(cluster, options);
+    } catch (const Outrun&) {
+      if (attempt == kAttemptsMax) throw;
+    }
+    // A node that has just restarted may still be fetching its snapshot.
+    std::this_thread::sleep_for(std::chrono::milliseconds(400) * attempt);
+  }
+}
+
+}  // namespace sluice::redis

@@ -1,0 +1,92 @@
+#include "tools/listeners/redis/move/log_reader.h"
+
+#include <chrono>
+#include <thread>
+
+#include "tools/listeners/redis/log/hold.h"
+
+namespace sluice::redis {
+namespace {
+
+/// The first piece of a snapshot, followed by zeros: only the fields of the Ledger matter here.
+class SnapshotStart final : public SnapshotReader {
+ public:
+  explicit SnapshotStart(const client::SnapshotPiece& piece)
+      : rest_(piece.bytes), left_(piece.size_bytes) {}
+
+  std::size_t read(std::span<std::byte> buffer) override {
+    const std::size_t size = std::min<std::uint64_t>(buffer.size(), left_),
+                      known = std::min(size, rest_.size());
+    std::ranges::copy(rest_.first(known), buffer.begin());
+    rest_ = rest_.subspan(known);
+    left_ -= size;
+    return size;
+  }
+  [[nodiscard]] std::uint64_t remaining_bytes() const override { return left_; }
+  [[nodiscard]] LogPosition position() const override { return {}; }
+
+ private:
+  std::span<const std::byte> rest_;
+  std::uint64_t left_;
+};
+
+struct NoRedis final : Ledger::Sink {
+  void on_stream(std::string_view) override {}
+  void on_import(std::span<const Ledger::Chunk>) override {}
+};
+
+/// Returns the last claim up to this entry.
+Claim read_claim(Cluster& cluster, Index last) {
+  Ledger ledger;
+  NoRedis nobody;
+  const auto is_in_use = [&] { return ledger.is_written() && !is_hold(ledger.claim()); };
+  for (Index next(1);;) {
+    const NodeId node = apply_log(cluster, next, last, ledger, nobody, is_in_use);
+    if (node == kNoNode) break;
+    const client::SnapshotPiece piece =
+        cluster.read_snapshot({.group = cluster.group(), .node = node});
+    cluster.check("reading the snapshot", piece.code);
+    if (piece.index < next) throw Error("a node waits for its snapshot: try again");
+    SnapshotStart start(piece);
+    ledger = Ledger::read(start);
+    next = piece.index.next();
+  }
+  if (!is_in_use()) return ledger.claim();
+  throw Written(
+      "this store was written before, and an import would replace its data: import into a new "
+      "cluster");
+}
+
+}  // namespace
+
+NodeId apply_log(Cluster& cluster, Index& next, Index last, Ledger& ledger, Ledger::Sink& sink,
+                 const std::function<bool()>& is_done) {
+  while (next <= last && !is_done()) {
+    const client::ReadOptions part{
+        .group = cluster.group(), .from = next, .level = client::ReadLevel::kLinearizable};
+    const client::ReadOutcome outcome = cluster.read(part, [&](const client::Entry& entry) {
+      if (!entry.internal) ledger.apply({entry.index, entry.term, entry.data}, sink);
+      next = entry.next();
+    });
+    if (outcome.code == Errc::kTrimmed && outcome.node != kNoNode) return outcome.node;
+    cluster.check("reading the log", outcome.code);
+  }
+  return kNoNode;
+}
+
+Unwritten read_unwritten(Cluster& cluster) {
+  // Just after the start of a cluster, and after an abort, the claim is still to come.
+  constexpr int kAttemptsMax = 50;
+  for (int attempt = 0; attempt < kAttemptsMax; ++attempt) {
+    const auto [user, end] = cluster.look_at_group();
+    const Claim claim = read_claim(cluster, end.data_index);
+    if (user == listeners::GroupUser::kListener && claim.id != 0)
+      return {claim, {client::Condition::Kind::kLastIs, end.data_index, end.data_term}};
+    std::this_thread::sleep_for(std::chrono::milliseconds(100));
+  }
+  throw Error(
+      "no Redis has served this group yet: start the nodes with 'sluice redis', or check "
+      "--redis-group");
+}
+
+}  // namespace sluice::redis
