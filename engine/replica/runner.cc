@@ -32,6 +32,8 @@ std::shared_ptr<state::ReplicaPort> make_port(io::Io& io, GroupId group,
   port->version = options.version;
   port->clear_foreign_state = options.clear_foreign_state;
   port->may_use_reserve = options.may_use_reserve;
+  port->replace_from = options.replace_from;
+  port->replace_index = options.replace_from != kNoNode ? options.replace_index : Index{};
   return port;
 }
 

@@ -171,6 +171,12 @@ NodeId GroupSnapshots::source() const {
     if (file.state == State::kRejected || index > group.raft.commit_index()) return kNoNode;
     least = std::max(least, index.next());
   }
+  if (needs.only_from != kNoNode) {
+    const auto offer = offers.find(needs.only_from);
+    const bool fits = offer != offers.end() &&
+                      index_of(offer->second.snapshot) >= std::max(least, needs.index_min);
+    return fits ? needs.only_from : kNoNode;
+  }
   // A replica that was late has another snapshot for the same mark. It would take the reserved
   // room.
   const Index needed = std::max(group.state->mark, group::snapshot_floor(group));

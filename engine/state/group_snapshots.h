@@ -115,6 +115,8 @@ class GroupSnapshots {
     std::uint64_t lag_bytes_max = std::uint64_t{4} << 30;
     std::uint64_t snapshot_every = std::uint64_t{256} << 20;
     bool follows = false;  // it applies the log
+    NodeId only_from{};    // it takes no snapshot of another node; kNoNode: of any
+    Index index_min{};     // of that node's snapshot
   } needs;
 
  private:

@@ -145,6 +145,8 @@ struct ReplicaPort final : Port {
   std::uint32_t version = 0;
   bool clear_foreign_state = false;
   bool (*may_use_reserve)(std::string_view command) = nullptr;
+  NodeId replace_from;
+  Index replace_index;
 
   std::atomic<bool> is_full{false};  // this node's disk, or those of a majority if it leads
 

@@ -70,6 +70,9 @@ void ReplicaDriver::tick() {
     plan_.send_wishes(facts_);
     snapshot_due_ = plan_.due();
   }
+  if (snapshots_.needs.only_from != kNoNode && !group_.deleted) {
+    plan_.wish_for_mark(replica_.replace_index);
+  }
   const std::lock_guard lock(replica_.mutex);
   note_status();
   const segments::Snapshot* const own = snapshots_.usable();
@@ -166,12 +169,14 @@ void ReplicaDriver::place() {
   if (!start_.is_over(group_.raft) || !snapshots_.is_known()) return;
   if (context_.io.now_ns() < place_after_ns_) return;
   const segments::Snapshot* const snapshot = snapshots_.usable();
+  if (awaits_replacement(snapshot)) return;
   const auto is_folded = [this](const segments::TrimPoint& position) {
     return look_up(position, group_, context_.commit.obstacles()) == Place::kFolded;
   };
   if (position_ && is_folded(*position_)) return;
   if (snapshot != nullptr && snapshot != snapshots_.held() && is_folded(snapshot->position)) return;
-  const bool in_log = position_ && place_of(*position_, group_) == Place::kInLog;
+  const bool in_log = position_ && position_->prev_index >= replica_.replace_index &&
+                      place_of(*position_, group_) == Place::kInLog;
   if (!in_log && refuses_store()) return;
   // An empty state is filled sooner from a snapshot than from the whole log.
   const bool has_shortcut = in_log && position_->prev_index == Index{} && snapshot != nullptr &&
@@ -195,6 +200,24 @@ void ReplicaDriver::place() {
                   "the replica waits for a snapshot from another node: the log begins at index " +
                       std::to_string(group_.index.first_index().value()));
   }
+}
+
+bool ReplicaDriver::awaits_replacement(const segments::Snapshot* own) {
+  const Index wanted = replica_.replace_index;
+  const bool awaits = (own != nullptr ? index_of(*own) : Index{}) < wanted &&
+                      (!position_ || position_->prev_index < wanted);
+  const NodeId before =
+      std::exchange(snapshots_.needs.only_from, awaits ? replica_.replace_from : kNoNode);
+  if (!awaits) return false;
+  snapshots_.needs.index_min = wanted;
+  snapshots_.needs.fetches = restores_ = true;
+  if (before == kNoNode) {
+    context_.tell(Notice::Level::kInfo, "snapshot_needed", group_.id,
+                  "the replica waits for a snapshot of node " +
+                      std::to_string(replica_.replace_from.value()) + ", at index " +
+                      std::to_string(wanted.value()) + " or later");
+  }
+  return true;
 }
 
 LogId ReplicaDriver::log_id() const {
@@ -222,6 +245,7 @@ void ReplicaDriver::tell_of_replacement(const segments::Snapshot* by) {
   if (store) {
     why = store->why_foreign.value_or("");
     is_routine = why.empty() && place_of(store->position, group_) == Place::kTrimmed;
+    if (store->position.prev_index < replica_.replace_index) why = "its program asks for that";
     if (why.empty()) {
       why = is_routine ? "the entries after it are trimmed" : "the log does not have its position";
     }

@@ -37,6 +37,8 @@ class ReplicaDriver final : public Driver {
   void take_reports();
   void on_standing(const Reports::Standing& standing);
   void place();
+  /// True while the replica lacks the snapshot of ReplicaOptions::replace_from.
+  [[nodiscard]] bool awaits_replacement(const segments::Snapshot* own);
   [[nodiscard]] LogId log_id() const;
   /// Stops the replica if its stored state belongs to another log, and must be kept.
   [[nodiscard]] bool refuses_store();

@@ -77,6 +77,14 @@ void SnapshotPlan::send_wishes(const Facts& facts) {
   if (first > group::first_after_trims(group_)) wish(wire::WishKind::Trim, first);
 }
 
+void SnapshotPlan::wish_for_mark(Index index) {
+  // A mark before `index` would not serve, and one would follow the other.
+  if (last_point() >= index || group_.raft.commit_index().next() < index) return;
+  if (context_.io.now_ns() < wish_after_ns_ || !context_.feature_active()) return;
+  to_leader_.send(group_, wire::WishKind::Mark, last_point());
+  wish_after_ns_ = context_.io.now_ns() + context_.config.heartbeat_ms * kNsPerMs;
+}
+
 std::uint32_t SnapshotPlan::version_due() const {
   const std::uint32_t newest = group::version_after(group_, group::kWholeLog);
   if (port_.version <= newest || !context_.versions_active()) return 0;

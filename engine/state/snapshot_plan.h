@@ -25,6 +25,8 @@ class SnapshotPlan {
   void answer(std::uint64_t asked, bool follows, Facts& facts);
   /// Only while the replica follows the log.
   void send_wishes(const Facts& facts);
+  /// Asks for a mark at `index` or later, unless the log has one.
+  void wish_for_mark(Index index);
   /// Returns the index at which the replica must take a snapshot; 0: none.
   [[nodiscard]] Index due();
   /// The snapshot that was due is written, or has failed.

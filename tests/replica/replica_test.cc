@@ -104,6 +104,27 @@ TEST(Replicas, WithoutAMajorityRequestsEnd) {
   EXPECT_EQ(replica->snapshot().get().error(), Errc::kTimeout);
 }
 
+TEST(Replicas, AStateIsReplacedByANewSnapshotOfTheNamedNode) {
+  Nodes nodes({.nodes = 3, .groups = 2});
+  std::vector<std::unique_ptr<Replica<Counter>>> replicas;
+  for (std::size_t i = 0; i < 3; ++i) {
+    auto machine = std::make_unique<Counter>();
+    machine->count = 100 * static_cast<int>(i);  // so each node has another state
+    replicas.push_back(std::make_unique<Replica<Counter>>(
+        AnyReplica::start(*nodes.node(i), kGroup, kPatient, std::move(machine)).value()));
+  }
+  ASSERT_TRUE(replicas[0]->propose("x").get());
+  ASSERT_TRUE(replicas[0]->snapshot().get());
+  for (const std::size_t source : {2u, 1u}) {
+    ReplicaOptions options = kPatient;
+    options.replace_from = nodes.node(source)->node();
+    replicas[0].reset();
+    options.replace_index = replicas[source]->propose("x").get().value().index.next();
+    replicas[0] = nodes.node(0)->replicate<Counter>(kGroup, options).value();
+    EXPECT_EQ(replicas[0]->read(count_of).get(), replicas[source]->read(count_of).get());
+  }
+}
+
 TEST_F(ReplicaTest, OperatorsAndRetentionGetTheSnapshotThatTheyNeed) {
   const auto replica = start({.keep_bytes = ReplicaOptions::kKeepAll, .timeout_ms = kPatienceMs});
   ASSERT_TRUE(replica->snapshot().get());
