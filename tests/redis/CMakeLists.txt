@@ -8,11 +8,12 @@ sluice_test(redis_conditions_test LIBS sluice_redis SOURCES conditions_test.cc)
 
 # Claims, offsets and pieces.
 sluice_test(redis_ledger_test LIBS sluice_redis_log SOURCES hold_test.cc ledger_test.cc)
+sluice_test(redis_rdb_test LIBS sluice_redis_log sluice_redis_text SOURCES rdb_test.cc)
 add_executable(redis_primary_simulation primary_simulation.cc)
 target_link_libraries(redis_primary_simulation PRIVATE sluice_redis_log)
 add_executable(redis_state_simulation state_simulation.cc)
 target_link_libraries(redis_state_simulation PRIVATE sluice_redis_log sluice_sim_states)
-foreach(target redis_ledger_test redis_primary_simulation redis_state_simulation)
+foreach(target redis_ledger_test redis_rdb_test redis_primary_simulation redis_state_simulation)
   target_compile_options(${target} PRIVATE -O0)
 endforeach()
 add_dependencies(sluice_tests redis_primary_simulation redis_state_simulation)

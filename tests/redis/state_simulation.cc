@@ -1,17 +1,31 @@
 // Runs the ledger on the nodes of the simulator, with its kills, power failures and lost disks.
-// Whichever snapshots a replica has read, its Redis must have the stream of the log.
+// Whichever snapshots a replica has read, its Redis must have the stream of the log. It also
+// takes part in comparisons and repairs (repair_model.h).
 //
 // The simulator's commands cannot know the current claim and offset. So a command is a recipe, from
 // which each replica makes the same entry: mostly the next one, sometimes one that must not count.
-#include "tests/redis/stream_model.h"
+#include "tests/redis/repair_model.h"
 #include "tests/sim/states/simulate.h"
 
 namespace sluice::redis::test {
 namespace {
 
-enum Kind : char { kClaim, kLateClaim, kSameClaim, kHole, kRepeat, kOldClaim, kPart, kLast };
+enum Kind : char {
+  kClaim,
+  kLateClaim,
+  kSameClaim,
+  kHole,
+  kRepeat,
+  kOldClaim,
+  kPart,
+  kLast,
+  kRound,
+  kReport
+};
 
 std::string random_recipe(Dice& dice) {
+  if (dice.below(3) == 0)
+    return {dice.below(4) == 0 ? kReport : kRound, static_cast<char>(dice.below(60))};
   const std::uint64_t roll = dice.below(32);
   const Kind kind = roll < kPart ? static_cast<Kind>(roll) : roll % 2 == 0 ? kPart : kLast;
   return {kind, static_cast<char>(1 + dice.below(9))};
@@ -29,6 +43,10 @@ class Machine final : public StateMachine {
   void apply(std::span<const Entry> batch, Replies& replies) override {
     for (const Entry& recipe : batch) {
       const auto kind = static_cast<Kind>(recipe.text()[0]);
+      if (kind >= kRound) {
+        take_note(kind, recipe);
+        continue;
+      }
       const bool counts =
           kind <= kSameClaim ? take(claim_of(kind, recipe), recipe) : take_piece(kind, recipe);
       replies.set(recipe, counts ? "counts" : "refused");
@@ -38,6 +56,7 @@ class Machine final : public StateMachine {
   /// It offers the ledger three RDBs: a primary's, with writes that the log may never get, a
   /// follower's that is taken some time after the position, and one of the position itself.
   std::unique_ptr<Snapshot> freeze() override {
+    repair_.give_up();
     const std::size_t ahead_bytes = kCommandBytes * (1 + ++snapshots_ % 5);
     return Snapshot::of([this, ahead_bytes, frozen = ledger_, truth = truth_,
                          then = redis_.data](SnapshotWriter& writer) {
@@ -60,6 +79,7 @@ class Machine final : public StateMachine {
     ledger_ = Ledger::read(reader);
     redis_.data = reader.get().value();
     truth_ = {std::stoull(reader.get().value()), reader.get().value(), reader.get().value()};
+    repair_ = RepairModel(ledger_, redis_.data);
   }
 
   [[nodiscard]] std::string describe() const {
@@ -68,7 +88,7 @@ class Machine final : public StateMachine {
   }
 
   [[nodiscard]] bool is_sound() const {
-    return agrees_ && ledger_.offset() == truth_.data.size() &&
+    return agrees_ && repair_.is_sound() && ledger_.offset() == truth_.data.size() &&
            redis_.data.starts_with(truth_.data) && redis_.data.size() == ledger_.fed_offset() &&
            redis_.data.size() % kCommandBytes == 0;
   }
@@ -77,7 +97,17 @@ class Machine final : public StateMachine {
   Claim claim_of(Kind kind, const Entry& recipe) const {
     const bool repeats = kind == kSameClaim && truth_.claim_id != 0;
     return {.id = repeats ? truth_.claim_id : recipe.index.value(),
-            .term = recipe.term.value() - (kind == kLateClaim ? 1 : 0)};
+            .term = recipe.term.value() - (kind == kLateClaim ? 1 : 0),
+            .node = static_cast<std::uint32_t>(1 + recipe.index.value() % 3)};
+  }
+
+  void take_note(Kind kind, const Entry& recipe) {
+    const auto roll = static_cast<std::uint64_t>(recipe.text()[1]);
+    if (kind == kReport) return repair_.report(roll, recipe.index);
+    repair_.step(roll, recipe.index, ledger_, [this](std::uint64_t offset) {
+      const std::size_t size = truth_.data.size();
+      return truth_.data + stream_of(truth_.claim_id, size, offset - std::min(offset, size));
+    });
   }
 
   bool take_piece(Kind kind, const Entry& recipe) {
@@ -96,12 +126,15 @@ class Machine final : public StateMachine {
     const auto outcome = ledger_.apply(entry_of(recipe.index.value(), recipe.term, bytes), redis_);
     agrees_ &= counts == (outcome != Ledger::Outcome::kRefused);
     agrees_ &= outcome != Ledger::Outcome::kClaimedAhead;  // No log is cut short here.
+    if (outcome == Ledger::Outcome::kAccepted) repair_.on_piece(redis_.data);
+    if (outcome == Ledger::Outcome::kClaimed) repair_.on_claim(ledger_);
     return counts;
   }
 
   Ledger ledger_;
   ModelRedis redis_;
   Truth truth_;
+  RepairModel repair_;
   bool agrees_ = true;
   std::size_t snapshots_ = 0;
 };

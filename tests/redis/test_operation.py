@@ -124,26 +124,21 @@ class OperationTest(OperationCase):
         Path(f"{script}.broken").unlink()
         self.assert_equal_digests()
 
-    def test_a_log_that_stops_every_redis_is_recovered_as_the_page_says(self):
-        self.redis_cluster(**SMALL_LOG)
-        primary = self.primary()
-        self.connect(primary).pipeline(("SET", "before", 1), ("EVAL", "redis.set_repl(redis.REPL_NONE) redis.call('SET', 'a', 1) "
-                                       "redis.set_repl(redis.REPL_ALL) return redis.call('RENAME', 'a', 'b')", 0), ("SET", "after", 2))
-        os.kill(redis_pid(primary), signal.SIGKILL)
-        wait_until(lambda: all(self.metric(node, "starts_total") >= 3 for node in self.nodes.values()), "each new Redis ends", 60, 0.1)
-        wait_until(lambda: "replica" in self.tool("health", check=None), "health reports it", 60, 0.2)
-        wait_until(lambda: "no such key" in Path(primary.log_path).read_text(), "the log says why")
+    def test_a_log_that_stops_every_redis_is_passed_with_the_setting_that_ignores_errors(self):
+        node = self.redis_cluster(1, **SMALL_LOG).nodes[1]
+        self.connect(node).pipeline(("SET", "before", 1), ("EVAL", "redis.set_repl(redis.REPL_NONE) redis.call('SET', 'a', 1) "
+                                    "redis.set_repl(redis.REPL_ALL) return redis.call('RENAME', 'a', 'b')", 0), ("SET", "after", 2))
+        os.kill(redis_pid(node), signal.SIGKILL)
+        node.wait_for_log("no such key")
 
         def restart_with(settings):
-            for node in self.nodes.values():
-                node.kill()
-                node.options["redis-config"] = self.write_file(settings)
+            node.kill()
+            node.options["redis-config"] = self.write_file(settings)
             self.start_nodes()
-            self.assertEqual(self.ask(primary, "MGET", "before", "b", "after"), ["1", None, "2"])
-            self.assert_equal_digests()
+            self.assertEqual(self.ask(node, "MGET", "before", "b", "after"), ["1", None, "2"])
 
         restart_with("propagation-error-behavior ignore")
-        self.assertIn("propagation-error-behavior is ignore", Path(primary.log_path).read_text())
+        self.assertIn("propagation-error-behavior is ignore", Path(node.log_path).read_text())
         self.write_until_trimmed()
         restart_with("propagation-error-behavior panic")
 

@@ -198,7 +198,7 @@ class PromiseTest(RedisCase):
         self.assertEqual(self.metric(self.primary(), "starts_total"), 1)
 
     def test_what_the_page_puts_outside_of_the_promise_is_lost(self):
-        self.redis_cluster()
+        self.redis_cluster(redis_compare_ms=0)  # A repair would bring the key to the followers.
         old = self.primary()
         script, *_ = self.connect(old).pipeline(
             ("SCRIPT", "LOAD", "return 1"), ("SET", "kept", 1),

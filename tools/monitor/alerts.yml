@@ -363,3 +363,45 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "No majority of {{ $labels.job }} has Redis' new snapshot yet. Keep the primary running."
+
+      # A repair takes about as long as a snapshot and its load.
+      - alert: SluiceRedisHoldsReplies
+        expr: sluice_redis_holds_replies == 1
+        for: 30s
+        labels: {severity: critical}
+        annotations:
+          summary: "No majority can apply Redis' log, so {{ $labels.instance }} holds all replies. Do not stop it."
+
+      - alert: SluiceRedisAwaitsMajority
+        expr: sluice_redis_awaits_majority == 1
+        labels: {severity: critical}
+        annotations:
+          summary: "No majority has the data of the primary at {{ $labels.instance }} yet. Do not stop it."
+
+      - alert: SluiceRedisCannotApply
+        expr: sluice_redis_cannot_apply == 1
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "The Redis of {{ $labels.instance }} fails on the log. If no node serves, run sluice redis recover."
+
+      # A repair can end between two scrapes, and its cause remains.
+      - alert: SluiceRedisRepaired
+        expr: sluice_redis_differs == 1 or increase(sluice_redis_repairs_total[1h]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "The Redis of {{ $labels.instance }} failed, or had other data than the primary. Read its log."
+
+      - alert: SluiceRedisLogNotTrimmed
+        expr: sluice_redis_snapshot_refused == 1 or sluice_redis_snapshot_unchecked == 1
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} has no new snapshot that Redis has loaded, so its disk fills. Read its log."
+
+      - alert: SluiceRedisNotCompared
+        expr: sluice_redis_not_compared == 1
+        for: 1h
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} cannot compare its Redis with the other nodes. Read its log."

@@ -11,6 +11,7 @@ list(APPEND SLUICE_PAGES
   tools/listeners/redis/MOVING.md tools/listeners/redis/SENTINEL.md
   tools/listeners/kafka/README.md tools/monitor/README.md tools/package/README.md tools/postgres/README.md tools/tune/README.md
   perf/README.md wire/README.md)
+list(APPEND SLUICE_PAGES tools/listeners/redis/REPAIR.md)
 # Other files that these pages show or link to.
 set(SLUICE_PAGE_FILES
   tools/monitor/page.png tools/monitor/alerts.yml tools/monitor/dashboard.json tools/package/sluice.service)

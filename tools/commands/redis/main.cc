@@ -10,7 +10,8 @@ int main(int argc, char** argv) {
        .version = build_text(),
        .description = "Runs an unmodified Redis or Valkey on a cluster of Sluice. A reply "
                       "leaves when a majority of nodes has the writes that it depends on.",
-       .commands = {make_redis_serve_command, make_redis_import_command, make_redis_export_command},
+       .commands = {make_redis_serve_command, make_redis_import_command, make_redis_export_command,
+                    make_redis_recover_command},
        .default_command = "serve"},
       argc, argv);
 }

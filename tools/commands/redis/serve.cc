@@ -59,6 +59,11 @@ class RedisService final : public NodeService {
                  "size of the log after which the nodes take a snapshot. Raise it for much data");
     options.size("redis-keep-bytes", service_.replica.keep_bytes, {0, kSizeMax},
                  "size of the log that stays before the newest snapshot");
+    options.flag("redis-trust-snapshots", service_.trusts_snapshots,
+                 "trim the log behind a snapshot that no Redis has loaded");
+    options.number("redis-compare-ms", service_.compare_ms, {0, 604'800'000},
+                   "shortest pause between two comparisons of the nodes' data, in milliseconds; 0: "
+                   "none");
     options.number("redis-timeout-ms", service_.proxy.timeout_ms, {100, 3'600'000},
                    "how long a client waits for a majority or for a primary, in milliseconds");
   }

@@ -3,7 +3,7 @@ add_library(sluice_redis_log STATIC log/entry.cc log/ledger.cc)
 target_link_libraries(sluice_redis_log PUBLIC sluice_options)
 
 # What is parsed of Redis and its settings.
-add_library(sluice_redis_text STATIC child/resp.cc child/settings.cc)
+add_library(sluice_redis_text STATIC child/rdb_digest.cc child/rdb_input.cc child/resp.cc child/settings.cc)
 target_link_libraries(sluice_redis_text PUBLIC sluice_options)
 
 # The path of commands and replies.
@@ -17,6 +17,8 @@ target_link_libraries(sluice_redis_proxy
 add_library(sluice_redis STATIC
   child/acl.cc child/channel.cc child/process.cc child/secrets.cc child/server.cc
   cluster.cc conditions.cc machine.cc service.cc)
+target_sources(sluice_redis PRIVATE child/load_check.cc
+  repair/comparer.cc repair/conditions.cc repair/findings.cc repair/recover.cc repair/repair.cc repair/skipper.cc)
 target_link_libraries(sluice_redis PUBLIC sluice_redis_proxy sluice_listeners_control sluice_client fmt::fmt)
 
 # Import and export.
@@ -34,7 +36,7 @@ sluice_cold_code(sluice_redis_sentinel)
 set(commands ${PROJECT_SOURCE_DIR}/tools/commands/redis)
 add_executable(sluice-redis
   ${commands}/import.cc ${commands}/main.cc ${commands}/node_tls.cc ${commands}/redis_options.cc ${commands}/serve.cc)
-target_sources(sluice-redis PRIVATE ${commands}/export.cc ${commands}/sentinel_options.cc)
+target_sources(sluice-redis PRIVATE ${commands}/export.cc ${commands}/recover.cc ${commands}/sentinel_options.cc)
 target_link_libraries(sluice-redis PRIVATE sluice_redis_move sluice_redis_sentinel sluice_tools sluice_tls sluice_jemalloc)
 set_target_properties(sluice-redis PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR}/tools)
 add_dependencies(sluice_programs sluice-redis)

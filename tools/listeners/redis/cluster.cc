@@ -49,4 +49,12 @@ std::string Cluster::address_of(NodeId member) {
   throw Error(fmt::format("node {} is no member", member.value()));
 }
 
+std::vector<NodeId> Cluster::voters() {
+  std::vector<NodeId> nodes;
+  for (const client::Member& each : members().members) {
+    if (each.state == client::Member::State::kVoter) nodes.push_back(each.node);
+  }
+  return nodes;
+}
+
 }  // namespace sluice::redis

@@ -4,6 +4,7 @@
 #include <cstdint>
 #include <functional>
 #include <string>
+#include <vector>
 
 #include "tools/listeners/common/own_group.h"
 #include "tools/listeners/redis/error.h"
@@ -32,6 +33,7 @@ class Cluster final : public listeners::ClusterCalls {
   /// In the other modes, a client without a login may be able to read the log.
   [[nodiscard]] bool is_secure();
   [[nodiscard]] std::string address_of(NodeId member);
+  [[nodiscard]] std::vector<NodeId> voters();
 
  private:
   const GroupId group_;

@@ -6,13 +6,15 @@
 #include <array>
 #include <chrono>
 
+#include "tools/listeners/redis/child/load_check.h"
 #include "tools/listeners/redis/error.h"
 #include "tools/listeners/redis/log/hold.h"
 
 namespace sluice::redis {
 namespace {
 
-constexpr std::size_t kFeedBytes = 64u << 10;
+constexpr std::size_t kFeedBytes = 64u << 10, kComparedBytesMax = 32u << 20;
+constexpr std::size_t kSkippedWritesMax = 1000;
 
 /// Redis 7 logs these as warnings at each start, snapshot or promotion.
 constexpr auto kRoutineLines = std::to_array<std::string_view>(
@@ -38,6 +40,15 @@ Notice notice_of_partial(Index claim, std::uint64_t size_bytes) {
 
 // --- Redis -------------------------------------------------------------------------------------
 
+Machine::Machine(MachineOptions options, Events& events, Conditions& conditions)
+    : options_(std::move(options)),
+      events_(events),
+      conditions_(conditions),
+      comparison_(kComparedBytesMax),
+      findings_(options_.node, conditions, [&events] { events.on_finding(); }) {
+  if (options_.skips_errors) skipper_.emplace();
+}
+
 // A Promotion can keep the Server, but its events must not reach this machine any more.
 Machine::~Machine() {
   if (server_) server_->stop();
@@ -47,6 +58,11 @@ void Machine::abandon() {
   const std::lock_guard lock(server_mutex_);
   has_ended_ = true;
   if (server_) server_->kill();
+}
+
+bool Machine::has_refused_write() const {
+  const std::lock_guard lock(server_mutex_);
+  return server_ && server_->has_refused_write() && !options_.server.settings.skips_errors;
 }
 
 void Machine::end(const std::string& why, bool is_failure) {
@@ -67,8 +83,13 @@ void Machine::start_redis() {
   lock.unlock();
   if (old) std::exchange(old, nullptr)->stop();
 
+  ServerOptions options = options_.server;
+  if (skipper_) {
+    options.settings.skips_errors = true;
+    skipper_.emplace();
+  }
   auto started = std::make_shared<Server>(
-      options_,
+      options,
       Server::Events{[this](const std::string& line) { events_.on_notice(notice_of_line(line)); },
                      [this](const std::string& why) { end(why, /*is_failure=*/true); }});
   lock.lock();
@@ -92,9 +113,33 @@ Server& Machine::fresh_redis() {
 
 Server& Machine::fed_redis() {
   if (server_->is_fresh()) server_->load_nothing();
-  server_->feed(unsent_);
+  if (!unsent_.empty()) was_fed_ = true;
+  skipper_ ? feed_skipping() : server_->feed(unsent_);
   unsent_.clear();
   return *server_;
+}
+
+void Machine::feed_skipping() {
+  for (SkippedWrite& write : skipper_->feed(unsent_, *server_)) {
+    events_.on_notice({Notice::Level::kWarning, "redis_write_skipped",
+                       fmt::format("skips a write at offset {}: {}", write.offset, write.text)});
+    if (++skipped_count_ <= kSkippedWritesMax) skipped_writes_.push_back(std::move(write));
+  }
+}
+
+bool Machine::catch_up() {
+  if (was_promoted_) return false;
+  comparison_.give_up(*this);
+  with_redis([this] {
+    if (!server_->is_fresh() || !unsent_.empty()) {
+      Server& redis = fed_redis();
+      redis.catch_up(redis.fed_offset());
+    }
+    if (std::exchange(skipper_, std::nullopt) && !options_.server.settings.skips_errors)
+      server_->stop_ignoring_errors();
+    if (!has_caught_up_.exchange(true)) findings_.change(&Roster::on_caught_up);
+  });
+  return !has_ended_;
 }
 
 StateMachine::Position Machine::open() {
@@ -111,8 +156,12 @@ void Machine::apply(std::span<const Entry> batch, Replies& replies) {
     std::unique_lock lock(ledger_mutex_);
     const Outcome outcome = ledger_.apply(entry, *this);
     lock.unlock();
-    if (outcome == Outcome::kRefused) continue;
+    if (outcome == Outcome::kRefused) {
+      take_note(entry);
+      continue;
+    }
     replies.set(entry, kAccepted);
+    if (std::exchange(may_be_asked_to_skip_, false)) findings_.change(&Roster::on_piece);
     if (outcome == Outcome::kClaimedAhead) is_ahead_ = true;
     if (outcome == Outcome::kClaimed && partial_bytes > 0)
       events_.on_notice(notice_of_partial(entry.index, partial_bytes));
@@ -123,16 +172,45 @@ void Machine::apply(std::span<const Entry> batch, Replies& replies) {
   ledger_changed_.notify_all();
 }
 
+void Machine::take_note(const Entry& entry) {
+  const std::optional<Note> note = decode_note(entry.text());
+  if (!note) return;
+  // A rebuild passes many old rounds, and must not fork for each.
+  if (has_caught_up_ && !was_promoted_) comparison_.on_note(*note, entry.index, ledger_, *this);
+  may_be_asked_to_skip_ |= note->kind == Note::Kind::kRecover;
+  findings_.change([&](Roster& roster) { roster.on_note(*note, entry.index); });
+}
+
 void Machine::on_stream(std::string_view bytes) {
-  if (has_ended_) return;
+  if (!has_ended_) comparison_.on_stream(bytes, *this);
+}
+
+void Machine::feed(std::string_view bytes) {
   unsent_ += bytes;
   if (unsent_.size() >= kFeedBytes) with_redis([this] { fed_redis(); });
+}
+
+void Machine::fork(std::uint64_t round, std::uint64_t offset) {
+  // Redis runs one fork at a time, and the log must not wait for the other one.
+  if (takes_snapshot() || findings_.is_digesting()) return;
+  with_redis([&] {
+    fed_redis().catch_up(offset);
+    try {
+      Dump dump = server_->begin_dump();
+      if (dump.offset() == offset) findings_.digest(round, std::move(dump));
+    } catch (const Error& error) {  // a fork that fails leaves Redis usable
+      if (has_ended_) return;
+      conditions_.raise(Condition::kNotCompared,
+                        std::string("this node cannot compare its data: ") + error.what());
+    }
+  });
 }
 
 void Machine::on_import(std::span<const Ledger::Chunk> file) {
   if (was_promoted_) return;
   if (file.empty()) return with_redis([this] { fresh_redis(); });
   with_redis([&] {
+    was_fed_ = true;
     fresh_redis().load(ledger_.offset(), /*size_bytes=*/ledger_.offset(),
                        [next = file.begin()]() mutable { return std::string_view(**next++); });
   });
@@ -141,6 +219,8 @@ void Machine::on_import(std::span<const Ledger::Chunk> file) {
 void Machine::follow_claim() {
   const Claim& claim = ledger_.claim();
   events_.on_claim(ledger_.era(), claim);
+  comparison_.give_up(*this);
+  findings_.change([&](Roster& roster) { roster.on_claim(claim, ledger_.era()); });
   if (was_promoted_) {
     if (is_hold(claim)) return end("an import has begun", /*is_failure=*/false);
     return end(claim.id == 0 ? "a file was imported"
@@ -149,7 +229,7 @@ void Machine::follow_claim() {
   }
   with_redis([&] {
     Server& redis = fed_redis();
-    if (claim.id != claim_id_ || is_ahead_) return;
+    if (claim.id != options_.claim_id || is_ahead_) return;
     was_promoted_ = true;
     {
       const std::lock_guard lock(ledger_mutex_);
@@ -174,25 +254,35 @@ std::unique_ptr<Snapshot> Machine::freeze() {
   // A follower forks here, and so exactly at the position. The primary is ahead of it anyway, and
   // its replies would wait for this thread.
   std::optional<Dump> dump;
+  bool forks_later = false;
   std::string problem = "Redis is being replaced";
   with_redis([&] {
+    forks_later = was_promoted_;
     if (was_promoted_) return;
+    if (roster().differs()) {
+      problem = "this node's data differs from the primary's";
+      return;
+    }
     if (ledger_.partial_bytes() > 0) {
       problem = "the log ends inside a command";
       return;
     }
+    comparison_.give_up(*this);
     fed_redis().catch_up(ledger_.fed_offset());
+    forks_later = findings_.is_digesting();
     try {
-      dump = server_->begin_dump();
+      if (!forks_later) dump = server_->begin_dump();
     } catch (const Error& error) {
       problem = error.what();  // a fork that fails leaves Redis usable
     }
   });
-  const auto primary = was_promoted_ && !has_ended_ ? server_ : nullptr;
-  return Snapshot::of([this, frozen = ledger_, begun = std::move(dump), primary,
-                       problem](SnapshotWriter& writer) mutable {
-    if (!begun && !primary) throw SnapshotError(problem);
-    write_snapshot(frozen, begun ? std::move(*begun) : primary->begin_dump(), writer);
+  const auto redis = forks_later && !has_ended_ ? server_ : nullptr;
+  ++snapshots_;
+  const std::shared_ptr<void> counted(nullptr, [this](void*) { --snapshots_; });
+  return Snapshot::of([this, frozen = ledger_, begun = std::move(dump), redis, problem,
+                       counted](SnapshotWriter& writer) mutable {
+    if (!begun && !redis) throw SnapshotError(problem);
+    write_snapshot(frozen, begun ? std::move(*begun) : redis->begin_dump(), writer);
   });
 }
 
@@ -207,12 +297,46 @@ void Machine::write_snapshot(const Ledger& frozen, Dump dump, SnapshotWriter& wr
   }
   lock.unlock();
   frozen.write(writer, rdb);
-  dump.copy_to([&](std::string_view bytes) { writer.write(std::as_bytes(std::span(bytes))); });
+  const auto write = [&](std::string_view bytes) { writer.write(std::as_bytes(std::span(bytes))); };
+  if (!options_.checks_snapshots || rdb.offset == 0) return dump.copy_to(write);
+  check_load([&] {
+    const std::string_view part = dump.next();
+    write(part);
+    return part;
+  });
+}
+
+/// After an exception the snapshot does not exist. So the earlier one stays, and its log too.
+void Machine::check_load(const std::function<std::string_view()>& next) {
+  constexpr const char* kEffect = "Its log is not trimmed, and grows until a later snapshot loads";
+  try {
+    LoadCheck(options_.server, has_ended_).run(next);
+  } catch (const RefusedRdb& error) {
+    conditions_.clear(Condition::kSnapshotUnchecked);
+    conditions_.raise(
+        Condition::kSnapshotRefused,
+        fmt::format("Redis cannot load this node's new snapshot: {}. {}", error.what(), kEffect));
+    throw;
+  } catch (const CheckFailed& error) {
+    conditions_.raise(
+        Condition::kSnapshotUnchecked,
+        fmt::format("this node cannot check its new snapshot: {}. {}", error.what(), kEffect));
+    throw;
+  }
+  conditions_.clear(Condition::kSnapshotRefused);
+  conditions_.clear(Condition::kSnapshotUnchecked);
+}
+
+void Machine::forget_findings() {
+  comparison_ = Comparison(kComparedBytesMax);
+  has_caught_up_ = false;
+  findings_.reset();
 }
 
 void Machine::restore(SnapshotReader& reader) {
   if (was_promoted_) end("this node has missed a part of the log", /*is_failure=*/false);
   Ledger restored = Ledger::read(reader);
+  forget_findings();
   {
     const std::lock_guard lock(ledger_mutex_);
     ledger_ = std::move(restored);
@@ -225,6 +349,7 @@ void Machine::restore(SnapshotReader& reader) {
   with_redis([&] {
     std::string block(4 * kFeedBytes, '\0');
     try {
+      was_fed_ = true;
       fresh_redis().load(ledger_.fed_offset(), reader.remaining_bytes(), [&] {
         return std::string_view(block.data(),
                                 reader.read(std::as_writable_bytes(std::span(block))));
@@ -234,6 +359,7 @@ void Machine::restore(SnapshotReader& reader) {
       throw;
     }
   });
+  findings_.change([this](Roster& roster) { roster.on_claim(ledger_.claim(), ledger_.era()); });
   if (!has_ended_) follow_claim();
 }
 
@@ -243,6 +369,7 @@ void Machine::clear() {
     const std::lock_guard lock(ledger_mutex_);
     ledger_ = {};
   }
+  forget_findings();
   with_redis([this] { fresh_redis(); });
 }
 

@@ -12,11 +12,15 @@
 #include <mutex>
 #include <optional>
 #include <string>
+#include <vector>
 
 #include "engine/notice.h"
 #include "engine/replica/state_machine.h"
 #include "tools/listeners/redis/child/server.h"
+#include "tools/listeners/redis/log/comparison.h"
 #include "tools/listeners/redis/log/ledger.h"
+#include "tools/listeners/redis/repair/findings.h"
+#include "tools/listeners/redis/repair/skipper.h"
 
 namespace sluice::redis {
 
@@ -27,9 +31,19 @@ struct Promotion {
   std::uint64_t offset = 0;
   Server::Promoted channels;
   std::shared_ptr<const Server> server;
+  /// While it is true, no reply may leave: no majority can apply the log.
+  std::shared_ptr<const std::atomic<bool>> holds_replies{};
 };
 
-class Machine final : public StateMachine, private Ledger::Sink {
+struct MachineOptions {
+  ServerOptions server{};
+  NodeId node{};
+  std::uint64_t claim_id = 0;  // it promotes its Redis at this claim
+  bool checks_snapshots = true;
+  bool skips_errors = false;  // until it has caught up
+};
+
+class Machine final : public StateMachine, private Ledger::Sink, private Comparison::Redis {
  public:
   /// The reply to an entry that counts.
   static constexpr std::string_view kAccepted = "1";
@@ -45,14 +59,14 @@ class Machine final : public StateMachine, private Ledger::Sink {
     /// The id is 0 after an import.
     virtual void on_claim(Index era, const Claim& claim) = 0;
     virtual void on_promotion(Promotion promotion) = 0;
+    /// The result of roster() or of has_caught_up() has changed.
+    virtual void on_finding() = 0;
     /// `is_failure`: false if only another claim has ended this primary.
     virtual void on_end(const std::string& why, bool is_failure) = 0;
   };
 
-  /// It promotes its Redis at a claim with `claim_id`. The references outlive it.
-  Machine(const ServerOptions& options, std::uint64_t claim_id, Events& events)
-      : options_(options), claim_id_(claim_id), events_(events) {}
-
+  /// The references outlive it.
+  Machine(MachineOptions options, Events& events, Conditions& conditions);
   ~Machine() override;
 
   /// Kills Redis, and so ends a call that blocks. Any thread.
@@ -68,7 +82,21 @@ class Machine final : public StateMachine, private Ledger::Sink {
     return server_ ? server_->silence_ms() : 0;
   }
   /// For a read.
-  [[nodiscard]] bool is_primary() const { return ledger_.claim().id == claim_id_; }
+  [[nodiscard]] bool is_primary() const { return ledger_.claim().id == options_.claim_id; }
+
+  /// Waits until Redis has applied the entries so far. Only that shows that it can. Returns false
+  /// if it has failed. The machine's thread.
+  [[nodiscard]] bool catch_up();
+  // Any thread.
+  [[nodiscard]] bool has_caught_up() const { return has_caught_up_; }
+  /// True if Redis got data, so that its failure may be that of the snapshot or of the log.
+  [[nodiscard]] bool was_fed() const { return was_fed_; }
+  [[nodiscard]] bool has_refused_write() const;
+  [[nodiscard]] bool takes_snapshot() const { return snapshots_ > 0; }
+  [[nodiscard]] Roster roster() const { return findings_.roster(); }
+  /// Only the first ones are kept. Precondition: has_caught_up().
+  [[nodiscard]] const std::vector<SkippedWrite>& skipped_writes() const { return skipped_writes_; }
+  [[nodiscard]] std::uint64_t skipped_count() const { return skipped_count_; }
 
   Position open() override;
   void apply(std::span<const Entry> batch, Replies& replies) override;
@@ -81,6 +109,9 @@ class Machine final : public StateMachine, private Ledger::Sink {
  private:
   void on_stream(std::string_view bytes) override;
   void on_import(std::span<const Ledger::Chunk> file) override;
+  void feed(std::string_view bytes) override;
+  void fork(std::uint64_t round, std::uint64_t offset) override;
+  void take_note(const Entry& entry);
 
   /// Runs `use` unless the machine has ended. An Error ends it.
   void with_redis(const std::function<void()>& use);
@@ -90,12 +121,21 @@ class Machine final : public StateMachine, private Ledger::Sink {
   Server& fresh_redis();
   /// Returns a Redis that has all of the stream so far.
   Server& fed_redis();
+  void feed_skipping();
+  /// Call it before the state is replaced.
+  void forget_findings();
   void follow_claim();
   void write_snapshot(const Ledger& frozen, Dump dump, SnapshotWriter& writer);
+  void check_load(const std::function<std::string_view()>& next);
 
-  const ServerOptions& options_;
-  const std::uint64_t claim_id_;
+  const MachineOptions options_;
   Events& events_;
+  Conditions& conditions_;
+  Comparison comparison_;
+  std::optional<Skipper> skipper_;
+  std::vector<SkippedWrite> skipped_writes_;
+  std::uint64_t skipped_count_ = 0;
+  bool may_be_asked_to_skip_ = false;
   std::string unsent_;  // of the stream
   bool was_promoted_ = false;
 
@@ -108,6 +148,9 @@ class Machine final : public StateMachine, private Ledger::Sink {
 
   std::atomic<std::uint64_t> offset_ = 0;
   std::atomic<bool> has_ended_ = false, is_ahead_ = false;
+  std::atomic<bool> has_caught_up_ = false, was_fed_ = false;
+  std::atomic<int> snapshots_ = 0;  // that are frozen, and not yet written
+  Findings findings_;
 };
 
 }  // namespace sluice::redis

@@ -18,6 +18,7 @@ using std::chrono::seconds;
 
 constexpr milliseconds kServiceTick(100);
 constexpr seconds kSuccessorWait(1), kVerdictWait(2), kStableTime(10), kRestartPauseMax(30);
+constexpr seconds kRepairPauseMax(2);
 
 }  // namespace
 
@@ -54,12 +55,19 @@ Service::Service(Engine& engine, std::shared_ptr<ListenerHost> host, ServiceOpti
     : engine_(engine),
       host_(std::move(host)),
       options_(std::move(options)),
-      proxy_(options_.proxy, *host_) {
+      conditions_(options_.on_notice),
+      proxy_(options_.proxy, *host_),
+      repair_({*host_, options_.group, engine_.node(), conditions_,
+               milliseconds(options_.proxy.silence_ms_max()), options_.on_notice, [this] {
+                 pause(milliseconds(5));
+                 return !stops();
+               }}) {
   {
     const auto ignore = [](const std::string&) {};
     Server trial(options_.server, {ignore, ignore});
     try {
       trial.prepare();
+      conditions_.check_version(trial.kind());
     } catch (const Error& error) {
       throw Error(
           fmt::format("{} does not start with these settings, or is older than version 7: {}",
@@ -85,6 +93,7 @@ void Service::report(const std::function<void(News&)>& change) {
 
 void Service::on_server(const std::string& kind) {
   ++starts_;
+  conditions_.check_version(kind);
   report([&](News& news) { news.server = kind; });
 }
 
@@ -101,6 +110,10 @@ void Service::on_claim(Index era, const Claim& claim) {
 
 void Service::on_promotion(Promotion promotion) {
   report([&](News& news) { news.promotion = std::move(promotion); });
+}
+
+void Service::on_finding() {
+  report([](News&) {});
 }
 
 void Service::on_end(const std::string& why, bool is_failure) {
@@ -168,10 +181,20 @@ void Service::run_machine() {
   report([](News& news) { news = {}; });
   const Clock::time_point began = Clock::now();
   const std::uint64_t claim_id = random_id();
-  auto owned = std::make_unique<Machine>(options_.server, claim_id, static_cast<Events&>(*this));
+  const Repair::Start start = repair_.begin();
+  auto owned =
+      std::make_unique<Machine>(MachineOptions{.server = options_.server,
+                                               .node = engine_.node(),
+                                               .claim_id = claim_id,
+                                               .checks_snapshots = !options_.trusts_snapshots,
+                                               .skips_errors = start.skips_errors},
+                                static_cast<Events&>(*this), conditions_);
   Machine& machine = *owned;
+  ReplicaOptions replica_options = options_.replica;
+  replica_options.replace_from = start.from;
+  replica_options.replace_index = start.index;
   const auto replica =
-      AnyReplica::start(engine_, options_.group, options_.replica, std::move(owned));
+      AnyReplica::start(engine_, options_.group, replica_options, std::move(owned));
   if (!replica) throw Error(replica.error());
 
   const bool was_primary = follow_machine(**replica, machine, claim_id);
@@ -180,6 +203,8 @@ void Service::run_machine() {
   proxy_.end_primary();
   machine.abandon();
   set_ready(false);
+  comparer_.reset();
+  repair_.on_end();
   std::unique_lock lock(mutex_);
   const std::string why = news_.end;
   const bool is_failure = news_.is_failure;
@@ -192,15 +217,22 @@ void Service::run_machine() {
   // A Redis that has served was built well. One that fails while it is built may do so again.
   const bool has_worked = was_primary || (has_been_ready_ && Clock::now() - began > kStableTime);
   failures_ = has_worked || !is_failure ? 0 : std::min(failures_ + 1, 16u);
+  // One failure can have any cause. A second one before the end of the log is that of the data.
+  const bool fails_again = failures_ >= 2 && machine.was_fed() && !machine.has_caught_up();
+  const bool cannot_apply = is_failure && !was_primary &&
+                            (machine.has_refused_write() || fails_again || start.skips_errors);
+  if (cannot_apply && repair_.on_cannot_apply(**replica, machine, why)) return;
   if (failures_ < 2) return;
   // A stopped replica shows in `sluice health` and in the alerts.
   (*replica)->visit(/*linearizable=*/false, [why](Result<const StateMachine*> state) {
     if (state) throw Error(why);
   });
-  pause(std::min<Clock::duration>(kServiceTick * (1 << failures_), kRestartPauseMax));
+  // Only a running replica hears of a new primary, or of `sluice redis recover`.
+  const seconds pause_max = machine.has_refused_write() ? kRepairPauseMax : kRestartPauseMax;
+  pause(std::min<Clock::duration>(kServiceTick * (1 << failures_), pause_max));
 }
 
-bool Service::follow_machine(AnyReplica& replica, const Machine& machine, std::uint64_t claim_id) {
+bool Service::follow_machine(AnyReplica& replica, Machine& machine, std::uint64_t claim_id) {
   Readiness readiness;
   bool is_primary = false;
   Clock::time_point leader_seen_at = Clock::now();
@@ -214,6 +246,7 @@ bool Service::follow_machine(AnyReplica& replica, const Machine& machine, std::u
     std::unique_lock lock(mutex_);
     if (!news_.end.empty()) break;
     const bool leads = news_.leading != Term{};
+    const bool is_checked = news_.checked == news_.leading;
     std::optional<Promotion> promotion = std::exchange(news_.promotion, std::nullopt);
     lock.unlock();
 
@@ -226,21 +259,71 @@ bool Service::follow_machine(AnyReplica& replica, const Machine& machine, std::u
       compare_with_others(replica);
       continue;
     }
-    set_ready(readiness.update(status, leads));
+    const bool is_close = readiness.update(status, leads);
     if (promotion) {
       is_primary = true;
-      Notice notice(
-          Notice::Level::kInfo, "redis_primary",
-          fmt::format("this node's Redis is the primary, from offset {} on", promotion->offset));
-      notice.numbers = {{"term", promotion->term}, {"offset", promotion->offset}};
-      proxy_.begin_primary(std::move(*promotion), replica,
-                           [this](const std::string& why) { on_end(why, /*is_failure=*/true); });
-      on_notice(notice);
+      begin_primary(replica, machine, std::move(*promotion));
     }
-    if (!is_primary) propose_claim(replica, claim_id);
+    if (is_primary) {
+      repair_.lead(replica, machine);
+      set_ready(is_close);
+      continue;
+    }
+    if (machine.roster().differs()) set_ready(false);  // before follow() waits for its report
+    if (const std::string why = repair_.follow(replica, machine, status); !why.empty()) {
+      on_end(why, /*is_failure=*/false);
+      break;
+    }
+    set_ready(is_close && repair_.is_sound());
+    // The claim of a Redis that fails would end a primary that is the only one with the data.
+    const bool claims = leads && repair_.may_claim(machine);
+    if (claims && is_checked) {
+      propose_claim(replica, claim_id);
+    } else if (claims ||
+               (status.phase == ReplicaStatus::Phase::kRunning && !machine.has_caught_up())) {
+      catch_up(replica, machine);
+    }
   }
   follow_claims();
   return is_primary;
+}
+
+void Service::catch_up(AnyReplica& replica, Machine& machine) {
+  std::unique_lock lock(mutex_);
+  if (std::exchange(news_.catches_up, true)) return;
+  const Term term = news_.leading;
+  lock.unlock();
+  replica.visit(/*linearizable=*/true, [this, &machine, term](Result<const StateMachine*> state) {
+    const bool has_caught_up = state && machine.catch_up();
+    const std::lock_guard guard(mutex_);
+    news_.catches_up = false;
+    if (!has_caught_up) return;  // It wakes nobody, so the next attempt waits for a tick.
+    news_.checked = term;
+    news_.has_changed = true;
+    changed_.notify_one();
+  });
+}
+
+void Service::begin_primary(AnyReplica& replica, const Machine& machine, Promotion promotion) {
+  Notice notice(
+      Notice::Level::kInfo, "redis_primary",
+      fmt::format("this node's Redis is the primary, from offset {} on", promotion.offset));
+  notice.numbers = {{"term", promotion.term}, {"offset", promotion.offset}};
+  repair_.on_promotion(replica);
+  repair_.lead(replica, machine);  // before the first reply
+  promotion.holds_replies = repair_.holds_replies();
+  if (options_.compare_ms != 0) {
+    const auto has_followers = [this] {
+      return std::ranges::any_of(host_->nodes_that_claim(options_.group),
+                                 [this](NodeId node) { return node != engine_.node(); });
+    };
+    comparer_.emplace(Comparer::Context{replica, machine, conditions_, promotion.server,
+                                        promotion.claim_id, milliseconds(options_.compare_ms),
+                                        has_followers});
+  }
+  proxy_.begin_primary(std::move(promotion), replica,
+                       [this](const std::string& why) { on_end(why, /*is_failure=*/true); });
+  on_notice(notice);
 }
 
 /// The digest of a snapshot shows if other nodes have the same writes. If a majority has not, the
@@ -260,7 +343,7 @@ void Service::compare_with_others(AnyReplica& replica) {
 void Service::propose_claim(AnyReplica& replica, std::uint64_t claim_id) {
   std::unique_lock lock(mutex_);
   const Term term = news_.leading;
-  if (term == Term{} || std::exchange(news_.claimed, term) == term) return;
+  if (term == Term{} || term != news_.checked || std::exchange(news_.claimed, term) == term) return;
   const Settings& settings = options_.server.settings;
   const Claim claim{.id = claim_id,
                     .term = term.value(),
@@ -384,6 +467,7 @@ std::string Service::metrics() const {
   out.counter("rounds_total", proxy.rounds.load(), "Rounds of replies.");
   out.counter("read_barriers_total", proxy.read_barriers.load(),
               "Rounds that a majority confirmed without a write.");
+  conditions_.add_metrics(out);
   return out.take();
 }
 

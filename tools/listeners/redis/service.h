@@ -16,6 +16,8 @@
 #include "engine/replica/replica.h"
 #include "tools/listeners/redis/conditions.h"
 #include "tools/listeners/redis/proxy/proxy.h"
+#include "tools/listeners/redis/repair/comparer.h"
+#include "tools/listeners/redis/repair/repair.h"
 
 namespace sluice::redis {
 
@@ -28,6 +30,10 @@ struct ServiceOptions {
   std::string forward_address{};
   /// Not empty: the service fails with this text unless the cluster is secure.
   std::string open_cluster_problem{};
+  /// The shortest pause between two comparisons of the nodes' data. 0: this primary makes none.
+  std::uint32_t compare_ms = 1000;
+  /// A snapshot counts although no Redis has loaded it.
+  bool trusts_snapshots = false;
 
   std::function<void(const Notice&)> on_notice{};
   std::function<bool()> is_stopping{};
@@ -44,6 +50,8 @@ class Service final : private Machine::Events {
   [[nodiscard]] std::uint16_t port() const { return proxy_.port(); }
   /// Any thread.
   [[nodiscard]] std::string metrics() const;
+  /// Any thread may use the result.
+  [[nodiscard]] const Conditions& conditions() const { return conditions_; }
   void drain() { proxy_.drain(); }
   void admit_own(Fd socket) { proxy_.admit_own(std::move(socket)); }
 
@@ -54,6 +62,8 @@ class Service final : private Machine::Events {
     std::string server{};
     Term leading{};
     Term claimed{};  // the term of the own claim that is proposed or counts
+    Term checked{};  // Redis had applied the log while this node led in this term
+    bool catches_up = false;
     std::optional<std::pair<Index, Claim>> claim{};
     std::optional<Promotion> promotion{};
     std::string end{};
@@ -66,6 +76,7 @@ class Service final : private Machine::Events {
   void on_leading(Term term) override;
   void on_claim(Index era, const Claim& claim) override;
   void on_promotion(Promotion promotion) override;
+  void on_finding() override;
   void on_end(const std::string& why, bool is_failure) override;
   void report(const std::function<void(News&)>& change);
 
@@ -77,7 +88,10 @@ class Service final : private Machine::Events {
   void prepare_group();
   void run_machine();
   /// Returns whether this node has been the primary.
-  bool follow_machine(AnyReplica& replica, const Machine& machine, std::uint64_t claim_id);
+  bool follow_machine(AnyReplica& replica, Machine& machine, std::uint64_t claim_id);
+  /// Lets the machine check that its Redis has applied the whole log. It does not wait.
+  void catch_up(AnyReplica& replica, Machine& machine);
+  void begin_primary(AnyReplica& replica, const Machine& machine, Promotion promotion);
   void compare_with_others(AnyReplica& replica);
   void propose_claim(AnyReplica& replica, std::uint64_t claim_id);
   void await_successor(std::uint64_t claim_id);
@@ -89,12 +103,15 @@ class Service final : private Machine::Events {
   Engine& engine_;
   const std::shared_ptr<ListenerHost> host_;
   const ServiceOptions options_;
+  Conditions conditions_;
   Proxy proxy_;
 
   // Of the service's thread.
   Reporter reporter_{host_, [this](std::function<void()> work) { proxy_.post(std::move(work)); }};
   HealthInputs health_;  // report_conditions() sets most of it
   NodeId leader_{};      // as the running machine knows it
+  Repair repair_;
+  std::optional<Comparer> comparer_;
   std::string forward_address_;
   Index era_{};
   Claim claim_;

@@ -26,6 +26,8 @@ constexpr const char* kSocketFile = "redis.sock";
 constexpr int kStartTimeoutMs = 60'000;
 constexpr int kAcknowledgeIntervalMs = 1000;
 constexpr std::uint32_t kOwnClients = 16;
+constexpr std::string_view kErrorOfStream = "is sending an error to its ";
+constexpr std::size_t kErrorsMax = 1000;
 
 /// The user's settings can replace these. A check of all memory after a crash delays the failover.
 constexpr const char* kDefaultSettings = "loglevel warning\ncrash-memcheck-enabled no\n";
@@ -97,20 +99,29 @@ class Pause {
 
 }  // namespace
 
-void Dump::copy_to(const std::function<void(std::string_view)>& write) {
-  constexpr std::string_view kBegin = "$EOF:";
-  const std::string line = channel_.receive_line();
-  if (!line.starts_with(kBegin)) throw Error("Redis sends no RDB: " + line);
-  const std::string mark = line.substr(kBegin.size());
-  Buffer& input = channel_.input();
-  while (true) {
-    const bool is_end = input.view().ends_with(mark);
-    const std::size_t size = input.size() - std::min(input.size(), mark.size());
-    write(input.view().substr(0, size));
-    if (is_end) return;
-    input.consume(size);
-    channel_.receive_more();
+std::string_view Dump::next() {
+  if (mark_.empty()) {
+    constexpr std::string_view kBegin = "$EOF:";
+    const std::string line = channel_.receive_line();
+    if (!line.starts_with(kBegin)) throw Error("Redis sends no RDB: " + line);
+    mark_ = line.substr(kBegin.size());
   }
+  Buffer& input = channel_.input();
+  input.consume(returned_bytes_);
+  while (input.size() <= mark_.size() && input.view() != mark_) channel_.receive_more();
+  returned_bytes_ = input.size() - mark_.size();
+  return input.view().substr(0, returned_bytes_);
+}
+
+void Dump::copy_to(const std::function<void(std::string_view)>& write) {
+  for (std::string_view part = next(); !part.empty(); part = next()) write(part);
+}
+
+Address address_in(const std::string& path, const Fd& directory, const char* name) {
+  const std::string whole = path + '/' + name;
+  return unix_address(whole.size() < sizeof sockaddr_un::sun_path
+                          ? whole
+                          : fmt::format("/proc/self/fd/{}/{}", directory.get(), name));
 }
 
 // --- the process -------------------------------------------------------------------------------
@@ -123,11 +134,7 @@ Server::Server(const ServerOptions& options, Events events)
       silence_ms_max_(options.silence_ms_max),
       directory_(open_emptied(options.directory)),
       listener_(listen_at("127.0.0.1:0")) {
-  std::string path = options.directory + '/' + kSocketFile;
-  if (path.size() >= sizeof sockaddr_un::sun_path) {
-    path = fmt::format("/proc/self/fd/{}/{}", directory_.get(), kSocketFile);
-  }
-  address_ = unix_address(path);
+  address_ = address_in(options.directory, directory_, kSocketFile);
   write_file(kMarkFile, "");
   write_file("password", password_);
   // Not a file: a node must start with a full disk, to free it.
@@ -168,6 +175,11 @@ void Server::on_output(const std::string& line) {
   constexpr std::size_t kKeptBytes = 300;
   events_.on_log(line);
   const std::lock_guard lock(mutex_);
+  if (const auto at = line.find(kErrorOfStream); at != std::string::npos) {
+    const std::size_t text = line.find(": ", at);
+    errors_.push_back(line.substr(text == std::string::npos ? at : text + 2, kKeptBytes));
+    if (errors_.size() > kErrorsMax) errors_.pop_front();
+  }
   if (last_lines_.size() + line.size() > kKeptBytes) last_lines_.clear();
   last_lines_ += last_lines_.empty() ? line : " / " + line;
 }
@@ -175,6 +187,7 @@ void Server::on_output(const std::string& line) {
 void Server::on_end(const std::string& how) {
   std::unique_lock lock(mutex_);
   end_ = "Redis has ended " + how;
+  if (!errors_.empty() && !is_killed_) end_ += " after the error " + errors_.back();
   if (how.starts_with("with") && !last_lines_.empty()) end_ += " (" + last_lines_ + ")";
   const std::string why = end_;
   lock.unlock();
@@ -287,6 +300,7 @@ void Server::load(std::uint64_t offset, std::uint64_t size_bytes,
     sent += part.size();
   }
   follows_ = true;
+  fed_offset_ = offset;
   catch_up(offset);
   // 51 years. Redis 8 also multiplies it by 1,000 in an int when it sends an RDB, and then fails at
   // a full socket unless the product wraps to a large number. This one wraps to 23 days.
@@ -297,6 +311,47 @@ void Server::load_nothing() {
   // Only the end mark, and no checksum.
   static constexpr std::string_view kEmpty("REDIS0009\xff\0\0\0\0\0\0\0\0", 18);
   load(0, kEmpty.size(), [] { return kEmpty; });
+}
+
+void Server::feed(std::string_view bytes) {
+  link_.send(bytes);
+  fed_offset_ += bytes.size();
+}
+
+std::vector<std::string> Server::feed_and_wait(std::string_view write) {
+  set_cork(link_.socket(), 0);
+  feed(write);
+  std::string info;
+  for (Pause pause;; pause.sleep()) {
+    info = control_.call({"INFO", "stats", "replication"}).text;
+    if (info_field(info, "slave_repl_offset") == std::to_string(fed_offset_)) break;
+    if (!follows_) throw Error("Redis has stopped following the log");
+  }
+  const std::uint64_t count =
+      std::strtoull(info_field(info, "unexpected_error_replies").c_str(), nullptr, 10);
+  std::vector<std::string> errors;
+  // The texts come by another way, and not at all with `loglevel nothing`.
+  for (Pause pause; errors_returned_ < count;) {
+    std::unique_lock lock(mutex_);
+    if (errors_.empty() && !pause.exceeds_ms(2000)) {
+      lock.unlock();
+      pause.sleep();
+      continue;
+    }
+    errors.push_back(errors_.empty() ? "Redis gives no reason" : errors_.front());
+    if (!errors_.empty()) errors_.pop_front();
+    ++errors_returned_;
+  }
+  return errors;
+}
+
+void Server::stop_ignoring_errors() {
+  control_.call({"CONFIG", "SET", "propagation-error-behavior", "panic"});
+}
+
+bool Server::has_refused_write() const {
+  const std::lock_guard lock(mutex_);
+  return !errors_.empty();
 }
 
 void Server::catch_up(std::uint64_t offset) {

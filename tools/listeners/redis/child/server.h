@@ -11,12 +11,14 @@
 #include <atomic>
 #include <chrono>
 #include <cstdint>
+#include <deque>
 #include <functional>
 #include <memory>
 #include <mutex>
 #include <optional>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "tools/listeners/redis/child/channel.h"
 #include "tools/listeners/redis/child/process.h"
@@ -38,12 +40,19 @@ class Dump {
 
   /// The RDB has the stream up to here.
   [[nodiscard]] std::uint64_t offset() const { return offset_; }
+  /// Returns the next part, which is valid until the next call. Empty: the RDB has ended.
+  [[nodiscard]] std::string_view next();
   void copy_to(const std::function<void(std::string_view)>& write);
 
  private:
   Channel channel_;
   std::uint64_t offset_;
+  std::string mark_;  // follows the RDB
+  std::size_t returned_bytes_ = 0;
 };
+
+/// Returns the address of a Unix socket, also if the directory's path is too long for one.
+[[nodiscard]] Address address_in(const std::string& path, const Fd& directory, const char* name);
 
 class Server {
  public:
@@ -70,7 +79,14 @@ class Server {
   [[nodiscard]] bool is_fresh() const { return bool(listener_); }
 
   /// The bytes can take 200 ms, so that Redis gets many commands at once.
-  void feed(std::string_view bytes) { link_.send(bytes); }
+  void feed(std::string_view bytes);
+  /// For a Redis that ignores errors: feeds a command or a transaction, and returns its errors.
+  [[nodiscard]] std::vector<std::string> feed_and_wait(std::string_view write);
+  [[nodiscard]] std::uint64_t fed_offset() const { return fed_offset_; }
+  /// From now on Redis ends at a write that fails.
+  void stop_ignoring_errors();
+  /// True if a write of the stream has failed. Any thread.
+  [[nodiscard]] bool has_refused_write() const;
   /// Waits until Redis has applied all bytes, which end at `offset`.
   void catch_up(std::uint64_t offset);
 
@@ -125,8 +141,10 @@ class Server {
   std::optional<std::chrono::steady_clock::time_point> heard_at_;  // only for drain_link()
   std::atomic<bool> follows_ = false, is_killed_ = false;
   std::atomic<std::uint64_t> silence_ms_ = 0;
-  mutable std::mutex mutex_;  // guards the next two
+  std::uint64_t fed_offset_ = 0, errors_returned_ = 0;
+  mutable std::mutex mutex_;  // guards the next three
   std::string last_lines_, end_;
+  std::deque<std::string> errors_;  // the last ones of the stream
   std::optional<Process> process_;
 };
 

@@ -27,6 +27,7 @@ Primary::Primary(const Context& context, Promotion promotion)
     : context_(context),
       claim_id_(promotion.claim_id),
       server_(std::move(promotion.server)),
+      holds_replies_(std::move(promotion.holds_replies)),
       control_(context.loop, [this](bool is_readable) { on_control(is_readable); }),
       stream_(context.loop, [this](bool is_readable) { on_stream(is_readable); }),
       gate_(claim_id_, promotion.offset) {
@@ -63,6 +64,7 @@ bool Primary::admits_commands() {
   }
   // Redis takes no write now. It may hold back its stream until SCRIPT KILL gets through.
   if (is_busy_) return true;
+  if (*holds_replies_) return false;
   // Then the stream waits in Redis, and only the next tick's ROLE would show how long it is.
   const bool is_backed_up = proposed_bytes_ >= kProposedBytesMax && !has_stream_room();
   return uncommitted_bytes() < kUncommittedBytesMax && !is_backed_up;
@@ -288,7 +290,7 @@ void Primary::confirm_by_read() {
 
 void Primary::release_rounds() {
   // After lost replies, a later one would be taken for the answer to an earlier command.
-  while (problem_.empty() && !lost_replies_) {
+  while (problem_.empty() && !lost_replies_ && !*holds_replies_) {
     const auto round = gate_.rounds.release();
     if (!round) return;
     pace_.on_release(round->clients, gate_.open.clients());

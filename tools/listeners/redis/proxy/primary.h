@@ -88,6 +88,7 @@ class Primary : public std::enable_shared_from_this<Primary> {
   const Context context_;
   const std::uint64_t claim_id_;
   const std::shared_ptr<const Server> server_;
+  const std::shared_ptr<const std::atomic<bool>> holds_replies_;
   Stream control_, stream_;
   Buffer answer_;
   std::deque<std::function<void(const Value&)>> askers_;  // of the unanswered commands

@@ -1,0 +1,125 @@
+"""Random writes of every type. A server answers those that it lacks with an error."""
+
+import re
+
+# A word in capitals stays. <name> is drawn from VALUES, and [a|b] is a choice, which may be empty.
+TEMPLATES = """
+SET <str> <value> [|NX|XX|GET] [|KEEPTTL|PX <ms>|EX 1000]
+SET <str> <value> IFEQ <value>
+SETNX <str> <value>
+PSETEX <str> <ms> <value>
+GETSET <str> <value>
+GETEX <str> [PERSIST|PX <ms>]
+GETDEL <str>
+[MSET|MSETNX] <str> <value> <str> <value>
+MSETEX 1 <str> <value> PX <ms>
+[DELEX <str> IFNE|DELIFEQ <str>] <value>
+APPEND <str> <value>
+SETRANGE <str> [0|7|90000] <value>
+[INCRBY|DECRBY] <str> <int>
+INCRBYFLOAT <str> <float>
+INCREX <str> BYINT <int> PX <ms>
+SETBIT <str> <count> 1
+BITFIELD <str> OVERFLOW SAT INCRBY i9 <count> <int>
+BITOP [AND|OR|XOR] <str> <str> <str>
+PFADD <hll> <values>
+PFMERGE <hll> <hll>
+PFCOUNT <hll>
+[LPUSH|RPUSH|RPUSHX] <list> <values>
+[LPOP|RPOP] <list> [|<count>]
+LINSERT <list> [BEFORE|AFTER] <value> <value>
+[LSET|LREM] <list> <index> <value>
+LTRIM <list> 1 -2
+LMOVE <list> <list> LEFT [LEFT|RIGHT]
+[BLMPOP 0.001|LMPOP] 2 <list> <list> LEFT COUNT <count>
+BRPOP <list> 0.001
+SORT [<list>|<set>] ALPHA [|DESC] STORE <list>
+SADD <set> [<values>|<ints>]
+SREM <set> <values>
+SPOP <set> [|<count>]
+SMOVE <set> <set> <value>
+[SUNIONSTORE|SINTERSTORE|SDIFFSTORE] <set> <set> <set>
+HSET <hash> <pairs>
+HSETNX <hash> <field> <value>
+HDEL <hash> <field>
+HINCRBY <hash> <field> <int>
+HINCRBYFLOAT <hash> <field> <float>
+HPEXPIRE <hash> <ms> FIELDS 2 <field> <field>
+[HPERSIST <hash>|HGETDEL <hash>|HGETEX <hash> PX <ms>] FIELDS 1 <field>
+HSETEX <hash> PX <ms> FIELDS 1 <field> <value>
+ZADD <zset> [|NX|GT|CH] <scored>
+ZINCRBY <zset> <float> <value>
+ZREM <zset> <values>
+[ZPOPMIN|ZPOPMAX] <zset> <count>
+BZPOPMIN <zset> 0.001
+ZMPOP 1 <zset> MAX
+ZREMRANGEBYRANK <zset> 0 <index>
+ZREMRANGEBYSCORE <zset> <float> <float>
+[ZUNIONSTORE|ZINTERSTORE] <zset> 2 <zset> <zset> AGGREGATE [SUM|MAX]
+ZDIFFSTORE <zset> 2 <zset> <zset>
+ZRANGESTORE <zset> <zset> 0 <index>
+GEOADD <geo> <count> <count> <value>
+GEOSEARCHSTORE <geo> <geo> FROMLONLAT 5 5 BYRADIUS 900 km
+XADD <stream> [|MAXLEN ~ 20|MAXLEN 50|IDMP producer <field>] * <field> <value> [|<field> <value>]
+XADD <stream> <id> <field> <value>
+XGROUP CREATE <stream> <group> [0|$] MKSTREAM
+XGROUP [CREATECONSUMER|DELCONSUMER] <stream> <group> <field>
+XREADGROUP GROUP <group> <field> COUNT <count> [|NOACK] STREAMS <stream> [>|>|0]
+XACK <stream> <group> <id>
+XAUTOCLAIM <stream> <group> <field> 0 0 COUNT <count>
+XNACK <stream> <group> FAIL IDS 1 <id>
+ARSET <array> [<count>|100000] <values>
+[ARINSERT <array> <values>|ARDEL <array> <count>]
+VADD <vectors> VALUES 2 <count> <count> <field>
+[DEL|UNLINK|PERSIST] <key>
+PEXPIRE <key> <ms> [|NX|GT]
+COPY <hash> <hash> [|DB <database>] REPLACE
+[RENAME|RENAMENX] <list> <list>
+MOVE <key> <database>
+SELECT <database>
+FUNCTION LOAD REPLACE <library>
+EVAL <script> 2 <set> <list>
+""".strip().splitlines()
+TYPES = "str", "hll", "list", "set", "hash", "zset", "geo", "stream", "array", "vectors"
+SCRIPT = "return redis.call('RPUSH', KEYS[2], redis.call('SRANDMEMBER', KEYS[1]) or redis.call('TIME')[2])"
+
+
+class RandomCommands:
+    def __init__(self, random):
+        self.random, self.count = random, 0
+
+    def value(self):
+        """Of each encoding in a listpack and in an RDB."""
+        pick = self.random.choice
+        return pick([self.integer(), pick("abcdef"), pick("abc") * pick([63, 64, 4096, 16378]), self.random.randbytes(pick([0, 5, 200]))])
+
+    def integer(self):
+        return self.random.choice([-1, 1]) * (1 << self.random.choice([0, 6, 7, 12, 15, 23, 31, 40]))
+
+    def draw(self, name):
+        """The words for <name>."""
+        pick, below = self.random.choice, self.random.randrange
+        if name in TYPES or name == "key":
+            return [f"{pick(TYPES) if name == 'key' else name}{below(4)}"]
+        many = range(pick([1, 2, 3, 3, 3, 3, 3, 3, 600]))  # The last one needs a hash table.
+        few = len(many) < 10
+        return {
+            "value": lambda: [self.value()], "values": lambda: [self.value() if few else f"v{number}" for number in many],
+            "int": lambda: [self.integer()], "ints": lambda: [self.integer() + number for number in many],
+            "float": lambda: [pick([0, "-0", 0.1, -2.5, 3, 1e17, 1e-9])], "count": lambda: [1 + below(9)], "index": lambda: [below(5) - 1],
+            "ms": lambda: [pick([1, 30, 3_600_000, 3_600_000 + below(1000)])], "field": lambda: [f"f{below(4)}"],
+            "pairs": lambda: [word for number in many for word in (f"f{number}", self.value() if few else number)],
+            "scored": lambda: [word for number in many for word in (pick([0.1, number, "inf"]), self.value() if few else number)],
+            "id": lambda: [f"{max(1, self.count // 100)}-{below(3)}"], "group": lambda: [f"g{below(2)}"], "database": lambda: [pick([0, 0, 3])],
+            "library": lambda: [f"#!lua name=library\nredis.register_function('f', function() return {below(99)} end)"],
+            "script": lambda: [SCRIPT]}[name]()
+
+    def command(self, template):
+        self.count += 1
+        line = re.sub(r"\[(.*?)]", lambda choices: self.random.choice(choices[1].split("|")), template)
+        return [word for part in line.split() for word in (self.draw(part[1:-1]) if re.fullmatch(r"<\w+>", part) else [part])]
+
+    def batch(self):
+        """Each template once, in any order. Some are inside a transaction."""
+        commands = [self.command(template) for template in self.random.sample(TEMPLATES, len(TEMPLATES))]
+        return [["MULTI"], *commands[:3], ["EXEC"], *commands[3:]]

@@ -1,0 +1,237 @@
+"""Followers that fail or differ, snapshots that do not load, and the last resort (tools/listeners/redis/REPAIR.md)."""
+
+import os
+import re
+import signal
+from pathlib import Path
+
+from harness import page
+from harness.env import wait_until
+from redis_case import SERVER, SMALL_LOG
+from redis_nodes import ask_own, own_redis, redis_pid, try_port
+from resp import Connection
+from test_operation import OperationCase
+
+PAGE = "tools/listeners/redis/REPAIR.md"
+# Each follower fails on it, because it lacks the key.
+BAD_WRITE = ("EVAL", "redis.set_repl(redis.REPL_NONE) redis.call('SET', 'a', 1) "
+             "redis.set_repl(redis.REPL_ALL) return redis.call('RENAME', 'a', 'b')", 0)
+CONDITIONS = "cannot_apply", "differs", "holds_replies", "awaits_majority", "snapshot_refused", "snapshot_unchecked", "not_compared"
+
+
+class RepairCase(OperationCase):
+    def wrapped_server(self):
+        """A server whose check of a snapshot gets the settings in the file PROGRAM.check, if that exists."""
+        script = Path(self.write_file(
+            f'#!/bin/bash\nsettings=$(cat)\n[[ $settings == *check.rdb* ]] && settings+=$\'\\n\'$(cat "$0.check" 2>/dev/null)\n'
+            f'exec {SERVER} "$@" <<<"$settings"'))
+        script.chmod(0o755)
+        self.check_settings = Path(f"{script}.check")
+        return script
+
+    def wait_for_metric(self, name, value, *nodes):
+        wait_until(lambda: all(self.metric(node, name) == value for node in nodes), f"{name} is {value}", 60, 0.05)
+
+    def wait_until_repaired(self, *nodes):
+        wait_until(lambda: all(self.metric(node, "repairs_total") for node in nodes), "the followers have the primary's data", 60, 0.05)
+        for name in CONDITIONS:
+            self.wait_for_metric(name, 0, *self.nodes.values())
+        self.wait_until_up(*self.nodes.values())
+
+    def restart_all(self):
+        for node in self.nodes.values():
+            node.kill()
+        self.redis.start()
+
+
+class RepairTest(RepairCase):
+    def test_replies_wait_until_followers_that_fail_have_a_snapshot_of_the_primary(self):
+        self.redis_cluster(redis_server=self.wrapped_server())
+        primary = self.primary()
+        followers = self.others(primary)
+        client = self.connect(primary)
+        self.check_settings.write_text("no such setting")  # So the primary gets no snapshot yet.
+        client.send(BAD_WRITE)
+        self.wait_for_metric("cannot_apply", 1, *followers)
+        for name in "holds_replies", "awaits_majority", "snapshot_unchecked":
+            self.wait_for_metric(name, 1, primary)
+
+        late = self.enterContext(Connection(primary.redis_port, 120))
+        late.send(("SET", "late", 1))
+        failures = primary.log().count("taking a snapshot failed")
+        wait_until(lambda: primary.log().count("taking a snapshot failed") > failures, "the primary tries again", 60, 0.05)
+        self.assertFalse(late.is_readable())
+        self.check_settings.unlink()
+        self.assertEqual([client.receive(), late.receive()], ["OK", "OK"])
+        self.wait_until_repaired(*followers)
+
+        primary.kill()
+        self.assertEqual(self.ask(followers[0], "MGET", "b", "late"), ["1", "1"])
+
+    def test_two_followers_that_differ_alike_do_not_outvote_the_primary_and_are_not_promoted(self):
+        self.redis_cluster(redis_server=self.wrapped_server(), redis_compare_ms=50)
+        primary = self.primary()
+        followers = self.others(primary)
+        client = self.connect(primary)
+        self.check_settings.write_text("no such setting")
+        client.pipeline(("RPUSH", "jobs", 1, 2), ("EVAL", "redis.set_repl(redis.REPL_NONE) return redis.call('LPOP', 'jobs')", 0),
+                        ("SET", "after", 1))
+        self.wait_for_metric("differs", 1, *followers)
+        self.wait_for_metric("up", 0, *followers)
+        self.wait_for_metric("awaits_majority", 1, primary)
+        self.assertEqual(client.ask("INCR", "after"), 2)  # No reply waits for this.
+
+        # Their own snapshots and the log would give the popped job back.
+        for node in followers:
+            node.kill()
+            node.start()
+        self.wait_for_metric("differs", 1, *followers)
+        self.check_settings.unlink()
+        self.wait_until_repaired(*followers)
+        self.assertEqual(self.metric(primary, "starts_total"), 1)
+        primary.kill()
+        self.assertEqual(self.ask(followers[0], "LRANGE", "jobs", 0, -1), ["2"])
+
+    def test_the_command_of_the_page_recovers_and_names_what_it_skips(self):
+        node = self.redis_cluster(1).nodes[1]
+        (line,) = page.commands(page.sections(PAGE)["No node serves"])
+        names = {"$N": node.address, "cache": self.redis.name}
+        self.assertEqual(self.type_in(line, names), "node 1 is the primary; 0 writes were skipped\n")
+        self.connect(node).pipeline(("SET", "before", 1), BAD_WRITE, ("SET", "after", 2))
+        os.kill(redis_pid(node), signal.SIGKILL)
+        self.wait_for_metric("cannot_apply", 1, node)
+        wait_until(lambda: "replica" in self.tool("health", check=None), "health reports it", 60, 0.2)
+        self.assertRegex(self.type_in(line, names),
+                         r"^skipped at offset \d+: RENAME a b \(.*no such key.*\)\nnode 1 is the primary; 1 write was skipped\n$")
+        self.assertEqual(self.ask(node, "MGET", "before", "b", "after"), ["1", None, "2"])
+        self.assertEqual(ask_own(node, "CONFIG", "GET", "propagation-error-behavior")[1], "panic")
+        node.wait_for_log("skips a write at offset")
+
+    def test_the_log_is_trimmed_only_behind_a_snapshot_that_loads(self):
+        node = self.redis_cluster(1, redis_server=self.wrapped_server(), **SMALL_LOG).nodes[1]
+        self.check_settings.write_text("databases 1")
+        self.connect(node).pipeline(("SELECT", 4), ("SET", "precious", 1))
+        end = self.log_status(node)["last_index"]
+        count = self.write_until(lambda: self.metric(node, "snapshot_refused"), "the check fails")
+        node.wait_for_log("more than 1 databases")
+        self.assertLessEqual(self.log_status(node)["first_index"], end)
+        self.check_settings.unlink()
+        self.restart_all()
+        self.assertEqual(self.ask(node, "GET", "n"), count)
+        self.write_until_trimmed()
+        self.wait_for_metric("snapshot_refused", 0, node)
+
+    def test_a_node_warns_of_a_version_that_was_not_tested(self):
+        """Redis shows its version only in INFO, so a copy of the program gets another one."""
+        program = Path(self.run_program("bash", "-c", f"command -v {SERVER}").strip())
+        version = re.search(r"v=([\d.]+)", self.run_program(program, "--version"))[1].encode()
+        self.assertEqual(self.metric(self.redis_cluster(1).nodes[1], "untested_version"), 0)
+        copy = Path(self.directory, "redis-server")
+        copy.write_bytes(program.read_bytes().replace(version, version[:2] + b"7" + version[3:]))
+        copy.chmod(0o755)
+        libraries = program.resolve().parents[1] / "lib"
+        script = Path(self.write_file(f'#!/bin/sh\nLD_LIBRARY_PATH={libraries} exec {copy} "$@"'))
+        script.chmod(0o755)
+        node = self.redis_cluster(1, name="other", redis_server=script).nodes[1]
+        self.assertEqual(self.metric(node, "untested_version"), 1)
+        node.wait_for_log("was tested only with redis 7.0, redis 8.8, valkey 9.1")
+
+
+class RepairLongTest(RepairCase):
+    def test_the_repaired_data_reaches_a_new_node_a_backup_and_a_restart(self):
+        self.redis_cluster()
+        primary, store = self.primary(), f"{self.directory}/backup"
+        self.ask(primary, "SET", "before", 1)
+        self.tool("backup", store)
+        self.connect(primary).ask(*BAD_WRITE)
+        self.wait_until_repaired(*self.others(primary))
+        self.tool("backup", store)
+        new = self.join()
+        self.wait_until_up(new)
+        self.restart_all()
+        self.assertEqual(self.ask(new, "MGET", "before", "b"), ["1", "1"])
+        self.assert_equal_digests()
+
+        self.redis.close()
+        node = self.redis_cluster(1, start=False, name="restored").nodes[1]
+        own = [f"--{key}={node.options[key]}" for key in ("cluster-id", "node-id", "data-dir", "shards", "segment-bytes")]
+        self.sluice("restore", store, *own, check=0)
+        node.start()
+        self.assertEqual(self.ask(node, "MGET", "before", "b"), ["1", "1"])
+
+    def test_three_nodes_recover_if_the_primary_is_gone_before_its_snapshot(self):
+        self.redis_cluster(redis_server=self.wrapped_server())
+        primary = self.primary()
+        self.check_settings.write_text("no such setting")
+        self.connect(primary).send(("SET", "before", 1), BAD_WRITE)
+        self.wait_for_metric("holds_replies", 1, primary)
+        primary.kill()
+        self.check_settings.unlink()
+        self.assertIn("RENAME a b", self.tool("redis", "recover", "--cluster-id", self.redis.name))
+        self.assertEqual(self.ask(self.follower(), "MGET", "before", "b"), ["1", None])
+        primary.start()
+        self.wait_until_up(*self.nodes.values())
+        self.restart_all()
+        self.assertEqual(self.ask(primary, "MGET", "before", "b"), ["1", None])
+        self.assert_equal_digests()
+
+    def test_a_follower_that_differs_serves_if_no_better_node_is_left(self):
+        self.redis_cluster(redis_server=self.wrapped_server(), redis_compare_ms=50)
+        primary = self.primary()
+        self.check_settings.write_text("no such setting")
+        self.connect(primary).pipeline(("EVAL", "redis.set_repl(redis.REPL_NONE) return redis.call('SET', 'a', 1)", 0), ("SET", "b", 1))
+        self.wait_for_metric("differs", 1, *self.others(primary))
+        primary.kill()
+        self.check_settings.unlink()
+        self.assertEqual(self.ask(self.others(primary)[0], "MGET", "a", "b"), [None, "1"])
+        self.primary().wait_for_log("no better node is left")
+
+    def test_the_check_of_a_snapshot_does_not_hold_its_data(self):
+        script = Path(self.write_file(f'#!/bin/sh\necho $$ >"$0.pid"\nexec {SERVER} "$@"'))
+        script.chmod(0o755)
+        node = self.redis_cluster(1, redis_server=script).nodes[1]
+        self.connect(node).ask("EVAL", "for key = 1, 2000 do redis.call('SETRANGE', key, 100000, 'x') end", 0)
+        peaks = []
+
+        def has_seen_check():
+            self.tool("trim", "--group", 1, "--first", self.log_status(node)["last_index"], "--cluster-id", self.redis.name, check=None)
+            pid = int(Path(f"{script}.pid").read_text() or 0)
+            try:
+                while pid != redis_pid(node):
+                    peaks.append(int(re.search(r"VmHWM:\s*(\d+)", Path(f"/proc/{pid}/status").read_text())[1]))
+            except (OSError, TypeError):
+                pass
+            return peaks or try_port(node, ("INCR", "n")) and False
+
+        wait_until(has_seen_check, "a check runs", 60)
+        self.assertLess(max(peaks), 50_000)  # The data has 200,000 kB.
+
+    def faults_of(self, server):
+        self.redis_cluster(redis_server=self.installed(server), **SMALL_LOG)
+        primary = self.primary()
+        self.assertEqual(self.connect(primary).pipeline(("SET", "verb", "get"), ("SET", "verb", "post", "IFEQ", "get", "GET")), ["OK", "get"])
+        self.wait_until_repaired(*self.others(primary))
+        self.restart_all()
+        self.assertEqual(self.ask(primary, "GET", "verb"), "post")
+
+    def test_valkey_replicates_a_set_with_a_syntax_error(self):
+        self.faults_of("valkey/bin/valkey-server")
+
+    def test_redis_8_replicates_a_set_with_a_syntax_error_and_refuses_its_own_rdb(self):
+        self.faults_of("redis/bin/redis-server")
+        self.wait_until_up(*self.nodes.values())
+        stream = ("XADD", "s", "1-0", "f", "v"), ("XADD", "s", "2-0", "f", "v"), ("XDEL", "s", "2-0"), ("XTRIM", "s", "MINID", "2-0")
+        count = self.write_until(lambda: all(self.metric(node, "snapshot_refused") for node in self.nodes.values()), "the checks fail", *stream)
+        self.restart_all()
+        self.assertEqual(self.ask(self.primary(), "GET", "n"), count)
+
+    def test_a_sort_with_ties_is_the_same_after_a_failover(self):
+        self.redis_cluster()
+        primary, jobs = self.primary(), [f"job{number}" for number in range(200)]
+        *_, rest = self.connect(primary).pipeline(
+            ("SADD", "jobs", *jobs), *(("SET", f"priority:{job}", "normal") for job in jobs),
+            ("SORT", "jobs", "BY", "priority:*", "ALPHA", "STORE", "queue"), ("LPOP", "queue", 20), ("LRANGE", "queue", 0, -1))
+        self.wait_until_repaired(*self.others(primary))
+        primary.kill()
+        with own_redis(self.primary()) as redis:
+            self.assertEqual(redis.ask("LRANGE", "queue", 0, -1), rest)

@@ -1,0 +1,186 @@
+// What the notes of the log say about each node's Redis, and what follows from it. It does no IO.
+//
+// 1. The primary is right. A follower differs if its digest of a round is not the primary's.
+// 2. It differs until it has another node's snapshot, or becomes the primary itself. A node that
+//    rebuilds its Redis from its own snapshot meets its report in the log, and so knows it again.
+// 3. The primary holds replies while a voter cannot apply the log, and no majority is known to.
+// 4. A node skips failing writes only on request. The request ends when a primary shows itself.
+//
+// Snapshots do not have this state. So a node repeats a bad report for each new primary.
+#pragma once
+
+#include <algorithm>
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <span>
+
+#include "tools/listeners/redis/log/note.h"
+#include "wire/ids.h"
+
+namespace sluice::redis {
+
+class Roster {
+ public:
+  using Kind = Note::Kind;
+
+  explicit Roster(NodeId own) : own_(own) {}
+
+  // --- the log ---
+
+  void on_claim(const Claim& claim, Index era) {
+    claim_id_ = claim.id;
+    primary_ = NodeId(claim.node);
+    era_ = era;
+    reports_.erase(primary_);
+    if (primary_ == own_) differs_ = false;
+    round_ = {};
+    may_skip_ = false;
+  }
+
+  /// A piece has counted.
+  void on_piece() { may_skip_ = false; }
+
+  void on_note(const Note& note, Index index) {
+    const NodeId node(note.node);
+    if (note.kind == Kind::kDigest && note.claim == claim_id_) on_primary_digest(note);
+    if (note.kind >= Kind::kSound && note.kind <= Kind::kCannotApply) {
+      reports_[node] = {note.kind, index};
+    }
+    if (note.kind == Kind::kDiffers && node == own_) differs_ = true;
+    if (note.kind == Kind::kSound) {
+      asked_at_ = index;
+      if (node == own_) wants_round_ = false;
+    }
+    if (note.kind == Kind::kRecover || note.kind == Kind::kRecovered) {
+      may_skip_ = owes_answer_ = note.kind == Kind::kRecover;
+    }
+  }
+
+  // --- this node's Redis ---
+
+  /// It has applied the log so far, and takes part in later rounds.
+  void on_caught_up() { wants_round_ = true; }
+  void on_fork(std::uint64_t round) { round_ = {.number = round}; }
+  /// Without a digest, the round has failed here.
+  void on_own_digest(std::uint64_t round, std::optional<std::uint64_t> digest) {
+    if (round != round_.number) return;
+    round_.own = digest;
+    wants_round_ |= !digest;
+    compare();
+  }
+
+  [[nodiscard]] bool differs() const { return differs_; }
+  /// The rounds in which this node had the primary's digest.
+  [[nodiscard]] std::uint64_t equal_rounds() const { return equal_rounds_; }
+
+  /// True if the log does not yet say that this node's Redis is in this state.
+  [[nodiscard]] bool must_report(Kind state) const {
+    const auto report = reports_.find(own_);
+    if (report == reports_.end() || report->second.state != state) return true;
+    return state == Kind::kSound ? wants_round_ : report->second.index < era_;
+  }
+
+  /// The nodes as this one sees them now.
+  struct Nodes {
+    std::span<const NodeId> connected;
+    std::span<const NodeId> ready;  // their Redis follows the log closely
+  };
+
+  /// `is_overdue`: the last primary has had the time to come back.
+  [[nodiscard]] bool may_claim(const Nodes& nodes, bool is_overdue) const {
+    if (!differs_) return true;
+    return !has_other(nodes.ready) && (is_overdue || !may_return(nodes));
+  }
+
+  [[nodiscard]] bool owes_answer() const { return owes_answer_; }
+  [[nodiscard]] bool may_skip(const Nodes& nodes) const {
+    return may_skip_ && !has_other(nodes.ready) && !may_return(nodes);
+  }
+
+  /// Returns the node whose snapshot repairs this one; kNoNode: there is none now.
+  [[nodiscard]] NodeId source(const Nodes& nodes) const {
+    return primary_ != own_ && has(nodes.ready, primary_) ? primary_ : kNoNode;
+  }
+
+  // --- the primary ---
+
+  /// The index of the last wish for a comparison.
+  [[nodiscard]] Index asked_at() const { return asked_at_; }
+
+  [[nodiscard]] bool has_bad_report() const {
+    return std::ranges::any_of(reports_,
+                               [](const auto& each) { return each.second.state != Kind::kSound; });
+  }
+
+  struct Majority {
+    bool cannot_apply = false;  // replies must wait
+    bool needs_repair = false;  // a failover could lose acknowledged writes
+    bool operator==(const Majority&) const = default;
+  };
+  [[nodiscard]] Majority judge(std::span<const NodeId> voters, const Nodes& nodes) const {
+    std::size_t failed = 0, differing = 0, sound = 0;
+    for (const NodeId voter : voters) {
+      const Kind state = voter == own_ ? Kind::kSound : state_of(voter);
+      failed += state == Kind::kCannotApply;
+      differing += state == Kind::kDiffers;
+      sound += state == Kind::kSound && (voter == own_ || has(nodes.ready, voter));
+    }
+    const std::size_t majority = voters.size() / 2 + 1;
+    return {.cannot_apply = failed > 0 && sound + differing < majority,
+            .needs_repair = failed + differing > 0 && sound < majority};
+  }
+
+ private:
+  struct Report {
+    Kind state{};
+    Index index{};
+  };
+  /// The last one in which this node has forked.
+  struct Round {
+    std::uint64_t number = 0;
+    std::optional<std::uint64_t> own{}, primary{};
+  };
+
+  static bool has(std::span<const NodeId> nodes, NodeId node) {
+    return std::ranges::find(nodes, node) != nodes.end();
+  }
+  [[nodiscard]] bool has_other(std::span<const NodeId> nodes) const {
+    return std::ranges::any_of(nodes, [this](NodeId node) { return node != own_; });
+  }
+  [[nodiscard]] Kind state_of(NodeId node) const {
+    const auto report = reports_.find(node);
+    return report != reports_.end() ? report->second.state : Kind::kSound;
+  }
+  /// True if the node of the last primary runs, and may be loading a snapshot with its data.
+  [[nodiscard]] bool may_return(const Nodes& nodes) const {
+    return primary_ != own_ && has(nodes.connected, primary_) && state_of(primary_) == Kind::kSound;
+  }
+
+  void on_primary_digest(const Note& note) {
+    if (note.round != round_.number) {
+      wants_round_ = true;  // Without further writes, no other round would come.
+      return;
+    }
+    round_.primary = note.value;
+    compare();
+  }
+
+  void compare() {
+    if (!round_.own || !round_.primary) return;
+    const bool is_equal = round_.own == round_.primary;
+    differs_ |= !is_equal;
+    equal_rounds_ += is_equal;
+    round_ = {};
+  }
+
+  NodeId own_, primary_{};
+  std::uint64_t claim_id_ = 0;
+  Index era_{}, asked_at_{};
+  std::map<NodeId, Report> reports_;
+  Round round_;
+  std::uint64_t equal_rounds_ = 0;
+  bool differs_ = false, wants_round_ = false, may_skip_ = false, owes_answer_ = false;
+};
+
+}  // namespace sluice::redis

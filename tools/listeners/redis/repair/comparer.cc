@@ -1,0 +1,86 @@
+#include "tools/listeners/redis/repair/comparer.h"
+
+#include <pthread.h>
+
+#include <algorithm>
+
+#include "tools/listeners/redis/child/rdb_digest.h"
+
+namespace sluice::redis {
+
+Comparer::Comparer(Context context)
+    : context_(std::move(context)), thread_([this](const std::stop_token& stop) { run(stop); }) {}
+
+bool Comparer::sleep(Duration time, const std::stop_token& stop) {
+  std::unique_lock lock(mutex_);
+  wakes_.wait_for(lock, stop, time, [] { return false; });
+  return !stop.stop_requested();
+}
+
+void Comparer::run(const std::stop_token& stop) {
+  // A slow script or a lost majority fails a round too, and has its own signs.
+  constexpr int kQuietFailures = 10, kPauseFactor = 10;
+  constexpr std::chrono::milliseconds kLookInterval(100);
+  ::pthread_setname_np(::pthread_self(), "redis-compare");
+  const Machine& machine = context_.machine;
+  int failures = 0;
+  for (Duration pause = context_.pause_min; sleep(pause, stop);) {
+    pause = kLookInterval;
+    const bool is_due = machine.offset() > compared_offset_ ||
+                        (machine.offset() > 0 && machine.roster().asked_at() > compared_round_);
+    // Redis runs one fork at a time, and the followers would wait for that of the snapshot.
+    if (!is_due || machine.takes_snapshot() || !context_.has_followers()) continue;
+    const auto began = std::chrono::steady_clock::now();
+    try {
+      pause = run_round(stop);
+      failures = 0;
+      context_.conditions.clear(Condition::kNotCompared);
+    } catch (const Error& error) {
+      const bool is_unknown = dynamic_cast<const UnknownRdb*>(&error) != nullptr;
+      if ((is_unknown || ++failures >= kQuietFailures) && !stop.stop_requested()) {
+        context_.conditions.raise(
+            Condition::kNotCompared,
+            std::string("the primary cannot compare its data: ") + error.what());
+      }
+      if (is_unknown) pause = kPauseFactor * (std::chrono::steady_clock::now() - began);
+    }
+    pause += context_.pause_min;
+  }
+}
+
+Comparer::Duration Comparer::run_round(const std::stop_token& stop) {
+  const std::uint64_t round = append({.kind = Note::Kind::kPrepare}, stop).value();
+  std::optional<Dump> dump;
+  try {
+    dump = context_.server->begin_dump();
+  } catch (const Error&) {
+    append({.kind = Note::Kind::kFork, .round = round}, stop);
+    throw;
+  }
+  const std::uint64_t offset = dump->offset();
+  append({.kind = Note::Kind::kFork, .round = round, .offset = offset}, stop);
+  RdbInput input([&dump] { return dump->next(); });
+  const RdbDigest digest = digest_rdb(input);
+  dump.reset();
+  append({.kind = Note::Kind::kDigest, .round = round, .offset = offset, .value = digest.value},
+         stop);
+  compared_offset_ = offset;
+  compared_round_ = Index(round);
+  ++context_.conditions.comparisons;
+  // It follows from the size, and not from the time, so that a stall delays no later round.
+  return std::chrono::microseconds(input.string_bytes() / 2 + 100 * digest.items);
+}
+
+Index Comparer::append(Note note, const std::stop_token& stop) {
+  note.claim = context_.claim_id;
+  Future<Result<Reply>> future = context_.replica.propose(encode(note));
+  while (!future.ready()) {
+    if (!sleep(std::chrono::milliseconds(1), stop)) throw Error("the primary has ended");
+  }
+  const Result<Reply> reply = future.get();
+  if (!reply)
+    throw Error("a note was not committed (" + std::string(code_name(reply.error())) + ")");
+  return reply->index;
+}
+
+}  // namespace sluice::redis

@@ -1,0 +1,93 @@
+#include "tools/listeners/redis/repair/conditions.h"
+
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+
+#include <algorithm>
+#include <utility>
+
+namespace sluice::redis {
+namespace {
+
+struct ConditionRow {
+  const char* event;  // the metric has the same name
+  Notice::Level level;
+  const char* help;
+};
+
+/// In the order of Condition.
+constexpr auto kConditionRows = std::to_array<ConditionRow>({
+    {"redis_cannot_apply", Notice::Level::kError, "1 if this node's Redis fails on the log."},
+    {"redis_differs", Notice::Level::kError, "1 if this node's data is not the primary's."},
+    {"redis_holds_replies", Notice::Level::kError,
+     "1 if this primary holds all replies, because no majority can apply the log."},
+    {"redis_awaits_majority", Notice::Level::kWarning,
+     "1 if no majority has the data of this primary."},
+    {"redis_snapshot_refused", Notice::Level::kError,
+     "1 if Redis cannot load this node's last snapshot."},
+    {"redis_snapshot_unchecked", Notice::Level::kError,
+     "1 if the check of this node's last snapshot could not run."},
+    {"redis_not_compared", Notice::Level::kWarning, "1 if this node cannot compare its data."},
+    {"redis_untested_version", Notice::Level::kWarning,
+     "1 if Sluice was not tested with this version of Redis."},
+});
+
+constexpr auto kTestedServers =
+    std::to_array<std::string_view>({"redis 7.0", "redis 8.8", "valkey 9.1"});
+
+}  // namespace
+
+void Conditions::raise(Condition condition, std::string text) {
+  static_assert(kConditionRows.size() == kCount);
+  const auto number = static_cast<std::size_t>(condition);
+  std::unique_lock lock(mutex_);
+  const bool is_new = std::exchange(texts_[number], text).empty();
+  lock.unlock();
+  if (is_new) on_notice_({kConditionRows[number].level, kConditionRows[number].event, text});
+}
+
+void Conditions::clear(Condition condition) {
+  const auto number = static_cast<std::size_t>(condition);
+  std::unique_lock lock(mutex_);
+  if (std::exchange(texts_[number], {}).empty()) return;
+  lock.unlock();
+  on_notice_({Notice::Level::kInfo, "redis_resolved",
+              fmt::format("the condition {} has ended", kConditionRows[number].event)});
+}
+
+void Conditions::check_version(const std::string& kind) {
+  if (std::ranges::count(kTestedServers, kind) > 0) return clear(Condition::kUntestedVersion);
+  raise(Condition::kUntestedVersion,
+        fmt::format("this node runs {}, and Sluice was tested only with {}. The promise is as good "
+                    "as the replication of that version",
+                    kind, fmt::join(kTestedServers, ", ")));
+}
+
+bool Conditions::has(Condition condition) const {
+  const std::lock_guard lock(mutex_);
+  return !texts_[static_cast<std::size_t>(condition)].empty();
+}
+
+std::vector<Conditions::Active> Conditions::active() const {
+  std::vector<Active> all;
+  const std::lock_guard lock(mutex_);
+  for (std::size_t number = 0; number < kCount; ++number) {
+    if (texts_[number].empty()) continue;
+    all.push_back({static_cast<Condition>(number), kConditionRows[number].event, texts_[number]});
+  }
+  return all;
+}
+
+void Conditions::add_metrics(listeners::MetricsText& out) const {
+  constexpr std::string_view kPrefix = "redis_";
+  for (std::size_t number = 0; number < kCount; ++number) {
+    const ConditionRow& row = kConditionRows[number];
+    out.gauge(row.event + kPrefix.size(), has(static_cast<Condition>(number)) ? 1 : 0, row.help);
+  }
+  out.counter("comparisons_total", comparisons.load(),
+              "Digests of this primary, or those of this follower that were the primary's.");
+  out.counter("repairs_total", repairs.load(),
+              "Snapshots of the primary that have replaced this node's data.");
+}
+
+}  // namespace sluice::redis

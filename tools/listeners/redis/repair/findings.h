@@ -1,0 +1,44 @@
+// The Roster of one Machine, and the thread that digests the RDB of a follower.
+#pragma once
+
+#include <atomic>
+#include <cstdint>
+#include <functional>
+#include <mutex>
+#include <thread>
+
+#include "tools/listeners/redis/child/server.h"
+#include "tools/listeners/redis/log/roster.h"
+#include "tools/listeners/redis/repair/conditions.h"
+
+namespace sluice::redis {
+
+class Findings {
+ public:
+  /// `on_change` runs on any thread. The reference outlives it.
+  Findings(NodeId own, Conditions& conditions, std::function<void()> on_change)
+      : own_(own), conditions_(conditions), on_change_(std::move(on_change)), roster_(own) {}
+  /// Precondition: Redis has ended.
+  ~Findings() = default;
+
+  /// Any thread.
+  [[nodiscard]] Roster roster() const;
+  void change(const std::function<void(Roster&)>& how);
+
+  // The machine's thread.
+  [[nodiscard]] bool is_digesting() const { return is_digesting_; }
+  /// Precondition: !is_digesting().
+  void digest(std::uint64_t round, Dump dump);
+  void reset();
+
+ private:
+  const NodeId own_;
+  Conditions& conditions_;
+  const std::function<void()> on_change_;
+  mutable std::mutex mutex_;
+  Roster roster_;
+  std::atomic<bool> is_digesting_ = false;
+  std::jthread digester_;
+};
+
+}  // namespace sluice::redis

@@ -1,0 +1,218 @@
+#include "tools/listeners/redis/repair/repair.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+
+#include "tools/listeners/redis/cluster.h"
+
+namespace sluice::redis {
+namespace {
+
+using NoteKind = Note::Kind;
+
+std::chrono::steady_clock::time_point time_now() { return std::chrono::steady_clock::now(); }
+
+}  // namespace
+
+Repair::Sight Repair::look() const {
+  return {context_.host.connected_nodes(), context_.host.nodes_that_claim(context_.group)};
+}
+
+Index Repair::append(AnyReplica& replica, Note note) const {
+  note.node = context_.own.value();
+  Future<Result<Reply>> future = replica.propose(encode(note));
+  while (!future.ready()) {
+    if (!context_.pause()) return {};
+  }
+  const Result<Reply> reply = future.get();
+  return reply ? reply->index : Index{};
+}
+
+void Repair::send(AnyReplica& replica, Note note) {
+  if ((sent_ && !sent_->ready()) || time_now() < send_after_) return;
+  note.node = context_.own.value();
+  sent_ = replica.propose(encode(note));
+  send_after_ = time_now() + std::chrono::milliseconds(500);
+}
+
+bool Repair::has_read_log(AnyReplica& replica) const {
+  Promise<bool> promise;
+  Future<bool> future = promise.future();
+  replica.visit(/*linearizable=*/true,
+                [tell = std::move(promise)](Result<const StateMachine*> machine) mutable {
+                  tell.set(machine.has_value());
+                });
+  while (!future.ready()) {
+    if (!context_.pause()) return false;
+  }
+  return future.get();
+}
+
+// --- a follower --------------------------------------------------------------------------------
+
+Repair::Start Repair::begin() {
+  start_ = std::exchange(next_, {});
+  is_sound_ = is_replaced_ = has_reported_skipped_ = false;
+  skipped_ = 0;
+  differs_since_.reset();
+  sent_.reset();
+  return start_;
+}
+
+std::string Repair::follow(AnyReplica& replica, const Machine& machine,
+                           const ReplicaStatus& status) {
+  is_sound_ = false;
+  if (start_.from != kNoNode && status.snapshot_index < start_.index) {
+    if (std::ranges::count(look().ready, start_.from) > 0) return {};
+    return fmt::format("node {} no longer serves, and its snapshot has not come",
+                       start_.from.value());
+  }
+  // In this order: the machine reads its own earlier reports before it has caught up.
+  const bool has_caught_up = machine.has_caught_up();
+  const Roster roster = machine.roster();
+  if (roster.differs()) {
+    if (!differs_since_) differs_since_ = time_now();
+    context_.conditions.raise(Condition::kDiffers,
+                              "this node's data differs from the primary's at the same offset. It "
+                              "takes a new snapshot from the primary");
+    return plan_replacement(replica, machine, NoteKind::kDiffers) ? "the data differs" : "";
+  }
+  if (!has_caught_up || !report_skipped(replica, machine)) return {};
+  is_sound_ = true;
+  useless_replacements_ = 0;
+  if (start_.from != kNoNode && !std::exchange(is_replaced_, true)) ++context_.conditions.repairs;
+  context_.conditions.clear(Condition::kDiffers);
+  context_.conditions.clear(Condition::kCannotApply);
+  // An entry would end an import, and a leader's claim says the same.
+  if (machine.offset() > 0 && status.leader != context_.own && roster.must_report(NoteKind::kSound))
+    send(replica, {.kind = NoteKind::kSound});
+  return {};
+}
+
+bool Repair::may_claim(const Machine& machine) const {
+  if (start_.skips_errors && !has_reported_skipped_) return false;
+  const bool is_overdue = differs_since_ && time_now() - *differs_since_ > context_.patience;
+  return machine.roster().may_claim(look().nodes(), is_overdue);
+}
+
+bool Repair::plan_replacement(AnyReplica& replica, const Machine& machine, NoteKind why) {
+  // The primary needs the report to hold its replies. Without it, the snapshot helps all the same.
+  if (machine.roster().must_report(why)) append(replica, {.kind = why});
+  const NodeId source = machine.roster().source(look().nodes());
+  if (source == kNoNode || time_now() < replace_after_) return false;
+  // This node has taken no snapshot since it knows, so it has none at this index.
+  const ReplicaStatus status = replica.status();
+  next_ = {source, std::max(status.commit_index, status.applied_index).next()};
+  context_.on_notice({Notice::Level::kWarning, "redis_repair",
+                      fmt::format("a new snapshot of node {} replaces this node's data, and the "
+                                  "log before index {}",
+                                  source.value(), next_.index.value())});
+  return true;
+}
+
+bool Repair::on_cannot_apply(AnyReplica& replica, const Machine& machine, const std::string& why) {
+  context_.conditions.raise(
+      Condition::kCannotApply,
+      fmt::format("this node's Redis cannot apply the log: {}. It takes a new snapshot from the "
+                  "primary. If no node serves, run 'sluice redis recover'",
+                  why));
+  // Each attempt costs the primary a snapshot. This Redis may be too old for all of them.
+  if (start_.from != kNoNode && !machine.has_refused_write()) {
+    useless_replacements_ = std::min(useless_replacements_ + 1, 8u);
+    replace_after_ = time_now() + std::chrono::seconds(2 << useless_replacements_);
+  }
+  if (!has_read_log(replica)) return false;
+  return plan_replacement(replica, machine, NoteKind::kCannotApply) ||
+         plan_recovery(replica, machine, why);
+}
+
+// --- the last resort ---------------------------------------------------------------------------
+
+bool Repair::plan_recovery(AnyReplica& replica, const Machine& machine, const std::string& why) {
+  const Roster roster = machine.roster();
+  if (!roster.owes_answer()) return false;
+  std::string refusal = "skipping does not help: " + why;
+  if (!start_.skips_errors) {
+    if (replica.status().leader != context_.own) return false;
+    next_.skips_errors = roster.may_skip(look().nodes());
+    if (next_.skips_errors) return true;
+    refusal =
+        "another node may still have all data. Wait until it serves or logs redis_cannot_apply, or "
+        "stop it";
+  }
+  append(replica, {.kind = NoteKind::kRecovered, .text = refusal});
+  return false;
+}
+
+/// No client sees the data before the log names what it lacks.
+bool Repair::report_skipped(AnyReplica& replica, const Machine& machine) {
+  if (!start_.skips_errors || has_reported_skipped_) return true;
+  for (const SkippedWrite& write : machine.skipped_writes()) {
+    const Note note{.kind = NoteKind::kSkipped, .offset = write.offset, .text = write.text};
+    if (append(replica, note) == Index{}) return false;
+  }
+  skipped_ = machine.skipped_count();
+  return has_reported_skipped_ = true;
+}
+
+// --- the primary -------------------------------------------------------------------------------
+
+void Repair::on_promotion(AnyReplica& replica) {
+  // This node's snapshot and the log would give other data than it serves.
+  if (start_.skips_errors || differs_since_) (void)replica.snapshot();
+  if (differs_since_) {
+    context_.on_notice({Notice::Level::kError, "redis_data_changed",
+                        "this node's data differs from that of the last primary, but no better "
+                        "node is left. Clients get this data from now on"});
+  }
+  is_sound_ = true;
+  context_.conditions.clear(Condition::kDiffers);
+  context_.conditions.clear(Condition::kCannotApply);
+}
+
+const std::vector<NodeId>& Repair::voters(const Sight& sight) {
+  if (time_now() < voters_until_) return voters_;
+  voters_until_ = time_now() + std::chrono::seconds(5);
+  try {
+    voters_ = Cluster(context_.host.client_options(), context_.group, 1000, {}).voters();
+  } catch (const Error&) {
+    if (voters_.empty()) voters_ = sight.connected;
+  }
+  return voters_;
+}
+
+void Repair::lead(AnyReplica& replica, const Machine& machine) {
+  const Roster roster = machine.roster();
+  if (roster.owes_answer()) send(replica, {.kind = NoteKind::kRecovered, .value = skipped_});
+  Roster::Majority majority;
+  if (roster.has_bad_report()) {
+    const Sight sight = look();
+    majority = roster.judge(voters(sight), sight.nodes());
+  }
+  *holds_ = majority.cannot_apply;
+  Conditions& conditions = context_.conditions;
+  if (majority.cannot_apply) {
+    conditions.raise(Condition::kHoldsReplies,
+                     "no majority can apply the log, so all replies wait until the followers have "
+                     "a new snapshot of this node. Do not stop this node");
+  } else {
+    conditions.clear(Condition::kHoldsReplies);
+  }
+  if (majority.needs_repair) {
+    conditions.raise(Condition::kAwaitsMajority,
+                     "no majority has this primary's data until the followers have its new "
+                     "snapshot. Do not stop this node");
+  } else {
+    conditions.clear(Condition::kAwaitsMajority);
+  }
+}
+
+void Repair::on_end() {
+  is_sound_ = false;
+  *holds_ = false;
+  context_.conditions.clear(Condition::kHoldsReplies);
+  context_.conditions.clear(Condition::kAwaitsMajority);
+}
+
+}  // namespace sluice::redis
