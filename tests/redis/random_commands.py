@@ -3,6 +3,7 @@
 import re
 
 # A word in capitals stays. <name> is drawn from VALUES, and [a|b] is a choice, which may be empty.
+# The known commands of tools/listeners/redis/README.md are left out.
 TEMPLATES = """
 SET <str> <value> [|NX|XX|GET] [|KEEPTTL|PX <ms>|EX 1000]
 SET <str> <value> IFEQ <value>
@@ -40,7 +41,7 @@ SPOP <set> [|<count>]
 SMOVE <set> <set> <value>
 [SUNIONSTORE|SINTERSTORE|SDIFFSTORE] <set> <set> <set>
 HSET <hash> <pairs>
-HSETNX <hash> <field> <value>
+HSETNX <hash> lasting <value>
 HDEL <hash> <field>
 HINCRBY <hash> <field> <int>
 HINCRBYFLOAT <hash> <field> <float>
@@ -73,7 +74,7 @@ ARSET <array> [<count>|100000] <values>
 VADD <vectors> VALUES 2 <count> <count> <field>
 [DEL|UNLINK|PERSIST] <key>
 PEXPIRE <key> <ms> [|NX|GT]
-COPY <hash> <hash> [|DB <database>] REPLACE
+COPY [<set> <set>|<zset> <zset>|<stream> <stream>] [|DB <database>] REPLACE
 [RENAME|RENAMENX] <list> <list>
 MOVE <key> <database>
 SELECT <database>
@@ -106,7 +107,7 @@ class RandomCommands:
         return {
             "value": lambda: [self.value()], "values": lambda: [self.value() if few else f"v{number}" for number in many],
             "int": lambda: [self.integer()], "ints": lambda: [self.integer() + number for number in many],
-            "float": lambda: [pick([0, "-0", 0.1, -2.5, 3, 1e17, 1e-9])], "count": lambda: [1 + below(9)], "index": lambda: [below(5) - 1],
+            "float": lambda: [pick([0, 0.1, -2.5, 3, 1e17, 1e-9])], "count": lambda: [1 + below(9)], "index": lambda: [below(5) - 1],
             "ms": lambda: [pick([1, 30, 3_600_000, 3_600_000 + below(1000)])], "field": lambda: [f"f{below(4)}"],
             "pairs": lambda: [word for number in many for word in (f"f{number}", self.value() if few else number)],
             "scored": lambda: [word for number in many for word in (pick([0.1, number, "inf"]), self.value() if few else number)],

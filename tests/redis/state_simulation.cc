@@ -80,6 +80,9 @@ class Machine final : public StateMachine {
     redis_.data = reader.get().value();
     truth_ = {std::stoull(reader.get().value()), reader.get().value(), reader.get().value()};
     repair_ = RepairModel(ledger_, redis_.data);
+    // A round begins while Redis may still be ahead of the log.
+    const Index index = reader.position().index;
+    for (int count = 0; count < 2; ++count) step_round(index.value(), index);
   }
 
   [[nodiscard]] std::string describe() const {
@@ -104,7 +107,11 @@ class Machine final : public StateMachine {
   void take_note(Kind kind, const Entry& recipe) {
     const auto roll = static_cast<std::uint64_t>(recipe.text()[1]);
     if (kind == kReport) return repair_.report(roll, recipe.index);
-    repair_.step(roll, recipe.index, ledger_, [this](std::uint64_t offset) {
+    step_round(roll, recipe.index);
+  }
+
+  void step_round(std::uint64_t roll, Index index) {
+    repair_.step(roll, index, ledger_, [this](std::uint64_t offset) {
       const std::size_t size = truth_.data.size();
       return truth_.data + stream_of(truth_.claim_id, size, offset - std::min(offset, size));
     });

@@ -1,6 +1,7 @@
 """Processes, snapshots, disks, metrics, and the commands of the page."""
 
 import os
+import re
 import shutil
 import signal
 import subprocess
@@ -99,6 +100,8 @@ class OperationTest(OperationCase):
         rows = [line.split("|")[1] for line in page.sections(PAGE)["Metrics"].splitlines() if line.startswith("| `")]
         self.assertCountEqual([name.strip(" `") for row in rows for name in row.split(",")],
                               [name.removeprefix("redis_") for name in scrape(primary.options["metrics"]) if name.startswith("redis_")])
+        self.assertLessEqual(set(re.findall(r"sluice_(redis_\w+)", (page.ROOT / "tools/monitor/alerts.yml").read_text())),
+                             set(scrape(primary.options["metrics"])))
         offset = ask_own(primary, "ROLE")[1]
         for node, name, value in ((primary, "primary", 1), (follower, "primary", 0), (follower, "up", 1), (primary, "connections", 2),
                                   (follower, "forwarded_connections", 1), (follower, "offset_bytes", offset),

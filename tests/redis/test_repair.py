@@ -49,7 +49,9 @@ class RepairTest(RepairCase):
         self.redis_cluster(redis_server=self.wrapped_server())
         primary = self.primary()
         followers = self.others(primary)
-        client = self.connect(primary)
+        client, blocked = self.connect(primary), self.connect(primary)
+        blocked.send(("BLPOP", "queue", 0))
+        wait_until(lambda: "blocked_clients:1" in ask_own(primary, "INFO", "clients"), "a client waits")
         self.check_settings.write_text("no such setting")  # So the primary gets no snapshot yet.
         client.send(BAD_WRITE)
         self.wait_for_metric("cannot_apply", 1, *followers)
@@ -58,11 +60,12 @@ class RepairTest(RepairCase):
 
         late = self.enterContext(Connection(primary.redis_port, 120))
         late.send(("SET", "late", 1))
-        failures = primary.log().count("taking a snapshot failed")
-        wait_until(lambda: primary.log().count("taking a snapshot failed") > failures, "the primary tries again", 60, 0.05)
-        self.assertFalse(late.is_readable())
+        ask_own(primary, "RPUSH", "queue", "job")
+        offset = ask_own(primary, "ROLE")[1]
+        wait_until(lambda: self.metric(primary, "offset_bytes") >= offset, "the log has the write")
+        self.assertFalse(late.is_readable() or blocked.is_readable())
         self.check_settings.unlink()
-        self.assertEqual([client.receive(), late.receive()], ["OK", "OK"])
+        self.assertEqual([client.receive(), late.receive(), blocked.receive()], ["OK", "OK", ["queue", "job"]])
         self.wait_until_repaired(*followers)
 
         primary.kill()
@@ -201,7 +204,8 @@ class RepairLongTest(RepairCase):
                     peaks.append(int(re.search(r"VmHWM:\s*(\d+)", Path(f"/proc/{pid}/status").read_text())[1]))
             except (OSError, TypeError):
                 pass
-            return peaks or try_port(node, ("INCR", "n")) and False
+            try_port(node, ("INCR", "n"))
+            return peaks
 
         wait_until(has_seen_check, "a check runs", 60)
         self.assertLess(max(peaks), 50_000)  # The data has 200,000 kB.
