@@ -7,6 +7,7 @@
 #include "tools/listeners/redis/error.h"
 #include "tools/listeners/redis/log/framer.h"
 #include "tools/listeners/redis/log/ledger.h"
+#include "tools/listeners/redis/log/note.h"
 #include "wire/check.h"
 
 namespace sluice::fuzz {
@@ -81,6 +82,7 @@ Ledger redis_ledger_after(std::string_view entries) {
     if (const auto decoded = redis::decode_entry(entry)) {
       SLUICE_CHECK(std::visit([](const auto& value) { return encode(value); }, *decoded) == entry);
     }
+    if (const auto note = redis::decode_note(entry)) SLUICE_CHECK(encode(*note) == entry);
     ledger.apply({index, Term(1), std::as_bytes(std::span(entry))}, sink);
     SLUICE_CHECK(sink.size_bytes == ledger.offset());
   }
@@ -100,7 +102,8 @@ std::vector<test::Bytes> redis_entries_seeds() {
   std::string log;
   for (const std::string& entry :
        {encode(Piece{9, 0, false, "RE", true}), encode(Piece{9, 2, true, "DIS", true}),
-        encode(claim), encode(Piece{7, 5, false, "ab"}), encode(Piece{7, 7, true, "c"})}) {
+        encode(claim), encode(Piece{7, 5, false, "ab"}), encode(Piece{7, 7, true, "c"}),
+        encode(redis::Note{.kind = redis::Note::Kind::kSkipped, .text = "a"})}) {
     log += static_cast<char>(entry.size()) + entry;
     seeds.push_back(redis_bytes(log));
   }

@@ -81,8 +81,7 @@ class Machine final : public StateMachine {
     truth_ = {std::stoull(reader.get().value()), reader.get().value(), reader.get().value()};
     repair_ = RepairModel(ledger_, redis_.data);
     // A round begins while Redis may still be ahead of the log.
-    const Index index = reader.position().index;
-    for (int count = 0; count < 2; ++count) step_round(index.value(), index);
+    for (int count = 0; count < 2; ++count) step_round(0, reader.position().index);
   }
 
   [[nodiscard]] std::string describe() const {

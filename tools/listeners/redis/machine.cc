@@ -317,7 +317,8 @@ void Machine::check_load(const std::function<std::string_view()>& next) {
         Condition::kSnapshotRefused,
         fmt::format("Redis cannot load this node's new snapshot: {}. {}", error.what(), kEffect));
     throw;
-  } catch (const CheckFailed& error) {
+  } catch (const Error& error) {  // also if Redis does not send all of its RDB
+    if (has_ended_) throw;
     conditions_.raise(
         Condition::kSnapshotUnchecked,
         fmt::format("this node cannot check its new snapshot: {}. {}", error.what(), kEffect));

@@ -35,10 +35,13 @@ void Findings::digest(std::uint64_t round, Dump dump) {
       RdbInput input([&rdb] { return rdb.next(); });
       value = digest_rdb(input).value;
       conditions_.clear(Condition::kNotCompared);
-    } catch (const UnknownRdb& error) {
-      conditions_.raise(Condition::kNotCompared,
-                        std::string("this node cannot compare its data: ") + error.what());
-    } catch (const Error&) {  // NOLINT(bugprone-empty-catch): the Roster asks for another round
+      failures_ = 0;
+    } catch (const Error& error) {
+      constexpr int kQuietFailures = 3;  // the end of Redis fails a round too
+      if (dynamic_cast<const UnknownRdb*>(&error) != nullptr || ++failures_ >= kQuietFailures) {
+        conditions_.raise(Condition::kNotCompared,
+                          std::string("this node cannot compare its data: ") + error.what());
+      }
     }
     change([&](Roster& roster) { roster.on_own_digest(round, value); });
     is_digesting_ = false;

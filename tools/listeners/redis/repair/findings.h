@@ -38,6 +38,7 @@ class Findings {
   mutable std::mutex mutex_;
   Roster roster_;
   std::atomic<bool> is_digesting_ = false;
+  int failures_ = 0;  // in a row; of the digester
   std::jthread digester_;
 };
 
