@@ -302,9 +302,9 @@ void Server::load(std::uint64_t offset, std::uint64_t size_bytes,
   follows_ = true;
   fed_offset_ = offset;
   catch_up(offset);
-  // 51 years. Redis 8 also multiplies it by 1,000 in an int when it sends an RDB, and then fails at
-  // a full socket unless the product wraps to a large number. This one wraps to 23 days.
-  control_.call({"CONFIG", "SET", "repl-timeout", "1612612736", "masterauth", ""});
+  // 68 years. Redis 8 multiplies it by 1,000 in an int when it sends an RDB, and this value then
+  // gives 23 days. With a negative result, its fork ends as soon as the socket is full.
+  control_.call({"CONFIG", "SET", "repl-timeout", "2145188681", "masterauth", ""});
 }
 
 void Server::load_nothing() {
