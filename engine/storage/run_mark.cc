@@ -24,6 +24,17 @@ std::string failed(const std::string& what, int error) {
   return what + " failed: " + std::strerror(error);
 }
 
+/// btrfs keeps a shorter file in its metadata, and needs a free block of data to overwrite it. A
+/// failure only leaves the file so.
+void pad_to_block(io::Io& io, io::Handle file, const std::string& path, std::size_t mark_bytes) {
+  static constexpr std::byte kZeros[4096]{};
+  int error = 0;
+  if (io.file_size(path.c_str(), error).value_or(0) >= sizeof kZeros) return;
+  (void)io::run_blocking(io, [&](io::Completion& c) {
+    io.write(c, file, std::span(kZeros).subspan(mark_bytes), mark_bytes, /*durable=*/true);
+  });
+}
+
 }  // namespace
 
 std::expected<std::unique_ptr<RunMark>, std::string> RunMark::open(io::Io& io,
@@ -55,6 +66,7 @@ std::expected<std::unique_ptr<RunMark>, std::string> RunMark::open(io::Io& io,
   // Also if it was there: whoever made it may have been killed before its name was durable (S33).
   if (result >= 0) result = sync_directory(io, directory);
   if (result < 0) return std::unexpected(failed("writing " + path, -result));
+  pad_to_block(io, mark->file_, path, sizeof mark->block_);
   return mark;
 }
 

@@ -209,6 +209,7 @@ TEST_F(BallastTest, S36_TheMarkOfAWeakPolicyUsesItAtAStart) {
   disk_.files_lacked = 2;
   EXPECT_TRUE(RunMark::open(disk_, stream_.root(), /*weak=*/true));
   EXPECT_EQ(files(), 2);
+  EXPECT_EQ(std::filesystem::file_size(stream_.root() + "/run"), 4096u) << "overwritten in place";
   disk_.files_lacked = 3;
   EXPECT_FALSE(RunMark::open(disk_, stream_.root(), /*weak=*/true));
 }
