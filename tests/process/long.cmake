@@ -5,7 +5,10 @@ sluice_long(filesystems TESTS process.FullDiskTest.test_s36_where_files_are_copi
             process.FullDiskTest.test_s36_it_does_so_on_btrfs
             process.FullDiskTest.test_s36_a_node_runs_starts_and_trims_on_a_btrfs_that_another_program_fills
             process.FullDiskTest.test_s36_also_if_the_space_for_metadata_is_apart
+            process.FullDiskTest.test_s36_also_with_a_weak_fsync_policy
             # These need no package. They vary the full disks of the suite.
+            process.FullDiskTest.test_s36_it_does_so_on_a_follower_with_a_reserve_of_three
+            process.FullDiskTest.test_s36_a_trim_in_one_thread_makes_room_for_another
             process.FullDiskTest.test_s36_it_does_so_on_three_nodes
             process.FullDiskTest.test_s36_likewise_on_a_filesystem_in_memory
             process.FullDiskTest.test_s36_where_every_disk_is_full_service_resumes_with_the_room

@@ -475,9 +475,9 @@ class FullDiskTest(ProcessTest):
         found = {entry["index"]: entry.get("data") for entry in cluster.read_all(leader, group, 1, max(entries))}
         self.assertEqual([index for index, data in entries.items() if found[index] != data], [])
 
-    def trim_every_second_group(self, mount, size=1):
+    def trim_every_second_group(self, mount, size=1, **options):
         nodes = range(1, size + 1)
-        cluster = self.start_cluster([mount], 24 << 20, nodes=nodes, size=size, groups=4)
+        cluster = self.start_cluster([mount], 24 << 20, nodes=nodes, size=size, groups=4, **options)
         wait_until(lambda: mount is not mount_btrfs or len(self.ballast()) == 4, "the node has its ballast")
         self.fill(16 << 20, syncs=True)
         stored = {}
@@ -486,6 +486,8 @@ class FullDiskTest(ProcessTest):
         for group in 1, 3:
             self.trim_whole(cluster, group)
         self.append_ok(cluster.pipe(), "after the trim", group=1, timeout_ms=30_000)
+        wait_until(lambda: all(cluster.group_status(group)[NODE]["commit_index"] >= max(stored[group]) for group in (0, 2)),
+                   "the node that was full first has all entries", 60)
         after = self.append_until_refused(cluster, (0, 2), stored)
         # Half of the entries are gone. Space comes back in whole segments, of 36 entries each.
         self.assertGreater(after, before // 2 - 2 * 36)
@@ -500,6 +502,22 @@ class FullDiskTest(ProcessTest):
 
     def test_s36_it_does_so_on_three_nodes(self):
         self.trim_every_second_group(mount_ext4, size=3)
+
+    def test_s36_it_does_so_on_a_follower_with_a_reserve_of_three(self):
+        self.trim_every_second_group(mount_ext4, size=3, disk_reserve_bytes=1)
+
+    def test_s36_a_trim_in_one_thread_makes_room_for_another(self):
+        cluster = self.start_cluster([mount_ext4], 48 << 20, size=1, groups=20, shards=2)
+        stored = {}
+        self.append_until_refused(cluster, range(1, 20, 2), stored)
+        self.append_until_refused(cluster, (0,), stored)
+        trimmed = len(stored[1]) + len(stored[3])
+        self.assertGreater(trimmed, 4 * 36)
+        for group in 1, 3:
+            self.trim_whole(cluster, group)
+        # Up to three segments stay with the other thread: in its reserve, and as the end of its log.
+        for _ in range(trimmed - 3 * 36):
+            self.append_ok(cluster.control, "." * 28_000, timeout_ms=30_000)
 
     def test_s36_it_does_so_on_xfs(self):
         self.trim_every_second_group(mount_xfs)
@@ -520,8 +538,8 @@ class FullDiskTest(ProcessTest):
             for number in itertools.count():
                 os.setxattr(self.filler(), f"user.{number}", bytes(3500))
 
-    def another_program_fills(self, mount):
-        cluster = self.start_cluster([mount], size=1, groups=2)
+    def another_program_fills(self, mount, **options):
+        cluster = self.start_cluster([mount], size=1, groups=2, **options)
         node, stored = cluster.nodes[NODE], {}
         self.sluice("append", "--cluster", node.address, "--cluster-id", "demo", "--group", 1,
                     stdin=(b"x" * 3999 + b"\n") * 2000, check=0)
@@ -544,6 +562,9 @@ class FullDiskTest(ProcessTest):
 
     def test_s36_also_if_the_space_for_metadata_is_apart(self):
         self.another_program_fills(mount_btrfs_with_metadata_apart)
+
+    def test_s36_also_with_a_weak_fsync_policy(self):
+        self.another_program_fills(mount_btrfs_with_metadata_apart, fsync="interval=10ms")
 
     def test_s36_consumers_commit_on_full_disks(self):
         cluster = self.start_cluster([mount_tmpfs], 8 << 20, nodes=(1, 2, 3))
