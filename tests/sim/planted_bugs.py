@@ -2928,6 +2928,8 @@ DIGESTS = (
     ),
 )
 
+FULL_DISKS = ("--full-disks",)
+
 WAYS_OUT = (
     PlantedBug(
         "wait-for-a-segment-not-counted",
@@ -2939,8 +2941,9 @@ WAYS_OUT = (
     PlantedBug(
         "full-disk-cleans-only-sparse-segments",
         ("S36",),
-        "A full node moves no more than a quarter of a segment: a trim of half of its data frees nothing.",
-        (Edit("segments/full_disk.cc", "if (empty_segments_ < 2 || !can_use_spares()) return", "if (empty_segments_ > 0) return"),),
+        "A full node cleans only segments that are three quarters dead: a trim of half of its data frees nothing.",
+        (Edit("segments/full_disk.cc", "padding + segment.file_bytes / 32", "padding + segment.file_bytes / 4 * 3"),),
+        FULL_DISKS,
     ),
     PlantedBug(
         "overwrite-without-space-is-fatal",
@@ -2965,8 +2968,475 @@ WAYS_OUT = (
         "ordinary-entries-take-the-room-of-small-writes",
         ("S36",),
         "A follower that lags fills the segment that offsets and deletions need.",
-        (Edit("engine/storage/group_commit.cc", "options.reserve_segments > 3 ? 3 : 2;", "std::min(options.reserve_segments, 2u);"),),
+        (Edit("engine/storage/group_commit.cc", "std::max(3u, options.reserve_segments / 2)", "options.reserve_segments / 2"),),
         unit_test="S36_OrdinaryEntriesLeaveRoomForSmallWrites",
+    ),
+    PlantedBug(
+        "follower-takes-the-room-of-the-cleaner",
+        ("S36",),
+        "With a reserve of three, a follower that lags leaves no room for small writes and moves.",
+        (
+            Edit(
+                "engine/storage/group_commit.cc",
+                "use == Use::kFollowing && empty >= 3",
+                "use == Use::kFollowing && empty >= 2",
+            ),
+        ),
+        unit_test="S36_EachUseLeavesWhatTheNextOneNeeds",
+    ),
+    PlantedBug(
+        "follower-fills-the-last-segment",
+        ("S36",),
+        "With one empty segment, entries of a leader take the room that the cleaner needs to get a second one.",
+        (
+            Edit(
+                "engine/storage/group_commit.cc",
+                "use == Use::kFollowing ? 4 : use == Use::kSmall ? 6 : 7",
+                "use == Use::kSmall ? 6 : 7",
+            ),
+        ),
+        unit_test="S36_TheLastEntryOfALeaderLeavesTheNextStartItsSegment",
+    ),
+    PlantedBug(
+        "follower-has-no-more-room-than-its-leader",
+        ("S36",),
+        "A follower refuses the last small write that its leader took, and so the trim behind it.",
+        (
+            Edit(
+                "engine/storage/group_commit.cc",
+                "use == Use::kFollowing ? 4 : use == Use::kSmall ? 6 : 7",
+                "use == Use::kFollowing ? 4 : 6",
+            ),
+        ),
+        unit_test="S36_OrdinaryEntriesLeaveRoomForSmallWrites",
+    ),
+    PlantedBug(
+        "entries-take-the-room-of-a-pass",
+        ("S36",),
+        "Entries of a leader push a pass of the cleaner beyond what a start can write again.",
+        (Edit("engine/storage/group_commit.cc", "if (cleaning_ && empty <= 2) return false;", ""),),
+        unit_test="S36_EntriesLeaveTheRoomOfAPassToTheCleaner",
+    ),
+    PlantedBug(
+        "entries-take-the-segment-that-renews-the-room",
+        ("S36",),
+        "Entries of a leader go into the segment that the log began in order to free the one before.",
+        (Edit("engine/storage/group_commit.cc", "if (segments::frees_previous_segment(log_)) return false;", ""),),
+        unit_test="S36_NorDoTheyTakeTheSegmentThatRenewsThisRoom",
+    ),
+    PlantedBug(
+        "entries-fill-a-segment-that-a-vote-borrowed",
+        ("S36",),
+        "Under load the reserve never becomes whole: when the disk fills, the next start has no segment.",
+        (Edit("engine/storage/group_commit.cc", "may_refuse_ |= rollover_ns_ != 0 && is_borrowed();", ""),),
+        unit_test="S36_EntriesDoNotFillASegmentThatAVoteTookFromTheReserve",
+    ),
+    PlantedBug(
+        "chunk-without-space-is-repeated-anywhere",
+        ("S35",),
+        "ENOSPC from the device or from a sync counts as harmless, although data may be lost.",
+        (
+            Edit(
+                "engine/storage/group_commit.cc",
+                "!overwrites_need_space(io_, options_.directory)",
+                "(overwrites_need_space(io_, options_.directory) && false)",
+            ),
+        ),
+        unit_test="S35_ElsewhereAChunkThatFindsNoSpaceIsNotWrittenAgain",
+    ),
+    PlantedBug(
+        "thread-with-room-does-not-clean-for-a-full-one",
+        ("S36",),
+        "A trim in one thread frees nothing for another thread that is full.",
+        (Edit("engine/storage/group_commit.cc", "if (!full()) log_.set_other_is_full(true);", ""),),
+        FULL_DISKS,
+    ),
+    PlantedBug(
+        "thread-cleans-for-another-one-for-ever",
+        ("S36",),
+        "A thread copies each segment with a few dead records, long after the disk has space again.",
+        (
+            Edit(
+                "engine/storage/group_commit.cc",
+                "if (io_.now_ns() >= space_wanted_ns_) log_.set_other_is_full(false);",
+                "",
+            ),
+        ),
+        unit_test="S36_AStreamCleansForAnotherOneAsLongAsThatOneAsks",
+    ),
+    PlantedBug(
+        "thread-with-room-keeps-dead-segments",
+        ("S36",),
+        "Dead segments behind a live one stay while another thread is full.",
+        (
+            Edit(
+                "segments/segment_log.cc",
+                "!space_is_wanted() && dead_bytes <= dead_bytes_allowed(bytes / 32)",
+                "!reserve_is_short_ && dead_bytes <= dead_bytes_allowed(bytes / 32)",
+            ),
+        ),
+        unit_test="S36_AndGivesUpEachDeadSegmentAlthoughNoBlockIsFree",
+    ),
+    PlantedBug(
+        "thread-with-room-gives-no-spare-for-a-stub",
+        ("S36",),
+        "Without a free block, a thread with a whole reserve frees no segment for a full one.",
+        (Edit("segments/file_plan.cc", "reserve_is_whole() && !other_is_full_", "reserve_is_whole()"),),
+        unit_test="S36_AndGivesUpEachDeadSegmentAlthoughNoBlockIsFree",
+    ),
+    PlantedBug(
+        "no-large-move",
+        ("S36",),
+        "If entries or a start have taken the room for moves, a trim of half of the data frees nothing.",
+        (Edit("segments/full_disk.cc", "bytes_when_moved(segment->live_bytes) <= room_for_large_move()", "false"),),
+        unit_test="S36_ATrimOfHalfAlsoHelpsIfEntriesHaveTakenTheRoomForMoves",
+    ),
+    PlantedBug(
+        "large-move-without-a-stub-file",
+        ("S36",),
+        "The cleaner fills the last segment for one whose stub then finds no block.",
+        (Edit("segments/full_disk.cc", "files_->has_stub_file() || segment == &table_.front()", "true"),),
+        unit_test="S36_SuchALargeMoveNeedsASegmentThatIsSureToComeBack",
+    ),
+    PlantedBug(
+        "last-quarter-without-a-stub-file",
+        ("S36",),
+        "The cleaner goes down to one empty segment for one whose stub then finds no block.",
+        (Edit("segments/full_disk.cc", "!has_last_quarter || files_->has_stub_file()", "has_last_quarter || true"),),
+        unit_test="S36_SoIsTheLastQuarterOfTheRoomForMoves",
+    ),
+    PlantedBug(
+        "active-segment-left-without-a-stub-file",
+        ("S36",),
+        "The log leaves a padded segment whose stub then finds no block.",
+        (
+            Edit(
+                "segments/full_disk.cc",
+                "is_worth_it && (files_->has_stub_file() || &active == &table_.front())",
+                "is_worth_it",
+            ),
+        ),
+        unit_test="S36_TheActiveSegmentIsLeftOnlyWhenItsStubHasBlocks",
+    ),
+    PlantedBug(
+        "padded-active-segment-is-not-left",
+        ("S36",),
+        "The padding of small writes is never freed, and they find no room any more.",
+        (Edit("segments/full_disk.cc", "gainful && can_move && can_go", "!gainful && can_move && can_go"),),
+        unit_test="S36_TheActiveSegmentIsLeftOnlyWhenItsStubHasBlocks",
+    ),
+    PlantedBug(
+        "pass-counts-on-a-segment-that-is-left",
+        ("S36",),
+        "A pass moves more than a start can write again.",
+        (
+            Edit(
+                "segments/full_disk.cc",
+                "active_->is_left ? 0 : left - std::min(left, unused)",
+                "left - std::min(left, unused)",
+            ),
+        ),
+        unit_test="S36_NoPassCountsOnTheRestOfASegmentThatIsLeft",
+    ),
+    PlantedBug(
+        "segment-that-stays-for-a-cut-is-cleaned",
+        ("S36",),
+        "The cleaner uses up the reserve for a segment that does not come back.",
+        (
+            Edit(
+                "segments/full_disk.cc",
+                "segment.epoch > held_to_ && !is_needed_for_cut(table_, segment)",
+                "segment.epoch > held_to_",
+            ),
+        ),
+        unit_test="S36_ASegmentThatMustStayForItsCutIsNotCleaned",
+    ),
+    PlantedBug(
+        "pass-begins-before-the-last-one-is-free",
+        ("S36",),
+        "Passes use up the reserve while no segment comes back.",
+        (
+            Edit(
+                "segments/full_disk.cc",
+                "if (goes && segment.stands_to == Epoch{}) return std::nullopt;",
+                "(void)goes;",
+            ),
+        ),
+        unit_test="S36_NoPassBeginsBeforeTheSegmentsOfTheLastOneAreFree",
+    ),
+    PlantedBug(
+        "start-in-a-pass-costs-a-segment",
+        ("S36",),
+        "A start writes only a quarter again: each kill during a pass takes an empty segment.",
+        (
+            Edit(
+                "segments/shorten.cc",
+                "is_short ? rewritten_bytes_max(options) : options.segment_bytes / 4",
+                "is_short && false ? 0 : options.segment_bytes / 4",
+            ),
+        ),
+        unit_test="S36_ItFreesTheSegmentOfAnInterruptedPassIfTheReserveIsNearlyUsedUp",
+    ),
+    PlantedBug(
+        "start-writes-more-than-a-segment-again",
+        ("S36",),
+        "A start forgets the padding, and needs a second segment that the full disk lacks.",
+        (
+            Edit(
+                "segments/shorten.cc",
+                "(size - chunk - 2 * kBlockBytes) * chunk / (chunk + kPairOverheadBytes)",
+                "size - chunk - kPairOverheadBytes",
+            ),
+        ),
+        unit_test="S36_WhatItWritesAgainFitsIntoOneSegment",
+    ),
+    PlantedBug(
+        "half-made-spare-keeps-the-stub-file-out",
+        ("S36",),
+        "Without fallocate, each attempt at a spare takes the blocks that the file of a stub waits for.",
+        (
+            Edit(
+                "segments/file_plan.cc",
+                "stub_file_wanted_ = give_up_unfinished();",
+                "stub_file_wanted_ = give_up_unfinished() && false;",
+            ),
+        ),
+        unit_test="S36_ItTakesTheBlocksOfAHalfMadeSpareBeforeThatOneIsBegunAgain",
+    ),
+    PlantedBug(
+        "trim-waits-for-a-rename",
+        ("S36",),
+        "A trim frees nothing where renames find no space.",
+        (Edit("segments/file_plan.cc", "retiring_.front().reusable = false;", "stalled_ = held_up_ = true;"),),
+        unit_test="S36_ATrimUnlinksItsSegmentsWhereRenamesFindNoSpace",
+    ),
+    PlantedBug(
+        "disk-is-not-full-while-no-spare-is-tried",
+        ("S36",),
+        "Entries use up the reserve until the disk is asked again.",
+        (
+            Edit(
+                "segments/segment_log.cc",
+                "reserve_is_short_ |= empty_segments_ < options_.reserve_segments && files_->out_of_space();",
+                "",
+            ),
+        ),
+        unit_test="S36_AlsoWhileNoSpareIsTriedBecauseAStubFoundNoSpace",
+    ),
+    PlantedBug(
+        "disk-is-not-asked-again-after-a-stub",
+        ("S36",),
+        "After cleaning, the next segment makes the disk count as full although it has space.",
+        (Edit("segments/file_plan.cc", "if (reserve_is_whole()) out_of_space_ = false;", ""),),
+        unit_test="S36_AfterCleaningTheDiskIsAskedAgainAtOnce",
+    ),
+    PlantedBug(
+        "disk-is-not-asked-again-after-a-trim",
+        ("S36",),
+        "After a trim, the next segment makes the disk count as full although it has space.",
+        (
+            Edit(
+                "segments/file_plan.cc",
+                "if (reserve_is_whole()) out_of_space_ = spare_given_up_ = false;",
+                "if (reserve_is_whole()) spare_given_up_ = false;",
+            ),
+        ),
+        unit_test="S36_WhereTheReserveWasWholeAgainTheDiskIsAskedAtOnce",
+    ),
+    PlantedBug(
+        "room-of-a-pass-is-not-claimed",
+        ("S36",),
+        "Entries of a leader take the room that the cleaner has counted on.",
+        (Edit("engine/upkeep/cleaner.cc", "commit_.set_cleaning(full_);", ""),),
+        unit_test="S36_APassHasItsRoomFromTheMomentOfItsPlan",
+    ),
+    PlantedBug(
+        "full-disk-moves-only-committed-batches",
+        ("S36",),
+        "A batch that cannot be committed for want of space keeps its segment.",
+        (Edit("engine/upkeep/cleaner.cc", "evacuates_ || commit_.log().space_is_wanted()", "evacuates_"),),
+        unit_test="S36_ItDoesNotWaitForACommit",
+    ),
+    PlantedBug(
+        "refused-rename-releases-no-ballast",
+        ("S36",),
+        "On a full btrfs, no spare becomes a segment.",
+        (Edit("engine/storage/segment_preparer.cc", "no_space && !step_->grows && ballast_.release()", "false"),),
+        unit_test="S36_ARefusedRenameIsRepeatedWithTheSpaceOfTheBallast",
+    ),
+    PlantedBug(
+        "refused-chunk-releases-no-ballast",
+        ("S36",),
+        "On a full btrfs, not even a trim can be written.",
+        (Edit("engine/storage/group_commit.cc", "files_.release_ballast();", ""),),
+        unit_test="S36_SoIsARefusedChunk",
+    ),
+    PlantedBug(
+        "log-grows-into-the-ballast",
+        ("S36",),
+        "The log takes the space that the next rename needs.",
+        (Edit("engine/storage/segment_preparer.cc", "ballast_.lacks_space() && step_->grows", "false"),),
+        unit_test="S36_TheLogDoesNotGrowUntilTheBallastIsBack",
+    ),
+    PlantedBug(
+        "ballast-that-stays-counts-as-removed",
+        ("S36",),
+        "A failed unlink loses the file's space until the next start.",
+        (Edit("engine/storage/ballast.cc", "result < 0 && result != -ENOENT", "result > 0"),),
+        unit_test="S36_AFileThatCannotBeRemovedStillCounts",
+    ),
+    PlantedBug(
+        "run-mark-releases-no-ballast",
+        ("S36",),
+        "On a full btrfs, a node with a weak fsync policy cannot start.",
+        (Edit("engine/storage/run_mark.cc", "Ballast::release_now(io, directory)", "false"),),
+        unit_test="S36_TheMarkOfAWeakPolicyUsesItAtAStart",
+    ),
+    PlantedBug(
+        "run-mark-is-shorter-than-a-block",
+        ("S36",),
+        "btrfs needs a free block to overwrite it: on a full disk the node cannot start.",
+        (
+            Edit(
+                "engine/storage/run_mark.cc",
+                "io.file_size(path.c_str(), error).value_or(0) >= sizeof kZeros",
+                "io.file_size(path.c_str(), error).value_or(0) >= mark_bytes",
+            ),
+        ),
+        unit_test="S36_TheMarkOfAWeakPolicyUsesItAtAStart",
+    ),
+    PlantedBug(
+        "old-directory-wants-a-fourth-segment",
+        ("S36",),
+        "After an upgrade, a disk that was sized for a reserve of three counts as full.",
+        (
+            Edit(
+                "engine/storage/identity.cc",
+                "if (auto why = mismatch(data_dir, *found, wanted); !why.empty()) return give_up(std::move(why));",
+                "(void)io.make_directory(kReserveOfFour.path(data_dir).c_str(), error);\n  if (auto why = mismatch(data_dir, *found, wanted); !why.empty()) return give_up(std::move(why));",
+            ),
+        ),
+        unit_test="S36_OnlyANewDirectoryKeepsAFourthSegmentInReserve",
+    ),
+    PlantedBug(
+        "any-group-passes-for-offsets",
+        ("S36",),
+        "Entries of an ordinary group use the room of small writes.",
+        (
+            Edit(
+                "engine/group/reserve_use.cc",
+                "if (retention.bytes != Retention::kAll || retention.age_ns != Retention::kAll) return false;",
+                "(void)retention;",
+            ),
+        ),
+        unit_test="OtherEntriesDoNotPassForOffsets",
+    ),
+    PlantedBug(
+        "any-command-passes-for-a-small-write",
+        ("S36",),
+        "Puts of a replica use the room of its deletions.",
+        (Edit("engine/group/reserve_use.cc", "may_use(entry_text(entry))", "may_use(entry_text(entry)) || true"),),
+        unit_test="AReplicaNamesItsCommands",
+    ),
+    PlantedBug(
+        "small-writes-grow-without-a-limit",
+        ("S36",),
+        "A leader takes small writes that its followers have no room for. They hold up the trims.",
+        (
+            Edit(
+                "engine/group/reserve_use.cc",
+                "size_bytes + batch.size_bytes() <= log.base_bytes + growth_bytes_max_",
+                "true",
+            ),
+        ),
+        unit_test="ALogOfOffsetsGrowsByAnEighthOfASegmentUntilItIsTrimmedOrThereIsSpace",
+    ),
+    PlantedBug(
+        "epochs-use-up-the-room-of-a-log",
+        ("S36",),
+        "A client that fails on a full disk fills the room of offsets with its epochs.",
+        (
+            Edit(
+                "engine/group/reserve_use.cc",
+                "batch.kind() == BatchKind::kEpoch && log.epochs >= epochs_max",
+                "log.epochs >= 2 * epochs_max",
+            ),
+        ),
+        unit_test="EpochsWithoutRecordsDoNotUseItUp",
+    ),
+    PlantedBug(
+        "epochs-of-many-groups-use-up-the-room",
+        ("S36",),
+        "Clients that fail in many groups fill the room of small writes with their epochs.",
+        (Edit("engine/group/reserve_use.cc", "if (log.epochs > kEpochsInARowMin) ++shared_epochs_;", ""),),
+        unit_test="NorDoThoseOfManyGroups",
+    ),
+    PlantedBug(
+        "blocking-calls-are-not-counted",
+        ("S23",),
+        "A leader whose thread waits in close() keeps the lead.",
+        (Edit("engine/storage/group_commit.cc", "segment_wait_.sum_ns() + calls.sum_ns", "segment_wait_.sum_ns()"),),
+        unit_test="S23_CallsThatBlockTheThreadCountAsWaits",
+    ),
+    PlantedBug(
+        "unfinished-file-operation-is-not-counted",
+        ("S23",),
+        "A slow creation does not count until it ends.",
+        (
+            Edit(
+                "engine/storage/segment_preparer.cc",
+                "busy_us2_ + current_us * current_us",
+                "busy_us2_ + current_us * 0",
+            ),
+        ),
+        unit_test="S23_TheWaitAndTheCreationBothCount",
+    ),
+    PlantedBug(
+        "waits-count-although-all-disks-are-alike",
+        ("S23",),
+        "Leaderships move in circles when all filesystems are slow.",
+        (Edit("engine/shard/cluster/slow_disk.cc", "reaches(operation_us_, kTimes * other.write_us)", "true"),),
+        unit_test="SlowFileOperationsThatHoldUpLittleDoNotCount",
+    ),
+    PlantedBug(
+        "waits-are-compared-with-outdated-times",
+        ("S23",),
+        "A node calls its disk slow by what it heard of the others long ago.",
+        (
+            Edit(
+                "engine/shard/cluster/slow_disk.cc",
+                "slow_ || look_count_ - other.look_count <= kLooksOfStalls",
+                "true",
+            ),
+        ),
+        unit_test="WaitsAreNotComparedWithWhatAFormerLeaderHeardLongAgo",
+    ),
+    PlantedBug(
+        "one-pause-counts-as-a-stall",
+        ("S23",),
+        "One pause of the process costs a node its leaderships.",
+        (
+            Edit(
+                "engine/shard/cluster/slow_disk.cc",
+                "std::min(counters.stalled_ns - before.stalled_ns, kLookNs)",
+                "counters.stalled_ns - before.stalled_ns + 0 * kLookNs",
+            ),
+        ),
+        unit_test="OnePauseOfTheProcessIsNoStall",
+    ),
+    PlantedBug(
+        "replica-queues-commands-on-a-full-disk",
+        ("S36",),
+        "A put waits for space, and holds up the deletions behind it.",
+        (Edit("engine/replica/requests.cc", "port_.may_use_reserve != nullptr && port_.is_full", "false"),),
+        unit_test="TheCommandsThatAReplicaNamesGoOnAndTheOthersAreRefusedAtOnce",
+    ),
+    PlantedBug(
+        "follower-does-not-hear-of-full-disks",
+        ("S36",),
+        "A follower with room sends puts that the leader drops. They hold up the deletions behind them.",
+        (Edit("engine/state/proposer.cc", "to_leader_.is_full(group_)", "false"),),
+        unit_test="AFollowerWithRoomRefusesAtOnceIfAMajorityIsFull",
     ),
 )
 

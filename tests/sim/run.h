@@ -188,6 +188,10 @@ class Run {
   /// Every disk stays as full as it is, and some nodes start again meanwhile. Then trims alone
   /// bring service back (S36). False: a violation.
   bool live_with_full_disks();
+  /// Large entries fill the logs, until the disks stay full.
+  bool fill_logs();
+  /// Some groups are trimmed, and nodes are killed while they move the entries of the others.
+  bool trim_some_and_kill_cleaners();
 
   /// A mark follows after some idle ticks (S29). A node is idle from when its logs last moved: what
   /// the clients gave up, nodes that were slow to take it in may append yet.

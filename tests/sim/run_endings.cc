@@ -1,5 +1,6 @@
 // What must hold when faults are over: for everybody (safety), or for a majority (liveness).
 #include <algorithm>
+#include <map>
 #include <set>
 #include <utility>
 #include <vector>
@@ -36,6 +37,30 @@ bool counts_dead_batches(shard::Shard* shard) {
   }
   return false;
 }
+
+/// True if the stream has a segment that is half dead, and must be able to free it on a full disk.
+bool keeps_half_dead_segment(const segments::SegmentLog& log, bool has_small_segments,
+                             const Disk& disk) {
+  const std::uint64_t size = log.options().segment_bytes;
+  if (has_small_segments) {
+    // A few votes fill one of them.
+    if (!log.reserve_is_short() || log.empty_segments() <= 2) return false;
+  } else if (log.empty_segments() <= 2) {
+    // These are the two limits that segments/README.md names.
+    if (disk.pages_in_use() + 2 > disk.capacity_pages) return false;
+    const std::uint64_t padding = size - log.active_bytes_left() - log.active_live_bytes();
+    if (log.empty_segments() < 2 && padding > size / 4) return false;
+  }
+  for (std::size_t i = 0; i < log.segments().size(); ++i) {
+    const segments::SegmentInfo& segment = log.segments().at(i);
+    if (log.writes_to(segment.epoch) || segment.dead()) continue;
+    if (segments::is_needed_for_cut(log.segments(), segment)) continue;
+    if (segment.dead_bytes() >= segment.file_bytes / 2) return true;
+  }
+  return false;
+}
+
+bool is_full(shard::Shard* shard) { return shard != nullptr && shard->commit().full(); }
 
 }  // namespace
 
@@ -128,6 +153,54 @@ void Run::check_safety() {
   stop_everything();
 }
 
+bool Run::fill_logs() {
+  Random random = world_.random_for("fill");
+  clients_.front()->fill_logs(static_cast<std::uint32_t>(random.between(8'000, 30'000)));
+  const auto most_are_full = [&] {
+    return 2 * std::ranges::count_if(nodes_,
+                                     [&](const auto& node) {
+                                       return !sound(*node) ||
+                                              std::ranges::all_of(node->shards(), is_full);
+                                     }) >
+           std::ssize(nodes_);
+  };
+  const Time end = world_.now() + 30 * kSecond;
+  for (Time since = world_.now(); world_.now() < std::min(since + kSecond, end);) {
+    if (!until(world_.now() + kLook)) return false;
+    if (!most_are_full()) since = world_.now();
+  }
+  clients_.front()->fill_logs(0);
+  return true;
+}
+
+bool Run::trim_some_and_kill_cleaners() {
+  Random random = world_.random_for("cleaners");
+  // One group of each shard stays. The first shard may depend on the others for space.
+  const bool spares_first_shard = scenario_.shards > 1 && random.coin();
+  const std::uint32_t end = random.coin() ? scenario_.groups : 2 * scenario_.shards;
+  for (std::uint32_t g = scenario_.shards; g < end; ++g) {
+    if (!spares_first_shard || g % scenario_.shards != 0) clients_.front()->trim_whole(GroupId(g));
+  }
+  const auto cleans = [](shard::Shard* shard) {
+    return shard != nullptr && shard->commit().cleaning();
+  };
+  std::map<const Node*, unsigned> kills;
+  for (const Time over = world_.now() + 3 * kSecond; world_.now() < over;) {
+    if (!until(world_.now() + 2 * kMs)) return false;
+    for (const auto& node : nodes_) {
+      if (!sound(*node) || std::ranges::none_of(node->shards(), cleans)) continue;
+      if (random.below(40) != 0 || ++kills[node.get()] > 3) continue;
+      world_.trace(node->name(), "is killed while it cleans");
+      node->kill();
+      start(*node);
+    }
+  }
+  return wait_for(kRestMax, "a node that was killed while it cleaned does not start (S36)", [&] {
+    return std::ranges::all_of(
+        kills, [&](const auto& each) { return each.first->final || sound(*each.first); });
+  });
+}
+
 bool Run::live_with_full_disks() {
   const auto any_log = [&](auto&& wanted) {
     return std::ranges::any_of(nodes_, [&](const auto& node) {
@@ -147,9 +220,18 @@ bool Run::live_with_full_disks() {
       scenario_.shards * scenario_.segment_bytes / segments::kBlockBytes;
   Random random = world_.random_for("full disks");
   const bool one_by_one = random.coin();  // then the first ones lack much
+  const bool has_small_segments = scenario_.reserve_segments == 0;
+  if (!has_small_segments) {
+    for (const auto& node : nodes_) {
+      Disk& disk = *node->machine().disk;
+      disk.capacity_pages = disk.pages_in_use() + random.between(spare_pages, 4 * spare_pages);
+    }
+    if (!fill_logs()) return false;
+  }
   for (const auto& client : clients_) client->go_on();
   local_.draining = false;
   for (const auto& node : nodes_) {
+    if (!has_small_segments) break;
     Disk& disk = *node->machine().disk;
     disk.capacity_pages = disk.pages_in_use() + spare_pages;
     if (one_by_one && !until(world_.now() + random.below(kSecond))) return false;
@@ -174,18 +256,16 @@ bool Run::live_with_full_disks() {
   refused.machine().disk->write_pages_max = ~std::uint64_t{0};
   for (const auto& client : clients_) client->drain();
   local_.draining = true;
-  const auto wastes_space = [](storage::GroupCommit& commit) {
-    const segments::SegmentLog& log = commit.log();
-    for (std::size_t i = 0; commit.full() && i < log.segments().size(); ++i) {
-      const segments::SegmentInfo& segment = log.segments().at(i);
-      if (log.writes_to(segment.epoch) || segment.dead()) continue;
-      if (segments::is_needed_for_cut(log.segments(), segment)) continue;
-      if (log.empty_segments() > 2 && segment.dead_bytes() >= segment.file_bytes / 2) return true;
-    }
-    return false;
+  if (!has_small_segments && !trim_some_and_kill_cleaners()) return false;
+  const auto wastes_space = [&](const auto& node) {
+    if (!sound(*node) || std::ranges::none_of(node->shards(), is_full)) return false;
+    return std::ranges::any_of(node->shards(), [&](shard::Shard* shard) {
+      return shard != nullptr && keeps_half_dead_segment(shard->commit().log(), has_small_segments,
+                                                         *node->machine().disk);
+    });
   };
   if (!wait_for(kRestMax, "a full node keeps a segment that is half dead (S36)",
-                [&] { return !any_log(wastes_space); })) {
+                [&] { return std::ranges::none_of(nodes_, wastes_space); })) {
     return false;
   }
   world_.trace("world", "logs are trimmed");

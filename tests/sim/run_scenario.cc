@@ -156,8 +156,11 @@ void Run::make_nodes() {
     config.retain_bytes = retention(scenario_).bytes;
     config.retain_age_ns = retention(scenario_).age_ns;
     if (scenario_.scrub_ms != 0) config.scrub_period_ns = Time{scenario_.scrub_ms} * kMs;
-    // Segments are small here: a real one has room for thousands of votes, each a block.
-    if (scenario_.full_disks) {
+    if (scenario_.reserve_segments != 0) {
+      config.disk_reserve_bytes =
+          scenario_.shards * scenario_.reserve_segments * scenario_.segment_bytes;
+    } else if (scenario_.full_disks) {
+      // Segments are small here: a real one has room for thousands of votes, each a block.
       config.disk_reserve_bytes =
           scenario_.shards * (4 * scenario_.segment_bytes + kOwnRecordsBytes);
     }

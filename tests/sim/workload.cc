@@ -113,10 +113,9 @@ void WorkloadClient::on_tick(std::int32_t result) {
   if (std::exchange(audit_wanted_, false)) {
     for (std::uint32_t g = 0; g < options_.groups; ++g) audit_read(GroupId(g), Index(1));
   }
-  if (std::exchange(trims_wanted_, false)) {
-    for (std::uint32_t g = 0; g < options_.groups; ++g)
-      trim(GroupId(g), shadow_.last_index(GroupId(g)).next());
-  }
+  for (const GroupId group : std::exchange(trims_wanted_, {}))
+    trim(group, shadow_.last_index(group).next());
+  append_fillers();
   for (MembersJob& job : std::exchange(members_wanted_, {})) {
     members_asked_[next_tag_] = std::move(job.then);
     client_->members(next_tag_++, job.options);
@@ -216,6 +215,16 @@ void WorkloadClient::append_plain() {
   }
   const auto tag = remember({.kind = Pending::Kind::kPlain, .group = group, .uid = uid});
   client_->append(tag, options, payload(uid, size));
+}
+
+void WorkloadClient::append_fillers() {
+  constexpr std::uint32_t kPendingMax = 12, kTimeoutMs = 1000;
+  for (; filler_bytes_ != 0 && fillers_pending_ < kPendingMax; ++fillers_pending_) {
+    const Uid uid = next_uid();
+    const GroupId group(fillers_sent_++ % options_.groups);
+    const auto tag = remember({.kind = Pending::Kind::kFiller, .group = group, .uid = uid});
+    client_->append(tag, {.group = group, .timeout_ms = kTimeoutMs}, payload(uid, filler_bytes_));
+  }
 }
 
 void WorkloadClient::append_as(std::size_t number) {
@@ -389,6 +398,7 @@ void WorkloadClient::on_append(std::uint64_t tag, const client::AppendOutcome& o
   if (pending.kind == Pending::Kind::kProbe && outcome.status != Status::kOk) {
     probes_[pending.group] = false;
   }
+  if (pending.kind == Pending::Kind::kFiller) --fillers_pending_;
   if (pending.kind == Pending::Kind::kProducer) on_producer_outcome(pending, outcome);
 }
 

@@ -7,6 +7,7 @@
 #include <functional>
 #include <map>
 #include <memory>
+#include <set>
 #include <string>
 #include <unordered_map>
 #include <vector>
@@ -57,7 +58,12 @@ class WorkloadClient final : public client::Events {
   [[nodiscard]] bool read_everything_done() const { return audit_.groups_left == 0; }
   void stop_reading() { audit_.groups_left = 0; }
   /// Trims every log to its end.
-  void trim_everything() { trims_wanted_ = true; }
+  void trim_everything() {
+    for (std::uint32_t g = 0; g < options_.groups; ++g) trim_whole(GroupId(g));
+  }
+  void trim_whole(GroupId group) { trims_wanted_.insert(group); }
+  /// Appends entries of this size to all groups in turns, as fast as they are taken. 0: no more.
+  void fill_logs(std::uint32_t entry_bytes) { filler_bytes_ = entry_bytes; }
   /// Appends an entry to the group, again and again until one was acknowledged.
   void probe(GroupId group);
   [[nodiscard]] std::size_t probes_left() const { return probes_.size(); }
@@ -106,7 +112,8 @@ class WorkloadClient final : public client::Events {
       kAudit,
       kTrim,
       kTransfer,
-      kProbe
+      kProbe,
+      kFiller
     };
     Kind kind{};
     GroupId group;
@@ -127,6 +134,7 @@ class WorkloadClient final : public client::Events {
   void on_tick(std::int32_t result);
   void issue();
   void append_plain();
+  void append_fillers();
   void append_as(std::size_t producer);
   void send_waiting(std::size_t producer);
   void read_session(GroupId group);
@@ -182,7 +190,8 @@ class WorkloadClient final : public client::Events {
   std::uint64_t next_uid_ = 1;
   std::uint64_t operations_ = 0;
   bool draining_ = false;
-  bool trims_wanted_ = false;
+  std::set<GroupId> trims_wanted_;
+  std::uint32_t filler_bytes_ = 0, fillers_sent_ = 0, fillers_pending_ = 0;
   bool closing_ = false;
 };
 
