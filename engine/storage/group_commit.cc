@@ -21,10 +21,15 @@ constexpr std::uint64_t kSpareRestNsMin = 10'000'000'000, kSpareRestNsMax = 600'
 
 constexpr std::uint64_t kRetryWriteNs = 100'000'000, kRefusedNsMax = 3'000'000'000;
 
-/// Empty segments that ordinary entries leave, on a full disk: two for starts and the node's own
-/// records, and one for small writes and the cleaner.
+/// Two for starts and the node's own records. One more, if the reserve has it, for small writes and
+/// the cleaner. A reserve of three cannot spare it: entries in flight need that room.
+std::uint32_t kept_at_least(const segments::Options& options) {
+  return options.reserve_segments > 3 ? 3 : 2;
+}
+
+/// Empty segments that ordinary entries leave, on a full disk.
 std::uint32_t kept_for_own_records(const segments::Options& options) {
-  return std::max(3u, options.reserve_segments / 2);
+  return std::max(kept_at_least(options), options.reserve_segments / 2);
 }
 
 /// A small limit for batches does not make the writes small: a flush should serve all that wait.
@@ -97,7 +102,7 @@ bool GroupCommit::may_use_reserve(Use use, std::size_t size_bytes) const {
     if (segments::frees_previous_segment(log_)) return false;
   }
   if (left < quarter) return false;
-  if (use == Use::kFollowing && empty >= 3) return true;
+  if (use == Use::kFollowing && empty >= kept_at_least(log_.options())) return true;
   // The cleaner can renew the active segment as long as less than a quarter of it is alive.
   const std::uint64_t eighths = use == Use::kFollowing ? 4 : use == Use::kSmall ? 6 : 7;
   return log_.active_live_bytes() + size_bytes <= quarter / 8 * eighths;

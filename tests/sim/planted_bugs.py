@@ -2968,20 +2968,14 @@ WAYS_OUT = (
         "ordinary-entries-take-the-room-of-small-writes",
         ("S36",),
         "A follower that lags fills the segment that offsets and deletions need.",
-        (Edit("engine/storage/group_commit.cc", "std::max(3u, options.reserve_segments / 2)", "options.reserve_segments / 2"),),
+        (Edit("engine/storage/group_commit.cc", "options.reserve_segments > 3 ? 3 : 2;", "std::min(options.reserve_segments, 2u);"),),
         unit_test="S36_OrdinaryEntriesLeaveRoomForSmallWrites",
     ),
     PlantedBug(
-        "follower-takes-the-room-of-the-cleaner",
+        "follower-has-no-room-for-entries-in-flight",
         ("S36",),
-        "With a reserve of three, a follower that lags leaves no room for small writes and moves.",
-        (
-            Edit(
-                "engine/storage/group_commit.cc",
-                "use == Use::kFollowing && empty >= 3",
-                "use == Use::kFollowing && empty >= 2",
-            ),
-        ),
+        "With a reserve of three, a follower stops at an eighth of a segment: a new leader commits nothing, no trim either.",
+        (Edit("engine/storage/group_commit.cc", "empty >= kept_at_least(log_.options())", "empty >= 3"),),
         unit_test="S36_EachUseLeavesWhatTheNextOneNeeds",
     ),
     PlantedBug(

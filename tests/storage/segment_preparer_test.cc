@@ -333,9 +333,8 @@ TEST_F(ReserveTest, S36_EachUseLeavesWhatTheNextOneNeeds) {
   EXPECT_TRUE(commit().full());
   EXPECT_FALSE(commit().blocked()) << "this node can still vote, and lead";
   const std::uint64_t following = fill(Use::kFollowing);
-  EXPECT_GT(following, kSegmentBytes / 16);
-  EXPECT_LE(commit().log().active_live_bytes(), kSegmentBytes / 8) << "the rest is the cleaner's";
-  EXPECT_GT(fill(Use::kSmall), 0u);
+  EXPECT_GT(following, kSegmentBytes / 2);
+  EXPECT_LT(following, kSegmentBytes);
   EXPECT_EQ(commit().log().empty_segments(), 2u) << "for own records and starts";
   EXPECT_EQ(fill(Use::kClients), 0u);
   EXPECT_GT(fill(Use::kOwn), kSegmentBytes);
