@@ -1,17 +1,47 @@
 // Files of an Io: what reaches the disk, what comes back, and how failures look.
+#include <netinet/in.h>
+#include <sys/socket.h>
 #include <sys/stat.h>
+#include <unistd.h>
 
 #include <algorithm>
 #include <cerrno>
 #include <vector>
 
 #include "engine/io/buffer.h"
+#include "engine/io/make_io.h"
+#include "engine/io/metadata_io.h"
 #include "tests/io/fixture.h"
 
 namespace sluice::io {
 namespace {
 
 using FilesTest = IoTest;
+
+/// A socket that lingers stands for a file whose last close() waits for the filesystem.
+TEST(SlowCalls, S23_ACloseThatBlocksIsCounted) {
+  const int listener = ::socket(AF_INET, SOCK_STREAM, 0), fd = ::socket(AF_INET, SOCK_STREAM, 0);
+  sockaddr_in address{};
+  address.sin_family = AF_INET;
+  address.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
+  socklen_t size = sizeof address;
+  auto* const name = reinterpret_cast<sockaddr*>(&address);
+  ASSERT_EQ(::bind(listener, name, size), 0);
+  ASSERT_EQ(::listen(listener, 1), 0);
+  ASSERT_EQ(::getsockname(listener, name, &size), 0);
+  ASSERT_EQ(::connect(fd, name, size), 0);
+  const std::vector<char> bytes(1u << 20);
+  while (::send(fd, bytes.data(), bytes.size(), MSG_DONTWAIT) > 0) {
+  }
+  const linger one_second{1, 1};
+  ASSERT_EQ(::setsockopt(fd, SOL_SOCKET, SO_LINGER, &one_second, sizeof one_second), 0);
+
+  int error = 0;
+  const auto io = make_io({}, error).value();
+  io->close(Handle{fd});
+  EXPECT_GE(MetadataIo::of(*io)->slow_calls().sum_ns, 500'000'000u);
+  ::close(listener);
+}
 
 TEST_F(FilesTest, DirectDurableWriteReadsBack) {
   const std::int32_t opened = open_result(path("segment"), {.create = true, .direct = true});
