@@ -209,6 +209,35 @@ TEST_F(PartsTest, PartsWaitForRoomAndNothingOvertakesThem) {
   EXPECT_EQ(code(append({})), Errc::kOk);
 }
 
+TEST_F(PartsTest, AStepDownRefusesThePartsThatWaitAlsoIfTheNodeLeadsAgain) {
+  leave_little_room();
+  ASSERT_EQ(send({hundreds(300)}), Taken::kYes);
+  const std::uint64_t taken = last_index().next() - first_;
+  ASSERT_LT(taken, 300u);
+  node_.group().raft.retire();
+  node_.lead();
+  const Index noop = last_index();
+  appends_->resume();
+  EXPECT_EQ(last_index(), noop);
+  ASSERT_EQ(results().size(), 1u);
+  EXPECT_EQ(code(results()[0]), Errc::kNotLeader);
+  EXPECT_EQ(results()[0].offset(), taken);
+  EXPECT_EQ(results()[0].count(), 300 - taken);
+}
+
+TEST_F(PartsTest, PartsWaitWhileTooMuchIsUncommitted) {
+  raft::Raft& raft = node_.group().raft;
+  raft = raft::Raft({.self = NodeId(1), .voters = {NodeId(1)}, .uncommitted_bytes_max = 3 * kLimit},
+                    raft.hard_state(), raft.log());
+  node_.lead();
+  first_ = last_index().next();
+  ASSERT_EQ(send({hundreds(300)}), Taken::kYes);
+  EXPECT_GT(last_index(), first_);
+  EXPECT_LE(raft.uncommitted_bytes(), 3 * kLimit);
+  EXPECT_TRUE(results().empty());
+  EXPECT_EQ(finish(), std::vector(300, Errc::kOk));
+}
+
 TEST_F(PartsTest, AStopRefusesThePartsThatWait) {
   leave_little_room();
   ASSERT_EQ(send({hundreds(300)}), Taken::kYes);
