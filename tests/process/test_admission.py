@@ -240,8 +240,16 @@ class OldCopyTest(AdmissionCase):
         wait_until(is_noticed, "the leader tells node 3", 90)
 
     def test_a_witness_that_comes_too_late_reports_the_loss(self):
-        cluster, one, two, three = self.with_entry_that_node_2_lacks(witnesses=[1])
-        one.stop()
+        def term(node):
+            return json.loads(self.sluice("inspect", node.directory, "--json").stdout)["shards"][0]["groups"][0]["term"]
+
+        for _ in range(5):
+            cluster, one, two, three = self.with_entry_that_node_2_lacks(witnesses=[1, 2])  # Node 1 keeps a majority.
+            one.stop()
+            if term(one) <= max(term(two), term(three)):  # Else the two would use a term again, and contradict node 1.
+                break
+            cluster.close()
+        Path(two.directory, "admission").write_bytes(b"no evidence")
         two.start()
         three.start()
         self.append_ok(cluster.pipe(), "takes its index", timeout_ms=30_000)
