@@ -77,6 +77,21 @@ const Membership* Coordinator::find_busy(std::string_view name) const {
 
 // --- members -------------------------------------------------------------------------------------
 
+void Coordinator::note_sender(const std::string& group, std::string_view member_id,
+                              const MayRead& may_read) {
+  const auto tag = cluster_tag_of_member(member_id);
+  if (!tag || *tag == cluster_tag(state_.cluster()) || group.size() > kNameBytesMax) return;
+  if (*tag == 0) {
+    // Version 0.3.0 may have made the id in this cluster. Only a restore leaves a generation with a
+    // leader and without members.
+    const StoredGroup* const stored = state_.find_group(group);
+    if (stored == nullptr || stored->generation.leader.empty() ||
+        !stored->generation.members.empty())
+      return;
+  }
+  if (may_use(group, may_read)) old_members_.add(group, member_id, host_.now_ms());
+}
+
 void Coordinator::join(JoinGroupRequest request, const Joiner& joiner, const MayRead& may_read,
                        Answer<JoinGroupResponse> answer) {
   const auto refuse = [&](ErrorCode error) { answer(refusal(request, error)); };
@@ -86,6 +101,8 @@ void Coordinator::join(JoinGroupRequest request, const Joiner& joiner, const May
   if (request.session_timeout_ms < kSessionMsMin || request.session_timeout_ms > kSessionMsMax)
     return refuse(ErrorCode::kInvalidSessionTimeout);
   if (size_bytes_ > kMemoryBytesMax) return refuse(ErrorCode::kGroupMaxSizeReached);
+  note_sender(request.group_id, request.member_id, may_read);
+  if (request.member_id.empty()) old_members_.on_new_member(request.group_id);
 
   auto group = groups_.find(request.group_id);
   if (group == groups_.end()) {
@@ -94,12 +111,14 @@ void Coordinator::join(JoinGroupRequest request, const Joiner& joiner, const May
       last.number = stored->generation.number;
     group = groups_.emplace(request.group_id, Group{{last, host_.now_ms()}}).first;
   }
-  group->second.members.join(std::move(request), joiner, {term_, ++last_serial_, host_.random()},
-                             host_.now_ms(), std::move(answer));
+  const IdSource id{term_, ++last_serial_, host_.random(), cluster_tag(state_.cluster())};
+  group->second.members.join(std::move(request), joiner, id, host_.now_ms(), std::move(answer));
   settle(group);
 }
 
-void Coordinator::sync(SyncGroupRequest request, Answer<SyncGroupResponse> answer) {
+void Coordinator::sync(SyncGroupRequest request, Answer<SyncGroupResponse> answer,
+                       const MayRead& may_read) {
+  note_sender(request.group_id, request.member_id, may_read);
   const auto group = groups_.find(request.group_id);
   if (group == groups_.end()) return answer(refusal(request, ErrorCode::kUnknownMemberId));
   if (size_bytes_ > 2 * kMemoryBytesMax)
@@ -108,7 +127,8 @@ void Coordinator::sync(SyncGroupRequest request, Answer<SyncGroupResponse> answe
   settle(group);
 }
 
-HeartbeatResponse Coordinator::heartbeat(const HeartbeatRequest& request) {
+HeartbeatResponse Coordinator::heartbeat(const HeartbeatRequest& request, const MayRead& may_read) {
+  note_sender(request.group_id, request.member_id, may_read);
   const auto group = groups_.find(request.group_id);
   if (group == groups_.end()) return refusal(request, ErrorCode::kUnknownMemberId);
   return {.error_code = group->second.members.heartbeat(request, host_.now_ms())};
@@ -121,6 +141,7 @@ LeaveGroupResponse Coordinator::leave(const LeaveGroupRequest& request, const Ma
     return refusal(request, ErrorCode::kInvalidRequest);
   const auto group = groups_.find(request.group_id);
   const auto remove = [&](const LeaveGroupRequest::Member& who) {
+    note_sender(request.group_id, who.member_id, may_read);  // it may only have polled too late
     if (group == groups_.end()) return ErrorCode::kUnknownMemberId;
     return group->second.members.leave(who, host_.now_ms());
   };

@@ -14,6 +14,7 @@
 #include <string_view>
 
 #include "tools/listeners/kafka/groups/membership.h"
+#include "tools/listeners/kafka/groups/old_members.h"
 #include "tools/listeners/kafka/protocol/groups_generated.h"
 #include "tools/listeners/kafka/state/state.h"
 
@@ -51,8 +52,11 @@ class Coordinator {
   /// request came. Otherwise a static member could get an id that is older than its last one.
   void join(JoinGroupRequest request, const Joiner& joiner, const MayRead& may_read,
             Answer<JoinGroupResponse> answer);
-  void sync(SyncGroupRequest request, Answer<SyncGroupResponse> answer);
-  [[nodiscard]] HeartbeatResponse heartbeat(const HeartbeatRequest& request);
+  /// A member's id is its right. `may_read` matters only for an id of another cluster (OldMembers).
+  void sync(SyncGroupRequest request, Answer<SyncGroupResponse> answer,
+            const MayRead& may_read = reads_all);
+  [[nodiscard]] HeartbeatResponse heartbeat(const HeartbeatRequest& request,
+                                            const MayRead& may_read = reads_all);
   [[nodiscard]] LeaveGroupResponse leave(const LeaveGroupRequest& request, const MayRead& may_read);
 
   void commit(const OffsetCommitRequest& request, const MayRead& may_read,
@@ -80,10 +84,15 @@ class Coordinator {
   };
   using Groups = std::map<std::string, Group, std::less<>>;
 
+  static bool reads_all(const Topic&) { return true; }
   [[nodiscard]] bool may_use(std::string_view name, const MayRead& may_read) const;
   /// Returns nullptr if the group has no members, and none are on their way.
   [[nodiscard]] const Membership* find_busy(std::string_view name) const;
   [[nodiscard]] ErrorCode admit_commit(const OffsetCommitRequest& request);
+  /// For each request with a member's id.
+  void note_sender(const std::string& group, std::string_view member_id, const MayRead& may_read);
+  /// Returns true if the group could skip records after this commit.
+  [[nodiscard]] bool moves_forward(const OffsetCommitRequest& request) const;
   /// Does what a change of the members asks for. It may erase the group.
   void settle(Groups::iterator group);
 
@@ -91,6 +100,7 @@ class Coordinator {
   const State& state_;
   Host& host_;
   Groups groups_;  // those that are not idle
+  OldMembers old_members_;
   std::size_t size_bytes_ = 0;
   std::int64_t deadline_ms_ = kNeverMs;
   std::uint64_t last_serial_ = 0;

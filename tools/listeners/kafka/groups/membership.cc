@@ -1,6 +1,7 @@
 #include "tools/listeners/kafka/groups/membership.h"
 
 #include <algorithm>
+#include <charconv>
 #include <utility>
 
 #include "tools/listeners/kafka/groups/consumer_protocol.h"
@@ -9,7 +10,7 @@ namespace sluice::kafka {
 namespace {
 
 constexpr std::int64_t kStoreAgainMs = 1000;
-constexpr std::size_t kIdDigits = 8 + 12 + 16;
+constexpr std::size_t kIdDigits = 8 + 4 + 8 + 16;
 
 void add_hex(std::string& text, std::uint64_t number, int digits) {
   while (digits-- > 0) text += "0123456789abcdef"[number >> (4 * digits) & 15];
@@ -19,7 +20,8 @@ std::string new_member_id(std::string_view prefix, const IdSource& source) {
   // A long prefix is not cut, because it could end within a character of UTF-8.
   std::string id = std::string(prefix.size() <= 255 ? prefix : "member") + '-';
   add_hex(id, source.term.value(), 8);
-  add_hex(id, source.serial, 12);
+  add_hex(id, source.cluster, 4);
+  add_hex(id, source.serial, 8);
   add_hex(id, source.random, 16);
   return id;
 }
@@ -42,6 +44,22 @@ ErrorCode store_error(ErrorCode error) {
 }
 
 }  // namespace
+
+std::uint16_t cluster_tag(std::string_view cluster) {
+  std::uint32_t hash = 0x811C9DC5;  // FNV-1a
+  for (const char c : cluster) hash = (hash ^ static_cast<unsigned char>(c)) * 0x01000193;
+  return static_cast<std::uint16_t>(1 + hash % 0xFFFF);
+}
+
+std::optional<std::uint16_t> cluster_tag_of_member(std::string_view member_id) {
+  const std::size_t dash = member_id.find_last_not_of("0123456789abcdef");
+  if (dash == std::string_view::npos || member_id.size() - dash != 1 + kIdDigits)
+    return std::nullopt;
+  const std::string_view digits = member_id.substr(dash + 1 + 8, 4);
+  std::uint16_t tag = 0;
+  std::from_chars(digits.data(), digits.data() + digits.size(), tag, 16);
+  return tag;
+}
 
 const std::string* Membership::Member::metadata(std::string_view protocol) const {
   const auto found = std::ranges::find(protocols, protocol, &Generation::Protocol::name);

@@ -46,7 +46,13 @@ struct IdSource {
   Term term{};
   std::uint64_t serial = 0;  // grows within the term
   std::uint64_t random = 0;
+  std::uint16_t cluster = 0;  // cluster_tag()
 };
+
+/// Returns a hash of the cluster's name. It is never 0, which the ids of version 0.3.0 have.
+[[nodiscard]] std::uint16_t cluster_tag(std::string_view cluster);
+/// Returns IdSource::cluster, or nothing if no coordinator has made this id.
+[[nodiscard]] std::optional<std::uint16_t> cluster_tag_of_member(std::string_view member_id);
 
 inline constexpr std::int64_t kNeverMs = std::numeric_limits<std::int64_t>::max();
 

@@ -18,8 +18,27 @@ ErrorCode partition_problem(const Topic* topic, std::int32_t partition,
 
 }  // namespace
 
+bool Coordinator::moves_forward(const OffsetCommitRequest& request) const {
+  const StoredGroup* const stored = state_.find_group(request.group_id);
+  if (stored == nullptr) return true;
+  for (const auto& [name, partitions] : request.topics) {
+    const Topic* const topic = state_.view().find(name);
+    for (const OffsetCommitRequest::Partition& partition : partitions) {
+      if (topic == nullptr || topic->find(partition.index) == nullptr) continue;
+      const auto old = stored->offsets.find(topic->find(partition.index)->group);
+      if (old == stored->offsets.end() || partition.committed_offset > old->second.offset)
+        return true;
+    }
+  }
+  return false;
+}
+
 ErrorCode Coordinator::admit_commit(const OffsetCommitRequest& request) {
   if (request.group_id.size() > kNameBytesMax) return ErrorCode::kInvalidGroupId;
+  // As for any group whose consumers run.
+  if (request.generation_id < 0 && old_members_.awaits_any(request.group_id, host_.now_ms()) &&
+      moves_forward(request))
+    return ErrorCode::kUnknownMemberId;
   const auto group = groups_.find(request.group_id);
   if (group != groups_.end()) return group->second.members.admit_commit(request, host_.now_ms());
   // Without a generation, a consumer chooses its partitions itself.
@@ -30,6 +49,7 @@ void Coordinator::commit(const OffsetCommitRequest& request, const MayRead& may_
                          Answer<OffsetCommitResponse> answer) {
   if (request.generation_id < 0 && !may_use(request.group_id, may_read))
     return answer(refusal(request, ErrorCode::kGroupAuthorizationFailed));
+  note_sender(request.group_id, request.member_id, may_read);
   if (const ErrorCode error = admit_commit(request); error != ErrorCode::kNone)
     return answer(refusal(request, error));
 

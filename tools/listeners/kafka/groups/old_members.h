@@ -1,0 +1,62 @@
+// Consumers that were members of a group in the cluster from which this one was restored.
+//
+// Such a consumer hears that its id is unknown, and joins again. Some clients first commit their
+// old position without a generation, as an admin tool would. The restored log has other records
+// before that position, so the group would skip them. Therefore the coordinator remembers who has
+// been sent away, until as many new members have come.
+#pragma once
+
+#include <algorithm>
+#include <cstddef>
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <string>
+#include <string_view>
+
+namespace sluice::kafka {
+
+class OldMembers {
+ public:
+  /// The default of max.poll.interval.ms: a consumer joins at its next poll.
+  static constexpr std::int64_t kAwaitedMs = 300'000;
+  static constexpr std::size_t kCountMax = 32'768;
+
+  void add(const std::string& group, std::string_view member_id, std::int64_t now_ms) {
+    if (now_ms >= next_expiry_ms_) expire(now_ms);
+    if (count_ >= kCountMax) return;
+    const std::size_t key = std::hash<std::string_view>()(member_id);
+    count_ += groups_[group].insert_or_assign(key, now_ms + kAwaitedMs).second;
+  }
+
+  /// A consumer joins without an id, so it is not known which one it was.
+  void on_new_member(std::string_view group) {
+    const auto found = groups_.find(group);
+    if (found == groups_.end()) return;
+    found->second.erase(std::ranges::min_element(found->second, {}, &Ends::value_type::second));
+    --count_;
+    if (found->second.empty()) groups_.erase(found);
+  }
+
+  [[nodiscard]] bool awaits_any(std::string_view group, std::int64_t now_ms) const {
+    const auto found = groups_.find(group);
+    return found != groups_.end() &&
+           std::ranges::any_of(found->second, [&](const auto& end) { return end.second > now_ms; });
+  }
+
+ private:
+  using Ends = std::map<std::size_t, std::int64_t>;  // of the wait, by the hash of the old id
+
+  void expire(std::int64_t now_ms) {
+    next_expiry_ms_ = now_ms + 1000;
+    for (auto& [name, ends] : groups_)
+      count_ -= std::erase_if(ends, [&](const auto& end) { return end.second <= now_ms; });
+    std::erase_if(groups_, [](const auto& group) { return group.second.empty(); });
+  }
+
+  std::map<std::string, Ends, std::less<>> groups_;
+  std::size_t count_ = 0;
+  std::int64_t next_expiry_ms_ = 0;
+};
+
+}  // namespace sluice::kafka
