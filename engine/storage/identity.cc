@@ -321,8 +321,9 @@ std::expected<OpenDirectory, std::string> open_directory(io::Io& io, const std::
     DirectoryIdentity identity = wanted;
     identity.directory = {io.random(), io.random()};
     if (identity.shards == 0) identity.shards = shards_default;
-    kUnfounded.remove(io, data_dir);  // of a start that was killed here
-    auto result = remove_temporaries(io, data_dir);
+    if (!founds) kUnfounded.remove(io, data_dir);  // of a start that was killed here
+    auto result = founds ? kUnfounded.set(io, data_dir) : 0;
+    if (result >= 0) result = remove_temporaries(io, data_dir);
     if (result >= 0) {
       result =
           write_admission(io, data_dir, {.founded_ms = founds ? wall_ms(io) : 0, .founds = founds});

@@ -108,6 +108,44 @@ TEST_F(KafkaCoordinator, MembersThatStartTogetherShareOneRebalance) {
   EXPECT_EQ(first->members.size() + second->members.size(), 2u);
 }
 
+TEST_F(KafkaCoordinator, AMemberOfTheClusterBeforeARestoreCommitsNothingUntilItJoins) {
+  const Joined old = stable_member();
+  ASSERT_EQ(commit(old), kNone);
+  store(command::Clamp{"restored", {{GroupId(2), 3}}});
+  store(command::Adopt{"restored", 9});
+  fail_over();
+  const auto move_back = [&] { store(command::Commit{Term{}, "g", {{GroupId(2), 3}}}); };
+  EXPECT_EQ(commit(std::nullopt), kNone) << "no consumer runs";
+
+  const std::string of_0_3_0 = "client-" + std::string(36, '0');
+  for (const std::string& id : {old->member_id, of_0_3_0}) {
+    EXPECT_EQ(beat(JoinGroupResponse{.generation_id = 1, .member_id = id}), kUnknownMemberId);
+    EXPECT_EQ(commit(std::nullopt), kNone) << "the offset does not move forward";
+    EXPECT_EQ(commit(std::nullopt, "u"), kUnknownMemberId) << "it has no offset there";
+    move_back();
+    EXPECT_EQ(commit(std::nullopt), kUnknownMemberId);
+    wait(OldMembers::kAwaitedMs);
+    EXPECT_EQ(commit(std::nullopt), kNone);
+  }
+
+  move_back();
+  EXPECT_EQ(beat(old), kUnknownMemberId);
+  const Joined again = stable_member();
+  wait(10'000);
+  EXPECT_EQ(beat(again), kUnknownMemberId);
+  EXPECT_EQ(beat(JoinGroupResponse{.member_id = of_0_3_0}), kUnknownMemberId);
+  EXPECT_EQ(commit(std::nullopt), kNone) << "a member of this cluster may commit after its end";
+}
+
+TEST_F(KafkaCoordinator, AnIdOfAnotherClusterNeedsTheRightsOfTheGroup) {
+  const Joined old = stable_member();
+  ASSERT_EQ(commit(old), kNone);
+  store(command::Adopt{"restored", 9});
+  fail_over();
+  (void)coordinator->heartbeat({"g", 1, old->member_id}, [](const Topic&) { return false; });
+  EXPECT_EQ(commit(std::nullopt, "u"), kNone);
+}
+
 TEST_F(KafkaCoordinator, AFailoverNeedsNoRebalance) {
   const Joined member = stable_member();
   wait(9000);

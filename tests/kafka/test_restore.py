@@ -3,6 +3,7 @@
 import os
 
 from kafka.protocol.commit import OffsetCommitRequest
+from kafka.protocol.group import HeartbeatRequest, JoinGroupRequest
 
 from harness.env import free_port, wait_until
 from state_case import StateCase
@@ -56,6 +57,25 @@ class RestoreTest(RestoreCase):
         node.kill()
         node.start()
         self.assertEqual(self.committed("fast"), offsets)
+
+    def test_a_running_member_does_not_commit_its_old_position_without_a_generation(self):
+        self.kafka_cluster(1)
+        self.create_topic("t")
+        end = self.produce("t", "abc") + 3
+        self.commit("g", "t", end)
+        store = os.path.join(self.directory, "backup")
+        self.tool("backup", store)
+        member = self.ask_coordinator(JoinGroupRequest[0]("g", 30_000, "", "consumer", [("range", b"")]),
+                                      lambda answer: answer.error_code)
+
+        self.restore(store, "restored")
+        self.produce("t", "uvwxyz")
+        beat = self.ask_coordinator(HeartbeatRequest[0]("g", member.generation_id, member.member_id),
+                                    lambda answer: answer.error_code)
+        commit = self.ask_coordinator(OffsetCommitRequest[2]("g", -1, "", -1, [("t", [(0, end + 4, "")])]),
+                                      lambda answer: answer.topics[0][1][0][1])
+        self.assertEqual([beat.error_code, commit.topics[0][1][0][1]], [25, 25], "UNKNOWN_MEMBER_ID")
+        self.assertEqual(self.read_as("g", 6), list("uvwxyz"))
 
     def test_topics_outlast_a_restore_of_group_0_to_an_index_before_the_first_listener(self):
         self.kafka_cluster(1)

@@ -43,6 +43,7 @@ class JoinDirectoriesTest(CopiesCase):
 
             shutil.rmtree(lost.directory)
             self.restore_node(lost)
+            self.assertTrue(Path(lost.directory, "unfounded").is_dir(), "version 0.3.0 heeds only this mark")
             self.assert_cannot_join(lost, stranger)
 
     def test_a_sole_founder_that_founds_its_cluster_again_stays_down(self):
@@ -87,7 +88,7 @@ class JoinDirectoriesTest(CopiesCase):
         self.sluice("member", "promote", joined.id, *at(cluster), check=0)
         cluster.wait_until_equal((0, 1))
         founder = cluster.nodes[1]
-        wait_until(Path(founder.directory, "members").exists, "it has stored its members")
+        wait_until(lambda: not Path(founder.directory, "unfounded").exists(), "it has stored its members")
         founder.kill()
         cluster.nodes[2].kill()
         Path(founder.directory, "members").unlink()

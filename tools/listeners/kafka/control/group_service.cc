@@ -108,11 +108,11 @@ void GroupService::add_routes(Dispatcher& dispatcher) {
                 answer_to<JoinGroupResponse>(call));
       });
   route<SyncGroupRequest>(dispatcher,
-                          [](Coordinator& to, auto& request, const Call& call, MayRead) {
-                            to.sync(std::move(request), answer_to<SyncGroupResponse>(call));
+                          [](Coordinator& to, auto& request, const Call& call, MayRead may) {
+                            to.sync(std::move(request), answer_to<SyncGroupResponse>(call), may);
                           });
   route<HeartbeatRequest>(dispatcher, [](Coordinator& to, auto& request, const Call& call,
-                                         MayRead) { call.answer(to.heartbeat(request)); });
+                                         MayRead may) { call.answer(to.heartbeat(request, may)); });
   route<LeaveGroupRequest>(dispatcher, [](Coordinator& to, auto& request, const Call& call,
                                           MayRead may) { call.answer(to.leave(request, may)); });
   route<OffsetCommitRequest>(dispatcher,
