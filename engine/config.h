@@ -121,7 +121,8 @@ struct Config {
   std::uint32_t producers_max = 1024;
   /// Disk space that is kept free for a full disk, in bytes, up to 1 TiB. Votes, trims, changes of
   /// members, restarts and the offsets of consumers use it, and ordinary entries never do. Each
-  /// thread has an equal part, in whole segments, and at least three. 0: four segments.
+  /// thread has an equal part, in whole segments, and at least three. 0: four segments, or three
+  /// in a data directory that version 0.3.0 or an older one made.
   std::uint64_t disk_reserve_bytes = 0;
 
   /// Limits for the log of a group. The oldest entries are deleted if the log is larger than

@@ -225,6 +225,13 @@ bool Requests::on_read_reply(Connection& connection, const FrameView& frame) {
       return true;
     }
     if (tells_commit) request->group->read_commit = outcome.commit_index;
+    // A follower without news may stay behind for long, for example with a full disk.
+    const NodeId leader(reply.leader_id());
+    if (outcome.code == Errc::kOk && frame.batches.empty() && leader != kNoNode &&
+        leader != connection.peer() &&
+        router_.to_node(leader, request->read.group).kind == Route::Kind::kGo) {
+      router_.on_not_leader(*request->group, connection, leader);
+    }
   }
   const std::uint64_t tag = request->tag;
   take_out(*request);

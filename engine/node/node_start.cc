@@ -13,6 +13,7 @@
 #include "engine/storage/lost_end.h"
 #include "engine/storage/members_file.h"
 #include "engine/storage/other_streams.h"
+#include "engine/storage/reserve_mark.h"
 #include "engine/storage/restore_mark.h"
 #include "engine/storage/small_file.h"
 #include "segments/number_file.h"
@@ -58,6 +59,8 @@ std::string NodeStart::open_data(std::uint32_t shards_default) {
   lock_ = opened->lock;
   identity_ = opened->identity;
   if (config_.shards == 0) config_.shards = identity_.shards;
+  if (config_.disk_reserve_bytes == 0 && !storage::kReserveOfFour.is_set(io_, config_.data_dir))
+    config_.disk_reserve_bytes = 1;  // the least: three segments
   facts_ = std::make_shared<NodeFacts>(config_.shards);
   facts_->raised_features = opened->features.raised;
   facts_->active_features = opened->features.active;

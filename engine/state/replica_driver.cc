@@ -60,7 +60,7 @@ void ReplicaDriver::turn(bool called) {
 
 void ReplicaDriver::tick() {
   Driver::tick();
-  replica_.is_full = context_.commit.full() || group_.raft.full_node() != kNoNode;
+  replica_.is_full = proposer_.lacks_space();
   proposer_.tick();
   watch_replicas();
   plan_.answer(snapshots_asked_, phase_ == Phase::kFollowing, facts_);

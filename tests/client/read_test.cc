@@ -104,6 +104,27 @@ TEST_F(ClientRead, ALogThatLostItsEndIsReadAgain) {
   EXPECT_EQ(events.reads[2].commit, 4u);
 }
 
+TEST_F(ClientRead, S36_AReaderLeavesAFollowerWithoutNewsForALeaderThatItCanReach) {
+  std::uint32_t leader = 0;
+  a.on_read = [&](int socket, const wire::ClientRead& read) {
+    flatbuffers::FlatBufferBuilder envelope;
+    envelope.Finish(
+        wire::CreateClientReadReply(envelope, read.request_id(), 0, /*commit_index=*/1, 1, leader));
+    a.send_frame(socket, FrameKind::kClientReadReply, envelope);
+  };
+  serve(c, 2, {batch(2, {"b"})});
+  b.dial = FakePeer::Dial::kRefused;
+  start();
+  std::uint64_t tag = 0;
+  for (const std::uint32_t named : {2u, 3u, 3u}) {
+    leader = named;
+    client->read(++tag, {.from = Index(2)});
+    flush(5);
+  }
+  EXPECT_EQ(events.reads[2].node, 1u);
+  EXPECT_EQ(events.reads[3].entries, (Strings{"2:b"}));
+}
+
 TEST_F(ClientRead, TrimmedComesWithTheFirstIndex) {
   serve(a, 10, {}, Errc::kTrimmed, 7);
   start();

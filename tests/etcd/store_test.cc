@@ -35,6 +35,28 @@ DeleteRangeRequest deletion_of(const std::string& key, const std::string& end = 
   return request;
 }
 
+TEST(EtcdReserve, ItTakesTheTransactionsWithWhichKubernetesDeletesAndCompacts) {
+  const auto may_use = [](const TxnRequest& request) {
+    return may_use_reserve(Command{.kind = kTxn, .message = request.SerializeAsString()}.encode());
+  };
+  TxnRequest request;
+  request.add_compare()->set_key("a");
+  request.add_failure()->mutable_request_range()->set_key("a");
+  *request.add_success()->mutable_request_delete_range() = deletion_of("a");
+  EXPECT_TRUE(may_use(request));
+  PutRequest& put =
+      *request.add_failure()->mutable_request_txn()->add_success()->mutable_request_put();
+  put = put_of("compact_rev_key", "12345");
+  EXPECT_TRUE(may_use(request));
+  put = put_of("compact_rev_key", std::string(100, '1'));
+  EXPECT_FALSE(may_use(request));
+  put = put_of("a");
+  EXPECT_FALSE(may_use(request));
+  request.clear_failure();
+  request.add_compare()->set_key(std::string(5000, 'a'));
+  EXPECT_FALSE(may_use(request));
+}
+
 /// A machine with its log. It leads until a test says otherwise.
 struct Node : Replies {
   explicit Node(Machine::Options options = {}, const std::string& log_id = "1/5/first")

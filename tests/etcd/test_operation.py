@@ -151,6 +151,7 @@ class FullDiskTest(OperationCase):
         lease = client.LeaseGrant(TTL=3600).ID
         client.Put(key=b"deleted", value=b"v")
         client.Put(key=b"leased", value=b"v", lease=lease)
+        revision = client.Put(key=b"object", value=b"v").header.revision
         node.wait_for_reserve()
         neighbour = full_disk.Neighbour(os.path.join(disk, "other"))
         neighbour.start()
@@ -161,6 +162,13 @@ class FullDiskTest(OperationCase):
         self.assertIn("full", self.tool("health", check=None))
         deletion = client.DeleteRange(key=b"deleted")
         self.assertEqual(deletion.deleted, 1)
+        # So kube-apiserver deletes, and prepares a compaction.
+        self.assertTrue(client.Txn(compare=[{"key": b"object", "target": "MOD", "mod_revision": revision}],
+                                   success=[{"request_delete_range": {"key": b"object"}}],
+                                   failure=[{"request_range": {"key": b"object"}}]).succeeded)
+        self.assertTrue(client.Txn(compare=[{"key": b"compact_rev_key", "target": "VERSION", "version": 0}],
+                                   success=[{"request_put": {"key": b"compact_rev_key", "value": b"12"}}],
+                                   failure=[{"request_range": {"key": b"compact_rev_key"}}]).succeeded)
         client.LeaseRevoke(ID=lease)
         client.Compact(revision=deletion.header.revision)
         self.assertEqual(client.Range(key=b"leased").count, 0)

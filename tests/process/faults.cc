@@ -1,5 +1,6 @@
 // A library for LD_PRELOAD that gives a node with --io epoll the faults of a machine. Each fault
 // lasts while its file is in the directory $SLUICE_FAULT_DIR (harness/faults.py).
+#undef _FORTIFY_SOURCE  // it would define open()
 #include <dlfcn.h>
 #include <fcntl.h>
 #include <sys/epoll.h>
@@ -9,6 +10,7 @@
 #include <unistd.h>
 
 #include <array>
+#include <cstdarg>
 #include <cstdio>
 #include <cstdlib>
 #include <ctime>
@@ -48,6 +50,16 @@ ssize_t pwritev2(int file, const iovec* parts, int count, off_t offset, int flag
   hang_while("disk_hangs");
   if (has_fault("disk_is_slow")) ::usleep(250'000);
   return next(file, parts, count, offset, flags);
+}
+
+int open(const char* path, int flags, ...) {
+  std::va_list rest;
+  va_start(rest, flags);
+  const bool has_mode = (flags & O_CREAT) != 0 || (flags & O_TMPFILE) == O_TMPFILE;
+  const mode_t mode = has_mode ? va_arg(rest, mode_t) : 0;
+  va_end(rest);
+  if (has_mode) delay_if("creations_are_slow");
+  return ::openat(AT_FDCWD, path, flags, mode);
 }
 
 int rename(const char* from, const char* to) noexcept {

@@ -110,6 +110,7 @@ sluice_long(variants TESTS
   process.LeadershipTest.test_leaders_spread_over_the_nodes_again
   process.LeadershipTest.test_sigterm_of_the_leader_costs_no_election_time_out
   process.MemoryTest.test_s43_a_client_that_never_reads_its_replies
+  process.StallTest.test_creations_are_slow
   process.StallTest.test_directory_syncs_are_slow
   process.StallTest.test_no_disk_is_slow_if_all_are_alike
   process.PauseTest.test_a_follower_that_was_away_catches_up_while_appends_go_on

@@ -14,8 +14,8 @@ LOAD = {"window": 16, "rate": 300, "entry_bytes": 30_000, "timeout_ms": 30_000}
 
 
 class StallTest(ProcessTest):
-    def start_with(self, fault, nodes):
-        cluster = self.cluster(start=False, **SMALL, **STEADY)
+    def start_with(self, fault, nodes, **options):
+        cluster = self.cluster(start=False, **{**SMALL, **options}, **STEADY)
         switches = [with_faults(cluster.nodes[i]) / fault for i in nodes]
         cluster.start()
         self.move_leaders(cluster, "--group", 0, "--to", NODE)
@@ -24,14 +24,17 @@ class StallTest(ProcessTest):
             self.addCleanup(switch.unlink)
         return cluster, self.load(cluster, "load", **LOAD)
 
-    def gives_way(self, fault):
-        cluster, load = self.start_with(fault, [NODE])
+    def gives_way(self, fault, **options):
+        cluster, load = self.start_with(fault, [NODE], **options)
         wait_until(lambda: "disk is much slower" in cluster.nodes[NODE].log(), "the node reports its disk", 30)
         cluster.wait_for_leader(but_not=(NODE,))
         load.wait_for(100)
 
     def test_renames_are_slow(self):
         self.gives_way("renames_are_slow")
+
+    def test_creations_are_slow(self):
+        self.gives_way("creations_are_slow", retain_bytes=1 << 30)  # a log that grows needs new files
 
     def test_directory_syncs_are_slow(self):
         self.gives_way("directory_syncs_are_slow")

@@ -3,6 +3,7 @@
 #include <sys/mount.h>
 #include <unistd.h>
 
+#include <array>
 #include <filesystem>
 
 #include "engine/replica/replica.h"
@@ -41,20 +42,57 @@ void propose_on_full_disk(const std::string& directory) {
     wait_until([&] { return replica->propose("delete").get().has_value(); });
 }
 
-TEST(Reserve, TheCommandsThatAReplicaNamesGoOnAndTheOthersAreRefusedAtOnce) {
+/// Three of five nodes are in `directory`. At least one of the other two follows.
+void propose_beside_full_disks(const std::string& directory) {
+  Nodes nodes({.nodes = 5,
+               .groups = 2,
+               .election_timeout_ms = 1'000,
+               .batch_bytes_max = 64u << 10,
+               .adjust = [&](Config& config) {
+                 config.segment_bytes = 1u << 20;
+                 if (config.node_id > NodeId(2))
+                   config.data_dir = directory + "/" + std::to_string(config.node_id.value());
+               }});
+  const ReplicaOptions options{
+      .keep_bytes = ReplicaOptions::kKeepAll,
+      .timeout_ms = 500,
+      .may_use_reserve = [](std::string_view command) { return command == "delete"; }};
+  const auto replicate = [&](std::size_t node) {
+    return nodes.node(node)->replicate<Forgetful>(GroupId(1), options).value();
+  };
+  const std::array replicas{replicate(0), replicate(1), replicate(2), replicate(3), replicate(4)};
+  const std::string put(60'000, 'p');
+  const auto is_refused_at_once = [&](std::size_t node) {
+    auto reply = replicas[node]->propose(put);
+    const bool is_at_once = reply.ready();
+    const Result<Reply> result = reply.get();
+    return is_at_once && !result && result.error() == Errc::kNoSpace;
+  };
+  wait_until([&] { return is_refused_at_once(0) && is_refused_at_once(1); });
+}
+
+void with_small_disk(const char* size, void (&test)(const std::string&)) {
   const std::string directory =
       std::filesystem::absolute("small-disk-" + std::to_string(::getpid()));
   std::filesystem::create_directory(directory);
   const bool is_mounted = ::unshare(CLONE_NEWNS) == 0 &&
                           ::mount(nullptr, "/", nullptr, MS_REC | MS_PRIVATE, nullptr) == 0 &&
-                          ::mount("tmpfs", directory.c_str(), "tmpfs", 0, "size=10m") == 0;
+                          ::mount("tmpfs", directory.c_str(), "tmpfs", 0, size) == 0;
   if (is_mounted) {
     std::filesystem::create_directory(directory + "/nodes");
-    propose_on_full_disk(directory + "/nodes");
+    test(directory + "/nodes");
     ::umount2(directory.c_str(), MNT_DETACH);
   }
   std::filesystem::remove(directory);
   if (!is_mounted) GTEST_SKIP() << "no small filesystem can be mounted here";
+}
+
+TEST(Reserve, TheCommandsThatAReplicaNamesGoOnAndTheOthersAreRefusedAtOnce) {
+  with_small_disk("size=10m", propose_on_full_disk);
+}
+
+TEST(Reserve, AFollowerWithRoomRefusesAtOnceIfAMajorityIsFull) {
+  with_small_disk("size=24m", propose_beside_full_disks);
 }
 
 }  // namespace

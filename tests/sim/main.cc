@@ -29,6 +29,7 @@ struct Options {
   bool threads = false;
   bool admission = false;
   bool incidents = false;
+  bool full_disks = false;
 };
 
 struct Totals {
@@ -108,9 +109,10 @@ class Runner {
           if (!again) {
             const bool over = options_.minutes > 0 && seconds() >= options_.minutes * 60;
             if (over || (options_.minutes <= 0 && seed > last)) return false;
-            scenario = draw_scenario(
-                seed++, {options_.liveness, options_.calm, options_.bottlenecks, options_.damage,
-                         options_.threads, options_.admission, options_.incidents});
+            scenario =
+                draw_scenario(seed++, {options_.liveness, options_.calm, options_.bottlenecks,
+                                       options_.damage, options_.threads, options_.admission,
+                                       options_.incidents, options_.full_disks});
           }
           run_begun = seconds();
           return true;
@@ -148,12 +150,13 @@ class Runner {
     std::printf("FAILED seed=%llu %s\n", ull(scenario.seed), outcome.violation.c_str());
     std::printf("  commit %s, again by: tests/sim/run --seeds %llu..%llu%s%s --trace\n",
                 options_.commit.c_str(), ull(scenario.seed), ull(scenario.seed),
-                options_.bottlenecks ? " --bottlenecks"
-                : options_.damage    ? (options_.liveness ? " --damage --liveness" : " --damage")
-                : options_.incidents ? " --incidents"
-                : options_.admission ? " --admission"
-                : scenario.liveness  ? " --liveness"
-                                     : "",
+                options_.bottlenecks  ? " --bottlenecks"
+                : options_.damage     ? (options_.liveness ? " --damage --liveness" : " --damage")
+                : options_.full_disks ? " --full-disks"
+                : options_.incidents  ? " --incidents"
+                : options_.admission  ? " --admission"
+                : scenario.liveness   ? " --liveness"
+                                      : "",
                 options_.threads ? " --threads" : "");
     std::fflush(stdout);
     if (options_.shrink_tries > 0) shrink_and_write(scenario, outcome.violation);
@@ -251,6 +254,8 @@ int main(int argc, char** argv) {
   app.add_flag("--damage", options.damage, "each seed has damage on disk, and restarts");
   app.add_flag("--admission", options.admission, "each seed has old copies or missing disks");
   app.add_flag("--incidents", options.incidents, "each seed is an incident of admission");
+  app.add_flag("--full-disks", options.full_disks,
+               "each seed fills disks with a reserve of 3 or 4");
   app.add_flag("--threads", options.threads, "in each seed, starts change the number of shards");
   app.add_flag("--bottlenecks", options.bottlenecks, "no faults, but slow links or a slow disk");
   app.add_flag("--trace", options.trace, "print what happens");

@@ -78,8 +78,9 @@ class Drawer {
       if (options_.damage) scenario_.fsync = "always";
       draw_faults();
       if (options_.damage) draw_damage();
-      if (!options_.damage && !options_.liveness) draw_admission();
-      draw_threads();
+      if (!options_.damage && !options_.liveness && !options_.full_disks) draw_admission();
+      if (!options_.full_disks) draw_threads();
+      if (options_.full_disks) draw_reserve();
       scenario_.compression =
           scenario_.upgrades && Random(scenario_.seed, "compression").below(3) == 0;
     }
@@ -89,7 +90,8 @@ class Drawer {
  private:
   [[nodiscard]] bool is_incident() const {
     const DrawOptions& o = options_;
-    if (o.liveness || o.calm || o.bottlenecks || o.damage || o.threads) return false;
+    if (o.liveness || o.calm || o.bottlenecks || o.damage || o.threads || o.full_disks)
+      return false;
     return o.incidents || Random(scenario_.seed, "is incident").below(o.admission ? 2 : 16) == 0;
   }
 
@@ -181,6 +183,22 @@ class Drawer {
     if (random.coin()) return;
     s.wrong_clock = static_cast<std::uint32_t>(random.between(1, s.nodes));
     s.clock_error_s = random.pick(kErrors);
+  }
+
+  /// The reserves of users. They need segments with room for many votes, and logs that grow.
+  void draw_reserve() {
+    Scenario& s = scenario_;
+    Random random(s.seed, "reserve");
+    s.full_disks = true;
+    s.reserve_segments = static_cast<std::uint32_t>(random.between(3, 4));
+    s.segment_bytes = 2u << 20;
+    s.batch_bytes_max = 64u << 10;
+    s.inflight_bytes_max = std::max<std::uint64_t>(s.inflight_bytes_max, 128u << 10);
+    s.uncommitted_bytes_max = 256u << 10;
+    s.shards = std::min(s.shards, 2u);
+    s.groups = s.shards * static_cast<std::uint32_t>(random.between(2, 3));
+    s.trims = false;
+    s.retain_ms = s.retain_kib = 0;
   }
 
   void draw_bottleneck() {
@@ -689,6 +707,7 @@ void for_settings(S& s, F&& field) {
   field("upgrades", s.upgrades);
   field("rests_early", s.rests_early);
   field("full_disks", s.full_disks);
+  field("reserve_segments", s.reserve_segments);
   field("retain_ms", s.retain_ms);
   field("retain_kib", s.retain_kib);
   field("scrub_ms", s.scrub_ms);

@@ -104,6 +104,7 @@ struct Scenario {
   bool incident = false;     // the run is one of incidents.h
   bool upgrades = true;      // the new cluster activates the features by itself
   std::uint32_t retain_ms = 0, retain_kib = 0;  // how much of a log stays; 0: no bound
+  std::uint32_t reserve_segments = 0;           // with full_disks; 0: large, for small segments
   std::uint32_t scrub_ms = 0;                   // the period of scrubbing; 0: as by default
   std::uint32_t wrong_clock = 0;                // the node whose clock is wrong, from 1; 0: none
   std::int64_t clock_error_s = 0;               // by so much
@@ -131,6 +132,7 @@ struct DrawOptions {
   bool threads = false;      // always with different and changing numbers of shards
   bool admission = false;    // always with old copies and missing disks
   bool incidents = false;    // always one of incidents.h
+  bool full_disks = false;   // always with full disks in the end, and the reserves of users
 };
 
 /// The scenario that is `seed`.
