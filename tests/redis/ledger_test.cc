@@ -4,6 +4,7 @@
 #include "tests/redis/stream_model.h"
 #include "tools/listeners/redis/log/cutter.h"
 #include "tools/listeners/redis/log/reply_matcher.h"
+#include "tools/listeners/redis/log/reserve.h"
 #include "tools/listeners/redis/log/rounds.h"
 
 namespace sluice::redis::test {
@@ -171,6 +172,27 @@ TEST(RedisReplyMatcher, AnExemptReplyWaitsForEarlierOnesAlsoInALongPipeline) {
     }
     EXPECT_EQ(matcher.exempt_bytes(), depth < 64 ? 5u : 0u);
   }
+}
+
+TEST(RedisReplyMatcher, SeesALoginAlsoIfItCannotCount) {
+  for (const char* const commands : {"GET a\r\nRESET\r\nAUTH a\r\n", "CLIENT REPLY ON\r\n"}) {
+    ReplyMatcher matcher;
+    matcher.on_commands(commands);
+    for (const char* const part : {"-NOAUTH a", " +b\r\n+RES", "ET\r\n"}) matcher.on_replies(part);
+    EXPECT_FALSE(matcher.has_success()) << commands;
+    matcher.on_replies("+OK\r\n");
+    EXPECT_TRUE(matcher.has_success()) << commands;
+  }
+}
+
+TEST(RedisReserve, TakesEachNoteButTheBeginningOfAComparison) {
+  using enum Note::Kind;
+  for (const Note::Kind kind :
+       {kFork, kDigest, kSound, kDiffers, kCannotApply, kRecover, kSkipped, kRecovered}) {
+    EXPECT_TRUE(may_use_reserve(encode(Note{.kind = kind}))) << static_cast<int>(kind);
+  }
+  EXPECT_FALSE(may_use_reserve(encode(Note{.kind = kPrepare})));
+  EXPECT_FALSE(may_use_reserve(encode(Note{.kind = kSound}) + 'x'));
 }
 
 TEST(RedisCutter, TakesNothingAfterTheLastCutAndMarksEachEnd) {

@@ -35,7 +35,9 @@ class AccessTest(RedisCase):
             for user in "default", "anna", "selector":
                 denied = {name for name, arity in arities.items()
                           if own.ask("ACL", "DRYRUN", user, *[*name.split("|"), *["0"] * 20][:abs(arity)]) != "OK"}
-                self.assertEqual({name for name in denied if not name.startswith("cluster|")}, refused - {"cluster"}, user)
+                # The proxy runs CLIENT KILL, and CLIENT UNPAUSE stands for the right to it.
+                self.assertEqual({name for name in denied if not name.startswith("cluster|")},
+                                 refused - {"cluster", "client|unpause"} | {"client|kill"}, user)
                 self.assertIn("cluster|reset", denied)
 
         for login in ("default", "secret"), ("anna", "a"), ("selector", "s"), ("reader", "r"):

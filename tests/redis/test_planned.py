@@ -1,15 +1,15 @@
 """A planned step loses no reply: each job that leaves a list reaches a worker."""
 
 import itertools
-import os
+import socket
 import threading
 import time
 
 from harness.env import wait_until
 from redis_case import IO_THREADS, RedisCase
+from redis_nodes import ask_own
 from resp import Connection, Refusal
-
-OLD_BINARY = os.environ.get("SLUICE_REDIS_OLD_BIN")
+from test_repair import BAD_WRITE, RepairCase
 
 
 class Jobs:
@@ -124,15 +124,43 @@ class PlannedLongTest(PlannedCase):
             self.run_steps(self.all_steps(6))
             self.redis.close()
 
-    def test_nodes_of_0_3_0_and_new_ones_forward_to_each_other(self):
-        if not OLD_BINARY:
-            self.skipTest("needs SLUICE_REDIS_OLD_BIN: the program `sluice` of 0.3.0, beside its `sluice-redis`")
-        self.redis_cluster(start=False)
-        old, new, other = self.nodes.values()
-        old.binary = OLD_BINARY
-        self.start_nodes()
-        for count, primary in enumerate((old, new, old, other)):
-            self.transfer(primary)
-            for node in self.nodes.values():
-                self.assertEqual(self.connect(node).ask("INCR", f"n{node.id}"), count + 1)
-        self.assert_equal_digests()
+    def test_the_next_leader_waits_for_a_primary_that_answers_late(self):
+        late = self.enterContext(socket.create_server(("127.0.0.1", 0)))  # Only its kernel answers.
+        self.redis_cluster(redis_forward_address="%s:%d" % late.getsockname())
+        follower, began = self.follower(), time.monotonic()
+        self.transfer(follower)
+        self.assertGreater(time.monotonic() - began, 2.5)
+
+
+class HeldRepliesLongTest(RepairCase):
+    def hold_replies(self):
+        """Returns the primary, and a client whose reply it holds."""
+        self.redis_cluster(redis_server=self.wrapped_server(), settings="maxclients 8")
+        primary = self.primary()
+        blocked = self.connect(primary)
+        blocked.send(("BLPOP", "queue", 0))
+        wait_until(lambda: "blocked_clients:1" in ask_own(primary, "INFO", "clients"), "a client waits")
+        self.check_settings.write_text("no such setting")  # So the primary gets no snapshot yet.
+        self.connect(primary).send(BAD_WRITE)
+        self.wait_for_metric("holds_replies", 1, primary)
+        ask_own(primary, "RPUSH", "queue", "job")
+        offset = ask_own(primary, "ROLE")[1]
+        wait_until(lambda: self.metric(primary, "offset_bytes") >= offset, "the log has the write")
+        return primary, blocked
+
+    def test_clients_that_give_up_leave_no_connection_and_no_command(self):
+        primary, blocked = self.hold_replies()
+        for node in [*self.nodes.values()] * 10:
+            with Connection(node.redis_port) as client:
+                client.send(("INCR", "late"))
+                client.socket.shutdown(socket.SHUT_WR)
+                self.assertRaises(ConnectionError, client.receive)
+        self.check_settings.unlink()
+        self.wait_until_repaired(*self.others(primary))
+        self.assertEqual(blocked.receive(), ["queue", "job"])
+        self.assertIsNone(blocked.ask("GET", "late"))
+
+    def test_a_stop_ends_and_lets_no_reply_leave(self):
+        primary, blocked = self.hold_replies()
+        self.assertEqual(primary.stop(), 0)
+        self.assertRaises(ConnectionError, blocked.receive)

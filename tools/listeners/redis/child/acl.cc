@@ -10,11 +10,9 @@ namespace {
 
 /// The other commands of the category `admin` are refused, also those of later versions of Redis.
 /// MONITOR would never rest: it shows the ROLE of each round, and that line needs another round.
-/// The proxy runs CLIENT KILL itself, and asks Redis only for the right to it.
 constexpr auto kHarmlessCommands = std::to_array<std::string_view>(
-    {"acl|log", "client|kill", "client|list", "client|no-evict", "client|unblock", "commandlog",
-     "config|get", "config|resetstat", "lastsave", "latency", "module|list", "pfselftest", "role",
-     "slowlog"});
+    {"acl|log", "client|list", "client|no-evict", "client|unblock", "commandlog", "config|get",
+     "config|resetstat", "lastsave", "latency", "module|list", "pfselftest", "role", "slowlog"});
 
 std::vector<std::string> refusing_rules(Channel& redis) {
   // MIGRATE sends writes away before they are durable. The debugger answers for writes that it
@@ -48,6 +46,8 @@ void restrict_users(Channel& redis) {
     if (user.text == kNodeUser) continue;
     std::vector<std::string> command{"ACL", "SETUSER", user.text, "clearselectors"};
     command.insert(command.end(), rules.begin(), rules.end());
+    if (redis.call({"ACL", "DRYRUN", user.text, "CLIENT", "KILL", "ID", "1"}).text == "OK")
+      command.emplace_back("+client|unpause");
     const Value fields = redis.call({"ACL", "GETUSER", user.text});
     for (std::size_t i = 0; i < fields.items.size(); i += 2) {
       if (fields.at(i).text != "selectors") continue;

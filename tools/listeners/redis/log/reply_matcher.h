@@ -33,12 +33,14 @@ class ReplyMatcher {
   void on_replies(std::string_view bytes) {
     while (!bytes.empty() && !is_lost_) bytes.remove_prefix(take_one_reply(bytes));
     received_ += bytes.size();
+    watch_login(bytes);
   }
   /// The same up to the end of one reply. Returns the number of bytes. Precondition: !is_lost().
   [[nodiscard]] std::size_t take_one_reply(std::string_view bytes) {
     std::string_view rest = bytes;
     const bool has_ended = replies_.take(rest);
     received_ += bytes.size() - rest.size();
+    watch_login(bytes.substr(0, bytes.size() - rest.size()));
     if (has_ended) add_reply(received_);
     is_lost_ |= replies_.is_lost();
     return bytes.size() - rest.size();
@@ -57,11 +59,11 @@ class ReplyMatcher {
     return exempt_.front().end - released_;
   }
 
-  /// True if it cannot count any more. Then the next four are out of date.
+  /// True if it cannot count any more. Then sent() and answered() are out of date.
   [[nodiscard]] bool is_lost() const { return is_lost_; }
   [[nodiscard]] std::uint64_t sent() const { return sent_; }
   [[nodiscard]] std::uint64_t answered() const { return answered_; }
-  /// True after a reply that a client cannot get before it has logged in.
+  /// True after a reply that a client cannot get before it has logged in, also if is_lost().
   [[nodiscard]] bool has_success() const { return has_success_; }
   [[nodiscard]] bool is_inside_reply() const { return !is_lost_ && received_ > reply_begin_; }
   /// True if each command is known to have its reply.
@@ -135,7 +137,6 @@ class ReplyMatcher {
       return;
     }
     ++answered_;
-    has_success_ |= replies_.error().empty() && end - reply_begin_ != sizeof "+RESET\r\n" - 1;
     const bool is_exempt = (exempt_bits_ & 1) != 0 || (answered_ > last_script_ && is_refusal());
     exempt_bits_ >>= 1;
     if (is_exempt && !exempt_.empty() && exempt_.back().end == reply_begin_) {
@@ -146,6 +147,16 @@ class ReplyMatcher {
     reply_begin_ = end;
   }
 
+  /// Before a login, each reply is one line: an error, or that of RESET.
+  void watch_login(std::string_view bytes) {
+    constexpr std::string_view kReset = "+RESET\r\n";
+    for (; !bytes.empty() && !has_success_; bytes.remove_prefix(1)) {
+      if (column_ == 0) is_error_line_ = bytes.front() == '-';
+      has_success_ = !is_error_line_ && bytes.front() != kReset[column_];
+      column_ = bytes.front() == '\n' ? 0 : column_ + 1;
+    }
+  }
+
   [[nodiscard]] bool is_refusal() const {
     const std::string_view error = replies_.error();
     return !error.empty() && std::ranges::any_of(kRefusals, [&](std::string_view refusal) {
@@ -154,7 +165,8 @@ class ReplyMatcher {
   }
 
   Framer commands_{Framer::Source::kClient}, replies_{Framer::Source::kReplies};
-  bool is_lost_ = false, has_success_ = false;
+  bool is_lost_ = false, has_success_ = false, is_error_line_ = false;
+  std::size_t column_ = 0;                                   // in a reply before the login
   std::uint64_t sent_ = 0, answered_ = 0, last_script_ = 0;  // they count commands, from 1
   std::uint64_t exempt_bits_ = 0;  // the lowest is that of the oldest unanswered command
   std::uint64_t received_ = 0, released_ = 0, reply_begin_ = 0;

@@ -9,6 +9,7 @@
 
 #include "tools/listeners/redis/log/entry.h"
 #include "tools/listeners/redis/log/framer.h"
+#include "tools/listeners/redis/log/note.h"
 
 namespace sluice::redis {
 
@@ -51,10 +52,12 @@ namespace sluice::redis {
 }
 
 /// For ReplicaOptions::may_use_reserve. A piece must consist of whole commands, which only delete
-/// or are Redis' own bookkeeping. Claims are small, and without them nobody could delete.
+/// or are Redis' own bookkeeping. Claims are small, and without them nobody could delete. So are
+/// notes: a repair must go on, and a comparison must end. But none begins.
 [[nodiscard]] inline bool may_use_reserve(std::string_view entry) {
   static constexpr auto kBookkeeping =
       std::to_array<std::string_view>({"ping", "select", "multi", "exec", "replconf"});
+  if (const auto note = decode_note(entry)) return note->kind != Note::Kind::kPrepare;
   const auto decoded = decode_entry(entry);
   const Piece* const piece = decoded ? std::get_if<Piece>(&*decoded) : nullptr;
   if (piece == nullptr) return decoded.has_value();

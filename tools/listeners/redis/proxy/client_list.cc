@@ -79,6 +79,7 @@ std::string with_real_addresses(std::string_view reply, const ClientTable& clien
   for (rest.remove_prefix(text.size()); !rest.empty();) {
     std::string_view line = take_line(rest);
     const auto client = find_client(line, clients);
+    if (client != clients.end() && client->second.is_own()) continue;
     const std::size_t begin = line.find(" addr="), end = line.find(" fd=");
     if (client != clients.end() && begin < end && end != std::string_view::npos) {
       text += line.substr(0, begin);
@@ -113,7 +114,8 @@ Kill plan_kill(const std::vector<std::string>& words, std::uint64_t own_id, std:
   while (!list.empty()) {
     const std::string_view line = take_line(list);
     const auto client = find_client(line, clients);
-    if (client == clients.end() || (skips_own && client->first == own_id)) continue;
+    if (client == clients.end() || client->second.is_own()) continue;
+    if (skips_own && client->first == own_id) continue;
     const Listed one{client->first, client->second, line};
     if (std::ranges::all_of(filters, [&](const Filter& matches) { return matches(one); }))
       kill.ids.insert(one.id);

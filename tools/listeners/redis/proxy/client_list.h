@@ -14,11 +14,15 @@ namespace sluice::redis {
 /// The two ends of a client's connection to its node, as "10.0.0.1:4711".
 struct Endpoints {
   std::string client{}, node{};
+
+  /// True for a node's own client, such as Sentinel's probe. No other one has the port 0.
+  [[nodiscard]] bool is_own() const { return client.ends_with(":0"); }
 };
-/// By Redis' id of the connection. The node's own connections are not in it.
+/// By Redis' id of the connection. It has only those that pass the proxy.
 using ClientTable = std::unordered_map<std::uint64_t, Endpoints>;
 
-/// Takes a whole reply to CLIENT LIST or CLIENT INFO. It returns an error unchanged.
+/// Takes a whole reply to CLIENT LIST or CLIENT INFO. It returns an error unchanged, and
+/// leaves out the nodes' own clients.
 [[nodiscard]] std::string with_real_addresses(std::string_view reply, const ClientTable& clients);
 
 struct Kill {

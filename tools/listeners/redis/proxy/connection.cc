@@ -63,7 +63,7 @@ void Connection::decline() {
 
 void Connection::dial(Fd node, std::unique_ptr<Cipher> cipher, std::uint64_t key) {
   Greeting greeting{.key = key, .endpoints = endpoints};
-  if (unanswered_greetings_ % 2 == 1) greeting.version = 1;
+  if (greets_old_node_) greeting.version = 1;
   server_.open(std::move(node), std::move(cipher));
   server_.send(greeting.encode());
   set_state(State::kDialing);
@@ -72,8 +72,18 @@ void Connection::dial(Fd node, std::unique_ptr<Cipher> cipher, std::uint64_t key
 
 void Connection::take_welcome(std::string_view bytes) {
   if (bytes == Greeting::kWelcome) return begin_relay(State::kForwarded);
-  unanswered_greetings_ = 2 * (failed_dials() + 1);
+  skip_address();
   hang_up();
+}
+
+void Connection::skip_address() {
+  ++failed_dials_;
+  greets_old_node_ = false;
+}
+
+void Connection::forget_dials() {
+  failed_dials_ = 0;
+  greets_old_node_ = false;
 }
 
 void Connection::hang_up() {
@@ -148,6 +158,13 @@ void Connection::close_if_stalled() {
   close();
 }
 
+/// A repair can take longer than clients wait. Those that go must free their slots, and the
+/// commands that Redis has not got must not run afterwards.
+bool Connection::has_given_up() const {
+  return session_ && client_.has_hung_up() && (is_paused_ || session_->has_waiting_command()) &&
+         owner_.awaits_repair();
+}
+
 /// Passes on the end of each side to the other one.
 void Connection::follow_ends() {
   if (relays() && client_.has_ended() && !(session_ && session_->has_waiting_command())) {
@@ -172,8 +189,7 @@ void Connection::follow_ends() {
 void Connection::on_client(bool is_readable) {
   if (is_readable && session_ && !is_leaving_ && !owner_.admits_commands(*this)) {
     is_paused_ = true;
-    client_.want_input(false);
-    return;
+    return update();
   }
   if (is_readable) {
     const std::size_t room = relays() ? window_bytes(owner_.buffered_bytes) : kWindowBytesMin;
@@ -284,15 +300,24 @@ bool Connection::takes_commands() const {
 
 void Connection::update() {
   if (state_ == State::kDialing && (server_.has_ended() || server_.has_failed())) {
-    const bool tries_old_version = ++unanswered_greetings_ % 2 == 1;
+    const bool tries_old_version = !greets_old_node_ && server_.has_written();
     hang_up();
-    if (tries_old_version) owner_.on_waiting(*this);
+    if (tries_old_version) {
+      greets_old_node_ = true;
+      owner_.on_waiting(*this);
+    } else {
+      skip_address();
+    }
   }
   if (state_ == State::kClosed) return;
   // A client that has only stopped sending still gets its replies.
   const bool has_left = client_.has_ended() && !relays() && state_ != State::kClosing &&
                         (early_.empty() || state_ != State::kWaiting) && state_ != State::kDialing;
   if (client_.has_failed() || has_left) return close();
+  if (has_given_up()) {
+    if (!is_from_node_) return close();
+    begin_leaving();  // Its node may drain, and still wants the replies.
+  }
 
   if (session_ && session_->id() != 0 && session_->has_waiting_command() &&
       server_.unsent_bytes() == 0 && owner_.admits_commands(*this)) {
@@ -308,7 +333,7 @@ void Connection::update() {
   owner_.buffered_bytes += bytes - std::exchange(counted_bytes_, bytes);
   if (client_.unsent_bytes() > 0) set_lagging(false);  // A slow client must not stop the others.
   if (is_paused_) is_paused_ = session_ && !is_leaving_ && !owner_.admits_commands(*this);
-  client_.want_input(takes_commands(), /*wants_hang_up=*/state_ == State::kClosing);
+  client_.want_input(takes_commands(), /*wants_hang_up=*/state_ == State::kClosing || session_);
   server_.want_input(reply_room() > 0, /*wants_hang_up=*/true);
 }
 

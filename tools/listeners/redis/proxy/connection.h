@@ -39,6 +39,8 @@ class Connection : public std::enable_shared_from_this<Connection> {
     virtual void hold(Connection& connection, std::string_view replies) = 0;
     /// If it returns false, call update() when Redis may get commands again.
     virtual bool admits_commands(Connection& connection) = 0;
+    /// True while commands and replies wait for a repair. Only in the state kLocal.
+    [[nodiscard]] virtual bool awaits_repair() const = 0;
     /// A command waits for Redis' offset or for replies: call update() after the next turn. In the
     /// state kWaiting: dial again at once.
     virtual void on_waiting(Connection& connection) = 0;
@@ -67,8 +69,10 @@ class Connection : public std::enable_shared_from_this<Connection> {
   /// In the state kWaiting: goes on with a socket to the primary's node. Choose its address by
   /// failed_dials().
   void dial(Fd node, std::unique_ptr<Cipher> cipher, std::uint64_t key);
-  [[nodiscard]] std::size_t failed_dials() const { return unanswered_greetings_ / 2; }
-  void skip_address() { unanswered_greetings_ += 2; }
+  [[nodiscard]] std::size_t failed_dials() const { return failed_dials_; }
+  void skip_address();
+  /// The primary has changed.
+  void forget_dials();
   /// In the state kDialing: waits again. No byte of the client has left.
   void hang_up();
   /// Before any byte of the client has left: answers with this line.
@@ -123,6 +127,7 @@ class Connection : public std::enable_shared_from_this<Connection> {
   void begin_leaving();
   void begin_closing();
   void follow_ends();
+  [[nodiscard]] bool has_given_up() const;
   void watch_subscriber(std::size_t read_bytes, std::size_t room);
   void set_lagging(bool lags);
   void set_state(State state);
@@ -136,9 +141,10 @@ class Connection : public std::enable_shared_from_this<Connection> {
   bool is_paused_ = false, is_leaving_ = false;
   bool lags_ = false, has_large_read_ = false;  // of a subscriber; the latter since a release
   std::size_t unchecked_bytes_ = 0;             // of its messages, since Redis had none left
-  std::size_t unanswered_greetings_ = 0;        // each second one has version 1
-  Buffer early_;                                // from the client, before the relay begins
-  std::unique_ptr<Session> session_;            // only in the state kLocal
+  std::size_t failed_dials_ = 0;
+  bool greets_old_node_ = false;      // with version 1
+  Buffer early_;                      // from the client, before the relay begins
+  std::unique_ptr<Session> session_;  // only in the state kLocal
   std::size_t held_bytes_ = 0, counted_bytes_ = 0;
   std::optional<std::uint64_t> taken_bytes_;  // by the client, while the connection lingers
 };

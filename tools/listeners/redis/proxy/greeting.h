@@ -5,8 +5,8 @@
 //               that it has connected to text
 //
 // The key comes from the claim and the cluster, so only readers of the log know it. The primary
-// answers kWelcome, or kNotNow before it closes. So a node that gets neither byte may have met
-// release 0.3.0, and tries again with version 1.
+// answers kWelcome, or kNotNow before it closes. So a node that has connected, and gets neither
+// byte, may have met release 0.3.0. It tries once with version 1.
 //
 // After kWelcome, the link carries a client's bytes. The end of its input asks the primary to
 // deliver the remaining replies, and to close. After a request to hand over, the primary closes the

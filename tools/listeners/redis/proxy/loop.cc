@@ -107,6 +107,12 @@ std::size_t Stream::unread_bytes() const {
   return static_cast<std::size_t>(queued);
 }
 
+bool Stream::is_connected() const {
+  sockaddr_storage peer{};
+  socklen_t size = sizeof peer;
+  return ::getpeername(watch_.descriptor().get(), reinterpret_cast<sockaddr*>(&peer), &size) == 0;
+}
+
 bool Stream::is_closed_by_peer() const {
   pollfd wanted{watch_.descriptor().get(), POLLRDHUP, 0};
   return ::poll(&wanted, 1, 0) == 1;

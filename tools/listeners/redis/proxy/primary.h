@@ -58,6 +58,8 @@ class Primary : public std::enable_shared_from_this<Primary> {
   [[nodiscard]] bool admits_commands();
   /// True while a script runs for so long that Redis answers ROLE with an error.
   [[nodiscard]] bool is_busy() const { return is_busy_; }
+  /// True while no majority can apply the log. That has no limit of time.
+  [[nodiscard]] bool holds_replies() const { return *holds_replies_; }
 
   /// Runs a command as the node's user. `on_reply` runs in a later turn, while the Primary lives.
   void ask(const std::vector<std::string>& command, std::function<void(const Value&)> on_reply);

@@ -9,9 +9,9 @@ namespace sluice::redis {
 namespace {
 
 constexpr int kRetryMs = 20;
-/// A primary that does not answer its successor within so many retries counts as failed. A stall of
-/// the successor's own machine counts as one.
-constexpr int kAnswerRetriesMax = 12;
+/// A primary whose machine does not take its successor's connection within so many retries counts
+/// as failed. A stall of the successor's own machine counts as one.
+constexpr int kConnectRetriesMax = 12;
 /// A refused client has this time to read its error.
 constexpr auto kRefusalTime = std::chrono::milliseconds(200);
 constexpr std::size_t kRefusedMax = 64;
@@ -59,6 +59,7 @@ void Proxy::set_route(Route route) {
     if (next.claim_id != route_.claim_id) {
       for (Connection* const connection : all_in(State::kForwarded)) connection->cut_off_if_open();
       for (Connection* const connection : all_in(State::kDialing)) connection->hang_up();
+      for (Connection* const connection : unplaced_) connection->forget_dials();
     }
     route_ = std::move(next);
     retry_at_ = {};
@@ -142,12 +143,16 @@ bool Proxy::await_hand_over(const Address& address, std::uint64_t key) {
   });
   const std::chrono::milliseconds pause(kRetryMs);
   const auto deadline = Clock::now() + options_.drain_time();
-  for (int retries = 0; has_answered ? Clock::now() < deadline : retries < kAnswerRetriesMax;
+  // The kernel answers also for a process that is late.
+  bool is_alive = false, has_ended = false;
+  for (int retries = 0; is_alive ? Clock::now() < deadline : retries < kConnectRetriesMax;
        ++retries) {
-    if (end.wait_for(pause) == std::future_status::ready) break;
+    has_ended = end.wait_for(pause) == std::future_status::ready;
+    if (has_ended) break;
+    if (!is_alive) run_and_wait([&] { is_alive = link->is_connected(); });
   }
   run_and_wait([&] { link.reset(); });
-  return has_answered;
+  return has_answered || (is_alive && !has_ended);
 }
 
 // --- the loop ----------------------------------------------------------------------------------
@@ -402,7 +407,7 @@ void Proxy::on_kill(Connection& connection, std::vector<std::string> words) {
 
 void Proxy::on_waiting(Connection& connection) {
   if (connection.state() == State::kWaiting) {
-    retry_at_ = {};
+    place(connection);
   } else {
     paused_.insert(&connection);
   }

@@ -68,7 +68,8 @@ class Proxy final : private Connection::Owner {
   void drain();
   /// Runs `work` on the proxy's thread.
   void post(Loop::Work work) { loop_.post(std::move(work)); }
-  /// Call it before a claim. It asks the primary's node to drain, and waits for that if it answers.
+  /// Call it before a claim. It asks the primary's node to drain, and waits for that if its machine
+  /// takes the connection.
   void ask_to_hand_over();
 
   [[nodiscard]] std::uint16_t port() const { return port_; }
@@ -87,6 +88,7 @@ class Proxy final : private Connection::Owner {
   void on_greeting(Connection& connection, const Greeting& greeting) override;
   void hold(Connection& connection, std::string_view replies) override;
   bool admits_commands(Connection& connection) override;
+  [[nodiscard]] bool awaits_repair() const override { return primary_->holds_replies(); }
   void on_waiting(Connection& connection) override;
   void on_kill(Connection& connection, std::vector<std::string> words) override;
   void on_leaving(Connection& connection) override;
@@ -107,7 +109,7 @@ class Proxy final : private Connection::Owner {
   void end_leaving();
   void leave_all(State state);
   [[nodiscard]] std::vector<Connection*> all_in(State state) const;
-  /// Returns true if the node at `address` has answered.
+  /// Returns true if the node at `address` has answered, or has had all the time for it.
   bool await_hand_over(const Address& address, std::uint64_t key);
   void follow_hand_over();
   [[nodiscard]] bool serves() const;

@@ -23,6 +23,8 @@ constexpr std::string_view kLargeDeletion =
     "NOSPACE the cluster's disks are full, and this deletion is too long: name fewer keys at once";
 constexpr std::string_view kNoKill =
     "ERR CLIENT KILL cannot run in a transaction, or after a subscription, a push or CLIENT REPLY";
+constexpr std::string_view kMayNotKill =
+    "-NOPERM this user has no permissions to run the 'client|kill' command\r\n";
 
 bool is_script(std::string_view name) {
   return name == "eval" || name == "evalsha" || name == "fcall";
@@ -58,8 +60,10 @@ std::string Session::opening() const {
 // --- commands ----------------------------------------------------------------------------------
 
 void Session::add_commands(std::string_view bytes, bool has_replies) {
-  if (!has_replies && matcher_.is_idle() && !commands_.has_part())
+  if (!has_replies && matcher_.is_idle() && !commands_.has_part()) {
     batch_scripts_ = awaited_role_ = 0;
+    batch_max_ = std::min(batch_max_, kFirstBatch);  // The next scripts may write far more.
+  }
   received_bytes_ += bytes.size();
   commands_.add(bytes);
 }
@@ -126,13 +130,13 @@ void Session::begin_command(std::string& out) {
   pass(out, commands_.bytes());
 }
 
-/// The client's own user first kills a connection that does not exist. So Redis checks its rights.
+/// Redis first checks the client's rights, by the command that stands for CLIENT KILL (acl.h).
 void Session::begin_kill(std::string& out) {
   if (is_in_transaction_ || matcher_.is_lost()) return refuse(out, kNoKill);
   kill_ = words_of(commands_.bytes());
   killing_ = Killing::kAsksRedis;
   drops_rest_ = true;
-  pass(out, encode_command({"CLIENT", "KILL", "ID", "9223372036854775807"}), Edit::Kind::kKill);
+  pass(out, encode_command({"CLIENT", "UNPAUSE"}), Edit::Kind::kKill);
 }
 
 /// True if the command can add to the replication stream.
@@ -243,7 +247,8 @@ std::string Session::edited(const Edit& edit, std::string_view reply) {
     case Edit::Kind::kAddresses:
       return with_real_addresses(reply, shared_->clients);
     case Edit::Kind::kKill:
-      killing_ = reply == ":0\r\n" ? Killing::kAllowed : Killing::kNo;
+      killing_ = reply == kOk ? Killing::kAllowed : Killing::kNo;
+      if (reply.starts_with("-NOPERM ")) return std::string(kMayNotKill);
       return killing_ == Killing::kNo ? std::string(reply) : std::string();
     case Edit::Kind::kRefusal:
       return '-' + std::string(edit.why) + "\r\n";

@@ -69,7 +69,7 @@ class Session {
 
   /// 0: not known yet.
   [[nodiscard]] std::uint64_t id() const { return id_; }
-  [[nodiscard]] bool has_subscribed() const { return has_subscribed_; }
+  [[nodiscard]] bool has_subscribed() const { return has_subscribed_ && matcher_.has_success(); }
   /// True if the client has sent much, and no reply has shown that it has logged in.
   [[nodiscard]] bool may_flood() const {
     return !matcher_.has_success() && received_bytes_ > 2 * CommandQueue::kWholeBytesMax;
