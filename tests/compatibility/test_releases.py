@@ -307,7 +307,9 @@ class RollingTest(ReleaseCase):
         self.secure_cluster_with(self.release("0.2.0"))
 
     def test_a_secure_cluster_with_a_node_of_0_3_0(self):
-        self.secure_cluster_with(self.release("0.3.0"))
+        cluster, operator = self.secure_cluster_with(self.release("0.3.0"))
+        self.assertIn("not possible yet: redis_import", self.command(TODAY, cluster, "upgrade", "--check", *operator, *PATIENT).stdout)
+        self.command(TODAY, cluster, "upgrade", *operator, *PATIENT, status=1)
 
     def secure_cluster_with(self, old):
         tls = os.path.join(self.directory, "tls")
@@ -320,6 +322,9 @@ class RollingTest(ReleaseCase):
         cluster.nodes[3].binary = old
         cluster._control = cluster.start().pipe(*operator)
         cluster.wait_until_equal(GROUPS)
+        # Not wait_until_founded(): a feature that the old program lacks stays inactive.
+        wait_until(lambda: all("access" in cluster.control.status(i).get("formats", {}).get("active", []) for i in cluster.nodes),
+                   "all nodes have the format for users", 60)
         self.command(TODAY, cluster, "user", "add", "shop", "--rights", "read,append", "--on", 1, *operator, *PATIENT)
         for program in old, TODAY:
             self.load_through(self.pipe_of(program, cluster, *shop), 1)
@@ -333,6 +338,7 @@ class RollingTest(ReleaseCase):
             node.start()
             self.wait_until_caught_up(cluster, node, 1)
         self.check(cluster, GROUPS)
+        return cluster, operator
 
     def test_a_store_of_0_1_1_gets_summaries_and_the_way_back_stays(self):
         old = self.release("0.1.1")

@@ -42,6 +42,12 @@ class UpgradeCommand : public Command {
       return kExitOk;
     }
     if (!formats.begun.empty()) fmt::print("{}\n", formats.begun);
+    // Scripts for 0.3.0 got a success here, during a rolling upgrade and with a node down.
+    if (check_ && !formats.obstacle.empty() && formats.missing() == kRedisImport) {
+      fmt::print("active: {}\nnot possible yet: {}, because {}\n", features_text(formats.active),
+                 features_text(formats.missing()), formats.obstacle);
+      return kExitOk;
+    }
     if (!formats.obstacle.empty()) throw Failure(formats.obstacle);
     if (check_) {
       fmt::print("active: {}\npossible: {}\n", features_text(formats.active),

@@ -70,8 +70,10 @@ bool Upgrade::is_late() const {
   constexpr std::uint64_t kPatienceNs = 3'000'000'000;
   const bool only_writes = members_.features().raised != 0 || file_.busy();
   if (io_.now_ns() >= founded_ns_ + (only_writes ? 5 : 1) * kPatienceNs) return true;
+  // Requests wait only for these. A founder that lacks another feature activates them all the same.
+  constexpr Features kAwaited = kAccess | kDefaultOffsets;
   return std::ranges::any_of(members_.links().all(), [this](const auto& link) {
-    return link->up() && !has_all(directories_.features_of(link->peer()), kFeatures);
+    return link->up() && !has_all(directories_.features_of(link->peer()), kAwaited);
   });
 }
 
