@@ -16,6 +16,8 @@ namespace sluice::tools::backup {
 namespace {
 
 constexpr std::uint64_t kNoTime = ~std::uint64_t{0};
+/// It writes the holds of `sluice redis import --from` (tools/listeners/redis/move/hold_writer.cc).
+constexpr ProducerId kRedisHoldProducer{0x72'6564'6973};
 
 /// Hands each record to the planner of its group.
 class Planner {
@@ -71,6 +73,7 @@ class Planner {
                                         static_cast<std::uint32_t>(plain_size_bytes(batch))});
       plan_.has_compressed |= batch.is_compressed();
       plan_.has_machine_versions |= machine_version_of(batch) != 0;
+      plan_.has_redis_import |= batch.producer() == kRedisHoldProducer;
       std::uint64_t& earliest_ns = is_of_clients(batch) ? earliest_entry_ns_ : earliest_own_ns_;
       earliest_ns = std::min(earliest_ns, time_of(batch));
     }

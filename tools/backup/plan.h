@@ -36,6 +36,7 @@ struct Plan {
   std::uint32_t batch_bytes_max = 0;  // also after decompression
   bool has_compressed = false;
   bool has_machine_versions = false;
+  bool has_redis_import = false;
   std::set<std::size_t> wrong_parts;  // as in PartRange
 
   // Sentences for the user.
