@@ -16,6 +16,7 @@ from redis_nodes import GROUP, try_port
 from resp import Connection, Refusal
 
 PAGE = "tools/listeners/redis/MOVING.md"
+PATIENT = "--timeout-ms", 30_000
 LIBRARY = "#!lua name=old\nredis.register_function('f', function() return 7 end)"
 
 
@@ -118,7 +119,7 @@ class MovingCase(RedisCase):
         with ThreadPoolExecutor(1) as threads:
             writes = threads.submit(write)
             try:
-                process = self.start_import(source.port)
+                process = self.start_import(source.port, *PATIENT)
                 self.wait_for_line(process, "with a lag of")
                 source.ask("CLIENT", "KILL", "TYPE", "replica")
                 self.wait_for_line(process, "the stream continues")
@@ -138,7 +139,7 @@ class MovingCase(RedisCase):
             writes.result()
         self.assertEqual(source.info("stats")["sync_full"], "1")
         self.ask(leader, "SET", "after", 1)
-        self.assertEqual(self.digest_of_export(), self.assert_equal_digests())
+        self.assertEqual(self.digest_of_export(*PATIENT), self.assert_equal_digests())
         self.assertEqual(self.loaded.ask("FCALL", "f", 0), 7)
         self.assertGreater(self.loaded.pipeline(("SELECT", 2), ("TTL", "later"))[1], 0)
 
@@ -235,9 +236,23 @@ class MovingLongTest(MovingCase):
         source.process.kill()
         self.wait_for_line(process, "cannot be reached")
         source = self.plain_redis(folder=folder, port=source.port)
-        source.ask("SET", "after", "restart")
+        source.pipeline(("SET", "after", "restart"), ("WAIT", 1, 0))  # The import follows the new source.
         self.cut_over(process)
         self.assertEqual(self.assert_equal_digests(), source.ask("DEBUG", "DIGEST"))
+
+    def test_a_source_that_restarts_empty_during_the_cut_over_fails_the_import(self):
+        node = self.redis_cluster(1).nodes[1]
+        self.wait_until_upgraded()
+        source = self.plain_redis()
+        self.fill(source)
+        process = self.start_import(source.port)
+        self.wait_for_line(process, "with a lag of")
+        source.process.kill()
+        self.wait_for_line(process, "cannot be reached")
+        self.type_in(self.line("Cut over", 0, {}))
+        self.plain_redis(port=source.port)
+        self.assert_fails(process, "may have lost data")
+        self.assert_held(node)
 
     def test_a_signal_during_the_cut_over_ends_the_pause(self):
         node = self.redis_cluster(1).nodes[1]

@@ -51,7 +51,8 @@ class SentinelCase(RedisCase):
 
 class SentinelTest(SentinelCase):
     def test_a_node_names_itself_only_while_it_reaches_a_primary(self):
-        self.sentinel_cluster(names_peers=True, settings="requirepass secret")
+        # After this time without a primary, the subscriber would be sent away.
+        self.sentinel_cluster(names_peers=True, settings="requirepass secret", redis_timeout_ms=60_000)
         self.start_nodes()
         first = self.primary()
         last, second = self.others(first)

@@ -15,8 +15,8 @@ namespace sluice::redis {
 namespace {
 
 /// A newer snapshot, or that of another node, may help.
-struct Outrun : Error {
-  using Error::Error;
+struct Outrun : Unanswered {
+  using Unanswered::Unanswered;
 };
 
 /// It gives out the last piece only if the checksum of the whole is right.
@@ -77,12 +77,15 @@ class Rebuild final : private Ledger::Sink {
   Rebuild(Cluster& cluster, const ExportOptions& options)
       : cluster_(cluster), options_(options), databases_(options.server.settings.databases) {}
 
-  /// Returns the index of the last entry that it has.
-  Index run(Index last) {
+  /// Returns the index of the last entry that it has. It prefers the snapshot of `primary`, which
+  /// may be kNoNode.
+  Index run(Index last, NodeId primary) {
     // A snapshot saves time, and the log before it may have a write that no Redis can apply.
-    const client::ReadOptions one{.group = cluster_.group(), .from = last, .count_max = 1};
-    if (const NodeId node = cluster_.read(one, [](const client::Entry&) {}).node; node != kNoNode)
-      restore(node);
+    if (primary == kNoNode || !restore(primary)) {
+      const client::ReadOptions one{.group = cluster_.group(), .from = last, .count_max = 1};
+      if (const NodeId node = cluster_.read(one, [](const client::Entry&) {}).node; node != kNoNode)
+        restore(node);
+    }
     const auto never = [] { return false; };
     if (const NodeId node = apply_log(cluster_, next_, last, ledger_, *this, never);
         node != kNoNode) {
@@ -101,9 +104,10 @@ class Rebuild final : private Ledger::Sink {
   [[nodiscard]] std::uint32_t databases() const { return databases_; }
 
  private:
-  void restore(NodeId node) {
+  /// Returns false if the node has no snapshot.
+  bool restore(NodeId node) {
     client::SnapshotPiece first = cluster_.read_snapshot({.group = cluster_.group(), .node = node});
-    if (first.code == Errc::kTrimmed || first.code == Errc::kInvalidRequest) return;  // it has none
+    if (first.code == Errc::kTrimmed || first.code == Errc::kInvalidRequest) return false;
     if (first.code == Errc::kForbidden) cluster_.check("reading the snapshot", first.code);
     RemoteSnapshot snapshot(cluster_, options_, node, std::move(first));
     ledger_ = Ledger::read(snapshot);
@@ -113,6 +117,7 @@ class Rebuild final : private Ledger::Sink {
                               snapshot.read(std::as_writable_bytes(std::span(block))));
     });
     next_ = snapshot.position().index.next();
+    return true;
   }
 
   OwnRedis& fresh_redis() {
@@ -136,7 +141,7 @@ class Rebuild final : private Ledger::Sink {
   std::optional<OwnRedis> redis_;
 };
 
-Exported export_once(Cluster& cluster, const ExportOptions& options) {
+Exported export_once(Cluster& cluster, const ExportOptions& options, bool asks_primary) {
   NewFile file(options.path);
   const auto [user, end] = cluster.look_at_group();
   if (user != listeners::GroupUser::kListener || end.data_index == Index{})
@@ -145,7 +150,10 @@ Exported export_once(Cluster& cluster, const ExportOptions& options) {
   std::uint32_t databases = 0;
   {
     Rebuild rebuild(cluster, options);
-    result.index = rebuild.run(end.data_index);
+    // A follower's snapshot may differ, or be from before a repair.
+    const NodeId primary =
+        asks_primary ? NodeId(read_last_claim(cluster, Index(1), end.data_index).node) : kNoNode;
+    result.index = rebuild.run(end.data_index, primary);
     result.keys = rebuild.redis().count_keys();
     rebuild.redis().dump([&](std::string_view bytes) {
       if (options.is_stopping()) throw Error("stopped by a signal");
@@ -167,12 +175,17 @@ Exported export_once(Cluster& cluster, const ExportOptions& options) {
 }  // namespace
 
 Exported export_rdb(Cluster& cluster, const ExportOptions& options) {
-  constexpr int kAttemptsMax = 5;
+  constexpr int kAttemptsMax = 5, kPrimaryAttemptsMax = 3;
   for (int attempt = 1;; ++attempt) {
     try {
-      return export_once(cluster, options);
-    } catch (const Outrun&) {
+      return export_once(cluster, options, attempt <= kPrimaryAttemptsMax);
+    } catch (const Unanswered&) {
       if (attempt == kAttemptsMax) throw;
+    } catch (const FailedWrite& error) {
+      throw Error(std::string(error.what()) +
+                  ". Give the nodes' --redis-server and --redis-config. If the write fails there "
+                  "too, export after the primary's next snapshot: a repair takes one at once, and "
+                  "a single node after --redis-snapshot-every");
     }
     // A node that has just restarted may still be fetching its snapshot.
     std::this_thread::sleep_for(std::chrono::milliseconds(400) * attempt);

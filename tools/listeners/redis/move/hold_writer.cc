@@ -10,25 +10,37 @@
 namespace sluice::redis {
 namespace {
 
-constexpr ProducerId kHoldProducer{0x72'6564'6973};  // "redis"
+/// It spells "redis". `sluice restore` knows a hold by it (tools/backup/plan.cc).
+constexpr ProducerId kHoldProducer{0x72'6564'6973};
 constexpr std::size_t kHoldPieceBytesMin = 2u << 10;
+constexpr std::chrono::milliseconds kPause(100);
 constexpr const char* kTakenOver = "another import, or an abort, has taken over";
 
 }  // namespace
 
 bool HoldWriter::has_succeeded(Errc code) {
   if (code == Errc::kFenced) throw Error(kTakenOver);
-  const bool may_pass = (is_unknown(code) && code != Errc::kSequenceTooOld) ||
-                        code == Errc::kUnreachable || code == Errc::kNotLeader ||
-                        code == Errc::kOverloaded || code == Errc::kNoSpace ||
-                        code == Errc::kShuttingDown;
-  if (code == Errc::kOk || !may_pass) {
+  if (!may_pass(code)) {
     cluster_.check("appending", code);
     return true;
   }
-  on_wait_(listeners::explain_failure("appending", code));
-  std::this_thread::sleep_for(std::chrono::milliseconds(100));
+  wait(listeners::explain_failure("appending", code));
   return false;
+}
+
+void HoldWriter::wait(const std::string& why) {
+  on_wait_(why);
+  std::this_thread::sleep_for(kPause);
+}
+
+Claim HoldWriter::repeat(const std::function<Claim()>& read) {
+  while (true) {
+    try {
+      return read();
+    } catch (const Unanswered& error) {
+      wait(error.what());
+    }
+  }
 }
 
 void HoldWriter::begin_epoch() {
@@ -46,9 +58,11 @@ void HoldWriter::begin_epoch() {
 
 bool HoldWriter::append(const std::string& entry) {
   while (true) {
-    const Errc code = cluster_.append(where_, entry).code;
-    if (code == Errc::kTooLarge && piece_bytes_ > kHoldPieceBytesMin) return false;
-    if (has_succeeded(code)) break;
+    const client::AppendOutcome outcome = cluster_.append(where_, entry);
+    if (outcome.code == Errc::kTooLarge && piece_bytes_ > kHoldPieceBytesMin) return false;
+    if (!has_succeeded(outcome.code)) continue;
+    appended_ = outcome.index;
+    break;
   }
   where_.sequence = where_.sequence.next();
   return true;
@@ -62,7 +76,9 @@ void HoldWriter::hold(const Claim& last) {
   if (!append(encode(make_hold(id_, last)))) cluster_.check("appending", Errc::kTooLarge);
   // A client may have written first. If the hold counts, so does each later entry of this epoch.
   try {
-    if (read_unwritten(cluster_).claim.id != id_) throw Error(kTakenOver);
+    const Claim claim =
+        repeat([this] { return read_unwritten_claim(cluster_, read_end(cluster_)); });
+    if (claim.id != id_) throw Error(kTakenOver);
   } catch (const Written&) {
     may_hold_ = false;
     throw;
@@ -96,6 +112,13 @@ void HoldWriter::append_stream(std::string_view commands) {
 
 void HoldWriter::release() {
   if (!append(encode(make_release(id_)))) cluster_.check("appending", Errc::kTooLarge);
+}
+
+void HoldWriter::await_primary() {
+  const auto read = [this] {
+    return read_last_claim(cluster_, appended_.next(), read_end(cluster_));
+  };
+  while (repeat(read).id == 0) std::this_thread::sleep_for(kPause);
 }
 
 }  // namespace sluice::redis

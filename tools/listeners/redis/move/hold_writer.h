@@ -16,7 +16,7 @@ namespace sluice::redis {
 /// Its functions throw Error.
 class HoldWriter {
  public:
-  /// `on_wait` gets the reason each time that the cluster has not taken an entry.
+  /// `on_wait` gets the reason each time that the cluster has not taken an entry, or answered.
   HoldWriter(Cluster& cluster, std::function<void(const std::string&)> on_wait)
       : cluster_(cluster), on_wait_(std::move(on_wait)) {}
 
@@ -28,6 +28,8 @@ class HoldWriter {
   /// Precondition: the bytes are whole commands and transactions.
   void append_stream(std::string_view commands);
   void release();
+  /// Returns when a node has loaded the data, and has become the primary. Precondition: release().
+  void await_primary();
 
  private:
   void begin_epoch();
@@ -37,12 +39,16 @@ class HoldWriter {
   [[nodiscard]] bool append(const std::string& entry);
   /// Returns false if the request should be repeated.
   [[nodiscard]] bool has_succeeded(Errc code);
+  void wait(const std::string& why);
+  /// Calls `read` until it does not throw Unanswered.
+  [[nodiscard]] Claim repeat(const std::function<Claim()>& read);
 
   Cluster& cluster_;
   const std::function<void(const std::string&)> on_wait_;
   client::AppendOptions where_;
   std::size_t piece_bytes_ = RdbFile::kPartBytes;
   std::uint64_t id_ = 0, offset_ = 0;
+  Index appended_{};  // of the last entry; 0: the cluster has forgotten it
   bool may_hold_ = false;
 };
 

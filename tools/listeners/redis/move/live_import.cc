@@ -13,6 +13,10 @@
 namespace sluice::redis {
 namespace {
 
+constexpr const char* kAwaitsPrimary =
+    "waits until a node has loaded the data. If that lasts, see 'sluice health' and the nodes' "
+    "logs";
+
 class LiveImport {
  public:
   explicit LiveImport(const LiveImportOptions& options)
@@ -38,6 +42,14 @@ class LiveImport {
       throw Error(std::string(error.what()) +
                   ". The cluster has all data, and may serve or not. If it answers MASTERDOWN, "
                   "send CLIENT UNPAUSE to the source, and run the command again");
+    }
+    try {
+      options_.on_event(kAwaitsPrimary);
+      writer_.await_primary();
+    } catch (const Error& error) {
+      throw Error(std::string(error.what()) +
+                  ". The cluster has all data, and serves when a node has loaded it. Move the "
+                  "clients only then");
     }
     return keys;
   }
@@ -74,6 +86,12 @@ class LiveImport {
   }
 
   void copy_rdb() {
+    // The operator's word was about the copy that a new hold erases. The source may be empty now.
+    if (writer_.may_hold() && options_.wants_cut_over()) {
+      throw Error(
+          "the source cannot continue its stream, and may have lost data: check it, and remove the "
+          "file of --cut-over-file");
+    }
     options_.on_event(writer_.may_hold()
                           ? "the source cannot continue its stream, so the copy begins again. If "
                             "this repeats, raise its repl-backlog-size and the "
@@ -173,6 +191,8 @@ bool abort_import(const LiveImportOptions& options) try {
   HoldWriter writer(cluster, options.on_event);
   writer.hold(last);
   writer.release();
+  options.on_event(kAwaitsPrimary);
+  writer.await_primary();
   return true;
 } catch (const Written&) {
   throw Error("no import is unfinished, and the store keeps its data");

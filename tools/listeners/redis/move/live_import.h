@@ -33,8 +33,8 @@ struct LiveImportOptions {
   std::function<void(std::uint64_t lag_bytes)> on_lag{};
 };
 
-/// Returns the number of keys, after the cut-over. Throws Error, whose text says in which state the
-/// cluster and the source are.
+/// Returns the number of keys, when a node serves after the cut-over. Throws Error, whose text says
+/// in which state the cluster and the source are.
 [[nodiscard]] std::uint64_t import_live(const LiveImportOptions& options);
 
 /// Empties a store that is held, and lets it serve. Returns false if it is not held. Throws Error.

@@ -35,21 +35,83 @@ struct NoRedis final : Ledger::Sink {
   void on_import(std::span<const Ledger::Chunk>) override {}
 };
 
-/// Returns the last claim up to this entry.
-Claim read_claim(Cluster& cluster, Index last) {
+void check_read(Cluster& cluster, const std::string& what, Errc code) {
+  if (may_pass(code)) throw Unanswered(listeners::explain_failure(what, code));
+  cluster.check(what, code);
+}
+
+/// Passes on some entries, and advances `next`. Returns kNoNode, or a node that has trimmed `next`.
+NodeId read_part(Cluster& cluster, Index& next,
+                 const std::function<void(const client::Entry&)>& take) {
+  const client::ReadOptions part{
+      .group = cluster.group(), .from = next, .level = client::ReadLevel::kLinearizable};
+  const client::ReadOutcome outcome = cluster.read(part, [&](const client::Entry& entry) {
+    if (!entry.internal) take(entry);
+    next = entry.next();
+  });
+  if (outcome.code == Errc::kTrimmed && outcome.node != kNoNode) return outcome.node;
+  check_read(cluster, "reading the log", outcome.code);
+  return kNoNode;
+}
+
+/// Returns the Ledger of the snapshot that replaces the entry at `next`, and advances `next`.
+Ledger skip_trimmed(Cluster& cluster, NodeId node, Index& next) {
+  const client::SnapshotPiece piece =
+      cluster.read_snapshot({.group = cluster.group(), .node = node});
+  if (piece.code != Errc::kTrimmed) check_read(cluster, "reading the snapshot", piece.code);
+  if (piece.code == Errc::kTrimmed || piece.index < next)
+    throw Unanswered("a node waits for its snapshot");
+  SnapshotStart start(piece);
+  next = piece.index.next();
+  return Ledger::read(start);
+}
+
+}  // namespace
+
+bool may_pass(Errc code) {
+  return (is_unknown(code) && code != Errc::kSequenceTooOld) || code == Errc::kUnreachable ||
+         code == Errc::kNotLeader || code == Errc::kOverloaded || code == Errc::kNoSpace ||
+         code == Errc::kShuttingDown;
+}
+
+Index read_end(Cluster& cluster) {
+  const client::LogEndOutcome end = cluster.log_end({.group = cluster.group()});
+  check_read(cluster, "asking for the end of the log", end.code);
+  return end.data_index;
+}
+
+Claim read_last_claim(Cluster& cluster, Index first, Index last) {
+  Claim found;
+  for (Index next = first; next <= last;) {
+    const NodeId node = read_part(cluster, next, [&](const client::Entry& entry) {
+      const auto decoded = decode_entry(entry.text());
+      const Claim* const claim = decoded ? std::get_if<Claim>(&*decoded) : nullptr;
+      if (claim != nullptr && claim->term == entry.term.value()) found = *claim;
+    });
+    if (node != kNoNode) found = skip_trimmed(cluster, node, next).claim();
+  }
+  return found;
+}
+
+NodeId apply_log(Cluster& cluster, Index& next, Index last, Ledger& ledger, Ledger::Sink& sink,
+                 const std::function<bool()>& is_done) {
+  while (next <= last && !is_done()) {
+    const NodeId node = read_part(cluster, next, [&](const client::Entry& entry) {
+      ledger.apply({entry.index, entry.term, entry.data}, sink);
+    });
+    if (node != kNoNode) return node;
+  }
+  return kNoNode;
+}
+
+Claim read_unwritten_claim(Cluster& cluster, Index last) {
   Ledger ledger;
   NoRedis nobody;
   const auto is_in_use = [&] { return ledger.is_written() && !is_hold(ledger.claim()); };
   for (Index next(1);;) {
     const NodeId node = apply_log(cluster, next, last, ledger, nobody, is_in_use);
     if (node == kNoNode) break;
-    const client::SnapshotPiece piece =
-        cluster.read_snapshot({.group = cluster.group(), .node = node});
-    cluster.check("reading the snapshot", piece.code);
-    if (piece.index < next) throw Error("a node waits for its snapshot: try again");
-    SnapshotStart start(piece);
-    ledger = Ledger::read(start);
-    next = piece.index.next();
+    ledger = skip_trimmed(cluster, node, next);
   }
   if (!is_in_use()) return ledger.claim();
   throw Written(
@@ -57,29 +119,12 @@ Claim read_claim(Cluster& cluster, Index last) {
       "cluster");
 }
 
-}  // namespace
-
-NodeId apply_log(Cluster& cluster, Index& next, Index last, Ledger& ledger, Ledger::Sink& sink,
-                 const std::function<bool()>& is_done) {
-  while (next <= last && !is_done()) {
-    const client::ReadOptions part{
-        .group = cluster.group(), .from = next, .level = client::ReadLevel::kLinearizable};
-    const client::ReadOutcome outcome = cluster.read(part, [&](const client::Entry& entry) {
-      if (!entry.internal) ledger.apply({entry.index, entry.term, entry.data}, sink);
-      next = entry.next();
-    });
-    if (outcome.code == Errc::kTrimmed && outcome.node != kNoNode) return outcome.node;
-    cluster.check("reading the log", outcome.code);
-  }
-  return kNoNode;
-}
-
 Unwritten read_unwritten(Cluster& cluster) {
   // Just after the start of a cluster, and after an abort, the claim is still to come.
   constexpr int kAttemptsMax = 50;
   for (int attempt = 0; attempt < kAttemptsMax; ++attempt) {
     const auto [user, end] = cluster.look_at_group();
-    const Claim claim = read_claim(cluster, end.data_index);
+    const Claim claim = read_unwritten_claim(cluster, end.data_index);
     if (user == listeners::GroupUser::kListener && claim.id != 0)
       return {claim, {client::Condition::Kind::kLastIs, end.data_index, end.data_term}};
     std::this_thread::sleep_for(std::chrono::milliseconds(100));

@@ -10,6 +10,21 @@
 
 namespace sluice::redis {
 
+/// True if a request with this result may succeed when it is repeated.
+[[nodiscard]] bool may_pass(Errc code);
+
+/// A read has failed for a reason that may pass.
+struct Unanswered : Error {
+  using Error::Error;
+};
+
+/// Returns the index of the last committed entry with data.
+[[nodiscard]] Index read_end(Cluster& cluster);
+
+/// Returns the last claim of a node among these entries, or that of a snapshot in their place. Its
+/// id is 0 if there is none. It does not look whether a hold has refused the claim.
+[[nodiscard]] Claim read_last_claim(Cluster& cluster, Index first, Index last);
+
 /// Applies committed entries from `next` on, until `next` is beyond `last` or `is_done` returns
 /// true. Returns kNoNode then, or else a node that has trimmed the entry at `next`.
 [[nodiscard]] NodeId apply_log(Cluster& cluster, Index& next, Index last, Ledger& ledger,
@@ -19,6 +34,9 @@ namespace sluice::redis {
 struct Written : Error {
   using Error::Error;
 };
+
+/// Returns the claim or the hold that counts after this entry. Throws Written.
+[[nodiscard]] Claim read_unwritten_claim(Cluster& cluster, Index last);
 
 /// A store that takes an import.
 struct Unwritten {

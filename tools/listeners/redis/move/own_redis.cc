@@ -46,10 +46,10 @@ void OwnRedis::forget_complaint() {
   complaint_.clear();
 }
 
-void OwnRedis::fail(const std::string& step, const std::exception& error) {
+std::string OwnRedis::explain(const std::string& step, const std::exception& error) {
   const std::string why = server_->explain(error.what());
   const std::lock_guard lock(mutex_);
-  throw Error(fmt::format("{} cannot {}: {}", kind(), step, complaint_.empty() ? why : complaint_));
+  return fmt::format("{} cannot {}: {}", kind(), step, complaint_.empty() ? why : complaint_);
 }
 
 void OwnRedis::load(const std::string& what, std::uint64_t size_bytes,
@@ -64,7 +64,7 @@ void OwnRedis::load(const std::string& what, std::uint64_t size_bytes,
     });
   } catch (const Error& error) {
     if (is_in_next) throw;
-    fail("load " + what, error);
+    throw Error(explain("load " + what, error));
   }
   forget_complaint();
 }
@@ -87,11 +87,11 @@ void OwnRedis::feed(std::string_view bytes) try {
   server_->feed(bytes);
   offset_ += bytes.size();
 } catch (const Error& error) {
-  fail("apply a write", error);
+  throw FailedWrite(explain("apply a write", error));
 }
 
 void OwnRedis::catch_up() try { server_->catch_up(offset_); } catch (const Error& error) {
-  fail("apply a write", error);
+  throw FailedWrite(explain("apply a write", error));
 }
 
 std::uint64_t OwnRedis::count_keys() {
@@ -110,7 +110,7 @@ void OwnRedis::dump(const std::function<void(std::string_view)>& write) {
     });
   } catch (const Error& error) {
     if (is_in_write) throw;
-    fail("save its data", error);
+    throw Error(explain("save its data", error));
   }
 }
 

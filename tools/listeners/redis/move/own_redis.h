@@ -10,9 +10,15 @@
 #include <string_view>
 
 #include "tools/listeners/redis/child/server.h"
+#include "tools/listeners/redis/error.h"
 #include "tools/listeners/redis/move/rdb_file.h"
 
 namespace sluice::redis {
+
+/// Redis has failed on a write of the stream.
+struct FailedWrite : Error {
+  using Error::Error;
+};
 
 class OwnRedis {
  public:
@@ -50,7 +56,7 @@ class OwnRedis {
   };
 
   void forget_complaint();
-  [[noreturn]] void fail(const std::string& step, const std::exception& error);
+  [[nodiscard]] std::string explain(const std::string& step, const std::exception& error);
 
   const Directory directory_;
   std::uint64_t offset_ = 0;

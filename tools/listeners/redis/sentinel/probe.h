@@ -3,6 +3,7 @@
 #pragma once
 
 #include <atomic>
+#include <chrono>
 #include <functional>
 #include <string>
 #include <thread>
@@ -26,7 +27,9 @@ class Probe {
  private:
   void run();
   void send_ping();
+  [[nodiscard]] bool set_aside_if_overdue();
   void receive();
+  void receive_overdue();
   void conclude(bool serves);
 
   const std::function<void(Fd)> admit_;
@@ -36,6 +39,8 @@ class Probe {
 
   // Of the probe's thread.
   Fd socket_;
+  Fd overdue_;  // an earlier connection, whose PING still waits
+  std::chrono::steady_clock::time_point sent_at_;
   std::string reply_;
   bool awaits_reply_ = false;
 
