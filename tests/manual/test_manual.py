@@ -102,7 +102,7 @@ class ManualTest(unittest.TestCase):
 
     def test_man_shows_the_commands_of_etcd_and_redis(self):
         for program in "etcd", "redis":
-            for command in ["serve", "import"] + ["export"] * (program == "redis"):
+            for command in ["serve", "import"] + ["export", "recover"] * (program == "redis"):
                 self.assertIn(f"sluice-{program}-{command}(1)", self.man("sluice", program))
                 wanted = options_in(run(BINARY, program, command, "--help").stdout, indent=2)
                 self.assertIn("--config", wanted)

@@ -73,6 +73,8 @@ class FilesTest(unittest.TestCase):
             unit = run("tar", "-xzOf", *self.folder.glob("*.tar.gz"), "--wildcards", f"*/sluice-{name}.service")
             self.assertIn(f"\nExecStart=/usr/local/bin/sluice {name} --config /etc/sluice/{name}.toml\n", unit)
             self.assertIn(f"\nStateDirectory=sluice-{name}\n", unit)
+        for page in Path(links.ROOT, "tools/listeners/redis").glob("*.md"):
+            self.assertIn(f"share/doc/sluice/tools/listeners/redis/{page.name}\n", archive)
         self.assertIn("libnghttp2", run("dpkg-deb", "--field", self.debs["sluice-tools"], "Depends"))
         self.assertIn("redis-server", run("dpkg-deb", "--field", self.debs["sluice-tools"], "Suggests"))
 
