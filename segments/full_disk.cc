@@ -110,6 +110,7 @@ std::vector<Epoch> SegmentLog::segments_for_full_disk() const {
   std::ranges::sort(epochs);
   if (!epochs.empty()) return epochs;
   for (const SegmentInfo* segment : *gainful) {
+    if (segment->damaged) continue;  // a batch may stay in it, and its repair needs room
     const bool comes_back = files_->has_stub_file() || segment == &table_.front();
     if (comes_back && bytes_when_moved(segment->live_bytes) <= room_for_large_move())
       return {segment->epoch};

@@ -228,8 +228,7 @@ bool Requests::on_read_reply(Connection& connection, const FrameView& frame) {
     // A follower without news may stay behind for long, for example with a full disk.
     const NodeId leader(reply.leader_id());
     if (outcome.code == Errc::kOk && frame.batches.empty() && leader != kNoNode &&
-        leader != connection.peer() &&
-        router_.to_node(leader, request->read.group).kind == Route::Kind::kGo) {
+        leader != connection.peer() && router_.reaches_listed(leader, request->read.group)) {
       router_.on_not_leader(*request->group, connection, leader);
     }
   }

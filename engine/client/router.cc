@@ -31,6 +31,7 @@ Router::Router(const Options& options, std::vector<io::Endpoint> endpoints, Clie
       io_(io),
       owner_(owner),
       login_(std::move(login)),
+      listed_count_(endpoints.size()),
       cluster_(cluster_name_.empty() ? ClusterId() : cluster_id_of(cluster_name_)),
       pinned_(!cluster_name_.empty()),
       is_identity_given_(options.cluster_identity != 0),
@@ -353,6 +354,16 @@ Route Router::to_node(NodeId node, GroupId group) {
   }
   if (!target.ready()) return {};
   return {Route::Kind::kGo, &target, Errc::kOk};
+}
+
+bool Router::reaches_listed(NodeId node, GroupId group) {
+  for (std::size_t i = 0; i < listed_count_; ++i) {
+    if (addresses_[i].node != node && addresses_[i].node != kNoNode) continue;
+    Connection& target = connection_for(i, group);
+    target.want();
+    if (target.ready() && addresses_[i].answered == node) return true;
+  }
+  return false;
 }
 
 Route Router::to_shard(std::size_t address, ShardId shard) {

@@ -65,6 +65,9 @@ class Router {
   [[nodiscard]] Route to_any(GroupRoute& group, std::uint32_t attempt);
   /// To the shard of `group` on the node `node`, and nowhere else.
   [[nodiscard]] Route to_node(NodeId node, GroupId group);
+  /// True if the node is in the program's own list, and the connection for `group` is ready. Dials
+  /// no other address.
+  [[nodiscard]] bool reaches_listed(NodeId node, GroupId group);
   /// To one shard of the node at an address. `shards` says how many it has, 0: not known yet.
   [[nodiscard]] Route to_shard(std::size_t address, ShardId shard);
 
@@ -154,6 +157,7 @@ class Router {
   ClientIo& io_;
   Connection::Owner& owner_;
   std::shared_ptr<Login> login_;
+  const std::size_t listed_count_;  // the first addresses are the program's
   std::vector<Address> addresses_;
   std::vector<Connection*> connections_;  // all of them, by number
   std::unordered_map<GroupId, GroupRoute> groups_;

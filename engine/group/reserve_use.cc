@@ -60,10 +60,12 @@ bool ReserveUse::admits(Group& group, BatchView batch) {
   const auto [at, is_new] = logs_.try_emplace(group.id);
   Log& log = at->second;
   if (!is_new && data_end > log.last) shared_epochs_ = 0;
-  if (is_new || data_end > log.last) log = {.base_bytes = size_bytes, .last = data_end};
+  if (is_new || data_end > log.last)
+    log = {.base_bytes = size_bytes, .last = data_end, .has_records = log.has_records};
   log.base_bytes = std::min(log.base_bytes, size_bytes);
+  const bool leads_out = log.has_records || group.state != nullptr;
   const std::uint32_t epochs_max =
-      shared_epochs_ < kSharedEpochsMax ? kEpochsInARowMax : kEpochsInARowMin;
+      leads_out || shared_epochs_ < kSharedEpochsMax ? kEpochsInARowMax : kEpochsInARowMin;
   if (batch.kind() == BatchKind::kEpoch && log.epochs >= epochs_max) return false;
   return size_bytes + batch.size_bytes() <= log.base_bytes + growth_bytes_max_;
 }
@@ -72,6 +74,7 @@ void ReserveUse::on_placed(const Group& group, BatchView batch) {
   Log& log = logs_.at(group.id);
   log.last = batch.last_index();
   log.epochs = batch.kind() == BatchKind::kEpoch ? log.epochs + 1 : 0;
+  log.has_records |= batch.kind() == BatchKind::kData;
   if (log.epochs > kEpochsInARowMin) ++shared_epochs_;
 }
 

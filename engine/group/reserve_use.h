@@ -26,6 +26,7 @@ class ReserveUse {
   /// A client that fails on a full disk begins new epochs, and writes nothing else.
   static constexpr std::uint32_t kEpochsInARowMax = 256;
   /// Each log gets some of them in any case. All logs of the thread share a limit for the others.
+  /// It does not bind a log with a replica, or one whose records have used the reserve.
   static constexpr std::uint32_t kEpochsInARowMin = 4, kSharedEpochsMax = 1024;
 
   explicit ReserveUse(const segments::Options& options);
@@ -41,6 +42,7 @@ class ReserveUse {
     std::uint64_t base_bytes = 0;  // its least size since the disks are full
     Index last;                    // later data means that there was space meanwhile
     std::uint32_t epochs = 0;      // since the last data
+    bool has_records = false;      // that have used the reserve
   };
 
   std::uint64_t growth_bytes_max_;

@@ -363,6 +363,8 @@ class Raft {
   /// The stricter form, after Options::lost: this node neither votes nor campaigns. If a majority
   /// abstains, the group has no leader, because committed entries may be on none of the disks.
   [[nodiscard]] bool abstains() const { return unproven_ && options_.lost; }
+  /// The node stays unproven, and keeps the bound of its term.
+  void end_abstention() { options_.lost = false; }
   /// This leader was elected without a majority of voters that kept their logs: entries that were
   /// committed may be lost.
   [[nodiscard]] bool may_have_lost_entries() const {

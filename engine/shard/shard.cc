@@ -251,7 +251,7 @@ bool Shard::tick(group::Group& group, std::uint64_t passed_ticks) {
 void Shard::look_at_doubt(std::uint64_t passed_ticks) {
   if (!upkeep_.rejoins()) return doubt_.tick({}, passed_ticks);
   // The copy's own catalogue gave the first answer. By a newer one, its vote may be needed.
-  if (admission_.is_behind() && copy_abstains_ && !doubt_.copy_abstains()) on_rolled_back();
+  if (admission_.is_behind() && copy_abstains_ && !doubt_.copy_abstains()) let_copy_vote();
   const auto reaches = [this](NodeId voter) { return members_.reaches(voter); };
   const auto groups = groups_.all();
   doubt_.tick({.rejoins = true,
@@ -520,6 +520,15 @@ void Shard::doubt_groups(bool is_lost) {
     groups_.mark_dirty(*group);
   }
   upkeep_.begin_rejoin(is_lost);
+}
+
+/// The terms are not asked for again: that would wait for a removed voter, which no group can drop
+/// while this node takes no message.
+void Shard::let_copy_vote() {
+  copy_abstains_ = false;
+  group_maker_.doubt(/*abstain=*/false);
+  if (group_maker_.is_cut()) return;
+  for (const auto& group : groups_.all()) group->raft.end_abstention();
 }
 
 void Shard::on_left(NodeId node) { connections_.close_those_of(node); }

@@ -108,6 +108,7 @@ class Shard : private storage::GroupCommit::Events,
   [[nodiscard]] std::string rewrite_tail(Epoch from);
   void start();
   void doubt_groups(bool is_lost);
+  void let_copy_vote();
 
   // One round.
   void settle();
@@ -237,7 +238,7 @@ class Shard : private storage::GroupCommit::Events,
   bool resume_ = false;                   // something changed that stalled connections wait for
   bool leader_known_ = false;             // likewise: who leads a group that was handed over
   bool wakes_leaders_ = false;            // with the next tick
-  bool copy_abstains_ = false;            // as doubt_groups() decided last
+  bool copy_abstains_ = false;            // as its groups were told last
   std::uint32_t opens_refused_ = 0;       // during the start
   bool started_ = false;
   bool stopping_ = false;

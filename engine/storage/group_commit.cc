@@ -123,8 +123,9 @@ std::uint32_t GroupCommit::kept_for_next_start() const {
 }
 
 /// True if fewer segments are empty than entries of clients leave, although the disk is not full.
+/// Three are all that starts and the cleaner need: the rest of a large reserve can take minutes.
 bool GroupCommit::is_borrowed() const {
-  return !full() && log_.empty_segments() + 1 < options_.segments.reserve_segments;
+  return !full() && log_.empty_segments() + 1 < std::min(options_.segments.reserve_segments, 4u);
 }
 
 /// A record of the node does not wait for a slow spare, and begins a segment of the reserve. If
@@ -133,6 +134,7 @@ bool GroupCommit::awaits_reserve(Use use) {
   may_refuse_ = is_borrowed();
   if (!may_refuse_ || use == Use::kOwn) return false;
   files_.hurry(true);
+  files_.skip_zeros();
   segment_wait_.on_no_segment(io_.now_ns());
   return true;
 }

@@ -24,6 +24,18 @@ void lower_to(std::map<GroupId, Index>& holes, GroupId group, Index first) {
   lowest = std::min(lowest, first);
 }
 
+/// On a full disk, the repair of the last batches of a segment frees it. So it gets the room of the
+/// cleaner, which may have moved the others already.
+bool make_room_for_repair(storage::GroupCommit& commit, const segments::GroupIndex::Entry& damaged,
+                          BatchView batch) {
+  using Use = storage::GroupCommit::Use;
+  const segments::SegmentInfo* const segment = commit.log().segments().find(damaged.location.epoch);
+  const bool frees = commit.full() && segment != nullptr &&
+                     segment->live_bytes <= commit.log().options().segment_bytes / 16;
+  return commit.make_room(batch.size_bytes(), frees ? Use::kOwn : Use::kFollowing) ==
+         storage::GroupCommit::Room::kYes;
+}
+
 }  // namespace
 
 void Repairer::Range::add(const segments::GroupIndex::Entry& entry) {
@@ -327,9 +339,7 @@ Repairer::Taken Repairer::take(Damaged& damaged, BatchView batch) {
   const std::size_t position = *index.position_of(damaged.entry.first_index);
   const segments::GroupIndex::Entry entry = index.batch(position);
   storage::GroupCommit& commit = context_.commit;
-  if (entry.folded != 0 ||
-      commit.make_room(batch.size_bytes(), storage::GroupCommit::Use::kFollowing) !=
-          storage::GroupCommit::Room::kYes) {
+  if (entry.folded != 0 || !make_room_for_repair(commit, entry, batch)) {
     return Taken::kLater;
   }
   const segments::Location location = commit.append_moved(batch).location;
@@ -343,10 +353,7 @@ Repairer::Taken Repairer::take_end_of_gap(Damaged& damaged, BatchView batch) {
   group::Group& group = *context_.groups.find(damaged.group);
   const segments::GroupIndex::Entry gap = *group.index.find(damaged.entry.first_index);
   storage::GroupCommit& commit = context_.commit;
-  if (commit.make_room(batch.size_bytes(), storage::GroupCommit::Use::kFollowing) !=
-      storage::GroupCommit::Room::kYes) {
-    return Taken::kLater;
-  }
+  if (!make_room_for_repair(commit, gap, batch)) return Taken::kLater;
   std::vector<segments::GroupIndex::Entry> parts;
   if (batch.first_index() > gap.first_index) {
     parts.push_back(segments::gap_in(gap, gap.first_index, batch.first_index().prev(),

@@ -125,6 +125,30 @@ TEST_F(ClientRead, S36_AReaderLeavesAFollowerWithoutNewsForALeaderThatItCanReach
   EXPECT_EQ(events.reads[3].entries, (Strings{"2:b"}));
 }
 
+TEST_F(ClientRead, ButNotForOneThatIsNotInItsList) {
+  a.on_read = [&](int socket, const wire::ClientRead& read) {
+    flatbuffers::FlatBufferBuilder news;
+    const auto nodes = news.CreateVector(std::vector<std::uint32_t>{1, 3});
+    const auto addresses = news.CreateVectorOfStrings(Strings{"a:1", "c:1"});
+    wire::HelloReplyBuilder members(news);
+    members.add_member_nodes(nodes);
+    members.add_member_addresses(addresses);
+    news.Finish(members.Finish());
+    a.send_frame(socket, FrameKind::kHelloReply, news);
+    flatbuffers::FlatBufferBuilder envelope;
+    envelope.Finish(
+        wire::CreateClientReadReply(envelope, read.request_id(), 0, /*commit_index=*/1, 1, 3));
+    a.send_frame(socket, FrameKind::kClientReadReply, envelope);
+  };
+  start({.nodes = {"a:1"}});
+  for (std::uint64_t tag = 1; tag <= 3; ++tag) {
+    client->read(tag, {.from = Index(2)});
+    flush(5);
+    EXPECT_EQ(events.reads[tag].node, 1u);
+  }
+  EXPECT_EQ(c.hellos, 0u);
+}
+
 TEST_F(ClientRead, TrimmedComesWithTheFirstIndex) {
   serve(a, 10, {}, Errc::kTrimmed, 7);
   start();

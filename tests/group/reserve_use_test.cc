@@ -125,6 +125,11 @@ TEST_F(ReserveUseTest, NorDoThoseOfManyGroups) {
     while (takes({""}, BatchKind::kEpoch)) ++count;
   }
   EXPECT_EQ(counts, (std::vector<std::uint32_t>{256, 256, 256, 256, 20, 4}));
+
+  ASSERT_TRUE(takes({offsets_record(10)}));
+  std::uint32_t of_a_consumer = 0;
+  while (takes({""}, BatchKind::kEpoch)) ++of_a_consumer;
+  EXPECT_EQ(of_a_consumer, 256u);
 }
 
 TEST_F(ReserveUseTest, AReplicaNamesItsCommands) {

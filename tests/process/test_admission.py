@@ -249,6 +249,8 @@ class OldCopyTest(AdmissionCase):
             if term(one) <= max(term(two), term(three)):  # Else the two would use a term again, and contradict node 1.
                 break
             cluster.close()
+        else:
+            self.fail("in five clusters, node 1 had a later term than the others")
         Path(two.directory, "admission").write_bytes(b"no evidence")
         two.start()
         three.start()

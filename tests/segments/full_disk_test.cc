@@ -251,6 +251,19 @@ TEST_F(FullDiskTest, S36_SuchALargeMoveNeedsASegmentThatIsSureToComeBack) {
   EXPECT_EQ(log_.empty_segments(), 2u);
 }
 
+TEST_F(FullDiskTest, S36_WhichADamagedOneIsNot) {
+  fill_reserve(2);
+  trim(1, 2);
+  for (const Location& at : batches_) {
+    if (at.epoch != batches_.back().epoch) log_.condemn(at.epoch);
+  }
+  for (int i = 0; i < 3; ++i) {
+    (void)log_.leave_sparse_active();
+    for (const Epoch epoch : log_.sparse_segments(100))
+      EXPECT_FALSE(log_.segments().find(epoch)->damaged);
+  }
+}
+
 TEST_F(FullDiskTest, S36_NoMoveTakesTheRoomOfTheNextStart) {
   fill_reserve(2);
   trim(1, 8);

@@ -181,6 +181,26 @@ TEST(Doubt, ALogWithTooFewVotersWaitsForABetterOneAndAKnownCopyForEver) {
   EXPECT_FALSE(is_held_after_a_wait({.rejoins = true, .is_copy = true, .may_elect = true}));
 }
 
+TEST(Doubt, TheVoteForARemovedNodeWaitsForABetterLogEvenIfALossIsAccepted) {
+  Config config;
+  const group::Members members{.self = NodeId(1), .voters = {NodeId(1), NodeId(3)}};
+  Doubt doubt(config, members);
+  const auto votes_for = [&](std::uint32_t node) {
+    raft::Outbox outbox;
+    outbox.vote_replies.push_back({NodeId(node), {.term = Term(2), .granted = true}});
+    doubt.drop_votes_for_removed_nodes(outbox);
+    return !outbox.vote_replies.empty();
+  };
+  config.accept_data_loss = true;
+  EXPECT_TRUE(votes_for(3));
+  EXPECT_FALSE(votes_for(2));
+  doubt.tick({.rejoins = true, .is_copy = true, .may_elect = true},
+             Doubt::kPatienceTimeouts * election_ticks(config));
+  EXPECT_TRUE(votes_for(2));
+  config.accept_data_loss = false;
+  EXPECT_FALSE(votes_for(2));
+}
+
 TEST(SecondCluster, ALeftoverKeepsOnlyANewSoleVoterDown) {
   using enum SecondCluster::Verdict;
   SecondCluster meeting{.founded_ms = 200, .other_founded_ms = 100, .other_has_grown = true};

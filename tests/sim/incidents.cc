@@ -11,7 +11,9 @@ namespace {
 class Incident {
  public:
   Incident(const Scenario& scenario, World& world)
-      : cluster_(scenario, world), random_(world.random_for("incident")) {}
+      : cluster_(scenario, world),
+        random_(world.random_for("incident")),
+        groups_(scenario.groups) {}
 
   void run(std::uint64_t seed) {
     static constexpr void (Incident::* kAll[])() = {
@@ -20,7 +22,7 @@ class Incident {
         &Incident::copy_beside_a_removed_voter,         &Incident::copy_of_the_only_member,
         &Incident::copy_that_only_a_leader_can_tell,    &Incident::old_leader_with_wrong_evidence,
         &Incident::old_founder_beside_a_second_cluster, &Incident::founder_with_a_lost_disk,
-        &Incident::copy_from_before_a_promotion};
+        &Incident::removal_while_a_copy_catches_up};
     (this->*kAll[seed % std::size(kAll)])();
   }
   [[nodiscard]] std::uint64_t acknowledgements() const { return cluster_.acknowledgements(); }
@@ -128,6 +130,7 @@ class Incident {
     cluster_.roll_back(copied, copy);
     removed.start();
     pause();
+    copied.next_config().accept_data_loss = random_.coin();
     copied.start();
     wait_until_told(copied);
     cluster_.check_recovery({&copied, &joined});
@@ -183,6 +186,41 @@ class Incident {
     pause();
     cluster_.mend();
     cluster_.check_recovery({&copied, &witness, &lagging});
+  }
+
+  /// The last group can drop the dead voter only with the copy, which needs many round trips for
+  /// it.
+  void removal_while_a_copy_catches_up() {
+    const Roles roles = roll_back_with_one_witness();
+    Node &copied = roles.copied, &leader = roles.witness, &removed = roles.lagging;
+    cluster_.mend();
+    leader.next_config().inflight_bytes_max = 8192;
+    cluster_.restart(leader);
+    removed.start();
+    cluster_.wait_for_service();
+    cluster_.append_at_once(GroupId(groups_ - 1), 10'000);
+    cluster_.stop_appends();
+    cluster_.resume_appends();
+    cluster_.network().link(copied.number(), leader.number()).latency = kElection / 20;
+    cluster_.network().link(leader.number(), copied.number()).latency = kElection / 20;
+    copied.start();
+    wait_until_told(copied);
+    const auto follows = [&] {
+      for (std::uint32_t group = 0; group < groups_; ++group) {
+        const raft::Raft* const raft = Cluster::raft_of(copied, GroupId(group));
+        if (raft == nullptr || raft->awaits_term_bound() || raft->leader() != leader.id())
+          return false;
+      }
+      return true;
+    };
+    // Without its leader, a group would wait for the dead voter: the copy's vote proves nothing.
+    if (!cluster_.happens(10 * kElection, follows))
+      return cluster_.check_recovery({&copied, &leader, &removed});
+    removed.kill();
+    cluster_.change_members({.change = Change::kRemove, .node = removed.id()});
+    cluster_.wait_for_voters(copied, 2);
+    cluster_.mend();
+    cluster_.check_recovery({&copied, &leader});
   }
 
   /// Nothing can prevent this loss, but the node must report it.
@@ -327,6 +365,7 @@ class Incident {
 
   Cluster cluster_;
   Random random_;
+  std::uint32_t groups_;
 };
 
 }  // namespace

@@ -199,6 +199,9 @@ class Drawer {
     s.groups = s.shards * static_cast<std::uint32_t>(random.between(2, 3));
     s.trims = false;
     s.retain_ms = s.retain_kib = 0;
+    for (Fault& f : s.faults) {  // there may be fewer groups now
+      if (f.a >= kLeaderOf) f.a = f.a / kLeaderOf * kLeaderOf + f.a % kLeaderOf % s.groups;
+    }
   }
 
   void draw_bottleneck() {

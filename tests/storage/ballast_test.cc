@@ -137,6 +137,7 @@ TEST_F(BallastTest, S36_SoIsARefusedChunk) {
     ASSERT_LT(turns, 100'000);
     ASSERT_NO_FATAL_FAILURE(stream_.turn());
   }
+  settle();  // the chunk does not wait for the unlink
   EXPECT_LT(files(), 4);
 }
 

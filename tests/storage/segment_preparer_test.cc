@@ -445,9 +445,12 @@ class SlowCreationTest : public SegmentPreparerOnFullDiskTest {
   using Room = GroupCommit::Room;
   using Use = GroupCommit::Use;
 
+  explicit SlowCreationTest(std::uint32_t reserve_segments = 4)
+      : reserve_segments_(reserve_segments) {}
+
   void SetUp() override {
     segments::Options options = StreamOnDisk::options(1u << 20, 64u << 10);
-    options.reserve_segments = 4;
+    options.reserve_segments = reserve_segments_;
     (void)stream_.start(options);
     disk_.creations_left = 1;
     stream_.write_mark();
@@ -464,6 +467,7 @@ class SlowCreationTest : public SegmentPreparerOnFullDiskTest {
   }
 
   const std::vector<std::byte> record_ = std::vector<std::byte>(32u << 10);
+  const std::uint32_t reserve_segments_;
 };
 
 TEST_F(SlowCreationTest, S23_TheWaitAndTheCreationBothCount) {
@@ -481,6 +485,18 @@ TEST_F(SlowCreationTest, S36_EntriesDoNotFillASegmentThatAVoteTookFromTheReserve
   EXPECT_EQ(commit().make_room(record_.size(), Use::kOwn), Room::kYes);
   ASSERT_NO_FATAL_FAILURE(wait_for_room(Use::kClients));
   EXPECT_GE(commit().log().empty_segments(), 3u);
+}
+
+class SlowLargeReserveTest : public SlowCreationTest {
+ protected:
+  SlowLargeReserveTest() : SlowCreationTest(12) {}
+};
+
+TEST_F(SlowLargeReserveTest, S36_EntriesDoNotWaitForAllOfIt) {
+  ASSERT_NO_FATAL_FAILURE(wait_for_room(Use::kOwn));
+  ASSERT_NO_FATAL_FAILURE(wait_for_room(Use::kClients));
+  EXPECT_GE(commit().log().empty_segments(), 3u);
+  EXPECT_LT(commit().log().empty_segments(), 11u);
 }
 
 class DefaultReserveTest : public ReserveTest {

@@ -58,6 +58,7 @@ struct StoreFacts {
   storage::DirectoryIdentity identity;
   bool shards_may_change = false;
   NodeFiles files;
+  bool has_met_peers = false;
 };
 
 struct CertificateFacts {

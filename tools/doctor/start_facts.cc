@@ -8,6 +8,7 @@
 #include <filesystem>
 
 #include "engine/storage/identity_version_3.h"
+#include "engine/storage/lost_end.h"
 #include "engine/tls/context.h"
 #include "tools/cli/files.h"
 #include "tools/doctor/facts.h"
@@ -51,6 +52,8 @@ std::optional<StoreFacts> store_facts(io::Io& io, const std::string& data_dir) {
   facts.identity = record->identity;
   facts.shards_may_change = has_all(record->features.active, kThreads);
   facts.files = check_node_files(io, data_dir, facts.identity);
+  const auto first = storage::shard_directory(data_dir, facts.identity.stream_of(ShardId(0)));
+  facts.has_met_peers = fs::exists(storage::peers_path(first), unknown);
   for (std::uint32_t shard = 0; shard < facts.identity.shards && facts.files.members; ++shard) {
     const auto folder =
         storage::shard_directory(data_dir, facts.identity.stream_of(ShardId(shard)));

@@ -37,7 +37,7 @@ Finding judge_store(const std::optional<StoreFacts>& facts, const Config& config
   // A seed of --join has no number. With that option, the node ignores --node-id and --shards.
   const bool joins = !config.peers.empty() && config.peers.back().node == kNoNode;
   const std::uint64_t wanted = parse_cluster_identity(config.cluster_identity);
-  if (wanted != 0 && (facts ? facts->files.is_unfounded : !joins)) {
+  if (wanted != 0 && (facts ? facts->files.is_unfounded && !facts->has_met_peers : !joins)) {
     return no_start("the directory is of no cluster yet, and --cluster-identity founds none",
                     "mount its disk. For a new node, give --join and an empty directory. After a "
                     "restore, leave --cluster-identity out");
@@ -69,6 +69,11 @@ Finding judge_store(const std::optional<StoreFacts>& facts, const Config& config
     if (members->find(peer.node) != nullptr || members->was_removed(peer.node)) continue;
     return no_start(fmt::format("--peer names node {}, which is no member", peer.node.value()),
                     "leave --peer out");
+  }
+  if (wanted != 0 && facts->files.is_unfounded) {
+    return {Finding::Level::kWarning, "the node was stopped while it founded a cluster",
+            "it starts only if it has met all founders of the cluster with this identity",
+            "if it does not start, mount its disk, or give --join and an empty directory"};
   }
   if (!facts->files.doubts.empty()) {
     return {Finding::Level::kWarning, facts->files.doubts.front(),

@@ -54,20 +54,23 @@ class Doubt {
     const auto is_counted = [&](NodeId voter) { return own.has_voter(voter); };
     const bool is_sole_copy = facts_.is_copy && own.voters == std::vector{members_.self};
     if (!is_sole_copy && std::ranges::all_of(members_.voters, is_counted)) return false;
-    return (facts_.is_copy && !config_.accept_data_loss) ||
-           waited_ticks_ < kPatienceTimeouts * election_ticks(config_);
+    return (facts_.is_copy && !config_.accept_data_loss) || !has_waited();
   }
 
   /// For a known copy. The log of a removed node ends with the joint configuration. If that left
   /// the copy as the only voter, the two would be "all voters".
   void drop_votes_for_removed_nodes(raft::Outbox& outbox) const {
-    if (config_.accept_data_loss) return;
+    if (config_.accept_data_loss && has_waited()) return;
     std::erase_if(outbox.vote_replies, [this](const raft::Outbox::VoteAnswer& answer) {
       return answer.reply.granted && !contains(members_.voters, answer.to);
     });
   }
 
  private:
+  [[nodiscard]] bool has_waited() const {
+    return waited_ticks_ >= kPatienceTimeouts * election_ticks(config_);
+  }
+
   const Config& config_;
   const group::Members& members_;
   Facts facts_;
