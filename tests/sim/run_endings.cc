@@ -46,7 +46,7 @@ bool keeps_half_dead_segment(const segments::SegmentLog& log, bool has_small_seg
     // A few votes fill one of them.
     if (!log.reserve_is_short() || log.empty_segments() <= 2) return false;
   } else if (log.empty_segments() <= 2) {
-    // These are the two limits that segments/README.md names.
+    // These are limits that segments/README.md names.
     if (disk.pages_in_use() + 2 > disk.capacity_pages) return false;
     const std::uint64_t padding = size - log.active_bytes_left() - log.active_live_bytes();
     if (log.empty_segments() < 2 && padding > size / 4) return false;
@@ -264,6 +264,8 @@ bool Run::live_with_full_disks() {
   const auto wastes_space = [&](const auto& node) {
     if (!sound(*node) || std::ranges::none_of(node->shards(), is_full)) return false;
     return std::ranges::any_of(node->shards(), [&](shard::Shard* shard) {
+      // A damaged batch does not move, and its repair needs room.
+      if (shard != nullptr && !shard->commit().obstacles().damage().empty()) return false;
       return shard != nullptr && keeps_half_dead_segment(shard->commit().log(), has_small_segments,
                                                          *node->machine().disk);
     });
