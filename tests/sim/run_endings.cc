@@ -221,10 +221,6 @@ bool Run::live_with_full_disks() {
   Random random = world_.random_for("full disks");
   const bool one_by_one = random.coin();  // then the first ones lack much
   const bool has_small_segments = scenario_.reserve_segments == 0;
-  const auto count_lost = [&] {
-    return std::ranges::count_if(nodes_, [](const auto& node) { return node->final; });
-  };
-  const auto lost_before = count_lost();
   if (!has_small_segments) {
     for (const auto& node : nodes_) {
       Disk& disk = *node->machine().disk;
@@ -285,9 +281,11 @@ bool Run::live_with_full_disks() {
       world_.report("trims did not bring service back on full disks (S36): " + state_text());
       return false;
     }
-    // The majority may now need a follower that lags by more than its reserve. A leader that has
-    // restarted cannot trim then, and the operator has to free space (tools/OPERATING.md).
-    if (!has_small_segments && count_lost() > lost_before) {
+    // After the loss of a node, the majority may need a follower that lags by more than its
+    // reserve. A leader that has restarted cannot trim then, and the operator has to free space
+    // (tools/OPERATING.md).
+    if (!has_small_segments &&
+        std::ranges::any_of(nodes_, [](const auto& n) { return n->final; })) {
       for (const auto& node : nodes_) node->machine().disk->capacity_pages = ~std::uint64_t{0};
     }
     clients_.front()->trim_everything();
