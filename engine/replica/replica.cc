@@ -109,6 +109,8 @@ std::expected<std::unique_ptr<AnyReplica>, std::string> AnyReplica::start(
     std::unique_ptr<StateMachine> machine) {
   if (machine == nullptr) return std::unexpected("a replica needs a state machine");
   if (auto why = options_problem(options); !why.empty()) return std::unexpected(std::move(why));
+  if (options.replace_from != kNoNode && options.replace_from == engine.node())
+    return std::unexpected("replace_from must name another node");
   const auto host = StateHost::of(engine, group);
   if (!host) return std::unexpected(host.error());
   const Config& config = (*host)->config();

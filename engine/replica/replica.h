@@ -58,7 +58,7 @@ struct ReplicaOptions {
   bool (*may_use_reserve)(std::string_view command) = nullptr;
   /// Replaces a state that this node cannot build correctly. The replica starts only from a
   /// snapshot at `replace_index` or later. If this node has none, the replica asks for a snapshot,
-  /// and waits without a limit for that of `replace_from`. kNoNode: a normal start.
+  /// and waits without a limit for that of `replace_from`, another node. kNoNode: a normal start.
   NodeId replace_from{};
   Index replace_index{};
 };
@@ -83,8 +83,8 @@ struct ReplicaStatus {
   Index snapshot_index{};  // of the newest snapshot on this node; 0: none
   std::string problem;
   std::uint32_t active_version = 0;  // at commit_index
-  bool is_full = false;   // only the commands of ReplicaOptions::may_use_reserve find space
   Index differs_index{};  // of a snapshot where another replica has another digest; 0: none
+  bool is_full = false;   // only the commands of ReplicaOptions::may_use_reserve find space
 };
 
 /// A replica of any machine. Replica<Machine> adds reads that know its type.

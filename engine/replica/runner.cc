@@ -92,8 +92,8 @@ ReplicaStatus Runner::status() const {
           .snapshot_index = log.snapshot_index,
           .problem = problem_,
           .active_version = log.active_version,
-          .is_full = port_->is_full,
-          .differs_index = log.differs_index};
+          .differs_index = log.differs_index,
+          .is_full = port_->is_full};
 }
 
 // --- the machine's loop ------------------------------------------------------------------------

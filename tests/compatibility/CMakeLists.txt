@@ -64,6 +64,8 @@ compatibility_tests(test_batch_limit WITH_RELEASE)
 compatibility_tests(test_health WITH_RELEASE)
 if(TARGET sluice_redis_log)
   compatibility_tests(test_redis_import WITH_RELEASE)
+  compatibility_tests(test_redis_repair WITH_RELEASE)
+  compatibility_tests(test_redis_forwarding WITH_RELEASE)
 endif()
 
 # An interpreter cannot load a library with a sanitizer, and other programs would need it too.

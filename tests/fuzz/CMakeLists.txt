@@ -31,6 +31,8 @@ set(decoders
   tools/postgres/wal_record.cc
   tools/listeners/redis/log/entry.cc tools/listeners/redis/log/ledger.cc
   tools/listeners/redis/child/resp.cc tools/listeners/redis/child/settings.cc
+  tools/listeners/redis/child/rdb_digest.cc tools/listeners/redis/child/rdb_input.cc
+  tools/listeners/redis/sentinel/session.cc
   tools/listeners/kafka/protocol/codec.cc tools/listeners/kafka/protocol/record_batch.cc
   tools/listeners/kafka/protocol/record_reader.cc)
 list(TRANSFORM decoders PREPEND ${PROJECT_SOURCE_DIR}/)

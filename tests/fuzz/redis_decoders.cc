@@ -1,13 +1,16 @@
 #include "tests/fuzz/redis_decoders.h"
 
 #include <algorithm>
+#include <optional>
 
+#include "tools/listeners/redis/child/rdb_digest.h"
 #include "tools/listeners/redis/child/resp.h"
 #include "tools/listeners/redis/child/settings.h"
 #include "tools/listeners/redis/error.h"
 #include "tools/listeners/redis/log/framer.h"
 #include "tools/listeners/redis/log/ledger.h"
 #include "tools/listeners/redis/log/note.h"
+#include "tools/listeners/redis/sentinel/session.h"
 #include "wire/check.h"
 
 namespace sluice::fuzz {
@@ -89,6 +92,38 @@ Ledger redis_ledger_after(std::string_view entries) {
   return ledger;
 }
 
+std::optional<std::uint64_t> redis_digest(std::string_view rdb, std::size_t part_bytes) {
+  std::string copy;
+  redis::RdbInput input(
+      [rest = rdb, part_bytes]() mutable {
+        const std::string_view part = rest.substr(0, part_bytes);
+        rest.remove_prefix(part.size());
+        return part;
+      },
+      [&copy](std::string_view bytes) { copy += bytes; });
+  std::optional<std::uint64_t> digest;
+  try {
+    digest = digest_rdb(input).value;
+  } catch (const redis::UnknownRdb&) {
+    input.finish();
+  }
+  SLUICE_CHECK(copy == rdb);
+  return digest;
+}
+
+std::string redis_sentinel_replies(std::string_view commands, std::size_t part_bytes) {
+  using namespace redis::sentinel;
+  Session session("cache", {"a", 1}, [] { return std::vector{Place{"b", 2}}; });
+  std::string replies;
+  for (std::size_t at = 0; at < commands.size(); at += part_bytes) {
+    session.add(commands.substr(at, part_bytes));
+    if (!session.answer(Verdict::kUnknown, replies))
+      SLUICE_CHECK(session.answer(Verdict::kServes, replies));
+  }
+  session.tell_switch(replies);
+  return replies;
+}
+
 }  // namespace
 
 void redis_entries(std::span<const std::byte> bytes) {
@@ -130,6 +165,25 @@ std::vector<test::Bytes> redis_snapshot_seeds() {
   return seeds;
 }
 
+void redis_rdb(std::span<const std::byte> bytes) {
+  const std::string_view rdb = redis_text(bytes);
+  SLUICE_CHECK(redis_digest(rdb, 3) == redis_digest(rdb, rdb.size()));
+}
+
+std::vector<test::Bytes> redis_rdb_seeds() {
+  using namespace std::string_literals;
+  const std::string pack = "\15\0\0\0\0\0\0\201a\2\1\1\377"s;  // "a" and 1
+  const std::string node = "\34\0\0\0\0\0\0\1\1\0\1\1\1\1\1\0\1\2\1\0\1\0\1\7\1\4\1\377"s;
+  std::vector<test::Bytes> seeds;
+  for (const std::string& keys :
+       {"\376\1\374\1\0\0\0\0\0\0\0\0\1k\300\7"s, "\0\1k\303\4\4\0a\40\0"s, "\4\1k\1\1f\1v"s,
+        "\13\1k\12\2\0\0\0\1\0\0\0\7\0"s, "\20\1k" + pack, "\21\1k" + pack, "\22\1k\1\2" + pack,
+        "\23\1k\1\20" + std::string(16, '\1') + node + std::string(9, '\0')}) {
+    seeds.push_back(redis_bytes("REDIS0010" + keys + '\377'));
+  }
+  return seeds;
+}
+
 void redis_reply(std::span<const std::byte> bytes) {
   std::string_view rest = redis_text(bytes);
   using enum redis::Framer::Source;
@@ -148,6 +202,19 @@ std::vector<test::Bytes> redis_reply_seeds() {
   return {redis_bytes("*3\r\n$6\r\nmaster\r\n:31\r\n*1\r\n*1\r\n$-1\r\n"),
           redis_bytes("*2\r\n$4\r\nAUTH\r\n$1\r\na\r\nscript kill\r\n"),
           redis_bytes("-BUSY\r\n+OK\r\n")};
+}
+
+void redis_sentinel(std::span<const std::byte> bytes) {
+  // Twice the longest command. Each part parses the unfinished one again.
+  const std::string_view text = redis_text(bytes).substr(0, 8192);
+  SLUICE_CHECK(redis_sentinel_replies(text, 7) == redis_sentinel_replies(text, text.size()));
+}
+
+std::vector<test::Bytes> redis_sentinel_seeds() {
+  return {redis_bytes("*3\r\n$8\r\nSENTINEL\r\n$6\r\nmaster\r\n$5\r\ncache\r\nauth a\r\nrole\r\n"),
+          redis_bytes("sentinel get-master-addr-by-name \"cache\"\r\nsentinel sentinels cache\r\n"),
+          redis_bytes(
+              "hello 3\r\nsubscribe +sdown\r\npsubscribe *\r\nping a\r\nunsubscribe\r\nquit\r\n")};
 }
 
 void redis_settings(std::span<const std::byte> bytes) {

@@ -29,9 +29,6 @@ class ConditionTableTest(unittest.TestCase):
         tests = Path(__file__).resolve().parents[1]
         text = "".join(path.read_text() for path in (Path(__file__), *tests.glob("*/test_health.py")))
         tested = set(re.findall(r'assert_row\(\s*"([^"]+)"', text))
-        # These have a unit test, and their alerts are in data/alerts_test.yml.
-        repairs = (tests / "redis/conditions_test.cc").read_text().split("TheStatesOfARepairHaveTheirRows")[1]
-        tested |= {title for name in re.findall(r'"(\w+) \w+ 0"', repairs) for title in ROWS if f"(`{name}`)" in title}
         self.assertEqual(set(ROWS), tested)
         page, events = (FOLDER / "README.md").read_text(), (FOLDER.parent / "EVENTS.md").read_text()
         for alert in re.findall(r"- alert: Sluice(\w+)", RULES.read_text()):

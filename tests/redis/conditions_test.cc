@@ -44,21 +44,26 @@ TEST(RedisConditions, AScriptIsAnOutageOnlyAfterFiveSeconds) {
   EXPECT_EQ(said(inputs), "primary_busy outage 0");
 }
 
-TEST(RedisConditions, AFollowerMayLagBrieflyAndMayCheckASnapshotForLong) {
-  HealthInputs inputs = with(kFollower, &HealthInputs::is_ready, false);
-  EXPECT_EQ(said(inputs), "follower_not_ready degraded 5000");
-  inputs.silence_ms = 60'000;
-  EXPECT_EQ(said(with(inputs, &HealthInputs::checks_snapshot)),
-            "follower_not_ready degraded 600000");
+TEST(RedisConditions, AFollowerMayLagBriefly) {
+  EXPECT_EQ(said(with(kFollower, &HealthInputs::is_ready, false)),
+            "follower_not_ready degraded 5000");
 }
 
-TEST(RedisConditions, TheStatesOfARepairHaveTheirRows) {
-  EXPECT_EQ(said(with(kFollower, &HealthInputs::differs_from_primary)), "data_differs degraded 0");
-  EXPECT_EQ(said(with(kPrimary, &HealthInputs::majority_cannot_apply)), "log_not_applied outage 0");
-  EXPECT_EQ(said(with(kPrimary, &HealthInputs::snapshot_awaits_majority)),
-            "snapshot_pending degraded 0");
-  EXPECT_EQ(said(with(kPrimary, &HealthInputs::snapshot_check_blocked)),
+TEST(RedisConditions, AnImportIsNamedAsTheCauseOfNoPrimary) {
+  const ListenerCondition first = conditions_of({.is_held = true}).conditions.at(0);
+  EXPECT_EQ(first.name, "no_primary");
+  EXPECT_TRUE(first.text.contains("import --abort"));
+}
+
+TEST(RedisConditions, EachAlarmOfARepairIsOne) {
+  EXPECT_EQ(said(with(kFollower, &HealthInputs::cannot_apply)), "cannot_apply degraded 0");
+  EXPECT_EQ(said(with(kFollower, &HealthInputs::differs)), "differs degraded 0");
+  EXPECT_EQ(said(with(kPrimary, &HealthInputs::holds_replies)), "holds_replies outage 0");
+  EXPECT_EQ(said(with(kPrimary, &HealthInputs::awaits_majority)), "awaits_majority degraded 0");
+  EXPECT_EQ(said(with(kPrimary, &HealthInputs::snapshot_refused)), "snapshot_refused degraded 0");
+  EXPECT_EQ(said(with(kPrimary, &HealthInputs::snapshot_unchecked)),
             "snapshot_unchecked degraded 0");
+  EXPECT_EQ(said(with(kPrimary, &HealthInputs::not_compared)), "not_compared degraded 0");
 }
 
 }  // namespace

@@ -98,7 +98,9 @@ class RepairModel final : private Comparison::Redis {
                  comparison_.held_bytes() <= kHeldBytesMax && roster_.differs() == differs_ &&
                  (!repeats_report || roster_.must_report(own));
     for (const auto& ready : {kVoters, {kOwn, NodeId(1)}, {NodeId(3)}, {}})
-      holds &= decides_rightly(ready);
+      holds &= decides_rightly(kVoters, ready);
+    for (const auto& connected : {std::vector{kOwn}, {kOwn, NodeId(3)}})
+      holds &= decides_rightly(connected, {});
     return holds;
   }
 
@@ -142,24 +144,23 @@ class RepairModel final : private Comparison::Redis {
     fork_.reset();
   }
 
-  /// All three nodes run.
-  [[nodiscard]] bool decides_rightly(const std::vector<NodeId>& ready) const {
-    const Roster::Nodes nodes{kVoters, ready};
-    bool has_failed = false, has_helper = false, has_ready = false;
+  [[nodiscard]] bool decides_rightly(const std::vector<NodeId>& connected,
+                                     const std::vector<NodeId>& ready) const {
+    const Roster::Nodes nodes{connected, ready};
+    bool has_failed = false, has_helper = false, is_last_hope = true;
     for (const NodeId other : {NodeId(1), NodeId(3)}) {
       const Kind state = states_[other.value()];
+      const bool runs = std::ranges::count(connected, other) > 0;
       const bool is_ready = std::ranges::count(ready, other) > 0;
-      has_ready |= is_ready;
+      is_last_hope &= !is_ready && !(runs && state == Kind::kSound);
       has_failed |= state == Kind::kCannotApply;
-      has_helper |= state == Kind::kDiffers || (state == Kind::kSound && is_ready);
+      has_helper |= (state == Kind::kDiffers && runs) || (state == Kind::kSound && is_ready);
     }
     const NodeId primary(claim_.node), source = roster_.source(nodes);
-    const bool primary_lives =
-        primary != kOwn && primary != kNoNode && states_[primary.value()] == Kind::kSound;
-    const bool is_last_hope = !has_ready && !primary_lives;
     return roster_.judge(kVoters, nodes).cannot_apply == (has_failed && !has_helper) &&
            roster_.may_claim(nodes, /*is_overdue=*/false) == (!differs_ || is_last_hope) &&
            roster_.may_skip(nodes) == (is_asked_to_skip_ && is_last_hope) &&
+           roster_.is_overtaken() == (!is_asked_to_skip_ && primary != kOwn) &&
            (source == kNoNode || (source == primary && source != kOwn));
   }
 

@@ -6,6 +6,7 @@ The commands are the same in each run, so that no unknown bug of a server fails 
 
 import os
 import random
+from pathlib import Path
 
 from harness.env import wait_until
 from random_commands import RandomCommands
@@ -75,7 +76,7 @@ class DifferentialCase(RedisCase):
         self.assert_equal_digests()
         self.assertLessEqual({"XADD", "XREADGROUP", "GEOADD", "PFADD", "ZADD", "HSET", "SPOP", "EVAL", *names}, succeeded)
         for node in self.nodes.values():
-            self.assertNotRegex(node.log(), "data differs|cannot apply|cannot compare|new snapshot")
+            self.assertNotRegex(Path(node.log_path).read_text(errors="replace"), "data differs|cannot apply|cannot compare|new snapshot")
 
 
 class DifferentialTest(DifferentialCase):

@@ -9,11 +9,12 @@ from pathlib import Path
 from harness.env import wait_until
 from harness.listener_conditions import ListenerConditionCase
 from harness.node import STEADY
-from redis_case import RedisCase
-from redis_nodes import ask_own, redis_pid
+from redis_case import SMALL_LOG
+from redis_nodes import ask_own, own_redis, redis_pid
+from test_repair import RepairCase
 
 
-class RedisConditionCase(ListenerConditionCase, RedisCase):
+class RedisConditionCase(ListenerConditionCase, RepairCase):
     def prepare_redis(self, size, **options):
         """A silent Redis is replaced only after ten minutes."""
         self.watch(self.redis_cluster(size, start=False, redis_timeout_ms=50_000, **options))
@@ -85,7 +86,55 @@ class HealthLongTest(RedisConditionCase):
         self.prepare_redis(3)
         self.nodes[3].options["redis-config"] = self.write_file("user reader on nopass +get ~*")
         self.redis.start()
-        self.assert_row("Redis: nodes have different settings (`settings_differ`)", "the same redis.conf")
+        # The listeners report no condition.
+        super(ListenerConditionCase, self).assert_row("Redis: nodes have different settings", "healthy")
+
+    def test_one_follower_after_the_other_fails_on_the_log(self):
+        self.prepare_redis(3, redis_server=self.wrapped_server(), redis_compare_ms=0)
+        self.begin_redis()
+        primary = self.primary()
+        client = self.connect(primary)
+        self.check_settings.write_text("no such setting")  # So the primary gets no snapshot, and nothing is repaired.
+
+        def fail_at(node):
+            client.ask("SET", "old", 1)
+            wait_until(lambda: ask_own(node, "EXISTS", "old"), "the follower has the key")
+            with own_redis(node) as redis:
+                redis.pipeline(("CONFIG", "SET", "replica-read-only", "no"), ("DEL", "old"))
+            client.send(("RENAME", "old", "new"))
+        one, other = self.others(primary)
+        fail_at(one)
+        self.assertEqual(client.receive(), "OK")
+        self.assert_row("Redis: a follower fails on the log (`cannot_apply`)", "sluice redis recover")
+        self.assert_row("Redis: a new snapshot cannot be checked (`snapshot_unchecked`)", "cannot be checked")
+        wait_until(lambda: ask_own(other, "EXISTS", "new"), "the other follower has applied the write")
+        fail_at(other)
+        self.assert_row("Redis: no majority can apply the log (`holds_replies`)", "keep the primary running")
+
+    def test_followers_differ(self):
+        self.prepare_redis(3, redis_server=self.wrapped_server())
+        self.begin_redis()
+        self.check_settings.write_text("no such setting")
+        self.connect(self.primary()).pipeline(("EVAL", "redis.set_repl(redis.REPL_NONE) return redis.call('SET', 'a', 1)", 0), ("SET", "b", 1))
+        self.assert_row("Redis: the data of a follower differs (`differs`)", "so this Redis is rebuilt")
+        self.assert_row("Redis: no majority has the primary's data (`awaits_majority`)", "keep the primary running")
+
+    def test_a_follower_cannot_fork(self):
+        self.prepare_redis(3)
+        self.begin_redis()
+        follower = self.follower()
+        self.assertEqual(ask_own(follower, "ACL", "SETUSER", "sluice", "-psync"), "OK")
+        self.connect(self.primary()).ask("SET", "a", 1)
+        self.assert_row("Redis: the data is not compared (`not_compared`)", "is not compared")
+        self.assertEqual(ask_own(follower, "ACL", "SETUSER", "sluice", "+psync"), "OK")
+        self.note_well()
+
+    def test_a_snapshot_does_not_load(self):
+        self.prepare_redis(1, redis_server=self.wrapped_server(), **SMALL_LOG)
+        self.begin_redis()
+        self.check_settings.write_text("databases 1")
+        self.write_until(lambda: self.metric(self.nodes[1], "snapshot_refused"), "the check fails", ("SELECT", 4))
+        self.assert_row("Redis: a new snapshot does not load (`snapshot_refused`)", "cannot load its new snapshot")
 
 
 if __name__ == "__main__":

@@ -167,7 +167,8 @@ class RepairLongTest(RepairCase):
         primary = self.primary()
         self.check_settings.write_text("no such setting")
         self.connect(primary).send(("SET", "before", 1), BAD_WRITE)
-        self.wait_for_metric("holds_replies", 1, primary)
+        for node in self.others(primary):  # `recover` refuses until the log has their reports, which come before this line.
+            wait_until(lambda: b"a new snapshot of node" in Path(node.log_path).read_bytes(), "the repair begins", 60)
         primary.kill()
         self.check_settings.unlink()
         self.assertIn("RENAME a b", self.tool("redis", "recover", "--cluster-id", self.redis.name))
@@ -177,6 +178,18 @@ class RepairLongTest(RepairCase):
         self.restart_all()
         self.assertEqual(self.ask(primary, "MGET", "before", "b"), ["1", None])
         self.assert_equal_digests()
+
+    def test_recover_names_a_write_in_the_middle_of_a_long_log(self):
+        node = self.redis_cluster(1).nodes[1]
+        client, counts = self.connect(node), [("INCR", "n")] * 1000
+        for number in range(30):
+            client.pipeline(*counts, *([BAD_WRITE] if number == 20 else []))
+        os.kill(redis_pid(node), signal.SIGKILL)
+        self.wait_for_metric("cannot_apply", 1, node)
+        self.assertRegex(self.tool("redis", "recover", "--cluster-id", self.redis.name),
+                         r"^skipped at offset \d+: RENAME a b \(.*no such key.*\)\nnode 1 is the primary; 1 write was skipped\n$")
+        self.assertEqual(self.ask(node, "MGET", "n", "b"), ["30000", None])
+        self.assertIn(b"must still name them", Path(node.log_path).read_bytes())
 
     def test_a_follower_that_differs_serves_if_no_better_node_is_left(self):
         self.redis_cluster(redis_server=self.wrapped_server(), redis_compare_ms=50)

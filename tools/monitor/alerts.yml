@@ -317,12 +317,13 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} does not serve etcd's clients. Unless an import is running, read its log."
 
-      # A full store has its own alert.
+      # A full store and held replies have their own alerts.
       - alert: SluiceListenerOutage
         expr: >
           (max by (job, listener) (sluice_listener_serves) == 0
            or max by (job, listener) (sluice_listener_condition{effect="outage"}))
           unless on (job, listener) sluice_listener_condition{listener="etcd",condition="full"}
+          unless on (job, listener) sluice_listener_condition{listener="redis",condition="holds_replies"}
         for: 1m
         labels: {severity: critical}
         annotations:
@@ -335,8 +336,11 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} does not serve {{ $labels.listener }} clients ({{ $labels.condition }}). Run sluice health."
 
+      # The conditions of Redis' data have their own alerts.
       - alert: SluiceListenerDegraded
-        expr: sluice_listener_condition{effect="degraded"} == 1
+        expr: >
+          sluice_listener_condition{effect="degraded"} == 1
+          unless sluice_listener_condition{listener="redis",condition=~"cannot_apply|differs|awaits_majority|snapshot_refused|snapshot_unchecked|not_compared"}
         for: 10m
         labels: {severity: warning}
         annotations:
@@ -350,19 +354,13 @@ groups:
         annotations:
           summary: "No Redis of {{ $labels.job }} is the primary. Run sluice health."
 
-      # A rebuild soon ends the condition, and the cause remains.
-      - alert: SluiceRedisDiffers
-        expr: max_over_time(sluice_listener_condition{listener="redis",condition="data_differs"}[1h]) == 1
+      # A rolling change of the settings ends sooner.
+      - alert: SluiceRedisSettingsDiffer
+        expr: sluice_redis_settings_differ == 1
+        for: 20m
         labels: {severity: warning}
         annotations:
-          summary: "The Redis of {{ $labels.instance }} had other data than the primary. Read its log."
-
-      - alert: SluiceRedisSnapshotPending
-        expr: max by (job) (sluice_listener_condition{listener="redis",condition="snapshot_pending"}) == 1
-        for: 1m
-        labels: {severity: critical}
-        annotations:
-          summary: "No majority of {{ $labels.job }} has Redis' new snapshot yet. Keep the primary running."
+          summary: "{{ $labels.instance }} has other users, databases or modules than the primary. Give all nodes the same redis.conf."
 
       # A repair takes about as long as a snapshot and its load.
       - alert: SluiceRedisHoldsReplies
@@ -401,7 +399,7 @@ groups:
 
       - alert: SluiceRedisNotCompared
         expr: sluice_redis_not_compared == 1
-        for: 1h
+        for: 20m
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} cannot compare its Redis with the other nodes. Read its log."

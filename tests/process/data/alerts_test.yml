@@ -199,10 +199,24 @@ tests:
       - {series: 'sluice_listener_condition{job="well",listener="redis",condition="follower_not_ready",effect="degraded"}', values: '_x6 1x8 stale'}
       - {series: 'sluice_redis_primary{job="well",instance="a"}', values: '1x5 0x25'}
       - {series: 'sluice_redis_primary{job="well",instance="old"}', values: '0x6 1x24'}
-      - {series: 'sluice_listener_condition{job="differs",listener="redis",condition="data_differs",effect="degraded"}', values: '_x5 1 stale'}
-      - {series: 'sluice_listener_condition{job="held",listener="redis",condition="log_not_applied",effect="outage"}', values: '1x30'}
-      - {series: 'sluice_listener_condition{job="pending",listener="redis",condition="snapshot_pending",effect="degraded"}', values: '_x25 1x5'}
-      - {series: 'sluice_listener_condition{job="unchecked",listener="redis",condition="snapshot_unchecked",effect="degraded"}', values: '1x30'}
+      - {series: 'sluice_redis_settings_differ{job="well"}', values: '0x5 1x10 0x13'}
+      # Each of the others has one alert.
+      - {series: 'sluice_redis_settings_differ{job="settings"}', values: '1x30'}
+      - {series: 'sluice_redis_repairs_total{job="repaired"}', values: '0x5 1x24'}
+      - {series: 'sluice_redis_cannot_apply{job="cannot_apply"}', values: '1x30'}
+      - {series: 'sluice_listener_condition{job="cannot_apply",listener="redis",condition="cannot_apply",effect="degraded"}', values: '1x30'}
+      - {series: 'sluice_redis_differs{job="differs"}', values: '1x30'}
+      - {series: 'sluice_listener_condition{job="differs",listener="redis",condition="differs",effect="degraded"}', values: '1x30'}
+      - {series: 'sluice_redis_awaits_majority{job="awaits_majority"}', values: '1x30'}
+      - {series: 'sluice_listener_condition{job="awaits_majority",listener="redis",condition="awaits_majority",effect="degraded"}', values: '1x30'}
+      - {series: 'sluice_redis_holds_replies{job="holds_replies"}', values: '1x30'}
+      - {series: 'sluice_listener_condition{job="holds_replies",listener="redis",condition="holds_replies",effect="outage"}', values: '1x30'}
+      - {series: 'sluice_redis_snapshot_refused{job="snapshot_refused"}', values: '1x30'}
+      - {series: 'sluice_listener_condition{job="snapshot_refused",listener="redis",condition="snapshot_refused",effect="degraded"}', values: '1x30'}
+      - {series: 'sluice_redis_snapshot_unchecked{job="snapshot_unchecked"}', values: '1x30'}
+      - {series: 'sluice_listener_condition{job="snapshot_unchecked",listener="redis",condition="snapshot_unchecked",effect="degraded"}', values: '1x30'}
+      - {series: 'sluice_redis_not_compared{job="not_compared"}', values: '1x30'}
+      - {series: 'sluice_listener_condition{job="not_compared",listener="redis",condition="not_compared",effect="degraded"}', values: '1x30'}
     promql_expr_test:
       - expr: count_over_time(ALERTS{job="well",alertstate="firing"}[30m])
         eval_time: 30m
@@ -210,7 +224,12 @@ tests:
       - expr: count by (job, alertname) (ALERTS{alertstate="firing"})
         eval_time: 30m
         exp_samples:
-          - {labels: '{job="differs",alertname="SluiceRedisDiffers"}', value: 1}
-          - {labels: '{job="held",alertname="SluiceListenerOutage"}', value: 1}
-          - {labels: '{job="pending",alertname="SluiceRedisSnapshotPending"}', value: 1}
-          - {labels: '{job="unchecked",alertname="SluiceListenerDegraded"}', value: 1}
+          - {labels: '{job="settings",alertname="SluiceRedisSettingsDiffer"}', value: 1}
+          - {labels: '{job="repaired",alertname="SluiceRedisRepaired"}', value: 1}
+          - {labels: '{job="cannot_apply",alertname="SluiceRedisCannotApply"}', value: 1}
+          - {labels: '{job="differs",alertname="SluiceRedisRepaired"}', value: 1}
+          - {labels: '{job="awaits_majority",alertname="SluiceRedisAwaitsMajority"}', value: 1}
+          - {labels: '{job="holds_replies",alertname="SluiceRedisHoldsReplies"}', value: 1}
+          - {labels: '{job="snapshot_refused",alertname="SluiceRedisLogNotTrimmed"}', value: 1}
+          - {labels: '{job="snapshot_unchecked",alertname="SluiceRedisLogNotTrimmed"}', value: 1}
+          - {labels: '{job="not_compared",alertname="SluiceRedisNotCompared"}', value: 1}

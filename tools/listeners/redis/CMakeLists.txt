@@ -18,7 +18,7 @@ add_library(sluice_redis STATIC
   child/acl.cc child/channel.cc child/process.cc child/secrets.cc child/server.cc
   cluster.cc conditions.cc machine.cc service.cc)
 target_sources(sluice_redis PRIVATE child/load_check.cc
-  repair/comparer.cc repair/conditions.cc repair/findings.cc repair/recover.cc repair/repair.cc repair/skipper.cc)
+  repair/alarms.cc repair/comparer.cc repair/findings.cc repair/recover.cc repair/repair.cc repair/skipper.cc)
 target_link_libraries(sluice_redis PUBLIC sluice_redis_proxy sluice_listeners_control sluice_client fmt::fmt)
 
 # Import and export.

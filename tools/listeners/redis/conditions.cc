@@ -13,8 +13,6 @@ namespace {
 constexpr std::uint64_t kSilenceMsMax = 5000;
 /// A follower may fall behind in a burst of writes.
 constexpr std::uint32_t kLagPatienceMs = 5000;
-/// Each snapshot is checked, and a large one takes minutes to load.
-constexpr std::uint32_t kCheckPatienceMs = 600'000;
 
 }  // namespace
 
@@ -24,11 +22,10 @@ ListenerReport conditions_of(const HealthInputs& in) {
   ListenerReport report{.listener = "redis", .role = in.is_primary ? kPrimary : kStandby};
   const bool follows = !in.is_primary;
   const bool is_silent = in.silence_ms > kSilenceMsMax;
-  const std::uint32_t lag_patience_ms = in.checks_snapshot  ? kCheckPatienceMs
-                                        : in.has_been_ready ? kLagPatienceMs
-                                                            : 0;
+  const std::uint32_t lag_patience_ms = in.has_been_ready ? kLagPatienceMs : 0;
 
-  report.add_if(in.majority_cannot_apply, "log_not_applied", kOutage,
+  // The texts of the alarms can have data, and monitors show these without a login.
+  report.add_if(in.holds_replies, "holds_replies", kOutage,
                 "no majority can apply the log, so replies wait for a new snapshot: keep the "
                 "primary running");
   report.add_if(in.is_primary && is_silent && in.runs_script, "primary_busy", kOutage,
@@ -39,28 +36,33 @@ ListenerReport conditions_of(const HealthInputs& in) {
                             "hangs and will be replaced",
                             in.silence_ms / 1000));
   report.add_if(follows && !in.knows_primary, "no_primary", kNotServing,
-                "no primary is known: a leader is elected, or a Redis loads its data");
+                in.is_held
+                    ? "an import is unfinished: cut over, or run 'sluice redis import --abort'"
+                    : "no primary is known: a leader is elected, or a Redis loads its data");
   report.add_if(follows && in.knows_primary && !in.obstacle.empty(), "cannot_forward", kNotServing,
                 "clients cannot be forwarded: " + in.obstacle);
-  report.add_if(in.snapshot_awaits_majority, "snapshot_pending", kDegraded,
-                "a new snapshot replaces a part of the log, and no majority has it yet: keep the "
-                "primary running");
-  report.add_if(in.differs_from_primary, "data_differs", kDegraded,
+  report.add_if(in.awaits_majority, "awaits_majority", kDegraded,
+                "no majority has the primary's data until the followers have its new snapshot: "
+                "keep the primary running");
+  report.add_if(in.cannot_apply, "cannot_apply", kDegraded,
+                "this Redis fails on the log: wait for its repair, or run 'sluice redis recover' "
+                "if no node serves");
+  report.add_if(in.differs, "differs", kDegraded,
                 "the data differs from that of the primary, so this Redis is rebuilt");
   report.add_if(in.is_primary && in.lacks_follower, "no_follower", kDegraded,
                 "no other voter has a Redis that could take over", lag_patience_ms);
   report.add_if(follows && !in.is_ready, "follower_not_ready", kDegraded,
                 "this Redis could not take over: it starts, loads its data, or lags",
                 lag_patience_ms);
-  report.add_if(follows && is_silent && !in.checks_snapshot, "follower_silent", kDegraded,
+  report.add_if(follows && is_silent, "follower_silent", kDegraded,
                 fmt::format("this Redis has not answered for {} s, so it could not take over",
                             in.silence_ms / 1000));
-  report.add_if(in.snapshot_check_blocked, "snapshot_unchecked", kDegraded,
-                "no follower can check the newest snapshot, so the log is not trimmed, and the "
-                "disks fill");
-  report.add_if(in.settings_differ, "settings_differ", kDegraded,
-                "the primary has other users, databases or modules: give all nodes the same "
-                "redis.conf");
+  report.add_if(in.snapshot_refused, "snapshot_refused", kDegraded,
+                "Redis cannot load its new snapshot, so the disk fills: read the node's log");
+  report.add_if(in.snapshot_unchecked, "snapshot_unchecked", kDegraded,
+                "the new snapshot cannot be checked, so the disk fills: read the node's log");
+  report.add_if(in.not_compared, "not_compared", kDegraded,
+                "the data is not compared with that of the other nodes: read the node's log");
   return report;
 }
 

@@ -17,6 +17,7 @@ struct HealthInputs {
   bool is_primary = false;
   bool knows_primary = false;  // another node leads the group, and its claim counts
   std::string obstacle{};      // why this node cannot forward to it
+  bool is_held = false;        // by an import
 
   std::uint64_t silence_ms = 0;  // since this node's Redis named its offset
 
@@ -25,17 +26,21 @@ struct HealthInputs {
   bool lacks_follower = false;  // there are other voters, and none could take over
 
   // Of a follower.
-  bool is_ready = false;         // its Redis runs, and follows the log closely
-  bool has_been_ready = false;   // with this Redis
-  bool checks_snapshot = false;  // it reloads its Redis on purpose
+  bool is_ready = false;        // its Redis runs, and follows the log closely
+  bool has_been_ready = false;  // with this Redis
 
-  bool settings_differ = false;
-  bool differs_from_primary = false;
-  bool majority_cannot_apply = false;     // the log; replies are held
-  bool snapshot_awaits_majority = false;  // a new snapshot replaces a part of the log
-  bool snapshot_check_blocked = false;    // so the log is not trimmed
+  // The alarms of the same names (repair/alarms.h).
+  bool cannot_apply = false;
+  bool differs = false;
+  bool holds_replies = false;
+  bool awaits_majority = false;
+  bool snapshot_refused = false;
+  bool snapshot_unchecked = false;
+  bool not_compared = false;
 };
 
+/// Different settings and an untested version are no conditions: a rolling change of either waits
+/// for the status 0 between its steps.
 [[nodiscard]] ListenerReport conditions_of(const HealthInputs& inputs);
 
 /// Passes the reports of the service's thread through the proxy's thread. So they end if either of

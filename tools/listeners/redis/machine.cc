@@ -2,8 +2,6 @@
 
 #include <fmt/format.h>
 
-#include <algorithm>
-#include <array>
 #include <chrono>
 
 #include "tools/listeners/redis/child/load_check.h"
@@ -16,16 +14,8 @@ namespace {
 constexpr std::size_t kFeedBytes = 64u << 10, kComparedBytesMax = 32u << 20;
 constexpr std::size_t kSkippedWritesMax = 1000;
 
-/// Redis 7 logs these as warnings at each start, snapshot or promotion.
-constexpr auto kRoutineLines = std::to_array<std::string_view>(
-    {"is starting oO0", "Reading config from stdin", ", just started", "Configuration loaded",
-     "Server initialized", "saved with checksum disabled", "Connection with replica",
-     "Connection with master lost", "Diskless rdb transfer, done",
-     "Setting secondary replication ID"});
-
 Notice notice_of_line(const std::string& line) {
-  const bool is_routine = std::ranges::any_of(
-      kRoutineLines, [&](std::string_view part) { return line.contains(part); });
+  const bool is_routine = is_routine_line(line);
   return {is_routine ? Notice::Level::kDebug : Notice::Level::kInfo, "redis_log", "Redis: " + line};
 }
 
@@ -40,13 +30,13 @@ Notice notice_of_partial(Index claim, std::uint64_t size_bytes) {
 
 // --- Redis -------------------------------------------------------------------------------------
 
-Machine::Machine(MachineOptions options, Events& events, Conditions& conditions)
+Machine::Machine(MachineOptions options, Events& events, Alarms& alarms)
     : options_(std::move(options)),
       events_(events),
-      conditions_(conditions),
+      alarms_(alarms),
       comparison_(kComparedBytesMax),
-      findings_(options_.node, conditions, [&events] { events.on_finding(); }) {
-  if (options_.skips_errors) skipper_.emplace();
+      findings_(options_.node, alarms, [&events] { events.on_finding(); }) {
+  if (options_.skips_errors) skipper_.emplace(options_.failing_blocks);
 }
 
 // A Promotion can keep the Server, but its events must not reach this machine any more.
@@ -86,7 +76,10 @@ void Machine::start_redis() {
   ServerOptions options = options_.server;
   if (skipper_) {
     options.settings.skips_errors = true;
-    skipper_.emplace();
+    skipper_.emplace(options_.failing_blocks);
+    skipped_writes_.clear();
+    skipped_count_ = 0;
+    unnamed_blocks_.clear();
   }
   auto started = std::make_shared<Server>(
       options,
@@ -120,7 +113,7 @@ Server& Machine::fed_redis() {
 }
 
 void Machine::feed_skipping() {
-  for (SkippedWrite& write : skipper_->feed(unsent_, *server_)) {
+  for (SkippedWrite& write : skipper_->feed(unsent_, *server_, unnamed_blocks_)) {
     events_.on_notice({Notice::Level::kWarning, "redis_write_skipped",
                        fmt::format("skips a write at offset {}: {}", write.offset, write.text)});
     if (++skipped_count_ <= kSkippedWritesMax) skipped_writes_.push_back(std::move(write));
@@ -200,8 +193,8 @@ void Machine::fork(std::uint64_t round, std::uint64_t offset) {
       if (dump.offset() == offset) findings_.digest(round, std::move(dump));
     } catch (const Error& error) {  // a fork that fails leaves Redis usable
       if (has_ended_) return;
-      conditions_.raise(Condition::kNotCompared,
-                        std::string("this node cannot compare its data: ") + error.what());
+      alarms_.raise(Alarm::kNotCompared,
+                    std::string("this node cannot compare its data: ") + error.what());
     }
   });
 }
@@ -269,6 +262,11 @@ std::unique_ptr<Snapshot> Machine::freeze() {
     }
     comparison_.give_up(*this);
     fed_redis().catch_up(ledger_.fed_offset());
+    // A start from this snapshot would not know what it lacks.
+    if (has_skipped()) {
+      problem = "this node has skipped writes, and is not the primary yet";
+      return;
+    }
     forks_later = findings_.is_digesting();
     try {
       if (!forks_later) dump = server_->begin_dump();
@@ -312,20 +310,20 @@ void Machine::check_load(const std::function<std::string_view()>& next) {
   try {
     LoadCheck(options_.server, has_ended_).run(next);
   } catch (const RefusedRdb& error) {
-    conditions_.clear(Condition::kSnapshotUnchecked);
-    conditions_.raise(
-        Condition::kSnapshotRefused,
+    alarms_.clear(Alarm::kSnapshotUnchecked);
+    alarms_.raise(
+        Alarm::kSnapshotRefused,
         fmt::format("Redis cannot load this node's new snapshot: {}. {}", error.what(), kEffect));
     throw;
   } catch (const Error& error) {  // also if Redis does not send all of its RDB
     if (has_ended_) throw;
-    conditions_.raise(
-        Condition::kSnapshotUnchecked,
+    alarms_.raise(
+        Alarm::kSnapshotUnchecked,
         fmt::format("this node cannot check its new snapshot: {}. {}", error.what(), kEffect));
     throw;
   }
-  conditions_.clear(Condition::kSnapshotRefused);
-  conditions_.clear(Condition::kSnapshotUnchecked);
+  alarms_.clear(Alarm::kSnapshotRefused);
+  alarms_.clear(Alarm::kSnapshotUnchecked);
 }
 
 void Machine::forget_findings() {

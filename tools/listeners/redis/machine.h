@@ -41,6 +41,7 @@ struct MachineOptions {
   std::uint64_t claim_id = 0;  // it promotes its Redis at this claim
   bool checks_snapshots = true;
   bool skips_errors = false;  // until it has caught up
+  Skipper::Blocks failing_blocks{};
 };
 
 class Machine final : public StateMachine, private Ledger::Sink, private Comparison::Redis {
@@ -66,7 +67,7 @@ class Machine final : public StateMachine, private Ledger::Sink, private Compari
   };
 
   /// The references outlive it.
-  Machine(MachineOptions options, Events& events, Conditions& conditions);
+  Machine(MachineOptions options, Events& events, Alarms& alarms);
   ~Machine() override;
 
   /// Kills Redis, and so ends a call that blocks. Any thread.
@@ -94,9 +95,13 @@ class Machine final : public StateMachine, private Ledger::Sink, private Compari
   [[nodiscard]] bool has_refused_write() const;
   [[nodiscard]] bool takes_snapshot() const { return snapshots_ > 0; }
   [[nodiscard]] Roster roster() const { return findings_.roster(); }
-  /// Only the first ones are kept. Precondition: has_caught_up().
+  // Precondition: has_caught_up(), or the machine's thread.
+  [[nodiscard]] bool has_skipped() const { return skipped_count_ > 0 || !unnamed_blocks_.empty(); }
+  /// Only the first ones are kept.
   [[nodiscard]] const std::vector<SkippedWrite>& skipped_writes() const { return skipped_writes_; }
   [[nodiscard]] std::uint64_t skipped_count() const { return skipped_count_; }
+  /// Further writes were skipped in these.
+  [[nodiscard]] const Skipper::Blocks& unnamed_blocks() const { return unnamed_blocks_; }
 
   Position open() override;
   void apply(std::span<const Entry> batch, Replies& replies) override;
@@ -130,11 +135,12 @@ class Machine final : public StateMachine, private Ledger::Sink, private Compari
 
   const MachineOptions options_;
   Events& events_;
-  Conditions& conditions_;
+  Alarms& alarms_;
   Comparison comparison_;
   std::optional<Skipper> skipper_;
   std::vector<SkippedWrite> skipped_writes_;
   std::uint64_t skipped_count_ = 0;
+  Skipper::Blocks unnamed_blocks_;
   bool may_be_asked_to_skip_ = false;
   std::string unsent_;  // of the stream
   bool was_promoted_ = false;

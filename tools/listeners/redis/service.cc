@@ -55,9 +55,9 @@ Service::Service(Engine& engine, std::shared_ptr<ListenerHost> host, ServiceOpti
     : engine_(engine),
       host_(std::move(host)),
       options_(std::move(options)),
-      conditions_(options_.on_notice),
+      alarms_(options_.on_notice),
       proxy_(options_.proxy, *host_),
-      repair_({*host_, options_.group, engine_.node(), conditions_,
+      repair_({*host_, options_.group, engine_.node(), alarms_,
                milliseconds(options_.proxy.silence_ms_max()), options_.on_notice, [this] {
                  pause(milliseconds(5));
                  return !stops();
@@ -67,7 +67,7 @@ Service::Service(Engine& engine, std::shared_ptr<ListenerHost> host, ServiceOpti
     Server trial(options_.server, {ignore, ignore});
     try {
       trial.prepare();
-      conditions_.check_version(trial.kind());
+      alarms_.check_version(trial.kind());
     } catch (const Error& error) {
       throw Error(
           fmt::format("{} does not start with these settings, or is older than version 7: {}",
@@ -93,7 +93,7 @@ void Service::report(const std::function<void(News&)>& change) {
 
 void Service::on_server(const std::string& kind) {
   ++starts_;
-  conditions_.check_version(kind);
+  alarms_.check_version(kind);
   report([&](News& news) { news.server = kind; });
 }
 
@@ -187,8 +187,9 @@ void Service::run_machine() {
                                                .node = engine_.node(),
                                                .claim_id = claim_id,
                                                .checks_snapshots = !options_.trusts_snapshots,
-                                               .skips_errors = start.skips_errors},
-                                static_cast<Events&>(*this), conditions_);
+                                               .skips_errors = start.skips_errors,
+                                               .failing_blocks = start.failing_blocks},
+                                static_cast<Events&>(*this), alarms_);
   Machine& machine = *owned;
   ReplicaOptions replica_options = options_.replica;
   replica_options.replace_from = start.from;
@@ -309,7 +310,7 @@ void Service::begin_primary(AnyReplica& replica, const Machine& machine, Promoti
       Notice::Level::kInfo, "redis_primary",
       fmt::format("this node's Redis is the primary, from offset {} on", promotion.offset));
   notice.numbers = {{"term", promotion.term}, {"offset", promotion.offset}};
-  repair_.on_promotion(replica);
+  repair_.on_promotion(replica, machine);
   repair_.lead(replica, machine);  // before the first reply
   promotion.holds_replies = repair_.holds_replies();
   if (options_.compare_ms != 0) {
@@ -317,7 +318,7 @@ void Service::begin_primary(AnyReplica& replica, const Machine& machine, Promoti
       return std::ranges::any_of(host_->nodes_that_claim(options_.group),
                                  [this](NodeId node) { return node != engine_.node(); });
     };
-    comparer_.emplace(Comparer::Context{replica, machine, conditions_, promotion.server,
+    comparer_.emplace(Comparer::Context{replica, machine, alarms_, promotion.server,
                                         promotion.claim_id, milliseconds(options_.compare_ms),
                                         has_followers});
   }
@@ -441,7 +442,14 @@ void Service::report_conditions() {
   }
   health_.is_ready = is_ready_;
   health_.has_been_ready = has_been_ready_ && leader_ != kNoNode;
-  health_.settings_differ = settings_differ_;
+  health_.is_held = is_hold(claim_);
+  health_.cannot_apply = alarms_.has(Alarm::kCannotApply);
+  health_.differs = alarms_.has(Alarm::kDiffers);
+  health_.holds_replies = alarms_.has(Alarm::kHoldsReplies);
+  health_.awaits_majority = alarms_.has(Alarm::kAwaitsMajority);
+  health_.snapshot_refused = alarms_.has(Alarm::kSnapshotRefused);
+  health_.snapshot_unchecked = alarms_.has(Alarm::kSnapshotUnchecked);
+  health_.not_compared = alarms_.has(Alarm::kNotCompared);
   reporter_.tell(health_);
 }
 
@@ -467,7 +475,7 @@ std::string Service::metrics() const {
   out.counter("rounds_total", proxy.rounds.load(), "Rounds of replies.");
   out.counter("read_barriers_total", proxy.read_barriers.load(),
               "Rounds that a majority confirmed without a write.");
-  conditions_.add_metrics(out);
+  alarms_.add_metrics(out);
   return out.take();
 }
 

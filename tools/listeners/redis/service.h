@@ -50,8 +50,6 @@ class Service final : private Machine::Events {
   [[nodiscard]] std::uint16_t port() const { return proxy_.port(); }
   /// Any thread.
   [[nodiscard]] std::string metrics() const;
-  /// Any thread may use the result.
-  [[nodiscard]] const Conditions& conditions() const { return conditions_; }
   void drain() { proxy_.drain(); }
   void admit_own(Fd socket) { proxy_.admit_own(std::move(socket)); }
 
@@ -103,7 +101,7 @@ class Service final : private Machine::Events {
   Engine& engine_;
   const std::shared_ptr<ListenerHost> host_;
   const ServiceOptions options_;
-  Conditions conditions_;
+  Alarms alarms_;
   Proxy proxy_;
 
   // Of the service's thread.

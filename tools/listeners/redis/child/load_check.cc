@@ -72,10 +72,10 @@ void LoadCheck::start() try {
                   kCheckSocket, options_.settings.databases, kNodeUser, password_);
   const auto on_output = [this](const std::string& line) {
     constexpr std::size_t kComplaintBytes = 300;
+    if (is_routine_line(line)) return;
     const std::lock_guard lock(mutex_);
     // Before the load, the last line says why Redis ends. During it, the first ones do.
-    if (!reads_ || complaint_.contains("WARNING") || complaint_.contains("Server initialized"))
-      complaint_.clear();
+    if (!reads_ || complaint_.contains("WARNING")) complaint_.clear();
     if (complaint_.size() < kComplaintBytes) complaint_ += (complaint_.empty() ? "" : " / ") + line;
   };
   const auto on_end = [this](const std::string& how) {

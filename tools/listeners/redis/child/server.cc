@@ -124,6 +124,15 @@ Address address_in(const std::string& path, const Fd& directory, const char* nam
                           : fmt::format("/proc/self/fd/{}/{}", directory.get(), name));
 }
 
+bool is_routine_line(std::string_view line) {
+  static constexpr auto kParts = std::to_array<std::string_view>(
+      {"is starting oO0", "Reading config from stdin", ", just started", "Configuration loaded",
+       "Server initialized", "saved with checksum disabled", "Connection with replica",
+       "Connection with master lost", "Diskless rdb transfer, done",
+       "Setting secondary replication ID"});
+  return std::ranges::any_of(kParts, [&](std::string_view part) { return line.contains(part); });
+}
+
 // --- the process -------------------------------------------------------------------------------
 
 Server::Server(const ServerOptions& options, Events events)

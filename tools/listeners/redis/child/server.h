@@ -54,6 +54,9 @@ class Dump {
 /// Returns the address of a Unix socket, also if the directory's path is too long for one.
 [[nodiscard]] Address address_in(const std::string& path, const Fd& directory, const char* name);
 
+/// Redis 7 logs some warnings at each start, snapshot or promotion.
+[[nodiscard]] bool is_routine_line(std::string_view line);
+
 class Server {
  public:
   /// Another thread calls them.
@@ -80,7 +83,8 @@ class Server {
 
   /// The bytes can take 200 ms, so that Redis gets many commands at once.
   void feed(std::string_view bytes);
-  /// For a Redis that ignores errors: feeds a command or a transaction, and returns its errors.
+  /// For a Redis that ignores errors: feeds whole commands or transactions, and returns their
+  /// errors.
   [[nodiscard]] std::vector<std::string> feed_and_wait(std::string_view write);
   [[nodiscard]] std::uint64_t fed_offset() const { return fed_offset_; }
   /// From now on Redis ends at a write that fails.

@@ -15,6 +15,7 @@
 #include <optional>
 #include <span>
 
+#include "tools/listeners/redis/log/hold.h"
 #include "tools/listeners/redis/log/note.h"
 #include "wire/ids.h"
 
@@ -32,11 +33,17 @@ class Roster {
     claim_id_ = claim.id;
     primary_ = NodeId(claim.node);
     era_ = era;
+    is_held_ = is_hold(claim);
+    has_met_hold_ |= is_held_;
     reports_.erase(primary_);
     if (primary_ == own_) differs_ = false;
     round_ = {};
     may_skip_ = false;
   }
+
+  [[nodiscard]] bool is_held() const { return is_held_; }
+  /// True if the hold of an import is in this node's snapshot, or in the log after it.
+  [[nodiscard]] bool has_met_hold() const { return has_met_hold_; }
 
   /// A piece has counted.
   void on_piece() { may_skip_ = false; }
@@ -60,8 +67,11 @@ class Roster {
   // --- this node's Redis ---
 
   /// It has applied the log so far, and takes part in later rounds.
-  void on_caught_up() { wants_round_ = true; }
-  void on_fork(std::uint64_t round) { round_ = {.number = round}; }
+  void on_caught_up() { wants_round_ = has_caught_up_ = true; }
+  void on_fork(std::uint64_t round) {
+    round_ = {.number = round};
+    missed_rounds_ = 0;
+  }
   /// Without a digest, the round has failed here.
   void on_own_digest(std::uint64_t round, std::optional<std::uint64_t> digest) {
     if (round != round_.number) return;
@@ -73,6 +83,8 @@ class Roster {
   [[nodiscard]] bool differs() const { return differs_; }
   /// The rounds in which this node had the primary's digest.
   [[nodiscard]] std::uint64_t equal_rounds() const { return equal_rounds_; }
+  /// The last rounds in a row in which this follower has not forked.
+  [[nodiscard]] std::uint64_t missed_rounds() const { return missed_rounds_; }
 
   /// True if the log does not yet say that this node's Redis is in this state.
   [[nodiscard]] bool must_report(Kind state) const {
@@ -87,7 +99,7 @@ class Roster {
     std::span<const NodeId> ready;  // their Redis follows the log closely
   };
 
-  /// `is_overdue`: the last primary has had the time to come back.
+  /// `is_overdue`: the other nodes have had the time to come back.
   [[nodiscard]] bool may_claim(const Nodes& nodes, bool is_overdue) const {
     if (!differs_) return true;
     return !has_other(nodes.ready) && (is_overdue || !may_return(nodes));
@@ -97,6 +109,9 @@ class Roster {
   [[nodiscard]] bool may_skip(const Nodes& nodes) const {
     return may_skip_ && !has_other(nodes.ready) && !may_return(nodes);
   }
+
+  /// True if a node that has begun to skip must not go on: another one has become the primary.
+  [[nodiscard]] bool is_overtaken() const { return !may_skip_ && primary_ != own_; }
 
   /// Returns the node whose snapshot repairs this one; kNoNode: there is none now.
   [[nodiscard]] NodeId source(const Nodes& nodes) const {
@@ -119,15 +134,16 @@ class Roster {
     bool operator==(const Majority&) const = default;
   };
   [[nodiscard]] Majority judge(std::span<const NodeId> voters, const Nodes& nodes) const {
-    std::size_t failed = 0, differing = 0, sound = 0;
+    std::size_t failed = 0, differing = 0, applying = 0, sound = 0;
     for (const NodeId voter : voters) {
       const Kind state = voter == own_ ? Kind::kSound : state_of(voter);
       failed += state == Kind::kCannotApply;
       differing += state == Kind::kDiffers;
+      applying += state == Kind::kDiffers && has(nodes.connected, voter);
       sound += state == Kind::kSound && (voter == own_ || has(nodes.ready, voter));
     }
     const std::size_t majority = voters.size() / 2 + 1;
-    return {.cannot_apply = failed > 0 && sound + differing < majority,
+    return {.cannot_apply = failed > 0 && sound + applying < majority,
             .needs_repair = failed + differing > 0 && sound < majority};
   }
 
@@ -152,14 +168,17 @@ class Roster {
     const auto report = reports_.find(node);
     return report != reports_.end() ? report->second.state : Kind::kSound;
   }
-  /// True if the node of the last primary runs, and may be loading a snapshot with its data.
+  /// True if another node runs that has no bad report. It may be loading the primary's data.
   [[nodiscard]] bool may_return(const Nodes& nodes) const {
-    return primary_ != own_ && has(nodes.connected, primary_) && state_of(primary_) == Kind::kSound;
+    return std::ranges::any_of(nodes.connected, [this](NodeId node) {
+      return node != own_ && state_of(node) == Kind::kSound;
+    });
   }
 
   void on_primary_digest(const Note& note) {
     if (note.round != round_.number) {
       wants_round_ = true;  // Without further writes, no other round would come.
+      missed_rounds_ += has_caught_up_ && primary_ != own_;
       return;
     }
     round_.primary = note.value;
@@ -179,7 +198,8 @@ class Roster {
   Index era_{}, asked_at_{};
   std::map<NodeId, Report> reports_;
   Round round_;
-  std::uint64_t equal_rounds_ = 0;
+  std::uint64_t equal_rounds_ = 0, missed_rounds_ = 0;
+  bool is_held_ = false, has_met_hold_ = false, has_caught_up_ = false;
   bool differs_ = false, wants_round_ = false, may_skip_ = false, owes_answer_ = false;
 };
 

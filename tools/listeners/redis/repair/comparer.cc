@@ -19,30 +19,44 @@ bool Comparer::sleep(Duration time, const std::stop_token& stop) {
 
 void Comparer::run(const std::stop_token& stop) {
   // A slow script or a lost majority fails a round too, and has its own signs.
-  constexpr int kQuietFailures = 10, kPauseFactor = 10;
+  constexpr int kQuietFailures = 10;
   constexpr std::chrono::milliseconds kLookInterval(100);
+  constexpr std::chrono::minutes kUnknownTypePause(5), kQuietDelay(10);
   ::pthread_setname_np(::pthread_self(), "redis-compare");
   const Machine& machine = context_.machine;
   int failures = 0;
+  std::optional<std::chrono::steady_clock::time_point> delayed_since;
   for (Duration pause = context_.pause_min; sleep(pause, stop);) {
     pause = kLookInterval;
     const bool is_due = machine.offset() > compared_offset_ ||
                         (machine.offset() > 0 && machine.roster().asked_at() > compared_round_);
+    // A full disk refuses the first note.
+    if (!is_due || !context_.has_followers() || context_.replica.status().is_full) {
+      delayed_since.reset();
+      continue;
+    }
     // Redis runs one fork at a time, and the followers would wait for that of the snapshot.
-    if (!is_due || machine.takes_snapshot() || !context_.has_followers()) continue;
-    const auto began = std::chrono::steady_clock::now();
+    if (machine.takes_snapshot()) {
+      const auto now = std::chrono::steady_clock::now();
+      if (!delayed_since) delayed_since = now;
+      if (now - *delayed_since < kQuietDelay) continue;
+      context_.alarms.raise(Alarm::kNotCompared,
+                            "the primary writes snapshots all the time, and so does not compare "
+                            "its data. Raise --redis-snapshot-every");
+      continue;
+    }
+    delayed_since.reset();
     try {
       pause = run_round(stop);
       failures = 0;
-      context_.conditions.clear(Condition::kNotCompared);
+      context_.alarms.clear(Alarm::kNotCompared);
     } catch (const Error& error) {
       const bool is_unknown = dynamic_cast<const UnknownRdb*>(&error) != nullptr;
       if ((is_unknown || ++failures >= kQuietFailures) && !stop.stop_requested()) {
-        context_.conditions.raise(
-            Condition::kNotCompared,
-            std::string("the primary cannot compare its data: ") + error.what());
+        context_.alarms.raise(Alarm::kNotCompared,
+                              std::string("the primary cannot compare its data: ") + error.what());
       }
-      if (is_unknown) pause = kPauseFactor * (std::chrono::steady_clock::now() - began);
+      if (is_unknown) pause = kUnknownTypePause;
     }
     pause += context_.pause_min;
   }
@@ -60,13 +74,22 @@ Comparer::Duration Comparer::run_round(const std::stop_token& stop) {
   const std::uint64_t offset = dump->offset();
   append({.kind = Note::Kind::kFork, .round = round, .offset = offset}, stop);
   RdbInput input([&dump] { return dump->next(); });
-  const RdbDigest digest = digest_rdb(input);
+  const auto note_done = [&] {
+    compared_offset_ = offset;
+    compared_round_ = Index(round);
+  };
+  RdbDigest digest;
+  try {
+    digest = digest_rdb(input);
+  } catch (const UnknownRdb&) {
+    note_done();  // only a write can change the result
+    throw;
+  }
   dump.reset();
   append({.kind = Note::Kind::kDigest, .round = round, .offset = offset, .value = digest.value},
          stop);
-  compared_offset_ = offset;
-  compared_round_ = Index(round);
-  ++context_.conditions.comparisons;
+  note_done();
+  ++context_.alarms.comparisons;
   // It follows from the size, and not from the time, so that a stall delays no later round.
   return std::chrono::microseconds(input.string_bytes() / 2 + 100 * digest.items);
 }

@@ -22,7 +22,7 @@ class Comparer {
   struct Context {
     AnyReplica& replica;
     const Machine& machine;
-    Conditions& conditions;
+    Alarms& alarms;
     std::shared_ptr<const Server> server;
     std::uint64_t claim_id;
     std::chrono::milliseconds pause_min;

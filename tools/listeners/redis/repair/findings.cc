@@ -12,11 +12,23 @@ Roster Findings::roster() const {
 }
 
 void Findings::change(const std::function<void(Roster&)>& how) {
+  // With little data, rounds follow each other so closely that one stall can cost several.
+  constexpr std::uint64_t kQuietRounds = 3;
+  constexpr std::chrono::minutes kQuietTime(1);
+  const auto now = std::chrono::steady_clock::now();
   std::unique_lock lock(mutex_);
-  const std::uint64_t before = roster_.equal_rounds();
+  const std::uint64_t equal = roster_.equal_rounds(), missed = roster_.missed_rounds();
   how(roster_);
-  if (roster_.equal_rounds() > before) ++conditions_.comparisons;
+  if (roster_.equal_rounds() > equal) ++alarms_.comparisons;
+  if (missed == 0) first_missed_at_ = now;
+  const bool is_left_out = roster_.missed_rounds() > missed && missed + 1 >= kQuietRounds &&
+                           now - first_missed_at_ > kQuietTime;
   lock.unlock();
+  if (is_left_out) {
+    alarms_.raise(Alarm::kNotCompared,
+                  "this node misses each comparison: it writes snapshots all the time, or too many "
+                  "writes come while the primary forks. Raise --redis-snapshot-every");
+  }
   on_change_();
 }
 
@@ -30,20 +42,23 @@ void Findings::digest(std::uint64_t round, Dump dump) {
   digester_ = std::jthread([this, round, begun = std::move(dump)]() mutable {
     ::pthread_setname_np(::pthread_self(), "redis-digest");
     std::optional<std::uint64_t> value;
+    bool is_unknown = false;
     try {
       Dump rdb = std::move(begun);
       RdbInput input([&rdb] { return rdb.next(); });
       value = digest_rdb(input).value;
-      conditions_.clear(Condition::kNotCompared);
+      alarms_.clear(Alarm::kNotCompared);
       failures_ = 0;
     } catch (const Error& error) {
       constexpr int kQuietFailures = 3;  // the end of Redis fails a round too
-      if (dynamic_cast<const UnknownRdb*>(&error) != nullptr || ++failures_ >= kQuietFailures) {
-        conditions_.raise(Condition::kNotCompared,
-                          std::string("this node cannot compare its data: ") + error.what());
+      is_unknown = dynamic_cast<const UnknownRdb*>(&error) != nullptr;
+      if (is_unknown || ++failures_ >= kQuietFailures) {
+        alarms_.raise(Alarm::kNotCompared,
+                      std::string("this node cannot compare its data: ") + error.what());
       }
     }
-    change([&](Roster& roster) { roster.on_own_digest(round, value); });
+    // The roster would ask for another round, which would meet the same key.
+    if (!is_unknown) change([&](Roster& roster) { roster.on_own_digest(round, value); });
     is_digesting_ = false;
   });
 }

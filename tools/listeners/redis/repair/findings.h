@@ -2,6 +2,7 @@
 #pragma once
 
 #include <atomic>
+#include <chrono>
 #include <cstdint>
 #include <functional>
 #include <mutex>
@@ -9,15 +10,15 @@
 
 #include "tools/listeners/redis/child/server.h"
 #include "tools/listeners/redis/log/roster.h"
-#include "tools/listeners/redis/repair/conditions.h"
+#include "tools/listeners/redis/repair/alarms.h"
 
 namespace sluice::redis {
 
 class Findings {
  public:
   /// `on_change` runs on any thread. The reference outlives it.
-  Findings(NodeId own, Conditions& conditions, std::function<void()> on_change)
-      : own_(own), conditions_(conditions), on_change_(std::move(on_change)), roster_(own) {}
+  Findings(NodeId own, Alarms& alarms, std::function<void()> on_change)
+      : own_(own), alarms_(alarms), on_change_(std::move(on_change)), roster_(own) {}
   /// Precondition: Redis has ended.
   ~Findings() = default;
 
@@ -33,10 +34,11 @@ class Findings {
 
  private:
   const NodeId own_;
-  Conditions& conditions_;
+  Alarms& alarms_;
   const std::function<void()> on_change_;
-  mutable std::mutex mutex_;
+  mutable std::mutex mutex_;  // guards the next two
   Roster roster_;
+  std::chrono::steady_clock::time_point first_missed_at_;
   std::atomic<bool> is_digesting_ = false;
   int failures_ = 0;  // in a row; of the digester
   std::jthread digester_;

@@ -11,6 +11,9 @@ namespace {
 
 using NoteKind = Note::Kind;
 
+constexpr const char* kHeldRefusal =
+    "an import is unfinished: cut over, or run 'sluice redis import --abort'";
+
 std::chrono::steady_clock::time_point time_now() { return std::chrono::steady_clock::now(); }
 
 }  // namespace
@@ -36,17 +39,23 @@ void Repair::send(AnyReplica& replica, Note note) {
   send_after_ = time_now() + std::chrono::milliseconds(500);
 }
 
+/// A long log takes more than one time-out, and the next replica would have to begin again.
 bool Repair::has_read_log(AnyReplica& replica) const {
-  Promise<bool> promise;
-  Future<bool> future = promise.future();
-  replica.visit(/*linearizable=*/true,
-                [tell = std::move(promise)](Result<const StateMachine*> machine) mutable {
-                  tell.set(machine.has_value());
-                });
-  while (!future.ready()) {
-    if (!context_.pause()) return false;
+  while (true) {
+    const Index before = replica.status().applied_index;
+    Promise<Errc> promise;
+    Future<Errc> future = promise.future();
+    replica.visit(/*linearizable=*/true,
+                  [tell = std::move(promise)](Result<const StateMachine*> machine) {
+                    tell.set(machine ? Errc::kOk : machine.error());
+                  });
+    while (!future.ready()) {
+      if (!context_.pause()) return false;
+    }
+    const Errc code = future.get();
+    if (code != Errc::kTimeout || replica.status().applied_index <= before)
+      return code == Errc::kOk;
   }
-  return future.get();
 }
 
 // --- a follower --------------------------------------------------------------------------------
@@ -63,6 +72,12 @@ Repair::Start Repair::begin() {
 std::string Repair::follow(AnyReplica& replica, const Machine& machine,
                            const ReplicaStatus& status) {
   is_sound_ = false;
+  // A snapshot that was fetched lets the log be trimmed too.
+  if (status.snapshot_index > newest_snapshot_) {
+    newest_snapshot_ = status.snapshot_index;
+    context_.alarms.clear(Alarm::kSnapshotRefused);
+    context_.alarms.clear(Alarm::kSnapshotUnchecked);
+  }
   if (start_.from != kNoNode && status.snapshot_index < start_.index) {
     if (std::ranges::count(look().ready, start_.from) > 0) return {};
     return fmt::format("node {} no longer serves, and its snapshot has not come",
@@ -71,19 +86,26 @@ std::string Repair::follow(AnyReplica& replica, const Machine& machine,
   // In this order: the machine reads its own earlier reports before it has caught up.
   const bool has_caught_up = machine.has_caught_up();
   const Roster roster = machine.roster();
+  if (has_caught_up) {
+    if (std::string why = review_skipped(replica, machine); !why.empty()) return why;
+    if (!report_skipped(replica, machine)) return {};
+    if (roster.is_held() && roster.owes_answer() && status.leader == context_.own)
+      send(replica, {.kind = NoteKind::kRecovered, .text = kHeldRefusal});
+  }
   if (roster.differs()) {
-    if (!differs_since_) differs_since_ = time_now();
-    context_.conditions.raise(Condition::kDiffers,
-                              "this node's data differs from the primary's at the same offset. It "
-                              "takes a new snapshot from the primary");
+    // The patience counts from the end of the primary.
+    if (!differs_since_ || roster.source(look().nodes()) != kNoNode) differs_since_ = time_now();
+    context_.alarms.raise(Alarm::kDiffers,
+                          "this node's data differs from the primary's at the same offset. It "
+                          "takes a new snapshot from the primary");
     return plan_replacement(replica, machine, NoteKind::kDiffers) ? "the data differs" : "";
   }
-  if (!has_caught_up || !report_skipped(replica, machine)) return {};
+  if (!has_caught_up) return {};
   is_sound_ = true;
   useless_replacements_ = 0;
-  if (start_.from != kNoNode && !std::exchange(is_replaced_, true)) ++context_.conditions.repairs;
-  context_.conditions.clear(Condition::kDiffers);
-  context_.conditions.clear(Condition::kCannotApply);
+  if (start_.from != kNoNode && !std::exchange(is_replaced_, true)) ++context_.alarms.repairs;
+  context_.alarms.clear(Alarm::kDiffers);
+  context_.alarms.clear(Alarm::kCannotApply);
   // An entry would end an import, and a leader's claim says the same.
   if (machine.offset() > 0 && status.leader != context_.own && roster.must_report(NoteKind::kSound))
     send(replica, {.kind = NoteKind::kSound});
@@ -112,8 +134,8 @@ bool Repair::plan_replacement(AnyReplica& replica, const Machine& machine, NoteK
 }
 
 bool Repair::on_cannot_apply(AnyReplica& replica, const Machine& machine, const std::string& why) {
-  context_.conditions.raise(
-      Condition::kCannotApply,
+  context_.alarms.raise(
+      Alarm::kCannotApply,
       fmt::format("this node's Redis cannot apply the log: {}. It takes a new snapshot from the "
                   "primary. If no node serves, run 'sluice redis recover'",
                   why));
@@ -133,7 +155,9 @@ bool Repair::plan_recovery(AnyReplica& replica, const Machine& machine, const st
   const Roster roster = machine.roster();
   if (!roster.owes_answer()) return false;
   std::string refusal = "skipping does not help: " + why;
-  if (!start_.skips_errors) {
+  if (roster.is_held()) {
+    refusal = kHeldRefusal;
+  } else if (!start_.skips_errors) {
     if (replica.status().leader != context_.own) return false;
     next_.skips_errors = roster.may_skip(look().nodes());
     if (next_.skips_errors) return true;
@@ -143,6 +167,19 @@ bool Repair::plan_recovery(AnyReplica& replica, const Machine& machine, const st
   }
   append(replica, {.kind = NoteKind::kRecovered, .text = refusal});
   return false;
+}
+
+std::string Repair::review_skipped(AnyReplica& replica, const Machine& machine) {
+  if (!machine.has_skipped()) return {};
+  if (machine.roster().is_overtaken()) {
+    (void)plan_replacement(replica, machine, NoteKind::kCannotApply);
+    return "the recovery has ended, and another node may have the writes that this one has skipped";
+  }
+  const Skipper::Blocks& unnamed = machine.unnamed_blocks();
+  if (unnamed.empty()) return {};
+  next_ = start_;
+  next_.failing_blocks.insert(unnamed.begin(), unnamed.end());
+  return "the recovery has found where writes fail, and must still name them";
 }
 
 /// No client sees the data before the log names what it lacks.
@@ -158,17 +195,19 @@ bool Repair::report_skipped(AnyReplica& replica, const Machine& machine) {
 
 // --- the primary -------------------------------------------------------------------------------
 
-void Repair::on_promotion(AnyReplica& replica) {
-  // This node's snapshot and the log would give other data than it serves.
-  if (start_.skips_errors || differs_since_) (void)replica.snapshot();
+void Repair::on_promotion(AnyReplica& replica, const Machine& machine) {
+  // This node's snapshot and the log would give other data than it serves. After an import, they
+  // would for version 0.3.0, which can get them from a backup.
+  const bool is_imported = machine.roster().has_met_hold() && machine.offset() > 0;
+  if (start_.skips_errors || differs_since_ || is_imported) (void)replica.snapshot();
   if (differs_since_) {
     context_.on_notice({Notice::Level::kError, "redis_data_changed",
                         "this node's data differs from that of the last primary, but no better "
                         "node is left. Clients get this data from now on"});
   }
   is_sound_ = true;
-  context_.conditions.clear(Condition::kDiffers);
-  context_.conditions.clear(Condition::kCannotApply);
+  context_.alarms.clear(Alarm::kDiffers);
+  context_.alarms.clear(Alarm::kCannotApply);
 }
 
 const std::vector<NodeId>& Repair::voters(const Sight& sight) {
@@ -191,28 +230,28 @@ void Repair::lead(AnyReplica& replica, const Machine& machine) {
     majority = roster.judge(voters(sight), sight.nodes());
   }
   *holds_ = majority.cannot_apply;
-  Conditions& conditions = context_.conditions;
+  Alarms& alarms = context_.alarms;
   if (majority.cannot_apply) {
-    conditions.raise(Condition::kHoldsReplies,
-                     "no majority can apply the log, so all replies wait until the followers have "
-                     "a new snapshot of this node. Do not stop this node");
+    alarms.raise(Alarm::kHoldsReplies,
+                 "no majority can apply the log, so all replies wait until the followers have "
+                 "a new snapshot of this node. Do not stop this node");
   } else {
-    conditions.clear(Condition::kHoldsReplies);
+    alarms.clear(Alarm::kHoldsReplies);
   }
   if (majority.needs_repair) {
-    conditions.raise(Condition::kAwaitsMajority,
-                     "no majority has this primary's data until the followers have its new "
-                     "snapshot. Do not stop this node");
+    alarms.raise(Alarm::kAwaitsMajority,
+                 "no majority has this primary's data until the followers have its new "
+                 "snapshot. Do not stop this node");
   } else {
-    conditions.clear(Condition::kAwaitsMajority);
+    alarms.clear(Alarm::kAwaitsMajority);
   }
 }
 
 void Repair::on_end() {
   is_sound_ = false;
   *holds_ = false;
-  context_.conditions.clear(Condition::kHoldsReplies);
-  context_.conditions.clear(Condition::kAwaitsMajority);
+  context_.alarms.clear(Alarm::kHoldsReplies);
+  context_.alarms.clear(Alarm::kAwaitsMajority);
 }
 
 }  // namespace sluice::redis

@@ -27,8 +27,8 @@ class Repair {
     const ListenerHost& host;
     GroupId group;
     NodeId own;
-    Conditions& conditions;
-    std::chrono::milliseconds patience;  // for the last primary, if its node runs
+    Alarms& alarms;
+    std::chrono::milliseconds patience;  // for a better node, if one runs
     std::function<void(const Notice&)> on_notice;
     std::function<bool()> pause;  // for a moment; returns false if the node stops
   };
@@ -38,6 +38,7 @@ class Repair {
     NodeId from{};  // kNoNode: from this node's own snapshot
     Index index{};
     bool skips_errors = false;
+    Skipper::Blocks failing_blocks{};
   };
 
   explicit Repair(Context context) : context_(std::move(context)) {}
@@ -52,7 +53,7 @@ class Repair {
   [[nodiscard]] bool is_sound() const { return is_sound_; }
   [[nodiscard]] bool may_claim(const Machine& machine) const;
 
-  void on_promotion(AnyReplica& replica);
+  void on_promotion(AnyReplica& replica, const Machine& machine);
   /// Call it at each tick of the primary.
   void lead(AnyReplica& replica, const Machine& machine);
   void on_end();
@@ -78,6 +79,8 @@ class Repair {
   /// Does not wait, and does nothing while the last such note is on its way.
   void send(AnyReplica& replica, Note note);
   [[nodiscard]] bool has_read_log(AnyReplica& replica) const;
+  /// Not empty: the reason why a machine that has skipped writes must not serve.
+  [[nodiscard]] std::string review_skipped(AnyReplica& replica, const Machine& machine);
   [[nodiscard]] bool report_skipped(AnyReplica& replica, const Machine& machine);
   [[nodiscard]] bool plan_replacement(AnyReplica& replica, const Machine& machine, Note::Kind why);
   [[nodiscard]] bool plan_recovery(AnyReplica& replica, const Machine& machine,
@@ -86,6 +89,7 @@ class Repair {
   const Context context_;
   const std::shared_ptr<std::atomic<bool>> holds_ = std::make_shared<std::atomic<bool>>(false);
   Start next_;
+  Index newest_snapshot_{};
   std::uint32_t useless_replacements_ = 0;  // in a row
   Time replace_after_;
   std::vector<NodeId> voters_;

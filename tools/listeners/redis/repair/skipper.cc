@@ -40,8 +40,15 @@ std::string describe_write(std::string_view write, const std::string& error) {
 
 }  // namespace
 
-std::vector<SkippedWrite> Skipper::feed(std::string_view bytes, Server& redis) {
+std::vector<SkippedWrite> Skipper::feed(std::string_view bytes, Server& redis, Blocks& unnamed) {
+  constexpr std::uint64_t kFirstWrites = 10'000, kBlockBytes = 16u << 10;
   std::vector<SkippedWrite> skipped;
+  std::string block;
+  const auto feed_block = [&] {
+    const std::uint64_t number = redis.fed_offset() / kBlockBytes;
+    if (!block.empty() && !redis.feed_and_wait(block).empty()) unnamed.insert(number);
+    block.clear();
+  };
   while (!bytes.empty()) {
     const std::string_view before = bytes;
     const bool has_ended = framer_.take(bytes);
@@ -51,11 +58,17 @@ std::vector<SkippedWrite> Skipper::feed(std::string_view bytes, Server& redis) {
     if (framer_.name() == "multi") is_in_transaction_ = true;
     if (framer_.name() == "exec") is_in_transaction_ = false;
     if (is_in_transaction_) continue;
-    const std::uint64_t offset = redis.fed_offset();
-    for (const std::string& error : redis.feed_and_wait(write_))
-      skipped.push_back({offset, describe_write(write_, error)});
+    const std::uint64_t offset = redis.fed_offset() + block.size();
+    if (offset / kBlockBytes != redis.fed_offset() / kBlockBytes) feed_block();
+    if (++writes_ > kFirstWrites && !failing_.contains(offset / kBlockBytes)) {
+      block += write_;
+    } else {  // `block` is empty
+      for (const std::string& error : redis.feed_and_wait(write_))
+        skipped.push_back({offset, describe_write(write_, error)});
+    }
     write_.clear();
   }
+  feed_block();
   return skipped;
 }
 

@@ -1,22 +1,22 @@
-#include "tools/listeners/redis/repair/conditions.h"
+#include "tools/listeners/redis/repair/alarms.h"
 
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
 #include <algorithm>
-#include <utility>
+#include <string_view>
 
 namespace sluice::redis {
 namespace {
 
-struct ConditionRow {
+struct AlarmRow {
   const char* event;  // the metric has the same name
   Notice::Level level;
   const char* help;
 };
 
-/// In the order of Condition.
-constexpr auto kConditionRows = std::to_array<ConditionRow>({
+/// In the order of Alarm.
+constexpr auto kAlarmRows = std::to_array<AlarmRow>({
     {"redis_cannot_apply", Notice::Level::kError, "1 if this node's Redis fails on the log."},
     {"redis_differs", Notice::Level::kError, "1 if this node's data is not the primary's."},
     {"redis_holds_replies", Notice::Level::kError,
@@ -37,52 +37,33 @@ constexpr auto kTestedServers =
 
 }  // namespace
 
-void Conditions::raise(Condition condition, std::string text) {
-  static_assert(kConditionRows.size() == kCount);
-  const auto number = static_cast<std::size_t>(condition);
-  std::unique_lock lock(mutex_);
-  const bool is_new = std::exchange(texts_[number], text).empty();
-  lock.unlock();
-  if (is_new) on_notice_({kConditionRows[number].level, kConditionRows[number].event, text});
+void Alarms::raise(Alarm alarm, const std::string& text) {
+  static_assert(kAlarmRows.size() == kCount);
+  const auto number = static_cast<std::size_t>(alarm);
+  if (!is_raised_[number].exchange(true))
+    on_notice_({kAlarmRows[number].level, kAlarmRows[number].event, text});
 }
 
-void Conditions::clear(Condition condition) {
-  const auto number = static_cast<std::size_t>(condition);
-  std::unique_lock lock(mutex_);
-  if (std::exchange(texts_[number], {}).empty()) return;
-  lock.unlock();
+void Alarms::clear(Alarm alarm) {
+  const auto number = static_cast<std::size_t>(alarm);
+  if (!is_raised_[number].exchange(false)) return;
   on_notice_({Notice::Level::kInfo, "redis_resolved",
-              fmt::format("the condition {} has ended", kConditionRows[number].event)});
+              fmt::format("the condition {} has ended", kAlarmRows[number].event)});
 }
 
-void Conditions::check_version(const std::string& kind) {
-  if (std::ranges::count(kTestedServers, kind) > 0) return clear(Condition::kUntestedVersion);
-  raise(Condition::kUntestedVersion,
+void Alarms::check_version(const std::string& kind) {
+  if (std::ranges::count(kTestedServers, kind) > 0) return clear(Alarm::kUntestedVersion);
+  raise(Alarm::kUntestedVersion,
         fmt::format("this node runs {}, and Sluice was tested only with {}. The promise is as good "
                     "as the replication of that version",
                     kind, fmt::join(kTestedServers, ", ")));
 }
 
-bool Conditions::has(Condition condition) const {
-  const std::lock_guard lock(mutex_);
-  return !texts_[static_cast<std::size_t>(condition)].empty();
-}
-
-std::vector<Conditions::Active> Conditions::active() const {
-  std::vector<Active> all;
-  const std::lock_guard lock(mutex_);
-  for (std::size_t number = 0; number < kCount; ++number) {
-    if (texts_[number].empty()) continue;
-    all.push_back({static_cast<Condition>(number), kConditionRows[number].event, texts_[number]});
-  }
-  return all;
-}
-
-void Conditions::add_metrics(listeners::MetricsText& out) const {
+void Alarms::add_metrics(listeners::MetricsText& out) const {
   constexpr std::string_view kPrefix = "redis_";
   for (std::size_t number = 0; number < kCount; ++number) {
-    const ConditionRow& row = kConditionRows[number];
-    out.gauge(row.event + kPrefix.size(), has(static_cast<Condition>(number)) ? 1 : 0, row.help);
+    const AlarmRow& row = kAlarmRows[number];
+    out.gauge(row.event + kPrefix.size(), has(static_cast<Alarm>(number)) ? 1 : 0, row.help);
   }
   out.counter("comparisons_total", comparisons.load(),
               "Digests of this primary, or those of this follower that were the primary's.");
