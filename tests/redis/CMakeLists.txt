@@ -4,7 +4,7 @@ endif()
 
 sluice_listener_tests(redis)
 
-sluice_test(redis_conditions_test LIBS sluice_redis SOURCES conditions_test.cc)
+sluice_test(redis_conditions_test LIBS sluice_redis SOURCES conditions_test.cc repair_test.cc)
 
 # Claims, offsets and pieces.
 sluice_test(redis_ledger_test LIBS sluice_redis_log SOURCES hold_test.cc ledger_test.cc)
