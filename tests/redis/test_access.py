@@ -7,14 +7,14 @@ from pathlib import Path
 from harness import page
 from harness.env import free_port, wait_until
 from harness.secure_case import SecureCase
-from redis_case import PAGE, RedisCase
+from redis_case import REFERENCE, RedisCase
 from redis_nodes import GROUP, ask_own, own_redis, try_port
 from resp import Connection, Refusal
 
 
 def listed(title, row):
     """The words in code style in the second column of these rows of the page."""
-    lines = [line for line in page.sections(PAGE)[title].splitlines() if line.startswith(f"| {row}")]
+    lines = [line for line in page.sections(REFERENCE)[title].splitlines() if line.startswith(f"| {row}")]
     assert lines, row
     return [word for line in lines for word in re.findall("`([^`]+)`", line.split("|")[2])]
 
