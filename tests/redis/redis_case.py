@@ -156,7 +156,7 @@ class RedisCase(ProcessTest):
 
     @contextlib.contextmanager
     def checked_load(self, **options):
-        """Clients work at all nodes meanwhile. Then their history must pass the checker, and the digests must be equal."""
+        """Clients work at all nodes meanwhile. Then their history must pass the checker, and the digests must be equal without a repair."""
         self.ask(self.primary(), "FUNCTION", "LOAD", "REPLACE", LIBRARY)
         self.workload = Workload([node.redis_port for node in self.nodes.values()], self.random, **options)
         try:
@@ -170,6 +170,8 @@ class RedisCase(ProcessTest):
         mistakes = Checker(history).mistakes()
         self.assertFalse(mistakes, {rule: (len(found), found[:5]) for rule, found in mistakes.items()})
         self.assert_equal_digests()
+        for node in self.nodes.values():  # Not "cannot apply": two kills of a loading Redis rightly cause that.
+            self.assertNotRegex(Path(node.log_path).read_text(errors="replace"), "data differs|is sending an error to its")
         print(f"{len(history.writes)} writes, {len(history.sights)} replies")
 
     def wait_until_served(self, but_not=()):

@@ -98,7 +98,7 @@ class LimitsTest(LimitsCase):
         self.assertTrue(received + client.file.read() == encode(bytes(16 * MIB))[4:] + b"+OK\r\n")
 
     def test_a_pipeline_of_scripts_that_write_much_costs_little_memory(self):
-        self.redis_cluster(2, tail_bytes=8 * MIB)
+        self.redis_cluster(2, tail_bytes=8 * MIB, redis_compare_ms=0)  # A comparison holds back up to 32 MiB.
         client = self.connect(self.primary())
         client.ask("SET", "document", self.random.randbytes(500_000))
         script = client.ask("SCRIPT", "LOAD", "return redis.call('SET', 'document', redis.call('GET', 'document'))")

@@ -218,6 +218,17 @@ class OperationTest(OperationCase):
 
 
 class OperationLongTest(OperationCase):
+    def test_a_promotion_during_a_snapshot_raises_no_alarm(self):
+        self.redis_cluster(settings="rdb-key-save-delay 100000", redis_compare_ms=0, **SMALL_LOG)
+        node = self.follower()
+        # An RDB of these keys takes 10 s.
+        self.ask(self.primary(), "MSET", *(word for key in range(100) for word in (key, self.random.randbytes(20_000))))
+        wait_until(lambda: "rdb_bgsave_in_progress:1" in (ask_own(node, "INFO", "persistence") or ""), "the follower forks", 60)
+        self.transfer(node)
+        self.ask(node, "FLUSHALL")
+        self.write_until(lambda: any(Path(node.directory, "snapshots").glob(f"{GROUP:08x}-*.snapshot")), "a later snapshot is written")
+        self.assertNotIn("cannot check its new snapshot", Path(node.log_path).read_text(errors="replace"))
+
     def test_full_disks_acknowledge_nothing_that_is_not_stored(self):
         try:
             _enter_mount_namespace()

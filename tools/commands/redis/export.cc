@@ -24,7 +24,8 @@ class RedisExport final : public Command {
   }
 
   void declare(OptionSet& options) override {
-    options.positional("file", file_, "the RDB file. An older one is replaced at the end");
+    options.positional("file", file_,
+                       "the RDB file (required). An older one is replaced at the end");
     cluster_.declare(options);
     cluster_.declare_timeout(options);
     redis_.declare(options);

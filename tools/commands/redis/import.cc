@@ -59,8 +59,9 @@ class RedisImport final : public Command {
  public:
   const char* name() const override { return "import"; }
   const char* summary() const override {
-    return "Moves a dump.rdb into a running cluster whose Redis was never written to. With --from, "
-           "it follows a running Redis until the cut-over, and the cluster serves only after that. "
+    return "Moves a dump.rdb, or a running Redis (--from), into a running cluster whose Redis was "
+           "never written to. With --from, it follows that Redis until the cut-over, and the "
+           "cluster serves only after that. "
            "A Redis on this machine gets the data first, as a trial.";
   }
 
@@ -72,7 +73,7 @@ class RedisImport final : public Command {
     options.text("from", source_.address, "HOST:PORT", "the primary of the Redis to follow");
     options.text("cut-over-file", cut_over_file_, "FILE",
                  "create this file to cut over: the source's writes are paused, and the cluster "
-                 "serves as soon as it has all of them");
+                 "serves when a node has loaded all of them");
     options.flag("no-pause", leaves_source_,
                  "do not send CLIENT PAUSE. Stop all writers yourself before you cut over");
     options.text("from-user", source_.user, "NAME", "a user of that Redis (default: default)");

@@ -9,7 +9,8 @@ int main(int argc, char** argv) {
       {.name = "sluice redis",
        .version = build_text(),
        .description = "Runs an unmodified Redis or Valkey on a cluster of Sluice. A reply "
-                      "leaves when a majority of nodes has the writes that it depends on.",
+                      "leaves when a majority of nodes has the writes that it depends on. 'sluice "
+                      "redis serve --help' lists the options of a node.",
        .commands = {make_redis_serve_command, make_redis_import_command, make_redis_export_command,
                     make_redis_recover_command},
        .default_command = "serve"},

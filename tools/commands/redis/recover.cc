@@ -3,6 +3,7 @@
 
 #include <fmt/format.h>
 
+#include "engine/config.h"
 #include "tools/cli/errors.h"
 #include "tools/cli/stop_signal.h"
 #include "tools/client/loop.h"
@@ -22,7 +23,7 @@ class RedisRecover final : public Command {
   void declare(OptionSet& options) override {
     cluster_.declare_for_changes(options);
     cluster_.declare_timeout(options);
-    options.number("redis-group", group_, {1, 1'000'000'000}, "the group of Redis' log");
+    options.number("redis-group", group_, {1, kGroupsMax - 1}, "the group of Redis' log");
     options.number("wait-s", wait_s_, {1, 86'400},
                    "how long to wait until a node serves, in seconds");
   }

@@ -41,10 +41,11 @@ Place place_for_clients(const char* option, const std::string& address) try {
 void SentinelOptions::declare(OptionSet& options) {
   options.text("redis-sentinel-listen", listen_, "HOST:PORT",
                "address for clients that find Redis through Sentinel (default: none)");
-  options.text("redis-sentinel-name", name_, "NAME", "the name of the master that they ask for");
+  options.text("redis-sentinel-name", name_, "NAME",
+               "the name of the master that they ask for (default: " + name_ + ")");
   options.text("redis-sentinel-announce", address_, "HOST:PORT",
                "where they reach --redis-listen, behind a translated address");
-  options.list("redis-sentinel-peers", peers_, "ID=HOST:PORT",
+  options.list("redis-sentinel-peers", peers_, "ID=HOST:PORT,...",
                "where they reach --redis-sentinel-listen of each node, for clients that replace "
                "their own list");
 }

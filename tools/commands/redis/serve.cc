@@ -31,11 +31,13 @@ bool is_only_local(const char* option, const std::string& address) try {
 class RedisService final : public NodeService {
  public:
   const char* summary() const override {
-    return "Runs one node of a cluster with its Redis. Clients connect to any node.";
+    return "Runs one node of a cluster with its Redis. Clients connect to any node. Unlike 'sluice "
+           "serve', it never spreads leaders, and the default of --busy-poll-us is 0.";
   }
 
   void declare(OptionSet& options) override {
-    options.text("redis-listen", service_.proxy.listen, "HOST:PORT", "address for Redis' clients");
+    options.text("redis-listen", service_.proxy.listen, "HOST:PORT",
+                 "address for Redis' clients (default: " + service_.proxy.listen + ")");
     redis_.declare(options);
     sentinel_options_.declare(options);
     options.text("redis-tls-dir", tls_dir_, "DIR",
@@ -65,7 +67,8 @@ class RedisService final : public NodeService {
                    "shortest pause between two comparisons of the nodes' data, in milliseconds; 0: "
                    "none");
     options.number("redis-timeout-ms", service_.proxy.timeout_ms, {100, 3'600'000},
-                   "how long a client waits for a majority or for a primary, in milliseconds");
+                   "how long a client waits for a majority or for a primary, in milliseconds. It "
+                   "does not limit the wait during a repair");
   }
 
   void prepare(const OptionSet& options, Config& config) override {

@@ -179,8 +179,11 @@ void Machine::on_stream(std::string_view bytes) {
 }
 
 void Machine::feed(std::string_view bytes) {
-  unsent_ += bytes;
-  if (unsent_.size() >= kFeedBytes) with_redis([this] { fed_redis(); });
+  // In parts, because `unsent_` keeps its capacity.
+  for (std::size_t at = 0; at < bytes.size() && !has_ended_; at += kFeedBytes) {
+    unsent_ += bytes.substr(at, kFeedBytes);
+    if (unsent_.size() >= kFeedBytes) with_redis([this] { fed_redis(); });
+  }
 }
 
 void Machine::fork(std::uint64_t round, std::uint64_t offset) {
@@ -297,7 +300,7 @@ void Machine::write_snapshot(const Ledger& frozen, Dump dump, SnapshotWriter& wr
   frozen.write(writer, rdb);
   const auto write = [&](std::string_view bytes) { writer.write(std::as_bytes(std::span(bytes))); };
   if (!options_.checks_snapshots || rdb.offset == 0) return dump.copy_to(write);
-  check_load([&] {
+  check_load(frozen.era(), [&] {
     const std::string_view part = dump.next();
     write(part);
     return part;
@@ -305,7 +308,7 @@ void Machine::write_snapshot(const Ledger& frozen, Dump dump, SnapshotWriter& wr
 }
 
 /// After an exception the snapshot does not exist. So the earlier one stays, and its log too.
-void Machine::check_load(const std::function<std::string_view()>& next) {
+void Machine::check_load(Index era, const std::function<std::string_view()>& next) {
   constexpr const char* kEffect = "Its log is not trimmed, and grows until a later snapshot loads";
   try {
     LoadCheck(options_.server, has_ended_).run(next);
@@ -317,6 +320,11 @@ void Machine::check_load(const std::function<std::string_view()>& next) {
     throw;
   } catch (const Error& error) {  // also if Redis does not send all of its RDB
     if (has_ended_) throw;
+    {
+      // A promotion closes the link of a dump. That is no fault, and the next snapshot is checked.
+      const std::lock_guard lock(ledger_mutex_);
+      if (ledger_.era() != era) throw;
+    }
     alarms_.raise(
         Alarm::kSnapshotUnchecked,
         fmt::format("this node cannot check its new snapshot: {}. {}", error.what(), kEffect));

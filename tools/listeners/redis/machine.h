@@ -131,7 +131,7 @@ class Machine final : public StateMachine, private Ledger::Sink, private Compari
   void forget_findings();
   void follow_claim();
   void write_snapshot(const Ledger& frozen, Dump dump, SnapshotWriter& writer);
-  void check_load(const std::function<std::string_view()>& next);
+  void check_load(Index era, const std::function<std::string_view()>& next);
 
   const MachineOptions options_;
   Events& events_;

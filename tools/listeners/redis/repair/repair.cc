@@ -162,7 +162,7 @@ bool Repair::plan_recovery(AnyReplica& replica, const Machine& machine, const st
     next_.skips_errors = roster.may_skip(look().nodes());
     if (next_.skips_errors) return true;
     refusal =
-        "another node may still have all data. Wait until it serves or logs redis_cannot_apply, or "
+        "another node may still have all data, or has not yet read its whole log: try again, or "
         "stop it";
   }
   append(replica, {.kind = NoteKind::kRecovered, .text = refusal});
