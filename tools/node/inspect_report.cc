@@ -183,10 +183,10 @@ std::string inspect_text(const DirectoryFacts& facts) {
       fmt::format("{}: node {} of cluster {}, directory id {}, {} shards\n", facts.path,
                   facts.identity.node.value(), facts.identity.cluster_name,
                   storage::to_hex(facts.identity.directory), facts.identity.shards);
-  for (const ShardFacts& shard : facts.shards) text += shard_text(shard);
   if (facts.cluster_identity != 0) {
     text += "the cluster has the identity " + cluster_identity_text(facts.cluster_identity) + "\n";
   }
+  for (const ShardFacts& shard : facts.shards) text += shard_text(shard);
   for (const std::string& note : facts.notes) text += note + "\n";
   for (const std::string& damage : facts.damage) text += fmt::format("DAMAGE: {}\n", damage);
   if (!facts.damaged()) return text + "no damage\n";
