@@ -12,6 +12,22 @@ namespace sluice::group {
 namespace {
 /// Beside the snapshot's bytes: the trim record, and what a chunk adds to each record.
 constexpr std::size_t kTrimRecordBytes = 128;
+
+/// A leader that has restarted knows no commit index, and may learn none until a full follower has
+/// room for its no-op. Only a trim makes that room, so it may reach to the end of the log then. It
+/// stands behind all that it trims, and the follower gives up only what it knows as committed.
+Index last_to_trim(const raft::Raft& raft) {
+  if (raft.log().has(raft.commit_index(), raft.term())) return raft.commit_index();
+  // Not full_node(): it counts a node that is down as one with room.
+  const auto is_full = [&](NodeId node) {
+    const raft::Progress* const progress = raft.progress(node);
+    return progress != nullptr && progress->disk_full();
+  };
+  const raft::Configuration& members = raft.configuration().configuration;
+  const bool waits = std::ranges::any_of(members.voters, is_full) ||
+                     std::ranges::any_of(members.outgoing, is_full);
+  return waits ? raft.log().last_index() : raft.commit_index();
+}
 }  // namespace
 
 using segments::RecordKind;
@@ -28,7 +44,7 @@ Errc Groups::trim_problem(const Group& group, Index first) const {
     if (group.id == GroupId(0)) return Errc::kInvalidRequest;  // it has the catalogue
     return active_version_ < 2 ? Errc::kOverloaded : Errc::kOk;
   }
-  if (first > group.raft.commit_index().next()) return Errc::kInvalidRequest;
+  if (first > last_to_trim(group.raft).next()) return Errc::kInvalidRequest;
   if (first > trim_limit(group)) return Errc::kInvalidRequest;
   // A member that lacks these entries is told where the log begins. Sluice 0.1 does not understand
   // that: wait until every member holds them.

@@ -176,6 +176,35 @@ TEST(Groups, ATrimWaitsForTheMemberThatIsFurthestBehind) {
   EXPECT_EQ(node.groups().trim_problem(node.group(), Index(2)), Errc::kOk);
 }
 
+TEST(Groups, S36_ANewLeaderBesideAFullFollowerTakesATrimUpToTheEndOfItsLog) {
+  LoneNode node;
+  Groups& groups = node.groups();
+  groups.set_active_version(2);
+  node.add({NodeId(1), NodeId(2), NodeId(3)});
+  Group& group = node.group();
+  raft::Raft& raft = group.raft;
+  node.win_votes();
+  groups.propose_noop(group);
+  ASSERT_EQ(node.propose().answer, Answer::kPlaced);
+  const auto full_follower_holds = [&](Index index) {
+    raft.step(NodeId(2),
+              raft::AppendReply{.term = raft.term(), .match_index = index, .disk_full = true});
+  };
+  EXPECT_EQ(groups.trim_problem(group, Index(3)), Errc::kInvalidRequest) << "nobody is full";
+  full_follower_holds(Index{});
+  EXPECT_EQ(groups.trim_problem(group, Index(4)), Errc::kInvalidRequest) << "beyond the log";
+  ASSERT_EQ(groups.trim_problem(group, Index(3)), Errc::kOk);
+  ASSERT_EQ(groups.propose_trim(group, Index(3)).answer, Answer::kPlaced);
+  while (raft.durable_index() < Index(3)) node.write();
+  groups.apply_trims(group);
+  EXPECT_EQ(group.index.first_index(), Index(1)) << "the trim is not committed";
+
+  raft.on_append_sent(NodeId(2), Index(1), 104);
+  full_follower_holds(Index(1));
+  ASSERT_EQ(raft.commit_index(), Index(1));
+  EXPECT_EQ(groups.trim_problem(group, Index(3)), Errc::kInvalidRequest) << "it can commit";
+}
+
 /// A no-op, and committed batches from index 2 to 5.
 void lead_with_run(LoneNode& node) {
   node.lead();

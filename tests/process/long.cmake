@@ -13,6 +13,7 @@ sluice_long(filesystems TESTS process.FullDiskTest.test_s36_where_files_are_copi
             process.FullDiskTest.test_s36_likewise_on_a_filesystem_in_memory
             process.FullDiskTest.test_s36_where_every_disk_is_full_service_resumes_with_the_room
             process.FullDiskTest.test_s36_restarts_on_full_disks_leave_room_for_a_trim
+            process.FullDiskTest.test_s36_it_does_so_after_a_restart_of_the_leader
             process.FullDiskTest.test_s36_a_trim_commits_through_a_follower_without_room_for_what_is_before_it)
 sluice_long(patroni TESTS process.PatroniTest.test_the_leader_is_lost_under_load
             process.PatroniTest.test_a_former_leader_keeps_no_wal_for_the_receiver)

@@ -719,6 +719,28 @@ class FullDiskTest(ProcessTest):
         cluster.nodes[other].start()
         self.check_behind_trims(cluster)
 
+    def test_s36_it_does_so_after_a_restart_of_the_leader(self):
+        # All that the follower lacks must fit into what it frees.
+        cluster = self.start_cluster([mount_ext4, mount_tmpfs], 2 * SMALL_DISK_BYTES)
+        load = self.load(cluster, "load", **LOAD)
+        self.wait_until_full(cluster, load)
+        self.assert_others_go_on(cluster, load)
+        load.finish()
+        leader = cluster.wait_for_leader(but_not=(NODE,))
+        first = self.commit_index(cluster, leader)
+        other, = set(cluster.nodes) - {NODE, leader}
+        cluster.nodes[other].kill()
+        cluster.nodes[leader].kill()
+        cluster.nodes[leader].start()
+        self.assertEqual(cluster.wait_for_leader(), leader)
+        self.assertLess(self.commit_index(cluster, leader), first - 1)
+        # It is refused until the leader has heard that NODE is full.
+        wait_until(lambda: self.sluice("trim", "--cluster", ",".join(cluster.addresses()), "--cluster-id", "demo",
+                                       "--first", first).returncode == 0, "the trim is committed", 90)
+        self.append_ok(cluster.pipe(), "after the trim", timeout_ms=20_000)
+        cluster.nodes[other].start()
+        self.check_behind_trims(cluster)
+
 
 if __name__ == "__main__":
     unittest.main()

@@ -43,7 +43,8 @@ add_test(NAME sim.LivenessSeeds
          COMMAND sluice_sim --seeds 1..${seeds} --liveness --directory ${CMAKE_CURRENT_BINARY_DIR})
 add_test(NAME sim.MoreSafetySeeds COMMAND sluice_sim --seeds 31..100 --directory ${CMAKE_CURRENT_BINARY_DIR})
 add_test(NAME sim.MoreLivenessSeeds COMMAND sluice_sim --seeds 31..100 --liveness --directory ${CMAKE_CURRENT_BINARY_DIR})
-sluice_long(variants TESTS sim.MoreSafetySeeds sim.MoreLivenessSeeds)
+add_test(NAME sim.FullDiskSeeds COMMAND sluice_sim --seeds 89..96 --full-disks --directory ${CMAKE_CURRENT_BINARY_DIR})
+sluice_long(variants TESTS sim.MoreSafetySeeds sim.MoreLivenessSeeds sim.FullDiskSeeds)
 math(EXPR seeds "2 + ${seeds} / 3")
 add_test(NAME sim.AdmissionSeeds
          COMMAND sluice_sim --seeds 1..${seeds} --admission --directory ${CMAKE_CURRENT_BINARY_DIR})

@@ -184,6 +184,7 @@ void Checks::check_first(Node& node, const group::Group& group) {
   for (const group::PendingTrim& trim : group.pending_trims) {
     if (trim.first != group::kWholeLog) asked = std::max(asked, trim.first);
     check_expiry(node, group, trim);
+    if (trim.first != group::kWholeLog) keep_uncommitted(node, group, trim.first);
   }
   const Index first = group.index.first_index();
   const Index allowed = std::max(shadow_.first_allowed(group.id),
@@ -191,6 +192,20 @@ void Checks::check_first(Node& node, const group::Group& group) {
   if (first <= allowed) return;
   violated(node, group.id,
            "gave up its log below " + number(first) + "; the trims allow " + number(allowed));
+}
+
+/// A new leader beside a full follower takes a trim of entries that nobody has committed. It may
+/// commit them and give them up in one step, and the shadow log needs their bytes then.
+void Checks::keep_uncommitted(Node& node, const group::Group& group, Index below) {
+  const Index from = shadow_.last_index(group.id).next();
+  if (from >= below || from < group.index.first_index()) return;
+  auto& kept = seen(node, group.id).before_trim;
+  for (auto entry = batch_at(group, from); entry && entry->first_index < below;
+       entry = batch_at(group, entry->last_index().next())) {
+    auto& bytes = kept[entry->first_index];
+    if (bytes.empty() || BatchView::trusted(bytes).header_checksum() != entry->header_checksum)
+      bytes = bytes_of(group.id, *entry);
+  }
 }
 
 /// What no client gave up goes by the retention alone: too old, or with enough behind it. One wrong
@@ -354,6 +369,13 @@ void Checks::check_commit(Node& node, const group::Group& group, Seen& was, Inde
              "leads term " + number(group.raft.term()) + " and committed up to " + number(commit) +
                  ", an entry of an older term (S1)");
   }
+  // The majority is checked for the trim, which follows them in the chain of checksums.
+  for (const auto& [first, bytes] : was.before_trim) {
+    if (first == shadow_.last_index(group.id).next() && first < group.index.first_index() &&
+        !bytes.empty())
+      shadow_.append(group.id, BatchView::trusted(bytes), group.raft.term(), node.name());
+  }
+  was.before_trim.erase(was.before_trim.begin(), was.before_trim.upper_bound(commit));
   const Index from = std::max(was.commit.next(), group.index.first_index());
   for (auto entry = batch_at(group, from); entry && entry->first_index <= commit;
        entry = batch_at(group, entry->last_index().next())) {

@@ -114,6 +114,7 @@ class Checks final : public Node::Watcher {
     ChunkSeq promise_seq;                   // of the chunk that holds that batch
     std::map<std::uint64_t, NodeId> votes;  // by term: granted, or its own as leader
     Acknowledgements acknowledged;
+    std::map<Index, std::vector<std::byte>> before_trim;  // see keep_uncommitted()
   };
   struct ShardSeen {
     ChunkSeq verified;  // the disk model holds every chunk up to here
@@ -140,6 +141,7 @@ class Checks final : public Node::Watcher {
   void check_transfer(Node& node, const group::Group& group, Seen& was, Index log_end_before);
   void check_commit(Node& node, const group::Group& group, Seen& was, Index log_end_before);
   void check_first(Node& node, const group::Group& group);
+  void keep_uncommitted(Node& node, const group::Group& group, Index below);
   void check_expiry(Node& node, const group::Group& group, const group::PendingTrim& trim);
   void check_durable(Node& node, shard::Shard& shard);
   void check_bounds(Node& node, shard::Shard& shard);

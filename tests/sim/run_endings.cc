@@ -276,16 +276,27 @@ bool Run::live_with_full_disks() {
     return std::ranges::all_of(clients_, [](const auto& c) { return c->drained(); }) &&
            converged() && !any_log(lacks_reserve);
   };
+  const auto leads_without_commit = [&](const auto& node) {
+    for (std::uint32_t g = 0; g < scenario_.groups && sound(*node); ++g) {
+      const group::Group* group = group_of(*node, GroupId(g));
+      if (group == nullptr || group->raft.role() != raft::Role::kLeader) continue;
+      const raft::Raft& raft = group->raft;
+      if (!raft.log().has(raft.commit_index(), raft.term())) return true;
+    }
+    return false;
+  };
+  const Time trims_alone_until = world_.now() + kRestMax / 4;
   while (!is_served()) {
     if (world_.now() >= deadline) {
       world_.report("trims did not bring service back on full disks (S36): " + state_text());
       return false;
     }
-    // After the loss of a node, the majority may need a follower that lags by more than its
-    // reserve. A leader that has restarted cannot trim then, and the operator has to free space
-    // (tools/OPERATING.md).
-    if (!has_small_segments &&
-        std::ranges::any_of(nodes_, [](const auto& n) { return n->final; })) {
+    // After the loss of a node, the majority may need a follower that lags by more than it
+    // can free. A leader that has restarted commits nothing then, and the operator has to free
+    // space (tools/OPERATING.md).
+    if (!has_small_segments && world_.now() >= trims_alone_until &&
+        std::ranges::any_of(nodes_, [](const auto& n) { return n->final; }) &&
+        std::ranges::any_of(nodes_, leads_without_commit)) {
       for (const auto& node : nodes_) node->machine().disk->capacity_pages = ~std::uint64_t{0};
     }
     clients_.front()->trim_everything();

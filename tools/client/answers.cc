@@ -101,8 +101,39 @@ std::string explain_trim(Errc code, Index first) {
   }
 }
 
+namespace {
+
+/// A full follower beside a leader that has restarted and has committed nothing since. kNoNode if
+/// there is none, or if `first` lies beyond the leader's log anyway.
+NodeId awaited_full_node(Index first, GroupId group, const std::vector<client::NodeStatus>& nodes) {
+  constexpr std::uint8_t kLeader = 3;
+  const client::GroupState* leader = nullptr;
+  for (const client::NodeStatus& node : nodes) {
+    for (const client::GroupState& state : node.groups) {
+      if (state.group == group && state.role == kLeader) leader = &state;
+    }
+  }
+  if (leader == nullptr || first > leader->last_index.next()) return kNoNode;
+  const bool knows_nothing =
+      leader->commit_index < leader->first_index && leader->commit_index < leader->durable_index;
+  for (const client::NodeStatus& node : nodes) {
+    for (const client::GroupState& state : node.groups) {
+      if (state.group != group || &state == leader || !node.space.disk_full) continue;
+      if (knows_nothing || state.commit_index > leader->commit_index) return node.node;
+    }
+  }
+  return kNoNode;
+}
+
+}  // namespace
+
 std::string explain_trim(Errc code, Index first, GroupId group,
                          const std::vector<client::NodeStatus>& nodes) {
+  if (const NodeId full = awaited_full_node(first, group, nodes); full != kNoNode)
+    return fmt::format(
+        "node {0} is full, and the leader of group {1} cannot commit without it: try again. If "
+        "that does not help, start the nodes that are down, or free space on node {0}",
+        full.value(), group.value());
   Index committed;
   const client::NodeStatus* behind = nullptr;
   Index behind_last;

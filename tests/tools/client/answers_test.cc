@@ -63,6 +63,26 @@ TEST(Answers, ATrimThatIsRefusedNamesTheWayOut) {
             std::string::npos);
 }
 
+TEST(Answers, ATrimThatWaitsForAFullFollowerNamesIt) {
+  std::vector<client::NodeStatus> nodes(2);
+  nodes[1].node = NodeId(2);
+  nodes[1].space.disk_full = true;
+  client::GroupState& leader = nodes[0].groups.emplace_back();
+  client::GroupState& follower = nodes[1].groups.emplace_back();
+  leader.role = 3;
+  leader.first_index = Index(1);
+  leader.last_index = leader.durable_index = Index(100);
+  const auto names_it = [&](Errc code, Index first) {
+    return explain_trim(code, first, GroupId(0), nodes).contains("free space on node 2");
+  };
+  EXPECT_TRUE(names_it(Errc::kTimeout, Index(30))) << "both have restarted";
+  follower.commit_index = Index(40);
+  EXPECT_TRUE(names_it(Errc::kInvalidRequest, Index(30)));
+  EXPECT_FALSE(names_it(Errc::kInvalidRequest, Index(102))) << "beyond the log";
+  leader.commit_index = Index(90);
+  EXPECT_FALSE(names_it(Errc::kInvalidRequest, Index(95))) << "the others commit";
+}
+
 TEST(Answers, NotLeaderWithoutAHintSaysZero) {
   client::AppendOutcome outcome;
   outcome.status = client::Status::kNotLeader;
