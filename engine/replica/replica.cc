@@ -111,6 +111,8 @@ std::expected<std::unique_ptr<AnyReplica>, std::string> AnyReplica::start(
   if (auto why = options_problem(options); !why.empty()) return std::unexpected(std::move(why));
   if (options.replace_from != kNoNode && options.replace_from == engine.node())
     return std::unexpected("replace_from must name another node");
+  if (options.replace_from != kNoNode && options.replace_index == Index{})
+    return std::unexpected("replace_from needs replace_index");
   const auto host = StateHost::of(engine, group);
   if (!host) return std::unexpected(host.error());
   const Config& config = (*host)->config();

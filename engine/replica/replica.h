@@ -56,9 +56,9 @@ struct ReplicaOptions {
   /// out, such as deletions. While the disk is full, propose() then refuses the others at once.
   /// Give all replicas the same function. It runs on any thread, and must neither block nor throw.
   bool (*may_use_reserve)(std::string_view command) = nullptr;
-  /// Replaces a state that this node cannot build correctly. The replica starts only from a
-  /// snapshot at `replace_index` or later. If this node has none, the replica asks for a snapshot,
-  /// and waits without a limit for that of `replace_from`, another node. kNoNode: a normal start.
+  /// Replaces a state that this node cannot build correctly. `replace_index` must lie after this
+  /// node's newest snapshot and after the position that open() returns. The replica asks for a
+  /// snapshot, and waits without a limit for that of `replace_from`. kNoNode: a normal start.
   NodeId replace_from{};
   Index replace_index{};
 };

@@ -360,6 +360,7 @@ TEST_F(ReplicaTest, AWrongStartSaysWhy) {
   EXPECT_TRUE(problem(GroupId(2), {}).contains("no group 2"));
   EXPECT_TRUE(problem(kGroup, {.snapshot_every = 0}).contains("snapshot_every"));
   EXPECT_TRUE(problem(kGroup, {.replace_from = engine().node()}).contains("another node"));
+  EXPECT_TRUE(problem(kGroup, {.replace_from = NodeId(7)}).contains("needs replace_index"));
   const auto replica = start();
   EXPECT_TRUE(problem(kGroup, {}).contains("already"));
   engine().request_stop();
