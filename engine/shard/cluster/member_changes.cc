@@ -53,7 +53,7 @@ void MemberChanges::take_step(group::Group& group, const catalogue::Catalogue& w
       if (options_.recover_alone && write_recovered(group, wanted)) break;
       change.standing.revision = wanted.revision;
       change.catch_ups = {};
-      change.hand_over_end_ns = 0;
+      change.hand_over_end_ns = change.claims_end_ns = 0;
       break;
     case catalogue::Step::Kind::kChange:
       if (!std::ranges::is_permutation(step.voters, now.configuration.voters) &&
@@ -65,9 +65,9 @@ void MemberChanges::take_step(group::Group& group, const catalogue::Catalogue& w
       if (std::ranges::any_of(now.configuration.voters, [&](NodeId node) {
             return !contains(step.voters, node) && groups_.claims().has(node, group.id);
           })) {
-        if (change.hand_over_end_ns == 0)
-          change.hand_over_end_ns = io_.now_ns() + 2 * options_.election_ns;
-        if (io_.now_ns() < change.hand_over_end_ns) break;
+        if (change.claims_end_ns == 0)
+          change.claims_end_ns = io_.now_ns() + 2 * options_.election_ns;
+        if (io_.now_ns() < change.claims_end_ns) break;
       }
       if (!std::ranges::is_permutation(step.voters, now.configuration.voters) &&
           !majority_has_caught_up(group, change, step.voters, voters.self))

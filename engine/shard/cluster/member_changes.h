@@ -65,6 +65,7 @@ class MemberChanges {
     std::uint64_t waits_since_revision = 0;
     Index waits_since_configuration{};
     std::uint64_t hand_over_end_ns = 0;  // this leader leaves without a successor then; 0: it stays
+    std::uint64_t claims_end_ns = 0;     // a claim of a voter that leaves counts until then
   };
 
   void take_step(group::Group& group, const catalogue::Catalogue& wanted,
