@@ -100,7 +100,8 @@ class HealthLongTest(RedisConditionCase):
             client.ask("SET", "old", 1)
             wait_until(lambda: ask_own(node, "EXISTS", "old"), "the follower has the key")
             with own_redis(node) as redis:
-                redis.pipeline(("CONFIG", "SET", "replica-read-only", "no"), ("DEL", "old"))
+                # A writable replica does not end at a write that fails.
+                redis.pipeline(("CONFIG", "SET", "replica-read-only", "no"), ("DEL", "old"), ("CONFIG", "SET", "replica-read-only", "yes"))
             client.send(("RENAME", "old", "new"))
         one, other = self.others(primary)
         fail_at(one)
