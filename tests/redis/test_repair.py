@@ -29,6 +29,12 @@ class RepairCase(OperationCase):
         self.check_settings = Path(f"{script}.check")
         return script
 
+    def lone_node_without_snapshots(self):
+        """Until the test removes `check_settings`. The first snapshot can come late, and would then replace a bad write."""
+        server = self.wrapped_server()
+        self.check_settings.write_text("no such setting")
+        return self.redis_cluster(1, redis_server=server).nodes[1]
+
     def wait_for_metric(self, name, value, *nodes):
         wait_until(lambda: all(self.metric(node, name) == value for node in nodes), f"{name} is {value}", 60, 0.05)
 
@@ -96,13 +102,14 @@ class RepairTest(RepairCase):
         self.assertEqual(self.ask(followers[0], "LRANGE", "jobs", 0, -1), ["2"])
 
     def test_the_command_of_the_page_recovers_and_names_what_it_skips(self):
-        node = self.redis_cluster(1).nodes[1]
+        node = self.lone_node_without_snapshots()
         (line,) = page.commands(page.sections(PAGE)["No node serves"])
         names = {"$N": node.address, "cache": self.redis.name}
         self.assertEqual(self.type_in(line, names), "node 1 is the primary; 0 writes were skipped\n")
         self.connect(node).pipeline(("SET", "before", 1), BAD_WRITE, ("SET", "after", 2))
         os.kill(redis_pid(node), signal.SIGKILL)
         self.wait_for_metric("cannot_apply", 1, node)
+        self.check_settings.unlink()
         wait_until(lambda: "replica" in self.tool("health", check=None), "health reports it", 60, 0.2)
         self.assertRegex(self.type_in(line, names),
                          r"^skipped at offset \d+: RENAME a b \(.*no such key.*\)\nnode 1 is the primary; 1 write was skipped\n$")
@@ -180,12 +187,13 @@ class RepairLongTest(RepairCase):
         self.assert_equal_digests()
 
     def test_recover_names_a_write_in_the_middle_of_a_long_log(self):
-        node = self.redis_cluster(1).nodes[1]
+        node = self.lone_node_without_snapshots()
         client, counts = self.connect(node), [("INCR", "n")] * 1000
         for number in range(30):
             client.pipeline(*counts, *([BAD_WRITE] if number == 20 else []))
         os.kill(redis_pid(node), signal.SIGKILL)
         self.wait_for_metric("cannot_apply", 1, node)
+        self.check_settings.unlink()
         self.assertRegex(self.tool("redis", "recover", "--cluster-id", self.redis.name),
                          r"^skipped at offset \d+: RENAME a b \(.*no such key.*\)\nnode 1 is the primary; 1 write was skipped\n$")
         self.assertEqual(self.ask(node, "MGET", "n", "b"), ["30000", None])
