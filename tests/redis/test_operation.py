@@ -129,7 +129,9 @@ class OperationTest(OperationCase):
 
     def test_a_log_that_stops_every_redis_is_passed_with_the_setting_that_ignores_errors(self):
         node = self.redis_cluster(1, **SMALL_LOG).nodes[1]
-        self.connect(node).pipeline(("SET", "before", 1), ("EVAL", "redis.set_repl(redis.REPL_NONE) redis.call('SET', 'a', 1) "
+        self.connect(node).ask("SET", "before", 1)
+        self.trim_log()  # No further snapshot is due, which could replace the bad write.
+        self.connect(node).pipeline(("EVAL", "redis.set_repl(redis.REPL_NONE) redis.call('SET', 'a', 1) "
                                     "redis.set_repl(redis.REPL_ALL) return redis.call('RENAME', 'a', 'b')", 0), ("SET", "after", 2))
         os.kill(redis_pid(node), signal.SIGKILL)
         node.wait_for_log("no such key")
