@@ -11,7 +11,7 @@ import sys
 from pathlib import Path
 
 from harness.env import BINARY, free_port, seconds, wait_until
-from harness.frames import example, receive_frame, u16
+from harness.frames import example, receive_answer, receive_frame, u16
 from harness.secure_case import SecureCase
 
 sys.path += [str(Path(__file__).resolve().parents[1] / name) for name in ("kafka", "etcd", "redis")]
@@ -101,7 +101,7 @@ class OwnPort(Port):
 
     def serves_again(self, connection):
         connection.sendall(example("read"))
-        return receive_frame(connection)[5:6] == b"\7"
+        return receive_answer(connection)[5:6] == b"\7"
 
     def prepare_writes(self):
         self.pipe = self.cluster.pipe()

@@ -15,7 +15,7 @@ import unittest
 
 from harness.case import ProcessTest
 from harness.env import BINARY, allow_open_files, die_with_parent, seconds, wait_until
-from harness.frames import example, receive_frame, text, u16
+from harness.frames import example, receive_answer, receive_frame, text, u16
 from harness.secure_case import SecureCase
 
 sys.path.insert(0, os.path.join(os.path.dirname(__file__), "..", "wire"))
@@ -61,12 +61,12 @@ class ConnectionsTest(ProcessTest):
         connection, code = self.greet(cluster.nodes[cluster.wait_for_leader(GROUP)])
         self.assertEqual(code, 0)
         connection.sendall(example("append") + example("batch-unsealed"))
-        reply = receive_frame(connection)
+        reply = receive_answer(connection)
         self.assertEqual(reply[5], APPEND_REPLY)
         self.assertEqual(struct.unpack_from("<I", reply, 0x54)[0], 2, "both entries are answered")
         self.assertEqual(struct.unpack_from("<H", reply, 0x5c)[0], WRONG_CLUSTER)
         connection.sendall(example("read"))
-        self.assertEqual(receive_frame(connection)[5], READ_REPLY, "it may read")
+        self.assertEqual(receive_answer(connection)[5], READ_REPLY, "it may read")
         logs = self.check(cluster, (GROUP,))
         self.assertFalse([e for e in logs[GROUP][1] if not e.get("internal")])
 
@@ -95,7 +95,7 @@ class ConnectionsTest(ProcessTest):
         reader.sendall(example("read") * READS)
         time.sleep(1.5)  # it reads nothing, and is in nobody's way
         for number in range(READS):
-            reply = receive_frame(reader)
+            reply = receive_answer(reader)
             self.assertTrue(reply, f"the connection ended after {number} answers")
             self.assertEqual((reply[5], u16(reply, 1)), (READ_REPLY, 0))
 
@@ -110,7 +110,7 @@ class ConnectionsTest(ProcessTest):
         reasons = []
         for reader in slow:
             for _ in range(READS):
-                frame = receive_frame(reader)
+                frame = receive_answer(reader)
                 if not frame or frame[5] == CLOSING:
                     break
             if frame and frame[5] == CLOSING:
@@ -124,7 +124,7 @@ class ConnectionsTest(ProcessTest):
         for nonsense in (example("append-reply"), b"GET / HTTP/1.1\r\nHost: example\r\n\r\n"):
             connection, _ = self.greet(node)
             connection.sendall(nonsense)
-            frame = receive_frame(connection)
+            frame = receive_answer(connection)
             self.assertEqual(frame[5], CLOSING)
             self.assertTrue(u16(frame, 0) and text(frame, 1), frame)
             connection.shutdown(socket.SHUT_WR)
@@ -361,7 +361,7 @@ class LostClientsTest(ProcessTest):
         wait_until(all_back, "the places of the lost clients are free", 90, pause_s=0.5)
         for connection, _ in idle:
             connection.sendall(example("read"))
-            self.assertEqual(receive_frame(connection)[5], READ_REPLY)
+            self.assertEqual(receive_answer(connection)[5], READ_REPLY)
 
 
 if __name__ == "__main__":

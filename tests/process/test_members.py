@@ -62,7 +62,8 @@ class MembersTest(ProcessTest):
         idle.sendall(example("hello-reader"))  # of version 2: only those hear of changes
         receive_frame(idle)
         new = cluster.join()
-        self.assertIn(new.address.encode(), receive_frame(idle))
+        while new.address.encode() not in (news := receive_frame(idle)):
+            self.assertTrue(news, "the connection ended without the news")
 
     def test_a_cluster_grows_from_one_node_to_five_and_shrinks_to_three(self):
         cluster = self.cluster(size=1, groups=GROUPS)

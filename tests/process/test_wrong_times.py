@@ -7,7 +7,7 @@ from unittest import mock
 
 from harness.copies import CopiesCase, at, wire
 from harness.env import seconds, wait_until
-from harness.frames import receive_frame
+from harness.frames import receive_answer
 
 DAY_NS = 86_400 * 10**9
 APPEND, COPY = wire.KINDS["ClientAppend"], 3
@@ -27,10 +27,10 @@ class WrongTimesCase(CopiesCase):
         with socket.create_connection(("127.0.0.1", self.own.nodes[1].port), seconds(20)) as connection:
             def ask(frame: bytes) -> bytes:
                 connection.sendall(frame)
-                return receive_frame(connection)
+                return receive_answer(connection)
 
             cluster = wire.checksum(self.own.name.encode())
-            ask(wire.encode_frame(wire.KINDS["Hello"], {"role": 2, "cluster": cluster, "version": 2}))
+            connection.sendall(wire.encode_frame(wire.KINDS["Hello"], {"role": 2, "cluster": cluster, "version": 2}))
             log = wire.decode_frame(ask(wire.encode_frame(wire.KINDS["ClientRead"], {"from_index": last})))[2]
             _, _, _, _, link, _, _, _, term, *_ = wire.BATCH_HEADER.unpack_from(log)
             payload = b"\x03\0\0\0odd" * count

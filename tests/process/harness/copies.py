@@ -11,7 +11,7 @@ from typing import Any, NamedTuple
 from .case import ProcessTest
 from .cluster import Cluster
 from .env import BINARY, die_with_parent, seconds
-from .frames import receive_frame
+from .frames import receive_answer
 from .node import Node
 
 ROOT = Path(__file__).resolve().parents[3]
@@ -38,9 +38,9 @@ def read_entries(node: Node, group: int, first: int, last: int) -> list[Entry]:
     with socket.create_connection(("127.0.0.1", node.port), seconds(20)) as connection:
         def ask(frame: bytes) -> bytes:
             connection.sendall(frame)
-            return receive_frame(connection)
+            return receive_answer(connection)
 
-        ask(wire.encode_frame(wire.KINDS["Hello"], {"role": 2, "shard": group % node.options["shards"]}))
+        connection.sendall(wire.encode_frame(wire.KINDS["Hello"], {"role": 2, "shard": group % node.options["shards"]}))
         # Any request of version 2 makes the node send batches as the log has them.
         envelope = wire.encode_envelope(wire.KINDS["ClientRead"], {"group": group})
         fields = (b"SLUF", 1, CLIENT_END, 0, wire.FRAME_HEADER.size + len(envelope), len(envelope))

@@ -30,6 +30,13 @@ def receive_frame(connection):
     return frame
 
 
+def receive_answer(connection):
+    """The next frame that is not a HelloReply. A node repeats that one at any moment, when its content has changed."""
+    while (frame := receive_frame(connection))[5:6] == b"\2":
+        pass
+    return frame
+
+
 def _field(frame, number):
     """Where a field of the envelope's table lies; None if it is left out."""
     table = 24 + struct.unpack_from("<I", frame, 24)[0]
