@@ -356,12 +356,15 @@ class AdmissionConditionTest(ConditionCase):
     def test_an_old_copy_takes_part_before_its_witness_returns(self) -> None:
         self.begin()
         one, two, three = self.nodes.values()
-        two.stop()
         take_copy(three)
         three.start()
         wait_until_copy_is_old(three, [one])
-        one.stop()
         roll_back(three)
+        # Now node 2 knows each term of node 1. Else it would use one again, and node 1 could contradict its entries.
+        self.append_ok(self.own.control, "by 1 and 2", timeout_ms=30_000)
+        for node in one, two:
+            node.stop()
+        Path(two.directory, "admission").write_bytes(b"no evidence")
         two.start()
         three.start()
         self.append_ok(self.own.control, "without the witness", timeout_ms=30_000)

@@ -575,7 +575,12 @@ class FullDiskTest(ProcessTest):
         # The log can also have entries whose appends timed out.
         log = cluster.read_all(cluster.wait_for_leader(), 0, 1, sorted(stored[0])[2])
         self.assertEqual(lines, [entry["data"] for entry in log if entry.get("data")][:3])
-        self.assertEqual(cluster.control.append("ordinary", timeout_ms=1000).get("code"), "no_space")
+
+        def is_refused_for_space():  # During an election, the refusal has another code.
+            answer = cluster.control.append("ordinary", timeout_ms=1000)
+            self.assertFalse(answer["ok"], answer)
+            return answer.get("code") == "no_space"
+        wait_until(is_refused_for_space, "an ordinary append finds no space")
 
     def test_s36_where_files_are_copied_on_write(self):
         """btrfs: without the attribute that the node sets, overwriting would need free blocks."""

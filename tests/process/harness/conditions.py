@@ -75,6 +75,7 @@ class ConditionCase(ProcessTest):
 
     def begin(self, size: int = 3, **options: Any) -> None:
         self.prepare(size, **options).start()
+        wait_until(lambda: all(node.has_stored_features() for node in self.nodes.values()), "the cluster is founded")
         self.note_well()
 
     def note_well(self) -> None:
