@@ -31,8 +31,11 @@ class ReserveTest(KafkaCase):
                    "the disks are full", 90)
         stored = self.consume("t", "-f", "%o\n")
         in_group = ("-G", "g", "-X", "auto.offset.reset=earliest", "-e", "-q", "-f", "%o\n", "t")
-        self.assertEqual(self.kcat(*in_group).stdout.decode().split(), stored)
-        self.assertEqual(self.kcat(*in_group).stdout, b"", "the offset is committed")
+        first, second = (self.kcat(*in_group).stdout.decode().split() for _ in range(2))
+        # A batch that was in flight when the disks became full can be committed later.
+        self.assertEqual(first[:len(stored)], stored)
+        offsets = [int(offset) for offset in first + second]
+        self.assertEqual(offsets, sorted(set(offsets)), "the offset is committed")
         self.tool("topic", "delete", "t", "--cluster-id", cluster.name)
         self.create_topic("u")
         wait_until(lambda: produces("u", 1), "the deletion has freed space", 60)
