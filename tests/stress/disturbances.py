@@ -17,6 +17,7 @@ from pathlib import Path
 STALL_S = (0.05, 0.9)
 BETWEEN_STALLS_S = (0.5, 6.0)
 IMAGE_BYTES = 16 << 30
+MEMORY_BYTES_MIN = 2 << 30  # A container can have 64 MiB in /dev/shm, and the tests would get I/O errors.
 FLOOD_BYTES = 64 << 20
 
 # It computes and pauses at random, and ends with its parent.
@@ -61,6 +62,8 @@ def now_and_then(stall: Callable[[threading.Event], None]) -> Iterator[None]:
 def mount_filesystem(directory: Path) -> bool:
     """An ext4 in memory. The loop device keeps the deleted image until the filesystem is unmounted."""
     if os.geteuid() != 0 or not all(map(shutil.which, ("mkfs.ext4", "fsfreeze"))):
+        return False
+    if shutil.disk_usage("/dev/shm").free < MEMORY_BYTES_MIN:
         return False
     with tempfile.NamedTemporaryFile(dir="/dev/shm", prefix="sluice-stress-") as image:
         image.truncate(IMAGE_BYTES)

@@ -17,18 +17,20 @@ import sys
 import tempfile
 import time
 from collections import Counter
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from dataclasses import dataclass, field
 from pathlib import Path
 
 from disturbances import hogs, stalling_disk
 from selection import Test, changed_tests, known_tests
 
+LAG = Path(__file__).with_name("lag.py")
+
 
 class Run:
     """One execution of a test, with a seed of its own."""
 
-    def __init__(self, test: Test, data: Path, logs: Path) -> None:
+    def __init__(self, test: Test, data: Path, logs: Path, lags: bool) -> None:
         self.test = test
         self.seed = os.environ.get("SLUICE_SEED") or str(random.randrange(1 << 32))
         self.deadline = time.monotonic() + test.timeout_s
@@ -38,15 +40,25 @@ class Run:
             test.command, cwd=test.directory, stdin=subprocess.DEVNULL, stdout=descriptor, stderr=descriptor,
             env={**os.environ, **test.environment, "SLUICE_TEST_DIR": str(data), "SLUICE_SEED": self.seed}, process_group=0)
         os.close(descriptor)
+        self.lag = subprocess.Popen([sys.executable, LAG, str(self.process.pid)], process_group=0) if lags else None
 
     def has_ended(self) -> bool:
         if self.process.poll() is None and time.monotonic() > self.deadline:
             self.kill()
             with self.log.open("a", encoding="utf-8") as log:
                 log.write(f"\nERROR: no end after {self.test.timeout_s:.0f} s\n")
-        return self.process.returncode is not None
+        if self.process.returncode is None:
+            return False
+        self.end_lag()
+        return True
+
+    def end_lag(self) -> None:
+        if self.lag:
+            self.lag.kill()
+            self.lag.wait()
 
     def kill(self) -> None:
+        self.end_lag()
         with contextlib.suppress(ProcessLookupError):
             os.killpg(self.process.pid, signal.SIGKILL)
         self.process.wait()
@@ -88,7 +100,7 @@ class Tally:
             yield f"  repeat: SLUICE_SEED={runs[0].seed} tests/run --stress --filter {shlex.quote(f'^{name}$')}"
 
 
-def run_all(waiting: list[Test], jobs: int, end: float, data: Path, logs: Path, tally: Tally) -> None:
+def run_all(waiting: list[Test], jobs: int, end: float, start: Callable[[Test], Run], tally: Tally) -> None:
     """Starts no test after `end`."""
     running: list[Run] = []
     try:
@@ -100,7 +112,7 @@ def run_all(waiting: list[Test], jobs: int, end: float, data: Path, logs: Path, 
             test = next((test for test in waiting if held.isdisjoint(test.locks)), None)
             if test and len(running) < jobs and time.monotonic() < end:
                 waiting.remove(test)
-                running.append(Run(test, data, logs))
+                running.append(start(test))
             else:
                 time.sleep(0.05)
     finally:
@@ -127,9 +139,13 @@ def parse_arguments() -> argparse.Namespace:
     parser.add_argument("--hogs", type=int, default=cores, help="processes that only compute (default: %(default)s)")
     parser.add_argument("--fast", action="store_true",
                         help="the other extreme: one test for each core, no hogs and no stalls; for root, a disk in memory")
+    parser.add_argument("--lag", action="store_true", help="in place of hogs and stalls, slow down one thread after the other")
     arguments = parser.parse_args()
     if arguments.fast:
-        arguments.jobs, arguments.hogs = cores, 0
+        arguments.jobs = cores
+    arguments.stalls = not (arguments.fast or arguments.lag)
+    if not arguments.stalls:
+        arguments.hogs = 0
     return arguments
 
 
@@ -151,10 +167,11 @@ def main() -> int:
     for number in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP):
         signal.signal(number, signal.default_int_handler)
     try:
-        with stalling_disk(logs, not arguments.fast) as (data, stalls), hogs(arguments.hogs):
+        with stalling_disk(logs, arguments.stalls) as (data, stalls), hogs(arguments.hogs):
             print(f"stress: {len(tests)} tests, {arguments.rounds} rounds, {arguments.jobs} at a time, "
-                  f"beside {arguments.hogs} hogs and {'no stalls' if arguments.fast else stalls}", flush=True)
-            run_all(waiting, arguments.jobs, time.monotonic() + (arguments.seconds or float("inf")), data, logs, tally)
+                  f"beside {arguments.hogs} hogs and {stalls if arguments.stalls else 'no stalls'}", flush=True)
+            run_all(waiting, arguments.jobs, time.monotonic() + (arguments.seconds or float("inf")),
+                    lambda test: Run(test, data, logs, arguments.lag), tally)
     except KeyboardInterrupt:
         is_interrupted = True
     print("\n".join(tally.report(tests)))
