@@ -12,7 +12,7 @@ from harness import page
 from harness.case import ProcessTest
 from harness.env import BINARY, die_with_parent, free_port, seconds, wait_until
 from harness.metrics import scrape, with_metrics
-from redis_nodes import GROUP, ask_own, try_port, wait_for_primary, with_redis
+from redis_nodes import GROUP, ask_own, is_primary, try_port, wait_for_primary, with_redis
 from resp import Connection
 from workload import LIBRARY, Workload
 
@@ -132,11 +132,11 @@ class RedisCase(ProcessTest):
         return (done.stdout + done.stderr).decode()
 
     def transfer(self, node):
-        """It is refused until the leader has heard that the node's Redis is up."""
+        """The leader hears a tick later whether the node's Redis is up. So it can refuse, or get the leadership back."""
         self.wait_until_up(node)
         words = "leader", "transfer", "--group", GROUP, "--to", node.id, "--cluster-id", self.redis.name
-        wait_until(lambda: self.sluice(*words, "--cluster", node.address).returncode == 0, f"node {node.id} leads", 60, 0.1)
-        self.primary(but_not=self.others(node))
+        wait_until(lambda: self.sluice(*words, "--cluster", node.address).returncode == 0 and is_primary(node),
+                   f"node {node.id} leads, and is the primary", 60, 0.05)
 
     def log_status(self, node):
         return wait_until(lambda: self.redis.group_status(GROUP).get(node.id), f"node {node.id} reports its log")

@@ -48,10 +48,15 @@ def try_port(node, *commands, **options):
     return None
 
 
+def is_primary(node):
+    """A Redis has a replica, the log, only while its node serves."""
+    return node.running() and (role := ask_own(node, "ROLE")) and role[0] == "master" and role[2]
+
+
 def wait_for_primary(nodes, timeout_s=60):
-    """The node among these whose Redis takes the writes. A Redis has a replica, the log, only while its node serves."""
+    """The node among these whose Redis takes the writes."""
     def find():
-        found = [node for node in nodes if node.running() and (role := ask_own(node, "ROLE")) and role[0] == "master" and role[2]]
+        found = list(filter(is_primary, nodes))
         return len(found) == 1 and found[0]
 
     return wait_until(find, "one node is the primary", timeout_s, 0.05)

@@ -110,6 +110,7 @@ class PartialWriteTest(RedisCase):
             node.kill()
             node.command, node.options = "serve", {name: value for name, value in node.options.items() if not name.startswith("redis")}
         self.redis.start()
+        self.redis.wait_for_leader(GROUP)
         self.append_ok(self.redis.control, "no entry of Redis", GROUP)  # All earlier entries are committed now.
         for line in self.tool("read", "--group", GROUP, "--format", "json").splitlines():
             entry = json.loads(line)
