@@ -39,10 +39,16 @@ class ReleaseCase(ProcessTest):
 
     def cluster_of(self, program: str, **options: object) -> Cluster:
         """Three running nodes that this program founded."""
-        cluster = self.cluster(start=False, **options)
+        return self.found(self.cluster(start=False, **options), program)
+
+    def found(self, cluster: Cluster, program: str) -> Cluster:
+        """Founders of a release that stop before they have stored their features leave a cluster without any."""
         for node in cluster.nodes.values():
             node.binary = program
-        return cluster.start()
+        cluster.start()
+        if not Path(program).parent.name.startswith("0.1."):  # These know no features.
+            wait_until(lambda: all(node.has_stored_features() for node in cluster.nodes.values()), "the cluster is founded")
+        return cluster
 
     def pipe_of(self, program: str, cluster: Cluster, *arguments: str) -> Pipe:
         log_path = os.path.join(cluster.directory, "pipe.log")

@@ -18,8 +18,8 @@ class MixedHealthTest(ReleaseCase):
     def test_both_programs_call_listeners_of_0_3_0_and_of_today_healthy(self):
         old, cluster = self.release("0.3.0"), self.cluster(start=False)
         for node in cluster.nodes.values():
-            node.binary, node.options["kafka"] = old, f"127.0.0.1:{free_port()}"
-        cluster.start()
+            node.options["kafka"] = f"127.0.0.1:{free_port()}"
+        self.found(cluster, old)
         self.assertNotIn("listeners", wait_until(lambda: self.health(TODAY, cluster), "the old nodes are healthy", 60))
         for node in cluster.nodes.values():
             self.assertEqual(node.stop(), 0)

@@ -329,7 +329,7 @@ class RollingTest(ReleaseCase):
         for program in old, TODAY:
             self.load_through(self.pipe_of(program, cluster, *shop), 1)
         for node in cluster.nodes.values():
-            self.command(TODAY, cluster, "leader", "transfer", "--group", 1, "--to", node.id, *operator, *PATIENT)
+            self.move_leaders(cluster, "--group", 1, "--to", node.id, "--tls-dir", f"{tls}/user-operator")
             self.wait_for_loads()
             refused = self.command(TODAY, cluster, "read", "--group", 0, "--node", node.id, *shop, *PATIENT, status=1)
             self.assertIn("right", refused.stderr)
