@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Runs the short process and Python tests of a release, as they were, against today's programs and library.
 
-own_tests/RELEASE.txt lists those that cannot pass, each with its reason. Further options go to ctest.
+own_tests/RELEASE.txt lists those that are left out, each with its reason. Further options go to ctest.
 """
 
 from __future__ import annotations
@@ -70,7 +70,11 @@ def main() -> int:
     arguments, for_ctest = parser.parse_known_args()
     build, (part, parts) = arguments.build.resolve(), arguments.part
     place = build / "tests/compatibility/own_tests" / arguments.release
-    unpack(releases[arguments.release], place / "sources")
+    commit = releases[arguments.release]
+    if subprocess.run(["git", "-C", ROOT, "cat-file", "-e", f"{commit}^{{tree}}"], capture_output=True).returncode != 0:
+        print(f"skipped: the history lacks release {arguments.release} (git fetch --unshallow)")
+        return 0
+    unpack(commit, place / "sources")
 
     tests = list(short_tests(place / "sources"))
     left_out = rows_of(HERE / f"own_tests/{arguments.release}.txt")
