@@ -167,6 +167,7 @@ void Router::write_hello(Connection& connection, SendBuffer& out) {
   hello.add_knows_forbidden(true);
   hello.add_features(decompresses_ ? kCompression : 0);
   hello.add_cluster_identity(accepts_restored_ ? 0 : identity_);
+  hello.add_knows_identity(true);
   envelope.Finish(hello.Finish());
   connection.names_cluster = !cluster_name_.empty();
 }

@@ -54,6 +54,7 @@ struct Inbound {
   std::size_t counted_bytes = 0;           // its memory, when it was last active
   std::uint64_t certificate_told_s = 0;    // see Hellos::tell_certificate()
   std::uint64_t cluster_identity = 0;      // that its hello named
+  bool knows_identity = false;
 
   [[nodiscard]] bool is_new() const { return session.index() == 0; }
   /// It has not said hello. (One that waits until its hello can be judged has a frame in stock.)

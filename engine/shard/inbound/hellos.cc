@@ -50,6 +50,7 @@ Taken Hellos::on_frame(Connections& all, Inbound& from, const FrameView& frame) 
   }
   from.version = hello.version();
   from.cluster_identity = hello.cluster_identity();
+  from.knows_identity = hello.knows_identity();
   if (hello.role() == wire::Role::Peer) return take_peer(all, from, hello);
   from.session.emplace<serving::ClientSession>(from.ref, *from.connection,
                                                HelloRules::names_cluster(hello), hello.version());
@@ -212,7 +213,7 @@ void Hellos::tell_identity(Connections& all) {
     if (!inbound || inbound->is_new() || inbound->ends()) continue;
     if (identities_differ(inbound->cluster_identity, identity_told_)) {
       inbound->connection->close();
-    } else if (inbound->client() != nullptr) {
+    } else if (inbound->client() != nullptr && inbound->knows_identity) {
       all.repeat_welcome(*inbound);
     }
   }

@@ -31,7 +31,7 @@ def receive_frame(connection):
 
 
 def receive_answer(connection):
-    """The next frame that is not a HelloReply. A node repeats that one at any moment, when its content has changed."""
+    """The next frame that is not a HelloReply. A node repeats that one when the members or the limit for batches change."""
     while (frame := receive_frame(connection))[5:6] == b"\2":
         pass
     return frame
