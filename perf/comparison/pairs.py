@@ -3,13 +3,15 @@
 A record is {"name", "run", "round", "result"}: the name of its row or curve, and Run.key."""
 
 import json
+import os
 import time
 from collections.abc import Callable
 from dataclasses import dataclass, field
 from typing import Any
 
-from . import etcd, instructions, kafka, own, process, recycling
-from .rows import Counted, EtcdLoad, Load, Retention, Run
+from . import etcd, idle_fetch, instructions, kafka, nagle, own, process, recycling, stream
+from .rows import (CIPHER_NS, NODE_NS, POLL_BYTES, POLL_CPU, Backlog, Counted, EtcdLoad, IdlePoll, Load, Nagle, Retention, Run,
+                   Served, Stream)
 from .workloads import Workload
 
 Result = dict[str, Any]
@@ -24,21 +26,26 @@ class Programs:
     floor: str
     kafka_load: str
     etcd_load: str
+    stream_load: str
     baseline: str | None
     disk_dir: str
     memory_dir: str
     seconds: float
     warmup: float
+    node_options: list[str]
+    profile_dir: str | None
     floors: dict[tuple[str, bool], own.Floor] = field(default_factory=dict)
 
     def measure(self, run: Run) -> Result:
         """Raises Failed."""
         binary = self.baseline if run.system == "baseline" and self.baseline else self.sluice
+        if isinstance(run.load, Served):
+            return self.run_served(binary, run)
         if isinstance(run.load, Retention):
             return recycling.run(binary, self.disk_dir, run.load, self.seconds)
         if isinstance(run.load, EtcdLoad):
-            return etcd.run(None if run.system == "etcd" else binary, self.etcd_load, self.disk_dir, run.load, self.seconds,
-                            self.warmup)
+            return etcd.run(None if run.system == "etcd" else binary, self.etcd_load, self.disk_dir, run.load,
+                            run.load.seconds or self.seconds, self.warmup)
         if isinstance(run.load, Counted):
             return instructions.run(binary, self.memory_dir, run.load)
         if run.load.kafka:
@@ -46,6 +53,19 @@ class Programs:
         if run.system.startswith("floor"):
             return self.run_floor(run.system, run.load)
         return self.run_bench(binary, run.load)
+
+    def run_served(self, binary: str, run: Run) -> Result:
+        profile = self.profile_dir and os.path.join(self.profile_dir, run.key.replace(" ", ",") + ".data")
+        setting = stream.Setting(binary, self.stream_load, self.disk_dir, self.memory_dir, self.seconds, self.warmup,
+                                 self.node_options if run.system == "sluice" else [], profile)
+        if isinstance(run.load, Backlog):
+            return stream.read_backlog(setting, run.load)
+        if isinstance(run.load, Nagle):
+            return nagle.run(setting, run.load)
+        if isinstance(run.load, IdlePoll):
+            return idle_fetch.run(setting, run.load)
+        assert isinstance(run.load, Stream)
+        return stream.run(setting, run.load)
 
     def place(self, load: Load) -> str:
         return self.memory_dir if load.memory else self.disk_dir
@@ -75,6 +95,20 @@ class Programs:
                 "node_cpu_us_per_entry": raw["cpu_us_per_entry"], "consumed_per_s": consumed, "driven": driven, "details": raw}
 
 
+def summary(result: Result) -> str:
+    if "new_share" in result:
+        return f"{result['new']} new and {result['recycled']} recycled files"
+    if POLL_CPU in result:
+        return f"{result[POLL_BYTES]:,.0f} bytes/s, {result[POLL_CPU]:.2f} ms a second, with{'out' * (not result['session'])} a session"
+    parts = [f"{result['entries_per_s']:,.0f} entries/s"]
+    if "threads" in result:
+        share, name = max((share, name) for node in result["threads"] for name, share in node.items())
+        parts += [f"{result[NODE_NS]:.3f} ns a byte", f"{result['cores']:.2f} cores", f"{share:.0%} in {name.partition('/')[0]}"]
+    if CIPHER_NS in result:
+        parts.append(f"{result['cipher']} {result[CIPHER_NS]:.3f} ns a byte")
+    return ", ".join(parts)
+
+
 @dataclass
 class Rounds:
     programs: Programs
@@ -86,6 +120,11 @@ class Rounds:
 
     def run_one(self, name: str, run: Run) -> None:
         began = time.monotonic()
+        if isinstance(run.load, Stream):  # A curve shares its runs with the rows.
+            for record in self.records:
+                if (record["run"], record["round"]) == (run.key, self.rounds):
+                    self.records.append({**record, "name": name})
+                    return
         try:
             result = self.programs.measure(run)
         except process.Failed as error:
@@ -93,9 +132,10 @@ class Rounds:
             self.say(f"  FAILED {self.failures[-1]}")
             return
         self.records.append({"name": name, "run": run.key, "round": self.rounds, "result": result})
-        figure = f"{result['new']} new and {result['recycled']} recycled files" if "new" in result \
-            else f"{result['entries_per_s']:,.0f} entries/s"
-        self.say(f"  {name:<16}{run.key}: {figure} ({time.monotonic() - began:.0f} s)")
+        self.say(f"  {name:<16} {run.key}: {summary(result)} ({time.monotonic() - began:.0f} s)")
+        if result.get("flaws"):
+            self.failures.append(f"{name}, {run.key}, round {self.rounds}: {'; '.join(result['flaws'])}")
+            self.say(f"  NOT COUNTED: {'; '.join(result['flaws'])}")
 
     def run_all(self, sets: dict[str, list[Run]]) -> None:
         """Every second round runs each set backwards, so that a drift of the machine favours no side."""

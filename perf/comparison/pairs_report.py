@@ -6,11 +6,15 @@ from typing import Any
 
 from . import plots
 from .report import machine_lines, table
-from .rows import CONSUMED, CPU, INSTRUCTIONS, MEMORY_MIB, NEW_FILES, NODE_CPU, P99, RATE, ROWS, START_S, Curve, Line, Run, curves
+from .rows import (BUSIEST, CONSUMED, CPU, INSTRUCTIONS, MEMORY_MIB, NEW_FILES, NODE_CPU, NODE_NS, P99, POLL_BYTES, POLL_CPU, RATE,
+                   ROWS, START_S, Curve, Line, Run, curves)
 from .summary import Spread, number, take
 
 UNITS = {RATE: "entries/s", P99: "ms", NEW_FILES: "", CONSUMED: "entries/s read", CPU: "us an entry",
-         NODE_CPU: "us an entry", MEMORY_MIB: "MiB", START_S: "s", INSTRUCTIONS: "instructions"}
+         NODE_CPU: "us an entry", MEMORY_MIB: "MiB", START_S: "s", INSTRUCTIONS: "instructions",
+         NODE_NS: "ns a byte", BUSIEST: "", POLL_BYTES: "bytes/s", POLL_CPU: "ms a second"}
+FEW_CORES = ("All threads shared {cores} cores, under the same load at each point. The curve shows how the work divides among threads, and "
+             "what that costs. This is evidence for a machine with more cores, and no measurement of one.\n")
 DRIVEN = "Its nodes ran under the newer `sluice bench` and its client library."
 
 
@@ -20,7 +24,8 @@ class Figures:
     records: list[dict[str, Any]]
 
     def by_round(self, run: Run, figure: str) -> dict[int, float]:
-        values = {one["round"]: take(one["result"], figure) for one in self.records if one["run"] == run.key}
+        values = {one["round"]: take(one["result"], figure) for one in self.records
+                  if one["run"] == run.key and not one["result"].get("flaws")}
         return {round_: value for round_, value in values.items() if value is not None}
 
     def spread(self, run: Run, figure: str) -> Spread:
@@ -37,6 +42,10 @@ class Figures:
 
     def measured(self, line: Line) -> Spread:
         own = Run("sluice", line.load)
+        if line.against and line.excess_in:
+            others, units = self.by_round(line.against, line.figure), self.by_round(own, line.excess_in)
+            return Spread([(value - others[round_]) / units[round_] for round_, value in self.by_round(own, line.figure).items()
+                           if round_ in others])
         return self.ratio(own, line.against, line.figure) if line.against else self.spread(own, line.figure)
 
 
@@ -53,7 +62,7 @@ def verdict(line: Line, measured: Spread, rounds: int, has_baseline: bool) -> st
     if line.at_least is None and line.at_most is None:
         return "-"
     values = measured.values if line.every_round else [measured.median]
-    if not all((line.at_least or 0) <= value <= (line.at_most or value) for value in values):
+    if not all((line.at_least or value) <= value <= (line.at_most or value) for value in values):
         return "missed"
     return "met" if len(measured.values) == rounds else f"met in {len(measured.values)} of {rounds} rounds"
 
@@ -75,16 +84,39 @@ def curve_table(curve: Curve, figures: Figures) -> str:
                   "times the baseline", "Sluice, p99 of an append, ms"], rows)
 
 
+def shards_table(curve: Curve, figures: Figures) -> str:
+    runs = {count: curve.at("sluice", count) for count in curve.counts}
+    rows = [[str(count), figures.cell(run, RATE), figures.cell(run, NODE_NS), figures.ratio(run, runs[1], NODE_NS).text(),
+             figures.cell(run, BUSIEST)] for count, run in runs.items()]
+    return str(table(["shards", "records/s", "processor time, ns a byte", "times that of 1 shard", "the busiest thread's share"], rows))
+
+
+def draw_points(axes: Any, curve: Curve, figures: Figures, system: str, figure: str, **style: str) -> None:
+    points = {count: spread for count in curve.counts if (spread := figures.spread(curve.at(system, count), figure))}
+    if points:
+        spreads = points.values()
+        axes.errorbar(list(points), [one.median for one in spreads], marker="o", capsize=3, **style,
+                      yerr=[[one.median - min(one.values) for one in spreads], [max(one.values) - one.median for one in spreads]])
+
+
+def draw_shards(curve: Curve, figures: Figures, path: str) -> None:
+    fig, (cost, share) = plots.figure(panels=2, height=4, same_scale=False)
+    share.plot(curve.counts, [1 / count for count in curve.counts], ":", color="tab:gray", label="1 / shards")
+    for axes, figure in (cost, NODE_NS), (share, BUSIEST):
+        draw_points(axes, curve, figures, "sluice", figure, color="tab:blue")
+        axes.set_xscale("log", base=2)
+        axes.set_xticks(curve.counts, map(str, curve.counts))
+        axes.set_ylim(0, 1.1 * axes.get_ylim()[1])
+    fig.suptitle(curve.title)
+    cost.set(title="The node's processor time", xlabel="shards", ylabel=UNITS[NODE_NS])
+    cost.grid(True, alpha=0.25)
+    plots.save(fig, share, path, "The busiest thread", "shards", "share of the node's processor time")
+
+
 def draw(curve: Curve, figures: Figures, path: str) -> None:
     fig, axes = plots.figure()
     for system, title, colour in ("sluice", "Sluice", "tab:blue"), ("baseline", "baseline", "tab:gray"):
-        points = {count: spread for count in curve.counts
-                  if (spread := figures.spread(curve.at(system, count), curve.figure))}
-        if points:
-            spreads = points.values()
-            axes.errorbar(list(points), [one.median for one in spreads], marker="o", capsize=3, label=title,
-                          color=colour, yerr=[[one.median - min(one.values) for one in spreads],
-                                              [max(one.values) - one.median for one in spreads]])
+        draw_points(axes, curve, figures, system, curve.figure, label=title, color=colour)
     axes.set_xscale("log")
     axes.set_ylim(bottom=0)
     axes.yaxis.set_major_formatter("{x:,.0f}")
@@ -92,10 +124,35 @@ def draw(curve: Curve, figures: Figures, path: str) -> None:
     plots.save(fig, axes, path, f"Throughput against {varies}, {curve.title}", varies, UNITS[curve.figure])
 
 
+def rounds_of(runs: dict[str, Any], name: str) -> int:
+    return int(runs["rounds_by_name"][name] if "rounds_by_name" in runs else runs["options"]["rounds"])
+
+
+def joined(parts: list[dict[str, Any]]) -> dict[str, Any]:
+    """The results of several calls of perf/compare as one. The rounds of a row that is in several of them add up."""
+    records: list[dict[str, Any]] = []
+    rounds: dict[str, int] = {}
+    for part in parts:
+        records += [{**one, "round": one["round"] + rounds.get(one["name"], 0)} for one in part["records"]]
+        for name in part["names"]:
+            rounds[name] = rounds.get(name, 0) + rounds_of(part, name)
+
+    def all_of(values: list[Any]) -> str:
+        return " or ".join(dict.fromkeys(str(value) for value in values if value is not None))
+
+    return {**parts[0], "records": records, "names": list(rounds), "rounds_by_name": rounds,
+            "failures": [failure for part in parts for failure in part["failures"]],
+            "baseline": all_of([part["baseline"] for part in parts]),
+            "machine": {**parts[0]["machine"], "commit": all_of([part["machine"]["commit"] for part in parts]),
+                        "uncommitted_changes": any(part["machine"]["uncommitted_changes"] for part in parts)},
+            "options": {"rounds": all_of(sorted(rounds.values())),
+                        **{key: all_of([part["options"][key] for part in parts]) for key in ("seconds", "warmup")}}}
+
+
 def write(runs: dict[str, Any], stem: str) -> list[str]:
     """Writes STEM.md and the plots. Returns a line for each target and each file."""
     figures = {name: Figures([one for one in runs["records"] if one["name"] == name]) for name in runs["names"]}
-    cells = [row_cells(name, line, figures[name], runs["options"]["rounds"], bool(runs["baseline"]))
+    cells = [row_cells(name, line, figures[name], rounds_of(runs, name), bool(runs["baseline"]))
              for name in figures for line in ROWS.get(name, [])]
     page = [f"# Comparison: {os.path.basename(stem)}\n",
             "Medians of the rounds, with the lowest and the highest value in brackets. "
@@ -110,10 +167,13 @@ def write(runs: dict[str, Any], stem: str) -> list[str]:
     for name, curve in curves(runs["clients_max"]).items():
         if name not in figures or not figures[name].records:
             continue
-        page += [f"## {name}: {curve.title}\n", curve_table(curve, figures[name])]
+        of_shards = curve.varies == "shards"
+        page += [f"## {name}: {curve.title}\n", (shards_table if of_shards else curve_table)(curve, figures[name])]
+        if of_shards and runs["machine"]["cores"] < curve.counts[-1]:
+            page.append(FEW_CORES.format(cores=runs["machine"]["cores"]))
         if plots.available():
             files.append(f"{stem}-{name}.svg")
-            draw(curve, figures[name], files[-1])
+            (draw_shards if of_shards else draw)(curve, figures[name], files[-1])
             page.append(f"![{name}]({os.path.basename(files[-1])})\n")
     if any("†" in part for part in page):
         page.append(f"† {DRIVEN}\n")

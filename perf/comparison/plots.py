@@ -14,13 +14,13 @@ def available():
     return importlib.util.find_spec("matplotlib") is not None
 
 
-def figure(panels=1, height=5.5):
+def figure(panels=1, height=5.5, same_scale=True):
     import matplotlib  # pylint: disable=import-outside-toplevel
     matplotlib.use("svg")
     # The same results make the same file.
     matplotlib.rcParams["svg.hashsalt"] = "sluice"
     from matplotlib import pyplot  # pylint: disable=import-outside-toplevel
-    return pyplot.subplots(1, panels, figsize=(9, height), sharey=True, constrained_layout=True)
+    return pyplot.subplots(1, panels, figsize=(9, height), sharey=same_scale, constrained_layout=True)
 
 
 def save(fig, axes, path, title, x_label, y_label):

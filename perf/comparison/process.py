@@ -94,6 +94,11 @@ def wait_for_port(port, child, seconds=60):
     raise Failed(f"{child.args[0]} does not listen")
 
 
+def connect(address: str) -> socket.socket:
+    host, _, port = address.rpartition(":")
+    return socket.create_connection((host, int(port)), timeout=30)
+
+
 def start(command, log, env=None):
     """In a session of its own, so that a Ctrl-C reaches perf/compare alone, which stops it."""
     with open(log, "ab") as out:
@@ -110,6 +115,11 @@ def stop(children):
             except ProcessLookupError:
                 pass
         child.wait()
+
+
+def last_line(log: "str | os.PathLike[str]") -> str:
+    with open(log, encoding="utf-8", errors="replace") as file:
+        return file.read().strip().rpartition("\n")[2]
 
 
 def problem_in(output: str) -> str | None:

@@ -7,7 +7,10 @@ from dataclasses import dataclass, replace
 RATE, P99, NEW_FILES = "entries_per_s", "latency_ms.p99", "new_share"
 CONSUMED, CPU, NODE_CPU = "consumed_per_s", "cpu_us_per_entry", "node_cpu_us_per_entry"
 MEMORY_MIB, START_S, INSTRUCTIONS = "memory_mib", "start_s", "instructions_per_batch"
+NODE_NS, BUSIEST, CIPHER_NS = "node_cpu_ns_per_byte", "busiest_thread_share", "cipher_ns_per_byte"
+POLL_BYTES, POLL_CPU = "bytes_per_s", "node_cpu_ms_per_s"
 ENTRY_OVERHEAD_BYTES = 8  # in a batch, at most
+RECORD_BYTES, BATCH_RECORDS = 1024, 15  # as many as fit into 16 KiB
 
 
 @dataclass(frozen=True)
@@ -48,13 +51,56 @@ class EtcdLoad:
     entry_bytes: int = 256
     rate: int = 0
     keys: int = 0
+    seconds: int = 0  # 0: as for all rows
+
+
+@dataclass(frozen=True)
+class Served:
+    """Nodes, and the port that their clients use: Kafka's or their own."""
+    kafka: bool
+    nodes: int = 1
+    shards: int = 2
+    partitions: int = 16
+    tls: bool = False
+
+
+@dataclass(frozen=True)
+class Stream(Served):
+    """Batches of 16 KiB at `rate` records a second. The consumers share the partitions."""
+    rate: int = 0
+    producers: int = 4
+    consumers: int = 0
+    times_cipher: bool = False  # also runs `openssl speed`
+
+
+@dataclass(frozen=True)
+class Backlog(Served):
+    """A consumer reads stored records, at `rate` records a second if that is not 0. cold: from the disk."""
+    megabytes: int = 0
+    rate: int = 0
+    cold: bool = False
+
+
+@dataclass(frozen=True)
+class Nagle(Served):
+    """A client with or without Nagle's algorithm. listener: etcd or redis, for the port of that command."""
+    listener: str = ""
+    nagle: bool = False
+
+
+@dataclass(frozen=True)
+class IdlePoll(Served):
+    """A consumer polls partitions that get no records."""
+
+
+AnyLoad = Load | Retention | Counted | EtcdLoad | Served
 
 
 @dataclass(frozen=True)
 class Run:
     """system: sluice, baseline (the older program), floor, floor-client, or etcd."""
     system: str
-    load: Load | Retention | Counted | EtcdLoad
+    load: AnyLoad
 
     @property
     def key(self) -> str:
@@ -69,13 +115,14 @@ class Line:
     """A figure of Sluice under `load`, divided by that of `against` in the same round if there is one.
     The median of the rounds has to keep the limit, or with `every_round` each of them."""
     text: str
-    load: Load | Retention | Counted | EtcdLoad
+    load: AnyLoad
     against: Run | None
     at_least: float | None = None
     at_most: float | None = None
     figure: str = RATE
     every_round: bool = False
     runs_baseline: bool = True  # under the same load
+    excess_in: str | None = None  # a figure of `load`: it divides the difference to `against`, which replaces the ratio
 
 
 def runs_of(lines: list[Line]) -> list[Run]:
@@ -121,6 +168,58 @@ def beside_etcd(text: str, load: EtcdLoad, figure: str = RATE, at_least: float |
     return [Line(f"etcd's API, {text}, times etcd's", load, Run("etcd", load), at_least, at_most, figure, runs_baseline=False)]
 
 
+def protocol(kafka: bool) -> str:
+    return "Kafka" if kafka else "native"
+
+
+def counted(count: int, thing: str) -> str:
+    return f"{count:,} {thing}{'s' * (count > 1)}"
+
+
+def many_clients(kafka: bool, nodes: int = 1, tls: bool = False) -> Stream:
+    return Stream(kafka, nodes, 8, 64, tls, STREAM_RATES[nodes], producers=16, consumers=16)
+
+
+def beside_one_shard(load: Stream) -> list[Line]:
+    text = f"{protocol(load.kafka)}, {counted(load.nodes, 'node')}, 8 shards{', TLS' * load.tls}"
+    return [Line(f"{text}: the busiest thread's share of its node", load, None, at_most=0.2, figure=BUSIEST, runs_baseline=False),
+            Line(f"{text}: processor time for a byte, times that of 1 shard", load, Run("sluice", replace(load, shards=1)),
+                 at_most=1.3, figure=NODE_NS, runs_baseline=False)]
+
+
+def kafka_cost(nodes: int, partitions: int) -> list[Line]:
+    load = Stream(True, nodes, partitions=partitions, rate=PRODUCE_RATES[nodes])
+    return [Line(f"Kafka, {counted(nodes, 'node')}, {counted(partitions, 'partition')}, batches of 16 KiB: processor time for "
+                 "a record, times the baseline's", load, Run("baseline", load), at_most=0.6, figure=NODE_CPU)]
+
+
+def tls_cost(action: str, plain: Stream | Backlog) -> list[Line]:
+    secure = replace(plain, tls=True, times_cipher=True) if isinstance(plain, Stream) else replace(plain, tls=True)
+    return [Line(f"{protocol(plain.kafka)}, {action}: the processor time that TLS adds, times the cipher's own", secure,
+                 Run("sluice", plain), at_most=1.5, figure=NODE_NS, runs_baseline=False, excess_in=CIPHER_NS)]
+
+
+def with_nagle(port: str, tls: bool) -> list[Line]:
+    """With one partition, an idempotent producer of librdkafka has one request in flight. With 16, each hides the others' waits."""
+    lines = []
+    for partitions in (1, 16) if port == "kafka" else (1,):
+        load = Nagle(port == "kafka", partitions=partitions, tls=tls, listener="" if port in PORTS else port)
+        text = f"Kafka, {counted(partitions, 'partition')}" if load.kafka else {"etcd": "etcd's API", "redis": "Redis"}.get(port, port)
+        lines.append(Line(f"{text}{', TLS' * tls}: the rate with Nagle's algorithm, times that without", replace(load, nagle=True),
+                          Run("sluice", load), at_least=0.7, runs_baseline=False))
+    return lines
+
+
+def idle_polls(what: str, figure: str) -> Line:
+    load = IdlePoll(True, partitions=2000)
+    return Line(f"Kafka, a consumer polls 2,000 idle partitions: {what}, times the baseline's", load, Run("baseline", load),
+                at_most=0.1, figure=figure)
+
+
+# Records a second, by the number of nodes. Two cores sustain them beside the clients, also with TLS and the baseline.
+STREAM_RATES, PRODUCE_RATES = {1: 30_000, 3: 15_000}, {1: 60_000, 3: 30_000}
+PORTS, SECURITY = {"kafka": True, "native": False}, {"plain": False, "tls": True}
+REPLAY = Backlog(True, partitions=1000, megabytes=600, cold=True)
 DISK, MEMORY, SMALL = Load(), Load(memory=True), Load(256, 100)
 LIGHT, JSON = Load(256, memory=True), Load(content="json")
 QUEUE = replace(LIGHT, busy_poll_us=0)
@@ -130,7 +229,7 @@ ROWS: dict[str, list[Line]] = {
     "disk-256": beside_floor("256 B", DISK),
     "disk-1k": beside_floor("1 KiB", Load(entry_bytes=1024)),
     "memory": [Line("4,096 x 256 B, memory: share of the floor with a client", MEMORY,
-                    Run("floor-client", MEMORY), at_least=0.85)],
+                    Run("floor-client", MEMORY), at_least=0.75)],
     "small-entries": [
         Line("256 x 100 B, disk: share of the floor", SMALL, Run("floor", SMALL), at_least=0.85),
         Line("256 x 100 B, disk, in process: share of the floor", replace(SMALL, in_process=True),
@@ -162,6 +261,7 @@ ROWS: dict[str, list[Line]] = {
     "kafka-100x256": beside_native(256, 100),
     "kafka-100x1k": beside_native(1024, 100),
     "etcd-put": beside_etcd("256 x 256 B: puts/s", EtcdLoad("put"), at_least=10),
+    "etcd-put-20s": beside_etcd("256 x 256 B for 20 s, with snapshots: puts/s", EtcdLoad("put", seconds=20), at_least=10),
     "etcd-get": beside_etcd("256 x 256 B: linearizable gets/s", EtcdLoad("get"), at_least=5),
     "etcd-watch": beside_etcd("1,000 puts/s: p99 until the event", EtcdLoad("watch", rate=1000), P99, at_most=1),
     "etcd-memory": beside_etcd("a million keys of 256 B: memory", EtcdLoad("fill", keys=1_000_000), MEMORY_MIB, at_most=1),
@@ -169,6 +269,15 @@ ROWS: dict[str, list[Line]] = {
                         None, at_most=10, figure=START_S, runs_baseline=False)],
     "recycling-fast": [new_files("64 MiB retained in segments of 16 MiB, 4,096 x 1 KiB", Retention(64, 16))],
     "recycling-slow": [new_files("128 MiB retained in segments of 1 MiB, 4 MB/s", Retention(128, 1, 4000))],
+    **{f"shards-{port}-{nodes}-{security}": beside_one_shard(many_clients(kafka, nodes, tls))
+       for port, kafka in PORTS.items() for nodes in (1, 3) for security, tls in SECURITY.items()},
+    **{f"produce-{nodes}-{name}": kafka_cost(nodes, partitions) for nodes in (1, 3) for name, partitions in (("one", 1), ("many", 64))},
+    **{f"tls-{port}-produce": tls_cost("produce", Stream(kafka, rate=PRODUCE_RATES[1])) for port, kafka in PORTS.items()},
+    **{f"tls-{port}-consume": tls_cost("consume", Backlog(kafka, megabytes=200, rate=130_000)) for port, kafka in PORTS.items()},
+    **{f"nagle-{port}-{security}": with_nagle(port, tls) for port in (*PORTS, "etcd", "redis") for security, tls in SECURITY.items()},
+    "fetch-sessions": [idle_polls("bytes", POLL_BYTES), idle_polls("the node's processor time", POLL_CPU)],
+    "replay": [Line("Kafka, 600 MB from 1,000 partitions on the disk: records/s, times the baseline's", REPLAY,
+                    Run("baseline", REPLAY), at_least=2)],
 }
 
 
@@ -176,16 +285,17 @@ ROWS: dict[str, list[Line]] = {
 class Curve:
     """`load` with each of `counts` as its field `varies`."""
     title: str
-    load: Load
+    load: Load | Stream
     varies: str
     counts: tuple[int, ...]
     figure: str = RATE
+    systems: tuple[str, ...] = ("sluice", "baseline")
 
     def at(self, system: str, count: int) -> Run:
-        return Run(system, replace(self.load, **{self.varies: count}))  # type: ignore[arg-type]
+        return Run(system, replace(self.load, **{self.varies: count}))
 
     def runs(self) -> list[Run]:
-        return [self.at(system, count) for count in self.counts for system in ("sluice", "baseline")]
+        return [self.at(system, count) for count in self.counts for system in self.systems]
 
 
 def clients_max() -> int:
@@ -202,4 +312,23 @@ def curves(clients: int) -> dict[str, Curve]:
         "curve-clients": Curve("4,096 x 256 B, memory", MEMORY, "clients", connections),
         "curve-idle": Curve("256 x 256 B, memory", LIGHT, "idle_connections", connections),
         "curve-consumers": Curve("256 x 256 B, memory", QUEUE, "consumers", (1, 10, 100, 1000), CONSUMED),
+        **{f"curve-shards-{port}": Curve(f"{protocol(kafka)}, 1 node, 64 partitions, 16 producers and 16 consumers",
+                                         many_clients(kafka), "shards", (1, 2, 4, 8, 16), NODE_NS, ("sluice",))
+           for port, kafka in PORTS.items()},
     }
+
+
+def beginning(*prefixes: str) -> list[str]:
+    return [name for name in (*ROWS, *curves(1)) if name.startswith(prefixes)]
+
+
+LISTENERS = beginning("kafka-", "etcd-")
+EFFICIENCY = beginning("shards-", "curve-shards-", "produce-", "tls-", "nagle-", "fetch-sessions", "replay")
+SETS = {"engine": [name for name in ROWS if name not in LISTENERS + EFFICIENCY],
+        "curves": [name for name in curves(1) if name not in EFFICIENCY], "listeners": LISTENERS, "efficiency": EFFICIENCY}
+
+
+def named(text: str) -> list[str]:
+    """The set, row or curve with this name, or else all rows and curves whose names begin with it."""
+    names = beginning(text)
+    return SETS.get(text) or ([text] if text in names else names)

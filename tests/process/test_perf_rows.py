@@ -10,6 +10,9 @@ from pathlib import Path
 from harness.env import seconds
 
 ROOT = Path(__file__).resolve().parents[2]
+sys.dont_write_bytecode = True
+sys.path.insert(0, str(ROOT / "perf"))
+from comparison import cluster, pairs_report, rows, saved, stream, threads  # noqa: E402
 
 # Each call takes the next of the rates of the program whose nodes it would start.
 PROGRAM = """#!{python}
@@ -62,8 +65,68 @@ class PerfRowsTest(unittest.TestCase):
         self.assertIn("round 2: new failed: no entry was acknowledged", page)
         self.assertIn("| met in 2 of 3 rounds |", page)
 
+    def test_a_prefix_names_rows(self):
+        _, page = self.compare("small-b", new=(400, 400, 400), old=(100, 100, 100))
+        self.assertIn("| small-batches |", page)
+
     def test_a_row_says_that_it_lacks_a_baseline(self):
         self.assertIn("| no baseline |", self.compare("small-batches", new=(1, 1, 1), old=())[1])
+
+
+class ProcessorTimeTest(unittest.TestCase):
+    MACHINE = dict(cores=2, processor="p", memory_gib=1, system="s", kernel="k", filesystem="f", mount_options="", commit="c",
+                   disk=dict(name="d", write_cache="", fua=0, scheduler=""), uncommitted_changes=False, packages={}, load_before=0)
+
+    def joined_page(self, name, *calls):
+        """Each call of perf/compare has one round, with a result for each run."""
+        with tempfile.TemporaryDirectory() as directory:
+            paths = [f"{directory}/{number}.json.gz" for number in range(len(calls))]
+            for path, results in zip(paths, calls):
+                saved.write(path, dict(
+                    machine=self.MACHINE, names=[name], clients_max=1000, baseline=None, failures=[],
+                    options=dict(rounds=1, seconds=2, warmup=1),
+                    records=[dict(name=name, run=run.key, round=1, result=result) for run, result in results.items()]))
+            subprocess.run([sys.executable, ROOT / "perf/compare", "--join", *paths, "--name", f"{directory}/all"],
+                           check=True, capture_output=True, timeout=seconds(60))
+            return Path(directory, "all.md").read_text("utf-8")
+
+    def tls_round(self, plain, secure, **more):
+        line, = rows.ROWS["tls-kafka-produce"]
+        return {line.against: {rows.NODE_NS: plain},
+                rows.Run("sluice", line.load): {rows.NODE_NS: secure, rows.CIPHER_NS: 0.5, **more}}
+
+    def test_the_cost_of_tls_is_a_difference_in_units_of_the_cipher(self):
+        page = self.joined_page("tls-kafka-produce", self.tls_round(3, 4), self.tls_round(5, 7), self.tls_round(4, 4.5))
+        self.assertIn("| at most 1.5 | 2.00 (1.00-4.00) | missed |", page)
+
+    def test_a_run_with_a_flaw_does_not_count(self):
+        page = self.joined_page("tls-kafka-produce", self.tls_round(3, 3.5), self.tls_round(3, 9, flaws=["1 leaders moved"]))
+        self.assertIn("| 1.00 | met in 1 of 2 rounds |", page)
+
+    def test_each_departure_from_the_offered_load_is_a_flaw(self):
+        load = rows.Stream(True, rate=1000, consumers=1)
+        good = dict(entries_per_s=990, consumed_per_s=1010, batch_records=15, new=1, recycled=20, leaders_moved=0)
+        self.assertEqual(stream.flaws_of(load, good), [])
+        for name, value in dict(entries_per_s=900, consumed_per_s=900, batch_records=30, new=20, leaders_moved=1).items():
+            self.assertEqual(len(stream.flaws_of(load, {**good, name: value})), 1, name)
+
+    def test_trims_do_not_count_as_batches_of_records(self):
+        before, after = cluster.State({}, batches=7, entries=9), cluster.State({}, batches=7 + 10 + 4, entries=9 + 150 + 4)
+        self.assertEqual(stream.records_in_a_batch(before, after, stored=150), 15)
+
+    def test_threads_that_ended_keep_their_share(self):
+        before, after = threads.Times(100, {"shard/1": 60, "worker/2": 40}), threads.Times(200, {"shard/1": 80, "worker/3": 30})
+        self.assertEqual(after.since(before).shares(), {threads.ENDED: 0.5, "worker/3": 0.3, "shard/1": 0.2})
+
+    def test_the_curve_of_shards_compares_with_one_shard(self):
+        curve = rows.curves(1000)["curve-shards-kafka"]
+        figures = pairs_report.Figures([
+            dict(run=curve.at("sluice", count).key, round=1, result={rows.RATE: 100, rows.NODE_NS: cost, rows.BUSIEST: 1 / count})
+            for count, cost in ((1, 2), (8, 3))])
+        self.assertIn("| 8 | 100 | 3.00 | 1.50 | 0.125 |", pairs_report.shards_table(curve, figures))
+
+    def test_each_row_and_curve_is_in_one_set(self):
+        self.assertCountEqual([name for one in rows.SETS for name in rows.named(one)], [*rows.ROWS, *rows.curves(1000)])
 
 
 if __name__ == "__main__":
