@@ -272,12 +272,13 @@ ROWS: dict[str, list[Line]] = {
     **{f"shards-{port}-{nodes}-{security}": beside_one_shard(many_clients(kafka, nodes, tls))
        for port, kafka in PORTS.items() for nodes in (1, 3) for security, tls in SECURITY.items()},
     **{f"produce-{nodes}-{name}": kafka_cost(nodes, partitions) for nodes in (1, 3) for name, partitions in (("one", 1), ("many", 64))},
-    **{f"tls-{port}-produce": tls_cost("produce", Stream(kafka, rate=PRODUCE_RATES[1])) for port, kafka in PORTS.items()},
+    **{f"tls-{port}-produce": tls_cost("produce", Stream(kafka, rate=STREAM_RATES[1])) for port, kafka in PORTS.items()},
     **{f"tls-{port}-consume": tls_cost("consume", Backlog(kafka, megabytes=200, rate=130_000)) for port, kafka in PORTS.items()},
     **{f"nagle-{port}-{security}": with_nagle(port, tls) for port in (*PORTS, "etcd", "redis") for security, tls in SECURITY.items()},
     "fetch-sessions": [idle_polls("bytes", POLL_BYTES), idle_polls("the node's processor time", POLL_CPU)],
     "replay": [Line("Kafka, 600 MB from 1,000 partitions on the disk: records/s, times the baseline's", REPLAY,
-                    Run("baseline", REPLAY), at_least=2)],
+                    Run("baseline", REPLAY), at_least=2),
+               Line("the same: processor time for a byte, times the baseline's", REPLAY, Run("baseline", REPLAY), figure=NODE_NS)],
 }
 
 
