@@ -7,7 +7,7 @@ from typing import Any
 from . import plots
 from .report import machine_lines, table
 from .rows import (BUSIEST, CONSUMED, CPU, INSTRUCTIONS, MEMORY_MIB, NEW_FILES, NODE_CPU, NODE_NS, P99, POLL_BYTES, POLL_CPU, RATE,
-                   ROWS, START_S, Curve, Line, Run, curves)
+                   ROWS, START_S, Curve, Line, Run, curves, not_slower)
 from .summary import Spread, number, take
 
 UNITS = {RATE: "entries/s", P99: "ms", NEW_FILES: "", CONSUMED: "entries/s read", CPU: "us an entry",
@@ -153,7 +153,7 @@ def write(runs: dict[str, Any], stem: str) -> list[str]:
     """Writes STEM.md and the plots. Returns a line for each target and each file."""
     figures = {name: Figures([one for one in runs["records"] if one["name"] == name]) for name in runs["names"]}
     cells = [row_cells(name, line, figures[name], rounds_of(runs, name), bool(runs["baseline"]))
-             for name in figures for line in ROWS.get(name, [])]
+             for name in figures for line in ROWS.get(name, []) + (not_slower(ROWS.get(name, [])) if runs["baseline"] else [])]
     page = [f"# Comparison: {os.path.basename(stem)}\n",
             "Medians of the rounds, with the lowest and the highest value in brackets. "
             "[perf/README.md](../README.md) has the method.\n",

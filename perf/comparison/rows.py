@@ -142,6 +142,12 @@ def beside_baseline(text: str, load: Load, at_least: float | None, figure: str =
     return Line(f"{text}, times the baseline's", load, Run("baseline", load), at_least, figure=figure)
 
 
+def not_slower(lines: list[Line]) -> list[Line]:
+    """A line for each load of `sluice bench` that the baseline runs too."""
+    texts = {line.load: line.text.partition(":")[0] for line in lines if line.runs_baseline}
+    return [beside_baseline(f"{text}: entries/s", load, 0.97) for load, text in texts.items() if isinstance(load, Load)]
+
+
 def new_files(text: str, load: Retention) -> Line:
     return Line(f"{text}: share of segments in new files", load, None, at_most=0.02, figure=NEW_FILES,
                 runs_baseline=load.rate == 0)

@@ -53,6 +53,7 @@ class PerfRowsTest(unittest.TestCase):
         calls, page = self.compare("small-batches", new=(400, 700, 1000), old=(100, 200, 500))
         self.assertEqual(calls, ["old/old", "new/new", "new/new", "old/old", "old/old", "new/new"])
         self.assertIn("| at least 3 | 3.50 (2.00-4.00) | met |", page)
+        self.assertIn("| at least 0.97 | 3.50 (2.00-4.00) | met |", page)
 
     def test_an_older_program_without_the_options_gets_the_newer_load(self):
         calls, page = self.compare("clients", new=(200, 200, 200), old=(100, 100, 100))
