@@ -62,18 +62,19 @@ void FileWriter::check() {
 
 void FileWriter::flush() {
   check();
-  if (!piece_.empty()) error_ = output_.add_gently(piece_).wait(io_);
-  piece_.clear();
+  if (filled_bytes_ > 0) error_ = output_.add_gently(piece_.span().first(filled_bytes_)).wait(io_);
+  filled_bytes_ = 0;
   check();
 }
 
 void FileWriter::write(std::span<const std::byte> bytes) {
   check();
   while (!bytes.empty()) {
-    const auto part = bytes.first(std::min(bytes.size(), kPieceBytes - piece_.size()));
-    piece_.insert(piece_.end(), part.begin(), part.end());
+    const auto part = bytes.first(std::min(bytes.size(), kPieceBytes - filled_bytes_));
+    std::memcpy(piece_.data() + filled_bytes_, part.data(), part.size());
+    filled_bytes_ += part.size();
     bytes = bytes.subspan(part.size());
-    if (piece_.size() == kPieceBytes) flush();
+    if (filled_bytes_ == kPieceBytes) flush();
   }
 }
 

@@ -6,8 +6,8 @@
 #include <cstddef>
 #include <cstdint>
 #include <span>
-#include <vector>
 
+#include "engine/io/buffer.h"
 #include "engine/replica/state_machine.h"
 #include "engine/state/snapshot_files.h"
 
@@ -57,7 +57,8 @@ class FileWriter final : public SnapshotWriter {
   io::Io& io_;
   state::SnapshotOutput& output_;
   const std::atomic<bool>& stopping_;
-  std::vector<std::byte> piece_;
+  io::AlignedBuffer piece_{kPieceBytes};
+  std::size_t filled_bytes_ = 0;
   std::uint64_t digest_ = 0;
   int error_;
 };

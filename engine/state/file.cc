@@ -10,7 +10,8 @@ Task File::open(const std::string& path, Mode mode) {
   Operation operation;
   io_.open(operation.completion, path.c_str(),
            {.create = mode == Mode::kCreate,
-            .read_only = mode != Mode::kCreate,
+            .read_only = mode == Mode::kRead || mode == Mode::kDirectory,
+            .direct = mode == Mode::kWriteDirect,
             .directory = mode == Mode::kDirectory});
   const std::int32_t result = co_await operation.done();
   if (result < 0) co_return -result;

@@ -16,7 +16,7 @@ inline constexpr int kDamaged = EBADMSG;
 
 class File {
  public:
-  enum class Mode : std::uint8_t { kRead, kCreate, kDirectory };
+  enum class Mode : std::uint8_t { kRead, kCreate, kWriteDirect, kDirectory };
 
   explicit File(io::Io& io) : io_(io) {}
   File(const File&) = delete;

@@ -73,18 +73,34 @@ Task SnapshotOutput::create() {
   co_return error;
 }
 
-Task SnapshotOutput::add(std::span<const std::byte> piece, std::size_t pieces_per_sync) {
-  int error = co_await file_.write(piece, kSnapshotContentOffset + size_bytes_);
+Task SnapshotOutput::add(File& file, std::span<const std::byte> piece,
+                         std::size_t pieces_per_sync) {
+  int error = co_await file.write(piece, kSnapshotContentOffset + size_bytes_);
+  if (error != 0) co_return error;
   sums_.push_back(checksum(piece));
   size_bytes_ += piece.size();
-  if (error == 0 && sums_.size() % pieces_per_sync == 0) error = co_await file_.sync();
+  if (sums_.size() % pieces_per_sync == 0) error = co_await file_.sync();
   co_return error;
 }
 
-Task SnapshotOutput::add(std::span<const std::byte> piece) { return add(piece, kPiecesPerSync); }
+Task SnapshotOutput::add(std::span<const std::byte> piece) {
+  return add(file_, piece, kPiecesPerSync);
+}
 
 Task SnapshotOutput::add_gently(std::span<const std::byte> piece) {
-  const int error = co_await add(piece, kPiecesPerGentleSync);
+  const bool is_whole = piece.size() == kPieceBytes;
+  if (is_whole && sums_.empty()) {
+    const int error = co_await direct_file_.open(path_, File::Mode::kWriteDirect);
+    is_direct_ = error == 0;
+  }
+  if (is_whole && is_direct_) {
+    const std::uint64_t before = size_bytes_;
+    const int error = co_await add(direct_file_, piece, kPiecesPerSync);
+    // Some disks need a larger alignment. A failed sync is never repeated.
+    if (error != EINVAL || size_bytes_ != before) co_return error;
+    is_direct_ = false;
+  }
+  const int error = co_await add(file_, piece, kPiecesPerGentleSync);
   if (error == 0 && sums_.size() % kPiecesPerGentleSync == 0) file_.drop_cached();
   co_return error;
 }

@@ -64,14 +64,16 @@ class SnapshotInput {
 class SnapshotOutput {
  public:
   SnapshotOutput(io::Io& io, SnapshotPaths paths, std::string path)
-      : io_(io), paths_(std::move(paths)), path_(std::move(path)), file_(io) {}
+      : io_(io), paths_(std::move(paths)), path_(std::move(path)), file_(io), direct_file_(io) {}
 
   /// Begins the file, in the blocks of the group's spare file if there is one.
   Task create();
   /// Every piece but the last has kPieceBytes.
   Task add(std::span<const std::byte> piece);
-  /// For a snapshot that all nodes write at once, so that commits wait behind each sync. It syncs
-  /// less at a time, and frees those pages of the cache. That blocks, so no shard calls it.
+  /// For a snapshot that all nodes write at once, so that commits wait behind each sync. It writes
+  /// past the page cache, so `piece` must lie at the start of an io::AlignedBuffer. Without direct
+  /// IO it syncs less at a time, and frees those pages of the cache. That blocks, so no shard calls
+  /// it.
   Task add_gently(std::span<const std::byte> piece);
   /// Makes the file durable under the name of a whole snapshot.
   Task finish(const segments::Snapshot& snapshot);
@@ -86,12 +88,14 @@ class SnapshotOutput {
   [[nodiscard]] std::uint64_t content_checksum() const { return sluice::content_checksum(sums_); }
 
  private:
-  Task add(std::span<const std::byte> piece, std::size_t pieces_per_sync);
+  Task add(File& file, std::span<const std::byte> piece, std::size_t pieces_per_sync);
 
   io::Io& io_;
   SnapshotPaths paths_;
   std::string path_;
   File file_;
+  File direct_file_;  // the same file, for the whole pieces of add_gently()
+  bool is_direct_ = false;
   std::vector<std::uint64_t> sums_;
   std::uint64_t size_bytes_ = 0;
 };
