@@ -61,6 +61,9 @@ struct ReplicaOptions {
   /// snapshot, and waits without a limit for that of `replace_from`. kNoNode: a normal start.
   NodeId replace_from{};
   Index replace_index{};
+  /// Lets the log between two snapshots grow with the state: to four times the size of the newest
+  /// snapshot, but at most to this. `snapshot_every` stays the minimum. 0: it does not grow.
+  std::uint64_t snapshot_every_max = 0;
 };
 
 struct Reply {

@@ -26,6 +26,7 @@ std::shared_ptr<state::ReplicaPort> make_port(io::Io& io, GroupId group,
   port->credit_bytes = std::min(kCreditBytes, options.lag_bytes_max / 2 + 1);
   port->waker = io.make_waker();
   port->snapshot_every = options.snapshot_every;
+  port->snapshot_every_max = options.snapshot_every_max;
   port->keep_bytes = options.keep_bytes;
   port->lag_bytes_max = options.lag_bytes_max;
   port->timeout_ns = std::uint64_t{options.timeout_ms} * 1'000'000;

@@ -84,6 +84,14 @@ void GroupSnapshots::review() {
   if (own != nullptr) growth.count(group, index_of(*own));
 }
 
+std::uint64_t GroupSnapshots::interval_bytes() const {
+  // Below the maximum, the snapshots of a steady state are a fifth of the bytes written.
+  constexpr std::uint64_t kLogBytesPerSnapshotByte = 4;
+  const segments::Snapshot* const own = usable();
+  const std::uint64_t wanted = own != nullptr ? kLogBytesPerSnapshotByte * own->size_bytes : 0;
+  return std::max(needs.snapshot_every, std::min(wanted, needs.snapshot_every_max));
+}
+
 void Growth::count(const group::Group& group, Index from) {
   if (from_ != from) {
     from_ = to_ = from;

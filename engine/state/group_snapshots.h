@@ -83,6 +83,8 @@ class GroupSnapshots {
   [[nodiscard]] const segments::Snapshot* usable() const;
   /// The same among the confirmed ones. Other nodes hear of this one.
   [[nodiscard]] const segments::Snapshot* held() const;
+  /// Returns the bytes of log after which the next snapshot is due.
+  [[nodiscard]] std::uint64_t interval_bytes() const;
   /// Returns the index of a file that is not needed any more.
   [[nodiscard]] std::optional<Index> obsolete() const;
   /// Returns a node whose offer this one should fetch; kNoNode: none.
@@ -114,6 +116,7 @@ class GroupSnapshots {
     Index log_from = group::kWholeLog;
     std::uint64_t lag_bytes_max = std::uint64_t{4} << 30;
     std::uint64_t snapshot_every = std::uint64_t{256} << 20;
+    std::uint64_t snapshot_every_max = 0;
     bool follows = false;  // it applies the log
     NodeId only_from{};    // it takes no snapshot of another node; kNoNode: of any
     Index index_min{};     // of that node's snapshot

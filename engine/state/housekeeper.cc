@@ -18,7 +18,7 @@ std::uint64_t room_wanted(const GroupSnapshots& snapshots) {
   if (own == nullptr || !snapshots.part.empty()) return 0;
   const std::uint64_t bytes = segments::snapshot_file_bytes(own->size_bytes);
   const std::uint64_t grown =
-      std::min(std::bit_ceil(snapshots.growth.bytes()), snapshots.needs.snapshot_every);
+      std::min(std::bit_ceil(snapshots.growth.bytes()), snapshots.interval_bytes());
   return piece_count(bytes + std::max(bytes / 4, grown)) * kPieceBytes;
 }
 

@@ -141,7 +141,8 @@ struct Facts {
 
 struct ReplicaPort final : Port {
   // As in ReplicaOptions.
-  std::uint64_t snapshot_every = 0, keep_bytes = 0, lag_bytes_max = 0, timeout_ns = 0;
+  std::uint64_t snapshot_every = 0, snapshot_every_max = 0;
+  std::uint64_t keep_bytes = 0, lag_bytes_max = 0, timeout_ns = 0;
   std::uint32_t version = 0;
   bool clear_foreign_state = false;
   bool (*may_use_reserve)(std::string_view command) = nullptr;

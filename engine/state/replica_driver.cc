@@ -32,7 +32,8 @@ ReplicaDriver::ReplicaDriver(Context& context, Deliveries& deliveries, ToLeader&
   snapshots_.needs = {.fetches = false,
                       .log_from = {},
                       .lag_bytes_max = port->lag_bytes_max,
-                      .snapshot_every = port->snapshot_every};
+                      .snapshot_every = port->snapshot_every,
+                      .snapshot_every_max = port->snapshot_every_max};
   group::state_of(group_).may_use_reserve = port->may_use_reserve;
   snapshots_.replicas.on_start(port->version);
   start_.question = group_.raft.ask_read_index();

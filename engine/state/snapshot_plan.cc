@@ -62,7 +62,7 @@ void SnapshotPlan::send_wishes(const Facts& facts) {
   // A disk can stay full for other reasons, and must not cause one snapshot after the other.
   const bool needs_room =
       is_full() && port_.keep_bytes != kKeepAll && context_.io.now_ns() >= early_after_ns_;
-  const bool grown = growth_.bytes() >= (needs_room ? 1 : port_.snapshot_every);
+  const bool grown = growth_.bytes() >= (needs_room ? 1 : snapshots_.interval_bytes());
   if (const std::uint32_t version = version_due(); version != 0) {
     wish(wire::WishKind::Version, Index(version));
   } else if (delays_first_mark()) {

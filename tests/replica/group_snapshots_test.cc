@@ -61,6 +61,22 @@ TEST_F(ReplicaNews, AProgramHasTimeToStartItsReplicaAndAClosedOneKeepsItsVersion
   EXPECT_EQ(replicas.news_for(kOther)->version(), 1u);
 }
 
+using SnapshotInterval = SnapshotSource;
+
+TEST_F(SnapshotInterval, ItIsFourTimesTheSnapshotWithinItsLimits) {
+  const auto interval_after = [this](std::uint64_t size_bytes) {
+    snapshots_.add({.size_bytes = size_bytes});
+    return snapshots_.interval_bytes();
+  };
+  snapshots_.needs = {.snapshot_every = 5000, .snapshot_every_max = 20'000};
+  EXPECT_EQ(snapshots_.interval_bytes(), 5000u);
+  EXPECT_EQ(interval_after(1000), 5000u);
+  EXPECT_EQ(interval_after(3000), 12'000u);
+  EXPECT_EQ(interval_after(9000), 20'000u);
+  snapshots_.needs.snapshot_every_max = 0;
+  EXPECT_EQ(interval_after(9000), 5000u);
+}
+
 TEST_F(SnapshotSource, ThePartWaitsForTheOfferOfItsNode) {
   hear(kOther, kIndex, kSum + 1);
   EXPECT_EQ(snapshots_.source(), kNoNode);

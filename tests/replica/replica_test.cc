@@ -148,6 +148,34 @@ TEST_F(ReplicaTest, TheReservedRoomGrowsWithTheLog) {
   });
 }
 
+TEST_F(ReplicaTest, ALargeStateGetsMoreLogAndRoomBetweenItsSnapshots) {
+  struct Large : Counter {
+    std::unique_ptr<Snapshot> freeze() override {
+      return Snapshot::of([copy = ballast](SnapshotWriter& out) { out.put(copy); });
+    }
+    void restore(SnapshotReader& in) override { restored = in.get() == ballast; }
+    std::string ballast = std::string(300'000, 'a') + std::string(300'000, 'b');
+  };
+  ReplicaOptions options = kPatient;
+  options.snapshot_every = 4096;
+  options.snapshot_every_max = 1u << 30;
+  auto replica = engine().replicate<Large>(kGroup, options).value();
+  ASSERT_TRUE(replica->snapshot().get());
+  const Index early = append(engine(), kGroup, 30, 50'000);
+  const auto spare =
+      nodes.directory() + "/node-1/snapshots/00000001-0000000000000000.snapshot.spare";
+  wait_until([&] {
+    std::error_code error;
+    return std::filesystem::file_size(spare, error) > 2'100'000 && !error;
+  });
+  EXPECT_LT(replica->status().snapshot_index, early);
+  append(engine(), kGroup, 30, 50'000, /*first=*/31);
+  wait_until([&] { return replica->status().first_index > early; });
+  replica.reset();
+  replica = engine().replicate<Large>(kGroup, options).value();
+  EXPECT_EQ(replica->read([](const Large& large) { return large.restored; }).get(), 1);
+}
+
 TEST_F(ReplicaTest, ANewReplicaBeginsWithTheSnapshot) {
   auto replica = start();
   const Index index = replica->propose("x").get().value().index;

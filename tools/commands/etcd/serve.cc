@@ -73,12 +73,14 @@ class EtcdService final : public NodeService {
     options.size("client-memory-bytes", server_.memory_bytes, {8u << 20, 1ull << 40},
                  "memory for the requests, watches and answers of etcd's clients");
     options.size("snapshot-every", server_.snapshot_every_bytes, {4096, 1ull << 40},
-                 "bytes of log after which the nodes write a snapshot of the store");
+                 "bytes of log after which the nodes write a snapshot of the store. Without this "
+                 "option they grow with the store, up to 1 GiB or half the quota");
   }
 
   void prepare(const OptionSet& options, Config& config) override {
     server_.group = GroupId(group_);
     server_.quota_bytes = options.given("quota-backend-bytes") ? quota_bytes_ : 0;
+    server_.snapshot_interval_grows = !options.given("snapshot-every");
     if (server_.name.size() > 255) throw UsageError("--name has at most 255 bytes");
     resolve_urls(config);
     const auto interval_ns = parse_duration(progress_interval_).or_else([this] {

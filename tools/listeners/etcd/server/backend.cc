@@ -18,6 +18,22 @@ bool is_compaction(const LogEntry& entry) {
   return command && command->kind == CommandKind::kCompact;
 }
 
+ReplicaOptions replica_options(const Options& options) {
+  // net::Memory is the limit that counts.
+  ReplicaOptions replica{.snapshot_every = options.snapshot_every_bytes,
+                         .inflight_max = options.memory_bytes,
+                         .keep_bytes = options.snapshot_every_bytes / 4,
+                         .timeout_ms = kRequestTimeoutMs,
+                         .version = kMachineVersion,
+                         .may_use_reserve = may_use_reserve};
+  if (!options.snapshot_interval_grows) return replica;
+  // So a full store writes two bytes of snapshots for a byte of log, whatever its quota.
+  replica.snapshot_every_max = std::max(options.quota_bytes, kQuotaBytesDefault) / 2;
+  // The limit is for the whole log. A node that fetches a snapshot must not reach it at once.
+  replica.lag_bytes_max += replica.snapshot_every_max;
+  return replica;
+}
+
 }  // namespace
 
 class Backend::Publisher final : public Machine {
@@ -87,15 +103,8 @@ std::string Backend::start(Engine& engine, std::uint64_t members_revision) {
                                                           .quota_bytes = options_.quota_bytes,
                                                           .members_revision = members_revision});
   machine_ = machine.get();
-  // net::Memory is the limit that counts.
-  auto replica = AnyReplica::start(engine, options_.group,
-                                   {.snapshot_every = options_.snapshot_every_bytes,
-                                    .inflight_max = options_.memory_bytes,
-                                    .keep_bytes = options_.snapshot_every_bytes / 4,
-                                    .timeout_ms = kRequestTimeoutMs,
-                                    .version = kMachineVersion,
-                                    .may_use_reserve = may_use_reserve},
-                                   std::move(machine));
+  auto replica =
+      AnyReplica::start(engine, options_.group, replica_options(options_), std::move(machine));
   if (!replica) return replica.error();
   owned_ = std::move(*replica);
   replica_ = owned_.get();

@@ -35,6 +35,8 @@ struct Options {
   /// The value of the leader becomes the quota of the store. 0: that stays as it is.
   std::uint64_t quota_bytes = 0;
   std::uint64_t snapshot_every_bytes = std::uint64_t{256} << 20;  // of log
+  /// If true, `snapshot_every_bytes` is only the minimum, and a larger store gets more log.
+  bool snapshot_interval_grows = true;
   /// A watch with progress_notify hears the revision after this time without events.
   std::uint64_t progress_interval_ns = std::uint64_t{600} * 1'000'000'000;
   /// Refuses clients without the certificate of a user, in every mode of the cluster.
