@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "tests/fuzz/etcd_connection.h"
+#include "tools/listeners/etcd/server/paced_writer.h"
 #include "tools/listeners/etcd/server/watch_index.h"
 
 namespace sluice::etcd {
@@ -24,6 +25,32 @@ TEST(EtcdConnection, LeavesNothingBehindAfterAnyCutOrFlippedBit) {
       }
     }
   }
+}
+
+TEST(EtcdPacedWriter, PausesOnlyWhileItIsAheadOfABusyStore) {
+  using server::PacedWriter;
+  struct Sink : SnapshotWriter {
+    void write(std::span<const std::byte> bytes) override { size_bytes += bytes.size(); }
+    void add_to_digest(std::string_view item) override { digest += item; }
+    std::size_t size_bytes = 0;
+    std::string digest;
+  } sink;
+  std::atomic<std::uint64_t> applied_bytes = 1u << 30;
+  int pauses = 0;
+  PacedWriter paced(sink, applied_bytes, /*pace=*/2, [&] { ++pauses; });
+  const std::vector<std::byte> step(PacedWriter::kStepBytes);
+  const auto pauses_after = [&](std::uint64_t more_bytes) {
+    applied_bytes += more_bytes;
+    paced.write(step);
+    return std::exchange(pauses, 0);
+  };
+  EXPECT_EQ(pauses_after(0), 0);
+  EXPECT_EQ(pauses_after(PacedWriter::kBusyBytesMin - 1), 0);
+  EXPECT_EQ(pauses_after(PacedWriter::kBusyBytesMin), PacedWriter::kPausesPerStepMax);
+  EXPECT_EQ(pauses_after(2 * step.size()), 0);
+  paced.add_to_digest("item");
+  EXPECT_EQ(sink.size_bytes, 4 * step.size());
+  EXPECT_EQ(sink.digest, "item");
 }
 
 TEST(EtcdWatchIndex, FindsExactlyTheRangesThatContainAKey) {

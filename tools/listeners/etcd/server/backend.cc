@@ -4,6 +4,7 @@
 #include <chrono>
 #include <utility>
 
+#include "tools/listeners/etcd/server/paced_writer.h"
 #include "tools/listeners/etcd/store/checks.h"
 
 namespace sluice::etcd::server {
@@ -53,6 +54,22 @@ class Backend::Publisher final : public Machine {
         backend_.earlier_.push_back(store().history());
     }
     apply_within(batch.subspan(begin), replies, room_bytes);
+    std::uint64_t batch_bytes = 0;
+    for (const Entry& entry : batch) batch_bytes += entry.data.size();
+    *applied_bytes_ += batch_bytes;
+  }
+
+  /// A snapshot keeps pace with the log, and a large one ends within the longest interval.
+  std::unique_ptr<Snapshot> freeze() override {
+    const ReplicaOptions options = replica_options(backend_.options_);
+    const std::uint64_t log_bytes = std::max(options.snapshot_every, options.snapshot_every_max);
+    const double pace =
+        std::max(1.0, static_cast<double>(store().size_bytes()) / static_cast<double>(log_bytes));
+    return Snapshot::of(
+        [view = Machine::freeze(), applied_bytes = applied_bytes_, pace](SnapshotWriter& out) {
+          PacedWriter paced(out, *applied_bytes, pace);
+          view->write(paced);
+        });
   }
 
   /// A published history would keep the old store in memory beside the new one.
@@ -95,6 +112,8 @@ class Backend::Publisher final : public Machine {
   }
 
   Backend& backend_;
+  const std::shared_ptr<std::atomic<std::uint64_t>> applied_bytes_ =
+      std::make_shared<std::atomic<std::uint64_t>>(0);
 };
 
 std::string Backend::start(Engine& engine, std::uint64_t members_revision) {
