@@ -1,5 +1,6 @@
 // A connection of a listener, under the cluster's rules of access (SECURITY.md): TLS, the login,
-// the user's rights and limits. It does no IO, so it suits any event loop.
+// the user's rights and limits. It does no IO unless take_socket() is called, so it suits any event
+// loop.
 //
 //   begin()  ->  a login, if the protocol has one  ->  for each request: admit(), charge(),
 //   caller()
@@ -16,11 +17,30 @@
 #include <string>
 #include <string_view>
 
+#include "engine/io/io.h"
 #include "engine/listener/caller.h"
 #include "wire/result.h"
 
 #pragma GCC visibility push(default)
 namespace sluice {
+
+/// A socket with TLS. recv() and send() behave as those of io::Io, with plain bytes. It has
+/// operations in the Io only while its user has one here.
+class TlsSocket {
+ public:
+  /// The first one makes the handshake. It may change all of `buffer`, which must not be empty.
+  /// Errors  -EPROTO: TLS has failed, and the client was told why if that was in the handshake.
+  virtual void recv(io::Completion& done, std::span<std::byte> buffer) = 0;
+  /// After a short send, the next one must go on with the same bytes. More may follow them.
+  virtual void send(io::Completion& done, std::span<const iovec> slices) = 0;
+  /// Stands for Io::cancel(), which must not get these completions. No byte is lost.
+  virtual void cancel_recv() = 0;
+  /// Continues on another loop. Precondition: nothing is pending.
+  virtual void move_to(io::Io& io) = 0;
+
+ protected:
+  ~TlsSocket() = default;
+};
 
 /// One thread at a time may call its functions.
 class ListenerConnection {
@@ -76,6 +96,17 @@ class ListenerConnection {
   /// Names the protocols that TLS offers (ALPN), the preferred one first: {"h2", "http/1.1"}. Call
   /// it after begin() has returned kTls, and before decrypt().
   virtual void offer_protocols(std::span<const std::string> /*names*/) {}
+
+  /// Takes the place of decrypt() and encrypt() for a listener that has an Io, and copies less.
+  /// Call it once, after begin() has returned kTls. `received` are all bytes so far; they are
+  /// copied.
+  ///
+  /// Returns   nullptr if this host cannot do that. A node can.
+  /// Lifetime  The result lives as long as this connection. The caller still closes the socket.
+  [[nodiscard]] virtual TlsSocket* take_socket(io::Io&, io::Handle /*socket*/,
+                                               std::span<const std::byte> /*received*/) {
+    return nullptr;
+  }
 };
 
 }  // namespace sluice

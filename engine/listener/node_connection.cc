@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "engine/listener/node_caller.h"
+#include "engine/tls/spare_buffers.h"
 #include "wire/certificate_name.h"
 
 namespace sluice::listener {
@@ -36,6 +37,19 @@ NodeConnection::Transport NodeConnection::begin(std::byte first) {
   return Transport::kTls;
 }
 
+TlsSocket* NodeConnection::take_socket(io::Io& io, io::Handle socket,
+                                       std::span<const std::byte> received) {
+  SLUICE_CHECK(tls_.has_value());
+  SLUICE_CHECK(!stream_.has_value());
+  stream_.emplace(io, socket, *tls_, received);
+  stream_->on_problem = [this] { note_tls_problem(); };
+  return this;
+}
+
+void NodeConnection::note_tls_problem() {
+  if (!generation_) guest_->note_login(Errc::kForbidden, "", "TLS failed: " + tls_->problem());
+}
+
 bool NodeConnection::decrypt(std::span<const std::byte> received, std::string& plain,
                              std::string& to_send) {
   SLUICE_CHECK(tls_.has_value());
@@ -47,24 +61,26 @@ bool NodeConnection::decrypt(std::span<const std::byte> received, std::string& p
     plain.append(record.data(), tls_->read(std::as_writable_bytes(std::span(record))));
   }
   take_output(to_send);
-  if (!tls_->problem().empty() && !generation_) {
-    guest_->note_login(Errc::kForbidden, "", "TLS failed: " + tls_->problem());
-  }
+  if (!tls_->problem().empty()) note_tls_problem();
   return !tls_->ended();
 }
 
 void NodeConnection::encrypt(std::span<const std::byte> plain, std::string& to_send) {
   SLUICE_CHECK(tls_.has_value());
-  const iovec slice{const_cast<std::byte*>(plain.data()), plain.size()};
-  (void)tls_->write({&slice, 1}, plain.size());
-  take_output(to_send);
+  auto record = tls::take_spare_buffer(tls::kRecordBytes + tls::kRecordOverheadBytes);
+  while (!plain.empty()) {
+    const iovec slice{const_cast<std::byte*>(plain.data()), plain.size()};
+    record.clear();
+    plain = plain.subspan(tls_->write({&slice, 1}, tls::kRecordBytes, record));
+    to_send.append(reinterpret_cast<const char*>(record.data()), record.size());
+  }
+  tls::keep_spare_buffer(std::move(record));
 }
 
 void NodeConnection::take_output(std::string& to_send) {
-  constexpr std::size_t kKeptBytesMax = 64u << 10;
-  tls_->take_output(output_);
-  to_send.append(reinterpret_cast<const char*>(output_.data()), output_.size());
-  if (output_.capacity() > kKeptBytesMax) output_ = std::vector<std::byte>();
+  std::vector<std::byte> output;
+  tls_->take_output(output);
+  to_send.append(reinterpret_cast<const char*>(output.data()), output.size());
 }
 
 // --- the login ---------------------------------------------------------------------------------

@@ -11,10 +11,11 @@
 #include "engine/listener/listener_connection.h"
 #include "engine/listener/node_host.h"
 #include "engine/tls/session.h"
+#include "engine/tls/stream.h"
 
 namespace sluice::listener {
 
-class NodeConnection final : public ListenerConnection {
+class NodeConnection final : public ListenerConnection, private TlsSocket {
  public:
   NodeConnection(NodeHost& host, std::string address);
   ~NodeConnection() override;
@@ -34,6 +35,8 @@ class NodeConnection final : public ListenerConnection {
   void offer_protocols(std::span<const std::string> names) override {
     if (tls_) tls_->offer_protocols(names);
   }
+  TlsSocket* take_socket(io::Io& io, io::Handle socket,
+                         std::span<const std::byte> received) override;
 
  private:
   /// A password on its way through the PasswordChecker.
@@ -44,6 +47,16 @@ class NodeConnection final : public ListenerConnection {
   };
   enum class Login : std::uint8_t { kNone, kBegun, kOver };
 
+  void recv(io::Completion& done, std::span<std::byte> buffer) override {
+    stream_->recv(done, buffer);
+  }
+  void send(io::Completion& done, std::span<const iovec> slices) override {
+    stream_->send(done, slices);
+  }
+  void cancel_recv() override { stream_->cancel_recv(); }
+  void move_to(io::Io& io) override { stream_->move_to(io); }
+
+  void note_tls_problem();
   void take_output(std::string& to_send);
   [[nodiscard]] Verdict may_log_in(const access::Policy& policy, bool needs_tls) const;
   [[nodiscard]] Verdict refuse_login(std::string_view user, Verdict verdict) const;
@@ -56,7 +69,7 @@ class NodeConnection final : public ListenerConnection {
   const std::string address_;
   std::optional<access::Guest> guest_;  // nothing: the node checks and notes nothing
   std::optional<tls::Session> tls_;
-  std::vector<std::byte> output_;
+  std::optional<tls::Stream> stream_;  // after take_socket()
 
   Login login_ = Login::kNone;
   bool by_scram_ = false;

@@ -57,6 +57,9 @@ bool configure(SSL_CTX* ssl, Trust& trust) {
   SSL_CTX_set_verify(ssl, SSL_VERIFY_PEER, nullptr);
   SSL_CTX_set_max_cert_list(ssl, kChainBytesMax);
   SSL_CTX_set_mode(ssl, SSL_MODE_NO_AUTO_CHAIN);
+  // Most clients list AES-256 first, which costs more. One that lists ChaCha20 first has no
+  // instructions for AES.
+  SSL_CTX_set_options(ssl, SSL_OP_CIPHER_SERVER_PREFERENCE | SSL_OP_PRIORITIZE_CHACHA);
   // No session is resumed: each connection shows a certificate that is valid now.
   SSL_CTX_set_session_cache_mode(ssl, SSL_SESS_CACHE_OFF);
   return trust.add_anchors_to(*SSL_CTX_get_cert_store(ssl)) &&

@@ -10,7 +10,6 @@
 
 namespace sluice::tls {
 namespace {
-constexpr std::size_t kRecordBytes = 16u << 10;
 /// AES-GCM is safe for 2^24.5 records with one key (RFC 8446, section 5.5).
 constexpr std::uint64_t kRecordsPerKey = 1u << 23;
 }  // namespace
@@ -18,7 +17,8 @@ constexpr std::uint64_t kRecordsPerKey = 1u << 23;
 /// OpenSSL reads from input_ and writes to output_. Its own memory BIOs would cost another copy.
 struct Session::Callbacks {
   static int read(BIO* bio, char* to, std::size_t size, std::size_t* done) {
-    auto& input = static_cast<Session*>(BIO_get_data(bio))->input_;
+    Session& self = *static_cast<Session*>(BIO_get_data(bio));
+    auto& input = self.input_;
     BIO_clear_retry_flags(bio);
     *done = std::min(size, input.size());
     if (*done == 0) {
@@ -27,6 +27,7 @@ struct Session::Callbacks {
     }
     std::memcpy(to, input.data(), *done);
     input = input.subspan(*done);
+    self.fed_bytes_ += *done;
     return 1;
   }
 
@@ -112,6 +113,10 @@ const std::string* Session::choose_protocol(std::span<const unsigned char> list)
 
 bool Session::has_input() const { return !ended_ && (!input_.empty() || SSL_pending(ssl_) > 0); }
 
+// OpenSSL does not read ahead. It copies one record into its own buffer before it gives any plain
+// byte of it, and those are fewer. So the plain bytes never overtake the input.
+std::size_t Session::held_bytes() const { return std::min(fed_bytes_, kRecordBytes); }
+
 void Session::shake_hands() {
   if (ended_) return;
   ERR_clear_error();
@@ -130,6 +135,7 @@ std::size_t Session::read(std::span<std::byte> buffer) {
       break;
     }
     filled += got;
+    fed_bytes_ = 0;
   }
   return filled;
 }
@@ -159,8 +165,18 @@ std::size_t Session::write(std::span<const iovec> slices, std::size_t bytes_max)
   return taken;
 }
 
+std::size_t Session::write(std::span<const iovec> slices, std::size_t bytes_max,
+                           std::vector<std::byte>& to_send) {
+  to_send.insert(to_send.end(), output_.begin(), output_.end());
+  output_.clear();
+  output_.swap(to_send);
+  const std::size_t taken = write(slices, bytes_max);
+  output_.swap(to_send);
+  return taken;
+}
+
 void Session::write_record(std::span<const std::byte> bytes) {
-  if (ended_) return;
+  if (!problem_.empty()) return;
   if (++records_ % kRecordsPerKey == 0) SSL_key_update(ssl_, SSL_KEY_UPDATE_NOT_REQUESTED);
   std::size_t written = 0;
   if (SSL_write_ex(ssl_, bytes.data(), bytes.size(), &written) == 1) return;

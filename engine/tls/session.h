@@ -25,6 +25,11 @@ enum class Side : std::uint8_t { kClient, kServer };
 /// The first byte of a TLS connection. No frame begins with it.
 inline constexpr std::byte kFirstByte{0x16};
 
+/// The most plain bytes in a record.
+inline constexpr std::size_t kRecordBytes = 16u << 10;
+/// What OpenSSL adds to them: the header, the type and the tag.
+inline constexpr std::size_t kRecordOverheadBytes = 5 + 1 + 16;
+
 class Session {
  public:
   Session(const Context& context, Side side);
@@ -43,17 +48,25 @@ class Session {
   /// True if the session can go on without more bytes.
   [[nodiscard]] bool has_input() const;
 
+  /// Returns a bound for the bytes of a record that has come only in part. read() may decrypt into
+  /// the buffer of feed(), if the input begins at least so many bytes after the buffer's start.
+  /// Precondition: established(), !has_input().
+  [[nodiscard]] std::size_t held_bytes() const;
+
   /// Goes on with the handshake as far as the input allows.
   void shake_hands();
   /// Decrypts as much as there is, and returns its size. Precondition: established().
   [[nodiscard]] std::size_t read(std::span<std::byte> buffer);
   /// Encrypts the front of the slices, and returns its size. Precondition: established().
   [[nodiscard]] std::size_t write(std::span<const iovec> slices, std::size_t bytes_max);
+  /// The same, but it appends all bytes to send to `to_send`, whose memory is the caller's.
+  [[nodiscard]] std::size_t write(std::span<const iovec> slices, std::size_t bytes_max,
+                                  std::vector<std::byte>& to_send);
   /// Moves the bytes to send into `bytes`, and keeps the memory that was there.
   void take_output(std::vector<std::byte>& bytes);
 
   [[nodiscard]] bool established() const { return established_; }
-  /// Nothing more can be read or written.
+  /// Nothing more can be read. After a problem(), nothing can be written either.
   [[nodiscard]] bool ended() const { return ended_; }
   /// Why it ended, for people. Empty: the other side closed it.
   [[nodiscard]] const std::string& problem() const { return problem_; }
@@ -70,6 +83,7 @@ class Session {
   Side side_;
   ssl_st* ssl_;
   std::span<const std::byte> input_;
+  std::size_t fed_bytes_ = 0;  // that OpenSSL took since it gave plain bytes
   std::vector<std::byte> output_;
   std::optional<Name> peer_;
   std::string problem_;

@@ -4,19 +4,33 @@
 #include <cerrno>
 #include <utility>
 
+#include "engine/tls/spare_buffers.h"
+
 namespace sluice::tls {
 namespace {
 constexpr std::size_t kInBytesLeast = 4u << 10;
-/// Of one receive and of one send.
-constexpr std::size_t kBytesMax = 512u << 10;
+constexpr std::size_t kInBytesMax = kRecordBytes + kRecordOverheadBytes;
+/// A connection keeps a buffer of this size between its sends.
+constexpr std::size_t kKeptBytesMax = 4u << 10;
+constexpr std::size_t kSendBytesMax = 256u << 10;
 }  // namespace
 
 Stream::Stream(io::Io& io, io::Handle socket, const Context& context, Side side,
                std::span<const std::byte> received)
     : io_(&io),
       socket_(socket),
-      session_(context, side),
-      in_(std::max(received.size(), kInBytesLeast)) {
+      own_session_(std::make_unique<Session>(context, side)),
+      session_(*own_session_) {
+  feed_first(received);
+}
+
+Stream::Stream(io::Io& io, io::Handle socket, Session& session, std::span<const std::byte> received)
+    : io_(&io), socket_(socket), session_(session) {
+  feed_first(received);
+}
+
+void Stream::feed_first(std::span<const std::byte> received) {
+  in_.resize(std::max(received.size(), kInBytesLeast));
   std::ranges::copy(received, in_.begin());
   session_.feed(std::span(in_).first(received.size()));
 }
@@ -27,23 +41,28 @@ void Stream::recv(io::Completion& done, std::span<std::byte> buffer) {
   done.begin();
   receiver_ = &done;
   buffer_ = buffer;
+  recv_cancelled_ = false;
   if (open_ && !session_.ended() && !session_.has_input()) return receive();
   io_->timer(turn_, io_->now_ns());
 }
 
+void Stream::cancel_recv() {
+  recv_cancelled_ = true;
+  io_->cancel(received_);
+}
+
 void Stream::receive() {
-  // The buffer grows with the traffic, but not beyond the user's: that is small for a stranger.
-  if (in_was_full_ && 2 * in_.size() <= std::min(kBytesMax, buffer_.size())) {
-    in_.resize(2 * in_.size());
-  }
-  io_->recv(received_, socket_, in_);
+  if (open_ && in_was_full_ && in_.size() < kInBytesMax) in_.resize(kInBytesMax);
+  const bool fits = open_ && buffer_.size() >= session_.held_bytes() + in_.size();
+  room_ = fits ? buffer_.subspan(session_.held_bytes()) : std::span(in_);
+  io_->recv(received_, socket_, room_);
 }
 
 void Stream::on_received(std::int32_t result) {
   if (result <= 0) return end_recv(result);
   const auto size = static_cast<std::size_t>(result);
-  in_was_full_ = size == in_.size();
-  session_.feed(std::span(in_).first(size));
+  in_was_full_ = room_.data() == in_.data() && size == in_.size();
+  session_.feed(room_.first(size));
   advance();
 }
 
@@ -58,8 +77,13 @@ void Stream::advance() {
   }
   const std::size_t size = open_ ? session_.read(buffer_) : 0;
   if (size > 0) return end_recv(static_cast<std::int32_t>(size));
-  if (session_.ended()) return end_recv(session_.problem().empty() ? 0 : -EPROTO);
+  if (session_.ended()) {
+    if (session_.problem().empty()) return end_recv(0);
+    if (on_problem) on_problem();
+    return end_recv(-EPROTO);
+  }
   if (session_.has_input()) return io_->timer(turn_, io_->now_ns());
+  if (recv_cancelled_) return end_recv(-ECANCELED);
   receive();
 }
 
@@ -71,7 +95,7 @@ void Stream::on_flight_sent(std::int32_t result) {
 }
 
 void Stream::end_recv(std::int32_t result) {
-  if (result <= 0) {
+  if (result <= 0 && result != -ECANCELED && !open_) {
     broken_ = true;
     if (sender_ != nullptr && !sent_.pending()) start_send();
   }
@@ -88,14 +112,24 @@ void Stream::send(io::Completion& done, std::span<const iovec> slices) {
 }
 
 void Stream::start_send() {
-  if (!broken_ && out_sent_ == out_.size()) {
-    unreported_bytes_ = session_.write(slices_, kBytesMax);
-    session_.take_output(out_);
-    out_sent_ = 0;
-  }
+  if (!broken_ && out_sent_ == out_.size()) encrypt();
   // The timer's result of 0 is a failed send.
-  if (broken_ || session_.ended()) return io_->timer(sent_, io_->now_ns());
+  if (broken_ || !session_.problem().empty()) return io_->timer(sent_, io_->now_ns());
   send_out(sent_);
+}
+
+void Stream::encrypt() {
+  std::size_t plain_bytes = 0;
+  for (const iovec& slice : slices_) {
+    plain_bytes = std::min(plain_bytes + slice.iov_len, kSendBytesMax);
+    if (plain_bytes == kSendBytesMax) break;
+  }
+  const std::size_t size_bytes =
+      plain_bytes + (plain_bytes / kRecordBytes + 1) * kRecordOverheadBytes;
+  if (size_bytes > kKeptBytesMax) out_ = take_spare_buffer(size_bytes);
+  out_.clear();
+  out_sent_ = 0;
+  unreported_bytes_ = session_.write(slices_, plain_bytes, out_);
 }
 
 void Stream::send_out(io::Completion& completion) {
@@ -113,6 +147,10 @@ void Stream::on_sent(std::int32_t result) {
   if (result <= 0 && result != -ECANCELED) return end_send(result == 0 ? -EPIPE : result);
   const auto size = static_cast<std::size_t>(std::max(result, 0));
   out_sent_ += size;
+  if (out_sent_ == out_.size() && out_.capacity() > kKeptBytesMax) {
+    keep_spare_buffer(std::exchange(out_, {}));
+    out_sent_ = 0;
+  }
   // The user sees a slow link move. Its last byte is held back until all is sent: it calls again.
   std::size_t reported = unreported_bytes_;
   if (out_sent_ < out_.size() && !cancelled && reported > 0)

@@ -7,12 +7,17 @@
 // 2. The first recv() makes the handshake. A send() waits for it.
 // 3. After a short send, the next one goes on with the same bytes: they may be encrypted already.
 //    After cancel_send() it may have any bytes.
+// 4. Records are received into the user's buffer and decrypted there, unless it is too small. So
+//    recv() may change all of that buffer.
+// 5. The stream holds a large buffer only while it has bytes to send.
 #pragma once
 
 #include <sys/uio.h>
 
 #include <cstddef>
 #include <cstdint>
+#include <functional>
+#include <memory>
 #include <span>
 #include <vector>
 
@@ -26,6 +31,8 @@ class Stream {
   /// The socket stays the caller's. `received`: its first bytes, if the caller has read some.
   Stream(io::Io& io, io::Handle socket, const Context& context, Side side,
          std::span<const std::byte> received = {});
+  /// The same with a session of the caller, which must outlive the stream.
+  Stream(io::Io& io, io::Handle socket, Session& session, std::span<const std::byte> received);
 
   /// Precondition: nothing is pending.
   void move_to(io::Io& io) { io_ = &io; }
@@ -35,10 +42,19 @@ class Stream {
   void send(io::Completion& done, std::span<const iovec> slices);
   /// The pending send ends soon. The bytes that it reports leave before those of the next one.
   void cancel_send();
+  /// The pending recv, if any, ends soon: with its result, or with -ECANCELED. No byte is lost.
+  void cancel_recv();
 
   [[nodiscard]] const Session& session() const { return session_; }
+  /// Returns the memory of its buffers, without OpenSSL's.
+  [[nodiscard]] std::size_t memory_bytes() const { return in_.capacity() + out_.capacity(); }
+
+  /// If it is set, it runs before a recv ends with -EPROTO.
+  std::function<void()> on_problem;
 
  private:
+  void feed_first(std::span<const std::byte> received);
+  void encrypt();
   void advance();
   void receive();
   void end_recv(std::int32_t result);
@@ -52,14 +68,17 @@ class Stream {
 
   io::Io* io_;
   io::Handle socket_;
-  Session session_;
+  std::unique_ptr<Session> own_session_;
+  Session& session_;
   bool open_ = false;    // the handshake is done and sent
-  bool broken_ = false;  // a recv failed
+  bool broken_ = false;  // the handshake failed
 
   io::Completion* receiver_ = nullptr;
   std::span<std::byte> buffer_;
+  std::span<std::byte> room_;  // of the socket's recv: in buffer_, or in_
   std::vector<std::byte> in_;
   bool in_was_full_ = false;
+  bool recv_cancelled_ = false;
 
   io::Completion* sender_ = nullptr;
   std::span<const iovec> slices_;

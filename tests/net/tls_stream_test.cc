@@ -111,6 +111,55 @@ TEST_F(TlsStreamTest, TheBytesThatACancelledSendReportsComeBeforeTheNextOnes) {
   end();
 }
 
+// The small socket buffer cuts the records anywhere. Each recv gets a new buffer, so the address
+// sanitizer finds input that is left in an old one.
+TEST_F(TlsStreamTest, BuffersOfAnySizeGetEachByteOnce) {
+  dial(/*is_trusted=*/true);
+  const std::string text = numbers();
+  Sender sender{*dialling_, text};
+  sender.send();
+  constexpr std::array<std::size_t, 9> kSizes{1,      4'097, 70'000, 16'384, 33'000,
+                                              20'481, 9'000, 40'001, 100};
+  std::string all;
+  Op op;
+  for (std::size_t i = 0; all.size() < text.size(); ++i) {
+    std::string buffer(kSizes[i % kSizes.size()], 0);
+    accepting_->recv(op.completion, std::as_writable_bytes(std::span(buffer)));
+    ASSERT_GT(await(op), 0);
+    all.append(buffer, 0, static_cast<std::size_t>(op.result));
+  }
+  EXPECT_TRUE(all == text);
+  end();
+}
+
+TEST_F(TlsStreamTest, AnIdleStreamHoldsNoLargeBuffer) {
+  dial(/*is_trusted=*/true);
+  const std::string text = numbers();
+  Sender sender{*dialling_, text};
+  sender.send();
+  EXPECT_TRUE(receive(text.size()) == text);
+  while (sender.completion.pending()) io_->run_once();
+  EXPECT_LE(dialling_->memory_bytes(), 24u << 10);
+  EXPECT_LE(accepting_->memory_bytes(), 24u << 10);
+  end();
+}
+
+TEST_F(TlsStreamTest, ACancelledRecvLosesNothing) {
+  dial(/*is_trusted=*/true);
+  std::array<std::byte, 8> buffer{};
+  for (const std::string_view text : {"in the handshake", "after it"}) {
+    Op op;
+    accepting_->recv(op.completion, buffer);
+    accepting_->cancel_recv();
+    EXPECT_EQ(await(op), -ECANCELED);
+    Sender sender{*dialling_, text};
+    sender.send();
+    EXPECT_EQ(receive(text.size()), text);
+    while (sender.completion.pending()) io_->run_once();
+  }
+  end();
+}
+
 TEST_F(TlsStreamTest, AFailedHandshakeEndsTheSendThatWaitsForIt) {
   dial(/*is_trusted=*/false);
   Sender sender{*dialling_, "secret"};
