@@ -47,7 +47,6 @@ class EpollIo final : public SystemIo {
  private:
   // Completion::io_state of an operation on a socket or a waker. kDetail points to its bytes or
   // slices.
-  static constexpr std::size_t kFd = 1;
   static constexpr std::size_t kCount = 3;  // of bytes or slices
 
   /// The pending operations of one descriptor. Without any, nothing is known of the descriptor: it

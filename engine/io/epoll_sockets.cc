@@ -82,11 +82,13 @@ void EpollIo::connect(Completion& completion, const Endpoint& endpoint) {
 }
 
 void EpollIo::recv(Completion& completion, Handle socket, std::span<std::byte> buffer) {
+  before_recv(socket);
   enter(completion, Kind::kRecv, reinterpret_cast<std::uint64_t>(buffer.data()));
   add_waiting(completion, descriptor(socket), std::min(buffer.size(), kTransferBytesMax));
 }
 
 void EpollIo::send(Completion& completion, Handle socket, std::span<const iovec> slices) {
+  before_send(socket);
   if (slices.size() == 1) {
     enter(completion, Kind::kSend, reinterpret_cast<std::uint64_t>(slices[0].iov_base));
     add_waiting(completion, descriptor(socket), std::min(slices[0].iov_len, kTransferBytesMax));

@@ -45,7 +45,7 @@ void SystemIo::run_ready() {
   }
   while (running_next_ < running_.size()) {
     const Ready item = running_[running_next_++];
-    finish(*item.completion, item.result);
+    finish(*item.completion, item.result, item.kind);
   }
 }
 
@@ -110,6 +110,7 @@ void SystemIo::close(Handle handle) {
   const CallTimer timer(slow_calls_);
   SLUICE_CHECK(handle != Handle::kNone);
   std::erase(directories_, descriptor(handle));
+  forget_quick_ack(descriptor(handle));
   close_guarded(descriptor(handle));
 }
 

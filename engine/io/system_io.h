@@ -18,6 +18,7 @@
 #include "engine/io/io.h"
 #include "engine/io/metadata_io.h"
 #include "engine/io/name_lookup.h"
+#include "engine/io/quick_ack.h"
 #include "engine/io/timer_heap.h"
 
 namespace sluice::io {
@@ -122,6 +123,7 @@ class SystemIo : public Io, public MetadataIo {
 
   // Completion::io_state: what the operation is, and what its end has to take care of.
   static constexpr std::size_t kKind = 0;
+  static constexpr std::size_t kFd = 1;      // of a recv; with epoll, of all that wait there
   static constexpr std::size_t kDetail = 2;  // slot, descriptor or waker, by kind
   static_assert(TimerHeap::kPlace != kKind && TimerHeap::kPlace != kDetail);
   enum class Kind : std::uint64_t {
@@ -134,7 +136,7 @@ class SystemIo : public Io, public MetadataIo {
     kOpenInUse,      // the new descriptor gets a shared lock, for in_use()
     kSendMessage,    // a send of several slices
     kConnect,        // detail: its id in dialer_
-    kAccept,         // kPlain for a ring
+    kAccept,
     kRecv,
     kSend,
   };
@@ -151,8 +153,8 @@ class SystemIo : public Io, public MetadataIo {
   }
   /// The result of a pending operation is known. Its handler runs in run_ready().
   void make_ready(Completion& completion, std::int32_t result) {
+    ready_.push_back({&completion, result, kind(completion)});
     completion.io_state[kKind] = static_cast<std::uint64_t>(Kind::kReady);
-    ready_.push_back({&completion, result});
   }
   /// For an operation whose result is known before the kernel saw it.
   void begin_ready(Completion& completion, std::int32_t result) {
@@ -160,9 +162,11 @@ class SystemIo : public Io, public MetadataIo {
     make_ready(completion, result);
   }
   void finish(Completion& completion, std::int32_t result) {
-    --pending_;
-    completion.complete(result);
+    finish(completion, result, kind(completion));
   }
+  /// An implementation calls these for each recv and each send (quick_ack.h).
+  void before_recv(Handle socket);
+  void before_send(Handle socket);
   /// For a pending operation that is no timer and no look-up, and is not ready.
   virtual void cancel_in_kernel(Completion& completion) = 0;
 
@@ -205,6 +209,18 @@ class SystemIo : public Io, public MetadataIo {
     std::uint64_t began_ns_;
   };
 
+  void finish(Completion& completion, std::int32_t result, Kind what) {
+    if (what == Kind::kRecv && result > 0) on_received(completion);
+    if ((what == Kind::kAccept || what == Kind::kConnect) && result >= 0) on_socket(result, what);
+    --pending_;
+    completion.complete(result);
+  }
+  void on_received(const Completion& completion);
+  void on_socket(int fd, Kind made_by);
+  /// Returns nullptr for a socket that this Io has dialled, and for a wrong descriptor.
+  [[nodiscard]] QuickAck* quick_ack_of(int fd);
+  void forget_quick_ack(int fd);
+
   void cancel_lookup(Completion& completion);
   void on_names_found(std::int32_t result);
 
@@ -214,10 +230,13 @@ class SystemIo : public Io, public MetadataIo {
   std::future<std::int32_t> metadata_file_;
   std::vector<Tenant*> tenants_;
   std::vector<int> directories_;  // that are open
+  /// By descriptor. A socket that comes from another Io begins anew here.
+  std::vector<std::optional<QuickAck>> quick_acks_;
 
   struct Ready {
     Completion* completion;
     std::int32_t result;
+    Kind kind;  // before it was ready
   };
   std::vector<Ready> ready_;    // handlers to run without the kernel's help
   std::vector<Ready> running_;  // those of this turn

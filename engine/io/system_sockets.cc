@@ -125,6 +125,40 @@ std::string SystemIo::peer_address(Handle socket) const {
   return std::string(is_v6 ? "[" : "") + host + (is_v6 ? "]:" : ":") + port;
 }
 
+QuickAck* SystemIo::quick_ack_of(int fd) {
+  if (fd < 0) return nullptr;
+  const auto index = static_cast<std::size_t>(fd);
+  if (index >= quick_acks_.size()) quick_acks_.resize(index + 1, QuickAck());
+  return quick_acks_[index] ? &*quick_acks_[index] : nullptr;
+}
+
+void SystemIo::forget_quick_ack(int fd) {
+  const auto index = static_cast<std::size_t>(fd);
+  if (index < quick_acks_.size()) quick_acks_[index].emplace();
+}
+
+// The other side of a dialled socket is a node, which does not use Nagle's algorithm.
+void SystemIo::on_socket(int fd, Kind made_by) {
+  forget_quick_ack(fd);
+  if (made_by == Kind::kConnect && quick_ack_of(fd) != nullptr) {
+    quick_acks_[static_cast<std::size_t>(fd)].reset();
+  }
+}
+
+void SystemIo::before_recv(Handle socket) {
+  QuickAck* const rules = quick_ack_of(descriptor(socket));
+  if (rules != nullptr && rules->on_wait(now_ns_)) acknowledge(descriptor(socket));
+}
+
+void SystemIo::before_send(Handle socket) {
+  if (QuickAck* const rules = quick_ack_of(descriptor(socket))) rules->on_send();
+}
+
+void SystemIo::on_received(const Completion& completion) {
+  const auto fd = static_cast<int>(completion.io_state[kFd]);
+  if (QuickAck* const rules = quick_ack_of(fd)) rules->on_received(now_ns_);
+}
+
 void SystemIo::shutdown(Handle socket) { (void)::shutdown(descriptor(socket), SHUT_RDWR); }
 
 bool SystemIo::is_lost(Handle socket) {

@@ -8,7 +8,7 @@ namespace sluice::io {
 
 // The new socket inherits its options from the listener.
 void UringIo::accept(Completion& completion, Handle listener) {
-  io_uring_sqe& sqe = begin(completion, Kind::kPlain);
+  io_uring_sqe& sqe = begin(completion, Kind::kAccept);
   io_uring_prep_accept(&sqe, descriptor(listener), nullptr, nullptr, SOCK_CLOEXEC);
   name(sqe, completion);
 }
@@ -35,13 +35,16 @@ bool UringIo::connects_on(Completion& completion, std::int32_t result) {
 }
 
 void UringIo::recv(Completion& completion, Handle socket, std::span<std::byte> buffer) {
+  before_recv(socket);
   io_uring_sqe& sqe = begin(completion, Kind::kRecv);
+  completion.io_state[kFd] = static_cast<std::uint64_t>(descriptor(socket));
   io_uring_prep_recv(&sqe, descriptor(socket), buffer.data(),
                      std::min(buffer.size(), kTransferBytesMax), 0);
   name(sqe, completion);
 }
 
 void UringIo::send(Completion& completion, Handle socket, std::span<const iovec> slices) {
+  before_send(socket);
   if (slices.size() == 1) {
     io_uring_sqe& sqe = begin(completion, Kind::kSend);
     io_uring_prep_send(&sqe, descriptor(socket), slices[0].iov_base,
