@@ -103,8 +103,10 @@ TOOLS = {
     "tools/tune": ["tools/cli/", "tools/client/", "tools/node/", "tools/bench/", "engine/", "wire/"],
 }
 
-# The one exception for listeners: a second reader of ca.crt would come to trust other certificates than a node does.
+# The exceptions for listeners: a second reader of ca.crt would come to trust other certificates than a node does,
 LISTENERS_TRUST = ("tools/listeners/common/certificates.cc", "engine/tls/trust.h")
+# and the one event loop that is no Io must acknowledge as an Io does.
+LISTENERS_ACKS = ("tools/listeners/redis/proxy/loop.h", "engine/io/quick_ack.h")
 
 # Libraries, by the beginning of the header's name, and the folders below OUTER that may use them.
 LIBRARIES = {
@@ -212,7 +214,7 @@ def tools_problem(path, header):
     if parts[1] == "listeners":
         folder = "/".join(parts[:3])
         is_allowed = (header.startswith((folder + "/", "tools/listeners/common/")) or header in installed_headers()
-                      or (path, header) == LISTENERS_TRUST)
+                      or (path, header) in (LISTENERS_TRUST, LISTENERS_ACKS))
         return None if is_allowed else f"{folder} may include only: itself, common, and the headers of cmake/public.cmake"
     folder = "/".join(parts[:2])
     allowed = TOOLS.get(folder, [])

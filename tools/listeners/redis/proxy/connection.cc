@@ -25,6 +25,7 @@ Connection::Connection(Loop& loop, Owner& owner, Fd socket, std::unique_ptr<Ciph
       state_(is_from_node ? State::kGreeting : State::kWaiting),
       is_from_node_(is_from_node) {
   client_.open(std::move(socket), std::move(cipher));
+  client_.expect_nagle();
 }
 
 void Connection::set_state(State state) { owner_.on_state(*this, std::exchange(state_, state)); }

@@ -79,6 +79,7 @@ void Stream::open(Fd socket, std::unique_ptr<Cipher> cipher) {
   watch_.reset(std::move(socket));
   cipher_ = std::move(cipher);
   unsent_.consume(unsent_.size());
+  quick_ack_.reset();
   written_bytes_ = 0;
   wants_input_ = ends_sending_ = has_ended_ = has_failed_ = has_hung_up_ = false;
 }
@@ -135,6 +136,7 @@ std::string_view Stream::receive(std::size_t bytes_max) {
     has_failed_ |= got < 0;
     return {};
   }
+  if (quick_ack_) acknowledge_if_due();
   const std::string_view bytes(loop_.received_.data(), static_cast<std::size_t>(got));
   if (!cipher_) return bytes;
   loop_.plain_.clear();
@@ -142,6 +144,13 @@ std::string_view Stream::receive(std::size_t bytes_max) {
   has_ended_ = !cipher_->decrypt(bytes, loop_.plain_, loop_.encrypted_);
   send_raw(loop_.encrypted_);
   return loop_.plain_;
+}
+
+void Stream::acknowledge_if_due() {
+  const auto now_ns =
+      static_cast<std::uint64_t>(std::chrono::nanoseconds(loop_.now().time_since_epoch()).count());
+  quick_ack_->on_received(now_ns);
+  if (quick_ack_->on_wait(now_ns)) io::acknowledge(watch_.descriptor().get());
 }
 
 void Stream::send(std::string_view plain) {
@@ -162,6 +171,7 @@ std::size_t Stream::write(std::string_view bytes) {
   if (has_failed_) return bytes.size();
   const ssize_t sent = ::send(watch_.descriptor().get(), bytes.data(), bytes.size(), MSG_NOSIGNAL);
   if (sent >= 0) {
+    if (quick_ack_) quick_ack_->on_send();
     written_bytes_ += static_cast<std::uint64_t>(sent);
     return static_cast<std::size_t>(sent);
   }

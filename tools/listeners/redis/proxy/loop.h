@@ -8,10 +8,12 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
 
+#include "engine/io/quick_ack.h"
 #include "tools/listeners/common/mailbox.h"
 #include "tools/listeners/redis/proxy/buffer.h"
 #include "tools/listeners/redis/proxy/cipher.h"
@@ -88,6 +90,8 @@ class Stream {
 
   /// The socket may still be connecting.
   void open(Fd socket, std::unique_ptr<Cipher> cipher = nullptr);
+  /// After open(): the other side is a client, which may use Nagle's algorithm.
+  void expect_nagle() { quick_ack_.emplace(); }
   void close() { open({}); }
   /// Closes with a reset, which drops the bytes that the kernel still has.
   void abort();
@@ -124,6 +128,7 @@ class Stream {
 
  private:
   void on_events(std::uint32_t events);
+  void acknowledge_if_due();
   void send_raw(std::string_view bytes);
   [[nodiscard]] std::size_t write(std::string_view bytes);
 
@@ -131,6 +136,7 @@ class Stream {
   std::function<void(bool)> on_ready_;
   Watch watch_;
   std::unique_ptr<Cipher> cipher_;
+  std::optional<io::QuickAck> quick_ack_;
   Buffer unsent_;
   std::uint64_t written_bytes_ = 0;
   bool wants_input_ = false, ends_sending_ = false, has_ended_ = false, has_failed_ = false;
