@@ -87,9 +87,13 @@ void GroupSnapshots::review() {
 std::uint64_t GroupSnapshots::interval_bytes() const {
   // Below the maximum, the snapshots of a steady state are a fifth of the bytes written.
   constexpr std::uint64_t kLogBytesPerSnapshotByte = 4;
+  // The spare file, and the log during the next snapshot, can each take another interval. That
+  // must fit, also if three nodes share the disk.
+  constexpr std::uint64_t kFreeBytesPerLogByte = 8;
   const segments::Snapshot* const own = usable();
   const std::uint64_t wanted = own != nullptr ? kLogBytesPerSnapshotByte * own->size_bytes : 0;
-  return std::max(needs.snapshot_every, std::min(wanted, needs.snapshot_every_max));
+  return std::max(needs.snapshot_every,
+                  std::min({wanted, needs.snapshot_every_max, free_bytes / kFreeBytesPerLogByte}));
 }
 
 void Growth::count(const group::Group& group, Index from) {

@@ -104,6 +104,8 @@ class GroupSnapshots {
   Index part_index;
   std::optional<std::uint64_t> spare_bytes;  // nothing: there is no spare file
   bool has_rejected = false;
+  /// Of the disk. Only a replica with `snapshot_every_max` measures it.
+  std::uint64_t free_bytes = 0;
 
   /// One at a time changes the files: the replica, the download or the housekeeper.
   bool busy = false;

@@ -2,6 +2,7 @@
 
 #include <cerrno>
 #include <cstring>
+#include <filesystem>
 #include <mutex>
 #include <string>
 #include <utility>
@@ -64,6 +65,7 @@ void ReplicaDriver::tick() {
   replica_.is_full = proposer_.lacks_space();
   proposer_.tick();
   watch_replicas();
+  watch_disk();
   plan_.answer(snapshots_asked_, phase_ == Phase::kFollowing, facts_);
   const bool may_mark =
       !ended_ && (guard_.is_decided() || feed_.next() > group_.raft.commit_index());
@@ -93,6 +95,15 @@ void ReplicaDriver::watch_replicas() {
   if (std::exchange(active_version_, active) == active) return;
   context_.tell(Notice::Level::kInfo, "machine_version", group_.id,
                 "version " + std::to_string(active) + " of the state machine is active");
+}
+
+/// A simulated disk has no size, so the interval does not grow there.
+void ReplicaDriver::watch_disk() {
+  if (replica_.snapshot_every_max == 0 || context_.io.now_ns() < watch_disk_after_ns_) return;
+  watch_disk_after_ns_ = context_.io.now_ns() + context_.config.heartbeat_ms * kNsPerMs;
+  std::error_code error;
+  const auto space = std::filesystem::space(context_.config.data_dir, error);
+  snapshots_.free_bytes = error ? 0 : space.available;
 }
 
 void ReplicaDriver::stop(ReplicaState cause, std::string problem) {

@@ -53,6 +53,14 @@ TEST(EtcdPacedWriter, PausesOnlyWhileItIsAheadOfABusyStore) {
   EXPECT_EQ(sink.digest, "item");
 }
 
+TEST(EtcdPacedWriter, HurriesForALargeStoreAndOnADiskWithLittleRoom) {
+  using server::PacedWriter;
+  EXPECT_EQ(PacedWriter::pace_for(500, /*log_bytes=*/1000, /*free_bytes=*/80'000), 1.0);
+  EXPECT_EQ(PacedWriter::pace_for(2000, 1000, 80'000), 2.0);
+  EXPECT_EQ(PacedWriter::pace_for(2000, 1000, 800), 20.0);
+  EXPECT_EQ(PacedWriter::pace_for(2000, 1000, 0), 2000.0);
+}
+
 TEST(EtcdWatchIndex, FindsExactlyTheRangesThatContainAKey) {
   struct Item {
     std::string key, end;

@@ -69,12 +69,22 @@ TEST_F(SnapshotInterval, ItIsFourTimesTheSnapshotWithinItsLimits) {
     return snapshots_.interval_bytes();
   };
   snapshots_.needs = {.snapshot_every = 5000, .snapshot_every_max = 20'000};
+  snapshots_.free_bytes = 1'000'000;
   EXPECT_EQ(snapshots_.interval_bytes(), 5000u);
   EXPECT_EQ(interval_after(1000), 5000u);
   EXPECT_EQ(interval_after(3000), 12'000u);
   EXPECT_EQ(interval_after(9000), 20'000u);
   snapshots_.needs.snapshot_every_max = 0;
   EXPECT_EQ(interval_after(9000), 5000u);
+}
+
+TEST_F(SnapshotInterval, ItGrowsOnlyIntoAnEighthOfTheFreeSpace) {
+  snapshots_.needs = {.snapshot_every = 5000, .snapshot_every_max = 20'000};
+  snapshots_.add({.size_bytes = 9000});
+  snapshots_.free_bytes = 80'000;
+  EXPECT_EQ(snapshots_.interval_bytes(), 10'000u);
+  snapshots_.free_bytes = 30'000;
+  EXPECT_EQ(snapshots_.interval_bytes(), 5000u);
 }
 
 TEST_F(SnapshotSource, ThePartWaitsForTheOfferOfItsNode) {

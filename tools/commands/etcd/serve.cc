@@ -74,7 +74,7 @@ class EtcdService final : public NodeService {
                  "memory for the requests, watches and answers of etcd's clients");
     options.size("snapshot-every", server_.snapshot_every_bytes, {4096, 1ull << 40},
                  "bytes of log after which the nodes write a snapshot of the store. Without this "
-                 "option they grow with the store, up to 1 GiB or half the quota");
+                 "option they grow with the store, up to half the quota, if the disk has room");
   }
 
   void prepare(const OptionSet& options, Config& config) override {
@@ -108,6 +108,7 @@ class EtcdService final : public NodeService {
 
   void start(const Node& node) override {
     grow_heap_ahead();
+    server_.data_dir = node.config.data_dir;
     auto started = etcd::server::Server::start(node.engine, node.config, server_, node.fail);
     if (!started) throw Failure(started.error());
     running_ = std::move(*started);

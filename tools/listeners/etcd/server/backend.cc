@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <chrono>
+#include <filesystem>
 #include <utility>
 
 #include "tools/listeners/etcd/server/paced_writer.h"
@@ -28,10 +29,12 @@ ReplicaOptions replica_options(const Options& options) {
                          .version = kMachineVersion,
                          .may_use_reserve = may_use_reserve};
   if (!options.snapshot_interval_grows) return replica;
-  // So a full store writes two bytes of snapshots for a byte of log, whatever its quota.
-  replica.snapshot_every_max = std::max(options.quota_bytes, kQuotaBytesDefault) / 2;
-  // The limit is for the whole log. A node that fetches a snapshot must not reach it at once.
-  replica.lag_bytes_max += replica.snapshot_every_max;
+  // So a full store writes at most two bytes of snapshots for a byte of log, whatever its quota.
+  replica.snapshot_every_max =
+      (options.quota_bytes != 0 ? options.quota_bytes : kQuotaBytesDefault) / 2;
+  // The limit is for the whole log: an interval, and as much again during a paced snapshot. A node
+  // that fetches a snapshot must not reach it at once.
+  replica.lag_bytes_max += 2 * replica.snapshot_every_max;
   return replica;
 }
 
@@ -63,8 +66,10 @@ class Backend::Publisher final : public Machine {
   std::unique_ptr<Snapshot> freeze() override {
     const ReplicaOptions options = replica_options(backend_.options_);
     const std::uint64_t log_bytes = std::max(options.snapshot_every, options.snapshot_every_max);
+    std::error_code error;
+    const auto space = std::filesystem::space(backend_.options_.data_dir, error);
     const double pace =
-        std::max(1.0, static_cast<double>(store().size_bytes()) / static_cast<double>(log_bytes));
+        PacedWriter::pace_for(store().size_bytes(), log_bytes, error ? 0 : space.available);
     return Snapshot::of(
         [view = Machine::freeze(), applied_bytes = applied_bytes_, pace](SnapshotWriter& out) {
           PacedWriter paced(out, *applied_bytes, pace);

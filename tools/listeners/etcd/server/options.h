@@ -37,6 +37,7 @@ struct Options {
   std::uint64_t snapshot_every_bytes = std::uint64_t{256} << 20;  // of log
   /// If true, `snapshot_every_bytes` is only the minimum, and a larger store gets more log.
   bool snapshot_interval_grows = true;
+  std::string data_dir;  // of the node; a snapshot pauses less if that disk has little room
   /// A watch with progress_notify hears the revision after this time without events.
   std::uint64_t progress_interval_ns = std::uint64_t{600} * 1'000'000'000;
   /// Refuses clients without the certificate of a user, in every mode of the cluster.

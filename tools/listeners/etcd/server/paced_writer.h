@@ -2,6 +2,7 @@
 // at full speed it would take the disks from the commits.
 #pragma once
 
+#include <algorithm>
 #include <atomic>
 #include <chrono>
 #include <cstddef>
@@ -24,6 +25,15 @@ class PacedWriter final : public SnapshotWriter {
   /// So the pauses alone never hold a snapshot below 31 MiB/s.
   static constexpr int kPausesPerStepMax = 4;
   static void sleep() { std::this_thread::sleep_for(std::chrono::milliseconds(2)); }
+
+  /// Returns the pace at which a snapshot of `size_bytes` ends within `log_bytes` of log, and
+  /// within an eighth of the disk's `free_bytes`: no trim frees that log until then.
+  [[nodiscard]] static double pace_for(std::uint64_t size_bytes, std::uint64_t log_bytes,
+                                       std::uint64_t free_bytes) {
+    const std::uint64_t room_bytes =
+        std::max<std::uint64_t>(1, std::min(log_bytes, free_bytes / 8));
+    return std::max(1.0, static_cast<double>(size_bytes) / static_cast<double>(room_bytes));
+  }
 
   /// It pauses only while it is ahead of `pace` bytes of snapshot for each byte that is added to
   /// `applied_bytes`. So the log that is written meanwhile has a bound.
