@@ -91,7 +91,8 @@ void Connection::on_received(std::int32_t result) {
   if (finishing()) return receive();
   end_ += static_cast<std::size_t>(result);
   // More is likely to wait in the socket. A larger buffer takes it in fewer rounds.
-  const bool is_filled = end_ == capacity_ && static_cast<std::size_t>(result) >= capacity_ / 2;
+  const bool is_at_end = end_ == capacity_ || (tls_ && tls_->filled_buffer());
+  const bool is_filled = is_at_end && static_cast<std::size_t>(result) >= capacity_ / 2;
   if (grows_ && is_filled && 2 * capacity_ <= std::min(kGrownBytesMax, options_.frame_bytes_max)) {
     make_room(2 * capacity_);
   }

@@ -7,7 +7,12 @@ namespace {
 
 constexpr std::size_t kSpareBytesMax = 8u << 20;
 
+/// A client may still send from an atexit handler, or from the destructor of a static object.
+thread_local bool are_spares_destroyed = false;
+
 struct Spares {
+  ~Spares() { are_spares_destroyed = true; }
+
   std::vector<std::vector<std::byte>> buffers;  // the last one was used last
   std::size_t size_bytes = 0;
 };
@@ -17,7 +22,7 @@ thread_local Spares spares;
 
 std::vector<std::byte> take_spare_buffer(std::size_t size_bytes) {
   std::vector<std::byte> buffer;
-  if (!spares.buffers.empty()) {
+  if (!are_spares_destroyed && !spares.buffers.empty()) {
     buffer = std::move(spares.buffers.back());
     spares.buffers.pop_back();
     spares.size_bytes -= buffer.capacity();
@@ -28,7 +33,7 @@ std::vector<std::byte> take_spare_buffer(std::size_t size_bytes) {
 }
 
 void keep_spare_buffer(std::vector<std::byte> buffer) {
-  if (spares.size_bytes + buffer.capacity() > kSpareBytesMax) return;
+  if (are_spares_destroyed || spares.size_bytes + buffer.capacity() > kSpareBytesMax) return;
   spares.size_bytes += buffer.capacity();
   spares.buffers.push_back(std::move(buffer));
 }

@@ -41,7 +41,7 @@ void Stream::recv(io::Completion& done, std::span<std::byte> buffer) {
   done.begin();
   receiver_ = &done;
   buffer_ = buffer;
-  recv_cancelled_ = false;
+  recv_cancelled_ = filled_buffer_ = false;
   if (open_ && !session_.ended() && !session_.has_input()) return receive();
   io_->timer(turn_, io_->now_ns());
 }
@@ -62,6 +62,7 @@ void Stream::on_received(std::int32_t result) {
   if (result <= 0) return end_recv(result);
   const auto size = static_cast<std::size_t>(result);
   in_was_full_ = room_.data() == in_.data() && size == in_.size();
+  filled_buffer_ = room_.data() != in_.data() && size == room_.size();
   session_.feed(room_.first(size));
   advance();
 }

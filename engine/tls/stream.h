@@ -46,6 +46,8 @@ class Stream {
   void cancel_recv();
 
   [[nodiscard]] const Session& session() const { return session_; }
+  /// Returns true if the last recv filled its buffer with records. The plain bytes are fewer.
+  [[nodiscard]] bool filled_buffer() const { return filled_buffer_; }
   /// Returns the memory of its buffers, without OpenSSL's.
   [[nodiscard]] std::size_t memory_bytes() const { return in_.capacity() + out_.capacity(); }
 
@@ -78,6 +80,7 @@ class Stream {
   std::span<std::byte> room_;  // of the socket's recv: in buffer_, or in_
   std::vector<std::byte> in_;
   bool in_was_full_ = false;
+  bool filled_buffer_ = false;
   bool recv_cancelled_ = false;
 
   io::Completion* sender_ = nullptr;

@@ -5,7 +5,9 @@
 #include <cerrno>
 #include <fstream>
 #include <optional>
+#include <thread>
 
+#include "engine/tls/spare_buffers.h"
 #include "engine/tls/stream.h"
 #include "tests/io/fixture.h"
 #include "tools/certificates/authority.h"
@@ -130,6 +132,47 @@ TEST_F(TlsStreamTest, BuffersOfAnySizeGetEachByteOnce) {
   }
   EXPECT_TRUE(all == text);
   end();
+}
+
+// The buffer of a link between nodes grows by this sign.
+TEST_F(TlsStreamTest, ARecvTellsThatRecordsFilledItsBuffer) {
+  dial(/*is_trusted=*/true);
+  const std::string text = numbers();
+  Sender sender{*dialling_, text};
+  sender.send();
+  std::vector<std::byte> buffer(36'000);
+  int filled = 0;
+  Op op;
+  for (std::size_t got = 0; got < text.size(); got += static_cast<std::size_t>(op.result)) {
+    accepting_->recv(op.completion, buffer);
+    ASSERT_GT(await(op), 0);
+    filled += accepting_->filled_buffer() ? 1 : 0;
+  }
+  EXPECT_GT(filled, 0);
+  while (sender.completion.pending()) io_->run_once();
+  sender.rest = "x";
+  sender.send();
+  accepting_->recv(op.completion, buffer);
+  EXPECT_EQ(await(op), 1);
+  EXPECT_FALSE(accepting_->filled_buffer());
+  end();
+}
+
+TEST(SpareBuffers, AThreadThatEndsKeepsNone) {
+  constexpr std::size_t kLargeBytes = 1u << 20;
+  struct LastUser {
+    ~LastUser() {
+      keep_spare_buffer(take_spare_buffer(kLargeBytes));
+      capacity_bytes = take_spare_buffer(1).capacity();
+    }
+    std::size_t& capacity_bytes;
+  };
+  std::size_t capacity_bytes = kLargeBytes;
+  std::thread([&] {
+    thread_local const LastUser user{capacity_bytes};
+    keep_spare_buffer(take_spare_buffer(kLargeBytes));
+  }).join();
+  EXPECT_LT(capacity_bytes, kLargeBytes);
 }
 
 TEST_F(TlsStreamTest, AnIdleStreamHoldsNoLargeBuffer) {
