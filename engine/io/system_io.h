@@ -230,7 +230,8 @@ class SystemIo : public Io, public MetadataIo {
   std::future<std::int32_t> metadata_file_;
   std::vector<Tenant*> tenants_;
   std::vector<int> directories_;  // that are open
-  /// By descriptor. A socket that comes from another Io begins anew here.
+  /// By descriptor. A socket that moves to another Io leaves its entry to the next one that arrives
+  /// with its number. That one may stall once more.
   std::vector<std::optional<QuickAck>> quick_acks_;
 
   struct Ready {
