@@ -4,7 +4,7 @@ set(SLUICE_PUBLIC_HEADERS
   engine/engine.h engine/local/local_client.h engine/config.h engine/notice.h
   engine/client/client.h engine/client/cursor.h engine/client/outcome.h engine/client/producer.h
   engine/client/future.h engine/session/consumer.h engine/session/error.h engine/session/session.h
-  engine/c/sluice.h engine/local/group_view.h
+  engine/c/sluice.h engine/local/group_view.h engine/local/shard_io.h
   engine/listener/caller.h engine/listener/listener_connection.h engine/listener/listener_host.h
   engine/io/io.h engine/io/make_io.h engine/io/uring_io.h
   engine/replica/log_entry.h engine/replica/replica.h engine/replica/state_machine.h

@@ -97,8 +97,10 @@ struct Shards final : LocalHost {
     mailbox.reset();
     return false;
   }
+  [[nodiscard]] io::Io* io_of(ShardId id) const override { return ios[id.value()]; }
 
   LocalNode node;
+  std::vector<io::Io*> ios;  // by id; fixed once the node has started
   std::atomic<std::uint32_t> groups = 0;
   std::mutex mutex;
   std::vector<Shard*> running;  // by id; nullptr while it does not run
@@ -321,6 +323,7 @@ class EngineImpl final : public Engine, public StateHost {
 
   std::string start_threads(const std::vector<int>& cores) {
     running_.assign(node_->shards(), nullptr);
+    shards_->ios.resize(node_->shards());
     shards_->node = {.cluster = cluster_id_of(config_.cluster_name),
                      .groups = groups_,
                      .shards = node_->shards(),
@@ -362,6 +365,7 @@ class EngineImpl final : public Engine, public StateHost {
     {
       std::unique_lock lock(mutex_);
       running_[id.value()] = shard.get();
+      shards_->ios[id.value()] = io.get();
       ++opened_;
       changed_.notify_all();
       // Shard 0 passes connections to the others, so all shards must be open first.

@@ -13,6 +13,7 @@
 
 #include "engine/codec/codec.h"
 #include "engine/local/local_client_impl.h"
+#include "engine/local/shard_io.h"
 #include "wire/check.h"
 
 namespace sluice {
@@ -114,6 +115,8 @@ void LocalClientImpl::call() {
   SLUICE_CHECK(options_.shard.has_value());
   ShardQueue& queue = *queues_.front();
   queue.port.called.store(true);
+  // The shard looks at `called` before it sleeps.
+  if (std::this_thread::get_id() == shard_thread_.load(std::memory_order_relaxed)) return;
   if (queue.mailbox) queue.mailbox->ring();
 }
 
@@ -167,6 +170,11 @@ void LocalClientImpl::on_closed(LocalPort&) {
   shard_thread_.store(std::thread::id{});
   --open_ports_;
   changed_.notify_all();
+}
+
+io::Io* shard_io(const LocalClient& client) {
+  const auto* const own = dynamic_cast<const LocalClientImpl*>(&client);
+  return own != nullptr ? own->home_io() : nullptr;
 }
 
 std::expected<std::unique_ptr<LocalClient>, std::string> make_local_client(

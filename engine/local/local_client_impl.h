@@ -53,6 +53,10 @@ class LocalClientImpl final : public LocalClient, private serving::LocalPort::Ev
   const GroupView* view(GroupId group) const override;
   void arm() override;
   int descriptor() const override { return wake_fd_; }
+  /// See shard_io().
+  [[nodiscard]] io::Io* home_io() const {
+    return options_.shard && queues_.front()->mailbox ? host_->io_of(*options_.shard) : nullptr;
+  }
 
  private:
   /// Marks that events run.

@@ -30,6 +30,8 @@ class LocalHost {
   /// nullptr.
   [[nodiscard]] virtual bool attach(ShardId shard, serving::LocalPort& port,
                                     std::shared_ptr<shard::Mailbox>& mailbox) = 0;
+  /// Returns the Io that a shard uses, or has used.
+  [[nodiscard]] virtual io::Io* io_of(ShardId) const { return nullptr; }
 };
 
 /// `events` outlive the client.

@@ -80,7 +80,7 @@ FILES = {"engine/config.h": ["engine/notice.h", "wire/"], "engine/notice.h": ["w
 PUBLIC = ["engine/replica/replica.h", "engine/replica/subscription.h",
           "engine/engine.h", "engine/local_client.h", "engine/local/local_client.h", "engine/config.h", "engine/notice.h",
           "engine/client/client.h", "engine/client/cursor.h", "engine/client/producer.h"]
-PUBLIC += ["engine/session/session.h", "engine/listener/listener_host.h"]
+PUBLIC += ["engine/session/session.h", "engine/listener/listener_host.h", "engine/local/shard_io.h"]
 GENERATED = re.compile(r"flatbuffers/.*|.*_generated\.h")
 
 # Folders that may include anything, and that only the others of them may include.
