@@ -13,7 +13,7 @@ from raw_client import LATEST, RawClient
 class KafkaCase(ProcessTest):
     def kafka_cluster(self, size=3, start=True, **options):
         """Nodes with listeners. Each node gets `kafka_port`. The helpers below use the last cluster, `self.nodes`."""
-        cluster = self.cluster(size, start=False, **{"segment_bytes": 12 << 20, **options})
+        cluster = self.cluster(size, start=False, **{"segment_bytes": 12 << 20, "shards": 4, **options})
         for node in cluster.nodes.values():
             node.kafka_port = free_port()
             node.options["kafka"] = f"127.0.0.1:{node.kafka_port}"

@@ -25,7 +25,7 @@ class AccessCase(KafkaCase, SecureCase):
         """One node with the topics `orders` and `wages`. The user anna may read and append to `orders`."""
         self.sluice("tls", "node", 1, "--dir", self.tls, "--host", "localhost", check=0)
         port = free_port()
-        self.nodes = self.secure_cluster(segment_bytes=12 << 20, kafka=f"127.0.0.1:{port}",
+        self.nodes = self.secure_cluster(segment_bytes=12 << 20, shards=4, kafka=f"127.0.0.1:{port}",
                                          kafka_advertise=f"localhost:{port}").nodes
         self.node = self.nodes[1]
         self.node.kafka_port = port

@@ -24,6 +24,12 @@ bool Loop::run_jobs() {
 }
 
 void Loop::wait() {
+  end_round();
+  io_.run_once();
+  begin_round();
+}
+
+void Loop::end_round() {
   if (!wake_.pending()) io_.wait_for_wake(wake_, *shared_->waker);
   if (!timers_.empty()) {
     const std::uint64_t first_ns = timers_.begin()->first.first;
@@ -33,20 +39,23 @@ void Loop::wait() {
       io_.cancel(timer_);  // that ends this wait, and the next one sets the timer
     }
   }
-  io_.run_once();
-  shared_->bell.reset();
 }
 
-void Loop::end() {
+void Loop::cancel_all() {
   timers_.clear();
   io_.cancel(wake_);
   io_.cancel(timer_);
+}
+
+void Loop::end() {
+  cancel_all();
   while (io_.pending() > 0) io_.run_once();
 }
 
 void Loop::on_timer(std::int32_t) {
   while (!timers_.empty() && timers_.begin()->first.first <= now_ns())
     timers_.extract(timers_.begin()).mapped()();
+  note_news();
 }
 
 }  // namespace sluice::listeners

@@ -3,6 +3,7 @@
 
 #include <cstdint>
 #include <expected>
+#include <functional>
 #include <map>
 #include <memory>
 #include <string>
@@ -28,6 +29,9 @@ class Loop {
   using Timer = std::pair<std::uint64_t, std::uint64_t>;
 
   explicit Loop(io::Io& io) : io_(io) {}
+  /// For an Io that somebody else runs, such as a shard. After `on_news`, the owner of the loop
+  /// must make a round: begin_round(), its work, end_round(). It calls neither wait() nor end().
+  Loop(io::Io& io, std::function<void()> on_news) : io_(io), on_news_(std::move(on_news)) {}
 
   [[nodiscard]] io::Io& io() const { return io_; }
   /// Any thread may use it to end a wait().
@@ -48,6 +52,16 @@ class Loop {
   /// Drops all timers, and runs the Io until no operation is pending. Cancel the others first.
   void end();
 
+  /// A handler has left work for the next round.
+  void note_news() const {
+    if (on_news_) on_news_();
+  }
+  void begin_round() { shared_->bell.reset(); }
+  void end_round();
+  /// Drops all timers. Make rounds without end_round() from then on, until has_ended().
+  void cancel_all();
+  [[nodiscard]] bool has_ended() const { return !wake_.pending() && !timer_.pending(); }
+
  private:
   struct Shared {
     explicit Shared(io::Io& its_io) : waker(its_io.make_waker()) {}
@@ -56,10 +70,11 @@ class Loop {
     Mailbox mailbox{bell};
   };
 
-  void on_wake(std::int32_t) {}
+  void on_wake(std::int32_t) { note_news(); }
   void on_timer(std::int32_t result);
 
   io::Io& io_;
+  const std::function<void()> on_news_;
   const std::shared_ptr<Shared> shared_ = std::make_shared<Shared>(io_);
   const std::shared_ptr<Mailbox> mailbox_{shared_, &shared_->mailbox};
   std::map<Timer, Job> timers_;

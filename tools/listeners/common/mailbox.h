@@ -1,8 +1,10 @@
 // Brings work from other threads to the thread of a listener.
 #pragma once
 
+#include <algorithm>
 #include <atomic>
 #include <functional>
+#include <iterator>
 #include <mutex>
 #include <thread>
 #include <utility>
@@ -40,8 +42,24 @@ class Inbox {
     std::unique_lock lock(mutex_);
     if (is_closed_) return;  // The item is destroyed after the lock, because that can post another.
     items_.push_back(std::move(item));
-    const bool wakes = items_.size() == 1 && std::this_thread::get_id() != home_;
+    const bool wakes = needs_wake();
     lock.unlock();
+    if (wakes) waker_.wake();
+  }
+
+  /// The item waits for the loop's next round, and wakes nobody.
+  void post_quietly(Item item) {
+    const std::lock_guard lock(mutex_);
+    if (!is_closed_) items_.push_back(std::move(item));
+  }
+
+  /// Posts all of `items`, with one wake-up, and leaves it empty.
+  void post_all(std::vector<Item>& items) {
+    std::unique_lock lock(mutex_);
+    const bool wakes = !is_closed_ && needs_wake();
+    if (!is_closed_) std::ranges::move(items, std::back_inserter(items_));
+    lock.unlock();
+    items.clear();
     if (wakes) waker_.wake();
   }
 
@@ -50,6 +68,7 @@ class Inbox {
   bool empty_into(Take take) {
     std::unique_lock lock(mutex_);
     taken_.swap(items_);
+    has_woken_ = false;
     lock.unlock();
     if (taken_.empty()) return false;
     for (Item& item : taken_) take(item);
@@ -74,10 +93,15 @@ class Inbox {
   }
 
  private:
+  [[nodiscard]] bool needs_wake() {
+    return std::this_thread::get_id() != home_ && !std::exchange(has_woken_, true);
+  }
+
   io::Waker& waker_;
   std::mutex mutex_;  // guards all but `taken_`
   std::vector<Item> items_, taken_;
   std::thread::id home_;
+  bool has_woken_ = false;  // for the items at hand
   bool is_closed_ = false;
 };
 

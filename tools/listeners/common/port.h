@@ -3,6 +3,7 @@
 #pragma once
 
 #include <algorithm>
+#include <atomic>
 #include <cstddef>
 #include <cstdint>
 #include <functional>
@@ -55,6 +56,8 @@ struct ConnectionLimit {
   /// The reasons in the log: for a new client, and for a connection that gives way to one.
   std::function<std::string(std::size_t connection_count)> why_refused{};
   std::string_view why_evicted{};
+  /// If connections move to the Ports of other threads: the number of all. Their owner counts them.
+  const std::atomic<std::size_t>* total = nullptr;
 };
 
 /// A Connection has advance(), close(why), has_ended(), and is_stranger(), which is true while it
@@ -89,7 +92,10 @@ class Ports {
     return true;
   }
   /// The next settle() advances the connection.
-  void touch(std::uint64_t id) { touched_.push_back(id); }
+  void touch(std::uint64_t id) {
+    if (touched_.empty()) loop_.note_news();
+    touched_.push_back(id);
+  }
   /// Advances a connection now. Returns false if that has ended it.
   bool advance(std::uint64_t id) {
     const auto found = connections_.find(id);
@@ -98,6 +104,15 @@ class Ports {
     if (!found->second->has_ended()) return true;
     connections_.erase(found);
     return false;
+  }
+
+  /// Gives up a connection without pending operations, for adopt() on another thread.
+  [[nodiscard]] std::unique_ptr<Connection> release(std::uint64_t id) {
+    return std::move(connections_.extract(id).mapped());
+  }
+  void adopt(std::uint64_t id, std::unique_ptr<Connection> connection) {
+    connections_.emplace(id, std::move(connection));
+    touch(id);
   }
 
   /// Takes no more connections.
@@ -117,8 +132,9 @@ class Ports {
 
  private:
   void admit(io::Handle socket, const Make& make) {
-    if (connections_.size() >= limit_.connections_max && !evict()) {
-      note_refusal(loop_.io().peer_address(socket), limit_.why_refused(connections_.size()));
+    const std::size_t count = limit_.total != nullptr ? limit_.total->load() : connections_.size();
+    if (count >= limit_.connections_max && !evict()) {
+      note_refusal(loop_.io().peer_address(socket), limit_.why_refused(count));
       return loop_.io().close(socket);
     }
     ++last_id_;

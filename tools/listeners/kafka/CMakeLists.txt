@@ -24,9 +24,10 @@ target_link_libraries(sluice_kafka_protocol PUBLIC sluice_options PRIVATE PkgCon
 
 # The listener and its data path.
 add_library(sluice_kafka STATIC
-  net/connection.cc net/connection_requests.cc net/listener.cc net/output_queue.cc
-  data/appender.cc data/directory.cc data/fetcher.cc data/logs.cc data/offset_finder.cc data/produce.cc data/record_set.cc
-  reporter.cc service.cc)
+  net/connection.cc net/connection_requests.cc net/listener.cc net/output_queue.cc net/placement.cc
+  data/appender.cc data/directory.cc data/fetcher.cc data/logs.cc data/logs_across.cc data/offset_finder.cc
+  data/produce.cc data/record_set.cc
+  reporter.cc service.cc shard_service.cc)
 target_link_libraries(sluice_kafka
   PUBLIC sluice_kafka_protocol sluice_kafka_state sluice_listeners_loop
   PRIVATE sluice_kafka_access sluice_engine fmt::fmt)

@@ -53,10 +53,9 @@ class NodeGate final : public Gate {
     if (transport == Theirs::kRefused) return Transport::kRefused;
     return transport == Theirs::kTls ? Transport::kTls : Transport::kPlain;
   }
-  bool decrypt(Slice received, std::string& plain, std::string& to_send) override {
-    return connection_->decrypt(received, plain, to_send);
+  TlsSocket* take_socket(io::Io& io, io::Handle socket, Slice received) override {
+    return connection_->take_socket(io, socket, received);
   }
-  void encrypt(Slice plain, std::string& to_send) override { connection_->encrypt(plain, to_send); }
 
   std::shared_ptr<const Caller> caller() override {
     // A client that has asked for a mechanism must not pass as somebody else.

@@ -1,4 +1,5 @@
-// The handlers of requests, by their key. ApiVersions offers exactly the requests that have one.
+// The handlers of requests, by their key. Each thread has its own. ApiVersions offers exactly the
+// requests that have a route on the control thread.
 #pragma once
 
 #include <cstdint>
@@ -15,7 +16,8 @@ class Dispatcher {
  public:
   struct Route {
     Api api;
-    /// Decodes the body, and calls the handler unless the body is malformed.
+    /// Decodes the body, and calls the handler unless the body is malformed. Empty: the shards
+    /// serve the request.
     std::function<void(Codec& body, const Call& call)> handle;
   };
 
@@ -25,8 +27,8 @@ class Dispatcher {
   ///     call.answer(HeartbeatResponse{.error_code = ErrorCode::kUnknownMemberId});
   ///   });
   ///
-  /// A handler runs on the listener's thread, and must not block. The caller is logged in, but the
-  /// handler checks its rights. Records in the request are valid until the handler returns.
+  /// A handler runs on the dispatcher's thread, and must not block. The caller is logged in, but
+  /// the handler checks its rights. Records in the request are valid until the handler returns.
   template <class Request, class Handler>
   void on(Handler handler) {
     const auto handle = [handler](Codec& body, const Call& call) {
@@ -35,6 +37,12 @@ class Dispatcher {
       if (body.ok()) handler(std::move(request), call);
     };
     routes_[Request::kApi.key] = {Request::kApi, handle};
+  }
+
+  /// For the control thread: offers a request that has its handlers on the shards.
+  template <class Request>
+  void offer() {
+    routes_[Request::kApi.key] = {Request::kApi, nullptr};
   }
 
   [[nodiscard]] const std::map<std::int16_t, Route>& routes() const { return routes_; }

@@ -7,12 +7,13 @@
 #include <memory>
 #include <string>
 
+#include "engine/listener/listener_connection.h"
 #include "tools/listeners/kafka/call.h"
 #include "tools/listeners/kafka/protocol/data_generated.h"
 
 namespace sluice::kafka {
 
-/// One for each connection. The listener's thread calls all functions.
+/// One for each connection. The connection's thread calls all functions.
 class Gate {
  public:
   virtual ~Gate() = default;
@@ -20,11 +21,8 @@ class Gate {
   enum class Transport : std::uint8_t { kPlain, kTls, kRefused };
   /// Decides by the connection's first byte. It is 0x16 with TLS, and less than that without.
   [[nodiscard]] virtual Transport begin(std::byte first) = 0;
-  /// With TLS: takes all of `received`. Appends the decrypted bytes to `plain`, and those of the
-  /// handshake to `to_send`. After false, the listener sends `to_send` and closes the connection.
-  [[nodiscard]] virtual bool decrypt(Slice received, std::string& plain, std::string& to_send) = 0;
-  /// With TLS: appends the encrypted form of `plain` to `to_send`.
-  virtual void encrypt(Slice plain, std::string& to_send) = 0;
+  /// After kTls: see ListenerConnection::take_socket().
+  [[nodiscard]] virtual TlsSocket* take_socket(io::Io& io, io::Handle socket, Slice received) = 0;
 
   /// Returns the user. The listener asks before each request other than ApiVersions and the two
   /// below, and from then on once a second. If it is null, the listener closes the connection.

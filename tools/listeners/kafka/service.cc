@@ -1,7 +1,11 @@
+// The control thread accepts connections, admits them, and serves all requests except Produce and
+// Fetch. So handshakes, logins, Metadata and searches by time delay no shard.
 #include "tools/listeners/kafka/service.h"
 
 #include <pthread.h>
 
+#include <algorithm>
+#include <deque>
 #include <optional>
 #include <thread>
 #include <utility>
@@ -9,36 +13,43 @@
 #include "tools/listeners/common/sockets.h"
 #include "tools/listeners/kafka/access.h"
 #include "tools/listeners/kafka/data/directory.h"
-#include "tools/listeners/kafka/data/fetcher.h"
 #include "tools/listeners/kafka/data/offset_finder.h"
-#include "tools/listeners/kafka/data/produce.h"
 #include "tools/listeners/kafka/net/listener.h"
 #include "tools/listeners/kafka/reporter.h"
+#include "tools/listeners/kafka/shard_service.h"
 
 namespace sluice::kafka {
 namespace {
 
 class RunningService final : public Service {
  public:
-  RunningService(std::unique_ptr<io::Io> io, const ServiceOptions& options)
-      : io_(std::move(io)), memory_(std::make_shared<Memory>(options.memory_bytes)) {}
+  RunningService(std::unique_ptr<io::Io> io, Engine& engine, const Config& config,
+                 const ServiceOptions& options)
+      : io_(std::move(io)),
+        shard_count_(engine.shards()),
+        host_(engine.listener_host()),
+        all_logs_(shard_count_, config),
+        all_listeners_({.shards = shard_count_,
+                        .connections_max = options.connections_max,
+                        .memory_bytes = options.memory_bytes,
+                        .make_gate = make_gates(host_),
+                        .on_notice = config.on_notice}) {}
 
   ~RunningService() override {
-    if (!thread_.joinable()) return;
-    loop_.mailbox()->post([this] { stops_ = true; });
-    thread_.join();
+    if (thread_.joinable()) {
+      loop_.mailbox()->post([this] { stops_ = true; });
+      thread_.join();
+    }
+    loop_.mailbox()->close();
+    for (ShardService& shard : shards_) shard.request_stop();
+    for (ShardService& shard : shards_) shard.wait();
   }
 
   /// Returns what is wrong, or nothing.
   std::string start(Engine& engine, const Config& config, const ServiceOptions& options) {
-    host_ = engine.listener_host();
-    if (std::string problem =
-            logs_.open(engine, config, [this](GroupId group) { on_change(group); });
-        !problem.empty()) {
-      return problem;
-    }
     const auto socket = listeners::open_port(*io_, options.listen, "--kafka");
     if (!socket) return socket.error();
+    listener_.accept_from(*socket);
     port_ = io_->local_port(*socket);
     Broker address = options.advertised;
     if (address.port == 0) address.port = port_;
@@ -48,14 +59,14 @@ class RunningService final : public Service {
                                      .on_view = {},
                                      .host = host_,
                                      .auto_create = options.auto_create});
+    if (std::string problem = start_shards(engine); !problem.empty()) return problem;
+    // The node stops already. Its owner learns the reason from the engine.
+    if (!std::ranges::all_of(shards_, &ShardService::has_started)) return {};
     directory_.emplace(
         loop_, logs_, *controller_, *host_,
         Directory::Options{config.cluster_name, engine.node(), address, options.auto_create});
     reporter_.emplace(loop_, logs_, *controller_, *host_, engine.node());
     add_routes();
-    listener_.emplace(
-        loop_, *socket, dispatcher_, memory_,
-        ListenerOptions{options.connections_max, make_gates(host_), config.on_notice});
     thread_ = std::thread([this] { run(); });
     return {};
   }
@@ -64,65 +75,67 @@ class RunningService final : public Service {
   Controller& controller() override { return *controller_; }
 
  private:
+  std::string start_shards(Engine& engine) {
+    ShardService::Shared& shared = all_shards_.emplace(all_logs_, all_listeners_, *controller_);
+    for (std::size_t i = 0; i < shard_count_; ++i)
+      shared.services.push_back(&shards_.emplace_back(shared, i));
+    std::string problem;
+    for (ShardService& shard : shards_)
+      if (problem.empty()) problem = shard.start(engine);
+    // Otherwise shards that end would wait for one that has no service.
+    if (!std::ranges::all_of(shards_, &ShardService::has_started))
+      for (ShardService& shard : shards_) shard.request_stop();
+    return problem;
+  }
+
   void add_routes() {
     controller_->add_routes(dispatcher_);
+    dispatcher_.offer<ProduceRequest>();
+    dispatcher_.offer<FetchRequest>();
     dispatcher_.on<MetadataRequest>([this](MetadataRequest request, const Call& call) {
       directory_->describe(std::move(request), call);
-    });
-    dispatcher_.on<ProduceRequest>([this](ProduceRequest request, const Call& call) {
-      produce(std::move(request), call, controller_->view().get(), logs_, appender_);
-    });
-    dispatcher_.on<FetchRequest>([this](FetchRequest request, const Call& call) {
-      fetcher_.fetch(std::move(request), call, controller_->view().get());
     });
     dispatcher_.on<ListOffsetsRequest>([this](ListOffsetsRequest request, const Call& call) {
       offsets_.list(std::move(request), call, controller_->view().get());
     });
   }
 
-  void on_change(GroupId group) {
-    fetcher_.on_change(group);
-    if (const GroupView* const view = logs_.view(group); view != nullptr && view->deleted)
-      offsets_.forget(group);
-  }
-
   void run() {
     ::pthread_setname_np(::pthread_self(), "sluice-kafka");
     loop_.mailbox()->skip_own_wakes();
-    for (settle(); !stops_; settle()) {
-      logs_.prepare_sleep();
-      loop_.wait();
-    }
-    listener_->stop();
+    for (settle(); !stops_; settle()) loop_.wait();
+    listener_.stop();
     loop_.mailbox()->close();
     loop_.end();
-    listener_.reset();
+    listener_.settle();
   }
 
-  /// Does all that needs no waiting. The node is asked once, so that it cannot keep the sockets
-  /// waiting.
+  /// Does all that needs no waiting.
   void settle() {
-    logs_.poll();
     for (bool again = true; again;) {
-      again = fetcher_.settle();
-      again |= loop_.run_jobs();
-      again |= listener_->settle();
+      again = loop_.run_jobs();
+      again |= listener_.settle();
     }
+    logs_.flush();
   }
 
   std::unique_ptr<io::Io> io_;
-  std::shared_ptr<Memory> memory_;
-  std::shared_ptr<ListenerHost> host_;
+  const std::size_t shard_count_;  // also the number of the control thread
+  const std::shared_ptr<ListenerHost> host_;
+  Logs::Shared all_logs_;
+  Listener::Shared all_listeners_;
+
   Loop loop_{*io_};
-  Logs logs_{loop_};
-  Appender appender_{logs_};
-  Fetcher fetcher_{loop_, logs_, memory_};
-  OffsetFinder offsets_{logs_, memory_};
+  Logs logs_{loop_, all_logs_, shard_count_, nullptr,
+             [this](GroupId deleted) { offsets_.forget(deleted); }};
+  Dispatcher dispatcher_;
+  Listener listener_{loop_, dispatcher_, all_listeners_, shard_count_};
+  OffsetFinder offsets_{logs_, listener_.memory()};
   std::unique_ptr<Controller> controller_;
   std::optional<Directory> directory_;
   std::optional<Reporter> reporter_;
-  Dispatcher dispatcher_;
-  std::optional<Listener> listener_;
+  std::optional<ShardService::Shared> all_shards_;
+  std::deque<ShardService> shards_;
   std::uint16_t port_ = 0;
   bool stops_ = false;
   std::thread thread_;
@@ -135,7 +148,7 @@ std::expected<std::unique_ptr<Service>, std::string> Service::start(Engine& engi
                                                                     const ServiceOptions& options) {
   auto io = listeners::make_loop_io(config, /*busy_poll_us=*/0);
   if (!io) return std::unexpected(io.error());
-  auto service = std::make_unique<RunningService>(std::move(*io), options);
+  auto service = std::make_unique<RunningService>(std::move(*io), engine, config, options);
   if (std::string problem = service->start(engine, config, options); !problem.empty())
     return std::unexpected(std::move(problem));
   return service;

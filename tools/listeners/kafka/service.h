@@ -1,4 +1,5 @@
-// The Kafka listener of a node: its port, its thread and its controller.
+// The Kafka listener of a node: its port, its work on the shards and on a thread of its own, and
+// its controller.
 #pragma once
 
 #include <cstddef>

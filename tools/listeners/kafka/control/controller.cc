@@ -67,6 +67,8 @@ class NodeController final : public Controller, private LocalStore::Observer {
     return view_;
   }
 
+  std::uint64_t view_count() const override { return view_count_; }
+
   void refresh(std::move_only_function<void(bool)> done) override {
     store_.visit(/*linearizable=*/true, [this, to = std::move(done)](const State* state) mutable {
       to(state != nullptr && view() != nullptr);
@@ -173,6 +175,7 @@ class NodeController final : public Controller, private LocalStore::Observer {
     {
       const std::lock_guard lock(mutex_);
       view_.swap(view);
+      ++view_count_;
     }
     if (options_.on_view) options_.on_view();
   }
@@ -313,6 +316,7 @@ class NodeController final : public Controller, private LocalStore::Observer {
 
   mutable std::mutex mutex_;
   std::shared_ptr<const View> view_;
+  std::atomic<std::uint64_t> view_count_ = 0;
   std::atomic<bool> leads_ = false, has_chores_ = false, is_crowded_ = false;
 
   // Of the machine's thread.

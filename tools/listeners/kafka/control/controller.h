@@ -44,6 +44,9 @@ class Controller {
   /// a restored cluster still checks its offsets. Serve no partition then.
   [[nodiscard]] virtual std::shared_ptr<const View> view() const = 0;
 
+  /// Returns how often view() has changed. It takes no lock.
+  [[nodiscard]] virtual std::uint64_t view_count() const = 0;
+
   /// Calls back with true when view() has every change that any node answered before this call, or
   /// with false after a few seconds. Use it before you say that a topic does not exist.
   virtual void refresh(std::move_only_function<void(bool)> done) = 0;

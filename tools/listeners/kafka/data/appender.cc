@@ -63,6 +63,26 @@ ProducerEpoch epoch_of(const RecordBatch& batch) {
 }  // namespace
 
 void Appender::append(GroupId group, const RecordBatch& batch, Done done) {
+  Appender& home = *all_[logs_.shard_of(group)];
+  if (&home == this) return admit(group, batch, std::move(done));
+  pass_to(home, group, batch, std::move(done));
+}
+
+void Appender::pass_to(Appender& home, GroupId group, const RecordBatch& batch, Done done) {
+  auto reply = [&home, thread = logs_.thread(), to = std::move(done)](
+                   const BatchRefusal& refusal, std::int64_t base_offset) mutable {
+    home.logs_.post(thread, [finish = std::move(to), refusal, base_offset]() mutable {
+      finish(refusal, base_offset);
+    });
+  };
+  Held copy{batch, std::string(text_of(batch.bytes)), std::move(reply)};
+  logs_.post(home.logs_.thread(), [&home, group, held = std::move(copy)]() mutable {
+    held.batch.bytes = slice_of(held.bytes);
+    home.admit(group, held.batch, std::move(held.done));
+  });
+}
+
+void Appender::admit(GroupId group, const RecordBatch& batch, Done done) {
   if (batch.producer_id == -1) {
     if (const ErrorCode error = leadership_error(logs_.view(group)); error != ErrorCode::kNone)
       return done({error}, -1);

@@ -3,6 +3,9 @@
 // The id is the same. Sluice's epoch is Kafka's + 1. Kafka's sequence has 31 bits and wraps, and
 // Sluice's has 64. So before a producer's first batch in each term, the appender asks the log for
 // its position. Its batches wait meanwhile, and keep their order.
+//
+// Each shard has one. All batches of a partition pass the appender of the partition's shard, which
+// admits and orders them. Batches from one thread arrive there in the order of their calls.
 #pragma once
 
 #include <cstdint>
@@ -33,10 +36,13 @@ class Appender {
   /// `base_offset` is -1 with an error, and for a retry whose offset the group has forgotten.
   using Done = std::move_only_function<void(const BatchRefusal& refusal, std::int64_t base_offset)>;
 
-  explicit Appender(Logs& logs) : logs_(logs) {}
+  /// Enters itself into `all`, the appenders by shard.
+  Appender(Logs& logs, std::vector<Appender*>& all) : logs_(logs), all_(all) {
+    all[logs.thread()] = this;
+  }
 
-  /// Copies the batch. `done` can run inside this call. It also takes batches for a group that
-  /// another node leads, to refuse them.
+  /// Copies the batch. `done` runs on this thread, and can run inside this call. It also takes
+  /// batches for a group that another node leads, to refuse them.
   void append(GroupId group, const RecordBatch& batch, Done done);
 
  private:
@@ -56,6 +62,8 @@ class Appender {
     std::vector<Held> held{};
   };
 
+  void pass_to(Appender& home, GroupId group, const RecordBatch& batch, Done done);
+  void admit(GroupId group, const RecordBatch& batch, Done done);
   /// `confirmed`: a majority has just answered about this producer.
   void append_idempotent(const Key& key, const RecordBatch& batch, Done done, bool confirmed);
   void hold(Producer& producer, const RecordBatch& batch, Done done);
@@ -65,6 +73,7 @@ class Appender {
   void append_in_epoch(const Key& key, const RecordBatch& batch, Sequence sequence, Done done);
 
   Logs& logs_;
+  const std::vector<Appender*>& all_;
   std::map<Key, Producer> producers_;  // only a cache, except for those that wait
 };
 

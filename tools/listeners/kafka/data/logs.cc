@@ -1,18 +1,20 @@
+// Logs: the calls of this shard's LocalClient.
 #include "tools/listeners/kafka/data/logs.h"
 
 #include <utility>
 
 namespace sluice::kafka {
 
-std::string Logs::open(Engine& engine, const Config& config,
-                       std::function<void(GroupId)> on_change) {
-  appending_bytes_max_ = config.uncommitted_bytes_max / 2;
-  on_change_ = std::move(on_change);
-  auto made =
-      engine.local_client({.batches = 1024, .watch_groups = true, .waker = &loop_.waker()}, *this);
-  if (!made) return made.error();
-  client_ = std::move(*made);
-  return {};
+Logs::Logs(Loop& loop, Shared& shared, std::size_t thread, LocalClient* client,
+           std::function<void(GroupId)> on_change)
+    : loop_(loop),
+      shared_(shared),
+      thread_(thread),
+      shards_(shared.logs.size() - 1),
+      client_(client),
+      on_change_(std::move(on_change)),
+      jobs_(shared.logs.size()) {
+  shared_.logs[thread_] = this;
 }
 
 void Logs::submit(std::deque<Attempt>& queue, Attempt attempt) {
@@ -34,7 +36,7 @@ void Logs::append(const LocalEpochAppend& where, Slice payload, std::uint32_t re
   const std::uint64_t tag = ++last_tag_;
   appends_.emplace(tag, Append{std::move(done)});
   const auto attempt = [this, tag, where, records](Slice bytes) {
-    if (appending_bytes_ > 0 && appending_bytes_ + bytes.size() > appending_bytes_max_)
+    if (appending_bytes_ > 0 && appending_bytes_ + bytes.size() > shared_.appending_bytes_max)
       return false;
     if (!settles_append(tag, client_->append_atomic(tag, where, bytes, records))) return false;
     appending_bytes_ += appends_.at(tag).size_bytes = bytes.size();
@@ -52,7 +54,7 @@ void Logs::begin_epoch(const LocalEpoch& epoch, OnAppend done) {
          [this, tag, epoch] { return settles_append(tag, client_->begin_epoch(tag, epoch)); });
 }
 
-void Logs::log_end(const LocalLogEnd& question, OnLogEnd done) {
+void Logs::log_end_here(const LocalLogEnd& question, OnLogEnd done) {
   const std::uint64_t tag = ++last_tag_;
   log_ends_.emplace(tag, std::move(done));
   submit(waiting_questions_, [this, tag, question] {
@@ -63,7 +65,7 @@ void Logs::log_end(const LocalLogEnd& question, OnLogEnd done) {
   });
 }
 
-void Logs::read(const LocalRead& what, OnRead done) {
+void Logs::read_here(const LocalRead& what, OnRead done) {
   const std::uint64_t tag = ++last_tag_;
   reads_.emplace(tag, std::move(done));
   submit(waiting_questions_, [this, tag, what] {
@@ -74,20 +76,10 @@ void Logs::read(const LocalRead& what, OnRead done) {
   });
 }
 
-void Logs::poll() {
-  client_->poll();
-  retry();
-}
-
 void Logs::retry() {
   // Questions first: their buffers come back sooner.
   for (std::deque<Attempt>* const queue : {&waiting_questions_, &waiting_appends_})
     while (!queue->empty() && queue->front()()) queue->pop_front();
-}
-
-void Logs::prepare_sleep() {
-  client_->flush();
-  client_->arm();
 }
 
 void Logs::on_append(std::uint64_t tag, const client::AppendOutcome& outcome) {

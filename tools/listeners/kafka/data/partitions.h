@@ -54,13 +54,15 @@ class RequestedTopic {
   struct Found {
     ErrorCode error = ErrorCode::kNone;
     const Partition* partition = nullptr;  // also if another node leads it
-    const GroupView* group = nullptr;      // with kNone; valid until Logs::poll()
+    const GroupView* group = nullptr;      // with kNone; as Logs::view()
   };
-  [[nodiscard]] Found find(std::int32_t index, const Logs& logs) const {
+  /// `watches`: the caller may wait for a change of the group (Logs::view()).
+  [[nodiscard]] Found find(std::int32_t index, const Logs& logs, bool watches = true) const {
     if (error_ != ErrorCode::kNone) return {error_};
     const Partition* const partition = topic_->find(index);
     if (partition == nullptr) return {ErrorCode::kUnknownTopicOrPartition};
-    const GroupView* const group = logs.view(partition->group);
+    const GroupView* const group =
+        watches ? logs.view(partition->group) : logs.peek(partition->group);
     return {leadership_error(group), partition, group};
   }
   /// Precondition: find() has returned a partition.

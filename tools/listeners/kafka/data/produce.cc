@@ -38,6 +38,8 @@ BatchRefusal check_request(const ProduceRequest& request) {
   return {};
 }
 
+/// Every check of a batch's bytes belongs here. It runs on the connection's thread, while the bytes
+/// are in its cache, and before the batch enters the queue of its partition.
 std::expected<RecordBatch, BatchRefusal> check_records(const Records& records, const Topic& topic) {
   const Slice bytes = records.slices.empty() ? Slice() : records.slices.front();
   if (topic.batch_bytes_max != 0 && bytes.size() > topic.batch_bytes_max) {
@@ -48,6 +50,22 @@ std::expected<RecordBatch, BatchRefusal> check_records(const Records& records, c
 }
 
 }  // namespace
+
+std::optional<std::size_t> shard_of(const ProduceRequest& request, const View* view,
+                                    const Logs& logs) {
+  std::optional<std::size_t> shard;
+  for (const ProduceRequest::Topic& asked : request.topics) {
+    const Topic* const topic = view != nullptr ? view->find(asked.name) : nullptr;
+    for (const ProduceRequest::Partition& one : asked.partitions) {
+      const Partition* const partition = topic != nullptr ? topic->find(one.index) : nullptr;
+      if (partition == nullptr) return std::nullopt;
+      const std::size_t its = logs.shard_of(partition->group);
+      if (shard.value_or(its) != its) return std::nullopt;
+      shard = its;
+    }
+  }
+  return shard;
+}
 
 void produce(ProduceRequest request, const Call& call, const View* view, const Logs& logs,
              Appender& appender) {
@@ -60,7 +78,7 @@ void produce(ProduceRequest request, const Call& call, const View* view, const L
     results.reserve(asked.partitions.size());
     for (const auto& [index, records] : asked.partitions) {
       ProduceResponse::Partition& result = results.emplace_back(index);
-      const RequestedTopic::Found found = topic.find(index, logs);
+      const RequestedTopic::Found found = topic.find(index, logs, /*watches=*/false);
       if (of_request.code != ErrorCode::kNone || found.partition == nullptr) {
         production->note(
             result, of_request.code != ErrorCode::kNone ? of_request : BatchRefusal{found.error});

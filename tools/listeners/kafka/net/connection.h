@@ -4,6 +4,10 @@
 // Only Produce requests overlap. Any other request begins after all earlier answers, as in Kafka.
 // The connection receives only while it has no complete request. So a client that sends too fast,
 // or does not read, is stopped by TCP.
+//
+// Before each request, the connection moves to the thread that serves it: to its shard for Produce
+// and Fetch, otherwise to the control thread. It moves only when all earlier answers are sent, so
+// its requests keep their order.
 #pragma once
 
 #include <atomic>
@@ -11,6 +15,7 @@
 #include <cstdint>
 #include <deque>
 #include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
 
@@ -20,6 +25,7 @@
 #include "tools/listeners/kafka/net/input_buffer.h"
 #include "tools/listeners/kafka/net/memory.h"
 #include "tools/listeners/kafka/net/output_queue.h"
+#include "tools/listeners/kafka/net/placement.h"
 #include "tools/listeners/kafka/protocol/request_header.h"
 
 namespace sluice::kafka {
@@ -34,9 +40,11 @@ class Connection {
   static constexpr std::size_t kRequestBytesMax = 32u << 20;
 
   Connection(Listener& listener, std::uint64_t id, io::Handle socket);
-  /// Precondition: has_ended().
+  /// Precondition: has_ended(), or it is between two threads.
   ~Connection();
 
+  /// The thread of `listener` takes the connection, after Listener::pass_on().
+  void arrive(Listener& listener);
   /// Does what can be done now. The listener calls it after Listener::touch().
   void advance();
   /// Looks at the time-outs and the user, and frees a buffer that is too large.
@@ -74,6 +82,9 @@ class Connection {
 
   // connection_requests.cc
   void begin_requests();
+  [[nodiscard]] std::optional<std::size_t> thread_for(Slice request);
+  [[nodiscard]] std::optional<std::size_t> locate(Slice request) const;
+  void move_to(std::size_t thread);
   [[nodiscard]] bool may_begin(bool is_produce) const;
   [[nodiscard]] bool admit();
   void begin_request(Slice request);
@@ -90,26 +101,29 @@ class Connection {
   void refuse(std::string_view why);
 
   // connection.cc
-  void write(std::string_view head, const Encoded& body, std::shared_ptr<const void> owner);
   void receive();
+  [[nodiscard]] bool may_grow();
+  void end_overdraft();
   void on_receive(std::int32_t result);
   void choose_transport();
-  void decrypt(Slice received);
+  void send();
   void on_send(std::int32_t result);
   void touch();
   void count_memory();
 
-  Listener& listener_;
-  Loop& loop_;
+  Listener* listener_;
+  Loop* loop_;  // of the listener
   const std::uint64_t id_;
   const io::Handle socket_;
   const std::string address_;
   std::unique_ptr<Gate> gate_;
+  TlsSocket* tls_ = nullptr;  // of the gate
   std::shared_ptr<const Caller> caller_;
   std::shared_ptr<std::atomic<bool>> closed_ = std::make_shared<std::atomic<bool>>(false);
 
+  std::optional<Place> place_;  // from its first Produce or Fetch on
+
   InputBuffer input_;
-  std::unique_ptr<std::byte[]> ciphertext_;  // with TLS: where it receives
   OutputQueue output_;
   Hold hold_;  // of the buffers and the slots
 
@@ -126,6 +140,9 @@ class Connection {
   bool refused_ = false;      // it ends after the answers so far
   bool shrinks_ = false;
   bool touched_ = false;
+  bool moves_ = false;      // it is between two threads
+  bool is_placed_ = false;  // the place was chosen for the first request of the input
+  bool wants_overdraft_ = false;
   std::size_t input_peak_bytes_ = 0;  // since the last sweep
   std::uint64_t progress_ns_;
   std::uint64_t paused_until_ns_ = 0;

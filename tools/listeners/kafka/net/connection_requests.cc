@@ -16,6 +16,9 @@ constexpr std::size_t kStrangerBytesMax = 64u << 10;
 /// Of the Produce requests that wait for their answers.
 constexpr std::size_t kOverlapMax = 512;
 constexpr std::size_t kOverlapBytesMax = 8u << 20;
+/// A connection does not follow a larger Produce request to the shard of its partition: a second
+/// core then matters more than a wake-up.
+constexpr std::size_t kFollowedBytesMax = 128u << 10;
 /// With more unsent bytes, no request begins.
 constexpr std::size_t kUnsentBytesMax = 64u << 10;
 /// An element of a request takes about so much memory, with its part of the answer.
@@ -25,8 +28,9 @@ constexpr std::size_t kElementBytes = 256;
 constexpr std::array kOwnApis{ApiVersionsRequest::kApi, SaslHandshakeRequest::kApi,
                               SaslAuthenticateRequest::kApi};
 
-bool is_produce(Slice request) {
-  return request.size() >= 2 && Codec(request, 0, false).integer(0, 2) == ProduceRequest::kApi.key;
+template <class Request>
+bool is(Slice request) {
+  return request.size() >= 2 && Codec(request, 0, false).integer(0, 2) == Request::kApi.key;
 }
 
 }  // namespace
@@ -35,7 +39,7 @@ bool is_produce(Slice request) {
 class Connection::Request final : public Exchange {
  public:
   Request(Connection& connection, std::uint64_t slot)
-      : mailbox_(connection.loop_.mailbox()),
+      : mailbox_(connection.loop_->mailbox()),
         closed_(connection.closed_),
         connection_(&connection),
         slot_(slot) {}
@@ -72,7 +76,7 @@ class Connection::Request final : public Exchange {
 };
 
 void Connection::refuse(std::string_view why) {
-  if (!std::exchange(refused_, true)) listener_.note_refusal(address_, why);
+  if (!std::exchange(refused_, true)) listener_->note_refusal(address_, why);
 }
 
 bool Connection::admit() {
@@ -84,17 +88,17 @@ bool Connection::admit() {
 
 void Connection::charge(std::uint32_t requests, std::size_t size_bytes) {
   if (!admitted_) return;
-  const std::uint64_t until_ns = gate_->charge(requests, size_bytes, loop_.now_ns());
-  if (until_ns <= std::max(paused_until_ns_, loop_.now_ns())) return;
+  const std::uint64_t until_ns = gate_->charge(requests, size_bytes, loop_->now_ns());
+  if (until_ns <= std::max(paused_until_ns_, loop_->now_ns())) return;
   paused_until_ns_ = until_ns;
-  loop_.cancel(resume_);
-  resume_ = loop_.at(until_ns, [this] { touch(); });
+  loop_->cancel(resume_);
+  resume_ = loop_->at(until_ns, [this] { touch(); });
 }
 
 bool Connection::may_begin(bool produces) const {
-  if (output_.unsent_bytes() > kUnsentBytesMax || loop_.now_ns() < paused_until_ns_) return false;
+  if (output_.unsent_bytes() > kUnsentBytesMax || loop_->now_ns() < paused_until_ns_) return false;
   return slots_.empty() || (produces && producing_ && slots_.size() < kOverlapMax &&
-                            slot_bytes_ < kOverlapBytesMax && !listener_.memory()->is_full());
+                            slot_bytes_ < kOverlapBytesMax && !listener_->memory()->is_full());
 }
 
 void Connection::begin_requests() {
@@ -108,13 +112,19 @@ void Connection::begin_requests() {
     const std::optional<Slice> request = input_.request();
     if (!request) return;
     has_request_ = true;
-    const bool produces = is_produce(*request);
-    // It keeps its overdraft. Otherwise one connection after the other would fill a large buffer.
-    if (produces && !listener_.may_produce()) return listener_.hold_back(id_);
-    listener_.end_overdraft(id_);
+    const bool produces = is<ProduceRequest>(*request);
+    // A producer keeps its overdraft until its request may begin. Otherwise one connection after
+    // the other would fill a large buffer.
+    if (!produces) end_overdraft();
+    const std::optional<std::size_t> thread = thread_for(*request);
+    if (!thread) return;
+    if (*thread != listener_->thread()) return move_to(*thread);
+    if (produces && !listener_->may_produce()) return listener_->hold_back(id_);
+    end_overdraft();
     if (!may_begin(produces)) return;
-    progress_ns_ = loop_.now_ns();
+    progress_ns_ = loop_->now_ns();
     input_.consume(kSizeBytes + request->size());
+    is_placed_ = false;
     if (bare_tokens_ && gate_->logs_in()) {
       begin_token(*request);
     } else {
@@ -124,8 +134,44 @@ void Connection::begin_requests() {
   }
 }
 
+/// Returns nothing if the client is not admitted.
+std::optional<std::size_t> Connection::thread_for(Slice request) {
+  const bool produces = is<ProduceRequest>(request);
+  if ((!produces && !is<FetchRequest>(request)) || (bare_tokens_ && gate_->logs_in()))
+    return listener_->control_thread();
+  if (!admitted_ && !admit()) return std::nullopt;
+  using enum Placement::Role;
+  if (!place_) place_.emplace(listener_->shared().placement, produces ? kProducer : kConsumer);
+  if (!produces) {
+    place_->on_fetch();
+  } else if (listener_->locate() && !std::exchange(is_placed_, true)) {
+    place_->on_produce(!slots_.empty() || !output_.empty(), [&] { return locate(request); });
+  }
+  return place_->shard();
+}
+
+std::optional<std::size_t> Connection::locate(Slice request) const {
+  if (request.size() > kFollowedBytesMax || listener_->shared().options.shards == 1)
+    return std::nullopt;
+  const std::optional<RequestHeader> header = take_header(request);
+  ProduceRequest body;
+  const bool is_valid = header &&
+                        take_tagged_fields(request, ProduceRequest::kApi, header->version) &&
+                        decode(request, header->version, body);
+  return is_valid ? listener_->locate()(body) : std::nullopt;
+}
+
+/// Does nothing while it has answers to send. It is advanced again after each of them.
+void Connection::move_to(std::size_t thread) {
+  if (!slots_.empty() || !output_.empty() || receive_.pending()) return;
+  loop_->cancel(std::exchange(resume_, {}));
+  count_memory();
+  moves_ = true;
+  listener_->pass_on(id_, thread);
+}
+
 const Api* Connection::find_api(std::int16_t key) const {
-  const auto& routes = listener_.dispatcher().routes();
+  const auto& routes = listener_->dispatcher().routes();
   if (const auto route = routes.find(key); route != routes.end()) return &route->second.api;
   const auto own = std::ranges::find(kOwnApis, key, &Api::key);
   return own == kOwnApis.end() ? nullptr : &*own;
@@ -177,7 +223,7 @@ bool Connection::handle(const Api& api, Slice body, const Call& call) {
     gate_->authenticate(request, call);
   } else {
     Codec codec(body, call.version(), call.version() >= api.flexible_from);
-    listener_.dispatcher().routes().at(api.key).handle(codec, call);
+    listener_->dispatcher().routes().at(api.key).handle(codec, call);
     count_request(body.size() - codec.rest().size() + kElementBytes * codec.elements_read());
     return codec.ok();
   }
@@ -195,7 +241,7 @@ ApiVersionsResponse Connection::versions(ErrorCode error) const {
   const auto add = [&](const Api& api) {
     response.api_keys.push_back({api.key, api.version_min, api.version_max});
   };
-  for (const auto& [key, route] : listener_.dispatcher().routes()) add(route.api);
+  for (const auto& [key, route] : listener_->dispatcher().routes()) add(route.api);
   for (const Api& api : kOwnApis) add(api);
   std::ranges::sort(response.api_keys, {}, &ApiVersionsResponse::Offer::api_key);
   return response;
@@ -216,7 +262,7 @@ void Connection::count_request(std::size_t size_bytes) {
   Slot& slot = slots_.back();
   slot.held_bytes = size_bytes;
   slot_bytes_ += size_bytes;
-  if (producing_) slot.request.lock()->producing.emplace(listener_.producing()).set(size_bytes);
+  if (producing_) slot.request.lock()->producing.emplace(listener_->producing()).set(size_bytes);
   count_memory();
 }
 
@@ -226,7 +272,7 @@ void Connection::abandon_slots() {
   for (Slot& slot : slots_) {
     const std::shared_ptr<Request> request = slot.request.lock();
     if (request == nullptr) continue;
-    request->inherited.emplace(listener_.memory()).set(slot.held_bytes);
+    request->inherited.emplace(listener_->memory()).set(slot.held_bytes);
     slot_bytes_ -= std::exchange(slot.held_bytes, 0);
   }
   count_memory();
@@ -238,7 +284,7 @@ void Connection::write_answers() {
     if (slots_.front().body.size_bytes() > 0) write_answer(slots_.front());
     slot_bytes_ -= slots_.front().held_bytes;
     slots_.pop_front();
-    if (!send_.pending()) progress_ns_ = loop_.now_ns();
+    if (!send_.pending()) progress_ns_ = loop_->now_ns();
   }
   if (slots_.empty() || slots_.front().state != Slot::State::kDropped) return;
   refused_ = true;
@@ -263,7 +309,8 @@ void Connection::write_answer(Slot& slot) {
     code(codec, slot.correlation_id);
     if (flexible) codec.tagged_fields();
   }
-  write(head.bytes, slot.body, std::move(slot.owner));
+  output_.add(head.bytes);
+  output_.add(slot.body, std::move(slot.owner));
   charge(0, slot.body.size_bytes());
 }
 

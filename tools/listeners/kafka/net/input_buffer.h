@@ -53,12 +53,6 @@ class InputBuffer {
     return {memory_.get() + end_, std::min(capacity_, wanted_bytes()) - end_};
   }
   void received(std::size_t size_bytes) { end_ += size_bytes; }
-  /// Copies bytes, and grows for them.
-  void append(Slice more) {
-    if (capacity_ - end_ < more.size()) resize(std::bit_ceil(size_bytes() + more.size()));
-    std::ranges::copy(more, memory_.get() + end_);
-    end_ += more.size();
-  }
 
  private:
   static constexpr std::size_t kReceiveBytes = 128u << 10;
@@ -69,7 +63,7 @@ class InputBuffer {
   void resize(std::size_t capacity) {
     capacity_ = std::max(capacity, kSmallBytes);
     auto memory = std::make_unique_for_overwrite<std::byte[]>(capacity_);
-    std::ranges::copy(bytes(), memory.get());
+    std::memcpy(memory.get(), bytes().data(), size_bytes());
     memory_ = std::move(memory);
     end_ = size_bytes();
     begin_ = 0;

@@ -11,6 +11,8 @@ namespace {
 constexpr std::uint64_t kSweepNs = 1000 * kMsNs;
 /// While the memory is full.
 constexpr std::uint64_t kHurriedSweepNs = 100 * kMsNs;
+/// A thread that frees memory wakes no other. So while the memory is full, each looks this often.
+constexpr std::uint64_t kRecheckNs = 5 * kMsNs;
 /// While the memory is full, a connection is closed if it holds this much, and stands still so
 /// long.
 constexpr std::size_t kStalledBytesMin = 64u << 10;
@@ -23,17 +25,24 @@ std::string why_refused(std::size_t connection_count) {
 
 }  // namespace
 
-Listener::Listener(Loop& loop, io::Handle socket, const Dispatcher& dispatcher,
-                   std::shared_ptr<Memory> memory, ListenerOptions options)
+Listener::Listener(Loop& loop, const Dispatcher& dispatcher, Shared& shared, std::size_t thread,
+                   Locate locate)
     : loop_(loop),
       dispatcher_(dispatcher),
-      memory_(std::move(memory)),
-      producing_(std::make_shared<Memory>(memory_->bytes_max() / 4)),
-      options_(std::move(options)),
+      shared_(shared),
+      thread_(thread),
+      locate_(std::move(locate)),
+      memory_(std::make_shared<Memory>(shared.memory, shared.listeners.size())),
+      producing_(std::make_shared<Memory>(shared.producing, shared.listeners.size())),
       ports_(loop,
-             {options_.connections_max, why_refused,
-              "it was idle, and a new client needed its place: raise --kafka-connections-max"},
-             {"kafka_refused", "closes the Kafka connection of", options_.on_notice}) {
+             {shared.options.connections_max, why_refused,
+              "it was idle, and a new client needed its place: raise --kafka-connections-max",
+              &shared.connection_count},
+             {"kafka_refused", "closes the Kafka connection of", shared.options.on_notice}) {
+  shared_.listeners[thread_] = this;
+}
+
+void Listener::accept_from(io::Handle socket) {
   ports_.add(socket, [this](std::uint64_t id, io::Handle client) {
     return std::make_unique<Connection>(*this, id, client);
   });
@@ -41,10 +50,8 @@ Listener::Listener(Loop& loop, io::Handle socket, const Dispatcher& dispatcher,
 
 bool Listener::settle() {
   const auto forget = [this](std::uint64_t id) { std::erase(held_back_, id); };
-  if (!starved_.empty() && (overdrawn_ == 0 || !memory_->is_full())) {
-    for (const auto& [request_bytes, id] : starved_) touch(id);
-    starved_.clear();
-  }
+  if (!starved_.empty() && !memory_->is_full())
+    for (const std::uint64_t id : std::exchange(starved_, {})) touch(id);
   bool had_news = false;
   for (; !held_back_.empty() && may_produce(); had_news = true) {
     const std::uint64_t id = held_back_.front();
@@ -52,29 +59,59 @@ bool Listener::settle() {
     if (!ports_.advance(id)) forget(id);
   }
   had_news |= ports_.settle(forget);
-  plan_sweep();
+  send_off_leaving();
+  plan_timers();
   return had_news;
 }
 
-bool Listener::may_grow(std::uint64_t id, std::size_t request_bytes) {
-  if (!memory_->is_full()) return true;
-  if (overdrawn_ == 0) overdrawn_ = id;
-  if (overdrawn_ == id) return true;
-  starved_.emplace(request_bytes, id);
+bool Listener::ask_for_overdraft(std::uint64_t id, std::size_t request_bytes) {
+  if (shared_.shortage.ask_for_overdraft({request_bytes, id, thread_})) return true;
+  starved_.insert(id);
   return false;
 }
 
 void Listener::end_overdraft(std::uint64_t id) {
-  if (overdrawn_ == id) overdrawn_ = 0;
+  starved_.erase(id);
+  const std::optional<Shortage::Claimant> next = shared_.shortage.end_overdraft(id);
+  if (!next) return;
+  Listener& its = *shared_.listeners[next->thread];
+  its.loop_.mailbox()->post([&its, number = next->id] { its.touch(number); });
 }
 
 void Listener::hold_back(std::uint64_t id) {
   if (std::ranges::find(held_back_, id) == held_back_.end()) held_back_.push_back(id);
 }
 
-void Listener::plan_sweep() {
-  if (ports_.connections().empty()) return;
-  const std::uint64_t due_ns = loop_.now_ns() + (memory_->is_full() ? kHurriedSweepNs : kSweepNs);
+void Listener::note_refusal(std::string_view address, std::string_view why) {
+  Listener& control = *shared_.listeners[control_thread()];
+  if (&control == this) return ports_.note_refusal(address, why);
+  control.loop_.mailbox()->post([&control, from = std::string(address), text = std::string(why)] {
+    control.note_refusal(from, text);
+  });
+}
+
+void Listener::send_off_leaving() {
+  for (const auto& [id, thread] : leaving_) {
+    Listener& next = *shared_.listeners[thread];
+    next.loop_.mailbox()->post([&next, number = id, connection = ports_.release(id)]() mutable {
+      next.take_over(number, std::move(connection));
+    });
+  }
+  leaving_.clear();
+}
+
+void Listener::take_over(std::uint64_t id, std::unique_ptr<Connection> connection) {
+  connection->arrive(*this);
+  ports_.adopt(id, std::move(connection));
+}
+
+void Listener::plan_timers() {
+  if (ports_.connections().empty() && !has_holders_) return;
+  const bool is_full = memory_->is_full();
+  const bool waits = is_full || !starved_.empty() || !held_back_.empty();
+  if (waits && recheck_ == Loop::Timer{})
+    recheck_ = loop_.at(loop_.now_ns() + kRecheckNs, [this] { recheck_ = {}; });
+  const std::uint64_t due_ns = loop_.now_ns() + (is_full ? kHurriedSweepNs : kSweepNs);
   if (sweep_ != Loop::Timer{} && sweep_.first <= due_ns) return;
   loop_.cancel(sweep_);
   sweep_ = loop_.at(due_ns, [this] { sweep(); });
@@ -82,24 +119,25 @@ void Listener::plan_sweep() {
 
 void Listener::sweep() {
   sweep_ = {};
-  for (const auto& [id, connection] : ports_.connections()) connection->sweep();
+  std::vector<Shortage::Holder> holders;
+  for (const auto& [id, connection] : ports_.connections()) {
+    connection->sweep();
+    if (const std::size_t bytes = connection->held_bytes(); bytes >= kStalledBytesMin)
+      holders.push_back({bytes, id});
+  }
+  has_holders_ = !holders.empty();
+  shared_.shortage.set_holders(thread_, std::move(holders));
   if (memory_->is_full()) close_stalled();
 }
 
-/// It looks only at the largest holders, as far as they are in the way. A small one may stand still
-/// just because it waits for their memory.
 void Listener::close_stalled() {
-  std::vector<Connection*> holders;
-  for (const auto& [id, connection] : ports_.connections())
-    if (connection->held_bytes() >= kStalledBytesMin) holders.push_back(connection.get());
-  std::ranges::sort(holders, std::greater(), &Connection::held_bytes);
-  std::size_t left_bytes = memory_->used_bytes();
-  for (Connection* const holder : holders) {
-    if (left_bytes <= memory_->bytes_max() / 2) return;
-    const std::size_t held_bytes = holder->held_bytes();
-    left_bytes -= std::min(left_bytes, held_bytes);
-    if (loop_.now_ns() - holder->progress_ns() < kStalledNs) continue;
-    holder->close(
+  const std::size_t used_bytes = memory_->used_bytes();
+  const std::size_t excess_bytes = used_bytes - std::min(used_bytes, memory_->bytes_max() / 2);
+  for (const auto& [held_bytes, id] : shared_.shortage.in_the_way(excess_bytes)) {
+    const auto own = ports_.connections().find(id);
+    if (own == ports_.connections().end()) continue;
+    if (loop_.now_ns() < own->second->progress_ns() + kStalledNs) continue;
+    own->second->close(
         fmt::format("it held {} bytes and made no progress for a second, while "
                     "--kafka-memory-bytes was used up",
                     held_bytes));

@@ -1,15 +1,21 @@
-// The port and its connections, with their common limits. All of it runs on the loop's thread.
+// The connections of one thread, and the limits that they share with those of the other threads.
+//
+// The threads have numbers: first the shards, then the control thread. The control thread has the
+// port. So each connection begins there, and stays there until it is admitted.
 #pragma once
 
+#include <atomic>
 #include <cstddef>
 #include <cstdint>
 #include <deque>
 #include <functional>
 #include <memory>
+#include <optional>
 #include <set>
 #include <string>
 #include <string_view>
 #include <utility>
+#include <vector>
 
 #include "engine/notice.h"
 #include "tools/listeners/common/port.h"
@@ -17,38 +23,65 @@
 #include "tools/listeners/kafka/gate.h"
 #include "tools/listeners/kafka/net/connection.h"
 #include "tools/listeners/kafka/net/memory.h"
+#include "tools/listeners/kafka/net/placement.h"
+#include "tools/listeners/kafka/net/shortage.h"
 
 namespace sluice::kafka {
 
 struct ListenerOptions {
+  std::size_t shards = 0;
   std::size_t connections_max = 0;
+  std::size_t memory_bytes = 0;
   MakeGate make_gate;
   std::function<void(const Notice&)> on_notice;
 };
 
 class Listener {
  public:
-  /// Takes `socket`, which listens. `loop` and `dispatcher` must outlive it. Before it is
-  /// destroyed, call stop() and then Loop::end().
-  Listener(Loop& loop, io::Handle socket, const Dispatcher& dispatcher,
-           std::shared_ptr<Memory> memory, ListenerOptions options);
+  /// What the listeners of all threads have in common.
+  struct Shared {
+    explicit Shared(ListenerOptions its_options) : options(std::move(its_options)) {}
 
+    const ListenerOptions options;
+    const std::shared_ptr<Memory> memory = std::make_shared<Memory>(options.memory_bytes);
+    const std::shared_ptr<Memory> producing = std::make_shared<Memory>(options.memory_bytes / 4);
+    std::atomic<std::size_t> connection_count = 0;
+    Shortage shortage;
+    Placement placement{options.shards};
+    /// By thread. All exist before the control thread runs.
+    std::vector<Listener*> listeners{options.shards + 1};
+  };
+
+  /// Returns the shard that has all partitions of a request, if there is one.
+  using Locate = std::function<std::optional<std::size_t>(const ProduceRequest&)>;
+
+  /// The control thread has no `locate`. The references must outlive it. Before it is destroyed,
+  /// call stop(), and then run the loop and settle() until has_ended().
+  Listener(Loop& loop, const Dispatcher& dispatcher, Shared& shared, std::size_t thread,
+           Locate locate = {});
+
+  /// For the control thread. Takes `socket`, which listens.
+  void accept_from(io::Handle socket);
   /// Advances the connections that have news. Returns false if there were none.
   bool settle();
   /// Closes all connections, and accepts no more.
   void stop() { ports_.stop(); }
+  [[nodiscard]] bool has_ended() const { return ports_.connections().empty(); }
 
   // For its connections.
   [[nodiscard]] Loop& loop() const { return loop_; }
   [[nodiscard]] const Dispatcher& dispatcher() const { return dispatcher_; }
+  [[nodiscard]] const Locate& locate() const { return locate_; }
+  [[nodiscard]] Shared& shared() const { return shared_; }
+  [[nodiscard]] std::size_t thread() const { return thread_; }
+  [[nodiscard]] std::size_t control_thread() const { return shared_.options.shards; }
   [[nodiscard]] const std::shared_ptr<Memory>& memory() const { return memory_; }
-  [[nodiscard]] const ListenerOptions& options() const { return options_; }
   /// The next settle() advances the connection.
   void touch(std::uint64_t id) { ports_.touch(id); }
-  /// Asks for a larger input buffer. After false, the connection is touched when it may ask again.
-  /// If the memory is full, one connection at a time may complete its request: otherwise all could
-  /// wait for each other.
-  [[nodiscard]] bool may_grow(std::uint64_t id, std::size_t request_bytes);
+  /// Passes the connection to another thread, at the end of this settle().
+  void pass_on(std::uint64_t id, std::size_t thread) { leaving_.emplace_back(id, thread); }
+  /// See Shortage. After false, the connection is touched when it has the overdraft, or needs none.
+  [[nodiscard]] bool ask_for_overdraft(std::uint64_t id, std::size_t request_bytes);
   void end_overdraft(std::uint64_t id);
   /// Counts the Produce requests that wait for the logs. memory() includes their bytes.
   [[nodiscard]] const std::shared_ptr<Memory>& producing() const { return producing_; }
@@ -58,26 +91,28 @@ class Listener {
   /// Advances the connection when may_produce() is true.
   void hold_back(std::uint64_t id);
   /// Logs why a connection ends.
-  void note_refusal(std::string_view address, std::string_view why) {
-    ports_.note_refusal(address, why);
-  }
+  void note_refusal(std::string_view address, std::string_view why);
 
  private:
-  void plan_sweep();
+  void send_off_leaving();
+  void take_over(std::uint64_t id, std::unique_ptr<Connection> connection);
+  void plan_timers();
   void sweep();
   void close_stalled();
 
   Loop& loop_;
   const Dispatcher& dispatcher_;
-  const std::shared_ptr<Memory> memory_;
-  const std::shared_ptr<Memory> producing_;
-  const ListenerOptions options_;
+  Shared& shared_;
+  const std::size_t thread_;
+  const Locate locate_;
+  const std::shared_ptr<Memory> memory_, producing_;
 
   listeners::Ports<Connection> ports_;
-  std::set<std::pair<std::size_t, std::uint64_t>> starved_;  // ids; the smallest request first
-  std::uint64_t overdrawn_ = 0;                              // 0: none
-  std::deque<std::uint64_t> held_back_;                      // ids, in the order of their arrival
-  Loop::Timer sweep_{};                                      // zeros: none is planned
+  std::vector<std::pair<std::uint64_t, std::size_t>> leaving_;  // ids, and their next threads
+  std::set<std::uint64_t> starved_;                             // ids
+  std::deque<std::uint64_t> held_back_;  // ids, in the order of their arrival
+  bool has_holders_ = false;             // in Shared::shortage
+  Loop::Timer sweep_{}, recheck_{};      // zeros: none is planned
 };
 
 }  // namespace sluice::kafka

@@ -1,0 +1,70 @@
+// The newest view of each group, for the threads that do not run the group's shard. Any thread may
+// use it.
+//
+// A shard writes a view before it reports an append that the view includes. So every thread knows a
+// record by the time its producer has the acknowledgement.
+#pragma once
+
+#include <atomic>
+#include <cstddef>
+#include <cstdint>
+#include <mutex>
+#include <optional>
+#include <unordered_map>
+#include <utility>
+#include <vector>
+
+#include "engine/local/group_view.h"
+
+namespace sluice::kafka {
+
+class ViewBoard {
+ public:
+  /// A thread that wants to hear of the next change of a group.
+  struct Watcher {
+    std::size_t thread = 0;
+    bool wants_entries = false;  // it will probably read the new entries at once
+  };
+
+  class alignas(64) Slot {
+   public:
+    /// Rises with each write(). 0: there is no view yet.
+    [[nodiscard]] std::uint64_t version() const { return version_.load(std::memory_order_acquire); }
+    /// Copies the view, and returns its version. The next write() returns `watcher`.
+    std::uint64_t read(GroupView& view, const std::optional<Watcher>& watcher) {
+      const std::lock_guard lock(mutex_);
+      if (watcher) {
+        std::erase_if(watchers_, [&](const Watcher& old) { return old.thread == watcher->thread; });
+        watchers_.push_back(*watcher);
+      }
+      view = view_;
+      return version();
+    }
+    /// Moves the watchers into `watchers`, and returns the old GroupView::data_index.
+    Index write(const GroupView& view, std::vector<Watcher>& watchers) {
+      watchers.clear();
+      const std::lock_guard lock(mutex_);
+      watchers.swap(watchers_);
+      version_.store(version() + 1, std::memory_order_release);
+      return std::exchange(view_, view).data_index;
+    }
+
+   private:
+    std::atomic<std::uint64_t> version_ = 0;
+    std::mutex mutex_;
+    GroupView view_;
+    std::vector<Watcher> watchers_;
+  };
+
+  /// A slot lives as long as the board. So each thread asks only once for a group.
+  [[nodiscard]] Slot& slot(GroupId group) {
+    const std::lock_guard lock(mutex_);
+    return slots_[group];
+  }
+
+ private:
+  std::mutex mutex_;
+  std::unordered_map<GroupId, Slot> slots_;
+};
+
+}  // namespace sluice::kafka

@@ -1,0 +1,89 @@
+// Chooses the shard that serves a connection's Produce and Fetch requests.
+//
+// Each connection has a home: the shard that had the fewest producers, or consumers, at its first
+// such request. A consumer stays there, with its fetch session.
+//
+// A producer that waits for no answer moves with its request to the shard of the partition. That
+// costs one wake-up, or none if it is there already. Passing the batch costs two, and a copy.
+// Requests that overlap share their wake-ups, so a busy producer stays where it is.
+#pragma once
+
+#include <array>
+#include <atomic>
+#include <cstddef>
+#include <cstdint>
+#include <mutex>
+#include <optional>
+#include <vector>
+
+namespace sluice::kafka {
+
+/// Counts the connections of each shard. Any thread may use it.
+class Placement {
+ public:
+  enum class Role : std::uint8_t { kProducer, kConsumer };
+  /// A shard takes so many producers from other homes, and as many more as a shard has on average.
+  /// So the producers of one busy partition still use all cores.
+  static constexpr std::size_t kVisitorsMin = 4;
+
+  explicit Placement(std::size_t shards) : shards_(shards) {}
+
+ private:
+  friend class Place;
+  struct alignas(64) Shard {
+    std::array<std::size_t, 2> at_home{};  // by role
+    std::atomic<std::size_t> visitors = 0;
+  };
+
+  [[nodiscard]] std::size_t enter(Role role);
+  void leave(std::size_t shard, Role role);
+  [[nodiscard]] bool begin_visit(std::size_t shard);
+  void end_visit(std::size_t shard) { --shards_[shard].visitors; }
+
+  std::mutex mutex_;  // guards `at_home`
+  std::vector<Shard> shards_;
+  std::atomic<std::size_t> producers_ = 0;
+};
+
+/// The shard of one connection.
+class Place {
+ public:
+  /// After so many overlapping requests away from home, it looks whether it is still of use there.
+  static constexpr std::uint32_t kBusyRequestsMax = 64;
+
+  /// `placement` must outlive it.
+  Place(Placement& placement, Placement::Role role)
+      : placement_(placement), role_(role), home_(placement.enter(role)), shard_(home_) {}
+  Place(const Place&) = delete;
+  Place& operator=(const Place&) = delete;
+  ~Place();
+
+  [[nodiscard]] std::size_t shard() const { return shard_; }
+
+  /// Call one of these once before each request. `locate` returns the shard that suits the request,
+  /// or nothing.
+  template <class Locate>
+  void on_produce(bool overlaps, Locate locate) {
+    if (has_fetched_) return;
+    if (overlaps && (shard_ == home_ || ++busy_count_ % kBusyRequestsMax != 0)) return;
+    const std::optional<std::size_t> wanted = locate();
+    if (wanted != shard_) go_to(overlaps ? home_ : wanted.value_or(home_));
+  }
+  void on_fetch() {
+    has_fetched_ = true;
+    go_to(home_);
+  }
+
+ private:
+  /// Goes home if `shard` takes no more visitors.
+  void go_to(std::size_t shard);
+
+  Placement& placement_;
+  const Placement::Role role_;
+  const std::size_t home_;
+  std::size_t shard_;
+  std::uint32_t busy_count_ = 0;
+  bool has_fetched_ = false;
+};
+
+}  // namespace sluice::kafka
