@@ -1,6 +1,7 @@
 #include "engine/upkeep/unfolder.h"
 
 #include <algorithm>
+#include <utility>
 
 #include "engine/storage/index_files.h"
 #include "segments/names.h"
@@ -12,9 +13,15 @@ namespace {
 constexpr std::uint64_t kUnfoldedNs = 10 * kSecondNs, kCrowdedNs = 100 * kMillisecondNs;
 constexpr std::size_t kRefoldedPerTick = 1u << 16;  // batches
 constexpr std::size_t kUsualBytesOfBatch = 24;
+/// The wanted runs that are looked at for one read, and its size if it has several.
+constexpr std::size_t kNeighboursMax = 512, kNeighboursBytesMax = 128u << 10;
 constexpr std::size_t kRemadeMax = 4;
 constexpr std::uint64_t kRemadeNs = 60 * kSecondNs;
 constexpr std::uint64_t kGapBlocksNsMax = 20 * kSecondNs;
+
+std::size_t usual_run_bytes(const segments::GroupIndex::Entry& run) {
+  return (run.folded + 2u) * kUsualBytesOfBatch;
+}
 
 /// A follower that is behind in all groups needs the runs of a whole segment at one time.
 std::size_t unfolded_batches_max(const segments::Options& options) {
@@ -38,7 +45,54 @@ void Unfolder::pump() {
     if (!reader_.may_read() || unfolded_batches_ >= 2 * batches_max_ || !choose()) return;
   } while (unfold_remade(run_));
   scrubber_.note_reader();
-  read((run_.entry.folded + 2u) * kUsualBytesOfBatch);
+  if (!read_with_neighbours()) read(usual_run_bytes(run_.entry));
+}
+
+/// A reader of many groups wants many runs of one summary. False: no other one is near run_.
+bool Unfolder::read_with_neighbours() {
+  const segments::Location& at = run_.entry.location;
+  std::size_t begin = at.offset, end = begin + usual_run_bytes(run_.entry);
+  std::size_t batches = unfolded_batches_ + run_.entry.folded;
+  neighbours_.clear();
+  const auto& wanted = context_.commit.obstacles().runs();
+  auto next = wanted.upper_bound({run_.group, run_.entry.first_index});
+  for (std::size_t left = std::min(wanted.size(), kNeighboursMax);
+       left > 0 && batches < 2 * batches_max_; --left, ++next) {
+    if (next == wanted.end()) next = wanted.begin();
+    const group::Group* const group = context_.groups.find(next->first);
+    const auto* const entry = group != nullptr ? group->index.find(next->second) : nullptr;
+    if (entry == nullptr || entry->folded == 0 || entry->spans || entry->is_gap() ||
+        entry->location.epoch != at.epoch) {
+      continue;
+    }
+    const std::size_t offset = entry->location.offset;
+    const std::size_t new_begin = std::min(begin, offset);
+    const std::size_t new_end = std::max(end, offset + usual_run_bytes(*entry));
+    if (new_end - new_begin > kNeighboursBytesMax) continue;
+    begin = new_begin;
+    end = new_end;
+    batches += entry->folded;
+    neighbours_.push_back({next->first, *entry});
+  }
+  if (neighbours_.empty()) return false;
+  neighbours_offset_ = begin;
+  reader_.read(segments::summary_name(at.epoch), begin, end - begin);
+  return true;
+}
+
+/// A run that these bytes do not give is read alone: only that tells whether it is damaged.
+void Unfolder::unfold_neighbours(std::span<const std::byte> bytes) {
+  const auto unfolds = [&](const Run& run) {
+    const std::size_t place =
+        std::min(run.entry.location.offset - neighbours_offset_, bytes.size());
+    const auto batches = segments::read_run(bytes.subspan(place), run.entry);
+    if (batches) unfold(run, *batches);
+    return batches.has_value();
+  };
+  for (const Run& run : std::exchange(neighbours_, {})) {
+    if (unfolds(run)) context_.commit.obstacles().runs().erase({run.group, run.entry.first_index});
+  }
+  if (!unfolds(run_)) read(usual_run_bytes(run_.entry));
 }
 
 /// False: the run has to be read.
@@ -105,6 +159,7 @@ void Unfolder::read(std::size_t size_bytes) {
 }
 
 void Unfolder::on_read(std::span<const std::byte> bytes) {
+  if (!neighbours_.empty()) return unfold_neighbours(bytes);
   const auto batches = segments::read_run(bytes, run_.entry);
   if (batches) return unfold(run_, *batches);
   const std::size_t most = segments::run_bytes_max(run_.entry.folded);

@@ -29,7 +29,7 @@ class Unfolder {
   Unfolder(Context& context, IndexKeeper& keeper, Scrubber& scrubber, SpanReader& spans,
            RunFinder& finder);
 
-  /// Begins to read a run of Obstacles::runs(), unless a read is under way.
+  /// Begins to read a run of Obstacles::runs() and those near it, unless a read is under way.
   void pump();
   void tick();
 
@@ -53,7 +53,9 @@ class Unfolder {
   [[nodiscard]] bool choose();
   [[nodiscard]] bool unfold_remade(const Run& run);
   void on_gap_wanted(const group::Group& group, const segments::GroupIndex::Entry& gap);
+  [[nodiscard]] bool read_with_neighbours();
   void read(std::size_t size_bytes);
+  void unfold_neighbours(std::span<const std::byte> bytes);
   void on_read(std::span<const std::byte> bytes);
   void unfold(Run run, const segments::RunBatches& batches);
   void on_failure();
@@ -69,6 +71,9 @@ class Unfolder {
 
   Run run_;                      // the last one that was chosen
   std::size_t asked_bytes_ = 0;  // of it
+  /// Other wanted runs that are read with it, and where that read begins in the summary.
+  std::vector<Run> neighbours_;
+  std::size_t neighbours_offset_ = 0;
   /// The runs that wait for a check of their segment, by their first index.
   std::map<Epoch, std::set<std::pair<GroupId, Index>>> waiting_;
   std::deque<Remade> remade_;  // oldest first
