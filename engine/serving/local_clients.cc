@@ -84,9 +84,10 @@ void LocalClients::give_back(LocalPort& port, LocalBatch& batch) {
 
 void LocalClients::take_batches() {
   // The ports begin in turn, or the first one would take all the room that there is.
-  const std::size_t count = ports_.size();
+  const std::size_t count = ports_.size(), waiting = reads_.size();
   for (std::size_t i = 0; i < count; ++i) take_batches(*ports_[(take_from_ + i) % count]);
   if (count > 0) take_from_ = (take_from_ + 1) % count;
+  if (reads_.size() > waiting) read_from_disk();
 }
 
 LocalBatch* LocalClients::next(LocalPort& port) {
@@ -109,7 +110,7 @@ void LocalClients::take_batches(LocalPort& port) {
     begin(*batch);
     const auto id = static_cast<std::uint64_t>(batch - port.batches_.data());
     if (batch->question != nullptr && batch->question->read) {
-      WaitingRead read{&port, batch};
+      WaitingRead read{&port, batch, {&*batch->question->read}};
       if (!try_read(read)) reads_.push_back(std::move(read));
       continue;
     }
@@ -129,17 +130,22 @@ void LocalClients::take_batches(LocalPort& port) {
 
 void LocalClients::resume() {
   for (LocalPort* port : ports_) port->stalled_ = false;
-  // A read that ends frees a window for one that is further ahead in the list.
-  while (std::erase_if(reads_, [this](WaitingRead& read) { return try_read(read); }) > 0) {
-  }
+  std::erase_if(reads_, [this](WaitingRead& read) { return try_read(read); });
+  read_from_disk();
+}
+
+void LocalClients::read_from_disk() {
+  if (reads_.empty() || !reader_.may_start()) return;
+  to_start_.clear();
+  for (WaitingRead& waiting : reads_) to_start_.push_back(&waiting.read);
+  reader_.start(to_start_);
 }
 
 bool LocalClients::try_read(WaitingRead& read) {
   LocalQuestion& question = *read.batch->question;
   LocalReadOutcome outcome;
-  if (!reader_.read(*question.read, read.window, outcome)) return false;
+  if (!reader_.read(read.read, outcome)) return false;
   question.entries = std::move(outcome);
-  read.window.release();
   give_back(*read.port, *read.batch);
   return true;
 }

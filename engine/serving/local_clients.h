@@ -73,12 +73,13 @@ class LocalClients {
   struct WaitingRead {
     LocalPort* port = nullptr;
     LocalBatch* batch = nullptr;
-    storage::ReadWindow::Hold window{};
+    LocalReader::Read read{};
   };
 
   void take_batches(LocalPort& port);
   /// True if the read is answered.
   [[nodiscard]] bool try_read(WaitingRead& read);
+  void read_from_disk();
   void tell_views();
   /// nullptr: closed. All of its batches were answered then.
   [[nodiscard]] LocalPort* find(const ClientRef& client) const;
@@ -96,7 +97,8 @@ class LocalClients {
   LogEndRequests& log_ends_;
   group::Groups& groups_;
   LocalReader reader_;
-  std::vector<WaitingRead> reads_;  // the oldest first
+  std::vector<WaitingRead> reads_;            // the oldest first
+  std::vector<LocalReader::Read*> to_start_;  // within read_from_disk()
   GroupWatch watch_;
   std::size_t watchers_ = 0;  // of the ports
   io::Completion timer_{io::Completion::bind<&LocalClients::on_timer>(this)};

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <cerrno>
 #include <string>
+#include <utility>
 
 #include "engine/serving/group_watch.h"
 
@@ -10,7 +11,11 @@ namespace sluice::serving {
 namespace {
 
 constexpr std::size_t kLocalWindows = 4;
-constexpr std::size_t kLocalWindowBytes = 1u << 20;
+constexpr std::size_t kLocalWindowBytes = 4u << 20;
+constexpr std::size_t kLocalStretchesMax = 128;
+/// A plan of this size ends as soon as its reads are whole. They are copied while the disk fills
+/// the next window.
+constexpr std::size_t kLocalPlanBytes = 1u << 20;
 /// The shard does nothing else while it copies.
 constexpr std::size_t kLocalReadBytesMax = 8u << 20;
 /// Of a batch beyond its payload: the header and the padding.
@@ -18,9 +23,11 @@ constexpr std::size_t kBesidePayloadBytesMax = kBatchHeaderBytes + 7;
 
 }  // namespace
 
-bool LocalReader::read(const LocalRead& what, storage::ReadWindow::Hold& window,
-                       LocalReadOutcome& outcome) {
-  if (window.get() != nullptr && window.get()->reading()) return false;
+bool LocalReader::read(Read& read, LocalReadOutcome& outcome) {
+  if (read.window != nullptr ? read.window->reading() : read.location && !may_start()) return false;
+  const LocalRead& what = *read.what;
+  const storage::ReadWindow* const window = std::exchange(read.window, nullptr);
+  read.location.reset();
   group::Group* const group = groups_.find_log(what.group);
   if (group == nullptr) {
     outcome.code = groups_.why_missing(what.group);
@@ -32,7 +39,7 @@ bool LocalReader::read(const LocalRead& what, storage::ReadWindow::Hold& window,
   if (outcome.code != Errc::kOk || from > outcome.view.data_index) return true;
 
   std::size_t position = *group->index.position_of(std::max(from, outcome.view.first_index));
-  const End end = gather(*group, what, position, window.get());
+  const End end = gather(*group, what, position, window);
   if (end == End::kComplete || !batches_.empty()) {
     copy(from, outcome);
     return true;
@@ -43,12 +50,10 @@ bool LocalReader::read(const LocalRead& what, storage::ReadWindow::Hold& window,
     outcome.code = Errc::kDamaged;
     return true;
   }
-  if (entry.folded != 0) {
-    window.release();
-    return false;
+  if (entry.folded == 0) {
+    read.location = entry.location;
+    read.index = entry.last_index();
   }
-  if (window.get() == nullptr) window = hold_window();
-  if (window.get() != nullptr) read_from_disk(*window.get(), *group, position, what.bytes_max);
   return false;
 }
 
@@ -93,7 +98,8 @@ void LocalReader::copy(Index from, LocalReadOutcome& outcome) const {
   for (const BatchView batch : batches_) {
     const auto add = [&](Index index, std::uint32_t records, std::span<const std::byte> data) {
       const std::span place(outcome.memory.get() + outcome.size_bytes, data.size());
-      std::ranges::copy(data, place.begin());
+      // For std::ranges::copy() of constant bytes, g++ 12 makes a loop over single bytes.
+      std::copy_n(data.data(), data.size(), place.data());
       outcome.size_bytes += data.size();
       outcome.entries.push_back(
           {index, records, batch.codec(), batch.header().timestamp_ns(), place});
@@ -107,26 +113,96 @@ void LocalReader::copy(Index from, LocalReadOutcome& outcome) const {
   }
 }
 
-storage::ReadWindow::Hold LocalReader::hold_window() {
+/// The bytes under way are bounded too, because live writes need the disk.
+bool LocalReader::may_start() const {
+  std::size_t count = 0, size_bytes = 0;
   for (const auto& window : windows_) {
-    if (window->is_free()) return window->try_hold();
+    if (!window->reading()) continue;
+    ++count;
+    size_bytes += window->planned_bytes();
   }
-  if (windows_.size() == kLocalWindows) return {};
-  storage::ReadWindow::Events& events = *this;
-  windows_.push_back(
-      std::make_unique<storage::ReadWindow>(io_, commit_.files(), kLocalWindowBytes, events));
-  return windows_.back()->try_hold();
+  return count < kLocalWindows && size_bytes < kLocalWindowBytes;
 }
 
-void LocalReader::read_from_disk(storage::ReadWindow& window, const group::Group& group,
-                                 std::size_t position, std::size_t bytes_max) {
-  const segments::Location& first = group.index.batch(position).location;
-  window.plan(first, commit_.log().written_seq());
-  std::size_t bytes = first.size_bytes - kBesidePayloadBytesMax;
-  while (++position < group.index.batch_count()) {
-    const segments::Location& next = group.index.batch(position).location;
-    bytes += next.size_bytes - kBesidePayloadBytesMax;
-    if (bytes > bytes_max || !window.add(next)) break;
+void LocalReader::start(std::span<Read* const> reads) {
+  for (; !reads.empty(); reads = reads.subspan(1)) {
+    const Read& oldest = *reads.front();
+    if (!oldest.location || oldest.window != nullptr) continue;
+    if (!may_start()) return;
+    list_wanted(reads);
+    if (!wanted_.empty()) plan(free_window(), oldest);
+  }
+}
+
+/// Precondition: may_start().
+storage::ReadWindow& LocalReader::free_window() {
+  for (const auto& window : windows_) {
+    if (!window->reading()) return *window;
+  }
+  storage::ReadWindow::Events& events = *this;
+  return *windows_.emplace_back(std::make_unique<storage::ReadWindow>(
+      io_, commit_.files(), kLocalWindowBytes, events, kLocalStretchesMax));
+}
+
+/// Fills wanted_ for the first of `reads`, and for the others in its segment. Those that begin long
+/// before it are left out: they would fill the window, and the oldest read could starve.
+void LocalReader::list_wanted(std::span<Read* const> reads) {
+  wanted_.clear();
+  const segments::Location oldest = *reads.front()->location;
+  std::size_t size_bytes = 0;
+  for (Read* const read : reads) {
+    if (!read->location || read->window != nullptr || read->location->epoch != oldest.epoch)
+      continue;
+    const std::size_t offset = read->location->offset;
+    if (offset < oldest.offset &&
+        offset + kLocalWindowBytes / 2 < oldest.offset + oldest.size_bytes)
+      continue;
+    size_bytes += add_wanted(*read);
+    if (size_bytes == 0 || size_bytes >= 2 * kLocalWindowBytes) break;
+  }
+  std::ranges::sort(wanted_, {}, [](const Wanted& wanted) { return wanted.location.offset; });
+}
+
+/// Adds the batches of the read that follow each other in one segment, and returns their size. It
+/// is 0 if the log has changed since read().
+std::size_t LocalReader::add_wanted(Read& read) {
+  const group::Group* const group = groups_.find_log(read.what->group);
+  const auto first = group != nullptr ? group->index.position_of(read.index) : std::nullopt;
+  if (!first) return 0;
+  const std::size_t bytes_max = std::min<std::size_t>(read.what->bytes_max, kLocalWindowBytes);
+  std::size_t size_bytes = 0, payload_bytes = 0;
+  for (std::size_t position = *first; position < group->index.batch_count(); ++position) {
+    const auto& entry = group->index.batch(position);
+    const segments::Location& at = entry.location;
+    if (entry.folded != 0 || at.epoch != read.location->epoch) break;
+    if (entry.kind != BatchKind::kData) continue;
+    payload_bytes += at.size_bytes - kBesidePayloadBytesMax;
+    const bool is_first = size_bytes == 0;
+    if (!is_first) {
+      if (payload_bytes > bytes_max || size_bytes >= kLocalWindowBytes) break;
+      if (at.offset < wanted_.back().location.offset || !commit_.tail().find(at).empty()) break;
+      wanted_.back().is_last = false;
+    }
+    wanted_.push_back({at, &read, is_first, true});
+    size_bytes += at.size_bytes;
+  }
+  return size_bytes;
+}
+
+/// The plan begins with the first batch of a read. So each plan ends one read at least: with its
+/// entries, or as damaged (ReadWindow::tried()).
+void LocalReader::plan(storage::ReadWindow& window, const Read& oldest) {
+  window.plan(wanted_.front().location, commit_.log().written_seq());
+  std::size_t incomplete = 0;  // reads
+  for (const Wanted& wanted : wanted_) {
+    if (&wanted != &wanted_.front() && !window.add(wanted.location)) break;
+    if (wanted.is_first) {
+      wanted.read->window = &window;
+      ++incomplete;
+    }
+    if (wanted.is_last) --incomplete;
+    if (incomplete == 0 && oldest.window != nullptr && window.planned_bytes() >= kLocalPlanBytes)
+      break;
   }
   window.start();
 }

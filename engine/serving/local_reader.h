@@ -1,9 +1,14 @@
 // Reads of the clients in this process: a copy of committed entries, from the tail in memory or
 // else from disk. A copy holds no memory of the shard, however long the client keeps it.
+//
+// The batches of many groups lie side by side in a segment. So the reads that wait for the disk are
+// planned together, in the order of the file, and share a window.
 #pragma once
 
 #include <cstddef>
 #include <memory>
+#include <optional>
+#include <span>
 #include <vector>
 
 #include "engine/codec/decompressor.h"
@@ -20,23 +25,42 @@ class LocalReader : private storage::ReadWindow::Events {
               RequestEvents& events)
       : io_(io), groups_(groups), commit_(commit), events_(events) {}
 
-  /// True: `outcome` is complete. False: call it again, with the same `window`, after
+  /// A read, with its progress.
+  struct Read {
+    const LocalRead* what = nullptr;
+    /// The first batch, if it is only on disk, and an index in it.
+    std::optional<segments::Location> location{};
+    Index index{};
+    const storage::ReadWindow* window = nullptr;  // whose plan has that batch
+  };
+
+  /// True: `outcome` is complete. False: pass the read to start(), and call this again after
   /// RequestEvents::on_window_read() or a tick.
-  [[nodiscard]] bool read(const LocalRead& what, storage::ReadWindow::Hold& window,
-                          LocalReadOutcome& outcome);
+  [[nodiscard]] bool read(Read& read, LocalReadOutcome& outcome);
+  /// True if start() can begin a read from disk.
+  [[nodiscard]] bool may_start() const;
+  /// Begins to fill the free windows. `reads` are those that wait, the oldest first.
+  void start(std::span<Read* const> reads);
   /// True if no read from disk is under way.
   [[nodiscard]] bool gone() const;
 
  private:
   /// Why no further batch joins the outcome.
   enum class End : std::uint8_t { kComplete, kNotInMemory, kUnreadable };
+  /// A batch that a read needs from disk.
+  struct Wanted {
+    segments::Location location;
+    Read* read = nullptr;
+    bool is_first = false, is_last = false;  // of that read's
+  };
 
   [[nodiscard]] End gather(const group::Group& group, const LocalRead& what, std::size_t& position,
                            const storage::ReadWindow* window);
   void copy(Index from, LocalReadOutcome& outcome) const;
-  [[nodiscard]] storage::ReadWindow::Hold hold_window();
-  void read_from_disk(storage::ReadWindow& window, const group::Group& group, std::size_t position,
-                      std::size_t bytes_max);
+  [[nodiscard]] storage::ReadWindow& free_window();
+  void list_wanted(std::span<Read* const> reads);
+  [[nodiscard]] std::size_t add_wanted(Read& read);
+  void plan(storage::ReadWindow& window, const Read& oldest);
   void on_read(storage::ReadWindow& window, int error) override;
 
   io::Io& io_;
@@ -46,6 +70,7 @@ class LocalReader : private storage::ReadWindow::Events {
   std::vector<std::unique_ptr<storage::ReadWindow>> windows_;  // made on demand
   std::vector<BatchView> batches_;                             // of the read at hand, all plain
   std::size_t payload_bytes_ = 0;                              // of those
+  std::vector<Wanted> wanted_;  // for the plan at hand, in the order of the file
   codec::Decompressor decompressor_;
 };
 

@@ -21,12 +21,16 @@ constexpr bool is_folded(const segments::Location& location) { return location.s
 
 /// Reading so much in between costs less than another read.
 constexpr std::uint64_t kGapBytesMax = 16u << 10;
-constexpr std::size_t kStretchesMax = 32;
 
 }  // namespace
 
-ReadWindow::ReadWindow(io::Io& io, SegmentPreparer& files, std::size_t window_bytes, Events& events)
-    : io_(io), files_(files), window_bytes_(window_bytes), events_(events) {}
+ReadWindow::ReadWindow(io::Io& io, SegmentPreparer& files, std::size_t window_bytes, Events& events,
+                       std::size_t stretches_max)
+    : io_(io),
+      files_(files),
+      window_bytes_(window_bytes),
+      stretches_max_(stretches_max),
+      events_(events) {}
 
 ReadWindow::Stretch& ReadWindow::new_stretch(std::uint64_t begin, std::uint64_t end) {
   if (stretch_count_ == stretches_.size()) stretches_.push_back(std::make_unique<Stretch>(this));
@@ -63,7 +67,7 @@ bool ReadWindow::add(const segments::Location& next) {
     planned_bytes_ += static_cast<std::size_t>(end - begin);
     return true;
   }
-  if (stretch_count_ == kStretchesMax) return false;
+  if (stretch_count_ == stretches_max_) return false;
   new_stretch(begin, end);
   return true;
 }

@@ -59,8 +59,9 @@ class ReadWindow {
     ReadWindow* window_ = nullptr;
   };
 
-  /// Holds `window_bytes`, more for a larger record.
-  ReadWindow(io::Io& io, SegmentPreparer& files, std::size_t window_bytes, Events& events);
+  /// Holds `window_bytes`, more for a larger record. Each stretch is one read of the disk.
+  ReadWindow(io::Io& io, SegmentPreparer& files, std::size_t window_bytes, Events& events,
+             std::size_t stretches_max = 32);
 
   /// Begins a plan: to read the record at `first`. What lies in chunks above `written` may not be
   /// on the disk yet and is not found in what is read now. Precondition: idle(); the record is
@@ -127,7 +128,7 @@ class ReadWindow {
 
   io::Io& io_;
   SegmentPreparer& files_;
-  std::size_t window_bytes_;
+  std::size_t window_bytes_, stretches_max_;
   Events& events_;
   io::Completion opened_{io::Completion::bind<&ReadWindow::on_opened>(this)};
   io::AlignedBuffer buffer_;  // made at the first use
