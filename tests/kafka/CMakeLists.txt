@@ -2,7 +2,8 @@ if(NOT TARGET sluice_kafka)
   return()
 endif()
 
-sluice_test(kafka_wire_test LIBS sluice_kafka SOURCES codec_test.cc record_batch_test.cc buffers_test.cc ../fuzz/kafka_decoders.cc)
+sluice_test(kafka_wire_test LIBS sluice_kafka SOURCES codec_test.cc record_batch_test.cc buffers_test.cc fetch_session_test.cc
+            ../fuzz/kafka_decoders.cc)
 
 if(SLUICE_SANITIZE)
   sluice_listener_tests(kafka)
@@ -24,6 +25,11 @@ add_dependencies(sluice_tests kafka_group_simulation kafka_state_simulation)
 math(EXPR seeds "120 / ${SLUICE_TIME_FACTOR}")
 add_test(NAME kafka.GroupSeeds COMMAND kafka_group_simulation 1 ${seeds})
 add_test(NAME kafka.StateSeeds COMMAND kafka_state_simulation --seeds 1..3)
+add_executable(kafka_fetch_simulation fetch_simulation.cc)
+target_link_libraries(kafka_fetch_simulation PRIVATE sluice_kafka)
+target_compile_options(kafka_fetch_simulation PRIVATE -O0)
+add_dependencies(sluice_tests kafka_fetch_simulation)
+add_test(NAME kafka.FetchSeeds COMMAND kafka_fetch_simulation 1 ${seeds})
 add_test(NAME kafka.PlantedBugsFitTheSources COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/planted --check)
 add_test(NAME kafka.PlantedBugsAreFound
          COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/planted ${CMAKE_CXX_COMPILER} ${PROJECT_BINARY_DIR}/generated)

@@ -1,6 +1,7 @@
 """Fetch and ListOffsets: long polls, limits, the ends of a log with gaps, and times."""
 
 import select
+import struct
 import time
 
 import raw_client as raw
@@ -43,6 +44,34 @@ class FetchTest(KafkaCase):
         self.assertEqual([part.error for part in fetched(reader.ask(twice))], [0, 42])
         for offset in -1, 11:
             self.assertEqual(reader.fetch("t", offset, 1, wait_ms=600_000)[:3], (raw.OUT_OF_RANGE, 10, 0))
+
+    def test_interleaved_partitions_come_whole_from_several_segments(self):
+        self.kafka_cluster(size=1)
+        self.create_topic("t", 40)
+        node, rounds = self.nodes[1], 120
+        batches = [batch([self.random.randbytes(100 + index * index * 15)]) for index in range(40)]
+        client = self.connect(node)
+        for _ in range(rounds):  # 38 MB
+            request = raw.ProduceRequest[7](None, -1, 60_000, [("t", self.random.sample(list(enumerate(batches)), 40))])
+            self.assertEqual({part[1] for part in client.ask(request).topics[0][1]}, {0})
+        node.kill()
+        node.spawn()
+        wait_until(node.ready, "the node listens")
+        self.wait_for_brokers(node, 1)
+        for index in range(40):
+            self.leader("t", index)
+
+        client, offsets = self.connect(node), {index: self.random.randrange(rounds // 2) for index in range(40)}
+        while offsets:
+            answer = fetched(client.ask(fetch_request("t", offsets, max_bytes=self.random.choice((50_000, 500_000, 1 << 30)))))
+            self.assertTrue(any(part.bytes for part in answer))
+            for (index, offset), part in zip(list(offsets.items()), answer):
+                end = offset + len(part.bytes) // len(batches[index])
+                expected = b"".join(struct.pack(">q4si", at, batches[index][8:12], -1) + batches[index][16:]
+                                    for at in range(offset, end))
+                self.assertTrue((part.error, part.bytes) == (0, expected), f"partition {index} from offset {offset}")
+                offsets[index] = end
+            offsets = {index: offset for index, offset in offsets.items() if offset < rounds}
 
     def test_gaps_at_the_start_and_the_end_neither_reset_nor_hold_a_consumer(self):
         self.kafka_cluster(no_spread_leaders=None, **STEADY)

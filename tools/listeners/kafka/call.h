@@ -40,6 +40,10 @@ class Call {
   [[nodiscard]] const std::string& client_id() const { return exchange_->client_id; }
   [[nodiscard]] const std::string& host() const { return exchange_->host; }
   [[nodiscard]] const Caller& caller() const { return *exchange_->caller; }
+  /// Returns another object after each change of the user's rights.
+  [[nodiscard]] const std::shared_ptr<const Caller>& shared_caller() const {
+    return exchange_->caller;
+  }
   [[nodiscard]] bool abandoned() const { return exchange_->abandoned(); }
 
   /// Encodes `response` in the request's version, on this thread. Fields that the version does not

@@ -20,13 +20,13 @@ struct ShardService::Parts {
                  [this](const ProduceRequest& request) {
                    return shard_of(request, topics().get(), logs);
                  }),
-        fetcher(loop, logs, listener.memory()) {
+        fetcher(loop, logs, listener.memory(), shared.fetch_sessions) {
     loop.mailbox()->skip_own_wakes();
     dispatcher.on<ProduceRequest>([this](ProduceRequest request, const Call& call) {
       produce(std::move(request), call, topics().get(), logs, appender);
     });
     dispatcher.on<FetchRequest>([this](FetchRequest request, const Call& call) {
-      fetcher.fetch(std::move(request), call, topics().get());
+      fetcher.fetch(std::move(request), call, topics());
     });
   }
 

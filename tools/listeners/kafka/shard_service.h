@@ -14,6 +14,7 @@
 #include "engine/io/io.h"
 #include "tools/listeners/kafka/control/controller.h"
 #include "tools/listeners/kafka/data/appender.h"
+#include "tools/listeners/kafka/data/fetcher.h"
 #include "tools/listeners/kafka/data/logs.h"
 #include "tools/listeners/kafka/net/listener.h"
 
@@ -33,6 +34,8 @@ class ShardService final : private LocalEvents, private io::Tenant {
     std::vector<Appender*> appenders{listeners.options.shards};  // by shard
     std::vector<ShardService*> services;                         // by shard
     std::atomic<std::size_t> running_shards = listeners.options.shards;
+    const std::shared_ptr<FetchSessionPool> fetch_sessions =
+        Fetcher::make_session_pool(Memory(listeners.options.memory_bytes));
   };
 
   ShardService(Shared& shared, std::size_t shard);

@@ -1,6 +1,8 @@
 #include "tools/listeners/kafka/data/fetcher.h"
 
 #include <algorithm>
+#include <deque>
+#include <random>
 #include <utility>
 
 #include "tools/listeners/kafka/data/partitions.h"
@@ -12,10 +14,14 @@ namespace {
 /// Of an answer while the memory is tight. The kernel's buffers take that much.
 constexpr std::size_t kTightBytesMax = 128u << 10;
 constexpr std::size_t kShareBytesMin = 4096;
+/// A partition whose consumer lags gets so many batches, because fewer and larger reads cost less.
+/// But an answer keeps room for so many partitions.
+constexpr std::size_t kBacklogBatches = 8, kBacklogPartitions = 32;
 /// A longer poll gets an empty answer, and its client asks again.
 constexpr std::size_t kWaitMsMax = 60'000;
 /// So often, a long poll looks whether its client is still there.
 constexpr std::uint64_t kSleepNsMax = 1000 * kMsNs;
+constexpr std::uint64_t kExpiryEveryNs = 5000 * kMsNs;
 
 std::size_t size_of(std::int32_t bytes) { return static_cast<std::size_t>(std::max(bytes, 0)); }
 
@@ -36,6 +42,7 @@ struct Fetcher::Part {
   /// The first batch of an answer may be of any size. Otherwise a consumer could be stuck.
   bool comes_first = false;
   bool asks_for_all = false;  // its read may take all the room, not only a share
+  std::size_t asked_bytes = 0;
 
   void fail(ErrorCode error) {
     state = State::kDone;
@@ -54,7 +61,7 @@ struct Fetcher::Fetch {
 
   Call call;
   FetchResponse response;
-  std::vector<Part> parts;
+  std::vector<Part> parts;  // it grows only while nothing is pending
   std::shared_ptr<RecordSet> records;
   Hold reserved;  // for the reads of this round
 
@@ -66,35 +73,132 @@ struct Fetcher::Fetch {
 
   bool sleeps = false, is_woken = false;
   Loop::Timer timer{};
+
+  // With a session, the results are here until the answer, and not in `response`.
+  struct Result {
+    FetchSession::Entry* entry = nullptr;
+    FetchResponse::Partition partition{};
+  };
+  FetchSession* session = nullptr;
+  std::deque<Result> results;
+  std::unordered_map<const FetchSession::Entry*, std::size_t> part_of;  // made by add_changed()
+
+  /// `group` may be null.
+  void add(FetchSession::Entry& entry, ErrorCode error, const GroupView* group) {
+    FetchResponse::Partition& result = results.emplace_back(&entry).partition;
+    result.index = entry.index;
+    result.error_code = error;
+    Part& part =
+        parts.emplace_back(&result, entry.partition, entry.fetch_offset, size_of(entry.max_bytes));
+    if (error == ErrorCode::kNone) return part.describe(*group);
+    part.state = Part::State::kDone;
+  }
 };
 
-void Fetcher::fetch(FetchRequest request, const Call& call, const View* view) {
-  if (request.session_id != 0)
-    return call.answer(FetchResponse{.error_code = ErrorCode::kFetchSessionIdNotFound});
+std::shared_ptr<FetchSessionPool> Fetcher::make_session_pool(const Memory& memory) {
+  return std::make_shared<FetchSessionPool>(memory.bytes_max() / 4, std::random_device()());
+}
+
+void Fetcher::fetch(FetchRequest request, const Call& call,
+                    const std::shared_ptr<const View>& view) {
+  const auto [error, session] = sessions_.begin(request, call.caller().user());
+  // The second case: the request has emptied its session.
+  if (error != ErrorCode::kNone ||
+      (session == nullptr && request.session_id != 0 && request.session_epoch > 0))
+    return call.answer(FetchResponse{.error_code = error});
   const auto fetch = std::make_shared<Fetch>(call, memory_);
   fetch->deadline_ns = loop_.now_ns() + std::min(size_of(request.max_wait_ms), kWaitMsMax) * kMsNs;
   fetch->room_bytes = std::min(size_of(request.max_bytes), kAnswerBytesMax);
   fetch->min_bytes = std::min(size_of(request.min_bytes), kAnswerBytesMax);
-  fetch->response.topics.reserve(request.topics.size());  // the parts point into it
+  if (session == nullptr) {
+    add_requested(*fetch, request, view.get());
+  } else {
+    session->look_with(view, call.shared_caller());
+    fetch->session = session;
+    add_due(*fetch, view.get());
+    expire_sessions_later();
+  }
+  for (Part& part : fetch->parts) {
+    if (part.state == Part::State::kOpen && part.next_offset > part.result->high_watermark)
+      confirm_end(fetch, part);
+  }
+  if (fetch->pending == 0) advance(fetch);
+}
+
+void Fetcher::add_requested(Fetch& fetch, FetchRequest& request, const View* view) {
+  fetch.response.topics.reserve(request.topics.size());  // the parts point into it
   Repeats repeats;
   for (FetchRequest::Topic& asked : request.topics) {
-    const RequestedTopic topic(view, asked.name, call, Grant::kRead, "kafka_fetch");
-    auto& results = fetch->response.topics.emplace_back(std::move(asked.name)).partitions;
+    const RequestedTopic topic(view, asked.name, fetch.call, Grant::kRead, "kafka_fetch");
+    auto& results = fetch.response.topics.emplace_back(std::move(asked.name)).partitions;
     results.reserve(asked.partitions.size());
     for (const FetchRequest::Partition& wanted : asked.partitions) {
       const RequestedTopic::Found found = topic.find(wanted.index, logs_);
       if (results.emplace_back(wanted.index, repeats.check(found)).error_code != ErrorCode::kNone) {
-        fetch->hurries = true;
+        fetch.hurries = true;
         continue;
       }
-      fetch->parts.push_back(
+      fetch.parts.push_back(
           {&results.back(), *found.partition, wanted.fetch_offset, size_of(wanted.max_bytes)});
-      fetch->parts.back().describe(*found.group);
+      fetch.parts.back().describe(*found.group);
     }
   }
-  for (Part& part : fetch->parts)
-    if (part.next_offset > part.result->high_watermark) confirm_end(fetch, part);
-  if (fetch->pending == 0) advance(fetch);
+}
+
+void Fetcher::add_due(Fetch& fetch, const View* view) {
+  std::unordered_map<const std::string*, RequestedTopic> topics;
+  for (FetchSession::Entry* const entry : fetch.session->take_due()) {
+    const RequestedTopic& topic =
+        topics
+            .try_emplace(entry->topic, view, *entry->topic, fetch.call, Grant::kRead, "kafka_fetch")
+            .first->second;
+    const RequestedTopic::Found found = topic.find(entry->index, logs_);
+    if (found.error == ErrorCode::kNone) fetch.session->watch(*entry, *found.partition);
+    fetch.add(*entry, found.error, found.group);
+  }
+}
+
+/// Adds the partitions whose groups have changed during the fetch. They were watched, so their
+/// topics and the user's rights are checked.
+void Fetcher::add_changed(Fetch& fetch) {
+  if (!fetch.session->has_due()) return;
+  // Each result has the part with the same position.
+  for (std::size_t i = fetch.part_of.size(); i < fetch.results.size(); ++i)
+    fetch.part_of.emplace(fetch.results[i].entry, i);
+  for (FetchSession::Entry* const entry : fetch.session->take_due()) {
+    fetch.session->watch(*entry, entry->partition);
+    const auto known = fetch.part_of.find(entry);
+    if (known == fetch.part_of.end()) {
+      const GroupView* const group = logs_.view(entry->partition.group);
+      fetch.add(*entry, leadership_error(group), group);
+    } else if (Part& part = fetch.parts[known->second]; part.state == Part::State::kAtEnd) {
+      part.state = Part::State::kOpen;
+    }
+  }
+}
+
+void Fetcher::answer(Fetch& fetch) {
+  if (fetch.session != nullptr) {
+    auto& topics = fetch.response.topics;
+    std::unordered_map<const std::string*, std::size_t> positions;
+    for (auto& [entry, result] : fetch.results) {
+      if (!fetch.session->report(*entry, result)) continue;
+      const auto [position, is_new] = positions.try_emplace(entry->topic, topics.size());
+      if (is_new) topics.emplace_back(*entry->topic);
+      topics[position->second].partitions.push_back(std::move(result));
+    }
+    fetch.response.session_id = sessions_.end(*fetch.session, loop_.now_ns());
+  }
+  fetch.call.answer(fetch.response, fetch.records);
+}
+
+void Fetcher::expire_sessions_later() {
+  if (sessions_.empty() || std::exchange(expires_, true)) return;
+  loop_.at(loop_.now_ns() + kExpiryEveryNs, [this] {
+    expires_ = false;
+    sessions_.expire(loop_.now_ns());
+    expire_sessions_later();
+  });
 }
 
 /// A leader that was replaced knows a lower end. Its "out of range" would reset the consumer.
@@ -137,35 +241,55 @@ std::vector<Fetcher::Part*> Fetcher::find_readable(Fetch& fetch) const {
 
 void Fetcher::advance(const FetchPtr& fetch) {
   fetch->reserved.set(0);
-  if (fetch->call.abandoned()) return;
+  if (fetch->call.abandoned()) {
+    if (fetch->session == nullptr) return;
+    sessions_.close(*fetch->session);
+    sessions_.end(*fetch->session, loop_.now_ns());
+    return;
+  }
   if (memory_->is_tight()) {
     fetch->room_bytes = std::min(fetch->room_bytes, kTightBytesMax);
     fetch->min_bytes = std::min<std::size_t>(fetch->min_bytes, 1);
   }
   if (fetch->taken_bytes > 0 && fetch->room_bytes == 0) fetch->is_full = true;
-  const std::vector<Part*> readable = find_readable(*fetch);
+  std::vector<Part*> readable = find_readable(*fetch);
+  // The rest is not worth another round, which may wait for the disk.
+  if (!readable.empty() && fetch->room_bytes < fetch->taken_bytes / 4) return answer(*fetch);
   if (!readable.empty() && !memory_->is_full()) return read(fetch, readable);
   if (fetch->hurries || fetch->is_full || fetch->taken_bytes >= fetch->min_bytes ||
       loop_.now_ns() >= fetch->deadline_ns) {
-    return fetch->call.answer(fetch->response, fetch->records);
+    return answer(*fetch);
+  }
+  if (fetch->session != nullptr && fetch->session->has_due()) {
+    add_changed(*fetch);
+    return advance(fetch);
   }
   if (!readable.empty()) starved_.push_back(fetch);
   sleep(fetch);
 }
 
-void Fetcher::read(const FetchPtr& fetch, const std::vector<Part*>& parts) {
+void Fetcher::read(const FetchPtr& fetch, std::vector<Part*>& parts) {
+  // Those that the last round did not reach come first.
+  if (fetch->taken_bytes > 0)
+    std::ranges::stable_partition(
+        parts, [](const Part* part) { return part->result->records.slices.empty(); });
   const std::size_t share_bytes = std::max(fetch->room_bytes / parts.size(), kShareBytesMin);
+  const std::size_t backlog_bytes_max =
+      (fetch->room_bytes + fetch->taken_bytes) / kBacklogPartitions;
   std::size_t left_bytes = fetch->room_bytes;
   for (Part* const part : parts) {
     const bool is_first = fetch->pending == 0;
     const std::size_t all_bytes = std::min(part->room_bytes, fetch->room_bytes);
+    const Share& last = share_of(part->partition.group);
+    const std::size_t backlog_bytes = std::min(last.backlog_bytes, backlog_bytes_max);
     const std::size_t size_bytes =
-        part->state == Part::State::kHasMore ? all_bytes : std::min(all_bytes, share_bytes);
+        std::min(all_bytes, std::max({share_bytes, last.bytes_min, backlog_bytes}));
     if (size_bytes > left_bytes) break;
     left_bytes -= size_bytes;
     ++fetch->pending;
     part->comes_first = is_first && fetch->taken_bytes == 0;
     part->asks_for_all = size_bytes == all_bytes;
+    part->asked_bytes = size_bytes;
     logs_.read({.group = part->partition.group,
                 .from = index_of(part->next_offset),
                 .bytes_max = static_cast<std::uint32_t>(size_bytes),
@@ -178,16 +302,29 @@ void Fetcher::read(const FetchPtr& fetch, const std::vector<Part*>& parts) {
   fetch->reserved.set(fetch->room_bytes - left_bytes);
 }
 
+Fetcher::Share& Fetcher::share_of(GroupId group) {
+  if (group.value() >= shares_.size()) shares_.resize(group.value() + 1);
+  return shares_[group.value()];
+}
+
 void Fetcher::take(Fetch& fetch, Part& part, LocalReadOutcome&& outcome) {
   if (outcome.code == Errc::kOk || outcome.code == Errc::kTrimmed) part.describe(outcome.view);
   if (outcome.code == Errc::kTrimmed) return part.fail(ErrorCode::kOffsetOutOfRange);
   if (outcome.code != Errc::kOk) return part.fail(retry_error(outcome.code));
   part.state = part.asks_for_all ? Part::State::kDone : Part::State::kHasMore;
+  Share& share = share_of(part.partition.group);
   if (outcome.entries.empty()) {
+    share.bytes_min = std::max(share.bytes_min, 2 * part.asked_bytes);
     // The batches of other partitions will hardly fit either.
     if (part.asks_for_all && fetch.room_bytes < part.room_bytes) fetch.is_full = true;
     return;
   }
+  // The entries of a native client do not show where its batches begin.
+  const LocalEntry& last = outcome.entries.back();
+  const std::size_t batch_bytes = last.records == 0 ? outcome.size_bytes : last.data.size();
+  const bool lags = last.next() <= outcome.view.data_index;
+  share = {batch_bytes + batch_bytes / 8,
+           lags ? kBacklogBatches * batch_bytes + batch_bytes / 8 : 0};
   // The first batch was larger than its share. It stays, and other records give way.
   if (outcome.size_bytes > fetch.room_bytes && fetch.taken_bytes > 0) {
     fetch.is_full = true;
@@ -204,7 +341,11 @@ void Fetcher::take(Fetch& fetch, Part& part, LocalReadOutcome&& outcome) {
 
 void Fetcher::sleep(const FetchPtr& fetch) {
   fetch->sleeps = true;
-  for (const Part& part : fetch->parts) sleepers_[part.partition.group].fetches.push_back(fetch);
+  if (fetch->session != nullptr) {
+    fetch->session->on_due = [this, fetch] { wake(fetch); };
+  } else {
+    for (const Part& part : fetch->parts) sleepers_[part.partition.group].fetches.push_back(fetch);
+  }
   fetch->timer = loop_.at(std::min(fetch->deadline_ns, loop_.now_ns() + kSleepNsMax),
                           [this, fetch] { wake(fetch); });
 }
@@ -216,11 +357,16 @@ void Fetcher::wake(const FetchPtr& fetch) {
 void Fetcher::stop_sleeping(Fetch& fetch) {
   fetch.sleeps = fetch.is_woken = false;
   loop_.cancel(fetch.timer);
+  if (fetch.session != nullptr) {
+    fetch.session->on_due = nullptr;
+    return add_changed(fetch);
+  }
   for (Part& part : fetch.parts)
     if (part.state == Part::State::kAtEnd) part.state = Part::State::kOpen;
 }
 
 void Fetcher::on_change(GroupId group) {
+  sessions_.on_change(group);
   if (const auto found = sleepers_.find(group); found != sleepers_.end())
     for (const FetchPtr& fetch : found->second.fetches) wake(fetch);
 }
@@ -235,6 +381,7 @@ bool Fetcher::settle() {
   // Each list is cleaned once, however many fetches it has.
   ++round_;
   for (const FetchPtr& fetch : woken) {
+    if (fetch->session != nullptr) continue;
     for (const Part& part : fetch->parts) {
       Sleepers& sleepers = sleepers_[part.partition.group];
       if (std::exchange(sleepers.cleaned_in, round_) != round_)

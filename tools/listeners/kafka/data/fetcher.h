@@ -1,11 +1,12 @@
 // The request Fetch: reads of many partitions, and long polls.
 //
 // A fetch reads in rounds. The partitions with new records share the bytes that the answer may
-// still take, and are read at the same time. One that has more than its share gets
-// what is left in a later round. A fetch with too few bytes keeps them, and sleeps until one of
-// its groups changes.
+// still take, and are read at the same time. A share is never smaller than the partition's last
+// batch. Later rounds share what is left. A fetch with too few bytes keeps them, and sleeps until
+// one of its groups changes.
 //
-// There are no fetch sessions: each request names all its partitions.
+// A fetch of a session has only the partitions that are due (fetch_session.h). Others join it when
+// their groups change.
 #pragma once
 
 #include <cstddef>
@@ -16,6 +17,7 @@
 
 #include "tools/listeners/common/loop.h"
 #include "tools/listeners/kafka/call.h"
+#include "tools/listeners/kafka/data/fetch_session.h"
 #include "tools/listeners/kafka/data/logs.h"
 #include "tools/listeners/kafka/net/memory.h"
 #include "tools/listeners/kafka/protocol/data_generated.h"
@@ -28,11 +30,15 @@ class Fetcher {
   /// Of the records in an answer, unless its first batch is larger.
   static constexpr std::size_t kAnswerBytesMax = 8u << 20;
 
-  Fetcher(Loop& loop, Logs& logs, std::shared_ptr<Memory> memory)
-      : loop_(loop), logs_(logs), memory_(std::move(memory)) {}
+  /// Makes the one pool for all Fetchers of a node. It may take a quarter as much as `memory`.
+  [[nodiscard]] static std::shared_ptr<FetchSessionPool> make_session_pool(const Memory& memory);
 
-  /// `view` may be null.
-  void fetch(FetchRequest request, const Call& call, const View* view);
+  Fetcher(Loop& loop, Logs& logs, std::shared_ptr<Memory> memory,
+          std::shared_ptr<FetchSessionPool> session_pool)
+      : loop_(loop), logs_(logs), memory_(std::move(memory)), sessions_(std::move(session_pool)) {}
+
+  /// `view` may be null. Sessions look at all their partitions when it is another object.
+  void fetch(FetchRequest request, const Call& call, const std::shared_ptr<const View>& view);
   /// Wakes the fetches that wait for the group.
   void on_change(GroupId group);
   /// Continues the fetches that were woken. Returns false if there were none.
@@ -42,16 +48,27 @@ class Fetcher {
   struct Part;
   struct Fetch;
   using FetchPtr = std::shared_ptr<Fetch>;
+  /// What the last read of a group says about the next one.
+  struct Share {
+    std::size_t bytes_min = 0;      // its next batch probably fits
+    std::size_t backlog_bytes = 0;  // 0: the consumer was at the end
+  };
   struct Sleepers {
     std::vector<FetchPtr> fetches{};
     std::uint64_t cleaned_in = 0;  // a round
   };
 
+  void add_requested(Fetch& fetch, FetchRequest& request, const View* view);
+  void add_due(Fetch& fetch, const View* view);
+  void add_changed(Fetch& fetch);
+  void answer(Fetch& fetch);
+  void expire_sessions_later();
   void confirm_end(const FetchPtr& fetch, Part& part);
   void advance(const FetchPtr& fetch);
   [[nodiscard]] std::vector<Part*> find_readable(Fetch& fetch) const;
-  void read(const FetchPtr& fetch, const std::vector<Part*>& parts);
-  static void take(Fetch& fetch, Part& part, LocalReadOutcome&& outcome);
+  void read(const FetchPtr& fetch, std::vector<Part*>& parts);
+  [[nodiscard]] Share& share_of(GroupId group);
+  void take(Fetch& fetch, Part& part, LocalReadOutcome&& outcome);
   void sleep(const FetchPtr& fetch);
   void wake(const FetchPtr& fetch);
   void stop_sleeping(Fetch& fetch);
@@ -59,8 +76,11 @@ class Fetcher {
   Loop& loop_;
   Logs& logs_;
   const std::shared_ptr<Memory> memory_;
-  std::unordered_map<GroupId, Sleepers> sleepers_;
-  std::uint64_t round_ = 0;  // of settle()
+  FetchSessions sessions_;
+  bool expires_ = false;                            // a timer is set for the sessions
+  std::vector<Share> shares_;                       // by group
+  std::unordered_map<GroupId, Sleepers> sleepers_;  // without sessions
+  std::uint64_t round_ = 0;                         // of settle()
   std::vector<FetchPtr> woken_;
   std::vector<FetchPtr> starved_;  // they have records to read, and the memory is full
 };

@@ -55,6 +55,7 @@ enum class ErrorCode : std::int16_t {
   kNonEmptyGroup = 68,
   kGroupIdNotFound = 69,
   kFetchSessionIdNotFound = 70,
+  kInvalidFetchSessionEpoch = 71,
   kUnsupportedCompressionType = 76,
   kMemberIdRequired = 79,
   kGroupMaxSizeReached = 81,
