@@ -121,6 +121,21 @@ class FetchSessionLongTest(HistoryCase):
         self.transfer("t", old)
         self.assertEqual(session.poll(), {0: (0, 0, 0, b"")})
 
+    def test_small_requests_cannot_ask_for_many_unknown_partitions_again_and_again(self):
+        self.kafka_cluster(size=1)
+        self.create_topic("t")
+        client = self.connect(self.nodes[1])
+        session = Session(client, "t")
+        self.assertEqual(len(session.poll(dict.fromkeys(range(3000), 0))), 3000)
+        last = client.ask(session.request(dict.fromkeys(range(3000, 6000), 0)))
+        self.assertEqual((last.error_code, last.session_id, len(last.topics[0][1])), (0, 0, 5999))
+        session.epoch += 1
+        self.assertEqual(client.ask(session.request()).error_code, NO_SESSION)
+
+        long_names = [(letter * 30_000, [(0, 0, -1, 1000)]) for letter in "abcdefghij"]
+        full = client.ask(SessionRequest(-1, 0, 1, 1000, 0, 0, 0, long_names, []))
+        self.assertEqual((full.error_code, full.session_id, len(full.topics)), (0, 0, 10))
+
     def test_kafka_python_2_3_reads_all_partitions_in_a_session(self):
         python = self.installed("confluent/bin/python")
         self.kafka_cluster(size=1)

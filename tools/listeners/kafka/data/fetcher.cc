@@ -22,6 +22,9 @@ constexpr std::size_t kWaitMsMax = 60'000;
 /// So often, a long poll looks whether its client is still there.
 constexpr std::uint64_t kSleepNsMax = 1000 * kMsNs;
 constexpr std::uint64_t kExpiryEveryNs = 5000 * kMsNs;
+/// Each answer of a session repeats its unknown and forbidden partitions, however small the request
+/// is. A session ends if they take more bytes than this. One of them takes about the second size.
+constexpr std::size_t kRefusedBytesMax = 256u << 10, kRefusedPartitionBytes = 64;
 
 std::size_t size_of(std::int32_t bytes) { return static_cast<std::size_t>(std::max(bytes, 0)); }
 
@@ -147,15 +150,18 @@ void Fetcher::add_requested(Fetch& fetch, FetchRequest& request, const View* vie
 
 void Fetcher::add_due(Fetch& fetch, const View* view) {
   std::unordered_map<const std::string*, RequestedTopic> topics;
+  std::size_t refused_bytes = 0;
   for (FetchSession::Entry* const entry : fetch.session->take_due()) {
-    const RequestedTopic& topic =
-        topics
-            .try_emplace(entry->topic, view, *entry->topic, fetch.call, Grant::kRead, "kafka_fetch")
-            .first->second;
-    const RequestedTopic::Found found = topic.find(entry->index, logs_);
+    const auto [topic, is_new] = topics.try_emplace(entry->topic, view, *entry->topic, fetch.call,
+                                                    Grant::kRead, "kafka_fetch");
+    const RequestedTopic::Found found = topic->second.find(entry->index, logs_);
     if (found.error == ErrorCode::kNone) fetch.session->watch(*entry, *found.partition);
+    if (found.partition == nullptr)
+      refused_bytes += kRefusedPartitionBytes + (is_new ? entry->topic->size() : 0);
     fetch.add(*entry, found.error, found.group);
   }
+  // It lives until this fetch has its answer.
+  if (refused_bytes > kRefusedBytesMax) sessions_.close(*fetch.session);
 }
 
 /// Adds the partitions whose groups have changed during the fetch. They were watched, so their
