@@ -16,10 +16,17 @@ Index log_will_begin(const group::Group& group) {
   return first;
 }
 
+/// True if the follower has been sent the whole log. Precondition: Raft::append_due().
+bool is_up_to_date(const raft::Raft& raft, NodeId follower) {
+  const raft::Progress& progress = *raft.progress(follower);
+  return progress.next_index() > raft.log().last_index() &&
+         progress.state() == raft::Progress::State::kReplicate && !progress.lacks_start();
+}
+
 }  // namespace
 
 void queue_messages(group::Group& group, std::span<const std::unique_ptr<PeerLink>> links,
-                    PeerSessions& sessions, bool disk_full) {
+                    PeerSessions& sessions, bool disk_full, bool has_readers) {
   raft::Outbox& outbox = group.raft.outbox();
   for (const auto& vote : outbox.vote_requests) {
     for (const auto& link : links) {
@@ -36,10 +43,11 @@ void queue_messages(group::Group& group, std::span<const std::unique_ptr<PeerLin
   for (const auto& append : outbox.append_replies) {
     if (PeerSession* to = sessions.session_of(append.to, group.id)) {
       const auto& reply = append.reply;
-      to->append_replies.emplace_back(
-          reply.term.value(), reply.match_index.value(), reply.rejected_index.value(),
-          reply.hint_index.value(), reply.hint_term.value(), group.id.value(),
-          std::uint8_t{reply.rejected}, std::uint8_t{disk_full}, std::uint16_t{0});
+      to->append_replies.emplace_back(reply.term.value(), reply.match_index.value(),
+                                      reply.rejected_index.value(), reply.hint_index.value(),
+                                      reply.hint_term.value(), group.id.value(),
+                                      std::uint8_t{reply.rejected}, std::uint8_t{disk_full},
+                                      has_readers ? std::uint16_t{0} : kReplyHasNoReaders);
     }
   }
   for (auto& message : outbox.controls) {
@@ -56,7 +64,12 @@ void queue_entries(group::Group& group, std::span<const std::unique_ptr<PeerLink
   // A group is visited for many reasons (its write is done, a follower answered), few of which
   // leave something to send.
   for (const auto& link : links) {
-    if (link->lane().carries(group.id) && group.raft.append_due(link->peer())) link->want(group);
+    if (!link->lane().carries(group.id) || !group.raft.append_due(link->peer())) continue;
+    if (is_up_to_date(group.raft, link->peer())) {
+      link->want_notice(group);
+    } else {
+      link->want(group);
+    }
   }
 }
 

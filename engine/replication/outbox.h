@@ -16,8 +16,9 @@ namespace sluice::replication {
 /// Queues the messages in the outbox of the group's Raft. The rest of the outbox (the hard state,
 /// new members) is the caller's, who also empties it.
 ///   disk_full  of this node; each answer to a leader says so
+///   has_readers  likewise: somebody reads a group that this shard follows (notice_pace.h)
 void queue_messages(group::Group& group, std::span<const std::unique_ptr<PeerLink>> links,
-                    PeerSessions& sessions, bool disk_full);
+                    PeerSessions& sessions, bool disk_full, bool has_readers);
 
 /// Queues a group that this node leads on the links to those followers for which there is something
 /// to send.

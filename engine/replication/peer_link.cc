@@ -61,6 +61,7 @@ PeerLink::PeerLink(io::Io& io, Options options, storage::GroupCommit& commit,
 void PeerLink::tick() {
   if (stopping_) return;
   heartbeats_may_be_due_ = true;
+  pace_.tick(io_.now_ns());
   if (io_.now_ns() - requeued_ns_ >= options_.requeue_ns) requeue_blocked();
   if (connection_ && connection_->gone()) connection_.reset();
   if (!connection_) return dialer_.tick();
@@ -119,6 +120,9 @@ Taken PeerLink::on_frame(net::Connection&, const FrameView& frame) {
   const auto messages = envelope_as<wire::PeerMessages>(frame);
   if (!messages || !events_.on_replies(options_.peer, options_.lane, **messages))
     return Taken::kClose;
+  if (const auto* const replies = (*messages)->append_replies(); replies && replies->size() > 0) {
+    pace_.on_replies((replies->Get(replies->size() - 1)->flags() & kReplyHasNoReaders) == 0);
+  }
   note_acknowledged();
   return Taken::kYes;
 }
@@ -139,6 +143,11 @@ void PeerLink::note_acknowledged() {
 // --- the queue -------------------------------------------------------------------------------
 
 void PeerLink::want(group::Group& group) {
+  is_urgent_ = true;
+  want_notice(group);
+}
+
+void PeerLink::want_notice(group::Group& group) {
   if (!up() || (group.links_wanted & options_.bit) != 0) return;
   group.links_wanted |= options_.bit;
   wanted_.push_back(&group);
@@ -158,11 +167,13 @@ void PeerLink::let_groups_go() {
 void PeerLink::requeue_blocked() {
   if (blocked_.empty()) return;
   requeued_ns_ = io_.now_ns();
+  is_urgent_ = true;
   move_behind(wanted_, blocked_);
   std::swap(wanted_, blocked_);
 }
 
 void PeerLink::on_catch_up_due() {
+  is_urgent_ = true;
   requeue_blocked();
   pump();
 }
@@ -210,14 +221,20 @@ void PeerLink::stage_queued() {
   queued_frames_.clear();
 }
 
+bool PeerLink::waits_for_entries() const {
+  return !is_urgent_ && !wanted_.empty() && pace_.notices_wait(io_.now_ns()) && !beat_due_ &&
+         blocked_.empty() && vote_requests_.empty() && controls_.empty() && queued_frames_.empty();
+}
+
 void PeerLink::pump() {
-  if (!up() || !connection_->can_gather()) return;
+  if (!up() || !connection_->can_gather() || waits_for_entries()) return;
   do {
     make_frame();
     if (!up()) return;  // the link may have been closed meanwhile
     stage_frame();
   } while (passed_over_ != nullptr &&
            connection_->out().queued_bytes() + options_.batch_bytes_max <= kSendBytes);
+  is_urgent_ = passed_over_ != nullptr || !wanted_.empty();
   connection_->pump();
 }
 
@@ -429,6 +446,7 @@ void PeerLink::stage_frame() {
   if (has_messages || beats) stage_messages();
   if (!queued_frames_.empty()) stage_queued();
   sent_ns_ = io_.now_ns();
+  if (frame_.batch_bytes > 0) pace_.on_entries_sent(sent_ns_);
   if (unanswered_since_ns_ == 0) unanswered_since_ns_ = sent_ns_;
   if (frame_.last.group != nullptr && probes_.size() < kProbesMax) {
     frame_.last.queued_ns = io_.now_ns();

@@ -16,6 +16,7 @@
 
 #include <flatbuffers/flatbuffers.h>
 
+#include <algorithm>
 #include <cstdint>
 #include <memory>
 #include <span>
@@ -26,6 +27,7 @@
 #include "engine/io/io.h"
 #include "engine/net/connection.h"
 #include "engine/replication/catch_up_reader.h"
+#include "engine/replication/notice_pace.h"
 #include "engine/replication/peer_dialer.h"
 #include "engine/storage/group_commit.h"
 #include "wire/messages_generated.h"
@@ -80,6 +82,8 @@ class PeerLink : private PeerDialer::Events,
 
   /// Something may have to be sent for this group.
   void want(group::Group& group);
+  /// The same for a heartbeat or the commit index, which may wait for entries (notice_pace.h).
+  void want_notice(group::Group& group);
   void queue_vote_request(GroupId group, const raft::VoteRequest& request);
   void queue_control(GroupId group, const raft::Control& control);
   /// Queues a frame of another kind than Raft's. `rest` follows the envelope, and is padded. False:
@@ -118,6 +122,8 @@ class PeerLink : private PeerDialer::Events,
   [[nodiscard]] const std::string& refusal() const { return refusal_; }
   /// The peer took this node's hello, and the connection lives.
   [[nodiscard]] bool up() const { return connection_ && !connection_->closing(); }
+  /// True if the peer's last answer said that somebody reads the groups that it follows.
+  [[nodiscard]] bool has_readers() const { return pace_.has_readers(); }
   /// The peer is connected, and nothing that was sent waits for its answer longer than this. Every
   /// heartbeat interval something is sent.
   [[nodiscard]] bool answers_within(std::uint64_t ns) const {
@@ -170,6 +176,7 @@ class PeerLink : private PeerDialer::Events,
 
   void note_acknowledged();
 
+  [[nodiscard]] bool waits_for_entries() const;
   void make_frame();
   void requeue_blocked();
   void gather_waiting();
@@ -201,6 +208,8 @@ class PeerLink : private PeerDialer::Events,
   std::uint64_t unanswered_since_ns_ = 0;  // 0: nothing is
   std::uint64_t sent_ns_ = 0;              // when the last frame was made
   std::uint64_t requeued_ns_ = 0;          // when `blocked_` last joined the queue
+  NoticePace pace_{std::min(options_.beat_ns, options_.requeue_ns)};
+  bool is_urgent_ = false;  // more than notices may be due
   bool beat_due_ = false;
   bool is_new_ = false;  // the connection has carried no AppendRequest yet
   bool stopping_ = false;

@@ -41,7 +41,11 @@ Taken PeerRequests::on_requests(PeerSession& from, const FrameView& frame) {
   }
   begun = true;
   if (messages.log_start() != nullptr) return take_log_start(from, *messages.log_start());
-  return take_append_requests(from, messages, frame.batches);
+  const std::uint64_t batches_before = groups_.counters().batches_appended;
+  const Taken taken = take_append_requests(from, messages, frame.batches);
+  from.awaits_write |=
+      groups_.counters().batches_appended != batches_before && from.append_replies.empty();
+  return taken;
 }
 
 bool PeerRequests::take_vote_requests(NodeId from, const wire::PeerMessages& messages) {
@@ -351,8 +355,15 @@ bool PeerRequests::take_append_replies(NodeId from, const wire::PeerMessages& me
   return true;
 }
 
+void PeerRequests::settle(PeerSession& to) {
+  const ChunkSeq stable = commit_.stable_seq();
+  if (std::exchange(to.stable_seen, stable) != stable) to.awaits_write = false;
+  flush(to);
+}
+
 void PeerRequests::flush(PeerSession& to) {
-  if (to.append_replies.empty() && to.vote_replies.empty() && !to.answer_due) return;
+  const bool appends_due = !to.append_replies.empty() && !to.awaits_write;
+  if (!appends_due && to.vote_replies.empty() && !to.answer_due) return;
   if (to.connection.closing() || !to.connection.can_gather()) return;
   to.answer_due = false;
   to.unanswered_ticks = 0;

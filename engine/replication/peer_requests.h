@@ -49,6 +49,8 @@ class PeerRequests {
 
   /// Sends the answers that gathered, if the socket takes them.
   void flush(PeerSession& to);
+  /// The same at the end of a round, when the groups have queued their acknowledgements.
+  void settle(PeerSession& to);
 
  private:
   [[nodiscard]] bool take_vote_requests(NodeId from, const wire::PeerMessages& messages);

@@ -36,6 +36,11 @@ struct PeerSession {
   bool is_witness = false;             // its hello says so
   std::uint64_t incarnation_told = 0;  // the count of the last one that was announced on it
 
+  /// A batch came whose acknowledgement follows when it is written. Other answers to appends wait
+  /// for that frame, until the next tick at most.
+  bool awaits_write = false;
+  ChunkSeq stable_seen{};  // by the last PeerRequests::settle()
+
   [[nodiscard]] std::size_t queued_bytes() const {
     return connection.out().queued_bytes() + append_replies.size() * sizeof(wire::AppendReply) +
            vote_replies.size() * sizeof(wire::VoteReply);

@@ -33,6 +33,7 @@ bool LocalReader::read(Read& read, LocalReadOutcome& outcome) {
     outcome.code = groups_.why_missing(what.group);
     return true;
   }
+  group->has_waiters = true;  // so a follower asks for each commit at once (notice_pace.h)
   outcome.view = view_of(*group);
   const Index from = std::max(what.from, Index(1));
   outcome.code = from <= outcome.view.trimmed_index ? Errc::kTrimmed : Errc::kOk;

@@ -11,9 +11,8 @@ namespace sluice::shard {
 namespace {
 
 constexpr std::uint64_t kStopNsMax = 3'000'000'000;
-/// After a long pause (a stopped process, a stalled machine) the clock is not made up for whole:
-/// what arrived meanwhile is still unread in the sockets.
-constexpr std::uint64_t kTicksAtOnceMax = 5;
+/// A reader of a follower may pause for so long, and still gets each commit as early as possible.
+constexpr std::uint64_t kReaderPauseNs = 10'000'000'000;
 /// A shard is crowded if so many groups are awake, and so many batches come in a tick.
 constexpr std::uint64_t kCrowdedGroups = 128;
 
@@ -42,6 +41,7 @@ void Shard::step() {
   }
   io_.run_once();
   mailbox_->rouse();
+  keep_time();
   settle();
 }
 
@@ -120,12 +120,17 @@ void Shard::look_after(group::Group& group) {
   if (raft.configuration_due() != nullptr) groups_.propose_configuration(group);
   if (outbox.members_changed) members_.on_configuration(group);
   const auto links = members_.links().all();
+  const bool leads = raft.role() == raft::Role::kLeader;
+  if (!leads && group.has_waiters && group.role_seen != raft::Role::kLeader) {
+    readers_until_ns_ = io_.now_ns() + kReaderPauseNs;
+  }
   if (!outbox.empty()) {
     if (admission_.is_behind()) doubt_.drop_votes_for_removed_nodes(outbox);
-    replication::queue_messages(group, links, *this, commit_.full());
+    const bool has_readers = io_.now_ns() < readers_until_ns_ || states_.has_ports();
+    replication::queue_messages(group, links, *this, commit_.full(), has_readers);
     outbox.clear();
   }
-  if (raft.role() == raft::Role::kLeader) replication::queue_entries(group, links);
+  if (leads) replication::queue_entries(group, links);
 
   if (!group.pending_trims.empty() || raft.leader_begins_at() != Index{} || group.deleted) {
     groups_.apply_trims(group);
@@ -142,13 +147,26 @@ void Shard::look_after(group::Group& group) {
 
 // --- the time --------------------------------------------------------------------------------
 
-void Shard::on_tick(std::int32_t) {
+void Shard::keep_time() {
   if (stopped_) return;
   const std::uint64_t now = io_.now_ns();
-  const std::uint64_t passed =
-      std::clamp<std::uint64_t>((now - last_tick_ns_) / tick_ns_, 1, kTicksAtOnceMax);
-  last_tick_ns_ = now;
-  io_.timer(tick_, now + tick_ns_);
+  if (const std::uint64_t passed = tick_pace_.on_round(now); passed > 0) on_tick(passed);
+  if (!tick_.pending()) {
+    io_.timer(tick_, tick_pace_.set_timer(now, ticks_may_be_late()));
+  } else if (tick_pace_.timer_is_late() && !ticks_may_be_late()) {
+    io_.cancel(tick_);
+  }
+}
+
+/// Ticks tell followers of commits, and time the election after a leader's process has ended.
+bool Shard::ticks_may_be_late() const {
+  const auto is_calm = [](const auto& link) { return link->up() && !link->has_readers(); };
+  return !stopping_ && !leadership_.hands_over() &&
+         std::ranges::all_of(members_.links().all(), is_calm);
+}
+
+void Shard::on_tick(std::uint64_t passed) {
+  const std::uint64_t now = io_.now_ns();
   if (reporter_.due(now)) report_states(now);
   watch_disk(passed);
   admission_.tick(passed);

@@ -34,6 +34,7 @@
 #include "engine/shard/common/mailbox.h"
 #include "engine/shard/common/reporter.h"
 #include "engine/shard/common/shard_options.h"
+#include "engine/shard/common/tick_pace.h"
 #include "engine/shard/inbound/connections.h"
 #include "engine/shard/inbound/hellos.h"
 #include "engine/shard/meter.h"
@@ -117,7 +118,10 @@ class Shard : private storage::GroupCommit::Events,
   void look_after(group::Group& group);
 
   // The time.
-  void on_tick(std::int32_t result);
+  void on_timer(std::int32_t) {}  // it only causes a round
+  void keep_time();
+  [[nodiscard]] bool ticks_may_be_late() const;
+  void on_tick(std::uint64_t passed);
   void watch_disk(std::uint64_t passed_ticks);
   [[nodiscard]] bool tick(group::Group& group, std::uint64_t passed_ticks);
   void look_at_doubt(std::uint64_t passed_ticks);
@@ -222,9 +226,10 @@ class Shard : private storage::GroupCommit::Events,
                 connections_, upkeep_, hellos_, admission_, reporter_, certificates_, slow_disk_,
                 clock_, disk_blocked_ticks_, states_}};
 
-  io::Completion tick_{io::Completion::bind<&Shard::on_tick>(this)};
+  io::Completion tick_{io::Completion::bind<&Shard::on_timer>(this)};
   io::Completion wake_{io::Completion::bind<&Shard::on_wake>(this)};
-  std::uint64_t last_tick_ns_ = 0;
+  TickPace tick_pace_;
+  std::uint64_t readers_until_ns_ = 0;  // until then, the groups that it follows count as read
   std::uint64_t next_expiry_ns_ = 0;
   std::uint64_t next_certificate_ns_ = 0;
   std::uint64_t tick_ns_ = 0;

@@ -362,8 +362,8 @@ void Shard::start() {
   look_at_members();
   upkeep_.start();
   for (const auto& group : groups_.all()) groups_.mark_dirty(*group);
-  last_tick_ns_ = io_.now_ns();
-  io_.timer(tick_, last_tick_ns_ + tick_ns_);
+  tick_pace_ = {tick_ns_, election_ticks(options_.config), io_.now_ns()};
+  io_.timer(tick_, io_.now_ns() + tick_ns_);
   io_.wait_for_wake(wake_, mailbox_->waker());
   connections_.start();
   states_.start();

@@ -24,6 +24,7 @@ namespace {
 
 constexpr NodeId kSelf{1}, kPeer{2};
 constexpr std::uint32_t kBatchBytesMax = 32u << 10;
+constexpr std::uint32_t kBeatMs = 50;
 constexpr const char* kCluster = "test";
 
 class PeerLinkTest : public testing::Test, private client::FakePeer, private PeerLink::Events {
@@ -44,7 +45,9 @@ class PeerLinkTest : public testing::Test, private client::FakePeer, private Pee
             .self = {.cluster_name = kCluster, .node = kSelf, .shards = 1, .groups = 2},
             .batch_bytes_max = kBatchBytesMax,
             .catch_up = {.bytes_per_s_min = 1, .commit_bytes_max = 1},
-            .silence_ns_max = 1'000'000'000},
+            .silence_ns_max = 1'000'000'000,
+            .beat_ns = kBeatMs * 1'000'000,
+            .requeue_ns = kBeatMs * 1'000'000},
         node_.commit(), *directories_, events);
     connect();
   }
@@ -80,6 +83,40 @@ class PeerLinkTest : public testing::Test, private client::FakePeer, private Pee
     link_->want(node_.group());
     link_->pump();
     io_.run_ms(1);
+  }
+
+  /// As a shard does it. Returns true if a frame has left.
+  bool visit() {
+    sent_.clear();
+    queue_entries(node_.group(), {&link_, 1});
+    link_->pump();
+    io_.run_ms(1);
+    return !sent_.empty();
+  }
+  /// The peer has the whole log, and its answer has these flags.
+  void acknowledge(std::uint16_t flags) {
+    const Index last = raft().log().last_index();
+    raft().step(kPeer, raft::AppendReply{.term = raft().term(), .match_index = last});
+    const wire::AppendReply reply(raft().term().value(), last.value(), 0, 0, 0,
+                                  node_.group().id.value(), 0, 0, flags);
+    flatbuffers::FlatBufferBuilder envelope;
+    const auto replies = envelope.CreateVectorOfStructs(&reply, 1);
+    envelope.Finish(wire::CreatePeerMessages(envelope, 0, 0, 0, replies));
+    io_.peer_sends(socket_, net::make_frame(FrameKind::kPeerMessages, envelope));
+    io_.run_ms(1);
+  }
+  /// Commits `count` batches, each after a pause. Then the news of the last commit is due.
+  void commit(int count, std::uint32_t pause_ms, std::uint16_t flags) {
+    for (int i = 0; i < count; ++i) {
+      io_.run_ms(pause_ms);
+      link_->tick();
+      ASSERT_EQ(node_.propose(100).answer, group::Proposed::Answer::kPlaced);
+      while (raft().durable_index() < raft().log().last_index()) node_.write();
+      ASSERT_TRUE(visit()) << "entries never wait";
+      acknowledge(flags);
+    }
+    raft().tick();
+    ASSERT_TRUE(raft().append_due(kPeer));
   }
 
   client::FakeIo io_;
@@ -158,6 +195,27 @@ TEST_F(PeerLinkTest, S128_ANewConnectionBeginsWithASmallFrame) {
   raft().step(kPeer, raft::AppendReply{.term = raft().term(), .match_index = Index(4)});
   send_what_is_due();
   EXPECT_GT(sent_.size(), kLargeBytes);
+}
+
+TEST_F(PeerLinkTest, TheCommitIndexWaitsOnlyForFrequentEntriesToAFollowerWithoutReaders) {
+  send_what_is_due();
+  acknowledge(kReplyHasNoReaders);
+  commit(10, /*pause_ms=*/100, kReplyHasNoReaders);
+  EXPECT_TRUE(visit()) << "entries are rare";
+  commit(30, /*pause_ms=*/25, /*flags=*/0);
+  EXPECT_TRUE(visit()) << "the follower has readers, or an older version";
+
+  commit(1, /*pause_ms=*/1, kReplyHasNoReaders);
+  EXPECT_FALSE(visit());
+  io_.run_ms(kBeatMs);
+  EXPECT_TRUE(visit()) << "no entries came";
+
+  commit(1, /*pause_ms=*/1, kReplyHasNoReaders);
+  EXPECT_FALSE(visit());
+  link_->queue_control(node_.group().id,
+                       {.kind = raft::Control::Kind::kConfirm, .term = raft().term()});
+  EXPECT_TRUE(visit());
+  EXPECT_FALSE(raft().append_due(kPeer)) << "it has left with the other message";
 }
 
 TEST_F(PeerLinkTest, ALeaderThatHasCommittedAllHasWorkOnlyForItsHeartbeats) {

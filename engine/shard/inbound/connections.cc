@@ -233,7 +233,7 @@ void Connections::repeat_welcome(Inbound& client) {
 void Connections::flush() {
   for (Inbound* const inbound : active_) {
     if (inbound->ends()) continue;
-    if (replication::PeerSession* peer = inbound->peer()) peer_requests_.flush(*peer);
+    if (replication::PeerSession* peer = inbound->peer()) peer_requests_.settle(*peer);
     if (serving::ClientSession* client = inbound->client()) client_requests_.flush(*client);
     inbound->connection->pump();
   }
@@ -261,7 +261,7 @@ void Connections::tick(std::uint32_t passed_ticks) {
   if (accept_due_) accept();
   for (Inbound* const inbound : active_) {
     if (inbound->peer() == nullptr) continue;
-    inbound->peer()->heard = false;
+    inbound->peer()->heard = inbound->peer()->awaits_write = false;
     watch(*inbound, passed_ticks);
   }
 }
