@@ -59,6 +59,11 @@ void take_addresses(BenchSettings& settings, const BenchCluster& cluster) {
   report.tmpfs = on_tmpfs(cluster.directory());
   if (settings.quiet) return;
   fmt::print(stderr, "starting {} in {}\n", counted(report.nodes, "node"), cluster.directory());
+  if (report.groups < report.shards)
+    fmt::print(stderr,
+               "WARNING: only {} of the {} threads of a node get a load, because a group runs on "
+               "one thread: choose at least as many --groups\n",
+               report.groups, report.shards);
   if (report.tmpfs)
     fmt::print(stderr,
                "WARNING: {} is in memory (tmpfs): the figures say nothing about durable writes; "

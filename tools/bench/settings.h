@@ -1,6 +1,7 @@
 // The settings of a benchmark.
 #pragma once
 
+#include <cstdint>
 #include <functional>
 #include <string>
 
@@ -18,11 +19,17 @@ struct BenchSettings {
   bool keep = false;              // leave them behind
   bool force = false;             // a given cluster: write also behind entries of others
   bool pin = false;               // bind the nodes' threads to cores
+  std::uint64_t tail_bytes = 0;   // of each of those threads; 0: a node's default
   bool recycle = true;            // own cluster: warm up until segments were recycled
   double warm_up_s = 1;           // then, load for so long before measuring
   bool quiet = false;             // write nothing to stderr
   std::function<void()> on_turn;  // at least every 100 ms, from within; may be empty
 };
+
+/// Gives many threads smaller tails, and smaller segments unless `keeps_segments`. With a node's
+/// defaults, three nodes with 16 threads would need 3 GiB of memory and 20 GiB of files, and would
+/// not have used them once by the end of the warm-up. One or two threads keep the defaults.
+void fit_to_shards(BenchSettings& settings, bool keeps_segments);
 
 /// The checks that need more than one of the settings; throws UsageError. Sets the limits of the
 /// client that follow from them.

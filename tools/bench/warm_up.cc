@@ -18,8 +18,8 @@ namespace {
 
 constexpr std::uint64_t kRecycleNsMax = 30 * kSecondNs;
 constexpr std::string_view kAwaited = "the nodes reuse segment files";
-/// Kept while filling, beyond what the load itself keeps: what is trimmed is given back a moment
-/// later.
+/// Kept on each thread while filling, beyond what the load itself keeps: what is trimmed is given
+/// back a moment later.
 constexpr std::uint64_t kSegmentsMore = 2;
 /// Large entries fill fast, but each group keeps some dozens of them: with many groups smaller
 /// ones.
@@ -28,6 +28,11 @@ constexpr std::uint64_t kFillGroupsBytes = 4u << 20;  // entry bytes, summed ove
 constexpr std::uint64_t kFillBytesInFlight = 16u << 20;
 /// The nodes have so much in memory. To read all entries back from disk would take seconds.
 constexpr std::uint64_t kFillComparedBytes = 16u << 20;
+
+/// The threads of a node that have a group. They are the first ones.
+std::uint32_t busy_shards(const BenchReport& report) {
+  return std::min(report.shards, report.groups);
+}
 
 /// Leaves only the newest entries of each group to be compared.
 void forget_older(BenchLoad& load, std::uint64_t entry_bytes) {
@@ -61,7 +66,7 @@ BenchFilling fill(BenchLoop& loop, BenchSettings& settings, SegmentWatch& watch)
                   .run_id = run_id},
                  payload);
   const BenchRetention retention(
-      {.bytes = report.retain_bytes + kSegmentsMore * report.segment_bytes,
+      {.bytes = report.retain_bytes + kSegmentsMore * busy_shards(report) * report.segment_bytes,
        .groups = report.groups,
        .entry_bytes = entry_bytes,
        .outstanding = outstanding});
@@ -99,7 +104,7 @@ BenchFilling recycle_segments(BenchLoop& loop, BenchSettings& settings) {
   loop.begin_phase(
       fmt::format("warming up until {}, for {} s at most", kAwaited, kRecycleNsMax / kSecondNs));
   const std::uint64_t began_ns = monotonic_ns();
-  SegmentWatch watch(loop.nodes()->cluster().shard_directories(1));
+  SegmentWatch watch(loop.nodes()->cluster().shard_directories(busy_shards(settings.report)));
   BenchFilling left = fill(loop, settings, watch);
   std::string reached = "past the first recycled segment";
   if (!watch.all_settled()) reached += ", but new files follow";

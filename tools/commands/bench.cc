@@ -84,7 +84,8 @@ void Bench::declare_cluster(OptionSet& options) {
   options.size("batch-bytes-max", asked_.batch_bytes_max, {4096, 16u << 20},
                "largest batch, of the client and of the nodes that bench starts");
   options.size("segment-bytes", asked_.segment_bytes, {1u << 20, 2ull << 30},
-               "size of a segment file of the nodes that bench starts");
+               "size of a segment file of the nodes that bench starts; with more than two "
+               "--shards the default is smaller");
   options.number("writes-inflight-max", asked_.writes_inflight_max, {1, 16},
                  "disk writes at the same time, of the nodes that bench starts");
   options.size("inflight-bytes-max", asked_.inflight_bytes_max, {1u << 16, 1ull << 40},
@@ -158,7 +159,10 @@ int Bench::run(const OptionSet& options) {
   if (!asked_.embedded) name_cluster(settings_.target);
   settings_.recycle = recycle_ || !options.given("warmup-seconds");
   // Several nodes share the cores of this machine: the scheduler places them better than pinning.
-  settings_.pin = asked_.nodes == 1 && options.given("shards");
+  // So it does with more threads than cores.
+  settings_.pin =
+      asked_.nodes == 1 && options.given("shards") && asked_.shards <= machine_info().cores;
+  fit_to_shards(settings_, options.given("segment-bytes"));
   if (asked_.rate > 0 && !options.given("outstanding")) asked_.outstanding = 0;
   if (!options.given("retain"))
     asked_.retain_bytes = std::max(asked_.retain_bytes, 2 * asked_.backlog_bytes);

@@ -20,6 +20,7 @@
 #include "tools/tune/plot.h"
 #include "tools/tune/report.h"
 #include "tools/tune/run.h"
+#include "wire/feature_set.h"
 
 namespace sluice::tools {
 namespace {
@@ -70,6 +71,8 @@ void Tune::declare(OptionSet& options) {
   options.size("entry-bytes", report_.entry_bytes, {BenchPayload::kHeaderBytes, 1u << 20},
                "size of an entry");
   options.number("nodes", report_.nodes, {1, 7}, "number of nodes, all on this machine");
+  options.number("shards", report_.shards, {1, kNodeShardsMax},
+                 "threads of each node; each thread has one group, and an equal part of the load");
   options.real("seconds", seconds_, 86'400, "duration of the whole search");
   options.text(
       "out", out_, "FILE",

@@ -140,6 +140,7 @@ Json tune_json(const TuneReport& report) {
   json["changes_settings"] = changes_settings(report);
   json["entry_bytes"] = report.entry_bytes;
   json["nodes"] = report.nodes;
+  json["shards"] = report.shards;
   json["disk"] = probe_json(report.disk, report.probes);
   json["chosen"] = result_json(chosen);
   Json& points = json["points"] = Json::array();
@@ -194,6 +195,7 @@ std::string tune_toml(const TuneReport& report) {
       "# The load at which this was measured, for `sluice bench` alone.\n"
       "[bench]\nentry_bytes = {}\noutstanding = {}\nnodes = {}\n",
       report.entry_bytes, point.outstanding, report.nodes);
+  if (report.shards > 1) text += fmt::format("shards = {0}\ngroups = {0}\n", report.shards);
   if (point.rate > 0) text += fmt::format("rate = {:.0f}\n", point.rate);
   return text;
 }

@@ -16,8 +16,9 @@ struct TuneReport {
   TuneGoal goal;
   std::uint64_t entry_bytes = 256;
   std::uint32_t nodes = 3;
-  double seconds_each = 0;  // measured at each point
-  bool complete = false;    // neither stopped nor out of time
+  std::uint32_t shards = 1;  // each has one group
+  double seconds_each = 0;   // measured at each point
+  bool complete = false;     // neither stopped nor out of time
   DiskFacts disk;
   std::vector<ProbeResult> probes;
   std::vector<TuneResult> results;  // one for each point

@@ -147,6 +147,7 @@ TuneResult TuneRun::measure(const TunePoint& point, const char* content) {
   BenchSettings settings;
   BenchReport& asked = settings.report;
   asked.nodes = report_.nodes;
+  asked.shards = asked.groups = report_.shards;
   asked.entry_bytes = report_.entry_bytes;
   asked.outstanding = point.outstanding;
   asked.rate = point.rate;
@@ -167,6 +168,7 @@ TuneResult TuneRun::measure(const TunePoint& point, const char* content) {
     const double left = left_s();
     show(now_, spent_s / std::max(spent_s + left, 1e-3), left);
   };
+  fit_to_shards(settings, /*keeps_segments=*/false);
   check_settings(settings);
   const BenchReport found = run_bench(std::move(settings));
   if (found.interrupted) throw Stopped();
