@@ -99,7 +99,7 @@ def summary(result: Result) -> str:
     if "new_share" in result:
         return f"{result['new']} new and {result['recycled']} recycled files"
     if POLL_CPU in result:
-        return f"{result[POLL_BYTES]:,.0f} bytes/s, {result[POLL_CPU]:.2f} ms a second, with{'out' * (not result['session'])} a session"
+        return f"{result[POLL_BYTES]:,.0f} bytes/s, {result[POLL_CPU]:.0f} us a poll, with{'out' * (not result['session'])} a session"
     parts = [f"{result['entries_per_s']:,.0f} entries/s"]
     if "threads" in result:
         share, name = max((share, name) for node in result["threads"] for name, share in node.items())

@@ -6,13 +6,13 @@ from typing import Any
 
 from . import plots
 from .report import machine_lines, table
-from .rows import (BUSIEST, CONSUMED, CPU, INSTRUCTIONS, MEMORY_MIB, NEW_FILES, NODE_CPU, NODE_NS, P99, POLL_BYTES, POLL_CPU, RATE,
-                   ROWS, START_S, Curve, Line, Run, curves, not_slower)
+from .rows import (BUSIEST, CONSUMED, CPU, INSTRUCTIONS, MEMORY_MIB, NEW_FILES, NODE_CPU, NODE_NS, P99, POLL_BYTES, POLL_CPU,
+                   POLL_NODE_CPU, RATE, ROWS, START_S, Curve, Line, Run, curves, not_slower)
 from .summary import Spread, number, take
 
 UNITS = {RATE: "entries/s", P99: "ms", NEW_FILES: "", CONSUMED: "entries/s read", CPU: "us an entry",
          NODE_CPU: "us an entry", MEMORY_MIB: "MiB", START_S: "s", INSTRUCTIONS: "instructions",
-         NODE_NS: "ns a byte", BUSIEST: "", POLL_BYTES: "bytes/s", POLL_CPU: "ms a second"}
+         NODE_NS: "ns a byte", BUSIEST: "", POLL_BYTES: "bytes/s", POLL_CPU: "us", POLL_NODE_CPU: "ms a second"}
 FEW_CORES = ("All threads shared {cores} cores, under the same load at each point. The curve shows how the work divides among threads, and "
              "what that costs. This is evidence for a machine with more cores, and no measurement of one.\n")
 DRIVEN = "Its nodes ran under the newer `sluice bench` and its client library."

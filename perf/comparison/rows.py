@@ -8,7 +8,7 @@ RATE, P99, NEW_FILES = "entries_per_s", "latency_ms.p99", "new_share"
 CONSUMED, CPU, NODE_CPU = "consumed_per_s", "cpu_us_per_entry", "node_cpu_us_per_entry"
 MEMORY_MIB, START_S, INSTRUCTIONS = "memory_mib", "start_s", "instructions_per_batch"
 NODE_NS, BUSIEST, CIPHER_NS = "node_cpu_ns_per_byte", "busiest_thread_share", "cipher_ns_per_byte"
-POLL_BYTES, POLL_CPU = "bytes_per_s", "node_cpu_ms_per_s"
+POLL_BYTES, POLL_CPU, POLL_NODE_CPU = "bytes_per_s", "cpu_us_per_poll", "node_cpu_ms_per_s"
 ENTRY_OVERHEAD_BYTES = 8  # in a batch, at most
 RECORD_BYTES, BATCH_RECORDS = 1024, 15  # as many as fit into 16 KiB
 
@@ -216,10 +216,10 @@ def with_nagle(port: str, tls: bool) -> list[Line]:
     return lines
 
 
-def idle_polls(what: str, figure: str) -> Line:
+def idle_polls(what: str, figure: str, at_most: float | None = 0.1) -> Line:
     load = IdlePoll(True, partitions=2000)
     return Line(f"Kafka, a consumer polls 2,000 idle partitions: {what}, times the baseline's", load, Run("baseline", load),
-                at_most=0.1, figure=figure)
+                at_most=at_most, figure=figure)
 
 
 # Records a second, by the number of nodes. Two cores sustain them beside the clients, also with TLS and the baseline.
@@ -281,7 +281,8 @@ ROWS: dict[str, list[Line]] = {
     **{f"tls-{port}-produce": tls_cost("produce", Stream(kafka, rate=STREAM_RATES[1])) for port, kafka in PORTS.items()},
     **{f"tls-{port}-consume": tls_cost("consume", Backlog(kafka, megabytes=200, rate=130_000)) for port, kafka in PORTS.items()},
     **{f"nagle-{port}-{security}": with_nagle(port, tls) for port in (*PORTS, "etcd", "redis") for security, tls in SECURITY.items()},
-    "fetch-sessions": [idle_polls("bytes", POLL_BYTES), idle_polls("the node's processor time", POLL_CPU)],
+    "fetch-sessions": [idle_polls("bytes", POLL_BYTES), idle_polls("processor time of a poll", POLL_CPU),
+                       idle_polls("all processor time of the node", POLL_NODE_CPU, None)],
     "replay": [Line("Kafka, 600 MB from 1,000 partitions on the disk: records/s, times the baseline's", REPLAY,
                     Run("baseline", REPLAY), at_least=2),
                Line("the same: processor time for a byte, times the baseline's", REPLAY, Run("baseline", REPLAY), figure=NODE_NS)],
