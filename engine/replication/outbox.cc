@@ -16,11 +16,19 @@ Index log_will_begin(const group::Group& group) {
   return first;
 }
 
-/// True if the follower has been sent the whole log. Precondition: Raft::append_due().
-bool is_up_to_date(const raft::Raft& raft, NodeId follower) {
+/// True if the follower has been sent the whole log, and lacks at most the commit of data. It acts
+/// on the commit of other entries also without readers: a trim, a new group, a changed user.
+/// Precondition: Raft::append_due().
+bool may_wait(const group::Group& group, NodeId follower) {
+  const raft::Raft& raft = group.raft;
   const raft::Progress& progress = *raft.progress(follower);
-  return progress.next_index() > raft.log().last_index() &&
-         progress.state() == raft::Progress::State::kReplicate && !progress.lacks_start();
+  if (progress.next_index() <= raft.log().last_index() ||
+      progress.state() != raft::Progress::State::kReplicate || progress.lacks_start()) {
+    return false;
+  }
+  if (progress.commit_sent() >= raft.commit_index()) return true;
+  const std::size_t batches = group.index.batch_count();
+  return batches > 0 && group.index.batch(batches - 1).kind == BatchKind::kData;
 }
 
 }  // namespace
@@ -65,7 +73,7 @@ void queue_entries(group::Group& group, std::span<const std::unique_ptr<PeerLink
   // leave something to send.
   for (const auto& link : links) {
     if (!link->lane().carries(group.id) || !group.raft.append_due(link->peer())) continue;
-    if (is_up_to_date(group.raft, link->peer())) {
+    if (may_wait(group, link->peer())) {
       link->want_notice(group);
     } else {
       link->want(group);

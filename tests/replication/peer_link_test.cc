@@ -218,6 +218,22 @@ TEST_F(PeerLinkTest, TheCommitIndexWaitsOnlyForFrequentEntriesToAFollowerWithout
   EXPECT_FALSE(raft().append_due(kPeer)) << "it has left with the other message";
 }
 
+TEST_F(PeerLinkTest, TheCommitOfAnEntryThatTheFollowerActsOnDoesNotWait) {
+  send_what_is_due();
+  acknowledge(kReplyHasNoReaders);
+  commit(30, /*pause_ms=*/25, kReplyHasNoReaders);
+  ASSERT_FALSE(visit()) << "the commit of data waits";
+
+  ASSERT_EQ(node_.groups().propose_trim(node_.group(), Index(2)).answer,
+            group::Proposed::Answer::kPlaced);
+  while (raft().durable_index() < raft().log().last_index()) node_.write();
+  ASSERT_TRUE(visit());
+  acknowledge(kReplyHasNoReaders);
+  raft().tick();
+  ASSERT_TRUE(raft().append_due(kPeer));
+  EXPECT_TRUE(visit());
+}
+
 TEST_F(PeerLinkTest, ALeaderThatHasCommittedAllHasWorkOnlyForItsHeartbeats) {
   const auto is_idle = [this] { return is_between_heartbeats(node_.group(), {&link_, 1}); };
   send_what_is_due();
