@@ -56,13 +56,14 @@ void check_node_program(const BenchReport& report) {
 
 void fit_to_shards(BenchSettings& settings, bool keeps_segments) {
   constexpr std::uint64_t kMiB = 1u << 20;
+  if (keeps_segments) return;
   BenchReport& report = settings.report;
   const auto part_of = [&](std::uint64_t usual_bytes, std::uint64_t chunks_min) {
     const std::uint64_t least = chunks_min * std::bit_ceil(std::max(report.batch_bytes_max, kMiB));
     return std::min(usual_bytes, std::max(least, std::bit_floor(2 * usual_bytes / report.shards)));
   };
   const Config usual;
-  if (!keeps_segments) report.segment_bytes = part_of(usual.segment_bytes, 8);
+  report.segment_bytes = part_of(usual.segment_bytes, 8);
   if (const std::uint64_t bytes = part_of(usual.tail_bytes, 16); bytes < usual.tail_bytes)
     settings.tail_bytes = bytes;
 }

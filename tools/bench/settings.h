@@ -26,9 +26,10 @@ struct BenchSettings {
   std::function<void()> on_turn;  // at least every 100 ms, from within; may be empty
 };
 
-/// Gives many threads smaller tails, and smaller segments unless `keeps_segments`. With a node's
-/// defaults, three nodes with 16 threads would need 3 GiB of memory and 20 GiB of files, and would
-/// not have used them once by the end of the warm-up. One or two threads keep the defaults.
+/// Gives many threads smaller segments and tails. With a node's defaults, three nodes with 16
+/// threads would need 3 GiB of memory and 20 GiB of files, and would not have used them once by the
+/// end of the warm-up. One or two threads keep the defaults. `keeps_segments` keeps the tails too:
+/// a report names only the segments' size, and equal options must mean equal nodes.
 void fit_to_shards(BenchSettings& settings, bool keeps_segments);
 
 /// The checks that need more than one of the settings; throws UsageError. Sets the limits of the

@@ -25,7 +25,7 @@ TEST(BenchSettings, ManyThreadsGetSmallerSegmentsAndTails) {
   EXPECT_EQ(fitted(8), std::pair(16, 16));
   EXPECT_EQ(fitted(64), std::pair(8, 16));
   EXPECT_EQ(fitted(64, 3u << 20), std::pair(32, 0)) << "a segment holds several batches";
-  EXPECT_EQ(fitted(8, 1u << 20, /*keeps_segments=*/true), std::pair(64, 16));
+  EXPECT_EQ(fitted(8, 1u << 20, /*keeps_segments=*/true), std::pair(64, 0));
 }
 
 }  // namespace
