@@ -110,6 +110,8 @@ ReadRequest ReadRequests::parse(const ClientSession& from, const wire::ClientRea
 
 Taken ReadRequests::take_read(ClientSession& from, const ReadRequest& request) {
   group::Group* group = groups_.find_log(request.group);
+  // A reader that polls never waits here, and also needs each commit at once (notice_pace.h).
+  if (group != nullptr) group->has_waiters = true;
   if (group == nullptr) {
     reply(from, request, nullptr, groups_.why_missing(request.group));
   } else if (request.from < group->index.first_index()) {
