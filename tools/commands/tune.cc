@@ -71,7 +71,7 @@ void Tune::declare(OptionSet& options) {
   options.size("entry-bytes", report_.entry_bytes, {BenchPayload::kHeaderBytes, 1u << 20},
                "size of an entry");
   options.number("nodes", report_.nodes, {1, 7}, "number of nodes, all on this machine");
-  options.number("shards", report_.shards, {1, kNodeShardsMax},
+  options.number("shards", report_.shards, {0, kNodeShardsMax},
                  "threads of each node; each thread has one group, and an equal part of the load");
   options.real("seconds", seconds_, 86'400, "duration of the whole search");
   options.text(
@@ -83,6 +83,9 @@ void Tune::declare(OptionSet& options) {
 }
 
 void Tune::check(const OptionSet& options) {
+  // In the part of a file that all commands share, it is meant for the nodes, and can be 0.
+  if (!options.given_here("shards")) report_.shards = 1;
+  if (report_.shards == 0) throw UsageError("--shards: choose at least 1");
   if (options.given("p99") && throughput_)
     throw UsageError("--p99 and --throughput: choose one of them");
   if (options.given("p99")) {
