@@ -18,7 +18,6 @@
 #include "engine/io/io.h"
 #include "engine/io/metadata_io.h"
 #include "engine/io/name_lookup.h"
-#include "engine/io/quick_ack.h"
 #include "engine/io/timer_heap.h"
 
 namespace sluice::io {
@@ -217,9 +216,7 @@ class SystemIo : public Io, public MetadataIo {
   }
   void on_received(const Completion& completion);
   void on_socket(int fd, Kind made_by);
-  /// Returns nullptr for a socket that this Io has dialled, and for a wrong descriptor.
-  [[nodiscard]] QuickAck* quick_ack_of(int fd);
-  void forget_quick_ack(int fd);
+  static void forget_quick_ack(int fd);
 
   void cancel_lookup(Completion& completion);
   void on_names_found(std::int32_t result);
@@ -230,9 +227,6 @@ class SystemIo : public Io, public MetadataIo {
   std::future<std::int32_t> metadata_file_;
   std::vector<Tenant*> tenants_;
   std::vector<int> directories_;  // that are open
-  /// By descriptor. A socket that moves to another Io leaves its entry to the next one that arrives
-  /// with its number. That one may stall once more.
-  std::vector<std::optional<QuickAck>> quick_acks_;
 
   struct Ready {
     Completion* completion;

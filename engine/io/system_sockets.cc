@@ -5,10 +5,15 @@
 #include <unistd.h>
 
 #include <algorithm>
+#include <array>
+#include <atomic>
 #include <cerrno>
 #include <cstring>
+#include <memory>
+#include <optional>
 
 #include "engine/io/fork_guard.h"
+#include "engine/io/quick_ack.h"
 #include "engine/io/system_io.h"
 
 namespace sluice::io {
@@ -125,38 +130,69 @@ std::string SystemIo::peer_address(Handle socket) const {
   return std::string(is_v6 ? "[" : "") + host + (is_v6 ? "]:" : ":") + port;
 }
 
-QuickAck* SystemIo::quick_ack_of(int fd) {
-  if (fd < 0) return nullptr;
-  const auto index = static_cast<std::size_t>(fd);
-  if (index >= quick_acks_.size()) quick_acks_.resize(index + 1, QuickAck());
-  return quick_acks_[index] ? &*quick_acks_[index] : nullptr;
+namespace {
+
+/// The rules of one descriptor. All Ios of the process share them, because a socket can move to
+/// another Io with each request, and its client would stall at each one.
+struct alignas(64) SocketAcks {
+  std::atomic<bool> is_in_use = false;
+  std::optional<QuickAck> rules = QuickAck();  // nothing for a dialled socket
+};
+
+/// The blocks are never freed. Descriptors above a million share their entries with lower ones.
+SocketAcks& acks_of(std::size_t fd) {
+  using Block = std::array<SocketAcks, 256>;
+  static constinit std::array<std::atomic<Block*>, 4096> blocks{};
+  std::atomic<Block*>& place = blocks[fd / std::tuple_size_v<Block> % blocks.size()];
+  Block* block = place.load(std::memory_order_acquire);
+  if (block == nullptr) {
+    auto made = std::make_unique<Block>();
+    if (place.compare_exchange_strong(block, made.get())) block = made.release();
+  }
+  return (*block)[fd % block->size()];
 }
 
+/// A socket has one thread at a time. If not, this skips `use`: a forked child would wait forever.
+template <class Use>
+void with_quick_ack(int fd, Use use) {
+  if (fd < 0) return;
+  SocketAcks& acks = acks_of(static_cast<std::size_t>(fd));
+  if (acks.is_in_use.exchange(true, std::memory_order_acquire)) return;
+  use(acks.rules);
+  acks.is_in_use.store(false, std::memory_order_release);
+}
+
+}  // namespace
+
 void SystemIo::forget_quick_ack(int fd) {
-  const auto index = static_cast<std::size_t>(fd);
-  if (index < quick_acks_.size()) quick_acks_[index].emplace();
+  with_quick_ack(fd, [](std::optional<QuickAck>& rules) { rules.emplace(); });
 }
 
 // The other side of a dialled socket is a node, which does not use Nagle's algorithm.
 void SystemIo::on_socket(int fd, Kind made_by) {
-  forget_quick_ack(fd);
-  if (made_by == Kind::kConnect && quick_ack_of(fd) != nullptr) {
-    quick_acks_[static_cast<std::size_t>(fd)].reset();
-  }
+  if (made_by != Kind::kConnect) return forget_quick_ack(fd);
+  with_quick_ack(fd, [](std::optional<QuickAck>& rules) { rules.reset(); });
 }
 
 void SystemIo::before_recv(Handle socket) {
-  QuickAck* const rules = quick_ack_of(descriptor(socket));
-  if (rules != nullptr && rules->on_wait(now_ns_)) acknowledge(descriptor(socket));
+  bool is_due = false;
+  with_quick_ack(descriptor(socket), [&](std::optional<QuickAck>& rules) {
+    is_due = rules && rules->on_wait(now_ns_);
+  });
+  if (is_due) acknowledge(descriptor(socket));
 }
 
 void SystemIo::before_send(Handle socket) {
-  if (QuickAck* const rules = quick_ack_of(descriptor(socket))) rules->on_send();
+  with_quick_ack(descriptor(socket), [](std::optional<QuickAck>& rules) {
+    if (rules) rules->on_send();
+  });
 }
 
 void SystemIo::on_received(const Completion& completion) {
-  const auto fd = static_cast<int>(completion.io_state[kFd]);
-  if (QuickAck* const rules = quick_ack_of(fd)) rules->on_received(now_ns_);
+  with_quick_ack(static_cast<int>(completion.io_state[kFd]),
+                 [this](std::optional<QuickAck>& rules) {
+                   if (rules) rules->on_received(now_ns_);
+                 });
 }
 
 void SystemIo::shutdown(Handle socket) { (void)::shutdown(descriptor(socket), SHUT_RDWR); }

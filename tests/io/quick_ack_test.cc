@@ -152,5 +152,12 @@ TEST_F(QuickAckTest, ADialledSocketIsLeftToTheKernel) {
   EXPECT_GT(delayed, 0);
 }
 
+TEST_F(QuickAckTest, ASocketKeepsItsRulesAtAnotherIo) {
+  io_ = make({});
+  int delayed = 0;
+  for (int i = 0; i < 16; ++i) delayed += delays_ack_of_a_byte(server_, client_) ? 1 : 0;
+  EXPECT_GT(delayed, 0);  // the rules of a new socket would acknowledge all of these
+}
+
 }  // namespace
 }  // namespace sluice::io
