@@ -2,9 +2,11 @@
 
 import json
 
+from kafka.protocol.produce import ProduceRequest
+
 from harness.env import wait_until
 from kafka_case import KafkaCase
-from raw_client import LATEST, batch, fetch_request, fetched, produce_request, produced, records
+from raw_client import LATEST, UNKNOWN_PRODUCER, batch, fetch_request, fetched, produce_request, produced, records
 
 PARTITIONS = range(4)
 
@@ -93,3 +95,29 @@ class ThreadsTest(KafkaCase):
         served.pop().close()
         wait_until(serve_another, "the free place is taken")
         self.assertEqual(self.node.stop(), 0)
+
+
+class ThreadsLongTest(KafkaCase):
+    def setUp(self):
+        super().setUp()
+        self.node = self.kafka_cluster(size=1).nodes[1]
+        self.create_topic("t")
+
+    def test_a_request_with_more_new_producers_than_the_cache_holds_is_answered(self):
+        """All of them wait for the log, so none can leave the cache."""
+        batches = [(0, batch([b""], producer, 0, 1)) for producer in range(1, 190_001)]
+        client = self.connect(self.node)
+        client.send(ProduceRequest[7](None, -1, 10_000, [("t", batches)]), produce_request("t", batch([b"next"])))
+        self.assertEqual([result[1] for result in client.receive().topics[0][1]], [UNKNOWN_PRODUCER] * len(batches))
+        self.assertEqual(produced(client.receive()).error, 0)
+
+    def test_floods_of_small_requests_keep_their_order(self):
+        values = [b"%d" % number for number in range(2_000)]
+        clients = [self.connect(self.node) for _ in range(32)]
+        for name, client in enumerate(clients):
+            client.send(*(produce_request("t", batch([b"%d %s" % (name, value)]), acks=0) for value in values))
+        for client in clients:
+            self.assertEqual(client.produce("t", batch([b"end end"])).error, 0)
+        stored = [line.encode().split() for line in self.consume("t")]
+        for name in range(len(clients)):
+            self.assertEqual([value for who, value in stored if who == b"%d" % name], values)

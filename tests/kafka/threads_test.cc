@@ -33,6 +33,21 @@ TEST(KafkaMemory, EachThreadSeesWhatAllHold) {
   for (const auto& part : parts) EXPECT_LE(part->used_bytes(), kMax / 64);
 }
 
+TEST(KafkaMemory, NoThreadIsFullWithoutTheOthersKnowing) {
+  constexpr std::size_t kMax = 1u << 20, kLittle = kMax / 256;
+  const auto whole = std::make_shared<Memory>(kMax);
+  const auto one = std::make_shared<Memory>(whole, 2), other = std::make_shared<Memory>(whole, 2);
+  Hold large(other), little(one);
+  large.set(kMax / 2);
+  EXPECT_FALSE(other->is_nearly_full());
+  large.set(kMax - 1);
+  large.set(kMax - kLittle);
+  little.set(kLittle);
+  ASSERT_TRUE(one->is_full());
+  ASSERT_FALSE(other->is_full());
+  EXPECT_TRUE(other->is_nearly_full());
+}
+
 TEST(KafkaShortage, OneConnectionOfAllThreadsOverdrawsAndTheSmallestRequestIsNext) {
   Shortage shortage;
   EXPECT_TRUE(shortage.ask_for_overdraft({900, 1, 0}));

@@ -70,7 +70,7 @@ void ShardService::request_stop() {
 }
 
 void ShardService::wait() {
-  if (has_started_) ended_.get_future().wait();
+  if (has_started_) end_.wait();
 }
 
 void ShardService::on_turn(LocalClient& client) {
@@ -89,10 +89,11 @@ void ShardService::on_turn(LocalClient& client) {
 
 /// Does all that needs no waiting. The jobs come first: a request must see the changes that other
 /// shards reported before it arrived.
-void ShardService::turn() {
+bool ShardService::turn() {
   Parts& parts = *parts_;
   is_in_turn_ = true;
   parts.loop.begin_round();
+  parts.listener.begin_turn();
   parts.logs.retry();
   for (bool again = true; again;) {
     again = parts.loop.run_jobs();
@@ -102,11 +103,17 @@ void ShardService::turn() {
   }
   parts.logs.flush();
   is_in_turn_ = false;
-  if (phase_ == Phase::kServes) return parts.loop.end_round();
-  if (!parts.listener.has_ended() || !parts.loop.has_ended()) return;
+  if (phase_ == Phase::kServes) {
+    if (parts.listener.has_deferred()) parts.loop.waker().wake();
+    parts.loop.end_round();
+    return true;
+  }
+  if (!parts.listener.has_ended() || !parts.loop.has_ended()) return true;
   parts.loop.io().remove_tenant(*this);
   phase_ = Phase::kEnded;
-  ended_.set_value();
+  std::promise<void> ended = std::move(ended_);
+  ended.set_value();
+  return false;
 }
 
 void ShardService::begin_stop() {
@@ -123,7 +130,7 @@ void ShardService::on_io_end() {
   if (--shared_.running_shards == 0)
     for (ShardService* const service : shared_.services) service->request_stop();
   io::Io& io = parts_->loop.io();
-  for (turn(); phase_ != Phase::kEnded; turn()) io.run_once();
+  while (turn()) io.run_once();
 }
 
 void ShardService::on_append(std::uint64_t tag, const client::AppendOutcome& outcome) {

@@ -54,7 +54,8 @@ class ShardService final : private LocalEvents, private io::Tenant {
  private:
   struct Parts;
 
-  void turn();
+  /// After false the service has ended, and another thread may destroy it.
+  bool turn();
   void begin_stop();
 
   void on_turn(LocalClient& client) override;
@@ -67,6 +68,7 @@ class ShardService final : private LocalEvents, private io::Tenant {
   Shared& shared_;
   const std::size_t shard_;
   std::promise<void> started_, ended_;
+  std::future<void> end_ = ended_.get_future();
   std::atomic<bool> has_started_ = false;
 
   // Of the shard's thread.

@@ -97,8 +97,12 @@ void Appender::admit(GroupId group, const RecordBatch& batch, Done done) {
       batch.base_sequence < 0) {
     return done({ErrorCode::kInvalidRecord, "the producer's id, epoch or sequence is invalid"}, -1);
   }
-  if (producers_.size() >= kProducersCachedMax && !producers_.contains({group, id}))
+  // Those that wait stay. Without room for as many again, each new one would scan them all.
+  if (producers_.size() >= std::max(kProducersCachedMax, 2 * kept_producers_) &&
+      !producers_.contains({group, id})) {
     std::erase_if(producers_, [](const auto& entry) { return !entry.second.waits; });
+    kept_producers_ = producers_.size();
+  }
   append_idempotent({group, id}, batch, std::move(done), /*confirmed=*/false);
 }
 

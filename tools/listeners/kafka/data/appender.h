@@ -8,6 +8,7 @@
 // admits and orders them. Batches from one thread arrive there in the order of their calls.
 #pragma once
 
+#include <cstddef>
 #include <cstdint>
 #include <functional>
 #include <map>
@@ -75,6 +76,7 @@ class Appender {
   Logs& logs_;
   const std::vector<Appender*>& all_;
   std::map<Key, Producer> producers_;  // only a cache, except for those that wait
+  std::size_t kept_producers_ = 0;     // when it was last emptied
 };
 
 }  // namespace sluice::kafka

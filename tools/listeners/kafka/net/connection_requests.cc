@@ -112,6 +112,7 @@ void Connection::begin_requests() {
     const std::optional<Slice> request = input_.request();
     if (!request) return;
     has_request_ = true;
+    if (!listener_->has_time()) return listener_->defer(id_);
     const bool produces = is<ProduceRequest>(*request);
     // A producer keeps its overdraft until its request may begin. Otherwise one connection after
     // the other would fill a large buffer.

@@ -17,6 +17,8 @@ constexpr std::uint64_t kRecheckNs = 5 * kMsNs;
 /// long.
 constexpr std::size_t kStalledBytesMin = 64u << 10;
 constexpr std::uint64_t kStalledNs = 1000 * kMsNs;
+/// After so long, a shard begins no further request before its own work.
+constexpr std::chrono::milliseconds kTurn{10};
 
 std::string why_refused(std::size_t connection_count) {
   return fmt::format("the listener has {} connections: raise --kafka-connections-max",
@@ -53,6 +55,11 @@ bool Listener::settle() {
   if (!starved_.empty() && !memory_->is_full())
     for (const std::uint64_t id : std::exchange(starved_, {})) touch(id);
   bool had_news = false;
+  for (; !deferred_.empty() && has_time(); had_news = true) {
+    const std::uint64_t id = deferred_.front();
+    deferred_.pop_front();
+    if (!ports_.advance(id)) forget(id);
+  }
   for (; !held_back_.empty() && may_produce(); had_news = true) {
     const std::uint64_t id = held_back_.front();
     held_back_.pop_front();
@@ -80,6 +87,17 @@ void Listener::end_overdraft(std::uint64_t id) {
 
 void Listener::hold_back(std::uint64_t id) {
   if (std::ranges::find(held_back_, id) == held_back_.end()) held_back_.push_back(id);
+}
+
+bool Listener::has_time() {
+  if (thread_ == control_thread()) return true;
+  const auto now = std::chrono::steady_clock::now();  // the loop's clock stands still in a turn
+  if (!turn_end_) turn_end_ = now + kTurn;
+  return now < *turn_end_;
+}
+
+void Listener::defer(std::uint64_t id) {
+  if (std::ranges::find(deferred_, id) == deferred_.end()) deferred_.push_back(id);
 }
 
 void Listener::note_refusal(std::string_view address, std::string_view why) {
@@ -127,7 +145,8 @@ void Listener::sweep() {
   }
   has_holders_ = !holders.empty();
   shared_.shortage.set_holders(thread_, std::move(holders));
-  if (memory_->is_full()) close_stalled();
+  // Otherwise the fetches of another thread could wait forever for the holders of this one.
+  if (memory_->is_nearly_full()) close_stalled();
 }
 
 void Listener::close_stalled() {

@@ -5,6 +5,7 @@
 #pragma once
 
 #include <atomic>
+#include <chrono>
 #include <cstddef>
 #include <cstdint>
 #include <deque>
@@ -62,6 +63,10 @@ class Listener {
 
   /// For the control thread. Takes `socket`, which listens.
   void accept_from(io::Handle socket);
+  /// For a shard: gives the connections their time for one round of its loop.
+  void begin_turn() { turn_end_.reset(); }
+  /// Returns true if requests wait for the next turn.
+  [[nodiscard]] bool has_deferred() const { return !deferred_.empty(); }
   /// Advances the connections that have news. Returns false if there were none.
   bool settle();
   /// Closes all connections, and accepts no more.
@@ -90,6 +95,10 @@ class Listener {
   [[nodiscard]] bool may_produce() const { return !memory_->is_full() || !producing_->is_full(); }
   /// Advances the connection when may_produce() is true.
   void hold_back(std::uint64_t id);
+  /// Returns false if requests have used up this turn of the shard. Raft waits for its end.
+  [[nodiscard]] bool has_time();
+  /// Advances the connection in a later turn.
+  void defer(std::uint64_t id);
   /// Logs why a connection ends.
   void note_refusal(std::string_view address, std::string_view why);
 
@@ -111,8 +120,10 @@ class Listener {
   std::vector<std::pair<std::uint64_t, std::size_t>> leaving_;  // ids, and their next threads
   std::set<std::uint64_t> starved_;                             // ids
   std::deque<std::uint64_t> held_back_;  // ids, in the order of their arrival
+  std::deque<std::uint64_t> deferred_;   // the same
   bool has_holders_ = false;             // in Shared::shortage
   Loop::Timer sweep_{}, recheck_{};      // zeros: none is planned
+  std::optional<std::chrono::steady_clock::time_point> turn_end_;  // from its first request on
 };
 
 }  // namespace sluice::kafka

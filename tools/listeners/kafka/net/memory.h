@@ -32,6 +32,10 @@ class alignas(64) Memory {
   [[nodiscard]] bool is_tight() const { return used_bytes() >= bytes_max_ / 2; }
   /// Large requests and all reads wait, and stalled connections are closed.
   [[nodiscard]] bool is_full() const { return used_bytes() >= bytes_max_; }
+  /// Another part of the same whole may be full.
+  [[nodiscard]] bool is_nearly_full() const {
+    return used_bytes() + 2 * static_cast<std::size_t>(step_bytes_) >= bytes_max_;
+  }
 
  private:
   friend class Hold;
