@@ -49,6 +49,21 @@ TEST(KafkaInput, AnAnnouncedSizeTakesNoMemory) {
   EXPECT_LE(input.capacity_bytes(), 4 * 10'004u);
 }
 
+TEST(KafkaInput, WithTlsItGrowsAlthoughNoReceiveReachesItsEnd) {
+  InputBuffer input;
+  const auto receive_request = [&](std::size_t size_bytes) {
+    const std::string request = framed(std::string(size_bytes, 'x'));
+    std::memcpy(input.room().data(), request.data(), request.size());
+    input.received(request.size());
+    input.consume(request.size());
+  };
+  receive_request(100);
+  EXPECT_FALSE(input.should_grow(/*has_tls=*/true));
+  receive_request(InputBuffer::kSmallBytes - 100);
+  EXPECT_TRUE(input.should_grow(/*has_tls=*/true));
+  EXPECT_FALSE(input.should_grow(/*has_tls=*/false));
+}
+
 TEST(KafkaOutput, ShortSendsKeepTheOrderAndTheOwners) {
   for (const std::size_t step : {1u, 700u, 1u << 30}) {
     OutputQueue output;

@@ -51,6 +51,24 @@ class ThreadsTest(KafkaCase):
                 self.assertEqual([one for part in fetched(consumer.receive()) for one in records(part)], [(offset, value)])
             ends[partition] = offset + 1
 
+    def test_long_polls_get_each_record_while_several_shards_compete_for_them(self):
+        self.start()
+        producer, consumers = self.connect(self.node), [client for _ in range(3) for client in self.consumers()]
+        for offset in range(30):
+            for consumer in consumers:
+                consumer.send(fetch_request("t", dict.fromkeys(PARTITIONS, offset), wait_ms=60_000))
+            producer.send(*(produce_request("t", batch([b"x"]), partition) for partition in PARTITIONS))
+            self.assertEqual([produced(producer.receive()).offset for _ in PARTITIONS], [offset] * len(PARTITIONS))
+            for consumer in consumers:
+                self.assertEqual({one for part in fetched(consumer.receive()) for one in records(part)}, {(offset, b"x")})
+        ends = dict.fromkeys(PARTITIONS, 30)
+        for consumer in consumers:
+            consumer.send(fetch_request("t", ends, wait_ms=20))
+        for consumer in consumers:
+            self.assertEqual([(part.error, records(part)) for part in fetched(consumer.receive())], [(0, [])] * len(PARTITIONS))
+            consumer.send(fetch_request("t", ends, wait_ms=60_000))
+        self.assertEqual(self.node.stop(), 0)
+
     def test_a_connection_keeps_its_order_while_it_moves(self):
         self.start()
         client = self.connect(self.node)

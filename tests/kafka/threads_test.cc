@@ -109,6 +109,40 @@ TEST(KafkaPlacement, OnePartitionDoesNotDrawAllProducersToItsShard) {
   EXPECT_EQ(std::ranges::count(places, 5u, &Place::shard), 10 + 10 + Placement::kVisitorsMin);
 }
 
+TEST(KafkaPlacement, OnePartitionDoesNotDrawAllConsumersToItsShard) {
+  Placement placement(8);
+  std::deque<Place> places;
+  while (places.size() < 80) places.emplace_back(placement, kConsumer);
+  for (Place& place : places) place.on_fetch(5);
+  EXPECT_EQ(std::ranges::count(places, 5u, &Place::shard), 10 + 10 + Placement::kVisitorsMin);
+  for (Place& place : places) place.on_fetch();
+  EXPECT_EQ(std::ranges::count(places, 5u, &Place::shard), 10);
+}
+
+TEST(KafkaViewBoard, AWaiterWaitsForRecordsOrTheEndOfTheLeadership) {
+  struct Waiter : ViewBoard::Waiter {
+    void resume(std::size_t) override {}
+  };
+  const auto waiter = std::make_shared<Waiter>();
+  ViewBoard::Slot slot;
+  std::vector<ViewBoard::Watcher> watchers;
+  const auto woken_by = [&](const GroupView& view) {
+    ViewBoard::Waiters waiters;
+    slot.write(view, watchers, waiters);
+    return waiters.size();
+  };
+  EXPECT_FALSE(slot.add(waiter, Index(0)));
+  EXPECT_EQ(woken_by({.leads = true, .data_index = Index(5)}), 0u);
+  EXPECT_FALSE(slot.add(waiter, Index(4)));
+  EXPECT_TRUE(slot.add(waiter, Index(5)));
+  EXPECT_EQ(woken_by({.leads = true, .commit_index = Index(6), .data_index = Index(5)}), 0u);
+  EXPECT_EQ(woken_by({.leads = true, .data_index = Index(7)}), 1u);
+  EXPECT_TRUE(slot.add(waiter, Index(7)));
+  EXPECT_EQ(woken_by({.data_index = Index(7)}), 1u);
+  EXPECT_TRUE(waiter->claim());
+  EXPECT_FALSE(waiter->claim());
+}
+
 TEST(KafkaViewBoard, AWatcherHearsOfOneChange) {
   ViewBoard board;
   ViewBoard::Slot& slot = board.slot(GroupId(7));
@@ -116,10 +150,11 @@ TEST(KafkaViewBoard, AWatcherHearsOfOneChange) {
   EXPECT_EQ(slot.read(view, ViewBoard::Watcher{3, false}), 0u);
   EXPECT_EQ(slot.read(view, ViewBoard::Watcher{3, true}), 0u);
   std::vector<ViewBoard::Watcher> watchers;
-  slot.write({.data_index = Index(5)}, watchers);
+  ViewBoard::Waiters waiters;
+  slot.write({.data_index = Index(5)}, watchers, waiters);
   ASSERT_EQ(watchers.size(), 1u);
   EXPECT_TRUE(watchers[0].wants_entries);
-  EXPECT_EQ(slot.write({.data_index = Index(9)}, watchers), Index(5));
+  EXPECT_EQ(slot.write({.data_index = Index(9)}, watchers, waiters), Index(5));
   EXPECT_TRUE(watchers.empty());
   EXPECT_EQ(board.slot(GroupId(7)).read(view, std::nullopt), 2u);
   EXPECT_EQ(view.data_index, Index(9));

@@ -25,8 +25,8 @@ target_link_libraries(sluice_kafka_protocol PUBLIC sluice_options PRIVATE PkgCon
 # The listener and its data path.
 add_library(sluice_kafka STATIC
   net/connection.cc net/connection_requests.cc net/listener.cc net/output_queue.cc net/placement.cc
-  data/appender.cc data/directory.cc data/fetch_session.cc data/fetcher.cc data/logs.cc data/logs_across.cc data/offset_finder.cc
-  data/produce.cc data/record_set.cc
+  data/appender.cc data/directory.cc data/fetch_place.cc data/fetch_session.cc data/fetcher.cc data/logs.cc data/logs_across.cc
+  data/offset_finder.cc data/produce.cc data/record_set.cc
   reporter.cc service.cc shard_service.cc)
 target_link_libraries(sluice_kafka
   PUBLIC sluice_kafka_protocol sluice_kafka_state sluice_listeners_loop

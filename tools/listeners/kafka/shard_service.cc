@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "engine/local/shard_io.h"
+#include "tools/listeners/kafka/data/fetch_place.h"
 #include "tools/listeners/kafka/data/fetcher.h"
 #include "tools/listeners/kafka/data/produce.h"
 
@@ -16,10 +17,14 @@ struct ShardService::Parts {
         logs(loop, shared.logs, shard, &client,
              [this](GroupId group) { fetcher.on_change(group); }),
         appender(logs, shared.appenders),
-        listener(loop, dispatcher, shared.listeners, shard,
-                 [this](const ProduceRequest& request) {
-                   return shard_of(request, topics().get(), logs);
-                 }),
+        listener(
+            loop, dispatcher, shared.listeners, shard,
+            [this](const ProduceRequest& request) {
+              return shard_of(request, topics().get(), logs);
+            },
+            [this](const FetchRequest& request, const Caller& caller) {
+              return place_of(request, caller, topics().get(), logs);
+            }),
         fetcher(loop, logs, listener.memory(), shared.fetch_sessions) {
     loop.mailbox()->skip_own_wakes();
     dispatcher.on<ProduceRequest>([this](ProduceRequest request, const Call& call) {

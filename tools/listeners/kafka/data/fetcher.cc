@@ -110,7 +110,8 @@ void Fetcher::fetch(FetchRequest request, const Call& call,
       (session == nullptr && request.session_id != 0 && request.session_epoch > 0))
     return call.answer(FetchResponse{.error_code = error});
   const auto fetch = std::make_shared<Fetch>(call, memory_);
-  fetch->deadline_ns = loop_.now_ns() + std::min(size_of(request.max_wait_ms), kWaitMsMax) * kMsNs;
+  const std::uint64_t wait_ns = std::min(size_of(request.max_wait_ms), kWaitMsMax) * kMsNs;
+  fetch->deadline_ns = loop_.now_ns() + wait_ns - std::min(wait_ns, call.waited_ns());
   fetch->room_bytes = std::min(size_of(request.max_bytes), kAnswerBytesMax);
   fetch->min_bytes = std::min(size_of(request.min_bytes), kAnswerBytesMax);
   if (session == nullptr) {
@@ -136,7 +137,7 @@ void Fetcher::add_requested(Fetch& fetch, FetchRequest& request, const View* vie
     auto& results = fetch.response.topics.emplace_back(std::move(asked.name)).partitions;
     results.reserve(asked.partitions.size());
     for (const FetchRequest::Partition& wanted : asked.partitions) {
-      const RequestedTopic::Found found = topic.find(wanted.index, logs_);
+      const RequestedTopic::Found found = topic.find(wanted.index, logs_, /*watches=*/false);
       if (results.emplace_back(wanted.index, repeats.check(found)).error_code != ErrorCode::kNone) {
         fetch.hurries = true;
         continue;
@@ -225,7 +226,8 @@ std::vector<Fetcher::Part*> Fetcher::find_readable(Fetch& fetch) const {
   std::vector<Part*> readable;
   for (Part& part : fetch.parts) {
     if (part.state == Part::State::kOpen) {
-      const GroupView* const group = logs_.view(part.partition.group);
+      const GroupId id = part.partition.group;
+      const GroupView* const group = fetch.session != nullptr ? logs_.view(id) : logs_.peek(id);
       if (const ErrorCode error = leadership_error(group); error != ErrorCode::kNone) {
         part.fail(error);
       } else if (part.next_offset <= high_watermark(*group)) {  // else the view is not there yet
@@ -296,14 +298,16 @@ void Fetcher::read(const FetchPtr& fetch, std::vector<Part*>& parts) {
     part->comes_first = is_first && fetch->taken_bytes == 0;
     part->asks_for_all = size_bytes == all_bytes;
     part->asked_bytes = size_bytes;
-    logs_.read({.group = part->partition.group,
-                .from = index_of(part->next_offset),
-                .bytes_max = static_cast<std::uint32_t>(size_bytes),
-                .at_least_one = part->comes_first},
-               [this, fetch, part](LocalReadOutcome&& outcome) {
-                 take(*fetch, *part, std::move(outcome));
-                 if (--fetch->pending == 0) advance(fetch);
-               });
+    logs_.read(
+        {.group = part->partition.group,
+         .from = index_of(part->next_offset),
+         .bytes_max = static_cast<std::uint32_t>(size_bytes),
+         .at_least_one = part->comes_first},
+        [this, fetch, part](LocalReadOutcome&& outcome) {
+          take(*fetch, *part, std::move(outcome));
+          if (--fetch->pending == 0) advance(fetch);
+        },
+        /*watches=*/fetch->session != nullptr);
   }
   fetch->reserved.set(fetch->room_bytes - left_bytes);
 }
@@ -350,7 +354,14 @@ void Fetcher::sleep(const FetchPtr& fetch) {
   if (fetch->session != nullptr) {
     fetch->session->on_due = [this, fetch] { wake(fetch); };
   } else {
-    for (const Part& part : fetch->parts) sleepers_[part.partition.group].fetches.push_back(fetch);
+    // The watches begin only now, because each costs a wake-up. So a change may be missed already.
+    for (const Part& part : fetch->parts) {
+      sleepers_[part.partition.group].fetches.push_back(fetch);
+      const GroupView* const group = logs_.view(part.partition.group);
+      if (part.state == Part::State::kAtEnd && (leadership_error(group) != ErrorCode::kNone ||
+                                                part.next_offset < high_watermark(*group)))
+        wake(fetch);
+    }
   }
   fetch->timer = loop_.at(std::min(fetch->deadline_ns, loop_.now_ns() + kSleepNsMax),
                           [this, fetch] { wake(fetch); });

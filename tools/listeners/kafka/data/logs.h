@@ -46,8 +46,8 @@ class Logs final : public LocalEvents {
   /// has none, and its Logs is made first.
   ///
   /// `on_change` runs after each change of a group of this shard. For another group, it runs after
-  /// the first change that follows view() or the outcome of a read. On the control thread it runs
-  /// only for deleted groups.
+  /// the first change that follows view() or the outcome of a read that `watches`. On the control
+  /// thread it runs only for deleted groups.
   Logs(Loop& loop, Shared& shared, std::size_t thread, LocalClient* client,
        std::function<void(GroupId)> on_change);
 
@@ -59,12 +59,13 @@ class Logs final : public LocalEvents {
   [[nodiscard]] const GroupView* view(GroupId group) const { return look(group, watches()); }
   /// The same, for a caller that does not wait for a change.
   [[nodiscard]] const GroupView* peek(GroupId group) const { return look(group, false); }
+  [[nodiscard]] ViewBoard::Slot& slot(GroupId group) const { return *known(group).slot; }
 
   /// These two are only for the groups of this shard. append() copies `payload`.
   void append(const LocalEpochAppend& where, Slice payload, std::uint32_t records, OnAppend done);
   void begin_epoch(const LocalEpoch& epoch, OnAppend done);
   void log_end(const LocalLogEnd& question, OnLogEnd done);
-  void read(const LocalRead& what, OnRead done);
+  void read(const LocalRead& what, OnRead done, bool watches = true);
 
   /// Runs `job` on another thread, after the jobs that were posted to it before.
   void post(std::size_t thread, listeners::Job job);
@@ -111,7 +112,7 @@ class Logs final : public LocalEvents {
   [[nodiscard]] Known& known(GroupId group) const;
   [[nodiscard]] const GroupView* look(GroupId group, bool watch) const;
   void tell(const ViewBoard::Watcher& watcher, const GroupView& view, Index first_new);
-  void end_read(GroupId group, OnRead& done, LocalReadOutcome&& outcome);
+  void end_read(GroupId group, bool watch, OnRead& done, LocalReadOutcome&& outcome);
 
   Loop& loop_;
   Shared& shared_;
@@ -132,9 +133,10 @@ class Logs final : public LocalEvents {
   std::unordered_map<std::uint64_t, OnRead> reads_;
   std::deque<Attempt> waiting_appends_, waiting_questions_;
 
-  mutable std::unordered_map<GroupId, Known> known_;
+  mutable std::vector<std::unique_ptr<Known>> known_;  // by group
   std::unordered_map<GroupId, Pushed> pushed_;
   std::vector<ViewBoard::Watcher> watchers_;       // of the change at hand
+  ViewBoard::Waiters waiters_;                     // likewise
   std::vector<std::vector<listeners::Job>> jobs_;  // by thread
   std::vector<std::size_t> addressed_;             // the threads that have jobs
 };

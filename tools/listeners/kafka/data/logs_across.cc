@@ -30,9 +30,10 @@ void Logs::flush() {
 // --- views ---------------------------------------------------------------------------------------
 
 Logs::Known& Logs::known(GroupId group) const {
-  Known& copy = known_[group];
-  if (copy.slot == nullptr) copy.slot = &shared_.board.slot(group);
-  return copy;
+  if (group.value() >= known_.size()) known_.resize(group.value() + 1);
+  std::unique_ptr<Known>& copy = known_[group.value()];
+  if (copy == nullptr) copy = std::make_unique<Known>(&shared_.board.slot(group));
+  return *copy;
 }
 
 const GroupView* Logs::look(GroupId group, bool watch) const {
@@ -47,7 +48,9 @@ const GroupView* Logs::look(GroupId group, bool watch) const {
 }
 
 void Logs::on_group(const GroupView& view) {
-  const Index old_end = known(view.group).slot->write(view, watchers_);
+  const Index old_end = known(view.group).slot->write(view, watchers_, waiters_);
+  for (const auto& waiter : waiters_)
+    if (waiter->claim()) waiter->resume(thread_);
   if (view.deleted) watchers_.push_back({.thread = shards_});
   for (const ViewBoard::Watcher& watcher : watchers_) tell(watcher, view, old_end.next());
   on_change_(view.group);
@@ -82,12 +85,13 @@ void Logs::log_end(const LocalLogEnd& question, OnLogEnd done) {
   });
 }
 
-void Logs::read(const LocalRead& what, OnRead done) {
+void Logs::read(const LocalRead& what, OnRead done, bool watches) {
   Logs& home = *shared_.logs[shard_of(what.group)];
   if (&home == this) return read_here(what, std::move(done));
-  auto job_for = [this, group = what.group, to = std::move(done)](LocalReadOutcome&& read) mutable {
-    return [this, group, finish = std::move(to), outcome = std::move(read)]() mutable {
-      end_read(group, finish, std::move(outcome));
+  auto job_for = [this, group = what.group, watches,
+                  to = std::move(done)](LocalReadOutcome&& read) mutable {
+    return [this, group, watches, finish = std::move(to), outcome = std::move(read)]() mutable {
+      end_read(group, watches, finish, std::move(outcome));
     };
   };
   if (const auto found = pushed_.find(what.group);
@@ -104,12 +108,12 @@ void Logs::read(const LocalRead& what, OnRead done) {
 }
 
 /// A change during the read has used up the watch, while the reader was not waiting for it.
-void Logs::end_read(GroupId group, OnRead& done, LocalReadOutcome&& outcome) {
+void Logs::end_read(GroupId group, bool watch, OnRead& done, LocalReadOutcome&& outcome) {
   if (!watches()) return done(std::move(outcome));
   Known& copy = known(group);
   const bool is_at_end = reaches_end(outcome);
   if (std::exchange(copy.reads_at_end, is_at_end) != is_at_end) copy.is_watched = false;
-  const GroupView* const now = view(group);
+  const GroupView* const now = look(group, watch);
   const bool has_changed = now != nullptr && *now != outcome.view;
   done(std::move(outcome));
   if (has_changed) on_change_(group);

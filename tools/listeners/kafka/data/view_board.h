@@ -8,6 +8,7 @@
 #include <atomic>
 #include <cstddef>
 #include <cstdint>
+#include <memory>
 #include <mutex>
 #include <optional>
 #include <unordered_map>
@@ -26,6 +27,21 @@ class ViewBoard {
     bool wants_entries = false;  // it will probably read the new entries at once
   };
 
+  /// It waits for records in several groups, and belongs to no thread meanwhile.
+  class Waiter {
+   public:
+    virtual ~Waiter() = default;
+    /// Returns true only once. That caller must end the wait.
+    [[nodiscard]] bool claim() { return !is_claimed_.exchange(true); }
+    [[nodiscard]] bool is_claimed() const { return is_claimed_; }
+    /// Ends the wait, after claim(). `thread` is the calling one.
+    virtual void resume(std::size_t thread) = 0;
+
+   private:
+    std::atomic<bool> is_claimed_ = false;
+  };
+  using Waiters = std::vector<std::shared_ptr<Waiter>>;
+
   class alignas(64) Slot {
    public:
     /// Rises with each write(). 0: there is no view yet.
@@ -40,11 +56,23 @@ class ViewBoard {
       view = view_;
       return version();
     }
-    /// Moves the watchers into `watchers`, and returns the old GroupView::data_index.
-    Index write(const GroupView& view, std::vector<Watcher>& watchers) {
+    /// Returns false, and does nothing, unless this node leads and the data ends at `data_index`.
+    [[nodiscard]] bool add(const std::shared_ptr<Waiter>& waiter, Index data_index) {
+      const std::lock_guard lock(mutex_);
+      if (!view_.leads || view_.data_index != data_index) return false;
+      if (waiters_.size() == waiters_.capacity())
+        std::erase_if(waiters_, [](const auto& old) { return old->is_claimed(); });
+      waiters_.push_back(waiter);
+      return true;
+    }
+    /// Moves the watchers into `watchers`, and returns the old GroupView::data_index. Moves the
+    /// waiters too, if the condition of add() has ended.
+    Index write(const GroupView& view, std::vector<Watcher>& watchers, Waiters& waiters) {
       watchers.clear();
+      waiters.clear();
       const std::lock_guard lock(mutex_);
       watchers.swap(watchers_);
+      if (!view.leads || view.data_index != view_.data_index) waiters.swap(waiters_);
       version_.store(version() + 1, std::memory_order_release);
       return std::exchange(view_, view).data_index;
     }
@@ -54,6 +82,7 @@ class ViewBoard {
     std::mutex mutex_;
     GroupView view_;
     std::vector<Watcher> watchers_;
+    Waiters waiters_;
   };
 
   /// A slot lives as long as the board. So each thread asks only once for a group.

@@ -53,6 +53,11 @@ void Connection::arrive(Listener& listener) {
     resume_ = loop_->at(paused_until_ns_, [this] { touch(); });
 }
 
+std::size_t Connection::unpark(std::size_t shard) {
+  place_->on_fetch(shard);
+  return place_->shard();
+}
+
 bool Connection::has_ended() const { return *closed_ && !receive_.pending() && !send_.pending(); }
 
 std::size_t Connection::held_bytes() const {
@@ -117,7 +122,8 @@ void Connection::receive() {
   if (std::exchange(shrinks_, false) && input_.size_bytes() == 0) input_.shrink();
   const bool needs_memory = input_.is_full();
   if (needs_memory && !may_grow()) return;
-  if (needs_memory || (input_.should_grow() && !listener_->memory()->is_tight())) input_.grow();
+  if (needs_memory || (input_.should_grow(tls_ != nullptr) && !listener_->memory()->is_tight()))
+    input_.grow();
   if (tls_ != nullptr) return tls_->recv(receive_, input_.room());
   loop_->io().recv(receive_, socket_, input_.room());
 }

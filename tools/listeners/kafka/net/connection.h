@@ -20,6 +20,7 @@
 #include <string_view>
 
 #include "tools/listeners/common/loop.h"
+#include "tools/listeners/kafka/data/fetch_place.h"
 #include "tools/listeners/kafka/dispatcher.h"
 #include "tools/listeners/kafka/gate.h"
 #include "tools/listeners/kafka/net/input_buffer.h"
@@ -45,6 +46,9 @@ class Connection {
 
   /// The thread of `listener` takes the connection, after Listener::pass_on().
   void arrive(Listener& listener);
+  /// Ends Listener::park(), and returns its next thread: `shard`, unless that has too many
+  /// visitors.
+  [[nodiscard]] std::size_t unpark(std::size_t shard);
   /// Does what can be done now. The listener calls it after Listener::touch().
   void advance();
   /// Looks at the time-outs and the user, and frees a buffer that is too large.
@@ -84,7 +88,9 @@ class Connection {
   void begin_requests();
   [[nodiscard]] std::optional<std::size_t> thread_for(Slice request);
   [[nodiscard]] std::optional<std::size_t> locate(Slice request) const;
+  [[nodiscard]] FetchPlace locate_fetch(Slice request) const;
   void move_to(std::size_t thread);
+  void leave();
   [[nodiscard]] bool may_begin(bool is_produce) const;
   [[nodiscard]] bool admit();
   void begin_request(Slice request);
@@ -144,6 +150,8 @@ class Connection {
   bool is_placed_ = false;  // the place was chosen for the first request of the input
   bool wants_overdraft_ = false;
   std::size_t input_peak_bytes_ = 0;  // since the last sweep
+  std::size_t answer_bytes_ = 0;      // of the last answer
+  std::uint64_t parked_ns_ = 0;       // when the first request of the input began to wait, or 0
   std::uint64_t progress_ns_;
   std::uint64_t paused_until_ns_ = 0;
   Loop::Timer resume_{};

@@ -16,9 +16,11 @@ constexpr std::size_t kStrangerBytesMax = 64u << 10;
 /// Of the Produce requests that wait for their answers.
 constexpr std::size_t kOverlapMax = 512;
 constexpr std::size_t kOverlapBytesMax = 8u << 20;
-/// A connection does not follow a larger Produce request to the shard of its partition: a second
-/// core then matters more than a wake-up.
+/// A connection does not go to the shard of a partition with a larger Produce request, or after a
+/// larger answer: a second core then matters more than a wake-up.
 constexpr std::size_t kFollowedBytesMax = 128u << 10;
+/// Nor with a larger Fetch request. Its many partitions share their wake-ups.
+constexpr std::size_t kFollowedFetchBytesMax = 1024;
 /// With more unsent bytes, no request begins.
 constexpr std::size_t kUnsentBytesMax = 64u << 10;
 /// An element of a request takes about so much memory, with its part of the answer.
@@ -31,6 +33,15 @@ constexpr std::array kOwnApis{ApiVersionsRequest::kApi, SaslHandshakeRequest::kA
 template <class Request>
 bool is(Slice request) {
   return request.size() >= 2 && Codec(request, 0, false).integer(0, 2) == Request::kApi.key;
+}
+
+template <class Request>
+std::optional<Request> decoded(Slice request) {
+  const std::optional<RequestHeader> header = take_header(request);
+  Request body;
+  const bool is_valid = header && take_tagged_fields(request, Request::kApi, header->version) &&
+                        decode(request, header->version, body);
+  return is_valid ? std::optional(std::move(body)) : std::nullopt;
 }
 
 }  // namespace
@@ -135,7 +146,7 @@ void Connection::begin_requests() {
   }
 }
 
-/// Returns nothing if the client is not admitted.
+/// Returns nothing if the client is not admitted, or if the connection is parked.
 std::optional<std::size_t> Connection::thread_for(Slice request) {
   const bool produces = is<ProduceRequest>(request);
   if ((!produces && !is<FetchRequest>(request)) || (bare_tokens_ && gate_->logs_in()))
@@ -143,32 +154,51 @@ std::optional<std::size_t> Connection::thread_for(Slice request) {
   if (!admitted_ && !admit()) return std::nullopt;
   using enum Placement::Role;
   if (!place_) place_.emplace(listener_->shared().placement, produces ? kProducer : kConsumer);
-  if (!produces) {
-    place_->on_fetch();
-  } else if (listener_->locate() && !std::exchange(is_placed_, true)) {
+  if (!listener_->locate() || std::exchange(is_placed_, true)) return place_->shard();
+  if (produces) {
     place_->on_produce(!slots_.empty() || !output_.empty(), [&] { return locate(request); });
+    return place_->shard();
   }
-  return place_->shard();
+  FetchPlace place = locate_fetch(request);
+  place_->on_fetch(place.shard);
+  if (place.ends.empty()) return place_->shard();
+  parked_ns_ = loop_->now_ns();
+  leave();
+  listener_->park(id_, std::move(place));
+  return std::nullopt;
 }
 
 std::optional<std::size_t> Connection::locate(Slice request) const {
   if (request.size() > kFollowedBytesMax || listener_->shared().options.shards == 1)
     return std::nullopt;
-  const std::optional<RequestHeader> header = take_header(request);
-  ProduceRequest body;
-  const bool is_valid = header &&
-                        take_tagged_fields(request, ProduceRequest::kApi, header->version) &&
-                        decode(request, header->version, body);
-  return is_valid ? listener_->locate()(body) : std::nullopt;
+  const auto body = decoded<ProduceRequest>(request);
+  return body ? listener_->locate()(*body) : std::nullopt;
+}
+
+FetchPlace Connection::locate_fetch(Slice request) const {
+  const bool is_alone = slots_.empty() && output_.empty() && !receive_.pending() && !input_ended_ &&
+                        input_.size_bytes() == kSizeBytes + request.size();
+  // A larger buffer must stay within the reach of the sweeps.
+  if (!is_alone || input_.capacity_bytes() > InputBuffer::kSmallBytes ||
+      request.size() > kFollowedFetchBytesMax || answer_bytes_ > kFollowedBytesMax ||
+      listener_->shared().options.shards == 1)
+    return {};
+  const auto body = decoded<FetchRequest>(request);
+  const std::shared_ptr<const Caller> caller = gate_->caller();
+  return body && caller != nullptr ? listener_->locate_fetch()(*body, *caller) : FetchPlace{};
 }
 
 /// Does nothing while it has answers to send. It is advanced again after each of them.
 void Connection::move_to(std::size_t thread) {
   if (!slots_.empty() || !output_.empty() || receive_.pending()) return;
+  leave();
+  listener_->pass_on(id_, thread);
+}
+
+void Connection::leave() {
   loop_->cancel(std::exchange(resume_, {}));
   count_memory();
   moves_ = true;
-  listener_->pass_on(id_, thread);
 }
 
 const Api* Connection::find_api(std::int16_t key) const {
@@ -251,6 +281,9 @@ ApiVersionsResponse Connection::versions(ErrorCode error) const {
 Call Connection::open_slot(const Slot& slot, RequestHeader header) {
   auto request = std::make_shared<Request>(*this, first_slot_ + slots_.size());
   request->version = header.version;
+  // The clock of this loop may be older than that of the loop that parked it.
+  if (const std::uint64_t since_ns = std::exchange(parked_ns_, 0); since_ns != 0)
+    request->waited_ns = loop_->now_ns() - std::min(since_ns, loop_->now_ns());
   request->client_id = std::move(header.client_id);
   request->host = address_.substr(0, address_.rfind(':'));
   request->caller = caller_;
@@ -312,7 +345,8 @@ void Connection::write_answer(Slot& slot) {
   }
   output_.add(head.bytes);
   output_.add(slot.body, std::move(slot.owner));
-  charge(0, slot.body.size_bytes());
+  answer_bytes_ = slot.body.size_bytes();
+  charge(0, answer_bytes_);
 }
 
 }  // namespace sluice::kafka

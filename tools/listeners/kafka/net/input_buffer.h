@@ -39,7 +39,10 @@ class InputBuffer {
 
   [[nodiscard]] bool is_full() const { return size_bytes() == capacity_; }
   /// Returns true if the last receive filled the buffer, and a larger one saves system calls.
-  [[nodiscard]] bool should_grow() const { return end_ == capacity_ && capacity_ < wanted_bytes(); }
+  /// TLS decrypts in place and keeps an incomplete record, so its bytes never reach the end.
+  [[nodiscard]] bool should_grow(bool has_tls = false) const {
+    return end_ >= (has_tls ? capacity_ / 2 : capacity_) && capacity_ < wanted_bytes();
+  }
   void grow() { resize(std::min(4 * capacity_, std::bit_ceil(wanted_bytes()))); }
   /// Precondition: it is empty.
   void shrink() { resize(kSmallBytes); }

@@ -19,6 +19,8 @@ constexpr std::size_t kStalledBytesMin = 64u << 10;
 constexpr std::uint64_t kStalledNs = 1000 * kMsNs;
 /// After so long, a shard begins no further request before its own work.
 constexpr std::chrono::milliseconds kTurn{10};
+/// A parked connection does not notice that its client has gone, and no sweep sees it.
+constexpr std::uint64_t kParkedNsMax = 1000 * kMsNs;
 
 std::string why_refused(std::size_t connection_count) {
   return fmt::format("the listener has {} connections: raise --kafka-connections-max",
@@ -27,13 +29,37 @@ std::string why_refused(std::size_t connection_count) {
 
 }  // namespace
 
+/// Only the thread whose claim() succeeds may touch the connection.
+class Listener::Parked final : public ViewBoard::Waiter {
+ public:
+  Parked(Listener& from, std::uint64_t id, std::unique_ptr<Connection> connection)
+      : from_(from), id_(id), connection_(std::move(connection)) {}
+
+  void resume(std::size_t thread) override {
+    // This job comes first, because the connection may return to that thread and park again.
+    from_.loop_.mailbox()->post_quietly(
+        [&from = from_, id = id_] { from.loop_.cancel(from.parked_.extract(id).mapped()->timer); });
+    const std::size_t next = connection_->unpark(thread);
+    from_.send_off(id_, std::move(connection_), next);
+  }
+  void close() { connection_ = nullptr; }
+
+  Loop::Timer timer{};  // only for the thread that has parked it
+
+ private:
+  Listener& from_;
+  const std::uint64_t id_;
+  std::unique_ptr<Connection> connection_;
+};
+
 Listener::Listener(Loop& loop, const Dispatcher& dispatcher, Shared& shared, std::size_t thread,
-                   Locate locate)
+                   Locate locate, LocateFetch locate_fetch)
     : loop_(loop),
       dispatcher_(dispatcher),
       shared_(shared),
       thread_(thread),
       locate_(std::move(locate)),
+      locate_fetch_(std::move(locate_fetch)),
       memory_(std::make_shared<Memory>(shared.memory, shared.listeners.size())),
       producing_(std::make_shared<Memory>(shared.producing, shared.listeners.size())),
       ports_(loop,
@@ -48,6 +74,12 @@ void Listener::accept_from(io::Handle socket) {
   ports_.add(socket, [this](std::uint64_t id, io::Handle client) {
     return std::make_unique<Connection>(*this, id, client);
   });
+}
+
+void Listener::stop() {
+  ports_.stop();
+  for (const auto& [id, parked] : parked_)
+    if (parked->claim()) parked->close();
 }
 
 bool Listener::settle() {
@@ -109,13 +141,30 @@ void Listener::note_refusal(std::string_view address, std::string_view why) {
 }
 
 void Listener::send_off_leaving() {
-  for (const auto& [id, thread] : leaving_) {
-    Listener& next = *shared_.listeners[thread];
-    next.loop_.mailbox()->post([&next, number = id, connection = ports_.release(id)]() mutable {
-      next.take_over(number, std::move(connection));
-    });
-  }
+  for (const auto& [id, thread] : leaving_) send_off(id, ports_.release(id), thread);
   leaving_.clear();
+  for (const auto& [id, place] : parking_) begin_parking(id, place);
+  parking_.clear();
+}
+
+/// Any thread may call it.
+void Listener::send_off(std::uint64_t id, std::unique_ptr<Connection> connection,
+                        std::size_t thread) {
+  Listener& next = *shared_.listeners[thread];
+  next.loop_.mailbox()->post([&next, id, moving = std::move(connection)]() mutable {
+    next.take_over(id, std::move(moving));
+  });
+}
+
+void Listener::begin_parking(std::uint64_t id, const FetchPlace& place) {
+  const auto parked = std::make_shared<Parked>(*this, id, ports_.release(id));
+  const auto take_back = [this, parked] {
+    if (parked->claim()) parked->resume(thread_);
+  };
+  parked->timer = loop_.at(loop_.now_ns() + std::min(place.wait_ns, kParkedNsMax), take_back);
+  parked_.emplace(id, parked);
+  for (const auto& [slot, data_index] : place.ends)
+    if (!slot->add(parked, data_index)) return take_back();
 }
 
 void Listener::take_over(std::uint64_t id, std::unique_ptr<Connection> connection) {

@@ -10,6 +10,7 @@
 #include <cstdint>
 #include <deque>
 #include <functional>
+#include <map>
 #include <memory>
 #include <optional>
 #include <set>
@@ -20,6 +21,7 @@
 
 #include "engine/notice.h"
 #include "tools/listeners/common/port.h"
+#include "tools/listeners/kafka/data/fetch_place.h"
 #include "tools/listeners/kafka/dispatcher.h"
 #include "tools/listeners/kafka/gate.h"
 #include "tools/listeners/kafka/net/connection.h"
@@ -55,11 +57,12 @@ class Listener {
 
   /// Returns the shard that has all partitions of a request, if there is one.
   using Locate = std::function<std::optional<std::size_t>(const ProduceRequest&)>;
+  using LocateFetch = std::function<FetchPlace(const FetchRequest&, const Caller&)>;
 
-  /// The control thread has no `locate`. The references must outlive it. Before it is destroyed,
+  /// The control thread locates nothing. The references must outlive it. Before it is destroyed,
   /// call stop(), and then run the loop and settle() until has_ended().
   Listener(Loop& loop, const Dispatcher& dispatcher, Shared& shared, std::size_t thread,
-           Locate locate = {});
+           Locate locate = {}, LocateFetch locate_fetch = {});
 
   /// For the control thread. Takes `socket`, which listens.
   void accept_from(io::Handle socket);
@@ -70,13 +73,14 @@ class Listener {
   /// Advances the connections that have news. Returns false if there were none.
   bool settle();
   /// Closes all connections, and accepts no more.
-  void stop() { ports_.stop(); }
+  void stop();
   [[nodiscard]] bool has_ended() const { return ports_.connections().empty(); }
 
   // For its connections.
   [[nodiscard]] Loop& loop() const { return loop_; }
   [[nodiscard]] const Dispatcher& dispatcher() const { return dispatcher_; }
   [[nodiscard]] const Locate& locate() const { return locate_; }
+  [[nodiscard]] const LocateFetch& locate_fetch() const { return locate_fetch_; }
   [[nodiscard]] Shared& shared() const { return shared_; }
   [[nodiscard]] std::size_t thread() const { return thread_; }
   [[nodiscard]] std::size_t control_thread() const { return shared_.options.shards; }
@@ -85,6 +89,9 @@ class Listener {
   void touch(std::uint64_t id) { ports_.touch(id); }
   /// Passes the connection to another thread, at the end of this settle().
   void pass_on(std::uint64_t id, std::size_t thread) { leaving_.emplace_back(id, thread); }
+  /// Likewise, but to the first shard that gets records after `place.ends`. That shard then answers
+  /// the connection's Fetch, and wakes no other. Without records the connection returns here.
+  void park(std::uint64_t id, FetchPlace place) { parking_.emplace_back(id, std::move(place)); }
   /// See Shortage. After false, the connection is touched when it has the overdraft, or needs none.
   [[nodiscard]] bool ask_for_overdraft(std::uint64_t id, std::size_t request_bytes);
   void end_overdraft(std::uint64_t id);
@@ -103,7 +110,11 @@ class Listener {
   void note_refusal(std::string_view address, std::string_view why);
 
  private:
+  class Parked;
+
   void send_off_leaving();
+  void send_off(std::uint64_t id, std::unique_ptr<Connection> connection, std::size_t thread);
+  void begin_parking(std::uint64_t id, const FetchPlace& place);
   void take_over(std::uint64_t id, std::unique_ptr<Connection> connection);
   void plan_timers();
   void sweep();
@@ -114,15 +125,18 @@ class Listener {
   Shared& shared_;
   const std::size_t thread_;
   const Locate locate_;
+  const LocateFetch locate_fetch_;
   const std::shared_ptr<Memory> memory_, producing_;
 
   listeners::Ports<Connection> ports_;
   std::vector<std::pair<std::uint64_t, std::size_t>> leaving_;  // ids, and their next threads
-  std::set<std::uint64_t> starved_;                             // ids
-  std::deque<std::uint64_t> held_back_;  // ids, in the order of their arrival
-  std::deque<std::uint64_t> deferred_;   // the same
-  bool has_holders_ = false;             // in Shared::shortage
-  Loop::Timer sweep_{}, recheck_{};      // zeros: none is planned
+  std::vector<std::pair<std::uint64_t, FetchPlace>> parking_;
+  std::map<std::uint64_t, std::shared_ptr<Parked>> parked_;  // by id
+  std::set<std::uint64_t> starved_;                          // ids
+  std::deque<std::uint64_t> held_back_;                      // ids, in the order of their arrival
+  std::deque<std::uint64_t> deferred_;                       // the same
+  bool has_holders_ = false;                                 // in Shared::shortage
+  Loop::Timer sweep_{}, recheck_{};                          // zeros: none is planned
   std::optional<std::chrono::steady_clock::time_point> turn_end_;  // from its first request on
 };
 

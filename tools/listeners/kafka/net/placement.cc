@@ -12,19 +12,20 @@ std::size_t Placement::enter(Role role) {
     return std::pair(shard.at_home[own], shard.at_home[1 - own]);
   });
   ++least->at_home[own];
-  if (role == Role::kProducer) ++producers_;
+  ++counts_[own];
   return static_cast<std::size_t>(least - shards_.begin());
 }
 
 void Placement::leave(std::size_t shard, Role role) {
   const std::lock_guard lock(mutex_);
   --shards_[shard].at_home[std::to_underlying(role)];
-  if (role == Role::kProducer) --producers_;
+  --counts_[std::to_underlying(role)];
 }
 
-bool Placement::begin_visit(std::size_t shard) {
-  const std::size_t visitors_max = kVisitorsMin + producers_ / shards_.size();
-  std::atomic<std::size_t>& visitors = shards_[shard].visitors;
+bool Placement::begin_visit(std::size_t shard, Role role) {
+  const std::size_t own = std::to_underlying(role);
+  const std::size_t visitors_max = kVisitorsMin + counts_[own] / shards_.size();
+  std::atomic<std::size_t>& visitors = shards_[shard].visitors[own];
   for (std::size_t count = visitors; count < visitors_max;)
     if (visitors.compare_exchange_weak(count, count + 1)) return true;
   return false;
@@ -36,8 +37,8 @@ Place::~Place() {
 }
 
 void Place::go_to(std::size_t shard) {
-  if (shard_ != home_) placement_.end_visit(shard_);
-  shard_ = shard != home_ && placement_.begin_visit(shard) ? shard : home_;
+  if (shard_ != home_) placement_.end_visit(shard_, role_);
+  shard_ = shard != home_ && placement_.begin_visit(shard, role_) ? shard : home_;
   busy_count_ = 0;
 }
 

@@ -1,11 +1,13 @@
 // Chooses the shard that serves a connection's Produce and Fetch requests.
 //
 // Each connection has a home: the shard that had the fewest producers, or consumers, at its first
-// such request. A consumer stays there, with its fetch session.
+// such request. A consumer with a fetch session stays there.
 //
 // A producer that waits for no answer moves with its request to the shard of the partition. That
 // costs one wake-up, or none if it is there already. Passing the batch costs two, and a copy.
 // Requests that overlap share their wake-ups, so a busy producer stays where it is.
+//
+// A consumer without a session moves to the shard that has its next records (data/fetch_place.h).
 #pragma once
 
 #include <array>
@@ -14,6 +16,7 @@
 #include <cstdint>
 #include <mutex>
 #include <optional>
+#include <utility>
 #include <vector>
 
 namespace sluice::kafka {
@@ -23,7 +26,7 @@ class Placement {
  public:
   enum class Role : std::uint8_t { kProducer, kConsumer };
   /// A shard takes so many producers from other homes, and as many more as a shard has on average.
-  /// So the producers of one busy partition still use all cores.
+  /// So the producers of one busy partition still use all cores. The same holds for consumers.
   static constexpr std::size_t kVisitorsMin = 4;
 
   explicit Placement(std::size_t shards) : shards_(shards) {}
@@ -32,17 +35,19 @@ class Placement {
   friend class Place;
   struct alignas(64) Shard {
     std::array<std::size_t, 2> at_home{};  // by role
-    std::atomic<std::size_t> visitors = 0;
+    std::array<std::atomic<std::size_t>, 2> visitors{};
   };
 
   [[nodiscard]] std::size_t enter(Role role);
   void leave(std::size_t shard, Role role);
-  [[nodiscard]] bool begin_visit(std::size_t shard);
-  void end_visit(std::size_t shard) { --shards_[shard].visitors; }
+  [[nodiscard]] bool begin_visit(std::size_t shard, Role role);
+  void end_visit(std::size_t shard, Role role) {
+    --shards_[shard].visitors[std::to_underlying(role)];
+  }
 
   std::mutex mutex_;  // guards `at_home`
   std::vector<Shard> shards_;
-  std::atomic<std::size_t> producers_ = 0;
+  std::array<std::atomic<std::size_t>, 2> counts_{};  // by role
 };
 
 /// The shard of one connection.
@@ -69,9 +74,9 @@ class Place {
     const std::optional<std::size_t> wanted = locate();
     if (wanted != shard_) go_to(overlaps ? home_ : wanted.value_or(home_));
   }
-  void on_fetch() {
+  void on_fetch(std::optional<std::size_t> wanted = std::nullopt) {
     has_fetched_ = true;
-    go_to(home_);
+    if (wanted != shard_) go_to(wanted.value_or(home_));
   }
 
  private:
