@@ -59,9 +59,10 @@ void Shard::settle() {
   // trim); the list takes what comes.
   local_clients_.take_batches();
   visit_groups();
-  // The clients of this thread go on at once: what they append now leaves in this very loop. Once,
-  // for a client that answers each refusal with another append would keep us here.
-  if (local_clients_.turn()) {
+  // The clients of this thread go on at once: what they append now leaves in this very loop. A
+  // second turn brings the reads that the first one asked for. No more, for a client that answers
+  // each refusal with another append would keep us here.
+  for (int turns = 0; turns < 2 && local_clients_.turn(); ++turns) {
     local_clients_.take_batches();
     visit_groups();
   }
