@@ -13,6 +13,9 @@ namespace {
 constexpr std::uint64_t kStopNsMax = 3'000'000'000;
 /// A reader of a follower may pause for so long, and still gets each commit as early as possible.
 constexpr std::uint64_t kReaderPauseNs = 10'000'000'000;
+/// A state machine counts as a reader only so long after its group had uncommitted entries. So an
+/// idle one costs the shard's other groups no frames.
+constexpr std::uint64_t kStateReaderNs = 200'000'000;
 /// A shard is crowded if so many groups are awake, and so many batches come in a tick.
 constexpr std::uint64_t kCrowdedGroups = 128;
 
@@ -125,9 +128,13 @@ void Shard::look_after(group::Group& group) {
   if (!leads && group.has_waiters && group.role_seen != raft::Role::kLeader) {
     readers_until_ns_ = io_.now_ns() + kReaderPauseNs;
   }
+  if (!leads && states_.has_ports() && raft.commit_index() < raft.log().last_index() &&
+      states_.may_read(group.id)) {
+    readers_until_ns_ = std::max(readers_until_ns_, io_.now_ns() + kStateReaderNs);
+  }
   if (!outbox.empty()) {
     if (admission_.is_behind()) doubt_.drop_votes_for_removed_nodes(outbox);
-    const bool has_readers = io_.now_ns() < readers_until_ns_ || states_.has_ports();
+    const bool has_readers = io_.now_ns() < readers_until_ns_;
     replication::queue_messages(group, links, *this, commit_.full(), has_readers);
     outbox.clear();
   }

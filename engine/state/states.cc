@@ -86,6 +86,13 @@ bool States::is_called() const {
                              [](const auto& driver) { return driver->port().called.load(); });
 }
 
+bool States::may_read(GroupId group) const {
+  constexpr std::size_t kSearchedMax = 16;
+  if (!arriving_.empty() || parts_->drivers.size() > kSearchedMax) return true;
+  return std::ranges::any_of(parts_->drivers,
+                             [group](const auto& driver) { return driver->port().group == group; });
+}
+
 void States::turn() {
   // The old replica of a group leaves before a new one comes.
   for (auto& driver : parts_->drivers) {

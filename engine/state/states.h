@@ -27,6 +27,8 @@ class States {
   void attach(std::shared_ptr<Port> port);
 
   [[nodiscard]] bool has_ports() const { return has_ports_; }
+  /// Returns false if no replica and no subscription reads the group.
+  [[nodiscard]] bool may_read(GroupId group) const;
   /// True if the owner of a port has called since the last turn().
   [[nodiscard]] bool is_called() const;
   /// Serves the ports. The groups are visited before, and again afterwards.
