@@ -211,7 +211,8 @@ bool PeerLink::queue_frame(FrameKind kind, const flatbuffers::FlatBufferBuilder&
   const std::size_t padded = (rest.size() + 7) / 8 * 8;
   queued_frames_.resize(begin + frame_prefix_bytes(table.size()) + padded);
   const auto frame = std::span(queued_frames_).subspan(begin);
-  std::ranges::copy(rest, frame.subspan(write_frame_prefix(frame, kind, table, padded)).begin());
+  std::copy_n(rest.data(), rest.size(),
+              frame.data() + write_frame_prefix(frame, kind, table, padded));
   return true;
 }
 

@@ -49,7 +49,8 @@ net::Connection::Taken AppendRequests::append_in_parts(const ClientRef& from, gr
           .term = group.raft.term(),
           .offset = offset,
           .words = std::vector<std::uint64_t>(batch.size_bytes() / sizeof(std::uint64_t))};
-  std::ranges::copy(batch.bytes(), std::as_writable_bytes(std::span(cut_->words)).begin());
+  std::copy_n(batch.bytes().data(), batch.bytes().size(),
+              std::as_writable_bytes(std::span(cut_->words)).data());
   resume();
   return Taken::kYes;
 }

@@ -314,7 +314,8 @@ void ReadRequests::begin_reply(ClientSession& to, const ReadRequest& request,
 
 void ReadRequests::send(ClientSession& to, const Slice& slice) {
   if (slice.decompressed) {
-    std::ranges::copy(slice.bytes, to.connection.out().stage(slice.bytes.size()).begin());
+    std::copy_n(slice.bytes.data(), slice.bytes.size(),
+                to.connection.out().stage(slice.bytes.size()).data());
   } else if (slice.window == nullptr) {
     to.connection.out().append_pinned(slice.bytes, commit_.tail(), slice.tail_seq);
   } else {

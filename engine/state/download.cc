@@ -132,7 +132,7 @@ bool Download::on_reply(const FrameView& frame) {
   if (code == Errc::kOk) {
     const auto piece = frame.batches.first(reply.piece_bytes());
     if (piece.size() != piece_.size() || checksum(piece) != reply.piece_checksum()) return false;
-    std::ranges::copy(piece, piece_.begin());
+    std::copy_n(piece.data(), piece.size(), piece_.data());
   }
   code_ = code;
   context_.io.cancel(answer_.completion);

@@ -95,7 +95,7 @@ void Upload::reply(const Request& request, Errc code) {
     net::stage_frame(to->connection.out(), kClientFetchReply, envelope, padded);
     if (padded == 0) return;
     const auto room = to->connection.out().stage(padded);
-    std::fill(std::ranges::copy(piece, room.begin()).out, room.end(), std::byte{0});
+    std::fill(std::copy(piece.begin(), piece.end(), room.begin()), room.end(), std::byte{0});
   }
 }
 

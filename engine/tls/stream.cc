@@ -31,7 +31,7 @@ Stream::Stream(io::Io& io, io::Handle socket, Session& session, std::span<const 
 
 void Stream::feed_first(std::span<const std::byte> received) {
   in_.resize(std::max(received.size(), kInBytesLeast));
-  std::ranges::copy(received, in_.begin());
+  std::copy_n(received.data(), received.size(), in_.data());
   session_.feed(std::span(in_).first(received.size()));
 }
 

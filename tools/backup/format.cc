@@ -80,7 +80,7 @@ Bytes encode_record(const Record& record) {
       header_checksum(std::as_bytes(std::span(&header, 1)), kRecordChecksumOffset, record.bytes);
   Bytes out(sizeof header + record.bytes.size());
   std::memcpy(out.data(), &header, sizeof header);
-  std::ranges::copy(record.bytes, out.data() + sizeof header);
+  std::copy_n(record.bytes.data(), record.bytes.size(), out.data() + sizeof header);
   return out;
 }
 

@@ -40,8 +40,9 @@ std::optional<LogRecord> WalReader::find(const WalPosition& place) {
 
 std::size_t WalReader::read(const WalPosition& begin, std::span<std::byte> out) {
   auto at = out.begin();
-  return read(begin, out.size(),
-              [&](std::span<const std::byte> part) { at = std::ranges::copy(part, at).out; });
+  return read(begin, out.size(), [&](std::span<const std::byte> part) {
+    at = std::copy(part.begin(), part.end(), at);
+  });
 }
 
 std::size_t WalReader::read(const WalPosition& begin, std::size_t size_max, const Sink& sink) {
