@@ -56,5 +56,7 @@ class QuickAck {
 
 /// Sends the ACK that the kernel delays, if there is one. It ignores a socket that is not TCP.
 void acknowledge(int socket);
+/// Tells the Ios that the other side of this accepted socket does not use Nagle's algorithm.
+void skip_quick_acks(int socket);
 
 }  // namespace sluice::io

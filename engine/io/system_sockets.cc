@@ -164,6 +164,10 @@ void with_quick_ack(int fd, Use use) {
 
 }  // namespace
 
+void skip_quick_acks(int socket) {
+  with_quick_ack(socket, [](std::optional<QuickAck>& rules) { rules.reset(); });
+}
+
 void SystemIo::forget_quick_ack(int fd) {
   with_quick_ack(fd, [](std::optional<QuickAck>& rules) { rules.emplace(); });
 }
@@ -171,7 +175,7 @@ void SystemIo::forget_quick_ack(int fd) {
 // The other side of a dialled socket is a node, which does not use Nagle's algorithm.
 void SystemIo::on_socket(int fd, Kind made_by) {
   if (made_by != Kind::kConnect) return forget_quick_ack(fd);
-  with_quick_ack(fd, [](std::optional<QuickAck>& rules) { rules.reset(); });
+  skip_quick_acks(fd);
 }
 
 void SystemIo::before_recv(Handle socket) {

@@ -134,6 +134,7 @@ Inbound& Connections::add(io::Handle socket, const std::string& user) {
       net::Connection::Options{.frame_bytes_max = kHelloBytesMax,
                                .receive_bytes = kHelloReceiveBytes},
       owner);
+  inbound->socket = socket;
   inbound->connection->tag = inbound->ref.slot;
   if (gate_ != nullptr) gate_->on_accepted(*inbound, socket, user);
   ++count_;

@@ -43,6 +43,7 @@ class Hellos;
 struct Inbound {
   serving::ClientRef ref;  // its slot and generation in Connections, whoever it is
   std::unique_ptr<net::Connection> connection;
+  io::Handle socket = io::Handle::kNone;  // the connection owns it
   /// Empty until its hello was accepted.
   std::variant<std::monostate, replication::PeerSession, serving::ClientSession> session;
   std::uint8_t version = 1;                // that its hello named

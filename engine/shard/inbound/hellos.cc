@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "engine/io/quick_ack.h"
 #include "engine/net/frames.h"
 #include "engine/shard/inbound/gate.h"
 #include "wire/checksum.h"
@@ -113,6 +114,8 @@ Taken Hellos::take_peer(Connections& all, Inbound& from, const wire::Hello& hell
   from.session.emplace<replication::PeerSession>(peer, *from.connection, lane);
   from.peer()->is_witness = hello.is_witness();
   from.connection->let_buffer_grow();
+  // The pauses of a link with few entries would look like stalls.
+  io::skip_quick_acks(std::to_underlying(from.socket));
   return welcome(from);
 }
 
