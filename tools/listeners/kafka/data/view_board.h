@@ -60,8 +60,10 @@ class ViewBoard {
     [[nodiscard]] bool add(const std::shared_ptr<Waiter>& waiter, Index data_index) {
       const std::lock_guard lock(mutex_);
       if (!view_.leads || view_.data_index != data_index) return false;
-      if (waiters_.size() == waiters_.capacity())
+      if (waiters_.size() == waiters_.capacity()) {
         std::erase_if(waiters_, [](const auto& old) { return old->is_claimed(); });
+        waiters_.reserve(2 * waiters_.size());  // so that few calls clean it
+      }
       waiters_.push_back(waiter);
       return true;
     }
