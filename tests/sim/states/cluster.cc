@@ -250,7 +250,8 @@ void Cluster::on_step(Node& node, shard::Shard& shard) {
     if (group->id != setting_.group) continue;
     const segments::GroupIndex& log = group->index;
     if (&node == &members_.front().node) {
-      mark_ = std::max(group::newest_mark(*group), log.start().prev_index);
+      const Index mark = group::newest_mark(*group);
+      mark_ = mark != Index{} ? mark : log.start().prev_index;
     }
     for (std::size_t i = log.batch_count(); i > 0; --i) {
       const auto bytes = shard.commit().tail().find(log.batch(i - 1).location);

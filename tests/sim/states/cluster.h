@@ -88,7 +88,7 @@ class Cluster : private Node::Watcher {
   bool over_ = false;
   bool expects_difference_ = false;
   std::map<NodeId, Index> durable_;  // the newest snapshot that each node has had on its disk
-  Index mark_;                       // the newest one on the first node, or the start of its log
+  Index mark_;                       // the newest one on the first node; if none, its log's start
 };
 
 }  // namespace sluice::sim::states
