@@ -3,6 +3,7 @@
 librdkafka has no fetch sessions, so this module writes the requests. Like Java's consumer it asks for a session, and
 names all partitions in each request for as long as it has none."""
 
+import shutil
 import socket
 import struct
 import time
@@ -16,7 +17,7 @@ FETCH, VERSION = 1, 11
 WAIT_MS, BYTES_MAX, PARTITION_BYTES_MAX = 500, 50 << 20, 1 << 20  # the defaults of Java's consumer
 SHORT_WAIT_MS = 10  # At 500 ms, the ticks of the idle node vary by more than the polls cost.
 TOPIC = b"\x00\x04perf"
-POLLS_MIN, WARM_UP_POLLS = 4, 6  # The groups come to rest during the warm-up.
+POLLS_MIN, WARM_UP_POLLS_MIN, WARM_UP_POLLS_MAX = 4, 6, 60
 
 
 class Consumer:
@@ -46,6 +47,17 @@ class Consumer:
             raise process.Failed(f"a fetch got the error {max(errors, key=abs)}")
 
 
+def warm_up(consumer: Consumer, directory: str) -> None:
+    """Until the groups are at rest, and the new node has stopped writing its spare segments."""
+    used_bytes = []
+    for _ in range(WARM_UP_POLLS_MAX):
+        consumer.poll()
+        used_bytes.append(shutil.disk_usage(directory).used)
+        if len(used_bytes) >= WARM_UP_POLLS_MIN and used_bytes[-1] == used_bytes[-3]:
+            return
+    raise process.Failed(f"the files in {directory} keep growing")
+
+
 def cost_of_a_poll_us(consumer: Consumer, pids: list[int], seconds: float) -> float:
     """The node's processor time beyond that of the same time without polls."""
     watch, began, polls = threads.Watch(pids), time.monotonic(), 0
@@ -64,8 +76,7 @@ def run(setting: Setting, load: IdlePoll) -> dict[str, Any]:
         try:
             with process.connect(nodes.servers[0]) as connection:
                 consumer = Consumer(connection, load.partitions)
-                for _ in range(WARM_UP_POLLS):
-                    consumer.poll()
+                warm_up(consumer, setting.memory_dir)
                 polls, consumer.traffic_bytes = max(POLLS_MIN, round(setting.seconds * 1000 / WAIT_MS)), 0
                 with threads.profiled(nodes.pids, setting.profile):
                     watch, began = threads.Watch(nodes.pids), time.monotonic()
