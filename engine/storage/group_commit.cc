@@ -371,7 +371,7 @@ void GroupCommit::tick() {
   stall_.tick({.write_inflight = writes_inflight_ > 0,
                .step_inflight = files_.in_flight() || files_.open_refused(),
                .steps_completed = files_.completions()});
-  files_.tick(/*idle=*/idle_ticks_ > 0 && writes_inflight_ == 0);
+  files_.tick(/*idle=*/idle_ticks_ > 1 && writes_inflight_ == 0);
   count_stalls();
   if (refused_ns_ != 0 && io_.now_ns() >= refused_ns_ + kSpaceWantedNs) {
     refused_ns_ = 0;

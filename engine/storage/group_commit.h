@@ -160,9 +160,10 @@ class GroupCommit : private SegmentPreparer::Events {
     return failed_ || (writes_inflight_ == 0 && (!log_.chunk_open() || log_.chunk_empty()) &&
                        sync_.all_synced());
   }
-  /// True if nothing was written for a whole tick, and nothing waits to be written.
+  /// True if nothing was written for a whole tick, and nothing waits to be written. That takes
+  /// three ticks: the first may come with the end of a write, and the next one half a tick later.
   [[nodiscard]] bool resting() const {
-    return idle_ticks_ > 1 && writes_inflight_ == 0 && !sync_done_.pending() &&
+    return idle_ticks_ > 2 && writes_inflight_ == 0 && !sync_done_.pending() &&
            (!log_.chunk_open() || log_.chunk_empty());
   }
   /// Ends the interval timer and the preparation of segments. The owner then runs the loop until
