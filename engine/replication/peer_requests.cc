@@ -43,8 +43,9 @@ Taken PeerRequests::on_requests(PeerSession& from, const FrameView& frame) {
   if (messages.log_start() != nullptr) return take_log_start(from, *messages.log_start());
   const std::uint64_t batches_before = groups_.counters().batches_appended;
   const Taken taken = take_append_requests(from, messages, frame.batches);
-  from.awaits_write |=
-      groups_.counters().batches_appended != batches_before && from.append_replies.empty();
+  if (groups_.counters().batches_appended != batches_before && from.append_replies.empty()) {
+    from.awaits_write = from.has_new_batch = true;
+  }
   return taken;
 }
 
@@ -358,6 +359,7 @@ bool PeerRequests::take_append_replies(NodeId from, const wire::PeerMessages& me
 void PeerRequests::settle(PeerSession& to) {
   const ChunkSeq stable = commit_.stable_seq();
   if (std::exchange(to.stable_seen, stable) != stable) to.awaits_write = false;
+  to.has_new_batch = false;
   flush(to);
 }
 

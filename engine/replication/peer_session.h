@@ -37,10 +37,16 @@ struct PeerSession {
   std::uint64_t incarnation_told = 0;  // the count of the last one that was announced on it
 
   /// A batch came whose acknowledgement follows when it is written. Other answers to appends wait
-  /// for that frame, until the next tick at most.
+  /// for that frame, until a tick in a later round at most.
   bool awaits_write = false;
+  bool has_new_batch = false;  // in this round
   ChunkSeq stable_seen{};  // by the last PeerRequests::settle()
 
+  /// On a link with few entries, most ticks come in the round that has just received a batch.
+  void tick() {
+    heard = false;
+    awaits_write &= has_new_batch;
+  }
   [[nodiscard]] std::size_t queued_bytes() const {
     return connection.out().queued_bytes() + append_replies.size() * sizeof(wire::AppendReply) +
            vote_replies.size() * sizeof(wire::VoteReply);

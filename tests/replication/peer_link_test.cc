@@ -313,6 +313,8 @@ class Receiver : private PeerRequests::Events {
     return requests_->on_requests(session_,
                                   {FrameKind::kPeerMessages, bytes, batch.view().bytes(), 0});
   }
+  void end_round() { requests_->settle(session_); }
+  [[nodiscard]] PeerSession& session() { return session_; }
   [[nodiscard]] group::LoneNode& node() { return node_; }
   [[nodiscard]] group::Group& group() { return node_.group(); }
   [[nodiscard]] const LogStartParts& parts() const { return session_.log_start_parts; }
@@ -437,6 +439,17 @@ TEST_F(PeerLinkTest, AFollowerCutsInsideAFoldedRunAfterTheUnfolding) {
   EXPECT_EQ(receiver.append(Term(2), ends[1]), Taken::kYes);
   EXPECT_EQ(index.last_index(), Index(2));
   EXPECT_EQ(index.last_term(), Term(2));
+}
+
+TEST_F(PeerLinkTest, AnswersWaitForAWriteUntilATickInALaterRound) {
+  Receiver receiver(io_, *link_->connection(), 16);
+  receiver.end_round();
+  ASSERT_EQ(receiver.append(Term(1), {}), net::Connection::Taken::kYes);
+  receiver.session().tick();
+  receiver.end_round();
+  EXPECT_TRUE(receiver.session().awaits_write);
+  receiver.session().tick();
+  EXPECT_FALSE(receiver.session().awaits_write);
 }
 
 TEST_F(PeerLinkTest, ARefusedBatchThatBeginsInsideAGapDoesNotWaitForItsRepair) {

@@ -262,7 +262,7 @@ void Connections::tick(std::uint32_t passed_ticks) {
   if (accept_due_) accept();
   for (Inbound* const inbound : active_) {
     if (inbound->peer() == nullptr) continue;
-    inbound->peer()->heard = inbound->peer()->awaits_write = false;
+    inbound->peer()->tick();
     watch(*inbound, passed_ticks);
   }
 }
