@@ -11,6 +11,10 @@
 namespace sluice::io {
 namespace {
 
+/// A client has a connection to each shard. Each may take many seconds for its first receives.
+constexpr std::uint64_t kYoungNs = 500'000'000;
+constexpr std::uint64_t kNever = ~std::uint64_t{0};
+
 /// The delay runs from the first byte that is not acknowledged, and a round trip follows it. With a
 /// longer round trip than this allows, the delay matters little.
 constexpr std::uint64_t kStallNsMin = 25'000'000, kStallNsMax = 150'000'000;
@@ -27,6 +31,11 @@ constexpr std::uint64_t kAfterTrialNs = 1'000'000'000;
 }  // namespace
 
 void QuickAck::on_received(std::uint64_t now_ns) {
+  if (young_until_ns_ == 0) young_until_ns_ = now_ns + kYoungNs;
+  if (now_ns >= young_until_ns_) {
+    young_until_ns_ = kNever;
+    if (!has_stalled_) quick_receives_ = 0;
+  }
   if (std::exchange(is_in_turn_, true)) {
     score_ = static_cast<std::int8_t>(score_ + std::exchange(stake_, std::int8_t{0}));
     const std::uint64_t waited_ns = now_ns - waits_since_ns_;

@@ -6,7 +6,7 @@
 // answer. So it costs a system call and a packet for each receive, and TCP does not tell which
 // senders need it. This class infers that. It acknowledges at once:
 //
-// 1. The first receives: handshakes and short connections.
+// 1. The first receives, if they follow each other soon: handshakes and short connections.
 // 2. After a stall: more bytes came some 40 ms after bytes that were not answered. One stall may be
 //    a pause of the sender, and counts for a few receives. The next one counts for seconds,
 //    unless the sender has also paused after an ACK.
@@ -41,6 +41,7 @@ class QuickAck {
     return quick_receives_ > 0 || now_ns < quick_until_ns_;
   }
 
+  std::uint64_t young_until_ns_ = 0;  // 0 before the first receive
   std::uint64_t waits_since_ns_ = 0;
   std::uint64_t quick_until_ns_ = 0;
   std::uint64_t suspect_until_ns_ = 0;  // a stall before this time is not the first

@@ -83,6 +83,20 @@ TEST(QuickAck, SendersWithoutNagleCostFewCalls) {
   }
 }
 
+TEST(QuickAck, ARareSenderPaysOnlyForItsHandshake) {
+  Receiver receiver;
+  for (int turn = 0; turn < 3; ++turn) {
+    EXPECT_TRUE(receiver.receive_after(kDelayNs));
+    receiver.rules.on_send();
+  }
+  int calls = 0;
+  for (int turn = 0; turn < 12; ++turn) {
+    calls += receiver.receive_after(20 * kDelayNs) ? 1 : 0;
+    receiver.rules.on_send();
+  }
+  EXPECT_LE(calls, 6);  // those of a trial
+}
+
 TEST(QuickAck, APauseOfASenderCostsFewCalls) {
   Receiver receiver;
   for (int i = 0; i < kTurns; ++i) receiver.receive_after(i == 1'000 ? kDelayNs : 50 * kUsNs);
