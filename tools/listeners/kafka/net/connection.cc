@@ -119,6 +119,8 @@ void Connection::sweep() {
 }
 
 void Connection::receive() {
+  pauses_ = std::exchange(owes_pause_, false);
+  if (pauses_) return loop_->io().timer(receive_, loop_->now_ns() + Trickle::kPauseNs);
   if (std::exchange(shrinks_, false) && input_.size_bytes() == 0) input_.shrink();
   const bool needs_memory = input_.is_full();
   if (needs_memory && !may_grow()) return;
@@ -144,7 +146,7 @@ void Connection::end_overdraft() {
 
 void Connection::on_receive(std::int32_t result) {
   touch();
-  if (*closed_ || result == -ECANCELED) return;
+  if (*closed_ || pauses_ || result == -ECANCELED) return;
   if (result == -EPROTO && !has_request_) return close("its TLS handshake failed");
   if (result <= 0) {
     input_ended_ = true;
@@ -156,6 +158,9 @@ void Connection::on_receive(std::int32_t result) {
   input_.received(size_bytes);
   if (!std::exchange(has_transport_, true)) choose_transport();
   input_peak_bytes_ = std::max(input_peak_bytes_, input_.size_bytes());
+  trickle_.on_received(size_bytes, input_.lacking_bytes());
+  // A full buffer has cut the piece, not the client.
+  owes_pause_ = trickle_.pauses() && !input_.should_grow(tls_ != nullptr);
 }
 
 void Connection::choose_transport() {

@@ -28,6 +28,11 @@ class InputBuffer {
     if (size_bytes() < kSizeBytes) return std::nullopt;
     return Codec(bytes(), 0, false).integer(0, kSizeBytes);
   }
+  /// Returns the bytes of the first request that are still to come, or 0 if its size is not known.
+  [[nodiscard]] std::size_t lacking_bytes() const {
+    const std::size_t whole = announced_bytes() ? kSizeBytes + *announced_bytes() : 0;
+    return whole - std::min(whole, size_bytes());
+  }
   /// Returns the first request without its size, if it is complete.
   [[nodiscard]] std::optional<Slice> request() const {
     const std::optional<std::size_t> size = announced_bytes();
