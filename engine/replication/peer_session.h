@@ -40,7 +40,7 @@ struct PeerSession {
   /// for that frame, until a tick in a later round at most.
   bool awaits_write = false;
   bool has_new_batch = false;  // in this round
-  ChunkSeq stable_seen{};  // by the last PeerRequests::settle()
+  ChunkSeq stable_seen{};      // by the last PeerRequests::settle()
 
   /// On a link with few entries, most ticks come in the round that has just received a batch.
   void tick() {
