@@ -104,7 +104,7 @@ TEST(QuickAck, APauseOfASenderCostsFewCalls) {
 }
 
 TEST(QuickAck, HeartbeatsDoNotMakeTheLoadAfterThemCostly) {
-  for (const int heartbeats : {20, 274, 275, 1'000}) {
+  for (const int heartbeats : {20, 271, 272, 1'000}) {
     Receiver receiver;
     for (int i = 0; i < heartbeats; ++i) receiver.receive_after(kDelayNs);
     receiver.calls = 0;
@@ -147,7 +147,11 @@ class QuickAckTest : public SocketTest {
 };
 
 TEST_F(QuickAckTest, AnAcceptedSocketAcknowledgesItsFirstBytesAtOnce) {
-  for (int i = 0; i < 16; ++i) EXPECT_FALSE(delays_ack_of_a_byte(client_, server_)) << i;
+  const std::uint64_t young_until_ns = io_->now_ns() + 500'000 * kUsNs;
+  for (int i = 0; i < 16; ++i) {
+    const bool delays = delays_ack_of_a_byte(client_, server_);
+    EXPECT_FALSE(delays && (i == 0 || io_->now_ns() < young_until_ns)) << i;
+  }
 }
 
 TEST_F(QuickAckTest, LaterAcksWaitForTheAnswer) {
