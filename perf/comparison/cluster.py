@@ -89,6 +89,11 @@ class Cluster:
                      sum(node["counters"]["batches_appended"] for node in nodes),
                      sum(node["counters"]["entries_appended"] for node in nodes))
 
+    def has_equal_logs(self) -> bool:
+        nodes = json.loads(self.command("status", "--json"))
+        ends = [{group["group"]: group["last_index"] for group in node.get("groups", [])} for node in nodes]
+        return all(end == ends[0] for end in ends)
+
     def spread_leaders(self) -> bool:
         """Returns true if the nodes take turns as the leaders. By themselves they would need 20 s for that."""
         leaders = self.state().leaders

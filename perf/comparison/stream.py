@@ -172,6 +172,7 @@ def run(setting: Setting, load: Stream) -> Result:
                f"--retain-bytes={RETAIN_BYTES // load.partitions}", *setting.node_options]
     with cluster.running(setting.binary, setting.memory_dir, load, options) as nodes:
         fill(setting, nodes, RETAIN_BYTES + 4 * min(load.shards, load.partitions) * SEGMENT_BYTES, FILL_BATCH_RECORDS)
+        cluster.wait_until(nodes.has_equal_logs, "the followers have caught up")
         before = nodes.state()
         with driving(setting, nodes, f"--producers={load.producers}", f"--consumers={load.consumers}", f"--rate={load.rate}",
                      *whole_batches(BATCH_RECORDS)) as driver:
