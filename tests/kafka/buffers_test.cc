@@ -32,10 +32,11 @@ std::vector<std::string> receive(InputBuffer& input, std::string_view stream, st
 }
 
 /// Returns how often a connection pauses while one request arrives in these pieces.
-int pauses_for(const std::vector<std::size_t>& pieces) {
+int pauses_for(const std::vector<std::size_t>& pieces, std::uint64_t idle_ns = 5'000'000) {
   std::size_t lacking = 0;
   for (const std::size_t piece : pieces) lacking += piece;
   Trickle trickle;
+  trickle.on_first_bytes(idle_ns);
   int pauses = 0;
   for (const std::size_t piece : pieces) {
     trickle.on_received(piece, lacking -= piece);
@@ -47,6 +48,7 @@ int pauses_for(const std::vector<std::size_t>& pieces) {
 
 TEST(KafkaInput, OnlyARequestInManySmallPiecesMakesAConnectionPause) {
   EXPECT_EQ(pauses_for({100, 1024, 7000, 7000}), 2);
+  EXPECT_EQ(pauses_for({100, 1024, 7000, 7000}, /*idle_ns=*/100'000), 0);
   EXPECT_EQ(pauses_for({100, 16'000}), 0);
   EXPECT_EQ(pauses_for({4, 60, 100, 1024}), 0);
   EXPECT_EQ(pauses_for({65'000, 65'000, 65'000}), 0);

@@ -153,6 +153,7 @@ void Connection::on_receive(std::int32_t result) {
     return;
   }
   const auto size_bytes = static_cast<std::size_t>(result);
+  if (input_.size_bytes() == 0) trickle_.on_first_bytes(loop_->now_ns() - progress_ns_);
   // The time since the last request was no stall.
   if (has_request_ && input_.size_bytes() == 0 && output_.empty()) progress_ns_ = loop_->now_ns();
   input_.received(size_bytes);
