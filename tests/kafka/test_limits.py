@@ -7,7 +7,7 @@ import struct
 
 from kafka.protocol.admin import ApiVersionRequest, ApiVersionResponse
 
-from harness.env import allow_open_files, wait_until
+from harness.env import TIME_FACTOR, allow_open_files, wait_until
 from harness.faults import with_faults
 from kafka_case import KafkaCase
 from raw_client import (NOT_LEADER, UNSUPPORTED_VERSION, RawClient, batch, fetch_request, frame, frame_of, produce_request,
@@ -74,7 +74,8 @@ class LimitsTest(KafkaCase):
             client.socket.sendall(struct.pack(">i", 30 * MIB) + b"half")
         self.assert_serves()
         self.assertIsNone(idle[1].receive_frame(), "the oldest one without a request has given way")
-        self.assertLess(self.node.rss_bytes() - before, 32 * MIB)
+        if TIME_FACTOR == 1:  # a sanitizer needs more memory
+            self.assertLess(self.node.rss_bytes() - before, 32 * MIB)
 
     def test_the_padding_of_a_waiting_request_holds_no_memory(self):
         self.start(kafka_memory_bytes="8MiB")
