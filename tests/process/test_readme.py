@@ -29,11 +29,12 @@ class ReadmeTest(ProcessTest):
         script = script.replace("sluice append ", "sluice append --timeout-ms 45000 ")
         done = subprocess.run(
             ["bash", "-euc", f"ports=(0 {' '.join(map(str, ports))})\nset -m\n"
-                             f"trap 'kill $(jobs -p) 2>/dev/null; wait' EXIT\n{script}"],
+                             f"trap 'kill $(jobs -p) 2>/dev/null || true; wait' EXIT\n{script}"],
             env={**os.environ, "PATH": f"{os.path.dirname(BINARY)}:{os.environ['PATH']}"},
             capture_output=True, text=True, timeout=seconds(60), preexec_fn=die_with_parent)
         self.assertEqual((done.returncode, done.stdout.splitlines()[-1:]), (0, ["hello"]),
                          done.stdout + done.stderr)
+        self.assertEqual([name for name in os.listdir(self.directory) if name.startswith("node-")], [])
 
 
 if __name__ == "__main__":
