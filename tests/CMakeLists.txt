@@ -1,11 +1,12 @@
-# sluice_test(<name> [OPTIMISED] LIBS <target>... SOURCES <file>...): one GoogleTest binary, its cases known
-# to ctest. OPTIMISED is for tests that compute much. The others cost the compiler more than the processor.
+# sluice_test(<name> [OPTIMISED] [THREADS] LIBS <target>... SOURCES <file>...): one GoogleTest binary, its cases
+# known to ctest. OPTIMISED is for tests that compute much. The others cost the compiler more than the processor.
+# THREADS is for tests with real threads, sockets or clocks: `tests/run --stress` repeats them.
 find_package(GTest REQUIRED)
 include(GoogleTest)
 add_custom_target(sluice_tests)
 
 function(sluice_test name)
-  cmake_parse_arguments(arg "OPTIMISED" "" "LIBS;SOURCES" ${ARGN})
+  cmake_parse_arguments(arg "OPTIMISED;THREADS" "" "LIBS;SOURCES" ${ARGN})
   add_executable(${name} ${arg_SOURCES})
   target_link_libraries(${name} PRIVATE sluice_options ${arg_LIBS} GTest::gtest GTest::gtest_main)
   add_dependencies(sluice_tests ${name})
@@ -15,7 +16,11 @@ function(sluice_test name)
   # Test files repeat the names of their helpers.
   set_target_properties(${name} PROPERTIES
     CXX_COMPILER_LAUNCHER "${PROJECT_SOURCE_DIR}/cmake/compile_together;${CMAKE_CXX_COMPILER_LAUNCHER}")
-  gtest_discover_tests(${name} DISCOVERY_MODE PRE_TEST PROPERTIES TIMEOUT 300)
+  set(properties TIMEOUT 300)
+  if(arg_THREADS)
+    list(APPEND properties LABELS threads)
+  endif()
+  gtest_discover_tests(${name} DISCOVERY_MODE PRE_TEST PROPERTIES ${properties})
 endfunction()
 
 # sluice_long(<share> [BUILD <target>] TESTS <test>...): tests of this folder that only `tests/run --long`

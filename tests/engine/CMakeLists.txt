@@ -1,4 +1,4 @@
-sluice_test(engine_test
+sluice_test(engine_test THREADS
   LIBS sluice_engine sluice_client sluice::engine
   SOURCES cluster_test.cc embed_example.cc example_test.cc host_test.cc local_client_test.cc local_outcome_test.cc
           local_writer_test.cc nodes.cc resident_test.cc resources_test.cc)

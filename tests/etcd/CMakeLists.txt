@@ -18,4 +18,4 @@ add_test(NAME etcd.MoreStoreSeeds COMMAND etcd_store_simulation --seeds 3..20)
 sluice_long(etcd TESTS etcd.PlantedBugsAreFound etcd.MoreStoreSeeds)
 
 # The server.
-sluice_test(etcd_server_test LIBS sluice_etcd_net sluice_etcd_store SOURCES server_test.cc ../fuzz/etcd_connection.cc)
+sluice_test(etcd_server_test THREADS LIBS sluice_etcd_net sluice_etcd_store SOURCES server_test.cc ../fuzz/etcd_connection.cc)

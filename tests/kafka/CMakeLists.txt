@@ -11,7 +11,7 @@ else()
   sluice_listener_tests(kafka SLUICE_FAULTS=$<$<TARGET_EXISTS:sluice_faults>:$<TARGET_FILE:sluice_faults>>)
 endif()
 
-sluice_test(kafka_threads_test LIBS sluice_kafka SOURCES threads_test.cc)
+sluice_test(kafka_threads_test THREADS LIBS sluice_kafka SOURCES threads_test.cc)
 
 # The replicated state and the coordinator.
 sluice_test(kafka_state_test LIBS sluice_kafka_state SOURCES state_test.cc coordinator_test.cc)

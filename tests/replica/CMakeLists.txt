@@ -1,7 +1,7 @@
 # State machines and subscriptions: in one process, in the simulator, and in processes that are killed.
 find_package(Python3 REQUIRED COMPONENTS Interpreter)
 
-sluice_test(replica_test LIBS sluice_engine sluice_client
+sluice_test(replica_test THREADS LIBS sluice_engine sluice_client
             SOURCES compression_test.cc group_snapshots_test.cc log_id_test.cc replica_test.cc reserve_test.cc subscription_test.cc
                     own_stream_test.cc state_rules_test.cc upgrade_test.cc ../engine/nodes.cc)
 target_link_options(replica_test PRIVATE LINKER:--wrap=_Znwm,--wrap=pthread_mutex_lock)

@@ -1,15 +1,21 @@
-"""The short tests of real processes that ctest knows, and those that a change touches."""
+"""The short tests of real processes and threads that ctest knows, and those that a change touches."""
 
 from __future__ import annotations
 
 import ast
+import functools
 import json
 import re
 import subprocess
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
+LABELS = ("process", "threads")
 HUNK = re.compile(r"^@@ -\S+ \+(\d+)(?:,(\d+))? @@", re.MULTILINE)
+GTEST = re.compile(r"^TEST(?:_[FP])?\((\w+),\s+(\w+)\) \{.*?^\}", re.MULTILINE | re.DOTALL)
+GTEST_FILTER = re.compile(r"--gtest_filter=(?:\w+/)?(\w+\.\w+)")
+TESTS = Path(__file__).resolve().parents[1]
 
 
 @dataclass(frozen=True)
@@ -23,20 +29,28 @@ class Test:
     skip_patterns: list[str]
 
     @property
-    def file(self) -> Path:
-        """The command ends in MODULE, or in MODULE.CLASS.METHOD."""
-        return self.directory / (self.command[-1].partition(".")[0] + ".py")
+    def gtest(self) -> str:
+        """SUITE.NAME without parameters, or nothing for a test in Python."""
+        found = GTEST_FILTER.search(" ".join(self.command))
+        return found[1] if found else ""
+
+    @property
+    def files(self) -> list[Path]:
+        """Those that can have the test. A command of Python ends in MODULE, or in MODULE.CLASS.METHOD."""
+        if self.gtest:
+            return sorted((TESTS / self.directory.name).rglob("*_test.cc"))
+        return [self.directory / (self.command[-1].partition(".")[0] + ".py")]
 
     @property
     def method(self) -> str:
-        """CLASS.METHOD, or nothing if the test runs a whole module."""
-        return self.command[-1].partition(".")[2]
+        """SUITE.NAME, CLASS.METHOD, or nothing if the test runs a whole module."""
+        return self.gtest or self.command[-1].partition(".")[2]
 
 
-def known_tests(build: Path, pattern: str) -> list[Test]:
+def known_tests(build: Path, pattern: str, labels: Sequence[str] = LABELS) -> list[Test]:
     listed = subprocess.run(
-        ["ctest", "--test-dir", build, "--show-only=json-v1", "--label-regex", "^process$", "--label-exclude", "^long",
-         "--tests-regex", pattern or "."], stdout=subprocess.PIPE, check=True)
+        ["ctest", "--test-dir", build, "--show-only=json-v1", "--label-regex", f"^({'|'.join(labels)})$",
+         "--label-exclude", "^long", "--tests-regex", pattern or "."], stdout=subprocess.PIPE, check=True)
     tests = []
     for test in json.loads(listed.stdout)["tests"]:
         properties = {one["name"]: one["value"] for one in test["properties"]}
@@ -58,13 +72,22 @@ def changed_lines(file: Path, revision: str) -> set[int]:
     return {line for first, count in hunks for line in range(int(first), int(first) + max(int(count or 1), 1))}
 
 
-def touched_methods(source: str, lines: set[int]) -> set[str]:
-    """CLASS.METHOD of the tests with one of these lines. Code outside of the tests counts for all of them."""
-    spans = {
+def python_spans(source: str) -> dict[str, range]:
+    return {
         f"{node.name}.{method.name}": range(min(one.lineno for one in [method, *method.decorator_list]),
                                             (method.end_lineno or method.lineno) + 1)
         for node in ast.parse(source).body if isinstance(node, ast.ClassDef)
         for method in node.body if isinstance(method, ast.FunctionDef) and method.name.startswith("test_")}
+
+
+def gtest_spans(source: str) -> dict[str, range]:
+    return {f"{test[1]}.{test[2]}": range(source.count("\n", 0, test.start()) + 1, source.count("\n", 0, test.end()) + 2)
+            for test in GTEST.finditer(source)}
+
+
+def touched_methods(source: str, lines: set[int], spans_of: Callable[[str], dict[str, range]] = python_spans) -> set[str]:
+    """The tests with one of these lines. Code outside of the tests counts for all of them."""
+    spans = spans_of(source)
     blank = {number for number, line in enumerate(source.splitlines(), 1) if not line.strip()}
     if lines.difference(blank, *spans.values()):
         return set(spans)
@@ -72,6 +95,9 @@ def touched_methods(source: str, lines: set[int]) -> set[str]:
 
 
 def changed_tests(tests: list[Test], revision: str) -> list[Test]:
-    touched = {file: touched_methods(file.read_text("utf-8"), changed_lines(file, revision))
-               for file in {test.file for test in tests}}
-    return [test for test in tests if (test.method in touched[test.file] if test.method else touched[test.file])]
+    @functools.cache
+    def touched(file: Path) -> set[str]:
+        return touched_methods(file.read_text("utf-8"), changed_lines(file, revision),
+                               python_spans if file.suffix == ".py" else gtest_spans)
+    return [test for test in tests
+            if any(test.method in touched(file) if test.method else touched(file) for file in test.files)]

@@ -1,4 +1,4 @@
-"""Repeats the short tests of real processes in random order, beside processor hogs and disk stalls.
+"""Repeats the short tests of real processes and threads in random order, beside processor hogs and disk stalls.
 
 Names each test that failed, with its rate. Exit status 1 if there is one. `tests/run --stress` builds first, and runs this.
 """
@@ -22,9 +22,10 @@ from dataclasses import dataclass, field
 from pathlib import Path
 
 from disturbances import hogs, stalling_disk
-from selection import Test, changed_tests, known_tests
+from selection import LABELS, Test, changed_tests, known_tests
 
 LAG = Path(__file__).with_name("lag.py")
+FAILURE = re.compile(r"^(FAIL|ERROR): |: Failure$")
 
 
 class Run:
@@ -36,8 +37,9 @@ class Run:
         self.deadline = time.monotonic() + test.timeout_s
         descriptor, name = tempfile.mkstemp(prefix=f"{test.name}.", suffix=".log", dir=logs)
         self.log = Path(name)
+        # Tests in C++ keep their files in the working directory.
         self.process = subprocess.Popen(
-            test.command, cwd=test.directory, stdin=subprocess.DEVNULL, stdout=descriptor, stderr=descriptor,
+            test.command, cwd=data if test.gtest else test.directory, stdin=subprocess.DEVNULL, stdout=descriptor, stderr=descriptor,
             env={**os.environ, **test.environment, "SLUICE_TEST_DIR": str(data), "SLUICE_SEED": self.seed}, process_group=0)
         os.close(descriptor)
         self.lag = subprocess.Popen([sys.executable, LAG, str(self.process.pid)], process_group=0) if lags else None
@@ -89,7 +91,7 @@ class Tally:
         """The names come last, because CI may keep only the end."""
         for runs in list(self.failures.values())[:3]:
             lines = runs[0].output().splitlines()
-            first = next((i for i, line in enumerate(lines) if line.startswith(("FAIL: ", "ERROR: "))), 0)
+            first = next((i for i, line in enumerate(lines) if FAILURE.search(line)), 0)
             yield from (line[:300] for line in lines[first:first + 18])
         yield from (f"skipped: {name}" for name in sorted(self.skips))
         counts = [self.runs[test.name] for test in tests if test.name not in self.skips] or [0]
@@ -133,6 +135,7 @@ def parse_arguments() -> argparse.Namespace:
     parser.add_argument("build", type=Path, help="the build directory, or one of its folders of tests")
     parser.add_argument("--rounds", type=at_least_one, default=10, help="runs of each test (default: %(default)s)")
     parser.add_argument("--filter", default="", metavar="REGEX", help="only the tests whose name matches")
+    parser.add_argument("--label", choices=LABELS, help="only the tests of real processes, or only those in C++ with threads")
     parser.add_argument("--changed", metavar="REVISION", help="only the tests that are new or changed since this commit")
     parser.add_argument("--seconds", type=at_least_one, help="start no test after this time")
     parser.add_argument("--jobs", type=at_least_one, default=3 * cores, help="tests at the same time (default: %(default)s)")
@@ -151,14 +154,14 @@ def parse_arguments() -> argparse.Namespace:
 
 def main() -> int:
     arguments = parse_arguments()
-    tests = known_tests(arguments.build, arguments.filter)
+    tests = known_tests(arguments.build, arguments.filter, [arguments.label] if arguments.label else LABELS)
     if not tests:
-        print("stress: no short test of real processes matches", file=sys.stderr)
+        print("stress: no short test of real processes or threads matches", file=sys.stderr)
         return 2
     if arguments.changed:
         tests = changed_tests(tests, arguments.changed)
         if not tests:
-            print(f"stress: no short test of real processes has changed since {arguments.changed}")
+            print(f"stress: no short test of real processes or threads has changed since {arguments.changed}")
             return 0
     logs = arguments.build.resolve() / "stress"
     logs.mkdir(exist_ok=True)

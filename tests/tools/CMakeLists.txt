@@ -1,4 +1,4 @@
-sluice_test(tools_test
+sluice_test(tools_test THREADS
   LIBS sluice_tools CLI11::CLI11
   SOURCES config_test.cc
           cli/files_test.cc cli/histogram_test.cc cli/input_test.cc cli/moment_test.cc cli/option_set_test.cc
@@ -17,7 +17,7 @@ sluice_test(tools_test
           monitor/readiness_test.cc tune/choice_test.cc)
 
 # Runs the binary itself.
-sluice_test(tools_command_test LIBS sluice_tools
+sluice_test(tools_command_test THREADS LIBS sluice_tools
             SOURCES command_test.cc node_command_test.cc run_command.cc)
 target_compile_definitions(tools_command_test PRIVATE SLUICE_BINARY="$<TARGET_FILE:sluice>")
 add_dependencies(tools_command_test sluice)
