@@ -308,8 +308,35 @@ class RollingTest(ReleaseCase):
 
     def test_a_secure_cluster_with_a_node_of_0_3_0(self):
         cluster, operator = self.secure_cluster_with(self.release("0.3.0"))
-        self.assertIn("not possible yet: redis_import", self.command(TODAY, cluster, "upgrade", "--check", *operator, *PATIENT).stdout)
-        self.command(TODAY, cluster, "upgrade", *operator, *PATIENT, status=1)
+        self.assert_upgrade_only_warns(cluster, "node 3 runs an older program", *operator)
+
+    def test_sluice_upgrade_ends_as_that_of_0_3_0_while_a_node_is_old_or_down(self):
+        old = self.release("0.3.0")
+        cluster = self.cluster_of(old)
+        cluster.wait_until_founded()
+        first, second, third = cluster.nodes.values()
+        self.assertEqual(third.stop(), 0)
+        printed = self.command(old, cluster, "upgrade", *NAMED, *PATIENT).stdout
+        third.start()
+        for node in first, second:
+            self.change_program(cluster, node, TODAY, [0])
+        self.assertEqual(self.assert_upgrade_only_warns(cluster, "node 3 runs an older program", *NAMED), {printed})
+        self.assertEqual(third.stop(), 0)
+        self.assertEqual(self.assert_upgrade_only_warns(cluster, f"{third.address} cannot be reached", *NAMED), {printed})
+        third.binary = TODAY
+        third.start()
+        cluster.wait_until_equal()
+        self.assertRegex(self.command(TODAY, cluster, "upgrade", *NAMED, *PATIENT).stdout, "upgraded.*redis_import")
+
+    def assert_upgrade_only_warns(self, cluster, obstacle, *on):
+        """Returns the set of its outputs, with and without --check."""
+        printed = set()
+        for check in (), ("--check",):
+            done = self.command(TODAY, cluster, "upgrade", *check, *on, *PATIENT)
+            self.assertRegex(done.stderr, f"warning: redis_import is not active yet: .*{obstacle}")
+            self.assertIn(obstacle, self.command(TODAY, cluster, "upgrade", "--strict", *check, *on, *PATIENT, status=1).stderr)
+            printed.add(done.stdout)
+        return printed
 
     def secure_cluster_with(self, old):
         tls = os.path.join(self.directory, "tls")

@@ -8,6 +8,7 @@
 #include <thread>
 
 #include "tools/cli/errors.h"
+#include "tools/cli/stop_signal.h"
 #include "tools/cli/usage.h"
 #include "tools/client/formats.h"
 #include "tools/client/members.h"
@@ -30,6 +31,9 @@ class UpgradeCommand : public Command {
     cluster_.from_operator = true;
     cluster_.declare_timeout(options);
     options.flag("check", check_, "change nothing: show what is active and what is possible");
+    options.flag("strict", strict_,
+                 "fail whenever a feature cannot be activated. Without it, that is a warning if "
+                 "all features of version 0.3.0 are active");
   }
 
   int run(const OptionSet&) override {
@@ -37,30 +41,40 @@ class UpgradeCommand : public Command {
     if (!all.reachable())
       throw Failure(fmt::format("no node can be reached{}: check --cluster", all.refusal));
     const Formats formats = formats_of(all);
-    if (formats.active != 0 && formats.missing() == 0) {
-      fmt::print("nothing to do. Active: {}\n", features_text(formats.active));
+    if (formats.active != 0 && formats.missing() == 0) return nothing_to_do(formats);
+    const StopSignal stop([] {});
+    try {
+      upgrade(all, formats, stop);
       return kExitOk;
+    } catch (const Failure& failure) {
+      // 0.3.0 had nothing to do in such a cluster, so its scripts expect a success in any state.
+      if (strict_ || stop.stopped() || !has_all(formats.active, kFeaturesOf030)) throw;
+      fmt::print(stderr, "sluice upgrade: warning: {} is not active yet: {}\n",
+                 features_text(formats.missing()), failure.what());
+      return nothing_to_do(formats);
     }
-    if (!formats.begun.empty()) fmt::print("{}\n", formats.begun);
-    // Scripts for 0.3.0 got a success here, during a rolling upgrade and with a node down.
-    if (check_ && !formats.obstacle.empty() && formats.missing() == kRedisImport) {
-      fmt::print("active: {}\nnot possible yet: {}, because {}\n", features_text(formats.active),
-                 features_text(formats.missing()), formats.obstacle);
-      return kExitOk;
-    }
-    if (!formats.obstacle.empty()) throw Failure(formats.obstacle);
-    if (check_) {
-      fmt::print("active: {}\npossible: {}\n", features_text(formats.active),
-                 features_text(formats.missing()));
-      return kExitOk;
-    }
-    wait_for_groups_of_removed(all);
-    activate(formats.offered);
-    fmt::print("upgraded. Active: {}\n", features_text(formats.offered));
-    return kExitOk;
   }
 
  private:
+  static constexpr Features kFeaturesOf030 = kRedisImport - 1;
+
+  static int nothing_to_do(const Formats& formats) {
+    fmt::print("nothing to do. Active: {}\n", features_text(formats.active));
+    return kExitOk;
+  }
+
+  void upgrade(const AllNodes& all, const Formats& formats, const StopSignal& stop) const {
+    if (!formats.begun.empty()) fmt::print("{}\n", formats.begun);
+    if (!formats.obstacle.empty()) throw Failure(formats.obstacle);
+    if (check_) {
+      return fmt::print("active: {}\npossible: {}\n", features_text(formats.active),
+                        features_text(formats.missing()));
+    }
+    wait_for_groups_of_removed(all);
+    activate(formats.offered, stop);
+    fmt::print("upgraded. Active: {}\n", features_text(formats.offered));
+  }
+
   /// A removed node may have the old program. The others will refuse it, so no group may need it.
   void wait_for_groups_of_removed(const AllNodes& all) const {
     const auto is_removed = [](const client::Member& member) {
@@ -73,7 +87,7 @@ class UpgradeCommand : public Command {
       throw Failure("stopped before the upgrade began");
   }
 
-  void activate(Features features) const {
+  void activate(Features features, const StopSignal& stop) const {
     const std::uint64_t end_ns = monotonic_ns() + cluster_.timeout_ms * std::uint64_t{1'000'000};
     do {
       // Each time: the node that was asked can stop before it has stored anything.
@@ -81,7 +95,7 @@ class UpgradeCommand : public Command {
                                    .timeout_ms = cluster_.timeout_ms});
       std::this_thread::sleep_for(std::chrono::milliseconds(100));
       if (has_all(formats_of(ask_all_nodes(cluster_)).active, features)) return;
-    } while (monotonic_ns() < end_ns);
+    } while (monotonic_ns() < end_ns && !stop.stopped());
     throw Failure(
         "the upgrade has begun, but not all nodes have stored it. It goes on by itself when all "
         "run and have disk space; 'sluice upgrade --check' shows the result");
@@ -89,6 +103,7 @@ class UpgradeCommand : public Command {
 
   ClusterOptions cluster_;
   bool check_ = false;
+  bool strict_ = false;
 };
 
 }  // namespace
