@@ -25,6 +25,10 @@ class MixedHealthTest(ReleaseCase):
             self.assertEqual(node.stop(), 0)
             node.binary = TODAY
             node.start()
-            listeners = wait_until(lambda: self.health(TODAY, cluster), "the mixed cluster is healthy", 60)["listeners"]
+
+            def with_its_report():  # A listener starts after its node.
+                listeners = (self.health(TODAY, cluster) or {}).get("listeners", [])
+                return any(one["node_id"] == node.id for one in listeners) and listeners
+            listeners = wait_until(with_its_report, f"the mixed cluster is healthy, and node {node.id} reports its listener", 60)
             self.assertEqual([(one["node_id"], one["serves"]) for one in listeners], [(i + 1, True) for i in range(node.id)])
             wait_until(lambda: self.health(old, cluster), "the old program agrees", 60)
