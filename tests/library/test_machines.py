@@ -208,6 +208,7 @@ class MachinesTest(ProcessTest):
             replicas[0].propose(command)
         wait_until(lambda: all(replica.status().differs_index for replica in replicas) or not replicas[0].snapshot(),
                    "both replicas know of the difference", pause_s=0.3)
-        code, text = self.health()
+        # During an election, the status is 1.
+        code, text = wait_until(lambda: (result := self.health())[0] != 1 and result, "the cluster serves")
         self.assertEqual((code, text.count("differs from another one")), (3, 2), text)
         self.assertEqual([replica.read(Balance.value) for replica in replicas], [10, 5])
