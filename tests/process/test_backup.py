@@ -49,6 +49,7 @@ class BackupTest(CopiesCase):
         self.assertIn("added 0 entries", self.backup(source))
 
         new = self.restored(size=3, shards=2)
+        new.wait_until_founded()
         for group in (0, 1, 2):
             self.assert_knows_producers(new, group)
         self.assertIn(b"30d", self.sluice("group", "list", *at(new), check=0).stdout)
@@ -115,7 +116,7 @@ class BackupTest(CopiesCase):
     def test_a_node_that_missed_new_groups_hides_none(self) -> None:
         source = self.cluster(start=False)
         links = self.slow_links(source, 10 << 20)
-        source.start().wait_until_equal()
+        source.found().wait_until_equal()
         links[1].refuses, links[2].refuses, links[3].refuses = {2, 3}, {1}, {1}
         source.nodes[1].kill()
         source.nodes[1].start()  # only clients reach it now

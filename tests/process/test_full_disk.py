@@ -171,7 +171,7 @@ class FullDiskTest(ProcessTest):
             node.directory = node.options["data-dir"] = os.path.join(disk, "data")
         self.disk = os.path.dirname(cluster.nodes[NODE].directory)
         self.disks = {i: os.path.dirname(cluster.nodes[i].directory) for i in nodes}
-        return cluster.start()
+        return cluster.found()
 
     def mount(self, cluster, mounts, disk, disk_bytes):
         complaints = []
@@ -352,7 +352,12 @@ class FullDiskTest(ProcessTest):
 
     def test_s36_where_every_disk_is_full_service_resumes_with_the_room(self):
         cluster = self.fill_every_disk([mount_tmpfs])
-        answer = self.append(cluster.pipe(), "without room", timeout_ms=2000)
+
+        def refusal():  # During an election, it has another code.
+            answer = self.append(cluster.control, "without room", timeout_ms=2000)
+            self.assertFalse(answer["ok"], answer)
+            return answer.get("code") == "no_space" and answer
+        answer = wait_until(refusal, "an append finds no space")
         self.assertEqual((answer.get("error"), answer.get("code")), ("refused", "no_space"), answer)
         self.assertIn(answer.get("full_node_id"), cluster.nodes, answer)
         commits = {i: self.commit_index(cluster, i) for i in cluster.nodes}

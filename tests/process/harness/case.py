@@ -73,9 +73,7 @@ class ProcessTest(unittest.TestCase):
         cluster = Cluster(directory, size, **self.node_options, **options)
         self.clusters.append(cluster)
         if start:
-            cluster.start()
-            # A founder that a test kills before this leaves a cluster that needs `sluice upgrade`.
-            wait_until(lambda: all(node.has_stored_features() for node in cluster.nodes.values()), "the cluster is founded")
+            cluster.found()
         return cluster
 
     def slow_links(self, cluster, bytes_per_s):

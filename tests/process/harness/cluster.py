@@ -71,6 +71,12 @@ class Cluster:
             node.wait_until_ready()
         return self
 
+    def found(self):
+        """The first start. A founder that a test kills before its end leaves a cluster that needs `sluice upgrade`."""
+        self.start()
+        wait_until(lambda: all(node.has_stored_features() for node in self.nodes.values()), "the cluster is founded")
+        return self
+
     def pipe(self, *arguments):
         log_path = os.path.join(self.directory, "pipe.log")
         if "--cluster-id" not in arguments:

@@ -74,8 +74,7 @@ class ConditionCase(ProcessTest):
         return self.own
 
     def begin(self, size: int = 3, **options: Any) -> None:
-        self.prepare(size, **options).start()
-        wait_until(lambda: all(node.has_stored_features() for node in self.nodes.values()), "the cluster is founded")
+        self.prepare(size, **options).found()
         self.note_well()
 
     def note_well(self) -> None:
