@@ -20,6 +20,7 @@ from harness.env import free_port, seconds, wait_until
 from harness.faults import with_faults
 from harness.frames import receive_frame
 from harness.metrics import get, scrape
+from harness.node import STEADY
 from harness.secure_case import SecureCase
 from harness.volumes import lose, roll_back, take_copy, wait_until_copy_is_old
 
@@ -42,8 +43,14 @@ class NodeConditionTest(ConditionCase):
         status, body = get(self.ports[viewer], "/status.json")
         return json.loads(body)["nodes"][of - 1]["lag_entries"] if status == 200 else "no page"
 
+    def has_logged_link(self, viewer: int, to: int) -> bool:
+        """A node looks at its links four times a second, and reports the loss only of one that it has seen."""
+        lines = re.findall(rf'.*"event":"peer_.*node {to} \(.*', Path(self.nodes[viewer].log_path).read_text())
+        return bool(lines and re.search("is connected|made a new one", lines[-1]))
+
     def test_one_node_after_the_other_goes_down(self) -> None:
         self.begin(no_spread_leaders=None)
+        wait_until(lambda: self.has_logged_link(1, to=3), "node 1 has logged its link to node 3")
         self.nodes[3].kill()
         self.assert_row("A node is down", f"node 3 ({self.nodes[3].address}) is not reachable")
         self.append_ok(self.own.control, "without node 3", timeout_ms=30_000)
@@ -75,7 +82,7 @@ class NodeConditionTest(ConditionCase):
 
     def test_two_followers_do_not_reach_each_other(self) -> None:
         links = self.slow_links(self.prepare(no_spread_leaders=None), 10 << 20)
-        self.own.start()
+        self.own.found()
         self.note_well()
         one, other = set(self.nodes) - {self.own.wait_for_leader()}
         self.nodes[one].kill()
@@ -86,15 +93,15 @@ class NodeConditionTest(ConditionCase):
 
     def test_a_thread_hangs(self) -> None:
         faults = with_faults(self.prepare().nodes[3])
-        self.own.start()
+        self.own.found()
         self.note_well()
         (faults / "thread_hangs").touch()
         self.assert_row("A thread of a node hangs", "is not reachable")
         self.assertEqual(get(self.ports[3], "/livez")[0], 503)
 
     def test_a_follower_lags(self) -> None:
-        links = self.slow_links(self.prepare(no_spread_leaders=None, batch_bytes_max=4096), 10 << 20)
-        self.own.start()
+        links = self.slow_links(self.prepare(no_spread_leaders=None, batch_bytes_max=4096, **STEADY), 10 << 20)
+        self.own.found()
         self.note_well()
         node = self.nodes[self.own.follower()]
         node.kill()
@@ -107,7 +114,7 @@ class NodeConditionTest(ConditionCase):
 
     def test_a_clock_is_wrong(self) -> None:
         faults = with_faults(self.prepare().nodes[3])
-        self.own.start()
+        self.own.found()
         self.note_well()
         self.nodes[3].kill()
         (faults / "clock_is_ahead").touch()
@@ -164,7 +171,7 @@ class NodeConditionTest(ConditionCase):
 class DiskConditionTest(ConditionCase):
     def begin_with_faults(self, size: int) -> Path:
         faults = with_faults(self.prepare(size).nodes[size])
-        self.own.start()
+        self.own.found()
         self.note_well()
         return faults
 
@@ -209,7 +216,7 @@ class DiskConditionTest(ConditionCase):
                 self.skipTest(complaint)
             self.addCleanup(full_disk._run, "umount", "-l", disk)
             node.directory = node.options["data-dir"] = disk + "/data"
-        self.own.start()
+        self.own.found()
         self.note_well()
 
         def fill(number: int, leave_bytes: int) -> None:
@@ -403,7 +410,7 @@ class CertificateConditionTest(ConditionCase, SecureCase):
         self.login = ("--tls-dir", self.operator)
         for node in self.prepare(size, **options).nodes.values():
             node.options["tls-dir"] = self.tls / f"node-{node.id}"
-        self.own.start()
+        self.own.found()
         self.own._control = self.own.pipe(*self.login)
         self.note_well()
 
@@ -485,6 +492,8 @@ class CertificateConditionTest(ConditionCase, SecureCase):
         self.assertEqual((scrape(self.ports[1])["groups_led"], get(self.ports[1], "/livez")[0]), (0, 200))
         for group in range(3):
             self.ask("append", "--group", group, "--timeout-ms", 20_000, stdin=b"of a new client", check=0)
+        for number in 2, 3:  # Each looks at all certificates once a second. A new end shows that it has done so since.
+            self.renew(number, days=30)
         self.assertIn(b"certificate has expired", self.ask("leader", "transfer", "--group", 0, "--to", 1, check=1).stderr)
         for old, new in (2, 3), (3, 2):
             moved = wait_until(lambda: (done := self.ask("leader", "transfer", "--from", old)).returncode == 0 and done,
