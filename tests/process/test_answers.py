@@ -24,8 +24,10 @@ class AnswersTest(ProcessTest):
     def test_append_ends_soon_without_a_majority_and_says_where_to_go_on(self):
         cluster = self.cluster()
         self.on(cluster, "append", stdin=b"before\n", check=0)
-        cluster.nodes[1].kill()
-        cluster.nodes[2].kill()
+        # The leader last, or the node that is left may win. It would take lines into its log, and commit them later.
+        leader = cluster.wait_for_leader()
+        for number in (2 if leader == 1 else 1), leader:
+            cluster.nodes[number].kill()
         lines = [f"line {i}" for i in range(1, 300_001)]
         path = os.path.join(self.directory, "lines")
         with open(path, "w", encoding="utf-8") as file:
@@ -134,6 +136,7 @@ class AnswersTest(ProcessTest):
     def test_status_has_the_version_of_each_node_and_how_its_disk_does(self):
         cluster = self.cluster()
         self.append_ok(cluster.pipe(), "x")
+        cluster.wait_until_equal()
         version = self.sluice("--version", check=0).stdout.decode().strip()
         nodes = json.loads(self.on(cluster, "status", "--json", check=0).stdout)
         self.assertEqual(len(nodes), 3)
