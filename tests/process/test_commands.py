@@ -181,7 +181,7 @@ class BenchTest(ProcessTest):
 
     def test_the_embedded_cluster_measures_and_verifies(self):
         plot = os.path.join(self.directory, "latency.svg")
-        done = self.bench("--seconds", 2, "--json", "--plot", plot)
+        done = self.bench("--seconds", 2, "--producer", "--json", "--plot", plot)
         report = json.loads(done.stdout)
         for key in ("entries_per_s", "bytes_per_s", "latency_ms", "flushes_per_s",
                     "entries_per_flush", "cpu_us_per_entry", "client_cpu_us_per_entry", "durable",
@@ -207,7 +207,7 @@ class BenchTest(ProcessTest):
 
     def test_the_load_runs_in_the_process_of_the_leader(self):
         report = json.loads(self.bench("--seconds", 1, "--warmup-seconds", 0.2, "--groups", 2,
-                                       "--in-process", "--json").stdout)
+                                       "--in-process", "--producer", "--json").stdout)
         self.assertEqual(report["options"]["client"], "in-process")
         self.assertIs(report["verified"], True)
         self.assertGreater(report["entries_per_s"], 0)
