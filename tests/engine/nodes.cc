@@ -1,57 +1,22 @@
 #include "tests/engine/nodes.h"
 
-#include <arpa/inet.h>
-#include <netinet/in.h>
 #include <stdlib.h>
-#include <sys/socket.h>
-#include <sys/un.h>
 #include <unistd.h>
 
+#include <algorithm>
+#include <chrono>
 #include <cstddef>
 #include <cstring>
 #include <filesystem>
 #include <optional>
-#include <random>
+#include <thread>
 #include <utility>
 
 #include "engine/io/make_io.h"
+#include "tests/engine/ports.h"
 
 namespace sluice {
 namespace {
-
-bool can_bind(int socket, const auto& address, std::size_t size_bytes) {
-  return ::bind(socket, reinterpret_cast<const sockaddr*>(&address),
-                static_cast<socklen_t>(size_bytes)) == 0;
-}
-
-/// A port below those that the kernel gives to outgoing connections. No other test takes it while
-/// the socket in `claims` is open, also not while its node is down (tests/process/harness/env.py).
-std::uint16_t claim_port(std::vector<int>& claims) {
-  std::random_device random;
-  std::uniform_int_distribution<std::uint16_t> below_ephemeral(10'240, 32'000);
-  for (;;) {
-    const std::uint16_t port = below_ephemeral(random);
-    const std::string name = "sluice-test-port-" + std::to_string(port);
-    sockaddr_un abstract{.sun_family = AF_UNIX, .sun_path = {}};
-    name.copy(abstract.sun_path + 1, name.size());
-    sockaddr_in address{};
-    address.sin_family = AF_INET;
-    address.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
-    address.sin_port = htons(port);
-    const int claim = ::socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
-    const int probe = ::socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
-    SLUICE_CHECK(claim >= 0 && probe >= 0);
-    const bool is_free =
-        can_bind(claim, abstract, offsetof(sockaddr_un, sun_path) + 1 + name.size()) &&
-        can_bind(probe, address, sizeof address);
-    ::close(probe);
-    if (is_free) {
-      claims.push_back(claim);
-      return port;
-    }
-    ::close(claim);
-  }
-}
 
 /// Reads with a network client of its own.
 struct Reader : client::Events {
@@ -120,6 +85,41 @@ Nodes::Nodes(const Options& options) {
     engines_.emplace_back();
     start(i);
   }
+  await_founding();
+}
+
+/// A first commit needs only a majority, and no feature.
+void Nodes::await_founding() {
+  struct Answer : client::Events {
+    void on_append(std::uint64_t, const client::AppendOutcome&) override {}
+    void on_status(std::uint64_t, const client::NodeStatus& status) override {
+      is_founded = status.reachable && status.takes_part &&
+                   status.active_features == status.features &&
+                   std::ranges::all_of(status.peers, &client::PeerState::connected);
+    }
+    bool is_founded = false;
+  } answer;
+  int error = 0;
+  auto io = io::make_io({}, error);
+  SLUICE_CHECK(io.has_value());
+  std::string what;
+  client::Options options;
+  options.nodes = addresses_;
+  auto client = client::Client::make(std::move(options), **io, answer, what);
+  SLUICE_CHECK(client.has_value());
+  const auto end = std::chrono::steady_clock::now() + std::chrono::minutes(1);
+  for (std::size_t position = 0; position < size();) {
+    SLUICE_CHECK(std::chrono::steady_clock::now() < end);
+    (*client)->status_at(0, position, 60'000);
+    for ((*client)->flush(); (*client)->pending() > 0; (*client)->flush()) (*io)->run_once();
+    if (answer.is_founded) {
+      ++position;
+    } else {
+      std::this_thread::sleep_for(std::chrono::milliseconds(2));
+    }
+  }
+  (*client)->close();
+  while (!(*client)->closed()) (*io)->run_once();
 }
 
 void Nodes::start(std::size_t position) {

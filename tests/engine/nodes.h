@@ -28,12 +28,14 @@ inline std::span<const std::byte> bytes_of(std::string_view text) {
 /// quick.
 class Nodes {
  public:
+  /// For a test in which one node has to lead throughout. It outlasts a stall of the machine.
+  static constexpr std::uint32_t kSteadyMs = 2000;
+
   struct Options {
     std::uint32_t nodes = 1;
     std::uint32_t groups = 1;
     std::uint32_t shards = 1;
-    /// Longer for a test in which one node has to lead throughout: a thread that gets no time for
-    /// that long loses its leadership.
+    /// A thread that gets no time for that long loses its leadership.
     std::uint32_t election_timeout_ms = 200;
     std::uint32_t batch_bytes_max = 1u << 20;
     std::uint64_t uncommitted_bytes_max = 32u << 20;
@@ -43,6 +45,7 @@ class Nodes {
     std::function<void(const Notice&)> on_notice{};
     std::function<void(Config&)> adjust{};  // changes the configuration of each node
   };
+  /// Returns when each node takes part, reaches all others, and has activated its features.
   explicit Nodes(const Options& options);
   ~Nodes();
 
@@ -68,6 +71,8 @@ class Nodes {
   [[nodiscard]] std::map<std::uint64_t, std::string> read_all(std::uint32_t group);
 
  private:
+  void await_founding();
+
   /// A founder believes the first node that dials it under a member's number and this name.
   std::string cluster_name_ = "engine-test-" + std::to_string(std::random_device()());
   std::string directory_;
