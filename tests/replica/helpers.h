@@ -3,6 +3,8 @@
 
 #include <chrono>
 #include <optional>
+#include <source_location>
+#include <stdexcept>
 #include <string>
 #include <thread>
 
@@ -13,9 +15,16 @@ namespace sluice {
 
 inline constexpr std::uint32_t kPatienceMs = 60'000;
 
-inline void wait_until(const std::function<bool()>& condition) {
-  for (std::uint32_t waited_ms = 0; !condition(); waited_ms += 2) {
-    ASSERT_LT(waited_ms, kPatienceMs);
+/// A failure ends the test by an exception, because its next step could block for ever.
+inline void wait_until(const std::function<bool()>& condition,
+                       const std::source_location caller = std::source_location::current()) {
+  const auto end = std::chrono::steady_clock::now() + std::chrono::milliseconds(kPatienceMs);
+  while (!condition()) {
+    if (std::chrono::steady_clock::now() > end) {
+      ADD_FAILURE_AT(caller.file_name(), static_cast<int>(caller.line()))
+          << "the condition did not hold within " << kPatienceMs << " ms";
+      throw std::runtime_error("wait_until() gave up");
+    }
     std::this_thread::sleep_for(std::chrono::milliseconds(2));
   }
 }
