@@ -1,7 +1,7 @@
 // What a program and its monitors see of versions, digests and stopped replicas. The simulator has
 // the faults (`replica_sim upgrade`).
-#include <atomic>
 #include <future>
+#include <mutex>
 #include <set>
 
 #include "engine/metrics.h"
@@ -54,6 +54,59 @@ bool has_metric(Engine& engine, const std::string& line) {
   return prometheus_text(engine.figures(kPatienceMs).value()).contains("\nsluice_" + line + "\n");
 }
 
+using Replicas = std::span<const std::unique_ptr<Replica<Balance>>>;
+
+/// Takes snapshots until the replicas have their own at one index, and returns it. By then their
+/// digests are on the way to all nodes. A replica that started late may have begun with the state
+/// of another node, and has no vote before such an agreement (rule 4 in replica_set.h).
+Index await_agreement(Replicas replicas) {
+  // From here on, none of them fetches a snapshot.
+  for (const auto& replica : replicas) EXPECT_TRUE(replica->snapshot().get());
+  std::set<Index> newest;
+  wait_until([&] {
+    const Index asked = replicas[0]->snapshot().get().value();
+    newest.clear();
+    for (const auto& replica : replicas) {
+      wait_until([&] { return replica->status().snapshot_index >= asked; });
+      newest.insert(replica->status().snapshot_index);
+    }
+    return newest.size() == 1;
+  });
+  return *newest.begin();
+}
+
+/// Call it before a snapshot: a replica that the trim overtook would get a copy, and lose its vote.
+std::vector<int> balances_of(Replicas replicas) {
+  std::vector<int> balances;
+  for (const auto& replica : replicas) balances.push_back(balance_of(*replica));
+  return balances;
+}
+
+/// The newest snapshot that any node has fetched.
+struct LastFetch {
+  void hear(const Notice& notice) {
+    if (notice.event != "snapshot_fetched") return;
+    const Index fetched(std::stoull(notice.text.substr(notice.text.find("index") + 5)));
+    const std::lock_guard lock(mutex);
+    if (fetched < index) return;
+    index = fetched;
+    is_of_first = notice.text.contains("from node 1");
+  }
+  /// Waits for one at `least` or later. Returns true if it came from the first node.
+  bool await(Index least) {
+    wait_until([&] {
+      const std::lock_guard lock(mutex);
+      return index >= least;
+    });
+    const std::lock_guard lock(mutex);
+    return is_of_first;
+  }
+
+  std::mutex mutex;
+  Index index;
+  bool is_of_first = false;
+};
+
 TEST(MachineUpgrade, AVersionWaitsForAllReplicasAndStopsAnOlderOne) {
   Nodes nodes({.nodes = 3});
   std::promise<std::string> stopped;
@@ -79,10 +132,14 @@ TEST(MachineUpgrade, AVersionWaitsForAllReplicasAndStopsAnOlderOne) {
 TEST(MachineUpgrade, AReplicaThatDivergesIsReportedAndStopped) {
   Nodes nodes({.nodes = 3});
   std::promise<std::string> stopped;
-  auto hasty = start_balance(*nodes.node(0), 0, /*doubles_from=*/0, &stopped);
-  const auto one = start_balance(*nodes.node(1), 0), other = start_balance(*nodes.node(2), 0);
+  std::unique_ptr<Replica<Balance>> replicas[]{
+      start_balance(*nodes.node(0), 0, /*doubles_from=*/0, &stopped),
+      start_balance(*nodes.node(1), 0), start_balance(*nodes.node(2), 0)};
+  auto &hasty = replicas[0], &one = replicas[1];
+  await_agreement(replicas);
   EXPECT_TRUE(has_metric(*nodes.node(1), "replicas_differ 0"));
   for (const char* command : {"add", "double"}) ASSERT_TRUE(one->propose(command).get());
+  ASSERT_EQ(balances_of(replicas), (std::vector{2, 1, 1}));
   // A replica that is late for a snapshot is compared at the next one.
   auto problem = stopped.get_future();
   wait_until([&] {
@@ -101,18 +158,18 @@ TEST(MachineUpgrade, AReplicaThatDivergesIsReportedAndStopped) {
 }
 
 TEST(MachineUpgrade, AFetchedStateIsNoSecondVoteUntilItWasCompared) {
-  std::atomic<std::uint64_t> fetched_index = 0;
-  Nodes nodes({.nodes = 3, .on_notice = [&](const Notice& notice) {
-                 if (notice.event == "snapshot_fetched")
-                   fetched_index = std::stoull(notice.text.substr(notice.text.find("index") + 5));
-               }});
+  LastFetch fetch;
+  Nodes nodes({.nodes = 3, .on_notice = [&](const Notice& notice) { fetch.hear(notice); }});
   std::unique_ptr<Replica<Balance>> replicas[3];
-  for (std::uint32_t i = 0; i < 2; ++i) replicas[i] = start_balance(*nodes.node(i), 0, 2 * i);
+  for (std::uint32_t i = 0; i < 3; ++i) replicas[i] = start_balance(*nodes.node(i), 0, 2 * i);
+  await_agreement(replicas);
+  replicas[2].reset();
   const auto has_stopped = [&](std::size_t i) { return !replicas[i]->status().problem.empty(); };
   for (const char* command : {"add", "double"}) ASSERT_TRUE(replicas[0]->propose(command).get());
   const Index last = replicas[0]->propose("add").get().value().index;
+  ASSERT_EQ(balances_of(std::span(replicas).first(2)), (std::vector{3, 2}));
   ASSERT_TRUE(replicas[0]->snapshot().get());
-  wait_until([&] { return Index(fetched_index) > last; });
+  fetch.await(last.next());
 
   // The third replica begins with the state of one of the two, which differ.
   replicas[2] = start_balance(*nodes.node(2), 0);
@@ -127,22 +184,20 @@ TEST(MachineUpgrade, AFetchedStateIsNoSecondVoteUntilItWasCompared) {
 }
 
 TEST(MachineUpgrade, AFetchedStateVotesOnceAllHaveAgreed) {
-  std::atomic<bool> is_of_first = false;
-  Nodes nodes({.nodes = 3, .on_notice = [&](const Notice& notice) {
-                 if (notice.event == "snapshot_fetched")
-                   is_of_first = notice.text.contains("from node 1");
-               }});
+  LastFetch fetch;
+  Nodes nodes({.nodes = 3, .on_notice = [&](const Notice& notice) { fetch.hear(notice); }});
   std::unique_ptr<Replica<Balance>> replicas[3];
-  for (std::size_t i = 0; i < 2; ++i) replicas[i] = start_balance(*nodes.node(i), 0);
-  const Index last = replicas[0]->propose("add").get().value().index;
-  ASSERT_TRUE(replicas[0]->snapshot().get());
-  wait_until([&] { return replicas[0]->status().first_index > last; });
+  for (std::size_t i = 0; i < 3; ++i) replicas[i] = start_balance(*nodes.node(i), 0);
+  await_agreement(replicas);
+  replicas[2].reset();
+  const Replicas remaining = std::span(replicas).first(2);
+  ASSERT_TRUE(replicas[0]->propose("add").get());
+  ASSERT_EQ(balances_of(remaining), (std::vector{1, 1}));
+
+  // The third replica begins with a snapshot on which the other two have agreed.
+  const bool is_of_first = fetch.await(await_agreement(remaining));
   replicas[2] = start_balance(*nodes.node(2), 0);
   ASSERT_EQ(balance_of(*replicas[2]), 1);
-  wait_until([&] {
-    const auto index = [&](std::size_t i) { return replicas[i]->status().snapshot_index; };
-    return (index(0) == index(1) && index(1) == index(2)) || !replicas[2]->snapshot().get();
-  });
 
   Replica<Balance>& damaged = *replicas[is_of_first ? 1 : 0];
   ASSERT_TRUE(
