@@ -353,10 +353,12 @@ TEST_F(ReplicaTest, AClientFetchesTheSnapshotByTheRulesOfTheWire) {
     const auto request = net::make_frame(kind, envelope);
     envelope.Clear();
     ASSERT_GT(::send(socket, request.data(), request.size(), 0), 0);
-    ASSERT_GT(::recv(socket, bytes.data(), kFrameHeaderBytes, MSG_PEEK | MSG_WAITALL), 0);
-    ASSERT_GT(::recv(socket, bytes.data(), frame_size(bytes, bytes.size()).value(), MSG_WAITALL),
-              0);
-    frame = parse_frame(bytes, bytes.size()).value();
+    do {  // a node repeats its HelloReply when it has news
+      ASSERT_GT(::recv(socket, bytes.data(), kFrameHeaderBytes, MSG_PEEK | MSG_WAITALL), 0);
+      ASSERT_GT(::recv(socket, bytes.data(), frame_size(bytes, bytes.size()).value(), MSG_WAITALL),
+                0);
+      frame = parse_frame(bytes, bytes.size()).value();
+    } while (frame.kind == FrameKind::kHelloReply && kind != FrameKind::kHello);
   };
   const auto fetch = [&](std::uint32_t group, std::uint64_t sum, std::uint64_t offset) {
     ask(kClientFetch,
