@@ -13,7 +13,7 @@ namespace {
 using client::Status;
 
 TEST(LocalClusterTest, ANodeThatDoesNotLeadNamesTheOneThatDoes) {
-  Nodes nodes({.nodes = 3, .election_timeout_ms = 1000});
+  Nodes nodes({.nodes = 3, .election_timeout_ms = Nodes::kSteadyMs});
   const std::size_t leader = leader_of(nodes);
   for (std::size_t i = 0; i < nodes.size(); ++i) {
     Heard heard;
@@ -36,7 +36,7 @@ TEST(LocalClusterTest, ANodeThatDoesNotLeadNamesTheOneThatDoes) {
 }
 
 TEST(LocalClusterTest, S48_ALeaderThatLosesItsFollowersSaysUnknown) {
-  Nodes nodes({.nodes = 3});
+  Nodes nodes({.nodes = 3, .election_timeout_ms = Nodes::kSteadyMs});
   const std::size_t leader = leader_of(nodes);
   Heard heard;
   auto client = nodes.node(leader)->local_client({}, heard);

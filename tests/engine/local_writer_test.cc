@@ -272,7 +272,7 @@ TEST_F(LocalWriterTest, CloseAndAStoppedNodeAnswerQuestionsOnce) {
 }
 
 TEST(LocalWriterClusterTest, ANodeThatDoesNotLeadSaysSo) {
-  Nodes nodes({.nodes = 3, .election_timeout_ms = 1000});
+  Nodes nodes({.nodes = 3, .election_timeout_ms = Nodes::kSteadyMs});
   const std::size_t leader = leader_of(nodes);
   Heard heard;
   auto client = nodes.node((leader + 1) % 3)->local_client({}, heard);
@@ -301,7 +301,7 @@ TEST(LocalWriterClusterTest, ALeaderWithoutFollowersNeverTellsAnEnd) {
 }
 
 TEST(LocalWriterClusterTest, AFollowerSaysHowFarToReadToSeeAllThatWasAcknowledged) {
-  Nodes nodes({.nodes = 3, .election_timeout_ms = 1000});
+  Nodes nodes({.nodes = 3, .election_timeout_ms = Nodes::kSteadyMs});
   const std::size_t leader = leader_of(nodes);
   const std::size_t follower = (leader + 1) % 3;
   Heard at_leader, at_follower;
