@@ -3,6 +3,7 @@
 
 #include <gtest/gtest.h>
 #include <sys/resource.h>
+#include <unistd.h>
 
 #include <filesystem>
 #include <limits>
@@ -382,10 +383,10 @@ TEST_F(LocalClientDeathTest, AnEventDoesNotCloseItsClient) {
   GTEST_SKIP() << "the thread sanitizer has threads of its own in the process that is to die";
 #endif
   testing::FLAGS_gtest_death_test_style = "threadsafe";
-  const std::string directory = "./engine-test-event-dies";
+  const auto directory_of = [](pid_t test) { return "./engine-test-dies-" + std::to_string(test); };
   EXPECT_DEATH(
       {
-        start({.directory = directory});
+        start({.directory = directory_of(::getppid())});
         ClosesInAnEvent events;
         auto made = engine().local_client({}, events);
         events.client = made->get();
@@ -393,7 +394,7 @@ TEST_F(LocalClientDeathTest, AnEventDoesNotCloseItsClient) {
         settle(*events.client);
       },
       "options_.shard .. !delivering_");
-  std::filesystem::remove_all(directory);
+  std::filesystem::remove_all(directory_of(::getpid()));
 }
 
 }  // namespace
