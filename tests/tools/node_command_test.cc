@@ -18,8 +18,8 @@
 #include <string>
 #include <vector>
 
+#include "tests/engine/ports.h"
 #include "tests/tools/run_command.h"
-#include "tools/bench/cluster.h"
 
 namespace sluice::tools {
 namespace {
@@ -27,15 +27,19 @@ namespace {
 namespace fs = std::filesystem;
 using Json = nlohmann::json;
 
+/// A benchmark fails if a stall of the disk covers all the time that it measures.
+constexpr const char* kSecondsBeyondAStall = "1.2";
+
 class NodeCommandTest : public testing::Test {
  protected:
   NodeCommandTest() {
     char path[] = "/var/tmp/sluice-node-XXXXXX";
     directory_ = ::mkdtemp(path);
-    address_ = "127.0.0.1:" + std::to_string(free_ports(1).front());
+    address_ = "127.0.0.1:" + std::to_string(claim_port(claims_));
   }
   ~NodeCommandTest() override {
     node_.reset();
+    for (const int claim : claims_) ::close(claim);
     fs::remove_all(directory_);
   }
 
@@ -90,6 +94,7 @@ class NodeCommandTest : public testing::Test {
   }
 
   std::string directory_;
+  std::vector<int> claims_;  // of the ports
   std::string address_;
   std::unique_ptr<Running> node_;
 };
@@ -428,8 +433,8 @@ TEST_F(NodeCommandTest, InspectCallsATornTailNoDamageAndAFlippedByteDamage) {
 
 TEST_F(NodeCommandTest, BenchOfARunningCluster) {
   start();
-  const Ran ran = run("bench", {"--seconds", "0.3", "--warmup-seconds", "0.1", "--groups", "2",
-                                "--batch-bytes-max", "64KiB", "--json"});
+  const Ran ran = run("bench", {"--seconds", kSecondsBeyondAStall, "--warmup-seconds", "0.1",
+                                "--groups", "2", "--batch-bytes-max", "64KiB", "--json"});
   EXPECT_EQ(ran.status, 0) << ran.err;
   const Json json = Json::parse(ran.out);
   EXPECT_EQ(json["verified"], true);
@@ -437,10 +442,12 @@ TEST_F(NodeCommandTest, BenchOfARunningCluster) {
   EXPECT_EQ(json["options"]["embedded"], false);
 
   // Its own entries are there now: it says that it writes behind them.
-  const Ran again = run("bench", {"--seconds", "0.1", "--warmup-seconds", "0"});
+  const Ran again =
+      run("bench", {"--seconds", kSecondsBeyondAStall, "--rate", "500", "--warmup-seconds", "0"});
   EXPECT_EQ(again.status, 0) << again.err;
   EXPECT_NE(again.err.find("group 0 holds entries"), std::string::npos) << again.err;
-  const Ran forced = run("bench", {"--seconds", "0.1", "--warmup-seconds", "0", "--force"});
+  const Ran forced = run("bench", {"--seconds", kSecondsBeyondAStall, "--rate", "500",
+                                   "--warmup-seconds", "0", "--force"});
   EXPECT_EQ(forced.status, 0) << forced.err;
   EXPECT_EQ(forced.err.find("holds entries"), std::string::npos) << forced.err;
 }
@@ -504,7 +511,7 @@ TEST_F(NodeCommandTest, AWriterTakesTheClustersNameFromItsNodes) {
   const Ran pipe = without_name({"pipe"}, R"({"id":1,"op":"append","data":"x"})");
   EXPECT_EQ(Json::parse(pipe.out)["ok"], true) << pipe.out;
 
-  const std::string other = "127.0.0.1:" + std::to_string(free_ports(1).front());
+  const std::string other = "127.0.0.1:" + std::to_string(claim_port(claims_));
   Running foreign(
       {"serve", "--node-id=1", "--cluster-id=other", "--data-dir=" + directory_ + "/other",
        "--listen=" + other, "--peer=1=" + other, "--shards=1", "--no-pin"},
@@ -521,7 +528,7 @@ TEST(BenchCommand, ThreeNodesOfItsOwnThenNothingIsLeft) {
   for (const std::vector<std::string>& more :
        {std::vector<std::string>{}, {"--rate", "500", "--producer", "--groups", "4"}}) {
     std::vector<std::string> arguments = {
-        "bench",  "--data-dir",       directory, "--seconds",       "0.5",
+        "bench",  "--data-dir",       directory, "--seconds",       kSecondsBeyondAStall,
         "--json", "--warmup-seconds", "0.2",     "--segment-bytes", "8MiB"};
     arguments.insert(arguments.end(), more.begin(), more.end());
     const Ran ran = run_sluice(arguments);
