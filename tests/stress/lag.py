@@ -67,6 +67,10 @@ def hold(threads: list[int], seconds: float) -> None:
 
 def main(root: int) -> None:
     while threads := threads_by_name(root):
+        # A lone thread has no other to be overtaken by. A stop would only cut its system calls short.
+        if sum(map(len, threads.values())) == 1:
+            time.sleep(TURN_S[0])
+            continue
         # Most names belong to idle threads, so the shards and the test get half of the turns.
         busy = [name for name in threads if name.startswith("shard-") or root in threads[name]]
         chosen = threads[random.choice(random.choice([busy, list(threads)]) or list(threads))]
