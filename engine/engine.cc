@@ -339,6 +339,7 @@ class EngineImpl final : public Engine, public StateHost {
       all_open_ = true;
     } else {
       stop_asked_ = true;
+      start_has_failed_ = true;
     }
     changed_.notify_all();
     const std::string why = failure_;
@@ -390,6 +391,12 @@ class EngineImpl final : public Engine, public StateHost {
   Shard::Options shard_options(ShardId id) {
     Shard::Options options = node_->shard_options(id);
     options.config.connections_max = connections_max_;
+    if (options.on_notice) {
+      // After a failed start the open shards run only to stop, but a tick may come first.
+      options.on_notice = [this](const Notice& notice) {
+        if (!start_has_failed_ || notice.level == Notice::Level::kError) config_.on_notice(notice);
+      };
+    }
     options.hand_over = [this](ShardId to, net::Connection::Moved moved) {
       const std::lock_guard lock(mutex_);
       Shard* const shard = running_[to.value()];
@@ -442,6 +449,7 @@ class EngineImpl final : public Engine, public StateHost {
   std::uint32_t opened_ = 0, not_opened_ = 0;
   bool all_open_ = false;
   bool stop_asked_ = false;
+  std::atomic<bool> start_has_failed_ = false;
   std::string failure_;
 };
 

@@ -151,6 +151,7 @@ class MissingFilesTest(ProcessTest):
             said = node.log().rsplit("--- node ", 1)[1]
             self.assertIn("shard-1 is missing", said)
             self.assertNotIn("descriptor", said)
+            self.assert_one_clear_line(said.split("\n", 1)[1])
 
     def test_s109_a_copy_under_another_name(self):
         cluster, node = self.filled()
