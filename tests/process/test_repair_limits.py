@@ -35,8 +35,12 @@ class LimitsCase(ProcessTest):
         self.own = self.cluster(size, groups=2, scrub_period="off", tail_bytes=1 << 20, **SMALL)
         self.nodes, self.node = self.own.nodes, self.own.nodes[1]
         self.lines = [needle(i).decode().ljust(30_000, ".") for i in range(ENTRIES)]
-        self.indexes = [self.append_ok(self.own.control, line, group=i % 2, timeout_ms=30_000)["index"]
-                        for i, line in enumerate(self.lines)]
+        self.indexes = []
+        for i, line in enumerate(self.lines):
+            self.indexes.append(self.append_ok(self.own.control, line, group=i % 2, timeout_ms=30_000)["index"])
+            # A node that lags writes many entries as one chunk, and those behind a lost batch header are lost with it.
+            if i in (100, 101):
+                self.own.wait_until_equal(GROUPS)
         self.own.wait_until_equal(GROUPS)
 
     def stop(self, *numbers):
