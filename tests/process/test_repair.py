@@ -25,6 +25,7 @@ class RepairCase(ProcessTest):
         self.own = self.cluster(size, start=False, groups=2, scrub_period=scrub_period, **SMALL)
         self.ports = with_metrics(self.own)
         self.nodes = self.own.start().nodes
+        self.own.wait_until_founded()  # without the feature, a start refuses damage that it would cut
         self.indexes = []
         for i in range(ENTRIES):
             self.indexes.append(self.append_ok(self.own.control, needle(i).decode().ljust(30_000, "."), group=i % 2,
