@@ -367,6 +367,7 @@ class MembersTest(ProcessTest):
         removed.pause()
         links[removed.id].cut = True  # it never hears of the next term
         cluster._control = None
+        cluster.wait_for_leader()
         self.member(cluster, "remove", removed.id)
         removed.resume()
         wait_until(lambda: "no group needs it any more" in removed.log(), "it may stop")
