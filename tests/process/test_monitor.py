@@ -16,6 +16,7 @@ from harness.browser import CHROMIUM, Browser
 from harness.copies import ROOT, CopiesCase, at
 from harness.env import free_port, wait_until
 from harness.metrics import get, scrape, with_metrics
+from harness.node import STEADY
 
 FOLDER = ROOT / "tools/monitor"
 PAGE = (FOLDER / "README.md").read_text()
@@ -42,7 +43,7 @@ class MonitorTest(CopiesCase):
         self.assertEqual(done.returncode, 0, done.stdout + done.stderr)
 
     def test_metrics_and_watch_tell_what_happened(self) -> None:
-        self.begin(no_spread_leaders=None, election_timeout_ms=1000)
+        self.begin(no_spread_leaders=None, **STEADY)
         self.own.wait_until_equal()
         away, port = self.own.follower(), self.ports[self.own.wait_for_leader()]
         wait_until(lambda: scrape(port)[f'peer_lag_entries{{peer="{away}"}}'] == 0, "no lag")
