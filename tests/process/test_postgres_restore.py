@@ -91,6 +91,9 @@ class OldSettingsTest(PostgresCase):
         server.run("insert into rows values (0, 1, '')")
         last = server.value("select pg_current_wal_lsn()")
         server.run("insert into rows values (0, 2, '')")
+        end = server.value("select pg_current_wal_lsn()")
+        wait_until(lambda: server.value(f"select bool_or(flush_lsn >= '{end}') from pg_stat_replication") == "t",
+                   "the log has both commits, which did not wait for it")
         self.assertEqual(self.restore("copy", "--target-lsn", last).value("select count(*) from rows"), "1")
         new = self.restore("new", "--take-over")
         self.assertEqual(new.value("select count(*) from rows"), "2")
