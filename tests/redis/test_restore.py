@@ -75,8 +75,8 @@ class RestoreTest(RedisCase):
             return snapshot_ahead(node)
 
         position, needed = wait_until(write_and_back_up, "a snapshot's RDB is later than its position", 60)
+        last = self.log_status(node)["commit_index"]  # The mark of the next snapshot can follow the backup.
         self.tool("backup", store)
-        last = self.log_status(node)["commit_index"]
         entries = self.tool("read", "--group", GROUP, "--format", "json").splitlines()
         for number, end in enumerate((position, needed - 1, needed, last)):
             count = count_increments(entries, end)
