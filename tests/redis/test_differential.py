@@ -1,7 +1,7 @@
 """Random commands of every type. Then all nodes must have the same data, also after a failover.
 
 Two judges must agree: Redis' own DEBUG DIGEST, and the nodes' comparison, which must raise no false alarm.
-The commands are the same in each run, so that no unknown bug of a server fails the suite. SLUICE_SEED chooses others.
+The commands are the same in each run, so that no unknown bug of a server fails the suite. SLUICE_REDIS_COMMANDS=N chooses others.
 """
 
 import os
@@ -60,7 +60,7 @@ class DifferentialCase(RedisCase):
             "hash-max-listpack-entries 0\nzset-max-listpack-entries 0\nset-max-intset-entries 0\nlist-max-listpack-size 2\n"
             "list-compress-depth 1\nrdbcompression no\nmaxmemory-policy allkeys-lru")
         self.start_nodes()
-        self.commands, succeeded = RandomCommands(random.Random(int(os.environ.get("SLUICE_SEED", 1)))), set()
+        self.commands, succeeded = RandomCommands(random.Random(int(os.environ.get("SLUICE_REDIS_COMMANDS", 1)))), set()
         for _ in range(failovers):
             succeeded |= self.send_random(batches)
             self.wait_until_compared()
