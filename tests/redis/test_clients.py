@@ -28,7 +28,7 @@ class ClientsTest(RedisCase):
         self.assert_equal_digests()
 
     def test_redis_py_goes_on_after_a_failover(self):
-        self.redis_cluster()
+        self.redis_cluster(redis_timeout_ms=60_000)  # redis-py does not retry after MASTERDOWN, and the votes can split.
         client = self.enterContext(redis.Redis(
             "127.0.0.1", self.follower().redis_port, db=2, socket_timeout=seconds(30), decode_responses=True,
             retry=Retry(ConstantBackoff(0.1), 300), retry_on_error=[redis.ConnectionError]))

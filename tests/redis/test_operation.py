@@ -201,7 +201,8 @@ class OperationTest(OperationCase):
         chosen = list(ports.values())
         script = self.enterContext(subprocess.Popen(
             [page.ROOT / "tools/listeners/redis/three-nodes", BINARY, "--redis-ports", ",".join(chosen[:3]), "--ports", ",".join(chosen[3:]),
-             "--shards", "1", "--segment-bytes", "8MiB"],
+             "--shards", "1", "--segment-bytes", "8MiB",
+             "--election-timeout-ms", "2000"],  # An election would close redis-cli's connection.
             env={**os.environ, "TMPDIR": self.directory}, stdout=subprocess.PIPE, text=True, start_new_session=True,
             preexec_fn=lambda: signal.signal(signal.SIGINT, signal.SIG_DFL)))  # A shell's background job ignores it.
         self.addCleanup(script.terminate)
