@@ -41,6 +41,7 @@ class ServeTest(KafkaCase):
         cluster = self.kafka_cluster(start=False, groups=2)
         addresses = {node: node.options.pop("kafka") for node in self.nodes.values()}
         cluster.start()
+        cluster.wait_until_founded()
         load = self.load(cluster, "native", group=1, producer=9, rate=200)
         large = batch([bytes(1_048_488)])
         for count, (node, address) in enumerate(addresses.items(), 1):
