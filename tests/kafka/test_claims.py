@@ -2,6 +2,7 @@
 
 import unittest
 
+from harness.node import STEADY
 from kafka_case import KafkaCase
 
 ONCE = "-X", "enable.idempotence=true"  # also if the leader changes
@@ -9,7 +10,7 @@ ONCE = "-X", "enable.idempotence=true"  # also if the leader changes
 
 class ClaimsTest(KafkaCase):
     def test_a_node_without_a_listener_votes_and_keeps_no_partition(self):
-        cluster = self.kafka_cluster(start=False, batch_bytes_max="2MiB")
+        cluster = self.kafka_cluster(start=False, batch_bytes_max="2MiB", **STEADY)  # the third node could win an election
         first, second, third = self.nodes.values()
         del third.options["kafka"]
         cluster.start()
