@@ -7,6 +7,7 @@ from access_case import AccessCase
 from control_plane import IS_INSTALLED, ControlPlane, Creator, Informer
 from etcd_api import prefix
 from harness.env import wait_until
+from harness.node import STEADY
 
 CORE = "/api/v1/namespaces/default"
 EVENTS, MAPS, PODS = f"{CORE}/events", f"{CORE}/configmaps", f"{CORE}/pods"
@@ -24,8 +25,8 @@ DEPLOYMENT = {
              "template": {"metadata": {"labels": {"app": "web"}}, "spec": {"containers": [{"name": "web", "image": "web"}]}}}}
 
 
-def event(name):
-    return {"metadata": {"name": name}, "involvedObject": {"kind": "Pod", "namespace": "default", "name": "any"}}
+def event(name, namespace="default"):
+    return {"metadata": {"name": name}, "involvedObject": {"kind": "Pod", "namespace": namespace, "name": "any"}}
 
 
 def config_map(name, size_bytes=100):
@@ -73,16 +74,19 @@ class KubernetesCase(AccessCase):
 
 class KubernetesTest(KubernetesCase):
     def test_one_apiserver_with_a_client_certificate_outlasts_the_leader(self):
-        self.secure_etcd(3)
+        self.secure_etcd(3, **STEADY)  # A time without a leader ends the apiserver's watches, and it then refuses some lists.
         user = self.add_user("apiserver", "read,append,trim")
         api = self.plane.apiserver(self.urls("https"), etcd_cafile=f"{user}/ca.crt", etcd_certfile=f"{user}/tls.crt",
                                    etcd_keyfile=f"{user}/tls.key").wait_until_ready()
+        # In the namespace `default`, the apiserver can write events of its own.
+        api.must("POST", "/api/v1/namespaces", {"metadata": {"name": "counted"}})
+        counted = "/api/v1/namespaces/counted/events"
         for number in range(7):
-            api.must("POST", EVENTS, event(f"early-{number}"))
-        pages = api.pages(EVENTS, 3)
+            api.must("POST", counted, event(f"early-{number}", "counted"))
+        pages = api.pages(counted, 3)
         self.assertEqual([(len(page["items"]), page["metadata"].get("remainingItemCount")) for page in pages],
                          [(3, 4), (3, 1), (1, None)])
-        self.assertEqual(len(api.kubectl("get", "events", "--chunk-size=2", "--output=name").split()), 7)
+        self.assertEqual(len(api.kubectl("get", "events", "--namespace=counted", "--chunk-size=2", "--output=name").split()), 7)
 
         self.start_work(EVENTS, event, api, api)
         self.start_work(MAPS, config_map, api, api)
