@@ -32,7 +32,8 @@ class PageTest(EtcdCase):
         script = self.enterContext(subprocess.Popen(
             [page.ROOT / "tools/listeners/etcd/three-nodes", BINARY, "--etcd-ports", ",".join(clients), "--ports", ",".join(nodes),
              "--shards", "1", "--segment-bytes", "12MiB"],
-            env={**os.environ, "TMPDIR": self.directory}, stdout=subprocess.PIPE, text=True, start_new_session=True))
+            env={**os.environ, "TMPDIR": self.directory}, stdout=subprocess.PIPE, text=True, start_new_session=True,
+            preexec_fn=lambda: signal.signal(signal.SIGINT, signal.SIG_DFL)))  # A shell's background job ignores it.
         self.addCleanup(script.terminate)
         printed = []
         for line in script.stdout:

@@ -91,7 +91,8 @@ class ServeTest(KafkaCase):
         script = self.enterContext(subprocess.Popen(
             [page.ROOT / "tools/kafka/three-nodes", BINARY, "--kafka-ports", ",".join(brokers), "--ports", ",".join(nodes),
              "--shards", "1", "--segment-bytes", "12MiB"],
-            env={**os.environ, "TMPDIR": self.directory}, stdout=subprocess.PIPE, text=True, start_new_session=True))
+            env={**os.environ, "TMPDIR": self.directory}, stdout=subprocess.PIPE, text=True, start_new_session=True,
+            preexec_fn=lambda: signal.signal(signal.SIGINT, signal.SIG_DFL)))  # A shell's background job ignores it.
         self.addCleanup(script.terminate)
         printed = []
         for line in script.stdout:
