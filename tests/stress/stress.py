@@ -35,7 +35,9 @@ class Run:
         self.test = test
         self.seed = os.environ.get("SLUICE_SEED") or str(random.randrange(1 << 32))
         self.deadline = time.monotonic() + test.timeout_s
-        descriptor, name = tempfile.mkstemp(prefix=f"{test.name}.", suffix=".log", dir=logs)
+        # GoogleTest puts slashes into the name of a test with a parameter, and the value behind a space.
+        prefix = test.name.partition(" ")[0].replace("/", "_")
+        descriptor, name = tempfile.mkstemp(prefix=f"{prefix}.", suffix=".log", dir=logs)
         self.log = Path(name)
         # Tests in C++ keep their files in the working directory.
         self.process = subprocess.Popen(
@@ -99,7 +101,9 @@ class Tally:
                f"{sum(map(len, self.failures.values()))} failed")
         for name, runs in sorted(self.failures.items()):
             yield f"FAILED in {len(runs)} of {self.runs[name]} runs: {name} ({runs[0].log})"
-            yield f"  repeat: SLUICE_SEED={runs[0].seed} tests/run --stress --filter {shlex.quote(f'^{name}$')}"
+            stem, space, _ = name.partition(" ")
+            pattern = f"^{stem}{space or '$'}"
+            yield f"  repeat: SLUICE_SEED={runs[0].seed} tests/run --stress --filter {shlex.quote(pattern)}"
 
 
 def run_all(waiting: list[Test], jobs: int, end: float, start: Callable[[Test], Run], tally: Tally) -> None:
