@@ -6,7 +6,7 @@ sluice_listener_tests(etcd SLUICE_KUBERNETES=${PROJECT_SOURCE_DIR}/build/kuberne
 sluice_long(kubernetes TESTS etcd.KubernetesTest.test_one_apiserver_with_a_client_certificate_outlasts_the_leader)
 
 # The store.
-sluice_test(etcd_store_test LIBS sluice_etcd_store SOURCES store_test.cc ../fuzz/etcd_decoders.cc)
+sluice_test(etcd_store_test THREADS LIBS sluice_etcd_store SOURCES store_test.cc ../fuzz/etcd_decoders.cc)
 add_executable(etcd_store_simulation store_simulation.cc store_model.cc)
 target_link_libraries(etcd_store_simulation PRIVATE sluice_etcd_store sluice_sim_states)
 target_compile_options(etcd_store_simulation PRIVATE -O0)
