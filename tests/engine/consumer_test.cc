@@ -145,6 +145,7 @@ TEST_F(ConsumerTest, ASlowBatchIsToldWhyItFailedAndGetsDone) {
     const Consumer other = session_.shared_consumer({kLog}, {.name = "work"});
     (void)value_of(other.logs());
     std::this_thread::sleep_for(std::chrono::milliseconds(200));
+    if (round == 0) await_logs(other, 1);  // the session may have had no turn meanwhile
     const Error error = error_of(slow.commit(batch.offset));
     if (error.code == Errc::kOk) {
       EXPECT_TRUE(told.contains("work_ms_max")) << told;
