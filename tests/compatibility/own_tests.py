@@ -2,7 +2,6 @@
 """Runs the short process and Python tests of a release, as they were, against today's programs and library.
 
 own_tests/RELEASE.txt lists those that are left out, each with its reason. Further options go to ctest.
-A test that fails three times is compared with its runs against the release's own programs (README.md).
 """
 
 from __future__ import annotations
@@ -14,8 +13,7 @@ import re
 import shutil
 import subprocess
 import sys
-import tempfile
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 from pathlib import Path
 
 HERE = Path(__file__).resolve().parent
@@ -28,11 +26,6 @@ PROGRAMS = {
     "SLUICE_LEDGER": "tests/replica/replica_ledger",
     "SLUICE_WORK_QUEUE": "tests/library/example_work_queue",
 }
-TIMEOUT_S = 300
-ROUNDS = 10
-FRAME = re.compile(r'^ +File ".*/tests/(.+)", line (\d+)', re.MULTILINE)
-
-Try = Callable[[], str]  # Runs a test once. Returns where it has failed, or nothing.
 
 
 def rows_of(file: Path) -> dict[str, str]:
@@ -42,14 +35,11 @@ def rows_of(file: Path) -> dict[str, str]:
 
 
 def unpack(commit: str, sources: Path) -> None:
+    """The tests keep their pages and examples, and get today's Python package and C header."""
     shutil.rmtree(sources, ignore_errors=True)
     sources.mkdir(parents=True)
     archive = subprocess.run(["git", "-C", ROOT, "archive", commit], stdout=subprocess.PIPE, check=True)
     subprocess.run(["tar", "-x", "-C", sources], input=archive.stdout, check=True)
-
-
-def use_todays_interfaces(sources: Path) -> None:
-    """The tests keep their pages and examples, and get today's Python package and C header."""
     for folder in "engine/python", "engine/c":
         shutil.rmtree(sources / folder)
         (sources / folder).symlink_to(ROOT / folder)
@@ -70,56 +60,6 @@ def short_tests(sources: Path) -> Iterator[tuple[str, Path, str]]:
                             if folder == "library" or long.isdisjoint((file.stem, method)))
 
 
-def environment_of(sources: Path, build: Path) -> dict[str, str]:
-    return {**os.environ, **{name: str(build / path) for name, path in PROGRAMS.items()},
-            "SLUICE_TEST_DIR": str(sources.parent / "data"), "PYTHONPYCACHEPREFIX": str(build / "pycache"),
-            "PYTHONPATH": f"{sources}/tests/process:{(sources / 'engine/python').resolve()}"}
-
-
-def try_once(file: Path, method: str, environment: dict[str, str]) -> str:
-    with tempfile.TemporaryFile("w+", encoding="utf-8", errors="replace") as log:
-        try:
-            if subprocess.call([sys.executable, "-m", "unittest", f"{file.stem}.{method}"], cwd=file.parent, env=environment,
-                               stdout=log, stderr=log, timeout=TIMEOUT_S) == 0:
-                return ""
-        except subprocess.TimeoutExpired:
-            return "no end"
-        log.seek(0)
-        return " ".join(map(":".join, FRAME.findall(log.read()))) or "no traceback"
-
-
-def is_broken(today: Try, release: Callable[[], Try]) -> bool:
-    """It is if today's programs fail in most rounds, apart from those in which the release fails at the same place."""
-    failures: list[str] = []
-    for done in range(1, ROUNDS + 1):
-        failures += filter(None, [today()])
-        if len(failures) + ROUNDS - done <= ROUNDS // 2:
-            print(f"  today's programs fail in only {len(failures)} of {done} more tries")
-            return False
-    print(f"  today's programs fail in {len(failures)} of {ROUNDS} more tries, at: {sorted(set(failures))}", flush=True)
-    own_try, alike = release(), 0
-    for done in range(1, ROUNDS + 1):
-        alike += own_try() in set(failures) - {"no end", "no traceback"}
-        if len(failures) - alike <= ROUNDS // 2:
-            break
-    print(f"  those of the release fail there in {alike} of {done} tries")
-    return len(failures) - alike > ROUNDS // 2
-
-
-def with_own_programs(release: str, commit: str, build: Path, file: Path, method: str) -> Try:
-    """`file` is one of the unpacked sources. No code of today's engine takes part, or it could excuse its own break."""
-    if "postgres" in file.read_text("utf-8"):
-        print("  build_release does not build sluice-postgres, so the release is not tried")
-        return lambda: ""
-    programs, sources = build / "tests/compatibility/releases" / release, file.parents[2].with_name("original")
-    subprocess.run([HERE / "build_release", release, programs], check=True)
-    unpack(commit, sources)
-    environment = {**environment_of(sources, build), "SLUICE_BIN": str(programs / "sluice"),
-                   "SLUICE_LIBRARY": str(programs / "libsluice.so.0"),
-                   "SLUICE_SLOW_APPENDS": "", "SLUICE_LEDGER": "", "SLUICE_WORK_QUEUE": ""}
-    return lambda: try_once(sources / file.relative_to(file.parents[2]), method, environment)
-
-
 def main() -> int:
     releases = rows_of(HERE / "releases.txt")
     parser = argparse.ArgumentParser(description=__doc__)
@@ -135,7 +75,6 @@ def main() -> int:
         print(f"skipped: the history lacks release {arguments.release} (git fetch --unshallow)")
         return 0
     unpack(commit, place / "sources")
-    use_todays_interfaces(place / "sources")
 
     tests = list(short_tests(place / "sources"))
     left_out = rows_of(HERE / f"own_tests/{arguments.release}.txt")
@@ -146,27 +85,17 @@ def main() -> int:
               if number % parts == part % parts or test[0].startswith("library.")]
     (place / "CTestTestfile.cmake").write_text("".join(
         f'add_test({name} "{sys.executable}" -m unittest -v {file.stem}.{method})\n'
-        f'set_tests_properties({name} PROPERTIES WORKING_DIRECTORY "{file.parent}" TIMEOUT {TIMEOUT_S})\n'
+        f'set_tests_properties({name} PROPERTIES WORKING_DIRECTORY "{file.parent}" TIMEOUT 300)\n'
         for name, file, method in chosen), "utf-8")
-    environment = environment_of(place / "sources", build)
-    failed_list = place / "Testing/Temporary/LastTestsFailed.log"
-    failed_list.unlink(missing_ok=True)
+    environment = {**os.environ, **{name: str(build / path) for name, path in PROGRAMS.items()},
+                   "SLUICE_TEST_DIR": str(place / "data"), "PYTHONPYCACHEPREFIX": str(build / "pycache"),
+                   "PYTHONPATH": f"{place}/sources/tests/process:{ROOT}/engine/python"}
     # The races of a released test cannot be fixed. A broken promise fails it every time.
     status = subprocess.call(["ctest", "--test-dir", str(place), "--output-on-failure", "--no-tests=error", "--repeat",
                               "until-pass:3", "--parallel", str(2 * len(os.sched_getaffinity(0))), *for_ctest], env=environment)
-    if status == 0 or not failed_list.exists():
-        return status
-    by_name = {name: (file, method) for name, file, method in chosen}
-    for name in (line.partition(":")[2] for line in failed_list.read_text("utf-8").splitlines()):
-        file, method = by_name[name]
-        print(f"{name}: a race or a break?", flush=True)
-        if is_broken(lambda: try_once(file, method, environment),
-                     lambda: with_own_programs(arguments.release, commit, build, file, method)):
-            print(f"FAILED: {name} of {arguments.release}\n"
-                  f"  repeat: tests/compatibility/own_tests.py {arguments.release} --tests-regex '^{name}$'", flush=True)
-            return status
-    print("Only races have failed these tests.")
-    return 0
+    if status != 0:
+        print(f"repeat: tests/compatibility/own_tests.py {arguments.release} --tests-regex NAME", file=sys.stderr)
+    return status
 
 
 if __name__ == "__main__":
