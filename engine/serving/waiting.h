@@ -162,13 +162,20 @@ class GroupsWith {
   void add(const group::Group& group) {
     if (!std::exchange(waiting_.of(group).*kListed, true)) ids_.push_back(group.id);
   }
-  /// Calls visit(group) for each. Groups without such a request leave the list.
+  /// Calls visit(group) for each that has such a request. The others leave the list.
   template <class Visit>
   void for_each(Visit&& visit) {
     for (const GroupId id : std::exchange(ids_, {})) {
       group::Group* const group = groups_.find(id);
       if (group == nullptr) continue;
-      waiting_.of(*group).*kListed = false;
+      const bool had_waiters = group->has_waiters;
+      Waiting& waiting = waiting_.of(*group);
+      waiting.*kListed = false;
+      if ((waiting.*kRequests).empty()) {
+        // It may follow by now, and would count as one that is read (replication/notice_pace.h).
+        group->has_waiters = had_waiters;
+        continue;
+      }
       visit(*group);
       if (!(waiting_.of(*group).*kRequests).empty()) add(*group);
     }

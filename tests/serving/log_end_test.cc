@@ -103,6 +103,16 @@ TEST_F(LogEndTest, ALeaderThatIsNoneAnyMoreSaysSo) {
   EXPECT_TRUE(waiting().ends.empty());
 }
 
+// A follower with waiters asks for each commit at once, which doubles the frames of a quiet link.
+TEST_F(LogEndTest, AnAnsweredQuestionDoesNotCountAsAWaiterAgain) {
+  GroupsWith<&Waiting::ends, &Waiting::ends_listed> asked(node_.groups(), waiting_);
+  asked.add(node_.group());
+  node_.group().has_waiters = false;
+  asked.for_each([](group::Group&) { ADD_FAILURE() << "nobody waits"; });
+  EXPECT_FALSE(node_.group().has_waiters);
+  EXPECT_FALSE(waiting().ends_listed);
+}
+
 TEST_F(LogEndTest, AQuestionOfAnotherTermIsNotAnsweredByItsLeader) {
   ask(1);
   waiting().ends.front().term = node_.group().raft.term().next();
