@@ -51,7 +51,9 @@ class UpgradeCommand : public Command {
       if (strict_ || stop.stopped() || !has_all(formats.active, kFeaturesOf030)) throw;
       fmt::print(stderr, "sluice upgrade: warning: {} is not active yet: {}\n",
                  features_text(formats.missing()), failure.what());
-      return nothing_to_do(formats);
+      if (!has_asked_) return nothing_to_do(formats);
+      fmt::print("the upgrade may have begun. Active: {}\n", features_text(formats.active));
+      return kExitOk;
     }
   }
 
@@ -63,7 +65,7 @@ class UpgradeCommand : public Command {
     return kExitOk;
   }
 
-  void upgrade(const AllNodes& all, const Formats& formats, const StopSignal& stop) const {
+  void upgrade(const AllNodes& all, const Formats& formats, const StopSignal& stop) {
     if (!formats.begun.empty()) fmt::print("{}\n", formats.begun);
     if (!formats.obstacle.empty()) throw Failure(formats.obstacle);
     if (check_) {
@@ -71,6 +73,8 @@ class UpgradeCommand : public Command {
                         features_text(formats.missing()));
     }
     wait_for_groups_of_removed(all);
+    if (stop.stopped()) throw Failure("stopped before the upgrade began");
+    has_asked_ = true;
     activate(formats.offered, stop);
     fmt::print("upgraded. Active: {}\n", features_text(formats.offered));
   }
@@ -104,6 +108,7 @@ class UpgradeCommand : public Command {
   ClusterOptions cluster_;
   bool check_ = false;
   bool strict_ = false;
+  bool has_asked_ = false;  // a node may have stored the new features
 };
 
 }  // namespace
