@@ -53,6 +53,8 @@ struct LocalRead {
   std::uint32_t bytes_max = 1u << 20;
   /// The first batch comes even if it is larger than `bytes_max`.
   bool at_least_one = true;
+  /// Large batches from disk may come as a loan of the node's read buffer, and not as a copy.
+  bool may_borrow = false;
 };
 
 /// An entry with data, or an atomic batch.
@@ -63,12 +65,13 @@ struct LocalEntry {
   std::uint32_t records = 0;
   Codec codec{};              // of an atomic batch
   std::uint64_t time_ns = 0;  // the leader's clock when it appended the entry, since 1970
-  std::span<std::byte> data;  // in LocalReadOutcome::bytes()
+  std::span<std::byte> data;  // in LocalReadOutcome::bytes(), or in its loan
 
   [[nodiscard]] Index next() const { return index + (records == 0 ? 1 : records); }
 };
 
-/// It owns a copy of the entries. Move it to keep them, to change them, or to send them.
+/// It owns a copy of the entries, unless it has a `loan`. Move it to keep them, to change them, or
+/// to send them.
 struct LocalReadOutcome {
   /// kTrimmed: `from` is at or below GroupView::trimmed_index. kUnknownGroup: there is no such
   /// group, or it is deleted. kNotLeader: this node does not have the group yet. kDamaged: this
@@ -79,10 +82,14 @@ struct LocalReadOutcome {
   /// is too large without `at_least_one`. There can be fewer than `bytes_max` allows.
   std::vector<LocalEntry> entries{};
 
-  /// Returns the data of all entries, one directly behind the other.
-  [[nodiscard]] std::span<std::byte> bytes() const { return {memory.get(), size_bytes}; }
+  /// Returns the data of all entries, one directly behind the other. Empty with a `loan`.
+  [[nodiscard]] std::span<std::byte> bytes() const { return {memory.get(), loan ? 0 : size_bytes}; }
   std::unique_ptr<std::byte[]> memory{};
-  std::size_t size_bytes = 0;
+  std::size_t size_bytes = 0;  // of the data of all entries
+  /// Only with LocalRead::may_borrow. It keeps the data in place of `memory`, which must then not
+  /// be changed. It may end on any thread, and after the node. While 8 buffers of a shard are lent,
+  /// its reads give copies.
+  std::shared_ptr<const void> loan{};
 };
 
 }  // namespace sluice

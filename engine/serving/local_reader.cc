@@ -18,6 +18,8 @@ constexpr std::size_t kLocalStretchesMax = 128;
 constexpr std::size_t kLocalPlanBytes = 1u << 20;
 /// The shard does nothing else while it copies.
 constexpr std::size_t kLocalReadBytesMax = 8u << 20;
+/// On average. Smaller batches cost less to copy than to send one by one.
+constexpr std::size_t kLentBatchBytesMin = 4096;
 /// Of a batch beyond its payload: the header and the padding.
 constexpr std::size_t kBesidePayloadBytesMax = kBatchHeaderBytes + 7;
 
@@ -26,7 +28,7 @@ constexpr std::size_t kBesidePayloadBytesMax = kBatchHeaderBytes + 7;
 bool LocalReader::read(Read& read, LocalReadOutcome& outcome) {
   if (read.window != nullptr ? read.window->reading() : read.location && !may_start()) return false;
   const LocalRead& what = *read.what;
-  const storage::ReadWindow* const window = std::exchange(read.window, nullptr);
+  storage::ReadWindow* const window = std::exchange(read.window, nullptr);
   read.location.reset();
   group::Group* const group = groups_.find_log(what.group);
   if (group == nullptr) {
@@ -42,7 +44,11 @@ bool LocalReader::read(Read& read, LocalReadOutcome& outcome) {
   std::size_t position = *group->index.position_of(std::max(from, outcome.view.first_index));
   const End end = gather(*group, what, position, window);
   if (end == End::kComplete || !batches_.empty()) {
-    copy(from, outcome);
+    if (what.may_borrow && !batches_.empty() && are_in_window_ &&
+        window->planned_bytes() <= kLocalWindowBytes &&
+        payload_bytes_ >= kLentBatchBytesMin * batches_.size())
+      outcome.loan = loans_.lend(*window);
+    deliver(from, outcome);
     return true;
   }
   const auto& entry = group->index.batch(position);
@@ -65,6 +71,7 @@ LocalReader::End LocalReader::gather(const group::Group& group, const LocalRead&
   batches_.clear();
   decompressor_.clear();
   payload_bytes_ = 0;
+  are_in_window_ = true;
   const std::size_t bytes_max = std::min<std::size_t>(what.bytes_max, kLocalReadBytesMax);
   const auto fits = [&](std::size_t size_bytes) {
     return payload_bytes_ + size_bytes <= bytes_max || (what.at_least_one && batches_.empty());
@@ -79,7 +86,8 @@ LocalReader::End LocalReader::gather(const group::Group& group, const LocalRead&
     if (entry.kind != BatchKind::kData) continue;
     if (!fits(entry.location.size_bytes - kBesidePayloadBytesMax)) break;
     auto bytes = commit_.tail().find(entry.location);
-    if (bytes.empty() && window != nullptr) {
+    const bool is_in_tail = !bytes.empty();
+    if (!is_in_tail && window != nullptr) {
       bytes = commit_.obstacles().verified(*window, group.id, entry);
     }
     if (bytes.empty()) return End::kNotInMemory;
@@ -88,19 +96,23 @@ LocalReader::End LocalReader::gather(const group::Group& group, const LocalRead&
     if (!fits(batch->payload().size())) break;
     payload_bytes_ += batch->payload().size();
     batches_.push_back(*batch);
+    are_in_window_ &= !is_in_tail && batch->bytes().data() == bytes.data();  // not decompressed
   }
   return End::kComplete;
 }
 
-void LocalReader::copy(Index from, LocalReadOutcome& outcome) const {
+/// Copies the data, unless `outcome` has a loan.
+void LocalReader::deliver(Index from, LocalReadOutcome& outcome) const {
   if (batches_.empty()) return;
-  outcome.memory = std::make_unique_for_overwrite<std::byte[]>(payload_bytes_);
+  if (!outcome.loan) outcome.memory = std::make_unique_for_overwrite<std::byte[]>(payload_bytes_);
   outcome.entries.reserve(batches_.size());
   for (const BatchView batch : batches_) {
     const auto add = [&](Index index, std::uint32_t records, std::span<const std::byte> data) {
-      const std::span place(outcome.memory.get() + outcome.size_bytes, data.size());
+      const std::span place(outcome.loan ? const_cast<std::byte*>(data.data())
+                                         : outcome.memory.get() + outcome.size_bytes,
+                            data.size());
       // For std::ranges::copy() of constant bytes, g++ 12 makes a loop over single bytes.
-      std::copy_n(data.data(), data.size(), place.data());
+      if (!outcome.loan) std::copy_n(data.data(), data.size(), place.data());
       outcome.size_bytes += data.size();
       outcome.entries.push_back(
           {index, records, batch.codec(), batch.header().timestamp_ns(), place});
@@ -193,6 +205,7 @@ std::size_t LocalReader::add_wanted(Read& read) {
 /// The plan begins with the first batch of a read. So each plan ends one read at least: with its
 /// entries, or as damaged (ReadWindow::tried()).
 void LocalReader::plan(storage::ReadWindow& window, const Read& oldest) {
+  loans_.detach(window);
   window.plan(wanted_.front().location, commit_.log().written_seq());
   std::size_t incomplete = 0;  // reads
   for (const Wanted& wanted : wanted_) {

@@ -1,5 +1,7 @@
 // Reads of the clients in this process: a copy of committed entries, from the tail in memory or
-// else from disk. A copy holds no memory of the shard, however long the client keeps it.
+// else from disk. A copy holds no memory of the shard, however long the client keeps it. On
+// request, large batches from disk are lent (window_loans.h). The tail is not: a slow borrower
+// would cost a whole new ring.
 //
 // The batches of many groups lie side by side in a segment. So the reads that wait for the disk are
 // planned together, in the order of the file, and share a window.
@@ -15,6 +17,7 @@
 #include "engine/group/groups.h"
 #include "engine/local/group_view.h"
 #include "engine/serving/request_events.h"
+#include "engine/serving/window_loans.h"
 #include "engine/storage/read_window.h"
 
 namespace sluice::serving {
@@ -31,7 +34,7 @@ class LocalReader : private storage::ReadWindow::Events {
     /// The first batch, if it is only on disk, and an index in it.
     std::optional<segments::Location> location{};
     Index index{};
-    const storage::ReadWindow* window = nullptr;  // whose plan has that batch
+    storage::ReadWindow* window = nullptr;  // whose plan has that batch
   };
 
   /// True: `outcome` is complete. False: pass the read to start(), and call this again after
@@ -56,7 +59,7 @@ class LocalReader : private storage::ReadWindow::Events {
 
   [[nodiscard]] End gather(const group::Group& group, const LocalRead& what, std::size_t& position,
                            const storage::ReadWindow* window);
-  void copy(Index from, LocalReadOutcome& outcome) const;
+  void deliver(Index from, LocalReadOutcome& outcome) const;
   [[nodiscard]] storage::ReadWindow& free_window();
   void list_wanted(std::span<Read* const> reads);
   [[nodiscard]] std::size_t add_wanted(Read& read);
@@ -68,9 +71,11 @@ class LocalReader : private storage::ReadWindow::Events {
   storage::GroupCommit& commit_;
   RequestEvents& events_;
   std::vector<std::unique_ptr<storage::ReadWindow>> windows_;  // made on demand
-  std::vector<BatchView> batches_;                             // of the read at hand, all plain
-  std::size_t payload_bytes_ = 0;                              // of those
-  std::vector<Wanted> wanted_;  // for the plan at hand, in the order of the file
+  WindowLoans loans_;
+  std::vector<BatchView> batches_;  // of the read at hand, all plain
+  std::size_t payload_bytes_ = 0;   // of those
+  bool are_in_window_ = false;      // all of those
+  std::vector<Wanted> wanted_;      // for the plan at hand, in the order of the file
   codec::Decompressor decompressor_;
 };
 

@@ -102,6 +102,41 @@ TEST_F(LocalReadTest, ManyReadsShareTheDiskAfterARestart) {
   EXPECT_EQ(watcher_->reads.size(), 2 * kBatches);
 }
 
+TEST_F(LocalReadTest, LoansOutlastLaterReadsAndTheNodeAndAreLimited) {
+  constexpr std::size_t kBatches = 20, kBytes = 200'000, kLoansMax = 8;
+  const auto payload = [](std::size_t i) { return std::string(kBytes, static_cast<char>(i + 1)); };
+  const auto borrow = [&](Index from) {
+    return watcher_->read({.from = from, .bytes_max = 1, .may_borrow = true});
+  };
+  const Index small = watcher_->append("small").index;
+  const Index first = watcher_->append(payload(0)).index;
+  EXPECT_FALSE(borrow(first).loan) << "it is in the tail";
+  // Three segments. A start may bring the newest one into the tail.
+  for (std::size_t i = 1; i < 120; ++i) watcher_->append(payload(i));
+  restart();
+  EXPECT_FALSE(watcher_->read({.from = first}).loan);
+  EXPECT_EQ(text_of(borrow(small).bytes()), "small");
+
+  std::vector<LocalReadOutcome> kept;
+  for (const char* round : {"new buffers", "buffers that were given back"}) {
+    kept.clear();
+    for (std::size_t i = 0; i < kBatches; ++i) {
+      const LocalReadOutcome& outcome = kept.emplace_back(borrow(first + i));
+      EXPECT_EQ(outcome.loan != nullptr, i < kLoansMax) << round << ", " << i;
+      EXPECT_EQ(outcome.bytes().size(), outcome.loan ? 0 : kBytes);
+    }
+    for (std::size_t i = 0; i < kBatches; ++i)
+      EXPECT_TRUE(text_of(kept[i].entries.at(0).data) == payload(i)) << round << ", " << i;
+  }
+  // The window still has this one.
+  kept[0] = {};
+  kept[0] = borrow(first);
+  ASSERT_TRUE(kept[0].loan);
+  nodes_.stop(0);
+  for (std::size_t i = 0; i < kBatches; ++i)
+    EXPECT_TRUE(text_of(kept[i].entries.at(0).data) == payload(i)) << i;
+}
+
 TEST_F(LocalReadTest, AReaderBehindTheLastTrimmedDataHasMissedNothing) {
   const Index old = watcher_->append("old", 3).index + 2;
   restart();  // the new term has an entry without data

@@ -302,7 +302,8 @@ void Fetcher::read(const FetchPtr& fetch, std::vector<Part*>& parts) {
         {.group = part->partition.group,
          .from = index_of(part->next_offset),
          .bytes_max = static_cast<std::uint32_t>(size_bytes),
-         .at_least_one = part->comes_first},
+         .at_least_one = part->comes_first,
+         .may_borrow = true},
         [this, fetch, part](LocalReadOutcome&& outcome) {
           take(*fetch, *part, std::move(outcome));
           if (--fetch->pending == 0) advance(fetch);

@@ -1,9 +1,9 @@
 #include "tools/listeners/kafka/data/record_set.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "tools/listeners/common/loop.h"
-#include "tools/listeners/kafka/protocol/record_batch.h"
 #include "tools/listeners/kafka/state/view.h"
 
 namespace sluice::kafka {
@@ -26,6 +26,14 @@ std::size_t RecordSet::add(LocalReadOutcome&& read, Records& records) {
       continue;
     }
     finish_wrapped();
+    stored_bytes += entry.data.size();
+    if (read.loan) {
+      OffsetHead& head = heads_.emplace_front();
+      std::copy_n(entry.data.data(), head.size(), head.data());
+      set_offset(head, offset_of(entry.index));
+      records.slices.insert(records.slices.end(), {head, entry.data.subspan(head.size())});
+      continue;
+    }
     set_offset(entry.data, offset_of(entry.index));
     if (entry.data.data() == stored_end) {
       Slice& last = records.slices.back();
@@ -34,10 +42,10 @@ std::size_t RecordSet::add(LocalReadOutcome&& read, Records& records) {
       records.slices.push_back(entry.data);
     }
     stored_end = entry.data.data() + entry.data.size();
-    stored_bytes += entry.data.size();
   }
   finish_wrapped();
-  if (stored_bytes > 0) reads_.push_back(std::move(read.memory));
+  if (stored_bytes > 0 && read.loan) loans_.push_back(std::move(read.loan));
+  if (stored_bytes > 0 && read.memory) reads_.push_back(std::move(read.memory));
   hold_.set(hold_.size_bytes() + (stored_bytes > 0 ? read.size_bytes : 0) + wrapped_bytes);
   return stored_bytes + wrapped_bytes;
 }

@@ -10,6 +10,7 @@
 #include "engine/local/group_view.h"
 #include "tools/listeners/kafka/net/memory.h"
 #include "tools/listeners/kafka/protocol/codec.h"
+#include "tools/listeners/kafka/protocol/record_batch.h"
 
 namespace sluice::kafka {
 
@@ -25,6 +26,8 @@ class RecordSet {
 
  private:
   std::vector<std::unique_ptr<std::byte[]>> reads_;
+  std::vector<std::shared_ptr<const void>> loans_;
+  std::forward_list<OffsetHead> heads_;  // of the batches in loans_
   std::forward_list<std::string> wrapped_;
   Hold hold_;
 };

@@ -90,6 +90,7 @@ std::optional<RecordBatch> stored_batch(Slice bytes, std::uint32_t records) {
 }
 
 void set_offset(std::span<std::byte> batch, std::int64_t base_offset) {
+  static_assert(sizeof(OffsetHead) == kVersionAt);
   store(batch, 0, base_offset);
   store(batch, kLeaderEpochAt, std::int32_t{-1});
 }

@@ -7,6 +7,7 @@
 //   17  4  CRC-32C of all that follows                      61     the records, perhaps compressed
 #pragma once
 
+#include <array>
 #include <cstddef>
 #include <cstdint>
 #include <expected>
@@ -54,6 +55,8 @@ struct BatchRefusal {
 
 /// Writes the two fields that the checksum leaves out: the offset, and "no leader epoch".
 void set_offset(std::span<std::byte> batch, std::int64_t base_offset);
+/// The first bytes of a batch. They are all that set_offset() needs.
+using OffsetHead = std::array<std::byte, 16>;
 
 /// Makes one uncompressed batch of values without keys.
 class BatchBuilder {
