@@ -103,7 +103,8 @@ void Primary::on_stream(bool is_readable) {
   const std::string_view bytes = is_readable ? stream_.receive() : std::string_view();
   // WAIT asks its replicas by this word. Its reply is held like any other, so the answer can come
   // before the commit. If the word is only data, or is cut in two, an answer is needless or late.
-  const bool is_asked = ::memmem(bytes.data(), bytes.size(), "GETACK", 6) != nullptr;
+  const bool is_asked =
+      !bytes.empty() && ::memmem(bytes.data(), bytes.size(), "GETACK", 6) != nullptr;
   gate_.cutter.add(bytes);
   if (is_asked) acknowledge();
   if (stream_.has_ended()) fail("Redis has closed its stream");
