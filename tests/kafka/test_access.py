@@ -3,15 +3,17 @@
 import json
 import re
 import ssl
+import subprocess
 import time
 import unittest
+from pathlib import Path
 
 from kafka import KafkaAdminClient, KafkaConsumer, KafkaProducer
 from kafka.admin import NewTopic
 from kafka.errors import TopicAuthorizationFailedError
 from kafka.protocol.admin import CreateTopicsRequest, SaslAuthenticateRequest, SaslHandShakeRequest
 
-from harness.env import free_port, seconds, wait_until
+from harness.env import die_with_parent, free_port, seconds, wait_until
 from harness.secure_case import SecureCase
 from kafka_case import KafkaCase
 from raw_client import RawClient, batch, records
@@ -116,8 +118,19 @@ class AccessTest(AccessCase):
         unfinished = self.raw("operator")
         unfinished.ask(SaslHandShakeRequest[1]("PLAIN"))
         self.assert_closed(unfinished)
-        done = self.kcat("-C", "-t", "orders", *self.sasl("SCRAM-SHA-256", "wrong"), check=1)
-        self.assertIn(b"the user or the password is wrong", done.stderr)
+        self.assertEqual(self.anna().produce("orders", batch([b"secret"])).error, 0)
+        # kcat must not give up by itself: it then calls exit() while its threads still run, and can crash.
+        errors = Path(self.directory, "kcat.log")
+        with errors.open("wb") as log:
+            stranger = subprocess.Popen(["kcat", "-b", self.bootstrap, "-u", "-E", "-m", "600", "-C", "-t", "orders",
+                                         *self.sasl("SCRAM-SHA-256", "wrong")],
+                                        stdout=subprocess.PIPE, stderr=log, preexec_fn=die_with_parent)
+        try:
+            wait_until(lambda: b"the user or the password is wrong" in errors.read_bytes(), "kcat shows the reason", 60)
+        finally:
+            stranger.kill()
+            output, _ = stranger.communicate()
+        self.assertEqual(output, b"")
 
     def test_rights_count_on_open_connections_and_the_audit_log_has_the_acts(self):
         self.secure_node()
