@@ -146,6 +146,19 @@ void code(Codec& codec, std::optional<std::vector<Element>>& value, int null_fro
   if (value) code_elements(codec, *value, count);
 }
 
+/// A struct that may be null follows one byte: 1, or -1 for null.
+template <class Struct>
+void code(Codec& codec, std::optional<Struct>& value, int null_from) {
+  std::int8_t presence = value ? 1 : -1;
+  if (codec.in(0, null_from - 1)) {
+    Struct blank;
+    return code(codec, value ? *value : codec.reads() ? value.emplace() : blank);
+  }
+  code(codec, presence);
+  if (codec.reads() && presence >= 0) value.emplace();
+  if (value) code(codec, *value);
+}
+
 /// Reads a message without its header. Returns false if it is malformed. Bytes after its end are
 /// ignored, as Kafka does.
 template <class Message>

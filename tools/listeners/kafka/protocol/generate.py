@@ -12,6 +12,9 @@ messages_generated.h lists all. The notation:
       session_epoch int32 7+ default=-1         # from version 7 on; 7-9: in these
       topics []Topic null=2+                    # an array of FetchRequest::Topic, with these fields:
         name string
+      place Place null=0+                       # one struct, with these fields:
+        rack string
+      old_place Place                           # a struct that this message has described above
     response                                    # struct FetchResponse
 
 TYPES below has the types. A field that may be null in some version is a std::optional.
@@ -69,7 +72,7 @@ def parse_versions(text: str) -> tuple[int, int]:
 def parse_field(words: list[str]) -> Field:
     name, kind, *options = words
     result = Field(name, kind.removeprefix("[]"), kind.startswith("[]"))
-    if result.type not in TYPES and not (result.is_array and result.type[0].isupper()):
+    if result.type not in TYPES and not result.type[0].isupper():
         raise ValueError(f"no such type: {kind}")
     for option in options:
         if option.startswith("null="):

@@ -173,4 +173,19 @@ std::uint32_t batch_bytes_max_of(const TopicOptions& options) {
   return static_cast<std::uint32_t>(number_of(options, kMessageBytesMax).value_or(0));
 }
 
+/// As in Kafka 3.6 to 3.9, the old option for both directions counts where the new one has no
+/// limit.
+TimeRules time_rules(const TopicOptions& options) {
+  const auto limit = [&](std::string_view name) {
+    std::int64_t ms = number_of(options, name).value_or(TimeRules::kNoLimit);
+    if (ms == TimeRules::kNoLimit)
+      ms = number_of(options, "message.timestamp.difference.max.ms").value_or(ms);
+    return std::max<std::int64_t>(ms, 0);
+  };
+  const auto type = options.find("message.timestamp.type");
+  return {.log_append_time = type != options.end() && type->second == "LogAppendTime",
+          .before_max_ms = limit("message.timestamp.before.max.ms"),
+          .after_max_ms = limit("message.timestamp.after.max.ms")};
+}
+
 }  // namespace sluice::kafka

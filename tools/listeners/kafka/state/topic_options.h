@@ -6,6 +6,7 @@
 #include <string>
 #include <string_view>
 
+#include "tools/listeners/kafka/state/time_rules.h"
 #include "tools/listeners/kafka/state/view.h"
 #include "wire/retention.h"
 
@@ -52,5 +53,6 @@ struct OptionRule {
 [[nodiscard]] Retention retention_of(const TopicOptions& options);
 /// Returns the value of Topic::batch_bytes_max.
 [[nodiscard]] std::uint32_t batch_bytes_max_of(const TopicOptions& options);
+[[nodiscard]] TimeRules time_rules(const TopicOptions& options);
 
 }  // namespace sluice::kafka
