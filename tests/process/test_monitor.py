@@ -140,7 +140,7 @@ class MonitorTest(CopiesCase):
         self.promtool("check", "metrics", stdin=text)
         for name in re.findall(r"# TYPE (?:sluice_)?(\w+)", text):
             self.assertIn(f"`{name}`", PAGE)
-        for name in re.findall(r"sluice_(?!copy|backup|etcd|redis|listener)\w+", (FOLDER / "alerts.yml").read_text()):
+        for name in re.findall(r"sluice_(?!copy|backup|kafka|etcd|redis|listener)\w+", (FOLDER / "alerts.yml").read_text()):
             # Only a node with a certificate has values of it (test_conditions.py). Likewise with consumers.
             may_be_empty = "certificate" in name or "consumer_" in name
             self.assertRegex(text, rf"\n# TYPE {name} " if may_be_empty else rf"\n{name}\b")

@@ -296,6 +296,18 @@ groups:
         annotations:
           summary: "The copy at {{ $labels.instance }} is {{ $value | humanizeDuration }} behind."
 
+      # The lag exceeds what the topic got in five minutes. Only the coordinator counts: a node that is cut off has old figures.
+      - alert: SluiceKafkaConsumerLags
+        expr: >
+          max without (instance) (
+            (sluice_kafka_consumer_lag > 0)
+            > ignoring (group) group_left () (sluice_kafka_topic_end_offsets - sluice_kafka_topic_end_offsets offset 5m)
+            and on (job, instance) sluice_kafka_coordinator == 1)
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "The consumer group {{ $labels.group }} is over five minutes behind in {{ $labels.topic }}. Run sluice topic describe."
+
       - alert: SluiceEtcdStoreFills
         expr: max without (instance) (sluice_etcd_size_bytes / (sluice_etcd_quota_bytes > 0)) > 0.8
         for: 15m

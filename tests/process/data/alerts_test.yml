@@ -191,6 +191,32 @@ tests:
           - {labels: '{alertname="SluiceEtcdStoreFull"}', value: 1}
           - {labels: '{alertname="SluiceEtcdNotReady"}', value: 1}
 
+  # Node b is cut off. A large lag is no alarm in a fast topic, nor is a short pause, nor a topic that was created anew.
+  - interval: 1m
+    input_series:
+      - {series: 'sluice_kafka_coordinator{job="kafka",instance="a"}', values: '1x30'}
+      - {series: 'sluice_kafka_coordinator{job="kafka",instance="b"}', values: '0x30'}
+      - {series: 'sluice_kafka_topic_end_offsets{job="kafka",instance="a",topic="fast"}', values: '0+100000x30'}
+      - {series: 'sluice_kafka_topic_end_offsets{job="kafka",instance="b",topic="fast"}', values: '100000x30'}
+      - {series: 'sluice_kafka_topic_end_offsets{job="kafka",instance="a",topic="idle"}', values: '50x30'}
+      - {series: 'sluice_kafka_topic_end_offsets{job="kafka",instance="a",topic="anew"}', values: '50x26 0x3'}
+      - {series: 'sluice_kafka_consumer_lag{job="kafka",instance="a",group="well",topic="fast"}', values: '400000x30'}
+      - {series: 'sluice_kafka_consumer_lag{job="kafka",instance="b",group="well",topic="fast"}', values: '50000x30'}
+      - {series: 'sluice_kafka_consumer_lag{job="kafka",instance="a",group="well",topic="idle"}', values: '0x30'}
+      - {series: 'sluice_kafka_consumer_lag{job="kafka",instance="a",group="well",topic="anew"}', values: '0x30'}
+      - {series: 'sluice_kafka_consumer_lag{job="kafka",instance="a",group="pauses",topic="fast"}', values: '0x20 100000+100000x9'}
+      - {series: 'sluice_kafka_consumer_lag{job="kafka",instance="a",group="slow",topic="fast"}', values: '0+50000x30'}
+      - {series: 'sluice_kafka_consumer_lag{job="kafka",instance="a",group="stuck",topic="idle"}', values: '1x30'}
+    promql_expr_test:
+      - expr: count by (alertname, group) (ALERTS{alertstate="firing"})
+        eval_time: 30m
+        exp_samples:
+          - {labels: '{alertname="SluiceKafkaConsumerLags",group="slow"}', value: 1}
+          - {labels: '{alertname="SluiceKafkaConsumerLags",group="stuck"}', value: 1}
+      - expr: ALERTS{group="well"}
+        eval_time: 30m
+        exp_samples: []
+
   # A failover, a follower that loads for some minutes, and a primary of 0.3.0 are no alarm.
   - interval: 1m
     input_series:
