@@ -17,16 +17,20 @@ std::string random_command(Dice& dice) {
   const GroupRange groups{log, 1 + number(2)};
   const Term term(number(4));
   const std::vector<OptionChange> options{{"retention.ms", std::to_string(number(3))}};
+  const auto format = static_cast<TopicFormat>(number(2));
+  const TopicId id{static_cast<std::uint8_t>(topic[0])};
+  const Broker broker{"host", static_cast<std::uint16_t>(number(9)),
+                      static_cast<std::uint8_t>(1 + number(4) / 3), format};
   Generation generation{.number = static_cast<std::int32_t>(number(9))};
   if (number(2) == 0) generation.members.push_back({"m", "i", "c", "h", 1, 2, {{"p", "d"}}, "a"});
   const Command commands[] = {
-      command::Announce{NodeId(1 + number(3)), {"host", static_cast<std::uint16_t>(number(9))}},
+      command::Announce{NodeId(1 + number(3)), broker},
       command::Clamp{cluster, {{log, number(9)}}},
       command::Adopt{cluster, 8 + number(8)},
-      command::CreateTopic{topic, {}, groups, options},
-      command::GrowTopic{topic, {}, 1 + number(2), groups},
-      command::ConfigureTopic{topic, {}, number(2) == 0, options},
-      command::DeleteTopic{number(4) == 0 ? topic : "none"},
+      command::CreateTopic{topic, id, groups, options, format},
+      command::GrowTopic{topic, id, 1 + number(2), groups},
+      command::ConfigureTopic{topic, id, number(2) == 0, options},
+      command::DeleteTopic{number(4) == 0 ? topic : "none", id},
       command::DeleteRecords{{{log, number(9)}}},
       command::ChoresDone{number(9), {{log, {}}}, {{log, number(9)}}, {log, groups.at(1)}},
       command::NewProducer{},
@@ -44,9 +48,16 @@ std::string random_command(Dice& dice) {
 /// The invariants of state.h.
 bool is_sound(const Machine& machine) {
   const State& state = machine.state();
+  std::uint8_t format_max = 1;
+  for (const auto& [node, broker] : state.view().brokers)
+    format_max = std::max(format_max, broker.format_max);
+  if (state.view().format != format_max) return false;
+  if (state.view().topics_by_id.size() != state.view().topics.size()) return false;
   for (const auto& [name, topic] : state.view().topics) {
+    if (state.view().find_by_id(topic->id) != topic.get()) return false;
     std::int32_t number = 0;
-    for (const auto& [log, start] : topic->partitions) {
+    for (const auto& [log, start, format] : topic->partitions) {
+      if (format != topic->format) return false;
       const State::Place place = state.place_of(log);
       if (place.topic != topic.get() || place.partition != number++) return false;
       if (log.value() < 2 || state.chores().remove.contains(log)) return false;

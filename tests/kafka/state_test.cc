@@ -67,7 +67,7 @@ class KafkaState : public testing::Test {
 
 TEST_F(KafkaState, TheBytesOfFormat1NeverChange) {
   const std::vector<Command> commands = fill();
-  ASSERT_EQ(commands.size(), std::variant_size_v<Command>);
+  ASSERT_EQ(commands.size(), kCommandKindsOfFormat1);
   std::string all;
   for (const Command& command : commands) all += hex_of(encode_command(command)) + " ";
   EXPECT_EQ(all,
@@ -100,6 +100,40 @@ TEST_F(KafkaState, TheBytesOfFormat1NeverChange) {
             "000000000002670000000309636f6e73756d65720270026d02026d026902630268000000010000000202"
             "0270026402611f00000000000000534c4b53010500000000000000000267020000000200000000000000"
             "0902781000000000000000534c4b53010602670000019b8d2b8c00");
+}
+
+TEST_F(KafkaState, OnlyTheRecordsOfANewTopicHaveFormat2) {
+  const command::Announce announce{NodeId(1), {"h", 9092, 2, TopicFormat::kNew}};
+  const command::CreateTopic create{"u", {8}, {GroupId(5), 1}, {}, TopicFormat::kNew};
+  EXPECT_EQ(hex_of(encode_command(announce)), "534c4b430100000000010268238482");
+  EXPECT_EQ(hex_of(encode_command(create)),
+            "534c4b43020302750800000000000000000000000000000000000005000000010101");
+  run(announce);
+  EXPECT_FALSE(test::snapshot_of(state).contains("SLKS\2"));
+  run(create);
+  run(command::GrowTopic{"u", {8}, 1, {GroupId(6), 1}});
+  EXPECT_TRUE(
+      hex_of(test::snapshot_of(state))
+          .ends_with("534c4b5302020275080000000000000000000000000000000300000005000000000000"
+                     "00000000000600000000000000000101"));
+
+  test::restore(state, test::snapshot_of(state));
+  EXPECT_EQ(state.view().brokers.at(NodeId(1)), announce.broker);
+  EXPECT_EQ(state.view().find("t")->format, TopicFormat::kOld);
+  EXPECT_EQ(state.view().find_by_id({8})->partitions.at(1).format, TopicFormat::kNew);
+  run(command::DeleteTopic{"u", {8}});
+  EXPECT_EQ(state.view().find_by_id({8}), nullptr);
+}
+
+TEST_F(KafkaState, OneListenerRaisesTheFormatAndOnlyARestoreLowersIt) {
+  run(command::Announce{NodeId(1), {"removed", 1, 1}});
+  EXPECT_EQ(state.view().format, 1);
+  run(command::Announce{NodeId(2), {"h", 2, 2}});
+  run(command::Announce{NodeId(2), {"h", 3, 1}});
+  test::restore(state, test::snapshot_of(state));
+  EXPECT_EQ(state.view().format, 2);
+  run(command::Adopt{"b", 5});
+  EXPECT_EQ(state.view().format, 1);
 }
 
 TEST_F(KafkaState, ASnapshotBringsBackEverything) {

@@ -214,7 +214,7 @@ class TopicCommand : public Command {
     std::map<GroupId, kafka::Extent> extents;
     std::vector<std::vector<std::string>> rows{
         {"PARTITION", "GROUP", "LEADER", "START", "END", "SIZE"}};
-    for (const auto& [log, exact_start] : topic.partitions) {
+    for (const auto& [log, exact_start, format] : topic.partitions) {
       Json row{{"partition", partitions.size()}, {"group", log.value()}};
       rows.push_back({std::to_string(partitions.size()), std::to_string(log.value())});
       if (ends.contains(log))

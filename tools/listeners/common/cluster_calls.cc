@@ -114,6 +114,12 @@ client::AccessOutcome ClusterCalls::access() {
   return std::move(access_);
 }
 
+client::NodeStatus ClusterCalls::figures(NodeId node) {
+  client_->figures(0, node, /*timeout_ms=*/1000);
+  await();
+  return std::move(status_);
+}
+
 client::MembersOutcome ClusterCalls::change_members(client::MembersOptions options) {
   options.timeout_ms = timeout_ms();
   client_->members(0, options);

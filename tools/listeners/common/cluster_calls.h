@@ -45,6 +45,9 @@ class ClusterCalls : private client::Events {
 
   [[nodiscard]] client::MembersOutcome members();
   [[nodiscard]] client::AccessOutcome access();
+  /// Returns the figures, listeners and features of a node. It waits for one second at most, and
+  /// does not throw if the node is not reachable.
+  [[nodiscard]] client::NodeStatus figures(NodeId node);
 
   [[nodiscard]] client::MembersOutcome change_members(client::MembersOptions options);
   [[nodiscard]] client::LogEndOutcome log_end(client::LogEndOptions options);
@@ -86,6 +89,7 @@ class ClusterCalls : private client::Events {
   void on_members(std::uint64_t, const client::MembersOutcome& got) override { members_ = got; }
   void on_access(std::uint64_t, const client::AccessOutcome& got) override { access_ = got; }
   void on_snapshot(std::uint64_t, const client::SnapshotPiece& got) override { piece_ = got; }
+  void on_status(std::uint64_t, const client::NodeStatus& got) override { status_ = got; }
   void on_trim(std::uint64_t tag, const client::TrimOutcome& got) override;
   void on_log_end(std::uint64_t tag, const client::LogEndOutcome& got) override;
   void on_read(std::uint64_t tag, const client::ReadOutcome& got) override;
@@ -100,6 +104,7 @@ class ClusterCalls : private client::Events {
   client::AppendOutcome appended_;
   client::MembersOutcome members_;
   client::AccessOutcome access_;
+  client::NodeStatus status_;
   client::SnapshotPiece piece_;
   client::ReadOutcome read_;
   std::function<void(const client::Entry&)> take_;

@@ -220,7 +220,7 @@ std::map<std::int32_t, std::int64_t> Admin::delete_records(
   std::map<std::int32_t, std::int64_t> results;
   std::vector<LogOffset> starts;
   for (const auto& [partition, offset] : offsets) {
-    const auto [log, before] = *topic.find(partition);
+    const auto [log, before, format] = *topic.find(partition);
     const std::int64_t end = ends.contains(log) ? offset_after(ends.at(log).data_index) : -1;
     const std::int64_t start = offset == -1 ? end : offset;
     const bool fits = start >= 0 && start <= end;
@@ -321,7 +321,7 @@ std::vector<std::string> Admin::adopt(bool after_loss) {
     return "partition " + std::to_string(partition) + " of topic " + topic->name;
   };
   for (const auto& [topic_name, topic] : old->view().topics) {
-    for (const auto& [log, start] : topic->partitions) {
+    for (const auto& [log, start, format] : topic->partitions) {
       if (!is_restored && !ends.contains(log)) continue;  // the topic has just changed
       if (log.value() >= numbers) {
         surprises.push_back(partition_text(log) + " is newer than the backup, and is removed");

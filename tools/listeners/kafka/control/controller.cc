@@ -5,7 +5,8 @@
 //    lost its end.
 // 3. It announces its address. From then on view() is set, and the listener serves.
 //
-// Afterwards the thread does the Chores of the state, while this node leads the state group.
+// Afterwards the thread does the Chores of the state, while this node leads the state group. It
+// also announces the address again after `sluice upgrade`, which raises View::format.
 #include "tools/listeners/kafka/control/controller.h"
 
 #include <atomic>
@@ -201,7 +202,29 @@ class NodeController final : public Controller, private LocalStore::Observer {
     for (std::chrono::seconds pause = 1s; sleep(stop, pause) && !has_failed(stop);) {
       pause = leads_ && has_chores_ && !do_chores(stop) ? std::min(2 * pause, 16s) : 1s;
       if (leads_ && is_crowded_) make_room(stop);
+      if (view()->format < kStateFormat) follow_upgrade(stop);
     }
+  }
+
+  void follow_upgrade(const std::stop_token& stop) try {
+    Cluster cluster = connect(stop);
+    announce(cluster, *view());
+  } catch (const Refusal&) {
+    return;  // the next round tries again
+  }
+
+  void announce(Cluster& cluster, const View& now) {
+    Broker address = options_.address;
+    address.format_max =
+        std::max(now.format, state_format_with(cluster.figures(engine_.node()).active_features));
+    // A node with a full disk must be able to start, so it appends only what is new.
+    const auto known = now.brokers.find(engine_.node());
+    if (known != now.brokers.end() && address.format_max == now.format) {
+      Broker stored = known->second;
+      stored.format_max = now.format;
+      if (stored == address) return;
+    }
+    (void)store_.submit(command::Announce{engine_.node(), address});
   }
 
   void make_room(const std::stop_token& stop) try {
@@ -232,11 +255,7 @@ class NodeController final : public Controller, private LocalStore::Observer {
       tell(Notice::Level::kWarning, "kafka_restored",
            "there are " + std::to_string(surprises.size() - kLinesMax) + " more such changes");
 
-    Broker address = options_.address;
-    address.format_max = kStateFormat;
-    // A node with a full disk must be able to start, so it appends only what is new.
-    if (admin.view().brokers[engine_.node()] != address)
-      (void)store_.submit(command::Announce{engine_.node(), address});
+    announce(cluster, admin.view());
     store_.read([this](const State& state) {
       serves_ = true;
       on_state(state, /*replaced=*/true);

@@ -39,7 +39,7 @@ Report make_report(const State& state, const std::map<GroupId, Extent>& extents)
                 .group_count = state.groups().size()};
   for (const auto& [name, topic] : state.view().topics) {
     Report::Topic& row = report.topics.emplace_back(Report::Topic{name, topic->partitions.size()});
-    for (const auto& [log, start] : topic->partitions) {
+    for (const auto& [log, start, format] : topic->partitions) {
       const auto found = extents.find(log);
       const Extent extent = found != extents.end() ? found->second : Extent{};
       row.leaderless += extent.has_leader ? 0 : 1;

@@ -5,7 +5,11 @@
 namespace sluice::kafka {
 namespace {
 
-constexpr std::string_view kCommandMagic = "SLKC";
+constexpr RecordFamily kCommands{"SLKC", kCommandKindsOfFormat1};
+
+/// Broker::topic_format is this bit in the byte of Broker::format_max. Version 0.3.0 stores that
+/// byte and never reads it, so a node can announce its wish before the upgrade.
+constexpr std::uint8_t kWantsNewTopics = 0x80;
 
 template <class Unsigned>
 void code_unsigned(Codec& codec, Unsigned& value) {
@@ -33,6 +37,14 @@ static void code(Codec& codec, Retention& value) {
   code_unsigned(codec, value.age_ns);
 }
 
+void code(Codec& codec, TopicFormat& value) {
+  if (!codec.in(2, kStateFormat)) return;
+  const std::uint64_t number = codec.integer(std::to_underlying(value), 1);
+  if (!codec.reads()) return;
+  if (number > std::to_underlying(TopicFormat::kNew)) return codec.refuse();
+  value = static_cast<TopicFormat>(number);
+}
+
 void code(Codec& codec, OptionChange& value) {
   code(codec, value.name);
   code(codec, value.value, /*null_from=*/0);
@@ -55,7 +67,12 @@ void code(Codec& codec, command::Announce& value) {
   code_strong(codec, value.node);
   code(codec, value.broker.host);
   code_unsigned(codec, value.broker.port);
-  code_unsigned(codec, value.broker.format_max);
+  std::uint8_t formats = value.broker.format_max;
+  if (value.broker.topic_format == TopicFormat::kNew) formats |= kWantsNewTopics;
+  code_unsigned(codec, formats);
+  if (!codec.reads()) return;
+  value.broker.format_max = formats % kWantsNewTopics;
+  value.broker.topic_format = formats >= kWantsNewTopics ? TopicFormat::kNew : TopicFormat::kOld;
 }
 
 static void code(Codec& codec, command::Clamp& value) {
@@ -67,7 +84,7 @@ static void code(Codec& codec, command::Adopt& value) {
 }
 
 static void code(Codec& codec, command::CreateTopic& value) {
-  code_fields(codec, value.name, value.id, value.groups, value.options);
+  code_fields(codec, value.name, value.id, value.groups, value.options, value.format);
 }
 
 static void code(Codec& codec, command::GrowTopic& value) {
@@ -118,10 +135,10 @@ static void code(Codec& codec, command::DeleteGroup& value) {
 
 static void code(Codec& codec, command::DiscardGroups& value) { code(codec, value.groups); }
 
-std::string encode_command(const Command& command) { return encode_record(kCommandMagic, command); }
+std::string encode_command(const Command& command) { return encode_record(kCommands, command); }
 
 std::expected<Command, Unreadable> decode_command(std::string_view bytes) {
-  return decode_record<Command>(kCommandMagic, bytes);
+  return decode_record<Command>(kCommands, bytes);
 }
 
 std::string encode_verdict(const Verdict& verdict) {

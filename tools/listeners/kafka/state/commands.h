@@ -1,10 +1,13 @@
 // The entries of the state group. State::apply() gives them their meaning.
 //
 // A command is "SLKC", its format (1 byte), its kind (1 byte: the position in Command), and its
-// fields in the compact encoding of Kafka's protocol. A later format may add kinds and fields. It
-// may be written only when Broker::format_max of every listener allows it.
+// fields in the compact encoding of Kafka's protocol. A later format may add kinds and fields.
+//
+// Each command has the oldest format that can express it (records.h). Propose one of format 2 only
+// if View::format allows it: a node of version 0.3.0 stops its listener when it meets one.
 #pragma once
 
+#include <cstddef>
 #include <cstdint>
 #include <expected>
 #include <optional>
@@ -19,8 +22,17 @@
 
 namespace sluice::kafka {
 
-/// Of commands and of snapshots.
-inline constexpr std::uint8_t kStateFormat = 1;
+/// The newest format of commands and of snapshots.
+inline constexpr std::uint8_t kStateFormat = 2;
+
+/// The feature of the cluster that allows format 2 (wire/README.md, "Features").
+inline constexpr std::uint64_t kFormat2Feature = 256;
+
+/// Returns the newest format that all members read. An active feature keeps older programs out of
+/// the cluster, so this also holds for members that are down, or start a listener later.
+[[nodiscard]] constexpr std::uint8_t state_format_with(std::uint64_t active_features) {
+  return (active_features & kFormat2Feature) != 0 ? 2 : 1;
+}
 
 /// Groups that were created together.
 struct GroupRange {
@@ -67,6 +79,7 @@ struct Generation {
 
 namespace command {
 
+/// It also raises View::format.
 struct Announce {
   NodeId node{};
   Broker broker{};
@@ -91,6 +104,9 @@ struct CreateTopic {
   TopicId id{};
   GroupRange groups{};
   std::vector<OptionChange> options{};
+  TopicFormat format = TopicFormat::kOld;  // since format 2
+
+  [[nodiscard]] bool needs_format_2() const { return format != TopicFormat::kOld; }
 };
 
 /// The groups have `retention` already. If the command is refused, they are deleted.
@@ -178,6 +194,8 @@ using Command = std::variant<command::Announce, command::Clamp, command::Adopt,
                              command::DeleteTopic, command::DeleteRecords, command::ChoresDone,
                              command::NewProducer, command::StoreGeneration, command::Commit,
                              command::DeleteOffsets, command::DeleteGroup, command::DiscardGroups>;
+/// The kinds after these have format 2.
+inline constexpr std::size_t kCommandKindsOfFormat1 = 15;
 
 /// The reply to a command.
 struct Verdict {

@@ -22,17 +22,36 @@ void code_fields(Codec& codec, Field&... field) {
 
 void code(Codec& codec, std::uint32_t& value);
 void code(Codec& codec, GroupId& value);
+void code(Codec& codec, TopicFormat& value);
 void code(Codec& codec, OptionChange& value);
 void code(Codec& codec, command::Announce& value);
 void code(Codec& codec, command::StoreGeneration& value);
 void code(Codec& codec, command::Commit& value);
 
-/// Returns `magic`, the format, the position of the variant's alternative, and its fields.
+/// Commands, or the records of snapshots.
+struct RecordFamily {
+  std::string_view magic;
+  std::size_t kinds_of_format_1 = 0;  // the first alternatives of its variant
+};
+
+/// Returns the oldest format that can express a record. A kind of format 1 that has got a field
+/// says in needs_format_2() whether it uses that field.
 template <class Variant>
-[[nodiscard]] std::string encode_record(std::string_view magic, const Variant& record) {
-  Encoded output{.bytes = std::string(magic)};
-  Codec codec(output, kStateFormat, /*flexible=*/true);
-  codec.integer(kStateFormat, 1);
+[[nodiscard]] std::uint8_t format_of(const RecordFamily& family, const Variant& record) {
+  const auto uses_new_field = [](const auto& fields) {
+    if constexpr (requires { fields.needs_format_2(); }) return fields.needs_format_2();
+    return false;
+  };
+  return record.index() >= family.kinds_of_format_1 || std::visit(uses_new_field, record) ? 2 : 1;
+}
+
+/// Returns the magic, the format, the position of the variant's alternative, and its fields.
+template <class Variant>
+[[nodiscard]] std::string encode_record(const RecordFamily& family, const Variant& record) {
+  const std::uint8_t format = format_of(family, record);
+  Encoded output{.bytes = std::string(family.magic)};
+  Codec codec(output, format, /*flexible=*/true);
+  codec.integer(format, 1);
   codec.integer(record.index(), 1);
   // Writing changes nothing.
   std::visit([&](auto& fields) { code(codec, fields); }, const_cast<Variant&>(record));
@@ -46,13 +65,16 @@ template <class... Kind>
 }
 
 template <class Variant>
-[[nodiscard]] std::expected<Variant, Unreadable> decode_record(std::string_view magic,
+[[nodiscard]] std::expected<Variant, Unreadable> decode_record(const RecordFamily& family,
                                                                std::string_view bytes) {
+  const std::string_view magic = family.magic;
   if (!bytes.starts_with(magic) || bytes.size() < magic.size() + 2)
     return std::unexpected(Unreadable::kMalformed);
   const auto format = static_cast<std::uint8_t>(bytes[magic.size()]);
   const auto kind = static_cast<std::uint8_t>(bytes[magic.size() + 1]);
   if (format > kStateFormat) return std::unexpected(Unreadable::kNewerFormat);
+  if (format == 1 && kind >= family.kinds_of_format_1)
+    return std::unexpected(Unreadable::kMalformed);
   Codec codec(std::as_bytes(std::span(bytes.substr(magic.size() + 2))), format, /*flexible=*/true);
   Variant record;
   if (format == 0 || !decode_kind(codec, kind, record) || !codec.ok() || !codec.rest().empty())

@@ -1,5 +1,6 @@
 // State: its snapshots. Each record is "SLKS", the format, its kind (the position in Part), and its
-// fields, as in a command. The first record is a Head.
+// fields, as in a command. The first record is a Head. Each record has the oldest format that can
+// express it, so version 0.3.0 reads a snapshot until a command of format 2 has changed the state.
 #include <stdexcept>
 #include <utility>
 
@@ -9,7 +10,7 @@
 namespace sluice::kafka {
 namespace snapshot {
 
-constexpr std::string_view kMagic = "SLKS";
+constexpr RecordFamily kRecords{"SLKS", /*kinds_of_format_1=*/7};
 
 struct Head {
   std::string cluster;
@@ -22,6 +23,9 @@ struct TopicPart {
   TopicId id{};
   std::vector<Partition> partitions{};
   std::vector<OptionChange> options{};
+  TopicFormat format = TopicFormat::kOld;  // since format 2
+
+  [[nodiscard]] bool needs_format_2() const { return format != TopicFormat::kOld; }
 };
 
 struct Chore {
@@ -36,6 +40,7 @@ struct Activity {
   std::int64_t active_ms = 0;
 };
 
+/// Add new kinds at the end.
 using Part = std::variant<Head, command::Announce, TopicPart, Chore, command::StoreGeneration,
                           command::Commit, Activity>;
 
@@ -50,7 +55,7 @@ static void code(Codec& codec, snapshot::Head& value) {
 }
 
 static void code(Codec& codec, snapshot::TopicPart& value) {
-  code_fields(codec, value.name, value.id, value.partitions, value.options);
+  code_fields(codec, value.name, value.id, value.partitions, value.options, value.format);
 }
 
 static void code(Codec& codec, snapshot::Activity& value) {
@@ -64,12 +69,12 @@ static void code(Codec& codec, snapshot::Chore& value) {
 
 void State::write(SnapshotWriter& writer) const {
   const auto add = [&](const snapshot::Part& part) {
-    writer.put(encode_record(snapshot::kMagic, part));
+    writer.put(encode_record(snapshot::kRecords, part));
   };
   add(snapshot::Head{cluster_, last_producer_id_, chores_.retain_round});
   for (const auto& [node, broker] : view_.brokers) add(command::Announce{node, broker});
   for (const auto& [name, topic] : view_.topics) {
-    snapshot::TopicPart part{name, topic->id, topic->partitions};
+    snapshot::TopicPart part{name, topic->id, topic->partitions, {}, topic->format};
     for (const auto& [option, value] : topic->options) part.options.push_back({option, value});
     add(std::move(part));
   }
@@ -92,7 +97,7 @@ void State::read(SnapshotReader& reader) {
   view_revision_ = revision + 1;
   bool is_first = true;
   while (const auto bytes = reader.get()) {
-    auto part = decode_record<snapshot::Part>(snapshot::kMagic, *bytes);
+    auto part = decode_record<snapshot::Part>(snapshot::kRecords, *bytes);
     if (!part && part.error() == Unreadable::kNewerFormat)
       throw std::runtime_error("the snapshot of Kafka's state needs a newer version of Sluice");
     if (!part || std::exchange(is_first, false) != std::holds_alternative<snapshot::Head>(*part))
@@ -103,11 +108,15 @@ void State::read(SnapshotReader& reader) {
       last_producer_id_ = head->last_producer_id;
       chores_.retain_round = head->retain_round;
     } else if (auto* const announce = std::get_if<command::Announce>(&*part)) {
-      view_.brokers[announce->node] = std::move(announce->broker);
+      put(announce->node, std::move(announce->broker));
     } else if (auto* const topic = std::get_if<snapshot::TopicPart>(&*part)) {
       TopicOptions options;
       for (const auto& [name, value] : topic->options) options[name] = value.value_or("");
-      put({std::move(topic->name), topic->id, std::move(topic->partitions), std::move(options)});
+      put({.name = std::move(topic->name),
+           .id = topic->id,
+           .partitions = std::move(topic->partitions),
+           .options = std::move(options),
+           .format = topic->format});
     } else if (auto* const chore = std::get_if<snapshot::Chore>(&*part)) {
       (chores_.*snapshot::kChoreKinds[chore->kind]).insert(chore->log);
     } else if (auto* const store = std::get_if<command::StoreGeneration>(&*part)) {

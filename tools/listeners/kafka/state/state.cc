@@ -98,9 +98,17 @@ State::Place State::place_of(GroupId log) const {
 
 // --- the cluster ---------------------------------------------------------------------------------
 
-Verdict State::run(command::Announce& announce, const LogEntry&) {
-  view_.brokers[announce.node] = std::move(announce.broker);
+void State::put(NodeId node, Broker broker) {
+  view_.format = std::clamp(broker.format_max, view_.format, kStateFormat);
+  view_.brokers[node] = std::move(broker);
   ++view_revision_;
+}
+
+Verdict State::run(command::Announce& announce, const LogEntry&) {
+  // A node can hear of an upgrade later than the others. Its entry must not lower the format.
+  if (view_.format > 1)
+    announce.broker.format_max = std::max(announce.broker.format_max, view_.format);
+  put(announce.node, std::move(announce.broker));
   return {};
 }
 
@@ -132,6 +140,7 @@ Verdict State::run(command::Adopt& adopt, const LogEntry& entry) {
         static_cast<std::int64_t>(kProducerIdsSkipped + entry.time_ns % kProducerIdsSkipped);
   cluster_ = std::move(adopt.cluster);
   view_.brokers.clear();
+  view_.format = 1;  // the new cluster has its own features
   ++view_revision_;
 
   // The backup may lack the newest groups. The new cluster gives their numbers to others.
@@ -190,10 +199,13 @@ Verdict State::discard(const GroupRange& groups, ErrorCode error) {
 
 void State::put(Topic topic) {
   topic.batch_bytes_max = batch_bytes_max_of(topic.options);
+  topic.times = time_rules(topic.options);
+  for (Partition& partition : topic.partitions) partition.format = topic.format;
   const auto shared = std::make_shared<const Topic>(std::move(topic));
   std::int32_t number = 0;
   for (const Partition& partition : shared->partitions)
     places_[partition.group] = {shared.get(), number++};
+  view_.topics_by_id[shared->id] = shared.get();
   view_.topics[shared->name] = shared;
   ++view_revision_;
 }
@@ -210,6 +222,7 @@ void State::cut(Topic topic, std::size_t count) {
                   [&](const auto& of) { return !places_.contains(of.first); });
     settle(group++);
   }
+  view_.topics_by_id.erase(topic.id);
   view_.topics.erase(topic.name);
   ++view_revision_;
   if (count > 0) put(std::move(topic));
@@ -234,6 +247,7 @@ Verdict State::run(command::CreateTopic& create, const LogEntry&) {
     return discard(create.groups, ErrorCode::kTopicAlreadyExists);
   if (places_.size() + create.groups.count > kPartitionsMax)
     return discard(create.groups, ErrorCode::kPolicyViolation);
+  topic.format = create.format;
   change_options(topic.options, create.options);
   add_partitions(topic, create.groups);
   put(std::move(topic));

@@ -7,6 +7,7 @@
 // 2. Each committed offset belongs to a partition that exists.
 // 3. A consumer group has members or offsets.
 // 4. Producer ids only grow.
+// 5. View::format is the highest Broker::format_max, so a snapshot needs no record for it.
 #pragma once
 
 #include <cstddef>
@@ -126,6 +127,7 @@ class State {
   [[nodiscard]] bool are_unused(const GroupRange& groups) const;
   /// Refuses a command, and has the groups deleted that were created for it.
   Verdict discard(const GroupRange& groups, ErrorCode error);
+  void put(NodeId node, Broker broker);
   /// Adds or replaces a topic. Precondition: it has all partitions that it had.
   void put(Topic topic);
   /// Removes the partitions from `count` on, with their offsets. Without any, the topic goes too.

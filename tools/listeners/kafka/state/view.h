@@ -10,11 +10,18 @@
 #include <string_view>
 #include <vector>
 
+#include "tools/listeners/kafka/state/time_rules.h"
 #include "wire/ids.h"
 
 namespace sluice::kafka {
 
-/// The offset of a record is its index - 2: a new group begins with a no-op.
+/// A topic keeps the format that it got at its creation.
+enum class TopicFormat : std::uint8_t {
+  kOld,  // an offset follows from the index, so offsets have gaps
+  kNew,  // an offset is the number of earlier records
+};
+
+/// In the old format, the offset of a record is its index - 2: a new group begins with a no-op.
 [[nodiscard]] constexpr std::int64_t offset_of(Index index) {
   return static_cast<std::int64_t>(index.value()) - 2;
 }
@@ -36,6 +43,7 @@ struct Partition {
   /// Records below this offset are deleted, although the log may still have them: a trim rounds
   /// down. The log starts here or after its trimmed data, whichever is later.
   std::int64_t start_offset = 0;
+  TopicFormat format = TopicFormat::kOld;  // a copy of Topic::format
   bool operator==(const Partition&) const = default;
 };
 
@@ -46,6 +54,8 @@ struct Topic {
   std::vector<Partition> partitions;
   TopicOptions options;
   std::uint32_t batch_bytes_max = 0;  // max.message.bytes; 0: the cluster's limit
+  TopicFormat format = TopicFormat::kOld;
+  TimeRules times{};  // from `options`
 
   /// Returns nullptr if the topic has no such partition.
   [[nodiscard]] const Partition* find(std::int32_t partition) const {
@@ -58,7 +68,10 @@ struct Topic {
 struct Broker {
   std::string host;
   std::uint16_t port = 0;
-  std::uint8_t format_max = 0;  // the newest format of commands that the node reads (commands.h)
+  /// The newest format of commands that all members read, as far as the node knows (commands.h).
+  std::uint8_t format_max = 0;
+  /// The format that the node wants for new topics: kNew with `sluice kafka`.
+  TopicFormat topic_format = TopicFormat::kOld;
   bool operator==(const Broker&) const = default;
 };
 
@@ -69,11 +82,18 @@ struct View {
   /// The nodes that have announced a listener. They may be down or removed, or run without it.
   std::map<NodeId, Broker> brokers;
   std::map<std::string, std::shared_ptr<const Topic>, std::less<>> topics;
+  std::map<TopicId, const Topic*> topics_by_id;
+  /// The newest format in which commands may be written. It falls only in a restored cluster.
+  std::uint8_t format = 1;
 
   /// Returns nullptr if there is no such topic. The topic lives as long as the view.
   [[nodiscard]] const Topic* find(std::string_view name) const {
     const auto found = topics.find(name);
     return found == topics.end() ? nullptr : found->second.get();
+  }
+  [[nodiscard]] const Topic* find_by_id(const TopicId& id) const {
+    const auto found = topics_by_id.find(id);
+    return found == topics_by_id.end() ? nullptr : found->second;
   }
 };
 
