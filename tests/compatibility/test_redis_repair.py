@@ -1,4 +1,4 @@
-"""The section "Beside version 0.3.0" of tools/listeners/redis/REPAIR.md."""
+"""The section "Upgrade from 0.3.0" of tools/listeners/redis/REFERENCE.md."""
 
 import shutil
 import sys

@@ -1,7 +1,7 @@
 """The same calls go to Debian's etcd and to Sluice. Answers, errors and watch events must be equal.
 
-tools/listeners/etcd/README.md lists the intended differences. They are in comparable(), has_two_errors(), Pair.is_comparable()
-and RandomCalls.operations().
+tools/listeners/etcd/REFERENCE.md lists the intended differences. They are in comparable(), has_two_errors(),
+Pair.is_comparable() and RandomCalls.operations().
 """
 
 import collections
