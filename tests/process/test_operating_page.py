@@ -1,4 +1,4 @@
-"""The procedures of tools/OPERATING.md, tools/TROUBLESHOOTING.md and the manuals of bench and tune, run from the text of the pages."""
+"""The procedures of tools/OPERATING.md and of the other PAGES, run from their text."""
 
 import json
 import re
