@@ -199,7 +199,8 @@ class EngineImpl final : public Engine, public StateHost {
                                  .tls_dir = tls_dir_,
                                  .port = port_,
                                  .access = shared.access.node,
-                                 .board = {shared.node, &shared.node->listeners}});
+                                 .board = {shared.node, &shared.node->listeners},
+                                 .active_features = {shared.node, &shared.node->active_features}});
   }
 
   [[nodiscard]] Result<Figures> figures(std::uint32_t timeout_ms) override {

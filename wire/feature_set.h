@@ -29,16 +29,21 @@ inline constexpr Features kMachineVersions = 64;
 inline constexpr Features kDefaultOffsets = 128;
 /// The log of `sluice redis` can have the hold of an import that follows a running Redis.
 inline constexpr Features kRedisImport = 256;
+/// Logs have count marks, and the start of such a log names the number of trimmed data entries.
+inline constexpr Features kDataCounts = 512;
+/// Groups remember idempotent producers for a day (idempotent.h).
+inline constexpr Features kIdempotentProducers = 1024;
 
 /// The names that people and scripts read, by the position of the bit.
-inline constexpr std::array<std::string_view, 9> kFeatureNames = {
-    "deleted_groups", "snapshots",        "access",          "repair",      "threads",
-    "compression",    "machine_versions", "default_offsets", "redis_import"};
+inline constexpr std::array<std::string_view, 11> kFeatureNames = {
+    "deleted_groups",      "snapshots",        "access",          "repair",       "threads",
+    "compression",         "machine_versions", "default_offsets", "redis_import", "data_counts",
+    "idempotent_producers"};
 
 /// The features of this program.
 inline constexpr Features kFeatures = kForgetsGroups | kSnapshots | kAccess | kRepair | kThreads |
                                       kCompression | kMachineVersions | kDefaultOffsets |
-                                      kRedisImport;
+                                      kRedisImport | kDataCounts | kIdempotentProducers;
 
 /// The most shards that a node has.
 inline constexpr std::uint32_t kNodeShardsMax = 64;

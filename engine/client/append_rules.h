@@ -47,6 +47,10 @@ inline constexpr const char* kAtomicRule =
 /// others.
 [[nodiscard]] AppendOutcome outcome_of(const wire::AppendResult& result);
 
+[[nodiscard]] inline Counts counts_of(const wire::Counts& counts) {
+  return {counts.trimmed(), counts.committed(), counts.found_count(), Index(counts.found_index())};
+}
+
 /// The index of the entry with the number `entry` behind the one at `first`. 0 stands for a place
 /// that is forgotten.
 [[nodiscard]] constexpr Index index_of_entry(Index first, std::uint64_t entry) {

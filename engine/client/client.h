@@ -126,6 +126,8 @@ struct LogEndOptions {
   ProducerId producer{};     // the answer includes the position of this producer; kNoProducer: none
   bool with_epochs = false;  // true if the producer has epochs
   std::uint32_t timeout_ms = 5000;
+  std::uint64_t find_count = 0;  // asks for Counts::found_index
+  Index find_index{};            // asks for Counts::found_count
 };
 
 /// Chooses which committed entries a read returns. The entry at an index is the same at every
@@ -155,6 +157,7 @@ struct ReadOptions {
   /// For backups and copies: the outcome has `batches` or `start`, and no `entries`.
   bool whole_batches = false;
   std::uint64_t since_ns = 0;  // asks for ReadOutcome::older_below; since 1970
+  bool with_counts = false;    // asks for ReadOutcome::counts and ReadOutcome::data_before
 };
 
 struct Entry {
@@ -200,6 +203,11 @@ struct ReadOutcome {
   Index older_below{};
   /// Two answers with the same number came over one connection, so the node has not restarted.
   std::uint64_t connection = 0;
+  /// With ReadOptions::with_counts; `found_count` is that before ReadOptions::from. Empty: an older
+  /// node.
+  std::optional<Counts> counts{};
+  /// With `counts`, for each of `entries`: the number of data entries before its index.
+  std::vector<std::uint64_t> data_before{};
 };
 
 #ifndef SLUICE_FORMS_0_1

@@ -33,6 +33,7 @@ void Cursor::ask(Client& client, std::uint64_t tag) {
   const bool waits = place_ == Place::kSound && (options_.follow || end_);
   read.wait_ms = waits ? options_.wait_ms : 0;
   read.node = options_.node;
+  read.with_counts = options_.with_counts;
   if (!answered_) read.level = options_.level;
   if (place_ == Place::kDoubted) read.level = ReadLevel::kLinearizable;
   client.read(tag, read);

@@ -48,6 +48,7 @@ struct CursorOptions {
   /// Also begins beyond the end of the log, and waits there. The entries before `from` that are
   /// appended meanwhile are left out.
   bool beyond_end = false;
+  bool with_counts = false;  // see ReadOptions
 };
 
 class Cursor {

@@ -5,6 +5,7 @@
 #include <cstdint>
 #include <optional>
 
+#include "wire/idempotent.h"
 #include "wire/ids.h"
 #include "wire/result.h"
 
@@ -17,6 +18,8 @@ enum class Status : std::uint8_t {
   kNotLeader,  // the node does not lead the group; the entry is not in its log
   kUnknown,    // the entry may be in the log
 };
+
+inline constexpr std::uint64_t kNoCount = ~std::uint64_t{0};
 
 struct AppendOutcome {
   Status status = Status::kUnknown;
@@ -32,6 +35,9 @@ struct AppendOutcome {
   NodeId leader{};      // the probable leader; kNoNode: not known. Also with kUnreachable
   NodeId full_node{};   // kNoSpace: a node whose disk is full; kNoNode: not known
   Sequence expected{};  // kSequenceGap: the producer's next sequence; kFenced: its newest epoch
+  /// With kOk and LocalEpochAppend::counted: the number of data entries before `index`. Otherwise
+  /// kNoCount, and also for a duplicate that is trimmed or whose index is forgotten.
+  std::uint64_t data_before = kNoCount;
 };
 
 /// Allows an append only at a certain end of the log. Entries that the cluster appends for itself
@@ -54,6 +60,19 @@ struct Condition {
   }
 };
 
+/// Numbers of data entries in a log, with the trimmed ones. Entries that the cluster appends for
+/// itself do not count. All nodes have the same numbers if the log is counted
+/// (LocalEpochAppend::counted), or was never trimmed.
+struct Counts {
+  std::uint64_t trimmed = 0;    // before the first index of the log
+  std::uint64_t committed = 0;  // up to its commit index
+  /// The number before the index that the request names. It is from `trimmed` to `committed`.
+  std::uint64_t found_count = 0;
+  /// The index of the data entry that has `find_count` such entries before it. It is the first
+  /// index of the log if that entry is trimmed, and the commit index plus 1 if it is not committed.
+  Index found_index{};
+};
+
 /// The end of a log. Every entry that was acknowledged before the call of log_end() has an index of
 /// at most commit_index.
 struct LogEndOutcome {
@@ -69,6 +88,10 @@ struct LogEndOutcome {
     Index last_index{};  // of the newest entry in that epoch; 0: none, or forgotten
   };
   std::optional<Producer> producer{};  // empty: not asked for, not known, or forgotten
+  std::optional<Counts> counts{};      // empty: an older node
+  /// False: a producer with epochs that the group does not know has not appended to it within the
+  /// last day.
+  bool may_have_forgotten = true;
 };
 
 }  // namespace sluice::client

@@ -8,6 +8,7 @@
 #include "engine/client/constants.h"
 #include "engine/client/requests.h"
 #include "wire/batch.h"
+#include "wire/data_count.h"
 #include "wire/feature_set.h"
 #include "wire/listener_status.h"
 
@@ -123,6 +124,24 @@ void add_entries(const ReadOptions& read, BatchView batch, ReadOutcome& outcome)
   }
 }
 
+/// Fills outcome.data_before. Precondition: its entries are from `batches`, which were verified.
+void count_entries(Index from, std::span<const std::byte> batches, ReadOutcome& outcome) {
+  std::uint64_t count = outcome.counts->found_count;  // before `from`
+  auto entry = outcome.entries.begin();
+  while (entry != outcome.entries.end()) {
+    const BatchView batch = BatchView::trusted(batches);
+    batches = batches.subspan(batch.size_bytes());
+    const std::uint64_t step = counts_as_data(batch) ? 1 : 0;
+    // An atomic batch can begin before `from`.
+    const auto before = [&](Index index) { return count + step * (index.value() - from.value()); };
+    for (; entry != outcome.entries.end() && entry->index <= batch.last_index(); ++entry) {
+      outcome.data_before.push_back(before(entry->index));
+    }
+    count = before(batch.last_index().next());
+    from = batch.last_index().next();
+  }
+}
+
 }  // namespace
 
 bool Requests::on_frame(Connection& connection, const FrameView& frame) {
@@ -185,6 +204,12 @@ bool Requests::on_read_reply(Connection& connection, const FrameView& frame) {
   outcome.start.reset();
   if (reply.start() != nullptr) outcome.start = to_start(*reply.start());
   if (!collect_entries(request->read, frame.batches, outcome)) return false;
+  outcome.counts.reset();
+  outcome.data_before.clear();
+  if (reply.counts() != nullptr) {
+    outcome.counts = counts_of(*reply.counts());
+    count_entries(request->read.from, frame.batches, outcome);
+  }
 
   const bool untold = outcome.code == Errc::kOk && frame.batches.empty() &&
                       request->read.from <= outcome.commit_index;
@@ -424,6 +449,8 @@ bool Requests::on_log_end_reply(Connection& connection, const FrameView& frame) 
   outcome.commit_index = Index(reply.commit_index());
   outcome.data_index = Index(reply.data_index());
   outcome.data_term = Term(reply.data_term());
+  if (reply.counts() != nullptr) outcome.counts = counts_of(*reply.counts());
+  outcome.may_have_forgotten = !reply.forgot_nobody();
   if (reply.producer_known()) {
     outcome.producer = {.epoch = ProducerEpoch(reply.producer_epoch()),
                         .fence = reply.producer_fence(),

@@ -323,7 +323,8 @@ void Requests::encode(Request& request, SendBuffer& out) {
     case Request::Kind::kLogEnd:
       envelope.Finish(wire::CreateClientEnd(envelope, request.id, request.group->group.value(),
                                             request.log_end.producer.value(),
-                                            request.log_end.with_epochs));
+                                            request.log_end.with_epochs, request.log_end.find_count,
+                                            request.log_end.find_index.value()));
       out.add_frame(FrameKind::kClientEnd);
       return;
     case Request::Kind::kEpoch:
@@ -376,7 +377,7 @@ void Requests::encode_read(Request& request, SendBuffer& out) {
       envelope, request.id, read.group.value(), read.from.value(), read.count_max, read.bytes_max,
       static_cast<std::uint32_t>(wait_ms),
       linearizable ? wire::ReadLevel::Linearizable : wire::ReadLevel::Committed,
-      static_cast<std::uint32_t>(confirm_ms), read.whole_batches, read.since_ns));
+      static_cast<std::uint32_t>(confirm_ms), read.whole_batches, read.since_ns, read.with_counts));
   out.add_frame(FrameKind::kClientRead);
 }
 

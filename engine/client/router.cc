@@ -165,7 +165,7 @@ void Router::write_hello(Connection& connection, SendBuffer& out) {
   hello.add_version(kVersion);
   hello.add_from_operator(from_operator_);
   hello.add_knows_forbidden(true);
-  hello.add_features(decompresses_ ? kCompression : 0);
+  hello.add_features((decompresses_ ? kCompression : 0) | kDataCounts | kIdempotentProducers);
   hello.add_cluster_identity(accepts_restored_ ? 0 : identity_);
   hello.add_knows_identity(true);
   envelope.Finish(hello.Finish());

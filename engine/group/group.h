@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "engine/catalogue/catalogue.h"
+#include "engine/group/data_counts.h"
 #include "engine/group/data_end.h"
 #include "engine/group/producer_table.h"
 #include "engine/group/retention.h"
@@ -91,6 +92,7 @@ struct alignas(64) Group {
   Index producers_settled;
 
   DataEnds data_ends;
+  DataCounts counts;
   Retention retention;  // the newest that is committed
   Index trim_due;       // the first index of a trim that waits for room in a chunk; 0: none
 

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "wire/check.h"
+#include "wire/data_count.h"
 
 namespace sluice::group {
 namespace {
@@ -101,7 +102,8 @@ storage::GroupCommit::Room Groups::make_room_in_reserve(const Group& group, Batc
   return commit_.make_room(batch.size_bytes(), Use::kSmallFollowing);
 }
 
-Proposed Groups::propose_entry(Group& group, BatchKind kind, std::span<const std::byte> entry) {
+Proposed Groups::propose_entry(Group& group, BatchKind kind, std::span<const std::byte> entry,
+                               Sequence sequence) {
   const std::size_t size = BatchBuilder::size_for(entry.size());
   alignas(8) std::array<std::byte, kSmallBatchBytes> small{};
   std::vector<std::uint64_t> large;
@@ -110,14 +112,25 @@ Proposed Groups::propose_entry(Group& group, BatchKind kind, std::span<const std
     large.resize(size / sizeof(std::uint64_t));
     buffer = std::as_writable_bytes(std::span(large));
   }
-  BatchBuilder builder(
-      buffer, {.cluster = commit_.log().options().cluster, .group = group.id, .kind = kind});
+  BatchBuilder builder(buffer, {.cluster = commit_.log().options().cluster,
+                                .group = group.id,
+                                .kind = kind,
+                                .first_sequence = sequence});
   SLUICE_CHECK(builder.append(entry));
   const BatchView batch = builder.finish();
   return propose(group, buffer.first(batch.size_bytes()));
 }
 
 void Groups::propose_noop(Group& group) { (void)propose_entry(group, BatchKind::kNoop, {}); }
+
+Proposed Groups::propose_count_mark(Group& group) {
+  if (!is_active(kDataCounts)) {
+    return {.answer = Proposed::Answer::kRefused, .refusal = Errc::kVersionInactive};
+  }
+  const std::uint64_t count = group.counts.before(group.index.last_index().next());
+  return propose_entry(group, BatchKind::kNoop, std::as_bytes(std::span(&count, 1)),
+                       kCountMarkSequence);
+}
 
 void Groups::propose_configuration(Group& group) {
   (void)propose_entry(group, BatchKind::kConfiguration, encode(*group.raft.configuration_due()));
@@ -141,7 +154,11 @@ void Groups::append(Group& group, BatchView batch) {
   truncated_.clear();
   group.index.append(batch, placed.location);
   group.producers.add(batch, group.raft.commit_index());
-  if (batch.kind() == BatchKind::kData) batch_limit_.note_batch(batch.size_bytes());
+  if (batch.kind() == BatchKind::kData) {
+    batch_limit_.note_batch(batch.size_bytes());
+  } else {
+    group.counts.add(batch);
+  }
   ++counters_.batches_appended;
   counters_.entries_appended += batch.entry_count();
 
@@ -176,6 +193,7 @@ void Groups::truncate(Group& group, Index from) {
   group.index.truncate_from(
       from, [&](const segments::GroupIndex::Entry& entry) { truncated_.push_back(entry); });
   group.producers.truncate_from(from);
+  group.counts.truncate_from(from);
   std::erase_if(group.pending_trims, [&](const PendingTrim& t) { return t.index >= from; });
   std::erase_if(group.catalogues, [&](const CatalogueAt& c) { return c.index >= from; });
 }

@@ -3,6 +3,7 @@
 // disagree.
 #pragma once
 
+#include <atomic>
 #include <cstdint>
 #include <functional>
 #include <memory>
@@ -22,6 +23,7 @@
 #include "engine/io/io.h"
 #include "engine/storage/group_commit.h"
 #include "wire/batch.h"
+#include "wire/feature_set.h"
 #include "wire/ids.h"
 #include "wire/result.h"
 #include "wire/ring.h"
@@ -70,6 +72,11 @@ class Groups {
   /// told, 1.
   void set_active_version(std::uint8_t version);
   [[nodiscard]] std::uint8_t active_version() const { return active_version_; }
+  /// `active` outlives this object. Until this call no feature is active.
+  void watch_features(const std::atomic<Features>& active) { active_features_ = &active; }
+  [[nodiscard]] bool is_active(Features features) const {
+    return active_features_ != nullptr && has_all(*active_features_, features);
+  }
 
   [[nodiscard]] BatchLimit& batch_limit() { return batch_limit_; }
   [[nodiscard]] Claims& claims() { return claims_; }
@@ -127,6 +134,7 @@ class Groups {
   void set_open(bool open) { open_ = open; }
   /// New batches get the stamp boot_ns() plus this.
   void set_stamp_offset(std::uint64_t ns) { stamp_offset_ns_ = ns; }
+  [[nodiscard]] std::uint64_t stamp_ns() const { return io_.boot_ns() + stamp_offset_ns_; }
 
   /// The way of every new batch into a leader's log: finds room for it, lets Raft give it its
   /// place, seals it there and puts it into the stream.
@@ -146,6 +154,9 @@ class Groups {
   /// Proposes the first entry of a leader's term. Without room it stays due.
   /// Precondition: raft.noop_due().
   void propose_noop(Group& group);
+
+  /// Makes the log counted (data_counts.h). It can also be refused with kVersionInactive.
+  [[nodiscard]] Proposed propose_count_mark(Group& group);
 
   /// Proposes the configuration that is due. Without room it stays due.
   /// Precondition: raft.configuration_due().
@@ -280,7 +291,7 @@ class Groups {
  private:
   static void allow_version_2(Group& group);
   [[nodiscard]] Proposed propose_entry(Group& group, BatchKind kind,
-                                       std::span<const std::byte> entry);
+                                       std::span<const std::byte> entry, Sequence sequence = {});
   void set_due(Group& group);
   [[nodiscard]] Group* find_between_gaps(GroupId id);
   void release_records(const Group& group);
@@ -334,6 +345,7 @@ class Groups {
   Ring<PendingState> pending_states_;
   LogCounters counters_;
   std::uint8_t active_version_ = 1;
+  const std::atomic<Features>* active_features_ = nullptr;
   std::uint64_t stamp_offset_ns_;
   bool all_known_ = true;
   bool open_ = true;

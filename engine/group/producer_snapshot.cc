@@ -11,7 +11,9 @@
 namespace sluice::group {
 namespace {
 
-/// Version 2: this header, then members with their ranges, fences last, each kind by age.
+/// Version 2: this header, then members with their ranges, idempotent ones first and fences last,
+/// each kind by age. Version 102 has a time of 8 bytes after the header (forgotten_ns_), and after
+/// each member.
 struct SnapshotHeader {
   std::uint64_t zero;  // version 1 has a producer's id here, which is never 0
   std::uint64_t version;
@@ -37,6 +39,8 @@ static_assert(snapshot_producers_max(sizeof(SnapshotHeader) + sizeof(EncodedMemb
                                      sizeof(EncodedRange)) == 1);
 
 constexpr std::uint64_t kSnapshotVersion = 2;
+/// The versions from 3 on are those of the members before the snapshot (remembered.cc).
+constexpr std::uint64_t kWithTimesVersion = 102;
 /// What a snapshot speaks of is committed.
 constexpr Index kAllCommitted{std::numeric_limits<std::uint64_t>::max()};
 constexpr std::uint16_t kFence = 1, kWhole = 2, kLost = 4;
@@ -69,16 +73,19 @@ bool ProducerTable::has_epochs() const {
 
 /// What a snapshot of the entries below `first` has: of each producer its newest life, with so many
 /// of its newest ranges that all of them fit, and the ends of others. To be remembered at all comes
-/// before to be remembered in detail.
+/// before to be remembered in detail. Idempotent producers take no place from others.
 ProducerTable::Selection ProducerTable::select_below(Index first, std::size_t life_bytes,
                                                      std::size_t range_bytes,
                                                      std::size_t bytes_max) const {
-  Selection selection;
+  Selection selection{.forgotten_ns = forgotten_ns_};
   std::vector<Kept>& all = selection.members;
   all.reserve(members_.size());
-  for (const Ages* ages : {&others_, &fences_}) {
+  std::size_t idempotent_count = 0;
+  for (const Ages* ages : {&idempotent_, &others_, &fences_}) {
+    if (ages == &others_) idempotent_count = all.size();
     for (const Name& name : *ages) {
-      const auto& lives = members_.at(name).lives;
+      const Member& member = members_.at(name);
+      const auto& lives = member.lives;
       const auto life = std::find_if(lives.rbegin(), lives.rend(),
                                      [&](const Life& l) { return l.begun_at < first; });
       if (life == lives.rend()) continue;
@@ -86,14 +93,25 @@ ProducerTable::Selection ProducerTable::select_below(Index first, std::size_t li
       while (end > 0 && life->ranges[end - 1].first_index >= first) --end;
       // Others may wait to be forgotten.
       const std::size_t begin = end - std::min(end, kRangesRemembered);
-      all.push_back({.id = name.id, .life = &*life, .ranges_begin = begin, .ranges_end = end});
+      all.push_back({.id = name.id,
+                     .life = &*life,
+                     .ranges_begin = begin,
+                     .ranges_end = end,
+                     .stamp_ns = member.stamp_ns,
+                     .with_epochs = name.with_epochs});
     }
   }
-  const std::size_t members_max = bytes_max / (life_bytes + range_bytes);
+  const std::size_t places = bytes_max / (life_bytes + range_bytes);
+  selection.ends =
+      ends_.newest_below(first, places - std::min(places, all.size() - idempotent_count));
+  const std::size_t members_max = places - selection.ends.size();
   if (all.size() > members_max) {
+    for (const Kept& left_out : std::span(all).first(all.size() - members_max)) {
+      if (!left_out.with_epochs) continue;
+      selection.forgotten_ns = std::max(selection.forgotten_ns, left_out.stamp_ns);
+    }
     all.erase(all.begin(), all.end() - static_cast<std::ptrdiff_t>(members_max));
   }
-  selection.ends = ends_.newest_below(first, members_max - all.size());
   if (all.empty()) return selection;
   bytes_max -= selection.ends.size() * (life_bytes + range_bytes);
   std::size_t ranges = 0;
@@ -109,27 +127,34 @@ ProducerTable::Selection ProducerTable::select_below(Index first, std::size_t li
 }
 
 std::vector<std::byte> ProducerTable::encode_below(Index first, const DataEnd& data_end,
-                                                   std::size_t bytes_max) const {
-  return std::move(encode_parts_below(first, data_end, bytes_max, bytes_max).front());
+                                                   std::size_t bytes_max, bool with_times) const {
+  return std::move(encode_parts_below(first, data_end, bytes_max, bytes_max, with_times).front());
 }
 
 std::vector<std::vector<std::byte>> ProducerTable::encode_parts_below(Index first,
                                                                       const DataEnd& data_end,
                                                                       std::size_t part_bytes_max,
-                                                                      std::size_t bytes_max) const {
+                                                                      std::size_t bytes_max,
+                                                                      bool with_times) const {
   SLUICE_CHECK(part_bytes_max >= kSnapshotBytesLeast && bytes_max >= part_bytes_max);
-  const Selection selection = select_below(first, sizeof(EncodedMember), sizeof(EncodedRange),
-                                           bytes_max - sizeof(SnapshotHeader));
+  with_times &= has_idempotent();
+  const std::size_t time_bytes = with_times ? sizeof(std::uint64_t) : 0;
+  const std::size_t life_bytes = sizeof(EncodedMember) + time_bytes;
+  const Selection selection = select_below(first, life_bytes, sizeof(EncodedRange),
+                                           bytes_max - sizeof(SnapshotHeader) - time_bytes);
   std::vector<std::vector<std::byte>> parts;
   const auto begin_part = [&] {
-    put(parts.emplace_back(), SnapshotHeader{.zero = 0,
-                                             .version = kSnapshotVersion,
-                                             .data_index = data_end.last_index.value(),
-                                             .data_term = data_end.term.value()});
+    put(parts.emplace_back(),
+        SnapshotHeader{.zero = 0,
+                       .version = with_times ? kWithTimesVersion : kSnapshotVersion,
+                       .data_index = data_end.last_index.value(),
+                       .data_term = data_end.term.value()});
+    if (with_times) put(parts.back(), selection.forgotten_ns);
   };
   begin_part();
-  const auto put_life = [&](ProducerId id, const Life& life, std::size_t begin, std::size_t end) {
-    const std::size_t bytes = sizeof(EncodedMember) + (end - begin) * sizeof(EncodedRange);
+  const auto put_life = [&](ProducerId id, const Life& life, std::size_t begin, std::size_t end,
+                            std::uint64_t stamp_ns) {
+    const std::size_t bytes = life_bytes + (end - begin) * sizeof(EncodedRange);
     if (parts.back().size() + bytes > part_bytes_max) begin_part();
     const Index forgotten_to = begin == 0 ? life.forgotten_to : life.ranges[begin - 1].last_index();
     const int flags =
@@ -142,6 +167,7 @@ std::vector<std::vector<std::byte>> ProducerTable::encode_parts_below(Index firs
                            .range_count = static_cast<std::uint32_t>(end - begin),
                            .epoch = life.epoch.value(),
                            .flags = static_cast<std::uint16_t>(flags)});
+    if (with_times) put(out, stamp_ns);
     for (std::size_t i = begin; i < end; ++i) {
       const Range& range = life.ranges[i];
       put(out, EncodedRange{range.first.value(), range.first_index.value(), range.term.value(),
@@ -149,10 +175,10 @@ std::vector<std::vector<std::byte>> ProducerTable::encode_parts_below(Index firs
     }
   };
   for (const ProducerEnd& end : selection.ends) {
-    put_life(end.id, life_of(end), 0, end.ends_below(first) ? 1 : 0);
+    put_life(end.id, life_of(end), 0, end.ends_below(first) ? 1 : 0, 0);
   }
   for (const Kept& kept : selection.members) {
-    put_life(kept.id, *kept.life, kept.ranges_begin, kept.ranges_end);
+    put_life(kept.id, *kept.life, kept.ranges_begin, kept.ranges_end, kept.stamp_ns);
   }
   return parts;
 }
@@ -195,17 +221,26 @@ Result<std::optional<DataEnd>> ProducerTable::restore(std::span<const std::byte>
     make_room(0, kAllCommitted);
     return std::nullopt;
   }
-  if (header.version != kSnapshotVersion) return fail(Errc::kBadVersion);
+  const bool with_times = header.version == kWithTimesVersion;
+  if (header.version != kSnapshotVersion && !with_times) return fail(Errc::kBadVersion);
+  // Also if the snapshot is empty: producers that began after it may have pushed out all others.
+  std::uint64_t forgotten_ns = kUnknownNs;
+  if (with_times && !take_value(bytes, forgotten_ns)) return fail(Errc::kBadSize);
+  forgotten_ns_ = std::max(forgotten_ns_, forgotten_ns);
+  has_unknown_times_ = true;
   while (!bytes.empty()) {
-    if (!restore_member(bytes)) return fail(Errc::kBadContent);
+    if (!restore_member(bytes, with_times)) return fail(Errc::kBadContent);
   }
   make_room(0, kAllCommitted);
+  make_room_for_idempotent(0, 0, kAllCommitted);
   return DataEnd{Index(header.data_index), Term(header.data_term)};
 }
 
-bool ProducerTable::restore_member(std::span<const std::byte>& bytes) {
+bool ProducerTable::restore_member(std::span<const std::byte>& bytes, bool with_times) {
   EncodedMember encoded;
   if (!take_value(bytes, encoded) || encoded.id == 0 || encoded.begun_at == 0) return false;
+  std::uint64_t stamp_ns = kUnknownNs;
+  if (with_times && !take_value(bytes, stamp_ns)) return false;
   const Name name{ProducerId(encoded.id), encoded.epoch != 0};
   if (members_.contains(name) || (!name.with_epochs && ends_.find(name.id))) return false;
   Life life{.epoch = ProducerEpoch(encoded.epoch),
@@ -230,6 +265,7 @@ bool ProducerTable::restore_member(std::span<const std::byte>& bytes) {
   }
   Member& member = members_[name];
   member.lives.push_back(std::move(life));
+  member.stamp_ns = stamp_ns;
   member.age = others_.insert(others_.end(), name);
   list_anew(member);
   return true;

@@ -108,6 +108,12 @@ bool ProducerTable::knows(const Producer& producer) const {
   return life->epoch == producer.epoch;
 }
 
+bool ProducerTable::may_have_forgotten(ProducerId id, std::uint64_t now_ns) const {
+  const Life* const life = newest_life(id, /*with_epochs=*/true);
+  if (life != nullptr && life->lost) return true;
+  return forgotten_ns_ > now_ns - std::min(now_ns, kIdempotentMemoryNs);
+}
+
 std::optional<ProducerTable::Standing> ProducerTable::standing(ProducerId id, bool with_epochs,
                                                                Index commit_index) const {
   const auto found = members_.find({id, with_epochs});
@@ -149,12 +155,16 @@ void ProducerTable::add(BatchView batch, Index commit_index) {
        .first_sequence = batch.first_sequence(),
        .first_index = batch.first_index(),
        .term = batch.term(),
-       .count = batch.entry_count()},
+       .count = batch.entry_count(),
+       .stamp_ns = batch.header().timestamp_ns()},
       commit_index);
 }
 
 void ProducerTable::add(const Facts& batch, Index commit_index) {
-  Member& member = touch(batch.producer, commit_index);
+  if (has_unknown_times_) [[unlikely]]
+    replace_unknown_times(batch.stamp_ns);
+  Member& member = touch(batch, commit_index);
+  member.stamp_ns = std::max(member.stamp_ns, batch.stamp_ns);
   auto& lives = member.lives;
   const bool begins = batch.kind == BatchKind::kEpoch;
   const bool same_owner = !begins && !lives.empty() && lives.back().epoch == batch.producer.epoch;
@@ -243,14 +253,18 @@ void ProducerTable::cut(Member& member, Index from) {
 
 // --- who is remembered -------------------------------------------------------------------------
 
-ProducerTable::Member& ProducerTable::touch(const Producer& producer, Index commit_index) {
-  const Name name{producer.id, producer.with_epochs()};
+ProducerTable::Member& ProducerTable::touch(const Facts& batch, Index commit_index) {
+  const Name name{batch.producer.id, batch.producer.with_epochs()};
   if (const auto found = members_.find(name); found != members_.end()) {
-    Ages& ages = found->second.fenced ? fences_ : others_;
+    Ages& ages = ages_of(found->second);
     ages.splice(ages.end(), ages, found->second.age);
     return found->second;
   }
-  make_room(1, commit_index);
+  if (name.with_epochs && is_idempotent(batch.first_sequence)) {
+    make_room_for_idempotent(1, batch.stamp_ns, commit_index);
+  } else {
+    make_room(1, commit_index);
+  }
   Member& member = members_[name];
   member.age = others_.insert(others_.end(), name);
   if (!name.with_epochs) {
@@ -262,7 +276,7 @@ ProducerTable::Member& ProducerTable::touch(const Producer& producer, Index comm
 /// For `count` more producers. What is not committed stays, and then there are more than
 /// producers_max for a while: its entries may be retried.
 void ProducerTable::make_room(std::size_t count, Index commit_index) {
-  while (members_.size() + count > producers_max_ && !others_.empty()) {
+  while (members_.size() - idempotent_.size() + count > producers_max_ && !others_.empty()) {
     const Name oldest = others_.front();
     const Life& life = members_.at(oldest).lives.back();
     if (life.last_index() > commit_index) return;
@@ -281,23 +295,55 @@ void ProducerTable::make_room(std::size_t count, Index commit_index) {
                  .begun_at = life.begun_at,
                  .goes_on = true});
     }
-    erase(oldest);
+    evict(oldest);
+  }
+}
+
+/// The log has the time, so all replicas forget the same producers.
+void ProducerTable::make_room_for_idempotent(std::size_t count, std::uint64_t now_ns,
+                                             Index commit_index) {
+  // A start can take a batch for ten minutes younger than it is, and clocks differ.
+  constexpr std::uint64_t kKeptNs = kIdempotentMemoryNs + kIdempotentMemoryNs / 24;
+  const std::size_t count_max = std::size_t{producers_max_} * kIdempotentProducersFactor;
+  while (idempotent_.size() + count > producers_max_) {
+    const Member& oldest = members_.at(idempotent_.front());
+    const bool has_expired = oldest.stamp_ns < now_ns - std::min(now_ns, kKeptNs);
+    if (!has_expired && idempotent_.size() + count <= count_max) return;
+    if (oldest.lives.back().last_index() > commit_index) return;
+    evict(idempotent_.front());
+  }
+}
+
+void ProducerTable::evict(Name name) {
+  if (name.with_epochs) forgotten_ns_ = std::max(forgotten_ns_, members_.at(name).stamp_ns);
+  erase(name);
+}
+
+/// All that a snapshot knows of, or has forgotten, lies before the next batch of the log.
+void ProducerTable::replace_unknown_times(std::uint64_t stamp_ns) {
+  has_unknown_times_ = false;
+  if (forgotten_ns_ == kUnknownNs) forgotten_ns_ = stamp_ns;
+  for (auto& [name, member] : members_) {
+    if (member.stamp_ns == kUnknownNs) member.stamp_ns = stamp_ns;
   }
 }
 
 /// A fence is none any more when the epoch that releases it is committed.
 void ProducerTable::list_anew(Member& member) {
   const bool fenced = std::ranges::any_of(member.lives, &Life::fence);
-  if (fenced == member.fenced) return;
-  Ages& from = member.fenced ? fences_ : others_;
-  Ages& to = fenced ? fences_ : others_;
-  to.splice(to.end(), from, member.age);
+  const Life& newest = member.lives.back();
+  const bool idempotent = newest.epoch != kNoEpoch && !fenced && is_idempotent(newest.start);
+  if (fenced == member.fenced && idempotent == member.idempotent) return;
+  Ages& from = ages_of(member);
   member.fenced = fenced;
+  member.idempotent = idempotent;
+  Ages& to = ages_of(member);
+  to.splice(to.end(), from, member.age);
 }
 
 void ProducerTable::erase(const Name& name) {
   const auto found = members_.find(name);
-  (found->second.fenced ? fences_ : others_).erase(found->second.age);
+  ages_of(found->second).erase(found->second.age);
   members_.erase(found);
 }
 

@@ -18,6 +18,11 @@
 // kRangesRemembered ranges, and of older sequences that they landed. Only what is committed is
 // forgotten, so that a truncation gives back what the log says (S96).
 //
+// Idempotent producers (wire/idempotent.h) have bounds of their own: producers_max of them stay,
+// and ten times as many while they are younger than a day. The table also knows when the newest
+// producer with epochs that it has forgotten appended last. That time is never too early, whatever
+// snapshot the table came from.
+//
 // Invariants of a life: its ranges are contiguous in sequence and rise in index.
 #pragma once
 
@@ -33,6 +38,7 @@
 #include "engine/group/data_end.h"
 #include "engine/group/producer_ends.h"
 #include "wire/batch.h"
+#include "wire/idempotent.h"
 #include "wire/ids.h"
 #include "wire/result.h"
 #include "wire/ring.h"
@@ -107,6 +113,10 @@ class ProducerTable {
   /// Whether check() knows where the producer stands.
   [[nodiscard]] bool knows(const Producer& producer) const;
 
+  /// False: if standing() does not know this producer with epochs, it has not appended within the
+  /// day before `now_ns`.
+  [[nodiscard]] bool may_have_forgotten(ProducerId id, std::uint64_t now_ns) const;
+
   /// Where a producer stands, as far as the log is committed.
   struct Standing {
     ProducerEpoch epoch{};
@@ -129,6 +139,7 @@ class ProducerTable {
     Index first_index{};
     Term term{};
     std::uint32_t count = 0;
+    std::uint64_t stamp_ns = 0;  // its time, or a later one
   };
 
   /// A sealed batch entered the log. Nothing happens without a producer. Never refuses: what the
@@ -143,19 +154,22 @@ class ProducerTable {
   void truncate_from(Index from);
 
   [[nodiscard]] std::size_t producer_count() const { return members_.size(); }
+  [[nodiscard]] bool has_idempotent() const { return !idempotent_.empty(); }
 
   // --- snapshots (producer_snapshot.cc): what trimming takes out of the log --------------------
 
   /// What is to be remembered of entries below `first`, which are committed, in at most `bytes_max`
   /// bytes (kSnapshotBytesLeast or more). If that is too little, each producer keeps its newest
   /// ranges; and if there is no room for one of each, those that appended last stay.
+  /// `with_times`: the reader has the feature kIdempotentProducers. Only a table with such
+  /// producers uses it.
   [[nodiscard]] std::vector<std::byte> encode_below(Index first, const DataEnd& data_end,
-                                                    std::size_t bytes_max) const;
+                                                    std::size_t bytes_max,
+                                                    bool with_times = false) const;
   /// The same in parts of at most `part_bytes_max` bytes: restore() reads one after the other.
-  [[nodiscard]] std::vector<std::vector<std::byte>> encode_parts_below(Index first,
-                                                                       const DataEnd& data_end,
-                                                                       std::size_t part_bytes_max,
-                                                                       std::size_t bytes_max) const;
+  [[nodiscard]] std::vector<std::vector<std::byte>> encode_parts_below(
+      Index first, const DataEnd& data_end, std::size_t part_bytes_max, std::size_t bytes_max,
+      bool with_times = false) const;
   /// The same for Sluice 0.1, which knows neither epochs nor the data's end. Precondition:
   /// !has_epochs().
   [[nodiscard]] std::vector<std::byte> encode_version_1_below(Index first,
@@ -206,20 +220,28 @@ class ProducerTable {
   struct Member {
     /// Oldest first. All but the newest go when that one is committed: a truncation may take it.
     std::vector<Life> lives{};
-    bool fenced = false;  // listed in fences_, else in others_
+    bool fenced = false;      // listed in fences_
+    bool idempotent = false;  // listed in idempotent_. With neither, it is in others_
     Ages::iterator age{};
+    std::uint64_t stamp_ns = 0;  // of its last batch
   };
+  /// A snapshot without times has it for all. The next batch of the log replaces it by its own
+  /// time.
+  static constexpr std::uint64_t kUnknownNs = ~std::uint64_t{0};
 
   /// What a snapshot keeps of a life: some of its ranges.
   struct Kept {
     ProducerId id{};
     const Life* life = nullptr;
     std::size_t ranges_begin = 0, ranges_end = 0;
+    std::uint64_t stamp_ns = 0;
+    bool with_epochs = false;
   };
   /// What a snapshot keeps, by age.
   struct Selection {
     std::vector<ProducerEnd> ends{};
     std::vector<Kept> members{};
+    std::uint64_t forgotten_ns = 0;  // as forgotten_ns_, with those that have no room
   };
 
   [[nodiscard]] const Life* newest_life(ProducerId id, bool with_epochs) const;
@@ -229,7 +251,13 @@ class ProducerTable {
                                    std::uint32_t count);
   static void list_known(const Life& life, Sequence first, std::uint32_t count,
                          std::vector<Known>& known);
-  Member& touch(const Producer& producer, Index commit_index);
+  Member& touch(const Facts& batch, Index commit_index);
+  [[nodiscard]] Ages& ages_of(const Member& member) {
+    return member.fenced ? fences_ : member.idempotent ? idempotent_ : others_;
+  }
+  void replace_unknown_times(std::uint64_t stamp_ns);
+  void make_room_for_idempotent(std::size_t count, std::uint64_t now_ns, Index commit_index);
+  void evict(Name name);
   void make_room(std::size_t count, Index commit_index);
   void list_anew(Member& member);
   void erase(const Name& name);
@@ -238,12 +266,15 @@ class ProducerTable {
   static void cut(Member& member, Index from);
   [[nodiscard]] Selection select_below(Index first, std::size_t life_bytes, std::size_t range_bytes,
                                        std::size_t bytes_max) const;
-  [[nodiscard]] bool restore_member(std::span<const std::byte>& bytes);
+  [[nodiscard]] bool restore_member(std::span<const std::byte>& bytes, bool with_times);
   [[nodiscard]] Result<void> restore_version_1(std::span<const std::byte> snapshot);
 
   std::uint32_t producers_max_;
+  bool has_unknown_times_ = false;
   std::unordered_map<Name, Member, NameHash> members_;
-  Ages fences_, others_;
+  Ages fences_, others_, idempotent_;
+  std::uint64_t forgotten_ns_ =
+      0;               // the latest Member::stamp_ns of forgotten producers with epochs
   ProducerEnds ends_;  // of producers that are not in members_
 };
 

@@ -13,6 +13,7 @@ namespace {
 bool restore_remembered(const segments::GroupState& state, RecoveredGroup& group) {
   const segments::TrimPoint& start = group.index.start();
   group.data_ends = DataEnds({start.prev_index, start.prev_term});
+  group.counts = DataCounts(start.prev_index, std::nullopt, {start.prev_index, start.prev_term});
   if (state.producers.empty()) return true;
   std::vector<std::byte> all;
   for (const segments::SnapshotPiece& piece : state.producers) {
@@ -23,6 +24,8 @@ bool restore_remembered(const segments::GroupState& state, RecoveredGroup& group
   auto found = decode_remembered(state.producers.back().bytes, group.producers);
   if (!found) return false;
   if (found->data_end) group.data_ends = DataEnds(*found->data_end);
+  group.counts = DataCounts(start.prev_index, found->members.without_data,
+                            group.data_ends.below(group.index, start.prev_index.next()));
   if (found->members.configuration) {
     group.configurations.push_back({start.prev_index, std::move(*found->members.configuration)});
   }
@@ -70,6 +73,20 @@ void replay_trims(const segments::GroupState& state, RecoveredGroup& group) {
   }
 }
 
+void replay_counts(const segments::GroupState& state, RecoveredGroup& group) {
+  for (std::size_t i = 0; i < state.batches.size(); ++i) {
+    if (state.batches[i].kind == BatchKind::kData) continue;
+    group.counts.add(BatchView::trusted(bytes_of(state, group, i)));
+  }
+}
+
+/// A start knows the times of batches to a second or two. A producer must not seem older than it
+/// is.
+std::uint64_t latest_ns(const segments::BatchFacts& batch) {
+  constexpr std::uint64_t kSecondNs = 1'000'000'000;
+  return (std::uint64_t{batch.stamp_s} + 2) * kSecondNs;
+}
+
 /// Returns the index up to which the table has the batches.
 Index restore_checkpoint(const ProducersAt* checkpoint, RecoveredGroup& group) {
   const Index trimmed = group.index.start().prev_index;
@@ -87,8 +104,8 @@ void replay_producers(const segments::GroupState& state, const GroupSources& sou
                       RecoveredGroup& group) {
   const Index known = restore_checkpoint(sources.checkpoint, group);
   Index& committed = group.producers_settled = known;
-  const auto add = [&](const segments::GroupIndex::Entry& entry,
-                       const segments::BatchFacts& batch) {
+  const auto add = [&](const segments::GroupIndex::Entry& entry, const segments::BatchFacts& batch,
+                       std::uint64_t stamp_ns) {
     if (batch.producer == kNoProducer || entry.last_index() <= known) return;
     group.producers.add({.producer = {batch.producer, batch.epoch},
                          .kind = batch.kind,
@@ -97,17 +114,19 @@ void replay_producers(const segments::GroupState& state, const GroupSources& sou
                          .first_sequence = batch.first_sequence,
                          .first_index = entry.first_index,
                          .term = entry.term,
-                         .count = entry.entry_count},
+                         .count = entry.entry_count,
+                         .stamp_ns = stamp_ns},
                         committed);
   };
-  const auto add_run = [&](const segments::GroupIndex::Entry& entry, bool has_producers) {
+  const auto add_run = [&](const segments::GroupIndex::Entry& entry, bool has_producers,
+                           std::uint64_t stamp_ns) {
     if (!has_producers || entry.last_index() <= known) return;
     const auto run = sources.unfold(entry);
     for (std::size_t k = 0; run && k < run->entries.size(); ++k) {
       if (run->entries[k].is_gap() && run->entries[k].last_index() > known) {
         group.unknown_producers.push_back(entry.location.epoch);
       }
-      add(run->entries[k], run->facts[k]);
+      add(run->entries[k], run->facts[k], stamp_ns);
     }
     group.unfolded_bytes += entry.location.size_bytes;
   };
@@ -121,13 +140,13 @@ void replay_producers(const segments::GroupState& state, const GroupSources& sou
   for (std::size_t i = 0; i < state.batches.size(); ++i) {
     const auto& entry = group.index.batch(i);
     if (entry.folded == 0) {
-      add(entry, state.batches[i]);
+      add(entry, state.batches[i], latest_ns(state.batches[i]));
     } else if (!entry.spans) {
-      add_run(entry, state.batches[i].has_producers);
+      add_run(entry, state.batches[i].has_producers, latest_ns(state.batches[i]));
     } else if (state.batches[i].has_producers && entry.last_index() > known) {
       const auto runs = sources.unfold_span(sources.id, entry);
       for (std::size_t k = 0; runs && k < runs->size(); ++k) {
-        add_run((*runs)[k].entry, (*runs)[k].has_producers);
+        add_run((*runs)[k].entry, (*runs)[k].has_producers, (*runs)[k].stamp_ns);
         pass((*runs)[k].entry);
       }
       continue;
@@ -157,6 +176,7 @@ std::optional<RecoveredGroup> recover_group(segments::GroupState state,
   group.broken = state.broken;
   if (!restore_remembered(state, group) || !replay_members(state, group)) return std::nullopt;
   replay_trims(state, group);
+  replay_counts(state, group);
   replay_producers(state, sources, group);
   return group;
 }

@@ -22,6 +22,7 @@ struct RecoveredGroup {
   /// Of the folded batches that were looked up for the table: a newer checkpoint spares that.
   std::uint64_t unfolded_bytes = 0;
   DataEnds data_ends;
+  DataCounts counts;
   std::vector<PendingTrim> pending_trims;
   Retention retention;
   bool has_state = false;

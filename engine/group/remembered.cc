@@ -21,19 +21,25 @@ struct MembersHeader {
   // From version 4 on:
   std::uint64_t retain_bytes;
   std::uint64_t retain_age_ns;
-  // In version 6:
+  // From version 6 on:
   std::uint64_t machine_version;
+  // In version 7:
+  std::uint64_t without_data;
+  std::uint64_t has_state;
 };
-static_assert(sizeof(MembersHeader) == 56);
+static_assert(sizeof(MembersHeader) == 72);
 constexpr std::uint64_t kMembersVersion = 4;
 /// The same bytes, for a group with a state machine.
 constexpr std::uint64_t kWithStateVersion = 5;
 /// For a state machine with an active version. It needs the feature kMachineVersions.
 constexpr std::uint64_t kWithMachineVersion = 6;
-constexpr std::size_t kVersion3Bytes = 32, kVersion4Bytes = 48;
+/// For a counted log. It needs the feature kDataCounts.
+constexpr std::uint64_t kWithCountVersion = 7;
+constexpr std::size_t kVersion3Bytes = 32, kVersion4Bytes = 48, kVersion6Bytes = 56;
 
 constexpr std::size_t members_header_bytes(std::uint64_t version) {
-  if (version == kWithMachineVersion) return sizeof(MembersHeader);
+  if (version == kWithCountVersion) return sizeof(MembersHeader);
+  if (version == kWithMachineVersion) return kVersion6Bytes;
   return version == 3 ? kVersion3Bytes : kVersion4Bytes;
 }
 
@@ -50,15 +56,18 @@ std::vector<std::byte> encode_members(const Membership& members) {
   if (members.configuration) configuration = encode(*members.configuration);
   if (members.catalogue != nullptr) catalogue = catalogue::encode(*members.catalogue);
   const MembersHeader header{0,
-                             members.machine_version != 0 ? kWithMachineVersion
-                             : members.has_state          ? kWithStateVersion
-                                                          : kMembersVersion,
+                             members.without_data           ? kWithCountVersion
+                             : members.machine_version != 0 ? kWithMachineVersion
+                             : members.has_state            ? kWithStateVersion
+                                                            : kMembersVersion,
                              static_cast<std::uint32_t>(configuration.size()),
                              static_cast<std::uint32_t>(catalogue.size()),
                              members.deleted,
                              members.retention.bytes,
                              members.retention.age_ns,
-                             members.machine_version};
+                             members.machine_version,
+                             members.without_data.value_or(0),
+                             members.has_state};
   std::vector<std::byte> out;
   put_bytes(out, std::as_bytes(std::span(&header, 1)).first(members_header_bytes(header.version)));
   put_bytes(out, configuration);
@@ -72,7 +81,7 @@ Result<Membership> take_members(std::span<const std::byte>& bytes) {
   MembersHeader header{};
   if (bytes.size() < kVersion3Bytes) return members;
   std::memcpy(&header, bytes.data(), kVersion3Bytes);
-  if (header.zero != 0 || header.version < 3 || header.version > kWithMachineVersion) {
+  if (header.zero != 0 || header.version < 3 || header.version > kWithCountVersion) {
     return members;
   }
   const std::size_t header_bytes = members_header_bytes(header.version);
@@ -80,6 +89,10 @@ Result<Membership> take_members(std::span<const std::byte>& bytes) {
   std::memcpy(&header, bytes.data(), header_bytes);
   members.deleted = header.deleted != 0;
   members.has_state = header.version >= kWithStateVersion;
+  if (header.version == kWithCountVersion) {
+    members.without_data = header.without_data;
+    members.has_state = header.has_state != 0;
+  }
   members.machine_version = static_cast<std::uint32_t>(header.machine_version);
   if (members.machine_version != header.machine_version) return fail(Errc::kBadContent);
   if (header.version >= kMembersVersion) {
@@ -142,12 +155,14 @@ Result<raft::Configuration> decode_configuration(std::span<const std::byte> entr
 
 std::vector<std::byte> encode_remembered(const Membership& members, const ProducerTable& producers,
                                          Index first, const DataEnd& data_end,
-                                         std::size_t bytes_max) {
+                                         std::size_t bytes_max, bool with_times) {
   std::vector<std::byte> out = encode_members(members);
   SLUICE_CHECK(out.size() + kSnapshotBytesLeast <= bytes_max);
   // That data reaches to the beginning of the log is what a recovery takes for granted.
-  if (producers.producer_count() == 0 && data_end.last_index == first.prev()) return out;
-  const auto snapshot = producers.encode_below(first, data_end, bytes_max - out.size());
+  const bool has_ever_forgotten = producers.may_have_forgotten(kNoProducer, /*now_ns=*/0);
+  if (producers.producer_count() == 0 && !has_ever_forgotten && data_end.last_index == first.prev())
+    return out;
+  const auto snapshot = producers.encode_below(first, data_end, bytes_max - out.size(), with_times);
   out.insert(out.end(), snapshot.begin(), snapshot.end());
   return out;
 }

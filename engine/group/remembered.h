@@ -1,7 +1,7 @@
 // What a log's start remembers of the entries that are gone: who takes part, in group 0 the
-// catalogue, how much of the log stays, whether it was deleted, the producers, and where data ends.
-// It stands beside each trim on disk, and goes to followers whose next entries are gone
-// (wire::LogStart).
+// catalogue, how much of the log stays, whether it was deleted, the producers, where data ends, and
+// how much of it there was. It stands beside each trim on disk, and goes to followers whose next
+// entries are gone (wire::LogStart).
 #pragma once
 
 #include <cstddef>
@@ -36,9 +36,11 @@ struct Membership {
   bool has_state = false;  // snapshots limit its trims (state_rules.h)
   /// The active one at the start of the log. Unlike the other fields, it is never a newer one.
   std::uint32_t machine_version = 0;
+  /// Of a counted log, and also for its start: see DataCounts::without_data_below().
+  std::optional<std::uint64_t> without_data{};
   [[nodiscard]] bool empty() const {
     return !configuration && catalogue == nullptr && retention == Retention{} && !deleted &&
-           !has_state && machine_version == 0;
+           !has_state && machine_version == 0 && !without_data;
   }
 };
 
@@ -46,10 +48,12 @@ struct Membership {
 inline constexpr std::size_t kMembersBytesMax = 2816;
 
 /// Nothing is written for a log without producers whose data reaches to `first`.
+/// `with_times`: see ProducerTable::encode_below().
 [[nodiscard]] std::vector<std::byte> encode_remembered(const Membership& members,
                                                        const ProducerTable& producers, Index first,
                                                        const DataEnd& data_end,
-                                                       std::size_t bytes_max);
+                                                       std::size_t bytes_max,
+                                                       bool with_times = false);
 
 struct Remembered {
   Membership members;

@@ -5,6 +5,7 @@
 #include <map>
 #include <utility>
 
+#include "engine/group/remembered.h"
 #include "engine/group/stream_writer.h"
 #include "engine/storage/lost_end.h"
 #include "engine/storage/manifest_file.h"
@@ -12,6 +13,7 @@
 #include "engine/storage/segment_image.h"
 #include "segments/names.h"
 #include "wire/check.h"
+#include "wire/data_count.h"
 
 namespace sluice::group {
 namespace {
@@ -69,6 +71,32 @@ bool lacks_data(const Recovered& kept, GroupId id, const segments::GroupIndex::E
   return own == nullptr || own->term != batch.term;
 }
 
+/// Of no-ops with one entry, only a count mark has this size.
+bool is_count_mark(const segments::GroupIndex::Entry& batch) {
+  return batch.kind == BatchKind::kNoop && batch.entry_count == 1 &&
+         batch.location.size_bytes == BatchBuilder::size_for(sizeof(std::uint64_t));
+}
+
+bool has_count(const segments::LeftLog& left) {
+  const auto marks = [](const auto& each) { return is_count_mark(each.second.entry); };
+  if (std::ranges::any_of(left.batches, marks)) return true;
+  if (left.remembered.empty()) return false;
+  ProducerTable producers(1);
+  const auto found = decode_remembered(left.remembered.back(), producers);
+  return found && found->members.without_data;
+}
+
+/// The log begins at `start`, later than the trim to which `remembered` belongs. If that says that
+/// no data was trimmed, the count of data entries would begin at 0 again.
+void end_data_at(const segments::TrimPoint& start, std::vector<std::byte>& remembered) {
+  ProducerTable producers(snapshot_producers_max(remembered.size() + kSnapshotBytesLeast));
+  const auto found = decode_remembered(remembered, producers);
+  if (!found || !found->data_end || found->data_end->last_index != Index{}) return;
+  remembered = encode_remembered(found->members, producers, start.prev_index.next(),
+                                 {start.prev_index, start.prev_term},
+                                 2 * (remembered.size() + kSnapshotBytesLeast));
+}
+
 /// Each step returns what is wrong, or nothing.
 class TakingBack {
  public:
@@ -107,10 +135,15 @@ class TakingBack {
       Continuation plan =
           segments::continue_log(log, kept_of(id).hard_state.term, left, holes,
                                  [&](Index index) { return checksum_at(log, index); });
+      const bool is_counted = kept_of(id).counts.is_counted() || has_count(left);
       left.batches.clear();
       if (auto why = prepare(id, plan); !why.empty()) return why;
+      const Index trimmed =
+          std::max(log.start().prev_index, left.trim ? left.trim->prev_index : Index{});
+      if (plan.start && plan.start->prev_index > trimmed && !left.remembered.empty())
+        end_data_at(*plan.start, left.remembered.back());
       if (!plan.batches.empty() || plan.dropped || plan.doubtful != Index{})
-        logs.push_back(report_of(id, plan));
+        logs.push_back(report_of(id, plan, is_counted));
       plans_.emplace(id, std::move(plan));
     }
     return {};
@@ -213,9 +246,9 @@ class TakingBack {
     return {};
   }
 
-  [[nodiscard]] TakenBack::Log report_of(GroupId id, Continuation& plan) const {
+  [[nodiscard]] TakenBack::Log report_of(GroupId id, Continuation& plan, bool is_counted) const {
     std::vector<LeftBatch> batches = std::exchange(plan.batches, {});
-    TakenBack::Log log{id, std::nullopt, plan, kept_of(id).has_state};
+    TakenBack::Log log{id, std::nullopt, plan, kept_of(id).has_state, is_counted};
     plan.batches = std::move(batches);
     log.has_state |= std::ranges::any_of(kept_of(id).pending_trims, &PendingTrim::is_mark);
     if (!plan.batches.empty()) {
@@ -295,9 +328,10 @@ class TakingBack {
   void append_filler(BatchView next, segments::TrimPoint& end, StreamWriter& writer) {
     const std::uint64_t count =
         std::min(next.first_index() - end.prev_index.next(), kFillerEntriesMax);
-    BatchBuilder builder(
-        buffer(segments::kBlockBytes),
-        {.cluster = next.cluster(), .group = next.group(), .kind = BatchKind::kNoop});
+    BatchBuilder builder(buffer(segments::kBlockBytes), {.cluster = next.cluster(),
+                                                         .group = next.group(),
+                                                         .kind = BatchKind::kNoop,
+                                                         .first_sequence = kLostDataSequence});
     while (builder.entry_count() < count) SLUICE_CHECK(builder.append({}));
     (void)builder.finish();
     seal_and_append(next, end, writer);

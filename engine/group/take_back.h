@@ -22,6 +22,7 @@ struct TakenBack {
     std::optional<segments::IndexRange> taken;
     segments::Continuation plan;  // without its batches
     bool has_state = false;       // the group has a state machine
+    bool is_counted = false;      // see data_counts.h
   };
 
   struct LeftOut {

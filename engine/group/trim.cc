@@ -144,6 +144,7 @@ void Groups::trim(Group& group, Index first) {
   }
   std::vector<segments::GroupIndex::Entry> dropped;
   group.data_ends.trim_to(group.index, first);
+  group.counts.trim_to(first);
   group.raft.trim_to(first);
   group.index.trim_to(first,
                       [&](const segments::GroupIndex::Entry& entry) { dropped.push_back(entry); });
@@ -161,11 +162,12 @@ std::vector<std::byte> Groups::snapshot_below(const Group& group, Index first) c
   const ProducerTable& producers = group.producers;
   Membership members = committed_members(group);
   members.machine_version = version_after(group, first.prev());
+  members.without_data = group.counts.without_data_below(first, group.raft.commit_index());
   if (active_version_ < 2 && !producers.has_epochs() && members.empty()) {
     return producers.encode_version_1_below(first, bytes_max);
   }
   return encode_remembered(members, producers, first, group.data_ends.below(group.index, first),
-                           bytes_max);
+                           bytes_max, is_active(kIdempotentProducers));
 }
 
 Membership committed_members(const Group& group) {
@@ -174,6 +176,7 @@ Membership committed_members(const Group& group) {
   members.machine_version = version_after(group, group.index.start().prev_index);
   const raft::ConfigurationAt& configuration = group.raft.committed_configuration();
   const Index committed = group.raft.commit_index();
+  members.without_data = group.counts.without_data_below(group.index.first_index(), committed);
   const bool changed = configuration.index != Index{} && configuration.index <= committed;
   if (changed) members.configuration = configuration.configuration;
   for (const CatalogueAt& each : group.catalogues) {
@@ -236,7 +239,8 @@ Result<Groups::LogStart> Groups::read_log_start(
     if (const auto read = start.producers.restore(part); !read) return fail(read.error());
   }
   start.snapshot = encode_remembered(start.members, start.producers, point.prev_index.next(),
-                                     start.data_end, snapshot_bytes_max(commit_.log().options()));
+                                     start.data_end, snapshot_bytes_max(commit_.log().options()),
+                                     is_active(kIdempotentProducers));
   return start;
 }
 
@@ -251,6 +255,7 @@ void Groups::begin_log(Group& group, LogStart start) {
       std::exchange(group.index, segments::GroupIndex(start.point));
   group.producers = std::move(start.producers);
   group.data_ends = DataEnds(start.data_end);
+  group.counts = DataCounts(start.point.prev_index, start.members.without_data, start.data_end);
   group.deleted |= start.members.deleted;
   group.retention = start.members.retention;
   if (start.members.has_state) state_of(group).marked = true;

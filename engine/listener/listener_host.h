@@ -10,6 +10,7 @@
 
 #include "engine/client/client.h"
 #include "engine/listener/listener_connection.h"
+#include "wire/feature_set.h"
 #include "wire/ids.h"
 #include "wire/listener_report.h"
 
@@ -58,6 +59,10 @@ class ListenerHost {
 
   /// Returns the voters of the cluster, in ascending order.
   [[nodiscard]] virtual std::vector<NodeId> voting_nodes() const { return connected_nodes(); }
+
+  /// Returns the features that are active on this node. The set only grows. Other nodes can learn
+  /// of a new one a moment later.
+  [[nodiscard]] virtual Features active_features() const { return 0; }
 };
 
 }  // namespace sluice

@@ -1,6 +1,7 @@
 // The class behind ListenerHost.
 #pragma once
 
+#include <atomic>
 #include <cstdint>
 #include <map>
 #include <memory>
@@ -22,6 +23,7 @@ class NodeHost final : public ListenerHost {
     std::uint16_t port = 0;
     std::shared_ptr<access::NodeAccess> access;
     std::shared_ptr<shard::ListenerBoard> board;
+    std::shared_ptr<const std::atomic<Features>> active_features{};
   };
 
   explicit NodeHost(Node node) : node_(std::move(node)) {}
@@ -35,6 +37,9 @@ class NodeHost final : public ListenerHost {
   std::vector<NodeId> nodes_that_claim(GroupId group) const override;
   void report_conditions(const ListenerReport& report) override;
   std::vector<NodeId> voting_nodes() const override;
+  Features active_features() const override {
+    return node_.active_features ? node_.active_features->load() : 0;
+  }
 
   // For its connections.
   [[nodiscard]] const std::shared_ptr<access::NodeAccess>& access() const { return node_.access; }

@@ -126,6 +126,7 @@ Errc LocalClientImpl::append_atomic(std::uint64_t tag, const LocalEpochAppend& w
   GatheredBatch& open = begin(**queue, where);
   SLUICE_CHECK(open.builder->set_atomic(payload, records, codec));
   (void)add_tag(open, tag);
+  (*queue)->batches[group.open].counted = where.counted;
   hand_over(**queue, group.open);
   return Errc::kOk;
 }
@@ -159,7 +160,9 @@ Errc LocalClientImpl::log_end(std::uint64_t tag, const LocalLogEnd& question) {
              {.log_end = {.group = question.group,
                           .producer = question.producer,
                           .with_epochs = question.with_epochs,
-                          .at_any_node = question.at_any_node}});
+                          .at_any_node = question.at_any_node,
+                          .find_count = question.find_count,
+                          .find_index = question.find_index}});
 }
 
 Errc LocalClientImpl::read(std::uint64_t tag, const LocalRead& what) {
@@ -204,7 +207,7 @@ std::uint32_t LocalClientImpl::open_batch(ShardQueue& queue, const BatchBuilder:
   open.epoch = options.epoch;
   open.first = options.first_sequence;
   serving::LocalBatch& batch = queue.batches[number];
-  batch.follows = false;
+  batch.follows = batch.counted = false;
   batch.condition = nullptr;
   batch.question = nullptr;
   OfGroup& group = groups_[options.group.value()];

@@ -5,6 +5,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <span>
 #include <vector>
 
@@ -42,6 +43,11 @@ struct GroupView {
     while (count < voter_slots.size() && voter_slots[count] != kNoNode) ++count;
     return {voter_slots.data(), count};
   }
+
+  /// The number of data entries before `first_index`, and up to `commit_index`. Trimmed ones count,
+  /// and so do those that `sluice salvage` could not read. See LocalEpochAppend::counted.
+  std::uint64_t trimmed_count = 0, data_count = 0;
+
   bool operator==(const GroupView&) const = default;
 };
 
@@ -55,6 +61,9 @@ struct LocalRead {
   bool at_least_one = true;
   /// Large batches from disk may come as a loan of the node's read buffer, and not as a copy.
   bool may_borrow = false;
+  /// Replaces `from`: the read begins at the data entry that has so many such entries before it.
+  /// At the leader it also makes the log counted, as LocalEpochAppend::counted does.
+  std::optional<std::uint64_t> from_count{};
 };
 
 /// An entry with data, or an atomic batch.
@@ -63,9 +72,10 @@ struct LocalEntry {
   /// For an atomic batch: its number of records, each with an index, from `index` on. The batch
   /// comes whole and can begin before LocalRead::from. 0: a normal entry with one index.
   std::uint32_t records = 0;
-  Codec codec{};              // of an atomic batch
-  std::uint64_t time_ns = 0;  // the leader's clock when it appended the entry, since 1970
-  std::span<std::byte> data;  // in LocalReadOutcome::bytes(), or in its loan
+  Codec codec{};                  // of an atomic batch
+  std::uint64_t time_ns = 0;      // the leader's clock when it appended the entry, since 1970
+  std::span<std::byte> data;      // in LocalReadOutcome::bytes(), or in its loan
+  std::uint64_t data_before = 0;  // the number of data entries before `index`; only with from_count
 
   [[nodiscard]] Index next() const { return index + (records == 0 ? 1 : records); }
 };
@@ -73,9 +83,10 @@ struct LocalEntry {
 /// It owns a copy of the entries, unless it has a `loan`. Move it to keep them, to change them, or
 /// to send them.
 struct LocalReadOutcome {
-  /// kTrimmed: `from` is at or below GroupView::trimmed_index. kUnknownGroup: there is no such
-  /// group, or it is deleted. kNotLeader: this node does not have the group yet. kDamaged: this
-  /// node's copy waits for its repair. kShuttingDown: the client or the node ended first.
+  /// kTrimmed: `from` is at or below GroupView::trimmed_index, or `from_count` is below
+  /// GroupView::trimmed_count. kUnknownGroup: there is no such group, or it is deleted. kNotLeader:
+  /// this node does not have the group yet. kDamaged: this node's copy waits for its repair.
+  /// kShuttingDown: the client or the node ended first.
   Errc code = Errc::kShuttingDown;
   GroupView view{};  // at the time of the read; with kOk, kTrimmed and kDamaged
   /// With kOk they are empty only if `from` is behind GroupView::data_index, or if the first batch

@@ -127,6 +127,10 @@ struct LocalEpochAppend {
   ProducerEpoch epoch{};          // the outcome of its begin_epoch() was ok
   Sequence sequence{};            // from 0; for an atomic batch, of its first record
   client::Condition condition{};  // kNone: no condition
+  /// For append_atomic(): the outcome has `data_before`. The first such batch makes the log
+  /// counted: all nodes then keep the same numbers through trims, and backups keep them too. It is
+  /// refused with kVersionInactive until the feature `data_counts` is active on this node.
+  bool counted = false;
 };
 
 /// Gives a producer's id to a new owner. After this, entries of older epochs are refused.
@@ -145,9 +149,12 @@ struct LocalLogEnd {
   ProducerId producer{};     // the answer includes the position of this producer; kNoProducer: none
   bool with_epochs = false;  // true if the producer has epochs
   /// For programs that answer reads from their own copy of the log. The node need not be the
-  /// leader. Only LogEndOutcome::commit_index is set: this node has all entries up to it, and they
-  /// include every entry that was acknowledged before the call. `producer` is ignored.
+  /// leader. Only LogEndOutcome::commit_index and the counts are set: this node has all entries up
+  /// to it, and they include every entry that was acknowledged before the call. `producer` is
+  /// ignored.
   bool at_any_node = false;
+  std::uint64_t find_count = 0;  // asks for client::Counts::found_index
+  Index find_index{};            // asks for client::Counts::found_count
 };
 
 /// Call all functions on the home thread, except where "Thread" says otherwise.
@@ -214,6 +221,10 @@ class LocalClient {
   ///           unknown  begin the next epoch, because another owner may have begun this one
   ///           refused  kFenced: `expected` is the newest epoch. kTooManyFences: begin an epoch
   ///                    without `fence` for some other producers
+  ///           An idempotent producer (wire/idempotent.h) can also be refused with these codes:
+  ///           kVersionInactive  the feature `idempotent_producers` is not active on this node
+  ///           kUnknownProducer  it resumes, and the group may have forgotten it within a day
+  ///           kSequenceGap      it resumes, but the group knows an older epoch of it
   [[nodiscard]] virtual Errc begin_epoch(std::uint64_t tag, const LocalEpoch& epoch) {
     (void)tag, (void)epoch;
     return Errc::kVersionInactive;

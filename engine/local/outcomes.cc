@@ -17,6 +17,8 @@ client::LogEndOutcome outcome_of(const serving::LogEnd& end) {
                                 .commit_index = end.commit_index,
                                 .data_index = end.data.last_index,
                                 .data_term = end.data.term};
+  if (end.code == Errc::kOk) outcome.counts = client::counts_of(end.counts);
+  outcome.may_have_forgotten = end.may_have_forgotten;
   if (end.producer) {
     outcome.producer = {.epoch = end.producer->epoch,
                         .fence = end.producer->fence,
@@ -88,6 +90,9 @@ std::size_t LocalClientImpl::report(ShardQueue& queue, const LocalBatch& batch) 
   std::uint32_t skip = reported_before;
   for (const wire::AppendResult& result : batch.results) {
     client::AppendOutcome outcome = client::outcome_of(result);
+    if (batch.counted && outcome.code == Errc::kOk) {
+      outcome.data_before = batch.data_before.value_or(client::kNoCount);
+    }
     const Index first = outcome.index;
     // The records of an atomic batch have one result, and one tag.
     const std::uint32_t count = std::min(result.count(), gathered.count - result.offset());

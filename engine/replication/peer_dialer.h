@@ -131,6 +131,7 @@ class PeerDialer : private net::Connection::Owner {
 
   /// The smaller one of the two nodes' limits, as of the last reply.
   [[nodiscard]] std::uint32_t batch_bytes_max() const { return batch_bytes_max_; }
+  [[nodiscard]] Features peer_features() const { return directories_.features_of(options_.peer); }
 
   /// The peer has said that it has this number of shards, and not that of the lane. Else 0.
   [[nodiscard]] std::uint32_t other_shards() const { return other_shards_; }

@@ -5,6 +5,7 @@
 
 #include "engine/access/guest.h"
 #include "wire/compressed_batch.h"
+#include "wire/idempotent.h"
 
 namespace sluice::serving {
 
@@ -133,6 +134,8 @@ Taken AppendRequests::append(const ClientRef& from, std::uint64_t request_id,
     refuse(from, request_id, 0, count, Errc::kShuttingDown);
   } else if (group->is_being_deleted()) {
     refuse(from, request_id, 0, count, Errc::kOverloaded);
+  } else if (terms.counted && !group->counts.is_counted()) {
+    return append_first_counted(from, *group, request_id, batch_bytes, terms);
   } else if (terms.condition != nullptr && terms.condition->condition() == wire::Condition::Copy) {
     return append_copy(from, *group, request_id, batch_bytes);
   } else if (batch.kind() == BatchKind::kEpoch && terms.condition == nullptr) {
@@ -146,6 +149,27 @@ Taken AppendRequests::append(const ClientRef& from, std::uint64_t request_id,
     return append_new(from, *group, request_id, 0, batch_bytes);
   }
   return Taken::kYes;
+}
+
+/// The count mark comes first, so no count is acknowledged that a trim could lose.
+Taken AppendRequests::append_first_counted(const ClientRef& from, group::Group& group,
+                                           std::uint64_t request_id,
+                                           std::span<std::byte> batch_bytes, const Terms& terms) {
+  const group::Proposed mark = groups_.propose_count_mark(group);
+  if (mark.answer == group::Proposed::Answer::kLater) return Taken::kLater;
+  if (mark.answer == group::Proposed::Answer::kPlaced) {
+    return append(from, request_id, batch_bytes, terms);
+  }
+  refuse(from, request_id, 0, BatchView::trusted(batch_bytes).entry_count(), mark.refusal,
+         node_to_name(group, mark.refusal));
+  return Taken::kYes;
+}
+
+void AppendRequests::begin_count(GroupId id) {
+  group::Group* const group = groups_.find_log(id);
+  if (group == nullptr || group->counts.is_counted() || stopping_) return;
+  if (group->raft.role() != raft::Role::kLeader || group->is_being_deleted()) return;
+  (void)groups_.propose_count_mark(*group);
 }
 
 Taken AppendRequests::append_new(const ClientRef& from, group::Group& group,
@@ -283,7 +307,26 @@ Taken AppendRequests::begin_epoch(const ClientRef& from, group::Group& group,
     check = group.producers.check_epoch(producer, batch.is_fence());
   }
   if (refuse_numbered(from, request_id, batch, check)) return Taken::kYes;
+  if (const Errc problem = problem_of_idempotent(group, batch); problem != Errc::kOk) {
+    refuse(from, request_id, 0, 1, problem, kNoNode,
+           problem == Errc::kSequenceGap ? kIdempotentSequence.value() : 0);
+    return Taken::kYes;
+  }
   return append_new(from, group, request_id, 0, batch_bytes);
+}
+
+/// The first batch of a producer that resumes may be a retry. If the group has forgotten the
+/// producer, that batch would land twice.
+Errc AppendRequests::problem_of_idempotent(const group::Group& group, BatchView epoch) const {
+  if (!is_idempotent(epoch.first_sequence())) return Errc::kOk;
+  if (!groups_.is_active(kIdempotentProducers)) return Errc::kVersionInactive;
+  if (epoch.first_sequence() == kIdempotentSequence) return Errc::kOk;
+  const group::ProducerTable& producers = group.producers;
+  if (producers.standing(epoch.producer(), true, group.index.last_index())) {
+    return Errc::kSequenceGap;
+  }
+  const bool is_doubtful = producers.may_have_forgotten(epoch.producer(), groups_.stamp_ns());
+  return is_doubtful ? Errc::kUnknownProducer : Errc::kOk;
 }
 
 /// Does the log end as the condition says, as far as data goes? Of a batch that is known in part

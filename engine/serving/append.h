@@ -50,6 +50,7 @@ class AppendRequests {
   /// What an append is to be judged by, besides its batch.
   struct Terms {
     bool follows = false;                              // see LocalBatch
+    bool counted = false;                              // likewise
     const wire::AppendCondition* condition = nullptr;  // nullptr: none
   };
 
@@ -64,6 +65,9 @@ class AppendRequests {
   ///          call. kLater: there is no room, and nothing was done.
   [[nodiscard]] net::Connection::Taken append(const ClientRef& from, std::uint64_t request_id,
                                               std::span<std::byte> batch_bytes, const Terms& terms);
+
+  /// Makes a log counted, if this node leads it and can append its count mark now.
+  void begin_count(GroupId id);
 
   /// True if parts of a batch that was taken are not in this group's log yet.
   [[nodiscard]] bool has_parts_for(GroupId group) const { return cut_ && cut_->group == group; }
@@ -116,6 +120,9 @@ class AppendRequests {
                         std::span<std::byte> batch_bytes, const Terms& terms);
   Taken begin_epoch(const ClientRef& from, group::Group& group, std::uint64_t request_id,
                     std::span<std::byte> batch_bytes);
+  [[nodiscard]] Errc problem_of_idempotent(const group::Group& group, BatchView epoch) const;
+  Taken append_first_counted(const ClientRef& from, group::Group& group, std::uint64_t request_id,
+                             std::span<std::byte> batch_bytes, const Terms& terms);
   [[nodiscard]] bool refuse_numbered(const ClientRef& from, std::uint64_t request_id,
                                      BatchView batch, const group::ProducerTable::Check& check);
   [[nodiscard]] static bool holds(group::Group& group, BatchView batch, std::uint32_t known,

@@ -7,6 +7,7 @@
 #include "engine/net/connection.h"
 #include "engine/serving/client_ref.h"
 #include "engine/storage/read_window.h"
+#include "wire/feature_set.h"
 #include "wire/frame.h"
 #include "wire/messages_generated.h"
 
@@ -39,6 +40,7 @@ struct ClientSession {
   std::uint64_t appended_ns = 0;  // for Crowd
   /// The limit for batches that its welcome named. The client sizes its frames by it.
   std::uint32_t reply_bytes_max = ~std::uint32_t{0};
+  Features features = 0;  // that its hello named
 
   /// A client that names no cluster may have taken this node for one of another cluster, so it
   /// only reads. Version 1 has no such rule: its client compares the ids in the answers to its

@@ -18,10 +18,21 @@ GroupView view_of(group::Group& group) {
                  .commit_index = commit,
                  .data_index = group.data_ends.committed(group.index, commit).last_index,
                  .trimmed_index = group.data_ends.below(group.index, first).last_index,
-                 .retention = group.retention};
+                 .retention = group.retention,
+                 .trimmed_count = group.counts.trimmed(),
+                 .data_count = group.counts.before(commit.next())};
   const std::vector<NodeId>& voters = raft.configuration().configuration.voters;
   std::ranges::partial_sort_copy(voters, view.voter_slots);
   return view;
+}
+
+wire::Counts counts_of(const group::Group& group, std::uint64_t find_count, Index find_index) {
+  const group::DataCounts& counts = group.counts;
+  const Index first = group.index.first_index();
+  const Index end = std::max(first, group.raft.commit_index().next());
+  const Index found = find_count < counts.trimmed() ? first : counts.index_of(find_count);
+  return {counts.trimmed(), counts.before(end), counts.before(std::min(find_index, end)),
+          std::min(found, end).value()};
 }
 
 void ViewBox::put(std::span<const GroupView> views) {

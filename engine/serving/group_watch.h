@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "engine/local/group_view.h"
+#include "wire/messages_generated.h"
 
 namespace sluice::group {
 struct Group;
@@ -17,6 +18,8 @@ class Groups;
 namespace sluice::serving {
 
 [[nodiscard]] GroupView view_of(group::Group& group);
+[[nodiscard]] wire::Counts counts_of(const group::Group& group, std::uint64_t find_count,
+                                     Index find_index);
 
 /// The views that one client has not taken yet: the newest one of each group. The shard puts them
 /// in, and the client's thread takes them out.

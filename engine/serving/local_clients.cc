@@ -110,12 +110,14 @@ void LocalClients::take_batches(LocalPort& port) {
     begin(*batch);
     const auto id = static_cast<std::uint64_t>(batch - port.batches_.data());
     if (batch->question != nullptr && batch->question->read) {
+      if (batch->question->read->from_count) appends_.begin_count(batch->question->read->group);
       WaitingRead read{&port, batch, {&*batch->question->read}};
       if (!try_read(read)) reads_.push_back(std::move(read));
       continue;
     }
     if (batch->question == nullptr) {
-      const AppendRequests::Terms terms{.follows = batch->follows, .condition = batch->condition};
+      const AppendRequests::Terms terms{
+          .follows = batch->follows, .counted = batch->counted, .condition = batch->condition};
       if (appends_.append(port.ref_, id, batch->bytes, terms) != Taken::kLater) continue;
     } else if (!appends_.has_parts_for(batch->question->log_end.group)) {
       log_ends_.ask(port.ref_, id, batch->question->log_end);
@@ -223,6 +225,12 @@ void LocalClients::answer(const ClientRef& client, const wire::AppendResult& res
   LocalBatch& batch = port->batches_[result.request_id()];
   SLUICE_CHECK(batch.unanswered >= result.count());
   batch.results.push_back(result);
+  if (batch.counted) {
+    const group::Group* const group = groups_.find(BatchView::trusted(batch.bytes).group());
+    const Index first(result.first_index());
+    const bool is_known = group != nullptr && first >= group->index.first_index();
+    batch.data_before = is_known ? std::optional(group->counts.before(first)) : std::nullopt;
+  }
   batch.unanswered -= result.count();
   if (batch.unanswered == 0) give_back(*port, batch);
 }

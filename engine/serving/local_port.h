@@ -43,6 +43,8 @@ struct LocalBatch {
   /// True if the client began this batch before it had the results of an earlier one of the same
   /// producer and group. The shard must not take it for the producer's first.
   bool follows = false;
+  /// True for an atomic batch of a counted log: the shard sets `data_before`.
+  bool counted = false;
 
   /// The outcomes of the entries, by offset and count. Each entry is named once.
   std::vector<wire::AppendResult> results;
@@ -50,6 +52,8 @@ struct LocalBatch {
   /// The shard's: entries without a result, 1 for a question. 0: the batch is not in the shard's
   /// hands.
   std::uint32_t unanswered = 0;
+  /// Of a result that is ok: the number of data entries before its index. Empty: it is trimmed.
+  std::optional<std::uint64_t> data_before{};
 };
 
 class LocalPort {

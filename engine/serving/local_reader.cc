@@ -37,7 +37,12 @@ bool LocalReader::read(Read& read, LocalReadOutcome& outcome) {
   }
   group->has_waiters = true;  // so a follower asks for each commit at once (notice_pace.h)
   outcome.view = view_of(*group);
-  const Index from = std::max(what.from, Index(1));
+  if (what.from_count && *what.from_count < outcome.view.trimmed_count) {
+    outcome.code = Errc::kTrimmed;
+    return true;
+  }
+  const Index from =
+      what.from_count ? group->counts.index_of(*what.from_count) : std::max(what.from, Index(1));
   outcome.code = from <= outcome.view.trimmed_index ? Errc::kTrimmed : Errc::kOk;
   if (outcome.code != Errc::kOk || from > outcome.view.data_index) return true;
 
@@ -49,6 +54,10 @@ bool LocalReader::read(Read& read, LocalReadOutcome& outcome) {
         payload_bytes_ >= kLentBatchBytesMin * batches_.size())
       outcome.loan = loans_.lend(*window);
     deliver(from, outcome);
+    if (what.from_count) {
+      for (LocalEntry& entry : outcome.entries)
+        entry.data_before = group->counts.before(entry.index);
+    }
     return true;
   }
   const auto& entry = group->index.batch(position);

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "engine/net/frames.h"
+#include "engine/serving/group_watch.h"
 
 namespace sluice::serving {
 namespace {
@@ -20,7 +21,9 @@ Taken LogEndRequests::on_frame(ClientSession& from, const FrameView& frame) {
   ask(from.ref, request.request_id(),
       {.group = GroupId(request.group()),
        .producer = ProducerId(request.producer()),
-       .with_epochs = request.with_epochs()});
+       .with_epochs = request.with_epochs(),
+       .find_count = request.find_count(),
+       .find_index = Index(request.find_index())});
   return Taken::kYes;
 }
 
@@ -48,7 +51,9 @@ void LogEndRequests::ask(const ClientRef& from, std::uint64_t request_id,
                           .with_epochs = question.with_epochs,
                           .last = question.at_any_node ? Index{} : raft.log().last_index(),
                           .term = question.at_any_node ? Term{} : raft.term(),
-                          .wait = {.give_up_ns = io_.now_ns() + kGiveUpNs}});
+                          .wait = {.give_up_ns = io_.now_ns() + kGiveUpNs},
+                          .find_count = question.find_count,
+                          .find_index = question.find_index});
   waiting.read_index_due = true;
   groups_.mark_dirty(*group);
 }
@@ -110,6 +115,8 @@ void LogEndRequests::answer(group::Group& group, const EndWaiter& waiter) {
   end.commit_index = group.raft.commit_index();
   end.data = group.data_ends.committed(group.index, end.commit_index);
   end.producer = group.producers.standing(waiter.producer, waiter.with_epochs, end.commit_index);
+  end.counts = counts_of(group, waiter.find_count, waiter.find_index);
+  end.may_have_forgotten = group.producers.may_have_forgotten(waiter.producer, groups_.stamp_ns());
   reply(waiter.client, waiter.request_id, end);
 }
 
@@ -123,7 +130,8 @@ void LogEndRequests::reply(const ClientRef& to, std::uint64_t request_id, const 
       envelope_, request_id, static_cast<std::uint16_t>(end.code), end.leader.value(),
       end.commit_index.value(), end.data.last_index.value(), end.data.term.value(),
       end.producer.has_value(), producer.epoch.value(), producer.fence, producer.next.value(),
-      producer.last_index.value()));
+      producer.last_index.value(), end.code == Errc::kOk ? &end.counts : nullptr,
+      !end.may_have_forgotten));
   net::stage_frame(client->connection.out(), FrameKind::kClientEndReply, envelope_, 0);
 }
 

@@ -7,6 +7,7 @@
 #include "engine/group/data_end.h"
 #include "engine/group/producer_table.h"
 #include "wire/ids.h"
+#include "wire/messages_generated.h"
 #include "wire/result.h"
 
 namespace sluice::serving {
@@ -17,6 +18,8 @@ struct LogEndQuestion {
   bool with_epochs = false;  // the producer is one with epochs
   /// Only commit_index is wanted: that of any node says what was acknowledged before.
   bool at_any_node = false;
+  std::uint64_t find_count = 0;  // see wire::Counts
+  Index find_index{};
 };
 
 struct LogEnd {
@@ -26,6 +29,8 @@ struct LogEnd {
   Index commit_index{};
   group::DataEnd data{};                                     // of what is committed
   std::optional<group::ProducerTable::Standing> producer{};  // nothing: not known
+  wire::Counts counts{};
+  bool may_have_forgotten = true;  // see ProducerTable
 };
 
 }  // namespace sluice::serving

@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "engine/net/frames.h"
+#include "engine/serving/group_watch.h"
 #include "wire/compressed_batch.h"
 #include "wire/version_1.h"
 
@@ -39,7 +40,7 @@ void unfold_ahead(const group::Group& group, std::size_t position, storage::Obst
 
 /// What a log remembers of its deleted entries. A backup does not need the members.
 flatbuffers::Offset<wire::LogStart> log_start_of(flatbuffers::FlatBufferBuilder& out,
-                                                 const group::Group& group) {
+                                                 const group::Group& group, bool with_times) {
   constexpr std::size_t kBesideBytes = 4096;
   const segments::TrimPoint& start = group.index.start();
   const Index first = start.prev_index.next();
@@ -47,9 +48,10 @@ flatbuffers::Offset<wire::LogStart> log_start_of(flatbuffers::FlatBufferBuilder&
   const auto remembered =
       group::encode_remembered({.retention = group.retention,
                                 .has_state = members.has_state,
-                                .machine_version = members.machine_version},
+                                .machine_version = members.machine_version,
+                                .without_data = members.without_data},
                                group.producers, first, group.data_ends.below(group.index, first),
-                               kEnvelopeBytesMax - kBesideBytes);
+                               kEnvelopeBytesMax - kBesideBytes, with_times);
   const auto bytes =
       out.CreateVector(reinterpret_cast<const std::uint8_t*>(remembered.data()), remembered.size());
   return wire::CreateLogStart(out, group.id.value(), group.raft.term().value(),
@@ -105,7 +107,8 @@ ReadRequest ReadRequests::parse(const ClientSession& from, const wire::ClientRea
           .bytes_max = std::min({bytes_max, batch_bytes_max_, from.reply_bytes_max}),
           .wait_ms = std::min(request.wait_ms(), kWaitMsMax),
           .with_start = request.with_start(),
-          .since_ns = request.since_ns()};
+          .since_ns = request.since_ns(),
+          .with_counts = request.with_counts()};
 }
 
 Taken ReadRequests::take_read(ClientSession& from, const ReadRequest& request) {
@@ -239,6 +242,11 @@ ReadRequests::Slice ReadRequests::slice_of(const group::Group& group,
 
 void ReadRequests::reply(ClientSession& to, const ReadRequest& request, const group::Group* group,
                          Errc code, std::span<const Slice> batches) {
+  // An older `sluice backup` would lose the count when its runs expire, or at a restore.
+  if (request.with_start && group != nullptr && group->counts.is_counted() &&
+      !has_all(to.features, kDataCounts)) {
+    return begin_reply(to, request, group, Errc::kInvalidRequest, 0);
+  }
   if (!to.decompresses && !batches.empty()) {
     const auto plain = decompress(request, batches);
     if (!plain) return begin_reply(to, request, group, plain.error(), 0);
@@ -284,7 +292,7 @@ void ReadRequests::begin_reply(ClientSession& to, const ReadRequest& request,
     if (to.queued_bytes() > batch_bytes_max_) {
       code = Errc::kOverloaded;
     } else {
-      start = log_start_of(envelope_, *group);
+      start = log_start_of(envelope_, *group, has_all(to.features, kIdempotentProducers));
     }
   } else if (code != Errc::kOk) {
     groups_.refusals().count(code);
@@ -297,6 +305,10 @@ void ReadRequests::begin_reply(ClientSession& to, const ReadRequest& request,
     builder.add_commit_index(group->raft.commit_index().value());
     builder.add_first_index(group->index.first_index().value());
     builder.add_leader_id(group->raft.leader().value());
+    if (request.with_counts) {
+      const wire::Counts counts = counts_of(*group, 0, request.from);
+      builder.add_counts(&counts);
+    }
     if (request.since_ns != 0) {
       const auto is_committed_data = [group](Index index) {
         const auto* const entry = group->index.find(index);
@@ -451,7 +463,9 @@ bool ReadRequests::answer_parked(group::Group& group, std::size_t count_max) {
                                     request.from >= group.index.first_index();
     const bool asks_the_same =
         answered && answered->from == request.from && answered->count_max == request.count_max &&
-        answered->bytes_max == request.bytes_max && answered->since_ns == request.since_ns;
+        answered->bytes_max == request.bytes_max && answered->since_ns == request.since_ns &&
+        answered->with_counts == request.with_counts && !answered->with_start &&
+        !request.with_start;
     if (takes_stored_bytes && asks_the_same && repeat_reply(*to, request.id)) return true;
     reply_from_memory(*to, group, request);
     answered = takes_stored_bytes ? std::optional(request) : std::nullopt;

@@ -59,6 +59,7 @@ struct ReadRequest {
   std::uint32_t wait_ms = 0;    // for something to commit at `from`; 0: the answer leaves at once
   bool with_start = false;      // kTrimmed comes with the start of the log
   std::uint64_t since_ns = 0;   // the answer says which entries are older; 0: it does not
+  bool with_counts = false;
 };
 
 /// A linearizable read.
@@ -85,6 +86,8 @@ struct EndWaiter {
   Index last{};  // of the leader's log when the question came; it must be committed too
   Term term{};   // of that leader
   ReadIndexWait wait{};
+  std::uint64_t find_count = 0;  // see wire::Counts
+  Index find_index{};
 };
 
 /// Answered when another node leads, or when the transfer has failed.

@@ -265,6 +265,7 @@ std::string Shard::void_logs(std::span<const GroupId> broken) {
 }
 
 void Shard::make_groups(group::Recovered recovered) {
+  groups_.watch_features(options_.node->active_features);
   groups_.batch_limit().set_own(options_.config.batch_bytes_max);
   groups_.batch_limit().note_batch(recovered.batch_bytes_max);
   groups_.deleted().restore(recovered.deleted);

@@ -74,7 +74,7 @@ ALLOWED = {
 # Files that are held to less than their folder, because more may include them.
 FILES = {"engine/config.h": ["engine/notice.h", "wire/"], "engine/notice.h": ["wire/ids.h"],
          "engine/local/group_view.h": ["wire/ids.h", "wire/result.h", "wire/retention.h"],
-         "engine/client/outcome.h": ["wire/ids.h", "wire/result.h"]}
+         "engine/client/outcome.h": ["wire/ids.h", "wire/idempotent.h", "wire/result.h"]}
 
 # What a program includes that embeds a node or uses the client library.
 PUBLIC = ["engine/replica/replica.h", "engine/replica/subscription.h",

@@ -849,8 +849,8 @@ CLIENTS = (
         (
             Edit(
                 "engine/group/producer_snapshot.cc",
-                "  selection.ends = ends_.newest_below(first, members_max - all.size());\n",
-                "  selection.ends = ends_.newest_below(first, 0);\n",
+                "ends_.newest_below(first, places - std::min(places, all.size() - idempotent_count));\n",
+                "ends_.newest_below(first, 0 * idempotent_count);\n",
             ),
         ),
         unit_test="S72_ASnapshotHasTheEndsOfThoseWithoutAPlace",

@@ -8,6 +8,7 @@
 #include <utility>
 #include <vector>
 
+#include "engine/group/data_counts.h"
 #include "engine/group/remembered.h"
 #include "engine/group/state_rules.h"
 #include "engine/io/clock.h"
@@ -125,10 +126,13 @@ class LogCutter {
     members_.machine_version = found->members.machine_version;
     data_end_ =
         found->data_end.value_or(group::DataEnd{record.point.prev_index, record.point.prev_term});
+    counts_ = group::DataCounts(record.point.prev_index, found->members.without_data, data_end_);
   }
 
   void remember(BatchView batch) {
     producers_.add(batch, batch.last_index());
+    counts_.add(batch);
+    counts_.trim_to(batch.last_index().next());
     if (batch.kind() == BatchKind::kData) data_end_ = {batch.last_index(), batch.term()};
     if (batch.kind() != BatchKind::kTrim) return;
     members_.retention = group::retention_of(batch).value_or(members_.retention);
@@ -137,8 +141,9 @@ class LogCutter {
   }
 
   void write_start(BatchView last, const Output& output) {
-    const Bytes remembered =
-        group::encode_remembered(members_, producers_, plan_.first, data_end_, kRememberedBytesMax);
+    members_.without_data = counts_.without_data_below(plan_.first, last.last_index());
+    const Bytes remembered = group::encode_remembered(members_, producers_, plan_.first, data_end_,
+                                                      kRememberedBytesMax, /*with_times=*/true);
     output({.kind = Record::Kind::kStart,
             .group = last.group(),
             .point = end_of(last),
@@ -151,6 +156,7 @@ class LogCutter {
   group::ProducerTable producers_{
       group::snapshot_producers_max(kRememberedBytesMax - group::kMembersBytesMax)};
   group::DataEnd data_end_;
+  group::DataCounts counts_;
 };
 
 /// Makes the parts and the manifest of the backup without its old runs.

@@ -21,6 +21,8 @@ constexpr std::uint32_t kFormat = 1;
 constexpr std::uint32_t kFormatWithMissed = 2;
 /// Version 0.2.0 would take packed records and expired parts for damage.
 constexpr std::uint32_t kFormatWithPackedOrExpired = 3;
+/// Version 0.3.0 would lose the count of a counted log at an expiry, or at a restore.
+constexpr std::uint32_t kFormatWithCounts = 4;
 
 struct RecordHeader {
   std::uint32_t magic;
@@ -174,6 +176,7 @@ std::string encode_manifest(const Manifest& manifest) {
     json["oldest_part"] = manifest.oldest_part;
     json["last_file"] = manifest.last_file;
   }
+  if (manifest.has_counts) json["format"] = kFormatWithCounts;
   for (const auto& [group, log] : manifest.logs) {
     json["logs"].push_back({{"group", group.value()},
                             {"first", log.first.value()},
@@ -193,8 +196,9 @@ Result<Manifest> decode_manifest(std::string_view text) try {
   if (text.substr(line.size()) != checksum_line(line)) return fail(Errc::kBadChecksum);
   const Json json = Json::parse(line);
   const std::uint64_t format = whole(json.at("format"));
-  if (format < kFormat || format > kFormatWithPackedOrExpired) return fail(Errc::kBadVersion);
+  if (format < kFormat || format > kFormatWithCounts) return fail(Errc::kBadVersion);
   Manifest manifest;
+  manifest.has_counts = format == kFormatWithCounts;
   manifest.has_packed = json.value("packed", false);
   if (format == kFormatWithMissed || json.contains("missed")) {
     for (const Json& group : json.at("missed")) manifest.missed.push_back(group_in(group));

@@ -97,6 +97,8 @@ struct Manifest {
   std::size_t oldest_part = 0;  // the position of its last part. A kEnd before it has no meaning
 
   std::shared_ptr<const void> hold{};  // see read_manifest()
+
+  bool has_counts = false;  // a log is counted: an older program would lose its count
 };
 
 /// Returns the bytes of the first `count` parts.

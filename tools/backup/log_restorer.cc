@@ -21,7 +21,9 @@ BatchView first_entries(BatchView batch, std::uint64_t count, Bytes& buffer) {
   codec::Decompressor decompressor;
   batch = plain_form(batch, decompressor);
   buffer.resize(batch.size_bytes());
-  BatchBuilder builder(buffer, {.producer = batch.producer(), .epoch = batch.producer_epoch()});
+  BatchBuilder builder(
+      buffer,
+      {.kind = batch.kind(), .producer = batch.producer(), .epoch = batch.producer_epoch()});
   for (auto entry = batch.begin(); builder.entry_count() < count; ++entry)
     SLUICE_CHECK(builder.append(*entry));
   return builder.finish();
@@ -34,9 +36,11 @@ BatchView no_op(Bytes& buffer) {
   return builder.finish();
 }
 
-/// The plan has applied the trims. Other batches of their kind are rules of the group.
+/// The plan has applied the trims. Other batches of their kind are rules of the group. A no-op can
+/// be a count mark, or stand for many lost entries.
 bool matters_to_new_cluster(BatchView batch) {
   return is_of_clients(batch) ||
+         (batch.kind() == BatchKind::kNoop && batch.producer() == kNoProducer) ||
          (batch.kind() == BatchKind::kTrim && group::trim_target(batch) == Index{});
 }
 
@@ -86,26 +90,37 @@ void LogRestorer::take_start(const Record& record) {
   members_.has_state = found->members.has_state || plan_.snapshot_record != 0;
   members_.machine_version = found->members.machine_version;
   data_end_ = found->data_end.value_or(group::DataEnd{end_.prev_index, end_.prev_term});
+  counts_ = group::DataCounts(end_.prev_index, found->members.without_data, data_end_);
 }
 
-/// The retention probably still holds. The producers do not: lost entries have advanced them.
+/// The retention probably still holds. The producers do not: lost entries have advanced them. The
+/// lost entries count as data.
 void LogRestorer::take_before_damage(const Record& record) {
   if (record.kind == Record::Kind::kStart) {
     group::ProducerTable producers(1);
     if (const auto found = group::decode_remembered(record.bytes, producers)) {
       members_.retention = found->members.retention;
       members_.machine_version = found->members.machine_version;
+      counts_ = group::DataCounts(record.point.prev_index, found->members.without_data,
+                                  {record.point.prev_index, record.point.prev_term});
     }
   }
   if (record.kind != Record::Kind::kBatches) return;
   for (const BatchView batch : batches_in(record.bytes)) {
+    count(batch);
     members_.machine_version = std::max(members_.machine_version, machine_version_of(batch));
     if (batch.kind() == BatchKind::kTrim)
       members_.retention = group::retention_of(batch).value_or(members_.retention);
   }
 }
 
+void LogRestorer::count(BatchView batch) {
+  counts_.add(batch);
+  counts_.trim_to(batch.last_index().next());
+}
+
 void LogRestorer::remember(BatchView batch) {
+  count(batch);
   end_ = end_of(batch);
   producers_.add(batch, batch.last_index());
   if (batch.kind() == BatchKind::kData) data_end_ = {batch.last_index(), batch.term()};
@@ -116,10 +131,11 @@ void LogRestorer::remember(BatchView batch) {
 
 void LogRestorer::begin() {
   if (std::exchange(begun_, true) || end_.prev_index == Index{}) return;
+  members_.without_data = counts_.without_data_below(end_.prev_index.next(), end_.prev_index);
   stream_.begin_log(
       group_, end_,
       group::encode_remembered(members_, producers_, end_.prev_index.next(), data_end_,
-                               group::snapshot_bytes_max(stream_.options())));
+                               group::snapshot_bytes_max(stream_.options()), /*with_times=*/true));
   producers_ = producers_.empty_copy();
   if (end_.prev_index == plan_.snapshot_index) snapshot_.position = end_;
 }

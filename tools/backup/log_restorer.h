@@ -7,6 +7,7 @@
 #include <string>
 #include <vector>
 
+#include "engine/group/data_counts.h"
 #include "engine/group/remembered.h"
 #include "segments/snapshot_file.h"
 #include "tools/backup/plan.h"
@@ -28,6 +29,7 @@ class LogRestorer {
   void take_start(const Record& record);
   void take_before_damage(const Record& record);
   void remember(BatchView batch);
+  void count(BatchView batch);
   void begin();
   void write(BatchView batch);
   void write_rule(const Retention& rule);
@@ -47,6 +49,7 @@ class LogRestorer {
   group::Membership members_;
   group::ProducerTable producers_;
   group::DataEnd data_end_;
+  group::DataCounts counts_;
 
   segments::Snapshot snapshot_;
   std::vector<std::uint64_t> piece_checksums_;

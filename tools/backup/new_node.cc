@@ -26,14 +26,16 @@ void mark_directory(io::Io& io, const std::string& data_dir, const storage::Rest
     throw Failure(fmt::format("cannot write into {}: {}", data_dir, std::strerror(-result)));
 }
 
-/// The logs may have marks, deleted groups, compressed batches and holds of Redis, which older
-/// programs would misread.
+/// The logs may have marks, deleted groups, compressed batches, holds of Redis, counts and
+/// idempotent producers, which older programs would misread.
 void require_features(io::Io& io, const std::string& data_dir,
                       const storage::DirectoryIdentity& identity, const Plan& plan) {
-  const Features used = kForgetsGroups | kSnapshots | (plan.has_compressed ? kCompression : 0) |
-                        (plan.has_machine_versions ? kMachineVersions : 0) |
-                        (plan.has_redis_import ? kRedisImport : 0) |
-                        (plan.offsets_group != GroupId(0) ? kDefaultOffsets : 0);
+  const Features used =
+      kForgetsGroups | kSnapshots | (plan.has_compressed ? kCompression : 0) |
+      (plan.has_machine_versions ? kMachineVersions : 0) |
+      (plan.has_redis_import ? kRedisImport : 0) |
+      (plan.has_counts || plan.has_idempotent ? kDataCounts | kIdempotentProducers : 0) |
+      (plan.offsets_group != GroupId(0) ? kDefaultOffsets : 0);
   Bytes block(storage::kIdentityBytes);
   storage::encode_node_record({.identity = identity, .counter = 1, .features = {used, used}},
                               block);

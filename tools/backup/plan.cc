@@ -10,6 +10,7 @@
 #include "tools/backup/log_planner.h"
 #include "tools/cli/errors.h"
 #include "tools/cli/moment.h"
+#include "wire/data_count.h"
 #include "wire/mark.h"
 
 namespace sluice::tools::backup {
@@ -66,6 +67,8 @@ class Planner {
       group::ProducerTable producers(1);
       const auto start = group::decode_remembered(record.bytes, producers);
       plan_.has_machine_versions |= start && start->members.machine_version != 0;
+      plan_.has_counts |= start && start->members.without_data;
+      plan_.has_idempotent |= producers.has_idempotent();
     }
     if (record.kind != Record::Kind::kBatches) return;
     for (const BatchView batch : batches_in(record.bytes)) {
@@ -74,6 +77,9 @@ class Planner {
       plan_.has_compressed |= batch.is_compressed();
       plan_.has_machine_versions |= machine_version_of(batch) != 0;
       plan_.has_redis_import |= batch.producer() == kRedisHoldProducer;
+      plan_.has_counts |= marked_count(batch).has_value();
+      plan_.has_idempotent |=
+          batch.kind() == BatchKind::kEpoch && is_idempotent(batch.first_sequence());
       std::uint64_t& earliest_ns = is_of_clients(batch) ? earliest_entry_ns_ : earliest_own_ns_;
       earliest_ns = std::min(earliest_ns, time_of(batch));
     }

@@ -37,6 +37,8 @@ struct Plan {
   bool has_compressed = false;
   bool has_machine_versions = false;
   bool has_redis_import = false;
+  bool has_counts = false;            // a log is counted
+  bool has_idempotent = false;        // producers
   std::set<std::size_t> wrong_parts;  // as in PartRange
 
   // Sentences for the user.

@@ -10,6 +10,7 @@
 #include "engine/notice.h"
 #include "tools/backup/offsets_batch.h"
 #include "tools/cli/moment.h"
+#include "wire/data_count.h"
 
 namespace sluice::tools::backup {
 namespace {
@@ -236,6 +237,7 @@ bool Taker::take_batches(GroupId group, const Bytes& batches, Index end, std::ui
     log.end = end_of(batch);
     log.time_ns = std::max(log.time_ns, time_of(batch));
     latest_ns_ = std::max(latest_ns_, time_of(batch));
+    manifest_.has_counts |= marked_count(batch).has_value();
     if (batch.kind() != BatchKind::kData) continue;
     entries_ += batch.entry_count();
     classify_gaps(batch);
@@ -278,6 +280,7 @@ void Taker::begin_anew(GroupId group, const Remote::Piece& trimmed) {
     print_gap(manifest_.gaps.back());
   }
   indexes_wanted_ -= std::min(indexes_wanted_, start.prev_index - log.end.prev_index);
+  manifest_.has_counts |= remembered->members.without_data.has_value();
   log.start_has_state = remembered->members.has_state;
   log.first = start.prev_index.next();
   log.end = {start.prev_index, start.prev_term, start.prev_checksum};

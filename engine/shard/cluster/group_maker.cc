@@ -50,6 +50,7 @@ std::unique_ptr<group::Group> GroupMaker::make(GroupId id, const catalogue::Cata
   group->oldest_cut = recovered.oldest_cut;
   group->producers_settled = recovered.producers_settled;
   group->data_ends = recovered.data_ends;
+  group->counts = std::move(recovered.counts);
   group->producers_at = recovered.producers_at;
   group->producers_checksum = recovered.producers_checksum;
   group->pending_trims = std::move(recovered.pending_trims);

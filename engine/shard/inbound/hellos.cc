@@ -57,6 +57,7 @@ Taken Hellos::on_frame(Connections& all, Inbound& from, const FrameView& frame) 
                                                HelloRules::names_cluster(hello), hello.version());
   from.from_operator = hello.from_operator();
   from.client()->decompresses = hello.version() >= 2 && has_all(hello.features(), kCompression);
+  from.client()->features = hello.features();
   return welcome(from);
 }
 
