@@ -38,6 +38,21 @@ struct Grant {
   bool operator==(const Grant&) const = default;
 };
 
+/// What the name in a NameGrant names. A number never gets another meaning.
+enum class NameKind : std::uint8_t { kTopic = 1, kConsumerGroup = 2, kTransactionalId = 3 };
+
+/// Rights on one name of a listener, or on all names with a prefix, also on future ones. They count
+/// only at the listener's port, and give no right on any group.
+struct NameGrant {
+  static constexpr std::uint32_t kNameBytesMax = 255;
+
+  std::uint32_t rights = 0;  // as in Grant
+  NameKind kind{};
+  std::string name{};  // empty only as a prefix: all names of this kind
+  bool is_prefix = false;
+  bool operator==(const NameGrant&) const = default;
+};
+
 /// What a user may ask of each node. 0: no limit.
 struct UserLimits {
   /// In a change: this limit stays as it is.

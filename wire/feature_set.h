@@ -33,17 +33,19 @@ inline constexpr Features kRedisImport = 256;
 inline constexpr Features kDataCounts = 512;
 /// Groups remember idempotent producers for a day (idempotent.h).
 inline constexpr Features kIdempotentProducers = 1024;
+/// Users have rights by name, and verifiers of SCRAM-SHA-512.
+inline constexpr Features kNamedRights = 2048;
 
 /// The names that people and scripts read, by the position of the bit.
-inline constexpr std::array<std::string_view, 11> kFeatureNames = {
-    "deleted_groups",      "snapshots",        "access",          "repair",       "threads",
-    "compression",         "machine_versions", "default_offsets", "redis_import", "data_counts",
-    "idempotent_producers"};
+inline constexpr std::array<std::string_view, 12> kFeatureNames = {
+    "deleted_groups",       "snapshots",        "access",          "repair",       "threads",
+    "compression",          "machine_versions", "default_offsets", "redis_import", "data_counts",
+    "idempotent_producers", "named_rights"};
 
 /// The features of this program.
-inline constexpr Features kFeatures = kForgetsGroups | kSnapshots | kAccess | kRepair | kThreads |
-                                      kCompression | kMachineVersions | kDefaultOffsets |
-                                      kRedisImport | kDataCounts | kIdempotentProducers;
+inline constexpr Features kFeatures =
+    kForgetsGroups | kSnapshots | kAccess | kRepair | kThreads | kCompression | kMachineVersions |
+    kDefaultOffsets | kRedisImport | kDataCounts | kIdempotentProducers | kNamedRights;
 
 /// The most shards that a node has.
 inline constexpr std::uint32_t kNodeShardsMax = 64;

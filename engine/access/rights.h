@@ -5,6 +5,7 @@
 #include <optional>
 #include <span>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "wire/access_state.h"
@@ -20,12 +21,15 @@ struct Proof {
 
 /// In each question, one of the rights in `wanted` is enough. `admin` includes all others.
 struct Rights {
-  std::string user{};           // whose limits apply, and who stands in the audit log
-  std::vector<Grant> grants{};  // ordered, as those of a User
+  std::string user{};                    // whose limits apply, and who stands in the audit log
+  std::vector<Grant> grants{};           // ordered, as those of a User
+  std::vector<NameGrant> name_grants{};  // the same; only listeners ask for them
 
   [[nodiscard]] bool on(GroupId group, std::uint32_t wanted) const;
   [[nodiscard]] bool on_some(std::uint32_t wanted) const;
   [[nodiscard]] bool on_all(std::uint32_t wanted) const;
+  [[nodiscard]] bool on_name(NameKind kind, std::string_view name, std::uint32_t wanted) const;
+  [[nodiscard]] bool on_some_name(NameKind kind, std::uint32_t wanted) const;
 };
 
 /// Nothing: this client is not let in.
@@ -34,5 +38,11 @@ struct Rights {
 /// The rights of `given` without those of `taken`, ordered and in the fewest ranges.
 [[nodiscard]] std::vector<Grant> combine(std::span<const Grant> given,
                                          std::span<const Grant> taken = {});
+
+/// True if `wide` is for every name that `narrow` is for, with whatever rights.
+[[nodiscard]] bool covers(const NameGrant& wide, const NameGrant& narrow);
+/// The rights of `given`, ordered. Each grant loses the rights of those in `taken` that cover it.
+[[nodiscard]] std::vector<NameGrant> combine_names(std::span<const NameGrant> given,
+                                                   std::span<const NameGrant> taken = {});
 
 }  // namespace sluice::access

@@ -393,6 +393,7 @@ struct AccessOptions {
   UserLimits limits{UserLimits::kAsBefore, UserLimits::kAsBefore,
                     UserLimits::kAsBefore};  // kAdd, kLimits
   std::uint32_t timeout_ms = 5000;
+  std::vector<NameGrant> name_grants{};  // kAdd, kGrant, kRevoke; they need `sluice upgrade`
 };
 
 struct AccessOutcome {
@@ -401,6 +402,8 @@ struct AccessOutcome {
     bool has_password = false;
     std::vector<Grant> grants;
     UserLimits limits;
+    std::vector<NameGrant> name_grants{};
+    bool has_sha_512 = false;  // the password works with SCRAM-SHA-512 too
   };
   Errc code = Errc::kOk;
   std::string message;         // the reason of a refusal; may be empty

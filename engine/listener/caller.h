@@ -46,6 +46,16 @@ class Caller {
   /// `outcome`: kOk, a code for which is_refused() is true if nothing was changed, or kTimeout if
   /// that is not known.
   virtual void end_change(const Act& act, Errc outcome) const = 0;
+
+  /// The same questions as may() and may_on_some_group(), for the user's rights by name. Rights on
+  /// groups do not count here, even in an open cluster: ask both.
+  [[nodiscard]] virtual bool may_on_name(std::uint32_t /*rights*/, NameKind,
+                                         std::string_view /*name*/) const {
+    return false;
+  }
+  [[nodiscard]] virtual bool may_on_some_name(std::uint32_t /*rights*/, NameKind) const {
+    return false;
+  }
 };
 
 }  // namespace sluice

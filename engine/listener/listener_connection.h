@@ -107,6 +107,16 @@ class ListenerConnection {
                                                std::span<const std::byte> /*received*/) {
     return nullptr;
   }
+
+  /// Accepts TLS 1.2 beside TLS 1.3. Call it after begin() has returned kTls, and before decrypt()
+  /// or take_socket().
+  virtual void allow_tls_1_2() {}
+
+  /// Takes the place of scram() for SCRAM-SHA-512. That works only with a password that was set
+  /// after the feature `named_rights` became active.
+  [[nodiscard]] virtual Verdict scram_sha_512(std::string_view /*message*/) {
+    return {Errc::kForbidden, "this host has no SCRAM-SHA-512"};
+  }
 };
 
 }  // namespace sluice

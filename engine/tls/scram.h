@@ -1,4 +1,5 @@
 // A login by password: SCRAM-SHA-256 (RFC 5802, RFC 7677). The password never leaves the client.
+// The server's side has SCRAM-SHA-512 too, for the clients of listeners.
 // It runs inside TLS, without channel binding. A password is taken byte by byte, without SASLprep.
 #pragma once
 
@@ -33,7 +34,7 @@ class Password {
       : text_(std::move(text)), fallback_(std::move(fallback)) {}
   [[nodiscard]] const access::Verifier& verifier(const access::Salt& salt,
                                                  std::uint32_t iterations);
-  /// With a random salt.
+  /// With a random salt, and with the keys of SCRAM-SHA-512 too.
   [[nodiscard]] access::Verifier new_verifier();
   /// Belongs to the last verifier.
   [[nodiscard]] const access::Key& client_key() const { return client_key_; }
@@ -93,6 +94,9 @@ class ScramServer {
   /// Before first(): the last message may have the client's nonce twice, as older versions of
   /// librdkafka send it. The proof still covers the server's nonce.
   void accept_repeated_nonce() { accepts_repeated_ = true; }
+  /// Before first(): the login is by SCRAM-SHA-512. A password without such keys counts as none.
+  void use_sha_512() { uses_sha_512_ = true; }
+  [[nodiscard]] bool uses_sha_512() const { return uses_sha_512_; }
 
  private:
   std::string user_;
@@ -100,6 +104,7 @@ class ScramServer {
   std::string expected_;  // the client's last one, without its proof
   std::string repeated_;  // the same with the client's nonce twice
   bool accepts_repeated_ = false;
+  bool uses_sha_512_ = false;
 };
 
 }  // namespace sluice::tls

@@ -1,4 +1,5 @@
-// One side of a TLS 1.3 connection, without IO: bytes in, bytes out.
+// One side of a TLS connection, without IO: bytes in, bytes out. The version is 1.3, unless a
+// server allows 1.2.
 //
 // When it is established, the other side's certificate has a chain to ca.crt and names the same
 // cluster as the own one. A server has shown a node's certificate. A client may have shown none.
@@ -40,6 +41,11 @@ class Session {
   /// For a server, before the handshake: the protocols that it speaks (ALPN), the preferred one
   /// first. A client that names none of them gets no answer to that question.
   void offer_protocols(std::span<const std::string> names);
+  /// For a server, before the handshake: accepts TLS 1.2 too, with ECDHE and an AEAD cipher, and
+  /// without renegotiation or resumption.
+  void allow_tls_1_2();
+  /// Precondition: established().
+  [[nodiscard]] bool is_tls_1_2() const;
   /// For OpenSSL: returns the first offered protocol that is in the client's list, or nullptr.
   [[nodiscard]] const std::string* choose_protocol(std::span<const unsigned char> list) const;
 
