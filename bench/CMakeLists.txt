@@ -7,6 +7,10 @@ elseif(SLUICE_BENCH)
   add_executable(sluice_bench raft_bench.cc segments_bench.cc wire_bench.cc)
   target_link_libraries(sluice_bench PRIVATE sluice_options sluice_raft sluice_segments sluice_wire
                                              benchmark::benchmark benchmark::benchmark_main)
+  if(TARGET sluice_kafka_protocol)
+    target_sources(sluice_bench PRIVATE kafka_bench.cc)
+    target_link_libraries(sluice_bench PRIVATE sluice_kafka_protocol PkgConfig::KAFKA_CODECS)
+  endif()
 endif()
 
 # The machine's limit (floor/floor.cc), with which perf/compare measures the engine.

@@ -34,7 +34,8 @@ set(decoders
   tools/listeners/redis/child/rdb_digest.cc tools/listeners/redis/child/rdb_input.cc
   tools/listeners/redis/sentinel/session.cc
   tools/listeners/kafka/protocol/codec.cc tools/listeners/kafka/protocol/record_batch.cc
-  tools/listeners/kafka/protocol/record_reader.cc)
+  tools/listeners/kafka/protocol/record_reader.cc tools/listeners/kafka/protocol/decompressor.cc
+  tools/listeners/kafka/protocol/record_validator.cc)
 list(TRANSFORM decoders PREPEND ${PROJECT_SOURCE_DIR}/)
 set(kafka_messages ${PROJECT_BINARY_DIR}/generated/tools/listeners/kafka/protocol/messages_generated.cc)
 set_source_files_properties(${kafka_messages} PROPERTIES GENERATED ON)

@@ -1,8 +1,11 @@
 #include "tests/fuzz/kafka_decoders.h"
 
+#include <algorithm>
+
 #include "tests/fuzz/kafka_samples.h"
 #include "tests/kafka/sample_batches.h"
 #include "tools/listeners/kafka/protocol/record_reader.h"
+#include "tools/listeners/kafka/protocol/record_validator.h"
 #include "tools/listeners/kafka/protocol/request_header.h"
 #include "wire/check.h"
 
@@ -43,6 +46,20 @@ void add_kafka_seeds(std::vector<test::Bytes>& seeds) {
   }
 }
 
+/// A shard uses one decompressor for all batches, so a bad one must leave nothing behind.
+kafka::Validation validate_kafka_batch(const kafka::RecordBatch& batch) {
+  static kafka::Decompressor decompressor;
+  const auto validate = [](const kafka::RecordBatch& one) {
+    if (one.compression() == kafka::Compression::kNone) return validate_records(one, {});
+    return validate_records(one, {}, decompressor, 1u << 20, [] { return true; }).value();
+  };
+  const kafka::Validation result = validate(batch);
+  const auto good = test::kSampleBatches[static_cast<std::size_t>(batch.compression())];
+  SLUICE_CHECK(validate(*kafka::check_batch(kafka::slice_of(good))).refusal.code ==
+               kafka::ErrorCode::kNone);
+  return result;
+}
+
 }  // namespace
 
 void kafka_request(std::span<const std::byte> bytes) {
@@ -62,12 +79,25 @@ std::vector<test::Bytes> kafka_request_seeds() {
 void kafka_batch(std::span<const std::byte> bytes) {
   (void)kafka::check_batch(bytes);
   // A stored batch needs no checksum, so the fuzzer reaches its records.
-  const auto batch = kafka::stored_batch(bytes, test::kSampleRecords);
+  if (bytes.size() < kafka::RecordBatch::kHeaderBytes) return;
+  const auto records = std::to_integer<std::uint32_t>(bytes[kafka::RecordBatch::kHeaderBytes - 1]);
+  std::optional<kafka::RecordBatch> batch = kafka::stored_batch(bytes, records);
   if (!batch) return;
+  batch->attributes &= static_cast<std::uint16_t>(~kafka::RecordBatch::kLogAppendTime);
   kafka::RecordReader reader(*batch);
   std::uint32_t count = 0;
-  while (reader.next()) ++count;
+  std::int64_t max_time_ms = -1;
+  for (; const std::optional<kafka::Record> record = reader.next(); ++count)
+    max_time_ms = std::max(max_time_ms, record->time_ms);
   SLUICE_CHECK(reader.malformed() != (count == batch->records));
+
+  const kafka::Validation validation = validate_kafka_batch(*batch);
+  for (const kafka::RecordError& error : validation.errors) SLUICE_CHECK(!error.text({}).empty());
+  if (validation.refusal.code != kafka::ErrorCode::kNone) return;
+  SLUICE_CHECK(!reader.malformed() && validation.max_time_ms == max_time_ms);
+  batch->max_time_ms = max_time_ms;
+  const std::string corrected = kafka::with_new_times(*batch);
+  SLUICE_CHECK(kafka::check_batch(kafka::slice_of(corrected)).value().max_time_ms == max_time_ms);
 }
 
 std::vector<test::Bytes> kafka_batch_seeds() {

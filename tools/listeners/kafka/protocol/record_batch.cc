@@ -89,6 +89,15 @@ std::optional<RecordBatch> stored_batch(Slice bytes, std::uint32_t records) {
   return batch && batch->records == records ? std::optional(*batch) : std::nullopt;
 }
 
+std::string with_new_times(const RecordBatch& batch) {
+  std::string copy(text_of(batch.bytes));
+  const std::span<std::byte> bytes = std::as_writable_bytes(std::span(copy));
+  store(bytes, kAttributesAt, batch.attributes);
+  store(bytes, kMaxTimeAt, batch.max_time_ms);
+  store(bytes, kCrcAt, checksum_of(bytes));
+  return copy;
+}
+
 void set_offset(std::span<std::byte> batch, std::int64_t base_offset) {
   static_assert(sizeof(OffsetHead) == kVersionAt);
   store(batch, 0, base_offset);

@@ -26,6 +26,8 @@ struct RecordBatch {
   static constexpr std::size_t kHeaderBytes = 61;
   /// The limit of an atomic batch.
   static constexpr std::uint32_t kRecordsMax = 1u << 20;
+  /// A bit of the attributes.
+  static constexpr std::uint16_t kLogAppendTime = 8;
 
   Slice bytes{};  // with the header
   std::uint16_t attributes = 0;
@@ -38,7 +40,9 @@ struct RecordBatch {
 
   [[nodiscard]] Compression compression() const { return Compression(attributes & 7); }
   /// Returns true if `max_time_ms` is the time of each record.
-  [[nodiscard]] bool has_one_time() const { return (attributes & 8) != 0; }
+  [[nodiscard]] bool has_one_time() const { return (attributes & kLogAppendTime) != 0; }
+  /// Returns the records, which may be compressed.
+  [[nodiscard]] std::string_view body() const { return text_of(bytes.subspan(kHeaderBytes)); }
 };
 
 struct BatchRefusal {
@@ -46,12 +50,15 @@ struct BatchRefusal {
   std::string_view why{};  // a literal
 };
 
-/// Checks a producer's batch: its header and its checksum. It does not look at the records.
+/// Checks a producer's batch: its header and its checksum. record_validator.h has the rest.
 [[nodiscard]] std::expected<RecordBatch, BatchRefusal> check_batch(Slice bytes);
 
 /// Returns the batch that an atomic batch of the log holds. Nothing: a native client appended it,
 /// in an encoding of its own.
 [[nodiscard]] std::optional<RecordBatch> stored_batch(Slice bytes, std::uint32_t records);
+
+/// Returns a copy of the bytes, with the `attributes` and the `max_time_ms` that `batch` has now.
+[[nodiscard]] std::string with_new_times(const RecordBatch& batch);
 
 /// Writes the two fields that the checksum leaves out: the offset, and "no leader epoch".
 void set_offset(std::span<std::byte> batch, std::int64_t base_offset);

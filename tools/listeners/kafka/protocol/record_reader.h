@@ -1,5 +1,5 @@
-// The records in a batch, for searches by time and for `sluice read`. Produce and Fetch never
-// decode them.
+// The records in a batch, for searches by time and for `sluice read`. It is more lenient than
+// record_validator.h, because Sluice 0.3 stored batches without validation.
 #pragma once
 
 #include <cstddef>
@@ -9,6 +9,7 @@
 #include <string_view>
 #include <vector>
 
+#include "tools/listeners/kafka/protocol/decompressor.h"
 #include "tools/listeners/kafka/protocol/record_batch.h"
 
 namespace sluice::kafka {
@@ -29,7 +30,7 @@ struct Record {
 class RecordReader {
  public:
   /// A batch that is larger after decompression counts as malformed.
-  static constexpr std::size_t kPlainBytesMax = 64u << 20;
+  static constexpr std::size_t kPlainBytesMax = Decompressor::kPlainBytesMax;
   /// The same holds for a record with more headers.
   static constexpr std::int64_t kHeadersMax = 1 << 16;
 
@@ -41,14 +42,16 @@ class RecordReader {
   /// Returns nothing after the last record, and at a malformed one.
   [[nodiscard]] std::optional<Record> next();
   [[nodiscard]] bool malformed() const { return malformed_; }
-  [[nodiscard]] std::size_t decompressed_bytes() const { return plain_.size(); }
+  [[nodiscard]] std::size_t decompressed_bytes() const {
+    return decompressor_ ? decompressor_->plain().size() : 0;
+  }
 
  private:
   std::int64_t varint();
   std::optional<std::string_view> text();
 
   RecordBatch batch_;
-  std::string plain_;
+  std::optional<Decompressor> decompressor_;
   std::string_view rest_;
   std::uint32_t position_ = 0;
   bool malformed_ = false;
