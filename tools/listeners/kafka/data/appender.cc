@@ -14,7 +14,11 @@ constexpr BatchRefusal kOutOfOrder{ErrorCode::kOutOfOrderSequenceNumber,
 constexpr BatchRefusal kOldEpoch{ErrorCode::kInvalidProducerEpoch,
                                  "the producer has a newer epoch"};
 constexpr BatchRefusal kForgotten{ErrorCode::kUnknownProducerId,
-                                  "the partition does not know the producer in this epoch"};
+                                  "the partition may have forgotten the producer"};
+/// Each client resends after this code, and librdkafka does not count it as a retry.
+constexpr BatchRefusal kSendAgain{
+    ErrorCode::kNotLeaderOrFollower,
+    "the partition does not know the producer: send its oldest batch again"};
 
 BatchRefusal refusal_of(Errc code) {
   switch (code) {
@@ -46,14 +50,34 @@ BatchRefusal refusal_of(Errc code) {
   }
 }
 
-void report(const client::AppendOutcome& outcome, Appender::Done& done) {
-  if (outcome.status == client::Status::kOk)
-    return done({}, outcome.index == Index{} ? -1 : offset_of(outcome.index));
+BatchRefusal refusal_of(ProducerState::Step step) {
+  switch (step) {
+    case ProducerState::Step::kOutOfOrder:
+      return kOutOfOrder;
+    case ProducerState::Step::kOldEpoch:
+      return kOldEpoch;
+    case ProducerState::Step::kForgotten:
+      return kForgotten;
+    default:
+      return kSendAgain;
+  }
+}
+
+Appended appended(const client::AppendOutcome& outcome, const RecordBatch& batch) {
+  if (outcome.status == client::Status::kOk) {
+    return {.outcome = outcome,
+            .time_ms = batch.has_one_time() && !outcome.duplicate ? batch.max_time_ms : -1};
+  }
   // After this code, clients know that the batch may be in the log.
   if (outcome.status == client::Status::kUnknown && outcome.code != Errc::kSequenceTooOld)
-    return done({ErrorCode::kRequestTimedOut, "the leader changed: the batch may be stored"}, -1);
-  done(refusal_of(outcome.status == client::Status::kNotLeader ? Errc::kNotLeader : outcome.code),
-       -1);
+    return {{ErrorCode::kRequestTimedOut, "the leader changed: the batch may be stored"}};
+  const bool is_elsewhere = outcome.status == client::Status::kNotLeader;
+  return {refusal_of(is_elsewhere ? Errc::kNotLeader : outcome.code)};
+}
+
+std::uint64_t steady_clock_ms() {
+  const auto now = std::chrono::steady_clock::now().time_since_epoch();
+  return static_cast<std::uint64_t>(now / std::chrono::milliseconds(1));
 }
 
 ProducerEpoch epoch_of(const RecordBatch& batch) {
@@ -69,11 +93,9 @@ void Appender::append(GroupId group, const RecordBatch& batch, Done done) {
 }
 
 void Appender::pass_to(Appender& home, GroupId group, const RecordBatch& batch, Done done) {
-  auto reply = [&home, thread = logs_.thread(), to = std::move(done)](
-                   const BatchRefusal& refusal, std::int64_t base_offset) mutable {
-    home.logs_.post(thread, [finish = std::move(to), refusal, base_offset]() mutable {
-      finish(refusal, base_offset);
-    });
+  auto reply = [&home, thread = logs_.thread(),
+                to = std::move(done)](const Appended& result) mutable {
+    home.logs_.post(thread, [finish = std::move(to), result]() mutable { finish(result); });
   };
   Held copy{batch, std::string(text_of(batch.bytes)), std::move(reply)};
   logs_.post(home.logs_.thread(), [&home, group, held = std::move(copy)]() mutable {
@@ -82,20 +104,37 @@ void Appender::pass_to(Appender& home, GroupId group, const RecordBatch& batch, 
   });
 }
 
+template <class OnOutcome>
+void Appender::store(const LocalEpochAppend& where, RecordBatch batch, OnOutcome done) {
+  Slice bytes = std::exchange(batch.bytes, {});
+  std::string stamped;
+  if (batch.has_one_time()) {
+    batch.max_time_ms = wall_clock_ms();
+    RecordBatch whole = batch;
+    whole.bytes = bytes;
+    bytes = slice_of(stamped = with_new_times(whole));
+  }
+  logs_.append(where, bytes, batch.records,
+               [batch, to = std::move(done)](const client::AppendOutcome& outcome) mutable {
+                 to(outcome, batch);
+               });
+}
+
 void Appender::admit(GroupId group, const RecordBatch& batch, Done done) {
   if (batch.producer_id == -1) {
     if (const ErrorCode error = leadership_error(logs_.view(group)); error != ErrorCode::kNone)
-      return done({error}, -1);
-    return logs_.append({.group = group}, batch.bytes, batch.records,
-                        [done = std::move(done)](const client::AppendOutcome& outcome) mutable {
-                          report(outcome, done);
-                        });
+      return done({{error}});
+    return store({.group = group}, batch,
+                 [to = std::move(done)](const client::AppendOutcome& outcome,
+                                        const RecordBatch& header) mutable {
+                   to(appended(outcome, header));
+                 });
   }
   const ProducerId id(static_cast<std::uint64_t>(batch.producer_id));
   // The highest id marks the state group.
   if (id == kNoProducer || id.value() >= kProducerIdMax || batch.producer_epoch < 0 ||
       batch.base_sequence < 0) {
-    return done({ErrorCode::kInvalidRecord, "the producer's id, epoch or sequence is invalid"}, -1);
+    return done({{ErrorCode::kInvalidRecord, "the producer's id, epoch or sequence is invalid"}});
   }
   // Those that wait stay. Without room for as many again, each new one would scan them all.
   if (producers_.size() >= std::max(kProducersCachedMax, 2 * kept_producers_) &&
@@ -103,34 +142,36 @@ void Appender::admit(GroupId group, const RecordBatch& batch, Done done) {
     std::erase_if(producers_, [](const auto& entry) { return !entry.second.waits; });
     kept_producers_ = producers_.size();
   }
+  ProducerState& state = producers_[{group, id}].state;
+  if (epoch_of(batch) > state.epoch)
+    state.note(epoch_of(batch), batch.base_sequence, steady_clock_ms());
   append_idempotent({group, id}, batch, std::move(done), /*confirmed=*/false);
 }
 
 void Appender::append_idempotent(const Key& key, const RecordBatch& batch, Done done,
                                  bool confirmed) {
   Producer& producer = producers_[key];
-  const ProducerEpoch epoch = epoch_of(batch);
-  if (batch.base_sequence == 0 && epoch > producer.epoch) producer.announced = epoch;
   if (producer.waits) return hold(producer, batch, std::move(done));
   const GroupView* const group = logs_.view(key.first);
   if (const ErrorCode error = leadership_error(group); error != ErrorCode::kNone)
-    return done({error}, -1);
+    return done({{error}});
   // A replaced leader does not know an epoch that began at the new one.
-  const bool seems_unknown = epoch > producer.epoch && batch.base_sequence != 0;
+  const ProducerEpoch epoch = epoch_of(batch);
+  const bool seems_unknown = epoch > producer.state.epoch && batch.base_sequence != 0;
   if (producer.term != group->term || (seems_unknown && !confirmed)) {
     hold(producer, batch, std::move(done));
     return ask_position(key, group->term);
   }
-  if (epoch < producer.epoch) return done(kOldEpoch, -1);
-  // If a later batch began the epoch, the first one could never land.
-  if (seems_unknown) return done(producer.announced == epoch ? kOutOfOrder : kForgotten, -1);
-  if (epoch > producer.epoch) {
+  const ProducerState::Step step = producer.state.step_for(epoch, batch.base_sequence);
+  const bool is_taken =
+      step == ProducerState::Step::kAppend || step == ProducerState::Step::kBeginEpoch;
+  if (!is_taken || batch.bytes.empty()) return done({refusal_of(step)});
+  if (step == ProducerState::Step::kBeginEpoch) {
     hold(producer, batch, std::move(done));
-    return begin_epoch(key, epoch);
+    return begin_epoch(key, epoch, Sequence(static_cast<std::uint64_t>(batch.base_sequence)));
   }
-  if (producer.announced == epoch) producer.announced = kNoEpoch;
   const std::optional<Sequence> sequence = widen(batch.base_sequence, producer.next);
-  if (!sequence) return done(kOutOfOrder, -1);
+  if (!sequence) return done({kOutOfOrder});
   append_in_epoch(key, batch, *sequence, std::move(done));
 }
 
@@ -147,19 +188,20 @@ void Appender::ask_position(const Key& key, Term term) {
                       outcome.producer.value_or(client::LogEndOutcome::Producer{});
                   Producer& producer = producers_.at(key);
                   producer.term = term;
-                  producer.epoch = position.epoch;
+                  producer.state.learn(position.epoch);
+                  producer.state.may_be_forgotten = true;
                   producer.next = position.next;
                   release(key, {});
                 });
 }
 
-void Appender::begin_epoch(const Key& key, ProducerEpoch epoch) {
-  logs_.begin_epoch({.group = key.first, .producer = key.second, .epoch = epoch},
-                    [this, key, epoch](const client::AppendOutcome& outcome) {
+void Appender::begin_epoch(const Key& key, ProducerEpoch epoch, Sequence first) {
+  logs_.begin_epoch({.group = key.first, .producer = key.second, .epoch = epoch, .first = first},
+                    [this, key, epoch, first](const client::AppendOutcome& outcome) {
                       Producer& producer = producers_.at(key);
                       if (outcome.status == client::Status::kOk) {
-                        producer.epoch = epoch;
-                        producer.next = Sequence{};
+                        producer.state.learn(epoch);
+                        producer.next = first;
                         return release(key, {});
                       }
                       producer.term = Term{};
@@ -179,7 +221,7 @@ void Appender::release(const Key& key, const BatchRefusal& refusal) {
     if (refusal.code == ErrorCode::kNone) {
       append_idempotent(key, held.batch, std::move(held.done), /*confirmed=*/true);
     } else {
-      held.done(refusal, -1);
+      held.done({refusal});
     }
   }
 }
@@ -187,18 +229,47 @@ void Appender::release(const Key& key, const BatchRefusal& refusal) {
 void Appender::append_in_epoch(const Key& key, const RecordBatch& batch, Sequence sequence,
                                Done done) {
   const LocalEpochAppend where{key.first, key.second, epoch_of(batch), sequence};
-  logs_.append(where, batch.bytes, batch.records,
-               [this, key, epoch = where.epoch, end = sequence + batch.records,
-                done = std::move(done)](const client::AppendOutcome& outcome) mutable {
-                 const auto found = producers_.find(key);
-                 if (found != producers_.end() && found->second.epoch == epoch) {
-                   Producer& producer = found->second;
-                   if (outcome.status == client::Status::kOk)
-                     producer.next = std::max(producer.next, end);
-                   if (outcome.code == Errc::kUnknownProducer) producer.term = Term{};
-                 }
-                 report(outcome, done);
-               });
+  store(where, batch,
+        [this, key, end = sequence + batch.records, size_bytes = batch.bytes.size(),
+         to = std::move(done)](const client::AppendOutcome& outcome,
+                               const RecordBatch& header) mutable {
+          if (outcome.code == Errc::kUnknownProducer)
+            return refuse_forgotten(key, header, std::move(to));
+          if (outcome.status != client::Status::kOk) return to(appended(outcome, header));
+          const auto found = producers_.find(key);
+          if (found != producers_.end() && found->second.state.epoch == epoch_of(header))
+            found->second.next = std::max(found->second.next, end);
+          if (outcome.duplicate && header.has_one_time() && outcome.index != Index{})
+            return report_stored_time(key.first, outcome, size_bytes, std::move(to));
+          to(appended(outcome, header));
+        });
+}
+
+/// The group has forgotten a producer that the cache still had. The log decides the code:
+/// librdkafka survives kForgotten only as the first answer to a batch.
+void Appender::refuse_forgotten(const Key& key, const RecordBatch& batch, Done done) {
+  Producer& producer = producers_[key];
+  if (producer.state.epoch == epoch_of(batch)) {
+    producer.term = Term{};
+    producer.state.learn(kNoEpoch);
+  }
+  producer.state.note(epoch_of(batch), batch.base_sequence, steady_clock_ms());
+  append_idempotent(key, batch, std::move(done), /*confirmed=*/false);
+}
+
+/// A retry gets the time of the batch that is in the log.
+void Appender::report_stored_time(GroupId group, const client::AppendOutcome& outcome,
+                                  std::size_t size_bytes, Done done) {
+  const LocalRead what{group, outcome.index, static_cast<std::uint32_t>(size_bytes + 4),
+                       /*at_least_one=*/false};
+  logs_.read(what, [result = appended(outcome, {}),
+                    to = std::move(done)](LocalReadOutcome&& read) mutable {
+    const auto batch = read.entries.empty()
+                           ? std::nullopt
+                           : stored_batch(read.entries.front().data, read.entries.front().records);
+    if (batch && batch->has_one_time()) result.time_ms = batch->max_time_ms;
+    to(result);
+  });
 }
 
 }  // namespace sluice::kafka

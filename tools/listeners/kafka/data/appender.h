@@ -8,6 +8,7 @@
 // admits and orders them. Batches from one thread arrive there in the order of their calls.
 #pragma once
 
+#include <chrono>
 #include <cstddef>
 #include <cstdint>
 #include <functional>
@@ -18,6 +19,7 @@
 #include <vector>
 
 #include "tools/listeners/kafka/data/logs.h"
+#include "tools/listeners/kafka/data/producer_state.h"
 #include "tools/listeners/kafka/protocol/record_batch.h"
 
 namespace sluice::kafka {
@@ -32,10 +34,21 @@ namespace sluice::kafka {
   return next - (kRange - ahead);
 }
 
+/// Returns the milliseconds since 1970.
+[[nodiscard]] inline std::int64_t wall_clock_ms() {
+  return std::chrono::system_clock::now().time_since_epoch() / std::chrono::milliseconds(1);
+}
+
+struct Appended {
+  BatchRefusal refusal{};
+  client::AppendOutcome outcome{};  // without a refusal: it says where the batch is
+  /// With LogAppendTime. It is -1 for a retry whose place the group has forgotten.
+  std::int64_t time_ms = -1;
+};
+
 class Appender {
  public:
-  /// `base_offset` is -1 with an error, and for a retry whose offset the group has forgotten.
-  using Done = std::move_only_function<void(const BatchRefusal& refusal, std::int64_t base_offset)>;
+  using Done = std::move_only_function<void(const Appended&)>;
 
   /// Enters itself into `all`, the appenders by shard.
   Appender(Logs& logs, std::vector<Appender*>& all) : logs_(logs), all_(all) {
@@ -44,21 +57,22 @@ class Appender {
 
   /// Copies the batch. `done` runs on this thread, and can run inside this call. It also takes
   /// batches for a group that another node leads, to refuse them.
+  ///
+  /// If `batch.has_one_time()`, it gets the time at which it enters the log. Its bytes need not
+  /// have that attribute yet.
   void append(GroupId group, const RecordBatch& batch, Done done);
 
  private:
   using Key = std::pair<GroupId, ProducerId>;
   struct Held {
     RecordBatch batch;
-    std::string bytes;
+    std::string bytes;  // empty: they are gone, and the batch waits only for its refusal
     Done done;
   };
   struct Producer {
-    Term term{};            // in which the next two fields hold; 0: ask the log
-    ProducerEpoch epoch{};  // kNoEpoch: the group does not know the producer
-    Sequence next{};        // as far as batches are acknowledged
-    /// An epoch that has not begun, although its first batch was here. The client sends it again.
-    ProducerEpoch announced{};
+    Term term{};  // in which the next two fields hold; 0: ask the log
+    ProducerState state{};
+    Sequence next{};     // as far as batches are acknowledged
     bool waits = false;  // for log_end() or begin_epoch()
     std::vector<Held> held{};
   };
@@ -69,9 +83,15 @@ class Appender {
   void append_idempotent(const Key& key, const RecordBatch& batch, Done done, bool confirmed);
   void hold(Producer& producer, const RecordBatch& batch, Done done);
   void ask_position(const Key& key, Term term);
-  void begin_epoch(const Key& key, ProducerEpoch epoch);
+  void begin_epoch(const Key& key, ProducerEpoch epoch, Sequence first);
   void release(const Key& key, const BatchRefusal& refusal);
   void append_in_epoch(const Key& key, const RecordBatch& batch, Sequence sequence, Done done);
+  void refuse_forgotten(const Key& key, const RecordBatch& batch, Done done);
+  /// Passes the batch to the log. `done` gets the outcome, and the batch without its bytes.
+  template <class OnOutcome>
+  void store(const LocalEpochAppend& where, RecordBatch batch, OnOutcome done);
+  void report_stored_time(GroupId group, const client::AppendOutcome& outcome,
+                          std::size_t size_bytes, Done done);
 
   Logs& logs_;
   const std::vector<Appender*>& all_;

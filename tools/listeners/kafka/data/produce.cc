@@ -8,17 +8,38 @@
 namespace sluice::kafka {
 namespace {
 
+/// An answer names no more single records.
+constexpr std::size_t kRecordErrorsMax = 10'000;
+
 struct Production {
   Call call;
   bool answers = true;
   bool refused = false;
   std::size_t open = 1;  // batches without an outcome, and 1 for the request itself
+  std::size_t record_errors = 0;
+  BatchChecker::Budget budget{};
   ProduceResponse response{};
 
   void note(ProduceResponse::Partition& result, const BatchRefusal& refusal) {
     result.error_code = refusal.code;
     if (!refusal.why.empty()) result.error_message.emplace(refusal.why);
     refused |= refusal.code != ErrorCode::kNone;
+  }
+  void note(ProduceResponse::Partition& result, const Validation& validation,
+            const RecordRules& rules) {
+    note(result, validation.refusal);
+    for (const RecordError& error : validation.errors) {
+      if (record_errors++ >= kRecordErrorsMax) return;
+      result.record_errors.push_back(
+          {static_cast<std::int32_t>(error.position), error.text(rules)});
+    }
+  }
+  void note(ProduceResponse::Partition& result, const Appended& appended, TopicFormat format) {
+    note(result, appended.refusal);
+    if (appended.refusal.code != ErrorCode::kNone) return;
+    (void)format;
+    result.base_offset = appended.outcome.index == Index{} ? -1 : offset_of(appended.outcome.index);
+    result.log_append_time_ms = appended.time_ms;
   }
   void close_one() {
     if (--open > 0) return;
@@ -38,15 +59,68 @@ BatchRefusal check_request(const ProduceRequest& request) {
   return {};
 }
 
-/// Every check of a batch's bytes belongs here. It runs on the connection's thread, while the bytes
-/// are in its cache, and before the batch enters the queue of its partition.
-std::expected<RecordBatch, BatchRefusal> check_records(const Records& records, const Topic& topic) {
+std::expected<RecordBatch, BatchRefusal> batch_in(const Records& records, const Topic& topic) {
   const Slice bytes = records.slices.empty() ? Slice() : records.slices.front();
   if (topic.batch_bytes_max != 0 && bytes.size() > topic.batch_bytes_max) {
     return std::unexpected(BatchRefusal{ErrorCode::kMessageTooLarge,
                                         "the batch is above the topic's max.message.bytes"});
   }
   return check_batch(bytes);
+}
+
+/// `compact,delete` needs them too. Topics of the old format have always taken any record.
+bool needs_keys(const Topic& topic) {
+  if (topic.format != TopicFormat::kNew) return false;
+  const auto policy = topic.options.find("cleanup.policy");
+  return policy != topic.options.end() && policy->second.contains("compact");
+}
+
+RecordRules rules_of(const Topic& topic) {
+  RecordRules rules{.needs_keys = needs_keys(topic),
+                    .log_append_time = topic.times.log_append_time};
+  const std::int64_t now_ms = wall_clock_ms();
+  if (topic.times.before_max_ms != TimeRules::kNoLimit)
+    rules.time_ms_min = now_ms - topic.times.before_max_ms;
+  if (topic.times.after_max_ms < rules.time_ms_max - now_ms)
+    rules.time_ms_max = now_ms + topic.times.after_max_ms;
+  return rules;
+}
+
+/// Appends a batch that has passed, with the right time in its header.
+void append_valid(Appender& appender, GroupId group, RecordBatch batch, const RecordRules& rules,
+                  std::int64_t max_time_ms, Appender::Done done) {
+  std::string corrected;
+  if (rules.log_append_time) {
+    batch.attributes |= RecordBatch::kLogAppendTime;
+  } else if (batch.has_one_time() || batch.max_time_ms != max_time_ms) {
+    batch.attributes &= static_cast<std::uint16_t>(~RecordBatch::kLogAppendTime);
+    batch.max_time_ms = max_time_ms;
+    corrected = with_new_times(batch);
+    batch.bytes = slice_of(corrected);
+  }
+  appender.append(group, batch, std::move(done));
+}
+
+/// The checks run on the connection's thread, while the bytes are in its cache, and before the
+/// batch enters the queue of its partition.
+void take_batch(const std::shared_ptr<Production>& production, ProduceResponse::Partition& result,
+                const Partition& partition, const RecordBatch& sent, const RecordRules& rules,
+                BatchChecker& checker, Appender& appender) {
+  ++production->open;
+  checker.check(partition.group, sent, rules, production->budget,
+                [production, &result, partition, rules, &appender](const RecordBatch& batch,
+                                                                   const Validation& validation) {
+                  if (validation.refusal.code != ErrorCode::kNone) {
+                    production->note(result, validation, rules);
+                    return production->close_one();
+                  }
+                  append_valid(
+                      appender, partition.group, batch, rules, validation.max_time_ms,
+                      [production, &result, format = partition.format](const Appended& appended) {
+                        production->note(result, appended, format);
+                        production->close_one();
+                      });
+                });
 }
 
 }  // namespace
@@ -68,7 +142,7 @@ std::optional<std::size_t> shard_of(const ProduceRequest& request, const View* v
 }
 
 void produce(ProduceRequest request, const Call& call, const View* view, const Logs& logs,
-             Appender& appender) {
+             BatchChecker& checker, Appender& appender) {
   const auto production = std::make_shared<Production>(call, request.acks != 0);
   const BatchRefusal of_request = check_request(request);
   production->response.topics.reserve(request.topics.size());  // callbacks point into it
@@ -76,6 +150,7 @@ void produce(ProduceRequest request, const Call& call, const View* view, const L
     const RequestedTopic topic(view, asked.name, call, Grant::kAppend, "kafka_produce");
     auto& results = production->response.topics.emplace_back(std::move(asked.name)).partitions;
     results.reserve(asked.partitions.size());
+    std::optional<RecordRules> rules;
     for (const auto& [index, records] : asked.partitions) {
       ProduceResponse::Partition& result = results.emplace_back(index);
       const RequestedTopic::Found found = topic.find(index, logs, /*watches=*/false);
@@ -88,18 +163,13 @@ void produce(ProduceRequest request, const Call& call, const View* view, const L
       // forever.
       if (found.error == ErrorCode::kNone)
         result.log_start_offset = log_start(*found.partition, *found.group);
-      const std::expected<RecordBatch, BatchRefusal> batch = check_records(records, topic.topic());
+      const std::expected<RecordBatch, BatchRefusal> batch = batch_in(records, topic.topic());
       if (!batch) {
         production->note(result, batch.error());
         continue;
       }
-      ++production->open;
-      appender.append(found.partition->group, *batch,
-                      [production, &result](const BatchRefusal& refusal, std::int64_t base_offset) {
-                        result.base_offset = base_offset;
-                        production->note(result, refusal);
-                        production->close_one();
-                      });
+      if (!rules) rules = rules_of(topic.topic());
+      take_batch(production, result, *found.partition, *batch, *rules, checker, appender);
     }
   }
   production->close_one();

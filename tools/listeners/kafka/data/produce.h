@@ -6,6 +6,7 @@
 
 #include "tools/listeners/kafka/call.h"
 #include "tools/listeners/kafka/data/appender.h"
+#include "tools/listeners/kafka/data/batch_checker.h"
 #include "tools/listeners/kafka/protocol/data_generated.h"
 #include "tools/listeners/kafka/state/view.h"
 
@@ -19,6 +20,6 @@ namespace sluice::kafka {
 /// answer, and a refusal closes the connection: the client then asks for the leaders again.
 /// `view` may be null.
 void produce(ProduceRequest request, const Call& call, const View* view, const Logs& logs,
-             Appender& appender);
+             BatchChecker& checker, Appender& appender);
 
 }  // namespace sluice::kafka

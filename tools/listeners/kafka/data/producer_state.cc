@@ -1,0 +1,43 @@
+#include "tools/listeners/kafka/data/producer_state.h"
+
+namespace sluice::kafka {
+namespace {
+
+/// Sequences have 31 bits, and wrap.
+bool precedes(std::int32_t one, std::int32_t other) {
+  return ((static_cast<std::uint32_t>(one) - static_cast<std::uint32_t>(other)) & 1u << 30) != 0;
+}
+
+}  // namespace
+
+void ProducerState::note(ProducerEpoch its_epoch, std::int32_t sequence, std::uint64_t now_ms) {
+  if (its_epoch <= epoch) return;
+  if (its_epoch == lowest_.epoch && sequence == lowest_.sequence) {
+    lowest_.is_resent = true;
+    lowest_.seen_ms = now_ms;
+    return;
+  }
+  const bool is_lower = its_epoch == lowest_.epoch && precedes(sequence, lowest_.sequence);
+  if (is_lower || its_epoch > lowest_.epoch || now_ms >= lowest_.seen_ms + kResendMs)
+    lowest_ = {its_epoch, sequence, /*is_resent=*/false, now_ms};
+}
+
+ProducerState::Step ProducerState::step_for(ProducerEpoch its_epoch, std::int32_t sequence) const {
+  if (its_epoch == epoch) return Step::kAppend;
+  if (its_epoch < epoch) return Step::kOldEpoch;
+  if (sequence == 0) return Step::kBeginEpoch;
+  // A known producer begins each epoch at 0. librdkafka then begins another one.
+  if (epoch != kNoEpoch) return Step::kOutOfOrder;
+  const bool has_lowest = its_epoch == lowest_.epoch;
+  if (has_lowest && lowest_.sequence == 0) return Step::kOutOfOrder;
+  if (may_be_forgotten) return Step::kForgotten;
+  const bool is_oldest = has_lowest && sequence == lowest_.sequence && lowest_.is_resent;
+  return is_oldest ? Step::kBeginEpoch : Step::kSendAgain;
+}
+
+void ProducerState::learn(ProducerEpoch newest) {
+  epoch = newest;
+  if (lowest_.epoch <= newest) lowest_ = {};
+}
+
+}  // namespace sluice::kafka

@@ -1,0 +1,56 @@
+// What a partition's leader knows of one idempotent producer, and what it does with its next batch.
+// No IO and no clock.
+//
+// A producer that the partition has never seen may begin at any sequence, as in Kafka: its topic
+// was created again, or it was silent for a day. But the batch at hand may follow one that was just
+// refused, here or by another node. If the later batch were stored, the earlier one could never be,
+// and librdkafka would report it as delivered. Clients resend their oldest batch first. So a first
+// sequence above 0 is accepted when it comes for the second time, and no lower one has come.
+#pragma once
+
+#include <cstdint>
+
+#include "wire/ids.h"
+
+namespace sluice::kafka {
+
+class ProducerState {
+ public:
+  /// A client that has not resent a batch for so long may have given it up.
+  static constexpr std::uint64_t kResendMs = 10'000;
+
+  enum class Step : std::uint8_t {
+    kAppend,
+    kBeginEpoch,  // at the batch's sequence
+    kSendAgain,
+    kOutOfOrder,
+    kOldEpoch,
+    kForgotten,
+  };
+
+  ProducerEpoch epoch{};  // kNoEpoch: the group does not know the producer
+  /// The group may have forgotten a producer that wrote in the last day. So a batch of an unknown
+  /// producer may be in the log already.
+  bool may_be_forgotten = true;
+
+  /// Call it once for each batch that arrives, also at a node that does not lead.
+  void note(ProducerEpoch its_epoch, std::int32_t sequence, std::uint64_t now_ms);
+
+  /// Precondition: the public fields are from this term. Unless the step is kAppend, kOldEpoch or
+  /// begins at 0, a majority has just confirmed them.
+  [[nodiscard]] Step step_for(ProducerEpoch its_epoch, std::int32_t sequence) const;
+
+  /// Takes what the log says.
+  void learn(ProducerEpoch newest);
+
+ private:
+  /// The oldest batch that has come of an epoch that has not begun.
+  struct Lowest {
+    ProducerEpoch epoch{};
+    std::int32_t sequence = 0;
+    bool is_resent = false;
+    std::uint64_t seen_ms = 0;
+  } lowest_;
+};
+
+}  // namespace sluice::kafka
