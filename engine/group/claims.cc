@@ -70,6 +70,21 @@ NodeId Claims::preferred_node(GroupId group, const Members& all) const {
   return some ? group::preferred_node(group, *some) : usual;
 }
 
+NodeId Claims::first_leader(GroupId group, const Members& all) const {
+  if (empty()) return kNoNode;
+  std::optional<Members> some = claimants(group, all);
+  if (!some) {
+    some = all;
+    std::erase_if(some->voters, [&](NodeId node) {
+      return of(node).empty() || std::ranges::find(all.expired, node) != all.expired.end();
+    });
+  }
+  if (some->voters.empty()) return kNoNode;
+  const NodeId usual = group::preferred_node(group, all);
+  return std::ranges::binary_search(some->voters, usual) ? usual
+                                                         : group::preferred_node(group, *some);
+}
+
 Result<void> Claims::hand_over(Group& group, const Members& all) const {
   const auto some = claimants(group.id, all);
   return group::hand_over(group, some ? *some : all);

@@ -41,6 +41,11 @@ class Claims {
   [[nodiscard]] NodeId preferred_node(GroupId group, const Members& all) const;
   [[nodiscard]] Result<void> hand_over(Group& group, const Members& all) const;
 
+  /// Returns the node that should win the group's first election. Listeners claim a group only when
+  /// it has a leader, so until then each voter with any claim counts as a claimant.
+  /// kNoNode: there is no such voter.
+  [[nodiscard]] NodeId first_leader(GroupId group, const Members& all) const;
+
  private:
   std::map<NodeId, GroupBounds> claims_;  // none is empty
   std::uint64_t revision_ = 0;

@@ -74,7 +74,7 @@ void Raft::count_vote(NodeId from, bool proven) {
   if (elected_by_all_ && !is_everybody(votes_)) return;
   if (role_ == Role::kCandidate) {
     become_leader();
-  } else {
+  } else if (!awaits_voters()) {
     start_election();
   }
 }

@@ -299,6 +299,9 @@ class Raft {
         std::min<std::uint64_t>(election_timeout_, options_.election_timeout_ticks_min / 2);
     election_elapsed_ = 0;
   }
+  /// In term 0, this node campaigns without waiting for the election time-out, as after
+  /// on_node_gone(). Call it before each tick: the other nodes may get the group much later.
+  void hurry_first_election();
 
   /// Follower only: asks the leader to hand over to this node. The leader does it if this node has
   /// followed closely for four election time-outs, and says nothing otherwise.
@@ -476,6 +479,9 @@ class Raft {
   void grant_if_durable();
 
   // succession.cc
+  void begin_hurry();
+  [[nodiscard]] std::uint64_t ticks_left_for_voters() const;
+  [[nodiscard]] bool awaits_voters() const;
   [[nodiscard]] std::uint64_t hurried_timeout();
   [[nodiscard]] bool ranks_before(NodeId rival, const VoteRequest& request) const;
   [[nodiscard]] bool goes_before(NodeId rival, const VoteRequest& request) const;

@@ -7,6 +7,8 @@
 //   2. Those voters may get the report a moment later. So the node asks again, with growing pauses,
 //      until each normal time-out would have ended.
 //   3. A new term or a word from a leader ends the hurry. A real election has its normal time.
+//
+// The node that should lead a new group hurries in the same way: there is no leader to wait for.
 #include "engine/raft/raft.h"
 
 namespace sluice::raft {
@@ -18,6 +20,16 @@ void Raft::on_node_gone(NodeId node) {
   if (role_ == Role::kLeader || leader_ != node || poll_ticks_left_ != 0) return;
   end_followers_rest(0);
   leader_ = kNoNode;
+  begin_hurry();
+}
+
+/// A node that lacks the group drops the request. The pauses stay below the shortest time-out, so
+/// it is asked again before it would campaign itself.
+void Raft::hurry_first_election() {
+  if (hard_state_.term == Term{} && hurry_ticks_ == 0) begin_hurry();
+}
+
+void Raft::begin_hurry() {
   made_way_ = false;
   hurry_ticks_ = kHurryTimeouts * options_.election_timeout_ticks_min;
   reset_election_timer();
@@ -25,7 +37,25 @@ void Raft::on_node_gone(NodeId node) {
 
 std::uint64_t Raft::hurried_timeout() {
   const std::uint64_t passed = kHurryTimeouts * options_.election_timeout_ticks_min - hurry_ticks_;
-  return 1 + random_.below(options_.heartbeat_ticks) + passed / 2;
+  const std::uint64_t ticks = 1 + random_.below(options_.heartbeat_ticks) + passed / 2;
+  return ticks_left_for_voters() > 0 ? std::min(ticks, ticks_left_for_voters()) : ticks;
+}
+
+std::uint64_t Raft::ticks_left_for_voters() const {
+  const std::uint64_t ticks_max = options_.election_timeout_ticks_min / 2;
+  const bool is_first = hard_state_.term == Term{} && hurry_ticks_ > 0;
+  return is_first ? ticks_max - std::min(ticks_since_leader_, ticks_max) : 0;
+}
+
+/// A voter that misses the first election hears of the leader only with a later heartbeat, and
+/// cannot name it to clients until then. So all connected voters get half a time-out to answer.
+bool Raft::awaits_voters() const {
+  if (ticks_left_for_voters() == 0) return false;
+  for (std::size_t i = 0; i < peers_.size(); ++i) {
+    const bool has_granted = (votes_ & (NodeSet{1} << i)) != 0;
+    if (peers_[i].seats != 0 && peers_[i].progress.link_up() && !has_granted) return true;
+  }
+  return false;
 }
 
 /// The time-outs of nodes that hurry are close, so their requests often cross. If each granted the
