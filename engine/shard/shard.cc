@@ -256,6 +256,8 @@ bool Shard::tick(group::Group& group, std::uint64_t passed_ticks) {
   raft.on_many_groups(groups_.all().size() >= options_.many_groups);
   backlogs_.tell(group.id, raft);
   if (!stopping_ && members_.is_admitted()) {
+    if (raft.term() == Term{}) [[unlikely]]
+      leadership_.start_group(group, disk_was_full_ || slow_disk_.is_slow());
     for (std::uint64_t i = 0; i < passed_ticks; ++i) raft.tick();
   }
   report_leader(group);

@@ -101,16 +101,43 @@ void Leadership::spread(std::uint64_t now_ns, bool disk_blocked) {
   watches_.resize(groups.size());
   for (auto [at, end] = rota_.due(now_ns, groups.size()); at < end; ++at) {
     group::Group& group = *groups[at];
+    const bool is_claimed = groups_.claims().has(options_.members.self, group.id);
+    if (!std::exchange(watches_[at].is_claimed, is_claimed) && is_claimed) {
+      // Until now it had to yield to listeners that started earlier, and that transfer may still be
+      // under way. Such a loss is no reason to wait longer.
+      watches_[at].led_s = 0;
+      continue;
+    }
     if (groups_.claims().preferred_node(group.id, options_.members) != options_.members.self)
       continue;
-    if (!wants(group, watches_[at], is_unfit) || now_ns < next_request_ns_) continue;
+    if (!wants(group, watches_[at], is_unfit) || !take_turn(now_ns, is_claimed)) continue;
     group.raft.ask_leadership();
     groups_.mark_dirty(group);
-    next_request_ns_ = now_ns + kLookPauseNs;
     // In vain, perhaps: the leader stops taking entries while it waits for this node.
     watches_[at].calm_s = 0;
     watches_[at].calm_s_min = std::min(2 * watches_[at].calm_s_min, kCalmSecondsMax);
   }
+}
+
+/// False: this shard has asked for enough groups in this second.
+bool Leadership::take_turn(std::uint64_t now_ns, bool is_claimed) {
+  if (!is_claimed) {
+    if (now_ns < next_request_ns_) return false;
+    next_request_ns_ = now_ns + kLookPauseNs;
+    return true;
+  }
+  if (now_ns >= second_end_ns_) {
+    second_end_ns_ = now_ns + kLookPauseNs;
+    claimed_requests_ = 0;
+  }
+  return ++claimed_requests_ <= kClaimedPerSecondMax;
+}
+
+/// This moves no leadership, so it also holds without Options::spread.
+void Leadership::start_group(group::Group& group, bool disk_blocked) const {
+  if (disk_blocked || hands_over()) return;
+  if (groups_.claims().first_leader(group.id, options_.members) == options_.members.self)
+    group.raft.hurry_first_election();
 }
 
 void Leadership::follow_claims(std::uint64_t now_ns, bool disk_blocked) {

@@ -7,7 +7,8 @@
 // asks, so two nodes never pull at the same group.
 //
 // A group that listeners claim (group/claims.h) moves only among their nodes. Another node that has
-// won its election hands it to one of them.
+// won its election hands it to one of them. Each move costs a listener's clients an error, so a new
+// group starts at its preferred node, and claimed groups return to theirs together.
 #pragma once
 
 #include <cstddef>
@@ -35,6 +36,8 @@ class Leadership {
   static constexpr std::uint32_t kCalmSecondsMin = 10;
   /// The same after an operator took the leadership from the preferred node: time for maintenance.
   static constexpr std::uint32_t kCalmSecondsMax = 600;
+  /// A shard asks for so many claimed groups in a second. Of other groups it asks for one.
+  static constexpr std::uint32_t kClaimedPerSecondMax = 500;
   /// Handing everything over takes no longer than this; then the node stops as it is.
   static constexpr std::uint64_t kHandOverNsMax = 1'000'000'000;
   /// Clients that have not heard of the next leader yet are still answered for so long.
@@ -50,9 +53,12 @@ class Leadership {
   /// Returns true when all is handed over, or nobody is there who could take it.
   [[nodiscard]] bool hand_over(std::uint64_t now_ns, std::uint64_t redirected_ns);
 
-  /// Once per tick: asks for at most one leadership a second.
+  /// Once per tick: asks for the leaderships that belong to this node.
   /// disk_blocked: this node's disk takes nothing at present, or is slow.
   void spread(std::uint64_t now_ns, bool disk_blocked);
+  /// Before each tick of a group in term 0. In a cluster with listeners, the node that should lead
+  /// the group campaigns at once. `disk_blocked` as above.
+  void start_group(group::Group& group, bool disk_blocked) const;
   /// Once per tick: moves claimed groups to nodes that claim them. `disk_blocked` as above.
   void follow_claims(std::uint64_t now_ns, bool disk_blocked);
   /// Once a second: while `disk` is slow, gives the leaderships to nodes with faster disks.
@@ -74,6 +80,7 @@ class Leadership {
     std::uint32_t calm_s = 0;  // it has followed the leader of this term for so long
     std::uint32_t calm_s_min = kCalmSecondsMin;  // before it asks
     std::uint32_t led_s = 0;                     // it has led for so long
+    bool is_claimed = false;                     // by this node
   };
 
   [[nodiscard]] bool has_expired() const;
@@ -83,12 +90,15 @@ class Leadership {
   [[nodiscard]] bool may_find_successor(const raft::Raft& raft) const;
   [[nodiscard]] bool follow_claim(group::Group& group, bool disk_blocked);
   [[nodiscard]] bool wants(const group::Group& group, Watch& watch, bool disk_blocked) const;
+  [[nodiscard]] bool take_turn(std::uint64_t now_ns, bool is_claimed);
 
   Options options_;
   group::Groups& groups_;
   std::vector<Watch> watches_;  // by Group::position
   Rota rota_{kLookPauseNs};
   std::uint64_t next_request_ns_ = 0;
+  std::uint64_t second_end_ns_ = 0;
+  std::uint32_t claimed_requests_ = 0;                    // in the second before `second_end_ns_`
   std::uint32_t relief_wait_s_ = 0;                       // until relieve() tries again
   std::uint32_t relief_pause_s_ = 0;                      // the whole of that wait
   std::uint32_t expiry_wait_s_ = 0, expiry_pause_s_ = 0;  // the same for leave_if_expired()
