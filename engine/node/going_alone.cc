@@ -50,9 +50,9 @@ void tell_of_losses(const ShardOptions& options, const group::TakenBack& report)
     tell_dropped(log.plan.trimmed, "a trim had asked for it");
     tell_dropped(log.plan.dropped, "they do not continue the log");
     if (log.is_counted && (!log.plan.lost.empty() || log.plan.start)) {
-      Notice notice(Notice::Level::kWarning, "offsets_may_rise",
+      Notice notice(Notice::Level::kWarning, "entries_dropped",
                     "entries that are not readable count as records, so the Kafka offsets of later "
-                    "records may rise. Consumers may get some records again, and skip none");
+                    "records may rise. Consumers may get some records again");
       notice.groups = std::to_string(log.group.value());
       options.on_notice(notice);
     }
