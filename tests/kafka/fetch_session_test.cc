@@ -85,6 +85,13 @@ TEST_F(KafkaFetchSession, AFullFetchOrTheLastForgottenPartitionClosesASession) {
   EXPECT_EQ(pool_->memory()->used_bytes(), 0u);
 }
 
+TEST_F(KafkaFetchSession, ASessionEndsIfItsConsumerChangesBetweenNamesAndIds) {
+  FetchRequest with_ids = request(poll(one_, request(0, 0, 1)).id, 1);
+  with_ids.has_ids = true;
+  EXPECT_EQ(poll(one_, with_ids).error, ErrorCode::kFetchSessionIdNotFound);
+  EXPECT_TRUE(one_.empty());
+}
+
 TEST_F(KafkaFetchSession, AnotherUserNeitherUsesNorClosesASession) {
   const std::int32_t id = poll(one_, request(0, 0, 1)).id;
   EXPECT_EQ(poll(one_, request(id, 1), "eve").error, ErrorCode::kFetchSessionIdNotFound);

@@ -27,7 +27,7 @@ class TopicsTest(StateCase):
         self.assertEqual(self.state_group(), 3)
         wishes = [("orders", 2, 1, [], [("cleanup.policy", "compact"), ("segment.bytes", "52428800")]),
                   ("a b", 1, 1, [], []), ("none", 0, 1, [], []), ("wide", 1, 2, [], []), ("placed", -1, -1, [(0, [1])], []),
-                  ("stamped", 1, 1, [], [("message.timestamp.type", "LogAppendTime")])]
+                  ("stamped", 1, 1, [], [("message.timestamp.type", "Yesterday")])]
         for only_checks in (True, False):
             errors = self.ask(CreateTopicsRequest[2](wishes, 10_000, only_checks)).topic_errors
             self.assertEqual([row[1] for row in errors], [0, 17, 37, 38, 39, 40])
@@ -55,6 +55,28 @@ class TopicsTest(StateCase):
         self.assertEqual(self.committed("g"), {})
         wait_until(lambda: set(self.groups()) == {0, 1, 2, 3, 7}, "the groups of the old topic are deleted")
         self.assertEqual(self.ask(InitProducerId("transaction", 1000)).error, 53)
+
+    def test_mirrormaker_copies_all_options_and_health_names_those_that_do_not_hold(self):
+        node = self.kafka_cluster(1).nodes[1]
+        self.create_topic("t", cleanup_policy="Compact,DELETE", retention_ms=1000_000, message_timestamp_type="logappendtime",
+                          remote_log_copy_disable="False", message_format_version="2.8-IV1", max_message_bytes=10 << 20)
+        self.assertEqual([self.options("t")[name] for name in ("cleanup.policy", "message.timestamp.type", "remote.log.copy.disable")],
+                         ["compact,delete", "LogAppendTime", "false"])
+        remedy = "--batch-bytes-max 11MiB"
+        wait_until(lambda: remedy in node.log(), "the log names the remedy")
+
+        def health():
+            done = self.sluice("health", "--cluster", node.address, check=None)
+            return done.returncode, remedy.encode() in done.stdout + done.stderr
+
+        wait_until(lambda: health() == (3, True), "health names the remedy")
+        defaults = [(name, DELETE, value) for name, value in self.options("t").items() if name != "retention.ms"]
+        defaults += [(f"vendor.option.{number}", DELETE, "") for number in range(100)]
+        self.assertEqual(self.alter("t", ("retention.ms", SET, "7200000"), *defaults), 0)
+        self.assertEqual(self.topic("t")["options"], {"retention.ms": "7200000"})
+        self.assertEqual(self.groups()[self.group_of("t")], "default 2h")
+        wait_until(lambda: health() == (0, False), "the cluster is healthy")
+        self.assertEqual(node.log().count(remedy), 1)
 
     def test_deleted_records_stay_deleted_although_a_trim_rounds_down(self):
         node = self.kafka_cluster(1).nodes[1]

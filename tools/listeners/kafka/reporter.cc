@@ -4,13 +4,19 @@
 
 #include <algorithm>
 #include <cstdint>
+#include <utility>
 #include <vector>
 
 namespace sluice::kafka {
 
 Reporter::Reporter(Loop& loop, const Logs& logs, Controller& controller, ListenerHost& host,
-                   NodeId node)
-    : loop_(loop), logs_(logs), controller_(controller), host_(host), node_(node) {
+                   NodeId node, std::function<void(const Notice&)> on_notice)
+    : loop_(loop),
+      logs_(logs),
+      controller_(controller),
+      host_(host),
+      node_(node),
+      on_notice_(std::move(on_notice)) {
   tick();
 }
 
@@ -20,7 +26,10 @@ void Reporter::tick() {
   report.add_if(view == nullptr, "no_state", ListenerCondition::Severity::kNotServing,
                 "the listener does not know the topics. If this lasts, the log says why "
                 "(kafka_waits, kafka_failed)");
-  if (view != nullptr) add_conditions(*view, report);
+  if (view != nullptr) {
+    check_options(view);
+    add_conditions(*view, report);
+  }
   host_.report_conditions(report);
   has_served_ |= report.serves();
   // A look visits each partition. But the end of a problem should show soon.
@@ -47,6 +56,33 @@ void Reporter::add_conditions(const View& view, ListenerReport& report) {
   report.add_if(is_late, "state_busy", leaders.coordinates ? kOutage : kNotServing,
                 "the state does not answer: it loads a snapshot, or its thread hangs",
                 kSilenceMsMax);
+  if (unmet_.empty()) return;
+  const std::string others =
+      unmet_.size() > 1 ? fmt::format(". {} more options do not hold (kafka_option in the log)",
+                                      unmet_.size() - 1)
+                        : "";
+  report.add_if(true, "option_unmet", kDegraded, *unmet_.begin() + others);
+}
+
+void Reporter::check_options(const std::shared_ptr<const View>& view) {
+  constexpr std::size_t kLinesMax = 100;
+  const ClusterLimits limits{host_.voting_nodes().size(), host_.payload_bytes_max()};
+  if (view == checked_view_ && limits == checked_limits_) return;
+  checked_view_ = view;
+  checked_limits_ = limits;
+  const std::set<std::string> known = std::exchange(unmet_, {});
+  const auto warn = [&](std::string text) {
+    if (on_notice_) on_notice_({Notice::Level::kWarning, "kafka_option", std::move(text)});
+  };
+  std::size_t lines = 0;
+  for (const auto& [name, topic] : view->topics) {
+    for (const UnmetOption& option : unmet_options(topic->options, limits)) {
+      const std::string text = fmt::format("topic {}: {}", name, option.text);
+      unmet_.insert(text);
+      if (!known.contains(text) && ++lines <= kLinesMax) warn(text);
+    }
+  }
+  if (lines > kLinesMax) warn(fmt::format("{} more options do not hold", lines - kLinesMax));
 }
 
 Reporter::Leaders Reporter::leaders_in(const View& view) const {

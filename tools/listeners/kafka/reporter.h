@@ -4,19 +4,23 @@
 
 #include <atomic>
 #include <cstddef>
+#include <functional>
 #include <memory>
+#include <set>
 #include <string>
 
 #include "engine/listener/listener_host.h"
 #include "tools/listeners/kafka/control/controller.h"
 #include "tools/listeners/kafka/data/logs.h"
+#include "tools/listeners/kafka/state/topic_options.h"
 
 namespace sluice::kafka {
 
 class Reporter {
  public:
   /// Makes the first report. The references must outlive it.
-  Reporter(Loop& loop, const Logs& logs, Controller& controller, ListenerHost& host, NodeId node);
+  Reporter(Loop& loop, const Logs& logs, Controller& controller, ListenerHost& host, NodeId node,
+           std::function<void(const Notice&)> on_notice);
 
  private:
   /// A leader counts only if it has a listener, as in the answer to Metadata.
@@ -31,14 +35,21 @@ class Reporter {
   void tick();
   [[nodiscard]] Leaders leaders_in(const View& view) const;
   void add_conditions(const View& view, ListenerReport& report);
+  /// Brings `unmet_` up to date, and logs what is new in it.
+  void check_options(const std::shared_ptr<const View>& view);
 
   Loop& loop_;
   const Logs& logs_;
   Controller& controller_;
   ListenerHost& host_;
   const NodeId node_;
+  const std::function<void(const Notice&)> on_notice_;  // may be empty
   const std::shared_ptr<std::atomic<bool>> awaits_state_ = std::make_shared<std::atomic<bool>>();
   bool has_served_ = false;
+
+  std::set<std::string> unmet_;  // a sentence for each option that does not hold
+  std::shared_ptr<const View> checked_view_;
+  ClusterLimits checked_limits_;
 };
 
 }  // namespace sluice::kafka

@@ -17,6 +17,8 @@ constexpr std::int8_t kTopicResource = 2, kBrokerResource = 4;
 constexpr std::int8_t kSetForTopic = 1, kSetForBroker = 4, kDefault = 5;
 /// Bounds the time and the memory of one request.
 constexpr std::size_t kItemsMax = 10'000;
+/// Of one topic. Some vendors' brokers have many more options than Apache Kafka.
+constexpr std::size_t kChangesMax = 1000;
 
 void check_items(std::size_t count) {
   if (count <= kItemsMax) return;
@@ -87,6 +89,34 @@ Refusal no_assignments() {
           "replica assignments are not supported: every node has every partition"};
 }
 
+void add_ids(const std::vector<CreateTopicsResponse::Topic*>& results, Admin& admin) try {
+  const auto is_created = [](const auto* result) { return result->error_code == ErrorCode::kNone; };
+  if (std::ranges::none_of(results, is_created)) return;
+  const View view = admin.view();
+  for (CreateTopicsResponse::Topic* const result : results) {
+    const Topic* const topic = view.find(result->name);
+    if (topic != nullptr && is_created(result)) result->topic_id = topic->id;
+  }
+} catch (const Refusal&) {
+  return;  // the topics exist all the same, and Metadata has their ids
+}
+
+/// Before version 6, a request has only names.
+std::vector<DeleteTopicsRequest::Topic> topics_of(const DeleteTopicsRequest& request) {
+  std::vector<DeleteTopicsRequest::Topic> topics = request.topics;
+  for (const std::string& name : request.topic_names) topics.push_back({.name = name});
+  return topics;
+}
+
+const Topic& topic_to_delete(const View& view, const DeleteTopicsRequest::Topic& wanted) {
+  if (wanted.name.has_value() == (wanted.topic_id != Uuid{}))
+    throw Refusal(ErrorCode::kInvalidRequest, "give either the name of a topic or its id");
+  if (wanted.name) return existing_topic(view, *wanted.name);
+  const Topic* const topic = view.find_by_id(wanted.topic_id);
+  if (topic == nullptr) throw Refusal(ErrorCode::kUnknownTopicId, "no topic has this id");
+  return *topic;
+}
+
 // --- options -------------------------------------------------------------------------------------
 
 std::string limit_text(std::uint64_t limit, std::uint64_t unit) {
@@ -105,25 +135,31 @@ std::string default_value(const OptionRule& rule, const TopicOptions& options,
   return std::string(rule.fallback);
 }
 
-std::optional<std::string> documentation(const OptionRule& rule, const TopicOptions& options) {
-  if (rule.effect == OptionRule::Effect::kTuning) return "Sluice stores it, and does not use it.";
-  if (rule.effect == OptionRule::Effect::kFixed) return "Sluice supports only this value.";
-  if (rule.name == kMessageBytesMax || !keeps_everything(options)) return std::nullopt;
+std::optional<std::string> documentation(const OptionRule& rule, const TopicOptions& options,
+                                         const std::vector<UnmetOption>& unmet) {
+  const auto found = std::ranges::find(unmet, rule.name, &UnmetOption::name);
+  if (found != unmet.end()) return found->text + ".";
+  if (rule.effect != OptionRule::Effect::kApplied) return "Sluice stores it, and does not use it.";
+  const bool deletes = rule.name == kCleanupPolicy || rule.name.starts_with("retention.");
+  if (!deletes || !keeps_everything(options)) return std::nullopt;
   return "Sluice does not compact. With cleanup.policy=compact it keeps every record.";
 }
 
 std::vector<DescribeConfigsResponse::Config> topic_configs(const TopicOptions& options,
                                                            const AdminContext& context) {
+  const std::vector<UnmetOption> unmet =
+      unmet_options(options, {context.admin.voters(), context.settings.batch_bytes_max});
   std::vector<DescribeConfigsResponse::Config> configs;
   for (const OptionRule& rule : option_rules()) {
     const auto set = options.find(rule.name);
     const bool is_set = set != options.end();
+    if (!is_set && !rule.is_listed) continue;
     configs.push_back({.name = std::string(rule.name),
                        .value = is_set ? set->second : default_value(rule, options, context),
                        .is_default = !is_set,
                        .config_source = is_set ? kSetForTopic : kDefault,
                        .config_type = std::to_underlying(rule.type),
-                       .documentation = documentation(rule, options)});
+                       .documentation = documentation(rule, options, unmet)});
   }
   return configs;
 }
@@ -157,24 +193,30 @@ std::vector<DescribeConfigsResponse::Config> broker_configs(const AdminContext& 
   return configs;
 }
 
-OptionChange change_of(const AlterConfigsRequest::Config& config, const Topic&) {
-  return {config.name, config.value};
+std::optional<OptionChange> change_of(const AlterConfigsRequest::Config& config, const Topic&) {
+  return OptionChange{config.name, config.value};
 }
 
-OptionChange change_of(const IncrementalAlterConfigsRequest::Config& config, const Topic& topic) {
+/// Returns nothing for the deletion of an unknown option. MirrorMaker deletes each option that has
+/// its default at the source, whichever Kafka that is.
+std::optional<OptionChange> change_of(const IncrementalAlterConfigsRequest::Config& config,
+                                      const Topic& topic) {
   constexpr std::int8_t kSet = 0, kDelete = 1, kAppend = 2, kSubtract = 3;
-  if (config.operation == kDelete) return {config.name, std::nullopt};
+  const std::string name = stored_name(config.name);
+  const OptionRule* const rule = find_option(name);
+  if (config.operation == kDelete && rule == nullptr) return std::nullopt;
+  if (config.operation == kDelete) return OptionChange{name, std::nullopt};
   if (!config.value || config.operation < kSet || config.operation > kSubtract)
     throw Refusal(ErrorCode::kInvalidRequest,
                   "a change lacks its value, or its operation is unknown");
-  const OptionRule* const rule = find_option(config.name);
-  if (config.operation == kSet || rule == nullptr) return {config.name, config.value};
+  if (config.operation == kSet || rule == nullptr) return OptionChange{name, config.value};
   if (rule->type != OptionRule::Type::kList)
-    throw Refusal(ErrorCode::kInvalidConfig, config.name + " is no list");
-  const auto set = topic.options.find(config.name);
+    throw Refusal(ErrorCode::kInvalidConfig, name + " is no list");
+  const auto set = topic.options.find(name);
   const std::string_view list = set != topic.options.end() ? set->second : rule->fallback;
-  return {config.name, config.operation == kAppend ? list_with(list, *config.value)
-                                                   : list_without(list, *config.value)};
+  const std::string items = stored_value(name, *config.value);
+  return OptionChange{
+      name, config.operation == kAppend ? list_with(list, items) : list_without(list, items)};
 }
 
 template <class Request>
@@ -187,14 +229,16 @@ typename Request::Response alter(const Request& request, const AdminContext& con
       throw Refusal(ErrorCode::kInvalidRequest,
                     "only topics can be changed: a node has the options of 'sluice serve'");
     const Topic& topic = existing_topic(view, resource.resource_name);
-    if (resource.configs.size() > 2 * option_rules().size())
+    if (resource.configs.size() > kChangesMax)
       throw Refusal(ErrorCode::kInvalidRequest, "a topic does not have so many options");
     std::vector<OptionChange> changes;
     std::string detail = topic.name;
     for (const auto& config : resource.configs) {
-      changes.push_back(change_of(config, topic));
-      detail +=
-          " " + config.name.substr(0, 50) + "=" + changes.back().value.value_or("").substr(0, 50);
+      const std::optional<OptionChange> change = change_of(config, topic);
+      if (!change) continue;
+      changes.push_back(*change);
+      if (detail.size() < 4000)
+        detail += " " + change->name.substr(0, 50) + "=" + change->value.value_or("").substr(0, 50);
     }
     const Caller::Act act{"kafka_configure_topic", detail, first_group(topic)};
     require(context.caller, act, context.caller.may(Grant::kTrim, first_group(topic)), "trim");
@@ -268,12 +312,14 @@ CreateTopicsResponse serve(const CreateTopicsRequest& request, const AdminContex
     result.replication_factor = replicas;
     TopicOptions options;
     for (const auto& [name, value] : topics[i].options) {
-      if (value) options[name] = *value;
+      const std::string option = stored_name(name);
+      if (value) options[option] = stored_value(option, *value);
     }
     result.configs.emplace();
     for (const auto& config : topic_configs(options, context))
       result.configs->push_back({config.name, config.value, false, config.config_source});
   }
+  if (!request.validate_only) add_ids(results, context.admin);
   return response;
 }
 
@@ -297,10 +343,12 @@ CreatePartitionsResponse serve(const CreatePartitionsRequest& request,
 DeleteTopicsResponse serve(const DeleteTopicsRequest& request, const AdminContext& context) {
   const View view = context.admin.view();
   DeleteTopicsResponse response = blank(request);
-  serve_each(request.topic_names, response.topics, [&](const std::string& name, auto&) {
-    const Topic& topic = existing_topic(view, name);
-    const Caller::Act act{"kafka_delete_topic", name, first_group(topic)};
+  serve_each(topics_of(request), response.topics, [&](const auto& wanted, auto& result) {
+    const Topic& topic = topic_to_delete(view, wanted);
+    const Caller::Act act{"kafka_delete_topic", topic.name, first_group(topic)};
     require(context.caller, act, context.caller.may(Grant::kAdmin, first_group(topic)), "admin");
+    result.name = topic.name;
+    result.topic_id = topic.id;
     audited(context.caller, act, /*only_checks=*/false, [&] { context.admin.remove(topic); });
   });
   return response;
@@ -393,8 +441,8 @@ CreatePartitionsResponse refusal(const CreatePartitionsRequest& request, const R
 
 DeleteTopicsResponse refusal(const DeleteTopicsRequest& request, const Refusal& why) {
   DeleteTopicsResponse response;
-  for (const std::string& name : request.topic_names)
-    response.topics.push_back({name, why.code, why.what()});
+  for (const auto& [name, id] : topics_of(request))
+    response.topics.push_back({name, id, why.code, why.what()});
   return response;
 }
 

@@ -2,8 +2,11 @@
 
 #include <algorithm>
 #include <map>
+#include <optional>
 #include <set>
 #include <utility>
+
+#include "tools/listeners/kafka/data/operations.h"
 
 namespace sluice::kafka {
 namespace {
@@ -38,12 +41,36 @@ struct Directory::Inquiry {
   std::size_t creations = 0;
   bool answered = false;
   Loop::Timer timer{};
+  bool wants_cluster_operations = false, wants_topic_operations = false;
+  std::optional<DescribeClusterRequest> of_cluster{};  // nothing: it is Metadata
 };
+
+/// Each list ascends.
+struct Directory::Nodes {
+  std::vector<NodeId> connected, brokers;
+  std::shared_ptr<const Replicas> replicas;
+};
+
+void Directory::describe(const DescribeClusterRequest& request, const Call& call) {
+  constexpr std::int8_t kBrokers = 1, kControllers = 2;
+  if (request.endpoint_type != kBrokers) {
+    return call.answer(DescribeClusterResponse{
+        .error_code = request.endpoint_type == kControllers ? ErrorCode::kMismatchedEndpointType
+                                                            : ErrorCode::kUnsupportedEndpointType,
+        .error_message = "Sluice has only brokers: use --bootstrap-server"});
+  }
+  const auto inquiry = std::make_shared<Inquiry>(call);
+  inquiry->wants_cluster_operations = request.include_cluster_authorized_operations;
+  inquiry->of_cluster = request;
+  begin(inquiry, loop_.now_ns());
+}
 
 void Directory::describe(MetadataRequest request, const Call& call) {
   const bool wants_all = !request.topics || (request.topics->empty() && call.version() == 0);
   const auto inquiry = std::make_shared<Inquiry>(
       call, wants_all, options_.auto_create && request.allow_auto_topic_creation);
+  inquiry->wants_cluster_operations = request.include_cluster_authorized_operations;
+  inquiry->wants_topic_operations = request.include_topic_authorized_operations;
   for (MetadataRequest::Topic& topic : wants_all ? request.topics.emplace() : *request.topics) {
     if (topic.topic_id != Uuid{}) {
       inquiry->ids.insert(topic.topic_id);
@@ -124,13 +151,19 @@ void Directory::answer(Inquiry& inquiry) {
   loop_.cancel(inquiry.timer);
   const std::shared_ptr<const View> view = controller_.view();
   if (!view || !reaches_majority(*view)) return;  // as in begin()
-  const std::vector<NodeId> connected = host_.connected_nodes();
   MetadataResponse response{.brokers = brokers(*view), .cluster_id = options_.cluster_name};
   const GroupView* const state = logs_.view(view->state_group);
   const bool has_controller = state != nullptr && has_broker(response.brokers, state->leader);
   response.controller_id = broker_id(has_controller ? state->leader : options_.node);
+  if (inquiry.wants_cluster_operations)
+    response.cluster_authorized_operations = cluster_operations(inquiry.call.caller());
+  if (inquiry.of_cluster) return inquiry.call.answer(describe_cluster(inquiry, *view, response));
+
+  Nodes nodes{host_.connected_nodes(), {}, replicas_.look()};
+  for (const MetadataResponse::Broker& broker : response.brokers)
+    nodes.brokers.emplace_back(static_cast<std::uint32_t>(broker.node_id));
   const auto add = [&](const Topic& topic) {
-    response.topics.push_back(describe(topic, inquiry.call, response.brokers, connected));
+    response.topics.push_back(describe(topic, inquiry, logs_, nodes));
   };
   for (const auto& [name, error] : inquiry.names) {
     if (const Topic* const topic = view->find(name)) {
@@ -139,14 +172,42 @@ void Directory::answer(Inquiry& inquiry) {
       response.topics.push_back({.error_code = error, .name = name});
     }
   }
-  if (inquiry.wants_all || !inquiry.ids.empty()) {
+  if (inquiry.wants_all) {
     for (const auto& [name, topic] : view->topics)
-      if (inquiry.wants_all ? may_describe(inquiry.call, *topic) : inquiry.ids.erase(topic->id) > 0)
-        add(*topic);
+      if (may_describe(inquiry.call, *topic)) add(*topic);
   }
-  for (const Uuid& id : inquiry.ids)
-    response.topics.push_back({.error_code = ErrorCode::kUnknownTopicId, .topic_id = id});
+  for (const Uuid& id : inquiry.ids) {
+    if (const Topic* const topic = view->find_by_id(id)) {
+      add(*topic);
+      if (response.topics.back().error_code != ErrorCode::kNone)
+        response.topics.back().name.reset();
+    } else {
+      response.topics.push_back({.error_code = ErrorCode::kUnknownTopicId});
+    }
+    response.topics.back().topic_id = id;
+  }
   inquiry.call.answer(response);
+}
+
+/// A voter that has had a listener, and is down or runs without it, counts as fenced.
+DescribeClusterResponse Directory::describe_cluster(const Inquiry& inquiry, const View& view,
+                                                    const MetadataResponse& metadata) const {
+  DescribeClusterResponse response{
+      .cluster_id = options_.cluster_name,
+      .controller_id = metadata.controller_id,
+      .cluster_authorized_operations = metadata.cluster_authorized_operations};
+  for (const MetadataResponse::Broker& broker : metadata.brokers)
+    response.brokers.push_back({broker.node_id, broker.host, broker.port});
+  if (!inquiry.of_cluster->include_fenced_brokers) return response;
+  for (const NodeId node : host_.voting_nodes()) {
+    const auto found = view.brokers.find(node);
+    if (found == view.brokers.end() || has_broker(metadata.brokers, node)) continue;
+    response.brokers.push_back({.node_id = broker_id(node),
+                                .host = found->second.host,
+                                .port = found->second.port,
+                                .is_fenced = true});
+  }
+  return response;
 }
 
 /// Clients send requests to any broker of the list, so it has only those that are up, with a
@@ -165,9 +226,9 @@ std::vector<MetadataResponse::Broker> Directory::brokers(const View& view) const
   return result;
 }
 
-MetadataResponse::Topic Directory::describe(const Topic& topic, const Call& call,
-                                            const std::vector<MetadataResponse::Broker>& brokers,
-                                            const std::vector<NodeId>& connected) const {
+MetadataResponse::Topic Directory::describe(const Topic& topic, const Inquiry& inquiry,
+                                            const Logs& logs, const Nodes& nodes) {
+  const Call& call = inquiry.call;
   MetadataResponse::Topic result{.name = topic.name};
   if (!may_describe(call, topic)) {
     call.caller().note_refusal({"kafka_metadata", topic.name, topic.partitions.front().group});
@@ -175,19 +236,32 @@ MetadataResponse::Topic Directory::describe(const Topic& topic, const Call& call
     return result;
   }
   result.topic_id = topic.id;
+  if (inquiry.wants_topic_operations)
+    result.topic_authorized_operations =
+        topic_operations(call.caller(), topic.partitions.front().group);
   for (const Partition& partition : topic.partitions) {
     const auto index = static_cast<std::int32_t>(result.partitions.size());
     auto& entry = result.partitions.emplace_back(ErrorCode::kLeaderNotAvailable, index);
-    const GroupView* const group = logs_.view(partition.group);
+    const GroupView* const group = logs.view(partition.group);
     if (group == nullptr || group->deleted) continue;
-    if (has_broker(brokers, group->leader)) {
+    if (std::ranges::binary_search(nodes.brokers, group->leader)) {
       entry.error_code = ErrorCode::kNone;
       entry.leader_id = broker_id(group->leader);
     }
-    for (const NodeId voter : group->voters()) {
+    // Tools take the first replica for the preferred leader.
+    const auto voters = group->voters();
+    const NodeId preferred =
+        nodes.replicas->preferred_leader(partition.group, voters, nodes.connected, nodes.brokers);
+    const auto first =
+        static_cast<std::size_t>(std::ranges::find(voters, preferred) - voters.begin());
+    for (std::size_t i = 0; i < voters.size(); ++i) {
+      const NodeId voter = voters[(first + i) % voters.size()];
       entry.replica_nodes.push_back(broker_id(voter));
-      const bool is_up = std::ranges::binary_search(connected, voter);
-      (is_up ? entry.isr_nodes : entry.offline_replicas).push_back(broker_id(voter));
+      if (!std::ranges::binary_search(nodes.connected, voter)) {
+        entry.offline_replicas.push_back(broker_id(voter));
+      } else if (voter == group->leader || nodes.replicas->is_in_sync(voter, partition.group)) {
+        entry.isr_nodes.push_back(broker_id(voter));
+      }
     }
   }
   return result;

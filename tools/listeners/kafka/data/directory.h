@@ -1,4 +1,4 @@
-// The request Metadata: brokers, topics, and the leaders of their partitions.
+// The requests Metadata and DescribeCluster: brokers, topics, and the leaders of their partitions.
 //
 // It names no leader epochs. Clients need them only to find records that a new leader has removed,
 // and Sluice serves only committed records.
@@ -12,6 +12,7 @@
 #include "tools/listeners/common/loop.h"
 #include "tools/listeners/kafka/call.h"
 #include "tools/listeners/kafka/control/controller.h"
+#include "tools/listeners/kafka/control/replica_watch.h"
 #include "tools/listeners/kafka/data/logs.h"
 #include "tools/listeners/kafka/protocol/data_generated.h"
 
@@ -28,17 +29,20 @@ class Directory {
 
   /// The references must outlive it.
   Directory(Loop& loop, const Logs& logs, Controller& controller, const ListenerHost& host,
-            Options options)
+            ReplicaWatch& replicas, Options options)
       : loop_(loop),
         logs_(logs),
         controller_(controller),
         host_(host),
+        replicas_(replicas),
         options_(std::move(options)) {}
 
   void describe(MetadataRequest request, const Call& call);
+  void describe(const DescribeClusterRequest& request, const Call& call);
 
  private:
   struct Inquiry;
+  struct Nodes;
   using InquiryPtr = std::shared_ptr<Inquiry>;
 
   [[nodiscard]] bool reaches_majority(const View& view) const;
@@ -46,14 +50,16 @@ class Directory {
   void create_missing(const InquiryPtr& inquiry);
   void answer(Inquiry& inquiry);
   [[nodiscard]] std::vector<MetadataResponse::Broker> brokers(const View& view) const;
-  [[nodiscard]] MetadataResponse::Topic describe(
-      const Topic& topic, const Call& call, const std::vector<MetadataResponse::Broker>& brokers,
-      const std::vector<NodeId>& connected) const;
+  [[nodiscard]] DescribeClusterResponse describe_cluster(const Inquiry& inquiry, const View& view,
+                                                         const MetadataResponse& metadata) const;
+  [[nodiscard]] static MetadataResponse::Topic describe(const Topic& topic, const Inquiry& inquiry,
+                                                        const Logs& logs, const Nodes& nodes);
 
   Loop& loop_;
   const Logs& logs_;
   Controller& controller_;
   const ListenerHost& host_;
+  ReplicaWatch& replicas_;
   const Options options_;
 };
 

@@ -129,7 +129,7 @@ FetchSessions::Begun FetchSessions::begin(const FetchRequest& request, std::stri
   // A client that has not seen the last answer does not know what the next one leaves out.
   if (request.session_epoch != session->epoch_ || session->is_busy_)
     return {ErrorCode::kInvalidFetchSessionEpoch};
-  if (apply(*session, request)) return {.session = session};
+  if (request.has_ids == session->has_ids_ && apply(*session, request)) return {.session = session};
   const bool is_empty = session->topics_.empty();
   close(*session);
   return {is_empty ? ErrorCode::kNone : ErrorCode::kFetchSessionIdNotFound};
@@ -149,6 +149,7 @@ FetchSession* FetchSessions::open(const FetchRequest& request, std::string_view 
   while (sessions_.contains(id)) id = pool_->next_id();
   FetchSession& session = sessions_.try_emplace(id, user, watched_, memory).first->second;
   session.id_ = id;
+  session.has_ids_ = request.has_ids;
   if (apply(session, request)) return &session;
   close(session);
   return nullptr;

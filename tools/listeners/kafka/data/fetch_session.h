@@ -102,6 +102,7 @@ class FetchSession {
   const std::string user_;
   std::int32_t id_ = 0;
   std::int32_t epoch_ = 0;  // of the next request
+  bool has_ids_ = false;    // its topics are keyed by their ids
   bool is_busy_ = false;    // a fetch has not ended yet
   bool is_closed_ = false;  // it goes when that fetch ends
   std::uint64_t used_ns_ = 0;

@@ -16,6 +16,8 @@ messages_generated.h lists all. The notation:
         rack string
       old_place Place                           # a struct that this message has described above
     response                                    # struct FetchResponse
+      name string id=13+                        # from version 13 on a topic's id: see topic_key.h
+      has_ids flag 13+                          # it takes no bytes, and is true in these versions
 
 TYPES below has the types. A field that may be null in some version is a std::optional.
 """
@@ -28,6 +30,7 @@ from pathlib import Path
 
 TYPES = {
     "bool": "bool",
+    "flag": "bool",
     "int8": "std::int8_t",
     "int16": "std::int16_t",
     "int32": "std::int32_t",
@@ -49,6 +52,7 @@ class Field:
     is_array: bool = False
     versions: tuple[int, int] = (0, NEVER)
     null_from: int | None = None
+    id_from: int | None = None
     default: str = ""
     fields: list["Field"] = field(default_factory=list)  # of a struct
 
@@ -77,6 +81,8 @@ def parse_field(words: list[str]) -> Field:
     for option in options:
         if option.startswith("null="):
             result.null_from = parse_versions(option.removeprefix("null="))[0]
+        elif option.startswith("id="):
+            result.id_from = parse_versions(option.removeprefix("id="))[0]
         elif option.startswith("default="):
             result.default = option.removeprefix("default=")
         else:
@@ -153,7 +159,12 @@ def definition(struct: Field, head: str) -> str:
         condition = "" if member.versions == (0, NEVER) else "if (codec.in({}, {})) ".format(*member.versions)
         null = "" if member.null_from is None else f", {member.null_from}"
         function = "code_bytes" if member.type == "bytes" else "code"
-        text += f"  {condition}{function}(codec, value.{member.name}{null});\n"
+        if member.type == "flag":
+            text += f"  {condition}if (codec.reads()) value.{member.name} = true;\n"
+        elif member.id_from is not None:
+            text += f"  {condition}code_topic_key(codec, value.{member.name}, {member.id_from});\n"
+        else:
+            text += f"  {condition}{function}(codec, value.{member.name}{null});\n"
     return text + "  codec.tagged_fields();\n}\n\n"
 
 
@@ -188,6 +199,7 @@ def main(arguments: list[str]) -> int:
         + "\n#define SLUICE_KAFKA_APIS(X) " + " ".join(f"X({api.name})" for api in every) + "\n", "utf-8")
     (directory / "messages_generated.cc").write_text(
         f'{HEAD}#include "tools/listeners/kafka/protocol/messages_generated.h"\n'
+        '#include "tools/listeners/kafka/protocol/topic_key.h"\n'
         + in_namespace("".join(map(definitions, every))), "utf-8")
     return 0
 

@@ -4,6 +4,7 @@
 #include <charconv>
 #include <limits>
 #include <optional>
+#include <utility>
 #include <vector>
 
 namespace sluice::kafka {
@@ -14,6 +15,12 @@ using Effect = OptionRule::Effect;
 constexpr std::string_view kLongMax = "9223372036854775807";
 constexpr std::size_t kOptionBytesMax = 1024;
 
+constexpr std::string_view kTimeType = "message.timestamp.type";
+constexpr std::string_view kCompactionLagMax = "max.compaction.lag.ms";
+constexpr std::string_view kRemoteStorage = "remote.storage.enable";
+constexpr std::string_view kUncleanElection = "unclean.leader.election.enable";
+
+/// All of Kafka 2.8 to 4.3. A minimum is the lowest that one of these versions takes.
 constexpr OptionRule kRules[] = {
     {kCleanupPolicy, Type::kList, Effect::kApplied, "delete"},
     {"compression.gzip.level", Type::kInt, Effect::kTuning, "-1", -1},
@@ -22,32 +29,36 @@ constexpr OptionRule kRules[] = {
     {"compression.zstd.level", Type::kInt, Effect::kTuning, "3", -131'072},
     {"delete.retention.ms", Type::kLong, Effect::kTuning, "86400000"},
     {"file.delete.delay.ms", Type::kLong, Effect::kTuning, "60000"},
-    {"flush.messages", Type::kLong, Effect::kTuning, kLongMax, 1},
+    {"flush.messages", Type::kLong, Effect::kTuning, kLongMax},
     {"flush.ms", Type::kLong, Effect::kTuning, kLongMax},
     {"follower.replication.throttled.replicas", Type::kList, Effect::kTuning, ""},
     {"index.interval.bytes", Type::kInt, Effect::kTuning, "4096"},
+    {"internal.segment.bytes", Type::kInt, Effect::kTuning, "", INT32_MIN, /*is_listed=*/false},
     {"leader.replication.throttled.replicas", Type::kList, Effect::kTuning, ""},
     {"local.retention.bytes", Type::kLong, Effect::kTuning, "-2", -2},
     {"local.retention.ms", Type::kLong, Effect::kTuning, "-2", -2},
-    {"max.compaction.lag.ms", Type::kLong, Effect::kFixed, kLongMax},
-    {kMessageBytesMax, Type::kInt, Effect::kApplied, "", 1},
+    {kCompactionLagMax, Type::kLong, Effect::kMissing, kLongMax, 1},
+    {kMessageBytesMax, Type::kInt, Effect::kApplied, ""},
     {"message.downconversion.enable", Type::kBool, Effect::kTuning, "true"},
-    {"message.timestamp.after.max.ms", Type::kLong, Effect::kFixed, kLongMax},
-    {"message.timestamp.before.max.ms", Type::kLong, Effect::kFixed, kLongMax},
-    {"message.timestamp.difference.max.ms", Type::kLong, Effect::kFixed, kLongMax},
-    {"message.timestamp.type", Type::kText, Effect::kFixed, "CreateTime"},
+    {"message.format.version", Type::kText, Effect::kTuning, "3.0-IV1", 0, /*is_listed=*/false},
+    {"message.timestamp.after.max.ms", Type::kLong, Effect::kApplied, kLongMax},
+    {"message.timestamp.before.max.ms", Type::kLong, Effect::kApplied, kLongMax},
+    {"message.timestamp.difference.max.ms", Type::kLong, Effect::kApplied, kLongMax},
+    {kTimeType, Type::kText, Effect::kApplied, "CreateTime"},
     {"min.cleanable.dirty.ratio", Type::kReal, Effect::kTuning, "0.5"},
     {"min.compaction.lag.ms", Type::kLong, Effect::kTuning, "0"},
     {kInSyncMin, Type::kInt, Effect::kTuning, "", 1},
     {"preallocate", Type::kBool, Effect::kTuning, "false"},
-    {"remote.storage.enable", Type::kBool, Effect::kFixed, "false"},
-    {kRetentionBytes, Type::kLong, Effect::kApplied, "", -1},
+    {"remote.log.copy.disable", Type::kBool, Effect::kTuning, "false"},
+    {"remote.log.delete.on.disable", Type::kBool, Effect::kTuning, "false"},
+    {kRemoteStorage, Type::kBool, Effect::kMissing, "false"},
+    {kRetentionBytes, Type::kLong, Effect::kApplied, "", INT64_MIN},
     {kRetentionMs, Type::kLong, Effect::kApplied, "", -1},
     {"segment.bytes", Type::kInt, Effect::kTuning, "1073741824", 14},
-    {"segment.index.bytes", Type::kInt, Effect::kTuning, "10485760", 4},
+    {"segment.index.bytes", Type::kInt, Effect::kTuning, "10485760"},
     {"segment.jitter.ms", Type::kLong, Effect::kTuning, "0"},
     {"segment.ms", Type::kLong, Effect::kTuning, "604800000", 1},
-    {"unclean.leader.election.enable", Type::kBool, Effect::kFixed, "false"},
+    {kUncleanElection, Type::kBool, Effect::kMissing, "false"},
 };
 static_assert(std::ranges::is_sorted(kRules, {}, &OptionRule::name));
 
@@ -81,10 +92,12 @@ void add_item(std::string& list, std::string_view item) {
 
 /// Returns what the value must be, or nothing if it is that.
 std::string expectation(const OptionRule& rule, std::string_view value) {
-  if (rule.name == kCleanupPolicy) {
-    const bool fits = !items_in(value).empty() && list_without(value, "compact,delete").empty();
-    return fits ? "" : "delete, compact or compact,delete";
-  }
+  if (rule.name == kCleanupPolicy)
+    return list_without(value, "compact,delete").empty() ? "" : "delete, compact or compact,delete";
+  if (rule.name == kTimeType)
+    return value == "CreateTime" || value == "LogAppendTime" ? "" : "CreateTime or LogAppendTime";
+  if (rule.name == "message.format.version")
+    return value.find_first_of("0123456789") == 0 ? "" : "a version of Kafka, such as 2.8-IV1";
   if (rule.name == "compression.type") {
     constexpr std::string_view kTypes = "producer, uncompressed, gzip, snappy, lz4, zstd";
     return has_item(kTypes, value) ? "" : "one of " + std::string(kTypes);
@@ -107,6 +120,33 @@ std::optional<std::int64_t> number_of(const TopicOptions& options, std::string_v
   return found == options.end() ? std::nullopt : number_in<std::int64_t>(found->second);
 }
 
+/// Returns true if a listener of 0.3.0 would ignore the setting, and so serve its partitions by
+/// other rules.
+bool needs_format_2(const OptionRule& rule, std::string_view value) {
+  if (rule.name == kMessageBytesMax) return number_in<std::int64_t>(value) == 0;
+  return rule.name.starts_with("message.timestamp.") && value != rule.fallback;
+}
+
+std::string_view without_space(std::string_view text) {
+  while (!text.empty() && static_cast<unsigned char>(text.front()) <= ' ') text.remove_prefix(1);
+  while (!text.empty() && static_cast<unsigned char>(text.back()) <= ' ') text.remove_suffix(1);
+  return text;
+}
+
+std::string in_lower_case(std::string_view text) {
+  std::string result(text);
+  for (char& c : result) c = c >= 'A' && c <= 'Z' ? static_cast<char>(c - 'A' + 'a') : c;
+  return result;
+}
+
+std::string larger_batch_remedy(std::int64_t size_bytes) {
+  constexpr std::int64_t kMib = 1 << 20, kHeaderBytesMax = 128, kMibMax = 16;
+  const std::int64_t mib = (size_bytes + kHeaderBytesMax + kMib - 1) / kMib;
+  if (mib > kMibMax) return "Lower the option: --batch-bytes-max ends at 16MiB";
+  return "Start all nodes with --batch-bytes-max " + std::to_string(mib) +
+         "MiB, or lower the option";
+}
+
 /// In a Retention, 0 means no limit. So the least limit is one unit.
 std::uint64_t limit_of(std::optional<std::int64_t> value, std::uint64_t unit) {
   constexpr std::uint64_t kLimitMax = std::uint64_t{1} << 62;
@@ -125,20 +165,60 @@ const OptionRule* find_option(std::string_view name) {
   return found == std::end(kRules) ? nullptr : found;
 }
 
-std::string option_problem(std::string_view name, std::string_view value, std::size_t voters) {
+std::string stored_name(std::string_view name) {
+  std::string lower = in_lower_case(name);
+  return find_option(lower) != nullptr ? lower : std::string(name);
+}
+
+std::string stored_value(std::string_view name, std::string_view value) {
+  const OptionRule* const rule = find_option(name);
+  if (rule == nullptr) return std::string(value);
+  value = without_space(value);
+  std::string lower = in_lower_case(value);
+  if (name == kTimeType && lower == "createtime") return "CreateTime";
+  if (name == kTimeType && lower == "logappendtime") return "LogAppendTime";
+  if (rule->type == Type::kBool || name == kCleanupPolicy || name == "compression.type")
+    return lower;
+  const bool is_number = rule->type != Type::kText && rule->type != Type::kList;
+  if (is_number && value.starts_with('+') && !value.starts_with("+-")) value.remove_prefix(1);
+  return std::string(value);
+}
+
+std::string option_problem(std::string_view name, std::string_view value, int format) {
   const OptionRule* const rule = find_option(name);
   if (rule == nullptr) return "there is no topic option " + std::string(name.substr(0, 100));
   if (value.size() > kOptionBytesMax)
     return std::string(name) + " is longer than " + std::to_string(kOptionBytesMax) + " bytes";
   const std::string setting = std::string(name) + "=" + std::string(value);
-  if (rule->effect == Effect::kFixed && value != rule->fallback)
-    return setting + " is not supported: the value is always " + std::string(rule->fallback);
   if (const std::string expected = expectation(*rule, value); !expected.empty())
     return setting + " is invalid: the value must be " + expected;
-  if (name == kInSyncMin && number_in<std::size_t>(value) > voters / 2 + 1)
-    return setting + " is not supported: a write waits for a majority, which is " +
-           std::to_string(voters / 2 + 1) + " in this cluster";
+  if (format < 2 && needs_format_2(*rule, value))
+    return setting + " needs version 0.4.0 on all nodes: upgrade them, and run 'sluice upgrade'";
   return {};
+}
+
+std::vector<UnmetOption> unmet_options(const TopicOptions& options, const ClusterLimits& limits) {
+  std::vector<UnmetOption> unmet;
+  for (const auto& [name, value] : options) {
+    const OptionRule* const rule = find_option(name);
+    if (rule == nullptr || value == rule->fallback) continue;
+    const auto add = [&](const std::string& why) {
+      unmet.push_back({rule->name, name + "=" + value + " does not hold: " + why});
+    };
+    const std::int64_t number = number_in<std::int64_t>(value).value_or(0);
+    const std::size_t majority = limits.voters / 2 + 1;
+    if (name == kMessageBytesMax && number > limits.batch_bytes_max)
+      add("the cluster takes " + std::to_string(limits.batch_bytes_max) + " bytes. " +
+          larger_batch_remedy(number));
+    if (name == kInSyncMin && std::cmp_greater(number, majority))
+      add("a write waits for a majority, which is " + std::to_string(majority) +
+          ". Add voters, or lower the option");
+    if (name == kCompactionLagMax && compacts(options))
+      add("Sluice does not compact, so old values stay. Unset the option");
+    if (name == kRemoteStorage) add("all records stay on the nodes' disks. Unset the option");
+    if (name == kUncleanElection) add("only a majority elects a leader. Unset the option");
+  }
+  return unmet;
 }
 
 std::string list_with(std::string_view list, std::string_view items) {
@@ -158,6 +238,11 @@ std::string list_without(std::string_view list, std::string_view items) {
   return result;
 }
 
+bool compacts(const TopicOptions& options) {
+  const auto policy = options.find(kCleanupPolicy);
+  return policy != options.end() && has_item(policy->second, "compact");
+}
+
 bool keeps_everything(const TopicOptions& options) {
   const auto policy = options.find(kCleanupPolicy);
   return policy != options.end() && !has_item(policy->second, "delete");
@@ -170,7 +255,8 @@ Retention retention_of(const TopicOptions& options) {
 }
 
 std::uint32_t batch_bytes_max_of(const TopicOptions& options) {
-  return static_cast<std::uint32_t>(number_of(options, kMessageBytesMax).value_or(0));
+  const std::optional<std::int64_t> size_bytes = number_of(options, kMessageBytesMax);
+  return size_bytes ? static_cast<std::uint32_t>(std::max<std::int64_t>(*size_bytes, 1)) : 0;
 }
 
 /// As in Kafka 3.6 to 3.9, the old option for both directions counts where the new one has no
@@ -182,7 +268,7 @@ TimeRules time_rules(const TopicOptions& options) {
       ms = number_of(options, "message.timestamp.difference.max.ms").value_or(ms);
     return std::max<std::int64_t>(ms, 0);
   };
-  const auto type = options.find("message.timestamp.type");
+  const auto type = options.find(kTimeType);
   return {.log_append_time = type != options.end() && type->second == "LogAppendTime",
           .before_max_ms = limit("message.timestamp.before.max.ms"),
           .after_max_ms = limit("message.timestamp.after.max.ms")};

@@ -5,6 +5,7 @@
 #include <span>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "tools/listeners/kafka/state/time_rules.h"
 #include "tools/listeners/kafka/state/view.h"
@@ -23,14 +24,15 @@ struct OptionRule {
   enum class Type : std::int8_t { kBool = 1, kText = 2, kInt = 3, kLong = 5, kReal = 6, kList = 7 };
   enum class Effect : std::uint8_t {
     kApplied,
-    kTuning,  // it is stored and reported, and changes nothing
-    kFixed,   // another value than the default would change the meaning, and is refused
+    kTuning,   // it is stored and reported, and changes nothing
+    kMissing,  // the same, but Sluice lacks its feature: unmet_options() names it
   };
   std::string_view name;
   Type type{};
   Effect effect{};
   std::string_view fallback;  // empty for a number: the cluster decides
   std::int64_t min = 0;       // of a number
+  bool is_listed = true;      // false: DescribeConfigs has it only if it is set
 };
 
 /// Returns all options, sorted by name.
@@ -38,16 +40,35 @@ struct OptionRule {
 /// Returns nullptr for an unknown name.
 [[nodiscard]] const OptionRule* find_option(std::string_view name);
 
+/// Each returns the spelling that is stored: letters in the case of Kafka's documentation, and no
+/// space around. All other functions expect it, also those of older nodes.
+[[nodiscard]] std::string stored_name(std::string_view name);
+[[nodiscard]] std::string stored_value(std::string_view name, std::string_view value);
+
 /// Returns an empty string if the value is accepted, otherwise a sentence that names the option.
-/// `voters`: of the cluster.
-[[nodiscard]] std::string option_problem(std::string_view name, std::string_view value,
-                                         std::size_t voters);
+/// `format`: View::format.
+[[nodiscard]] std::string option_problem(std::string_view name, std::string_view value, int format);
+
+/// An option that is accepted, so that MirrorMaker can copy its topic, and does not hold.
+struct UnmetOption {
+  std::string_view name;
+  std::string text;  // the setting, the reason and the remedy
+};
+struct ClusterLimits {
+  std::size_t voters = 1;
+  std::uint32_t batch_bytes_max = 0;  // ListenerHost::payload_bytes_max()
+  bool operator==(const ClusterLimits&) const = default;
+};
+[[nodiscard]] std::vector<UnmetOption> unmet_options(const TopicOptions& options,
+                                                     const ClusterLimits& limits);
 
 /// Returns `list` with or without the items of `items`. Both are separated by commas.
 [[nodiscard]] std::string list_with(std::string_view list, std::string_view items);
 [[nodiscard]] std::string list_without(std::string_view list, std::string_view items);
 
-/// Returns true for the policy `compact` without `delete`.
+/// Returns true if the policy has `compact`.
+[[nodiscard]] bool compacts(const TopicOptions& options);
+/// Returns true for a policy without `delete`.
 [[nodiscard]] bool keeps_everything(const TopicOptions& options);
 /// Returns the rule for the groups of a topic.
 [[nodiscard]] Retention retention_of(const TopicOptions& options);

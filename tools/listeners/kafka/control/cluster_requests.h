@@ -1,0 +1,47 @@
+// The admin requests about the cluster: their rights, their lines in the audit log, and their
+// answers.
+//
+//   ElectLeaders                                  `admin` on all groups
+//   DescribeLogDirs, ListPartitionReassignments   `status` on all groups
+//   ACLs                                          they are always refused
+#pragma once
+
+#include <memory>
+#include <string>
+
+#include "engine/listener/listener_host.h"
+#include "tools/listeners/kafka/control/node_calls.h"
+#include "tools/listeners/kafka/control/replicas.h"
+#include "tools/listeners/kafka/control/store.h"
+#include "tools/listeners/kafka/protocol/topics_generated.h"
+
+namespace sluice::kafka {
+
+struct ClusterContext {
+  NodeCalls& calls;
+  const Caller& caller;
+  const ListenerHost& host;
+  const View& view;
+  const Replicas& replicas;
+  NodeId node;
+  const std::string& data_dir;
+};
+
+// Each blocks. It throws Refusal, or another std::runtime_error, if the whole request fails.
+[[nodiscard]] DescribeLogDirsResponse serve(const DescribeLogDirsRequest&, const ClusterContext&);
+[[nodiscard]] ElectLeadersResponse serve(const ElectLeadersRequest&, const ClusterContext&);
+
+/// Every node has every partition, so the answer lists none.
+[[nodiscard]] ListPartitionReassignmentsResponse list_reassignments(const Caller& caller);
+/// Returns the reason for the refusal of an ACL request. Sluice does not translate ACLs: it could
+/// not enforce a rule that denies.
+[[nodiscard]] Refusal acl_refusal(const ListenerHost& host);
+
+// Each returns the answer that refuses a whole request.
+[[nodiscard]] DescribeLogDirsResponse refusal(const DescribeLogDirsRequest&, const Refusal&);
+[[nodiscard]] ElectLeadersResponse refusal(const ElectLeadersRequest&, const Refusal&);
+[[nodiscard]] DescribeAclsResponse refusal(const DescribeAclsRequest&, const Refusal&);
+[[nodiscard]] CreateAclsResponse refusal(const CreateAclsRequest&, const Refusal&);
+[[nodiscard]] DeleteAclsResponse refusal(const DeleteAclsRequest&, const Refusal&);
+
+}  // namespace sluice::kafka

@@ -1,0 +1,47 @@
+// Keeps the Replicas of this node up to date, on a thread of its own. Only a leader knows how far
+// its followers are, and any node answers Metadata. So the thread asks all nodes for their status:
+// often while one is behind, and else every 10 s while clients ask for metadata.
+#pragma once
+
+#include <atomic>
+#include <cstdint>
+#include <map>
+#include <memory>
+#include <mutex>
+#include <string>
+#include <thread>
+#include <vector>
+
+#include "engine/listener/listener_host.h"
+#include "tools/listeners/kafka/control/node_calls.h"
+#include "tools/listeners/kafka/control/replicas.h"
+
+namespace sluice::kafka {
+
+class ReplicaWatch {
+ public:
+  /// `host` must outlive it. `shards`: of this node.
+  ReplicaWatch(const ListenerHost& host, std::uint32_t shards);
+
+  /// Any thread may call it. It does not block.
+  [[nodiscard]] std::shared_ptr<const Replicas> look();
+
+ private:
+  void run(const std::stop_token& stop);
+  void check(const std::vector<NodeId>& connected, const std::stop_token& stop);
+  void publish();
+
+  const ListenerHost& host_;
+  std::mutex mutex_;
+  std::shared_ptr<const Replicas> published_;
+  std::atomic<bool> is_wanted_ = false;  // since the last check
+
+  // Of the thread.
+  Replicas replicas_;
+  std::map<NodeId, std::uint32_t> shards_;
+  std::unique_ptr<NodeCalls> calls_;  // it stays, because each login is a line of the audit log
+  std::string tls_dir_;               // of `calls_`
+  std::jthread thread_;
+};
+
+}  // namespace sluice::kafka
