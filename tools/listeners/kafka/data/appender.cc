@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "tools/listeners/kafka/data/partitions.h"
+#include "wire/idempotent.h"
 
 namespace sluice::kafka {
 namespace {
@@ -43,8 +44,8 @@ BatchRefusal refusal_of(Errc code) {
       return kForgotten;
     case Errc::kInvalidRequest:
       return {ErrorCode::kInvalidRecord, "the log refuses the batch"};
-    case Errc::kVersionInactive:
-      return {ErrorCode::kUnsupportedForMessageFormat, "the cluster waits for 'sluice upgrade'"};
+    case Errc::kVersionInactive:  // the state can know of an upgrade before this node does
+      return {ErrorCode::kNotEnoughReplicas, "the node waits for 'sluice upgrade'"};
     default:  // clients send the batch again after this code
       return {ErrorCode::kNotEnoughReplicas, code_name(code)};
   }
@@ -86,21 +87,21 @@ ProducerEpoch epoch_of(const RecordBatch& batch) {
 
 }  // namespace
 
-void Appender::append(GroupId group, const RecordBatch& batch, Done done) {
-  Appender& home = *all_[logs_.shard_of(group)];
-  if (&home == this) return admit(group, batch, std::move(done));
-  pass_to(home, group, batch, std::move(done));
+void Appender::append(const Destination& to, const RecordBatch& batch, Done done) {
+  Appender& home = *all_[logs_.shard_of(to.group)];
+  if (&home == this) return admit(to, batch, std::move(done));
+  pass_to(home, to, batch, std::move(done));
 }
 
-void Appender::pass_to(Appender& home, GroupId group, const RecordBatch& batch, Done done) {
+void Appender::pass_to(Appender& home, const Destination& to, const RecordBatch& batch, Done done) {
   auto reply = [&home, thread = logs_.thread(),
-                to = std::move(done)](const Appended& result) mutable {
-    home.logs_.post(thread, [finish = std::move(to), result]() mutable { finish(result); });
+                back = std::move(done)](const Appended& result) mutable {
+    home.logs_.post(thread, [finish = std::move(back), result]() mutable { finish(result); });
   };
   Held copy{batch, std::string(text_of(batch.bytes)), std::move(reply)};
-  logs_.post(home.logs_.thread(), [&home, group, held = std::move(copy)]() mutable {
+  logs_.post(home.logs_.thread(), [&home, to, held = std::move(copy)]() mutable {
     held.batch.bytes = slice_of(held.bytes);
-    home.admit(group, held.batch, std::move(held.done));
+    home.admit(to, held.batch, std::move(held.done));
   });
 }
 
@@ -120,14 +121,15 @@ void Appender::store(const LocalEpochAppend& where, RecordBatch batch, OnOutcome
                });
 }
 
-void Appender::admit(GroupId group, const RecordBatch& batch, Done done) {
+void Appender::admit(const Destination& to, const RecordBatch& batch, Done done) {
+  const GroupId group = to.group;
   if (batch.producer_id == -1) {
     if (const ErrorCode error = leadership_error(logs_.view(group)); error != ErrorCode::kNone)
       return done({{error}});
-    return store({.group = group}, batch,
-                 [to = std::move(done)](const client::AppendOutcome& outcome,
-                                        const RecordBatch& header) mutable {
-                   to(appended(outcome, header));
+    return store({.group = group, .counted = to.counted}, batch,
+                 [finish = std::move(done)](const client::AppendOutcome& outcome,
+                                            const RecordBatch& header) mutable {
+                   finish(appended(outcome, header));
                  });
   }
   const ProducerId id(static_cast<std::uint64_t>(batch.producer_id));
@@ -142,9 +144,10 @@ void Appender::admit(GroupId group, const RecordBatch& batch, Done done) {
     std::erase_if(producers_, [](const auto& entry) { return !entry.second.waits; });
     kept_producers_ = producers_.size();
   }
-  ProducerState& state = producers_[{group, id}].state;
-  if (epoch_of(batch) > state.epoch)
-    state.note(epoch_of(batch), batch.base_sequence, steady_clock_ms());
+  Producer& producer = producers_[{group, id}];
+  producer.destination = to;
+  if (epoch_of(batch) > producer.state.epoch)
+    producer.state.note(epoch_of(batch), batch.base_sequence, steady_clock_ms());
   append_idempotent({group, id}, batch, std::move(done), /*confirmed=*/false);
 }
 
@@ -168,11 +171,17 @@ void Appender::append_idempotent(const Key& key, const RecordBatch& batch, Done 
   if (!is_taken || batch.bytes.empty()) return done({refusal_of(step)});
   if (step == ProducerState::Step::kBeginEpoch) {
     hold(producer, batch, std::move(done));
-    return begin_epoch(key, epoch, Sequence(static_cast<std::uint64_t>(batch.base_sequence)));
+    const Sequence zero = producer.destination.remembers ? kIdempotentSequence : Sequence{};
+    return begin_epoch(key, epoch, zero + static_cast<std::uint64_t>(batch.base_sequence));
   }
   const std::optional<Sequence> sequence = widen(batch.base_sequence, producer.next);
   if (!sequence) return done({kOutOfOrder});
-  append_in_epoch(key, batch, *sequence, std::move(done));
+  const LocalEpochAppend where{.group = key.first,
+                               .producer = key.second,
+                               .epoch = epoch,
+                               .sequence = *sequence,
+                               .counted = producer.destination.counted};
+  append_in_epoch(where, batch, std::move(done));
 }
 
 void Appender::hold(Producer& producer, const RecordBatch& batch, Done done) {
@@ -189,7 +198,7 @@ void Appender::ask_position(const Key& key, Term term) {
                   Producer& producer = producers_.at(key);
                   producer.term = term;
                   producer.state.learn(position.epoch);
-                  producer.state.may_be_forgotten = true;
+                  producer.state.may_be_forgotten = outcome.may_have_forgotten;
                   producer.next = position.next;
                   release(key, {});
                 });
@@ -226,11 +235,10 @@ void Appender::release(const Key& key, const BatchRefusal& refusal) {
   }
 }
 
-void Appender::append_in_epoch(const Key& key, const RecordBatch& batch, Sequence sequence,
-                               Done done) {
-  const LocalEpochAppend where{key.first, key.second, epoch_of(batch), sequence};
+void Appender::append_in_epoch(const LocalEpochAppend& where, const RecordBatch& batch, Done done) {
+  const Key key{where.group, where.producer};
   store(where, batch,
-        [this, key, end = sequence + batch.records, size_bytes = batch.bytes.size(),
+        [this, key, end = where.sequence + batch.records, size_bytes = batch.bytes.size(),
          to = std::move(done)](const client::AppendOutcome& outcome,
                                const RecordBatch& header) mutable {
           if (outcome.code == Errc::kUnknownProducer)

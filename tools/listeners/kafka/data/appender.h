@@ -2,7 +2,7 @@
 //
 // The id is the same. Sluice's epoch is Kafka's + 1. Kafka's sequence has 31 bits and wraps, and
 // Sluice's has 64. So before a producer's first batch in each term, the appender asks the log for
-// its position. Its batches wait meanwhile, and keep their order.
+// its position. Its batches wait meanwhile, and keep their order. producer_state.h has the rules.
 //
 // Each shard has one. All batches of a partition pass the appender of the partition's shard, which
 // admits and orders them. Batches from one thread arrive there in the order of their calls.
@@ -39,6 +39,13 @@ namespace sluice::kafka {
   return std::chrono::system_clock::now().time_since_epoch() / std::chrono::milliseconds(1);
 }
 
+struct Destination {
+  GroupId group{};
+  bool counted = false;  // LocalEpochAppend::counted
+  /// The cluster can remember a producer for a day (wire/idempotent.h).
+  bool remembers = false;
+};
+
 struct Appended {
   BatchRefusal refusal{};
   client::AppendOutcome outcome{};  // without a refusal: it says where the batch is
@@ -60,7 +67,7 @@ class Appender {
   ///
   /// If `batch.has_one_time()`, it gets the time at which it enters the log. Its bytes need not
   /// have that attribute yet.
-  void append(GroupId group, const RecordBatch& batch, Done done);
+  void append(const Destination& to, const RecordBatch& batch, Done done);
 
  private:
   using Key = std::pair<GroupId, ProducerId>;
@@ -72,20 +79,21 @@ class Appender {
   struct Producer {
     Term term{};  // in which the next two fields hold; 0: ask the log
     ProducerState state{};
-    Sequence next{};     // as far as batches are acknowledged
-    bool waits = false;  // for log_end() or begin_epoch()
+    Sequence next{};            // as far as batches are acknowledged
+    Destination destination{};  // of its last batch
+    bool waits = false;         // for log_end() or begin_epoch()
     std::vector<Held> held{};
   };
 
-  void pass_to(Appender& home, GroupId group, const RecordBatch& batch, Done done);
-  void admit(GroupId group, const RecordBatch& batch, Done done);
+  void pass_to(Appender& home, const Destination& to, const RecordBatch& batch, Done done);
+  void admit(const Destination& to, const RecordBatch& batch, Done done);
   /// `confirmed`: a majority has just answered about this producer.
   void append_idempotent(const Key& key, const RecordBatch& batch, Done done, bool confirmed);
   void hold(Producer& producer, const RecordBatch& batch, Done done);
   void ask_position(const Key& key, Term term);
   void begin_epoch(const Key& key, ProducerEpoch epoch, Sequence first);
   void release(const Key& key, const BatchRefusal& refusal);
-  void append_in_epoch(const Key& key, const RecordBatch& batch, Sequence sequence, Done done);
+  void append_in_epoch(const LocalEpochAppend& where, const RecordBatch& batch, Done done);
   void refuse_forgotten(const Key& key, const RecordBatch& batch, Done done);
   /// Passes the batch to the log. `done` gets the outcome, and the batch without its bytes.
   template <class OnOutcome>

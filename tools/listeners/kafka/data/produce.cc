@@ -2,8 +2,10 @@
 
 #include <memory>
 #include <utility>
+#include <vector>
 
 #include "tools/listeners/kafka/data/partitions.h"
+#include "tools/listeners/kafka/state/offset_numbers.h"
 
 namespace sluice::kafka {
 namespace {
@@ -25,10 +27,9 @@ struct Production {
     if (!refusal.why.empty()) result.error_message.emplace(refusal.why);
     refused |= refusal.code != ErrorCode::kNone;
   }
-  void note(ProduceResponse::Partition& result, const Validation& validation,
+  void note(ProduceResponse::Partition& result, const std::vector<RecordError>& errors,
             const RecordRules& rules) {
-    note(result, validation.refusal);
-    for (const RecordError& error : validation.errors) {
+    for (const RecordError& error : errors) {
       if (record_errors++ >= kRecordErrorsMax) return;
       result.record_errors.push_back(
           {static_cast<std::int32_t>(error.position), error.text(rules)});
@@ -37,8 +38,7 @@ struct Production {
   void note(ProduceResponse::Partition& result, const Appended& appended, TopicFormat format) {
     note(result, appended.refusal);
     if (appended.refusal.code != ErrorCode::kNone) return;
-    (void)format;
-    result.base_offset = appended.outcome.index == Index{} ? -1 : offset_of(appended.outcome.index);
+    result.base_offset = base_offset_of(format, appended.outcome);
     result.log_append_time_ms = appended.time_ms;
   }
   void close_one() {
@@ -87,8 +87,8 @@ RecordRules rules_of(const Topic& topic) {
 }
 
 /// Appends a batch that has passed, with the right time in its header.
-void append_valid(Appender& appender, GroupId group, RecordBatch batch, const RecordRules& rules,
-                  std::int64_t max_time_ms, Appender::Done done) {
+void append_valid(Appender& appender, const Destination& to, RecordBatch batch,
+                  const RecordRules& rules, std::int64_t max_time_ms, Appender::Done done) {
   std::string corrected;
   if (rules.log_append_time) {
     batch.attributes |= RecordBatch::kLogAppendTime;
@@ -98,29 +98,28 @@ void append_valid(Appender& appender, GroupId group, RecordBatch batch, const Re
     corrected = with_new_times(batch);
     batch.bytes = slice_of(corrected);
   }
-  appender.append(group, batch, std::move(done));
+  appender.append(to, batch, std::move(done));
 }
 
 /// The checks run on the connection's thread, while the bytes are in its cache, and before the
 /// batch enters the queue of its partition.
 void take_batch(const std::shared_ptr<Production>& production, ProduceResponse::Partition& result,
-                const Partition& partition, const RecordBatch& sent, const RecordRules& rules,
+                const Destination& to, const RecordBatch& sent, const RecordRules& rules,
                 BatchChecker& checker, Appender& appender) {
   ++production->open;
-  checker.check(partition.group, sent, rules, production->budget,
-                [production, &result, partition, rules, &appender](const RecordBatch& batch,
-                                                                   const Validation& validation) {
-                  if (validation.refusal.code != ErrorCode::kNone) {
-                    production->note(result, validation, rules);
-                    return production->close_one();
-                  }
-                  append_valid(
-                      appender, partition.group, batch, rules, validation.max_time_ms,
-                      [production, &result, format = partition.format](const Appended& appended) {
-                        production->note(result, appended, format);
-                        production->close_one();
-                      });
-                });
+  auto answer = [production, &result, counted = to.counted](const Appended& appended) {
+    production->note(result, appended, counted ? TopicFormat::kNew : TopicFormat::kOld);
+    production->close_one();
+  };
+  // `answer` keeps the production alive.
+  auto go_on = [&whole = *production, &result, to, rules, &appender, done = std::move(answer)](
+                   const RecordBatch& batch, const Validation& validation) mutable {
+    if (validation.refusal.code == ErrorCode::kNone)
+      return append_valid(appender, to, batch, rules, validation.max_time_ms, std::move(done));
+    whole.note(result, validation.errors, rules);
+    done({validation.refusal});
+  };
+  checker.check(to.group, sent, rules, production->budget, std::move(go_on));
 }
 
 }  // namespace
@@ -169,7 +168,10 @@ void produce(ProduceRequest request, const Call& call, const View* view, const L
         continue;
       }
       if (!rules) rules = rules_of(topic.topic());
-      take_batch(production, result, *found.partition, *batch, *rules, checker, appender);
+      const Destination to{.group = found.partition->group,
+                           .counted = found.partition->format == TopicFormat::kNew,
+                           .remembers = view->format >= 2};
+      take_batch(production, result, to, *batch, *rules, checker, appender);
     }
   }
   production->close_one();
