@@ -36,6 +36,12 @@ class History:
     retention_s: dict = dataclasses.field(default_factory=dict)  # by topic
     logs: dict = dataclasses.field(default_factory=dict)  # {place: {offset: value}} when all producers have ended
     logs_read: float = math.inf
+    gapless: set = dataclasses.field(default_factory=set)  # the topics of the new format
+    # {topic: a time between its deletion and its second creation}. `logs` has the second topic.
+    deleted: dict = dataclasses.field(default_factory=dict)
+    # Producers that have given records up. They send the others again in a new epoch, which no broker can recognize.
+    gave_up: set = dataclasses.field(default_factory=set)
+    epochs: dict = dataclasses.field(default_factory=dict)  # {(place, offset): (producer id, epoch)} of `logs`
 
 
 class Checker:
@@ -43,13 +49,14 @@ class Checker:
 
     RULES = ("one_record_at_an_offset", "nothing_invented", "nothing_lost", "nothing_doubled", "producer_order",
              "consumer_order", "consumer_skips_nothing", "group_skips_nothing", "start_deletes_nothing_living",
-             "end_covers_acks", "no_commit_overwritten")
+             "end_covers_acks", "no_commit_overwritten", "no_gaps")
 
     def __init__(self, history):
         self.history = history
         self.sent = {send.value: send for send in history.sends}
         self.reads = [read for read in history.reads if read.place]
-        self.acks = [ack for ack in history.acks if ack.offset >= 0]
+        self.binding_acks = [ack for ack in history.acks if not self.may_be_in_deleted_topic(ack)]
+        self.acks = [ack for ack in self.binding_acks if ack.offset >= 0]
         # Deleted records are known from the acks and the reads.
         self.sightings = [(place, offset, value) for place, log in history.logs.items() for offset, value in log.items()]
         self.sightings += [(seen.place, seen.offset, seen.value) for seen in self.acks + self.reads]
@@ -61,6 +68,9 @@ class Checker:
     def mistakes(self):
         """{rule: sentences} of the rules that are broken."""
         return {rule: found for rule in self.RULES if (found := list(getattr(self, rule)()))}
+
+    def may_be_in_deleted_topic(self, ack):
+        return ack.value in self.sent and self.sent[ack.value].time < self.history.deleted.get(ack.place[0], -math.inf)
 
     def lives(self, place, offset, time):
         """True if neither a trim nor the retention allowed the deletion of a record at this time."""
@@ -107,7 +117,7 @@ class Checker:
                     yield f"{self.known[place][offset]} was at {offset} of {place}, and is lost"
         seen = {value for _, _, value in self.sightings}
         trimmed = {trim.place[0] for trim in history.trims}
-        for ack in history.acks:
+        for ack in self.binding_acks:
             if ack.value not in seen and ack.place[0] not in trimmed and not self.expired(self.sent[ack.value], history.logs_read):
                 yield f"{ack.value} was acknowledged, and is lost"
 
@@ -115,23 +125,23 @@ class Checker:
         for offset in self.offsets[place]:
             send = self.sent.get(self.known[place][offset])
             if send and send.idempotent:
-                yield offset, send
+                yield offset, send, self.history.epochs.get((place, offset)) if send.producer in self.history.gave_up else None
 
     def nothing_doubled(self):
         first = {}
         for place in self.offsets:
-            for offset, send in self.idempotent(place):
-                if first.setdefault(send.value, (place, offset)) != (place, offset):
-                    yield f"{send.value} is at {first[send.value]} and at {(place, offset)}"
+            for offset, send, epoch in self.idempotent(place):
+                if first.setdefault((send.value, epoch), (place, offset)) != (place, offset):
+                    yield f"{send.value} is at {first[send.value, epoch]} and at {(place, offset)}"
 
     def producer_order(self):
         number = {send.value: position for position, send in enumerate(self.history.sends)}
         for place in self.offsets:
             last = {}
-            for offset, send in self.idempotent(place):
-                if number[send.value] < number[last.get(send.producer, send.value)]:
-                    yield f"{send.value} at {offset} of {place} follows {last[send.producer]}"
-                last[send.producer] = send.value
+            for offset, send, epoch in self.idempotent(place):
+                if number[send.value] < number[last.get((send.producer, epoch), send.value)]:
+                    yield f"{send.value} at {offset} of {place} follows {last[send.producer, epoch]}"
+                last[send.producer, epoch] = send.value
 
     def consumer_order(self):
         for before, read in self.steps():
@@ -189,3 +199,11 @@ class Checker:
                 if later.offset > answer.offset and later.acked < answer.asked and not overtaken:
                     yield f"the committed offset was {answer.offset} after node {later.node} acknowledged {later.offset}"
                     break
+
+    def no_gaps(self):
+        """In the new format, a log has a record at each offset from its start on."""
+        for place, log in self.history.logs.items():
+            if place[0] in self.history.gapless and log:
+                start = max((start.offset for start in self.history.starts if start.place == place), default=0)
+                if missing := [offset for offset in range(min(start, *log), max(log)) if offset not in log]:
+                    yield f"{place} has no records at {missing[:5]}"

@@ -38,6 +38,8 @@ def with_log(log, **changes):
 WITHOUT_B = {"reads": reads(1, 5, 6), "logs": {P: {5: "c", 6: "d"}}}
 PLAIN = [send._replace(idempotent=False) for send in good().sends]
 SKIPPED = {"consumer_skips_nothing", "group_skips_nothing"}
+RESENT, REPEATED = {1: "a", 2: "b", 3: "c", 4: "b"}, {"nothing_doubled", "producer_order"}
+EPOCHS = {(P, offset): (7, offset // 4) for offset in RESENT}
 
 CASES = [
     (set(), good()),
@@ -66,6 +68,16 @@ CASES = [
     ({"end_covers_acks"}, doctored(ends=[Bound(6, 7, P, 6)])),
     *(({"no_commit_overwritten"}, doctored(committed=[Committed(4, offset)])) for offset in (-1, 1, 2, 9)),
     (set(), doctored(commits=[Commit(1, 2, math.inf), Commit(1, 3, 3)], committed=[Committed(4, 2)])),
+    ({"no_gaps"}, doctored(gapless={"t"})),
+    ({"no_gaps"}, with_log({1: "a", 2: "b"}, gapless={"t"}, starts=[])),
+    (set(), with_log({1: "a", 2: "b"}, gapless={"t"})),
+    # Only a producer that gave records up may repeat others, and only in a new epoch.
+    (set(), with_log(RESENT, epochs=EPOCHS, gave_up={"producer"})),
+    (REPEATED, with_log(RESENT, epochs=EPOCHS)),
+    (REPEATED, with_log(RESENT, epochs=dict.fromkeys(EPOCHS, (7, 0)), gave_up={"producer"})),
+    # The deletion of a topic excuses only the records that were sent before it.
+    (set(), doctored(logs={P: {5: "c", 6: "d"}}, reads=[], deleted={"t": 2.5})),
+    ({"nothing_lost"}, doctored(logs={P: {5: "c", 6: "d"}}, reads=[], deleted={"t": 1.5})),
 ]
 
 
