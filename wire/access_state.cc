@@ -15,6 +15,25 @@ namespace {
 
 using Builder = flatbuffers::FlatBufferBuilder;
 constexpr std::size_t kVerifierBytes = sizeof(Salt) + 2 * sizeof(Key);
+/// Added to the kind of a change that has name grants.
+constexpr std::uint8_t kKindWithNames = 128;
+
+auto put(Builder& out, const std::vector<NameGrant>& grants) {
+  std::vector<flatbuffers::Offset<wire::AccessNameGrant>> tables;
+  for (const NameGrant& grant : grants) {
+    const auto name = out.CreateVector(reinterpret_cast<const std::uint8_t*>(grant.name.data()),
+                                       grant.name.size());
+    tables.push_back(wire::CreateAccessNameGrant(out, static_cast<std::uint8_t>(grant.kind), name,
+                                                 grant.is_prefix, grant.rights));
+  }
+  return out.CreateVector(tables);
+}
+
+auto put(Builder& out, const Sha512Keys& from, bool with_secrets) {
+  std::array<std::uint8_t, 2 * sizeof(LongKey)> keys{};
+  std::ranges::copy(from.server_key, std::ranges::copy(from.stored_key, keys.data()).out);
+  return out.CreateVector(keys.data(), with_secrets ? keys.size() : 0);
+}
 
 auto put(Builder& out, const User& user, bool with_secrets) {
   std::vector<wire::AccessGrant> grants;
@@ -28,9 +47,11 @@ auto put(Builder& out, const User& user, bool with_secrets) {
   const auto list = grants.empty() ? 0 : out.CreateVectorOfStructs(grants);
   const auto verifier =
       with_secrets && from.iterations != 0 ? out.CreateVector(keys.data(), keys.size()) : 0;
-  return wire::CreateAccessUser(out, name, list, user.limits.bytes_per_s,
-                                user.limits.requests_per_s, user.limits.connections,
-                                from.iterations, verifier, with_secrets ? user.added : 0);
+  const auto names = user.name_grants.empty() ? 0 : put(out, user.name_grants);
+  const auto sha_512 = from.sha_512 ? put(out, *from.sha_512, with_secrets) : 0;
+  return wire::CreateAccessUser(
+      out, name, list, user.limits.bytes_per_s, user.limits.requests_per_s, user.limits.connections,
+      from.iterations, verifier, with_secrets ? user.added : 0, names, sha_512);
 }
 
 auto put(Builder& out, const State& state, bool with_secrets) {
@@ -50,9 +71,29 @@ std::vector<std::byte> finish(Builder& out, auto root) {
   return {bytes.begin(), bytes.end()};
 }
 
+/// Clients get an empty vector for these keys, and none for the others.
+bool take(const wire::AccessUser& from, Sha512Keys& keys) {
+  const auto& bytes = *from.sha_512_keys();
+  if (from.keys() == nullptr) return bytes.size() == 0;
+  if (bytes.size() != 2 * sizeof(LongKey)) return false;
+  std::memcpy(keys.stored_key.data(), bytes.data(), sizeof(LongKey));
+  std::memcpy(keys.server_key.data(), bytes.data() + sizeof(LongKey), sizeof(LongKey));
+  return true;
+}
+
+bool take(const wire::AccessNameGrant& from, NameGrant& grant) {
+  if (from.name() == nullptr || from.name()->size() > NameGrant::kNameBytesMax) return false;
+  grant = {from.rights(), NameKind{from.kind()},
+           std::string(reinterpret_cast<const char*>(from.name()->data()), from.name()->size()),
+           from.is_prefix()};
+  return grant.rights != 0 && grant.rights <= Grant::kAnyRight && from.kind() != 0 &&
+         (grant.is_prefix || !grant.name.empty());
+}
+
 bool take(const wire::AccessUser& from, Verifier& verifier) {
   verifier.iterations = from.iterations();
-  if (from.iterations() == 0) return from.keys() == nullptr;
+  if (from.iterations() == 0) return from.keys() == nullptr && from.sha_512_keys() == nullptr;
+  if (from.sha_512_keys() != nullptr && !take(from, verifier.sha_512.emplace())) return false;
   if (from.iterations() < kIterationsLeast || from.iterations() > kIterationsMax) return false;
   if (from.keys() == nullptr) return true;
   if (from.keys()->size() != kVerifierBytes) return false;
@@ -76,6 +117,12 @@ bool take(const wire::AccessUser& from, User& user) {
       user.grants.push_back({grant->rights(), grant->first(), grant->last()});
     }
   }
+  if (from.name_grants() != nullptr) {
+    if (from.name_grants()->size() > kNameGrantsMax) return false;
+    for (const wire::AccessNameGrant* grant : *from.name_grants()) {
+      if (!take(*grant, user.name_grants.emplace_back())) return false;
+    }
+  }
   return take(from, user.verifier);
 }
 
@@ -83,12 +130,17 @@ bool take_users(const wire::AccessState& from, std::vector<User>& users) {
   if (from.users() == nullptr) return true;
   if (from.users()->size() > kUsersMax) return false;
   const auto overlap = [](const Grant& one, const Grant& next) { return one.last >= next.first; };
-  std::size_t grants = 0;
+  std::size_t grants = 0, name_grants = 0;
   for (const wire::AccessUser* each : *from.users()) {
     User& user = users.emplace_back();
     if (!take(*each, user)) return false;
     grants += user.grants.size();
-    if (grants > kGrantsMax) return false;
+    name_grants += user.name_grants.size();
+    if (grants > kGrantsMax || name_grants > kNameGrantsMax) return false;
+    if (std::ranges::adjacent_find(user.name_grants, std::greater_equal(), key_of) !=
+        user.name_grants.end()) {
+      return false;
+    }
     if (std::ranges::adjacent_find(user.grants, overlap) != user.grants.end()) return false;
   }
   return std::ranges::adjacent_find(users, std::greater_equal(), &User::name) == users.end();
@@ -110,18 +162,34 @@ bool take(const wire::AccessState& from, State& state) {
   return state.mark.makes_sense() && take_users(from, state.users);
 }
 
+/// A state may have the kinds of names of a later version. A change may not: nothing would check
+/// such a right.
+bool takes_names(const Change& change) {
+  using enum AccessChangeKind;
+  const auto is_known = [](const NameGrant& grant) {
+    return grant.kind <= NameKind::kTransactionalId;
+  };
+  return (change.kind == kAdd || change.kind == kGrant || change.kind == kRevoke) &&
+         std::ranges::all_of(change.user.name_grants, is_known);
+}
+
 bool take(const wire::AccessChange& from, Change& change) {
-  change.kind = static_cast<AccessChangeKind>(from.kind());
+  const bool has_names = from.kind() >= kKindWithNames;
+  change.kind = static_cast<AccessChangeKind>(from.kind() % kKindWithNames);
   change.token = from.token();
-  if (change.token == 0) return false;
-  if (change.kind == kExportUsers) return true;
+  if (change.token == 0 || (has_names && !takes_names(change))) return false;
+  if (change.kind == kExportUsers) {
+    change.keeps_names = from.keeps_names();
+    return true;
+  }
   if (change.kind == AccessChangeKind::kMode) {
     change.mode = static_cast<AccessMode>(from.mode());
     return change.mode >= AccessMode::kOpen && change.mode <= AccessMode::kSecure;
   }
   return change.kind > AccessChangeKind::kMode && change.kind <= AccessChangeKind::kPassword &&
          from.user() != nullptr && take(*from.user(), change.user) &&
-         (from.user()->iterations() == 0 || from.user()->keys() != nullptr);
+         (from.user()->iterations() == 0 || from.user()->keys() != nullptr) &&
+         (has_names ? takes_names(change) : change.user.name_grants.empty());
 }
 
 bool take(const wire::AccessCopy& from, Copy& copy) {
@@ -135,7 +203,8 @@ Result<Value> decode(std::span<const std::byte> bytes) {
   std::vector<std::uint64_t> aligned(bytes.size() / 8 + 1);
   if (!bytes.empty()) std::memcpy(aligned.data(), bytes.data(), bytes.size());
   const auto* const begin = reinterpret_cast<const std::uint8_t*>(aligned.data());
-  flatbuffers::Verifier verifier(begin, bytes.size(), /*max_depth=*/8, 4 * kUsersMax);
+  flatbuffers::Verifier verifier(begin, bytes.size(), /*max_depth=*/8,
+                                 4 * kUsersMax + 2 * kNameGrantsMax);
   Value value;
   if (!verifier.VerifyBuffer<Table>(nullptr) || !take(*flatbuffers::GetRoot<Table>(begin), value)) {
     return fail(Errc::kBadContent);
@@ -150,13 +219,26 @@ const User* State::find(std::string_view name) const {
   return at != users.end() && at->name == name ? &*at : nullptr;
 }
 
+bool has_name_grants(const State& state) {
+  return std::ranges::any_of(state.users,
+                             [](const User& user) { return !user.name_grants.empty(); });
+}
+
+bool needs_named_rights(const State& state) {
+  return has_name_grants(state) || std::ranges::any_of(state.users, [](const User& user) {
+           return user.verifier.sha_512.has_value();
+         });
+}
+
 std::vector<std::byte> encode(const Change& change) {
   Builder out;
   const bool has_user = change.kind != AccessChangeKind::kMode && change.kind != kExportUsers;
   const auto user = !has_user ? 0 : put(out, change.user, /*with_secrets=*/true);
-  return finish(out,
-                wire::CreateAccessChange(out, static_cast<std::uint8_t>(change.kind), change.token,
-                                         static_cast<std::uint8_t>(change.mode), user));
+  auto kind = static_cast<std::uint8_t>(change.kind);
+  if (has_user && !change.user.name_grants.empty()) kind |= kKindWithNames;
+  return finish(
+      out, wire::CreateAccessChange(out, kind, change.token, static_cast<std::uint8_t>(change.mode),
+                                    user, change.kind == kExportUsers && change.keeps_names));
 }
 
 std::vector<std::byte> encode(const Copy& copy) {
@@ -172,6 +254,7 @@ std::vector<std::byte> encode_for_client(const State& state) {
 }
 
 Result<Change> decode_change(std::span<const std::byte> bytes) {
+  if (bytes.size() > kStateBytesMax) return fail(Errc::kBadContent);
   return decode<wire::AccessChange, Change>(bytes);
 }
 

@@ -13,13 +13,14 @@
 namespace sluice::access {
 namespace {
 using Header = std::array<std::uint64_t, 2>;
-constexpr std::uint64_t kMagicAndVersion = 0x01'41554C53;
+constexpr std::uint64_t kMagicAndVersion1 = 0x01'41554C53, kMagicAndVersion2 = 0x02'41554C53;
 constexpr std::uint64_t kFileBytesMax = 2u << 20;
 }  // namespace
 
 std::vector<std::byte> encode_file(const Copy& copy) {
   const std::vector<std::byte> content = encode(copy);
-  const Header header = {kMagicAndVersion, checksum(content)};
+  const bool has_names = has_name_grants(copy.current) || has_name_grants(copy.offer);
+  const Header header = {has_names ? kMagicAndVersion2 : kMagicAndVersion1, checksum(content)};
   std::vector<std::byte> bytes(sizeof header + content.size());
   std::ranges::copy(content,
                     std::ranges::copy(std::as_bytes(std::span(header)), bytes.begin()).out);
@@ -29,7 +30,8 @@ std::vector<std::byte> encode_file(const Copy& copy) {
 Result<Copy> decode_file(std::span<const std::byte> bytes) {
   Header header{};
   if (bytes.size() >= sizeof header) std::memcpy(header.data(), bytes.data(), sizeof header);
-  if (header[0] != kMagicAndVersion) return fail(Errc::kBadMagic);
+  if (header[0] != kMagicAndVersion1 && header[0] != kMagicAndVersion2)
+    return fail(Errc::kBadMagic);
   if (header[1] != checksum(bytes.subspan(sizeof header))) return fail(Errc::kBadChecksum);
   return decode_copy(bytes.subspan(sizeof header));
 }

@@ -1,8 +1,11 @@
 // The file `access` of a data directory. A cluster that has always been open has none.
 //
-//   0  "SLUA", the version 1, three zeros
+//   0  "SLUA", the version, three zeros
 //   8  XXH3-64 of the rest
 //  16  an AccessCopy (wire/access.fbs)
+//
+// The version is 2 if a user has name grants, and else 1. A backup has such a file too, and the
+// restore of Sluice 0.3.0 would drop these grants silently.
 #pragma once
 
 #include <cstddef>

@@ -5,6 +5,7 @@
 #include <iterator>
 
 #include "wire/access_export.h"
+#include "wire/printable.h"
 
 namespace sluice::access {
 namespace {
@@ -18,8 +19,13 @@ void change_user(User& user, const Change& change) {
   if (is_new || change.kind == kGrant) {
     std::ranges::copy(change.user.grants, std::back_inserter(user.grants));
     user.grants = combine(user.grants);
+    std::ranges::copy(change.user.name_grants, std::back_inserter(user.name_grants));
+    user.name_grants = combine_names(user.name_grants);
   }
-  if (change.kind == kRevoke) user.grants = combine(user.grants, change.user.grants);
+  if (change.kind == kRevoke) {
+    user.grants = combine(user.grants, change.user.grants);
+    user.name_grants = combine_names(user.name_grants, change.user.name_grants);
+  }
   if (is_new || change.kind == kPassword) user.verifier = change.user.verifier;
   if (!is_new && change.kind != kLimits) return;
   for (const auto limit :
@@ -29,10 +35,35 @@ void change_user(User& user, const Change& change) {
   }
 }
 
+bool is_admin_somewhere(const User& user) {
+  const auto has_admin = [](const auto& grant) { return (grant.rights & Grant::kAdmin) != 0; };
+  return std::ranges::any_of(user.grants, has_admin) ||
+         std::ranges::any_of(user.name_grants, has_admin);
+}
+
+std::string problem_of_size(const State& next) {
+  std::size_t grants = 0, name_grants = 0;
+  for (const User& user : next.users) {
+    grants += user.grants.size();
+    name_grants += user.name_grants.size();
+  }
+  if (next.users.size() > kUsersMax || grants > kGrantsMax) {
+    return "a cluster has at most " + std::to_string(kUsersMax) + " users, with " +
+           std::to_string(kGrantsMax) + " ranges of groups in all: remove some first";
+  }
+  if (name_grants > kNameGrantsMax ||
+      (name_grants > 0 && encode(Copy{next}).size() > kStateBytesMax)) {
+    return "a cluster has rights on at most " + std::to_string(kNameGrantsMax) +
+           " names and prefixes, and " + std::to_string(kStateBytesMax >> 10) +
+           " KiB of users and rights: revoke some first, or use prefixes";
+  }
+  return {};
+}
+
 std::string problem_of_users(const State& next, const Proof& by) {
   const User* const anonymous = next.find(kAnonymous);
   if (anonymous == nullptr) return "the user anonymous stays: revoke its rights instead";
-  if (Rights{{}, anonymous->grants}.on_some(Grant::kAdmin) || anonymous->verifier.iterations != 0) {
+  if (is_admin_somewhere(*anonymous) || anonymous->verifier.iterations != 0) {
     return "the user anonymous is never an admin, and has no password";
   }
   if (std::ranges::none_of(next.users, is_admin)) {
@@ -43,20 +74,39 @@ std::string problem_of_users(const State& next, const Proof& by) {
   if (!by.is_node && (asker == nullptr || !is_admin(*asker))) {
     return "an admin cannot take its own right away: let another admin do it";
   }
-  std::size_t grants = 0;
-  for (const User& user : next.users) grants += user.grants.size();
-  if (next.users.size() > kUsersMax || grants > kGrantsMax) {
-    return "a cluster has at most " + std::to_string(kUsersMax) + " users, with " +
-           std::to_string(kGrantsMax) + " ranges of groups in all: remove some first";
-  }
-  return {};
+  return problem_of_size(next);
 }
 
 /// True if the user keeps a revoked right, because `admin` includes it.
 bool stays_admin(const User& user, const Change& revoke) {
   std::vector<Grant> admin = revoke.user.grants;
   for (Grant& grant : admin) grant.rights = Grant::kAdmin;
-  return combine(user.grants, admin) != user.grants;
+  std::vector<NameGrant> admin_of_names = revoke.user.name_grants;
+  for (NameGrant& grant : admin_of_names) grant.rights = Grant::kAdmin;
+  return combine(user.grants, admin) != user.grants ||
+         combine_names(user.name_grants, admin_of_names) != user.name_grants;
+}
+
+/// Returns the grant by which the user keeps a revoked right, or nullptr. A prefix cannot have an
+/// exception.
+const NameGrant* shorter_prefix(const User& user, const Change& revoke) {
+  const Rights rest{.name_grants = user.name_grants};
+  for (const NameGrant& revoked : revoke.user.name_grants) {
+    if (!rest.on_name(revoked.kind, revoked.name, revoked.rights)) continue;
+    for (const NameGrant& grant : user.name_grants) {
+      if (covers(grant, revoked) && (grant.rights & (revoked.rights | Grant::kAdmin)) != 0)
+        return &grant;
+    }
+  }
+  return nullptr;
+}
+
+std::string rights_text(std::uint32_t rights) {
+  std::string text;
+  for (std::size_t bit = 0; bit < kRightNames.size(); ++bit) {
+    if ((rights >> bit & 1) != 0) text.append(text.empty() ? "" : ",").append(kRightNames[bit]);
+  }
+  return text;
 }
 
 std::expected<State, std::string> change_mode(State next, AccessMode mode, const Proof& by) {
@@ -96,21 +146,33 @@ std::expected<State, std::string> apply(const State& now, const Change& change, 
   if (change.kind == kRevoke && stays_admin(*user, change)) {
     return std::unexpected(name + " is admin there, which includes every right: revoke that too");
   }
+  if (const NameGrant* const kept =
+          change.kind == kRevoke ? shorter_prefix(*user, change) : nullptr) {
+    return std::unexpected(name + " keeps this right by '" + describe(*kept) +
+                           "': revoke that, and grant what should stay");
+  }
   if (change.kind == kRemove) next.users.erase(user);
   if (auto why = problem_of_users(next, by); !why.empty()) return std::unexpected(why);
   return next;
 }
 
 std::string describe(const Grant& grant) {
-  std::string text;
-  for (std::size_t bit = 0; bit < kRightNames.size(); ++bit) {
-    if ((grant.rights >> bit & 1) != 0)
-      text.append(text.empty() ? "" : ",").append(kRightNames[bit]);
-  }
+  std::string text = rights_text(grant.rights);
   if (grant.first == 0 && grant.last == Grant::kLastGroup) return text + " on all";
   text += " on " + std::to_string(grant.first);
   if (grant.last == grant.first) return text;
   return text + "-" + (grant.last == Grant::kLastGroup ? "" : std::to_string(grant.last));
+}
+
+std::string name_of(NameKind kind) {
+  const auto number = static_cast<std::size_t>(kind);
+  return number - 1 < kNameKindNames.size() ? std::string(kNameKindNames[number - 1])
+                                            : "kind_" + std::to_string(number);
+}
+
+std::string describe(const NameGrant& grant) {
+  return rights_text(grant.rights) + " on " + name_of(grant.kind) + " " +
+         printable(grant.name, kNoticeBytesMax) + (grant.is_prefix ? "*" : "");
 }
 
 std::string describe(const Change& change) {
@@ -122,6 +184,7 @@ std::string describe(const Change& change) {
   text += change.user.name;
   if (change.user.verifier.iterations != 0) text += " with a password";
   for (const Grant& grant : combine(change.user.grants)) text += " " + describe(grant);
+  for (const NameGrant& grant : change.user.name_grants) text += " " + describe(grant);
   const auto add = [&](const char* name, std::uint64_t limit) {
     const bool is_set = change.kind == kLimits || (change.kind == kAdd && limit != 0);
     if (is_set && limit != UserLimits::kAsBefore) text += name + std::to_string(limit);

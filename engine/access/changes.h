@@ -2,7 +2,7 @@
 //
 // Invariants of a state that is not open:
 // 1. A user is admin of all groups.
-// 2. The user "anonymous" exists, has no password, and is admin of no group.
+// 2. The user "anonymous" exists, has no password, and is admin of no group and no name.
 // An open state has no users: a stranger could have planted them.
 #pragma once
 
@@ -19,6 +19,9 @@ namespace sluice::access {
 /// By the position of the bit in Grant::rights.
 inline constexpr std::array<std::string_view, 5> kRightNames = {"read", "append", "trim", "status",
                                                                 "admin"};
+/// By the number of a NameKind, less 1.
+inline constexpr std::array<std::string_view, 3> kNameKindNames = {"topic", "consumer_group",
+                                                                   "transactional_id"};
 
 /// The state with which a mode begins: no users if it is open, else kFirstAdmin and kAnonymous.
 [[nodiscard]] State first_state(const AccessMark& mark);
@@ -38,5 +41,9 @@ inline constexpr std::array<std::string_view, 5> kRightNames = {"read", "append"
 [[nodiscard]] std::string describe(const Change& change);
 /// "read,append on 3-5"; "admin on all".
 [[nodiscard]] std::string describe(const Grant& grant);
+/// "read,append on topic billing-*".
+[[nodiscard]] std::string describe(const NameGrant& grant);
+/// "topic". A kind of a later version gets its number: "kind_4".
+[[nodiscard]] std::string name_of(NameKind kind);
 
 }  // namespace sluice::access

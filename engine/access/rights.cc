@@ -9,8 +9,43 @@
 namespace sluice::access {
 namespace {
 
-bool gives(const Grant& grant, std::uint32_t wanted) {
+bool gives(const auto& grant, std::uint32_t wanted) {
   return (grant.rights & (wanted | Grant::kAdmin)) != 0;
+}
+
+/// Returns the sum of the rights of the `ordered` grants that cover a name, or a prefix.
+std::uint32_t rights_covering(std::span<const NameGrant> ordered, NameKind kind,
+                              std::string_view name, bool is_prefix) {
+  // Each prefix of a name is ordered before it.
+  const auto up_to = [&](std::string_view last) {
+    const auto end = std::ranges::upper_bound(ordered, std::tuple(kind, last, true), {}, key_of);
+    return std::span(ordered.begin(), end);
+  };
+  std::uint32_t rights = 0;
+  for (ordered = up_to(name); !ordered.empty() && ordered.back().kind == kind;) {
+    const NameGrant& grant = ordered.back();
+    const auto common =
+        static_cast<std::size_t>(std::ranges::mismatch(name, grant.name).in1 - name.begin());
+    if (common < grant.name.size()) {
+      ordered = up_to(name.substr(0, common));
+      continue;
+    }
+    if (grant.is_prefix || (!is_prefix && common == name.size())) rights |= grant.rights;
+    ordered = ordered.first(ordered.size() - 1);
+  }
+  return rights;
+}
+
+/// Grants with the same key become one.
+std::vector<NameGrant> in_order(std::span<const NameGrant> grants) {
+  std::map<decltype(key_of(NameGrant{})), std::uint32_t> sums;
+  for (const NameGrant& grant : grants) sums[key_of(grant)] |= grant.rights;
+  std::vector<NameGrant> result;
+  for (const auto& [key, rights] : sums) {
+    const auto& [kind, name, is_prefix] = key;
+    result.push_back({rights, kind, std::string(name), is_prefix});
+  }
+  return result;
 }
 
 /// For each right: how many ranges give it, and how many take it.
@@ -40,6 +75,17 @@ bool Rights::on_all(std::uint32_t wanted) const {
   return next > Grant::kLastGroup;
 }
 
+bool Rights::on_name(NameKind kind, std::string_view name, std::uint32_t wanted) const {
+  return (rights_covering(name_grants, kind, name, /*is_prefix=*/false) &
+          (wanted | Grant::kAdmin)) != 0;
+}
+
+bool Rights::on_some_name(NameKind kind, std::uint32_t wanted) const {
+  return std::ranges::any_of(name_grants, [&](const NameGrant& grant) {
+    return grant.kind == kind && gives(grant, wanted);
+  });
+}
+
 std::optional<Rights> rights_of(const State& state, const Proof& proof) {
   // A node gets every log anyway. No user's name has a '/'.
   if (proof.is_node) return Rights{"node/" + proof.name, {{Grant::kAdmin}}};
@@ -49,16 +95,18 @@ std::optional<Rights> rights_of(const State& state, const Proof& proof) {
   const User* const user = proof.name == kAnonymous ? nullptr : state.find(proof.name);
   if (state.mark.mode == AccessMode::kSecure) {
     if (user == nullptr) return std::nullopt;
-    return Rights{user->name, user->grants};
+    return Rights{user->name, user->grants, user->name_grants};
   }
   // A login takes no right away: the client could leave it out.
   Rights rights{std::string(kAnonymous)};
   if (const User* const anonymous = state.find(kAnonymous)) {
     rights.grants = combine(anonymous->grants, std::array{Grant{Grant::kAdmin}});
+    rights.name_grants = anonymous->name_grants;
   }
   if (user == nullptr) return rights;
   std::ranges::copy(user->grants, std::back_inserter(rights.grants));
-  return Rights{user->name, combine(rights.grants)};
+  std::ranges::copy(user->name_grants, std::back_inserter(rights.name_grants));
+  return Rights{user->name, combine(rights.grants), in_order(rights.name_grants)};
 }
 
 std::vector<Grant> combine(std::span<const Grant> given, std::span<const Grant> taken) {
@@ -87,6 +135,21 @@ std::vector<Grant> combine(std::span<const Grant> given, std::span<const Grant> 
     if (rights != 0) result.push_back({rights, static_cast<std::uint32_t>(group)});
     before = rights;
   }
+  return result;
+}
+
+bool covers(const NameGrant& wide, const NameGrant& narrow) {
+  if (wide.kind != narrow.kind) return false;
+  return wide.is_prefix ? narrow.name.starts_with(wide.name) : key_of(wide) == key_of(narrow);
+}
+
+std::vector<NameGrant> combine_names(std::span<const NameGrant> given,
+                                     std::span<const NameGrant> taken) {
+  const std::vector<NameGrant> lost = in_order(taken);
+  std::vector<NameGrant> result = in_order(given);
+  for (NameGrant& grant : result)
+    grant.rights &= ~rights_covering(lost, grant.kind, grant.name, grant.is_prefix);
+  std::erase_if(result, [](const NameGrant& grant) { return grant.rights == 0; });
   return result;
 }
 

@@ -20,6 +20,7 @@ void Requests::access(std::uint64_t tag, const AccessOptions& options) {
                         .token = std::max<std::uint64_t>(io_.random(), 1),
                         .mode = options.mode,
                         .user = {options.user, options.grants, options.limits}};
+  change.user.name_grants = options.name_grants;
   if (!options.password.empty()) {
     change.user.verifier = tls::Password(options.password).new_verifier();
   }
@@ -28,6 +29,11 @@ void Requests::access(std::uint64_t tag, const AccessOptions& options) {
     request.message =
         "a user's name has 1 to 64 letters, digits, '.', '_', '-' and '@', and a grant has rights "
         "and a range of groups";
+    if (!options.name_grants.empty()) {
+      request.message +=
+          ", or a kind and a name of 1 to 255 bytes. Only a prefix may be empty, and a change has "
+          "at most 5,000 names and 510 KiB";
+    }
     return end(request, Errc::kInvalidRequest);
   }
   if (!router_.uses_tls()) {
@@ -70,7 +76,8 @@ bool Requests::on_access_reply(Connection& connection, const FrameView& frame) {
     outcome.mode = state->mark.mode;
     outcome.revision = state->mark.revision;
     for (const access::User& user : state->users) {
-      outcome.users.push_back({user.name, user.verifier.iterations != 0, user.grants, user.limits});
+      outcome.users.push_back({user.name, user.verifier.iterations != 0, user.grants, user.limits,
+                               user.name_grants, user.verifier.sha_512.has_value()});
     }
   }
   end(*request, code);

@@ -21,6 +21,12 @@ class NodeCaller final : public Caller {
   bool may(std::uint32_t rights, GroupId group) const override { return rights_.on(group, rights); }
   bool may_on_some_group(std::uint32_t rights) const override { return rights_.on_some(rights); }
   bool may_on_all_groups(std::uint32_t rights) const override { return rights_.on_all(rights); }
+  bool may_on_name(std::uint32_t rights, NameKind kind, std::string_view name) const override {
+    return rights_.on_name(kind, name, rights);
+  }
+  bool may_on_some_name(std::uint32_t rights, NameKind kind) const override {
+    return rights_.on_some_name(kind, rights);
+  }
 
   void note_refusal(const Act& act) const override {
     constexpr std::size_t kDetailBytesMax = 300;  // a client does not choose how long its lines are

@@ -13,6 +13,10 @@ namespace {
 
 constexpr const char* kWaitsForUsers = "this node waits for the newest list of users: try again";
 constexpr const char* kWrongPassword = "the user or the password is wrong";
+constexpr const char* kWrongOrOldPassword =
+    "the user or the password is wrong, or the password is too old for SCRAM-SHA-512. In that case "
+    "use SCRAM-SHA-256, or let an admin set it again: 'sluice upgrade', then 'sluice user "
+    "password'";
 constexpr const char* kNeedsTls = "this cluster needs TLS, with a certificate or a password";
 
 }  // namespace
@@ -115,7 +119,7 @@ NodeConnection::Verdict NodeConnection::scram(std::string_view message) {
   const bool is_last = server.sent_first();
   auto answer = is_last ? server.last(message, policy->state)
                         : server.first(message, policy->state, tls::make_nonce());
-  if (!answer) return refuse_login(server.user(), {Errc::kForbidden, kWrongPassword});
+  if (!answer) return refuse_scram(policy->state);
   if (is_last) {
     guest_->on_password(policy->state);
     by_scram_ = true;
@@ -123,6 +127,22 @@ NodeConnection::Verdict NodeConnection::scram(std::string_view message) {
     login_ = Login::kBegun;
   }
   return {Errc::kOk, std::move(*answer)};
+}
+
+NodeConnection::Verdict NodeConnection::scram_sha_512(std::string_view message) {
+  if (guest_ && login_ == Login::kNone) guest_->login.use_sha_512();
+  return scram(message);
+}
+
+/// All clients get the same text, so that strangers learn no names. The audit log has the reason.
+NodeConnection::Verdict NodeConnection::refuse_scram(const access::State& users) const {
+  const tls::ScramServer& server = guest_->login;
+  Verdict wrong{Errc::kForbidden, kWrongPassword};
+  if (!server.uses_sha_512()) return refuse_login(server.user(), std::move(wrong));
+  const access::User* const user = users.find(server.user());
+  if (user != nullptr && user->verifier.iterations != 0 && !user->verifier.sha_512)
+    wrong.text = "the password has no verifier for SCRAM-SHA-512: set it again";
+  return {refuse_login(server.user(), std::move(wrong)).code, kWrongOrOldPassword};
 }
 
 void NodeConnection::check_password(std::string_view user, std::string_view password,
@@ -213,8 +233,11 @@ void NodeConnection::note_welcome() {
   const char* const how = guest_->by_password           ? "by password"
                           : !guest_->proof.name.empty() ? "by certificate"
                                                         : "without a login";
+  const char* const transport = !tls_                                       ? ", without TLS"
+                                : tls_->established() && tls_->is_tls_1_2() ? ", with TLS 1.2"
+                                                                            : "";
   guest_->note_login(Errc::kOk, guest_->rights().user,
-                     std::string("at a listener, ") + how + (tls_ ? "" : ", without TLS"));
+                     std::string("at a listener, ") + how + transport);
   if (guest_->rights().user == kAnonymous) node_.note_anonymous(std::string(guest_->host()));
 }
 

@@ -37,6 +37,10 @@ class NodeConnection final : public ListenerConnection, private TlsSocket {
   }
   TlsSocket* take_socket(io::Io& io, io::Handle socket,
                          std::span<const std::byte> received) override;
+  void allow_tls_1_2() override {
+    if (tls_) tls_->allow_tls_1_2();
+  }
+  Verdict scram_sha_512(std::string_view message) override;
 
  private:
   /// A password on its way through the PasswordChecker.
@@ -60,6 +64,7 @@ class NodeConnection final : public ListenerConnection, private TlsSocket {
   void take_output(std::string& to_send);
   [[nodiscard]] Verdict may_log_in(const access::Policy& policy, bool needs_tls) const;
   [[nodiscard]] Verdict refuse_login(std::string_view user, Verdict verdict) const;
+  [[nodiscard]] Verdict refuse_scram(const access::State& users) const;
   [[nodiscard]] Verdict take_proof();
   [[nodiscard]] Verdict follow(const access::Policy& policy);
   void note_welcome();

@@ -4,7 +4,6 @@
 #include <openssl/evp.h>
 #include <openssl/hmac.h>
 #include <openssl/rand.h>
-#include <openssl/sha.h>
 
 #include <algorithm>
 #include <array>
@@ -18,26 +17,45 @@ namespace sluice::tls {
 namespace {
 
 using access::Key;
+using access::LongKey;
 constexpr std::size_t kMessageBytesMax = 512;
 
 const std::uint8_t* bytes_of(std::string_view text) {
   return reinterpret_cast<const std::uint8_t*>(text.data());
 }
 
-Key hmac(const Key& key, std::string_view text) {
-  Key result{};
-  SLUICE_CHECK(HMAC(EVP_sha256(), key.data(), sizeof key, bytes_of(text), text.size(),
+/// The size of a key says which mechanism it belongs to.
+const EVP_MD* hash_of(const Key&) { return EVP_sha256(); }
+const EVP_MD* hash_of(const LongKey&) { return EVP_sha512(); }
+
+template <class AnyKey>
+AnyKey hmac(const AnyKey& key, std::string_view text) {
+  AnyKey result{};
+  SLUICE_CHECK(HMAC(hash_of(key), key.data(), sizeof key, bytes_of(text), text.size(),
                     result.data(), nullptr) != nullptr);
   return result;
 }
 
-Key sha256(const Key& key) {
-  Key result{};
-  SLUICE_CHECK(SHA256(key.data(), key.size(), result.data()) != nullptr);
+template <class AnyKey>
+AnyKey digest(const AnyKey& key) {
+  AnyKey result{};
+  SLUICE_CHECK(EVP_Digest(key.data(), key.size(), result.data(), nullptr, hash_of(key), nullptr) ==
+               1);
   return result;
 }
 
-Key exclusive_or(Key one, const Key& other) {
+template <class AnyKey>
+AnyKey salted_password(const std::string& text, const access::Salt& salt,
+                       std::uint32_t iterations) {
+  AnyKey salted{};
+  SLUICE_CHECK(PKCS5_PBKDF2_HMAC(text.data(), static_cast<int>(text.size()), salt.data(),
+                                 sizeof salt, static_cast<int>(iterations), hash_of(salted),
+                                 sizeof salted, salted.data()) == 1);
+  return salted;
+}
+
+template <class AnyKey>
+AnyKey exclusive_or(AnyKey one, const AnyKey& other) {
   std::ranges::transform(one, other, one.begin(), std::bit_xor<std::uint8_t>());
   return one;
 }
@@ -76,6 +94,16 @@ access::Verifier verifier_of(const std::string& name, const access::State& users
   return user != nullptr && user->verifier.iterations != 0 ? user->verifier : made_up;
 }
 
+/// Returns the server's last message if the client's proof of `messages` fits the keys.
+std::optional<std::string> check_proof(std::string_view text, const std::string& messages,
+                                       const auto& keys) {
+  auto proof = keys.stored_key;
+  if (!from_base64(text, proof)) return std::nullopt;
+  const auto stored = digest(exclusive_or(proof, hmac(keys.stored_key, messages)));
+  if (CRYPTO_memcmp(stored.data(), keys.stored_key.data(), stored.size()) != 0) return std::nullopt;
+  return "v=" + base64(hmac(keys.server_key, messages));
+}
+
 }  // namespace
 
 void fill_random(std::span<std::uint8_t> bytes) {
@@ -97,12 +125,9 @@ bool is_password(const std::string& user, const std::string& password, const acc
 const access::Verifier& Password::verifier(const access::Salt& salt, std::uint32_t iterations) {
   if (verifier_.salt == salt && verifier_.iterations == iterations) return verifier_;
   const std::string& text = uses_fallback(salt) ? fallback_ : text_;
-  Key salted{};
-  SLUICE_CHECK(PKCS5_PBKDF2_HMAC(text.data(), static_cast<int>(text.size()), salt.data(),
-                                 sizeof salt, static_cast<int>(iterations), EVP_sha256(),
-                                 sizeof salted, salted.data()) == 1);
+  const auto salted = salted_password<Key>(text, salt, iterations);
   client_key_ = hmac(salted, "Client Key");
-  verifier_ = {iterations, salt, sha256(client_key_), hmac(salted, "Server Key")};
+  verifier_ = {iterations, salt, digest(client_key_), hmac(salted, "Server Key")};
   return verifier_;
 }
 
@@ -117,7 +142,10 @@ bool Password::on_refused(const access::Salt& salt, bool was_fallback) {
 access::Verifier Password::new_verifier() {
   access::Salt salt{};
   fill_random(salt);
-  return verifier(salt, kIterations);
+  access::Verifier keys = verifier(salt, kIterations);
+  const auto salted = salted_password<LongKey>(text_, salt, kIterations);
+  keys.sha_512 = {digest(hmac(salted, "Client Key")), hmac(salted, "Server Key")};
+  return keys;
 }
 
 ScramClient::ScramClient(const std::string& user, std::string nonce)
@@ -171,16 +199,13 @@ std::optional<std::string> ScramServer::last(std::string_view message,
   const bool is_repeated = accepts_repeated_ && message.starts_with(repeated_ + ",p=");
   const std::string& bare = is_repeated ? repeated_ : expected_;
   const std::string front = bare + ",p=";
-  Key proof{};
-  if (!sent_first() || !message.starts_with(front) ||
-      !from_base64(message.substr(front.size()), proof)) {
-    return std::nullopt;
-  }
+  if (!sent_first() || !message.starts_with(front)) return std::nullopt;
+  const std::string_view proof = message.substr(front.size());
   const access::Verifier keys = verifier_of(user_, users);
   const std::string all = messages_ + "," + bare;
-  const Key stored = sha256(exclusive_or(proof, hmac(keys.stored_key, all)));
-  if (CRYPTO_memcmp(stored.data(), keys.stored_key.data(), stored.size()) != 0) return std::nullopt;
-  return "v=" + base64(hmac(keys.server_key, all));
+  // No proof fits keys of zeros.
+  return uses_sha_512_ ? check_proof(proof, all, keys.sha_512.value_or(access::Sha512Keys{}))
+                       : check_proof(proof, all, keys);
 }
 
 }  // namespace sluice::tls

@@ -98,6 +98,19 @@ void Session::offer_protocols(std::span<const std::string> names) {
   protocols_.assign(names.begin(), names.end());
 }
 
+void Session::allow_tls_1_2() {
+  if (ended_) return;
+  SSL_set_options(ssl_, SSL_OP_NO_RENEGOTIATION | SSL_OP_NO_TICKET | SSL_OP_NO_COMPRESSION);
+  if (SSL_set_min_proto_version(ssl_, TLS1_2_VERSION) == 1 &&
+      SSL_set_cipher_list(ssl_, "ECDHE+AESGCM+AES128:ECDHE+AESGCM:ECDHE+CHACHA20") == 1) {
+    return;
+  }
+  ended_ = true;
+  problem_ = take_error();
+}
+
+bool Session::is_tls_1_2() const { return SSL_version(ssl_) == TLS1_2_VERSION; }
+
 /// Each name of the list follows its size, in one byte.
 const std::string* Session::choose_protocol(std::span<const unsigned char> list) const {
   for (const std::string& name : protocols_) {
@@ -127,6 +140,7 @@ void Session::shake_hands() {
 
 std::size_t Session::read(std::span<std::byte> buffer) {
   ERR_clear_error();
+  const std::size_t output_bytes = output_.size();
   std::size_t filled = 0;
   while (filled < buffer.size() && has_input()) {
     std::size_t got = 0;
@@ -136,6 +150,11 @@ std::size_t Session::read(std::span<std::byte> buffer) {
     }
     filled += got;
     fed_bytes_ = 0;
+  }
+  // OpenSSL declines each renegotiation with an alert, and these could pile up here.
+  if (output_.size() > output_bytes && !ended_ && is_tls_1_2()) {
+    ended_ = true;
+    problem_ = "it asks for a renegotiation";
   }
   return filled;
 }
@@ -177,7 +196,8 @@ std::size_t Session::write(std::span<const iovec> slices, std::size_t bytes_max,
 
 void Session::write_record(std::span<const std::byte> bytes) {
   if (!problem_.empty()) return;
-  if (++records_ % kRecordsPerKey == 0) SSL_key_update(ssl_, SSL_KEY_UPDATE_NOT_REQUESTED);
+  if (++records_ % kRecordsPerKey == 0 && !is_tls_1_2())
+    SSL_key_update(ssl_, SSL_KEY_UPDATE_NOT_REQUESTED);
   std::size_t written = 0;
   if (SSL_write_ex(ssl_, bytes.data(), bytes.size(), &written) == 1) return;
   ended_ = true;

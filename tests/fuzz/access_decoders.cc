@@ -51,6 +51,7 @@ test::Bytes seed_of(const auto& content) {
 void login(std::span<const std::byte> bytes) {
   if (!bytes.empty() && bytes.front() == tls::kFirstByte) {
     tls::Session session(certificates(), tls::Side::kServer);
+    if (bytes.size() % 2 == 0) session.allow_tls_1_2();
     session.feed(bytes);
     session.shake_hands();
     SLUICE_CHECK(!session.established());
@@ -59,6 +60,7 @@ void login(std::span<const std::byte> bytes) {
   const std::string_view text(reinterpret_cast<const char*>(bytes.data()), bytes.size());
   const std::size_t end = text.find('\n');
   tls::ScramServer server;
+  if (text.size() - end > 120) server.use_sha_512();  // its proof is longer
   if (server.first(text.substr(0, end), some_users(), "node"))
     SLUICE_CHECK(!server.last(text.substr(end + 1), some_users()));
 }
@@ -70,7 +72,9 @@ std::vector<test::Bytes> login_seeds() {
   client.take_output(hello);
   return {seed_of(hello),
           seed_of("n,,n=operator,r=0123456789abcdef\nc=biws,r=0123456789abcdefnode,p=" +
-                  std::string(43, 'A') + "=")};
+                  std::string(43, 'A') + "="),
+          seed_of("n,,n=operator,r=0123456789abcdef\nc=biws,r=0123456789abcdefnode,p=" +
+                  std::string(86, 'A') + "==")};
 }
 
 void users(std::span<const std::byte> bytes) {
@@ -94,7 +98,14 @@ void users(std::span<const std::byte> bytes) {
 std::vector<test::Bytes> users_seeds() {
   const access::Change add{
       .kind = AccessChangeKind::kAdd, .token = 1, .user = {"anna", {{Grant::kRead, 3, 5}}}};
-  return {seed_of(access::encode(add)), seed_of(access::encode(access::Copy{some_users()})),
+  access::Change named = add;
+  named.user.name_grants = {{Grant::kAdmin, NameKind::kTopic, "a-", true},
+                            {Grant::kRead, NameKind::kConsumerGroup, "a"}};
+  named.user.verifier = {.iterations = access::kIterationsLeast, .sha_512 = access::Sha512Keys{}};
+  const access::State with_names = access::apply(some_users(), named, {.name = "operator"}).value();
+  return {seed_of(access::encode(add)), seed_of(access::encode(named)),
+          seed_of(access::encode(access::Copy{with_names})),
+          seed_of(access::encode(access::Copy{some_users()})),
           seed_of(access::encode_for_client(some_users()))};
 }
 

@@ -50,15 +50,22 @@ AccessKeeper::Answer AccessKeeper::step(const std::optional<access::Change>& cha
     return {Errc::kTimeout, "the leader waits for a majority of the nodes"};
   }
   if (!change) return {};
-  auto next = access::apply(state(), *change, by);
+  const Features active = options_.node->active_features;
+  // Version 0.3.0 would drop these keys, so nodes could differ under one mark.
+  access::Change storable = *change;
+  if (!has_all(active, kNamedRights)) storable.user.verifier.sha_512.reset();
+  auto next = access::apply(state(), storable, by);
   if (!next) return {Errc::kInvalidRequest, next.error()};
   const bool is_of_mode = change->kind == AccessChangeKind::kMode;
   if (*next == state()) return wait_for_nodes(is_of_mode && !state().mark.is_open());
-  if (!has_all(options_.node->active_features, kAccess)) {
+  if (!has_all(active, kAccess)) {
     if (members_.awaits_features()) return {Errc::kTimeout, "the new cluster is still starting"};
     return {.code = Errc::kOverloaded,
             .message = "the cluster has no format for users yet: run 'sluice upgrade' first",
             .may_wait = false};
+  }
+  if (!has_all(active, kNamedRights) && !change->user.name_grants.empty()) {
+    return {Errc::kVersionInactive, "rights by name need 'sluice upgrade' first"};
   }
   if (auto why = is_of_mode ? why_not_all_use_tls() : ""; !why.empty()) {
     return {.code = Errc::kOverloaded, .message = why, .may_wait = false};

@@ -174,10 +174,15 @@ Gate::Taken Gate::on_access(Inbound& from, const FrameView& frame) {
   }
   // It has passed the gate as a change: its user is an admin, and its audit line is reserved.
   const bool exports = change && change->kind == access::kExportUsers;
+  const bool drops_names = exports && !change->keeps_names;
   if (exports) change.reset();
   AccessKeeper::Answer answer{Errc::kInvalidRequest, "ask shard 0, with TLS"};
   if (keeper_ && from.connection->tls() != nullptr)
     answer = keeper_->step(change, from.guest->proof);
+  if (keeper_ && answer.code == Errc::kOk && drops_names &&
+      access::has_name_grants(keeper_->state())) {
+    answer = {Errc::kInvalidRequest, "this version would drop the rights by name: use a newer one"};
+  }
   const bool waits =
       answer.may_wait && (answer.code == Errc::kOverloaded || answer.code == Errc::kTimeout);
   const bool has_waited = io_.now_ns() != from.guest->frame_begun_ns;
