@@ -65,6 +65,11 @@ int main(int argc, char** argv) {
       return sluice::postgres::run_wal_get(argc - 1, argv + 1);
     return run_other(*other, argv + 1);
   }
+  // `sluice kafka serve` is `sluice kafka`, as with etcd and redis.
+  if (argc > 2 && std::string_view(argv[1]) == "kafka" && std::string_view(argv[2]) == "serve") {
+    std::rotate(argv + 2, argv + 3, argv + argc);
+    --argc;
+  }
   Program program{
       .name = "sluice",
       .version = build_text(),
@@ -78,7 +83,7 @@ int main(int argc, char** argv) {
           make_topic_command,   make_consumer_command, make_tls_command,     make_access_command,
           make_user_command,    make_upgrade_command,  make_recover_command, make_salvage_command,
           make_inspect_command, make_doctor_command,   make_backup_command,  make_restore_command,
-          make_copy_command}};
+          make_copy_command,    make_kafka_command}};
   for (const OtherProgram& other : kOtherPrograms)
     program.others.emplace_back(other.command, other.summary);
   return run_program(program, argc, argv);

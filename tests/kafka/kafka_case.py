@@ -11,11 +11,17 @@ from raw_client import LATEST, RawClient
 
 
 class KafkaCase(ProcessTest):
-    def kafka_cluster(self, size=3, start=True, **options):
-        """Nodes with listeners. Each node gets `kafka_port`. The helpers below use the last cluster, `self.nodes`."""
+    command = "serve"  # with "kafka", new topics have the new format
+
+    def kafka_cluster(self, size=3, start=True, command=None, **options):
+        """Nodes with listeners. Each node gets `kafka_port`. The helpers below use the last cluster, `self.nodes`.
+        With either command, only the option `kafka_auto_create` makes them create topics automatically."""
+        command = command or self.command
+        if command == "kafka" and "kafka_auto_create" not in options:
+            options["kafka_no_auto_create"] = None
         cluster = self.cluster(size, start=False, **{"segment_bytes": 12 << 20, "shards": 4, **options})
         for node in cluster.nodes.values():
-            node.kafka_port = free_port()
+            node.command, node.kafka_port = command, free_port()
             node.options["kafka"] = f"127.0.0.1:{node.kafka_port}"
         self.kafka, self.nodes = cluster, cluster.nodes
         if start:

@@ -12,6 +12,8 @@ from raw_client import EARLIEST, LATEST, batch, fetch_request, fetched, records
 
 
 class FetchTest(KafkaCase):
+    command = "kafka"
+
     def test_a_long_poll_waits_for_its_bytes_and_an_answer_keeps_its_limits(self):
         self.kafka_cluster(size=1)
         self.create_topic("t", 3)
@@ -74,7 +76,7 @@ class FetchTest(KafkaCase):
             offsets = {index: offset for index, offset in offsets.items() if offset < rounds}
 
     def test_gaps_at_the_start_and_the_end_neither_reset_nor_hold_a_consumer(self):
-        self.kafka_cluster(no_spread_leaders=None, **STEADY)
+        self.kafka_cluster(command="serve", no_spread_leaders=None, **STEADY)
         self.create_topic("t")
         old = self.leader("t")
         self.connect(old).produce("t", batch([b"a", b"b", b"c"]))
@@ -122,7 +124,7 @@ class FetchTest(KafkaCase):
                    "it sends clients to the other nodes")
 
     def test_entries_of_native_clients_are_records(self):
-        self.kafka_cluster(size=1)
+        self.kafka_cluster(size=1, command="serve")
         self.create_topic("t")
         client, pipe, group = self.connect(self.leader("t")), self.kafka.pipe(), self.group_of("t")
         began_ms = int(time.time() * 1000)
@@ -138,16 +140,20 @@ class FetchTest(KafkaCase):
 
     def test_a_time_finds_the_first_record_that_is_not_older(self):
         self.kafka_cluster(size=1)
-        self.create_topic("t")
-        client, stored = self.connect(self.leader("t")), []
-        self.assertEqual(client.find("t", 0), (0, -1, -1))
+        for topic_format in "old", "new":
+            self.tool("topic", "create", topic_format, "--topic-format", topic_format)
+            self.check_times(topic_format)
+
+    def check_times(self, topic):
+        client, stored = self.connect(self.leader(topic)), []
+        self.assertEqual(client.find(topic, 0), (0, -1, -1))
         filler = batch([bytes(700_000)], times=[1])
         for number in range(40):
             times = [1000 + 10 * number + self.random.randrange(-60, 60) for _ in range(5)]  # out of order
-            offset = client.produce("t", batch([b"v" * 100] * 5, times=times, compression=number % 5)).offset
+            offset = client.produce(topic, batch([b"v" * 100] * 5, times=times, compression=number % 5)).offset
             stored += zip(times, range(offset, offset + 5))
             if number % 10 == 5:  # so that a search needs several reads
-                stored.append((1, client.produce("t", filler).offset))
+                stored.append((1, client.produce(topic, filler).offset))
         for wanted in self.random.sample(range(900, 1500), 100):
-            self.assertEqual(client.find("t", wanted), (0, *next((one for one in stored if one[0] >= wanted), (-1, -1))))
-        self.assertEqual(self.consume("t", "-o", "-2", "-f", "%o\n"), [str(offset) for _, offset in stored[-2:]])
+            self.assertEqual(client.find(topic, wanted), (0, *next((one for one in stored if one[0] >= wanted), (-1, -1))))
+        self.assertEqual(self.consume(topic, "-o", "-2", "-f", "%o\n"), [str(offset) for _, offset in stored[-2:]])

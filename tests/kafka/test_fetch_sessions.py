@@ -56,6 +56,8 @@ def values(answer):
 
 
 class FetchSessionTest(KafkaCase):
+    command = "kafka"
+
     def test_answers_have_only_what_has_changed_and_each_partition_gets_its_turn(self):
         self.kafka_cluster(size=1)
         self.create_topic("t", 4)

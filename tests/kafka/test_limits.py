@@ -17,6 +17,8 @@ MIB = 1 << 20
 
 
 class LimitsTest(KafkaCase):
+    command = "kafka"
+
     def start(self, **options):
         self.kafka_cluster(size=1, **options)
         self.create_topic("t")

@@ -13,7 +13,7 @@ class ReserveTest(KafkaCase):
             full_disk._enter_mount_namespace()
         except OSError as error:
             self.skipTest(f"no mount namespace may be made here: {error}")
-        cluster = self.kafka_cluster(start=False, shards=1)  # each shard would need its own reserve
+        cluster = self.kafka_cluster(start=False, command="kafka", shards=1)  # each shard would need its own reserve
         for node in cluster.nodes.values():
             os.mkdir(disk := node.directory + ".disk")
             if complaint := full_disk.mount_tmpfs(disk, "", 120 << 20):

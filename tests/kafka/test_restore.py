@@ -10,15 +10,6 @@ from state_case import StateCase
 
 
 class RestoreCase(StateCase):
-    def restore(self, store, name, *options):
-        self.kafka.close()
-        node = self.kafka_cluster(1, start=False, name=name).nodes[1]
-        own = [f"--{key}={node.options[key]}" for key in ("cluster-id", "node-id", "data-dir", "shards", "segment-bytes")]
-        self.sluice("restore", store, *own, *options, check=0)
-        node.start()
-        self.wait_for_brokers(node, 1)
-        return node
-
     def read_as(self, group, count):
         return self.kcat("-G", group, "-q", "-c", count, "-X", "fetch.wait.max.ms=10", "t").stdout.decode().split()
 
@@ -135,7 +126,7 @@ class LossTest(RestoreCase):
         self.assertIn("consumer group fast had committed", "".join(node.log() for node in self.nodes.values()))
 
     def test_after_a_recovery(self):
-        self.commit_ahead_and_kill()
+        self.commit_ahead_and_kill(command="kafka")
         node = self.nodes[1]
         self.sluice("recover", "--accept-data-loss", "--cluster-id", self.kafka.name, "--data-dir", node.directory, check=0)
         node.start()
@@ -148,6 +139,8 @@ class LossTest(RestoreCase):
 
 
 class RestoreLongTest(RestoreCase):
+    command = "kafka"
+
     def test_a_trimmed_state_reaches_commands_new_nodes_and_restored_clusters(self):
         self.kafka_cluster(1)
         self.create_topic("t", 100)

@@ -35,6 +35,7 @@ class ServeTest(KafkaCase):
         self.assertEqual(answer.topics[0][0], UNKNOWN_TOPIC, "the client has not asked to create it")
         topics = client.metadata(["new", "no name"], create=True).topics
         self.assertEqual([(error, name, len(parts)) for error, name, _, parts in topics], [(0, "new", 2), (17, "no name", 0)])
+        self.assertIn("it has the old format", self.tool("topic", "describe", "new"))
         self.assertEqual(node.stop(), 0)
 
     def test_a_running_cluster_switches_it_on_node_by_node(self):
@@ -114,6 +115,7 @@ class ServeTest(KafkaCase):
         *_, consumed, _, lag, read = map(type_in, lines[1:])
         self.assertEqual(sorted(consumed.split()), list("12345"))
         self.assertIn("billing", lag)
+        self.assertIn("new format", lag)
         self.assertEqual(sorted(read.split()), list("1234567"))
         script.send_signal(signal.SIGINT)
         self.assertEqual(script.wait(seconds(60)), 0)

@@ -56,6 +56,10 @@ class FilesTest(unittest.TestCase):
     def test_the_kafka_listener_has_its_manual_and_its_libraries(self) -> None:
         self.assertIn("kafka-advertise",
                       run("zcat", self.folder / "sluice-tools/usr/share/man/man1/sluice-serve.1.gz").replace("\\-", "-"))
+        self.assertTrue((self.folder / "sluice-tools/usr/share/man/man1/sluice-kafka.1.gz").exists())
+        unit = (self.folder / "sluice-server/usr/lib/systemd/system/sluice-kafka.service").read_text()
+        for line in "ExecStart=/usr/bin/sluice kafka --config /etc/sluice/kafka.toml", "Documentation=man:sluice-kafka(1)":
+            self.assertIn(f"\n{line}\n", unit)
         depends = run("dpkg-deb", "--field", self.debs["sluice-tools"], "Depends")
         archive = run("tar", "-tzf", *self.folder.glob("*.tar.gz"))
         for library in "libisal", "libsnappy":

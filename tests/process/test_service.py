@@ -43,9 +43,15 @@ class ServiceTest(ProcessTest):
         self.assertRaises(BlockingIOError, manager.recv, 999)
 
     def test_etcd_and_redis_get_ready_with_the_files_of_the_page(self) -> None:
-        text = page.sections("tools/package/README.md")["Services for etcd's API and Redis"]
+        self.check_files_of("Services for etcd's API and Redis", ["etcd", "redis"])
+
+    def test_kafka_gets_ready_with_the_file_of_the_page(self) -> None:
+        self.check_files_of("A service for Kafka's clients", ["kafka"])
+
+    def check_files_of(self, section: str, commands: list[str]) -> None:
+        text = page.sections("tools/package/README.md")[section]
         files = dict(re.findall(r"/etc/sluice/(\w+)\.toml <<END\n(.*?)END", text, re.DOTALL))
-        self.assertEqual(list(files), ["etcd", "redis"])
+        self.assertEqual(list(files), commands)
         for command, config in files.items():
             ports = collections.defaultdict(free_port)
             path = Path(self.directory, f"{command}.toml")

@@ -8,6 +8,7 @@
 namespace sluice::tools {
 
 [[nodiscard]] std::unique_ptr<Command> make_serve_command();
+[[nodiscard]] std::unique_ptr<Command> make_kafka_command();
 [[nodiscard]] std::unique_ptr<Command> make_append_command();
 [[nodiscard]] std::unique_ptr<Command> make_read_command();
 [[nodiscard]] std::unique_ptr<Command> make_status_command();

@@ -43,7 +43,8 @@ class ConsumerCommand : public Command {
     options.number("group", group_, {0, kGroupNumbersMax - 1},
                    "seek: only this log; without the option, all logs of the name");
     options.text("to", to_, "PLACE",
-                 "seek: first, end, an index, or rewind. 'rewind' moves the offsets whose entries "
+                 "seek: first, end, an index, or rewind; in a topic of the new format, a number is "
+                 "an offset. 'rewind' moves the offsets whose entries "
                  "are lost to the first entry that the log got after the loss");
     options.text("since", since_, "TIME",
                  "seek: to the entries of this time: an age (30m, 7d) or a time "
@@ -91,14 +92,17 @@ class ConsumerCommand : public Command {
     if (!needs_name && !name_.empty())
       throw UsageError(fmt::format("'{}{}' takes no name", action_, forgets ? " --idle" : ""));
     if (seeks && to_.empty() == since_.empty()) throw UsageError("give either --to or --since");
-    if (!to_.empty() && to_ != "first" && to_ != "end" && to_ != "rewind" &&
-        parse_number(to_).value_or(0) == 0)
-      throw UsageError(
-          fmt::format("--to: \"{}\" is not first, end, rewind or an index from 1", to_));
+    if (!to_.empty() && to_ != "first" && to_ != "end" && to_ != "rewind" && !parse_number(to_))
+      throw no_place();
     if (!idle_.empty() && parse_age(idle_).value_or(0) == 0)
       throw UsageError(fmt::format("--idle: \"{}\" is no age, such as 12h or 7d", idle_));
     if (changes && cluster_.cluster_id.empty())
       throw UsageError("--cluster-id is missing: a change names its cluster");
+  }
+
+  [[nodiscard]] UsageError no_place() const {
+    return UsageError(
+        fmt::format("--to: \"{}\" is not first, end, rewind or an index from 1", to_));
   }
 
   [[nodiscard]] static int status_after(std::span<const ConsumerInfo> shown) {
@@ -145,7 +149,7 @@ class ConsumerCommand : public Command {
     std::vector<LogPosition>& logs = info->logs;
     if (has_group) {
       std::erase_if(logs, [&](const LogPosition& log) { return log.group != GroupId(group_); });
-      if (logs.empty()) logs.push_back({.group = GroupId(group_)});
+      if (logs.empty()) logs.push_back(store.new_position(GroupId(group_)));
     } else {
       if (logs.size() > 1 && parse_number(to_))
         throw UsageError("the consumer has several logs: an index needs --group");
@@ -158,13 +162,14 @@ class ConsumerCommand : public Command {
     Json rows = Json::array();
     std::string text;
     for (const LogPosition& log : logs) {
-      const std::optional<Index> next = target(consumers.link(), log, since_ns);
-      if (!next) continue;
-      moves.push_back(position_at(consumers.link(), log.group, *next));
-      rows.push_back({{"group", log.group.value()}, {"offset", next->value()}});
+      const std::optional<LogPosition> move = moved(consumers.link(), log, since_ns);
+      if (!move) continue;
+      moves.push_back(*move);
+      const std::uint64_t next = *move->shown_offset();
+      rows.push_back({{"group", log.group.value()}, {"offset", next}});
       text +=
-          fmt::format("group {}: the offset is {}{}\n", log.group.value(), next->value(),
-                      log.next == Index(0) ? "" : fmt::format(", and was {}", log.next.value()));
+          fmt::format("group {}: the offset is {}{}\n", log.group.value(), next,
+                      log.shown_offset() ? fmt::format(", and was {}", *log.shown_offset()) : "");
     }
     if (!moves.empty()) store.seek(name_, moves, force_);
     if (moves.empty()) text = "no offset has to move\n";
@@ -172,7 +177,39 @@ class ConsumerCommand : public Command {
     return kExitOk;
   }
 
-  /// Nothing: the offset stays.
+  /// Nothing: the offset stays. So it is with the next two functions.
+  std::optional<LogPosition> moved(ClusterLink& link, const LogPosition& log,
+                                   std::uint64_t since_ns) const {
+    if (log.counted) {
+      const std::optional<std::uint64_t> next = counted_target(link, log, since_ns);
+      if (!next) return std::nullopt;
+      return LogPosition{.group = log.group, .counted = CountedPlace{next}};
+    }
+    if (parse_number(to_) == 0u) throw no_place();
+    const std::optional<Index> next = target(link, log, since_ns);
+    return next ? std::optional(position_at(link, log.group, *next)) : std::nullopt;
+  }
+
+  std::optional<std::uint64_t> counted_target(ClusterLink& link, const LogPosition& log,
+                                              std::uint64_t since_ns) const {
+    const Index since = to_.empty() ? *target(link, log, since_ns) : Index{};
+    const client::Counts counts = link.log_end(log.group, since).counts.value();
+    const std::uint64_t end = counts.committed;
+    const std::uint64_t start = std::min(std::max(counts.trimmed, log.counted->start), end);
+    if (to_.empty()) return std::max(counts.found_count, start);
+    if (to_ == "first" || to_ == "end") return to_ == "first" ? start : end;
+    if (to_ == "rewind") {
+      if (log.counted->next.value_or(0) <= end) return std::nullopt;
+      throw Failure(
+          fmt::format("the offset of group {} does not name its entry: give --since or an offset",
+                      log.group.value()));
+    }
+    const std::uint64_t next = *parse_number(to_);
+    if (next >= start && next <= end) return next;
+    throw Failure(fmt::format("group {} takes an offset from {} to {}, not {}", log.group.value(),
+                              start, end, next));
+  }
+
   std::optional<Index> target(ClusterLink& link, const LogPosition& log,
                               std::uint64_t since_ns) const {
     if (to_.empty())

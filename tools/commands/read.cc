@@ -273,6 +273,7 @@ class Read : public Command, private client::Events {
     options.end = end;
     options.follow = follow_;
     options.beyond_end = beyond_end_;
+    options.with_counts = partition_ != nullptr && partition_->needs_counts;
     options.node = NodeId(node_);
     options.count_max = static_cast<std::uint32_t>(std::min<std::uint64_t>(count_, 10'000));
     options.timeout_ms = cluster_.timeout_ms;
@@ -338,6 +339,11 @@ class Read : public Command, private client::Events {
 
   void take_outcome(const client::ReadOutcome& outcome) {
     const std::span<const client::Entry> entries = cursor_->take(outcome);
+    if (cursor_->state() == Cursor::State::kTrimmed && outcome.counts) {
+      problem_ = fmt::format("the next records are deleted: the partition starts at offset {}",
+                             outcome.counts->trimmed);
+      return;
+    }
     if (cursor_->state() == Cursor::State::kTrimmed) {
       problem_ = fmt::format("index {} was trimmed: the group begins at {} (--from {})",
                              cursor_->next().value(), cursor_->first_index().value(),
@@ -346,8 +352,10 @@ class Read : public Command, private client::Events {
     }
     if (cursor_->state() == Cursor::State::kFailed) return on_failed(cursor_->code());
     complained_ = false;
-    for (const client::Entry& entry : entries)
-      if (!entry.internal && printed_ < count_) print(entry);
+    for (const client::Entry& entry : entries) {
+      if (entry.internal || printed_ >= count_) continue;
+      partition_ != nullptr ? print_records(outcome, entry) : print(entry);
+    }
   }
 
   void on_failed(Errc code) {
@@ -384,13 +392,13 @@ class Read : public Command, private client::Events {
     }
   }
 
+  void print_records(const client::ReadOutcome& outcome, const client::Entry& entry) {
+    if (!problem_.empty()) return;
+    printed_ +=
+        partition_->print(outcome, entry, format_ == "json", count_ - printed_, *output_, problem_);
+  }
+
   void print(const client::Entry& entry) {
-    if (partition_ != nullptr) {
-      if (problem_.empty())
-        printed_ +=
-            partition_->print(entry, format_ == "json", count_ - printed_, *output_, problem_);
-      return;
-    }
     ++printed_;
     output_->write(format_ == "raw" ? as_text(entry.data) : entry_json(entry).dump());
     output_->write("\n");

@@ -1,4 +1,4 @@
-// sluice serve: one node of a cluster, until a signal stops it.
+// sluice serve and sluice kafka: one node of a cluster, until a signal stops it.
 #include "tools/commands/serve.h"
 
 #include <fmt/format.h>
@@ -131,17 +131,27 @@ class RunningService {
 
 class Serve : public Command {
  public:
-  explicit Serve(std::unique_ptr<NodeService> service) : service_(std::move(service)) {}
+  explicit Serve(std::unique_ptr<NodeService> service, bool is_kafka = false)
+      : service_(std::move(service)), is_kafka_(is_kafka), kafka_options_(is_kafka) {}
 
-  const char* name() const override { return "serve"; }
+  const char* name() const override { return is_kafka_ ? "kafka" : "serve"; }
   const char* summary() const override {
     if (service_) return service_->summary();
+    if (is_kafka_) {
+      return "Runs one node of a cluster, with a port for Kafka's clients. It creates topics "
+             "automatically, and new topics have offsets without gaps. Otherwise it is 'serve', "
+             "and reads the table [serve] of a file too.";
+    }
     return "Runs one node of a cluster. Stops cleanly on SIGTERM and SIGINT, and when its terminal "
            "closes.";
   }
 
   void declare(OptionSet& options) override {
     if (service_) service_->declare(options);
+    if (is_kafka_) {
+      options.also_read("serve");
+      kafka_options_.declare(options);
+    }
     node_.declare(options);
     log_.declare(options);
     options.text("metrics", metrics_, "HOST:PORT",
@@ -150,7 +160,7 @@ class Serve : public Command {
     options.list("offsets-group", offsets_groups_, "GROUP,...",
                  "--metrics also shows the consumers in these offsets groups, beside those in the "
                  "default one");
-    kafka_options_.declare(options);
+    if (!is_kafka_) kafka_options_.declare(options);
     options.number("die-with-parent", parent_, {}, "");
     options.hide("die-with-parent");
   }
@@ -329,6 +339,7 @@ class Serve : public Command {
   }
 
   std::unique_ptr<NodeService> service_;
+  const bool is_kafka_;
   NodeOptions node_;
   LogOptions log_;
   KafkaOptions kafka_options_;
@@ -341,6 +352,10 @@ class Serve : public Command {
 }  // namespace
 
 std::unique_ptr<Command> make_serve_command() { return std::make_unique<Serve>(nullptr); }
+
+std::unique_ptr<Command> make_kafka_command() {
+  return std::make_unique<Serve>(nullptr, /*is_kafka=*/true);
+}
 
 std::unique_ptr<Command> make_serve_command_with(std::unique_ptr<NodeService> service) {
   return std::make_unique<Serve>(std::move(service));

@@ -16,9 +16,20 @@
 #include "tools/listeners/kafka/control/report.h"
 #include "tools/listeners/kafka/control/state_group.h"
 #include "tools/listeners/kafka/groups/consumer_protocol.h"
+#include "tools/listeners/kafka/state/offset_numbers.h"
 
 namespace sluice::tools {
 namespace {
+
+/// A negative `offset` means none.
+LogPosition kafka_position(const kafka::State& state, GroupId log, std::int64_t offset) {
+  const kafka::State::Place place = state.place_of(log);
+  if (!place || place.topic->format == kafka::TopicFormat::kOld)
+    return {log, offset < 0 ? Index(0) : kafka::index_of(offset)};
+  CountedPlace counted{.start = static_cast<std::uint64_t>(place.start_offset())};
+  if (offset >= 0) counted.next = static_cast<std::uint64_t>(offset);
+  return {.group = log, .counted = counted};
+}
 
 ConsumerInfo kafka_info(const kafka::State& state, const std::string& name,
                         const kafka::StoredGroup& group) {
@@ -28,7 +39,7 @@ ConsumerInfo kafka_info(const kafka::State& state, const std::string& name,
                     .active_ns = static_cast<std::uint64_t>(group.active_ms) * 1'000'000};
   std::map<GroupId, LogPosition> logs;
   for (const auto& [log, committed] : group.offsets)
-    logs[log] = {log, committed.offset < 0 ? Index(0) : kafka::index_of(committed.offset)};
+    logs[log] = kafka_position(state, log, committed.offset);
   for (const kafka::Generation::Member& member : group.generation.members) {
     info.members.push_back(kafka::printable(
         fmt::format("{}/{}", member.host, member.instance_id.value_or(member.id))));
@@ -37,7 +48,7 @@ ConsumerInfo kafka_info(const kafka::State& state, const std::string& name,
       const kafka::Topic* const topic = state.view().find(topic_name);
       const kafka::Partition* const partition = topic != nullptr ? topic->find(number) : nullptr;
       if (partition == nullptr) continue;
-      logs[partition->group].group = partition->group;
+      logs.try_emplace(partition->group, kafka_position(state, partition->group, -1));
       logs[partition->group].owner = info.members.back();
     }
   }
@@ -58,6 +69,10 @@ class KafkaStore final : public ConsumerStore {
     return all;
   }
 
+  LogPosition new_position(GroupId group) override {
+    return open() ? kafka_position(store_->current(), group, -1) : LogPosition{.group = group};
+  }
+
   /// Kafka's clients take an offset outside the records for an error, and jump to the end.
   void seek(const std::string& name, const std::vector<LogPosition>& to, bool) override {
     adopt();
@@ -70,9 +85,10 @@ class KafkaStore final : public ConsumerStore {
       const kafka::State::Place place = state.place_of(log.group);
       if (!place || !ends.contains(log.group))
         throw Failure(fmt::format("group {} is no partition of a topic", log.group.value()));
-      const std::int64_t offset = std::max(kafka::offset_of(log.next), place.start_offset());
-      commit.offsets.push_back(
-          {log.group, std::min(offset, kafka::offset_after(ends.at(log.group).data_index))});
+      const std::int64_t wanted =
+          log.counted ? static_cast<std::int64_t>(*log.counted->next) : kafka::offset_of(log.next);
+      const std::int64_t end = kafka::end_offset(place.topic->format, ends.at(log.group));
+      commit.offsets.push_back({log.group, std::min(std::max(wanted, place.start_offset()), end)});
     }
     check(store_->submit(commit).error);
   }

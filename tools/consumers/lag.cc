@@ -20,6 +20,7 @@ class LagMeter {
   void begin(std::function<void()> done) {
     done_ = std::move(done);
     log_.state = LogState::kOk;
+    if (log_.counted) return find_counted(*log_.counted);
     if (log_.next > log_.end) return end(LogState::kLost);
     if (!log_.entry.is_known()) return find_data(log_.next);
     session::probe(calls_, log_.group, log_.entry.index, [this](const session::Probe& found) {
@@ -29,6 +30,20 @@ class LagMeter {
   }
 
  private:
+  void find_counted(const CountedPlace& place) {
+    if (*place.next > *place.end) return end(LogState::kLost);
+    if (*place.next < place.start) log_.state = LogState::kTrimmed;
+    const std::uint64_t first = std::min(std::max(*place.next, place.start), *place.end);
+    log_.lag_entries = *place.end - first;
+    if (log_.lag_entries == 0) return done_();
+    const auto tag =
+        session::Calls::tag<client::LogEndOutcome>([this](const client::LogEndOutcome& found) {
+          found.counts ? find_data(found.counts->found_index) : end(LogState::kUnavailable);
+        });
+    calls_.client().log_end(
+        tag, {.group = log_.group, .timeout_ms = calls_.timeout_ms(), .find_count = first});
+  }
+
   /// The cluster's own entries before the first one with data are no lag.
   void find_data(Index from) {
     if (from > last_data_) return done_();
@@ -48,7 +63,8 @@ class LagMeter {
     const auto data = std::ranges::find(outcome.entries, false, &client::Entry::internal);
     if (data == outcome.entries.end()) return find_data(outcome.entries.back().next());
     const std::uint64_t now_ns = calls_.io().wall_ns();
-    log_.lag_entries = last_data_.next() - std::min(std::max(data->index, from), last_data_);
+    if (!log_.counted)
+      log_.lag_entries = last_data_.next() - std::min(std::max(data->index, from), last_data_);
     log_.lag_seconds = static_cast<double>(now_ns - std::min(now_ns, data->time_ns)) / 1e9;
     done_();
   }
@@ -94,19 +110,26 @@ std::map<GroupId, client::LogEndOutcome> ends_of(ClusterLink& link,
 void measure_lag(ClusterLink& link, std::span<ConsumerInfo> consumers) {
   const auto ends = ends_of(link, consumers);
   // Many names can have the same offset.
-  std::map<std::tuple<GroupId, Index, Term, std::uint64_t>, const LogPosition*> measured;
+  std::map<std::tuple<GroupId, bool, std::uint64_t, Term, std::uint64_t>, const LogPosition*>
+      measured;
   std::vector<std::pair<LogPosition*, const LogPosition*>> copies;
   std::vector<LagMeter> meters;
   for (ConsumerInfo& consumer : consumers) {
     for (LogPosition& log : consumer.logs) {
       const client::LogEndOutcome& end = ends.at(log.group);
       if (end.code == Errc::kUnknownGroup) log.state = LogState::kDeleted;
-      if (end.code != Errc::kOk) continue;
+      if (end.code != Errc::kOk || (log.counted && !end.counts)) continue;
+      if (log.counted) {
+        log.counted->start = std::max(log.counted->start, end.counts->trimmed);
+        log.counted->end = end.counts->committed;
+      }
       log.end = end.commit_index.next();
       log.state = LogState::kNoOffset;
-      if (log.next == Index(0)) continue;
+      if (!log.shown_offset()) continue;
       const auto [same, is_new] =
-          measured.try_emplace({log.group, log.next, log.entry.term, log.entry.time_ns}, &log);
+          measured.try_emplace({log.group, log.counted.has_value(), *log.shown_offset(),
+                                log.entry.term, log.entry.time_ns},
+                               &log);
       if (is_new) meters.emplace_back(link.calls(), log, end.data_index);
       if (!is_new) copies.emplace_back(&log, same->second);
     }

@@ -54,9 +54,12 @@ session::Probe ClusterLink::probe(GroupId group, Index index) {
   return *answer;
 }
 
-client::LogEndOutcome ClusterLink::log_end(GroupId group) {
+client::LogEndOutcome ClusterLink::log_end(GroupId group, Index find_index) {
   std::optional<client::LogEndOutcome> answer;
-  calls_.log_end(group, [&](const client::LogEndOutcome& end) { answer = end; });
+  const auto tag = session::Calls::tag<client::LogEndOutcome>(
+      [&](const client::LogEndOutcome& end) { answer = end; });
+  calls_.client().log_end(
+      tag, {.group = group, .timeout_ms = calls_.timeout_ms(), .find_index = find_index});
   run([&] { return answer.has_value(); });
   if (answer->code != Errc::kOk) throw Failure(calls_.explain(group, answer->code).error().message);
   return *answer;

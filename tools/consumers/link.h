@@ -43,7 +43,7 @@ class ClusterLink {
 
   /// These throw Failure.
   [[nodiscard]] session::Probe probe(GroupId group, Index index);
-  [[nodiscard]] client::LogEndOutcome log_end(GroupId group);
+  [[nodiscard]] client::LogEndOutcome log_end(GroupId group, Index find_index = {});
 
   /// Gives each open request its outcome. Call it before their receivers are destroyed.
   void close();

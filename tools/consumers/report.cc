@@ -22,8 +22,8 @@ std::string_view state_name(LogPosition::State state) {
   return kNames.at(static_cast<std::size_t>(state));
 }
 
-std::string index_text(Index index) {
-  return index == Index(0) ? "-" : std::to_string(index.value());
+std::string place_text(std::optional<std::uint64_t> place) {
+  return place ? std::to_string(*place) : "-";
 }
 
 std::string active_text(const ConsumerInfo& consumer) {
@@ -85,7 +85,7 @@ std::string consumer_text(const ConsumerInfo& consumer) {
       {"GROUP", "STATE", "OFFSET", "END", "LAG", "SECONDS", "OWNER"}};
   for (const LogPosition& log : consumer.logs) {
     rows.push_back({std::to_string(log.group.value()), std::string(state_name(log.state)),
-                    index_text(log.next), index_text(log.end),
+                    place_text(log.shown_offset()), place_text(log.shown_end()),
                     log.has_lag() ? std::to_string(log.lag_entries) : "-",
                     log.has_lag() ? fmt::format("{:.1f}", log.lag_seconds) : "-",
                     log.owner.empty() ? "-" : log.owner});
@@ -110,8 +110,8 @@ Json consumer_json(const ConsumerInfo& consumer, bool with_logs) {
   for (const LogPosition& log : consumer.logs) {
     json["logs"].push_back({{"group", log.group.value()},
                             {"state", state_name(log.state)},
-                            {"offset", value_if(log.next != Index(0), log.next.value())},
-                            {"end", value_if(log.end != Index(0), log.end.value())},
+                            {"offset", log.shown_offset() ? Json(*log.shown_offset()) : Json()},
+                            {"end", log.shown_end() ? Json(*log.shown_end()) : Json()},
                             {"lag_entries", value_if(log.has_lag(), log.lag_entries)},
                             {"lag_seconds", value_if(log.has_lag(), log.lag_seconds)},
                             {"owner", value_if(!log.owner.empty(), log.owner)}});

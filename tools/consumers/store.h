@@ -12,6 +12,13 @@
 
 namespace sluice::tools {
 
+/// A place that counts only the entries with data, as the offsets of Kafka's new topics do.
+struct CountedPlace {
+  std::optional<std::uint64_t> next{};  // the first offset that is not done
+  std::uint64_t start = 0;              // the store has deleted the offsets before it
+  std::optional<std::uint64_t> end{};   // from measure_lag()
+};
+
 /// The place of a consumer in one log.
 struct LogPosition {
   enum class State : std::uint8_t {
@@ -35,6 +42,18 @@ struct LogPosition {
   std::uint64_t lag_entries = 0;
   double lag_seconds = 0;  // the age of the oldest entry that is not done
 
+  /// From the store. If it is set, it replaces `next` and `end`.
+  std::optional<CountedPlace> counted{};
+
+  [[nodiscard]] std::optional<std::uint64_t> shown_offset() const {
+    return counted ? counted->next : known(next);
+  }
+  [[nodiscard]] std::optional<std::uint64_t> shown_end() const {
+    return counted ? counted->end : known(end);
+  }
+  [[nodiscard]] static std::optional<std::uint64_t> known(Index index) {
+    return index == Index(0) ? std::nullopt : std::optional(index.value());
+  }
   [[nodiscard]] bool has_lag() const { return state == State::kOk || state == State::kTrimmed; }
 };
 
@@ -55,8 +74,10 @@ class ConsumerStore {
 
   /// Returns them by name, without their lag.
   [[nodiscard]] virtual std::vector<ConsumerInfo> list() = 0;
-  /// Stores `next` and `entry` of each position. They ascend by group. Without `force` it refuses a
-  /// log that has an owner.
+  /// Returns the position of a consumer that has no offset in this log.
+  [[nodiscard]] virtual LogPosition new_position(GroupId group) { return {.group = group}; }
+  /// Stores `next` and `entry`, or `counted`, of each position. They ascend by group. Without
+  /// `force` it refuses a log that has an owner.
   virtual void seek(const std::string& name, const std::vector<LogPosition>& to, bool force) = 0;
   /// Without `force` it refuses a name that has members.
   virtual void forget(const std::string& name, bool force) = 0;

@@ -9,13 +9,17 @@ install(FILES tools/monitor/alerts.yml tools/monitor/dashboard.json DESTINATION 
 # directories of its own, and further lines.
 set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${here}/sluice.service)
 function(sluice_unit command description)
-  if(NOT TARGET sluice-${command})
+  if(command STREQUAL kafka)  # a command of `sluice` itself
+    set(page sluice-kafka)
+  elseif(TARGET sluice-${command})
+    set(page sluice-${command}-serve)
+  else()
     return()
   endif()
   file(READ ${here}/sluice.service unit)
   list(JOIN ARGN "\n" lines)
   string(REGEX REPLACE "\nDescription=[^\n]*" "\nDescription=${description}" unit "${unit}")
-  string(REPLACE "sluice-serve(1)" "sluice-${command}-serve(1)" unit "${unit}")
+  string(REPLACE "sluice-serve(1)" "${page}(1)" unit "${unit}")
   string(REPLACE "serve --config /etc/sluice/sluice.toml" "${command} --config /etc/sluice/${command}.toml" unit "${unit}")
   string(REGEX REPLACE "(Directory=|/var/lib/|/var/log/)sluice" "\\1sluice-${command}" unit "${unit}")
   if(lines)
@@ -25,6 +29,7 @@ function(sluice_unit command description)
   install(FILES ${PROJECT_BINARY_DIR}/sluice-${command}.service DESTINATION lib/systemd/system COMPONENT service
           EXCLUDE_FROM_ALL)
 endfunction()
+sluice_unit(kafka "Sluice for Kafka's clients")
 sluice_unit(etcd "Sluice with etcd's API")
 sluice_unit(redis "Sluice with Redis"
             "# The node stops its Redis itself, and replaces one that the kernel kills." KillMode=mixed OOMPolicy=continue)
@@ -68,7 +73,7 @@ sluice_deb(binding python3-sluice python "the client for Python" python)
 # Debian's package of this name limits the rate of a pipe, and also has /usr/bin/sluice.
 set(CPACK_DEBIAN_TOOLS_PACKAGE_CONFLICTS sluice)
 # Not Recommends: Debian would start a Redis of its own, on the port of `sluice redis`.
-set(CPACK_DEBIAN_TOOLS_PACKAGE_SUGGESTS "etcd-client, redis-server | valkey-server")
+set(CPACK_DEBIAN_TOOLS_PACKAGE_SUGGESTS "etcd-client, kcat, redis-server | valkey-server")
 set(CPACK_DEBIAN_SERVER_PACKAGE_CONTROL_EXTRA ${here}/debian/postinst ${here}/debian/prerm ${here}/debian/postrm)
 set(CPACK_DEBIAN_SERVER_PACKAGE_ARCHITECTURE all)
 set(CPACK_DEBIAN_BINDING_PACKAGE_ARCHITECTURE all)

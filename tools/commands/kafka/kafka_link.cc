@@ -15,7 +15,8 @@ client::Options kafka_client_options(const ClusterOptions& options) {
 
 GroupId existing_state_group(kafka::Cluster& cluster) {
   if (const auto group = kafka::find_state_group(cluster)) return *group;
-  throw Failure("the cluster has no topics: start its nodes with --kafka HOST:PORT");
+  throw Failure(
+      "the cluster has no topics: start its nodes with 'sluice kafka', or with --kafka HOST:PORT");
 }
 
 }  // namespace
@@ -23,10 +24,5 @@ GroupId existing_state_group(kafka::Cluster& cluster) {
 KafkaLink::KafkaLink(const ClusterOptions& options)
     : cluster(kafka_client_options(options), options.timeout_ms),
       store(cluster, existing_state_group(cluster)) {}
-
-kafka::Topic find_topic(const ClusterOptions& options, const std::string& name) {
-  KafkaLink link(options);
-  return kafka::existing_topic(link.store.current().view(), name);
-}
 
 }  // namespace sluice::tools

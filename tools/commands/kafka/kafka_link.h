@@ -1,8 +1,6 @@
 // Kafka's topics for commands. They use Sluice's own port, so no listener has to run.
 #pragma once
 
-#include <string>
-
 #include "tools/client/loop.h"
 #include "tools/listeners/kafka/control/admin.h"
 #include "tools/listeners/kafka/control/remote_store.h"
@@ -16,8 +14,5 @@ struct KafkaLink {
   kafka::Cluster cluster;
   kafka::RemoteStore store;
 };
-
-/// Needs the right `read` on group 0 and on the state group. Throws as KafkaLink does.
-[[nodiscard]] kafka::Topic find_topic(const ClusterOptions& options, const std::string& name);
 
 }  // namespace sluice::tools

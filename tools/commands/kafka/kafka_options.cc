@@ -40,15 +40,29 @@ void raise_batch_bytes(Config& config) {
 
 }  // namespace
 
+KafkaOptions::KafkaOptions(bool is_default) : is_default_(is_default) {
+  if (!is_default) return;
+  service_.listen = "127.0.0.1:9092";
+  service_.auto_create = true;
+  service_.topic_format = kafka::TopicFormat::kNew;
+}
+
 void KafkaOptions::declare(OptionSet& options) {
-  options.text("kafka", service_.listen, "HOST:PORT",
-               "address for clients of Kafka's protocol; the default of --batch-bytes-max is then "
-               "2MiB (default: no such port)");
+  options.text(
+      "kafka", service_.listen, "HOST:PORT",
+      is_default_
+          ? "address for Kafka's clients (default: 127.0.0.1:9092)"
+          : "address for clients of Kafka's protocol; the default of --batch-bytes-max is then "
+            "2MiB (default: no such port)");
   options.text(
       "kafka-advertise", advertised_, "HOST:PORT",
       "where Kafka clients reach this node; they learn it from any node (default: --kafka)");
   options.flag("kafka-auto-create", service_.auto_create,
-               "create a topic when a Kafka client asks for it");
+               is_default_ ? "create a topic when a Kafka client asks for it; this is the default"
+                           : "create a topic when a Kafka client asks for it");
+  if (is_default_)
+    options.flag("kafka-no-auto-create", no_auto_create_,
+                 "create topics only for admin clients and 'sluice topic create'");
   options.number("kafka-partitions", service_.default_partitions, {1, 10'000},
                  "partitions of a topic that is created automatically, or without a number");
   options.number("kafka-connections-max", service_.connections_max, {1, 1'000'000},
@@ -67,6 +81,7 @@ std::optional<kafka::ServiceOptions> KafkaOptions::resolve(const OptionSet& opti
     return std::nullopt;
   }
   kafka::ServiceOptions service = service_;
+  if (no_auto_create_) service.auto_create = false;
   service.advertised = broker_of("--kafka", service.listen);
   if (!advertised_.empty()) service.advertised = broker_of("--kafka-advertise", advertised_);
   if (service.advertised.host.find_first_not_of("0.:") == std::string::npos) {

@@ -1,4 +1,4 @@
-// The options of `sluice serve` for the Kafka listener.
+// The options of `sluice serve` and `sluice kafka` for the Kafka listener.
 #pragma once
 
 #include <optional>
@@ -12,16 +12,21 @@ namespace sluice::tools {
 
 class KafkaOptions {
  public:
+  /// `is_default`: the listener runs without --kafka, with the defaults of `sluice kafka`.
+  explicit KafkaOptions(bool is_default);
+
   /// Lives as long as `options`.
   void declare(OptionSet& options);
-  /// Returns nothing without --kafka. With it, the default of --batch-bytes-max in `config` becomes
-  /// 2 MiB. Throws UsageError.
+  /// Returns nothing without a listener. With one, the default of --batch-bytes-max in `config`
+  /// becomes 2 MiB. Throws UsageError.
   [[nodiscard]] std::optional<kafka::ServiceOptions> resolve(const OptionSet& options,
                                                              Config& config) const;
 
  private:
   kafka::ServiceOptions service_;
   std::string advertised_;
+  const bool is_default_;
+  bool no_auto_create_ = false;
 };
 
 }  // namespace sluice::tools

@@ -2,12 +2,14 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <chrono>
 #include <cstdio>
 #include <map>
 #include <memory>
 #include <optional>
 #include <set>
 #include <string>
+#include <thread>
 #include <vector>
 
 #include "tools/cli/errors.h"
@@ -19,7 +21,9 @@
 #include "tools/client/members.h"
 #include "tools/commands/commands.h"
 #include "tools/commands/kafka/kafka_link.h"
+#include "tools/listeners/kafka/control/format_choice.h"
 #include "tools/listeners/kafka/control/report.h"
+#include "tools/listeners/kafka/state/offset_numbers.h"
 #include "tools/listeners/kafka/state/topic_options.h"
 
 namespace sluice::tools {
@@ -36,6 +40,10 @@ std::string topic_retention_text(const kafka::TopicOptions& options) {
   return fmt::format("deletes old records by {} and by {}",
                      part(kafka::kRetentionMs, "--retain-age"),
                      part(kafka::kRetentionBytes, "--retain-bytes"));
+}
+
+const char* topic_format_name(kafka::TopicFormat format) {
+  return format == kafka::TopicFormat::kNew ? "new" : "old";
 }
 
 class TopicCommand : public Command {
@@ -59,6 +67,9 @@ class TopicCommand : public Command {
                    "create, grow: the number of partitions that the topic shall have");
     options.list("set", set_, "OPTION=VALUE",
                  "create, configure: an option of Kafka's topics, such as retention.ms=86400000");
+    options.choice("topic-format", format_, {"auto", "old", "new"},
+                   "create: offsets have gaps in the old format, and none in the new one. auto is "
+                   "new if all listeners run as 'sluice kafka', and the cluster is upgraded");
     options.list("unset", unset_, "OPTION", "configure: an option that gets its default again");
     options.number("partition", partition_, {0, kafka::Admin::kPartitionsMax - 1},
                    "trim: the partition; without the option, all of them");
@@ -79,7 +90,7 @@ class TopicCommand : public Command {
     KafkaLink link(cluster_);
     kafka::Admin admin(link.store, link.cluster);
     for (const std::string& surprise : admin.adopt()) fmt::print(stderr, "{}\n", surprise);
-    if (action_ == "create") return create(admin, changes);
+    if (action_ == "create") return create(admin, link, changes);
 
     const kafka::Topic topic = kafka::existing_topic(admin.view(), name_);
     if (action_ == "grow") {
@@ -106,6 +117,7 @@ class TopicCommand : public Command {
           "\"{}\" is no action: list, describe, create, grow, configure, trim or delete", action_));
     for (const auto& [option, fits] : {std::pair("partitions", is("create", "grow")),
                                        {"set", is("create", "configure")},
+                                       {"topic-format", is("create")},
                                        {"unset", is("configure")},
                                        {"partition", is("trim")},
                                        {"before", is("trim")},
@@ -141,10 +153,26 @@ class TopicCommand : public Command {
     return changes;
   }
 
-  int create(kafka::Admin& admin, const std::vector<kafka::OptionChange>& changes) const {
+  [[nodiscard]] kafka::FormatChoice format_choice(KafkaLink& link) const {
+    if (format_ != "auto")
+      return {format_ == "new" ? kafka::TopicFormat::kNew : kafka::TopicFormat::kOld};
+    // In a new or restored cluster, this command can be faster than the first listener.
+    const auto end =
+        std::chrono::steady_clock::now() + std::chrono::milliseconds(cluster_.timeout_ms);
+    while (link.store.current().view().brokers.empty() && std::chrono::steady_clock::now() < end &&
+           kafka::has_running_listener(link.cluster))
+      std::this_thread::sleep_for(std::chrono::milliseconds(20));
+    return kafka::choose_format(link.store.current().view(), link.cluster);
+  }
+
+  int create(kafka::Admin& admin, KafkaLink& link,
+             const std::vector<kafka::OptionChange>& changes) const {
+    const auto [format, obstacle] = format_choice(link);
     const auto errors =
-        admin.create({{name_, static_cast<std::int32_t>(partitions_), -1, changes}});
+        admin.create({{name_, static_cast<std::int32_t>(partitions_), -1, changes, format}});
     if (errors.front()) throw Failure(errors.front()->what());
+    if (!obstacle.empty())
+      fmt::print(stderr, "topic {} has the old format, because {}\n", name_, obstacle);
     fmt::print("topic {} is ready, with {}\n", name_, counted(partitions_, "partition"));
     return kExitOk;
   }
@@ -188,7 +216,8 @@ class TopicCommand : public Command {
       topics.push_back({{"name", name},
                         {"partitions", topic->partitions.size()},
                         {"first_group", first},
-                        {"options", topic->options}});
+                        {"options", topic->options},
+                        {"format", topic_format_name(topic->format)}});
     }
     if (!json_) return fmt::print("{}", table_text(rows));
     print_json({{"state_group", view.state_group.value()}, {"topics", topics}});
@@ -217,15 +246,18 @@ class TopicCommand : public Command {
     for (const auto& [log, exact_start, format] : topic.partitions) {
       Json row{{"partition", partitions.size()}, {"group", log.value()}};
       rows.push_back({std::to_string(partitions.size()), std::to_string(log.value())});
-      if (ends.contains(log))
-        extents[log] = {exact_start, kafka::offset_after(ends.at(log).data_index)};
+      if (ends.contains(log)) extents[log] = {exact_start, kafka::end_offset(format, ends.at(log))};
       if (!ends.contains(log) || !led.contains(log)) {
         row["leader"] = nullptr;
         rows.back().push_back(ends.contains(log) ? "none" : "deleted");
       } else {
         const client::GroupState& group = *led.at(log);
         auto& [start, end, has_leader] = extents.at(log);
-        start = std::min(end, std::max(start, kafka::offset_of(group.first_index)));
+        const std::int64_t first =
+            format == kafka::TopicFormat::kOld
+                ? kafka::offset_of(group.first_index)
+                : static_cast<std::int64_t>(ends.at(log).counts.value().trimmed);
+        start = std::min(end, std::max(start, first));
         row.update({{"leader", group.leader.value()},
                     {"start_offset", start},
                     {"end_offset", end},
@@ -242,8 +274,10 @@ class TopicCommand : public Command {
                          {"options", topic.options},
                          {"keeps_everything", kafka::keeps_everything(topic.options)},
                          {"partitions", partitions},
-                         {"consumer_groups", groups}});
-    fmt::print("topic {} {}\n", name_, topic_retention_text(topic.options));
+                         {"consumer_groups", groups},
+                         {"format", topic_format_name(topic.format)}});
+    fmt::print("topic {} {}; it has the {} format\n", name_, topic_retention_text(topic.options),
+               topic_format_name(topic.format));
     for (const auto& [option, value] : topic.options) {
       const kafka::OptionRule* const rule = kafka::find_option(option);
       const bool tunes = rule != nullptr && rule->effect == kafka::OptionRule::Effect::kTuning;
@@ -279,7 +313,7 @@ class TopicCommand : public Command {
   }
 
   ClusterOptions cluster_;
-  std::string action_, name_, before_;
+  std::string action_, name_, before_, format_ = "auto";
   std::vector<std::string> set_, unset_;
   std::uint32_t partitions_ = 1, partition_ = 0;
   bool json_ = false;

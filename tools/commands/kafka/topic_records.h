@@ -18,11 +18,12 @@ struct PartitionRead {
   GroupId group{};
   Index from{};                   // 0: the first entry of the log
   std::int64_t first_offset = 0;  // earlier records are deleted, or not wanted
+  bool needs_counts = false;      // of its reads: the topic has the new format
 
-  /// Prints up to `count_max` records of an entry, and returns their number. Sets `problem`
-  /// if it cannot decode them.
-  std::uint64_t print(const client::Entry& entry, bool as_json, std::uint64_t count_max,
-                      OutputWriter& output, std::string& problem) const;
+  /// Prints up to `count_max` records of an entry of `read`, and returns their number. Sets
+  /// `problem` if it cannot decode them.
+  std::uint64_t print(const client::ReadOutcome& read, const client::Entry& entry, bool as_json,
+                      std::uint64_t count_max, OutputWriter& output, std::string& problem) const;
 };
 
 class TopicReadOptions {

@@ -133,6 +133,21 @@ client::LogEndOutcome ClusterCalls::log_end(client::LogEndOptions options) {
   return take_outcomes().ends.at(0);
 }
 
+std::vector<client::LogEndOutcome> ClusterCalls::log_ends(
+    const std::vector<client::LogEndOptions>& questions) {
+  constexpr std::size_t kPendingMax = 512;
+  std::uint64_t tag = 0;
+  for (client::LogEndOptions question : questions) {
+    question.timeout_ms = timeout_ms();
+    client_->log_end(tag++, question);
+    await(kPendingMax);
+  }
+  std::vector<client::LogEndOutcome> all;
+  for (const Outcomes outcomes = take_outcomes(); const auto& [position, end] : outcomes.ends)
+    all.push_back(end);
+  return all;
+}
+
 Errc ClusterCalls::set_retention(GroupId group, Retention retention) {
   client_->set_retention(0, {group, retention, timeout_ms()});
   return take_outcomes().codes.at(0);

@@ -10,6 +10,7 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "engine/client/client.h"
 #include "engine/io/io.h"
@@ -51,6 +52,9 @@ class ClusterCalls : private client::Events {
 
   [[nodiscard]] client::MembersOutcome change_members(client::MembersOptions options);
   [[nodiscard]] client::LogEndOutcome log_end(client::LogEndOptions options);
+  /// Asks many questions at a time. The outcomes have their order.
+  [[nodiscard]] std::vector<client::LogEndOutcome> log_ends(
+      const std::vector<client::LogEndOptions>& questions);
   [[nodiscard]] Errc set_retention(GroupId group, Retention retention);
   [[nodiscard]] Errc begin_epoch(client::EpochOptions options);
   [[nodiscard]] client::AppendOutcome append(client::AppendOptions options, std::string_view data);

@@ -20,6 +20,7 @@ add_custom_target(sluice_kafka_messages DEPENDS ${outputs})
 add_library(sluice_kafka_protocol STATIC protocol/codec.cc protocol/record_batch.cc protocol/record_reader.cc ${outputs})
 add_dependencies(sluice_kafka_protocol sluice_kafka_messages)
 target_include_directories(sluice_kafka_protocol PUBLIC ${PROJECT_BINARY_DIR}/generated)
+target_sources(sluice_kafka_protocol PRIVATE protocol/empty_batch.cc)
 target_link_libraries(sluice_kafka_protocol PUBLIC sluice_options PRIVATE PkgConfig::KAFKA_CODECS)
 
 # The listener and its data path.
@@ -44,7 +45,7 @@ target_link_libraries(sluice_kafka_groups PUBLIC sluice_kafka_protocol PRIVATE s
 
 # The code that runs them in a node, or in a command.
 add_library(sluice_kafka_state STATIC
-  control/admin.cc control/cluster.cc control/controller.cc control/extents.cc control/group_service.cc
+  control/admin.cc control/cluster.cc control/controller.cc control/extents.cc control/format_choice.cc control/group_service.cc
   control/local_store.cc control/remote_store.cc control/report.cc control/state_group.cc control/topic_requests.cc
   control/topic_service.cc)
 target_link_libraries(sluice_kafka_state PUBLIC sluice_kafka_groups sluice_listeners_control PRIVATE sluice_engine sluice_client)

@@ -53,6 +53,7 @@ class RunningService final : public Service {
     port_ = io_->local_port(*socket);
     Broker address = options.advertised;
     if (address.port == 0) address.port = port_;
+    address.topic_format = options.topic_format;
     controller_ = Controller::start(engine, config,
                                     {.address = address,
                                      .default_partitions = options.default_partitions,

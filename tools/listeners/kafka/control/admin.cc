@@ -4,7 +4,9 @@
 #include <set>
 #include <utility>
 
+#include "tools/listeners/kafka/control/format_choice.h"
 #include "tools/listeners/kafka/control/report.h"
+#include "tools/listeners/kafka/state/offset_numbers.h"
 #include "tools/listeners/kafka/state/topic_options.h"
 
 namespace sluice::kafka {
@@ -52,6 +54,33 @@ void in_portions(const std::vector<Element>& all, Function function) {
     const auto end = first + std::min<std::ptrdiff_t>(kPortion, all.end() - first);
     function(std::vector<Element>(std::exchange(first, end), end));
   }
+}
+
+/// Trims each log to the start offset of its partition.
+Cluster::Codes trim_to_starts(Cluster& cluster, const std::map<GroupId, Partition>& partitions) {
+  std::map<GroupId, Index> firsts;
+  std::vector<client::LogEndOptions> questions;
+  for (const auto& [log, partition] : partitions) {
+    if (partition.format == TopicFormat::kOld) {
+      firsts[log] = index_of(partition.start_offset);
+    } else {
+      questions.push_back(
+          {.group = log, .find_count = static_cast<std::uint64_t>(partition.start_offset)});
+    }
+  }
+  Cluster::Codes codes;
+  const std::vector<client::LogEndOutcome> answers = cluster.log_ends(questions);
+  for (std::size_t i = 0; i < answers.size(); ++i) {
+    const GroupId log = questions[i].group;
+    if (answers[i].code == Errc::kOk) {
+      firsts[log] = answers[i].counts.value().found_index;
+    } else {
+      const bool is_final = answers[i].code != Errc::kUnknownGroup || cluster.is_deleted(log);
+      codes[log] = is_final ? answers[i].code : Errc::kTimeout;
+    }
+  }
+  codes.merge(cluster.trim(firsts));
+  return codes;
 }
 
 }  // namespace
@@ -114,6 +143,8 @@ void Admin::check_new(const NewTopic& topic, const View& now) {
     throw Refusal(ErrorCode::kInvalidReplicationFactor,
                   "the replication factor " + std::to_string(topic.replicas) +
                       " is not between 1 and the number of voters, " + std::to_string(voters()));
+  if (topic.format == TopicFormat::kNew && !allows_new_format(now, cluster_))
+    throw refusal_for("creating a topic of the new format", Errc::kVersionInactive);
   check_options(topic.options);
 }
 
@@ -130,6 +161,7 @@ void Admin::prepare(const GroupRange& groups, const std::map<GroupId, Retention>
 std::vector<std::optional<Refusal>> Admin::create(const std::vector<NewTopic>& topics) {
   const View now = view();
   (void)voters();  // if this fails, it fails once
+  const TopicFormat usual_format = choose_format(now, cluster_).format;
   std::vector<std::optional<Refusal>> errors(topics.size());
   std::map<std::size_t, command::CreateTopic> commands;
   std::set<std::string_view> names;
@@ -143,7 +175,8 @@ std::vector<std::optional<Refusal>> Admin::create(const std::vector<NewTopic>& t
       if (count + groups.count > State::kPartitionsMax)
         throw Refusal(ErrorCode::kPolicyViolation,
                       "a cluster has at most " + std::to_string(State::kPartitionsMax) + " groups");
-      commands[i] = {topic.name, new_topic_id(cluster_), groups, topic.options};
+      commands[i] = {topic.name, new_topic_id(cluster_), groups, topic.options,
+                     topic.format.value_or(usual_format)};
       std::erase_if(commands[i].options, [](const OptionChange& change) { return !change.value; });
       count += groups.count;
     } catch (const Refusal& refusal) {
@@ -221,7 +254,7 @@ std::map<std::int32_t, std::int64_t> Admin::delete_records(
   std::vector<LogOffset> starts;
   for (const auto& [partition, offset] : offsets) {
     const auto [log, before, format] = *topic.find(partition);
-    const std::int64_t end = ends.contains(log) ? offset_after(ends.at(log).data_index) : -1;
+    const std::int64_t end = ends.contains(log) ? end_offset(format, ends.at(log)) : -1;
     const std::int64_t start = offset == -1 ? end : offset;
     const bool fits = start >= 0 && start <= end;
     results[partition] = fits ? std::max(start, before) : -1;
@@ -236,7 +269,7 @@ std::map<std::int32_t, std::int64_t> Admin::delete_records(
 std::string Admin::do_chores(bool only_retention) {
   std::int64_t round = 0;
   std::map<GroupId, Retention> retentions, changes;  // of the topics; what the groups get
-  std::map<GroupId, Index> firsts;
+  std::map<GroupId, Partition> trims;
   std::set<GroupId> unused;
   store_.read([&](const State& state) {
     round = state.chores().retain_round;
@@ -247,8 +280,10 @@ std::string Admin::do_chores(bool only_retention) {
     for (const GroupId log : state.chores().retain)
       changes[log] = retentions[log] = retention_of(state.place_of(log).topic->options);
     if (only_retention) return;
-    for (const GroupId log : state.chores().trim)
-      firsts[log] = index_of(state.place_of(log).start_offset());
+    for (const GroupId log : state.chores().trim) {
+      const auto [topic, partition] = state.place_of(log);
+      trims[log] = *topic->find(partition);
+    }
     unused = state.chores().remove;
   });
 
@@ -274,11 +309,13 @@ std::string Admin::do_chores(bool only_retention) {
   in_portions(finished("deleting", cluster_.remove(unused)), [&](const std::vector<GroupId>& logs) {
     (void)store_.submit(command::ChoresDone{.deleted = logs});
   });
-  in_portions(finished("trimming", cluster_.trim(firsts)), [&](const std::vector<GroupId>& logs) {
-    command::ChoresDone done;
-    for (const GroupId log : logs) done.trimmed.push_back({log, offset_of(firsts.at(log))});
-    (void)store_.submit(done);
-  });
+  in_portions(finished("trimming", trim_to_starts(cluster_, trims)),
+              [&](const std::vector<GroupId>& logs) {
+                command::ChoresDone done;
+                for (const GroupId log : logs)
+                  done.trimmed.push_back({log, trims.at(log).start_offset});
+                (void)store_.submit(done);
+              });
   return problem;
 }
 
@@ -312,7 +349,8 @@ std::vector<std::string> Admin::adopt(bool after_loss) {
     }
   }
   std::map<GroupId, std::int64_t> ends;
-  for (const auto& [log, end] : cluster_.ends(logs)) ends[log] = offset_after(end.data_index);
+  for (const auto& [log, end] : cluster_.ends(logs))
+    ends[log] = end_offset(old->place_of(log).topic->format, end);
 
   std::vector<std::string> surprises;
   std::set<GroupId> short_logs;

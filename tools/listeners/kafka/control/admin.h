@@ -24,6 +24,7 @@ struct NewTopic {
   std::int32_t partitions = 1;
   std::int32_t replicas = -1;  // -1: any. Every voter has every partition
   std::vector<OptionChange> options{};
+  std::optional<TopicFormat> format{};  // nothing: that of choose_format()
 };
 
 class Admin {

@@ -19,6 +19,7 @@
 #include "tools/listeners/common/node_runs.h"
 #include "tools/listeners/kafka/control/admin.h"
 #include "tools/listeners/kafka/control/extents.h"
+#include "tools/listeners/kafka/control/format_choice.h"
 #include "tools/listeners/kafka/control/group_service.h"
 #include "tools/listeners/kafka/control/local_store.h"
 #include "tools/listeners/kafka/control/state_group.h"
@@ -198,25 +199,36 @@ class NodeController final : public Controller, private LocalStore::Observer {
     tell(Notice::Level::kInfo, "kafka_ready",
          "serves Kafka's clients; group " + std::to_string(opened.group.value()) +
              " has the topics and offsets");
+    if (options_.address.topic_format == TopicFormat::kNew) tell_format(stop);
 
     for (std::chrono::seconds pause = 1s; sleep(stop, pause) && !has_failed(stop);) {
       pause = leads_ && has_chores_ && !do_chores(stop) ? std::min(2 * pause, 16s) : 1s;
       if (leads_ && is_crowded_) make_room(stop);
-      if (view()->format < kStateFormat) follow_upgrade(stop);
+      if (view()->format < allowed_format()) follow_upgrade();
     }
   }
 
-  void follow_upgrade(const std::stop_token& stop) try {
+  void tell_format(const std::stop_token& stop) try {
     Cluster cluster = connect(stop);
-    announce(cluster, *view());
+    const std::string obstacle = choose_format(*view(), cluster).obstacle;
+    if (obstacle.empty()) return;
+    tell(Notice::Level::kWarning, "kafka_old_format",
+         "new topics get the old format, because " + obstacle);
   } catch (const Refusal&) {
+    return;  // `sluice topic create` says it too
+  }
+
+  std::uint8_t allowed_format() const {
+    return state_format_with(options_.host->active_features());
+  }
+
+  void follow_upgrade() try { announce(*view()); } catch (const Refusal&) {
     return;  // the next round tries again
   }
 
-  void announce(Cluster& cluster, const View& now) {
+  void announce(const View& now) {
     Broker address = options_.address;
-    address.format_max =
-        std::max(now.format, state_format_with(cluster.figures(engine_.node()).active_features));
+    address.format_max = std::max(now.format, allowed_format());
     // A node with a full disk must be able to start, so it appends only what is new.
     const auto known = now.brokers.find(engine_.node());
     if (known != now.brokers.end() && address.format_max == now.format) {
@@ -255,7 +267,7 @@ class NodeController final : public Controller, private LocalStore::Observer {
       tell(Notice::Level::kWarning, "kafka_restored",
            "there are " + std::to_string(surprises.size() - kLinesMax) + " more such changes");
 
-    announce(cluster, admin.view());
+    announce(admin.view());
     store_.read([this](const State& state) {
       serves_ = true;
       on_state(state, /*replaced=*/true);

@@ -1,7 +1,8 @@
 #include "tools/listeners/kafka/control/extents.h"
 
 #include <chrono>
-#include <set>
+
+#include "tools/listeners/kafka/state/offset_numbers.h"
 
 namespace sluice::kafka {
 namespace {
@@ -9,12 +10,14 @@ namespace {
 struct Watcher final : LocalEvents {
   void on_append(std::uint64_t, const client::AppendOutcome&) override {}
   void on_group(const GroupView& group) override {
-    if (missing.erase(group.group) == 0 || group.deleted) return;
-    extents[group.group] = {offset_after(group.trimmed_index), offset_after(group.data_index),
+    const auto found = missing.extract(group.group);
+    if (!found || group.deleted) return;
+    const TopicFormat format = found.mapped();
+    extents[group.group] = {trimmed_offset(format, group), end_offset(format, group),
                             group.leader != kNoNode};
   }
 
-  std::set<GroupId> missing;
+  std::map<GroupId, TopicFormat> missing;
   std::map<GroupId, Extent> extents;
 };
 
@@ -24,7 +27,8 @@ struct Watcher final : LocalEvents {
 std::map<GroupId, Extent> local_extents(Engine& engine, const View& view) {
   Watcher watcher;
   for (const auto& [name, topic] : view.topics) {
-    for (const Partition& partition : topic->partitions) watcher.missing.insert(partition.group);
+    for (const Partition& partition : topic->partitions)
+      watcher.missing.emplace(partition.group, partition.format);
   }
   if (watcher.missing.empty()) return {};
   const auto client = engine.local_client({.batches = 1, .watch_groups = true}, watcher);

@@ -15,7 +15,7 @@ namespace sluice::kafka {
 
 class State;
 
-/// Amounts are differences of offsets. They include the gaps that the cluster's own entries leave.
+/// Amounts are differences of offsets. In the old format, they include the gaps.
 struct Report {
   static constexpr std::size_t kRowsMax = 500;
 

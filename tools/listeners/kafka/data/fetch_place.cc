@@ -17,10 +17,10 @@ FetchPlace place_of(const FetchRequest& request, const Caller& caller, const Vie
       const Partition* const partition = topic->find(wanted.index);
       const GroupView* const group = partition != nullptr ? logs.peek(partition->group) : nullptr;
       if (leadership_error(group) != ErrorCode::kNone) return {};
-      if (wanted.fetch_offset > high_watermark(*group)) return {};
+      if (wanted.fetch_offset > high_watermark(*partition, *group)) return {};
       const std::size_t shard = logs.shard_of(partition->group);
       is_all_here &= shard == logs.thread();
-      if (wanted.fetch_offset == high_watermark(*group)) {
+      if (wanted.fetch_offset == high_watermark(*partition, *group)) {
         place.ends.push_back({&logs.slot(partition->group), group->data_index});
       } else if (!place.shard || shard == logs.thread()) {
         place.shard = shard;

@@ -53,7 +53,7 @@ struct Fetcher::Part {
     if (result->records.slices.empty()) result->error_code = error;
   }
   void describe(const GroupView& group) const {
-    result->high_watermark = result->last_stable_offset = high_watermark(group);
+    result->high_watermark = result->last_stable_offset = high_watermark(partition, group);
     result->log_start_offset = log_start(partition, group);
   }
 };
@@ -215,7 +215,7 @@ void Fetcher::confirm_end(const FetchPtr& fetch, Part& part) {
                 [this, fetch, &part](const client::LogEndOutcome& outcome) {
                   if (outcome.code != Errc::kOk) {
                     part.fail(retry_error(outcome.code));
-                  } else if (part.next_offset > offset_after(outcome.data_index)) {
+                  } else if (part.next_offset > end_offset(part.partition.format, outcome)) {
                     part.fail(ErrorCode::kOffsetOutOfRange);
                   }
                   if (--fetch->pending == 0) advance(fetch);
@@ -230,12 +230,14 @@ std::vector<Fetcher::Part*> Fetcher::find_readable(Fetch& fetch) const {
       const GroupView* const group = fetch.session != nullptr ? logs_.view(id) : logs_.peek(id);
       if (const ErrorCode error = leadership_error(group); error != ErrorCode::kNone) {
         part.fail(error);
-      } else if (part.next_offset <= high_watermark(*group)) {  // else the view is not there yet
+      } else if (part.next_offset <=
+                 high_watermark(part.partition, *group)) {  // else the view is not there yet
         part.describe(*group);
         if (part.next_offset < part.result->log_start_offset)
           part.fail(ErrorCode::kOffsetOutOfRange);
       }
-      if (part.state == Part::State::kOpen && part.next_offset >= high_watermark(*group))
+      if (part.state == Part::State::kOpen &&
+          part.next_offset >= high_watermark(part.partition, *group))
         part.state = Part::State::kAtEnd;
     }
     if (part.state == Part::State::kDone) {
@@ -298,12 +300,12 @@ void Fetcher::read(const FetchPtr& fetch, std::vector<Part*>& parts) {
     part->comes_first = is_first && fetch->taken_bytes == 0;
     part->asks_for_all = size_bytes == all_bytes;
     part->asked_bytes = size_bytes;
+    LocalRead what = read_from(part->partition, part->next_offset);
+    what.bytes_max = static_cast<std::uint32_t>(size_bytes);
+    what.at_least_one = part->comes_first;
+    what.may_borrow = true;
     logs_.read(
-        {.group = part->partition.group,
-         .from = index_of(part->next_offset),
-         .bytes_max = static_cast<std::uint32_t>(size_bytes),
-         .at_least_one = part->comes_first,
-         .may_borrow = true},
+        what,
         [this, fetch, part](LocalReadOutcome&& outcome) {
           take(*fetch, *part, std::move(outcome));
           if (--fetch->pending == 0) advance(fetch);
@@ -325,6 +327,8 @@ void Fetcher::take(Fetch& fetch, Part& part, LocalReadOutcome&& outcome) {
   part.state = part.asks_for_all ? Part::State::kDone : Part::State::kHasMore;
   Share& share = share_of(part.partition.group);
   if (outcome.entries.empty()) {
+    if (part.comes_first && part.next_offset < part.result->high_watermark)
+      return pass_lost_end(fetch, part);
     share.bytes_min = std::max(share.bytes_min, 2 * part.asked_bytes);
     // The batches of other partitions will hardly fit either.
     if (part.asks_for_all && fetch.room_bytes < part.room_bytes) fetch.is_full = true;
@@ -342,12 +346,22 @@ void Fetcher::take(Fetch& fetch, Part& part, LocalReadOutcome&& outcome) {
     if (!part.comes_first) return;
     for (Part& other : fetch.parts) other.result->records = {};
   }
-  part.next_offset = offset_of(outcome.entries.back().next());
+  part.next_offset = next_offset_of(part.partition.format, last);
   if (part.next_offset >= part.result->high_watermark) part.state = Part::State::kAtEnd;
-  const std::size_t size_bytes = fetch.records->add(std::move(outcome), part.result->records);
+  const std::size_t size_bytes =
+      fetch.records->add(part.partition.format, std::move(outcome), part.result->records);
   fetch.taken_bytes += size_bytes;
   fetch.room_bytes -= std::min(fetch.room_bytes, size_bytes);
   part.room_bytes -= std::min(part.room_bytes, size_bytes);
+}
+
+/// After `sluice salvage`, the last offsets can be without records. Consumers must pass them to
+/// reach the high watermark.
+void Fetcher::pass_lost_end(Fetch& fetch, Part& part) {
+  const std::int64_t end = part.result->high_watermark;
+  fetch.taken_bytes += fetch.records->add_gap(part.next_offset, end, part.result->records);
+  part.next_offset = end;
+  part.state = Part::State::kDone;
 }
 
 void Fetcher::sleep(const FetchPtr& fetch) {
@@ -359,8 +373,9 @@ void Fetcher::sleep(const FetchPtr& fetch) {
     for (const Part& part : fetch->parts) {
       sleepers_[part.partition.group].fetches.push_back(fetch);
       const GroupView* const group = logs_.view(part.partition.group);
-      if (part.state == Part::State::kAtEnd && (leadership_error(group) != ErrorCode::kNone ||
-                                                part.next_offset < high_watermark(*group)))
+      if (part.state == Part::State::kAtEnd &&
+          (leadership_error(group) != ErrorCode::kNone ||
+           part.next_offset < high_watermark(part.partition, *group)))
         wake(fetch);
     }
   }

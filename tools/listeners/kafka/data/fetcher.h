@@ -69,6 +69,7 @@ class Fetcher {
   void read(const FetchPtr& fetch, std::vector<Part*>& parts);
   [[nodiscard]] Share& share_of(GroupId group);
   void take(Fetch& fetch, Part& part, LocalReadOutcome&& outcome);
+  static void pass_lost_end(Fetch& fetch, Part& part);
   void sleep(const FetchPtr& fetch);
   void wake(const FetchPtr& fetch);
   void stop_sleeping(Fetch& fetch);

@@ -94,10 +94,11 @@ class Logs final : public LocalEvents {
     GroupView view{};
     bool is_watched = false;  // in this version
     bool reads_at_end = true;
+    bool reads_by_count = false;
   };
   /// New entries that another shard has sent with a change.
   struct Pushed {
-    Index from{};
+    LocalRead what{};
     LocalReadOutcome outcome{};
   };
 
@@ -111,7 +112,7 @@ class Logs final : public LocalEvents {
   [[nodiscard]] bool watches() const { return client_ != nullptr; }
   [[nodiscard]] Known& known(GroupId group) const;
   [[nodiscard]] const GroupView* look(GroupId group, bool watch) const;
-  void tell(const ViewBoard::Watcher& watcher, const GroupView& view, Index first_new);
+  void tell(const ViewBoard::Watcher& watcher, const GroupView& view, ViewBoard::DataEnd old_end);
   void end_read(GroupId group, bool watch, OnRead& done, LocalReadOutcome&& outcome);
 
   Loop& loop_;

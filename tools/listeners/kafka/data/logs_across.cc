@@ -14,6 +14,10 @@ bool reaches_end(const LocalReadOutcome& outcome) {
   return !outcome.entries.empty() && outcome.entries.back().next() > outcome.view.data_index;
 }
 
+bool begin_alike(const LocalRead& one, const LocalRead& other) {
+  return one.from_count == other.from_count && (one.from_count || one.from == other.from);
+}
+
 }  // namespace
 
 void Logs::post(std::size_t thread, listeners::Job job) {
@@ -40,7 +44,7 @@ const GroupView* Logs::look(GroupId group, bool watch) const {
   if (shard_of(group) == thread_) return client_->view(group);
   Known& copy = known(group);
   if (copy.version != copy.slot->version() || (watch && !copy.is_watched)) {
-    const ViewBoard::Watcher watcher{thread_, copy.reads_at_end};
+    const ViewBoard::Watcher watcher{thread_, copy.reads_at_end, copy.reads_by_count};
     copy.version = copy.slot->read(copy.view, watch ? std::optional(watcher) : std::nullopt);
     copy.is_watched = watch;
   }
@@ -48,26 +52,28 @@ const GroupView* Logs::look(GroupId group, bool watch) const {
 }
 
 void Logs::on_group(const GroupView& view) {
-  const Index old_end = known(view.group).slot->write(view, watchers_, waiters_);
+  const ViewBoard::DataEnd old_end = known(view.group).slot->write(view, watchers_, waiters_);
   for (const auto& waiter : waiters_)
     if (waiter->claim()) waiter->resume(thread_);
   if (view.deleted) watchers_.push_back({.thread = shards_});
-  for (const ViewBoard::Watcher& watcher : watchers_) tell(watcher, view, old_end.next());
+  for (const ViewBoard::Watcher& watcher : watchers_) tell(watcher, view, old_end);
   on_change_(view.group);
 }
 
 /// The change is in the watcher's mailbox before any acknowledgement of it leaves, so the watcher
 /// knows it before a later request. The wake-up comes with the new entries. So a long poll on
 /// another shard costs one wake-up, not three.
-void Logs::tell(const ViewBoard::Watcher& watcher, const GroupView& view, Index first_new) {
+void Logs::tell(const ViewBoard::Watcher& watcher, const GroupView& view,
+                ViewBoard::DataEnd old_end) {
   Logs& to = *shared_.logs[watcher.thread];
   to.loop_.mailbox()->post_quietly([&to, group = view.group] { to.on_change_(group); });
-  if (!watcher.wants_entries || !view.leads || view.data_index < first_new)
+  if (!watcher.wants_entries || !view.leads || view.data_index <= old_end.index)
     return post(watcher.thread, [] {});
-  const LocalRead what{view.group, first_new, kPushedBytesMax, /*at_least_one=*/false};
+  LocalRead what{view.group, old_end.index.next(), kPushedBytesMax, /*at_least_one=*/false};
+  if (watcher.reads_by_count) what.from_count = old_end.count;
   read_here(what, [this, &to, what](LocalReadOutcome&& outcome) {
     post(to.thread_, [&to, what, entries = std::move(outcome)]() mutable {
-      if (reaches_end(entries)) to.pushed_[what.group] = {what.from, std::move(entries)};
+      if (reaches_end(entries)) to.pushed_[what.group] = {what, std::move(entries)};
     });
   });
 }
@@ -88,6 +94,7 @@ void Logs::log_end(const LocalLogEnd& question, OnLogEnd done) {
 void Logs::read(const LocalRead& what, OnRead done, bool watches) {
   Logs& home = *shared_.logs[shard_of(what.group)];
   if (&home == this) return read_here(what, std::move(done));
+  known(what.group).reads_by_count = what.from_count.has_value();
   auto job_for = [this, group = what.group, watches,
                   to = std::move(done)](LocalReadOutcome&& read) mutable {
     return [this, group, watches, finish = std::move(to), outcome = std::move(read)]() mutable {
@@ -95,7 +102,7 @@ void Logs::read(const LocalRead& what, OnRead done, bool watches) {
     };
   };
   if (const auto found = pushed_.find(what.group);
-      found != pushed_.end() && found->second.from == what.from &&
+      found != pushed_.end() && begin_alike(found->second.what, what) &&
       found->second.outcome.size_bytes + 4 * found->second.outcome.entries.size() <=
           what.bytes_max) {
     return loop_.mailbox()->post(job_for(std::move(pushed_.extract(found).mapped().outcome)));

@@ -13,6 +13,7 @@ namespace sluice::kafka {
 namespace {
 
 constexpr std::int64_t kLatest = -1, kEarliest = -2;
+constexpr std::int64_t kHighestTime = -3;  // since version 7
 /// After so much, a search lets the other clients of the thread go on.
 constexpr std::size_t kDecompressedBytesMax = 4u << 20;
 
@@ -21,26 +22,33 @@ struct TimedOffset {
   std::int64_t time_ms = 0;
 };
 
-std::int64_t max_time_of(const RecordBatch& batch, std::size_t& decompressed_bytes) {
-  if (batch.max_time_ms > 0 && batch.max_time_ms >= batch.base_time_ms) return batch.max_time_ms;
-  std::int64_t result = batch.base_time_ms;  // its producer has left the field empty
+/// Only in the new format, every producer's header has been checked. Version 0.3.0 stored any time.
+std::int64_t max_time_of(const RecordBatch& batch, TopicFormat format,
+                         std::size_t& decompressed_bytes) {
+  if (format == TopicFormat::kNew && batch.max_time_ms > 0) return batch.max_time_ms;
+  std::int64_t result = std::numeric_limits<std::int64_t>::min();
   RecordReader reader(batch);
   decompressed_bytes += reader.decompressed_bytes();
   while (const std::optional<Record> record = reader.next())
     result = std::max(result, record->time_ms);
-  return result;
+  return reader.malformed() ? std::max(result, batch.max_time_ms) : result;
 }
 
-/// Returns the first record that has at least this offset and this time.
+/// Returns the first record that has at least this offset and this time. With `highest`, it is the
+/// first of those with the highest time.
 std::optional<TimedOffset> find_in(const RecordBatch& batch, std::int64_t base_offset,
-                                   const TimedOffset& least, std::size_t& decompressed_bytes) {
+                                   const TimedOffset& least, bool highest,
+                                   std::size_t& decompressed_bytes) {
   RecordReader reader(batch);
   decompressed_bytes += reader.decompressed_bytes();
+  std::optional<TimedOffset> best;
   while (const std::optional<Record> record = reader.next()) {
     const TimedOffset found{base_offset + record->position, record->time_ms};
-    if (found.offset >= least.offset && found.time_ms >= least.time_ms) return found;
+    if (found.offset < least.offset || found.time_ms < least.time_ms) continue;
+    if (!highest) return found;
+    if (!best || found.time_ms > best->time_ms) best = found;
   }
-  if (!reader.malformed()) return std::nullopt;
+  if (best || !reader.malformed() || batch.max_time_ms < least.time_ms) return best;
   return TimedOffset{std::max(base_offset, least.offset), batch.max_time_ms};
 }
 
@@ -49,8 +57,9 @@ std::optional<TimedOffset> find_in(const RecordBatch& batch, std::int64_t base_o
 struct OffsetFinder::Question {
   ListOffsetsResponse::Partition* result = nullptr;
   Partition partition{};
-  std::int64_t time_ms = 0;
-  Index next{}, last{};  // of a search: what is left to read
+  std::int64_t time_ms = 0;  // of a search: the least time that it looks for
+  bool wants_highest = false;
+  std::int64_t next = 0, end = 0;  // of a search: the offsets that are left to read
 };
 
 struct OffsetFinder::Listing {
@@ -77,7 +86,8 @@ void OffsetFinder::list(ListOffsetsRequest request, const Call& call, const View
     for (const ListOffsetsRequest::Partition& wanted : asked.partitions) {
       const RequestedTopic::Found found = topic.find(wanted.index, logs_);
       auto& result = results.emplace_back(wanted.index, repeats.check(found));
-      if (wanted.timestamp < kEarliest) result.error_code = ErrorCode::kUnsupportedVersion;
+      if (wanted.timestamp < (call.version() >= 7 ? kHighestTime : kEarliest))
+        result.error_code = ErrorCode::kUnsupportedVersion;
       if (result.error_code == ErrorCode::kNone)
         listing->questions.push_back({&result, *found.partition, wanted.timestamp});
     }
@@ -100,66 +110,74 @@ void OffsetFinder::take_end(Listing& listing, Question& question,
   question.result->error_code =
       outcome.code == Errc::kOk ? leadership_error(known) : retry_error(outcome.code);
   if (question.result->error_code != ErrorCode::kNone) return;
-  GroupView group = *known;
-  group.data_index = std::max(group.data_index, outcome.data_index);
-  const std::int64_t start = log_start(question.partition, group);
-  if (question.time_ms < 0) {
-    question.result->offset = question.time_ms == kLatest ? high_watermark(group) : start;
+  const Partition& partition = question.partition;
+  question.end = std::max(high_watermark(partition, *known), end_offset(partition.format, outcome));
+  question.next = std::max(std::min(partition.start_offset, question.end),
+                           trimmed_offset(partition.format, *known));
+  if (question.time_ms == kLatest || question.time_ms == kEarliest) {
+    question.result->offset = question.time_ms == kLatest ? question.end : question.next;
     return;
   }
-  question.next = index_of(start);
-  question.last = group.data_index;
-  spans_[group.group].forget_below(question.next);
+  TimeSpans& spans = spans_[partition.group];
+  spans.forget_below(index_of(question.next));
+  question.wants_highest = question.time_ms == kHighestTime;
+  if (question.wants_highest) question.time_ms = spans.highest_after(index_of(question.next));
   listing.searches.push_back(&question);
 }
 
 void OffsetFinder::search(const ListingPtr& listing) {
   for (; !listing->searches.empty() && !listing->call.abandoned(); listing->searches.pop_back()) {
     Question& question = *listing->searches.back();
-    question.next = spans_[question.partition.group].skip(question.next, question.time_ms);
-    if (question.next > question.last) continue;  // no record is as new: the offset stays -1
+    question.next =
+        offset_of(spans_[question.partition.group].skip(index_of(question.next), question.time_ms));
+    if (question.next >= question.end) continue;  // if no record is as new, the offset stays -1
     listing->reserved.set(memory_->is_tight() ? TimeSpans::kSpanBytes / 16 : TimeSpans::kSpanBytes);
-    return logs_.read({.group = question.partition.group,
-                       .from = question.next,
-                       .bytes_max = static_cast<std::uint32_t>(listing->reserved.size_bytes())},
-                      [this, listing, &question](LocalReadOutcome&& outcome) {
-                        if (look_through(question, outcome)) listing->searches.pop_back();
-                        search(listing);
-                      });
+    LocalRead what = read_from(question.partition, question.next);
+    what.bytes_max = static_cast<std::uint32_t>(listing->reserved.size_bytes());
+    return logs_.read(what, [this, listing, &question](LocalReadOutcome&& outcome) {
+      if (look_through(question, outcome)) listing->searches.pop_back();
+      search(listing);
+    });
   }
   listing->call.answer(listing->response);
 }
 
 bool OffsetFinder::look_through(Question& question, const LocalReadOutcome& outcome) {
+  const TopicFormat format = question.partition.format;
   if (outcome.code == Errc::kTrimmed) {
-    question.next = outcome.view.trimmed_index.next();
+    question.next = trimmed_offset(format, outcome.view);
+    if (question.wants_highest && question.result->offset < 0) question.time_ms = 0;
     return false;
   }
   if (outcome.code != Errc::kOk) question.result->error_code = retry_error(outcome.code);
   if (outcome.entries.empty()) return true;
-  const TimedOffset least{offset_of(question.next), question.time_ms};
-  TimeSpans::Span span{.first = question.next,
+  TimeSpans::Span span{.first = index_of(question.next),
                        .max_time_ms = std::numeric_limits<std::int64_t>::min()};
   std::size_t decompressed_bytes = 0;
-  std::optional<TimedOffset> found;
+  bool is_over = false;
   for (const LocalEntry& entry : outcome.entries) {
-    if (found || decompressed_bytes >= kDecompressedBytesMax) break;
-    span.end = entry.next();
+    if (is_over || decompressed_bytes >= kDecompressedBytesMax) break;
+    const TimedOffset least{question.next, question.time_ms};
+    question.next = next_offset_of(format, entry);
     span.size_bytes += entry.data.size();
     const std::optional<RecordBatch> batch = stored_batch(entry.data, entry.records);
-    const std::int64_t time_ms = batch ? max_time_of(*batch, decompressed_bytes)
+    const std::int64_t time_ms = batch ? max_time_of(*batch, format, decompressed_bytes)
                                        : static_cast<std::int64_t>(entry.time_ns / kMsNs);
     span.max_time_ms = std::max(span.max_time_ms, time_ms);
     if (time_ms < question.time_ms) continue;
-    found = batch ? find_in(*batch, offset_of(entry.index), least, decompressed_bytes)
-                  : TimedOffset{offset_of(entry.next().prev()), time_ms};
+    const std::optional<TimedOffset> found =
+        batch ? find_in(*batch, base_offset_of(format, entry), least, question.wants_highest,
+                        decompressed_bytes)
+              : TimedOffset{question.next - 1, time_ms};
+    if (!found) continue;
+    question.result->offset = found->offset;
+    question.result->timestamp = found->time_ms;
+    is_over = !question.wants_highest || found->time_ms == std::numeric_limits<std::int64_t>::max();
+    if (!is_over) question.time_ms = found->time_ms + 1;
   }
+  span.end = index_of(question.next);
   spans_[question.partition.group].add(span);
-  question.next = span.end;
-  if (!found) return false;
-  question.result->offset = found->offset;
-  question.result->timestamp = found->time_ms;
-  return true;
+  return is_over;
 }
 
 }  // namespace sluice::kafka

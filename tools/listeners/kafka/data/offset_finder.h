@@ -1,4 +1,5 @@
-// The request ListOffsets: the start of a partition, its end, or its first record since a time.
+// The request ListOffsets: the start of a partition, its end, its first record since a time, or its
+// first record with the highest time.
 #pragma once
 
 #include <cstdint>
@@ -35,7 +36,7 @@ class OffsetFinder {
 
   Logs& logs_;
   const std::shared_ptr<Memory> memory_;
-  std::unordered_map<GroupId, TimeSpans> spans_;
+  std::unordered_map<GroupId, TimeSpans> spans_;  // in both formats, they name index_of(offset)
 };
 
 }  // namespace sluice::kafka

@@ -8,21 +8,19 @@
 
 #include "tools/listeners/kafka/call.h"
 #include "tools/listeners/kafka/data/logs.h"
-#include "tools/listeners/kafka/state/view.h"
+#include "tools/listeners/kafka/state/offset_numbers.h"
 
 namespace sluice::kafka {
 
-/// The offset after the last committed record. The cluster's own entries do not count: clients
-/// would wait for records at their offsets.
-[[nodiscard]] inline std::int64_t high_watermark(const GroupView& group) {
-  return offset_after(group.data_index);
+[[nodiscard]] inline std::int64_t high_watermark(const Partition& partition,
+                                                 const GroupView& group) {
+  return end_offset(partition.format, group);
 }
 
-/// The offset after the last deleted record. The first index of the log would be too high: a
-/// consumer in the gap before it has missed nothing, and must not be reset.
+/// The offset after the last deleted record.
 [[nodiscard]] inline std::int64_t log_start(const Partition& partition, const GroupView& group) {
-  return std::max(std::min(partition.start_offset, high_watermark(group)),
-                  offset_after(group.trimmed_index));
+  return std::max(std::min(partition.start_offset, high_watermark(partition, group)),
+                  trimmed_offset(partition.format, group));
 }
 
 /// Returns kNone if this node leads the group. `group` may be null.

@@ -2,6 +2,7 @@
 #pragma once
 
 #include <cstddef>
+#include <cstdint>
 #include <forward_list>
 #include <memory>
 #include <string>
@@ -11,6 +12,7 @@
 #include "tools/listeners/kafka/net/memory.h"
 #include "tools/listeners/kafka/protocol/codec.h"
 #include "tools/listeners/kafka/protocol/record_batch.h"
+#include "tools/listeners/kafka/state/view.h"
 
 namespace sluice::kafka {
 
@@ -22,7 +24,10 @@ class RecordSet {
   /// Adds the entries of a read to `records`, and returns the number of added bytes. A batch of
   /// Kafka stays where it is, and gets its offset. Entries of native clients become records without
   /// keys: if they were left out, consumers would never reach the high watermark.
-  std::size_t add(LocalReadOutcome&& read, Records& records);
+  std::size_t add(TopicFormat format, LocalReadOutcome&& read, Records& records);
+  /// Adds a batch without records for the offsets from `first` until before `end`. Returns its
+  /// size.
+  std::size_t add_gap(std::int64_t first, std::int64_t end, Records& records);
 
  private:
   std::vector<std::unique_ptr<std::byte[]>> reads_;

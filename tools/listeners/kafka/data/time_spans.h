@@ -32,6 +32,14 @@ class TimeSpans {
     return from;
   }
 
+  /// Returns the highest time in the spans that begin after `from`, and at least 0.
+  [[nodiscard]] std::int64_t highest_after(Index from) const {
+    std::int64_t time_ms = 0;
+    for (const Span& span : spans_)
+      if (span.first > from) time_ms = std::max(time_ms, span.max_time_ms);
+    return time_ms;
+  }
+
   /// Takes what a read has found. Only what lies behind the last span is new.
   void add(Span span) {
     if (spans_.empty()) return spans_.push_back(span);

@@ -24,7 +24,8 @@ class ViewBoard {
   /// A thread that wants to hear of the next change of a group.
   struct Watcher {
     std::size_t thread = 0;
-    bool wants_entries = false;  // it will probably read the new entries at once
+    bool wants_entries = false;   // it will probably read the new entries at once
+    bool reads_by_count = false;  // with LocalRead::from_count
   };
 
   /// It waits for records in several groups, and belongs to no thread meanwhile.
@@ -41,6 +42,12 @@ class ViewBoard {
     std::atomic<bool> is_claimed_ = false;
   };
   using Waiters = std::vector<std::shared_ptr<Waiter>>;
+
+  /// The end of a group's data, as in GroupView.
+  struct DataEnd {
+    Index index{};
+    std::uint64_t count = 0;
+  };
 
   class alignas(64) Slot {
    public:
@@ -67,16 +74,18 @@ class ViewBoard {
       waiters_.push_back(waiter);
       return true;
     }
-    /// Moves the watchers into `watchers`, and returns the old GroupView::data_index. Moves the
+    /// Moves the watchers into `watchers`, and returns the old end. Moves the
     /// waiters too, if the condition of add() has ended.
-    Index write(const GroupView& view, std::vector<Watcher>& watchers, Waiters& waiters) {
+    DataEnd write(const GroupView& view, std::vector<Watcher>& watchers, Waiters& waiters) {
       watchers.clear();
       waiters.clear();
       const std::lock_guard lock(mutex_);
       watchers.swap(watchers_);
       if (!view.leads || view.data_index != view_.data_index) waiters.swap(waiters_);
       version_.store(version() + 1, std::memory_order_release);
-      return std::exchange(view_, view).data_index;
+      const DataEnd old{view_.data_index, view_.data_count};
+      view_ = view;
+      return old;
     }
 
    private:

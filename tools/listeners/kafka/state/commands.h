@@ -18,6 +18,7 @@
 
 #include "tools/listeners/kafka/protocol/error_code.h"
 #include "tools/listeners/kafka/state/view.h"
+#include "wire/feature_set.h"
 #include "wire/retention.h"
 
 namespace sluice::kafka {
@@ -25,13 +26,10 @@ namespace sluice::kafka {
 /// The newest format of commands and of snapshots.
 inline constexpr std::uint8_t kStateFormat = 2;
 
-/// The feature of the cluster that allows format 2 (wire/README.md, "Features").
-inline constexpr std::uint64_t kFormat2Feature = 256;
-
 /// Returns the newest format that all members read. An active feature keeps older programs out of
 /// the cluster, so this also holds for members that are down, or start a listener later.
-[[nodiscard]] constexpr std::uint8_t state_format_with(std::uint64_t active_features) {
-  return (active_features & kFormat2Feature) != 0 ? 2 : 1;
+[[nodiscard]] constexpr std::uint8_t state_format_with(Features active) {
+  return has_all(active, kDataCounts) ? 2 : 1;
 }
 
 /// Groups that were created together.
