@@ -78,7 +78,7 @@ class KafkaCoordinator : public testing::Test, private Coordinator::Host {
     return error;
   }
   std::string phase() const {
-    return coordinator->describe({{"g"}}, may_read).groups[0].group_state;
+    return coordinator->describe(DescribeGroupsRequest{{"g"}}, may_read).groups[0].group_state;
   }
 
   void propose(const Command& command, std::function<void(ErrorCode)> done) override {
@@ -264,7 +264,7 @@ TEST_F(KafkaCoordinator, AGroupNeedsTheRightsOnItsTopics) {
   EXPECT_EQ(join(request())->error_code, kGroupAuthorizationFailed);
   EXPECT_EQ(commit(member, "t"), kTopicAuthorizationFailed);
   EXPECT_EQ(commit(std::nullopt, "u"), kGroupAuthorizationFailed);
-  EXPECT_EQ(coordinator->describe({{"g"}}, may_read).groups[0].error_code,
+  EXPECT_EQ(coordinator->describe(DescribeGroupsRequest{{"g"}}, may_read).groups[0].error_code,
             kGroupAuthorizationFailed);
   EXPECT_TRUE(coordinator->list({}, may_read).groups.empty());
   EXPECT_TRUE(coordinator->fetch({"g"}, may_read).topics.empty());

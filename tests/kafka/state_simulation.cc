@@ -23,6 +23,8 @@ std::string random_command(Dice& dice) {
                       static_cast<std::uint8_t>(1 + number(4) / 3), format};
   Generation generation{.number = static_cast<std::int32_t>(number(9))};
   if (number(2) == 0) generation.members.push_back({"m", "i", "c", "h", 1, 2, {{"p", "d"}}, "a"});
+  const StoredMember member{
+      .id = std::string(1, "mn"[number(2)]), .epoch = 1, .assigned = {{log, 1}}};
   const Command commands[] = {
       command::Announce{NodeId(1 + number(3)), broker},
       command::Clamp{cluster, {{log, number(9)}}},
@@ -35,10 +37,11 @@ std::string random_command(Dice& dice) {
       command::ChoresDone{number(9), {{log, {}}}, {{log, number(9)}}, {log, groups.at(1)}},
       command::NewProducer{},
       command::StoreGeneration{term, group, generation},
-      command::Commit{term, group, {{log, number(99), "note"}}},
+      command::Commit{term, group, {{log, number(99), "note"}}, number(3) == 0 ? member.id : "", 1},
       command::DeleteOffsets{term, group, {log}},
       command::DeleteGroup{term, group},
-      command::DiscardGroups{groups}};
+      command::DiscardGroups{groups},
+      command::StoreMembers{term, group, number(3), 1, {"m"}, std::vector(number(2), member)}};
   static_assert(std::size(commands) == std::variant_size_v<Command>);
   std::string bytes = encode_command(commands[number(std::size(commands))]);
   if (number(20) == 0) bytes.resize(number(bytes.size()));
@@ -70,7 +73,8 @@ bool is_sound(const Machine& machine) {
     }
   }
   for (const auto& [name, group] : state.groups()) {
-    if (group.offsets.empty() && group.generation.members.empty()) return false;
+    if (group.offsets.empty() && group.member_count() == 0) return false;
+    if (!group.generation.members.empty() && !group.consumers.members.empty()) return false;
     for (const auto& [log, offset] : group.offsets) {
       if (!state.place_of(log)) return false;
     }

@@ -125,6 +125,55 @@ TEST_F(KafkaState, OnlyTheRecordsOfANewTopicHaveFormat2) {
   EXPECT_EQ(state.view().find_by_id({8}), nullptr);
 }
 
+TEST_F(KafkaState, TheBytesOfMembersUnderKip848NeverChange) {
+  const StoredMember member{"m",
+                            "i",
+                            "r",
+                            "c",
+                            "h",
+                            3,
+                            2,
+                            9,
+                            {{"t"}, "p"},
+                            {GroupId(5)},
+                            {{GroupId(2), 1}},
+                            {{GroupId(3), 2}}};
+  const command::StoreMembers store{term, "g", 0, 4, {"x"}, {member}};
+  const command::Commit commit{term, "g", {{GroupId(2), 9}}, "m", 3};
+  const std::string member_fields =
+      "026d0269027202630268000000030000000200000009020274027002000000050200000002000000010200000003"
+      "00000002";
+  EXPECT_EQ(hex_of(encode_command(store)),
+            "534c4b43020f0000000000000005026700000000000000000000000402027802" + member_fields);
+  EXPECT_EQ(hex_of(encode_command(commit)),
+            "534c4b43020b000000000000000502670200000002000000000000000901026d00000003");
+  ASSERT_EQ(run(store), ErrorCode::kNone);
+  ASSERT_EQ(run(commit), ErrorCode::kNone);
+  const std::string snapshot = test::snapshot_of(state);
+  EXPECT_TRUE(hex_of(snapshot).ends_with(
+      "534c4b530207000000000000000002670000000000000001000000040102" + member_fields));
+
+  State other(GroupId(1));
+  test::restore(other, snapshot);
+  EXPECT_EQ(test::snapshot_of(other), snapshot);
+  EXPECT_EQ(other.find_group("g")->size_bytes, state.find_group("g")->size_bytes);
+}
+
+TEST_F(KafkaState, AGroupHasMembersOfOneProtocolAndOperatorsLeaveThemAlone) {
+  using enum ErrorCode;
+  const command::StoreGeneration classic{term, "g", {.members = {{"c"}}}};
+  const command::StoreMembers modern{term, "g", 0, 1, {}, {{.id = "m", .epoch = 1}}};
+  EXPECT_EQ(run(classic), kNone);
+  EXPECT_EQ(run(modern), kGroupIdNotFound);
+  EXPECT_EQ(run(command::StoreGeneration{term, "g"}), kNone);
+  EXPECT_EQ(run(modern), kNone);
+  EXPECT_EQ(run(classic), kInconsistentGroupProtocol);
+  EXPECT_EQ(run(command::Commit{Term{}, "g", {{GroupId(2), 1}}}), kNonEmptyGroup);
+  EXPECT_EQ(run(command::Commit{term, "g", {{GroupId(2), 1}}}), kUnknownMemberId);
+  EXPECT_EQ(run(command::DeleteGroup{term, "g"}), kNonEmptyGroup);
+  EXPECT_TRUE(state.expired_groups(std::int64_t{1} << 60).empty());
+}
+
 TEST_F(KafkaState, OneListenerRaisesTheFormatAndOnlyARestoreLowersIt) {
   run(command::Announce{NodeId(1), {"removed", 1, 1}});
   EXPECT_EQ(state.view().format, 1);

@@ -30,10 +30,6 @@ class MissingInClientsLongTest(MissingCase):
     def test_transactions_with_librdkafka_2_14(self):
         self.assertIn("Sluice does not support transactions", self.error_of(self.installed("confluent/bin/python"), "transactions"))
 
-    def test_the_group_protocol_of_kip_848_with_librdkafka_2_14(self):
-        self.assertRegex(self.error_of(self.installed("confluent/bin/python"), "group_protocol"),
-                         "ConsumerGroupHeartbeat.*version not supported")
-
 
 class ClientsLongTest(HistoryCase):
     def survive(self, start_producer, start_consumer):

@@ -126,6 +126,16 @@ class GroupsLongTest(GroupCase):
     def test_eager_members_share_a_topic_and_outlive_their_coordinator(self):
         self.share_and_fail_over("range")
 
+    def test_clean_stops_log_no_error(self):
+        """The replica of the state stops before the listener does, which must not take that for a failure."""
+        nodes = self.kafka_cluster(3, shards=1).nodes
+        self.create_topic("t", 12)
+        for node in list(nodes.values()) * 6:
+            self.assertEqual(node.stop(), 0)
+            self.assertNotIn(" error ", node.log())
+            node.start()
+            self.wait_for_brokers(node, 3)
+
     def test_a_node_without_a_majority_sends_its_clients_away(self):
         nodes = self.kafka_cluster(3).nodes
         nodes[2].kill()

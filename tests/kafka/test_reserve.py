@@ -4,10 +4,11 @@ import os
 
 import test_full_disk as full_disk
 from harness.env import wait_until
-from kafka_case import KafkaCase
+from heartbeats import commit_error, commit_request, join_request
+from state_case import StateCase
 
 
-class ReserveTest(KafkaCase):
+class ReserveTest(StateCase):
     def test_a_group_reads_and_a_topic_is_deleted_on_full_disks(self):
         try:
             full_disk._enter_mount_namespace()
@@ -36,6 +37,9 @@ class ReserveTest(KafkaCase):
         self.assertEqual(first[:len(stored)], stored)
         offsets = [int(offset) for offset in first + second]
         self.assertEqual(offsets, sorted(set(offsets)), "the offset is committed")
+        joined = self.ask_coordinator(join_request("kip-848", "m", ["t"]), lambda answer: answer.error)
+        committed = self.ask_coordinator(commit_request("kip-848", "m", joined.epoch, "t", 1), commit_error)
+        self.assertEqual((joined.partitions, commit_error(committed)), ([[0]], 0))
         self.tool("topic", "delete", "t", "--cluster-id", cluster.name)
         self.create_topic("u")
         wait_until(lambda: produces("u", 1), "the deletion has freed space", 60)

@@ -52,6 +52,17 @@ ConsumerInfo kafka_info(const kafka::State& state, const std::string& name,
       logs[partition->group].owner = info.members.back();
     }
   }
+  for (const auto& [id, member] : group.consumers.members) {
+    info.members.push_back(
+        kafka::printable(fmt::format("{}/{}", member.host, member.instance_id.value_or(id))));
+    for (const auto* const partitions : {&member.assigned, &member.revoking}) {
+      for (const kafka::OwnedPartition& partition : *partitions) {
+        if (!state.place_of(partition.log)) continue;
+        logs[partition.log].group = partition.log;
+        logs[partition.log].owner = info.members.back();
+      }
+    }
+  }
   for (const auto& [log, position] : logs) info.logs.push_back(position);
   return info;
 }
@@ -106,7 +117,7 @@ class KafkaStore final : public ConsumerStore {
                                    static_cast<std::int64_t>(age_ms);
     std::vector<kafka::command::DeleteGroup> idle;
     for (const auto& [name, group] : store_->current().groups()) {
-      if (group.generation.members.empty() && group.active_ms < before_ms)
+      if (group.member_count() == 0 && group.active_ms < before_ms)
         idle.push_back({Term{}, name, group.active_ms});
     }
     std::vector<std::string> names;

@@ -43,8 +43,10 @@ def produce(settings):
 
 
 def consume(settings, group, *topics):
+    if settings.get("group.protocol") != "consumer":  # Otherwise the coordinator chooses it.
+        settings.setdefault("heartbeat.interval.ms", 500)
     consumer = Consumer({"group.id": group, "auto.offset.reset": "earliest", "auto.commit.interval.ms": 200,
-                         "enable.auto.offset.store": False, "heartbeat.interval.ms": 500, "check.crcs": True, **settings})
+                         "enable.auto.offset.store": False, "check.crcs": True, **settings})
     consumer.subscribe(list(topics), on_assign=lambda *_: say("assign"))
     while not has_input():
         record = consumer.poll(0.1)

@@ -301,9 +301,8 @@ class TopicCommand : public Command {
         if (extents.contains(log)) lag = lag.value_or(0) + extents.at(log).lag_of(committed.offset);
       }
       if (!lag) continue;
-      groups.push_back({{"name", kafka::printable(name)},
-                        {"members", group.generation.members.size()},
-                        {"lag", *lag}});
+      groups.push_back(
+          {{"name", kafka::printable(name)}, {"members", group.member_count()}, {"lag", *lag}});
     }
     return groups;
   }

@@ -38,7 +38,7 @@ class NodeController final : public Controller, private LocalStore::Observer {
         may_lose_entries_(config.fsync.kind != FsyncPolicy::Kind::kAlways ||
                           config.accept_data_loss),
         options_(std::move(options)),
-        groups_(engine.node(), store_),
+        groups_(engine.node(), store_, static_cast<std::int32_t>(options_.session_timeout_ms)),
         topics_(store_, *options_.host,
                 {.node = engine.node(),
                  .partitions = static_cast<std::int32_t>(options_.default_partitions),
@@ -57,7 +57,7 @@ class NodeController final : public Controller, private LocalStore::Observer {
     groups_.add_routes(dispatcher);
     topics_.add_routes(dispatcher);
     dispatcher.on<FindCoordinatorRequest>([this](const auto& request, const Call& call) {
-      if (!is_cut_off()) call.answer(find_coordinator(request));
+      if (!is_cut_off()) call.answer(for_each_key(request, find_coordinator(request)));
     });
     dispatcher.on<InitProducerIdRequest>([this](const auto& request, const Call& call) {
       if (!is_cut_off()) init_producer(request, call);
@@ -116,7 +116,7 @@ class NodeController final : public Controller, private LocalStore::Observer {
               .error_message = "Sluice does not support transactions: remove transactional.id"};
     if (request.key_type != 0)
       return {.error_code = ErrorCode::kInvalidRequest,
-              .error_message = "Sluice has only consumer groups with the classic protocol"};
+              .error_message = "Sluice has coordinators only for consumer groups"};
     const std::shared_ptr<const View> now = view();
     const NodeId leader = store_.status().leader;
     if (now == nullptr || !now->brokers.contains(leader))

@@ -11,7 +11,28 @@ namespace {
 
 template <class Request>
 constexpr bool kOnlyLooks =
-    std::is_same_v<Request, DescribeGroupsRequest> || std::is_same_v<Request, ListGroupsRequest>;
+    std::is_same_v<Request, DescribeGroupsRequest> || std::is_same_v<Request, ListGroupsRequest> ||
+    std::is_same_v<Request, ConsumerGroupDescribeRequest>;
+
+/// A deposed coordinator must neither answer with old offsets, nor decide who joins. A consumer
+/// reports its partitions to each new coordinator, and must not get an old assignment back.
+template <class Request>
+bool needs_newest_state(const Request& request) {
+  if constexpr (std::is_same_v<Request, ConsumerGroupHeartbeatRequest>)
+    return request.topics.has_value();
+  return std::is_same_v<Request, JoinGroupRequest> || std::is_same_v<Request, OffsetFetchRequest> ||
+         kOnlyLooks<Request>;
+}
+
+/// Returns true if a request must not count once its connection has ended. The late join of a
+/// static member's last process would fence the next one. A late heartbeat would release the
+/// partitions that its member has got since.
+template <class Request>
+bool ends_with_connection(const Request& request) {
+  if constexpr (std::is_same_v<Request, ConsumerGroupHeartbeatRequest>)
+    return request.member_epoch >= 0;
+  return std::is_same_v<Request, JoinGroupRequest>;
+}
 
 Coordinator::MayRead rights_of(const Call& call, bool only_looks) {
   return [call, only_looks](const Topic& topic) {
@@ -55,9 +76,10 @@ Answer<typename Request::Response> audited_answer(const Request& request, const 
 
 }  // namespace
 
-GroupService::GroupService(NodeId node, LocalStore& store)
+GroupService::GroupService(NodeId node, LocalStore& store, std::int32_t consumer_session_ms)
     : node_(node),
       store_(store),
+      consumer_session_ms_(consumer_session_ms),
       timer_([this](const std::stop_token& stop) { run_timer(stop); }) {}
 
 // --- requests ------------------------------------------------------------------------------------
@@ -80,14 +102,10 @@ void GroupService::route(Dispatcher& dispatcher, Function function) {
       caller.note_refusal({"kafka_consume", Request::kApi.name});
       return call.answer(refusal(request, ErrorCode::kGroupAuthorizationFailed));
     }
-    // A deposed coordinator must neither answer with old offsets nor give out ids of members.
-    constexpr bool kLinearizable = std::is_same_v<Request, JoinGroupRequest> ||
-                                   std::is_same_v<Request, OffsetFetchRequest> ||
-                                   kOnlyLooks<Request>;
-    visit(kLinearizable, [function, request = std::move(request), call](Coordinator* coordinator,
-                                                                        ErrorCode error) mutable {
-      // The late join of a static member's last process would fence the next one.
-      if (std::is_same_v<Request, JoinGroupRequest> && call.abandoned()) return;
+    const bool linearizable = needs_newest_state(request);
+    visit(linearizable, [function, request = std::move(request), call](Coordinator* coordinator,
+                                                                       ErrorCode error) mutable {
+      if (ends_with_connection(request) && call.abandoned()) return;
       if (coordinator != nullptr)
         return function(*coordinator, request, call, rights_of(call, kOnlyLooks<Request>));
       // Clients ask each broker for its groups.
@@ -113,8 +131,12 @@ void GroupService::add_routes(Dispatcher& dispatcher) {
                           });
   route<HeartbeatRequest>(dispatcher, [](Coordinator& to, auto& request, const Call& call,
                                          MayRead may) { call.answer(to.heartbeat(request, may)); });
-  route<LeaveGroupRequest>(dispatcher, [](Coordinator& to, auto& request, const Call& call,
-                                          MayRead may) { call.answer(to.leave(request, may)); });
+  route<LeaveGroupRequest>(dispatcher,
+                           [](Coordinator& to, auto& request, const Call& call, MayRead may) {
+                             if (!to.is_consumer_group(request.group_id))
+                               return call.answer(to.leave(request, may));
+                             to.remove_consumers(request, may, answer_to<LeaveGroupResponse>(call));
+                           });
   route<OffsetCommitRequest>(dispatcher,
                              [](Coordinator& to, auto& request, const Call& call, MayRead may) {
                                to.commit(request, may, answer_to<OffsetCommitResponse>(call));
@@ -141,13 +163,20 @@ void GroupService::add_routes(Dispatcher& dispatcher) {
         if (auto answer = audited_answer(request, call, "kafka_delete_groups", names))
           to.delete_groups(request, may, std::move(answer));
       });
-  // If this request is not offered, librdkafka silently looks for another coordinator forever.
-  // Kafka gives the same error while the protocol is switched off.
-  dispatcher.on<ConsumerGroupHeartbeatRequest>([](const auto&, const Call& call) {
-    call.answer(ConsumerGroupHeartbeatResponse{
-        .error_code = ErrorCode::kUnsupportedVersion,
-        .error_message = "Sluice does not support group.protocol=consumer: set it to classic"});
-  });
+  route<ConsumerGroupHeartbeatRequest>(
+      dispatcher, [](Coordinator& to, auto& request, const Call& call, MayRead may) {
+        // A regular expression can match forbidden topics at each heartbeat. That is no refusal.
+        const auto may_read = [caller = call.shared_caller()](const Topic& topic) {
+          return caller->may(Grant::kRead, topic.partitions.front().group);
+        };
+        to.heartbeat({std::move(request), call.client_id(), call.host(), may_read,
+                      answer_to<ConsumerGroupHeartbeatResponse>(call)},
+                     /*asks_for_id=*/call.version() == 0, may);
+      });
+  route<ConsumerGroupDescribeRequest>(
+      dispatcher, [](Coordinator& to, auto& request, const Call& call, MayRead may) {
+        call.answer(to.describe(request, may));
+      });
 }
 
 // --- the machine's thread ------------------------------------------------------------------------
@@ -155,7 +184,9 @@ void GroupService::add_routes(Dispatcher& dispatcher) {
 void GroupService::lead(const State& state, Term term) {
   run([&] {
     coordinator_.reset();
-    if (term != Term{}) coordinator_.emplace(term, state, static_cast<Coordinator::Host&>(*this));
+    if (term != Term{})
+      coordinator_.emplace(term, state, static_cast<Coordinator::Host&>(*this),
+                           consumer_session_ms_);
   });
 }
 

@@ -20,7 +20,7 @@ namespace sluice::kafka {
 class GroupService final : private Coordinator::Host {
  public:
   /// `store` outlives the service.
-  GroupService(NodeId node, LocalStore& store);
+  GroupService(NodeId node, LocalStore& store, std::int32_t consumer_session_ms);
 
   void add_routes(Dispatcher& dispatcher);
   /// Call it before LocalStore::stop(), and destroy the service after that.
@@ -46,6 +46,7 @@ class GroupService final : private Coordinator::Host {
 
   const NodeId node_;
   LocalStore& store_;
+  const std::int32_t consumer_session_ms_;
 
   // Of the machine's thread.
   std::optional<Coordinator> coordinator_;

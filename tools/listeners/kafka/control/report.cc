@@ -56,7 +56,7 @@ Report make_report(const State& state, const std::map<GroupId, Extent>& extents)
             extent->second.lag_of(std::max(committed.offset, place.start_offset()));
     }
     for (const auto& [topic, lag] : lags)
-      report.lags.push_back({name, std::string(topic), group.generation.members.size(), lag});
+      report.lags.push_back({name, std::string(topic), group.member_count(), lag});
   }
   keep_largest(report.topics, &Report::Topic::retained);
   keep_largest(report.lags, &Report::Lag::lag);

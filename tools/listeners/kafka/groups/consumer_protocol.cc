@@ -52,4 +52,27 @@ PartitionSet assigned_partitions(std::string_view assignment) {
   return read_partitions(codec);
 }
 
+std::string subscription_bytes(std::vector<std::string> topics) {
+  Encoded output;
+  Codec codec(output, 0, /*flexible=*/false);
+  codec.integer(0, 2);
+  code(codec, topics);
+  codec.length(0, 4);  // of the user's data
+  return std::move(output.bytes);
+}
+
+std::string assignment_bytes(std::map<std::string, std::vector<std::int32_t>> topics) {
+  Encoded output;
+  Codec codec(output, 0, /*flexible=*/false);
+  codec.integer(0, 2);
+  codec.count(std::ssize(topics));
+  for (auto& [topic, partitions] : topics) {
+    std::string name = topic;
+    code(codec, name);
+    code(codec, partitions);
+  }
+  codec.length(0, 4);  // of the user's data
+  return std::move(output.bytes);
+}
+
 }  // namespace sluice::kafka

@@ -3,11 +3,13 @@
 #pragma once
 
 #include <cstdint>
+#include <map>
 #include <optional>
 #include <set>
 #include <string>
 #include <string_view>
 #include <utility>
+#include <vector>
 
 namespace sluice::kafka {
 
@@ -21,5 +23,9 @@ using PartitionSet = std::set<std::pair<std::string, std::int32_t>>;
 /// Returns the partitions that a cooperative member had when it joined. Malformed bytes have none.
 [[nodiscard]] PartitionSet owned_partitions(std::string_view metadata);
 [[nodiscard]] PartitionSet assigned_partitions(std::string_view assignment);
+
+/// Both return version 0 of the bytes.
+[[nodiscard]] std::string subscription_bytes(std::vector<std::string> topics);
+[[nodiscard]] std::string assignment_bytes(std::map<std::string, std::vector<std::int32_t>> topics);
 
 }  // namespace sluice::kafka

@@ -1,9 +1,11 @@
-// Coordinator: members and groups. offsets.cc has the rest.
+// Coordinator: members and groups. offsets.cc and consumer_requests.cc have the rest.
 #include "tools/listeners/kafka/groups/coordinator.h"
 
 #include <algorithm>
 #include <set>
 #include <utility>
+
+#include "tools/listeners/kafka/groups/consumer_protocol.h"
 
 namespace sluice::kafka {
 namespace {
@@ -13,19 +15,29 @@ bool equal_without_case(std::string_view a, std::string_view b) {
   return std::ranges::equal(a, b, {}, lower, lower);
 }
 
+bool passes_filter(const std::vector<std::string>& filter, std::string_view value) {
+  return filter.empty() || std::ranges::any_of(filter, [&](const std::string& wanted) {
+           return equal_without_case(wanted, value);
+         });
+}
+
 }  // namespace
 
-Coordinator::Coordinator(Term term, const State& state, Host& host)
-    : term_(term), state_(state), host_(host) {
+Coordinator::Coordinator(Term term, const State& state, Host& host,
+                         std::int32_t consumer_session_ms)
+    : term_(term), state_(state), host_(host), consumer_session_ms_(consumer_session_ms) {
   for (const auto& [name, stored] : state.groups()) {
     if (!stored.generation.members.empty())
       settle(groups_.emplace(name, Group{{stored.generation, host.now_ms()}}).first);
+    if (!stored.consumers.members.empty())
+      deadline_ms_ = std::min(deadline_ms_, open_consumer_group(name)->second.deadline_ms());
   }
 }
 
 Coordinator::~Coordinator() {
   *self_ = nullptr;
   for (auto& [name, group] : groups_) group.members.resign();
+  for (auto& [name, group] : consumer_groups_) group.resign();
 }
 
 void Coordinator::settle(Groups::iterator group) {
@@ -59,6 +71,7 @@ void Coordinator::tick() {
     group->second.members.tick(now_ms);
     settle(group++);
   }
+  for (auto group = consumer_groups_.begin(); group != consumer_groups_.end();) settle(group++);
 }
 
 bool Coordinator::may_use(std::string_view name, const MayRead& may_read) const {
@@ -101,6 +114,10 @@ void Coordinator::join(JoinGroupRequest request, const Joiner& joiner, const May
   if (request.session_timeout_ms < kSessionMsMin || request.session_timeout_ms > kSessionMsMax)
     return refuse(ErrorCode::kInvalidSessionTimeout);
   if (size_bytes_ > kMemoryBytesMax) return refuse(ErrorCode::kGroupMaxSizeReached);
+  if (!state_.members_of(request.group_id).members.empty())
+    return refuse(ErrorCode::kInconsistentGroupProtocol);
+  if (consumer_groups_.contains(request.group_id))  // a member may be on its way
+    return refuse(ErrorCode::kCoordinatorLoadInProgress);
   note_sender(request.group_id, request.member_id, may_read);
   if (request.member_id.empty()) old_members_.on_new_member(request.group_id);
 
@@ -167,6 +184,8 @@ DescribeGroupsResponse Coordinator::describe(const DescribeGroupsRequest& reques
       group.error_code = ErrorCode::kGroupAuthorizationFailed;
     } else if (const Membership* const members = find_busy(name)) {
       members->describe(group);
+    } else if (is_consumer_group(name)) {
+      describe_as_classic(group, may_read);
     } else if (const StoredGroup* const stored = state_.find_group(name)) {
       group.group_state = "Empty";
       group.protocol_type = stored->generation.protocol_type;
@@ -180,23 +199,26 @@ DescribeGroupsResponse Coordinator::describe(const DescribeGroupsRequest& reques
 ListGroupsResponse Coordinator::list(const ListGroupsRequest& request,
                                      const MayRead& may_read) const {
   constexpr std::size_t kFiltersMax = 64;
-  if (request.states_filter.size() > kFiltersMax)
+  if (request.states_filter.size() > kFiltersMax || request.types_filter.size() > kFiltersMax)
     return refusal(request, ErrorCode::kInvalidRequest);
   ListGroupsResponse response;
-  const auto add = [&](const std::string& name, const std::string& type, std::string_view phase) {
-    const auto matches = [&](const std::string& wanted) {
-      return equal_without_case(wanted, phase);
-    };
-    if (!request.states_filter.empty() && std::ranges::none_of(request.states_filter, matches))
-      return;
-    if (may_use(name, may_read)) response.groups.push_back({name, type, std::string(phase)});
+  const auto add = [&](const std::string& name, std::string_view protocol_type,
+                       std::string_view phase, std::string_view type = "classic") {
+    if (passes_filter(request.states_filter, phase) && passes_filter(request.types_filter, type) &&
+        may_use(name, may_read))
+      response.groups.push_back(
+          {name, std::string(protocol_type), std::string(phase), std::string(type)});
   };
   for (const auto& [name, group] : groups_) {
     if (const Membership* const members = find_busy(name))
       add(name, members->protocol_type(), members->phase_name());
   }
   for (const auto& [name, stored] : state_.groups()) {
-    if (find_busy(name) == nullptr) add(name, stored.generation.protocol_type, "Empty");
+    if (is_consumer_group(name)) {
+      add(name, kConsumerProtocol, consumer_phase(name), "consumer");
+    } else if (find_busy(name) == nullptr) {
+      add(name, stored.generation.protocol_type, "Empty");
+    }
   }
   return response;
 }
@@ -262,6 +284,14 @@ DescribeGroupsResponse refusal(const DescribeGroupsRequest& request, ErrorCode e
 DeleteGroupsResponse refusal(const DeleteGroupsRequest& request, ErrorCode error) {
   DeleteGroupsResponse response;
   for (const std::string& name : request.groups_names) response.results.push_back({name, error});
+  return response;
+}
+
+FindCoordinatorResponse for_each_key(const FindCoordinatorRequest& request,
+                                     FindCoordinatorResponse response) {
+  for (const std::string& key : request.coordinator_keys)
+    response.coordinators.push_back({key, response.node_id, response.host, response.port,
+                                     response.error_code, response.error_message});
   return response;
 }
 

@@ -1,6 +1,9 @@
 // The coordinator of all consumer groups, for one term of the state group. It does no IO, reads no
 // clock, and has no thread: tests/kafka runs it in a simulation.
 //
+// A group with members has one protocol: the classic one (Membership), or that of KIP-848
+// (ConsumerGroup). An empty group takes the protocol of its next member, and keeps its offsets.
+//
 // Rights: a user needs `read` on a topic to commit or fetch its offsets. To join, describe, change
 // or delete a group, the user needs `read` on all topics of which the group has offsets.
 #pragma once
@@ -10,9 +13,12 @@
 #include <functional>
 #include <map>
 #include <memory>
+#include <set>
 #include <string>
 #include <string_view>
+#include <vector>
 
+#include "tools/listeners/kafka/groups/consumer_group.h"
 #include "tools/listeners/kafka/groups/membership.h"
 #include "tools/listeners/kafka/groups/old_members.h"
 #include "tools/listeners/kafka/protocol/groups_generated.h"
@@ -42,7 +48,8 @@ class Coordinator {
   using MayRead = std::function<bool(const Topic&)>;
 
   /// `state` has all entries of earlier terms. It and `host` outlive the coordinator.
-  Coordinator(Term term, const State& state, Host& host);
+  /// `consumer_session_ms` is the session of each member under KIP-848.
+  Coordinator(Term term, const State& state, Host& host, std::int32_t consumer_session_ms = 45'000);
   /// Answers the requests that wait for other members with kNotCoordinator.
   ~Coordinator();
   Coordinator(const Coordinator&) = delete;
@@ -59,6 +66,16 @@ class Coordinator {
                                             const MayRead& may_read = reads_all);
   [[nodiscard]] LeaveGroupResponse leave(const LeaveGroupRequest& request, const MayRead& may_read);
 
+  /// A heartbeat that reports partitions has the precondition of join(). `asks_for_id`: it may lack
+  /// a member id. The refusals of `may_read` reach the client; those of Heartbeat::may_read only
+  /// leave topics out.
+  void heartbeat(ConsumerGroup::Heartbeat heartbeat, bool asks_for_id, const MayRead& may_read);
+  /// Returns true if the group uses the protocol of KIP-848, or did so last.
+  [[nodiscard]] bool is_consumer_group(std::string_view name) const;
+  /// As leave(), for such a group. Admin clients remove static members with it.
+  void remove_consumers(const LeaveGroupRequest& request, const MayRead& may_read,
+                        Answer<LeaveGroupResponse> answer);
+
   void commit(const OffsetCommitRequest& request, const MayRead& may_read,
               Answer<OffsetCommitResponse> answer);
   [[nodiscard]] OffsetFetchResponse fetch(const OffsetFetchRequest& request,
@@ -68,6 +85,8 @@ class Coordinator {
 
   [[nodiscard]] DescribeGroupsResponse describe(const DescribeGroupsRequest& request,
                                                 const MayRead& may_read) const;
+  [[nodiscard]] ConsumerGroupDescribeResponse describe(const ConsumerGroupDescribeRequest& request,
+                                                       const MayRead& may_read) const;
   [[nodiscard]] ListGroupsResponse list(const ListGroupsRequest& request,
                                         const MayRead& may_read) const;
   void delete_groups(const DeleteGroupsRequest& request, const MayRead& may_read,
@@ -83,6 +102,7 @@ class Coordinator {
     std::size_t size_bytes = 0;  // its part of size_bytes_
   };
   using Groups = std::map<std::string, Group, std::less<>>;
+  using ConsumerGroups = std::map<std::string, ConsumerGroup, std::less<>>;
 
   static bool reads_all(const Topic&) { return true; }
   [[nodiscard]] bool may_use(std::string_view name, const MayRead& may_read) const;
@@ -95,11 +115,27 @@ class Coordinator {
   [[nodiscard]] bool moves_forward(const OffsetCommitRequest& request) const;
   /// Does what a change of the members asks for. It may erase the group.
   void settle(Groups::iterator group);
+  [[nodiscard]] OffsetFetchResponse::Group fetch_group(const OffsetFetchRequest::Group& request,
+                                                       const MayRead& may_read) const;
+
+  // Groups under KIP-848.
+  ConsumerGroups::iterator open_consumer_group(const std::string& name);
+  void settle(ConsumerGroups::iterator group);
+  [[nodiscard]] std::vector<GroupId> target_of(std::string_view group,
+                                               const StoredMember& member) const;
+  /// Returns Kafka's name of the group's state.
+  [[nodiscard]] std::string_view consumer_phase(std::string_view name) const;
+  [[nodiscard]] std::set<std::string> consumer_topics(std::string_view name) const;
+  [[nodiscard]] ErrorCode describe_consumers(ConsumerGroupDescribeResponse::Group& group,
+                                             const MayRead& may_read) const;
+  void describe_as_classic(DescribeGroupsResponse::Group& group, const MayRead& may_read) const;
 
   const Term term_;
   const State& state_;
   Host& host_;
-  Groups groups_;  // those that are not idle
+  const std::int32_t consumer_session_ms_;
+  Groups groups_;                   // those that are not idle
+  ConsumerGroups consumer_groups_;  // likewise
   OldMembers old_members_;
   std::size_t size_bytes_ = 0;
   std::int64_t deadline_ms_ = kNeverMs;
@@ -119,5 +155,13 @@ class Coordinator {
 [[nodiscard]] DescribeGroupsResponse refusal(const DescribeGroupsRequest& request, ErrorCode error);
 [[nodiscard]] ListGroupsResponse refusal(const ListGroupsRequest& request, ErrorCode error);
 [[nodiscard]] DeleteGroupsResponse refusal(const DeleteGroupsRequest& request, ErrorCode error);
+[[nodiscard]] ConsumerGroupHeartbeatResponse refusal(const ConsumerGroupHeartbeatRequest& request,
+                                                     ErrorCode error);
+[[nodiscard]] ConsumerGroupDescribeResponse refusal(const ConsumerGroupDescribeRequest& request,
+                                                    ErrorCode error);
+
+/// All groups have the same coordinator. Returns `response` with a copy for each key of version 4.
+[[nodiscard]] FindCoordinatorResponse for_each_key(const FindCoordinatorRequest& request,
+                                                   FindCoordinatorResponse response);
 
 }  // namespace sluice::kafka

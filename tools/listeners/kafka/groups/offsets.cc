@@ -39,6 +39,11 @@ ErrorCode Coordinator::admit_commit(const OffsetCommitRequest& request) {
   if (request.generation_id < 0 && old_members_.awaits_any(request.group_id, host_.now_ms()) &&
       moves_forward(request))
     return ErrorCode::kUnknownMemberId;
+  // The state checks the member's epoch.
+  if (const StoredMembers& stored = state_.members_of(request.group_id); !stored.members.empty())
+    return request.generation_id >= 0 && stored.find(request.member_id) != nullptr
+               ? ErrorCode::kNone
+               : ErrorCode::kUnknownMemberId;
   const auto group = groups_.find(request.group_id);
   if (group != groups_.end()) return group->second.members.admit_commit(request, host_.now_ms());
   // Without a generation, a consumer chooses its partitions itself.
@@ -55,6 +60,10 @@ void Coordinator::commit(const OffsetCommitRequest& request, const MayRead& may_
 
   OffsetCommitResponse response;
   command::Commit commit{term_, request.group_id};
+  if (!state_.members_of(request.group_id).members.empty()) {
+    commit.member_id = request.member_id;
+    commit.member_epoch = request.generation_id;
+  }
   for (const auto& [name, partitions] : request.topics) {
     const Topic* const topic = state_.view().find(name);
     response.topics.push_back({.name = name});
@@ -83,10 +92,29 @@ void Coordinator::commit(const OffsetCommitRequest& request, const MayRead& may_
 
 OffsetFetchResponse Coordinator::fetch(const OffsetFetchRequest& request,
                                        const MayRead& may_read) const {
+  OffsetFetchResponse response;
+  if (request.groups.empty())  // before version 8
+    response.topics = fetch_group({request.group_id, {}, -1, request.topics}, may_read).topics;
+  std::set<std::string_view> seen;  // a short request must not get a huge answer
+  for (const OffsetFetchRequest::Group& group : request.groups) {
+    if (seen.insert(group.group_id).second) response.groups.push_back(fetch_group(group, may_read));
+  }
+  return response;
+}
+
+OffsetFetchResponse::Group Coordinator::fetch_group(const OffsetFetchRequest::Group& request,
+                                                    const MayRead& may_read) const {
+  if (request.member_epoch > 0 && is_consumer_group(request.group_id)) {
+    const StoredMember* const member =
+        state_.members_of(request.group_id).find(request.member_id.value_or(""));
+    if (member == nullptr) return {request.group_id, {}, ErrorCode::kUnknownMemberId};
+    if (member->epoch != request.member_epoch)
+      return {request.group_id, {}, ErrorCode::kStaleMemberEpoch};
+  }
   static const StoredGroup kNoGroup;
   const StoredGroup* const stored = state_.find_group(request.group_id);
   const auto& offsets = (stored != nullptr ? *stored : kNoGroup).offsets;
-  OffsetFetchResponse response;
+  OffsetFetchResponse::Group response{request.group_id};
   if (!request.topics) {
     std::map<std::string_view, std::vector<OffsetFetchResponse::Partition>> topics;
     for (const auto& [log, committed] : offsets) {
@@ -130,7 +158,8 @@ void Coordinator::delete_offsets(const OffsetDeleteRequest& request, const MayRe
   const bool is_stored = state_.find_group(request.group_id) != nullptr;
   if (members == nullptr && !is_stored) return refuse(ErrorCode::kGroupIdNotFound);
 
-  const auto used = members != nullptr ? members->subscriptions() : std::set<std::string>();
+  const auto used =
+      members != nullptr ? members->subscriptions() : consumer_topics(request.group_id);
   OffsetDeleteResponse response;
   command::DeleteOffsets remove{term_, request.group_id};
   for (const auto& [name, partitions] : request.topics) {
@@ -164,6 +193,8 @@ OffsetCommitResponse refusal(const OffsetCommitRequest& request, ErrorCode error
 /// Version 1 has errors only in the partitions.
 OffsetFetchResponse refusal(const OffsetFetchRequest& request, ErrorCode error) {
   OffsetFetchResponse response{.error_code = error};
+  for (const OffsetFetchRequest::Group& group : request.groups)
+    response.groups.push_back({group.group_id, {}, error});
   if (!request.topics) return response;
   for (const auto& [name, indexes] : *request.topics) {
     response.topics.push_back({.name = name});

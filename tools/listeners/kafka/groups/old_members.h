@@ -38,6 +38,14 @@ class OldMembers {
     if (found->second.empty()) groups_.erase(found);
   }
 
+  /// Under KIP-848, a consumer joins again with its old id.
+  void remove(std::string_view group, std::string_view member_id) {
+    const auto found = groups_.find(group);
+    if (found == groups_.end()) return;
+    count_ -= found->second.erase(std::hash<std::string_view>()(member_id));
+    if (found->second.empty()) groups_.erase(found);
+  }
+
   [[nodiscard]] bool awaits_any(std::string_view group, std::int64_t now_ms) const {
     const auto found = groups_.find(group);
     return found != groups_.end() &&

@@ -28,7 +28,7 @@ void code_strong(Codec& codec, Strong& value) {
 
 void code(Codec& codec, std::uint32_t& value) { code_unsigned(codec, value); }
 void code(Codec& codec, GroupId& value) { code_strong(codec, value); }
-static void code(Codec& codec, Term& value) { code_strong(codec, value); }
+void code(Codec& codec, Term& value) { code_strong(codec, value); }
 static void code(Codec& codec, GroupRange& value) { code_fields(codec, value.first, value.count); }
 static void code(Codec& codec, LogOffset& value) { code_fields(codec, value.log, value.offset); }
 
@@ -123,6 +123,7 @@ static void code(Codec& codec, command::Commit::Offset& value) {
 
 void code(Codec& codec, command::Commit& value) {
   code_fields(codec, value.term, value.group, value.offsets);
+  if (codec.in(2, kStateFormat)) code_fields(codec, value.member_id, value.member_epoch);
 }
 
 static void code(Codec& codec, command::DeleteOffsets& value) {

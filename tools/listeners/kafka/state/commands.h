@@ -17,6 +17,7 @@
 #include <vector>
 
 #include "tools/listeners/kafka/protocol/error_code.h"
+#include "tools/listeners/kafka/state/members.h"
 #include "tools/listeners/kafka/state/view.h"
 #include "wire/feature_set.h"
 #include "wire/retention.h"
@@ -165,6 +166,11 @@ struct Commit {
   Term term{};
   std::string group;
   std::vector<Offset> offsets{};
+  /// Since format 2: the sender under KIP-848. The state checks its epoch.
+  std::string member_id{};
+  std::int32_t member_epoch = 0;
+
+  [[nodiscard]] bool needs_format_2() const { return !member_id.empty(); }
 };
 
 struct DeleteOffsets {
@@ -187,11 +193,12 @@ struct DiscardGroups {
 }  // namespace command
 
 /// Add new kinds at the end.
-using Command = std::variant<command::Announce, command::Clamp, command::Adopt,
-                             command::CreateTopic, command::GrowTopic, command::ConfigureTopic,
-                             command::DeleteTopic, command::DeleteRecords, command::ChoresDone,
-                             command::NewProducer, command::StoreGeneration, command::Commit,
-                             command::DeleteOffsets, command::DeleteGroup, command::DiscardGroups>;
+using Command =
+    std::variant<command::Announce, command::Clamp, command::Adopt, command::CreateTopic,
+                 command::GrowTopic, command::ConfigureTopic, command::DeleteTopic,
+                 command::DeleteRecords, command::ChoresDone, command::NewProducer,
+                 command::StoreGeneration, command::Commit, command::DeleteOffsets,
+                 command::DeleteGroup, command::DiscardGroups, command::StoreMembers>;
 /// The kinds after these have format 2.
 inline constexpr std::size_t kCommandKindsOfFormat1 = 15;
 

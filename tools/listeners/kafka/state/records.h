@@ -22,6 +22,7 @@ void code_fields(Codec& codec, Field&... field) {
 
 void code(Codec& codec, std::uint32_t& value);
 void code(Codec& codec, GroupId& value);
+void code(Codec& codec, Term& value);
 void code(Codec& codec, TopicFormat& value);
 void code(Codec& codec, OptionChange& value);
 void code(Codec& codec, command::Announce& value);

@@ -42,7 +42,7 @@ struct Activity {
 
 /// Add new kinds at the end.
 using Part = std::variant<Head, command::Announce, TopicPart, Chore, command::StoreGeneration,
-                          command::Commit, Activity>;
+                          command::Commit, Activity, command::StoreMembers>;
 
 }  // namespace snapshot
 
@@ -88,6 +88,7 @@ void State::write(SnapshotWriter& writer) const {
       offsets.offsets.push_back({log, committed.offset, committed.metadata});
     add(std::move(offsets));
     add(snapshot::Activity{name, group.active_ms});
+    group.consumers.write(name, add);
   }
 }
 
@@ -123,6 +124,9 @@ void State::read(SnapshotReader& reader) {
       groups_[store->group].generation = std::move(store->generation);
     } else if (auto* const activity = std::get_if<snapshot::Activity>(&*part)) {
       groups_[activity->group].active_ms = activity->active_ms;
+    } else if (auto* const members = std::get_if<command::StoreMembers>(&*part)) {
+      StoredMembers& consumers = groups_[members->group].consumers;
+      consumers.put(std::move(*members));
     } else {
       auto& commit = std::get<command::Commit>(*part);
       for (auto& [log, offset, metadata] : commit.offsets)

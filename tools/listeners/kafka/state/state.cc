@@ -161,6 +161,7 @@ Verdict State::run(command::Adopt& adopt, const LogEntry& entry) {
   // Members of the old cluster must join again, and so fetch the offsets again.
   for (auto group = groups_.begin(); group != groups_.end();) {
     group->second.generation.members.clear();
+    group->second.consumers.remove_all();
     settle(group++);
   }
   return {};
@@ -343,18 +344,19 @@ ErrorCode State::admit(Term term, std::string_view group, const LogEntry& entry)
   const StoredGroup* const stored = find_group(group);
   if (stored == nullptr)
     return groups_.size() < kConsumerGroupsMax ? ErrorCode::kNone : ErrorCode::kGroupMaxSizeReached;
-  const bool is_in_use = !stored->generation.members.empty();
+  const bool is_in_use = stored->member_count() > 0;
   return term == Term{} && is_in_use ? ErrorCode::kNonEmptyGroup : ErrorCode::kNone;
 }
 
 void State::settle(Groups::iterator group) {
   StoredGroup& stored = group->second;
   group_bytes_ -= stored.size_bytes;
-  if (stored.offsets.empty() && stored.generation.members.empty()) {
+  if (stored.offsets.empty() && stored.member_count() == 0) {
     groups_.erase(group);
     return;
   }
-  stored.size_bytes = group->first.size() + bytes_of(stored.generation);
+  stored.size_bytes =
+      group->first.size() + bytes_of(stored.generation) + stored.consumers.size_bytes;
   for (const auto& [log, committed] : stored.offsets)
     stored.size_bytes += kItemBytes + committed.metadata.size();
   group_bytes_ += stored.size_bytes;
@@ -369,7 +371,7 @@ std::vector<command::DeleteGroup> State::expired_groups(std::int64_t now_ms) con
   constexpr std::size_t kCountMax = 1000;
   std::vector<command::DeleteGroup> expired;
   for (const auto& [name, group] : groups_) {
-    if (group.generation.members.empty() && group.active_ms < now_ms - kIdleMs)
+    if (group.member_count() == 0 && group.active_ms < now_ms - kIdleMs)
       expired.push_back({Term{}, name, group.active_ms});
   }
   std::ranges::sort(expired, {}, &command::DeleteGroup::active_ms);
@@ -382,12 +384,15 @@ Verdict State::run(command::StoreGeneration& store, const LogEntry& entry) {
   if (store.generation.members.empty() && find_group(store.group) == nullptr) return {};
   if (const ErrorCode error = admit(store.term, store.group, entry); error != ErrorCode::kNone)
     return {error};
+  if (!store.generation.members.empty() && !members_of(store.group).members.empty())
+    return {ErrorCode::kInconsistentGroupProtocol};
   if (group_bytes_ > kGroupBytesMax) {
     const StoredGroup* const old = find_group(store.group);
     if (old == nullptr || bytes_of(store.generation) > bytes_of(old->generation))
       return {ErrorCode::kGroupMaxSizeReached};
   }
   const auto group = groups_.try_emplace(store.group).first;
+  if (!store.generation.members.empty()) group->second.consumers.revision = 0;
   group->second.generation = std::move(store.generation);
   group->second.active_ms = ms_of(entry.time_ns);
   settle(group);
@@ -397,6 +402,7 @@ Verdict State::run(command::StoreGeneration& store, const LogEntry& entry) {
 Verdict State::run(command::Commit& commit, const LogEntry& entry) {
   if (const ErrorCode error = admit(commit.term, commit.group, entry); error != ErrorCode::kNone)
     return {error};
+  if (const ErrorCode error = admit_member(commit); error != ErrorCode::kNone) return {error};
   if (group_bytes_ > kGroupBytesMax && adds_bytes(commit, find_group(commit.group)))
     return {ErrorCode::kInvalidCommitOffsetSize};
   const auto group = groups_.try_emplace(commit.group).first;
@@ -425,6 +431,7 @@ Verdict State::run(command::DeleteGroup& remove, const LogEntry& entry) {
     return {error};
   if (remove.active_ms != 0 && remove.active_ms != group->second.active_ms)
     return {ErrorCode::kNonEmptyGroup};
+  if (!group->second.consumers.members.empty()) return {ErrorCode::kNonEmptyGroup};
   group_bytes_ -= group->second.size_bytes;
   groups_.erase(group);
   return {};

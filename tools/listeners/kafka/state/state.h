@@ -5,7 +5,7 @@
 // 1. A group belongs to one partition at most. Group 0, the state group and groups that wait for
 //    their deletion belong to none.
 // 2. Each committed offset belongs to a partition that exists.
-// 3. A consumer group has members or offsets.
+// 3. A consumer group has members or offsets. All its members use the same protocol.
 // 4. Producer ids only grow.
 // 5. View::format is the highest Broker::format_max, so a snapshot needs no record for it.
 #pragma once
@@ -58,6 +58,11 @@ struct StoredGroup {
   std::map<GroupId, Offset> offsets{};  // by the log of their partition
   std::int64_t active_ms = 0;           // of the last commit or generation, since 1970
   std::size_t size_bytes = 0;           // as counted against State::kGroupBytesMax
+  StoredMembers consumers{};            // under KIP-848
+
+  [[nodiscard]] std::size_t member_count() const {
+    return generation.members.size() + consumers.members.size();
+  }
 };
 
 class State {
@@ -97,6 +102,8 @@ class State {
   [[nodiscard]] const Groups& groups() const { return groups_; }
   /// Returns nullptr if there is no such consumer group.
   [[nodiscard]] const StoredGroup* find_group(std::string_view name) const;
+  /// Returns the members of a group under KIP-848. A group that does not exist has none.
+  [[nodiscard]] const StoredMembers& members_of(std::string_view name) const;
   /// Returns the partition whose log is `log`, if any. It is valid until the state changes.
   [[nodiscard]] Place place_of(GroupId log) const;
 
@@ -122,6 +129,7 @@ class State {
   Verdict run(command::DeleteOffsets& remove, const LogEntry& entry);
   Verdict run(command::DeleteGroup& remove, const LogEntry& entry);
   Verdict run(command::DiscardGroups& unused, const LogEntry&);
+  Verdict run(command::StoreMembers& store, const LogEntry& entry);  // in members.cc
 
   [[nodiscard]] const Topic* find_topic(std::string_view name, const TopicId& id) const;
   [[nodiscard]] bool are_unused(const GroupRange& groups) const;
@@ -134,6 +142,7 @@ class State {
   void cut(Topic topic, std::size_t count);
   void move_starts(const std::map<GroupId, std::int64_t>& starts);
   [[nodiscard]] ErrorCode admit(Term term, std::string_view group, const LogEntry& entry) const;
+  [[nodiscard]] ErrorCode admit_member(const command::Commit& commit) const;  // in members.cc
   /// Call it after each change of a group. It counts its bytes, and erases an empty one.
   void settle(Groups::iterator group);
 

@@ -1,0 +1,381 @@
+// Single steps of KIP-848, and its assignor. consumer_simulation.cc has the races.
+#include <gtest/gtest.h>
+
+#include <deque>
+
+#include "tools/listeners/kafka/groups/assignor.h"
+#include "tools/listeners/kafka/groups/consumer_protocol.h"
+#include "tools/listeners/kafka/groups/coordinator.h"
+
+namespace sluice::kafka {
+namespace {
+
+/// The topic "t" has two partitions, and "u" has one.
+class KafkaConsumerGroup : public testing::Test, private Coordinator::Host {
+ protected:
+  using enum ErrorCode;
+  using Request = ConsumerGroup::Request;
+  using Response = ConsumerGroup::Response;
+
+  KafkaConsumerGroup() {
+    announce();
+    store(command::CreateTopic{"t", {'t'}, {GroupId(2), 2}});
+    store(command::CreateTopic{"u", {'u'}, {GroupId(4), 1}});
+    fail_over();
+  }
+
+  void announce() { store(command::Announce{NodeId(1), {"h", 1, 2}}); }
+  void fail_over() {
+    term_ = term_.next();
+    coordinator.emplace(term_, state, static_cast<Coordinator::Host&>(*this));
+  }
+  ErrorCode store(const Command& command) {
+    const std::string bytes = encode_command(command);
+    if (bytes.size() > 100'000) return kMessageTooLarge;
+    return state.apply({.term = term_, .data = std::as_bytes(std::span(bytes))}).error;
+  }
+  void wait(std::int64_t ms) {
+    now_ms_ += ms;
+    coordinator->tick();
+    for (; !commands_.empty(); commands_.pop_front(), ++command_count)
+      commands_.front().second(store(commands_.front().first));
+  }
+
+  static Request join(std::string id, std::vector<std::string> topics = {"t"},
+                      std::optional<std::string> instance = {}) {
+    return {.group_id = "g",
+            .member_id = id,
+            .instance_id = instance,
+            .rebalance_timeout_ms = 10'000,
+            .subscribed_topic_names = topics,
+            .topics = std::vector<Request::Topic>()};
+  }
+  static Request join_by_pattern(std::string id, std::string pattern) {
+    Request request = join(std::move(id), {});
+    request.subscribed_topic_regex = std::move(pattern);
+    return request;
+  }
+  /// The answer comes in wait().
+  const Response& post(Request request, bool asks_for_id = false) {
+    Response& slot = answers_.emplace_back(Response{.error_code = kRequestTimedOut});
+    coordinator->heartbeat(
+        {std::move(request), "client", "host", may_read, [&slot](const auto& got) { slot = got; }},
+        asks_for_id, may_read);
+    return slot;
+  }
+  Response send(Request request, bool asks_for_id = false) {
+    const Response& response = post(std::move(request), asks_for_id);
+    wait(0);
+    return response;
+  }
+  Response beat(std::string id, std::int32_t epoch) { return send({"g", std::move(id), epoch}); }
+  Response report(std::string id, std::int32_t epoch, std::vector<std::int32_t> of_t) {
+    Request request{"g", std::move(id), epoch};
+    request.topics = {{{'t'}, std::move(of_t)}};
+    return send(request);
+  }
+  /// Returns the epoch and the assignment, such as "1 t0 t1", or the error.
+  static std::string text(const Response& response) {
+    if (response.error_code != kNone) return "error " + std::to_string(int(response.error_code));
+    std::string all = std::to_string(response.member_epoch);
+    if (!response.assignment) return all + " as before";
+    for (const auto& [id, numbers] : response.assignment->topics) {
+      for (const std::int32_t number : numbers)
+        all += std::string{' ', static_cast<char>(id[0])} + std::to_string(number);
+    }
+    return all;
+  }
+  /// Member "a" gets t0, and "b" gets t1, in epoch 2.
+  void share_t(std::optional<std::string> instance_of_b = {}) {
+    EXPECT_EQ(text(send(join("a"))), "1 t0 t1");
+    EXPECT_EQ(text(send(join("b", {"t"}, instance_of_b))), "2");
+    EXPECT_EQ(text(beat("a", 1)), "1 t0");
+    EXPECT_EQ(text(report("a", 1, {0})), "2 t0");
+    EXPECT_EQ(text(beat("b", 2)), "2 t1");
+  }
+  ErrorCode commit(std::string id, std::int32_t epoch, std::int32_t partition = 0) {
+    ErrorCode error = kRequestTimedOut;
+    coordinator->commit(
+        {"g", epoch, std::move(id), {}, -1, {{"t", {{partition, 7}}}}}, may_read,
+        [&](const auto& response) { error = response.topics[0].partitions[0].error_code; });
+    wait(0);
+    return error;
+  }
+  OffsetFetchResponse::Group fetch(std::optional<std::string> id, std::int32_t epoch) const {
+    return coordinator->fetch({.groups = {{"g", std::move(id), epoch}}}, may_read).groups.at(0);
+  }
+  ConsumerGroupDescribeResponse::Group describe() const {
+    return coordinator->describe(ConsumerGroupDescribeRequest{{"g"}}, may_read).groups.at(0);
+  }
+  std::string listed(std::vector<std::string> states = {}, std::vector<std::string> types = {}) {
+    std::string all;
+    for (const auto& group : coordinator->list({states, types}, may_read).groups)
+      all += group.group_id + " " + group.group_type + " " + group.group_state;
+    return all;
+  }
+  const JoinGroupResponse& join_classic() {
+    coordinator->join({"g", 10'000, 10'000, "", {}, "consumer", {{"range", ""}}}, {"c", "h"},
+                      may_read, [this](const auto& response) { joined_ = response; });
+    wait(Membership::kFirstDelayMs);
+    return joined_;
+  }
+
+  State state{GroupId(1)};
+  std::string forbidden;
+  const Coordinator::MayRead may_read = [this](const Topic& topic) {
+    return topic.name != forbidden;
+  };
+  std::size_t command_count = 0;
+
+ private:
+  void propose(const Command& command, std::function<void(ErrorCode)> done) override {
+    commands_.emplace_back(command, std::move(done));
+  }
+  std::int64_t now_ms() const override { return now_ms_; }
+  std::uint64_t random() override { return ++random_; }
+
+  Term term_{};
+  std::int64_t now_ms_ = 1;
+  std::uint64_t random_ = 0;
+  std::deque<std::pair<Command, std::function<void(ErrorCode)>>> commands_;
+  std::deque<Response> answers_;
+  JoinGroupResponse joined_;
+
+ protected:
+  std::optional<Coordinator> coordinator;  // it answers when it ends
+};
+
+TEST_F(KafkaConsumerGroup, APartitionMovesAfterItsReleaseAlsoAcrossAFailover) {
+  EXPECT_EQ(text(send(join("a"))), "1 t0 t1");
+  EXPECT_EQ(send(join("b")).heartbeat_interval_ms, 500);
+  EXPECT_EQ(text(beat("a", 1)), "1 t0");
+  fail_over();
+  EXPECT_EQ(text(report("a", 1, {0, 1})), "1 t0");
+  const std::int32_t epoch = beat("b", 2).member_epoch;
+  EXPECT_EQ(text(beat("b", epoch)), std::to_string(epoch));
+  EXPECT_EQ(describe().group_state, "Reconciling");
+  EXPECT_EQ(report("a", 1, {0}).member_epoch, epoch);
+  EXPECT_EQ(text(beat("b", epoch)), std::to_string(epoch) + " t1");
+  EXPECT_EQ(describe().group_state, "Stable");
+}
+
+TEST_F(KafkaConsumerGroup, AStableGroupStoresNothingAndManyJoinsShareACommand) {
+  for (int i = 0; i < 200; ++i) post(join("m" + std::to_string(i), {"u"}));
+  wait(0);
+  EXPECT_EQ(state.members_of("g").members.size(), 200u);
+  EXPECT_EQ(command_count, 2u);
+  EXPECT_EQ(text(report("m9", 2, {})), "2");
+  fail_over();
+  EXPECT_EQ(beat("m9", 2).heartbeat_interval_ms, 5000);
+  EXPECT_EQ(text(report("m9", 2, {})), "2");
+  EXPECT_EQ(text(beat("m9", 2)), "2 as before");
+  EXPECT_EQ(command_count, 2u);
+}
+
+TEST_F(KafkaConsumerGroup, EpochsFenceHeartbeatsCommitsAndFetches) {
+  share_t();
+  EXPECT_EQ(beat("a", 3).error_code, kFencedMemberEpoch);
+  EXPECT_EQ(beat("x", 2).error_code, kUnknownMemberId);
+  EXPECT_EQ(text(beat("a", 1)), "2 as before");
+  EXPECT_EQ(commit("a", 2), kNone);
+  EXPECT_EQ(commit("a", 1), kNone) << "it has owned the partition since then";
+  EXPECT_EQ(commit("a", 1, 1), kStaleMemberEpoch);
+  EXPECT_EQ(commit("b", 1, 1), kStaleMemberEpoch);
+  EXPECT_EQ(commit("a", 3), kStaleMemberEpoch);
+  EXPECT_EQ(commit("x", 2), kUnknownMemberId);
+  EXPECT_EQ(commit("", -1), kUnknownMemberId);
+  EXPECT_EQ(fetch("a", 1).error_code, kStaleMemberEpoch);
+  EXPECT_EQ(fetch("x", 2).error_code, kUnknownMemberId);
+  EXPECT_EQ(fetch("a", 2).topics.at(0).partitions.at(0).committed_offset, 7);
+  EXPECT_EQ(fetch({}, -1).topics.size(), 1u);
+}
+
+TEST_F(KafkaConsumerGroup, ACommitBehindTheExpiryOfItsMemberHasNoEffect) {
+  share_t();
+  post({"g", "a", ConsumerGroup::kLeaves});
+  EXPECT_EQ(commit("a", 2), kUnknownMemberId);
+  EXPECT_TRUE(state.find_group("g")->offsets.empty());
+}
+
+TEST_F(KafkaConsumerGroup, AStaticMemberRestartsUnnoticedAndAnAdminRemovesIt) {
+  share_t("i");
+  EXPECT_EQ(send(join("c", {"t"}, "i")).error_code, kUnreleasedInstanceId);
+  EXPECT_EQ(send({"g", "b", StoredMember::kAway, "i"}).member_epoch, StoredMember::kAway);
+  EXPECT_EQ(commit("b", 2, 1), kStaleMemberEpoch);
+  fail_over();
+  EXPECT_EQ(text(send(join("c", {"t"}, "i"))), "2 t1");
+  EXPECT_EQ(text(beat("a", 2)), "2 t0");
+  EXPECT_EQ(send({"g", "b", 2, "i"}).error_code, kFencedInstanceId);
+
+  LeaveGroupResponse left;
+  coordinator->remove_consumers({"g", "", {{"", "i"}, {"", "other"}}}, may_read,
+                                [&](const auto& response) { left = response; });
+  wait(0);
+  EXPECT_EQ(left.members.at(0).error_code, kNone);
+  EXPECT_EQ(left.members.at(1).error_code, kUnknownMemberId);
+  EXPECT_EQ(text(beat("a", 2)), "3 t0 t1");
+}
+
+TEST_F(KafkaConsumerGroup, ARegularExpressionFollowsTopicsAndRights) {
+  EXPECT_EQ(text(send(join_by_pattern("a", "u|v"))), "1 u0");
+  store(command::CreateTopic{"v", {'v'}, {GroupId(5), 1}});
+  store(command::CreateTopic{"vw", {'w'}, {GroupId(6), 1}});
+  EXPECT_EQ(text(beat("a", 1)), "2 u0 v0");
+  store(command::GrowTopic{"v", {'v'}, 1, {GroupId(7), 1}});
+  store(command::DeleteTopic{"u", {'u'}});
+  EXPECT_EQ(text(beat("a", 2)), "3 v0 v1");
+  forbidden = "v";
+  EXPECT_EQ(describe().error_code, kTopicAuthorizationFailed);
+  EXPECT_EQ(text(beat("a", 3)), "3");
+  EXPECT_EQ(text(report("a", 3, {})), "4");
+  EXPECT_EQ(send(join("b", {"t", "v"})).error_code, kTopicAuthorizationFailed);
+}
+
+TEST_F(KafkaConsumerGroup, OnlyAReaderOfItsOffsetsJoinsAGroup) {
+  EXPECT_EQ(commit("", -1), kNone);
+  forbidden = "t";
+  EXPECT_EQ(send(join("a", {"u"})).error_code, kGroupAuthorizationFailed);
+  EXPECT_EQ(describe().error_code, kGroupAuthorizationFailed);
+}
+
+TEST_F(KafkaConsumerGroup, BadHeartbeatsAreRefusedWithAReason) {
+  const auto error_of = [&](Request request) {
+    const Response response = send(std::move(request));
+    EXPECT_TRUE(response.error_message);
+    return response.error_code;
+  };
+  EXPECT_EQ(error_of(join("")), kInvalidRequest);
+  EXPECT_EQ(error_of(join(std::string(1025, 'a'))), kInvalidRequest);
+  EXPECT_EQ(error_of({"g", "a", 0}), kInvalidRequest);
+  EXPECT_EQ(error_of({"g", "a", -2}), kInvalidRequest);
+  EXPECT_EQ(error_of({"g", "a", -3}), kInvalidRequest);
+  EXPECT_EQ(error_of(join_by_pattern("a", "(t")), kInvalidRegularExpression);
+  EXPECT_EQ(error_of(join_by_pattern("a", std::string(20'000, 't'))), kInvalidRegularExpression);
+  EXPECT_EQ(error_of(join_by_pattern("a", "(.{999}t)(.{999}u)")), kInvalidRegularExpression);
+  Request range = join("a");
+  range.server_assignor = "range";
+  EXPECT_EQ(error_of(range), kUnsupportedAssignor);
+  EXPECT_EQ(listed(), "");
+  EXPECT_FALSE(send(join(""), /*asks_for_id=*/true).member_id.value().empty());
+}
+
+TEST_F(KafkaConsumerGroup, ALimitRefusesOnlyTheMemberThatExceedsIt) {
+  std::vector<std::string> names;
+  for (int i = 0; i < 1000; ++i) names.push_back(std::string(200, 'x') + std::to_string(i));
+  post(join("a"));
+  const Response &large = post(join("large", names)), &small = post(join("small"));
+  wait(0);
+  EXPECT_EQ(large.error_code, kGroupMaxSizeReached);
+  EXPECT_EQ(small.error_code, kNone);
+
+  for (std::size_t i = 0; i < ConsumerGroup::kPatternsMax; ++i)
+    post(join_by_pattern("p" + std::to_string(i), std::to_string(i)));
+  EXPECT_EQ(send(join_by_pattern("one more", "x")).error_code, kGroupMaxSizeReached);
+  for (std::size_t i = 0; i < ConsumerGroup::kMembersMax; ++i) post(join(std::to_string(i)));
+  EXPECT_EQ(send(join("last")).error_code, kGroupMaxSizeReached);
+  EXPECT_EQ(state.members_of("g").members.size(), ConsumerGroup::kMembersMax);
+}
+
+TEST_F(KafkaConsumerGroup, OnlyAnEmptyGroupChangesItsProtocolAndItKeepsItsOffsets) {
+  EXPECT_EQ(send(join("a")).error_code, kNone);
+  EXPECT_EQ(commit("a", 1), kNone);
+  EXPECT_EQ(join_classic().error_code, kInconsistentGroupProtocol);
+  wait(45'000);
+  EXPECT_EQ(listed(), "g consumer Empty");
+
+  const JoinGroupResponse member = join_classic();
+  coordinator->sync({"g", member.generation_id, member.member_id}, [](const auto&) {});
+  EXPECT_EQ(send(join("a")).error_code, kGroupIdNotFound);
+  EXPECT_EQ(describe().error_code, kGroupIdNotFound);
+  wait(10'000);
+  EXPECT_EQ(listed(), "g classic Empty");
+
+  EXPECT_EQ(text(send(join("a"))), "3 t0 t1");
+  EXPECT_EQ(fetch("a", 3).topics.at(0).partitions.at(0).committed_offset, 7);
+}
+
+TEST_F(KafkaConsumerGroup, AdminRequestsSeeTheMembers) {
+  share_t();
+  EXPECT_EQ(commit("a", 2), kNone);
+  EXPECT_EQ(listed({"stable"}, {"Consumer"}), "g consumer Stable");
+  EXPECT_EQ(listed({}, {"classic"}) + listed({"Empty"}), "");
+  EXPECT_EQ(describe().members.at(1).target_assignment.topics.at(0).partitions, std::vector{1});
+  const auto old = coordinator->describe(DescribeGroupsRequest{{"g"}}, may_read).groups.at(0);
+  EXPECT_EQ(assigned_partitions(old.members.at(1).member_assignment), (PartitionSet{{"t", 1}}));
+  EXPECT_EQ(subscribed_topics(old.members.at(1).member_metadata), std::set<std::string>{"t"});
+
+  OffsetDeleteResponse deleted;
+  coordinator->delete_offsets({"g", {{"t", {{0}}}, {"u", {{0}}}}}, may_read,
+                              [&](const auto& response) { deleted = response; });
+  wait(0);
+  EXPECT_EQ(deleted.topics.at(0).partitions.at(0).error_code, kGroupSubscribedToTopic);
+  EXPECT_EQ(deleted.topics.at(1).partitions.at(0).error_code, kNone);
+  for (const ErrorCode expected : {kNonEmptyGroup, kNone}) {
+    ErrorCode error = kRequestTimedOut;
+    coordinator->delete_groups(
+        {{"g"}}, may_read, [&](const auto& response) { error = response.results[0].error_code; });
+    wait(0);
+    EXPECT_EQ(error, expected);
+    wait(45'000);
+  }
+  EXPECT_EQ(listed(), "");
+}
+
+TEST_F(KafkaConsumerGroup, AfterARestoreAMemberCommitsNothingUntilItHasJoinedAgain) {
+  EXPECT_EQ(send(join("a")).error_code, kNone);
+  EXPECT_EQ(commit("a", 1, 1), kNone);
+  store(command::Adopt{"restored", 9});
+  fail_over();
+  EXPECT_EQ(beat("a", 1).error_code, kUnsupportedVersion) << "the state has format 1";
+  announce();
+  EXPECT_EQ(commit("a", 1), kUnknownMemberId);
+  EXPECT_EQ(beat("a", 1).error_code, kUnknownMemberId);
+  EXPECT_EQ(commit("a", -1), kUnknownMemberId) << "Java's client has dropped its epoch";
+  EXPECT_EQ(text(send(join("a"))), "2 t0 t1");
+  EXPECT_EQ(commit("a", 1), kStaleMemberEpoch);
+  EXPECT_EQ(beat("a", ConsumerGroup::kLeaves).error_code, kNone);
+  EXPECT_EQ(commit("", -1), kNone);
+}
+
+Topic topic_with(std::uint32_t first_log, std::uint32_t count) {
+  Topic topic{};
+  for (std::uint32_t i = 0; i < count; ++i) topic.partitions.push_back({GroupId(first_log + i)});
+  return topic;
+}
+
+TEST(KafkaAssignor, ANewMemberGetsItsShareOfEachTopicAndNothingElseMoves) {
+  const Topic first = topic_with(0, 60), second = topic_with(60, 60);
+  std::vector<AssignorMember> members;
+  for (std::size_t count = 1; count <= 6; ++count) {
+    members.push_back({{&first, &second}});
+    const auto shares = assign_uniformly(members);
+    for (std::size_t i = 0; i < count; ++i) {
+      EXPECT_EQ(shares[i].size(), 120 / count);
+      EXPECT_TRUE(i + 1 == count || std::ranges::includes(members[i].owned, shares[i]));
+      EXPECT_TRUE(shares[i].front() < GroupId(60) && shares[i].back() >= GroupId(60));
+      members[i].owned = shares[i];
+    }
+    EXPECT_EQ(assign_uniformly(members), shares);
+  }
+}
+
+TEST(KafkaAssignor, ItEvensOutOverlappingSubscriptions) {
+  const Topic first = topic_with(0, 6), second = topic_with(6, 6);
+  std::vector<AssignorMember> members{{{&first}}};
+  members[0].owned = assign_uniformly(members)[0];
+  members.push_back({{&first, &second}});
+  members.push_back({{&second}});
+  members.push_back({});
+  const auto shares = assign_uniformly(members);
+  std::set<GroupId> all;
+  for (std::size_t i = 0; i < 3; ++i) {
+    EXPECT_NEAR(static_cast<double>(shares[i].size()), 4, 1);
+    all.insert(shares[i].begin(), shares[i].end());
+  }
+  EXPECT_EQ(all.size(), 12u);
+  EXPECT_TRUE(shares[0].back() < GroupId(6) && shares[2].front() >= GroupId(6));
+  EXPECT_TRUE(shares[3].empty());
+}
+
+}  // namespace
+}  // namespace sluice::kafka
