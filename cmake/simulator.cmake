@@ -6,7 +6,8 @@ if(NOT TARGET Boost::context)
   return()
 endif()
 
-set(machines world.cc fiber.cc disk.cc network.cc process.cc sim_io.cc node.cc shadow_log.cc local_producer.cc)
+set(machines world.cc fiber.cc disk.cc network.cc process.cc sim_io.cc node.cc shadow_log.cc local_producer.cc
+             counted_producer.cc)
 list(TRANSFORM machines PREPEND ${PROJECT_SOURCE_DIR}/tests/sim/)
 add_library(sluice_sim_machines STATIC EXCLUDE_FROM_ALL ${machines})
 target_link_libraries(sluice_sim_machines PUBLIC sluice_shard sluice_client sluice_config PRIVATE Boost::context)

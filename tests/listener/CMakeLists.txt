@@ -1,6 +1,6 @@
 sluice_test(listener_test THREADS
   LIBS sluice_engine sluice_client
-  SOURCES batch_limit_test.cc claims_test.cc local_read_test.cc reports_test.cc ../engine/nodes.cc)
+  SOURCES batch_limit_test.cc claims_test.cc counts_test.cc local_read_test.cc reports_test.cc ../engine/nodes.cc)
 
 if(NOT TARGET sluice_listeners_loop)
   return()

@@ -127,6 +127,26 @@ void Checks::check_group(Node& node, shard::Shard& shard, const group::Group& gr
   check_transfer(node, group, was, log_end_before);
   if (group.raft.commit_index() != was.commit) check_commit(node, group, was, log_end_before);
   check_first(node, group);
+  check_counts(node, group);
+}
+
+/// A node that has the committed count mark, or a later start, agrees on each committed entry.
+void Checks::check_counts(Node& node, const group::Group& group) {
+  const Index mark = shadow_.count_mark(group.id);
+  const Index first = group.index.first_index(), end = group.raft.commit_index().next();
+  if (mark == Index{} || end <= mark) return;
+  if (!group.counts.is_counted()) return violated(node, group.id, "has lost its count mark");
+  // The index between them changes with the time, so many are looked at.
+  for (const Index index : {first, first + world_.now() % (end - first + 1), end}) {
+    const std::uint64_t count = group.counts.before(index);
+    const bool is_data = index < end && shadow_.count_before(group.id, index.next()) != count;
+    if (shadow_.count_before(group.id, index) == count &&
+        (!is_data || group.counts.index_of(count) == index)) {
+      continue;
+    }
+    return violated(node, group.id,
+                    "has the wrong count " + std::to_string(count) + " at index " + number(index));
+  }
 }
 
 void Checks::check_terms(Node& node, const group::Group& group, Seen& was) {

@@ -141,6 +141,7 @@ class Checks final : public Node::Watcher {
   void check_transfer(Node& node, const group::Group& group, Seen& was, Index log_end_before);
   void check_commit(Node& node, const group::Group& group, Seen& was, Index log_end_before);
   void check_first(Node& node, const group::Group& group);
+  void check_counts(Node& node, const group::Group& group);
   void keep_uncommitted(Node& node, const group::Group& group, Index below);
   void check_expiry(Node& node, const group::Group& group, const group::PendingTrim& trim);
   void check_durable(Node& node, shard::Shard& shard);

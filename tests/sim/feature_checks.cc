@@ -30,6 +30,10 @@ std::string FeatureChecks::on_step(Node& node, const shard::Shard& shard,
         return "uses features that " + other->name() + " has not raised";
     }
   }
+  for (const auto& group : shard.groups().all()) {
+    if (!active_ && (group->counts.is_counted() || group->producers.has_idempotent()))
+      return "has a counted log or an idempotent producer before the upgrade";
+  }
   for (const auto& [first, page] : shard.groups().deleted().pages()) {
     if (page.at.seq != ChunkSeq{} && (features.raised == 0 || !active_))
       return "stores deleted groups before the upgrade";

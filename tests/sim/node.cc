@@ -149,7 +149,8 @@ void Node::run_shard(SimIo& io, ShardId id) {
     process_->wake_all();
     return;
   }
-  std::unique_ptr<LocalProducer> producer;  // outlives the shard, which names its port
+  std::unique_ptr<LocalProducer> producer;            // outlives the shard, which names its port
+  std::unique_ptr<CountedProducer> counted_producer;  // likewise
   std::unique_ptr<shard::Shard> shard = std::move(*opened);
   watcher_.on_recovered(*this, *shard);
   shards_[id.value()] = shard.get();
@@ -162,17 +163,19 @@ void Node::run_shard(SimIo& io, ShardId id) {
     lost_power_ = false;
     world_.trace(name(), "up");
   }
+  const LocalProducer::Place place{.node = name(),
+                                   .machine = machine_.number,
+                                   .start = starts_,
+                                   .shard = id,
+                                   .shards = count,
+                                   .batch_bytes_max = config_.batch_bytes_max};
   if (local != nullptr && id.value() < local->groups) {
-    producer = std::make_unique<LocalProducer>(
-        *local,
-        LocalProducer::Place{.node = name(),
-                             .machine = machine_.number,
-                             .start = starts_,
-                             .shard = id,
-                             .shards = count,
-                             .batch_bytes_max = config_.batch_bytes_max},
-        io);
+    producer = std::make_unique<LocalProducer>(*local, place, io);
     producer->attach(shard->mailbox());
+  }
+  if (counted != nullptr && id.value() < counted->shared.groups) {
+    counted_producer = std::make_unique<CountedProducer>(*counted, place, io);
+    counted_producer->attach(shard->mailbox());
   }
   // The watcher must not outlive what it looks at, however this ends.
   struct Leave {
@@ -184,6 +187,7 @@ void Node::run_shard(SimIo& io, ShardId id) {
     shard->step();
     watcher_.on_step(*this, *shard);
     if (producer) producer->check_acknowledged();
+    if (counted_producer) counted_producer->check_acknowledged();
   }
   shard->run();  // it has stopped: awaits what is in flight
   shards_[id.value()] = nullptr;

@@ -9,6 +9,7 @@
 
 #include "engine/config.h"
 #include "engine/shard/shard.h"
+#include "tests/sim/counted_producer.h"
 #include "tests/sim/local_producer.h"
 #include "tests/sim/process.h"
 
@@ -81,6 +82,7 @@ class Node {
   std::uint32_t wanted_shards = 0;
   /// Each shard has a client in the process that appends to it; nullptr: none.
   LocalWorkload* local = nullptr;
+  CountedWorkload* counted = nullptr;  // likewise
   /// See ShardOptions::founds_with_features.
   bool founds_with_features = true;
   /// Its groups rest as those of a shard with many do (ShardOptions::many_groups).

@@ -246,6 +246,7 @@ class Run {
   Network network_;
   ShadowLog shadow_;
   LocalWorkload local_{.world = world_, .shadow = shadow_};
+  CountedWorkload counted_{.shared = local_};
   Checks checks_;
   std::vector<std::unique_ptr<Machine>> machines_;
   std::vector<std::unique_ptr<Node>> nodes_;

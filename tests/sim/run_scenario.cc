@@ -120,6 +120,11 @@ void Run::make_nodes() {
   local_.entry_bytes_max = scenario_.entry_bytes_max;
   local_.numbered = scenario_.producers > 0;
   local_.brief = scenario_.brief;
+  // The limit of the smallest table. A trim needs room for them beside all other producers.
+  if (scenario_.batch_bytes_max >= 16u << 10 && world_.random_for("few counted", 0).coin()) {
+    counted_.producers_max = 2 * kIdempotentProducersFactor;
+  }
+  counted_.resumes = scenario_.wrong_clock == 0;
   for (std::size_t i = 0; i < scenario_.nodes; ++i) {
     Config config;
     config.node_id = NodeId(static_cast<std::uint32_t>(i + 1));
@@ -167,6 +172,7 @@ void Run::make_nodes() {
     nodes_.push_back(
         std::make_unique<Node>(world_, network_, *machines_[i], std::move(config), checks_));
     if (scenario_.locals) nodes_.back()->local = &local_;
+    if (scenario_.counted) nodes_.back()->counted = &counted_;
     nodes_.back()->founds_with_features = scenario_.upgrades;
     nodes_.back()->rests_early = scenario_.rests_early;
     checks_.add(*nodes_.back());

@@ -83,6 +83,7 @@ class Drawer {
       if (options_.full_disks) draw_reserve();
       scenario_.compression =
           scenario_.upgrades && Random(scenario_.seed, "compression").below(3) == 0;
+      scenario_.counted = Random(scenario_.seed, "counted").below(scenario_.upgrades ? 2 : 8) == 0;
     }
     return std::move(scenario_);
   }
@@ -705,6 +706,7 @@ void for_settings(S& s, F&& field) {
   field("passing", s.passing);
   field("threads", s.threads);
   field("compression", s.compression);
+  field("counted", s.counted);
   field("strict", s.strict);
   field("incident", s.incident);
   field("upgrades", s.upgrades);

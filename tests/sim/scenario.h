@@ -100,6 +100,7 @@ struct Scenario {
   bool threads = false;      // nodes have other numbers of shards, and starts change them
   bool rests_early = false;  // as among many groups
   bool compression = false;  // all clients but the first compress their batches
+  bool counted = false;      // logs are counted, and have idempotent producers (counted_producer.h)
   bool strict = false;       // Config::strict_start
   bool incident = false;     // the run is one of incidents.h
   bool upgrades = true;      // the new cluster activates the features by itself

@@ -4,6 +4,7 @@
 
 #include "engine/codec/decompressor.h"
 #include "engine/group/groups.h"
+#include "wire/data_count.h"
 
 namespace sluice::sim {
 namespace {
@@ -77,7 +78,31 @@ void ShadowLog::append(GroupId group, BatchView view, Term committed_in, const s
     log.trimmed = std::max(log.trimmed, group::trim_target(view));
   }
   check_sequence(log, view, who);
+  count(log, batch, view, who);
   log.batches.push_back(std::move(batch));
+}
+
+void ShadowLog::count(Log& log, Batch& batch, BatchView view, const std::string& who) {
+  batch.data_before = log.data_entries;
+  if (batch.data) log.data_entries += batch.count;
+  const auto marked = marked_count(view);
+  if (!marked) return;
+  const bool is_right =
+      log.trimmed == Index(1) ? *marked == log.data_entries : *marked >= log.data_entries;
+  if (!is_right || log.count_mark != Index{}) {
+    world_.report(who + " committed a wrong or a second count mark at " +
+                  at(view.group(), batch.first));
+  }
+  log.count_mark = batch.first;
+  log.count_excess = *marked - log.data_entries;
+}
+
+std::optional<std::uint64_t> ShadowLog::count_before(GroupId group, Index index) const {
+  const Log& log = logs_[group.value()];
+  if (log.count_mark == Index{}) return std::nullopt;
+  const Batch* const batch = find(group, index);
+  if (batch == nullptr) return log.count_excess + log.data_entries;
+  return log.count_excess + batch->data_before + (batch->data ? index - batch->first : 0);
 }
 
 void ShadowLog::check_condition(const Log& log, const Batch& batch, const std::string& who) {

@@ -5,6 +5,7 @@
 
 #include <cstdint>
 #include <map>
+#include <optional>
 #include <set>
 #include <string>
 #include <unordered_map>
@@ -28,7 +29,8 @@ class ShadowLog {
     std::uint64_t checksum = 0;  // of the header: with its chain it names everything before, too
     bool data = false;           // entries of clients
     ProducerId producer{};
-    std::vector<Uid> uids;  // of a data batch, one an entry; of an atomic batch one
+    std::vector<Uid> uids;          // of a data batch, one an entry; of an atomic batch one
+    std::uint64_t data_before = 0;  // entries
     [[nodiscard]] Index last() const { return first + (count - 1); }
   };
   struct Place {
@@ -45,6 +47,12 @@ class ShadowLog {
   [[nodiscard]] const Batch* last(GroupId group) const;
   /// Where a log may begin: the highest index that a committed trim names.
   [[nodiscard]] Index first_allowed(GroupId group) const { return logs_[group.value()].trimmed; }
+
+  /// The number of data entries before `index` that all nodes must have, as the count mark defines
+  /// it. Empty: no mark is committed.
+  [[nodiscard]] std::optional<std::uint64_t> count_before(GroupId group, Index index) const;
+  /// The index of the count mark. 0: none is committed.
+  [[nodiscard]] Index count_mark(GroupId group) const { return logs_[group.value()].count_mark; }
 
   /// A batch was committed that continues the log: the first node that knows of it, in its term.
   void append(GroupId group, BatchView batch, Term committed_in, const std::string& who);
@@ -87,8 +95,12 @@ class ShadowLog {
     std::map<std::uint64_t, Epoch> epochs;  // the newest, by producer
     Index acknowledged_to;
     std::size_t data_batches = 0;  // number of the last one in `batches`, plus one; 0: none
+    std::uint64_t data_entries = 0;
+    Index count_mark;
+    std::uint64_t count_excess = 0;  // of the mark, from a leader that had lost the count
   };
 
+  void count(Log& log, Batch& batch, BatchView view, const std::string& who);
   void check_sequence(Log& log, BatchView view, const std::string& who);
   void check_condition(const Log& log, const Batch& batch, const std::string& who);
 

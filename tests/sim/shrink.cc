@@ -78,6 +78,7 @@ class Shrinker {
     any |= try_setting(&Scenario::named, false);
     any |= try_setting(&Scenario::brief, false);
     any |= try_setting(&Scenario::locals, false);
+    any |= try_setting(&Scenario::counted, false);
     any |= try_setting(&Scenario::transfers, false);
     any |= try_setting(&Scenario::spread, false);
     any |= try_setting(&Scenario::writers, 0u);

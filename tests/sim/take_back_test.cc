@@ -3,6 +3,9 @@
 
 #include <gtest/gtest.h>
 
+#include <array>
+
+#include "engine/group/remembered.h"
 #include "engine/group/stream_writer.h"
 #include "engine/io/blocking.h"
 #include "engine/node/node_start.h"
@@ -201,6 +204,63 @@ TEST_F(TakeBack, ASalvageThatIsRepeatedKeepsTheEntriesAfterAHoleAndHasNamedIt) {
   };
   crash_at_any_moment(before, run, after, 7);
   EXPECT_GT(crashes_after_the_hole, 0);
+}
+
+/// The long log begins after five entries, and its start has these members and this end of data.
+class SalvagedCounts : public TakeBack {
+ protected:
+  static constexpr Index kTrimmed{5};
+
+  /// Loses one batch, and returns the count after the last one.
+  std::uint64_t count_after_loss(Index lost, const group::Membership& members,
+                                 const group::DataEnd& data_end) {
+    std::uint64_t count = 0;
+    lab_->run_program([&](SimIo& io) {
+      make_stream(io);
+      Words batch;
+      for (Index last; last < kTrimmed; last = last.next()) batch = batch_after(batch, kLongLog, 1);
+      write(io, [&](group::StreamWriter& writer) {
+        const std::array remembered{group::encode_remembered(members, group::ProducerTable(1),
+                                                             kTrimmed.next(), data_end, 4096)};
+        writer.set_hard_state(kLongLog, Term(1), kNoNode);
+        writer.begin_log(kLongLog, {kTrimmed, Term(1), view(batch).header_checksum()}, remembered);
+        writer.finish();
+        for (std::uint64_t i = 0; i < kStreamBatches; ++i) {
+          writer.append(view(batch = batch_after(batch, kLongLog, 1)));
+        }
+      });
+      damage(io, lost, /*of_chunk=*/false);
+      take_back(io, Holes::kAreSkipped, [&](const group::TakenBack& plan) {
+        is_counted_ = plan.logs.at(0).is_counted;
+        return true;
+      });
+      const group::Recovered found = start(io);
+      const group::RecoveredGroup& log = found.groups.at(kLongLog);
+      EXPECT_EQ(log.index.last_index(), kTrimmed + kStreamBatches);
+      count = log.counts.before(log.index.last_index().next());
+    });
+    return count;
+  }
+
+  bool is_counted_ = false;
+};
+
+TEST_F(SalvagedCounts, LostEntriesCountAsData) {
+  EXPECT_EQ(count_after_loss(Index(15), {.without_data = 2}, {kTrimmed, Term(1)}),
+            3 + kStreamBatches);
+  EXPECT_TRUE(is_counted_);
+}
+
+TEST_F(SalvagedCounts, LostEntriesAtTheStartCountAsData) {
+  EXPECT_EQ(count_after_loss(kTrimmed.next(), {.without_data = 2}, {kTrimmed, Term(1)}),
+            3 + kStreamBatches);
+  EXPECT_TRUE(is_counted_);
+}
+
+/// The lost entries may have had the count mark.
+TEST_F(SalvagedCounts, AStartWithoutDataDoesNotHideLostEntries) {
+  EXPECT_GE(count_after_loss(kTrimmed.next(), {}, {}), kStreamBatches);
+  EXPECT_FALSE(is_counted_);
 }
 
 /// No chunk follows the damage in its segment. No batch follows that of the short log.

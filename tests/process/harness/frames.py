@@ -71,3 +71,7 @@ def shard_wanted_by(hello: bytes) -> int:
     """The shard that this Hello asks for."""
     at = _field(hello, 6)
     return struct.unpack_from("<I", hello, at)[0] if at else 0
+
+
+def struct_field(frame: bytes, number: int, layout: str) -> tuple[int, ...]:
+    return struct.unpack_from(layout, frame, _field(frame, number))
