@@ -22,16 +22,17 @@ class ConsumerProtocolTest(RestoreCase):
     def test_a_member_outlasts_a_restart_and_commands_and_metrics_show_it(self):
         node = self.kafka_cluster(1, kafka_session_timeout_ms=600_000, metrics=f"127.0.0.1:{free_port()}").nodes[1]
         self.create_topic("t", 2)
+        offset = self.produce("t", "abc") + 1
         joined = self.ask_coordinator(join_request("g", "m", [], "[s-u]"), lambda answer: answer.error)
         self.assertEqual((joined.error, joined.partitions), (0, [[0, 1]]))
-        self.assertEqual([commit_error(self.ask_coordinator(commit_request("g", "m", epoch, "t", 5), commit_error))
+        self.assertEqual([commit_error(self.ask_coordinator(commit_request("g", "m", epoch, "t", offset), commit_error))
                           for epoch in (joined.epoch, joined.epoch + 1)], [0, STALE_MEMBER_EPOCH])
         node.kill()
         node.start()
 
         offsets = self.ask_coordinator(OffsetFetch([("g", "m", joined.epoch, None), ("none", None, -1, None)], False),
                                        lambda answer: answer[1][0][2])
-        self.assertEqual(offsets[1], [("g", [("t", [(0, 5, -1, "", 0)])], 0), ("none", [], 0)])
+        self.assertEqual(offsets[1], [("g", [("t", [(0, offset, -1, "", 0)])], 0), ("none", [], 0)])
         self.assertEqual([row[:5] for row in self.ask(FindCoordinator(0, ["g", "h"]))[1]],
                          [(name, 1, "127.0.0.1", node.kafka_port, 0) for name in "gh"])
         self.assertEqual(self.ask_coordinator(ListGroups([], ["consumer"]), lambda answer: answer[1])[2],
