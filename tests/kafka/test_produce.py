@@ -103,7 +103,7 @@ class IdempotenceTest(KafkaCase):
         self.create_topic("t")
         leader = self.leader("t")
         client = self.connect(leader)
-        self.assertEqual(client.produce("t", batch([b"late"], 7, 0, 2)), (raw.UNKNOWN_PRODUCER, -1, 0))
+        self.assertEqual(client.produce("t", batch([b"late"], 7, 0, 2)), (raw.NOT_LEADER, -1, 0))
         first = batch([b"a", b"b"], 7, 0, 0)
         offset = client.produce("t", first).offset
         self.assertEqual(client.produce("t", first)[:2], (0, offset))
@@ -123,6 +123,8 @@ class IdempotenceTest(KafkaCase):
         self.assertEqual(client.produce("t", first)[:2], (0, offset))
         self.assertEqual(client.produce("t", batch([b"f"], 8, 0, 2)).error, 0)
         self.assertEqual(client.produce("t", across)[:2], (0, wrapped))
+        # librdkafka sends this after an outage. It recovers from this code, and dies of UNKNOWN_PRODUCER.
+        self.assertEqual(client.produce("t", batch([b"timed out"], 7, 1, 6)).error, raw.OUT_OF_ORDER)
         self.assertEqual(client.produce("t", batch([b"g"], 7, 1, 0)).error, 0)
         self.assertEqual(client.produce("t", batch([b"fenced"], 7, 0, 2)).error, raw.OLD_EPOCH)
         self.assertEqual(self.consume("t"), list("abcdefg"))
@@ -139,3 +141,27 @@ class IdempotenceTest(KafkaCase):
         self.assertEqual(client.produce("t", second).error, raw.OUT_OF_ORDER)
         self.assertEqual([client.produce("t", one).error for one in (first, second)], [0, 0])
         self.assertEqual(self.consume("t"), ["a", "b"])
+
+    def test_an_unknown_producer_goes_on_with_its_oldest_batch_unless_it_may_be_forgotten(self):
+        node = self.kafka_cluster(size=1, producers_max=1).nodes[1]  # A partition remembers 10 for a day.
+
+        def errors(topic, *sequences, producer=7):
+            return [client.produce(topic, batch([b"%d" % one], producer, 0, one)).error for one in sequences]
+
+        for topic in "old", "new":
+            self.tool("topic", "create", topic, "--topic-format", topic)
+            client = self.connect(self.leader(topic))
+            # The batch 5 was refused before the topic was there. Had 6 been stored, 5 would be lost.
+            self.assertEqual(errors(topic, 6, 5, 6), [raw.NOT_LEADER] * 3)
+            self.assertEqual(errors(topic, 5, 6, 5, 4), [0, 0, 0, raw.OUT_OF_ORDER])
+            for producer in range(10, 18):
+                self.assertEqual(errors(topic, 0, producer=producer), [0])
+        node.kill()
+        node.start()
+        for topic in "old", "new":
+            client = self.connect(self.leader(topic))
+            self.assertEqual(errors(topic, 6, 4), [0, raw.OUT_OF_ORDER])
+            for producer in range(20, 32):
+                self.assertEqual(errors(topic, 0, producer=producer), [0])
+            self.assertEqual(errors(topic, 6, 6, 6), [raw.UNKNOWN_PRODUCER] * 3)
+            self.assertEqual([value for _, value in records(client.fetch(topic, 0))], [b"5", b"6"] + [b"0"] * 20)

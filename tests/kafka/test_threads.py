@@ -6,7 +6,7 @@ from kafka.protocol.produce import ProduceRequest
 
 from harness.env import wait_until
 from kafka_case import KafkaCase
-from raw_client import LATEST, UNKNOWN_PRODUCER, batch, fetch_request, fetched, produce_request, produced, records
+from raw_client import LATEST, NOT_LEADER, batch, fetch_request, fetched, produce_request, produced, records
 
 PARTITIONS = range(4)
 
@@ -126,7 +126,7 @@ class ThreadsLongTest(KafkaCase):
         batches = [(0, batch([b""], producer, 0, 1)) for producer in range(1, 190_001)]
         client = self.connect(self.node)
         client.send(ProduceRequest[7](None, -1, 10_000, [("t", batches)]), produce_request("t", batch([b"next"])))
-        self.assertEqual([result[1] for result in client.receive().topics[0][1]], [UNKNOWN_PRODUCER] * len(batches))
+        self.assertEqual([result[1] for result in client.receive().topics[0][1]], [NOT_LEADER] * len(batches))
         self.assertEqual(produced(client.receive()).error, 0)
 
     def test_floods_of_small_requests_keep_their_order(self):
