@@ -2,6 +2,7 @@
 
 import contextlib
 import math
+import struct
 import time
 
 from kafka.protocol.commit import GroupCoordinatorRequest, OffsetFetchRequest
@@ -13,7 +14,18 @@ from kafka_case import KafkaCase
 from raw_client import EARLIEST, LATEST, NOT_LEADER, OUT_OF_RANGE, RawClient, records
 
 
+def epochs_in(batches):
+    """Yields each offset of these record batches, with its producer's id and epoch."""
+    at = 0
+    while at < len(batches):
+        base, size, *life, count = struct.unpack_from(">qi31xqh4xi", batches, at)
+        yield from ((offset, tuple(life)) for offset in range(base, base + count))
+        at += 12 + size
+
+
 class HistoryCase(KafkaCase):
+    may_give_up = False  # Producers may report records as failed.
+
     def setUp(self):
         super().setUp()
         self.seen = History()
@@ -26,9 +38,19 @@ class HistoryCase(KafkaCase):
             self.skipTest("needs tools/install-deps kafka")
         return INSTALLED / path
 
-    def add_topic(self, name, partitions, **configs):
+    def add_topic(self, name, partitions, topic_format=None, **configs):
+        """Without `topic_format`, the cluster chooses."""
+        if topic_format:
+            self.create_in_format(name, partitions, topic_format, **configs)
         self.create_topic(name, partitions, **configs)
         self.places += [(name, partition) for partition in range(partitions)]
+
+    def create_in_format(self, name, partitions, topic_format, **configs):
+        settings = [word for key, value in configs.items() for word in ("--set", f"{key.replace('_', '.')}={value}")]
+        self.tool("topic", "create", name, "--partitions", partitions, "--topic-format", topic_format, "--timeout-ms", 60_000,
+                  *settings)
+        if topic_format == "new":
+            self.seen.gapless.add(name)
 
     @property
     def topics(self):
@@ -126,6 +148,7 @@ class HistoryCase(KafkaCase):
                 got = {at: value.decode() for at, value in records(answer) if at >= offset}
                 self.assertTrue(got, f"{place} ends at {end}, but has no record from {offset} on")
                 log.update(got)
+                self.seen.epochs.update(((place, at), life) for at, life in epochs_in(answer.bytes))
                 offset = max(got) + 1
             return [log]
 
@@ -136,8 +159,10 @@ class HistoryCase(KafkaCase):
         seen = self.seen
         for producer in self.writers:
             producer.finish()
-            self.assertEqual(producer.failed[:3], [], producer.name)
-            self.assertEqual(len(producer.acked), len(producer.sent), producer.name)
+            if producer.failed:
+                self.assertTrue(self.may_give_up, f"{producer.name}: {producer.failed[:3]}")
+                seen.gave_up.add(producer.name)
+            self.assertEqual(len(producer.acked) + len(producer.failed), len(producer.sent), producer.name)
         seen.logs = {place: self.read_log(place) for place in self.places}
         last = {(member.group, place, max(log)) for member in self.members for place, log in seen.logs.items()
                 if log and place[0] not in seen.retention_s}

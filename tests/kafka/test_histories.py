@@ -32,6 +32,7 @@ ASSIGNORS = {"eager": "range", "cooperative": "cooperative-sticky"}
 
 class FaultsCase(HistoryCase):
     program = CONFLUENT
+    formats = {}  # by topic
 
     def start(self, producers, groups):
         cluster = self.kafka_cluster(start=False)
@@ -39,9 +40,9 @@ class FaultsCase(HistoryCase):
         self.addCleanup(self.network.close)
         cluster.start()
         self.wait_for_brokers(self.nodes[1], 3)
-        self.add_topic("kept", 2)
-        self.add_topic("trimmed", 2)
-        self.add_topic("expiring", 1, retention_ms=RETENTION_S * 1000)
+        self.add_topic("kept", 2, self.formats.get("kept"))
+        self.add_topic("trimmed", 2, self.formats.get("trimmed"))
+        self.add_topic("expiring", 1, self.formats.get("expiring"), retention_ms=RETENTION_S * 1000)
         self.seen.retention_s["expiring"] = RETENTION_S
         for number in range(producers):
             idempotent = number % 3 != 2
@@ -178,11 +179,12 @@ class HistoryTest(FaultsCase):
 
 
 class HistoryLongTest(FaultsCase):
-    """With librdkafka 2.14, idempotent producers have several batches in flight."""
+    """With librdkafka 2.14, idempotent producers have several batches in flight. The topics have both formats."""
 
     def setUp(self):
         super().setUp()
         self.program = [self.installed("confluent/bin/python"), PROGRAMS / "confluent.py"]
+        self.formats = dict(zip(("kept", "trimmed", "expiring"), self.random.sample(["old", "new", "new"], 3)))
 
     def test_faults_of_nodes(self):
         self.start(producers=4, groups=["eager", "eager", "cooperative", "cooperative"])
