@@ -1,12 +1,13 @@
 """`sluice kafka`, and the offsets without gaps of its topics."""
 
+import itertools
 import json
 import os
 import shutil
 from pathlib import Path
 
 import raw_client as raw
-from harness.damage import SMALL, find, flip
+from harness.damage import SMALL, find, overwrite
 from harness.env import free_port, wait_until
 from harness.node import STEADY
 from raw_client import EARLIEST, LATEST, batch, fetch_request, fetched, records
@@ -104,11 +105,13 @@ class OffsetsTest(OffsetsCase):
         for value in values:
             self.produce("t", [value])
         self.commit("g", "t", 5)
+        self.change("topic", "configure", "t", "--set", "retention.ms=-1")  # an entry without data follows the last record
         for _ in range(40):  # so the damage is not at the end of the files
             self.produce("other", ["x" * 30_000])
         self.assertEqual(node.stop(), 0)
         for lost in 1, 4:
-            flip(*find(node, values[lost].encode()))
+            segment, at = find(node, batch([values[lost].encode()])[16:])
+            overwrite(segment, at - 16 - 96, bytes(96))  # the header of the log's batch
         shutil.rmtree(Path(node.directory, "shard-0/index"))
         self.sluice("salvage", "--accept-data-loss", "--cluster-id", self.kafka.name, "--data-dir", node.directory,
                     "--segment-bytes", SMALL["segment_bytes"], "--batch-bytes-max", SMALL["batch_bytes_max"], check=0)
@@ -134,8 +137,9 @@ class SwitchLongTest(OffsetsCase):
         del third.options["kafka"]
         third.options["batch-bytes-max"] = "2MiB"
         third.start()
-        self.kafka.wait_until_equal()
-        self.assertEqual((self.format_of_new_topic("none"), self.format_of_new_topic("kept", "--topic-format", "old")), ("new", "old"))
+        numbers = itertools.count()
+        wait_until(lambda: self.format_of_new_topic(f"none{next(numbers)}") == "new", "a node without a listener does not count", 60)
+        self.assertEqual(self.format_of_new_topic("kept", "--topic-format", "old"), "old")
         self.change("member", "remove", third.id)
         self.kafka.forget(third.id)
         self.create_topic("removed")
