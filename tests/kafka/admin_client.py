@@ -35,9 +35,10 @@ assert any("Sent FetchRequest (v13" in line for line in lines), "it did not fetc
 
 elected = admin.elect_leaders(ElectionType.PREFERRED, [place]).result()
 assert [error.code() for error in elected.values()] == [KafkaError.ELECTION_NOT_NEEDED]
+rule = api.AclBinding(api.ResourceType.TOPIC, "t", api.ResourcePatternType.LITERAL, "User:anna", "*", api.AclOperation.READ,
+                      api.AclPermissionType.DENY)
 try:
-    admin.describe_acls(api.AclBindingFilter(api.ResourceType.ANY, None, api.ResourcePatternType.ANY, None, None,
-                                             api.AclOperation.ANY, api.AclPermissionType.ANY)).result()
-    raise AssertionError("it has listed ACLs")
+    admin.create_acls([rule])[rule].result()
+    raise AssertionError("it has accepted an ACL")
 except KafkaException as error:
     assert error.args[0].code() == KafkaError.SECURITY_DISABLED, error

@@ -11,7 +11,7 @@ from client_process import INSTALLED
 from flexible import flexible
 from harness.env import die_with_parent, seconds, wait_until
 from harness.node import STEADY
-from raw_client import Fetched, batch, records
+from raw_client import EARLIEST, Fetched, batch, records
 from state_case import DeleteRecords, StateCase
 
 NO_ID, UNKNOWN_ID = bytes(16), 100
@@ -88,6 +88,7 @@ class ToolsTest(StateCase):
         client.produce("t", batch([b"x"] * 2, times=[50, 40]))
         self.assertEqual(highest(), (0, 90, first + 1))
         self.assertEqual(client.ask(DeleteRecords([("t", [(0, first + 2)])], 30_000)).topics[0][1][0][2], 0)
+        wait_until(lambda: client.offset("t", EARLIEST) == first + 2, "the log starts later")
         self.assertEqual(highest(), (0, 50, second + 1))
 
     def test_the_cluster_describes_itself(self):
