@@ -4,6 +4,7 @@
 #include <gtest/gtest.h>
 
 #include <algorithm>
+#include <numeric>
 #include <vector>
 
 #include "tests/group/lone_node.h"
@@ -254,6 +255,65 @@ TEST_F(SpreadTest, OthersDoNotAsk) {
     other.spread(now_ns_, false);
     EXPECT_EQ(asked(raft_), 0u);
   }
+}
+
+TEST_F(LeadershipTest, ClaimedGroupsReturnTogetherAndOthersOneByOne) {
+  constexpr std::uint32_t kClaimed = Leadership::kClaimedPerSecondMax + 100;
+  constexpr std::uint32_t kGroups = 2 * kClaimed + 20;  // this node is preferred for the even ones
+  while (node_.groups().all().size() <= kGroups) follow(add_group_of_three(), 1);
+  for (const NodeId node : {kSelf, kOther})
+    node_.groups().claims().set(node, {1, 2 * kClaimed + 1});
+  Leadership leadership = this->leadership({kSelf, kOther});
+  std::vector<std::size_t> claimed, others;  // requests, by second
+  for (std::uint64_t second = 1; second <= Leadership::kCalmSecondsMin + 6; ++second) {
+    for (std::uint64_t ms = 0; ms < 1000; ms += 10)
+      leadership.spread(second * kSecondNs + ms * kMillisecondNs, false);
+    claimed.push_back(0);
+    others.push_back(0);
+    for (const auto& group : node_.groups().all())
+      (group->id.value() <= 2 * kClaimed ? claimed : others).back() += asked(group->raft);
+  }
+  EXPECT_EQ(std::reduce(claimed.begin(), claimed.end()), kClaimed);
+  EXPECT_LE(std::ranges::max(claimed), Leadership::kClaimedPerSecondMax);
+  EXPECT_EQ(std::ranges::max(others), 1u);
+}
+
+/// Group 1 is new, and prefers this node.
+class NewGroupTest : public SpreadTest {
+ protected:
+  /// Returns true if this node campaigns long before an election time-out.
+  bool hurries(Leadership& leadership, bool disk_blocked = false) {
+    for (int i = 0; i < 10; ++i) {
+      leadership.start_group(node_.group(), disk_blocked);
+      raft_.tick();
+    }
+    return raft_.role() == raft::Role::kPreCandidate;
+  }
+  void SetUp() override { node_.groups().claims().set(kSelf, {0, 1}); }
+};
+
+TEST_F(NewGroupTest, ItStartsAtOnceAlsoIfLeadersAreNotSpread) {
+  Leadership unspread({.members = members_, .spread = false}, node_.groups());
+  EXPECT_TRUE(hurries(unspread));
+}
+
+TEST_F(NewGroupTest, ANodeWithAFullOrSlowDiskDoesNotHurry) {
+  EXPECT_FALSE(hurries(leadership_, /*disk_blocked=*/true));
+}
+
+TEST_F(NewGroupTest, ANodeWithAnExpiredCertificateDoesNotHurry) {
+  members_.expired = {kSelf};
+  EXPECT_FALSE(hurries(leadership_));
+}
+
+TEST_F(NewGroupTest, ANodeThatStopsDoesNotHurry) {
+  leadership_.begin_hand_over(1);
+  EXPECT_FALSE(hurries(leadership_));
+}
+
+TEST_F(NewGroupTest, ANodeDoesNotHurryForAGroupThatOnlyOthersClaim) {
+  node_.groups().claims().set(kOther, {1, 2});
+  EXPECT_FALSE(hurries(leadership_));
 }
 
 }  // namespace

@@ -5,3 +5,5 @@ sluice_test(sim_model_test LIBS sluice_sim_world
           acknowledgements_test.cc node_start_test.cc take_back_test.cc)
 target_compile_definitions(sim_model_test
   PRIVATE SLUICE_SCENARIOS="${CMAKE_CURRENT_SOURCE_DIR}/scenarios")
+
+sluice_test(sim_leaders_test LIBS sluice_sim_world SOURCES leaders_test.cc)

@@ -215,6 +215,11 @@ void Node::kill() {
   state_ = State::kDown;
 }
 
+void Node::claim(std::vector<GroupId> groups) {
+  SLUICE_CHECK(state_ == State::kUp);
+  running_->start->shard_options(ShardId(0)).node->listeners.claim(this, std::move(groups));
+}
+
 bool Node::unproven() const {
   if (lost_power_ || state_ != State::kUp) return lost_power_ || unproven_at_end_;
   return std::ranges::any_of(

@@ -48,6 +48,8 @@ class Node {
   void power_off();
   void pause();
   void resume();
+  /// As a listener of this process does. Precondition: the state is kUp.
+  void claim(std::vector<GroupId> groups);
 
   /// The next process is that of a node which joins the cluster, on an empty disk.
   void join_as(NodeId id, std::vector<std::byte> catalogue);

@@ -1,0 +1,45 @@
+"""The planted bugs of the first election and of the return of claimed groups. planted_bugs.py has the rules for an entry."""
+
+from __future__ import annotations
+
+from planted_bugs import Edit, PlantedBug
+
+RAFT = "engine/raft/succession.cc"
+LEADERSHIP = "engine/shard/cluster/leadership.cc"
+
+
+def bug(name: str, what: str, edit: Edit, test: str) -> PlantedBug:
+    return PlantedBug(name, ("own",), what, (edit,), unit_test=test)
+
+
+LEADERS = (
+    bug("every-node-hurries-the-first-election",
+        "New groups start at any node, and move later.",
+        Edit(LEADERSHIP, "first_leader(group.id, options_.members) == options_.members.self",
+             "first_leader(group.id, options_.members) != kNoNode"),
+        "NewGroupsStartAtTheirPreferredNodesAtOnceAndStay"),
+    bug("first-leader-needs-no-listener",
+        "New groups wait for a node that is down, or start at one that cannot serve them.",
+        Edit("engine/group/claims.cc", "return of(node).empty() || ", "return "),
+        "TheOthersShareTheNewGroupsOfANodeThatIsDownOrHasNoListener"),
+    bug("first-election-is-hurried-only-once",
+        "A node that gets a group long before the others loses its election.",
+        Edit(RAFT, "Term{} && hurry_ticks_ == 0)", "Term{} && hurry_ticks_ == 0 && ticks_since_leader_ == 0)"),
+        "APreferredNodeThatGetsTheGroupsLongBeforeTheOthersWins"),
+    bug("first-election-leaves-a-late-voter-out",
+        "A healthy node knows no leader of a group that is ready.",
+        Edit("engine/raft/election.cc", "} else if (!awaits_voters()) {", "} else {"),
+        "TheFirstElectionWaitsForAVoterThatIsALittleLate"),
+    bug("first-election-waits-for-every-voter",
+        "One disk that hangs delays all new groups by an election time-out.",
+        Edit(RAFT, "if (ticks_left_for_voters() == 0) return false;", "if (hurry_ticks_ == 0 || term() != Term{}) return false;"),
+        "ANodeWhoseDiskHangsDelaysOnlyItsOwnGroupsAndGetsThemLater"),
+    bug("claimed-groups-return-one-by-one",
+        "After a restart, one node leads most partitions for minutes.",
+        Edit(LEADERSHIP, "!take_turn(now_ns, is_claimed)", "!take_turn(now_ns, false)"),
+        "AfterARestartOfAllNodesClaimedGroupsReturnTogether"),
+    bug("yielding-to-a-listener-counts-as-a-loss",
+        "A node whose listener starts second waits twice as long for its groups.",
+        Edit(LEADERSHIP, "      watches_[at].led_s = 0;\n", ""),
+        "AfterARestartOfAllNodesClaimedGroupsReturnTogether"),
+)
