@@ -71,6 +71,7 @@ class Producer(ClientProcess):
     def __init__(self, *arguments, idempotent):
         self.idempotent = idempotent
         self.sent, self.acked, self.failed = [], set(), []
+        self.unknown_next = {}  # by place
         super().__init__(*arguments)
 
     def send(self, topic, count=1):
@@ -90,7 +91,11 @@ class Producer(ClientProcess):
     def note(self, now, word="", *rest):
         if word == "ack":
             topic, partition, offset, value = rest
-            self.history.acks.append(Ack(now, (topic, int(partition)), max(int(offset), -1), value))
+            place, offset = (topic, int(partition)), max(int(offset), -1)
+            # A retry of a trimmed batch gets the offset -1. librdkafka counts on from there for its further records.
+            if offset in (-1, self.unknown_next.pop(place, None)):
+                self.unknown_next[place], offset = offset + 1, -1
+            self.history.acks.append(Ack(now, place, offset, value))
             self.acked.add(value)
         elif word == "fail":
             self.failed.append(" ".join(rest))

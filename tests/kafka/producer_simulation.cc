@@ -2,7 +2,7 @@
 // given up, the topic is created again, and the partition forgets the producer.
 //
 // No acknowledged record may be missing, no log may have a record twice or out of order, and the
-// producer must get rid of all its records in the end. Each batch has one record.
+// producer must get rid of all its records in each calm period. Each batch has one record.
 #include <algorithm>
 #include <array>
 #include <cstdio>
@@ -24,14 +24,15 @@ class ProducerSimulation {
   explicit ProducerSimulation(unsigned seed) : seed_(seed), random_(seed), drains_(seed % 2 == 0) {}
 
   void run() {
-    for (int i = 0; i < 4000 && !has_ended_; ++i) {
-      if (below(8) == 0) disturb();
-      if (below(4) == 0 && unacked_.size() < 5) unacked_.push_back({values_++, next_sequence_++});
-      step();
+    for (int round = 0; round < 40 && !has_ended_; ++round) {
+      for (unsigned i = below(150); i > 0 && !has_ended_; --i) {
+        if (below(8) == 0) disturb();
+        if (below(4) == 0 && unacked_.size() < 5) unacked_.push_back({values_++, next_sequence_++});
+        step();
+      }
+      for (int i = 0; i < 20'000 && !unacked_.empty() && !has_ended_; ++i) step();
+      require(unacked_.empty() || has_ended_, "the producer is blocked");
     }
-    for (Node& node : nodes_) node.knows_topic = true;
-    for (int i = 0; i < 20'000 && !unacked_.empty() && !has_ended_; ++i) step();
-    require(unacked_.empty() || has_ended_, "the producer is blocked");
   }
 
  private:
