@@ -166,3 +166,17 @@ class SwitchLongTest(OffsetsCase):
         self.transfer("t", new)
         self.assertEqual(self.produce("t", [6], idempotent=True), 6)
         self.assertEqual(self.numbered(), [(number, str(number)) for number in (4, 5, 6)])
+
+    def test_the_new_format_needs_no_listener_that_has_announced_the_upgrade(self):
+        """A restored state has no brokers. Its format is 1, as for a moment after `sluice upgrade`."""
+        self.kafka_cluster(1, command="serve")
+        store = os.path.join(self.directory, "backup")
+        self.tool("backup", store)
+        node = self.kafka_cluster(1, start=False, command="serve", name="restored", batch_bytes_max="2MiB").nodes[1]
+        del node.options["kafka"]
+        own = [f"--{key}={node.options[key]}" for key in ("cluster-id", "node-id", "data-dir", "shards", "segment-bytes")]
+        self.sluice("restore", store, *own, check=0)
+        node.start()
+        wait_until(lambda: self.sluice("upgrade", "--strict", "--cluster", node.address, "--cluster-id", "restored").returncode == 0,
+                   "all features are active", 60)
+        self.assertEqual((self.format_of_new_topic("asked", "--topic-format", "new"), self.format_of_new_topic("t")), ("new", "old"))

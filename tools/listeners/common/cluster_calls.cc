@@ -115,9 +115,17 @@ client::AccessOutcome ClusterCalls::access() {
 }
 
 client::NodeStatus ClusterCalls::figures(NodeId node) {
-  client_->figures(0, node, /*timeout_ms=*/1000);
+  // A node gives its features and its figures in different answers.
+  constexpr std::uint32_t kTimeoutMs = 1000;
+  client_->status(0, node, kTimeoutMs);
   await();
-  return std::move(status_);
+  client::NodeStatus status = std::move(status_);
+  if (!status.reachable) return status;
+  client_->figures(0, node, kTimeoutMs);
+  await();
+  if (!status_.reachable) return std::move(status_);
+  status.figures = std::move(status_.figures);
+  return status;
 }
 
 client::MembersOutcome ClusterCalls::change_members(client::MembersOptions options) {

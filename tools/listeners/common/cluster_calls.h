@@ -46,8 +46,8 @@ class ClusterCalls : private client::Events {
 
   [[nodiscard]] client::MembersOutcome members();
   [[nodiscard]] client::AccessOutcome access();
-  /// Returns the figures, listeners and features of a node. It waits for one second at most, and
-  /// does not throw if the node is not reachable.
+  /// Returns the figures, listeners and features of a node. It does not throw: a node that is
+  /// silent for a second is not reachable.
   [[nodiscard]] client::NodeStatus figures(NodeId node);
 
   [[nodiscard]] client::MembersOutcome change_members(client::MembersOptions options);
