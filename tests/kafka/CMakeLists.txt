@@ -3,6 +3,7 @@ if(NOT TARGET sluice_kafka)
 endif()
 
 sluice_test(kafka_wire_test LIBS sluice_kafka SOURCES codec_test.cc record_batch_test.cc buffers_test.cc fetch_session_test.cc
+            record_validator_test.cc
             ../fuzz/kafka_decoders.cc)
 
 if(SLUICE_SANITIZE)
@@ -11,10 +12,10 @@ else()
   sluice_listener_tests(kafka SLUICE_FAULTS=$<$<TARGET_EXISTS:sluice_faults>:$<TARGET_FILE:sluice_faults>>)
 endif()
 
-sluice_test(kafka_threads_test THREADS LIBS sluice_kafka SOURCES threads_test.cc)
+sluice_test(kafka_threads_test THREADS LIBS sluice_kafka SOURCES threads_test.cc batch_checker_test.cc)
 
 # The replicated state and the coordinator.
-sluice_test(kafka_state_test LIBS sluice_kafka_state SOURCES state_test.cc coordinator_test.cc)
+sluice_test(kafka_state_test LIBS sluice_kafka_state SOURCES options_test.cc replicas_test.cc state_test.cc coordinator_test.cc consumer_group_test.cc)
 add_executable(kafka_group_simulation group_simulation.cc)
 target_link_libraries(kafka_group_simulation PRIVATE sluice_kafka_groups)
 add_executable(kafka_state_simulation state_simulation.cc)
@@ -24,12 +25,22 @@ target_compile_options(kafka_state_simulation PRIVATE -O0)
 add_dependencies(sluice_tests kafka_group_simulation kafka_state_simulation)
 math(EXPR seeds "120 / ${SLUICE_TIME_FACTOR}")
 add_test(NAME kafka.GroupSeeds COMMAND kafka_group_simulation 1 ${seeds})
+add_executable(kafka_consumer_simulation consumer_simulation.cc)
+target_link_libraries(kafka_consumer_simulation PRIVATE sluice_kafka_groups)
+target_compile_options(kafka_consumer_simulation PRIVATE -O0)
+add_dependencies(sluice_tests kafka_consumer_simulation)
+add_test(NAME kafka.ConsumerSeeds COMMAND kafka_consumer_simulation 1 ${seeds})
 add_test(NAME kafka.StateSeeds COMMAND kafka_state_simulation --seeds 1..3)
 add_executable(kafka_fetch_simulation fetch_simulation.cc)
 target_link_libraries(kafka_fetch_simulation PRIVATE sluice_kafka)
 target_compile_options(kafka_fetch_simulation PRIVATE -O0)
 add_dependencies(sluice_tests kafka_fetch_simulation)
 add_test(NAME kafka.FetchSeeds COMMAND kafka_fetch_simulation 1 ${seeds})
+add_executable(kafka_producer_simulation producer_simulation.cc)
+target_link_libraries(kafka_producer_simulation PRIVATE sluice_kafka)
+target_compile_options(kafka_producer_simulation PRIVATE -O0)
+add_dependencies(sluice_tests kafka_producer_simulation)
+add_test(NAME kafka.ProducerSeeds COMMAND kafka_producer_simulation 1 ${seeds})
 add_test(NAME kafka.PlantedBugsFitTheSources COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/planted --check)
 add_test(NAME kafka.PlantedBugsAreFound
          COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/planted ${CMAKE_CXX_COMPILER} ${PROJECT_BINARY_DIR}/generated)

@@ -379,40 +379,5 @@ TEST_F(KafkaState, TheReportCountsOnlyWhatAConsumerCanGet) {
             R"("end":30}],"lags":[{"group":"g%22%0A","topic":"t","members":0,"lag":6}]})");
 }
 
-TEST(KafkaTopicOptions, ThoseOfKafkaStreamsAreAccepted) {
-  for (const auto& [name, value] : TopicOptions{{"cleanup.policy", "compact, delete"},
-                                                {"retention.ms", "-1"},
-                                                {"segment.bytes", "52428800"},
-                                                {"message.timestamp.type", "CreateTime"},
-                                                {"min.compaction.lag.ms", "86400000"},
-                                                {"min.insync.replicas", "2"}})
-    EXPECT_EQ(option_problem(name, value, 3), "");
-  for (const OptionRule& rule : option_rules())
-    EXPECT_TRUE(rule.fallback.empty() || option_problem(rule.name, rule.fallback, 3).empty());
-}
-
-TEST(KafkaTopicOptions, OthersAreRefusedByName) {
-  for (const auto& [name, value] : TopicOptions{{"cleanup.policy", "compact,shred"},
-                                                {"retention.ms", "-2"},
-                                                {"retention.bytes", "1k"},
-                                                {"segment.bytes", "2147483648"},
-                                                {"message.timestamp.type", "LogAppendTime"},
-                                                {"max.compaction.lag.ms", "1000"},
-                                                {"min.cleanable.dirty.ratio", "nan"},
-                                                {"min.insync.replicas", "3"},
-                                                {"colour", "red"}})
-    EXPECT_TRUE(option_problem(name, value, 3).contains(name)) << name;
-}
-
-TEST(KafkaTopicOptions, CompactKeepsEverythingAndZeroIsNotUnlimited) {
-  EXPECT_EQ(retention_of({}), Retention{});
-  EXPECT_EQ(retention_of({{"cleanup.policy", "compact"}, {"retention.ms", "5"}}),
-            (Retention{Retention::kAll, Retention::kAll}));
-  EXPECT_EQ(retention_of({{"cleanup.policy", "compact,delete"}, {"retention.ms", "5"}}),
-            (Retention{Retention::kAsConfigured, 5'000'000}));
-  EXPECT_EQ(retention_of({{"retention.bytes", "0"}, {"retention.ms", "9223372036854775807"}}),
-            (Retention{1, Retention::kAll}));
-}
-
 }  // namespace
 }  // namespace sluice::kafka

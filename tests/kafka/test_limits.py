@@ -34,8 +34,8 @@ class LimitsTest(KafkaCase):
         for data, why in (
                 (frame(3, 1, struct.pack(">i", 2**31 - 1)), "request Metadata of version 1 is malformed"),
                 (frame(3, 1, struct.pack(">i", 300_000) + bytes(600_000)), "has more than 200000 elements"),
-                (frame(1, 99, b""), "Fetch in version 99, and 4 to 11 are supported"),
-                (frame(69, 0, b""), "key 69, which is not supported"),
+                (frame(1, 99, b""), "Fetch in version 99, and 4 to 13 are supported"),
+                (frame(76, 0, b""), "key 76, which is not supported"),
                 (b"\0\0\0\2\0\0", "without a header"),
                 (b"GET / HTTP/1.1\r\n\r\n", "announced a request of 1195725856 bytes"),
                 (b"\x16\3\1\0\0", "uses TLS")):
@@ -50,7 +50,7 @@ class LimitsTest(KafkaCase):
         self.assertEqual(versions.error_code, UNSUPPORTED_VERSION)
         self.assertEqual(versions.api_versions, client.ask(ApiVersionRequest[0]()).api_versions)
         keys = {key for key, _, _ in versions.api_versions}
-        self.assertFalse(keys & {23, 24, 25, 26, 28, 69}, "leader epochs, transactions and descriptions of KIP-848")
+        self.assertFalse(keys & {23, 24, 25, 26, 28, 76}, "leader epochs, transactions and share groups")
         self.assert_serves()
 
     def test_random_bodies_of_each_request_do_no_harm(self):

@@ -69,13 +69,17 @@ void KafkaOptions::declare(OptionSet& options) {
                  "connections of Kafka clients; at most half the limit of open files");
   options.size("kafka-memory-bytes", service_.memory_bytes, {4u << 20, 1ull << 40},
                "memory for the requests and answers of Kafka clients");
+  options.number("kafka-session-timeout-ms", service_.session_timeout_ms, {1000, 1'800'000},
+                 "a consumer with group.protocol=consumer loses its partitions after so long "
+                 "without a heartbeat");
 }
 
 std::optional<kafka::ServiceOptions> KafkaOptions::resolve(const OptionSet& options,
                                                            Config& config) const {
   if (service_.listen.empty()) {
-    for (const char* const name : {"kafka-advertise", "kafka-auto-create", "kafka-partitions",
-                                   "kafka-connections-max", "kafka-memory-bytes"}) {
+    for (const char* const name :
+         {"kafka-advertise", "kafka-auto-create", "kafka-partitions", "kafka-connections-max",
+          "kafka-memory-bytes", "kafka-session-timeout-ms"}) {
       if (options.given_here(name)) throw UsageError(fmt::format("--{} needs --kafka", name));
     }
     return std::nullopt;

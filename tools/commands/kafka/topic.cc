@@ -280,7 +280,7 @@ class TopicCommand : public Command {
                topic_format_name(topic.format));
     for (const auto& [option, value] : topic.options) {
       const kafka::OptionRule* const rule = kafka::find_option(option);
-      const bool tunes = rule != nullptr && rule->effect == kafka::OptionRule::Effect::kTuning;
+      const bool tunes = rule != nullptr && rule->effect != kafka::OptionRule::Effect::kApplied;
       fmt::print("  {}={}{}\n", option, value, tunes ? " (has no effect)" : "");
     }
     fmt::print("{}", table_text(rows));

@@ -1,6 +1,7 @@
 find_package(Python3 REQUIRED COMPONENTS Interpreter)
 # ISA-L has CRC-32C with the processor's instructions, and gzip.
 pkg_check_modules(KAFKA_CODECS REQUIRED IMPORTED_TARGET GLOBAL libisal snappy liblz4 libzstd)
+pkg_check_modules(RE2 REQUIRED IMPORTED_TARGET GLOBAL re2)
 
 set(generated ${PROJECT_BINARY_DIR}/generated/tools/listeners/kafka/protocol)
 set(descriptions)
@@ -17,7 +18,8 @@ add_custom_command(
 add_custom_target(sluice_kafka_messages DEPENDS ${outputs})
 
 # Messages and record batches. It needs no engine.
-add_library(sluice_kafka_protocol STATIC protocol/codec.cc protocol/record_batch.cc protocol/record_reader.cc ${outputs})
+add_library(sluice_kafka_protocol STATIC protocol/codec.cc protocol/record_batch.cc protocol/record_reader.cc
+  protocol/decompressor.cc protocol/record_validator.cc ${outputs})
 add_dependencies(sluice_kafka_protocol sluice_kafka_messages)
 target_include_directories(sluice_kafka_protocol PUBLIC ${PROJECT_BINARY_DIR}/generated)
 target_sources(sluice_kafka_protocol PRIVATE protocol/empty_batch.cc)
@@ -27,7 +29,7 @@ target_link_libraries(sluice_kafka_protocol PUBLIC sluice_options PRIVATE PkgCon
 add_library(sluice_kafka STATIC
   net/connection.cc net/connection_requests.cc net/listener.cc net/output_queue.cc net/placement.cc
   data/appender.cc data/directory.cc data/fetch_place.cc data/fetch_session.cc data/fetcher.cc data/logs.cc data/logs_across.cc
-  data/offset_finder.cc data/produce.cc data/record_set.cc
+  data/batch_checker.cc data/offset_finder.cc data/produce.cc data/producer_state.cc data/record_set.cc
   reporter.cc service.cc shard_service.cc)
 target_link_libraries(sluice_kafka
   PUBLIC sluice_kafka_protocol sluice_kafka_state sluice_listeners_loop
@@ -40,14 +42,17 @@ target_link_libraries(sluice_kafka_access PUBLIC sluice_kafka_protocol)
 # The replicated state and the coordinator. They do no IO.
 add_library(sluice_kafka_groups STATIC
   state/commands.cc state/snapshot.cc state/state.cc state/topic_options.cc
-  groups/consumer_protocol.cc groups/coordinator.cc groups/membership.cc groups/offsets.cc)
-target_link_libraries(sluice_kafka_groups PUBLIC sluice_kafka_protocol PRIVATE sluice_replica)
+  groups/consumer_protocol.cc groups/coordinator.cc groups/membership.cc groups/offsets.cc
+  state/members.cc groups/assignor.cc groups/consumer_group.cc groups/consumer_requests.cc groups/reconciliation.cc
+  groups/topic_matcher.cc)
+target_link_libraries(sluice_kafka_groups PUBLIC sluice_kafka_protocol PRIVATE sluice_replica PkgConfig::RE2)
 
 # The code that runs them in a node, or in a command.
 add_library(sluice_kafka_state STATIC
   control/admin.cc control/cluster.cc control/controller.cc control/extents.cc control/format_choice.cc control/group_service.cc
   control/local_store.cc control/remote_store.cc control/report.cc control/state_group.cc control/topic_requests.cc
-  control/topic_service.cc)
+  control/topic_service.cc
+  control/cluster_requests.cc control/cluster_service.cc control/node_calls.cc control/replica_watch.cc control/replicas.cc)
 target_link_libraries(sluice_kafka_state PUBLIC sluice_kafka_groups sluice_listeners_control PRIVATE sluice_engine sluice_client)
 sluice_cold_code(sluice_kafka_groups sluice_kafka_state)
 sluice_quick_code(sluice_kafka sluice_kafka_protocol)

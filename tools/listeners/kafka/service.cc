@@ -12,6 +12,7 @@
 
 #include "tools/listeners/common/sockets.h"
 #include "tools/listeners/kafka/access.h"
+#include "tools/listeners/kafka/control/cluster_service.h"
 #include "tools/listeners/kafka/data/directory.h"
 #include "tools/listeners/kafka/data/offset_finder.h"
 #include "tools/listeners/kafka/net/listener.h"
@@ -59,14 +60,17 @@ class RunningService final : public Service {
                                      .default_partitions = options.default_partitions,
                                      .on_view = {},
                                      .host = host_,
-                                     .auto_create = options.auto_create});
+                                     .auto_create = options.auto_create,
+                                     .session_timeout_ms = options.session_timeout_ms});
     if (std::string problem = start_shards(engine); !problem.empty()) return problem;
     // The node stops already. Its owner learns the reason from the engine.
     if (!std::ranges::all_of(shards_, &ShardService::has_started)) return {};
+    replicas_.emplace(*host_, engine.shards());
+    cluster_.emplace(*controller_, *host_, *replicas_, engine.node(), config.data_dir);
     directory_.emplace(
-        loop_, logs_, *controller_, *host_,
+        loop_, logs_, *controller_, *host_, *replicas_,
         Directory::Options{config.cluster_name, engine.node(), address, options.auto_create});
-    reporter_.emplace(loop_, logs_, *controller_, *host_, engine.node());
+    reporter_.emplace(loop_, logs_, *controller_, *host_, engine.node(), config.on_notice);
     add_routes();
     thread_ = std::thread([this] { run(); });
     return {};
@@ -91,11 +95,14 @@ class RunningService final : public Service {
 
   void add_routes() {
     controller_->add_routes(dispatcher_);
+    cluster_->add_routes(dispatcher_);
     dispatcher_.offer<ProduceRequest>();
     dispatcher_.offer<FetchRequest>();
     dispatcher_.on<MetadataRequest>([this](MetadataRequest request, const Call& call) {
       directory_->describe(std::move(request), call);
     });
+    dispatcher_.on<DescribeClusterRequest>(
+        [this](const auto& request, const Call& call) { directory_->describe(request, call); });
     dispatcher_.on<ListOffsetsRequest>([this](ListOffsetsRequest request, const Call& call) {
       offsets_.list(std::move(request), call, controller_->view().get());
     });
@@ -133,6 +140,8 @@ class RunningService final : public Service {
   Listener listener_{loop_, dispatcher_, all_listeners_, shard_count_};
   OffsetFinder offsets_{logs_, listener_.memory()};
   std::unique_ptr<Controller> controller_;
+  std::optional<ReplicaWatch> replicas_;
+  std::optional<ClusterService> cluster_;
   std::optional<Directory> directory_;
   std::optional<Reporter> reporter_;
   std::optional<ShardService::Shared> all_shards_;

@@ -17,6 +17,7 @@ struct ShardService::Parts {
         logs(loop, shared.logs, shard, &client,
              [this](GroupId group) { fetcher.on_change(group); }),
         appender(logs, shared.appenders),
+        checker(loop.mailbox(), shared.check_thread),
         listener(
             loop, dispatcher, shared.listeners, shard,
             [this](const ProduceRequest& request) {
@@ -28,7 +29,7 @@ struct ShardService::Parts {
         fetcher(loop, logs, listener.memory(), shared.fetch_sessions) {
     loop.mailbox()->skip_own_wakes();
     dispatcher.on<ProduceRequest>([this](ProduceRequest request, const Call& call) {
-      produce(std::move(request), call, topics().get(), logs, appender);
+      produce(std::move(request), call, topics().get(), logs, checker, appender);
     });
     dispatcher.on<FetchRequest>([this](FetchRequest request, const Call& call) {
       fetcher.fetch(std::move(request), call, topics());
@@ -48,6 +49,7 @@ struct ShardService::Parts {
   Loop loop;
   Logs logs;
   Appender appender;
+  BatchChecker checker;
   Dispatcher dispatcher;
   Listener listener;
   Fetcher fetcher;

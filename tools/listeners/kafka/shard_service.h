@@ -14,6 +14,7 @@
 #include "engine/io/io.h"
 #include "tools/listeners/kafka/control/controller.h"
 #include "tools/listeners/kafka/data/appender.h"
+#include "tools/listeners/kafka/data/batch_checker.h"
 #include "tools/listeners/kafka/data/fetcher.h"
 #include "tools/listeners/kafka/data/logs.h"
 #include "tools/listeners/kafka/net/listener.h"
@@ -36,6 +37,7 @@ class ShardService final : private LocalEvents, private io::Tenant {
     std::atomic<std::size_t> running_shards = listeners.options.shards;
     const std::shared_ptr<FetchSessionPool> fetch_sessions =
         Fetcher::make_session_pool(Memory(listeners.options.memory_bytes));
+    CheckThread check_thread;
   };
 
   ShardService(Shared& shared, std::size_t shard);

@@ -31,6 +31,22 @@ void check_partitions(std::int32_t count) {
                                                    " partitions, not " + std::to_string(count));
 }
 
+/// Returns the changes as they are stored. `format`: View::format.
+std::vector<OptionChange> checked_options(std::vector<OptionChange> changes, int format) {
+  std::set<std::string_view> names;
+  for (auto& [name, value] : changes) {
+    name = stored_name(name);
+    if (value) value = stored_value(name, *value);
+    if (value || find_option(name) == nullptr) {
+      const std::string problem = option_problem(name, value.value_or(""), format);
+      if (!problem.empty()) throw Refusal(ErrorCode::kInvalidConfig, problem);
+    }
+    if (!names.insert(name).second)
+      throw Refusal(ErrorCode::kInvalidRequest, "the option " + name + " is given twice");
+  }
+  return changes;
+}
+
 Retention retention_after(const std::vector<OptionChange>& changes) {
   TopicOptions options;
   for (const auto& [name, value] : changes) options[name] = value.value_or("");
@@ -120,18 +136,6 @@ void Admin::submit(const std::string& topic, const Command& command) {
 
 // --- topics --------------------------------------------------------------------------------------
 
-void Admin::check_options(const std::vector<OptionChange>& changes) {
-  std::set<std::string_view> names;
-  for (const auto& [name, value] : changes) {
-    if (value || find_option(name) == nullptr) {
-      const std::string problem = option_problem(name, value.value_or(""), voters());
-      if (!problem.empty()) throw Refusal(ErrorCode::kInvalidConfig, problem);
-    }
-    if (!names.insert(name).second)
-      throw Refusal(ErrorCode::kInvalidRequest, "the option " + name + " is given twice");
-  }
-}
-
 void Admin::check_new(const NewTopic& topic, const View& now) {
   if (!is_topic_name(topic.name))
     throw Refusal(ErrorCode::kInvalidTopic,
@@ -145,7 +149,6 @@ void Admin::check_new(const NewTopic& topic, const View& now) {
                       " is not between 1 and the number of voters, " + std::to_string(voters()));
   if (topic.format == TopicFormat::kNew && !allows_new_format(now, cluster_))
     throw refusal_for("creating a topic of the new format", Errc::kVersionInactive);
-  check_options(topic.options);
 }
 
 /// Clients repeat a creation that timed out. Each attempt must not leave its groups behind.
@@ -170,12 +173,13 @@ std::vector<std::optional<Refusal>> Admin::create(const std::vector<NewTopic>& t
     try {
       const NewTopic& topic = topics[i];
       check_new(topic, now);
+      const std::vector<OptionChange> options = checked_options(topic.options, now.format);
       if (!names.insert(topic.name).second) throw topic_exists(topic.name);
       const GroupRange groups{GroupId(count), static_cast<std::uint32_t>(topic.partitions)};
       if (count + groups.count > State::kPartitionsMax)
         throw Refusal(ErrorCode::kPolicyViolation,
                       "a cluster has at most " + std::to_string(State::kPartitionsMax) + " groups");
-      commands[i] = {topic.name, new_topic_id(cluster_), groups, topic.options,
+      commands[i] = {topic.name, new_topic_id(cluster_), groups, options,
                      topic.format.value_or(usual_format)};
       std::erase_if(commands[i].options, [](const OptionChange& change) { return !change.value; });
       count += groups.count;
@@ -229,9 +233,11 @@ void Admin::grow(const Topic& topic, std::int32_t partitions) {
 
 void Admin::configure(const Topic& topic, const std::vector<OptionChange>& changes,
                       bool replaces_all) {
-  check_options(changes);
+  int format = 0;
+  store_.read([&](const State& state) { format = state.view().format; });
+  const std::vector<OptionChange> stored = checked_options(changes, format);
   if (only_checks_) return;
-  submit(topic.name, command::ConfigureTopic{topic.name, topic.id, replaces_all, changes});
+  submit(topic.name, command::ConfigureTopic{topic.name, topic.id, replaces_all, stored});
   const std::string problem = do_chores(/*only_retention=*/true);
   if (problem.empty()) return;
   throw Refusal(ErrorCode::kRequestTimedOut,

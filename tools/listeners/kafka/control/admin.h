@@ -65,7 +65,6 @@ class Admin {
   [[nodiscard]] std::vector<std::string> adopt(bool after_loss = false);
 
  private:
-  void check_options(const std::vector<OptionChange>& changes);
   void check_new(const NewTopic& topic, const View& now);
   /// Prepares new groups for their topics. If that fails, it has them deleted.
   void prepare(const GroupRange& groups, const std::map<GroupId, Retention>& retentions);

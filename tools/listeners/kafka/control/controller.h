@@ -26,6 +26,7 @@ struct ControllerOptions {
   std::function<void()> on_view;
   std::shared_ptr<ListenerHost> host;
   bool auto_create = false;  // DescribeConfigs reports it; create_missing() does not check it
+  std::uint32_t session_timeout_ms = 45'000;  // of the members of groups under KIP-848
 };
 
 class Controller {

@@ -10,7 +10,7 @@ FetchPlace place_of(const FetchRequest& request, const Caller& caller, const Vie
   FetchPlace place;
   bool is_all_here = true;
   for (const FetchRequest::Topic& asked : request.topics) {
-    const Topic* const topic = view->find(asked.name);
+    const Topic* const topic = topic_by_key(*view, asked.name);
     if (topic == nullptr || !caller.may(Grant::kRead, topic->partitions.front().group)) return {};
     place.ends.reserve(place.ends.size() + asked.partitions.size());
     for (const FetchRequest::Partition& wanted : asked.partitions) {

@@ -8,6 +8,7 @@
 
 #include "tools/listeners/kafka/call.h"
 #include "tools/listeners/kafka/data/logs.h"
+#include "tools/listeners/kafka/protocol/topic_key.h"
 #include "tools/listeners/kafka/state/offset_numbers.h"
 
 namespace sluice::kafka {
@@ -35,17 +36,25 @@ namespace sluice::kafka {
                                      : ErrorCode::kNotLeaderOrFollower;
 }
 
+/// `key`: a name or an id (topic_key.h). Returns nullptr if there is no such topic.
+[[nodiscard]] inline const Topic* topic_by_key(const View& view, std::string_view key) {
+  const std::optional<Uuid> id = id_in(key);
+  return id ? view.find_by_id(*id) : view.find(key);
+}
+
 /// A topic of a request, with the caller's right on it.
 class RequestedTopic {
  public:
   /// `view` may be null, and must outlive this. `act` names the request in the audit log.
-  RequestedTopic(const View* view, std::string_view name, const Call& call, std::uint32_t rights,
+  RequestedTopic(const View* view, std::string_view key, const Call& call, std::uint32_t rights,
                  std::string_view act) {
     if (view == nullptr) return;
-    topic_ = view->find(name);
-    error_ = topic_ == nullptr ? ErrorCode::kUnknownTopicOrPartition : ErrorCode::kNone;
+    topic_ = topic_by_key(*view, key);
+    error_ = topic_ != nullptr ? ErrorCode::kNone
+             : id_in(key)      ? ErrorCode::kUnknownTopicId
+                               : ErrorCode::kUnknownTopicOrPartition;
     if (topic_ == nullptr || call.caller().may(rights, topic_->partitions.front().group)) return;
-    call.caller().note_refusal({act, name, topic_->partitions.front().group});
+    call.caller().note_refusal({act, topic_->name, topic_->partitions.front().group});
     error_ = ErrorCode::kTopicAuthorizationFailed;
   }
 
