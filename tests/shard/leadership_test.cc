@@ -229,6 +229,14 @@ TEST_F(SpreadTest, ItDoesNotAskWhileItsDiskIsBlocked) {
   EXPECT_EQ(pass(3 * Leadership::kCalmSecondsMin, 1, /*disk_blocked=*/true), 0u);
 }
 
+TEST_F(SpreadTest, ForAClaimedGroupABlockedDiskOnlyPausesTheWait) {
+  node_.groups().claims().set(kSelf, {1, 2});
+  EXPECT_EQ(pass(Leadership::kCalmSecondsMin - 1, 1), 0u);
+  EXPECT_EQ(pass(3 * Leadership::kCalmSecondsMin, 1, /*disk_blocked=*/true), 0u);
+  EXPECT_EQ(pass(1, 1), 0u);
+  EXPECT_EQ(pass(3, 1), 1u);
+}
+
 TEST_F(SpreadTest, ItRespectsAnOperatorForLong) {
   leadership_.on_given_away(node_.group());
   EXPECT_EQ(pass(Leadership::kCalmSecondsMax - 1, 1), 0u);

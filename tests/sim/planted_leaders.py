@@ -42,4 +42,8 @@ LEADERS = (
         "A node whose listener starts second waits twice as long for its groups.",
         Edit(LEADERSHIP, "      watches_[at].led_s = 0;\n", ""),
         "AfterARestartOfAllNodesClaimedGroupsReturnTogether"),
+    bug("busy-disk-restarts-the-wait-of-claimed-groups",
+        "Under load, some partitions return much later than the others.",
+        Edit(LEADERSHIP, "watch.is_claimed && disk_blocked && same_term", "false && same_term"),
+        "ForAClaimedGroupABlockedDiskOnlyPausesTheWait"),
 )
