@@ -59,9 +59,10 @@ class Cluster:
         return [child.pid for child in self.children]
 
     def start(self) -> None:
+        command = process.kafka_command(self.binary) if self.load.kafka else "serve"
         for i, address in enumerate(self.own):
             self.children.append(process.start(
-                [self.binary, "serve", f"--node-id={i + 1}", f"--cluster-id={CLUSTER_ID}", f"--listen={address}",
+                [self.binary, command, f"--node-id={i + 1}", f"--cluster-id={CLUSTER_ID}", f"--listen={address}",
                  f"--data-dir={self.directory}/node-{i + 1}", f"--shards={self.load.shards}", "--no-pin", "--busy-poll-us=0",
                  "--no-spread-leaders",
                  f"--kafka={self.servers[i]}" if self.load.kafka else f"--groups={self.load.partitions}",

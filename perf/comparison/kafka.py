@@ -32,11 +32,12 @@ def run(binary: str, driver: str, place: str, load: Load, seconds: float, warmup
         raise process.Failed(f"{driver} is missing: run tools/install-deps bench, and build again")
     assert load.batch_bytes_max is not None
     batch_records = load.batch_bytes_max // (load.entry_bytes + ENTRY_OVERHEAD_BYTES)
+    command = process.kafka_command(binary)
     ports = process.free_ports(6)
     nodes, brokers = ([f"127.0.0.1:{port}" for port in part] for part in (ports[:3], ports[3:]))
     with tempfile.TemporaryDirectory(dir=place) as directory:
         children = [process.start(
-            [binary, "serve", f"--node-id={i + 1}", "--cluster-id=perf", f"--data-dir={directory}/node-{i + 1}",
+            [binary, command, f"--node-id={i + 1}", "--cluster-id=perf", f"--data-dir={directory}/node-{i + 1}",
              f"--listen={nodes[i]}", f"--kafka={brokers[i]}", "--shards=1", "--no-pin", "--segment-bytes=16MiB",
              f"--busy-poll-us={load.busy_poll_us}", *(f"--peer={j + 1}={node}" for j, node in enumerate(nodes))],
             f"{directory}/log-{i + 1}") for i in range(3)]

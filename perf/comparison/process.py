@@ -94,6 +94,12 @@ def wait_for_port(port, child, seconds=60):
     raise Failed(f"{child.args[0]} does not listen")
 
 
+def kafka_command(binary: str) -> str:
+    """The command that the pages of this version name for a node with Kafka's port."""
+    known = subprocess.run([binary, "kafka", "--help"], capture_output=True, check=False).returncode == 0
+    return "kafka" if known else "serve"
+
+
 def connect(address: str) -> socket.socket:
     host, _, port = address.rpartition(":")
     return socket.create_connection((host, int(port)), timeout=30)

@@ -333,7 +333,7 @@ class RollingTest(ReleaseCase):
         printed = set()
         for check in (), ("--check",):
             done = self.command(TODAY, cluster, "upgrade", *check, *on, *PATIENT)
-            self.assertRegex(done.stderr, f"warning: redis_import, .* is not active yet: .*{obstacle}")
+            self.assertRegex(done.stderr, f"warning: not active yet: redis_import, .*: .*{obstacle}")
             self.assertIn(obstacle, self.command(TODAY, cluster, "upgrade", "--strict", *check, *on, *PATIENT, status=1).stderr)
             printed.add(done.stdout)
         return printed

@@ -20,7 +20,8 @@ TOPIC_FORBIDDEN, STALE_MEMBER_EPOCH = 29, 113
 
 class ConsumerProtocolTest(RestoreCase):
     def test_a_member_outlasts_a_restart_and_commands_and_metrics_show_it(self):
-        node = self.kafka_cluster(1, kafka_session_timeout_ms=600_000, metrics=f"127.0.0.1:{free_port()}").nodes[1]
+        node = self.kafka_cluster(1, command="kafka", kafka_session_timeout_ms=600_000,
+                                  metrics=f"127.0.0.1:{free_port()}").nodes[1]
         self.create_topic("t", 2)
         offset = self.produce("t", "abc") + 1
         joined = self.ask_coordinator(join_request("g", "m", [], "[s-u]"), lambda answer: answer.error)
@@ -39,8 +40,8 @@ class ConsumerProtocolTest(RestoreCase):
                          [("g", "consumer", "Stable", "consumer")])
         old = self.ask_coordinator(DescribeGroupsRequest[0](["g"]), lambda answer: answer.groups[0][0]).groups[0]
         self.assertEqual((old[2], [member[0] for member in old[5]]), ("Stable", ["m"]))
-        self.assertEqual([log["owner"] for log in json.loads(self.tool("consumer", "describe", "g", "--json"))["logs"]],
-                         ["127.0.0.1/m"] * 2)
+        logs = json.loads(self.tool("consumer", "describe", "g", "--json"))["logs"]
+        self.assertEqual([(log["owner"], log["end"]) for log in logs], [("127.0.0.1/m", 3), ("127.0.0.1/m", 0)])
         self.assertIn("has members", self.failure("consumer", "forget", "g"))
         wait_until(lambda: 'sluice_kafka_consumer_members{group="g"} 1' in self.page(node, "/metrics"), "the metrics count it")
 

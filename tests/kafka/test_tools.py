@@ -91,6 +91,15 @@ class ToolsTest(StateCase):
         wait_until(lambda: client.offset("t", EARLIEST) == first + 2, "the log starts later")
         self.assertEqual(highest(), (0, 50, second + 1))
 
+        # Each search reads the batch with the highest time again. That time must not stick to later batches.
+        large = client.produce("t", batch([bytes(600_000)], times=[9000])).offset
+        for _ in range(4):
+            client.produce("t", batch([b"x"], times=[1000]))
+            self.assertEqual(highest(), (0, 9000, large))
+        self.assertEqual(client.ask(DeleteRecords([("t", [(0, large + 1)])], 30_000)).topics[0][1][0][2], 0)
+        wait_until(lambda: client.offset("t", EARLIEST) == large + 1, "the log starts later")
+        self.assertEqual(highest()[:2], (0, 1000))
+
     def test_the_cluster_describes_itself(self):
         node = self.kafka_cluster(1).nodes[1]
         self.create_topic("t", 2)

@@ -152,7 +152,7 @@ class ConsumerCommand : public Command {
       if (logs.empty()) logs.push_back(store.new_position(GroupId(group_)));
     } else {
       if (logs.size() > 1 && parse_number(to_))
-        throw UsageError("the consumer has several logs: an index needs --group");
+        throw UsageError("the consumer has several logs: a number after --to needs --group");
       measure_lag(consumers.link(), std::span(&*info, 1));
       std::erase_if(logs,
                     [](const auto& log) { return log.state == LogPosition::State::kDeleted; });

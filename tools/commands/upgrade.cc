@@ -49,7 +49,7 @@ class UpgradeCommand : public Command {
     } catch (const Failure& failure) {
       // 0.3.0 had nothing to do in such a cluster, so its scripts expect a success in any state.
       if (strict_ || stop.stopped() || !has_all(formats.active, kFeaturesOf030)) throw;
-      fmt::print(stderr, "sluice upgrade: warning: {} is not active yet: {}\n",
+      fmt::print(stderr, "sluice upgrade: warning: not active yet: {}: {}\n",
                  features_text(formats.missing()), failure.what());
       if (!has_asked_) return nothing_to_do(formats);
       fmt::print("the upgrade may have begun. Active: {}\n", features_text(formats.active));

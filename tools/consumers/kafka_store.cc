@@ -58,7 +58,7 @@ ConsumerInfo kafka_info(const kafka::State& state, const std::string& name,
     for (const auto* const partitions : {&member.assigned, &member.revoking}) {
       for (const kafka::OwnedPartition& partition : *partitions) {
         if (!state.place_of(partition.log)) continue;
-        logs[partition.log].group = partition.log;
+        logs.try_emplace(partition.log, kafka_position(state, partition.log, -1));
         logs[partition.log].owner = info.members.back();
       }
     }

@@ -22,6 +22,11 @@ kafka::Broker broker_of(std::string_view option, const std::string& address) {
           static_cast<std::uint16_t>(std::stoul(address.substr(colon + 1)))};
 }
 
+bool names_loopback(std::string_view address) {
+  return address.starts_with("127.") || address.starts_with("localhost:") ||
+         address.starts_with("[::1]:");
+}
+
 /// Keeps the limit if the other sizes that the user gave are too small for a higher one.
 void raise_batch_bytes(Config& config) {
   Config raised = config;
@@ -92,6 +97,13 @@ std::optional<kafka::ServiceOptions> KafkaOptions::resolve(const OptionSet& opti
     throw UsageError(fmt::format(
         "clients cannot connect to {}: name this machine in --kafka-advertise HOST:PORT",
         service.advertised.host));
+  }
+  if (!options.given("kafka") && advertised_.empty() && !names_loopback(config.listen) &&
+      config.on_notice) {
+    config.on_notice({Notice::Level::kWarning, "options",
+                      fmt::format("Kafka's clients on other machines cannot reach {}, nor the "
+                                  "partitions that this node leads: give --kafka HOST:PORT",
+                                  service.listen)});
   }
   service.connections_max =
       listeners::connections_that_fit(service.connections_max, /*descriptors_each=*/1);

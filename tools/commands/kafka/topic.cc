@@ -276,8 +276,8 @@ class TopicCommand : public Command {
                          {"partitions", partitions},
                          {"consumer_groups", groups},
                          {"format", topic_format_name(topic.format)}});
-    fmt::print("topic {} {}; it has the {} format\n", name_, topic_retention_text(topic.options),
-               topic_format_name(topic.format));
+    fmt::print("topic {} {}{}\n", name_, topic_retention_text(topic.options),
+               topic.format == kafka::TopicFormat::kNew ? "; it has the new format" : "");
     for (const auto& [option, value] : topic.options) {
       const kafka::OptionRule* const rule = kafka::find_option(option);
       const bool tunes = rule != nullptr && rule->effect != kafka::OptionRule::Effect::kApplied;

@@ -151,6 +151,7 @@ bool OffsetFinder::look_through(Question& question, const LocalReadOutcome& outc
   }
   if (outcome.code != Errc::kOk) question.result->error_code = retry_error(outcome.code);
   if (outcome.entries.empty()) return true;
+  TimeSpans& spans = spans_[question.partition.group];
   TimeSpans::Span span{.first = index_of(question.next),
                        .max_time_ms = std::numeric_limits<std::int64_t>::min()};
   std::size_t decompressed_bytes = 0;
@@ -159,11 +160,13 @@ bool OffsetFinder::look_through(Question& question, const LocalReadOutcome& outc
     if (is_over || decompressed_bytes >= kDecompressedBytesMax) break;
     const TimedOffset least{question.next, question.time_ms};
     question.next = next_offset_of(format, entry);
-    span.size_bytes += entry.data.size();
     const std::optional<RecordBatch> batch = stored_batch(entry.data, entry.records);
     const std::int64_t time_ms = batch ? max_time_of(*batch, format, decompressed_bytes)
                                        : static_cast<std::int64_t>(entry.time_ns / kMsNs);
-    span.max_time_ms = std::max(span.max_time_ms, time_ms);
+    if (index_of(question.next) > spans.end()) {
+      span.size_bytes += entry.data.size();
+      span.max_time_ms = std::max(span.max_time_ms, time_ms);
+    }
     if (time_ms < question.time_ms) continue;
     const std::optional<TimedOffset> found =
         batch ? find_in(*batch, base_offset_of(format, entry), least, question.wants_highest,
@@ -176,7 +179,7 @@ bool OffsetFinder::look_through(Question& question, const LocalReadOutcome& outc
     if (!is_over) question.time_ms = found->time_ms + 1;
   }
   span.end = index_of(question.next);
-  spans_[question.partition.group].add(span);
+  spans.add(span);
   return is_over;
 }
 

@@ -40,7 +40,10 @@ class TimeSpans {
     return time_ms;
   }
 
-  /// Takes what a read has found. Only what lies behind the last span is new.
+  /// Entries from here on are new.
+  [[nodiscard]] Index end() const { return spans_.empty() ? Index{} : spans_.back().end; }
+
+  /// Takes what a read has found. Its time and size must be those of the new entries alone.
   void add(Span span) {
     if (spans_.empty()) return spans_.push_back(span);
     Span& last = spans_.back();
