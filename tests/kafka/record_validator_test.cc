@@ -186,6 +186,15 @@ TEST_F(KafkaValidation, StreamsThatSomeConsumersCannotReadAreRefusedButStoredOne
   EXPECT_EQ(code_of(Compression::kZstd, frames), ErrorCode::kNone);
   EXPECT_EQ(code_of(Compression::kZstd, frames + 'x'), ErrorCode::kInvalidRecord);
   EXPECT_EQ(code_of(Compression::kSnappy, "\xff\xff\xff\x1f"), ErrorCode::kInvalidRecord);
+
+  const std::string block = compressed(Compression::kSnappy, kafka_record(0, "v"));
+  for (const char version : {'\0', '\1'}) {
+    const std::string of_java = std::string("\x82SNAPPY\0\0\0\0", 11) + version +
+                                std::string("\0\0\0\1\0\0\0", 7) + static_cast<char>(block.size()) +
+                                block;
+    EXPECT_EQ(code_of(Compression::kSnappy, of_java),
+              version == 0 ? ErrorCode::kInvalidRecord : ErrorCode::kNone);
+  }
 }
 
 }  // namespace

@@ -63,6 +63,14 @@ TEST_F(KafkaReplicas, AConnectedNodeFallsBehindOnlyAfterTheLimit) {
   EXPECT_TRUE(replicas_.is_in_sync(nodes_[2], GroupId(1)));
 }
 
+TEST_F(KafkaReplicas, AConnectedNodeThatGivesNoAnswerDoesNotStayInSync) {
+  check({5, 5, 5});
+  check({5, 5, -1}, Replicas::kLagNsMax);
+  EXPECT_TRUE(third_is_in_sync());
+  check({5, 5, -1}, Replicas::kLagNsMax);
+  EXPECT_FALSE(third_is_in_sync());
+}
+
 TEST_F(KafkaReplicas, NobodyWaitsForEntriesThatANewLeaderHasRemoved) {
   check({9, 5, 5});
   check({6, 6, 6});

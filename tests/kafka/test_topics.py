@@ -66,10 +66,10 @@ class TopicsTest(StateCase):
         wait_until(lambda: remedy in node.log(), "the log names the remedy")
 
         def health():
-            done = self.sluice("health", "--cluster", node.address, check=None)
+            done = self.sluice("health", "--cluster", node.address, "--disk-percent-max", 101, check=None)
             return done.returncode, remedy.encode() in done.stdout + done.stderr
 
-        wait_until(lambda: health() == (3, True), "health names the remedy")
+        wait_until(lambda: health() == (0, True), "health warns, and names the remedy")
         defaults = [(name, DELETE, value) for name, value in self.options("t").items() if name != "retention.ms"]
         defaults += [(f"vendor.option.{number}", DELETE, "") for number in range(100)]
         self.assertEqual(self.alter("t", ("retention.ms", SET, "7200000"), *defaults), 0)
@@ -77,6 +77,13 @@ class TopicsTest(StateCase):
         self.assertEqual(self.groups()[self.group_of("t")], "default 2h")
         wait_until(lambda: health() == (0, False), "the cluster is healthy")
         self.assertEqual(node.log().count(remedy), 1)
+
+        def end_of_log():
+            return self.kafka.statuses()[1][self.group_of("t")]["last_index"]
+
+        before = end_of_log()
+        self.assertEqual(self.alter("t", ("retention.ms", SET, "7200000"), *defaults), 0)
+        self.assertEqual(end_of_log(), before, "MirrorMaker's next round changes nothing, and wakes no partition")
 
     def test_deleted_records_stay_deleted_although_a_trim_rounds_down(self):
         node = self.kafka_cluster(1).nodes[1]

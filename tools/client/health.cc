@@ -183,6 +183,7 @@ Health judge_health(const std::vector<client::NodeStatus>& nodes, const HealthRu
   health.problems.insert(come_first ? health.problems.begin() : health.problems.end(),
                          listeners.problems.begin(), listeners.problems.end());
   health.serves &= listeners.serves;
+  health.warnings = listeners.warnings;
   for (const Outsider& outsider : outsiders) {
     // If the node knows the reason itself, another line gives it.
     const client::NodeStatus& node = *outsider.node;

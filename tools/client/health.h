@@ -14,6 +14,8 @@ struct Health {
   bool serves = true;
   /// One line for each problem, the worst first. Empty: all is well.
   std::vector<std::string> problems;
+  /// Lines that leave the status as it is.
+  std::vector<std::string> warnings{};
 };
 
 struct HealthRules {

@@ -17,7 +17,7 @@ namespace {
 
 /// One line stands for all nodes that say the same.
 struct SharedCondition {
-  std::string_view listener;
+  std::string_view listener, name;
   ListenerCondition::Severity severity;
   std::string_view text;
   std::vector<const client::NodeStatus*> nodes;
@@ -33,7 +33,7 @@ std::vector<SharedCondition> shared_conditions(const std::vector<client::NodeSta
                  other.text == one.text;
         });
         if (same == all.end())
-          same = all.insert(same, {report.listener, one.severity, one.text, {}});
+          same = all.insert(same, {report.listener, one.name, one.severity, one.text, {}});
         same->nodes.push_back(&node);
       }
     }
@@ -73,7 +73,9 @@ Health judge_listeners(const std::vector<client::NodeStatus>& nodes) {
   }
   for (const SharedCondition& condition : shared_conditions(nodes)) {
     if (condition.severity == ListenerCondition::Severity::kOutage) health.serves = false;
-    health.problems.push_back(shared_line(condition));
+    // 0.3.0 took such options, and a rolling restart that waits for `health` is their remedy.
+    const bool only_warns = condition.name == "option_unmet";
+    (only_warns ? health.warnings : health.problems).push_back(shared_line(condition));
   }
   return health;
 }

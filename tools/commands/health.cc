@@ -74,6 +74,7 @@ class HealthCommand : public Command {
     }
     // An open cluster may be a choice: what scripts read stays as it is.
     for (const std::string& note : findings.notes) fmt::print(stderr, "{}\n", note);
+    for (const std::string& warning : health.warnings) fmt::print(stderr, "warning: {}\n", warning);
     print(health, all.nodes);
     return !health.serves ? kExitFailure : health.problems.empty() ? kExitOk : kExitDegraded;
   }

@@ -99,6 +99,19 @@ Cluster::Codes trim_to_starts(Cluster& cluster, const std::map<GroupId, Partitio
   return codes;
 }
 
+/// MirrorMaker names all options of all topics every 10 minutes. If that changes nothing, it must
+/// not wake the partitions. An operator who names retention.ms alone ends a suspension with that.
+bool only_repeats(const TopicOptions& present, const std::vector<OptionChange>& changes) {
+  const auto holds = [&](const OptionChange& change) {
+    const auto found = present.find(change.name);
+    return found == present.end() ? !change.value : change.value == found->second;
+  };
+  const auto unsets_another = [](const OptionChange& change) {
+    return !change.value && change.name != kRetentionMs && change.name != kRetentionBytes;
+  };
+  return std::ranges::all_of(changes, holds) && std::ranges::any_of(changes, unsets_another);
+}
+
 }  // namespace
 
 const Topic& existing_topic(const View& view, std::string_view name) {
@@ -234,10 +247,16 @@ void Admin::grow(const Topic& topic, std::int32_t partitions) {
 void Admin::configure(const Topic& topic, const std::vector<OptionChange>& changes,
                       bool replaces_all) {
   int format = 0;
-  store_.read([&](const State& state) { format = state.view().format; });
+  std::optional<TopicOptions> present;
+  store_.read([&](const State& state) {
+    format = state.view().format;
+    const Topic* const same = state.view().find(topic.name);
+    if (same != nullptr && same->id == topic.id) present = same->options;
+  });
   const std::vector<OptionChange> stored = checked_options(changes, format);
   if (only_checks_) return;
-  submit(topic.name, command::ConfigureTopic{topic.name, topic.id, replaces_all, stored});
+  if (replaces_all || !present || !only_repeats(*present, stored))
+    submit(topic.name, command::ConfigureTopic{topic.name, topic.id, replaces_all, stored});
   const std::string problem = do_chores(/*only_retention=*/true);
   if (problem.empty()) return;
   throw Refusal(ErrorCode::kRequestTimedOut,

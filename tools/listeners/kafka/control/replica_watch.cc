@@ -15,7 +15,6 @@ ReplicaWatch::ReplicaWatch(const ListenerHost& host, std::uint32_t shards)
       thread_([this](const std::stop_token& stop) { run(stop); }) {}
 
 std::shared_ptr<const Replicas> ReplicaWatch::look() {
-  is_wanted_ = true;
   const std::lock_guard lock(mutex_);
   return published_;
 }
@@ -43,10 +42,7 @@ void ReplicaWatch::run(const std::stop_token& stop) {
     if (calls_ && host_.client_options().credentials.tls_dir != tls_dir_) calls_.reset();
     const bool is_calm = connected.size() == 1 || replicas_.are_in_sync(connected);
     if (is_calm) pause = {};
-    if (connected.size() == 1 || (is_calm && !is_wanted_) ||
-        Clock::now() - checked < (is_calm ? kCalmPause : pause))
-      continue;
-    is_wanted_ = false;
+    if (connected.size() == 1 || Clock::now() - checked < (is_calm ? kCalmPause : pause)) continue;
     check(connected, stop);
     checked = Clock::now();
     pause = std::min(pause + kTick / 2, kPauseMax);
@@ -78,7 +74,15 @@ void ReplicaWatch::check(const std::vector<NodeId>& connected, const std::stop_t
   const std::chrono::nanoseconds now = std::chrono::steady_clock::now().time_since_epoch();
   replicas_.take(answers, voters, static_cast<std::uint64_t>(now.count()));
   publish();
-  if (reachable.size() < answers.size()) calls_.reset();  // the members may have changed
+  // The members may have changed. But a node can refuse for long, and each new client logs in.
+  const bool is_news =
+      std::exchange(last_reachable_, reachable) != reachable || connected != last_connected_;
+  last_connected_ = connected;
+  if (reachable.size() < answers.size() &&
+      (is_news || now - last_reset_ >= std::chrono::nanoseconds(Replicas::kLagNsMax))) {
+    last_reset_ = now;
+    calls_.reset();
+  }
 } catch (const std::runtime_error&) {
   calls_.reset();  // the next check tries again
 }

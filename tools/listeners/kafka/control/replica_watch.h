@@ -1,9 +1,9 @@
 // Keeps the Replicas of this node up to date, on a thread of its own. Only a leader knows how far
 // its followers are, and any node answers Metadata. So the thread asks all nodes for their status:
-// often while one is behind, and else every 10 s while clients ask for metadata.
+// often while one is behind, and else every 10 s.
 #pragma once
 
-#include <atomic>
+#include <chrono>
 #include <cstdint>
 #include <map>
 #include <memory>
@@ -34,13 +34,14 @@ class ReplicaWatch {
   const ListenerHost& host_;
   std::mutex mutex_;
   std::shared_ptr<const Replicas> published_;
-  std::atomic<bool> is_wanted_ = false;  // since the last check
 
   // Of the thread.
   Replicas replicas_;
   std::map<NodeId, std::uint32_t> shards_;
   std::unique_ptr<NodeCalls> calls_;  // it stays, because each login is a line of the audit log
   std::string tls_dir_;               // of `calls_`
+  std::vector<NodeId> last_connected_, last_reachable_;  // at the last check
+  std::chrono::nanoseconds last_reset_{};
   std::jthread thread_;
 };
 

@@ -68,10 +68,10 @@ void Replicas::take(const std::vector<client::NodeStatus>& answers, std::span<co
     old_ends_ns_ = now_ns;
   }
   for (const client::NodeStatus& node : answers) {
-    if (!node.reachable) continue;
-    if (node.takes_part) {
+    if (node.reachable) answered_ns_[node.node] = now_ns;
+    if (node.reachable && node.takes_part) {
       judge(node, ends, overdue);
-    } else {
+    } else if (node.reachable || now_ns - answered_ns_[node.node] >= 2 * kLagNsMax) {
       behind_.erase(node.node);
     }
   }

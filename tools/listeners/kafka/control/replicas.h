@@ -2,7 +2,7 @@
 //
 // A node that connects is behind in each group until a check shows it at the end of the log, or at
 // the end that the check before has seen. Later it falls behind if it lacks entries that are older
-// than kLagNsMax.
+// than kLagNsMax, or gives no answer for twice that time.
 #pragma once
 
 #include <cstddef>
@@ -48,6 +48,7 @@ class Replicas {
 
   std::uint32_t shards_;
   std::map<NodeId, Ends> behind_;  // each checked node, with the ends that it has yet to reach
+  std::map<NodeId, std::uint64_t> answered_ns_;
   Ends old_ends_;
   std::uint64_t old_ends_ns_ = 0;
 };

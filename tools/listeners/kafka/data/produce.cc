@@ -102,20 +102,23 @@ void append_valid(Appender& appender, const Destination& to, RecordBatch batch,
 }
 
 /// The checks run on the connection's thread, while the bytes are in its cache, and before the
-/// batch enters the queue of its partition.
+/// batch enters the queue of its partition. A node that does not lead answers `leader_error` for a
+/// wrong batch: its clock or its options may differ from the leader's.
 void take_batch(const std::shared_ptr<Production>& production, ProduceResponse::Partition& result,
                 const Destination& to, const RecordBatch& sent, const RecordRules& rules,
-                BatchChecker& checker, Appender& appender) {
+                ErrorCode leader_error, BatchChecker& checker, Appender& appender) {
   ++production->open;
   auto answer = [production, &result, counted = to.counted](const Appended& appended) {
     production->note(result, appended, counted ? TopicFormat::kNew : TopicFormat::kOld);
     production->close_one();
   };
   // `answer` keeps the production alive.
-  auto go_on = [&whole = *production, &result, to, rules, &appender, done = std::move(answer)](
-                   const RecordBatch& batch, const Validation& validation) mutable {
+  auto go_on = [&whole = *production, &result, to, rules, leader_error, &appender,
+                done = std::move(answer)](const RecordBatch& batch,
+                                          const Validation& validation) mutable {
     if (validation.refusal.code == ErrorCode::kNone)
       return append_valid(appender, to, batch, rules, validation.max_time_ms, std::move(done));
+    if (leader_error != ErrorCode::kNone) return done({{leader_error}});
     whole.note(result, validation.errors, rules);
     done({validation.refusal});
   };
@@ -171,7 +174,7 @@ void produce(ProduceRequest request, const Call& call, const View* view, const L
       const Destination to{.group = found.partition->group,
                            .counted = found.partition->format == TopicFormat::kNew,
                            .remembers = view->format >= 2};
-      take_batch(production, result, to, *batch, *rules, checker, appender);
+      take_batch(production, result, to, *batch, *rules, found.error, checker, appender);
     }
   }
   production->close_one();

@@ -179,6 +179,8 @@ Decompressor::Outcome Decompressor::snappy(std::string_view input, const Limits&
   if (input.size() < kHeaderBytes || !input.starts_with("\x82SNAPPY"))
     return snappy_block(input, limits);
   if (input[7] != 0) return Outcome::kMalformed;  // the name has 8 bytes
+  const auto version =
+      static_cast<std::int32_t>(Codec(slice_of(input.substr(8)), 0, false).integer(0, 4));
   for (input.remove_prefix(kHeaderBytes); !input.empty();) {
     const std::size_t size_bytes = Codec(slice_of(input), 0, false).integer(0, kSizeBytes);
     if (input.size() < kSizeBytes || size_bytes > input.size() - kSizeBytes)
@@ -187,7 +189,7 @@ Decompressor::Outcome Decompressor::snappy(std::string_view input, const Limits&
     if (outcome != Outcome::kOk) return outcome;
     input.remove_prefix(kSizeBytes + size_bytes);
   }
-  return Outcome::kOk;
+  return version >= 1 ? Outcome::kOk : Outcome::kNotPortable;  // snappy-java refuses it
 }
 
 }  // namespace sluice::kafka
