@@ -1,12 +1,15 @@
 """TLS, SASL, rights, limits and the audit log at the Kafka port, with kcat and kafka-python."""
 
+import base64
 import json
+import os
 import re
 import ssl
 import subprocess
 import time
 import unittest
 from pathlib import Path
+from unittest import mock
 
 from kafka import KafkaAdminClient, KafkaConsumer, KafkaProducer
 from kafka.admin import NewTopic
@@ -23,12 +26,12 @@ TOPIC_FORBIDDEN, UNSUPPORTED_MECHANISM, ILLEGAL_STATE, LOGIN_FAILED = 29, 33, 34
 
 
 class AccessCase(KafkaCase, SecureCase):
-    def secure_node(self):
+    def secure_node(self, **options):
         """One node with the topics `orders` and `wages`. The user anna may read and append to `orders`."""
         self.sluice("tls", "node", 1, "--dir", self.tls, "--host", "localhost", check=0)
         port = free_port()
         self.nodes = self.secure_cluster(segment_bytes=12 << 20, shards=4, kafka=f"127.0.0.1:{port}",
-                                         kafka_advertise=f"localhost:{port}").nodes
+                                         kafka_advertise=f"localhost:{port}", **options).nodes
         self.node = self.nodes[1]
         self.node.kafka_port = port
         self.authority = str(self.tls / "public/ca.crt")
@@ -112,7 +115,7 @@ class AccessTest(AccessCase):
         self.wait_for_audit(event="login", user="anna", outcome="forbidden")
         self.assertIn("needs TLS", self.plain_login(self.raw(tls=False)).error_message)
         answer = self.raw().ask(SaslHandShakeRequest[1]("GSSAPI"))
-        self.assertEqual((answer.error_code, answer.enabled_mechanisms), (UNSUPPORTED_MECHANISM, ["SCRAM-SHA-256", "PLAIN"]))
+        self.assertEqual((answer.error_code, answer.enabled_mechanisms), (UNSUPPORTED_MECHANISM, ["SCRAM-SHA-256", "PLAIN", "SCRAM-SHA-512"]))
         self.assertEqual(self.raw().ask(SaslAuthenticateRequest[0](b"")).error_code, ILLEGAL_STATE)
         self.assertEqual(self.anna().ask(SaslHandShakeRequest[1]("PLAIN")).error_code, ILLEGAL_STATE)
         unfinished = self.raw("operator")
@@ -131,6 +134,44 @@ class AccessTest(AccessCase):
             stranger.kill()
             output, _ = stranger.communicate()
         self.assertEqual(output, b"")
+
+    def test_sha_512_takes_no_wrong_proof_and_tells_no_names(self):
+        self.secure_node()
+        refusals = set()
+        for user in "anna", "operator", "nobody":
+            for proof in bytes(64), bytes(32):
+                client = self.raw()
+                self.assertEqual(client.ask(SaslHandShakeRequest[1]("SCRAM-SHA-512")).error_code, 0)
+                nonce = client.ask(SaslAuthenticateRequest[0](f"n,,n={user},r=abc".encode())).sasl_auth_bytes.split(b",")[0]
+                answer = client.ask(SaslAuthenticateRequest[0](b"c=biws," + nonce + b",p=" + base64.b64encode(proof)))
+                refusals.add((answer.error_code, answer.error_message))
+                self.assert_closed(client)
+        (code, text), = refusals
+        self.assertEqual((code, "'sluice user password'" in text), (LOGIN_FAILED, True))
+        self.assertIn("protocol version", self.openssl("s_client", "-connect", self.bootstrap, "-4", "-tls1_2", check=False))
+
+    def test_tls_1_2_is_an_option_of_this_port_alone(self):
+        self.secure_node(kafka_tls_min_version="1.2")
+        settings = Path(self.directory, "openssl.cnf")
+        settings.write_text("openssl_conf = a\n[a]\nssl_conf = b\n[b]\nsystem_default = c\n[c]\nMaxProtocol = TLSv1.2\n")
+        large = "x" * 300_000
+        with mock.patch.dict(os.environ, OPENSSL_CONF=str(settings)):
+            self.kcat("-P", "-t", "orders", *self.sasl("SCRAM-SHA-512"), stdin=f"one\n{large}\n".encode())
+        self.wait_for_audit(event="login", user="anna", outcome="ok", detail="at a listener, by password, with TLS 1.2")
+        context = ssl.create_default_context(cafile=self.authority)
+        context.maximum_version = ssl.TLSVersion.TLSv1_2
+        context.load_cert_chain(f"{self.operator}/tls.crt", f"{self.operator}/tls.key")
+        consumer = KafkaConsumer("orders", bootstrap_servers=self.bootstrap, api_version=(2, 1), security_protocol="SSL",
+                                 ssl_context=context, auto_offset_reset="earliest", consumer_timeout_ms=seconds(30_000))
+        self.addCleanup(consumer.close)
+        self.assertEqual([next(consumer).value.decode() for _ in range(2)], ["one", large])
+        self.wait_for_audit(event="login", user="operator", outcome="ok", detail="at a listener, by certificate, with TLS 1.2")
+        self.assertEqual(self.anna().socket.version(), "TLSv1.3")
+        connect = "s_client", "-4", "-connect"
+        self.assertIn("ECDHE-ECDSA-AES128-GCM-SHA256", self.openssl(*connect, self.bootstrap, "-tls1_2"))
+        self.assertIn("handshake failure", self.openssl(*connect, self.bootstrap, "-tls1_2", "-cipher", "ECDHE+AES:!AESGCM", check=False))
+        self.assertIn("protocol version", self.openssl(*connect, self.bootstrap, "-tls1_1", "-cipher", "ALL:@SECLEVEL=0", check=False))
+        self.assertIn("protocol version", self.openssl(*connect, self.node.address, "-tls1_2", check=False))
 
     def test_rights_count_on_open_connections_and_the_audit_log_has_the_acts(self):
         self.secure_node()

@@ -27,14 +27,17 @@ void mark_directory(io::Io& io, const std::string& data_dir, const storage::Rest
 }
 
 /// The logs may have marks, deleted groups, compressed batches, holds of Redis, counts and
-/// idempotent producers, which older programs would misread.
+/// idempotent producers, which older programs would misread. They would drop the users' rights by
+/// name.
 void require_features(io::Io& io, const std::string& data_dir,
-                      const storage::DirectoryIdentity& identity, const Plan& plan) {
+                      const storage::DirectoryIdentity& identity, const Plan& plan,
+                      const std::optional<access::State>& users) {
   const Features used =
       kForgetsGroups | kSnapshots | (plan.has_compressed ? kCompression : 0) |
       (plan.has_machine_versions ? kMachineVersions : 0) |
       (plan.has_redis_import ? kRedisImport : 0) |
       (plan.has_counts || plan.has_idempotent ? kDataCounts | kIdempotentProducers : 0) |
+      (users && access::needs_named_rights(*users) ? kNamedRights : 0) |
       (plan.offsets_group != GroupId(0) ? kDefaultOffsets : 0);
   Bytes block(storage::kIdentityBytes);
   storage::encode_node_record({.identity = identity, .counter = 1, .features = {used, used}},
@@ -123,7 +126,7 @@ std::uint64_t restore_node(const std::string& directory, const Manifest& manifes
                                               config.shards, /*founds=*/true);
   if (!opened) throw Failure(opened.error());
   mark_directory(io, config.data_dir, {});
-  require_features(io, config.data_dir, opened->identity, plan);
+  require_features(io, config.data_dir, opened->identity, plan, users);
 
   shard::ShardOptions options;
   options.config = config;

@@ -1,5 +1,6 @@
 // sluice user: the users of a cluster, their rights and their limits.
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include <algorithm>
 #include <array>
@@ -14,8 +15,11 @@
 #include "tools/cli/sizes.h"
 #include "tools/cli/table.h"
 #include "tools/client/access.h"
+#include "tools/client/members.h"
 #include "tools/commands/commands.h"
 #include "wire/certificate_name.h"
+#include "wire/feature_set.h"
+#include "wire/printable.h"
 
 namespace sluice::tools {
 namespace {
@@ -50,27 +54,77 @@ Grant parse_range(std::string_view text, std::uint32_t rights) {
   return {rights, static_cast<std::uint32_t>(*first), static_cast<std::uint32_t>(*last)};
 }
 
+/// An option with names of one kind.
+struct NameOption {
+  NameKind kind;
+  const char* name;
+  std::uint32_t rights;  // that mean something for this kind
+  const char* help;
+};
+constexpr std::array kNameOptions = {
+    NameOption{NameKind::kTopic, "on-topics", Grant::kAnyRight,
+               "the topics of --rights at Kafka's port: orders, 'billing-*' or '*'"},
+    NameOption{NameKind::kConsumerGroup, "on-consumer-groups",
+               Grant::kRead | Grant::kStatus | Grant::kAdmin,
+               "the same for Kafka's consumer groups; they have read, status and admin"},
+    NameOption{NameKind::kTransactionalId, "on-transactional-ids", Grant::kAppend | Grant::kAdmin,
+               "the same for Kafka's transactional ids; they have append and admin"},
+};
+
+/// "orders", "billing-*" or "*".
+NameGrant parse_name(const NameOption& option, std::string_view text, std::uint32_t rights) {
+  constexpr std::string_view kOfTopics =
+      "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-";
+  const auto refuse = [&](std::string_view why) {
+    throw UsageError(fmt::format("--{}: \"{}\" {}", option.name, printable(text, 80), why));
+  };
+  const bool is_prefix = text.ends_with('*');
+  const std::string_view name = text.substr(0, text.size() - (is_prefix ? 1 : 0));
+  if (name.contains('*')) refuse("has a * before its end: give a name, or a prefix with one *");
+  if (name.size() > NameGrant::kNameBytesMax) refuse("has more than 255 bytes: give a prefix");
+  if (option.kind == NameKind::kTopic &&
+      name.find_first_not_of(kOfTopics) != std::string_view::npos)
+    refuse("fits no topic: their names have letters, digits, '.', '_' and '-'");
+  if ((rights & option.rights) == 0) refuse("can have none of these --rights");
+  return {rights & option.rights, option.kind, std::string(name), is_prefix};
+}
+
+Json rights_json(std::uint32_t rights) {
+  Json names = Json::array();
+  for (std::size_t bit = 0; bit < access::kRightNames.size(); ++bit) {
+    if ((rights >> bit & 1) != 0) names.push_back(access::kRightNames[bit]);
+  }
+  return names;
+}
+
 Json user_json(const client::AccessOutcome::User& user) {
-  Json grants = Json::array();
+  Json grants = Json::array(), name_grants = Json::array();
   for (const Grant& grant : user.grants) {
-    Json rights = Json::array();
-    for (std::size_t bit = 0; bit < access::kRightNames.size(); ++bit) {
-      if ((grant.rights >> bit & 1) != 0) rights.push_back(access::kRightNames[bit]);
-    }
-    grants.push_back(Json{{"rights", rights}, {"first", grant.first}, {"last", grant.last}});
+    grants.push_back(
+        Json{{"rights", rights_json(grant.rights)}, {"first", grant.first}, {"last", grant.last}});
+  }
+  for (const NameGrant& grant : user.name_grants) {
+    name_grants.push_back(Json{{"rights", rights_json(grant.rights)},
+                               {"kind", access::name_of(grant.kind)},
+                               {"name", printable(grant.name, kNoticeBytesMax)},
+                               {"is_prefix", grant.is_prefix}});
   }
   return {{"name", user.name},
           {"has_password", user.has_password},
           {"grants", grants},
           {"bytes_per_s", user.limits.bytes_per_s},
           {"requests_per_s", user.limits.requests_per_s},
-          {"connections", user.limits.connections}};
+          {"connections", user.limits.connections},
+          {"name_grants", name_grants},
+          {"has_scram_sha_512", user.has_sha_512}};
 }
 
 std::vector<std::string> user_row(const client::AccessOutcome::User& user) {
   const auto limit = [](std::uint64_t value) { return value == 0 ? "-" : std::to_string(value); };
   std::string rights;
   for (const Grant& grant : user.grants)
+    rights += (rights.empty() ? "" : "; ") + access::describe(grant);
+  for (const NameGrant& grant : user.name_grants)
     rights += (rights.empty() ? "" : "; ") + access::describe(grant);
   return {user.name,
           user.has_password ? "yes" : "no",
@@ -80,18 +134,80 @@ std::vector<std::string> user_row(const client::AccessOutcome::User& user) {
           rights.empty() ? "-" : rights};
 }
 
+/// True if `user` has, or may have, a right that `revoke` names.
+bool keeps_revoked(const client::AccessOutcome::User& user, const client::AccessOptions& revoke) {
+  if (access::combine(user.grants, revoke.grants) != user.grants) return true;
+  if (access::combine_names(user.name_grants, revoke.name_grants) != user.name_grants) return true;
+  const access::Rights rights{{}, user.grants, user.name_grants};
+  // A topic can be in any group.
+  return user.name != revoke.user &&
+         std::ranges::any_of(revoke.name_grants, [&](const NameGrant& grant) {
+           return rights.on_some(grant.rights) ||
+                  rights.on_name(grant.kind, grant.name, grant.rights);
+         });
+}
+
 /// In the mode `both`, everybody keeps the rights of anonymous.
 void warn_of_anonymous(const client::AccessOptions& change, const client::AccessOutcome& outcome) {
   const bool removes = change.change == AccessChangeKind::kRemove;
   if (outcome.mode != AccessMode::kBoth || (!removes && change.change != AccessChangeKind::kRevoke))
     return;
   for (const client::AccessOutcome::User& user : outcome.users) {
-    if (user.name != kAnonymous || user.grants.empty()) continue;
-    if (!removes && access::combine(user.grants, change.grants) == user.grants) continue;
+    if (user.name != kAnonymous || (user.grants.empty() && user.name_grants.empty())) continue;
+    if (!removes && !keeps_revoked(user, change)) continue;
     fmt::print(stderr,
                "{} still has the rights of anonymous, until 'sluice user revoke anonymous' or "
                "'sluice access secure'\n",
                change.user);
+  }
+}
+
+/// Names limit nobody who has rights on numbered groups too.
+void warn_of_groups(const client::AccessOptions& change, const client::AccessOutcome& outcome) {
+  const auto user =
+      std::ranges::find(outcome.users, change.user, &client::AccessOutcome::User::name);
+  if (user == outcome.users.end()) return;
+  const access::Rights rights{{}, user->grants, user->name_grants};
+  const bool names_groups =
+      std::ranges::count(change.name_grants, NameKind::kConsumerGroup, &NameGrant::kind) > 0 ||
+      (!change.grants.empty() && rights.on_some_name(NameKind::kConsumerGroup, Grant::kAnyRight));
+  if (!names_groups || !rights.on_some(Grant::kRead)) return;
+  fmt::print(stderr,
+             "{} can use other consumer groups too, as long as it may read a group of --on: grant "
+             "its topics with --on-topics instead\n",
+             change.user);
+}
+
+/// Only a new password can give them the verifier.
+void warn_of_old_passwords(const std::string& name, const client::AccessOutcome& outcome) {
+  std::vector<std::string_view> names;
+  for (const client::AccessOutcome::User& user : outcome.users) {
+    if (user.has_password && !user.has_sha_512 && (name.empty() || user.name == name))
+      names.push_back(user.name);
+  }
+  if (names.empty()) return;
+  fmt::print(stderr,
+             "no SCRAM-SHA-512 at Kafka's port for {}: after 'sluice upgrade', set the password "
+             "again with 'sluice user password'. It may be the same one\n",
+             fmt::join(names, ", "));
+}
+
+/// An older leader closes the connection at a change with names, so the request times out.
+client::AccessOutcome ask_leader(const ClusterOptions& cluster,
+                                 const client::AccessOptions& change) {
+  try {
+    return ask_access(cluster, change);
+  } catch (const Stopped&) {
+    throw;
+  } catch (const Failure&) {
+    if (change.name_grants.empty()) throw;
+    for (const client::NodeStatus& node : ask_all_nodes(cluster).nodes) {
+      if (!node.reachable || node.features == 0 || has_all(node.features, kNamedRights)) continue;
+      throw Failure(fmt::format(
+          "node {} is too old for rights by name: upgrade all nodes, and run 'sluice upgrade'",
+          node.node.value()));
+    }
+    throw;
   }
 }
 
@@ -117,6 +233,8 @@ class UserCommand : public Command {
     options.list("rights", rights_, "RIGHT,...",
                  "add, grant, revoke: read, append, trim, status or admin");
     options.list("on", groups_, "GROUPS,...", "the groups of --rights: 3, 3-5, 3- or all");
+    for (std::size_t i = 0; i < kNameOptions.size(); ++i)
+      options.list(kNameOptions[i].name, names_[i], "NAME,...", kNameOptions[i].help);
     options.text("new-password-file", password_file_, "FILE",
                  "add, password: its first line is the user's password");
     options.flag("no-password", no_password_, "password: only a certificate lets the user in");
@@ -138,12 +256,13 @@ class UserCommand : public Command {
     if (action->kind != AccessChangeKind::kNone && !is_plain_name(name_)) {
       throw UsageError("NAME has 1 to 64 letters, digits, '.', '_', '-' and '@'");
     }
-    client::AccessOptions change{.change = action->kind, .user = name_, .grants = grants()};
+    client::AccessOptions change{.change = action->kind, .user = name_};
+    add_grants(change);
     const UserLimits untouched = change.limits;
     if (options.given("bytes-per-s")) change.limits.bytes_per_s = limits_.bytes_per_s;
     if (options.given("requests-per-s")) change.limits.requests_per_s = limits_.requests_per_s;
     if (options.given("connections")) change.limits.connections = limits_.connections;
-    expect(action->has_rights, !change.grants.empty(), "--rights with --on");
+    expect(action->has_rights, !rights_.empty(), "--rights with --on");
     expect(action->has_limits, change.limits != untouched,
            "--bytes-per-s, --requests-per-s or --connections");
     expect(action->has_password, no_password_ || !password_file_.empty(),
@@ -153,9 +272,12 @@ class UserCommand : public Command {
         throw UsageError("--new-password-file and --no-password exclude each other");
       change.password = read_new_password(password_file_);
     }
-    const client::AccessOutcome outcome = ask_access(cluster_, change);
+    const client::AccessOutcome outcome = ask_leader(cluster_, change);
     show(outcome);
     warn_of_anonymous(change, outcome);
+    warn_of_groups(change, outcome);
+    if (!json_ && (action->kind == AccessChangeKind::kNone || !change.password.empty()))
+      warn_of_old_passwords(name_, outcome);
     return kExitOk;
   }
 
@@ -165,8 +287,14 @@ class UserCommand : public Command {
     throw UsageError(fmt::format("'{}' {} {}", action_, wanted ? "needs" : "takes no", what));
   }
 
-  [[nodiscard]] std::vector<Grant> grants() const {
-    if (rights_.empty() != groups_.empty()) throw UsageError("give --rights and --on together");
+  void add_grants(client::AccessOptions& change) const {
+    const bool has_names =
+        std::ranges::any_of(names_, [](const auto& list) { return !list.empty(); });
+    if (rights_.empty() != (groups_.empty() && !has_names)) {
+      throw UsageError(
+          "give --rights and --on together; --on-topics, --on-consumer-groups and "
+          "--on-transactional-ids can stand for --on");
+    }
     std::uint32_t rights = 0;
     for (const std::string& right : rights_) {
       const auto* const known = std::ranges::find(access::kRightNames, right);
@@ -176,9 +304,11 @@ class UserCommand : public Command {
       }
       rights |= 1u << (known - access::kRightNames.begin());
     }
-    std::vector<Grant> all;
-    for (const std::string& range : groups_) all.push_back(parse_range(range, rights));
-    return all;
+    for (const std::string& range : groups_) change.grants.push_back(parse_range(range, rights));
+    for (std::size_t i = 0; i < kNameOptions.size(); ++i) {
+      for (const std::string& text : names_[i])
+        change.name_grants.push_back(parse_name(kNameOptions[i], text, rights));
+    }
   }
 
   /// With a NAME only this user.
@@ -205,6 +335,7 @@ class UserCommand : public Command {
   ClusterOptions cluster_;
   std::string action_, name_, password_file_;
   std::vector<std::string> rights_, groups_;
+  std::array<std::vector<std::string>, kNameOptions.size()> names_;
   UserLimits limits_;
   bool no_password_ = false, json_ = false;
 };

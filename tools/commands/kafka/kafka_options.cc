@@ -74,6 +74,8 @@ void KafkaOptions::declare(OptionSet& options) {
                  "connections of Kafka clients; at most half the limit of open files");
   options.size("kafka-memory-bytes", service_.memory_bytes, {4u << 20, 1ull << 40},
                "memory for the requests and answers of Kafka clients");
+  options.choice("kafka-tls-min-version", tls_min_version_, {"1.2", "1.3"},
+                 "the oldest TLS that Kafka clients may use; the node's other ports need 1.3");
   options.number("kafka-session-timeout-ms", service_.session_timeout_ms, {1000, 1'800'000},
                  "a consumer with group.protocol=consumer loses its partitions after so long "
                  "without a heartbeat");
@@ -84,12 +86,13 @@ std::optional<kafka::ServiceOptions> KafkaOptions::resolve(const OptionSet& opti
   if (service_.listen.empty()) {
     for (const char* const name :
          {"kafka-advertise", "kafka-auto-create", "kafka-partitions", "kafka-connections-max",
-          "kafka-memory-bytes", "kafka-session-timeout-ms"}) {
+          "kafka-memory-bytes", "kafka-tls-min-version", "kafka-session-timeout-ms"}) {
       if (options.given_here(name)) throw UsageError(fmt::format("--{} needs --kafka", name));
     }
     return std::nullopt;
   }
   kafka::ServiceOptions service = service_;
+  service.allows_tls_1_2 = tls_min_version_ == "1.2";
   if (no_auto_create_) service.auto_create = false;
   service.advertised = broker_of("--kafka", service.listen);
   if (!advertised_.empty()) service.advertised = broker_of("--kafka-advertise", advertised_);

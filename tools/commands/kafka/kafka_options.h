@@ -25,6 +25,7 @@ class KafkaOptions {
  private:
   kafka::ServiceOptions service_;
   std::string advertised_;
+  std::string tls_min_version_ = "1.3";
   const bool is_default_;
   bool no_auto_create_ = false;
 };

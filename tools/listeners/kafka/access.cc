@@ -1,5 +1,6 @@
 #include "tools/listeners/kafka/access.h"
 
+#include <algorithm>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -11,6 +12,7 @@ namespace {
 using Verdict = ListenerConnection::Verdict;
 
 constexpr const char* kScram = "SCRAM-SHA-256";
+constexpr const char* kScram512 = "SCRAM-SHA-512";
 constexpr const char* kPlain = "PLAIN";
 
 struct PlainLogin {
@@ -44,13 +46,16 @@ void answer_login(const Call& call, const Verdict& verdict) {
 
 class NodeGate final : public Gate {
  public:
-  NodeGate(std::shared_ptr<ListenerHost> host, const std::string& address)
-      : host_(std::move(host)), connection_(host_->accept(address)) {}
+  NodeGate(std::shared_ptr<ListenerHost> host, const std::string& address, bool allows_tls_1_2)
+      : host_(std::move(host)),
+        connection_(host_->accept(address)),
+        allows_tls_1_2_(allows_tls_1_2) {}
 
   Transport begin(std::byte first) override {
     using Theirs = ListenerConnection::Transport;
     const Theirs transport = connection_->begin(first);
     if (transport == Theirs::kRefused) return Transport::kRefused;
+    if (transport == Theirs::kTls && allows_tls_1_2_) connection_->allow_tls_1_2();
     return transport == Theirs::kTls ? Transport::kTls : Transport::kPlain;
   }
   TlsSocket* take_socket(io::Io& io, io::Handle socket, Slice received) override {
@@ -70,10 +75,10 @@ class NodeGate final : public Gate {
 
   void handshake(const SaslHandshakeRequest& request, const Call& call) override {
     SaslHandshakeResponse response;
-    response.mechanisms = {kScram, kPlain};
+    response.mechanisms = {kScram, kPlain, kScram512};
     if (!mechanism_.empty() || connection_->caller() != nullptr) {
       response.error_code = ErrorCode::kIllegalSaslState;
-    } else if (request.mechanism != kScram && request.mechanism != kPlain) {
+    } else if (std::ranges::count(response.mechanisms, request.mechanism) == 0) {
       response.error_code = ErrorCode::kUnsupportedSaslMechanism;
     } else {
       mechanism_ = request.mechanism;
@@ -89,6 +94,8 @@ class NodeGate final : public Gate {
       return call.answer(response);
     }
     if (mechanism_ == kScram) return answer_login(call, connection_->scram(request.auth_bytes));
+    if (mechanism_ == kScram512)
+      return answer_login(call, connection_->scram_sha_512(request.auth_bytes));
     // A malformed token is refused, and noted, like the password of nobody.
     const PlainLogin login = parse_plain(request.auth_bytes).value_or(PlainLogin{});
     connection_->check_password(login.user, login.password,
@@ -103,14 +110,15 @@ class NodeGate final : public Gate {
  private:
   const std::shared_ptr<ListenerHost> host_;
   const std::unique_ptr<ListenerConnection> connection_;
+  const bool allows_tls_1_2_;
   std::string mechanism_;  // of the handshake; empty: there was none
 };
 
 }  // namespace
 
-MakeGate make_gates(std::shared_ptr<ListenerHost> host) {
-  return [host = std::move(host)](const std::string& address) {
-    return std::make_unique<NodeGate>(host, address);
+MakeGate make_gates(std::shared_ptr<ListenerHost> host, bool allows_tls_1_2) {
+  return [host = std::move(host), allows_tls_1_2](const std::string& address) {
+    return std::make_unique<NodeGate>(host, address, allows_tls_1_2);
   };
 }
 

@@ -9,6 +9,6 @@
 namespace sluice::kafka {
 
 /// The gates follow the cluster's mode while it changes. Each keeps `host` alive.
-[[nodiscard]] MakeGate make_gates(std::shared_ptr<ListenerHost> host);
+[[nodiscard]] MakeGate make_gates(std::shared_ptr<ListenerHost> host, bool allows_tls_1_2 = false);
 
 }  // namespace sluice::kafka

@@ -33,7 +33,7 @@ class RunningService final : public Service {
         all_listeners_({.shards = shard_count_,
                         .connections_max = options.connections_max,
                         .memory_bytes = options.memory_bytes,
-                        .make_gate = make_gates(host_),
+                        .make_gate = make_gates(host_, options.allows_tls_1_2),
                         .on_notice = config.on_notice}) {}
 
   ~RunningService() override {

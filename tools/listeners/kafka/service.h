@@ -22,6 +22,7 @@ struct ServiceOptions {
   std::uint32_t connections_max = 4096;
   /// For the requests and answers of all connections (net/memory.h).
   std::size_t memory_bytes = 256u << 20;
+  bool allows_tls_1_2 = false;
   std::uint32_t session_timeout_ms = 45'000;  // of the members of groups under KIP-848
 };
 

@@ -24,6 +24,7 @@
 #include "tools/listeners/kafka/control/local_store.h"
 #include "tools/listeners/kafka/control/state_group.h"
 #include "tools/listeners/kafka/control/topic_service.h"
+#include "tools/listeners/kafka/rights.h"
 
 namespace sluice::kafka {
 namespace {
@@ -57,7 +58,9 @@ class NodeController final : public Controller, private LocalStore::Observer {
     groups_.add_routes(dispatcher);
     topics_.add_routes(dispatcher);
     dispatcher.on<FindCoordinatorRequest>([this](const auto& request, const Call& call) {
-      if (!is_cut_off()) call.answer(for_each_key(request, find_coordinator(request)));
+      if (is_cut_off()) return;
+      call.answer(request.key_type == 1 ? refuse_transactions(request, call)
+                                        : for_each_key(request, find_coordinator(request)));
     });
     dispatcher.on<InitProducerIdRequest>([this](const auto& request, const Call& call) {
       if (!is_cut_off()) init_producer(request, call);
@@ -110,10 +113,18 @@ class NodeController final : public Controller, private LocalStore::Observer {
            2 * options_.host->connected_nodes().size() <= now->brokers.size();
   }
 
+  static FindCoordinatorResponse refuse_transactions(const FindCoordinatorRequest& request,
+                                                     const Call& call) {
+    FindCoordinatorResponse response =
+        for_each_key(request, {.error_code = ErrorCode::kTransactionalIdAuthorizationFailed});
+    if (call.version() < 4)
+      response.error_message = refuse_transactional_id(call.caller(), request.key);
+    for (auto& result : response.coordinators)
+      result.error_message = refuse_transactional_id(call.caller(), result.key);
+    return response;
+  }
+
   FindCoordinatorResponse find_coordinator(const FindCoordinatorRequest& request) const {
-    if (request.key_type == 1)
-      return {.error_code = ErrorCode::kTransactionalIdAuthorizationFailed,
-              .error_message = "Sluice does not support transactions: remove transactional.id"};
     if (request.key_type != 0)
       return {.error_code = ErrorCode::kInvalidRequest,
               .error_message = "Sluice has coordinators only for consumer groups"};
@@ -132,8 +143,12 @@ class NodeController final : public Controller, private LocalStore::Observer {
     const auto refuse = [call](ErrorCode error) {
       call.answer(InitProducerIdResponse{.error_code = error});
     };
-    if (request.transactional_id) return refuse(ErrorCode::kTransactionalIdAuthorizationFailed);
-    if (!call.caller().may_on_some_group(Grant::kAppend)) {
+    if (request.transactional_id) {
+      (void)refuse_transactional_id(call.caller(),
+                                    *request.transactional_id);  // no field for a text
+      return refuse(ErrorCode::kTransactionalIdAuthorizationFailed);
+    }
+    if (!may_on_some_topic(call.caller(), Grant::kAppend)) {
       call.caller().note_refusal({.name = "kafka_init_producer"});
       return refuse(ErrorCode::kClusterAuthorizationFailed);
     }

@@ -4,6 +4,7 @@
 #include <type_traits>
 #include <utility>
 
+#include "tools/listeners/kafka/control/consumer_rights.h"
 #include "wire/access.h"
 
 namespace sluice::kafka {
@@ -34,15 +35,23 @@ bool ends_with_connection(const Request& request) {
   return std::is_same_v<Request, JoinGroupRequest>;
 }
 
-Coordinator::MayRead rights_of(const Call& call, bool only_looks) {
-  return [call, only_looks](const Topic& topic) {
-    const Caller& caller = call.caller();
-    const GroupId first = topic.partitions.front().group;
-    if (caller.may(Grant::kRead, first)) return true;
-    if (only_looks) return caller.may_on_all_groups(Grant::kStatus);
-    caller.note_refusal({"kafka_consume", topic.name, first});
-    return false;
-  };
+template <class Request>
+constexpr GroupUse use_of() {
+  if (std::is_same_v<Request, ListGroupsRequest>) return GroupUse::kLists;
+  if (std::is_same_v<Request, OffsetFetchRequest>) return GroupUse::kFetchesOffsets;
+  return kOnlyLooks<Request> ? GroupUse::kDescribes : GroupUse::kChanges;
+}
+
+/// Returns true if a request is for one group, on which its sender has no right. The coordinator
+/// checks the requests for several groups.
+template <class Request>
+bool is_forbidden(const Request& request, const GroupRights& rights) {
+  if constexpr (std::is_same_v<Request, OffsetFetchRequest>) {
+    if (!request.groups.empty()) return false;
+  }
+  if constexpr (requires { request.group_id; })
+    return rights.on_group(request.group_id) == GroupRights::OnGroup::kNone;
+  return false;
 }
 
 template <class Response>
@@ -97,17 +106,18 @@ template <class Request, class Function>
 void GroupService::route(Dispatcher& dispatcher, Function function) {
   dispatcher.on<Request>([this, function](Request request, const Call& call) {
     const Caller& caller = call.caller();
-    if (!caller.may_on_some_group(Grant::kRead) &&
-        !(kOnlyLooks<Request> && caller.may_on_all_groups(Grant::kStatus))) {
+    if (!may_ask_coordinator(caller, use_of<Request>())) {
       caller.note_refusal({"kafka_consume", Request::kApi.name});
       return call.answer(refusal(request, ErrorCode::kGroupAuthorizationFailed));
     }
+    GroupRights rights = consumer_rights(call.shared_caller(), use_of<Request>());
+    if (is_forbidden(request, rights))
+      return call.answer(refusal(request, ErrorCode::kGroupAuthorizationFailed));
     const bool linearizable = needs_newest_state(request);
-    visit(linearizable, [function, request = std::move(request), call](Coordinator* coordinator,
-                                                                       ErrorCode error) mutable {
+    visit(linearizable, [function, request = std::move(request), call, rights = std::move(rights)](
+                            Coordinator* coordinator, ErrorCode error) mutable {
       if (ends_with_connection(request) && call.abandoned()) return;
-      if (coordinator != nullptr)
-        return function(*coordinator, request, call, rights_of(call, kOnlyLooks<Request>));
+      if (coordinator != nullptr) return function(*coordinator, request, call, rights);
       // Clients ask each broker for its groups.
       if (std::is_same_v<Request, ListGroupsRequest> && error == ErrorCode::kNotCoordinator)
         error = ErrorCode::kNone;
@@ -167,7 +177,7 @@ void GroupService::add_routes(Dispatcher& dispatcher) {
       dispatcher, [](Coordinator& to, auto& request, const Call& call, MayRead may) {
         // A regular expression can match forbidden topics at each heartbeat. That is no refusal.
         const auto may_read = [caller = call.shared_caller()](const Topic& topic) {
-          return caller->may(Grant::kRead, topic.partitions.front().group);
+          return may_on_topic(*caller, Grant::kRead, topic);
         };
         to.heartbeat({std::move(request), call.client_id(), call.host(), may_read,
                       answer_to<ConsumerGroupHeartbeatResponse>(call)},

@@ -7,6 +7,7 @@
 #include <utility>
 #include <vector>
 
+#include "tools/listeners/kafka/rights.h"
 #include "tools/listeners/kafka/state/topic_options.h"
 #include "wire/access.h"
 
@@ -17,6 +18,7 @@ constexpr std::int8_t kTopicResource = 2, kBrokerResource = 4;
 constexpr std::int8_t kSetForTopic = 1, kSetForBroker = 4, kDefault = 5;
 /// Bounds the time and the memory of one request.
 constexpr std::size_t kItemsMax = 10'000;
+constexpr std::string_view kRightToCreate = "admin on all groups, or on this topic's name";
 /// Of one topic. Some vendors' brokers have many more options than Apache Kafka.
 constexpr std::size_t kChangesMax = 1000;
 
@@ -241,7 +243,7 @@ typename Request::Response alter(const Request& request, const AdminContext& con
         detail += " " + change->name.substr(0, 50) + "=" + change->value.value_or("").substr(0, 50);
     }
     const Caller::Act act{"kafka_configure_topic", detail, first_group(topic)};
-    require(context.caller, act, context.caller.may(Grant::kTrim, first_group(topic)), "trim");
+    require(context.caller, act, may_on_topic(context.caller, Grant::kTrim, topic), "trim");
     audited(context.caller, act, request.validate_only,
             [&] { context.admin.configure(topic, changes, replaces_all); });
   });
@@ -284,8 +286,7 @@ CreateTopicsResponse serve(const CreateTopicsRequest& request, const AdminContex
   std::vector<NewTopic> topics;
   std::vector<CreateTopicsResponse::Topic*> results;
   serve_each(request.topics, response.topics, [&](const auto& topic, auto& result) {
-    require(caller, act_of(topic.name), caller.may_on_all_groups(Grant::kAdmin),
-            "admin on all groups");
+    require(caller, act_of(topic.name), may_create_topic(caller, topic.name), kRightToCreate);
     if (!topic.assignments.empty()) throw no_assignments();
     NewTopic wanted{topic.name,
                     topic.num_partitions == -1 ? context.settings.partitions : topic.num_partitions,
@@ -331,8 +332,7 @@ CreatePartitionsResponse serve(const CreatePartitionsRequest& request,
     const Topic& topic = existing_topic(view, wanted.name);
     const std::string detail = topic.name + " to " + std::to_string(wanted.count);
     const Caller::Act act{"kafka_grow_topic", detail, first_group(topic)};
-    require(context.caller, act, context.caller.may_on_all_groups(Grant::kAdmin),
-            "admin on all groups");
+    require(context.caller, act, may_create_topic(context.caller, topic.name), kRightToCreate);
     if (wanted.assignments && !wanted.assignments->empty()) throw no_assignments();
     audited(context.caller, act, request.validate_only,
             [&] { context.admin.grow(topic, wanted.count); });
@@ -346,7 +346,7 @@ DeleteTopicsResponse serve(const DeleteTopicsRequest& request, const AdminContex
   serve_each(topics_of(request), response.topics, [&](const auto& wanted, auto& result) {
     const Topic& topic = topic_to_delete(view, wanted);
     const Caller::Act act{"kafka_delete_topic", topic.name, first_group(topic)};
-    require(context.caller, act, context.caller.may(Grant::kAdmin, first_group(topic)), "admin");
+    require(context.caller, act, may_on_topic(context.caller, Grant::kAdmin, topic), "admin");
     result.name = topic.name;
     result.topic_id = topic.id;
     audited(context.caller, act, /*only_checks=*/false, [&] { context.admin.remove(topic); });
@@ -371,7 +371,7 @@ DeleteRecordsResponse serve(const DeleteRecordsRequest& request, const AdminCont
     ErrorCode error = ErrorCode::kNone;
     try {
       const Caller::Act act{"kafka_delete_records", detail, first_group(*topic)};
-      require(context.caller, act, context.caller.may(Grant::kTrim, first_group(*topic)), "trim");
+      require(context.caller, act, may_on_topic(context.caller, Grant::kTrim, *topic), "trim");
       audited(context.caller, act, /*only_checks=*/false,
               [&] { starts = context.admin.delete_records(*topic, offsets); });
     } catch (const Refusal& refusal) {
@@ -398,7 +398,7 @@ DescribeConfigsResponse serve(const DescribeConfigsRequest& request, const Admin
     if (resource.resource_type == kTopicResource) {
       const Topic& topic = existing_topic(view, resource.resource_name);
       require(context.caller, {"kafka_describe_topic", topic.name, first_group(topic)},
-              context.caller.may(Grant::kAnyRight, first_group(topic)), "read");
+              may_on_topic(context.caller, Grant::kAnyRight, topic), "read");
       result.configs = topic_configs(topic.options, context);
     } else if (resource.resource_type != kBrokerResource) {
       throw Refusal(ErrorCode::kInvalidRequest, "only topics and brokers have options");

@@ -1,6 +1,6 @@
 // The admin requests about topics: their rights, their lines in the audit log, and their answers.
 //
-//   create, grow                    `admin` on all groups, as for `sluice group create`
+//   create, grow                    `admin` on all groups, or on the topic's name
 //   delete                          `admin` on the topic
 //   change options, delete records  `trim` on the topic
 //   describe options                any right on the topic

@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "tools/listeners/kafka/data/operations.h"
+#include "tools/listeners/kafka/rights.h"
 
 namespace sluice::kafka {
 namespace {
@@ -27,7 +28,7 @@ bool has_broker(const std::vector<MetadataResponse::Broker>& brokers, NodeId nod
 }
 
 bool may_describe(const Call& call, const Topic& topic) {
-  return call.caller().may(Grant::kAnyRight, topic.partitions.front().group);
+  return may_on_topic(call.caller(), Grant::kAnyRight, topic);
 }
 
 }  // namespace
@@ -126,7 +127,7 @@ void Directory::create_missing(const InquiryPtr& inquiry) {
     const Caller::Act act{"kafka_create_topic", name};
     if (!inquiry->creates) {
       error = ErrorCode::kUnknownTopicOrPartition;
-    } else if (!caller.may_on_all_groups(Grant::kAdmin)) {
+    } else if (!may_create_topic(caller, name)) {
       caller.note_refusal(act);
       error = ErrorCode::kTopicAuthorizationFailed;
     } else if (inquiry->creations < kCreationsMax && caller.begin_change(act)) {
@@ -237,8 +238,7 @@ MetadataResponse::Topic Directory::describe(const Topic& topic, const Inquiry& i
   }
   result.topic_id = topic.id;
   if (inquiry.wants_topic_operations)
-    result.topic_authorized_operations =
-        topic_operations(call.caller(), topic.partitions.front().group);
+    result.topic_authorized_operations = topic_operations(call.caller(), topic);
   for (const Partition& partition : topic.partitions) {
     const auto index = static_cast<std::int32_t>(result.partitions.size());
     auto& entry = result.partitions.emplace_back(ErrorCode::kLeaderNotAvailable, index);

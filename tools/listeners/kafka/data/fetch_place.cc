@@ -1,6 +1,7 @@
 #include "tools/listeners/kafka/data/fetch_place.h"
 
 #include "tools/listeners/kafka/data/partitions.h"
+#include "tools/listeners/kafka/rights.h"
 
 namespace sluice::kafka {
 
@@ -11,7 +12,7 @@ FetchPlace place_of(const FetchRequest& request, const Caller& caller, const Vie
   bool is_all_here = true;
   for (const FetchRequest::Topic& asked : request.topics) {
     const Topic* const topic = topic_by_key(*view, asked.name);
-    if (topic == nullptr || !caller.may(Grant::kRead, topic->partitions.front().group)) return {};
+    if (topic == nullptr || !may_on_topic(caller, Grant::kRead, *topic)) return {};
     place.ends.reserve(place.ends.size() + asked.partitions.size());
     for (const FetchRequest::Partition& wanted : asked.partitions) {
       const Partition* const partition = topic->find(wanted.index);

@@ -4,6 +4,7 @@
 #include <cstdint>
 
 #include "engine/listener/caller.h"
+#include "tools/listeners/kafka/rights.h"
 
 namespace sluice::kafka {
 
@@ -17,22 +18,22 @@ inline constexpr std::int32_t kRead = 1 << 3, kWrite = 1 << 4, kCreate = 1 << 5,
 [[nodiscard]] inline std::int32_t cluster_operations(const Caller& caller) {
   using namespace operation;
   std::int32_t bits = kDescribeConfigs;
-  if (caller.may_on_some_group(Grant::kAppend)) bits |= kIdempotentWrite;
+  if (may_on_some_topic(caller, Grant::kAppend)) bits |= kIdempotentWrite;
   if (caller.may_on_all_groups(Grant::kStatus)) bits |= kDescribe;
   if (caller.may_on_all_groups(Grant::kAdmin))
     bits |= kCreate | kAlter | kClusterAction | kAlterConfigs;
   return bits;
 }
 
-/// `first`: the group of the topic's first partition.
-[[nodiscard]] inline std::int32_t topic_operations(const Caller& caller, GroupId first) {
+[[nodiscard]] inline std::int32_t topic_operations(const Caller& caller, const Topic& topic) {
   using namespace operation;
-  std::int32_t bits = caller.may(Grant::kAnyRight, first) ? kDescribe | kDescribeConfigs : 0;
-  if (caller.may(Grant::kRead, first)) bits |= kRead;
-  if (caller.may(Grant::kAppend, first)) bits |= kWrite;
-  if (caller.may(Grant::kTrim, first)) bits |= kAlterConfigs;
-  if (caller.may(Grant::kAdmin, first)) bits |= kDelete;
-  if (caller.may_on_all_groups(Grant::kAdmin)) bits |= kCreate | kAlter;
+  std::int32_t bits =
+      may_on_topic(caller, Grant::kAnyRight, topic) ? kDescribe | kDescribeConfigs : 0;
+  if (may_on_topic(caller, Grant::kRead, topic)) bits |= kRead;
+  if (may_on_topic(caller, Grant::kAppend, topic)) bits |= kWrite;
+  if (may_on_topic(caller, Grant::kTrim, topic)) bits |= kAlterConfigs;
+  if (may_on_topic(caller, Grant::kAdmin, topic)) bits |= kDelete;
+  if (may_create_topic(caller, topic.name)) bits |= kCreate | kAlter;
   return bits;
 }
 

@@ -9,6 +9,7 @@
 #include "tools/listeners/kafka/call.h"
 #include "tools/listeners/kafka/data/logs.h"
 #include "tools/listeners/kafka/protocol/topic_key.h"
+#include "tools/listeners/kafka/rights.h"
 #include "tools/listeners/kafka/state/offset_numbers.h"
 
 namespace sluice::kafka {
@@ -53,7 +54,7 @@ class RequestedTopic {
     error_ = topic_ != nullptr ? ErrorCode::kNone
              : id_in(key)      ? ErrorCode::kUnknownTopicId
                                : ErrorCode::kUnknownTopicOrPartition;
-    if (topic_ == nullptr || call.caller().may(rights, topic_->partitions.front().group)) return;
+    if (topic_ == nullptr || may_on_topic(call.caller(), rights, *topic_)) return;
     call.caller().note_refusal({act, topic_->name, topic_->partitions.front().group});
     error_ = ErrorCode::kTopicAuthorizationFailed;
   }

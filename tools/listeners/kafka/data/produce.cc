@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "tools/listeners/kafka/data/partitions.h"
+#include "tools/listeners/kafka/rights.h"
 #include "tools/listeners/kafka/state/offset_numbers.h"
 
 namespace sluice::kafka {
@@ -51,11 +52,12 @@ struct Production {
   }
 };
 
-BatchRefusal check_request(const ProduceRequest& request) {
+BatchRefusal check_request(const ProduceRequest& request, const Caller& caller) {
   if (request.acks < -1 || request.acks > 1)
     return {ErrorCode::kInvalidRequiredAcks, "acks must be 0, 1 or all"};
   if (request.transactional_id)
-    return {ErrorCode::kTransactionalIdAuthorizationFailed, "Sluice does not support transactions"};
+    return {ErrorCode::kTransactionalIdAuthorizationFailed,
+            refuse_transactional_id(caller, *request.transactional_id)};
   return {};
 }
 
@@ -146,7 +148,7 @@ std::optional<std::size_t> shard_of(const ProduceRequest& request, const View* v
 void produce(ProduceRequest request, const Call& call, const View* view, const Logs& logs,
              BatchChecker& checker, Appender& appender) {
   const auto production = std::make_shared<Production>(call, request.acks != 0);
-  const BatchRefusal of_request = check_request(request);
+  const BatchRefusal of_request = check_request(request, call.caller());
   production->response.topics.reserve(request.topics.size());  // callbacks point into it
   for (ProduceRequest::Topic& asked : request.topics) {
     const RequestedTopic topic(view, asked.name, call, Grant::kAppend, "kafka_produce");

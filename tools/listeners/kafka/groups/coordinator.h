@@ -5,7 +5,8 @@
 // (ConsumerGroup). An empty group takes the protocol of its next member, and keeps its offsets.
 //
 // Rights: a user needs `read` on a topic to commit or fetch its offsets. To join, describe, change
-// or delete a group, the user needs `read` on all topics of which the group has offsets.
+// or delete a group, the user needs a right on its name, or else `read` on all topics of which the
+// group has offsets (GroupRights).
 #pragma once
 
 #include <cstddef>
@@ -19,6 +20,7 @@
 #include <vector>
 
 #include "tools/listeners/kafka/groups/consumer_group.h"
+#include "tools/listeners/kafka/groups/group_rights.h"
 #include "tools/listeners/kafka/groups/membership.h"
 #include "tools/listeners/kafka/groups/old_members.h"
 #include "tools/listeners/kafka/protocol/groups_generated.h"
@@ -44,8 +46,7 @@ class Coordinator {
     [[nodiscard]] virtual std::uint64_t random() = 0;
   };
 
-  /// Returns true if the sender of a request may read a topic.
-  using MayRead = std::function<bool(const Topic&)>;
+  using MayRead = GroupRights;
 
   /// `state` has all entries of earlier terms. It and `host` outlive the coordinator.
   /// `consumer_session_ms` is the session of each member under KIP-848.

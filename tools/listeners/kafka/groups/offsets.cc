@@ -104,6 +104,8 @@ OffsetFetchResponse Coordinator::fetch(const OffsetFetchRequest& request,
 
 OffsetFetchResponse::Group Coordinator::fetch_group(const OffsetFetchRequest::Group& request,
                                                     const MayRead& may_read) const {
+  if (may_read.on_group(request.group_id) == GroupRights::OnGroup::kNone)
+    return {request.group_id, {}, ErrorCode::kGroupAuthorizationFailed};
   if (request.member_epoch > 0 && is_consumer_group(request.group_id)) {
     const StoredMember* const member =
         state_.members_of(request.group_id).find(request.member_id.value_or(""));

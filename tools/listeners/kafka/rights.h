@@ -1,0 +1,42 @@
+// What a user may do with topics and transactional ids (ACCESS.md). A right comes from a grant on
+// groups, or from one on a name. control/consumer_rights.h has the consumer groups.
+#pragma once
+
+#include <cstdint>
+#include <string_view>
+
+#include "engine/listener/caller.h"
+#include "tools/listeners/kafka/state/view.h"
+
+namespace sluice::kafka {
+
+/// One of `rights` is enough.
+[[nodiscard]] inline bool may_on_topic(const Caller& caller, std::uint32_t rights,
+                                       const Topic& topic) {
+  return caller.may(rights, topic.partitions.front().group) ||
+         caller.may_on_name(rights, NameKind::kTopic, topic.name);
+}
+
+[[nodiscard]] inline bool may_on_some_topic(const Caller& caller, std::uint32_t rights) {
+  return caller.may_on_some_group(rights) || caller.may_on_some_name(rights, NameKind::kTopic);
+}
+
+/// Returns true if the user may create this topic, and add partitions to it.
+[[nodiscard]] inline bool may_create_topic(const Caller& caller, std::string_view name) {
+  return caller.may_on_all_groups(Grant::kAdmin) ||
+         caller.may_on_name(Grant::kAdmin, NameKind::kTopic, name);
+}
+
+/// Checks the right on a transactional id, and notes a refusal. Returns why the request is refused:
+/// nobody can use transactions yet.
+[[nodiscard]] inline const char* refuse_transactional_id(const Caller& caller,
+                                                         std::string_view id) {
+  if (caller.may_on_all_groups(Grant::kAdmin) ||
+      caller.may_on_name(Grant::kAppend, NameKind::kTransactionalId, id))
+    return "Sluice does not support transactions: remove transactional.id";
+  caller.note_refusal({"kafka_transaction", id});
+  return "Sluice does not support transactions: remove transactional.id. The user also lacks the "
+         "right append on this id";
+}
+
+}  // namespace sluice::kafka
