@@ -28,7 +28,12 @@ class KafkaCase(ProcessTest):
             cluster.start()
             for node in cluster.nodes.values():
                 self.wait_for_brokers(node, size)
+                self.wait_until_upgraded(node)
         return cluster
+
+    def wait_until_upgraded(self, node):
+        """A listener can serve a moment before its new cluster has activated the features."""
+        wait_until(lambda: "kafka_upgraded" in node.log(), f"the listener of node {node.id} knows the features", 60)
 
     @property
     def bootstrap(self):

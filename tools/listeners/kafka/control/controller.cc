@@ -182,7 +182,11 @@ class NodeController final : public Controller, private LocalStore::Observer {
     for (const auto& [name, topic] : state.view().topics) {
       for (const Partition& partition : topic->partitions) groups.push_back(partition.group);
     }
+    const std::shared_ptr<const View> before = view();
     set_view(std::make_shared<const View>(state.view()));
+    if (state.view().format >= 2 && (before == nullptr || before->format < 2))
+      tell(Notice::Level::kInfo, "kafka_upgraded",
+           "the cluster allows the new format of topics, KIP-848 and the options of times");
     if (groups == claimed_) return;
     claimed_ = std::move(groups);
     options_.host->claim({.groups = claimed_});
