@@ -53,7 +53,7 @@ class NamedRightsTest(AccessCase):
         wait_until(lambda: billing.find("billing-store", -1)[0] == 0, "the partition has a leader")
         self.kcat("-P", "-t", "billing-store", "-p", 0, *self.sasl("SCRAM-SHA-512"), "-X", "sasl.username=billing",
                   "-X", "enable.idempotence=true", stdin=b"one\n")
-        self.assertEqual([value for _, value in records(billing.fetch("billing-store", 0))], [b"one"])
+        self.assertEqual([value for _, value in records(billing.fetch("billing-store", 0, wait_ms=20_000))], [b"one"])
         for topic, error in ("billing-store", 0), ("orders", TOPIC_FORBIDDEN):
             changed = admin.alter_configs([ConfigResource("TOPIC", topic, {"retention.ms": "86400000"})])
             self.assertEqual(changed.resources[0][0], error)
