@@ -101,7 +101,7 @@ class KafkaConsumerGroup : public testing::Test, private Coordinator::Host {
     wait(0);
     return error;
   }
-  OffsetFetchResponse::Group fetch(std::optional<std::string> id, std::int32_t epoch) const {
+  OffsetFetchResponse::Group fetch(std::optional<std::string> id, std::int32_t epoch) {
     return coordinator->fetch({.groups = {{"g", std::move(id), epoch}}}, may_read).groups.at(0);
   }
   ConsumerGroupDescribeResponse::Group describe() const {
@@ -126,6 +126,7 @@ class KafkaConsumerGroup : public testing::Test, private Coordinator::Host {
     return topic.name != forbidden;
   };
   std::size_t command_count = 0;
+  bool upgraded = false;
 
  private:
   void propose(const Command& command, std::function<void(ErrorCode)> done) override {
@@ -133,6 +134,7 @@ class KafkaConsumerGroup : public testing::Test, private Coordinator::Host {
   }
   std::int64_t now_ms() const override { return now_ms_; }
   std::uint64_t random() override { return ++random_; }
+  bool is_upgraded() const override { return upgraded; }
 
   Term term_{};
   std::int64_t now_ms_ = 1;
@@ -321,18 +323,27 @@ TEST_F(KafkaConsumerGroup, AdminRequestsSeeTheMembers) {
   EXPECT_EQ(listed(), "");
 }
 
-TEST_F(KafkaConsumerGroup, AfterARestoreAMemberCommitsNothingUntilItHasJoinedAgain) {
+TEST_F(KafkaConsumerGroup, AfterARestoreAMemberCommitsNothingUntilItHasFetchedItsOffsets) {
   EXPECT_EQ(send(join("a")).error_code, kNone);
   EXPECT_EQ(commit("a", 1, 1), kNone);
   store(command::Adopt{"restored", 9});
   fail_over();
-  EXPECT_EQ(beat("a", 1).error_code, kUnsupportedVersion) << "the state has format 1";
+  EXPECT_EQ(beat("a", 1).error_code, kCoordinatorLoadInProgress) << "the state has format 1";
+  EXPECT_EQ(send(join("b")).error_code, kUnsupportedVersion);
+  upgraded = true;
+  EXPECT_EQ(send(join("b")).error_code, kCoordinatorLoadInProgress);
   announce();
   EXPECT_EQ(commit("a", 1), kUnknownMemberId);
   EXPECT_EQ(beat("a", 1).error_code, kUnknownMemberId);
   EXPECT_EQ(commit("a", -1), kUnknownMemberId) << "Java's client has dropped its epoch";
   EXPECT_EQ(text(send(join("a"))), "2 t0 t1");
+  EXPECT_EQ(commit("a", 2), kStaleMemberEpoch) << "Java's client gives it the new epoch";
+  EXPECT_EQ(commit("a", 2, 1), kNone) << "this one moves nothing forward";
+  EXPECT_EQ(fetch({}, -1).error_code, kNone);
+  EXPECT_EQ(commit("a", 2), kStaleMemberEpoch) << "an admin has fetched";
+  EXPECT_EQ(fetch("a", 2).error_code, kNone);
   EXPECT_EQ(commit("a", 1), kStaleMemberEpoch);
+  EXPECT_EQ(commit("a", 2), kNone);
   EXPECT_EQ(beat("a", ConsumerGroup::kLeaves).error_code, kNone);
   EXPECT_EQ(commit("", -1), kNone);
 }

@@ -39,7 +39,8 @@ class NodeController final : public Controller, private LocalStore::Observer {
         may_lose_entries_(config.fsync.kind != FsyncPolicy::Kind::kAlways ||
                           config.accept_data_loss),
         options_(std::move(options)),
-        groups_(engine.node(), store_, static_cast<std::int32_t>(options_.session_timeout_ms)),
+        groups_(engine.node(), store_, static_cast<std::int32_t>(options_.session_timeout_ms),
+                [this] { return allowed_format() >= 2; }),
         topics_(store_, *options_.host,
                 {.node = engine.node(),
                  .partitions = static_cast<std::int32_t>(options_.default_partitions),

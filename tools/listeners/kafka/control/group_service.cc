@@ -85,10 +85,12 @@ Answer<typename Request::Response> audited_answer(const Request& request, const 
 
 }  // namespace
 
-GroupService::GroupService(NodeId node, LocalStore& store, std::int32_t consumer_session_ms)
+GroupService::GroupService(NodeId node, LocalStore& store, std::int32_t consumer_session_ms,
+                           std::function<bool()> is_upgraded)
     : node_(node),
       store_(store),
       consumer_session_ms_(consumer_session_ms),
+      is_upgraded_(std::move(is_upgraded)),
       timer_([this](const std::stop_token& stop) { run_timer(stop); }) {}
 
 // --- requests ------------------------------------------------------------------------------------

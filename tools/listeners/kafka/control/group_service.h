@@ -20,7 +20,8 @@ namespace sluice::kafka {
 class GroupService final : private Coordinator::Host {
  public:
   /// `store` outlives the service.
-  GroupService(NodeId node, LocalStore& store, std::int32_t consumer_session_ms);
+  GroupService(NodeId node, LocalStore& store, std::int32_t consumer_session_ms,
+               std::function<bool()> is_upgraded);
 
   void add_routes(Dispatcher& dispatcher);
   /// Call it before LocalStore::stop(), and destroy the service after that.
@@ -43,10 +44,12 @@ class GroupService final : private Coordinator::Host {
   void propose(const Command& command, std::function<void(ErrorCode)> done) override;
   [[nodiscard]] std::int64_t now_ms() const override;
   [[nodiscard]] std::uint64_t random() override;
+  [[nodiscard]] bool is_upgraded() const override { return is_upgraded_(); }
 
   const NodeId node_;
   LocalStore& store_;
   const std::int32_t consumer_session_ms_;
+  const std::function<bool()> is_upgraded_;
 
   // Of the machine's thread.
   std::optional<Coordinator> coordinator_;

@@ -91,6 +91,9 @@ void Coordinator::heartbeat(ConsumerGroup::Heartbeat heartbeat, bool asks_for_id
     heartbeat.answer({.error_code = error, .error_message = std::move(why)});
   };
   const bool joins = request.member_epoch == ConsumerGroup::kJoins;
+  // Error 35 would end the client. The state gets format 2 soon after an upgrade or a restore.
+  if (state_.view().format < 2 && (!joins || host_.is_upgraded()))
+    return refuse(ErrorCode::kCoordinatorLoadInProgress);
   if (asks_for_id && joins && request.member_id.empty())
     request.member_id = std::to_string(host_.random()) + "-" + std::to_string(host_.random());
   if (const auto checked = check_heartbeat(request, state_.view(), may_read);
@@ -102,9 +105,9 @@ void Coordinator::heartbeat(ConsumerGroup::Heartbeat heartbeat, bool asks_for_id
   if ((joins || !is_member) && !may_use(request.group_id, may_read))
     return refuse(ErrorCode::kGroupAuthorizationFailed);
   // Clients choose their ids, so any unknown member may be from the cluster before a restore.
-  if (request.member_epoch <= 0) {
+  if (request.member_epoch < 0) {
     old_members_.remove(request.group_id, request.member_id);
-  } else if (!is_member) {
+  } else if (!joins && !is_member) {
     old_members_.add(request.group_id, request.member_id, host_.now_ms());
   }
   if (!joins && !consumer_groups_.contains(request.group_id))

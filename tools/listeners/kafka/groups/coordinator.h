@@ -44,6 +44,8 @@ class Coordinator {
     virtual void propose(const Command& command, std::function<void(ErrorCode)> done) = 0;
     [[nodiscard]] virtual std::int64_t now_ms() const = 0;
     [[nodiscard]] virtual std::uint64_t random() = 0;
+    /// Returns true if the cluster allows format 2 of the state, which may not have it yet.
+    [[nodiscard]] virtual bool is_upgraded() const { return false; }
   };
 
   using MayRead = GroupRights;
@@ -80,7 +82,7 @@ class Coordinator {
   void commit(const OffsetCommitRequest& request, const MayRead& may_read,
               Answer<OffsetCommitResponse> answer);
   [[nodiscard]] OffsetFetchResponse fetch(const OffsetFetchRequest& request,
-                                          const MayRead& may_read) const;
+                                          const MayRead& may_read);
   void delete_offsets(const OffsetDeleteRequest& request, const MayRead& may_read,
                       Answer<OffsetDeleteResponse> answer);
 
@@ -117,7 +119,7 @@ class Coordinator {
   /// Does what a change of the members asks for. It may erase the group.
   void settle(Groups::iterator group);
   [[nodiscard]] OffsetFetchResponse::Group fetch_group(const OffsetFetchRequest::Group& request,
-                                                       const MayRead& may_read) const;
+                                                       const MayRead& may_read);
 
   // Groups under KIP-848.
   ConsumerGroups::iterator open_consumer_group(const std::string& name);

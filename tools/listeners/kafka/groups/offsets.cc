@@ -39,11 +39,15 @@ ErrorCode Coordinator::admit_commit(const OffsetCommitRequest& request) {
   if (request.generation_id < 0 && old_members_.awaits_any(request.group_id, host_.now_ms()) &&
       moves_forward(request))
     return ErrorCode::kUnknownMemberId;
-  // The state checks the member's epoch.
-  if (const StoredMembers& stored = state_.members_of(request.group_id); !stored.members.empty())
-    return request.generation_id >= 0 && stored.find(request.member_id) != nullptr
-               ? ErrorCode::kNone
-               : ErrorCode::kUnknownMemberId;
+  if (const StoredMembers& stored = state_.members_of(request.group_id); !stored.members.empty()) {
+    if (request.generation_id < 0 || stored.find(request.member_id) == nullptr)
+      return ErrorCode::kUnknownMemberId;
+    const bool may_skip =
+        old_members_.awaits(request.group_id, request.member_id, host_.now_ms()) &&
+        moves_forward(request);
+    return may_skip ? ErrorCode::kStaleMemberEpoch
+                    : ErrorCode::kNone;  // the state checks the epoch
+  }
   const auto group = groups_.find(request.group_id);
   if (group != groups_.end()) return group->second.members.admit_commit(request, host_.now_ms());
   // Without a generation, a consumer chooses its partitions itself.
@@ -90,8 +94,7 @@ void Coordinator::commit(const OffsetCommitRequest& request, const MayRead& may_
   });
 }
 
-OffsetFetchResponse Coordinator::fetch(const OffsetFetchRequest& request,
-                                       const MayRead& may_read) const {
+OffsetFetchResponse Coordinator::fetch(const OffsetFetchRequest& request, const MayRead& may_read) {
   OffsetFetchResponse response;
   if (request.groups.empty())  // before version 8
     response.topics = fetch_group({request.group_id, {}, -1, request.topics}, may_read).topics;
@@ -103,7 +106,7 @@ OffsetFetchResponse Coordinator::fetch(const OffsetFetchRequest& request,
 }
 
 OffsetFetchResponse::Group Coordinator::fetch_group(const OffsetFetchRequest::Group& request,
-                                                    const MayRead& may_read) const {
+                                                    const MayRead& may_read) {
   if (may_read.on_group(request.group_id) == GroupRights::OnGroup::kNone)
     return {request.group_id, {}, ErrorCode::kGroupAuthorizationFailed};
   if (request.member_epoch > 0 && is_consumer_group(request.group_id)) {
@@ -112,6 +115,7 @@ OffsetFetchResponse::Group Coordinator::fetch_group(const OffsetFetchRequest::Gr
     if (member == nullptr) return {request.group_id, {}, ErrorCode::kUnknownMemberId};
     if (member->epoch != request.member_epoch)
       return {request.group_id, {}, ErrorCode::kStaleMemberEpoch};
+    old_members_.remove(request.group_id, member->id);
   }
   static const StoredGroup kNoGroup;
   const StoredGroup* const stored = state_.find_group(request.group_id);

@@ -38,12 +38,21 @@ class OldMembers {
     if (found->second.empty()) groups_.erase(found);
   }
 
-  /// Under KIP-848, a consumer joins again with its old id.
+  /// Under KIP-848, a consumer joins again with its old id. Java's client does so in the
+  /// background, and gives a late commit the new epoch. So it counts until it has fetched offsets.
   void remove(std::string_view group, std::string_view member_id) {
     const auto found = groups_.find(group);
     if (found == groups_.end()) return;
     count_ -= found->second.erase(std::hash<std::string_view>()(member_id));
     if (found->second.empty()) groups_.erase(found);
+  }
+
+  [[nodiscard]] bool awaits(std::string_view group, std::string_view member_id,
+                            std::int64_t now_ms) const {
+    const auto found = groups_.find(group);
+    if (found == groups_.end()) return false;
+    const auto end = found->second.find(std::hash<std::string_view>()(member_id));
+    return end != found->second.end() && end->second > now_ms;
   }
 
   [[nodiscard]] bool awaits_any(std::string_view group, std::int64_t now_ms) const {
