@@ -198,6 +198,11 @@ void Session::write_record(std::span<const std::byte> bytes) {
   if (!problem_.empty()) return;
   if (++records_ % kRecordsPerKey == 0 && !is_tls_1_2())
     SSL_key_update(ssl_, SSL_KEY_UPDATE_NOT_REQUESTED);
+  if (records_ > 2 * kRecordsPerKey && is_tls_1_2()) {
+    ended_ = true;
+    problem_ = "its key is used up, and TLS 1.2 cannot change it";
+    return;
+  }
   std::size_t written = 0;
   if (SSL_write_ex(ssl_, bytes.data(), bytes.size(), &written) == 1) return;
   ended_ = true;

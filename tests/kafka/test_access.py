@@ -84,7 +84,8 @@ class AccessCase(KafkaCase, SecureCase):
     def python_options(self, mechanism):
         return {"bootstrap_servers": self.bootstrap, "api_version": (2, 1), "security_protocol": "SASL_SSL",
                 "ssl_cafile": self.authority, "sasl_mechanism": mechanism, "sasl_plain_username": "anna",
-                "sasl_plain_password": PASSWORD}
+                "sasl_plain_password": PASSWORD,
+                "api_version_auto_timeout_ms": seconds(30_000)}  # by default, TLS and the login get 2 s
 
 
 class AccessTest(AccessCase):

@@ -161,6 +161,9 @@ class NamedRightsTest(AccessCase):
         self.sluice("restore", f"{self.directory}/backup", *own, check=0)
         node.start()
         self.assertEqual(json.loads(self.admin("user", "list", "app", "--json"))["users"], users)
+        self.admin("user", "grant", "app", "--rights", "read", "--on", "all")
+        self.assertIn("keeps this right on the topics in its groups",
+                      self.admin("user", "revoke", "app", "--rights", "read", "--on-topics", "wages"))
 
 
 if __name__ == "__main__":

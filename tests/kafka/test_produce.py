@@ -33,11 +33,12 @@ class ProduceTest(KafkaCase):
     def test_kafka_python_reads_what_it_wrote(self):
         self.kafka_cluster(size=1)
         self.create_topic("t", 3)
-        producer = KafkaProducer(bootstrap_servers=self.bootstrap, acks="all", compression_type="snappy")
+        producer = KafkaProducer(bootstrap_servers=self.bootstrap, acks="all", compression_type="snappy",
+                                 api_version_auto_timeout_ms=seconds(30_000))
         self.addCleanup(producer.close, 0)
         sent = [producer.send("t", b"%d" % i, b"key", [("h", b"1")], i % 3, 5000 + i) for i in range(300)]
         places = [future.get(seconds(30)) for future in sent]
-        consumer = KafkaConsumer(bootstrap_servers=self.bootstrap, auto_offset_reset="earliest",
+        consumer = KafkaConsumer(bootstrap_servers=self.bootstrap, auto_offset_reset="earliest", api_version_auto_timeout_ms=seconds(30_000),
                                  consumer_timeout_ms=seconds(30_000))
         self.addCleanup(consumer.close)
         consumer.assign([TopicPartition("t", partition) for partition in range(3)])

@@ -237,6 +237,11 @@ TEST_F(SpreadTest, ForAClaimedGroupABlockedDiskOnlyPausesTheWait) {
   EXPECT_EQ(pass(3, 1), 1u);
 }
 
+TEST_F(SpreadTest, ForAClaimedGroupItAsksAgainWithinHalfAMinute) {
+  node_.groups().claims().set(kSelf, {1, 2});
+  EXPECT_EQ(pass(29, 1), 2u);
+}
+
 TEST_F(SpreadTest, ItRespectsAnOperatorForLong) {
   leadership_.on_given_away(node_.group());
   EXPECT_EQ(pass(Leadership::kCalmSecondsMax - 1, 1), 0u);

@@ -178,6 +178,20 @@ void warn_of_groups(const client::AccessOptions& change, const client::AccessOut
              change.user);
 }
 
+/// A name takes nothing from a right on numbered groups.
+void warn_of_kept(const client::AccessOptions& change, const client::AccessOutcome& outcome) {
+  const auto user =
+      std::ranges::find(outcome.users, change.user, &client::AccessOutcome::User::name);
+  if (change.change != AccessChangeKind::kRevoke || user == outcome.users.end()) return;
+  const access::Rights rights{{}, user->grants};
+  const auto keeps = [&](const NameGrant& grant) {
+    return grant.kind == NameKind::kTopic && rights.on_some(grant.rights);
+  };
+  if (std::ranges::none_of(change.name_grants, keeps)) return;
+  fmt::print(stderr, "{} keeps this right on the topics in its groups of --on: revoke those too\n",
+             change.user);
+}
+
 /// Only a new password can give them the verifier.
 void warn_of_old_passwords(const std::string& name, const client::AccessOutcome& outcome) {
   std::vector<std::string_view> names;
@@ -276,6 +290,7 @@ class UserCommand : public Command {
     show(outcome);
     warn_of_anonymous(change, outcome);
     warn_of_groups(change, outcome);
+    warn_of_kept(change, outcome);
     if (!json_ && (action->kind == AccessChangeKind::kNone || !change.password.empty()))
       warn_of_old_passwords(name_, outcome);
     return kExitOk;

@@ -115,7 +115,10 @@ void Leadership::spread(std::uint64_t now_ns, bool disk_blocked) {
     groups_.mark_dirty(group);
     // In vain, perhaps: the leader stops taking entries while it waits for this node.
     watches_[at].calm_s = 0;
-    watches_[at].calm_s_min = std::min(2 * watches_[at].calm_s_min, kCalmSecondsMax);
+    std::uint32_t& wait_s = watches_[at].calm_s_min;
+    // Claimed groups ask together, so one short stall can make the leaders refuse many of them.
+    const bool retries_soon = is_claimed && wait_s == kCalmSecondsMin;
+    wait_s = std::min(retries_soon ? wait_s + wait_s / 4 : 2 * wait_s, kCalmSecondsMax);
   }
 }
 
