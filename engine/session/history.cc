@@ -58,8 +58,8 @@ bool is_lost(const EntryId& id, const Probe& found) {
   return other.term != id.term || (has_times && other.time_ns != id.time_ns);
 }
 
-/// engine/group/remembered.cc writes these bytes: perhaps the members (versions 3 to 6), and then
-/// perhaps the producers (version 2). Each part begins with a zero and its version.
+/// engine/group/remembered.cc writes these bytes: perhaps the members (versions 3 to 7), and then
+/// perhaps the producers (version 2 or 102). Each part begins with a zero and its version.
 std::optional<Index> last_deleted_data(std::span<const std::byte> remembered) {
   std::array<std::uint64_t, 3> head{};
   const auto has_part = [&](std::uint64_t oldest, std::uint64_t newest) {
@@ -67,14 +67,15 @@ std::optional<Index> last_deleted_data(std::span<const std::byte> remembered) {
     std::memcpy(head.data(), remembered.data(), sizeof head);
     return head[0] == 0 && head[1] >= oldest && head[1] <= newest;
   };
-  if (has_part(3, 6)) {
+  if (has_part(3, 7)) {
     const auto padded = [](std::uint64_t size_bytes) { return (size_bytes + 7) / 8 * 8; };
-    const std::uint64_t header_bytes = head[1] == 3 ? 32 : head[1] == 6 ? 56 : 48;
+    constexpr std::array<std::uint64_t, 5> kHeaderBytes{32, 48, 48, 56, 72};
+    const std::uint64_t header_bytes = kHeaderBytes[head[1] - 3];
     const std::uint64_t size_bytes =
         header_bytes + padded(head[2] & 0xFFFF'FFFF) + padded(head[2] >> 32);
     remembered = remembered.subspan(std::min<std::uint64_t>(size_bytes, remembered.size()));
   }
-  return has_part(2, 2) ? std::optional(Index(head[2])) : std::nullopt;
+  return has_part(2, 2) || has_part(102, 102) ? std::optional(Index(head[2])) : std::nullopt;
 }
 
 bool ForkSearch::is_new(const EntryId& entry) const {

@@ -78,6 +78,7 @@ TEST(HistoryTest, TheLastDeletedDataIsReadAsNodesWriteIt) {
        {group::Membership{},
         {.retention = {1, 2}},
         {.has_state = true, .machine_version = 2},
+        {.without_data = 5},
         {.configuration = raft::Configuration{.voters = {NodeId(1), NodeId(2)}},
          .has_state = true}}) {
     const auto start = [&](std::uint64_t data_end) {
@@ -89,6 +90,22 @@ TEST(HistoryTest, TheLastDeletedDataIsReadAsNodesWriteIt) {
     for (auto cut = start(4); !cut.empty(); cut.pop_back()) {
       EXPECT_EQ(last_deleted_data(cut).value_or(Index(4)), Index(4));
     }
+  }
+}
+
+TEST(HistoryTest, TheLastDeletedDataIsReadBesideIdempotentProducers) {
+  group::ProducerTable producers(8);
+  producers.add({.producer = {ProducerId(1), ProducerEpoch(1)},
+                 .kind = BatchKind::kEpoch,
+                 .first_sequence = kIdempotentSequence,
+                 .first_index = Index(2),
+                 .term = Term(1),
+                 .count = 1},
+                Index(2));
+  for (const group::Membership& members : {group::Membership{}, {.without_data = 5}}) {
+    const auto start = group::encode_remembered(members, producers, Index(10), {Index(4), Term(1)},
+                                                65'536, /*with_times=*/true);
+    EXPECT_EQ(last_deleted_data(start), Index(4));
   }
 }
 
