@@ -40,7 +40,7 @@ ProducerCheckpointWriter::ProducerCheckpointWriter() : file_(sizeof(CheckpointHe
 void ProducerCheckpointWriter::add(GroupId group, Index index, Term term,
                                    const ProducerTable& table) {
   const auto bytes =
-      table.encode_below(index.next(), {}, kCheckpointTableBytesMax, /*with_times=*/true);
+      table.encode_below(index.next(), {}, kCheckpointTableBytesMax, table.has_idempotent());
   const CheckpointGroup head{index.value(), term.value(), group.value(),
                              static_cast<std::uint32_t>(bytes.size())};
   file_.resize(file_.size() + sizeof head);

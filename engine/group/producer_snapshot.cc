@@ -137,7 +137,6 @@ std::vector<std::vector<std::byte>> ProducerTable::encode_parts_below(Index firs
                                                                       std::size_t bytes_max,
                                                                       bool with_times) const {
   SLUICE_CHECK(part_bytes_max >= kSnapshotBytesLeast && bytes_max >= part_bytes_max);
-  with_times &= has_idempotent();
   const std::size_t time_bytes = with_times ? sizeof(std::uint64_t) : 0;
   const std::size_t life_bytes = sizeof(EncodedMember) + time_bytes;
   const Selection selection = select_below(first, life_bytes, sizeof(EncodedRange),

@@ -148,6 +148,9 @@ std::optional<Producer> ProducerTable::ending_at(Index index) const {
 // --- the log -----------------------------------------------------------------------------------
 
 void ProducerTable::add(BatchView batch, Index commit_index) {
+  // A group that refuses all producers because of an unknown time gets no batch from them.
+  if (has_unknown_times_) [[unlikely]]
+    replace_unknown_times(batch.header().timestamp_ns());
   if (batch.producer() == kNoProducer) return;
   add({.producer = {batch.producer(), batch.producer_epoch()},
        .kind = batch.kind(),

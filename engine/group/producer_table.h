@@ -161,8 +161,8 @@ class ProducerTable {
   /// What is to be remembered of entries below `first`, which are committed, in at most `bytes_max`
   /// bytes (kSnapshotBytesLeast or more). If that is too little, each producer keeps its newest
   /// ranges; and if there is no room for one of each, those that appended last stay.
-  /// `with_times`: the reader has the feature kIdempotentProducers. Only a table with such
-  /// producers uses it.
+  /// `with_times`: the reader has the feature kIdempotentProducers. Older programs cannot read
+  /// the result, so callers ask for it only if the log needs it.
   [[nodiscard]] std::vector<std::byte> encode_below(Index first, const DataEnd& data_end,
                                                     std::size_t bytes_max,
                                                     bool with_times = false) const;

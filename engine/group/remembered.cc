@@ -162,6 +162,8 @@ std::vector<std::byte> encode_remembered(const Membership& members, const Produc
   const bool has_ever_forgotten = producers.may_have_forgotten(kNoProducer, /*now_ns=*/0);
   if (producers.producer_count() == 0 && !has_ever_forgotten && data_end.last_index == first.prev())
     return out;
+  // Other logs keep the format that older programs read.
+  with_times &= producers.has_idempotent() || members.without_data.has_value();
   const auto snapshot = producers.encode_below(first, data_end, bytes_max - out.size(), with_times);
   out.insert(out.end(), snapshot.begin(), snapshot.end());
   return out;

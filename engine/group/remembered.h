@@ -48,7 +48,8 @@ struct Membership {
 inline constexpr std::size_t kMembersBytesMax = 2816;
 
 /// Nothing is written for a log without producers whose data reaches to `first`.
-/// `with_times`: see ProducerTable::encode_below().
+/// `with_times`: the reader can read times. A counted log, or one with idempotent producers,
+/// then has them.
 [[nodiscard]] std::vector<std::byte> encode_remembered(const Membership& members,
                                                        const ProducerTable& producers, Index first,
                                                        const DataEnd& data_end,

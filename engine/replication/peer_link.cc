@@ -411,7 +411,9 @@ std::size_t PeerLink::stage_log_start(const group::Group& group) {
       std::min<std::size_t>(kSnapshotBytesMax - group::kMembersBytesMax, dialer_.batch_bytes_max());
   const Index first = group.index.first_index();
   const group::DataEnd data_end = group.data_ends.below(group.index, first);
-  const bool with_times = has_all(dialer_.peer_features(), kIdempotentProducers);
+  const group::Membership members = group::committed_members(group);
+  const bool with_times = has_all(dialer_.peer_features(), kIdempotentProducers) &&
+                          (group.producers.has_idempotent() || members.without_data.has_value());
   const auto parts = group.producers.encode_parts_below(
       first, data_end, part_bytes_max,
       std::max(part_bytes_max, dialer_.batch_bytes_max() < options_.batch_bytes_max
@@ -422,10 +424,9 @@ std::size_t PeerLink::stage_log_start(const group::Group& group) {
   for (std::size_t i = 0; parts.size() > 1 && i < parts.size(); ++i) {
     bytes += stage_log_start(group, {}, parts[i]);
   }
-  return bytes +
-         stage_log_start(group, group.index.start(),
-                         group::encode_remembered(group::committed_members(group), group.producers,
-                                                  first, data_end, kSnapshotBytesMax, with_times));
+  return bytes + stage_log_start(group, group.index.start(),
+                                 group::encode_remembered(members, group.producers, first, data_end,
+                                                          kSnapshotBytesMax, with_times));
 }
 
 std::size_t PeerLink::stage_log_start(const group::Group& group, const segments::TrimPoint& start,

@@ -2,6 +2,7 @@
 // it may have forgotten one.
 #include <gtest/gtest.h>
 
+#include <array>
 #include <cstring>
 
 #include "engine/group/producer_table.h"
@@ -121,6 +122,28 @@ TEST_F(IdempotentTest, ASnapshotWithoutProducersMayHaveForgottenSome) {
   EXPECT_TRUE(may_have_forgotten());
 }
 
+TEST_F(IdempotentTest, ACountedLogWithoutIdempotentProducersStillKnowsThatItForgotNobody) {
+  for (int restarts = 0; restarts < 2; ++restarts) {
+    const auto bytes = encode_remembered({.without_data = 2}, table_, Index(9), {Index(7), Term(1)},
+                                         4096, /*with_times=*/true);
+    table_ = table_.empty_copy();
+    ASSERT_TRUE(decode_remembered(bytes, table_));
+    EXPECT_FALSE(may_have_forgotten());
+  }
+}
+
+TEST_F(IdempotentTest, TheNoOpOfANewLeaderBeginsTheDayToo) {
+  ASSERT_TRUE(table_.restore(table_.encode_below(next_, {}, 4096)));
+  alignas(8) std::array<std::byte, 256> buffer{};
+  BatchBuilder builder(buffer, {.kind = BatchKind::kNoop});
+  ASSERT_TRUE(builder.append({}));
+  const BatchView noop = builder.finish();
+  seal_batch(buffer, {Term(2), next_, 0, now_ns_});
+  table_.add(noop, Index{});
+  EXPECT_TRUE(may_have_forgotten(23));
+  EXPECT_FALSE(may_have_forgotten(24));
+}
+
 TEST_F(IdempotentTest, ABatchBelowTheFirstSequenceIsNoDuplicate) {
   produce(1, 1, kIdempotentSequence + 7);
   for (const bool with_times : {true, false}) {
@@ -135,7 +158,8 @@ TEST_F(IdempotentTest, OtherProducersKeepTheirLimitAndTheirFormat) {
   produce(101, 101 + kProducersMax, Sequence{});
   EXPECT_EQ(retry(101, Sequence{}), Answer::kUnknownProducer);
   EXPECT_TRUE(may_have_forgotten()) << "it may be one of Kafka's, from before the upgrade";
-  EXPECT_EQ(table_.encode_below(next_, {}, 4096, true), table_.encode_below(next_, {}, 4096));
+  EXPECT_EQ(encode_remembered({}, table_, next_, {}, 4096, /*with_times=*/true),
+            encode_remembered({}, table_, next_, {}, 4096));
   produce(1, 2 * kLimit);
   EXPECT_EQ(retry(102, Sequence{}), Answer::kKnown);
   EXPECT_EQ(table_.producer_count(), kProducersMax + kLimit);
