@@ -38,20 +38,28 @@ void unfold_ahead(const group::Group& group, std::size_t position, storage::Obst
   }
 }
 
+/// In version 0.3.0, searches by time and the probes of consumers also ask for the start. They do
+/// not store it. A backup or a copy names no time, and asks for at least 16 KiB.
+bool may_store_start(const ReadRequest& request) {
+  const bool is_probe = request.count_max == 1 && request.bytes_max == 1;
+  return request.with_start && request.since_ns == 0 && !is_probe;
+}
+
 /// What a log remembers of its deleted entries. A backup does not need the members.
 flatbuffers::Offset<wire::LogStart> log_start_of(flatbuffers::FlatBufferBuilder& out,
-                                                 const group::Group& group, bool with_times) {
+                                                 const group::Group& group, Features reader) {
   constexpr std::size_t kBesideBytes = 4096;
   const segments::TrimPoint& start = group.index.start();
   const Index first = start.prev_index.next();
-  const group::Membership members = group::committed_members(group);
-  const auto remembered =
-      group::encode_remembered({.retention = group.retention,
-                                .has_state = members.has_state,
-                                .machine_version = members.machine_version,
-                                .without_data = members.without_data},
-                               group.producers, first, group.data_ends.below(group.index, first),
-                               kEnvelopeBytesMax - kBesideBytes, with_times);
+  group::Membership members = group::committed_members(group);
+  if (!has_all(reader, kDataCounts)) members.without_data.reset();
+  const auto remembered = group::encode_remembered(
+      {.retention = group.retention,
+       .has_state = members.has_state,
+       .machine_version = members.machine_version,
+       .without_data = members.without_data},
+      group.producers, first, group.data_ends.below(group.index, first),
+      kEnvelopeBytesMax - kBesideBytes, has_all(reader, kIdempotentProducers));
   const auto bytes =
       out.CreateVector(reinterpret_cast<const std::uint8_t*>(remembered.data()), remembered.size());
   return wire::CreateLogStart(out, group.id.value(), group.raft.term().value(),
@@ -243,7 +251,7 @@ ReadRequests::Slice ReadRequests::slice_of(const group::Group& group,
 void ReadRequests::reply(ClientSession& to, const ReadRequest& request, const group::Group* group,
                          Errc code, std::span<const Slice> batches) {
   // An older `sluice backup` would lose the count when its runs expire, or at a restore.
-  if (request.with_start && group != nullptr && group->counts.is_counted() &&
+  if (may_store_start(request) && group != nullptr && group->counts.is_counted() &&
       !has_all(to.features, kDataCounts)) {
     return begin_reply(to, request, group, Errc::kInvalidRequest, 0);
   }
@@ -292,7 +300,7 @@ void ReadRequests::begin_reply(ClientSession& to, const ReadRequest& request,
     if (to.queued_bytes() > batch_bytes_max_) {
       code = Errc::kOverloaded;
     } else {
-      start = log_start_of(envelope_, *group, has_all(to.features, kIdempotentProducers));
+      start = log_start_of(envelope_, *group, to.features);
     }
   } else if (code != Errc::kOk) {
     groups_.refusals().count(code);

@@ -153,6 +153,27 @@ TEST_F(ReadTest, ABackupThatCannotDecompressGetsTheBatchesBeforeAndThenAnError) 
   EXPECT_EQ(back_up(3).code, Errc::kBadVersion);
 }
 
+TEST_F(ReadTest, OfOlderClientsOnlyABackupIsRefusedTheStartOfACountedLog) {
+  group::Group& log = node_.group();
+  log.counts = group::DataCounts(Index{}, /*without_data=*/0, {});
+  open(1);
+  clients_[0].session.features = 0;
+  const auto read = [&](std::uint32_t count_max, std::uint32_t bytes_max, std::uint64_t since_ns) {
+    flatbuffers::FlatBufferBuilder envelope;
+    envelope.Finish(wire::CreateClientRead(envelope, 1, 0, 2, count_max, bytes_max, 0,
+                                           wire::ReadLevel::Committed, 0, /*with_start=*/true,
+                                           since_ns));
+    const auto bytes = std::as_bytes(std::span(envelope.GetBufferPointer(), envelope.GetSize()));
+    EXPECT_EQ(
+        reads_->on_frame(clients_[0].session, {FrameKind::kClientRead, bytes, {}, bytes.size()}),
+        Taken::kYes);
+    return sent(0).value().code;
+  };
+  EXPECT_EQ(read(1, 16u << 10, 0), Errc::kInvalidRequest) << "a backup at its lowest rate";
+  EXPECT_EQ(read(1, 1, 0), Errc::kOk) << "a consumer";
+  EXPECT_EQ(read(0, 0, 5), Errc::kOk) << "a search by time";
+}
+
 TEST_F(ReadTest, AWindowIsKeptForItsReaderUntilTheReplyLeft) {
   restart();
   open(kWindows + 1);
