@@ -16,7 +16,6 @@ DataCounts::DataCounts(Index trimmed, std::optional<std::uint64_t> without_data,
 }
 
 void DataCounts::add(BatchView batch) {
-  has_lost_data_ |= is_lost_data(batch);
   if (counts_as_data(batch)) return;
   if (const auto count = marked_count(batch); count && !is_counted()) {
     adopt(batch.first_index(), *count);
@@ -29,8 +28,6 @@ void DataCounts::add(BatchView batch) {
 void DataCounts::adopt(Index mark, std::uint64_t count) {
   mark_ = mark;
   const std::uint64_t own = before(mark);
-  // A salvage has raised the counts since the mark was written.
-  if (has_lost_data_ && count < own) return;
   const std::uint64_t trimmed = count - std::min(count, own - start_.count);
   for (Step& step : steps_) step.count = step.count - start_.count + trimmed;
   start_.count = trimmed;

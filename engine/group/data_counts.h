@@ -69,7 +69,6 @@ class DataCounts {
   Step start_{Index(1)};
   std::vector<Step> steps_;
   Index mark_ = kNoMark;  // of the first count mark; 0: the start of the log has the count
-  bool has_lost_data_ = false;
 };
 
 }  // namespace sluice::group

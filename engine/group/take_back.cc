@@ -315,7 +315,11 @@ class TakingBack {
     }
     const BatchView batch = BatchView::trusted(bytes);
     while (end.prev_index.next() < batch.first_index()) append_filler(batch, end, writer);
-    if (batch.previous_checksum() == end.prev_checksum) {
+    const auto filled = filled_.find(batch.group());
+    if (const auto count = left.intact ? marked_count(batch) : std::nullopt;
+        count && filled != filled_.end()) {
+      append_mark(batch, *count + filled->second, end, writer);
+    } else if (batch.previous_checksum() == end.prev_checksum) {
       writer.append(batch);
       end = {batch.last_index(), batch.term(), batch.header_checksum()};
     } else {
@@ -335,6 +339,20 @@ class TakingBack {
     while (builder.entry_count() < count) SLUICE_CHECK(builder.append({}));
     (void)builder.finish();
     seal_and_append(next, end, writer);
+    filled_[next.group()] += count;
+  }
+
+  /// Fillers count as data, also for lost no-ops. With its old count, a mark after them would lower
+  /// the counts before them.
+  void append_mark(BatchView old, std::uint64_t count, segments::TrimPoint& end,
+                   StreamWriter& writer) {
+    BatchBuilder builder(buffer(segments::kBlockBytes), {.cluster = old.cluster(),
+                                                         .group = old.group(),
+                                                         .kind = BatchKind::kNoop,
+                                                         .first_sequence = kCountMarkSequence});
+    SLUICE_CHECK(builder.append(std::as_bytes(std::span(&count, 1))));
+    (void)builder.finish();
+    seal_and_append(old, end, writer);
   }
 
   /// The batch in the buffer gets the term and the time of `model`.
@@ -360,6 +378,7 @@ class TakingBack {
   storage::IndexFiles index_;
   segments::Leftovers left_;
   std::map<GroupId, Continuation> plans_;
+  std::map<GroupId, std::uint64_t> filled_;  // entries of the fillers so far
   std::vector<std::string> files_;
   storage::SegmentImage image_;
   std::optional<std::size_t> loaded_;  // the file in image_

@@ -124,6 +124,18 @@ TEST_F(DataCountsTest, AMarkDoesNotTakeBackWhatASalvageHasAdded) {
   EXPECT_EQ(counts_.before(next_), 5u);
 }
 
+TEST_F(DataCountsTest, NodesAdoptTheNextMarkAfterASalvageHasLostTheFirst) {
+  // The log has no-ops at 1 to 4, and then data. One node restarted after a trim.
+  for (const std::uint64_t trimmed : {0u, 6u}) {
+    begin_after(trimmed, std::nullopt);
+    if (trimmed == 0) add(BatchKind::kNoop, 4);
+    add_data(static_cast<std::uint32_t>(Index(9) - next_));
+    add_lost(1);
+    add_mark(5);
+    EXPECT_EQ(counts_.before(next_), 5u) << trimmed;
+  }
+}
+
 TEST_F(DataCountsTest, TheStartOfACountedLogHasVersion7) {
   for (const bool has_state : {false, true}) {
     const Membership members{.retention = {5, 6}, .has_state = has_state, .without_data = 3};

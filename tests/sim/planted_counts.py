@@ -40,7 +40,7 @@ COUNTS = (
         "count-of-the-mark-is-not-adopted",
         ("own",),
         "Nodes that lost the count before the mark, at different trims, never agree.",
-        (Edit(DATA_COUNTS, "if (has_lost_data_ && count < own) return;", "if (count != own) return;"),),
+        (Edit(DATA_COUNTS, "  const std::uint64_t own = before(mark);\n", "  const std::uint64_t own = before(mark);\n  if (count != own) return;\n"),),
         unit_test="NodesThatLostTheCountAtDifferentStartsAdoptThatOfTheMark",
     ),
     PlantedBug(
@@ -56,6 +56,13 @@ COUNTS = (
         "A log that has lost its first entries, with the count mark, counts from 0 again.",
         (Edit(SALVAGE, "plan.start->prev_index > trimmed &&", "plan.start->prev_index < trimmed &&"),),
         unit_test="AStartWithoutDataDoesNotHideLostEntries",
+    ),
+    PlantedBug(
+        "salvage-keeps-the-count-of-a-mark",
+        ("own",),
+        "The offsets before a hole fall if it had a no-op, and the count mark follows it.",
+        (Edit(SALVAGE, "*count + filled->second", "*count"),),
+        unit_test="AMarkAfterAHoleLetsNoCountFall",
     ),
     PlantedBug(
         "idempotent-producers-have-the-limit-of-others",

@@ -16,6 +16,7 @@
 #include "engine/storage/segment_image.h"
 #include "segments/names.h"
 #include "tests/sim/lab.h"
+#include "wire/data_count.h"
 
 namespace sluice::sim {
 namespace {
@@ -226,7 +227,9 @@ class SalvagedCounts : public TakeBack {
         writer.begin_log(kLongLog, {kTrimmed, Term(1), view(batch).header_checksum()}, remembered);
         writer.finish();
         for (std::uint64_t i = 0; i < kStreamBatches; ++i) {
-          writer.append(view(batch = batch_after(batch, kLongLog, 1)));
+          const bool is_mark = view(batch).last_index().next() == mark_;
+          batch = is_mark ? mark_after(batch) : batch_after(batch, kLongLog, 1);
+          writer.append(view(batch));
         }
       });
       damage(io, lost, /*of_chunk=*/false);
@@ -238,12 +241,37 @@ class SalvagedCounts : public TakeBack {
       const group::RecoveredGroup& log = found.groups.at(kLongLog);
       EXPECT_EQ(log.index.last_index(), kTrimmed + kStreamBatches);
       count = log.counts.before(log.index.last_index().next());
+      trimmed_count_ = log.counts.trimmed();
     });
     return count;
   }
 
+  [[nodiscard]] Words mark_after(const Words& before) const {
+    Words buffer(BatchBuilder::size_for(sizeof marked_count_) / 8);
+    const auto bytes = std::as_writable_bytes(std::span(buffer));
+    BatchBuilder builder(bytes, {.cluster = options_.cluster,
+                                 .group = kLongLog,
+                                 .kind = BatchKind::kNoop,
+                                 .first_sequence = kCountMarkSequence});
+    EXPECT_TRUE(builder.append(std::as_bytes(std::span(&marked_count_, 1))));
+    (void)builder.finish();
+    seal_batch(bytes, {Term(1), mark_, view(before).header_checksum(), 1});
+    return buffer;
+  }
+
+  Index mark_;  // 0: the log has no count mark
+  std::uint64_t marked_count_ = 0;
+  std::uint64_t trimmed_count_ = 0;
   bool is_counted_ = false;
 };
+
+/// The mark names 3 trimmed data entries and 23 others. So the lost entry was a no-op.
+TEST_F(SalvagedCounts, AMarkAfterAHoleLetsNoCountFall) {
+  mark_ = Index(30);
+  marked_count_ = 3 + 23;
+  EXPECT_EQ(count_after_loss(Index(15), {}, {kTrimmed, Term(1)}), 3 + kStreamBatches - 1);
+  EXPECT_EQ(trimmed_count_, 3u);
+}
 
 TEST_F(SalvagedCounts, LostEntriesCountAsData) {
   EXPECT_EQ(count_after_loss(Index(15), {.without_data = 2}, {kTrimmed, Term(1)}),
