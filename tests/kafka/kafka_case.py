@@ -33,7 +33,7 @@ class KafkaCase(ProcessTest):
 
     def wait_until_upgraded(self, node):
         """A listener can serve a moment before its new cluster has activated the features."""
-        wait_until(lambda: "kafka_upgraded" in node.log(), f"the listener of node {node.id} knows the features", 60)
+        wait_until(lambda: "the cluster allows the new format" in node.log(), f"the listener of node {node.id} knows the features", 60)
 
     @property
     def bootstrap(self):
