@@ -154,7 +154,7 @@ TEST(KafkaViewBoard, AWatcherHearsOfOneChange) {
   slot.write({.data_index = Index(5)}, watchers, waiters);
   ASSERT_EQ(watchers.size(), 1u);
   EXPECT_TRUE(watchers[0].wants_entries);
-  EXPECT_EQ(slot.write({.data_index = Index(9)}, watchers, waiters), Index(5));
+  EXPECT_EQ(slot.write({.data_index = Index(9)}, watchers, waiters).index, Index(5));
   EXPECT_TRUE(watchers.empty());
   EXPECT_EQ(board.slot(GroupId(7)).read(view, std::nullopt), 2u);
   EXPECT_EQ(view.data_index, Index(9));
