@@ -151,11 +151,12 @@ template <class Struct>
 void code(Codec& codec, std::optional<Struct>& value, int null_from) {
   std::int8_t presence = value ? 1 : -1;
   if (codec.in(0, null_from - 1)) {
-    Struct blank;
-    return code(codec, value ? *value : codec.reads() ? value.emplace() : blank);
+    Struct blank{};
+    if (!value && codec.reads()) value = blank;
+    return code(codec, value ? *value : blank);
   }
   code(codec, presence);
-  if (codec.reads() && presence >= 0) value.emplace();
+  if (codec.reads() && presence >= 0) value = Struct{};  // clang refuses emplace() for a nested one
   if (value) code(codec, *value);
 }
 
