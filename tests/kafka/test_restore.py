@@ -155,7 +155,7 @@ class RestoreLongTest(RestoreCase):
         self.assertEqual(self.topic("t")["consumer_groups"], lags)
 
         port = free_port()
-        joined = self.kafka.join(kafka=f"127.0.0.1:{port}")
+        joined = self.kafka.join(command="kafka", kafka=f"127.0.0.1:{port}")
         joined.kafka_port = port
         wait_until(lambda: self.ask_once(joined, lambda one: [row[1] for row in one.metadata().topics]) == ["t"],
                    "the new node knows the topic", 60)
