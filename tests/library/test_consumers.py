@@ -58,9 +58,14 @@ class ConsumerCase(ProcessTest):
         end = session.end(OFFSETS)
         wait_until(lambda: session.end(OFFSETS) > end + count, f"the consumers have written {count} records", 60)
 
+    def next_after_loss(self, consumer):
+        """A record that is under way when the offsets group turns out shorter fails next() with a temporary error."""
+        for batch in consumer:
+            return batch
+
     def assert_conflict(self, consumer):
         with self.assertRaises(sluice.Error) as caught:
-            consumer.next(60)
+            self.next_after_loss(consumer)
         self.assertEqual(caught.exception.code, "conflict", caught.exception)
 
 
@@ -109,7 +114,7 @@ class LossTest(ConsumerCase):
         lax.consumer(1, "lax", rewind=True).close()
         self.put(strict, 1, ["lost"])
         restore("second")
-        self.assertEqual(texts(lax.consumer(1, "lax", rewind=True).next(60)), ["kept"])
+        self.assertEqual(texts(self.next_after_loss(lax.consumer(1, "lax", rewind=True))), ["kept"])
         with self.assertRaises(sluice.Error) as caught:
             strict.end(1)
         self.assertEqual(caught.exception.code, "wrong_cluster", caught.exception)
