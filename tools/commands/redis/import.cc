@@ -160,7 +160,7 @@ class RedisImport final : public Command {
 
   int follow() {
     check_source();
-    const redis::ServerOptions trial = redis_.server();
+    const redis::RedisProcessOptions trial = redis_.server();
     name_cluster(cluster_);
     require_feature();
     const StopSignal stop([] {});

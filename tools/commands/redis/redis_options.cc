@@ -55,8 +55,8 @@ void RedisOptions::declare(OptionSet& options) {
                  "number of the log that holds Redis' data. It must have no other data");
 }
 
-redis::ServerOptions RedisOptions::server() const {
-  redis::ServerOptions server{
+redis::RedisProcessOptions RedisOptions::server() const {
+  redis::RedisProcessOptions server{
       .program = redis::find_program(program_.empty() ? "redis-server" : program_)};
   if (server.program.empty() && !program_.empty()) {
     throw UsageError("--redis-server: there is no program " + program_);

@@ -5,7 +5,7 @@
 #include <string>
 
 #include "tools/cli/option_set.h"
-#include "tools/listeners/redis/child/server.h"
+#include "tools/listeners/redis/child/redis_process.h"
 #include "wire/ids.h"
 
 namespace sluice::tools {
@@ -16,7 +16,7 @@ class RedisOptions {
 
   [[nodiscard]] GroupId group() const { return GroupId(group_); }
   /// Finds the program, and reads its settings. The directory stays empty. Throws UsageError.
-  [[nodiscard]] redis::ServerOptions server() const;
+  [[nodiscard]] redis::RedisProcessOptions server() const;
 
  private:
   std::string program_, config_;

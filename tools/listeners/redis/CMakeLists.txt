@@ -15,7 +15,7 @@ target_link_libraries(sluice_redis_proxy
 
 # Redis' process, and its replica.
 add_library(sluice_redis STATIC
-  child/acl.cc child/channel.cc child/process.cc child/secrets.cc child/server.cc
+  child/acl.cc child/channel.cc child/process.cc child/secrets.cc child/redis_process.cc
   cluster.cc conditions.cc machine.cc service.cc)
 target_sources(sluice_redis PRIVATE child/load_check.cc
   repair/alarms.cc repair/comparer.cc repair/findings.cc repair/recover.cc repair/repair.cc repair/skipper.cc)

@@ -19,7 +19,7 @@ Unwritten read_unheld(Cluster& cluster) {
 
 }  // namespace
 
-Import::Import(const std::string& path, ServerOptions trial)
+Import::Import(const std::string& path, RedisProcessOptions trial)
     : file_(path, path), trial_(std::move(trial)) {}
 
 std::uint64_t Import::run(Cluster& cluster, const std::function<bool()>& is_stopping) {

@@ -6,7 +6,7 @@
 #include <functional>
 #include <string>
 
-#include "tools/listeners/redis/child/server.h"
+#include "tools/listeners/redis/child/redis_process.h"
 #include "tools/listeners/redis/cluster.h"
 #include "tools/listeners/redis/log/entry.h"
 #include "tools/listeners/redis/move/rdb_file.h"
@@ -17,7 +17,7 @@ namespace sluice::redis {
 class Import {
  public:
   /// `trial` needs no directory.
-  Import(const std::string& path, ServerOptions trial);
+  Import(const std::string& path, RedisProcessOptions trial);
 
   /// Returns the number of keys.
   std::uint64_t run(Cluster& cluster, const std::function<bool()>& is_stopping);
@@ -28,7 +28,7 @@ class Import {
   void append_file(Cluster& cluster, client::Condition condition);
 
   RdbFile file_;
-  const ServerOptions trial_;
+  const RedisProcessOptions trial_;
 };
 
 }  // namespace sluice::redis

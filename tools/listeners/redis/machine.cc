@@ -39,7 +39,7 @@ Machine::Machine(MachineOptions options, Events& events, Alarms& alarms)
   if (options_.skips_errors) skipper_.emplace(options_.failing_blocks);
 }
 
-// A Promotion can keep the Server, but its events must not reach this machine any more.
+// A Promotion can keep the RedisProcess, but its events must not reach this machine any more.
 Machine::~Machine() {
   if (server_) server_->stop();
 }
@@ -69,11 +69,11 @@ void Machine::with_redis(const std::function<void()>& use) {
 
 void Machine::start_redis() {
   std::unique_lock lock(server_mutex_);
-  std::shared_ptr<Server> old = std::exchange(server_, nullptr);
+  std::shared_ptr<RedisProcess> old = std::exchange(server_, nullptr);
   lock.unlock();
   if (old) std::exchange(old, nullptr)->stop();
 
-  ServerOptions options = options_.server;
+  RedisProcessOptions options = options_.server;
   if (skipper_) {
     options.settings.skips_errors = true;
     skipper_.emplace(options_.failing_blocks);
@@ -81,10 +81,10 @@ void Machine::start_redis() {
     skipped_count_ = 0;
     unnamed_blocks_.clear();
   }
-  auto started = std::make_shared<Server>(
-      options,
-      Server::Events{[this](const std::string& line) { events_.on_notice(notice_of_line(line)); },
-                     [this](const std::string& why) { end(why, /*is_failure=*/true); }});
+  auto started = std::make_shared<RedisProcess>(
+      options, RedisProcess::Events{
+                   [this](const std::string& line) { events_.on_notice(notice_of_line(line)); },
+                   [this](const std::string& why) { end(why, /*is_failure=*/true); }});
   lock.lock();
   server_ = std::move(started);
   if (has_ended_) server_->kill();
@@ -98,13 +98,13 @@ void Machine::start_redis() {
   events_.on_notice(notice);
 }
 
-Server& Machine::fresh_redis() {
+RedisProcess& Machine::fresh_redis() {
   unsent_.clear();
   if (!server_->is_fresh()) start_redis();
   return *server_;
 }
 
-Server& Machine::fed_redis() {
+RedisProcess& Machine::fed_redis() {
   if (server_->is_fresh()) server_->load_nothing();
   if (!unsent_.empty()) was_fed_ = true;
   skipper_ ? feed_skipping() : server_->feed(unsent_);
@@ -125,7 +125,7 @@ bool Machine::catch_up() {
   comparison_.give_up(*this);
   with_redis([this] {
     if (!server_->is_fresh() || !unsent_.empty()) {
-      Server& redis = fed_redis();
+      RedisProcess& redis = fed_redis();
       redis.catch_up(redis.fed_offset());
     }
     if (std::exchange(skipper_, std::nullopt) && !options_.server.settings.skips_errors)
@@ -224,7 +224,7 @@ void Machine::follow_takeover() {
                /*is_failure=*/false);
   }
   with_redis([&] {
-    Server& redis = fed_redis();
+    RedisProcess& redis = fed_redis();
     if (takeover.id != options_.takeover_id || is_ahead_) return;
     was_promoted_ = true;
     {

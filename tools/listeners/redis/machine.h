@@ -16,7 +16,7 @@
 
 #include "engine/notice.h"
 #include "engine/replica/state_machine.h"
-#include "tools/listeners/redis/child/server.h"
+#include "tools/listeners/redis/child/redis_process.h"
 #include "tools/listeners/redis/log/comparison.h"
 #include "tools/listeners/redis/log/ledger.h"
 #include "tools/listeners/redis/repair/findings.h"
@@ -29,14 +29,14 @@ struct Promotion {
   std::uint64_t takeover_id = 0;
   std::uint64_t term = 0;
   std::uint64_t offset = 0;
-  Server::Promoted channels;
-  std::shared_ptr<const Server> server;
+  RedisProcess::Promoted channels;
+  std::shared_ptr<const RedisProcess> server;
   /// While it is true, no reply may leave: no majority can apply the log.
   std::shared_ptr<const std::atomic<bool>> holds_replies{};
 };
 
 struct MachineOptions {
-  ServerOptions server{};
+  RedisProcessOptions server{};
   NodeId node{};
   std::uint64_t takeover_id = 0;  // it promotes its Redis at this takeover
   bool checks_snapshots = true;
@@ -77,7 +77,7 @@ class Machine final : public StateMachine, private Ledger::Sink, private Compari
   /// True if the log has lost writes that Redis got from a snapshot. That takes a power failure
   /// under a weak fsync policy. Such a Redis is never promoted. Any thread.
   [[nodiscard]] bool is_ahead() const { return is_ahead_; }
-  /// As Server::silence_ms(). Any thread.
+  /// As RedisProcess::silence_ms(). Any thread.
   [[nodiscard]] std::uint64_t silence_ms() const {
     const std::lock_guard lock(server_mutex_);
     return server_ ? server_->silence_ms() : 0;
@@ -123,9 +123,9 @@ class Machine final : public StateMachine, private Ledger::Sink, private Compari
   void end(const std::string& why, bool is_failure);
   void start_redis();
   /// Returns a Redis that has loaded nothing.
-  Server& fresh_redis();
+  RedisProcess& fresh_redis();
   /// Returns a Redis that has all of the stream so far.
-  Server& fed_redis();
+  RedisProcess& fed_redis();
   void feed_skipping();
   /// Call it before the state is replaced.
   void forget_findings();
@@ -150,7 +150,7 @@ class Machine final : public StateMachine, private Ledger::Sink, private Compari
   std::condition_variable ledger_changed_;
   Ledger ledger_;
   mutable std::mutex server_mutex_;
-  std::shared_ptr<Server> server_;
+  std::shared_ptr<RedisProcess> server_;
 
   std::atomic<std::uint64_t> offset_ = 0;
   std::atomic<bool> has_ended_ = false, is_ahead_ = false;

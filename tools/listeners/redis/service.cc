@@ -64,7 +64,7 @@ Service::Service(Engine& engine, std::shared_ptr<ListenerHost> host, ServiceOpti
                }}) {
   {
     const auto ignore = [](const std::string&) {};
-    Server trial(options_.server, {ignore, ignore});
+    RedisProcess trial(options_.server, {ignore, ignore});
     try {
       trial.prepare();
       alarms_.check_version(trial.kind());

@@ -23,7 +23,7 @@ namespace sluice::redis {
 
 struct ServiceOptions {
   GroupId group{};
-  ServerOptions server{};
+  RedisProcessOptions server{};
   ProxyOptions proxy{};
   ReplicaOptions replica{};
   /// Where other nodes reach ProxyOptions::forward_listen. Empty: at the host of this member.

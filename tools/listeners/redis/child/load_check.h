@@ -13,7 +13,7 @@
 #include <string_view>
 
 #include "tools/listeners/redis/child/rdb_input.h"
-#include "tools/listeners/redis/child/server.h"
+#include "tools/listeners/redis/child/redis_process.h"
 
 namespace sluice::redis {
 
@@ -28,8 +28,9 @@ struct CheckFailed : Error {
 
 class LoadCheck {
  public:
-  /// It uses the directory of a running Server, one check at a time. The references outlive it.
-  LoadCheck(const ServerOptions& options, const std::atomic<bool>& is_abandoned)
+  /// It uses the directory of a running RedisProcess, one check at a time. The references outlive
+  /// it.
+  LoadCheck(const RedisProcessOptions& options, const std::atomic<bool>& is_abandoned)
       : options_(options), is_abandoned_(is_abandoned) {}
 
   /// Reads all parts. Throws RefusedRdb or CheckFailed. The exceptions of `next` pass.
@@ -43,7 +44,7 @@ class LoadCheck {
   /// Throws if Redis has ended, or makes no progress.
   void wait(int descriptor = -1);
 
-  const ServerOptions& options_;
+  const RedisProcessOptions& options_;
   const std::atomic<bool>& is_abandoned_;
   std::string password_, unsent_;
   Fd directory_, pipe_;

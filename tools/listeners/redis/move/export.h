@@ -9,14 +9,14 @@
 #include <span>
 #include <string>
 
-#include "tools/listeners/redis/child/server.h"
+#include "tools/listeners/redis/child/redis_process.h"
 #include "tools/listeners/redis/cluster.h"
 
 namespace sluice::redis {
 
 struct ExportOptions {
   std::string path{};
-  ServerOptions server{};  // it needs no directory
+  RedisProcessOptions server{};  // it needs no directory
   std::function<bool()> is_stopping{};
   /// The checksum of a piece of a snapshot, and that of a snapshot from those of its pieces.
   std::uint64_t (*checksum_of_piece)(std::span<const std::byte>) = nullptr;

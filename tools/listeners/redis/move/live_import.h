@@ -11,7 +11,7 @@
 #include <string>
 
 #include "engine/client/client.h"
-#include "tools/listeners/redis/child/server.h"
+#include "tools/listeners/redis/child/redis_process.h"
 #include "tools/listeners/redis/move/source_link.h"
 
 namespace sluice::redis {
@@ -25,7 +25,7 @@ struct LiveImportOptions {
 
   // An abort needs none of the rest.
   SourceOptions source{};
-  ServerOptions trial{};  // it needs no directory
+  RedisProcessOptions trial{};  // it needs no directory
   bool pauses_source = true;
   std::function<bool()> wants_cut_over{};
   std::function<void(const char* what, std::uint64_t done_bytes, std::uint64_t size_bytes)>

@@ -18,14 +18,14 @@ OwnRedis::Directory::~Directory() {
   std::filesystem::remove_all(path, ignored);
 }
 
-OwnRedis::OwnRedis(ServerOptions options, std::uint32_t databases) {
+OwnRedis::OwnRedis(RedisProcessOptions options, std::uint32_t databases) {
   options.directory = directory_.path;
   options.settings.databases = databases;
   const auto on_log = [this](const std::string& line) {
     const std::lock_guard lock(mutex_);
     if (complaint_.empty()) complaint_ = line;
   };
-  server_.emplace(options, Server::Events{on_log, [](const std::string&) {}});
+  server_.emplace(options, RedisProcess::Events{on_log, [](const std::string&) {}});
   try {
     server_->prepare();
   } catch (const Error& error) {

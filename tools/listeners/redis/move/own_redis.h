@@ -9,7 +9,7 @@
 #include <string>
 #include <string_view>
 
-#include "tools/listeners/redis/child/server.h"
+#include "tools/listeners/redis/child/redis_process.h"
 #include "tools/listeners/redis/error.h"
 #include "tools/listeners/redis/move/rdb_file.h"
 
@@ -23,7 +23,7 @@ struct FailedWrite : Error {
 class OwnRedis {
  public:
   /// `options` needs no directory.
-  OwnRedis(ServerOptions options, std::uint32_t databases);
+  OwnRedis(RedisProcessOptions options, std::uint32_t databases);
 
   /// "redis 7.0"
   [[nodiscard]] const std::string& kind() const { return server_->kind(); }
@@ -62,7 +62,7 @@ class OwnRedis {
   std::uint64_t offset_ = 0;
   std::mutex mutex_;       // guards `complaint_`
   std::string complaint_;  // the first line of its log since the last step
-  std::optional<Server> server_;
+  std::optional<RedisProcess> server_;
 };
 
 }  // namespace sluice::redis

@@ -89,7 +89,7 @@ class Primary : public std::enable_shared_from_this<Primary> {
 
   const Context context_;
   const std::uint64_t takeover_id_;
-  const std::shared_ptr<const Server> server_;
+  const std::shared_ptr<const RedisProcess> server_;
   const std::shared_ptr<const std::atomic<bool>> holds_replies_;
   Stream control_, stream_;
   Buffer answer_;

@@ -23,7 +23,7 @@ class Comparer {
     AnyReplica& replica;
     const Machine& machine;
     Alarms& alarms;
-    std::shared_ptr<const Server> server;
+    std::shared_ptr<const RedisProcess> server;
     std::uint64_t takeover_id;
     std::chrono::milliseconds pause_min;
     std::function<bool()> has_followers;

@@ -8,7 +8,7 @@
 #include <mutex>
 #include <thread>
 
-#include "tools/listeners/redis/child/server.h"
+#include "tools/listeners/redis/child/redis_process.h"
 #include "tools/listeners/redis/log/roster.h"
 #include "tools/listeners/redis/repair/alarms.h"
 

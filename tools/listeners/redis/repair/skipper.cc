@@ -40,7 +40,8 @@ std::string describe_write(std::string_view write, const std::string& error) {
 
 }  // namespace
 
-std::vector<SkippedWrite> Skipper::feed(std::string_view bytes, Server& redis, Blocks& unnamed) {
+std::vector<SkippedWrite> Skipper::feed(std::string_view bytes, RedisProcess& redis,
+                                        Blocks& unnamed) {
   constexpr std::uint64_t kFirstWrites = 10'000, kBlockBytes = 16u << 10;
   std::vector<SkippedWrite> skipped;
   std::string block;

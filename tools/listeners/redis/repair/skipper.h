@@ -12,7 +12,7 @@
 #include <utility>
 #include <vector>
 
-#include "tools/listeners/redis/child/server.h"
+#include "tools/listeners/redis/child/redis_process.h"
 #include "tools/listeners/redis/log/framer.h"
 
 namespace sluice::redis {
@@ -31,7 +31,7 @@ class Skipper {
 
   /// Takes the next bytes of the stream. Adds the blocks to `unnamed` in which writes fail that it
   /// does not return. Throws Error.
-  [[nodiscard]] std::vector<SkippedWrite> feed(std::string_view bytes, Server& redis,
+  [[nodiscard]] std::vector<SkippedWrite> feed(std::string_view bytes, RedisProcess& redis,
                                                Blocks& unnamed);
 
  private:

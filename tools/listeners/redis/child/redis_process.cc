@@ -1,4 +1,4 @@
-#include "tools/listeners/redis/child/server.h"
+#include "tools/listeners/redis/child/redis_process.h"
 
 #include <fcntl.h>
 #include <fmt/format.h>
@@ -135,7 +135,7 @@ bool is_routine_line(std::string_view line) {
 
 // --- the process -------------------------------------------------------------------------------
 
-Server::Server(const ServerOptions& options, Events events)
+RedisProcess::RedisProcess(const RedisProcessOptions& options, Events events)
     : events_(std::move(events)),
       password_(random_text()),
       link_password_(random_text()),
@@ -161,26 +161,26 @@ Server::Server(const ServerOptions& options, Events events)
                       [this] { drain_link(); }, [this](const std::string& how) { on_end(how); }});
 }
 
-Server::~Server() { kill(); }
+RedisProcess::~RedisProcess() { kill(); }
 
 /// Only operators need the content, so a full disk is no failure.
-void Server::write_file(const char* name, const std::string& content) const {
+void RedisProcess::write_file(const char* name, const std::string& content) const {
   const Fd file(::openat(directory_.get(), name, O_WRONLY | O_CREAT | O_CLOEXEC, 0600));
   if (!file) throw_errno(fmt::format("cannot create the file {} for Redis", name));
   (void)!::write(file.get(), content.data(), content.size());
 }
 
-void Server::kill() {
+void RedisProcess::kill() {
   is_killed_ = true;
   process_->kill();
 }
 
-void Server::stop() {
+void RedisProcess::stop() {
   kill();
   for (Pause pause; !process_->has_ended();) pause.sleep();
 }
 
-void Server::on_output(const std::string& line) {
+void RedisProcess::on_output(const std::string& line) {
   constexpr std::size_t kKeptBytes = 300;
   events_.on_log(line);
   const std::lock_guard lock(mutex_);
@@ -193,7 +193,7 @@ void Server::on_output(const std::string& line) {
   last_lines_ += last_lines_.empty() ? line : " / " + line;
 }
 
-void Server::on_end(const std::string& how) {
+void RedisProcess::on_end(const std::string& how) {
   std::unique_lock lock(mutex_);
   end_ = "Redis has ended " + how;
   if (!errors_.empty() && !is_killed_) end_ += " after the error " + errors_.back();
@@ -203,20 +203,20 @@ void Server::on_end(const std::string& how) {
   if (!is_killed_) events_.on_failure(why);
 }
 
-std::string Server::explain(const std::string& error) const {
+std::string RedisProcess::explain(const std::string& error) const {
   // Its connections close a moment before its end is known.
   for (Pause pause; !process_->has_ended() && !is_killed_ && !pause.exceeds_ms(50);) pause.sleep();
   const std::lock_guard lock(mutex_);
   return end_.empty() ? error : end_;
 }
 
-void Server::check_alive() const {
+void RedisProcess::check_alive() const {
   if (process_->has_ended()) throw Error(explain("Redis has ended"));
 }
 
 /// A replica acknowledges its offset each second, and sends empty lines while it loads. Only this
 /// shows a Redis that hangs while the socket still has room for the stream.
-void Server::drain_link() {
+void RedisProcess::drain_link() {
   std::array<char, 4096> block{};
   const auto now = std::chrono::steady_clock::now();
   while (follows_) {
@@ -235,7 +235,7 @@ void Server::drain_link() {
 
 // --- its start ---------------------------------------------------------------------------------
 
-Channel Server::connect() const {
+Channel RedisProcess::connect() const {
   for (Pause pause;; pause.sleep()) {
     if (Fd socket = begin_connect(address_)) {
       Channel channel(std::move(socket));
@@ -249,14 +249,14 @@ Channel Server::connect() const {
   }
 }
 
-void Server::prepare() {
+void RedisProcess::prepare() {
   write_file("redis.pid", std::to_string(process_id()) + '\n');
   control_ = connect();
   read_version();
   restrict_users(control_);
 }
 
-void Server::read_version() {
+void RedisProcess::read_version() {
   const std::string info = control_.call({"INFO", "server"}).text;
   valkey_version_ = info_field(info, "valkey_version");
   const bool is_valkey = !valkey_version_.empty();
@@ -267,7 +267,7 @@ void Server::read_version() {
 // --- as a follower -----------------------------------------------------------------------------
 
 /// Returns false for another program: any local user can connect to the port.
-bool Server::shake_hands(Channel& link) const try {
+bool RedisProcess::shake_hands(Channel& link) const try {
   constexpr int kCommandsMax = 32;
   link.set_timeout_ms(5000);
   bool knows_password = false;
@@ -283,7 +283,7 @@ bool Server::shake_hands(Channel& link) const try {
   return false;
 }
 
-void Server::accept_link() {
+void RedisProcess::accept_link() {
   for (Pause pause;; pause.sleep()) {
     check_alive();
     if (pause.exceeds_ms(kStartTimeoutMs)) throw Error("Redis does not connect to its node");
@@ -298,8 +298,8 @@ void Server::accept_link() {
   }
 }
 
-void Server::load(std::uint64_t offset, std::uint64_t size_bytes,
-                  const std::function<std::string_view()>& next) {
+void RedisProcess::load(std::uint64_t offset, std::uint64_t size_bytes,
+                        const std::function<std::string_view()>& next) {
   accept_link();
   link_.send(fmt::format("+FULLRESYNC {} {}\r\n${}\r\n", replication_id_, offset, size_bytes));
   for (std::uint64_t sent = 0; sent < size_bytes;) {
@@ -316,18 +316,18 @@ void Server::load(std::uint64_t offset, std::uint64_t size_bytes,
   control_.call({"CONFIG", "SET", "repl-timeout", "2145188681", "masterauth", ""});
 }
 
-void Server::load_nothing() {
+void RedisProcess::load_nothing() {
   // Only the end mark, and no checksum.
   static constexpr std::string_view kEmpty("REDIS0009\xff\0\0\0\0\0\0\0\0", 18);
   load(0, kEmpty.size(), [] { return kEmpty; });
 }
 
-void Server::feed(std::string_view bytes) {
+void RedisProcess::feed(std::string_view bytes) {
   link_.send(bytes);
   fed_offset_ += bytes.size();
 }
 
-std::vector<std::string> Server::feed_and_wait(std::string_view write) {
+std::vector<std::string> RedisProcess::feed_and_wait(std::string_view write) {
   set_cork(link_.socket(), 0);
   feed(write);
   std::string info;
@@ -354,16 +354,16 @@ std::vector<std::string> Server::feed_and_wait(std::string_view write) {
   return errors;
 }
 
-void Server::stop_ignoring_errors() {
+void RedisProcess::stop_ignoring_errors() {
   control_.call({"CONFIG", "SET", "propagation-error-behavior", "panic"});
 }
 
-bool Server::has_refused_write() const {
+bool RedisProcess::has_refused_write() const {
   const std::lock_guard lock(mutex_);
   return !errors_.empty();
 }
 
-void Server::catch_up(std::uint64_t offset) {
+void RedisProcess::catch_up(std::uint64_t offset) {
   set_cork(link_.socket(), 0);
   // The first connection may have been idle for longer than the user's `timeout`.
   control_ = connect();
@@ -378,7 +378,7 @@ void Server::catch_up(std::uint64_t offset) {
   set_cork(link_.socket(), 1);
 }
 
-std::uint64_t Server::count_keys() {
+std::uint64_t RedisProcess::count_keys() {
   constexpr std::string_view kField = ":keys=";
   const std::string info = control_.call({"INFO", "keyspace"}).text;
   std::uint64_t keys = 0;
@@ -390,7 +390,7 @@ std::uint64_t Server::count_keys() {
 
 // --- its stream and its RDB --------------------------------------------------------------------
 
-Channel Server::connect_as_replica() const {
+Channel RedisProcess::connect_as_replica() const {
   Channel channel = connect();
   channel.call({"REPLCONF", "capa", "eof", "capa", "psync2"});
   // Otherwise Valkey writes an older format, which cannot hold all data. Version 7 refuses it.
@@ -398,7 +398,7 @@ Channel Server::connect_as_replica() const {
   return channel;
 }
 
-Server::Promoted Server::promote(std::uint64_t offset) {
+RedisProcess::Promoted RedisProcess::promote(std::uint64_t offset) {
   catch_up(offset);
   (void)control_.ask({"CLIENT", "NO-EVICT", "on"});
   // A primary evicts before each command, also before PSYNC, and by more than the backlog holds.
@@ -418,7 +418,7 @@ Server::Promoted Server::promote(std::uint64_t offset) {
   return {std::move(control_), std::move(stream)};
 }
 
-Dump Server::begin_dump() const {
+Dump RedisProcess::begin_dump() const {
   Channel channel = connect_as_replica();
   channel.call({"REPLCONF", "rdb-only", "1"});
   const std::string answer = channel.call({"PSYNC", "?", "-1"}).text;

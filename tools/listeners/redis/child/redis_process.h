@@ -26,7 +26,7 @@
 
 namespace sluice::redis {
 
-struct ServerOptions {
+struct RedisProcessOptions {
   std::string program{};    // an absolute path
   std::string directory{};  // each start empties it
   Settings settings{};
@@ -57,7 +57,7 @@ class Dump {
 /// Redis 7 logs some warnings at each start, snapshot or promotion.
 [[nodiscard]] bool is_routine_line(std::string_view line);
 
-class Server {
+class RedisProcess {
  public:
   /// Another thread calls them.
   struct Events {
@@ -66,10 +66,10 @@ class Server {
   };
 
   /// The process dies with the calling thread.
-  Server(const ServerOptions& options, Events events);
-  ~Server();
-  Server(const Server&) = delete;
-  Server& operator=(const Server&) = delete;
+  RedisProcess(const RedisProcessOptions& options, Events events);
+  ~RedisProcess();
+  RedisProcess(const RedisProcess&) = delete;
+  RedisProcess& operator=(const RedisProcess&) = delete;
 
   /// Waits until Redis answers, and takes the refused commands from its users.
   void prepare();
