@@ -6,7 +6,7 @@ file(REAL_PATH ${CMAKE_CURRENT_LIST_DIR}/../.. SLUICE_SOURCES)
 file(GLOB SLUICE_PAGES RELATIVE ${SLUICE_SOURCES} ${SLUICE_SOURCES}/*.md)
 list(REMOVE_ITEM SLUICE_PAGES README.md CONTRIBUTING.md)
 list(APPEND SLUICE_PAGES
-  tools/TROUBLESHOOTING.md tools/listeners/etcd/REFERENCE.md tools/postgres/REFERENCE.md
+  tools/REFERENCE.md tools/backup/REFERENCE.md tools/TROUBLESHOOTING.md tools/listeners/etcd/REFERENCE.md tools/postgres/REFERENCE.md
   tools/README.md tools/OPERATING.md tools/EVENTS.md tools/IDENTITY.md tools/PLACEMENT.md tools/backup/README.md tools/backup/AGE_LIMITS.md
   tools/backup/SECURE.md tools/bench/README.md tools/consumers/README.md tools/listeners/etcd/README.md tools/listeners/redis/README.md
   tools/listeners/redis/MOVING.md tools/listeners/redis/REFERENCE.md tools/listeners/redis/REPAIR.md tools/listeners/redis/SENTINEL.md tools/listeners/redis/STREAM.md
