@@ -81,7 +81,7 @@ class BackupCommand : public Command {
     options.choice("compress", compress_, {"none", "zstd"},
                    "how this run stores its entries. Version 0.2.0 refuses a directory with zstd");
     options.number("keep-runs", keep_.runs, {0},
-                   "expire all runs but so many of the newest, also without --cluster. Version "
+                   "expire all runs but this many of the newest, also without --cluster. Version "
                    "0.2.0 then refuses the directory. 0: no such rule");
     options.text("keep-age", keep_age_, "AGE",
                  "the same, but keep the runs that restore the times of this age: 12h, 30d. With "

@@ -143,9 +143,10 @@ void Bench::declare_consumers(OptionSet& options) {
                  "groups, and measures the latency from the append until it has the entry");
   options.choice("consume-at", asked_.consume_at, {"leader", "follower"},
                  "the node that the consumers read from");
-  options.size("backlog", asked_.backlog_bytes, {0, 1ull << 48},
-               "the consumers and the measurement begin when the load has appended so many bytes, "
-               "so that they first read old entries; --retain is twice as much by default");
+  options.size(
+      "backlog", asked_.backlog_bytes, {0, 1ull << 48},
+      "the consumers and the measurement begin when the load has appended this many bytes, "
+      "so that they first read old entries; --retain is twice as much by default");
 }
 
 int Bench::run(const OptionSet& options) {

@@ -50,7 +50,7 @@ class ConsumerCommand : public Command {
                  "seek: to the entries of this time: an age (30m, 7d) or a time "
                  "(2026-12-19T08:30:00+01:00)");
     options.text("idle", idle_, "AGE",
-                 "forget: all names that nobody has used for so long, such as 7d");
+                 "forget: all names that nobody has used for this time, such as 7d");
     options.flag("force", force_,
                  "seek, forget: also if the name has running or crashed consumers. Shared ones "
                  "follow a seek; others end");

@@ -72,7 +72,7 @@ class RestoreCommand : public Command {
                  "lift the age limits of the restored groups, until 'sluice group set' sets them "
                  "again. Otherwise entries that are too old expire at the start");
     options.choice("replicas", replicas_, {"all", "3", "5", "7"},
-                   "place each group on so many nodes, and write only the share of this one. It "
+                   "place each group on this many nodes, and write only the share of this one. It "
                    "needs --zones or --nodes");
     options.list("zones", zones_, "ZONE,...",
                  "the zones of the nodes 1, 2, ... of the new cluster");

@@ -65,7 +65,7 @@ void Tune::declare(OptionSet& options) {
   options.text("p99", p99_, "DURATION",
                "choose the highest throughput with a p99 latency of at most this: 500us, 5ms, 1s");
   options.number("rate", rate_, {1, 1'000'000'000},
-                 "choose the lowest latency with at least so many entries a second; with --p99, "
+                 "choose the lowest latency with at least this many entries a second; with --p99, "
                  "both are targets");
   options.flag("throughput", throughput_, "choose the highest throughput (the default)");
   options.size("entry-bytes", report_.entry_bytes, {BenchPayload::kHeaderBytes, 1u << 20},

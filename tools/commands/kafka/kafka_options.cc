@@ -80,7 +80,7 @@ void KafkaOptions::declare(OptionSet& options) {
   options.choice("kafka-tls-min-version", tls_min_version_, {"1.2", "1.3"},
                  "the oldest TLS that Kafka clients may use; the node's other ports need 1.3");
   options.number("kafka-session-timeout-ms", service_.session_timeout_ms, {1000, 1'800'000},
-                 "a consumer with group.protocol=consumer loses its partitions after so long "
+                 "a consumer with group.protocol=consumer loses its partitions after this time "
                  "without a heartbeat");
 }
 
