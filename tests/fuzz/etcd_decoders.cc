@@ -45,7 +45,7 @@ std::string contents_of(const Store& store) {
     SLUICE_CHECK(store.view().range(all, out) == etcd::Status::kOk);
     SLUICE_CHECK(store.view().hash_kv(revision, out) == etcd::Status::kOk);
   }
-  store.list_leases(out);
+  etcd::append_lease_list(out, store.leases().freeze());
   return out;
 }
 

@@ -55,7 +55,7 @@ TEST(KafkaShortage, OneConnectionOfAllThreadsOverdrawsAndTheSmallestRequestIsNex
   EXPECT_FALSE(shortage.ask_for_overdraft({700, 3, 1}));
   EXPECT_FALSE(shortage.ask_for_overdraft({600, 4, 2}));
   EXPECT_EQ(shortage.end_overdraft(4), std::nullopt);
-  EXPECT_EQ(shortage.end_overdraft(1), (Shortage::Claimant{700, 3, 1}));
+  EXPECT_EQ(shortage.end_overdraft(1), (Shortage::Waiter{700, 3, 1}));
   EXPECT_FALSE(shortage.ask_for_overdraft({800, 2, 0}));
   EXPECT_TRUE(shortage.ask_for_overdraft({700, 3, 1}));
 }

@@ -35,8 +35,6 @@ std::uint64_t Store::size_bytes() const { return keyspace_->size_bytes(); }
 bool Store::sweep() { return keyspace_->sweep(); }
 bool Store::can_sweep() const { return keyspace_->can_sweep(); }
 
-void Store::list_leases(std::string& out) const { append_lease_list(out, leases().freeze()); }
-
 bool Store::is_adopted(std::string_view log_id, std::uint64_t recoveries) const {
   return !log_id_.empty() && is_same_log(log_id_, log_id) && facts_.recoveries >= recoveries;
 }

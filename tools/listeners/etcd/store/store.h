@@ -34,8 +34,6 @@ class Store {
   [[nodiscard]] Revision revision() const { return view().revision(); }
   [[nodiscard]] std::int64_t key_count() const;
   [[nodiscard]] const Leases& leases() const;
-  /// Appends the fields of a LeaseLeasesResponse, except the header.
-  void list_leases(std::string& out) const;
 
   /// Returns the cost of all records that reads can reach, and of the leases.
   [[nodiscard]] std::uint64_t size_bytes() const;

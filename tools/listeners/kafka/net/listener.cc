@@ -111,7 +111,7 @@ bool Listener::ask_for_overdraft(std::uint64_t id, std::size_t request_bytes) {
 
 void Listener::end_overdraft(std::uint64_t id) {
   starved_.erase(id);
-  const std::optional<Shortage::Claimant> next = shared_.shortage.end_overdraft(id);
+  const std::optional<Shortage::Waiter> next = shared_.shortage.end_overdraft(id);
   if (!next) return;
   Listener& its = *shared_.listeners[next->thread];
   its.loop_.mailbox()->post([&its, number = next->id] { its.touch(number); });

@@ -17,24 +17,24 @@ namespace sluice::kafka {
 
 class Shortage {
  public:
-  struct Claimant {
+  struct Waiter {
     std::size_t request_bytes = 0;
     std::uint64_t id = 0;
     std::size_t thread = 0;
-    auto operator<=>(const Claimant&) const = default;
+    auto operator<=>(const Waiter&) const = default;
   };
   /// Returns true if the connection may complete its request. One at a time may: otherwise all
   /// could wait for each other. After false it waits in line, the smallest request first.
-  [[nodiscard]] bool ask_for_overdraft(const Claimant& claimant) {
+  [[nodiscard]] bool ask_for_overdraft(const Waiter& waiter) {
     const std::lock_guard lock(mutex_);
-    if (overdrawn_ == 0) overdrawn_ = claimant.id;
-    if (overdrawn_ != claimant.id) waiting_.insert(claimant);
-    return overdrawn_ == claimant.id;
+    if (overdrawn_ == 0) overdrawn_ = waiter.id;
+    if (overdrawn_ != waiter.id) waiting_.insert(waiter);
+    return overdrawn_ == waiter.id;
   }
   /// The connection needs no overdraft any more. Returns the one that gets it instead.
-  [[nodiscard]] std::optional<Claimant> end_overdraft(std::uint64_t id) {
+  [[nodiscard]] std::optional<Waiter> end_overdraft(std::uint64_t id) {
     const std::lock_guard lock(mutex_);
-    std::erase_if(waiting_, [id](const Claimant& claimant) { return claimant.id == id; });
+    std::erase_if(waiting_, [id](const Waiter& waiter) { return waiter.id == id; });
     if (overdrawn_ != id) return std::nullopt;
     overdrawn_ = waiting_.empty() ? 0 : waiting_.begin()->id;
     if (waiting_.empty()) return std::nullopt;
@@ -68,7 +68,7 @@ class Shortage {
  private:
   mutable std::mutex mutex_;
   std::uint64_t overdrawn_ = 0;  // 0: none
-  std::set<Claimant> waiting_;
+  std::set<Waiter> waiting_;
   std::map<std::size_t, std::vector<Holder>> holders_;  // by thread
 };
 
