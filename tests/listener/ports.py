@@ -1,8 +1,11 @@
 """The ports of a node, behind one interface. A test gets a node for each, and talks to it over plain sockets."""
 
+import base64
 import contextlib
+import hashlib
 import http.client
 import itertools
+import json
 import os
 import re
 import socket
@@ -31,12 +34,19 @@ def receive(connection, size):
     return data
 
 
+def data_of(line):
+    """The bytes of an entry that `sluice read --format json` has printed."""
+    entry = json.loads(line)
+    return base64.b64decode(entry["data_base64"]) if "data_base64" in entry else entry["data"].encode()
+
+
 class Port:
     """A connection is a socket. Its functions raise OSError if the node closes it."""
 
     command = "serve"
     limit_option = None  # that the node names when it is at its limit of connections
     group_option = None
+    holder = "user-operator"  # of a certificate that the port accepts
 
     def __init__(self, test, cluster):
         self.test, self.cluster, self.node, self.number = test, cluster, cluster.nodes[1], free_port()
@@ -220,6 +230,37 @@ class SentinelPort(RedisPort):
         self.node.options.update({"redis-listen": "127.0.0.1:0", "redis-sentinel-listen": self.address})
 
 
+class ForwardingPort(RedisPort):
+    """The test takes the part of a node that forwards its clients to the primary."""
+
+    holder = "node-2"
+
+    def configure(self, has_tls, limit):
+        super().configure(False, limit)
+        self.node.options.update({"redis-listen": "127.0.0.1:0", "redis-forward-listen": self.address})
+        self.login = ["--tls-dir", self.test.operator] if has_tls else []
+        self.keys = {}  # by the node's process
+
+    def key(self):
+        """That of proxy/greeting.h, or None before the first takeover."""
+        entries = self.tool("read", "--group", GROUP, "--format", "json", *self.login, check=None).stdout.splitlines()
+        takeovers = [data[2:10] for data in map(data_of, entries) if data.startswith(b"\1\1")]
+        salt = hashlib.sha256(bytes(8) + self.cluster.name.encode()).digest()
+        return bytes(a ^ b for a, b in zip(takeovers[-1], salt)) if takeovers else None
+
+    def greet(self, connection):
+        if not (key := self.keys.get(self.node.process) or self.key()):
+            return False
+        connection.sendall(b"SLRF\1" + key)
+        if receive(connection, 1) != b"\6":
+            return False
+        self.keys[self.node.process] = key
+        return self.serves_again(connection)
+
+    def serves_again(self, connection):
+        return super().greet(connection)
+
+
 class MetricsPort(Port):
     def configure(self, has_tls, limit):
         self.node.options["metrics"] = self.address
@@ -287,7 +328,7 @@ class PortCase(SecureCase):
     def sign_again(self, tls_dir, end):
         """Gives the holder a certificate with the same name and key, which is valid until `end`."""
         uri = re.search(r"URI:\S+", self.openssl("x509", "-in", f"{tls_dir}/tls.crt", "-noout", "-ext", "subjectAltName"))[0]
-        self.openssl("req", "-new", "-key", f"{tls_dir}/tls.key", "-subj", "/CN=user", "-addext", f"subjectAltName={uri}",
+        self.openssl("req", "-new", "-key", f"{tls_dir}/tls.key", "-subj", "/CN=holder", "-addext", f"subjectAltName={uri}",
                      "-out", f"{tls_dir}/request")
         self.authority("-notext", "-in", f"{tls_dir}/request", "-startdate", "20200101000000Z", "-enddate", end,
                        "-out", f"{tls_dir}/tls.crt")

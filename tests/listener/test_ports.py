@@ -14,9 +14,10 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 from harness.env import BINARY, seconds, wait_until
-from ports import ALL, GROUP, LISTENERS, PROTOCOLS, EtcdPort, KafkaPort, MetricsPort, PortCase, RedisPort, SentinelPort
+from ports import ALL, GROUP, LISTENERS, PROTOCOLS, EtcdPort, ForwardingPort, KafkaPort, MetricsPort, PortCase, RedisPort, SentinelPort
 
 LIMIT = 16
+FURTHER = SentinelPort, ForwardingPort  # the other ports of a node with Redis
 
 
 def replace(path, text):
@@ -39,7 +40,18 @@ def is_closed(connection):
 
 class CertificatesTest(PortCase):
     def test_a_revoked_or_expired_certificate_opens_no_connection(self):
-        revoked = self.certificate("anna")
+        self.refuses_revoked_and_expired(self.certificate("anna"), (*PROTOCOLS, SentinelPort))
+
+    def test_a_revoked_or_expired_node_forwards_no_client(self):
+        self.refuses_revoked_and_expired(self.tls / ForwardingPort.holder, [ForwardingPort])
+
+    def test_a_user_at_the_forwarding_port_is_refused_with_a_reason(self):
+        port = self.port(ForwardingPort, has_tls=True)
+        port.connect(self.client_tls(self.tls / port.holder))
+        self.assertIsNone(port.attempt(self.client_tls(self.operator)))
+        port.node.wait_for_log("only a node may use the forwarding port")
+
+    def refuses_revoked_and_expired(self, revoked, kinds):
         valid, expired = (shutil.copytree(revoked, Path(self.directory, name)) for name in ("valid", "expired"))
         self.sign_again(valid, "20900101000000Z")  # So only the end makes the difference.
         self.sign_again(expired, "20200102000000Z")
@@ -58,10 +70,10 @@ class CertificatesTest(PortCase):
             self.wait_for_audit(event="certificates")
             self.assertIsNone(port.attempt(self.client_tls(revoked)))
             port.connect(self.client_tls(valid))
-            if kind in (*LISTENERS, SentinelPort):
+            if kind in (*LISTENERS, *FURTHER):
                 port.node.wait_for_log("its TLS handshake failed")
 
-        self.for_each((*PROTOCOLS, SentinelPort), row)
+        self.for_each(kinds, row)
 
     def test_redis_keeps_taking_the_files_of_another_authority(self):
         """Its clients are no users of the cluster, so their certificates need no name of Sluice."""
@@ -139,19 +151,19 @@ class ConnectionLimitTest(PortCase):
             clients = [port.connect() for _ in range(LIMIT)]
             self.assertIsNone(port.attempt())
             self.assertTrue(all(map(port.serves_again, clients)))
-            if kind in (*LISTENERS, SentinelPort):
+            if kind in (*LISTENERS, *FURTHER):
                 port.node.wait_for_log(port.limit_option)
             else:
                 self.assertIn(port.limit_option, port.tool("read", "--timeout-ms", 1000, check=1).stderr.decode())
             clients.pop().close()
             port.connect()
 
-        self.for_each((*PROTOCOLS, SentinelPort), row)
+        self.for_each((*PROTOCOLS, *FURTHER), row)
 
     def test_silent_connections_give_way_to_a_user(self):
         def row(kind):
             port = self.port(kind, has_tls=True, limit=LIMIT)
-            tls = None if kind is MetricsPort else self.client_tls(self.operator)
+            tls = None if kind is MetricsPort else self.client_tls(self.tls / port.holder)
             earlier = port.connect(tls)
             silent = [port.dial() for _ in range(100)]
             wait_until(lambda: is_closed(silent[0]), "the oldest one is closed")
@@ -160,7 +172,7 @@ class ConnectionLimitTest(PortCase):
             if kind is not MetricsPort:  # There the oldest connection of any kind gives way.
                 self.assertTrue(port.serves_again(earlier))
 
-        self.for_each((*ALL, SentinelPort), row)
+        self.for_each((*ALL, *FURTHER), row)
 
 
 class GroupTest(PortCase):
@@ -267,4 +279,4 @@ class StopTest(PortCase):
             if port.stored:
                 self.assertEqual(set(acknowledged) - set(re.findall(rb"<\d+-\d+>", port.stored(connection))), set())
 
-        self.for_each(ALL, row)
+        self.for_each((*ALL, ForwardingPort), row)

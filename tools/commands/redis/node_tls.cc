@@ -16,6 +16,7 @@ class NodeCipher final : public redis::Cipher {
     if (session_.ended()) return false;
     session_.feed(std::as_bytes(std::span(received)));
     if (!session_.established()) session_.shake_hands();
+    if (!has_node() && on_handshake) report_problem();
     if (session_.established() && !has_node()) return false;
     std::array<char, 16u << 10> record;  // NOLINT(cppcoreguidelines-pro-type-member-init)
     while (session_.established() && session_.has_input()) {
@@ -41,6 +42,12 @@ class NodeCipher final : public redis::Cipher {
     return session_.established() && session_.peer() && session_.peer()->is_node;
   }
 
+  void report_problem() {
+    const std::string problem =
+        session_.established() ? "only a node may use the forwarding port" : session_.problem();
+    if (!problem.empty()) std::exchange(on_handshake, nullptr)(problem);
+  }
+
   void write(std::string_view plain) {
     const iovec slice{const_cast<char*>(plain.data()), plain.size()};
     (void)session_.write({&slice, 1}, plain.size());
@@ -63,13 +70,10 @@ void use_node_tls(redis::ProxyOptions& proxy, const std::string& tls_dir,
   const auto opened = tls::Context::open(tls_dir);
   if (!opened) throw Failure(opened.error());
   const auto maker = [&](tls::Side side) -> redis::MakeCipher {
-    return [context = *opened, host, side,
-            refresh_at = redis::Clock::time_point()]() mutable -> std::unique_ptr<redis::Cipher> {
+    return [context = *opened, host, side]() -> std::unique_ptr<redis::Cipher> {
       if (host->client_options().credentials.tls_dir.empty()) return nullptr;
-      if (const auto now = redis::Clock::now(); now >= refresh_at) {
-        (void)context->refresh();  // the node reports a problem with these files
-        refresh_at = now + std::chrono::seconds(1);
-      }
+      // Each time, so that this port is never behind the node, which reports the files' problems.
+      (void)context->refresh();
       return std::make_unique<NodeCipher>(*context, side);
     };
   };

@@ -17,7 +17,8 @@ class Cipher {
   /// Appends to `to_send`. It keeps `plain` until the handshake is complete.
   virtual void encrypt(std::string_view plain, std::string& to_send) = 0;
 
-  /// A cipher for clients calls it once, inside decrypt(). `problem` is empty after a success.
+  /// Called at most once, inside decrypt(). `problem` is empty after a success, which only a cipher
+  /// for clients reports: a node is proven by its greeting.
   std::function<void(std::string_view problem)> on_handshake;
 };
 

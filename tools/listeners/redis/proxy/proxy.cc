@@ -286,7 +286,7 @@ void Proxy::admit(Fd socket, const Address& address, bool is_from_node, bool is_
   const MakeCipher& make_cipher = is_from_node ? options_.accept_cipher : options_.client_cipher;
   std::unique_ptr<Cipher> cipher = make_cipher && !is_own ? make_cipher() : nullptr;
   const bool shakes_hands = cipher && !is_from_node;
-  if (shakes_hands)
+  if (cipher)
     cipher->on_handshake = [this, number](std::string_view why) { on_handshake(number, why); };
   Endpoints endpoints{address.text(), own_address(socket).text()};
   const auto connection = std::make_shared<Connection>(
