@@ -19,6 +19,8 @@ constexpr std::size_t kSlicesMax = 1024;             // IOV_MAX
 constexpr std::uint64_t kPauseMinNs = 20 * kMillisecond;
 constexpr std::uint64_t kPauseMaxNs = 500 * kMillisecond;
 constexpr std::uint64_t kDialTimeoutNs = 1000 * kMillisecond;
+/// To 24 s. In a burst a node waits for 30 s.
+constexpr std::uint32_t kLoginDoublingsMax = 3;
 constexpr std::uint64_t kLookupNs = 300 * kMillisecond;
 constexpr std::uint64_t kSilenceNs = 1000 * kMillisecond;
 /// A silent connection on which no answer is due is kept a little: what was taken back from it and
@@ -197,7 +199,7 @@ bool Connection::on_parsed(const FrameView& frame) {
   if (state_ != State::kGreeting) return true;
   state_ = State::kReady;
   peer_ = NodeId((*reply)->node_id());
-  failures_ = 0;
+  failures_ = late_logins_ = 0;
   failed_code_ = Errc::kOk;
   frame_bytes_max_ += std::min<std::size_t>((*reply)->batch_bytes_max(), kBatchBytesMost);
   owner_.on_ready(*this);
@@ -283,8 +285,13 @@ void Connection::check_time(std::uint64_t now_ns) {
   const bool slow_names = found_.pending() && endpoint_.size_bytes != 0 && coming() &&
                           now_ns >= dialled_ns_ + kLookupNs;
   if (slow_names) return io_.cancel(found_);
-  // TLS and a login take up to three more round trips.
-  if (coming() && now_ns >= dialled_ns_ + (tls_ ? 3 : 1) * kDialTimeoutNs) {
+  // TLS and a login take up to three more round trips. In a burst they wait for those of other
+  // clients, which would all begin again and again with a fixed limit.
+  const bool logs_in = tls_ && state_ == State::kGreeting;
+  const std::uint64_t patience_ns =
+      logs_in ? (3 * kDialTimeoutNs) << std::min(late_logins_, kLoginDoublingsMax) : kDialTimeoutNs;
+  if (coming() && now_ns >= dialled_ns_ + patience_ns) {
+    if (logs_in) ++late_logins_;
     lose(Errc::kUnreachable);
   } else if (silent(now_ns) && answers_due_ == 0 && now_ns >= quiet_since_ns_ + kGiveUpNs) {
     lose(Errc::kConnectionLost);

@@ -167,7 +167,8 @@ class Connection {
   bool parsing_ = false;  // handlers may look at received_
   io::Handle socket_ = io::Handle::kNone;
   std::uint32_t failures_ = 0;
-  Errc failed_code_ = Errc::kOk;  // why it was lost last; kOk again once it is ready
+  std::uint32_t late_logins_ = 0;  // TLS handshakes and logins in a row that ran out of time
+  Errc failed_code_ = Errc::kOk;   // why it was lost last; kOk again once it is ready
   std::uint64_t retry_at_ns_ = 0;
   std::uint64_t dialled_ns_ = 0;
   std::uint64_t quiet_since_ns_ = 0;

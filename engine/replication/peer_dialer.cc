@@ -25,7 +25,9 @@ void PeerDialer::tick() {
   if (connection_ && connection_->gone()) connection_.reset();
   const bool dialling = found_.pending() || connected_.pending();
   if (!connection_ && !dialling && now >= next_dial_ns_) dial();
-  if (now - dialled_ns_ <= kHandshakeNsMax) return;
+  const bool has_tls = connection_ && !connection_->closing() && connection_->tls() != nullptr;
+  if (now - dialled_ns_ <= (has_tls ? tls_handshake_ns_ : kHandshakeNsMax)) return;
+  if (has_tls) tls_handshake_ns_ = std::min(2 * tls_handshake_ns_, kTlsHandshakeNsMax);
   // A connect whose packets are dropped would wait for the kernel's ever longer repeats, long after
   // the network is well again.
   if (found_.pending()) io_.cancel(found_);
@@ -161,6 +163,7 @@ Taken PeerDialer::on_frame(net::Connection&, const FrameView& frame) {
       break;
   }
   backoff_ns_ = 0;
+  tls_handshake_ns_ = kHandshakeNsMax;
   heard_.reset();
   if (const wire::Founding* word = (*reply)->founding()) {
     heard_ = {.directories = word->directories(), .takes_part = word->takes_part() != 0};

@@ -6,7 +6,9 @@
 //
 // Invariants:
 // 1. One attempt at a time. All of it together takes kHandshakeNsMax and a tick at most. A name is
-//    looked up each time: it may stand for another address now (S64).
+//    looked up each time: it may stand for another address now (S64). Each TLS handshake that ran
+//    out of time doubles the time of the next, up to kTlsHandshakeNsMax. Otherwise handshakes that
+//    wait for each other's processor time would all be given up and begun again, without end.
 // 2. A connection is handed over only if the right node of the right cluster accepted the hello,
 //    and its data directory is the one that PeerDirectories durably remembers (S56).
 // 3. Each failure doubles the wait before the next dial, from kBackoffNsMin to kBackoffNsMax. The
@@ -79,6 +81,7 @@ class PeerDialer : private net::Connection::Owner {
   static constexpr std::uint64_t kBackoffNsMin = 20'000'000;
   static constexpr std::uint64_t kBackoffNsMax = 500'000'000;
   static constexpr std::uint64_t kHandshakeNsMax = 2'000'000'000;
+  static constexpr std::uint64_t kTlsHandshakeNsMax = 16'000'000'000;
 
   class Events {
    public:
@@ -176,6 +179,7 @@ class PeerDialer : private net::Connection::Owner {
   std::uint64_t dialled_ns_ = 0;
   std::uint64_t next_dial_ns_ = 0;
   std::uint64_t backoff_ns_ = 0;
+  std::uint64_t tls_handshake_ns_ = kHandshakeNsMax;
 };
 
 }  // namespace sluice::replication

@@ -1,4 +1,4 @@
-"""Proxies on loopback: one passes a limited number of bytes a second in each direction, and one delays answers."""
+"""Proxies on loopback: one passes a limited number of bytes a second in each direction, and others delay answers or connections."""
 
 import contextlib
 import queue
@@ -84,3 +84,15 @@ class LongLink(SlowLink):
             time.sleep(max(due - time.monotonic(), 0))
             near.sendall(data)
         near.shutdown(socket.SHUT_RDWR)
+
+
+class LateLink(SlowLink):
+    """Each connection waits before it is passed on, as behind the TLS handshakes of many others."""
+
+    def __init__(self, port: int, to_port: int, wait_s: float) -> None:
+        self.wait_s = wait_s
+        super().__init__(port, to_port, bytes_per_s=1 << 24)
+
+    def _serve(self, near: socket.socket) -> None:
+        time.sleep(self.wait_s)
+        super()._serve(near)
