@@ -42,12 +42,14 @@ class Run:
         # Tests in C++ keep their files in the working directory.
         self.process = subprocess.Popen(
             test.command, cwd=data if test.gtest else test.directory, stdin=subprocess.DEVNULL, stdout=descriptor, stderr=descriptor,
-            env={**os.environ, **test.environment, "SLUICE_TEST_DIR": str(data), "SLUICE_SEED": self.seed}, process_group=0)
+            env={**os.environ, **test.environment, "SLUICE_TEST_DIR": str(data), "SLUICE_SEED": self.seed, "PYTHONFAULTHANDLER": "1"},
+            process_group=0)
         os.close(descriptor)
         self.lag = subprocess.Popen([sys.executable, LAG, str(self.process.pid)], process_group=0) if lags else None
 
     def has_ended(self) -> bool:
         if self.process.poll() is None and time.monotonic() > self.deadline:
+            self.ask_for_stacks()
             self.kill()
             with self.log.open("a", encoding="utf-8") as log:
                 log.write(f"\nERROR: no end after {self.test.timeout_s:.0f} s\n")
@@ -55,6 +57,12 @@ class Run:
             return False
         self.end_lag()
         return True
+
+    def ask_for_stacks(self) -> None:
+        """Python's fault handler writes them into the log, which then shows where the test waits."""
+        self.process.send_signal(signal.SIGABRT)
+        with contextlib.suppress(subprocess.TimeoutExpired):
+            self.process.wait(5)
 
     def end_lag(self) -> None:
         if self.lag:
