@@ -7,9 +7,15 @@ import tempfile
 
 from etcd_api import HAS_LEADER, Client, Code, Error
 from harness.case import ProcessTest
-from harness.env import die_with_parent, free_port, seconds, wait_until
+from harness.env import BINARY, die_with_parent, free_port, seconds, wait_until
 
 GROUP = 1  # of the store
+
+
+def operators_environment():
+    """By default etcdctl has 2 s to connect and log in, and 5 s for a command, which would make each test a timed one."""
+    return {**os.environ, "PATH": f"{os.path.dirname(BINARY)}:{os.environ['PATH']}",
+            "ETCDCTL_DIAL_TIMEOUT": f"{seconds(20)}s", "ETCDCTL_COMMAND_TIMEOUT": f"{seconds(30)}s"}
 
 
 def answers(client, **fields):
@@ -136,9 +142,8 @@ class EtcdCase(ProcessTest):
     def spawn_etcdctl(self, *arguments, endpoints=None):
         endpoints = endpoints or ",".join(node.endpoint for node in self.running())
         process = self.enterContext(subprocess.Popen(
-            ["etcdctl", "--endpoints", endpoints, f"--dial-timeout={seconds(20)}s", f"--command-timeout={seconds(30)}s",
-             *map(str, arguments)], stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True,
-            preexec_fn=die_with_parent))
+            ["etcdctl", "--endpoints", endpoints, *map(str, arguments)], stdin=subprocess.PIPE, stdout=subprocess.PIPE,
+            stderr=subprocess.PIPE, text=True, env=operators_environment(), preexec_fn=die_with_parent))
         self.addCleanup(process.kill)
         return process
 

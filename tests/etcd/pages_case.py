@@ -1,15 +1,14 @@
 """The base of the tests that type the pages on Kubernetes and on access."""
 
-import os
 import re
 import shlex
 import subprocess
 from pathlib import Path
 
-from etcd_case import EtcdCase
+from etcd_case import EtcdCase, operators_environment
 from foreign_pki import Pki
 from harness import page
-from harness.env import BINARY, die_with_parent, free_port, seconds
+from harness.env import die_with_parent, free_port, seconds
 from harness.node import DEFAULT_OPTIONS, STEADY, Node
 
 
@@ -28,8 +27,7 @@ class PagesCase(EtcdCase):
 
     def type(self, *lines):
         done = subprocess.run(["bash", "-euc", "\n".join(lines)], capture_output=True, text=True, timeout=seconds(90), cwd=self.home,
-                              env={**os.environ, "PATH": f"{os.path.dirname(BINARY)}:{os.environ['PATH']}"},
-                              preexec_fn=die_with_parent)
+                              env=operators_environment(), preexec_fn=die_with_parent)
         self.assertEqual(done.returncode, 0, f"{lines}: {done.stderr}")
         return done.stdout + done.stderr
 

@@ -6,7 +6,7 @@ import shlex
 import signal
 import subprocess
 
-from etcd_case import EtcdCase
+from etcd_case import EtcdCase, operators_environment
 from harness import page
 from harness.env import BINARY, die_with_parent, free_port, seconds
 from harness.node import DEFAULT_OPTIONS, Node
@@ -19,8 +19,7 @@ class PageTest(EtcdCase):
     def type(self, text):
         """Returns what the lines print."""
         done = subprocess.run(["bash", "-euc", text], capture_output=True, text=True, timeout=seconds(90), cwd=self.directory,
-                              env={**os.environ, "PATH": f"{os.path.dirname(BINARY)}:{os.environ['PATH']}"},
-                              preexec_fn=die_with_parent)
+                              env=operators_environment(), preexec_fn=die_with_parent)
         self.assertEqual(done.returncode, 0, f"{text}: {done.stderr}")
         return done.stdout
 

@@ -14,7 +14,7 @@ from unittest import mock
 from kafka import KafkaAdminClient, KafkaConsumer, KafkaProducer
 from kafka.admin import NewTopic
 from kafka.errors import TopicAuthorizationFailedError
-from kafka.protocol.admin import CreateTopicsRequest, SaslAuthenticateRequest, SaslHandShakeRequest
+from kafka.protocol.admin import ApiVersionRequest, CreateTopicsRequest, SaslAuthenticateRequest, SaslHandShakeRequest
 
 from harness.env import die_with_parent, free_port, seconds, wait_until
 from harness.secure_case import SecureCase
@@ -59,6 +59,8 @@ class AccessCase(KafkaCase, SecureCase):
             client.input.close()
             client.socket = context.wrap_socket(client.socket, server_hostname="localhost")
             client.input = client.socket.makefile("rb")
+        if user:  # As real clients do. A connection without a first request is closed after 30 s.
+            client.ask(ApiVersionRequest[0]())
         return client
 
     def plain_login(self, client, token=f"\0anna\0{PASSWORD}"):

@@ -101,23 +101,19 @@ class ConnectionsTest(ProcessTest):
 
     def test_s43_a_reader_that_keeps_others_from_reading_is_told_why(self):
         cluster = self.old_entries()
+        pipe = cluster.pipe()
         # One more than a shard has windows for reads from disk (engine/serving/read.cc).
         slow = [self.greet(cluster.nodes[1])[0] for _ in range(5)]
         for reader in slow:
             reader.sendall(example("read") * READS)
         self.wait_until_stuck(slow)
-        self.assertTrue(cluster.pipe().read(group=GROUP, **{"from": 5}, count=5)["ok"])
-        reasons = []
-        for reader in slow:
-            for _ in range(READS):
-                frame = receive_answer(reader)
-                if not frame or frame[5] == CLOSING:
-                    break
-            if frame and frame[5] == CLOSING:
-                reasons.append((u16(frame, 0), text(frame, 1)))
-        self.assertTrue(reasons, "one of them was cut off")
-        self.assertEqual(reasons[0][0], OVERLOADED)
-        self.assertIn("others need the memory", reasons[0][1])
+        self.assertTrue(pipe.read(group=GROUP, **{"from": 5}, count=5)["ok"])
+        # In turns: the node keeps the reason for 2 s only, and all answers of one reader can take longer.
+        frames = (receive_answer(reader) for _ in range(READS) for reader in slow)
+        closing = next((frame for frame in frames if frame and frame[5] == CLOSING), None)
+        self.assertTrue(closing, "one of them was cut off")
+        self.assertEqual(u16(closing, 0), OVERLOADED)
+        self.assertIn("others need the memory", text(closing, 1))
 
     def test_who_breaks_a_rule_is_told_so(self):
         node = self.cluster(size=1).nodes[1]

@@ -1,5 +1,6 @@
 """A deleted group costs one bit: no place among the groups, no memory, no leader."""
 
+import json
 import os
 import sys
 from unittest import mock
@@ -35,7 +36,11 @@ class DeletedGroupsTest(ProcessTest):
         index = self.append_ok(cluster.pipe(), "last", 16_388)["index"]
         cluster.nodes[1].kill()
         cluster.nodes[1].start()
-        wait_until(lambda: self.living(cluster) == [[0, *range(6, 16_389)]], "the others are there again")
+
+        def listed():  # The harness polls with a status, which has megabytes here.
+            return [row["group"] for row in json.loads(self.ask(cluster, "group", "list", "--json").stdout)]
+
+        wait_until(lambda: listed() == [0, *range(6, 16_389)], "the others are there again")
         self.assertEqual(self.ask(cluster, "read", "--group", 16_388, "--from", index).stdout, b"last\n")
 
     @mock.patch.dict(KINDS, {"ClientTransfer": 15, "ClientTransferReply": 16})
