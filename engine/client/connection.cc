@@ -75,6 +75,7 @@ void Connection::on_connect(std::int32_t result) {
   if (state_ == State::kBreaking) {
     finish_breaking();
   } else if (result < 0) {
+    late_logins_ = 0;  // the node is away, and not slow
     lose(Errc::kUnreachable);
   } else {
     greet();

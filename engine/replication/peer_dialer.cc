@@ -59,6 +59,7 @@ void PeerDialer::on_found(std::int32_t result) {
 
 void PeerDialer::try_next_address() {
   ++turn_;
+  tls_handshake_ns_ = kHandshakeNsMax;  // the peer is away, and not slow
   back_off();
 }
 

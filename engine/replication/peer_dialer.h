@@ -8,7 +8,7 @@
 // 1. One attempt at a time. All of it together takes kHandshakeNsMax and a tick at most. A name is
 //    looked up each time: it may stand for another address now (S64). Each TLS handshake that ran
 //    out of time doubles the time of the next, up to kTlsHandshakeNsMax. Otherwise handshakes that
-//    wait for each other's processor time would all be given up and begun again, without end.
+//    wait for each other's processor time would all be given up and begun again.
 // 2. A connection is handed over only if the right node of the right cluster accepted the hello,
 //    and its data directory is the one that PeerDirectories durably remembers (S56).
 // 3. Each failure doubles the wait before the next dial, from kBackoffNsMin to kBackoffNsMax. The
@@ -114,6 +114,7 @@ class PeerDialer : private net::Connection::Owner {
 
   /// For the next dial.
   void set_addresses(std::vector<std::string> addresses) {
+    if (addresses != options_.addresses) tls_handshake_ns_ = kHandshakeNsMax;
     options_.addresses = std::move(addresses);
   }
 

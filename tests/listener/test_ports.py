@@ -72,6 +72,8 @@ class CertificatesTest(PortCase):
             port.connect(self.client_tls(valid))
             if kind in (*LISTENERS, *FURTHER):
                 port.node.wait_for_log("its TLS handshake failed")
+            if kind in (RedisPort, *FURTHER):
+                port.node.wait_for_log("certificate revoked")
 
         self.for_each(kinds, row)
 

@@ -49,7 +49,8 @@ class Run:
 
     def has_ended(self) -> bool:
         if self.process.poll() is None and time.monotonic() > self.deadline:
-            self.ask_for_stacks()
+            if not self.test.gtest:
+                self.ask_for_stacks()
             self.kill()
             with self.log.open("a", encoding="utf-8") as log:
                 log.write(f"\nERROR: no end after {self.test.timeout_s:.0f} s\n")

@@ -354,7 +354,11 @@ void Connections::on_closing(net::Connection& connection) {
 }
 
 std::uint64_t Connections::hello_ns_max(const Inbound& newcomer) const {
-  return newcomer.ref.generation <= burst_generation_ ? kHelloInBurstNsMax : kHelloNsMax;
+  const net::Connection& connection = *newcomer.connection;
+  const bool is_in_burst =
+      newcomer.ref.generation <= burst_generation_ ||
+      (connection.tls() != nullptr && connection.opened_ns() < slow_tls_until_ns_);
+  return is_in_burst ? kHelloInBurstNsMax : kHelloNsMax;
 }
 
 void Connections::close_if_due(Inbound& inbound, std::size_t queued_bytes_max) {
@@ -370,6 +374,8 @@ void Connections::close_if_due(Inbound& inbound, std::size_t queued_bytes_max) {
       inbound.queued_bytes() > queued_bytes_max &&
       (connection.send_is_stuck() || inbound.queued_bytes() > 4 * queued_bytes_max);
   if (overfull) finish(inbound, Errc::kOverloaded, "too many answers wait to be read");
+  // On a slow processor a few handshakes are a burst. With equal limits they would all begin again.
+  if (silent && connection.tls() != nullptr) slow_tls_until_ns_ = io_.now_ns() + kHelloInBurstNsMax;
   if (answered || silent) connection.close();
 }
 

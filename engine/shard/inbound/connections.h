@@ -211,7 +211,8 @@ class Connections : private net::Connection::Owner {
   std::vector<Inbound*> active_;
   Rota lost_rota_{5'000'000'000};  // a question to the kernel for each silent connection
   std::uint64_t next_generation_ = 1;
-  std::uint64_t burst_generation_ = 0;  // of the last connection that came in a burst
+  std::uint64_t burst_generation_ = 0;   // of the last connection that came in a burst
+  std::uint64_t slow_tls_until_ns_ = 0;  // connections with TLS count as a burst until then
   std::size_t count_ = 0;
   std::size_t resume_from_ = 0;  // the place in active_ whose turn is first
   std::vector<std::unique_ptr<Listener>> listeners_;

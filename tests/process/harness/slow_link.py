@@ -1,4 +1,4 @@
-"""Proxies on loopback: one passes a limited number of bytes a second in each direction, and others delay answers or connections."""
+"""Proxies on loopback: one passes a limited number of bytes a second in each direction, and others delay answers."""
 
 import contextlib
 import queue
@@ -87,12 +87,13 @@ class LongLink(SlowLink):
 
 
 class LateLink(SlowLink):
-    """Each connection waits before it is passed on, as behind the TLS handshakes of many others."""
+    """The first answer on each connection waits, as behind the TLS handshakes of many others."""
 
     def __init__(self, port: int, to_port: int, wait_s: float) -> None:
         self.wait_s = wait_s
         super().__init__(port, to_port, bytes_per_s=1 << 24)
 
-    def _serve(self, near: socket.socket) -> None:
+    def _pass_both(self, near: socket.socket, far: socket.socket) -> None:
+        threading.Thread(target=self._pass, args=(near, far), daemon=True).start()
         time.sleep(self.wait_s)
-        super()._serve(near)
+        self._pass(far, near)

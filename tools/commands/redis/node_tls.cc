@@ -70,10 +70,14 @@ void use_node_tls(redis::ProxyOptions& proxy, const std::string& tls_dir,
   const auto opened = tls::Context::open(tls_dir);
   if (!opened) throw Failure(opened.error());
   const auto maker = [&](tls::Side side) -> redis::MakeCipher {
-    return [context = *opened, host, side]() -> std::unique_ptr<redis::Cipher> {
+    return [context = *opened, host, side,
+            refresh_at = redis::Clock::time_point()]() mutable -> std::unique_ptr<redis::Cipher> {
       if (host->client_options().credentials.tls_dir.empty()) return nullptr;
-      // Each time, so that this port is never behind the node, which reports the files' problems.
-      (void)context->refresh();
+      if (const auto now = redis::Clock::now(); now >= refresh_at) {
+        const bool is_usable = context->refresh().has_value();  // the node reports a problem
+        // The port must not be behind the node. But dials come in crowds, and bad files are parsed.
+        if (side == tls::Side::kClient || !is_usable) refresh_at = now + std::chrono::seconds(1);
+      }
       return std::make_unique<NodeCipher>(*context, side);
     };
   };
