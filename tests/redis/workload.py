@@ -10,9 +10,10 @@ from resp import Connection, Refusal
 
 LISTS = "a", "b", "c"
 BOTH = "return {redis.call('RPUSH', KEYS[1], ARGV[1]), redis.call('RPUSH', KEYS[2], ARGV[1])}"
+# Redis notices a slow script only after each 100,000 instructions of Lua.
 SLOW_BOTH = """local function now() local time = redis.call('TIME') return time[1] * 1000 + time[2] / 1000 end
 local first, began = redis.call('RPUSH', KEYS[1], ARGV[1]), now()
-while now() < began + ARGV[2] do end
+while now() < began + ARGV[2] do for _ = 1, 100000 do end end
 return {first, redis.call('RPUSH', KEYS[2], ARGV[1])}"""
 LIBRARY = """#!lua name=history
 redis.register_function('both', function(keys, args)
