@@ -47,7 +47,9 @@ class ProducerSimulation {
   struct Request {
     Record record;
     ProducerEpoch epoch;
+    bool is_oldest = false;
     Step answer = Step::kSendAgain;  // kAppend: stored
+    bool follows_stray = false;
   };
   struct Connection {
     unsigned node = 0;
@@ -57,6 +59,8 @@ class ProducerSimulation {
   struct Node {
     ProducerState state{};
     bool knows_topic = true;
+    bool had_stray =
+        false;  // since a client's oldest batch: a request of a connection that was given up
   };
   struct Log {
     ProducerEpoch epoch{};
@@ -129,6 +133,9 @@ class ProducerSimulation {
     const std::int32_t sequence = request.record.sequence;
     if (connection.node == leader_) node.state.learn(log_.epoch);
     node.state.note(request.epoch, sequence, now_ms_);
+    node.state.note_order(request.epoch, sequence, 1);
+    if (connection.is_given_up || request.is_oldest) node.had_stray = connection.is_given_up;
+    request.follows_stray = node.had_stray;
     if (connection.node != leader_) return;
     node.state.may_be_forgotten = log_.may_have_forgotten;
     request.answer = node.state.step_for(request.epoch, sequence);
@@ -138,7 +145,8 @@ class ProducerSimulation {
       request.answer = Step::kAppend;
     }
     if (request.answer != Step::kAppend) return;
-    if (sequence < log_.first || sequence > log_.next) request.answer = Step::kOutOfOrder;
+    if (sequence < log_.first) request.answer = Step::kOutOfOrder;
+    if (sequence > log_.next) request.answer = node.state.step_for_gap(request.epoch, sequence);
     if (sequence != log_.next) return;
     ++log_.next;
     require(log_.values.empty() || log_.values.back() < request.record.value,
@@ -170,7 +178,7 @@ class ProducerSimulation {
     if (connection == connections_.end())
       connection = connections_.insert(connection, {last_node_});
     next->is_in_flight = true;
-    connection->requests.push_back({*next, epoch_});
+    connection->requests.push_back({*next, epoch_, next == unacked_.begin()});
   }
 
   void receive(Connection& connection) {
@@ -191,6 +199,11 @@ class ProducerSimulation {
       begins_epoch_ = true;
       has_ended_ = std::ranges::any_of(unacked_, &Record::has_failed);  // it may be stored
     }
+    // librdkafka begins a new epoch. A node cannot prevent that where a stray request hides the
+    // order.
+    if (request.answer == Step::kOutOfOrder && drains_ && record != unacked_.begin() &&
+        !request.follows_stray)
+      begins_epoch_ = true;
     // Java's client meets a gap if the old topic has acknowledged a batch between two others.
     if (request.answer == Step::kOutOfOrder && !drains_ && record == unacked_.begin() &&
         record->sequence == acked_end_ && log_.epoch == epoch_ && log_.next < acked_end_) {

@@ -138,10 +138,25 @@ class IdempotenceTest(KafkaCase):
         client, first, second = self.connect(follower), batch([b"a"], 7, 0, 0), batch([b"b"], 7, 0, 1)
         wait_until(lambda: client.produce("t", first).error == raw.NOT_LEADER, "the follower knows the topic")
         self.transfer("t", follower)
-        # Clients take this code for the result of the earlier refusal, and send both again.
-        self.assertEqual(client.produce("t", second).error, raw.OUT_OF_ORDER)
+        self.assertEqual(client.produce("t", second).error, raw.NOT_LEADER)
         self.assertEqual([client.produce("t", one).error for one in (first, second)], [0, 0])
         self.assertEqual(self.consume("t"), ["a", "b"])
+
+    def test_a_gap_behind_a_refused_batch_is_not_out_of_order(self):
+        """After that code librdkafka begins a new epoch, and so stores each batch that is in doubt twice."""
+        self.kafka_cluster(no_spread_leaders=None, **STEADY)
+        self.create_topic("t")
+        leader = self.leader("t")
+        follower = next(node for node in self.nodes.values() if node is not leader)
+        first, second, third = batch([b"a"], 7, 0, 0), batch([b"b", b"c"], 7, 0, 1), batch([b"d"], 7, 0, 3)
+        self.assertEqual(self.connect(leader).produce("t", first).error, 0)
+        client = self.connect(follower)
+        wait_until(lambda: client.produce("t", second).error == raw.NOT_LEADER, "the follower knows the topic")
+        self.transfer("t", follower)
+        self.assertEqual(client.produce("t", third).error, raw.NOT_LEADER)
+        self.assertEqual(client.produce("t", third).error, raw.OUT_OF_ORDER, "now the client has left the gap")
+        self.assertEqual([client.produce("t", one).error for one in (second, third)], [0, 0])
+        self.assertEqual(self.consume("t"), list("abcd"))
 
     def test_an_unknown_producer_goes_on_with_its_oldest_batch_unless_it_may_be_forgotten(self):
         node = self.kafka_cluster(size=1, producers_max=1).nodes[1]  # A partition remembers 10 for a day.

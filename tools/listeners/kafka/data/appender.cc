@@ -19,7 +19,7 @@ constexpr BatchRefusal kForgotten{ErrorCode::kUnknownProducerId,
 /// Each client resends after this code, and librdkafka does not count it as a retry.
 constexpr BatchRefusal kSendAgain{
     ErrorCode::kNotLeaderOrFollower,
-    "the partition does not know the producer: send its oldest batch again"};
+    "an earlier batch of the producer may be missing: send its oldest one again"};
 
 BatchRefusal refusal_of(Errc code) {
   switch (code) {
@@ -158,6 +158,7 @@ void Appender::admit(const Destination& to, const RecordBatch& batch, Done done)
   }
   Producer& producer = producers_[{group, id}];
   producer.destination = to;
+  producer.state.note_order(epoch_of(batch), batch.base_sequence, batch.records);
   if (epoch_of(batch) > producer.state.epoch)
     producer.state.note(epoch_of(batch), batch.base_sequence, steady_clock_ms());
   if (batch.is_transactional()) return admit_transactional({group, id}, to, batch, std::move(done));
@@ -292,8 +293,12 @@ void Appender::append_in_epoch(const LocalEpochAppend& where, const RecordBatch&
                                const RecordBatch& header) mutable {
           if (outcome.code == Errc::kUnknownProducer)
             return refuse_forgotten(key, header, std::move(to));
-          if (outcome.status != client::Status::kOk) return to(appended(outcome, header));
           const auto found = producers_.find(key);
+          if (outcome.code == Errc::kSequenceGap && found != producers_.end()) {
+            const ProducerState& state = found->second.state;
+            return to({refusal_of(state.step_for_gap(epoch_of(header), header.base_sequence))});
+          }
+          if (outcome.status != client::Status::kOk) return to(appended(outcome, header));
           if (found != producers_.end() && found->second.state.epoch == epoch_of(header)) {
             found->second.next = std::max(found->second.next, end);
             found->second.time_ms = header.max_time_ms;

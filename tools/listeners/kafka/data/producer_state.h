@@ -6,6 +6,10 @@
 // refused, here or by another node. If the later batch were stored, the earlier one could never be,
 // and librdkafka would report it as delivered. Clients resend their oldest batch first. So a first
 // sequence above 0 is accepted when it comes for the second time, and no lower one has come.
+//
+// A gap can have the same cause. After OUT_OF_ORDER_SEQUENCE_NUMBER librdkafka begins a new epoch,
+// and sends again what is in doubt, in all partitions: that is stored twice. So a batch gets this
+// code only if the node has seen that the client itself left the gap.
 #pragma once
 
 #include <cstdint>
@@ -36,6 +40,12 @@ class ProducerState {
   /// Call it once for each batch that arrives, also at a node that does not lead.
   void note(ProducerEpoch its_epoch, std::int32_t sequence, std::uint64_t now_ms);
 
+  /// The same for the batches of all epochs.
+  void note_order(ProducerEpoch its_epoch, std::int32_t sequence, std::uint32_t records);
+
+  /// For a batch that has arrived, and lies beyond the producer's next sequence.
+  [[nodiscard]] Step step_for_gap(ProducerEpoch its_epoch, std::int32_t sequence) const;
+
   /// Precondition: the public fields are from this term. Unless the step is kAppend, kOldEpoch or
   /// begins at 0, a majority has just confirmed them.
   [[nodiscard]] Step step_for(ProducerEpoch its_epoch, std::int32_t sequence) const;
@@ -51,6 +61,12 @@ class ProducerState {
     bool is_resent = false;
     std::uint64_t seen_ms = 0;
   } lowest_;
+  /// The newest batches that have come one behind the other.
+  struct Run {
+    ProducerEpoch epoch{};  // kNoEpoch: no batch has come
+    std::uint32_t end = 0;
+    std::uint64_t records = 0;
+  } run_;
 };
 
 }  // namespace sluice::kafka
