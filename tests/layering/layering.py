@@ -93,7 +93,7 @@ OUTER = {"tools", "bench", "perf", "tests"}
 # What a folder inside tools may include, by the beginning of the header's name. tools/commands and
 # tools/sluice.cc may include anything.
 TOOLS = {
-    "tools/cli": ["wire/check.h", "wire/printable.h"],
+    "tools/cli": ["wire/check.h", "wire/log_linear.h", "wire/printable.h"],
     "tools/certificates": ["tools/cli/", "engine/tls/", "wire/"],
     "tools/client": ["tools/cli/", "engine/client/", "engine/tls/context.h", "engine/io/", "engine/notice.h", "wire/",
                      "engine/placement/", "engine/catalogue/"],

@@ -1,28 +1,22 @@
 // A log-linear histogram of times: 128 buckets for each power of two, so that what it reports is at
 // most 1/128 (0.8 %) above what was recorded, from 1 ns to 18 minutes, in 35 KB and without a
 // division.
-//
-// A value below 256 has a bucket of its own. Above, `shift` is such that value >> shift lies in
-// [128, 255]; the bucket is shift * 128 + (value >> shift), which grows without gaps:
-//   value 255 -> 255, 256 and 257 -> 256, 510 and 511 -> 383, 512 to 515 -> 384, ...
 #pragma once
 
 #include <algorithm>
 #include <array>
-#include <bit>
 #include <cmath>
 #include <cstddef>
 #include <cstdint>
 
+#include "wire/log_linear.h"
+
 namespace sluice::tools {
 
-class Histogram {
+class Histogram : public LogLinear<7> {
  public:
-  /// Largest value that is told apart; larger ones are counted in the last bucket.
-  static constexpr std::uint64_t kValueMax = (1ull << 40) - 1;
-
   void record(std::uint64_t value) {
-    ++counts_[bucket_of(std::min(value, kValueMax))];
+    ++counts_[bucket_of(value)];
     ++count_;
     sum_ += value;
     max_ = std::max(max_, value);
@@ -59,20 +53,6 @@ class Histogram {
   }
 
  private:
-  static constexpr unsigned kShiftMax = 32;
-  static constexpr std::size_t kBuckets = kShiftMax * 128 + 256;
-
-  static constexpr std::size_t bucket_of(std::uint64_t value) {
-    const unsigned width = static_cast<unsigned>(std::bit_width(value));
-    const unsigned shift = width > 8 ? width - 8 : 0;
-    return shift * 128 + static_cast<std::size_t>(value >> shift);
-  }
-  static constexpr std::uint64_t highest_in(std::size_t bucket) {
-    if (bucket < 256) return bucket;
-    const unsigned shift = static_cast<unsigned>(bucket / 128 - 1);
-    return ((std::uint64_t{bucket} - shift * 128 + 1) << shift) - 1;
-  }
-
   std::array<std::uint64_t, kBuckets> counts_{};
   std::uint64_t count_ = 0;
   std::uint64_t sum_ = 0;
