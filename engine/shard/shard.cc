@@ -424,6 +424,8 @@ void Shard::report_states(std::uint64_t now_ns) {
     reporter_.see_peer(link->peer(), members_.links().is_up(link->peer()),
                        member != nullptr ? member->address : kUnknown);
   }
+  // After `may_stop`, their advice to keep this node running is wrong.
+  if (options_.node->shards_needed == 0) reporter_.forget_link_refusals();
   // A slow disk is blocked at nearly every look, and yet completes writes between them.
   const bool hangs = !std::exchange(disk_moved_, false) && commit_.blocked();
   reporter_.see_disk(disk_was_full_ ? Reporter::Disk::kFull

@@ -357,6 +357,20 @@ class MembersTest(ProcessTest):
         self.member(cluster, "remove", 3)
         wait_until(lambda: "no group needs it any more" in cluster.nodes[3].log(), "it may stop")
 
+    def test_a_node_that_may_stop_is_not_told_to_keep_running(self):
+        cluster = self.cluster()
+        self.append_ok(cluster.pipe(), "before", timeout_ms=15_000)
+        self.member(cluster, "remove", 3)
+        removed = cluster.nodes[3]
+        removed.wait_for_log("no group needs it any more")
+        removed.kill()
+        os.truncate(removed.log_path, 0)
+        removed.start()
+        removed.wait_for_log("no group needs it any more")
+        removed.wait_for_log("was not reached")  # the same round of reports would have the refusals
+        self.assertEqual(removed.stop(), 0)
+        self.assertNotIn("keep it running until", removed.log().partition("no group needs it any more")[2])
+
     def test_a_leader_that_was_paused_during_its_removal_leads_no_more(self):
         cluster = self.cluster(start=False, election_timeout_ms=1000, heartbeat_ms=100)
         links = self.slow_links(cluster, bytes_per_s=10_000_000)

@@ -38,6 +38,9 @@ class Reporter {
   void on_link_down(NodeId peer) { ++peers_[peer].losses; }
   /// The peer and this node do not fit together. For people.
   void on_link_refused(NodeId peer, const std::string& why) { peers_[peer].refusal = why; }
+  void forget_link_refusals() {
+    for (auto& [id, peer] : peers_) peer.refusal.clear();
+  }
   /// A connection that this node did not accept: the last reason stands for all.
   void on_refused(const std::string& why) {
     ++refused_;
