@@ -26,6 +26,7 @@ from selection import LABELS, Test, changed_tests, known_tests
 
 LAG = Path(__file__).with_name("lag.py")
 FAILURE = re.compile(r"^(FAIL|ERROR): |: Failure$")
+PROGRESS_S = 120
 
 
 class Run:
@@ -118,11 +119,15 @@ class Tally:
 def run_all(waiting: list[Test], jobs: int, end: float, start: Callable[[Test], Run], tally: Tally) -> None:
     """Starts no test after `end`."""
     running: list[Run] = []
+    next_progress = time.monotonic() + PROGRESS_S
     try:
         while running or (waiting and time.monotonic() < end):
             for run in [run for run in running if run.has_ended()]:
                 running.remove(run)
                 tally.add(run)
+            if time.monotonic() > next_progress:
+                next_progress += PROGRESS_S
+                print(f"stress: {tally.runs.total()} runs so far, {len(waiting) + len(running)} left", flush=True)
             held = {lock for run in running for lock in run.test.locks}
             test = next((test for test in waiting if held.isdisjoint(test.locks)), None)
             if test and len(running) < jobs and time.monotonic() < end:
