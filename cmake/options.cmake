@@ -62,6 +62,11 @@ endfunction()
 function(sluice_cold_code)
   if(SLUICE_QUICK_TOOLS)
     sluice_quick_code(${ARGN})
+  elseif(SLUICE_SANITIZE STREQUAL "address")
+    # With its checks, -O1 doubles the compiler's time.
+    foreach(target ${ARGN})
+      target_compile_options(${target} PRIVATE -O0)
+    endforeach()
   elseif(CMAKE_BUILD_TYPE MATCHES "^Rel")
     foreach(target ${ARGN})
       # At -O1 g++ 12 sees overflows in std::fill that are not there.
