@@ -11,6 +11,7 @@ if(SLUICE_SANITIZE)
 else()
   sluice_listener_tests(kafka SLUICE_FAULTS=$<$<TARGET_EXISTS:sluice_faults>:$<TARGET_FILE:sluice_faults>>)
 endif()
+sluice_long(heavy TESTS kafka.GroupsLongTest.test_a_deposed_coordinator_overwrites_no_commit)
 
 sluice_test(kafka_threads_test THREADS LIBS sluice_kafka SOURCES threads_test.cc batch_checker_test.cc)
 

@@ -3,6 +3,7 @@ if(NOT TARGET sluice_redis_log)
 endif()
 
 sluice_listener_tests(redis)
+sluice_long(heavy TESTS redis.LimitsLongTest.test_a_primary_dies_between_the_pieces_of_a_value)
 
 sluice_test(redis_conditions_test LIBS sluice_redis SOURCES conditions_test.cc repair_test.cc)
 

@@ -327,6 +327,9 @@ TEST_F(ReplicaTest, ADeletedGroupStopsItAndLeavesNoFile) {
 }
 
 TEST_F(ReplicaTest, WithoutDescriptorsAStartFails) {
+#ifdef SLUICE_CHECKS_VIRTUAL_CALLS
+  GTEST_SKIP() << "the sanitizer opens a pipe to check a virtual call, and fails it without one";
+#endif
   await_leadership(engine(), 2);
   rlimit before{};
   ASSERT_EQ(::getrlimit(RLIMIT_NOFILE, &before), 0);
