@@ -367,7 +367,7 @@ class MembersTest(ProcessTest):
         os.truncate(removed.log_path, 0)
         removed.start()
         removed.wait_for_log("no group needs it any more")
-        removed.wait_for_log("was not reached")  # the same round of reports would have the refusals
+        removed.wait_for_log("was not reached")  # by then it would have logged the refusals
         self.assertEqual(removed.stop(), 0)
         self.assertNotIn("keep it running until", removed.log().partition("no group needs it any more")[2])
 
