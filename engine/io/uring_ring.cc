@@ -45,6 +45,10 @@ __kernel_timespec time_until(std::uint64_t deadline_ns) {
   return time;
 }
 
+/// liburing maps a ring with raw system calls, which the thread sanitizer does not see. Without
+/// this order, it takes a ring at the address of another thread's closed one for shared memory.
+std::atomic<unsigned> closed_rings = 0;
+
 }  // namespace
 
 Result<std::unique_ptr<Ring>> Ring::make(const UringOptions& options, int& error) {
@@ -67,6 +71,7 @@ Result<std::unique_ptr<Ring>> Ring::make(const UringOptions& options, int& error
     error = ENOSYS;
     return fail(Errc::kIo);
   }
+  (void)closed_rings.load(std::memory_order_acquire);
   return ring;
 }
 
@@ -79,6 +84,7 @@ Ring::~Ring() {
     ring_.int_flags = 0;
     ring_.enter_ring_fd = ring_.ring_fd;
   }
+  closed_rings.fetch_add(1, std::memory_order_release);
   io_uring_queue_exit(&ring_);
 }
 

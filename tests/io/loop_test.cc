@@ -1,6 +1,7 @@
 // The loop of an Io: timers, wakers, many operations at once, handlers that submit and destroy.
 #include <sys/time.h>
 
+#include <atomic>
 #include <cerrno>
 #include <csignal>
 #include <ctime>
@@ -32,6 +33,26 @@ struct NamedTimer {
   std::vector<int>& order_;
   int number_;
 };
+
+// For the thread sanitizer: the second ring gets the addresses of the first.
+TEST_F(LoopTest, RingsThatFollowEachOtherInTwoThreadsShareNothing) {
+  std::atomic<int> turn = 0;  // relaxed, so that the sanitizer sees no order between the threads
+  const auto use_a_ring = [&turn](int own) {
+    while (turn.load(std::memory_order_relaxed) != own) std::this_thread::yield();
+    {
+      int error = 0;
+      const auto io = make_io({}, error).value();
+      std::vector<int> order;
+      NamedTimer timer(order, own);
+      io->timer(timer.completion, io->now_ns() + 20 * kMs);
+      while (order.empty()) io->run_once();
+      EXPECT_EQ(timer.result, 0);
+    }
+    turn.store(own + 1, std::memory_order_relaxed);
+  };
+  const std::jthread first(use_a_ring, 1), second(use_a_ring, 2);
+  turn.store(1, std::memory_order_relaxed);
+}
 
 TEST_F(LoopTest, TimersFireInOrderOfTheirDeadlinesAndNeverEarly) {
   std::vector<int> order;
