@@ -46,7 +46,7 @@ add_compile_options(-O1 -g1 $<$<CXX_COMPILER_ID:GNU>:-Wno-stringop-overflow>)
 
 set(SLUICE_TEST_FOLDERS layering wire segments raft model catalogue io codec storage access group net replication
     serving shard client engine tools postgres sim replica guards fuzz library install manual pages package process
-    compatibility listener kafka etcd redis
+    compatibility listener kafka etcd redis ci
     CACHE STRING "Folders of tests to build")
 foreach(folder ${SLUICE_TEST_FOLDERS})
   add_subdirectory(${folder})

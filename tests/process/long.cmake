@@ -93,7 +93,7 @@ sluice_long(heavy TESTS
   process.MonitorTest.test_prometheus_takes_the_metrics_the_rules_and_the_dashboard
   process.MonitorTest.test_the_page_follows_the_cluster)
 
-# Slow, and wanted for every commit.
+# Slow, and wanted whenever CI has time.
 sluice_long(heavy TESTS
   process.LifetimeTest.test_short_course
   process.KillTest.test_during_rollover_and_recycling_of_segments
