@@ -291,6 +291,65 @@ TEST_F(LeadershipTest, ClaimedGroupsReturnTogetherAndOthersOneByOne) {
   EXPECT_EQ(std::ranges::max(others), 1u);
 }
 
+/// This node leads, and only node 2 claims the group.
+class FullDisksTest : public ExpiredLeaderTest {
+ protected:
+  void fill(const std::vector<NodeId>& nodes) {
+    for (const NodeId node : nodes) {
+      if (node == kSelf) {
+        raft_.on_disk_full(true);
+        continue;
+      }
+      raft_.step(node, raft::AppendReply{.term = raft_.term(),
+                                         .match_index = raft_.log().last_index(),
+                                         .disk_full = true});
+    }
+  }
+  NodeId successor(std::uint64_t now_ns = kSecondNs) {
+    node_.groups().claims().set(kOther, group::bounds_of({node_.group().id}));
+    leadership_.follow_claims(now_ns, /*disk_blocked=*/true);
+    return raft_.transfer_to();
+  }
+};
+
+TEST_F(FullDisksTest, AFullClaimantLeadsIfNoNodeHasRoom) {
+  fill({kSelf, kOther, kThird});
+  EXPECT_EQ(successor(), kOther);
+}
+
+TEST_F(FullDisksTest, TrimsHaveTimeBetweenTwoTransfersToAFullClaimant) {
+  fill({kSelf, kOther, kThird});
+  ASSERT_EQ(successor(), kOther);
+  for (int tick = 0; tick < 1000 && raft_.transfer_to() != kNoNode; ++tick) {
+    raft_.tick();
+    fill({kOther, kThird});
+  }
+  EXPECT_EQ(successor(Leadership::kFullPauseNs), kNoNode);
+  EXPECT_EQ(successor(Leadership::kFullPauseNs + kSecondNs), kOther);
+}
+
+TEST_F(FullDisksTest, AFullNodeReplacesAnExpiredOneIfNoNodeHasRoom) {
+  for (const NodeId node : {kOther, kThird}) certificates_.hear(node, 9'000);
+  fill({kSelf, kOther, kThird});
+  EXPECT_NE(successor_at(1'001), kNoNode);
+}
+
+TEST_F(FullDisksTest, AFullClaimantIsNotAskedIfItWouldGiveTheGroupBack) {
+  fill({kOther, kThird});
+  EXPECT_EQ(successor(), kNoNode);
+}
+
+TEST_F(FullDisksTest, AFullClaimantIsNotAskedIfItWouldPassTheGroupOn) {
+  fill({kSelf, kOther});
+  EXPECT_EQ(successor(), kNoNode);
+}
+
+TEST_F(FullDisksTest, AFullClaimantIsNotAskedIfItLacksEntries) {
+  fill({kSelf, kOther, kThird});
+  ASSERT_TRUE(raft_.propose(1, 100));
+  EXPECT_EQ(successor(), kNoNode);
+}
+
 /// Group 1 is new, and prefers this node.
 class NewGroupTest : public SpreadTest {
  protected:

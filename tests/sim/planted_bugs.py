@@ -1341,6 +1341,13 @@ SUCCESSION = (
         unit_test="S15_AWrongReportOnAMinorityDisturbsNobody",
     ),
     PlantedBug(
+        "full-claimant-never-leads",
+        ("own",),
+        "All disks are full, and a leader without a listener keeps the group: no client can delete anything.",
+        (Edit("engine/shard/cluster/leadership.cc", "return is_full && best", "return false && is_full && best"),),
+        unit_test="AFullClaimantLeadsIfNoNodeHasRoom",
+    ),
+    PlantedBug(
         "hurry-outlasts-a-word-of-the-leader",
         ("own",),
         "A follower still hurries when it hears its leader again: it campaigns between two heartbeats.",

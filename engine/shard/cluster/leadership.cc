@@ -9,14 +9,25 @@ namespace {
 /// The leadership is on its way from this node, or to it.
 bool moves(const raft::Raft& raft) { return raft.between_leaders() || raft.takes_over(); }
 
-/// Unlike group::hand_over(), it asks no other node than one of `nodes`, and none with a full disk:
-/// such a node would give the leadership back. True if the transfer has begun.
-bool hand_to_one_of(const std::vector<NodeId>& nodes, group::Group& group) {
+/// A follower with a full disk would pass the leadership on to any node that has room. And it may
+/// never store the entries that it lacks, while its transfer keeps trims waiting.
+bool may_lead_though_full(const raft::Raft& raft, const raft::Progress& follower) {
+  // The leader names itself first, and has no Progress.
+  const bool is_full = raft.full_node() != kNoNode && raft.progress(raft.full_node()) == nullptr;
+  const raft::Progress* const best = raft.progress(raft.successor());
+  return is_full && best != nullptr && best->disk_full() &&
+         follower.counted_index() >= raft.log().last_index();
+}
+
+/// Unlike group::hand_over(), it asks no other node than one of `nodes`. True if the transfer has
+/// begun.
+bool hand_to_one_of(const std::vector<NodeId>& nodes, group::Group& group, bool also_full = false) {
   raft::Raft& raft = group.raft;
   for (std::size_t i = 0; i < nodes.size(); ++i) {
     const NodeId node = nodes[(group.position + i) % nodes.size()];
     const raft::Progress* const progress = raft.progress(node);
-    if (progress == nullptr || progress->disk_full()) continue;
+    if (progress == nullptr) continue;
+    if (progress->disk_full() && !(also_full && may_lead_though_full(raft, *progress))) continue;
     if (progress->next_index() > raft.commit_index() && raft.transfer_leadership(node)) return true;
   }
   return false;
@@ -172,14 +183,14 @@ void Leadership::follow_claims(std::uint64_t now_ns, bool disk_blocked) {
   const auto groups = groups_.all();
   const std::size_t end = std::min(claims_at_ + kGroupsPerTick, groups.size());
   for (; claims_at_ < end; ++claims_at_) {
-    if (!follow_claim(*groups[claims_at_], disk_blocked))
+    if (!follow_claim(*groups[claims_at_], now_ns, disk_blocked))
       next_claims_ns_ = std::min(next_claims_ns_, now_ns + kRetryNs);
   }
   if (end == groups.size()) claims_at_ = 0;
 }
 
 /// False: this node leads a group that it should not lead.
-bool Leadership::follow_claim(group::Group& group, bool disk_blocked) {
+bool Leadership::follow_claim(group::Group& group, std::uint64_t now_ns, bool disk_blocked) {
   raft::Raft& raft = group.raft;
   const group::Claims& claims = groups_.claims();
   if (raft.leader() == kNoNode || group.deleted || !claims.shuns(raft.leader(), group.id)) {
@@ -188,7 +199,12 @@ bool Leadership::follow_claim(group::Group& group, bool disk_blocked) {
   const auto claimants = claims.claimants(group.id, *group::LeadersOf(group, options_.members));
   if (!claimants) return true;
   if (raft.role() == raft::Role::kLeader) {
-    if (!moves(raft) && hand_to_one_of(claimants->voters, group)) groups_.mark_dirty(group);
+    watches_.resize(groups_.all().size());
+    std::uint64_t& next_full_ns = watches_[group.position].next_full_ns;
+    if (moves(raft) || !hand_to_one_of(claimants->voters, group, now_ns >= next_full_ns))
+      return false;
+    if (raft.progress(raft.transfer_to())->disk_full()) next_full_ns = now_ns + kFullPauseNs;
+    groups_.mark_dirty(group);
     return false;
   }
   // A leader with an older program knows no claims.
@@ -239,7 +255,7 @@ void Leadership::leave_if_expired() {
     if (group->raft.role() != raft::Role::kLeader) continue;
     std::vector<NodeId> valid = group::LeadersOf(*group, options_.members)->voters;
     std::erase_if(valid, [this](NodeId node) { return !options_.certificates->may_succeed(node); });
-    if (!hand_to_one_of(valid, *group)) continue;
+    if (!hand_to_one_of(valid, *group, /*also_full=*/true)) continue;
     groups_.mark_dirty(*group);
     asked = true;
   }

@@ -39,6 +39,8 @@ class Leadership {
   static constexpr std::uint32_t kCalmSecondsMax = 600;
   /// A shard asks for so many claimed groups in a second. Of other groups it asks for one.
   static constexpr std::uint32_t kClaimedPerSecondMax = 500;
+  /// Between two transfers of a group to a full claimant. Each one uses the disks' reserve.
+  static constexpr std::uint64_t kFullPauseNs = 10'000'000'000;
   /// Handing everything over takes no longer than this; then the node stops as it is.
   static constexpr std::uint64_t kHandOverNsMax = 1'000'000'000;
   /// Clients that have not heard of the next leader yet are still answered for so long.
@@ -85,6 +87,7 @@ class Leadership {
     std::uint32_t calm_s_min = kCalmSecondsMin;  // before it asks
     std::uint32_t led_s = 0;                     // it has led for so long
     bool is_claimed = false;                     // by this node
+    std::uint64_t next_full_ns = 0;              // no full claimant is asked earlier
   };
 
   [[nodiscard]] bool has_expired() const;
@@ -94,7 +97,7 @@ class Leadership {
                                          const group::Members& members) const;
   [[nodiscard]] bool may_find_successor(const raft::Raft& raft,
                                         const group::Members& members) const;
-  [[nodiscard]] bool follow_claim(group::Group& group, bool disk_blocked);
+  [[nodiscard]] bool follow_claim(group::Group& group, std::uint64_t now_ns, bool disk_blocked);
   [[nodiscard]] bool wants(const group::Group& group, Watch& watch, bool disk_blocked) const;
   [[nodiscard]] bool take_turn(std::uint64_t now_ns, bool is_claimed);
 
