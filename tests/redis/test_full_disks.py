@@ -1,28 +1,49 @@
 """When the disks of all nodes are full, reads go on, and deleting leads out."""
 
+import re
+import tempfile
 from pathlib import Path
 
 from harness.env import wait_until
 from redis_case import RedisCase
-from redis_nodes import redis_pid, try_port
+from redis_nodes import GROUP, ask_own, redis_pid, try_port
 from resp import Connection, Refusal
 from test_full_disk import _enter_mount_namespace, _run, mount_tmpfs
 
 
+def logged_pid(node):
+    """On a full disk, redis.pid can be empty."""
+    return int(re.findall(r"runs as process (\d+)", node.log())[-1])
+
+
 class FullDisksLongTest(RedisCase):
-    def start_on_small_disks(self, size):
+    def setUp(self):
+        super().setUp()
         try:
             _enter_mount_namespace()
         except OSError as error:
             self.skipTest(f"no mount namespace may be made here: {error}")
-        self.redis_cluster(size, start=False, segment_bytes=2 << 20, batch_bytes_max=64 << 10, redis_timeout_ms=3000,
+
+    def primary(self, but_not=()):
+        """By the metrics, because the password of a node's own Redis can be missing on a full disk."""
+        def find():
+            found = [node for node in self.others(*but_not) if self.metric(node, "primary")]
+            return len(found) == 1 and found[0]
+
+        return wait_until(find, "one node is the primary", 60, 0.05)
+
+    def mount(self, disk, size):
+        disk.mkdir(exist_ok=True)
+        if complaint := mount_tmpfs(disk, None, size):
+            self.skipTest(complaint)
+        self.addCleanup(_run, "umount", "-l", disk)
+
+    def start_on_small_disks(self, sizes_mib):
+        self.redis_cluster(len(sizes_mib), start=False, segment_bytes=2 << 20, batch_bytes_max=64 << 10, redis_timeout_ms=3000,
                            redis_snapshot_every="4MiB", election_timeout_ms=500)
         self.disks = [Path(node.directory + ".disk") for node in self.nodes.values()]
-        for node, disk in zip(self.nodes.values(), self.disks):
-            disk.mkdir()
-            if complaint := mount_tmpfs(disk, None, 32 << 20):
-                self.skipTest(complaint)
-            self.addCleanup(_run, "umount", "-l", disk)
+        for node, disk, mib in zip(self.nodes.values(), self.disks, sizes_mib):
+            self.mount(disk, mib << 20)
             node.directory = node.options["data-dir"] = f"{disk}/data"
         self.start_nodes()
 
@@ -38,7 +59,7 @@ class FullDisksLongTest(RedisCase):
     def fill_disks(self):
         """Until a majority can make no more room: its logs are trimmed, or its snapshots do not fit."""
         def failures():
-            return {node: node.log().count("taking a snapshot failed") for node in self.nodes.values()}
+            return {node: len(re.findall("taking a snapshot failed.*No space", node.log())) for node in self.nodes.values()}
 
         def is_stuck(node, count):
             status = self.log_status(node)
@@ -54,18 +75,26 @@ class FullDisksLongTest(RedisCase):
         before = failures()
         wait_until(stays_full, "the disks are full", 120, 0.01)
 
-    def fill_and_delete(self, size):
-        self.start_on_small_disks(size)
+    def serving_follower(self, primary):
+        """If there is one. A disk that was full before the others can lack entries, or the snapshot."""
+        end = self.log_status(primary)["commit_index"]
+        return next((node for node in self.others(primary)
+                     if self.log_status(node)["last_index"] >= end and self.metric(node, "up")), None)
+
+    def fill_and_delete(self, *sizes_mib):
+        self.start_on_small_disks(sizes_mib)
         self.stored = 0
         self.ask(self.primary(), "RPUSH", "jobs", 1, 2, 3)
         self.fill_disks()
         for node in self.nodes.values():  # A start needs a takeover.
             self.assertEqual(node.stop(), 0)
-        self.start_nodes()
+        self.redis.start()
+        wait_until(lambda: self.primary().id == self.redis.leader(GROUP), "the leader is the primary")
         self.fill_disks()
 
         primary = self.primary()
-        client, pid = self.connect(self.follower() if size > 1 else primary), redis_pid(primary)
+        follower = wait_until(lambda: self.serving_follower(primary), "a follower serves", 60) if self.others(primary) else primary
+        client, pid = self.connect(follower), logged_pid(primary)
         self.assertEqual(client.ask("EXISTS", *(f"large{number}" for number in range(self.stored))), self.stored)
         for words in ("SET", "a", bytes(1 << 20)), ("EVAL", "return 1", 0), ("PUBLISH", "news", 1), ("XGROUP", "CREATE", "s", "g", "$"):
             self.assertRaisesRegex(Refusal, "^NOSPACE .* only reads and deletions", client.ask, *words)
@@ -75,15 +104,39 @@ class FullDisksLongTest(RedisCase):
         # These are more than one piece.
         deletions = [("DEL", f"large{number}", bytes(3000)) for number in range(self.stored)]
         self.assertEqual(client.pipeline(["MULTI"], *deletions, ["EXEC"])[-1], [1] * self.stored)
-        self.assertEqual(redis_pid(primary), pid)
+        self.assertEqual(logged_pid(primary), pid)
 
         wait_until(lambda: try_port(primary, ("SET", "after", bytes(1 << 20))), "writes go on", 120, 0.1)
-        wait_until(lambda: "full" not in self.tool("health", check=None), "no disk is full", 120, 0.5)
+        self.wait_until_up(*self.nodes.values())
+        # A smaller disk takes entries again, but can stay above the percentage that `health` allows.
+        self.assertFalse(_run("mount", "-o", f"remount,size={max(sizes_mib)}m", self.disks[-1]))
+        # A full node keeps its large snapshot file as the room for the next snapshot, which only further writes bring.
+        wait_until(lambda: try_port(primary, ("SET", "after", bytes(1 << 19))) and "full" not in self.tool("health", check=None),
+                   "no disk is full", 120, 0.5)
         self.assertEqual(self.ask(primary, "LRANGE", "jobs", 0, -1), ["1", "2"])
         self.assert_equal_digests()
 
     def test_three_nodes(self):
-        self.fill_and_delete(3)
+        self.fill_and_delete(32, 32, 32)
+
+    def test_three_nodes_of_which_one_is_full_first(self):
+        self.fill_and_delete(32, 32, 24)
 
     def test_one_node(self):
-        self.fill_and_delete(1)
+        self.fill_and_delete(32)
+
+    def test_the_password_and_the_pid_are_written_when_there_is_room(self):
+        self.redis_cluster(1)
+        node = self.primary()
+        self.assertEqual(node.stop(), 0)
+        # On a disk of their own, these files get no room that the log frees.
+        self.mount(disk := Path(node.directory, "redis"), 1 << 20)
+        files = disk / "password", disk / "redis.pid"
+        with tempfile.TemporaryFile(dir=disk, buffering=0) as filler:
+            filler.write(bytes(1 << 20))
+            self.start_nodes()
+            self.ask(self.primary(), "SET", "a", "1")
+            self.assertEqual([file.read_text() for file in files], ["", ""])
+            pid = logged_pid(node)
+        wait_until(lambda: all(file.read_text() for file in files), "the files are written")
+        self.assertEqual((redis_pid(node), ask_own(node, "GET", "a")), (pid, "1"))

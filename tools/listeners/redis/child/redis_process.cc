@@ -13,6 +13,7 @@
 #include <charconv>
 #include <chrono>
 #include <filesystem>
+#include <utility>
 
 #include "tools/listeners/redis/child/acl.h"
 #include "tools/listeners/redis/child/secrets.h"
@@ -157,17 +158,32 @@ RedisProcess::RedisProcess(const RedisProcessOptions& options, Events events)
           options.settings.skips_errors ? "ignore" : "panic");
   process_.emplace(
       std::vector<std::string>{options.program, "-"}, directory_, settings,
-      Process::Events{[this](const std::string& line) { on_output(line); },
-                      [this] { drain_link(); }, [this](const std::string& how) { on_end(how); }});
+      Process::Events{[this](const std::string& line) { on_output(line); }, [this] { on_tick(); },
+                      [this](const std::string& how) { on_end(how); }});
 }
 
 RedisProcess::~RedisProcess() { kill(); }
 
-/// Only operators need the content, so a full disk is no failure.
-void RedisProcess::write_file(const char* name, const std::string& content) const {
-  const Fd file(::openat(directory_.get(), name, O_WRONLY | O_CREAT | O_CLOEXEC, 0600));
+void RedisProcess::write_file(const char* name, const std::string& content) {
+  Fd file(::openat(directory_.get(), name, O_WRONLY | O_CREAT | O_CLOEXEC, 0600));
   if (!file) throw_errno(fmt::format("cannot create the file {} for Redis", name));
-  (void)!::write(file.get(), content.data(), content.size());
+  write_or_keep({std::move(file), content});
+}
+
+/// Only operators need the content, so a full disk is no failure. The next tick tries again.
+void RedisProcess::write_or_keep(File file) {
+  const std::string& text = file.content;
+  if (::pwrite(file.descriptor.get(), text.data(), text.size(), 0) == std::ssize(text)) return;
+  const std::lock_guard lock(mutex_);
+  unwritten_.push_back(std::move(file));
+}
+
+void RedisProcess::on_tick() {
+  drain_link();
+  std::unique_lock lock(mutex_);
+  std::vector<File> files = std::exchange(unwritten_, {});
+  lock.unlock();
+  for (File& file : files) write_or_keep(std::move(file));
 }
 
 void RedisProcess::kill() {

@@ -123,7 +123,13 @@ class RedisProcess {
   [[nodiscard]] const std::string& kind() const { return kind_; }
 
  private:
-  void write_file(const char* name, const std::string& content) const;
+  struct File {
+    Fd descriptor;
+    std::string content;
+  };
+
+  void write_file(const char* name, const std::string& content);
+  void write_or_keep(File file);
   [[nodiscard]] Channel connect() const;
   [[nodiscard]] Channel connect_as_replica() const;
   void read_version();
@@ -131,6 +137,7 @@ class RedisProcess {
   void accept_link();
   void check_alive() const;
   void drain_link();
+  void on_tick();
   void on_output(const std::string& line);
   void on_end(const std::string& how);
 
@@ -146,9 +153,10 @@ class RedisProcess {
   std::atomic<bool> follows_ = false, is_killed_ = false;
   std::atomic<std::uint64_t> silence_ms_ = 0;
   std::uint64_t fed_offset_ = 0, errors_returned_ = 0;
-  mutable std::mutex mutex_;  // guards the next three
+  mutable std::mutex mutex_;  // guards the next four
   std::string last_lines_, end_;
   std::deque<std::string> errors_;  // the last ones of the stream
+  std::vector<File> unwritten_;
   std::optional<Process> process_;
 };
 
