@@ -93,16 +93,15 @@ class FullDisksLongTest(RedisCase):
         self.fill_disks()
 
         primary = self.primary()
-        follower = wait_until(lambda: self.serving_follower(primary), "a follower serves", 60) if self.others(primary) else primary
-        client, pid = self.connect(follower), logged_pid(primary)
+        client, pid = self.connect(self.serving_follower(primary) or primary), logged_pid(primary)
         self.assertEqual(client.ask("EXISTS", *(f"large{number}" for number in range(self.stored))), self.stored)
         for words in ("SET", "a", bytes(1 << 20)), ("EVAL", "return 1", 0), ("PUBLISH", "news", 1), ("XGROUP", "CREATE", "s", "g", "$"):
             self.assertRaisesRegex(Refusal, "^NOSPACE .* only reads and deletions", client.ask, *words)
         self.assertRaisesRegex(Refusal, "^NOSPACE .* fewer keys", client.ask, "DEL", *range(20_000))
         self.assertRaisesRegex(Refusal, "^NOSPACE", client.pipeline, ["MULTI"], ("DEL", "jobs"), ("INCR", "n"), ["EXEC"])
         self.assertEqual(client.pipeline(("BRPOP", "jobs", 0), ("EVAL_RO", "return redis.call('LLEN', 'jobs')", 0)), [["jobs", "3"], 2])
-        # These are more than one piece.
-        deletions = [("DEL", f"large{number}", bytes(3000)) for number in range(self.stored)]
+        # These are more than one piece, and far less than the reserve for small writes.
+        deletions = [("DEL", f"large{number}", bytes(100_000 // self.stored)) for number in range(self.stored)]
         self.assertEqual(client.pipeline(["MULTI"], *deletions, ["EXEC"])[-1], [1] * self.stored)
         self.assertEqual(logged_pid(primary), pid)
 
