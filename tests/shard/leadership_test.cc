@@ -328,10 +328,11 @@ TEST_F(FullDisksTest, TrimsHaveTimeBetweenTwoTransfersToAFullClaimant) {
   EXPECT_EQ(successor(Leadership::kFullPauseNs + kSecondNs), kOther);
 }
 
-TEST_F(FullDisksTest, AFullNodeReplacesAnExpiredOneIfNoNodeHasRoom) {
+TEST_F(FullDisksTest, AnExpiredClaimantDoesNotLeaveItsClientsToAFullNode) {
+  node_.groups().claims().set(kSelf, group::bounds_of({node_.group().id}));
   for (const NodeId node : {kOther, kThird}) certificates_.hear(node, 9'000);
   fill({kSelf, kOther, kThird});
-  EXPECT_NE(successor_at(1'001), kNoNode);
+  EXPECT_EQ(successor_at(1'001), kNoNode);
 }
 
 TEST_F(FullDisksTest, AFullClaimantIsNotAskedIfItWouldGiveTheGroupBack) {

@@ -255,7 +255,7 @@ void Leadership::leave_if_expired() {
     if (group->raft.role() != raft::Role::kLeader) continue;
     std::vector<NodeId> valid = group::LeadersOf(*group, options_.members)->voters;
     std::erase_if(valid, [this](NodeId node) { return !options_.certificates->may_succeed(node); });
-    if (!hand_to_one_of(valid, *group, /*also_full=*/true)) continue;
+    if (!hand_to_one_of(valid, *group)) continue;
     groups_.mark_dirty(*group);
     asked = true;
   }
