@@ -469,7 +469,7 @@ bool FilePlan::give_up_stub() {
 bool FilePlan::give_up_spare() {
   if (reserve_is_whole() && !other_is_full_) return false;
   if (spares_.size() < 2 || hurried_ || spare_given_up_) return false;
-  spare_given_up_ = true;
+  spare_given_up_ = surplus_spares() == 0;  // the room of a surplus one is for any stream
   rubbish_.push_back(std::move(spares_.front()));
   spares_.pop_front();
   names_due_ = true;

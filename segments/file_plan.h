@@ -125,6 +125,8 @@ class FilePlan {
   /// when the reserve is whole.
   void want_stub_file() { stub_file_wanted_ = !has_stub_file() && !stub_file_refused_; }
   [[nodiscard]] bool has_stub_file() const { return !stub_file_.empty(); }
+  /// As in SegmentLog.
+  [[nodiscard]] bool keeps_room_for_stub() const { return spare_given_up_ && !reserve_is_whole(); }
   /// False: it was begun, and will be there before the file's turn to be retired.
   [[nodiscard]] bool cancel_stub();
 

@@ -565,6 +565,7 @@ void SegmentLog::retry_steps() {
   some_died_ = true;
 }
 bool SegmentLog::out_of_space() const { return files_->out_of_space(); }
+bool SegmentLog::keeps_room_for_stub() const { return files_->keeps_room_for_stub(); }
 bool SegmentLog::can_use_spares() const { return !files_->held_up(); }
 
 std::size_t SegmentLog::give_back_spares(std::size_t count_max) {

@@ -341,6 +341,8 @@ class SegmentLog {
   /// While another stream on the disk is full, this one frees its dead records as if it were.
   void set_other_is_full(bool is_full);
   [[nodiscard]] bool space_is_wanted() const { return reserve_is_short_ || other_is_full_; }
+  /// A spare of the reserve was given up for a stub, and neither a stub nor a spare was made since.
+  [[nodiscard]] bool keeps_room_for_stub() const;
   /// This process cannot take over for want of space.
   [[nodiscard]] bool cannot_begin() const;
   /// Empty segments: the prepared one and the spares.

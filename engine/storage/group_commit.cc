@@ -55,7 +55,7 @@ GroupCommit::GroupCommit(io::Io& io, Options options, segments::StreamEnd end, E
       events_(events),
       log_(options_.segments, std::move(end)),
       tail_(options_.tail_bytes, write_bytes_max(options_)),
-      files_(io, options_.directory, options_.direct, log_, *this),
+      files_(io, options_.directory, options_.direct, log_, *this, options_.room_keepers),
       sync_(options_.fsync.kind) {
   for (std::uint32_t i = 0; i < options_.writes_inflight_max; ++i) {
     writes_.push_back(std::make_unique<Write>(this));

@@ -78,8 +78,9 @@ class GroupCommit : private SegmentPreparer::Events {
     segments::Options segments;
     FsyncPolicy fsync;
     std::uint32_t writes_inflight_max = 4;
-    std::uint64_t tail_bytes = 64u << 20;   // memory for the newest chunks (tail.h)
-    std::uint64_t deep_bytes = 256u << 10;  // a chunk of this size is written beside others
+    std::uint64_t tail_bytes = 64u << 20;       // memory for the newest chunks (tail.h)
+    std::uint64_t deep_bytes = 256u << 10;      // a chunk of this size is written beside others
+    StubRoom::Keepers* room_keepers = nullptr;  // of the node
   };
 
   GroupCommit(io::Io& io, Options options, segments::StreamEnd end, Events& events);

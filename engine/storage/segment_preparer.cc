@@ -36,7 +36,8 @@ bool is_unreadable(int error) {
 }
 
 SegmentPreparer::SegmentPreparer(io::Io& io, std::string directory, bool direct,
-                                 segments::SegmentLog& log, Events& events)
+                                 segments::SegmentLog& log, Events& events,
+                                 StubRoom::Keepers* room_keepers)
     : io_(io),
       directory_(std::move(directory)),
       direct_(direct),
@@ -49,7 +50,8 @@ SegmentPreparer::SegmentPreparer(io::Io& io, std::string directory, bool direct,
                      log.options().segment_bytes / 16)),
       zeros_(zero_fill_.piece_bytes()),
       header_(2 * segments::kBlockBytes),
-      files_(io, log) {}
+      files_(io, log),
+      stub_room_(room_keepers, dynamic_cast<io::SpaceIo*>(&io)) {}
 
 SegmentPreparer::~SegmentPreparer() {
   close_step_file();
@@ -89,11 +91,25 @@ void SegmentPreparer::count_time() {
   busy_since_ns_ = step_ && !zero_fill_.waiting() ? std::optional(io_.now_ns()) : std::nullopt;
 }
 
+/// True if the step counts as out of space before it begins. A start may take any room.
+bool SegmentPreparer::is_refused() const {
+  if (!step_->grows || !log_.has_active()) return false;
+  if (step_->kind == Kind::kCreate) return ballast_.lacks_space();
+  return step_->kind == Kind::kAllocate && takes_room_of_stub(step_->size_bytes);
+}
+
+/// A stub has two blocks, but some filesystems need far more than that free to create a file.
+bool SegmentPreparer::takes_room_of_stub(std::uint64_t further_bytes) const {
+  return stub_room_.is_needed_by_another(directory_,
+                                         further_bytes + log_.options().segment_bytes / 2);
+}
+
 void SegmentPreparer::pump() {
   if (step_ || stopping_ || ballast_.busy()) return;
+  stub_room_.keep(log_.keeps_room_for_stub());  // before the spare is unlinked
   step_ = log_.next_step();
   if (!step_) return;
-  if (ballast_.lacks_space() && step_->grows && step_->kind == Kind::kCreate && log_.has_active()) {
+  if (is_refused()) {
     step_.reset();
     log_.step_failed_no_space();
     return pump();
@@ -278,6 +294,9 @@ void SegmentPreparer::on_done(std::int32_t result) {
     if (result == 0) return fail(ENOSPC);
     if (header_written_ < step_->size_bytes) return write_header();
   }
+  // The other stream may have made its room after this step began.
+  const bool has_grown = step_->kind == (can_allocate_ ? Kind::kAllocate : Kind::kZeroFill);
+  if (has_grown && log_.has_active() && takes_room_of_stub(0)) return fail(ENOSPC);
   finish();
 }
 

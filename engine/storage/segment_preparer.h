@@ -10,6 +10,7 @@
 #include "engine/io/io.h"
 #include "engine/storage/ballast.h"
 #include "engine/storage/segment_files.h"
+#include "engine/storage/stub_room.h"
 #include "engine/storage/write_load.h"
 #include "engine/storage/zero_fill.h"
 #include "segments/segment_log.h"
@@ -36,7 +37,7 @@ class SegmentPreparer {
   /// `directory` is the shard's, without a slash at its end. `io`, `log`, `events` outlive this.
   /// `direct`: with O_DIRECT, where the filesystem has it.
   SegmentPreparer(io::Io& io, std::string directory, bool direct, segments::SegmentLog& log,
-                  Events& events);
+                  Events& events, StubRoom::Keepers* room_keepers = nullptr);
   ~SegmentPreparer();
 
   /// Begins the next step if one is due and none is in progress.
@@ -86,6 +87,8 @@ class SegmentPreparer {
   [[nodiscard]] bool direct() const { return direct_; }
 
  private:
+  [[nodiscard]] bool is_refused() const;
+  [[nodiscard]] bool takes_room_of_stub(std::uint64_t further_bytes) const;
   void begin();
   void on_done(std::int32_t result);
   void on_opened(std::int32_t result);
@@ -125,6 +128,7 @@ class SegmentPreparer {
   io::AlignedBuffer zeros_, header_;
   std::size_t header_written_ = 0;
   SegmentFiles files_;
+  StubRoom stub_room_;
   Ballast ballast_{io_, directory_, [this] { on_ballast_done(); }};
   bool awaits_ballast_ = false;  // step_ has found no space, and is repeated
   std::uint64_t completions_ = 0;

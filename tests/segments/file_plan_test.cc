@@ -430,6 +430,23 @@ TEST_F(FilePlanTest, S36_AStubThatFindsNoSpaceTakesThatOfAHalfMadeSpare) {
   EXPECT_EQ(all(files), (Steps{"sync .", "unlink spare-1.tmp", "unlink spare-2.tmp", "sync ."}));
 }
 
+TEST_F(FilePlanTest, S36_ASurplusSpareIsNotTheOneThatAStubMayTake) {
+  options_.reserve_segments = 3;
+  FilePlan files = plan({.spares = {"spare-1", "spare-2", "spare-3"}});
+  take_over(files);
+  ASSERT_EQ(files.surplus_spares(), 1u);
+  files.set_other_is_full(true);
+  const SegmentInfo segment{.epoch = Epoch(3), .first_seq = ChunkSeq(5), .last_seq = ChunkSeq(9)};
+  const StubRecord record(5, 99, 3);
+  for (const bool is_of_reserve : {false, true}) {
+    files.leave_stub(segment, ChunkSeq(9), Epoch(1), std::as_bytes(std::span(&record, 1)));
+    EXPECT_EQ(files.next_step()->kind, Kind::kCreate);
+    EXPECT_TRUE(files.step_failed_no_space());
+    EXPECT_EQ(files.keeps_room_for_stub(), is_of_reserve);
+    (void)all(files);
+  }
+}
+
 // All that trims free may lie between live batches of a quiet group: only stubs give it back.
 TEST_F(FilePlanTest, S36_AStubThatFindsNoSpaceTakesThatOfOneSpare) {
   options_.reserve_segments = 4;
@@ -447,6 +464,7 @@ TEST_F(FilePlanTest, S36_AStubThatFindsNoSpaceTakesThatOfOneSpare) {
   };
   leave_stub();
   EXPECT_TRUE(files.step_failed_no_space());
+  EXPECT_TRUE(files.keeps_room_for_stub());
   EXPECT_EQ(all(files), (Steps{"sync .", "unlink spare-1", "sync ."}));
   leave_stub();
   EXPECT_FALSE(files.step_failed_no_space()) << "somebody else took the space";
@@ -454,6 +472,7 @@ TEST_F(FilePlanTest, S36_AStubThatFindsNoSpaceTakesThatOfOneSpare) {
   leave_stub();
   (void)files.step_done();
   EXPECT_EQ(all(files).back(), "-");
+  EXPECT_FALSE(files.keeps_room_for_stub());
   leave_stub();
   EXPECT_TRUE(files.step_failed_no_space()) << "the one before gave some back";
   (void)all(files);

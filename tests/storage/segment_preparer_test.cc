@@ -10,6 +10,7 @@
 #include <filesystem>
 #include <functional>
 #include <memory>
+#include <optional>
 #include <string_view>
 #include <utility>
 #include <vector>
@@ -212,7 +213,14 @@ class IoWithFullDisk final : public io::UringIo {
   }
   std::uint64_t now_ns() const override { return UringIo::now_ns() + skipped_ns; }
   SlowCalls slow_calls() const override { return calls; }
+  std::optional<std::uint64_t> free_bytes(const char*) override { return free; }
+  void allocate(io::Completion& completion, io::Handle file, std::uint64_t size_bytes) override {
+    UringIo::allocate(completion, file, size_bytes);
+    if (on_allocate) on_allocate();
+  }
 
+  std::optional<std::uint64_t> free;
+  std::function<void()> on_allocate;
   int creations_left = 1'000'000;  // each further one waits for end_creation()
   std::uint64_t skipped_ns = 0;
   SlowCalls calls;
@@ -384,6 +392,64 @@ TEST_F(ReserveTest, S36_AStreamCleansForAnotherOneAsLongAsThatOneAsks) {
   disk_.skipped_ns += 3'000'000'000;
   commit().tick();
   EXPECT_FALSE(commit().log().space_is_wanted());
+}
+
+class StubRoomTest : public ReserveTest {
+ protected:
+  void use_a_spare() {
+    while (written_to_ < Epoch(2)) ASSERT_NO_FATAL_FAILURE(write_chunk());
+    commit().files().hurry(true);
+    settle();
+  }
+  void retry() {
+    commit().log().retry_steps();
+    commit().files().hurry(true);
+    settle();
+  }
+
+  StubRoom other_{&stream_.room_keepers(), &disk_};
+};
+
+TEST_F(StubRoomTest, S36_NoSpareIsMadeInTheRoomThatAnotherStreamKeeps) {
+  other_.keep(true);
+  disk_.free = kSegmentBytes;
+  disk_.on_allocate = [] { ADD_FAILURE() << "the stub could come at this moment"; };
+  use_a_spare();
+  EXPECT_EQ(commit().log().empty_segments(), segments_ - 1);
+
+  disk_.on_allocate = nullptr;
+  other_.keep(false);
+  retry();
+  EXPECT_EQ(commit().log().empty_segments(), segments_);
+}
+
+TEST_F(StubRoomTest, S36_ASpareGivesBackRoomThatWasKeptDuringItsAllocation) {
+  disk_.free = 0;
+  disk_.on_allocate = [this] { other_.keep(true); };
+  use_a_spare();
+  EXPECT_EQ(commit().log().empty_segments(), segments_ - 1);
+  for (const auto& file : fs::directory_iterator(stream_.root()))
+    EXPECT_NE(file.path().extension(), ".tmp");
+}
+
+TEST_F(StubRoomTest, S36_ASpareIsMadeIfThereIsRoomForBoth) {
+  other_.keep(true);
+  disk_.free = 2 * kSegmentBytes;
+  use_a_spare();
+  EXPECT_EQ(commit().log().empty_segments(), segments_);
+}
+
+TEST_F(StubRoomTest, S36_TwoStreamsThatKeepRoomDoNotWaitForEachOther) {
+  disk_.free = 0;
+  {
+    StubRoom third(&stream_.room_keepers(), &disk_);
+    third.keep(true);
+    EXPECT_TRUE(other_.is_needed_by_another(stream_.root(), 1));
+    other_.keep(true);
+    EXPECT_FALSE(other_.is_needed_by_another(stream_.root(), 1));
+    other_.keep(false);
+  }
+  EXPECT_FALSE(other_.is_needed_by_another(stream_.root(), 1)) << "that stream has ended";
 }
 
 TEST_F(ReserveTest, S23_CallsThatBlockTheThreadCountAsWaits) {

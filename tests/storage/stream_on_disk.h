@@ -54,11 +54,13 @@ class StreamOnDisk : private GroupCommit::Events {
     auto found = group::recover(*io_, root_, options,
                                 {.producers_max = 16, .uncommitted_bytes_max = 1u << 20});
     EXPECT_TRUE(found) << found.error();
-    commit_ = std::make_unique<GroupCommit>(
-        *io_,
-        GroupCommit::Options{
-            .directory = root_, .direct = found->direct, .segments = options, .fsync = fsync},
-        found->end, static_cast<GroupCommit::Events&>(*this));
+    commit_ = std::make_unique<GroupCommit>(*io_,
+                                            GroupCommit::Options{.directory = root_,
+                                                                 .direct = found->direct,
+                                                                 .segments = options,
+                                                                 .fsync = fsync,
+                                                                 .room_keepers = &room_keepers_},
+                                            found->end, static_cast<GroupCommit::Events&>(*this));
     return std::move(*found);
   }
   void end() {
@@ -89,6 +91,7 @@ class StreamOnDisk : private GroupCommit::Events {
 
   [[nodiscard]] const std::string& root() const { return root_; }
   [[nodiscard]] io::Io& io() { return *io_; }
+  [[nodiscard]] StubRoom::Keepers& room_keepers() { return room_keepers_; }
   /// Between start() and end().
   [[nodiscard]] GroupCommit& commit() { return *commit_; }
 
@@ -98,6 +101,7 @@ class StreamOnDisk : private GroupCommit::Events {
 
   std::string base_, root_, failure_;
   std::unique_ptr<io::Io> io_;
+  StubRoom::Keepers room_keepers_{0};
   std::unique_ptr<GroupCommit> commit_;
 };
 

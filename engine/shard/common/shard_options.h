@@ -19,6 +19,7 @@
 #include "engine/shard/common/node_admission.h"
 #include "engine/shard/common/placement_board.h"
 #include "engine/storage/identity.h"
+#include "engine/storage/stub_room.h"
 #include "segments/segment_log.h"
 
 namespace sluice::shard {
@@ -40,6 +41,7 @@ struct NodeFacts {
   std::atomic<bool> features_are_late{false};
   /// The connections that others dialled, on all shards.
   std::atomic<std::size_t> inbound_count{0};
+  storage::StubRoom::Keepers room_keepers{0};
   ListenerBoard listeners;
   NodeAdmission admission;
   PlacementBoard placement;
