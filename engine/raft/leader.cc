@@ -149,6 +149,18 @@ NodeId Raft::find_full_node() const {
   return disk_full_ || !is_majority(with_room) ? full : kNoNode;
 }
 
+Raft::Room Raft::room_of_majority() const {
+  NodeSet surely = disk_full_ ? 0 : kSelf, perhaps = surely;
+  for (std::size_t i = 0; i < peers_.size(); ++i) {
+    const Progress& progress = peers_[i].progress;
+    if (progress.disk_full()) continue;
+    perhaps |= bit_of(i);
+    if (progress.link_up() && progress.counted_index() != Index{}) surely |= bit_of(i);
+  }
+  if (is_majority(surely)) return Room::kYes;
+  return is_majority(perhaps) ? Room::kUnknown : Room::kNo;
+}
+
 /// Entries need room on this node and on a majority. If only this node lacks it, another one leads
 /// better.
 ///
@@ -162,6 +174,7 @@ void Raft::work_around_full_disks() {
         {.kind = Control::Kind::kLogBegins, .term = hard_state_.term, .index = log_.first_index()});
   }
   if (!disk_full_ || transfer_.under_way()) return;
+  if (own_clients_ && room_of_majority() != Room::kYes) return;
   const NodeId next = successor();
   if (next != kNoNode && !progress(next)->disk_full()) (void)transfer_leadership(next);
 }

@@ -201,6 +201,9 @@ class Raft {
   /// The disk has room for the entries of the cluster itself, but not for those of clients. While
   /// that lasts, this node leads only if nobody with room can.
   void on_disk_full(bool full);
+  /// This node has clients that successor() cannot serve. While that lasts, a full disk makes it
+  /// hand over only if a majority has room: otherwise no leader could take entries.
+  void on_own_clients(bool has_some) { own_clients_ = has_some; }
   /// The thread has entries of many groups to handle. While that lasts, a leader that expects
   /// further entries before its next heartbeat lets these carry its commit index.
   void on_crowded(bool crowded) { crowded_ = crowded; }
@@ -370,6 +373,10 @@ class Raft {
   /// Leader only: a node whose disk is full, if entries of clients could not be committed for that
   /// reason: this one, or one of a majority. kNoNode: there is room.
   [[nodiscard]] NodeId full_node() const { return full_node_; }
+  /// Leader only: whether a majority has room for entries of clients. kUnknown: it depends on
+  /// followers that are not connected, or have acknowledged nothing in this term.
+  enum class Room : std::uint8_t { kNo, kUnknown, kYes };
+  [[nodiscard]] Room room_of_majority() const;
   /// Follower only: where the leader's log begins, or soon will, if the leader said it because the
   /// disk of this node is full. Everything below may be forgotten here, once it is committed here.
   [[nodiscard]] Index leader_begins_at() const { return leader_begins_at_; }
@@ -609,6 +616,7 @@ class Raft {
   std::uint64_t heartbeat_elapsed_ = 0;
   bool storage_blocked_ = false;
   bool disk_full_ = false;
+  bool own_clients_ = false;
   bool crowded_ = false;
   bool followers_apply_ = false;
   bool own_stream_ = false;

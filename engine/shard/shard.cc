@@ -266,6 +266,8 @@ bool Shard::tick(group::Group& group, std::uint64_t passed_ticks) {
   const bool blocked = disk_blocked_ticks_ >= (sleeps ? election_ticks(options_.config) : 1);
   raft.on_storage_blocked(blocked || upkeep_.holds_back(group.id) || doubt_.holds_back(raft));
   raft.on_disk_full(disk_was_full_);
+  if (disk_was_full_) [[unlikely]]
+    raft.on_own_clients(leadership_.has_own_clients(group));
   // A state machine at a follower proposes its next command only when it has heard of the commit.
   raft.on_crowded(crowded_ && !group.may_have_replicas());
   raft.on_followers_apply(group.may_have_replicas());

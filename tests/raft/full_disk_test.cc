@@ -45,6 +45,34 @@ TEST(RaftFullDisk, S36_AFullLeaderHandsOverToANodeWithRoom) {
   EXPECT_EQ(raft.transfer_to(), node(3));
 }
 
+TEST(RaftFullDisk, S36_AFullLeaderStaysWithItsOwnClientsUntilAMajorityHasRoom) {
+  Raft raft = make_leader_of_three();
+  answer(raft, 2, true);
+  raft.on_disk_full(true);
+  raft.on_own_clients(true);
+  tick(raft, kHeartbeatTicks);
+  EXPECT_EQ(raft.transfer_to(), kNoNode);
+  answer(raft, 2, false);
+  tick(raft, kHeartbeatTicks);
+  EXPECT_NE(raft.transfer_to(), kNoNode);
+}
+
+TEST(RaftFullDisk, S36_TheRoomOfASilentOrAbsentFollowerIsUnknown) {
+  Raft raft = make_follower(3, 1);
+  make_leader(raft, 3);
+  log_durable(raft);
+  send_all(raft, 2);
+  answer(raft, 2, true);
+  EXPECT_EQ(raft.room_of_majority(), Raft::Room::kUnknown);
+  send_all(raft, 3);
+  answer(raft, 3, false);
+  EXPECT_EQ(raft.room_of_majority(), Raft::Room::kYes);
+  raft.on_link_down(node(3));
+  EXPECT_EQ(raft.room_of_majority(), Raft::Room::kUnknown);
+  raft.on_disk_full(true);
+  EXPECT_EQ(raft.room_of_majority(), Raft::Room::kNo);
+}
+
 TEST(RaftFullDisk, S36_AFullLeaderStaysIfNobodyHasRoom) {
   Raft raft = make_leader_of_three();
   raft.on_disk_full(true);

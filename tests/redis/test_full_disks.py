@@ -38,14 +38,14 @@ class FullDisksLongTest(RedisCase):
             self.skipTest(complaint)
         self.addCleanup(_run, "umount", "-l", disk)
 
-    def start_on_small_disks(self, sizes_mib):
+    def make_small_disks(self, sizes_mib):
         self.redis_cluster(len(sizes_mib), start=False, segment_bytes=2 << 20, batch_bytes_max=64 << 10, redis_timeout_ms=3000,
                            redis_snapshot_every="4MiB", election_timeout_ms=500)
         self.disks = [Path(node.directory + ".disk") for node in self.nodes.values()]
         for node, disk, mib in zip(self.nodes.values(), self.disks, sizes_mib):
             self.mount(disk, mib << 20)
             node.directory = node.options["data-dir"] = f"{disk}/data"
-        self.start_nodes()
+        self.stored = 0
 
     def refuses_writes(self):
         try:
@@ -82,8 +82,8 @@ class FullDisksLongTest(RedisCase):
                      if self.log_status(node)["last_index"] >= end and self.metric(node, "up")), None)
 
     def fill_and_delete(self, *sizes_mib):
-        self.start_on_small_disks(sizes_mib)
-        self.stored = 0
+        self.make_small_disks(sizes_mib)
+        self.start_nodes()
         self.ask(self.primary(), "RPUSH", "jobs", 1, 2, 3)
         self.fill_disks()
         for node in self.nodes.values():  # A start needs a takeover.
@@ -120,6 +120,29 @@ class FullDisksLongTest(RedisCase):
 
     def test_three_nodes_of_which_one_is_full_first(self):
         self.fill_and_delete(32, 32, 24)
+
+    def test_the_only_node_with_room_has_no_redis(self):
+        self.make_small_disks((32, 32, 256))
+        self.nodes = dict(self.nodes)
+        roomy = self.nodes.pop(3)
+        roomy.command = "serve"
+        roomy.options = {name: value for name, value in roomy.options.items() if not name.startswith("redis")} | {"groups": 2}
+        self.start_nodes()
+        self.ask(self.primary(), "SET", "old", 1)
+        # Both disks are full at once. Otherwise one Redis can lack the snapshot, and the other one the last entries.
+        fillers = [disk / "filler" for disk in self.disks[:2]]
+        for filler in fillers:
+            self.assertRaisesRegex(OSError, "No space", filler.write_bytes, bytes(32 << 20))
+        wait_until(self.refuses_writes, "the disks are full", 120, 0.01)
+        for node in self.redis.nodes.values():  # The node with room campaigns first.
+            self.assertEqual(node.stop(), 0)
+        self.redis.start()
+        wait_until(self.refuses_writes, "a primary answers on the full disks", 120, 0.01)
+
+        self.assertEqual(self.ask(self.primary(), "DEL", "old", *(f"large{number}" for number in range(self.stored))), 1 + self.stored)
+        for filler in fillers:
+            filler.unlink()
+        wait_until(lambda: try_port(self.primary(), ("SET", "after", bytes(1 << 20))), "writes go on", 120, 0.1)
 
     def test_one_node(self):
         self.fill_and_delete(32)

@@ -318,14 +318,22 @@ TEST_F(FullDisksTest, AFullClaimantLeadsIfNoNodeHasRoom) {
 }
 
 TEST_F(FullDisksTest, TrimsHaveTimeBetweenTwoTransfersToAFullClaimant) {
+  node_.write();  // or the disk would count as stalled
   fill({kSelf, kOther, kThird});
-  ASSERT_EQ(successor(), kOther);
-  for (int tick = 0; tick < 1000 && raft_.transfer_to() != kNoNode; ++tick) {
-    raft_.tick();
-    fill({kOther, kThird});
-  }
-  EXPECT_EQ(successor(Leadership::kFullPauseNs), kNoNode);
-  EXPECT_EQ(successor(Leadership::kFullPauseNs + kSecondNs), kOther);
+  const auto transfers = [this](int from_s, int to_s) {
+    std::vector<int> seconds;
+    for (int second = from_s; second < to_s; ++second) {
+      if (successor(static_cast<std::uint64_t>(second) * kSecondNs) == kOther)
+        seconds.push_back(second);
+      for (int tick = 0; tick < 1000 && raft_.transfer_to() != kNoNode; ++tick) {
+        raft_.tick();
+        fill({kOther, kThird});
+      }
+    }
+    return seconds;
+  };
+  EXPECT_EQ(transfers(1, 1000), (std::vector{1, 11, 31, 71, 151, 311, 631, 951}));
+  EXPECT_EQ(transfers(2000, 2020), (std::vector{2000, 2010})) << "after a calm time";
 }
 
 TEST_F(FullDisksTest, AnExpiredClaimantDoesNotLeaveItsClientsToAFullNode) {
@@ -335,14 +343,34 @@ TEST_F(FullDisksTest, AnExpiredClaimantDoesNotLeaveItsClientsToAFullNode) {
   EXPECT_EQ(successor_at(1'001), kNoNode);
 }
 
-TEST_F(FullDisksTest, AFullClaimantIsNotAskedIfItWouldGiveTheGroupBack) {
-  fill({kOther, kThird});
+TEST_F(FullDisksTest, AFullClaimantIsNotAskedIfAMajorityHasRoom) {
+  fill({kOther});
   EXPECT_EQ(successor(), kNoNode);
 }
 
-TEST_F(FullDisksTest, AFullClaimantIsNotAskedIfItWouldPassTheGroupOn) {
+TEST_F(FullDisksTest, AFullClaimantLeadsIfOnlyTheLeaderHasRoom) {
+  fill({kOther, kThird});
+  EXPECT_EQ(successor(), kOther);
+}
+
+TEST_F(FullDisksTest, AFullClaimantLeadsIfOnlyANodeWithoutAClaimHasRoom) {
   fill({kSelf, kOther});
-  EXPECT_EQ(successor(), kNoNode);
+  EXPECT_EQ(successor(), kOther);
+}
+
+TEST_F(FullDisksTest, AClaimantWithRoomGoesBeforeAFullOne) {
+  node_.groups().claims().set(kThird, group::bounds_of({node_.group().id}));
+  fill({kSelf, kOther});
+  EXPECT_EQ(successor(), kThird);
+}
+
+TEST_F(FullDisksTest, AClaimantHasItsOwnClientsUnlessItsSuccessorClaimsToo) {
+  fill({kSelf, kOther});
+  EXPECT_FALSE(leadership_.has_own_clients(node_.group()));
+  for (const NodeId node : {kSelf, kOther, kThird}) {
+    node_.groups().claims().set(node, group::bounds_of({node_.group().id}));
+    EXPECT_EQ(leadership_.has_own_clients(node_.group()), node != kThird);
+  }
 }
 
 TEST_F(FullDisksTest, AFullClaimantIsNotAskedIfItLacksEntries) {

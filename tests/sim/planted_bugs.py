@@ -1344,8 +1344,15 @@ SUCCESSION = (
         "full-claimant-never-leads",
         ("own",),
         "All disks are full, and a leader without a listener keeps the group: no client can delete anything.",
-        (Edit("engine/shard/cluster/leadership.cc", "return is_full && best", "return false && is_full && best"),),
+        (Edit("engine/shard/cluster/leadership.cc", "return raft.room_of_majority()", "return false && raft.room_of_majority()"),),
         unit_test="AFullClaimantLeadsIfNoNodeHasRoom",
+    ),
+    PlantedBug(
+        "full-claimant-gives-the-group-back",
+        ("S36",),
+        "A majority is full, and the leader hands over to a node with room and without a listener.",
+        (Edit("engine/raft/leader.cc", "if (own_clients_ && room_of_majority() != Room::kYes) return;", ""),),
+        unit_test="S36_AFullLeaderStaysWithItsOwnClientsUntilAMajorityHasRoom",
     ),
     PlantedBug(
         "hurry-outlasts-a-word-of-the-leader",
@@ -3055,6 +3062,13 @@ WAYS_OUT = (
         unit_test="S36_WhereTheReserveWasWholeAgainTheDiskIsAskedAtOnce",
     ),
     PlantedBug(
+        "spare-takes-the-room-of-a-stub",
+        ("S36",),
+        "A thread makes a spare in the room that another one has made for a stub, whose trims then free nothing.",
+        (Edit("engine/storage/segment_preparer.cc", "return stub_room_.is_needed", "return false && stub_room_.is_needed"),),
+        unit_test="S36_NoSpareIsMadeInTheRoomThatAnotherStreamKeeps",
+    ),
+    PlantedBug(
         "room-of-a-pass-is-not-claimed",
         ("S36",),
         "Entries of a leader take the room that the cleaner has counted on.",
@@ -3086,7 +3100,7 @@ WAYS_OUT = (
         "log-grows-into-the-ballast",
         ("S36",),
         "The log takes the space that the next rename needs.",
-        (Edit("engine/storage/segment_preparer.cc", "ballast_.lacks_space() && step_->grows", "false"),),
+        (Edit("engine/storage/segment_preparer.cc", "return ballast_.lacks_space();", "return false;"),),
         unit_test="S36_TheLogDoesNotGrowUntilTheBallastIsBack",
     ),
     PlantedBug(

@@ -9,13 +9,10 @@ namespace {
 /// The leadership is on its way from this node, or to it.
 bool moves(const raft::Raft& raft) { return raft.between_leaders() || raft.takes_over(); }
 
-/// A follower with a full disk would pass the leadership on to any node that has room. And it may
+/// A claimant with a full disk would pass the leadership on if a majority has room. And it may
 /// never store the entries that it lacks, while its transfer keeps trims waiting.
 bool may_lead_though_full(const raft::Raft& raft, const raft::Progress& follower) {
-  // The leader names itself first, and has no Progress.
-  const bool is_full = raft.full_node() != kNoNode && raft.progress(raft.full_node()) == nullptr;
-  const raft::Progress* const best = raft.progress(raft.successor());
-  return is_full && best != nullptr && best->disk_full() &&
+  return raft.room_of_majority() == raft::Raft::Room::kNo &&
          follower.counted_index() >= raft.log().last_index();
 }
 
@@ -200,10 +197,17 @@ bool Leadership::follow_claim(group::Group& group, std::uint64_t now_ns, bool di
   if (!claimants) return true;
   if (raft.role() == raft::Role::kLeader) {
     watches_.resize(groups_.all().size());
-    std::uint64_t& next_full_ns = watches_[group.position].next_full_ns;
-    if (moves(raft) || !hand_to_one_of(claimants->voters, group, now_ns >= next_full_ns))
-      return false;
-    if (raft.progress(raft.transfer_to())->disk_full()) next_full_ns = now_ns + kFullPauseNs;
+    Watch& watch = watches_[group.position];
+    if (moves(raft)) return false;
+    if (!hand_to_one_of(claimants->voters, group)) {
+      if (now_ns < watch.next_full_ns ||
+          !hand_to_one_of(claimants->voters, group, /*also_full=*/true))
+        return false;
+      const bool was_in_vain = now_ns < watch.next_full_ns + watch.full_pause_ns;
+      watch.full_pause_ns =
+          was_in_vain ? std::min(2 * watch.full_pause_ns, kFullPauseNsMax) : kFullPauseNs;
+      watch.next_full_ns = now_ns + watch.full_pause_ns;
+    }
     groups_.mark_dirty(group);
     return false;
   }
@@ -213,6 +217,12 @@ bool Leadership::follow_claim(group::Group& group, std::uint64_t now_ns, bool di
     groups_.mark_dirty(group);
   }
   return true;
+}
+
+bool Leadership::has_own_clients(const group::Group& group) const {
+  const group::Claims& claims = groups_.claims();
+  return claims.has(options_.members.self, group.id) && !group::lacks_base(group) &&
+         !claims.has(group.raft.successor(), group.id);
 }
 
 void Leadership::relieve(const SlowDisk& disk) {

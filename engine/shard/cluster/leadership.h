@@ -40,7 +40,9 @@ class Leadership {
   /// A shard asks for so many claimed groups in a second. Of other groups it asks for one.
   static constexpr std::uint32_t kClaimedPerSecondMax = 500;
   /// Between two transfers of a group to a full claimant. Each one uses the disks' reserve.
+  /// The pause doubles while the group comes back, as it does from a node of 0.3.0.
   static constexpr std::uint64_t kFullPauseNs = 10'000'000'000;
+  static constexpr std::uint64_t kFullPauseNsMax = 32 * kFullPauseNs;
   /// Handing everything over takes no longer than this; then the node stops as it is.
   static constexpr std::uint64_t kHandOverNsMax = 1'000'000'000;
   /// Clients that have not heard of the next leader yet are still answered for so long.
@@ -66,6 +68,8 @@ class Leadership {
   void start_group(group::Group& group, bool disk_blocked) const;
   /// Once per tick: moves claimed groups to nodes that claim them. `disk_blocked` as above.
   void follow_claims(std::uint64_t now_ns, bool disk_blocked);
+  /// For Raft::on_own_clients(): this node can serve its claim, and its successor has none.
+  [[nodiscard]] bool has_own_clients(const group::Group& group) const;
   /// Once a second: while `disk` is slow, gives the leaderships to nodes with faster disks.
   void relieve(const SlowDisk& disk);
   /// Once a second: while the certificate of this node has expired, gives the leaderships to nodes
@@ -88,6 +92,7 @@ class Leadership {
     std::uint32_t led_s = 0;                     // it has led for so long
     bool is_claimed = false;                     // by this node
     std::uint64_t next_full_ns = 0;              // no full claimant is asked earlier
+    std::uint64_t full_pause_ns = 0;             // the pause that ends then
   };
 
   [[nodiscard]] bool has_expired() const;
