@@ -56,12 +56,12 @@ class LoneNode {
   /// The one that was added last.
   [[nodiscard]] Group& group() { return *groups_->all().back(); }
 
-  /// Writes what there is, and tells Raft.
+  /// Writes what there is, waits until it is durable, and tells Raft.
   void write() {
     raft::Outbox& outbox = group().raft.outbox();
     if (std::exchange(outbox.hard_state_changed, false)) group().hard_state_due = true;
     groups_->write_hard_state(group());
-    if (!commit().idle()) stream_.turn();
+    while (!commit().idle()) stream_.turn();
     groups_->on_chunks_stable(commit().stable_seq(), commit().log().durable_seq());
   }
   /// The no-op of the term is due then.
