@@ -25,6 +25,9 @@ sluice_long(etcd TESTS etcd.PlantedBugsAreFound etcd.MoreStoreSeeds)
 # The server.
 sluice_test(etcd_server_test THREADS LIBS sluice_etcd_net sluice_etcd_store sluice_etcd_auth
   SOURCES server_test.cc ../fuzz/etcd_connection.cc key_set_test.cc)
+if(NOT SLUICE_SANITIZE)
+  sluice_test(etcd_heap_test THREADS LIBS sluice_jemalloc SOURCES heap_test.cc ../../tools/listeners/etcd/server/heap.cc)
+endif()
 
 # Snapshot files and JSON.
 sluice_test(etcd_formats_test THREADS LIBS sluice_etcd_file sluice_etcd_json SOURCES formats_test.cc ../fuzz/etcd_file.cc)

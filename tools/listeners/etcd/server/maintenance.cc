@@ -41,6 +41,18 @@ void run_audited(Context& context, Controller& controller, const CallPtr& call, 
       });
 }
 
+Errc release_compacted(Backend& backend, Clock::time_point deadline, const std::stop_token& stop) {
+  Errc code = poll_until(deadline, stop, [&] {
+    backend.tick();  // Each one frees a part.
+    return !backend.facts().can_sweep;
+  });
+  if (code != Errc::kOk) return code;
+  // The machine's thread frees the last part after it has published the facts.
+  backend.tick();
+  code = poll_until(deadline, stop, [&] { return !backend.is_tick_late(); });
+  return code == Errc::kOk ? poll_until(deadline, stop, release_free_pages) : code;
+}
+
 /// A node without a replica would hand the leadership on at once.
 bool can_lead(const ListenerHost& host, GroupId group, std::uint64_t member) {
   const auto is_member = [member](NodeId node) { return node.value() == member; };
@@ -69,12 +81,7 @@ void defragment(Context& context, Controller& controller, const CallPtr& call) {
   const Clock::time_point deadline = Clock::now() + std::chrono::minutes(1);
   run_audited(context, controller, call,
               [&backend = context.backend, deadline](const std::stop_token& stop) {
-                const Errc code = poll_until(deadline, stop, [&] {
-                  backend.tick();  // Each one frees a part.
-                  return !backend.facts().can_sweep;
-                });
-                release_free_pages();
-                return code;
+                return release_compacted(backend, deadline, stop);
               });
 }
 
