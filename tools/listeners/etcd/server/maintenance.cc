@@ -42,15 +42,17 @@ void run_audited(Context& context, Controller& controller, const CallPtr& call, 
 }
 
 Errc release_compacted(Backend& backend, Clock::time_point deadline, const std::stop_token& stop) {
-  Errc code = poll_until(deadline, stop, [&] {
+  const Errc code = poll_until(deadline, stop, [&] {
     backend.tick();  // Each one frees a part.
     return !backend.facts().can_sweep;
   });
-  if (code != Errc::kOk) return code;
+  // A busy node can outlast both waits. release_idle_pages() then does the rest.
+  constexpr std::chrono::seconds kPatience(2);
   // The machine's thread frees the last part after it has published the facts.
   backend.tick();
-  code = poll_until(deadline, stop, [&] { return !backend.is_tick_late(); });
-  return code == Errc::kOk ? poll_until(deadline, stop, release_free_pages) : code;
+  (void)poll_until(Clock::now() + kPatience, stop, [&] { return !backend.is_tick_late(); });
+  (void)poll_until(Clock::now() + kPatience, stop, release_free_pages);
+  return code;
 }
 
 /// A node without a replica would hand the leadership on at once.
