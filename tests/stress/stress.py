@@ -29,6 +29,10 @@ FAILURE = re.compile(r"^(FAIL|ERROR): |: Failure$")
 PROGRESS_S = 120
 
 
+def clock_offset_s() -> float:
+    return time.time() - time.monotonic()
+
+
 class Run:
     """One execution of a test, with a seed of its own."""
 
@@ -36,6 +40,7 @@ class Run:
         self.test = test
         self.seed = os.environ.get("SLUICE_SEED") or str(random.randrange(1 << 32))
         self.deadline = time.monotonic() + test.timeout_s
+        self.clock_offset_s = clock_offset_s()
         # GoogleTest puts slashes into the name of a test with a parameter, and the value behind a space.
         prefix = test.name.partition(" ")[0].replace("/", "_")
         descriptor, name = tempfile.mkstemp(prefix=f"{prefix}.", suffix=".log", dir=logs)
@@ -96,6 +101,8 @@ class Tally:
             if run.process.returncode != 0:
                 self.failures.setdefault(name, []).append(run)
                 print(f"FAILED: {name} ({self.runs.total()} runs so far): {run.log}", flush=True)
+                if abs(step_s := clock_offset_s() - run.clock_offset_s) > 1:
+                    print(f"  the clock of this machine jumped by {step_s:+.0f} s during that run", flush=True)
                 return
         run.log.unlink()
 
