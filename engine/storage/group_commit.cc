@@ -322,7 +322,8 @@ void GroupCommit::on_retry_due(std::int32_t) {
 }
 
 std::uint32_t GroupCommit::write_us() const {
-  std::uint64_t longest_ns = std::max(write_time_.mean_ns(), segment_wait_.current_ns());
+  std::uint64_t longest_ns =
+      std::max(write_time_.mean_ns(io_.now_ns()), segment_wait_.current_ns());
   for (const auto& write : writes_) {
     if (!write->chunk.bytes.empty()) {
       longest_ns = std::max(longest_ns, io_.now_ns() - write->submitted_ns);

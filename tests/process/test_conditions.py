@@ -195,7 +195,17 @@ class DiskConditionTest(ConditionCase):
         self.append_ok(self.own.control, "on two disks", timeout_ms=30_000)
         wait_until(lambda: max(self.own.control.status(i)["space"]["write_ms"] for i in self.nodes) > 2000, "a write hangs")
         fault.unlink()
-        wait_until(lambda: self.health()[0] == 0, "the cluster is healthy", pause_s=0.2)
+        wait_until(lambda: self.health()[0] == 0, lambda: f"healthy: {self.health()}", pause_s=0.2)
+
+    def test_a_few_slow_writes_leave_a_quiet_cluster_healthy(self) -> None:
+        fault = self.begin_with_faults(3) / "disk_is_slow"
+        fault.touch()
+        for _ in range(8):
+            self.append_ok(self.own.control, "slowly", timeout_ms=30_000)
+            self.own.wait_until_equal()
+        self.assertGreater(self.own.control.status(3)["space"]["write_ms"], 50)
+        fault.unlink()
+        self.note_well()
 
     def test_a_disk_is_slow(self) -> None:
         (self.begin_with_faults(3) / "disk_is_slow").touch()

@@ -84,7 +84,7 @@ class ConditionCase(ProcessTest):
             return all("\nsluice_groups_leaderless 0\n" in text and "\nsluice_ready 1\n" in text
                        and not re.search(r"peer_missing\{.*\} 1", text)
                        for text in self.well.values()) and self.health()[0] == 0
-        wait_until(is_well, "the cluster is healthy", 60, 0.1)
+        wait_until(is_well, lambda: f"healthy: {self.health()}", 60, 0.1)
         self.log_sizes = {number: Path(node.log_path).stat().st_size for number, node in self.nodes.items()}
 
     def ask(self, command: str, *arguments: Any, **options: Any) -> subprocess.CompletedProcess:
