@@ -38,6 +38,10 @@ def essence(output):
     return re.sub(" +", " ", output)
 
 
+def is_founded(status):
+    return "formats:" not in status and len(re.findall(r"(?m) ROLE$", essence(status))) == 3
+
+
 class Terminal:
     """One bash. When its input ends, also by the death of the test, it kills all that it has started."""
 
@@ -85,6 +89,8 @@ class TutorialTest(ProcessTest):
         verdicts = {len(steps) - 3: "degraded", len(steps) - 2: "healthy"}
         for number, (commands, output) in enumerate(steps):
             self.assertEqual(essence(terminal.paste(commands)), essence(output), commands)
+            if "export NODES" in commands:
+                wait_until(lambda: is_founded(terminal.paste("sluice status --cluster $NODES\n")), "the cluster has begun", 60, 0.1)
             if number in verdicts:
                 self.wait_for_status_page(url, verdicts[number])
         self.assertEqual(terminal.paste("jobs -r; ls build\n"), "release\n")

@@ -21,6 +21,8 @@ from .slow_link import SlowLink
 
 
 class ProcessTest(unittest.TestCase):
+    maxDiff = 20_000  # a rare failure must show what differed
+
     def setUp(self):
         self.assertTrue(os.access(BINARY, os.X_OK),
                         "set SLUICE_BIN to the sluice binary, or run the tests through ctest")
