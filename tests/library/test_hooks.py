@@ -118,6 +118,25 @@ class HooksTest(ProcessTest):
         self.assertIn("TypeError: the snapshot function returned an object of type coroutine", "".join(logs.output))
         self.assertIn("returned data after it wrote", "".join(logs.output))
 
+    def test_a_snapshot_that_the_close_interrupts_is_no_failure(self):
+        has_begun, errors = threading.Event(), []
+
+        def writes_until_refused(file, rows):
+            has_begun.set()
+            try:
+                wait_until(lambda: file.write(b"a") and file.flush(), "a write is refused", 60)
+            except sluice.Error as error:
+                errors.append(error)
+                raise
+
+        self.start()
+        with self.assertNoLogs("sluice", "ERROR"), ThreadPoolExecutor() as pool:
+            pool.submit(self.fill([Rows(writes_until_refused)])[0].snapshot)
+            wait_until(has_begun.is_set, "the snapshot has begun", 60)
+            self.node.close()
+        self.assertEqual(len(errors), 1)
+        self.assert_rows_survive_a_restart(1)
+
     def test_a_doubtful_snapshot_is_reported(self):
         self.start()
         with self.assertLogs("sluice", "WARNING") as logs:

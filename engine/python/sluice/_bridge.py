@@ -3,9 +3,11 @@
 from __future__ import annotations
 
 import ctypes
+import errno
 import io
 import itertools
 import logging
+import os
 import threading
 import traceback
 from collections.abc import AsyncGenerator, Callable, Coroutine
@@ -18,6 +20,7 @@ from ._events import in_callback
 from ._hooks import call_optional, check_methods, data_of, finished, optional_data, refusal, write_result
 from ._threads import ThreadState, pause_if_killed
 from .machine import Digest, Frozen, Position, StateMachine
+from .values import Error
 
 BUFFER_BYTES = 256 << 10
 
@@ -70,6 +73,11 @@ def position_at(pointer: Any) -> Position:
     return Position(pointer[0].index, pointer[0].term, pointer[0].checksum)
 
 
+def is_interruption(error: BaseException) -> bool:
+    """A replica that stops refuses further reads and writes of a snapshot. That is no fault of the machine."""
+    return isinstance(error, Error) and str(error).endswith(os.strerror(errno.ECANCELED))
+
+
 class Bridge:
     """It must live until its replica is freed. The methods from apply() on are the functions of C."""
 
@@ -114,7 +122,8 @@ class Bridge:
             except BaseException as error:
                 failure = "".join(traceback.format_exception_only(type(error), error)).strip()
                 lib.sluice_machine_error(failure.replace("\0", " ").encode(errors="backslashreplace"))
-                logging.getLogger("sluice").exception("%s() of a state machine failed", method.__name__)
+                if not is_interruption(error):
+                    logging.getLogger("sluice").exception("%s() of a state machine failed", method.__name__)
                 return 1
             finally:
                 if is_outermost:
