@@ -104,7 +104,9 @@ SendBuffer* Connection::next_send() {
 }
 
 void Connection::send() {
-  if (!out_.empty()) submit_send();
+  if (out_.empty()) return;
+  send_began_ns_ = io_.now_ns();
+  submit_send();
 }
 
 void Connection::submit_send() {
@@ -321,7 +323,9 @@ bool Connection::confirm_hello(std::uint64_t now_ns) {
 }
 
 bool Connection::silent(std::uint64_t now_ns) const {
-  return ready() && asked_ && now_ns >= quiet_since_ns_ + kSilenceNs;
+  if (!ready() || now_ns < quiet_since_ns_ + kSilenceNs) return false;
+  // Nothing can be asked behind a stuck send, and its own requests may have timed out long ago.
+  return asked_ || (send_.pending() && now_ns >= send_began_ns_ + kSilenceNs);
 }
 
 }  // namespace sluice::client

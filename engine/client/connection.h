@@ -121,8 +121,8 @@ class Connection {
   /// Since when nothing was heard: the last receive, or what was asked first after it. Bytes that
   /// the other side takes from a send under way are a sign of life, too (S128).
   [[nodiscard]] std::uint64_t quiet_since_ns() const { return quiet_since_ns_; }
-  /// Something was asked and nothing at all was heard for a second: the node may stand still, with
-  /// its socket open. What can go elsewhere does so.
+  /// Something was asked, or a send is stuck, and nothing at all was heard for a second: the node
+  /// may stand still, with its socket open. What can go elsewhere does so.
   [[nodiscard]] bool silent(std::uint64_t now_ns) const;
   /// When bytes of the send under way moved last.
   [[nodiscard]] std::uint64_t moved_ns() const { return moved_ns_; }
@@ -173,6 +173,7 @@ class Connection {
   std::uint64_t dialled_ns_ = 0;
   std::uint64_t quiet_since_ns_ = 0;
   std::uint64_t moved_ns_ = 0;
+  std::uint64_t send_began_ns_ = 0;
   bool hello_doubted_ = false;     // by confirm_hello(), since the last check_time()
   bool asked_ = false;             // an answer is due, or was since the last receive
   std::uint32_t answers_due_ = 0;  // that somebody still waits for

@@ -100,6 +100,66 @@ TEST_F(ClientSilence, WhatOnlyQueuesBehindASilentSendIsSentElsewhere) {
   EXPECT_EQ(events.outcome(4), "ok 20");
 }
 
+/// The node's last answer arrives when nobody waits for what the stuck send holds.
+class ClientStuckSend : public ClientSilence {
+ protected:
+  int get_stuck() {
+    start();
+    settle_on_a();
+    append(2, "answered");
+    flush();
+    const Received answered = a.take();
+    io.sends_stall = true;
+    append(3, "in the send", {.timeout_ms = 100});
+    flush(200);
+    a.ok(answered, 2);
+    io.run_ms(1);
+    EXPECT_EQ(events.outcome(2), "ok 2");
+    EXPECT_EQ(events.outcome(3), "unknown timeout");
+    io.sends_stall = false;
+    io.stalled = &a;
+    return answered.socket;
+  }
+};
+
+TEST_F(ClientStuckSend, S42_NewEntriesGoToTheNextLeader) {
+  get_stuck();
+  b_leads();
+  append(4, "new");
+  flush(1200);
+  EXPECT_EQ(events.outcome(4), "ok 20");
+}
+
+TEST_F(ClientStuckSend, S42_ARequestForThisNodeGetsANewConnection) {
+  const int stuck = get_stuck();
+  int asked = stuck;
+  a.on_read = [&](int socket, const wire::ClientRead&) { asked = socket; };
+  client->read(4, {.from = Index(1), .timeout_ms = 20'000, .node = a.id});
+  flush(1500);
+  EXPECT_TRUE(io.is_open(stuck));
+  io.run_ms(1000);
+  EXPECT_FALSE(io.is_open(stuck));
+  io.stalled = nullptr;
+  io.run_ms(100);
+  EXPECT_NE(asked, stuck);
+}
+
+TEST_F(ClientSilence, ASendAfterALongPauseHasItsOwnSecond) {
+  start();
+  settle_on_a();
+  io.run_ms(5000);
+  b_leads();
+  a.on_read = [](int, const wire::ClientRead&) {};
+  io.stalled = &a;
+  client->read(1, {.from = Index(9), .timeout_ms = 60'000, .wait_ms = 30'000});
+  flush();
+  produce(2);
+  flush(900);
+  EXPECT_TRUE(b.appends.empty());
+  io.run_ms(300);
+  EXPECT_EQ(events.outcome(2), "ok 20");
+}
+
 TEST_F(ClientSilence, ShortTimeOutsDoNotKeepALaneAtAStoppedLeader) {
   start();
   settle_on_a();

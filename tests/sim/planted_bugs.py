@@ -878,6 +878,13 @@ CLIENTS = (
         ),
     ),
     PlantedBug(
+        "stuck-send-is-no-silence",
+        ("S42",),
+        "A client waits for ever behind a send to a dead node, if no answer is due any more.",
+        (Edit("engine/client/connection.cc", "asked_ || (send_.pending() &&", "asked_ || (false &&"),),
+        unit_test="S42_ARequestForThisNodeGetsANewConnection",
+    ),
+    PlantedBug(
         "unknown-reported-as-refused",
         ("S48",),
         "An entry whose first transmission was never answered, and that finds no leader again "

@@ -485,6 +485,11 @@ void WorkloadClient::on_read(std::uint64_t tag, const client::ReadOutcome& outco
   }
   if (pending.kind != Pending::Kind::kAudit || audit_.groups_left == 0) return;
   if (pending.node != audit_.node) return;  // of a node that was given up
+  if (world_.tracing && outcome.code != Errc::kOk) {
+    world_.trace(machine_.name, "read of group " + std::to_string(pending.group.value()) +
+                                    " from " + std::to_string(pending.from.value()) + ": " +
+                                    std::string(code_name(outcome.code)));
+  }
   if (outcome.code == Errc::kTrimmed) return audit_read(pending.group, outcome.first_index);
   if (outcome.code != Errc::kOk) return audit_read(pending.group, pending.from);
   const Index last = shadow_.last_index(pending.group);
