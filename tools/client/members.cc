@@ -16,6 +16,7 @@
 #include "tools/client/conditions.h"
 #include "tools/client/listener_health.h"
 #include "tools/client/participation.h"
+#include "tools/client/patience.h"
 #include "tools/client/status_board.h"
 #include "wire/feature_set.h"
 
@@ -59,11 +60,11 @@ class StatusAsker : private client::Events {
   explicit StatusAsker(const ClusterOptions& cluster) : cluster_(cluster), loop_(cluster, *this) {}
 
   AllNodes ask(bool with_figures) {
-    AllNodes all{.nodes = board_.collect(loop_, cluster_.cluster.size(), cluster_.timeout_ms),
-                 .members = {},
-                 .refusal = {}};
-    if (all.reachable()) add_others(all.nodes);
-    look_again(all.nodes, /*at_links=*/with_figures);
+    AllNodes all = reach_one();
+    if (all.reachable()) {
+      add_others(all.nodes);
+      look_again(all.nodes, /*at_links=*/with_figures);
+    }
     client::spread_deletions(all.nodes);
     if (with_figures) {
       add_figures(all.nodes);
@@ -76,8 +77,26 @@ class StatusAsker : private client::Events {
   }
 
  private:
-  static constexpr int kLooksMax = 10;
+  static constexpr int kLooksMax = 10, kLooksOfUnreachableMax = 3;
   static constexpr std::uint64_t kPauseNs = 200'000'000;
+
+  /// Asks the nodes in --cluster until one of them answers, or none will.
+  AllNodes reach_one() {
+    AllNodes all;
+    Patience patience(cluster_.timeout_ms);
+    std::uint32_t timeout_ms = cluster_.timeout_ms;
+    for (int looks = 0;; ++looks) {
+      all.nodes = board_.collect(loop_, cluster_.cluster.size(), timeout_ms);
+      if (all.reachable() || loop_.stopped()) return all;
+      timeout_ms = patience.next_timeout_ms(all.nodes);
+      if (looks < kLooksOfUnreachableMax && std::ranges::any_of(all.nodes, is_closed))
+        timeout_ms = cluster_.timeout_ms;
+      if (timeout_ms == 0) return all;
+      pause(kPauseNs);
+    }
+  }
+
+  static bool is_closed(const client::NodeStatus& node) { return node.code == Errc::kUnreachable; }
 
   void look_again_at_listeners(std::vector<client::NodeStatus>& nodes) {
     for (int looks = 0; looks < kLooksMax && listeners_may_settle(nodes); ++looks) {
@@ -88,12 +107,10 @@ class StatusAsker : private client::Events {
   }
 
   void look_again(std::vector<client::NodeStatus>& nodes, bool at_links) {
-    constexpr int kLooksOfUnreachableMax = 3;
     for (int looks = 0; looks < kLooksMax && !loop_.stopped(); ++looks) {
       std::vector<std::size_t> again;
       for (std::size_t i = 0; i < nodes.size(); ++i) {
-        const bool closed = !nodes[i].reachable && nodes[i].code == Errc::kUnreachable;
-        if (closed && looks < kLooksOfUnreachableMax) again.push_back(i);
+        if (is_closed(nodes[i]) && looks < kLooksOfUnreachableMax) again.push_back(i);
         // A node that has just started is dialled a moment later.
         if (at_links && !unconnected_peers(nodes[i], nodes).empty()) again.push_back(i);
       }
@@ -368,6 +385,11 @@ bool AllNodes::reachable() const {
 
 AllNodes ask_all_nodes(const ClusterOptions& cluster, bool with_figures) {
   return StatusAsker(cluster).ask(with_figures);
+}
+
+AllNodes ask_after_failure(ClusterOptions cluster) {
+  cluster.timeout_ms = std::min(cluster.timeout_ms, ClusterOptions().timeout_ms);
+  return ask_all_nodes(cluster);
 }
 
 bool wait_for_groups(const ClusterOptions& cluster, const client::MembersOutcome& members,

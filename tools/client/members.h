@@ -30,9 +30,12 @@ struct AllNodes {
 
 /// The status of the nodes in --cluster and, if one of them answers, of all other members. A node
 /// that refuses a connection, or takes no part, may do so for a moment only: it is asked again for
-/// up to two seconds. `with_figures`: nodes that repair their logs are also asked for their
-/// figures. If groups are placed, the answers also have the reports and the size of the disk.
+/// up to two seconds. If all are silent, it waits until the time-out. `with_figures`: nodes that
+/// repair their logs are also asked for their figures. If groups are placed, the answers also have
+/// the reports and the size of the disk.
 [[nodiscard]] AllNodes ask_all_nodes(const ClusterOptions& cluster, bool with_figures = false);
+/// The same to word an error. It does not wait for a long time-out a second time.
+[[nodiscard]] AllNodes ask_after_failure(ClusterOptions cluster);
 
 using client::unsettled_groups;
 

@@ -21,6 +21,7 @@
 #include "tools/client/answers.h"
 #include "tools/client/log_end.h"
 #include "tools/client/loop.h"
+#include "tools/client/patience.h"
 #include "tools/client/status_board.h"
 #include "tools/client/time_search.h"
 #include "tools/commands/commands.h"
@@ -193,7 +194,7 @@ class Read : public Command, private client::Events {
     const std::uint64_t give_up_ns = monotonic_ns() + cluster_.timeout_ms * kMs;
     LogEnd log_end{GroupId(group_)};
     while (!loop.stopped()) {
-      const bool settled = log_end.look(node_ == 0 ? ask_all(loop) : ask_one(loop));
+      const bool settled = log_end.look(ask_patiently(loop));
       if (loop.stopped()) break;
       if (!log_end.reachable() && is_forbidden(board_.nodes()))
         throw Failure(explain(Errc::kForbidden) + loop.refusal());
@@ -222,9 +223,20 @@ class Read : public Command, private client::Events {
                        loop.refusal());
   }
 
+  [[nodiscard]] std::vector<client::NodeStatus> ask_patiently(ClientLoop& loop) {
+    Patience patience(cluster_.timeout_ms);
+    for (std::uint32_t timeout_ms = cluster_.timeout_ms;;) {
+      auto nodes = node_ == 0 ? ask_all(loop, timeout_ms) : ask_one(loop, timeout_ms);
+      timeout_ms = patience.next_timeout_ms(nodes);
+      if (timeout_ms == 0 || loop.stopped()) return nodes;
+      pause(loop, kRetryNs / 4);
+    }
+  }
+
   /// The status of each node in --cluster, and of the leader if --cluster does not have it.
-  [[nodiscard]] std::vector<client::NodeStatus> ask_all(ClientLoop& loop) {
-    auto nodes = board_.collect(loop, cluster_.cluster.size(), cluster_.timeout_ms);
+  [[nodiscard]] std::vector<client::NodeStatus> ask_all(ClientLoop& loop,
+                                                        std::uint32_t timeout_ms) {
+    auto nodes = board_.collect(loop, cluster_.cluster.size(), timeout_ms);
     const NodeId leader = leader_of(nodes);
     const bool is_there =
         std::ranges::any_of(nodes, [&](const auto& node) { return node.node == leader; });
@@ -234,9 +246,10 @@ class Read : public Command, private client::Events {
   }
 
   /// The status of --node, which --cluster need not have. It throws if the group is elsewhere.
-  [[nodiscard]] std::vector<client::NodeStatus> ask_one(ClientLoop& loop) {
+  [[nodiscard]] std::vector<client::NodeStatus> ask_one(ClientLoop& loop,
+                                                        std::uint32_t timeout_ms) {
     std::vector<client::NodeStatus> nodes;
-    ask_node(loop, NodeId(node_), cluster_.timeout_ms, nodes);
+    ask_node(loop, NodeId(node_), timeout_ms, nodes);
     const auto is_absent = [this](const auto& row) {
       return row.group == GroupId(group_) && row.elsewhere;
     };
@@ -250,7 +263,7 @@ class Read : public Command, private client::Events {
 
   /// An error waits in problem_, so that the entries before it are written.
   [[nodiscard]] bool has_copy(ClientLoop& loop) try {
-    (void)ask_one(loop);
+    (void)ask_one(loop, cluster_.timeout_ms);
     return true;
   } catch (const Failure& failure) {
     problem_ = failure.what();

@@ -49,7 +49,7 @@ class Trim : public Command, private client::Events {
     if (outcome_.code != Errc::kOk) {
       const std::string refusal = loop.refusal();
       throw Failure(explain_trim(outcome_.code, Index(first_), GroupId(group_),
-                                 ask_all_nodes(cluster_).nodes) +
+                                 ask_after_failure(cluster_).nodes) +
                     refusal);
     }
     fmt::print("group {} begins at index {}\n", group_, outcome_.first_index.value());

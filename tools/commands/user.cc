@@ -234,7 +234,7 @@ client::AccessOutcome ask_leader(const ClusterOptions& cluster,
     throw;
   } catch (const Failure&) {
     if (change.name_grants.empty()) throw;
-    for (const client::NodeStatus& node : ask_all_nodes(cluster).nodes) {
+    for (const client::NodeStatus& node : ask_after_failure(cluster).nodes) {
       if (!node.reachable || node.features == 0 || has_all(node.features, kNamedRights)) continue;
       throw Failure(fmt::format(
           "node {} is too old for rights by name: upgrade all nodes, and run 'sluice upgrade'",
