@@ -8,6 +8,7 @@ from kafka.protocol.admin import DeleteGroupsRequest, DescribeGroupsRequest, Lis
 from kafka.protocol.commit import GroupCoordinatorRequest, OffsetCommitRequest, OffsetFetchRequest
 
 from harness.env import die_with_parent, seconds, wait_until
+from harness.node import STEADY
 from state_case import StateCase
 
 PARTITIONS = 4
@@ -70,7 +71,8 @@ class GroupCase(StateCase):
         self.assertEqual(consumer.wait(seconds(30)), 0)
 
     def share_and_fail_over(self, assignor):
-        self.kafka_cluster(3)
+        # kcat sends LeaveGroup once. If an election loses it, each new coordinator waits a whole session for the member.
+        self.kafka_cluster(3, **STEADY)
         self.create_topic("t", PARTITIONS)
         first = self.consumer(f"partition.assignment.strategy={assignor}")
         self.wait_for_shares(PARTITIONS)
