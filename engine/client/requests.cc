@@ -523,7 +523,10 @@ void Requests::expire(std::uint64_t now_ns, std::vector<Connection*>& suspects) 
         std::ranges::find(suspects, connection) == suspects.end()) {
       suspects.push_back(connection);
     }
-    const bool says_more = request->code == Errc::kVersionInactive;
+    // The deadline can come between a repeated question and its answer.
+    const bool says_more =
+        request->code == Errc::kVersionInactive ||
+        (request->code == Errc::kDamaged && request->kind == Request::Kind::kRead);
     end(*request, connection && !says_more ? Errc::kTimeout : code_at_deadline(*request));
   }
   leave_silent(now_ns);

@@ -209,6 +209,18 @@ TEST_F(ClientRead, UnknownGroupIsFinalAndUnreachableComesAtTheTimeOut) {
   EXPECT_EQ(events.reads[3].code, Errc::kTimeout);
 }
 
+TEST_F(ClientRead, DamageIsNamedAlsoIfTheTimeEndsWhileItAsksAgain) {
+  for (FakeNode* node : {&a, &b, &c}) serve(*node, 5, {}, Errc::kDamaged);
+  start();
+  client->read(1, {.timeout_ms = 500});
+  client->read(2, {.timeout_ms = 1600});
+  flush(300);
+  for (FakeNode* node : {&a, &b, &c}) node->on_read = [](int, const wire::ClientRead&) {};
+  io.run_ms(1400);
+  EXPECT_EQ(events.reads[1].code, Errc::kDamaged);
+  EXPECT_EQ(events.reads[2].code, Errc::kTimeout) << "a silence is newer than the damage";
+}
+
 TEST_F(ClientRead, ABrokenConnectionIsNoReasonToFail) {
   start();
   a.on_read = [&](int socket, const wire::ClientRead&) { io.peer_closes(socket); };
