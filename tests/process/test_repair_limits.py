@@ -11,6 +11,7 @@ from harness.case import ProcessTest
 from harness.damage import (SMALL, chunks, find, flip, inspect, is_whole, overwrite, summary_of, used_segments,
                             zero_chunk_header)
 from harness.env import wait_until
+from harness.node import STEADY
 
 GROUPS = (0, 1)
 ENTRIES = 130
@@ -30,9 +31,9 @@ def damage_runs(segment):
 
 
 class LimitsCase(ProcessTest):
-    def fill(self, size):
+    def fill(self, size, **options):
         """Five segments on each node. Entry i is in group i % 2."""
-        self.own = self.cluster(size, groups=2, scrub_period="off", tail_bytes=1 << 20, **SMALL)
+        self.own = self.cluster(size, groups=2, scrub_period="off", tail_bytes=1 << 20, **SMALL, **options)
         self.nodes, self.node = self.own.nodes, self.own.nodes[1]
         self.lines = [needle(i).decode().ljust(30_000, ".") for i in range(ENTRIES)]
         self.indexes = []
@@ -120,7 +121,8 @@ class DerivedFilesTest(LimitsCase):
 
 class KnownEndTest(LimitsCase):
     def test_a_node_with_unreadable_old_runs_votes_and_fetches_them(self):
-        self.fill(size=3)
+        # Readers wait for a lost run. A new leader's first entry is in no run: its read fails until the repair.
+        self.fill(size=3, **STEADY)
         self.stop(3, 1)
         gone = find(self.node, needle(45))[0]
         for segment in self.lose_batch_header(10), gone:
