@@ -43,6 +43,7 @@ class KafkaCase(ProcessTest):
         return [node for node in self.nodes.values() if node.running() and "kafka" in node.options]
 
     def connect(self, node):
+        """Call it after slow preparations: the node waits only 30 s for the first request."""
         client = RawClient(node.kafka_port)
         self.addCleanup(client.close)
         return client

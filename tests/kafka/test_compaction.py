@@ -46,10 +46,11 @@ class CompactionTest(CompactionCase):
         self.assertEqual((self.topic("t")["compacted"], self.topic("t")["partitions"][0]["start_offset"]), (True, 0))
 
     def test_a_search_by_time_finds_only_survivors_in_the_base_and_the_log(self):
-        client = self.connect(self.kafka_cluster(1).nodes[1])
+        node = self.kafka_cluster(1).nodes[1]
         self.create_topic("t", cleanup_policy="compact")
         for key, time_ms in ("a", 100), ("b", 200), ("c", 300), ("d", 900), ("e", 500), ("d", 400):
             self.put([(key, "x" * 600_000)], times=[time_ms])
+        client = self.connect(node)
 
         def highest():
             return tuple(client.ask(ListOffsets(-1, 0, [("t", [(0, -1, -3)])]))[1][0][1][0][1:4])
@@ -89,13 +90,14 @@ class CompactionTest(CompactionCase):
         self.wait_until_compacted()
 
     def test_deletions_and_retention_move_the_start_of_a_base(self):
-        client = self.connect(self.kafka_cluster(1).nodes[1])
+        node = self.kafka_cluster(1).nodes[1]
         self.create_topic("t", **SOON)
         self.put(updates([0, 1, 2, 3, 3], "v", 1000))
         self.wait_until_compacted()
         self.assertIn("keeps the last record of each key", self.failure("topic", "trim", "t", "--before", 2))
         self.configure("cleanup.policy=compact,delete")
         self.change("topic", "trim", "t", "--before", 2)
+        client = self.connect(node)
         self.assertEqual((self.fetched(), client.fetch("t", 1).error), (self.survivors()[2:], raw.OUT_OF_RANGE))
         wait_until(lambda: self.topic("t")["partitions"][0]["size_bytes"] < 4000, "the base loses the deleted records")
         last = self.put(updates([9], "v", 1000))
@@ -107,7 +109,7 @@ class CompactionTest(CompactionCase):
         self.assertEqual((self.fetched(), self.put([("a", "b")])), ([], last + 1))
 
     def test_a_trimmed_topic_becomes_compacted_and_ordinary_again(self):
-        client = self.connect(self.kafka_cluster(1).nodes[1])
+        node = self.kafka_cluster(1).nodes[1]
         self.create_topic("t")
         self.put([("gone", "0")])
         self.change("topic", "trim", "t", "--before", "end")
@@ -117,6 +119,7 @@ class CompactionTest(CompactionCase):
         self.wait_until_compacted()
         self.configure("cleanup.policy=delete")
         self.put([("a", "3"), ("a", "4")])
+        client = self.connect(node)
         self.assertEqual((client.offset("t", raw.EARLIEST), self.consume("t")), (1, ["without a key", "2", "3", "4"]))
         self.configure("retention.ms=1")
         wait_until(lambda: client.offset("t", raw.EARLIEST) == 6, "retention takes the base and the log", 60)
