@@ -315,6 +315,9 @@ struct NodeStatus {
   std::vector<GroupReport> reports{};                 // of all groups that are or were placed
   std::vector<CopyState> copies{};                    // of all groups
   std::uint64_t disk_bytes = 0, disk_free_bytes = 0;  // 0: not known
+
+  /// A dial or a hello ran out of time before this call did. So the node may only be busy.
+  bool dial_timed_out = false;
 };
 
 struct TrimOutcome {

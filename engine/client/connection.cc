@@ -242,6 +242,9 @@ void Connection::dial_again() {
 
 void Connection::lose(Errc why) {
   if (state_ == State::kDown || state_ == State::kBreaking) return;
+  // A busy node can end a late login before this side does.
+  dial_timed_out_ =
+      why == Errc::kUnreachable && coming() && io_.now_ns() >= dialled_ns_ + kDialTimeoutNs;
   state_ = State::kBreaking;
   ++failures_;
   failed_code_ = why;

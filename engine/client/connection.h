@@ -111,6 +111,8 @@ class Connection {
   /// client in. The next one judges anew.
   [[nodiscard]] bool foreign() const { return failed_code_ == Errc::kWrongCluster || forbidden(); }
   [[nodiscard]] bool forbidden() const { return failed_code_ == Errc::kForbidden; }
+  /// In Owner::on_lost(): the dial, the login or the hello got no answer in time.
+  [[nodiscard]] bool dial_timed_out() const { return dial_timed_out_; }
   /// In Owner::on_lost(): why TLS or the login failed, for people. Empty: they did not.
   [[nodiscard]] const std::string& problem() const { return problem_; }
   [[nodiscard]] const Destination& place() const { return place_; }
@@ -164,6 +166,7 @@ class Connection {
   bool stopped_ = false;
   bool again_ = false;  // dials as soon as it is down
   bool send_failed_ = false;
+  bool dial_timed_out_ = false;
   bool parsing_ = false;  // handlers may look at received_
   io::Handle socket_ = io::Handle::kNone;
   std::uint32_t failures_ = 0;

@@ -256,11 +256,13 @@ Route Requests::route_status(Request& request) {
     if (address < router_.address_count()) {
       job.address = address;
     } else {
-      bool hope = false;
+      bool timed_out = false;
       for (std::size_t i = 0; i < router_.address_count(); ++i) {
-        hope |= router_.node_at(i) == kNoNode && !router_.failed_since(i, job.began_ns);
+        if (router_.node_at(i) != kNoNode) continue;
+        if (!router_.failed_since(i, job.began_ns)) return {};
+        timed_out |= router_.dial_timed_out(i);
       }
-      if (hope) return {};
+      job.dial_timed_out = timed_out;
       return {Route::Kind::kNever, nullptr, Errc::kUnreachable};
     }
   }
@@ -269,6 +271,7 @@ Route Requests::route_status(Request& request) {
   }
   const Route way = router_.to_shard(job.address, request.shard);
   if (way.kind == Route::Kind::kWait && router_.failed_since(job.address, job.began_ns)) {
+    job.dial_timed_out = router_.dial_timed_out(job.address);
     return {Route::Kind::kNever, nullptr, router_.failed_code(job.address)};
   }
   return way;
@@ -640,6 +643,7 @@ void Requests::deliver_status(StatusJob& job, Errc code) {
   if (code != Errc::kOk) status = NodeStatus{};
   status.code = code;
   status.reachable = code == Errc::kOk;
+  status.dial_timed_out = job.dial_timed_out;
   status.node = job.node;
   if (job.address < router_.address_count()) {
     status.address = router_.text_of(job.address);

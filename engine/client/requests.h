@@ -29,6 +29,7 @@ struct StatusJob {
   bool split = false;            // a question to each shard was made
   std::uint32_t parts_open = 0;  // questions without an answer
   bool answered = false;         // by any shard
+  bool dial_timed_out = false;
   enum class Topic : std::uint8_t { kGroups, kFigures, kPlacement } topic{};
   NodeStatus status;
 };

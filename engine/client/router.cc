@@ -273,6 +273,7 @@ void Router::on_lost(Connection& connection, Errc why) {
   const bool is_gone = why == Errc::kConnectionLost || why == Errc::kShuttingDown;
   address.failed_code = is_gone ? Errc::kUnreachable : why;
   address.failed_ns = io_.now_ns();
+  address.dial_timed_out = connection.dial_timed_out();
 }
 
 // --- routes --------------------------------------------------------------------------------------

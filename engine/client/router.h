@@ -83,6 +83,10 @@ class Router {
   [[nodiscard]] bool failed_since(std::size_t address, std::uint64_t since_ns) const;
   /// Why: kUnreachable, or what the node said (kBadVersion: it speaks another version).
   [[nodiscard]] Errc failed_code(std::size_t address) const;
+  /// That dial was not refused, but got no answer in time.
+  [[nodiscard]] bool dial_timed_out(std::size_t address) const {
+    return addresses_[address].dial_timed_out;
+  }
 
   /// kWrongCluster: the list names nodes of different clusters. Nothing may be sent.
   [[nodiscard]] Errc fault() const { return fault_; }
@@ -134,6 +138,7 @@ class Router {
     bool asked = false;        // has answered or failed once
     std::uint64_t failed_ns = 0;
     Errc failed_code = Errc::kOk;
+    bool dial_timed_out = false;
     std::vector<std::unique_ptr<Connection>> connections;  // by shard, made on demand
   };
 

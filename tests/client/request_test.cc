@@ -90,6 +90,31 @@ TEST_F(ClientRequest, StatusOfANodeThatIsAwaySaysSoAtOnce) {
   EXPECT_TRUE(events.statuses.at(3).reachable);
 }
 
+TEST_F(ClientRequest, StatusTellsADialWithoutAnAnswerFromARefusedOne) {
+  a.dial = FakePeer::Dial::kNoAnswer;
+  b.greets = false;
+  c.dial = FakePeer::Dial::kRefused;
+  start();
+  const auto timed_out = [&](std::uint64_t tag) {
+    EXPECT_EQ(events.statuses.at(tag).code, Errc::kUnreachable);
+    return events.statuses.at(tag).dial_timed_out;
+  };
+  for (std::size_t at = 0; at < 3; ++at) client->status_at(at, at, 5000);
+  client->status(3, NodeId(2), 5000);
+  flush(900);
+  client->status_at(4, 1, 5000);  // its dial is nearly over
+  flush(200);
+  for (std::uint64_t tag = 0; tag <= 4; ++tag) EXPECT_EQ(timed_out(tag), tag != 2) << tag;
+
+  a.dial = b.dial = FakePeer::Dial::kRefused;
+  io.run_ms(2000);
+  client->status_at(5, 1, 5000);
+  client->status(6, NodeId(2), 5000);
+  flush(600);
+  EXPECT_FALSE(timed_out(5));
+  EXPECT_FALSE(timed_out(6));
+}
+
 TEST_F(ClientRequest, StatusOfANodeThatWentAwayNamesItByItsId) {
   for (FakeNode* node : {&a, &b, &c}) serve_status(*node);
   start();

@@ -89,14 +89,16 @@ class StatusAsker : private client::Events {
       all.nodes = board_.collect(loop_, cluster_.cluster.size(), timeout_ms);
       if (all.reachable() || loop_.stopped()) return all;
       timeout_ms = patience.next_timeout_ms(all.nodes);
-      if (looks < kLooksOfUnreachableMax && std::ranges::any_of(all.nodes, is_closed))
+      if (looks < kLooksOfUnreachableMax && std::ranges::any_of(all.nodes, is_unreachable))
         timeout_ms = cluster_.timeout_ms;
       if (timeout_ms == 0) return all;
       pause(kPauseNs);
     }
   }
 
-  static bool is_closed(const client::NodeStatus& node) { return node.code == Errc::kUnreachable; }
+  static bool is_unreachable(const client::NodeStatus& node) {
+    return node.code == Errc::kUnreachable;
+  }
 
   void look_again_at_listeners(std::vector<client::NodeStatus>& nodes) {
     for (int looks = 0; looks < kLooksMax && listeners_may_settle(nodes); ++looks) {
@@ -110,7 +112,7 @@ class StatusAsker : private client::Events {
     for (int looks = 0; looks < kLooksMax && !loop_.stopped(); ++looks) {
       std::vector<std::size_t> again;
       for (std::size_t i = 0; i < nodes.size(); ++i) {
-        if (is_closed(nodes[i]) && looks < kLooksOfUnreachableMax) again.push_back(i);
+        if (is_unreachable(nodes[i]) && looks < kLooksOfUnreachableMax) again.push_back(i);
         // A node that has just started is dialled a moment later.
         if (at_links && !unconnected_peers(nodes[i], nodes).empty()) again.push_back(i);
       }

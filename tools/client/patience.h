@@ -7,7 +7,6 @@
 
 #include <algorithm>
 #include <cstdint>
-#include <utility>
 #include <vector>
 
 #include "engine/client/client.h"
@@ -18,26 +17,21 @@ namespace sluice::tools {
 class Patience {
  public:
   /// Make it just before the first question.
-  explicit Patience(std::uint32_t timeout_ms)
-      : asked_ms_(now_ms()), end_ms_(asked_ms_ + timeout_ms) {}
+  explicit Patience(std::uint32_t timeout_ms) : end_ms_(now_ms() + timeout_ms) {}
 
   /// Returns the time-out of the next question, given the outcome of the last. 0: ask no more.
   /// Pause before it: a question in the moment of a failed dial fails with that dial.
-  [[nodiscard]] std::uint32_t next_timeout_ms(const std::vector<client::NodeStatus>& nodes) {
-    const std::uint64_t before_ms = std::exchange(asked_ms_, now_ms());
+  [[nodiscard]] std::uint32_t next_timeout_ms(const std::vector<client::NodeStatus>& nodes) const {
     const bool all_unreachable = std::ranges::all_of(
         nodes, [](const client::NodeStatus& node) { return node.code == Errc::kUnreachable; });
-    if (!all_unreachable || asked_ms_ < before_ms + kSlowMs || asked_ms_ >= end_ms_) return 0;
-    return static_cast<std::uint32_t>(end_ms_ - asked_ms_);
+    const bool may_be_busy = std::ranges::any_of(nodes, &client::NodeStatus::dial_timed_out);
+    if (!all_unreachable || !may_be_busy) return 0;
+    return static_cast<std::uint32_t>(end_ms_ - std::min(end_ms_, now_ms()));
   }
 
  private:
-  /// Above the client's longest pause between two dials, and below its time for a hello.
-  static constexpr std::uint64_t kSlowMs = 750;
-
   static std::uint64_t now_ms() { return monotonic_ns() / 1'000'000; }
 
-  std::uint64_t asked_ms_;
   const std::uint64_t end_ms_;
 };
 
