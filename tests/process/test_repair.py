@@ -2,6 +2,7 @@
 
 import json
 import shutil
+import time
 import unittest
 from pathlib import Path
 
@@ -147,6 +148,19 @@ class RepairTest(RepairCase):
         wait_until(lambda: sum(scrape(port)["repaired_batches_total"] for port in self.ports.values()) >= len(GROUPS),
                    "the leaders have repaired their batches")
 
+    def test_a_read_from_one_node_waits_for_the_repair_of_what_it_finds(self):
+        self.fill(scrub_period="off")
+        self.stop(1)
+        for entry in 4, 5, 41:
+            flip(*find(self.nodes[1], needle(entry)))
+        self.nodes[1].start()
+        self.own.wait_until_equal(GROUPS)
+        for group, level in (1, "committed"), (0, "linearizable"):
+            read = self.ask("read", "--group", group, "--node", 1, "--level", level, "--timeout-ms", 30_000)
+            self.assertEqual((read.returncode, read.stderr), (0, b""))
+            self.assertEqual([line.rstrip(b".") for line in read.stdout.split()], [needle(i) for i in range(group, ENTRIES, 2)])
+        wait_until(lambda: scrape(self.ports[1])["repaired_batches_total"] == 3, "three batches are repaired")
+
     def test_a_batch_that_no_node_has_is_named_and_the_rest_goes_on(self):
         self.fill()
         self.stop()
@@ -162,9 +176,12 @@ class RepairTest(RepairCase):
         self.own.wait_until_equal(GROUPS)
         self.assertIn(named, self.ask("status").stderr.decode())
         wait_until(lambda: (health := self.health())[0] == 3 and health[1].count(named) == 3, "health names it")
-        read = self.ask("read", "--group", 1, "--from", lost, "--timeout-ms", 1000)
-        self.assertEqual((read.returncode, read.stdout), (1, b""))
-        self.assertIn(b"damaged", read.stderr)
+        for node in 0, 1:
+            began = time.monotonic()
+            read = self.ask("read", "--group", 1, "--from", lost, "--node", node, "--timeout-ms", 1000)
+            self.assertEqual((read.returncode, read.stdout), (1, b""))
+            self.assertIn(b"damaged", read.stderr)
+            self.assertGreater(time.monotonic() - began, 0.9, "it has not waited for a repair")
         for group in GROUPS:
             self.append_ok(self.own.control, f"later in {group}", group, timeout_ms=30_000)
         self.assertEqual(self.ask("read", "--group", 0, "--level", "linearizable").stdout.count(b"\n"), ENTRIES // 2 + 1)

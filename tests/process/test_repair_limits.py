@@ -11,7 +11,6 @@ from harness.case import ProcessTest
 from harness.damage import (SMALL, chunks, find, flip, inspect, is_whole, overwrite, summary_of, used_segments,
                             zero_chunk_header)
 from harness.env import wait_until
-from harness.node import STEADY
 
 GROUPS = (0, 1)
 ENTRIES = 130
@@ -31,13 +30,15 @@ def damage_runs(segment):
 
 
 class LimitsCase(ProcessTest):
-    def fill(self, size, **options):
+    def fill(self, size, elections_before=()):
         """Five segments on each node. Entry i is in group i % 2."""
-        self.own = self.cluster(size, groups=2, scrub_period="off", tail_bytes=1 << 20, **SMALL, **options)
+        self.own = self.cluster(size, groups=2, scrub_period="off", tail_bytes=1 << 20, **SMALL)
         self.nodes, self.node = self.own.nodes, self.own.nodes[1]
         self.lines = [needle(i).decode().ljust(30_000, ".") for i in range(ENTRIES)]
         self.indexes = []
         for i, line in enumerate(self.lines):
+            if i in elections_before:
+                self.move_leaders(self.own, "--group", i % 2)
             self.indexes.append(self.append_ok(self.own.control, line, group=i % 2, timeout_ms=30_000)["index"])
             # A node that lags writes many entries as one chunk, and those behind a lost batch header are lost with it.
             if i in (100, 101):
@@ -121,8 +122,8 @@ class DerivedFilesTest(LimitsCase):
 
 class KnownEndTest(LimitsCase):
     def test_a_node_with_unreadable_old_runs_votes_and_fetches_them(self):
-        # Readers wait for a lost run. A new leader's first entry is in no run: its read fails until the repair.
-        self.fill(size=3, **STEADY)
+        # A new leader's first entry is in no run. The node holds back a read of a lost run, but refuses one of this entry.
+        self.fill(size=3, elections_before=(50,))
         self.stop(3, 1)
         gone = find(self.node, needle(45))[0]
         for segment in self.lose_batch_header(10), gone:

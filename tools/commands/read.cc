@@ -369,14 +369,21 @@ class Read : public Command, private client::Events {
     if (end_ == Index{}) end_ = outcome.commit_index;
     take_outcome(outcome);
     if (cursor_->next() != next_before || need() != Need::kNothing) waiting_since_ns_ = 0;
-    if (!follow_ && problem_.empty() && !complete()) check_progress();
+    if (!follow_ && problem_.empty() && !paused_ && !complete()) check_progress();
+  }
+
+  [[nodiscard]] bool is_overdue() const {
+    return monotonic_ns() - waiting_since_ns_ >= cluster_.timeout_ms * kMs;
+  }
+
+  void ask_again_in(std::uint64_t ns) {
+    paused_ = true;
+    resume_ns_ = monotonic_ns() + ns;
   }
 
   /// The end was committed somewhere, so entries up to it must come, unless what knew them is gone.
   void check_progress() {
-    if (waiting_since_ns_ == 0) return;
-    const std::uint64_t waited_ns = monotonic_ns() - waiting_since_ns_;
-    if (waited_ns < cluster_.timeout_ms * kMs) return;
+    if (waiting_since_ns_ == 0 || !is_overdue()) return;
     problem_ = fmt::format(
         "nothing came from index {} on for {} ms, though a node has said that the entries up to "
         "{} are committed",
@@ -402,7 +409,7 @@ class Read : public Command, private client::Events {
       return;
     }
     if (cursor_->state() == Cursor::State::kFailed) return on_failed(cursor_->code());
-    complained_ = false;
+    complained_ = awaits_repair_ = false;
     for (const client::Entry& entry : entries) {
       if (entry.internal || printed_ >= count_) continue;
       printer_ ? with_printer([&] { printer_->print(outcome, entry); }) : print(entry);
@@ -412,7 +419,7 @@ class Read : public Command, private client::Events {
   void on_failed(Errc code) {
     if (code == Errc::kNotLeader) {  // as is_unknown_group() says
       doubts_copy_ = node_ != 0;
-      if (monotonic_ns() - waiting_since_ns_ >= cluster_.timeout_ms * kMs) {
+      if (is_overdue()) {
         if (!follow_) {
           problem_ = kNotHeardYet;
           return;
@@ -420,18 +427,21 @@ class Read : public Command, private client::Events {
         if (!std::exchange(complained_, true))
           fmt::print(stderr, "sluice read: {}\n", kNotHeardYet);
       }
-      paused_ = true;
-      resume_ns_ = monotonic_ns() + kRetryNs / 4;
-      return;
+      return ask_again_in(kRetryNs / 4);
     }
     if (follow_ && (code == Errc::kUnreachable || code == Errc::kDamaged || is_unknown(code))) {
       const char* const why =
           code == Errc::kDamaged ? "an entry waits for its repair" : "no node answers";
       if (!complained_) fmt::print(stderr, "sluice read: {}; trying on\n", why);
-      complained_ = paused_ = true;
-      resume_ns_ = monotonic_ns() + kRetryNs;
-      return;
+      complained_ = true;
+      return ask_again_in(kRetryNs);
     }
+    // The node is fetching it. Without --node, the client has tried for the whole time-out.
+    if (code == Errc::kDamaged && node_ != 0 && !is_overdue()) {
+      awaits_repair_ = true;
+      return ask_again_in(kRetryNs / 4);
+    }
+    if (code == Errc::kTimeout && awaits_repair_) code = Errc::kDamaged;
     if (code == Errc::kConflict) {
       from_ = cursor_->next().value();
       problem_ = beyond_end(cursor_->last_index());
@@ -494,6 +504,7 @@ class Read : public Command, private client::Events {
   bool leaderless_ = false;  // end_ may be too low
   bool paused_ = false;      // until resume_ns_
   bool complained_ = false;
+  bool awaits_repair_ = false;
   bool doubts_copy_ = false;  // the group may have left --node
   std::uint64_t resume_ns_ = 0;
   std::uint64_t waiting_since_ns_ = 0;  // asked since then without a new entry; 0: not asked
