@@ -494,6 +494,7 @@ class LogModel {
   }
   [[nodiscard]] std::optional<Life> life(std::uint64_t id, bool with_epochs) const {
     std::optional<Life> life;
+    std::uint64_t batches = 0;
     for (const Facts& batch : log) {
       const std::uint16_t epoch = batch.producer.epoch.value();
       if (batch.producer.id.value() != id || (epoch != 0) != with_epochs) continue;
@@ -503,12 +504,14 @@ class LogModel {
         life = Life{epoch, begins, first, first, {}};
       }
       if (begins) continue;
-      for (auto& place : life->places) ++place[2];
+      ++batches;
       for (std::uint32_t i = 0; i < batch.count; ++i) {
-        life->places.push_back({first + i, batch.first_index.value() + i, 0});
+        life->places.push_back({first + i, batch.first_index.value() + i, batches});
       }
       life->next = first + batch.count;
     }
+    if (!life) return life;
+    for (auto& place : life->places) place[2] = batches - place[2];
     return life;
   }
 };

@@ -12,7 +12,7 @@ namespace sluice::segments::test {
 
 AlignedFile::AlignedFile(const MemoryDisk::Bytes& bytes)
     : memory_(bytes.size() + 1), size_(bytes.size()) {
-  std::ranges::copy(bytes, memory_.span().begin());
+  std::copy(bytes.begin(), bytes.end(), memory_.span().begin());
 }
 
 std::expected<std::optional<Manifest>, Errc> manifest_in(const Options& options,

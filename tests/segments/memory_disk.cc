@@ -111,7 +111,9 @@ MemoryDisk::Write& MemoryDisk::find(WriteId id, File*& file) {
 
 void MemoryDisk::apply(Bytes& to, const Write& write) {
   grow(to, write.offset + write.bytes.size());
-  std::ranges::copy(write.bytes, to.begin() + static_cast<std::ptrdiff_t>(write.offset));
+  // With g++ 12, std::ranges::copy takes constant bytes one by one.
+  std::copy(write.bytes.begin(), write.bytes.end(),
+            to.begin() + static_cast<std::ptrdiff_t>(write.offset));
 }
 
 void MemoryDisk::land(WriteId id, bool durable) {

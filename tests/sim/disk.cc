@@ -178,18 +178,7 @@ std::int32_t Disk::read(FileId id, std::span<std::byte> buffer, std::uint64_t of
   if (size > kPageBytes && random_.chance(faults.short_transfer)) {
     size = random_.between(1, size / kPageBytes) * kPageBytes;
   }
-  for (std::size_t done = 0; done < size;) {
-    const std::uint64_t at = offset + done;
-    const std::size_t begin = at % kPageBytes;
-    const std::size_t part = std::min(size - done, kPageBytes - begin);
-    const auto& page = file.pages[at / kPageBytes].current;
-    if (page) {
-      std::memcpy(buffer.data() + done, page->bytes.data() + begin, part);
-    } else {
-      std::memset(buffer.data() + done, 0, part);
-    }
-    done += part;
-  }
+  load(file, buffer.first(size), offset);
   if (size > 0 && random_.chance(faults.flip_on_read)) {
     buffer[random_.below(size)] ^= std::byte{1} << random_.below(8);
     has_lied_ = lied_otherwise_ = true;
@@ -202,11 +191,23 @@ std::vector<std::byte> Disk::peek(const std::string& path, std::uint64_t offset,
   const auto id = find(path);
   if (!id || offset + size_bytes > files_[*id]->size) return {};
   std::vector<std::byte> bytes(size_bytes);
-  for (std::size_t i = 0; i < size_bytes; ++i) {
-    const auto& page = files_[*id]->pages[(offset + i) / kPageBytes].current;
-    if (page) bytes[i] = page->bytes[(offset + i) % kPageBytes];
-  }
+  load(*files_[*id], bytes, offset);
   return bytes;
+}
+
+void Disk::load(const File& file, std::span<std::byte> buffer, std::uint64_t offset) {
+  for (std::size_t done = 0; done < buffer.size();) {
+    const std::uint64_t at = offset + done;
+    const std::size_t begin = at % kPageBytes;
+    const std::size_t part = std::min(buffer.size() - done, kPageBytes - begin);
+    const auto& page = file.pages[at / kPageBytes].current;
+    if (page) {
+      std::memcpy(buffer.data() + done, page->bytes.data() + begin, part);
+    } else {
+      std::memset(buffer.data() + done, 0, part);
+    }
+    done += part;
+  }
 }
 
 std::span<const std::byte> Disk::sector_of(const PageRef& page, std::size_t sector) {

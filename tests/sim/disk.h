@@ -206,6 +206,7 @@ class Disk {
   static void set_sector(PageRef& page, std::size_t sector, std::span<const std::byte> bytes);
   static void unify(Slot& slot);
   [[nodiscard]] bool make_room(File& file, std::uint64_t end);
+  static void load(const File& file, std::span<std::byte> buffer, std::uint64_t offset);
   void store(File& file, std::span<const std::byte> bytes, std::uint64_t offset, bool durable);
   void store_page(File& file, std::size_t page, std::size_t begin, std::span<const std::byte> bytes,
                   bool durable);
