@@ -1,3 +1,2 @@
-sluice_test(catalogue_test LIBS sluice_catalogue SOURCES catalogue_test.cc next_step_test.cc)
-sluice_test(placement_rules_test LIBS sluice_placement sluice_raft SOURCES placement_rules_test.cc)
-sluice_test(placement_planner_test LIBS sluice_planner SOURCES planner_test.cc)
+sluice_test(catalogue_test LIBS sluice_catalogue sluice_placement sluice_raft sluice_planner
+  SOURCES catalogue_test.cc next_step_test.cc placement_rules_test.cc planner_test.cc)

@@ -5,8 +5,11 @@ endif()
 sluice_listener_tests(etcd SLUICE_KUBERNETES=${PROJECT_SOURCE_DIR}/build/kubernetes/bin)
 sluice_long(kubernetes TESTS etcd.KubernetesTest.test_one_apiserver_with_a_client_certificate_outlasts_the_leader)
 
+sluice_test(etcd_test THREADS LIBS sluice_etcd_store sluice_etcd_net sluice_etcd_auth sluice_etcd_file sluice_etcd_json
+  SOURCES store_test.cc ../fuzz/etcd_decoders.cc server_test.cc ../fuzz/etcd_connection.cc key_set_test.cc
+          formats_test.cc ../fuzz/etcd_file.cc)
+
 # The store.
-sluice_test(etcd_store_test THREADS LIBS sluice_etcd_store SOURCES store_test.cc ../fuzz/etcd_decoders.cc)
 add_executable(etcd_store_simulation store_simulation.cc store_model.cc)
 target_link_libraries(etcd_store_simulation PRIVATE sluice_etcd_store sluice_sim_states)
 target_compile_options(etcd_store_simulation PRIVATE -O0)
@@ -22,12 +25,6 @@ add_test(NAME etcd.PlantedBugsAreFound COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/plant
 add_test(NAME etcd.MoreStoreSeeds COMMAND etcd_store_simulation --seeds 3..20)
 sluice_long(etcd TESTS etcd.PlantedBugsAreFound etcd.MoreStoreSeeds)
 
-# The server.
-sluice_test(etcd_server_test THREADS LIBS sluice_etcd_net sluice_etcd_store sluice_etcd_auth
-  SOURCES server_test.cc ../fuzz/etcd_connection.cc key_set_test.cc)
 if(NOT SLUICE_SANITIZE)
   sluice_test(etcd_heap_test THREADS LIBS sluice_jemalloc SOURCES heap_test.cc ../../tools/listeners/etcd/server/heap.cc)
 endif()
-
-# Snapshot files and JSON.
-sluice_test(etcd_formats_test THREADS LIBS sluice_etcd_file sluice_etcd_json SOURCES formats_test.cc ../fuzz/etcd_file.cc)

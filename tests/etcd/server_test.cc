@@ -15,7 +15,7 @@ namespace {
 
 /// The fuzzer's function ends the process if a call or a byte of memory is left over.
 TEST(EtcdConnection, LeavesNothingBehindAfterAnyCutOrFlippedBit) {
-  for (test::Bytes seed : fuzz::etcd_connection_seeds()) {
+  for (sluice::test::Bytes seed : fuzz::etcd_connection_seeds()) {
     for (std::size_t at = 0; at < seed.size(); ++at) {
       fuzz::etcd_connection(std::span(seed).first(at + 1));
       for (int bit = 0; bit < 8; ++bit) {

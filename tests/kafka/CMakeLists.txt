@@ -16,7 +16,7 @@ sluice_long(heavy TESTS kafka.GroupsLongTest.test_a_deposed_coordinator_overwrit
 sluice_test(kafka_threads_test THREADS LIBS sluice_kafka SOURCES threads_test.cc batch_checker_test.cc)
 
 # The replicated state and the coordinator.
-sluice_test(kafka_state_test LIBS sluice_kafka_state SOURCES options_test.cc replicas_test.cc state_test.cc coordinator_test.cc consumer_group_test.cc
+sluice_test(kafka_state_test LIBS sluice_kafka_state SOURCES options_test.cc replicas_test.cc coordinator_test.cc consumer_group_test.cc state_test.cc
             transaction_state_test.cc)
 add_executable(kafka_group_simulation group_simulation.cc)
 target_link_libraries(kafka_group_simulation PRIVATE sluice_kafka_groups)

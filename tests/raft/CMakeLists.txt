@@ -1,12 +1,9 @@
 find_package(fmt REQUIRED)
-sluice_test(raft_parts_test LIBS sluice_raft
-  SOURCES quorum_test.cc byte_ledger_test.cc log_view_test.cc progress_test.cc control_state_test.cc)
-sluice_test(raft_paper_test LIBS sluice_raft SOURCES paper_test.cc durability_test.cc)
-sluice_test(raft_scenario_test LIBS sluice_raft SOURCES scenario_test.cc liveness_test.cc)
-sluice_test(raft_control_test LIBS sluice_raft
-  SOURCES full_disk_test.cc log_start_test.cc lost_test.cc membership_test.cc read_index_test.cc
-          commit_news_test.cc hole_test.cc rest_test.cc succession_test.cc transfer_test.cc
-          unproven_test.cc)
+sluice_test(raft_test LIBS sluice_raft
+  SOURCES quorum_test.cc byte_ledger_test.cc log_view_test.cc progress_test.cc control_state_test.cc paper_test.cc
+          durability_test.cc scenario_test.cc liveness_test.cc full_disk_test.cc log_start_test.cc lost_test.cc
+          membership_test.cc read_index_test.cc commit_news_test.cc hole_test.cc rest_test.cc succession_test.cc
+          transfer_test.cc unproven_test.cc)
 sluice_test(raft_cluster_test OPTIMISED LIBS sluice_raft fmt::fmt
   SOURCES cluster_test.cc sim_cluster.cc sim_faults.cc sim_checks.cc sim_trace.cc traces/words.cc)
 sluice_test(raft_allocation_test LIBS sluice_raft SOURCES allocation_test.cc)

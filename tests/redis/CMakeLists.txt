@@ -5,16 +5,15 @@ endif()
 sluice_listener_tests(redis)
 sluice_long(heavy TESTS redis.LimitsLongTest.test_a_primary_dies_between_the_pieces_of_a_value)
 
-sluice_test(redis_conditions_test LIBS sluice_redis SOURCES conditions_test.cc repair_test.cc)
+sluice_test(redis_test LIBS sluice_redis sluice_redis_log sluice_redis_text
+  SOURCES conditions_test.cc repair_test.cc hold_test.cc ledger_test.cc rdb_test.cc)
 
 # Takeovers, offsets and pieces.
-sluice_test(redis_ledger_test LIBS sluice_redis_log SOURCES hold_test.cc ledger_test.cc)
-sluice_test(redis_rdb_test LIBS sluice_redis_log sluice_redis_text SOURCES rdb_test.cc)
 add_executable(redis_primary_simulation primary_simulation.cc)
 target_link_libraries(redis_primary_simulation PRIVATE sluice_redis_log)
 add_executable(redis_state_simulation state_simulation.cc)
 target_link_libraries(redis_state_simulation PRIVATE sluice_redis_log sluice_sim_states)
-foreach(target redis_ledger_test redis_rdb_test redis_primary_simulation redis_state_simulation)
+foreach(target redis_primary_simulation redis_state_simulation)
   target_compile_options(${target} PRIVATE -O0)
 endforeach()
 add_dependencies(sluice_tests redis_primary_simulation redis_state_simulation)

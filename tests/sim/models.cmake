@@ -6,9 +6,8 @@ sluice_test(sim_model_test LIBS sluice_sim_world
 target_compile_definitions(sim_model_test
   PRIVATE SLUICE_SCENARIOS="${CMAKE_CURRENT_SOURCE_DIR}/scenarios")
 
-sluice_test(sim_leaders_test LIBS sluice_sim_world SOURCES leaders_test.cc)
-sluice_test(sim_placement_test LIBS sluice_sim_world SOURCES placement_test.cc)
+sluice_test(sim_cluster_test LIBS sluice_sim_world sluice_recovery
+  SOURCES leaders_test.cc placement_test.cc recovery_test.cc)
 add_test(NAME sim.SixtyFourNodes
-  COMMAND sim_placement_test --gtest_also_run_disabled_tests --gtest_filter=PlacementLongTest.*)
+  COMMAND sim_cluster_test --gtest_also_run_disabled_tests --gtest_filter=PlacementLongTest.*)
 sluice_long(variants TESTS sim.SixtyFourNodes)
-sluice_test(sim_recovery_test LIBS sluice_sim_world sluice_recovery SOURCES recovery_test.cc)
