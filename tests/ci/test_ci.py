@@ -73,7 +73,7 @@ class RunTest(unittest.TestCase):
             self.assertNotIn("NOT RUN", output)
 
     def test_a_slow_machine_runs_its_whole_turn_and_names_the_rest(self):
-        status, steps, output = self.run_ci("heavy long:soak", minutes=50)
+        status, steps, output = self.run_ci("heavy long:soak", minutes=30)
         self.assertEqual((status, steps), (0, [*ALWAYS, "heavy", "long:soak"]), output)
         self.assertEqual(re.findall(r"NOT RUN.*: \.ci/step (.*)", output), ["releases", "address"])
 
