@@ -13,7 +13,7 @@ namespace {
 
 /// A follower that is behind gets so long without any progress before the check gives up.
 constexpr std::uint64_t kPatienceNs = 60'000'000'000;
-constexpr std::uint64_t kRetryNs = 50'000'000;
+constexpr std::uint64_t kReadBackPauseNs = 50'000'000;
 constexpr std::uint32_t kWaitMs = 1000;
 constexpr std::size_t kReadersPerNode = 8;
 
@@ -107,7 +107,7 @@ void BenchVerify::on_read(std::uint64_t tag, const client::ReadOutcome& outcome,
   if (outcome.code == Errc::kNotLeader)
     reader.cursor.emplace(rest_of(reader.group, acked_[reader.group], expected, kNoNode));
   // Behind, or away for a moment: ask again, but not for ever.
-  reader.retry_ns = now_ns + kRetryNs;
+  reader.retry_ns = now_ns + kReadBackPauseNs;
   const bool hopeless = outcome.code == Errc::kTrimmed || outcome.code == Errc::kUnknownGroup;
   if (hopeless || now_ns - reader.progress_ns > kPatienceNs)
     fail_at(reader, reader.cursor->next(),

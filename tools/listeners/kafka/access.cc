@@ -9,7 +9,7 @@
 namespace sluice::kafka {
 namespace {
 
-using Verdict = ListenerConnection::Verdict;
+using LoginVerdict = ListenerConnection::Verdict;
 
 constexpr const char* kScram = "SCRAM-SHA-256";
 constexpr const char* kScram512 = "SCRAM-SHA-512";
@@ -30,7 +30,7 @@ std::optional<PlainLogin> parse_plain(std::string_view token) {
   return login;
 }
 
-void answer_login(const Call& call, const Verdict& verdict) {
+void answer_login(const Call& call, const LoginVerdict& verdict) {
   // Java's client gives up at a failed authentication. Without an answer the connection is closed,
   // and it tries again.
   if (verdict.code == Errc::kOverloaded) return;
@@ -98,8 +98,9 @@ class NodeGate final : public Gate {
       return answer_login(call, connection_->scram_sha_512(request.auth_bytes));
     // A malformed token is refused, and noted, like the password of nobody.
     const PlainLogin login = parse_plain(request.auth_bytes).value_or(PlainLogin{});
-    connection_->check_password(login.user, login.password,
-                                [call](const Verdict& verdict) { answer_login(call, verdict); });
+    connection_->check_password(login.user, login.password, [call](const LoginVerdict& verdict) {
+      answer_login(call, verdict);
+    });
   }
 
   std::uint64_t charge(std::uint32_t requests, std::size_t size_bytes,

@@ -176,10 +176,9 @@ std::vector<DescribeConfigsResponse::Config> broker_configs(const View& view,
                                                             const AdminContext& context) {
   Replication& replication = context.admin.replication();
   const std::size_t voters = replication.voters(replication.minimum(view));
-  using Type = OptionRule::Type;
   const NodeSettings& settings = context.settings;
   std::vector<DescribeConfigsResponse::Config> configs;
-  const auto add = [&](std::string name, Type type, std::string value) {
+  const auto add = [&](std::string name, OptionRule::Type type, std::string value) {
     configs.push_back({.name = std::move(name),
                        .value = std::move(value),
                        .read_only = true,
@@ -190,17 +189,18 @@ std::vector<DescribeConfigsResponse::Config> broker_configs(const View& view,
     const OptionRule& rule = *find_option(topic_option);
     add(std::move(name), rule.type, default_value(rule, {}, voters, context));
   };
-  add("auto.create.topics.enable", Type::kBool, settings.auto_create ? "true" : "false");
-  add("broker.id", Type::kInt, std::to_string(settings.node.value()));
-  add("default.replication.factor", Type::kInt, std::to_string(voters));
-  add("delete.topic.enable", Type::kBool, "true");
+  add("auto.create.topics.enable", OptionRule::Type::kBool,
+      settings.auto_create ? "true" : "false");
+  add("broker.id", OptionRule::Type::kInt, std::to_string(settings.node.value()));
+  add("default.replication.factor", OptionRule::Type::kInt, std::to_string(voters));
+  add("delete.topic.enable", OptionRule::Type::kBool, "true");
   add_default("log.cleanup.policy", kCleanupPolicy);
   add_default("log.message.timestamp.type", "message.timestamp.type");
   add_default("log.retention.bytes", kRetentionBytes);
   add_default("log.retention.ms", kRetentionMs);
   add_default("message.max.bytes", kMessageBytesMax);
   add_default("min.insync.replicas", kInSyncMin);
-  add("num.partitions", Type::kInt, std::to_string(settings.partitions));
+  add("num.partitions", OptionRule::Type::kInt, std::to_string(settings.partitions));
   return configs;
 }
 

@@ -1,0 +1,61 @@
+# Neighbouring libraries use the same headers and templates. As one unit, a bundle, they compile in half the time.
+# That pays on few cores: many cores would wait for the largest bundle. Most builds with a sanitizer need few of the libraries.
+set(pays OFF)
+if(host_cores LESS_EQUAL 4 AND job_mib GREATER 3000 AND NOT SLUICE_SANITIZE)
+  set(pays ON)
+endif()
+option(SLUICE_BUNDLES "Compile neighbouring libraries together: a faster first build, and slower later ones" ${pays})
+
+function(sluice_sources_of variable library)
+  get_target_property(folder ${library} SOURCE_DIR)
+  get_target_property(sources ${library} SOURCES)
+  list(TRANSFORM sources PREPEND ${folder}/ REGEX "^[^/]")
+  set(${variable} ${sources} PARENT_SCOPE)
+endfunction()
+
+# sluice_bundle(<first> <other>...): the first library compiles the sources of all, with its own flags. It must not
+# depend on the others. They keep their names, and link it.
+function(sluice_bundle)
+  list(TRANSFORM ARGV PREPEND sluice_ OUTPUT_VARIABLE others)
+  list(POP_FRONT others first)
+  if(NOT SLUICE_BUNDLES OR NOT SLUICE_UNITY OR NOT TARGET ${first})
+    return()
+  endif()
+  file(CONFIGURE OUTPUT ${PROJECT_BINARY_DIR}/bundles/empty.cc CONTENT "")
+  foreach(library ${others})
+    sluice_sources_of(sources ${library})
+    target_sources(${first} PRIVATE ${sources})
+    set_property(TARGET ${library} PROPERTY SOURCES ${PROJECT_BINARY_DIR}/bundles/empty.cc)
+    foreach(property COMPILE_DEFINITIONS INCLUDE_DIRECTORIES INTERFACE_LINK_DIRECTORIES)
+      get_property(values TARGET ${library} PROPERTY ${property})
+      set_property(TARGET ${first} APPEND PROPERTY ${property} ${values})
+    endforeach()
+    get_property(needs TARGET ${library} PROPERTY LINK_LIBRARIES)
+    list(REMOVE_ITEM needs ${first} ${others})
+    target_link_libraries(${first} PRIVATE ${needs})
+    target_link_libraries(${library} INTERFACE $<LINK_ONLY:${first}>)
+  endforeach()
+endfunction()
+
+# The tests need the engine's libraries apart: they plant bugs in single ones, and read their symbols.
+# So tests/layering checks that these bundles compile.
+set(SLUICE_BUNDLE_BASE segments config raft catalogue placement planner io codec tls client session)
+set(SLUICE_BUNDLE_NODE storage access group net replication serving state upkeep shard replica compaction local listener engine join)
+if(CMAKE_INTERPROCEDURAL_OPTIMIZATION AND NOT SLUICE_TESTS)
+  sluice_bundle(${SLUICE_BUNDLE_BASE})
+  sluice_bundle(${SLUICE_BUNDLE_NODE})
+endif()
+
+# The libraries of a bundle have the same optimisation.
+if(SLUICE_QUICK_TOOLS)
+  sluice_bundle(tools_admin tools_node tools_consumers tools_reports tools_recovery tools_backup)
+  sluice_bundle(tools_entries tools_load)
+  sluice_bundle(kafka_groups kafka_state kafka_cleaner kafka_access kafka)
+else()
+  sluice_bundle(tools_admin tools_node tools_consumers tools_reports tools_recovery)
+  sluice_bundle(tools_entries tools_load tools_backup)
+  sluice_bundle(kafka_groups kafka_state)
+  sluice_bundle(kafka_cleaner kafka_access kafka)
+endif()
+sluice_bundle(redis redis_move redis_sentinel)
+sluice_bundle(etcd_json etcd_file etcd_net etcd_auth etcd_server)
