@@ -142,6 +142,7 @@ RedisProcess::RedisProcess(const RedisProcessOptions& options, Events events)
       link_password_(random_text()),
       replication_id_(random_text()),
       silence_ms_max_(options.silence_ms_max),
+      user_chooses_prefetch_(options.settings.chooses_prefetch),
       directory_(open_emptied(options.directory)),
       listener_(listen_at("127.0.0.1:0")) {
   address_ = address_in(options.directory, directory_, kSocketFile);
@@ -269,7 +270,16 @@ void RedisProcess::prepare() {
   write_file("redis.pid", std::to_string(process_id()) + '\n');
   control_ = connect();
   read_version();
+  avoid_prefetch_fault();
   restrict_users(control_);
+}
+
+/// Valkey 9.1.0 can leave a request unanswered if its threads and its prefetch meet a slow script.
+/// This is not in kDefaultSettings, because Redis 7 would not start with it.
+void RedisProcess::avoid_prefetch_fault() {
+  if (kind_ != "valkey 9.1" || user_chooses_prefetch_) return;
+  if (control_.call({"CONFIG", "GET", "io-threads"}).at(1).text == "1") return;
+  control_.call({"CONFIG", "SET", "prefetch-batch-max-size", "0"});
 }
 
 void RedisProcess::read_version() {

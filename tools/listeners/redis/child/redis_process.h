@@ -133,6 +133,7 @@ class RedisProcess {
   [[nodiscard]] Channel connect() const;
   [[nodiscard]] Channel connect_as_replica() const;
   void read_version();
+  void avoid_prefetch_fault();
   [[nodiscard]] bool shake_hands(Channel& link) const;
   void accept_link();
   void check_alive() const;
@@ -144,6 +145,7 @@ class RedisProcess {
   const Events events_;
   const std::string password_, link_password_, replication_id_;
   const int silence_ms_max_;
+  const bool user_chooses_prefetch_;
   Fd directory_;
   Address address_;
   Fd listener_;  // until Redis has connected to it

@@ -211,6 +211,7 @@ class SettingsReader {
     const std::string& name = words.front();
     if (name == "databases") settings_.databases = positive_number(words);
     if (name == "maxclients") settings_.clients_max = positive_number(words);
+    if (name == "prefetch-batch-max-size") settings_.chooses_prefetch = true;
     if (words.size() < 2) return;  // Redis says what is missing
     if (name == "requirepass") password_ = words[1];
     if (name == "user") {

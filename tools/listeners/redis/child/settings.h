@@ -19,6 +19,7 @@ struct Settings {
   std::vector<std::string> ignored{};  // names of settings that the node decides
   bool has_password = false;           // no user logs in without one
   bool skips_errors = false;           // a follower skips a command of the log that fails
+  bool chooses_prefetch = false;       // it has prefetch-batch-max-size
   std::uint32_t databases = 16;
   std::uint32_t clients_max = 10'000;
 };
