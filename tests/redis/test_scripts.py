@@ -85,13 +85,6 @@ class ScriptTest(ScriptCase):
 
 
 class ScriptLongTest(ScriptCase):
-    def test_valkey_with_io_threads_prefetches_only_on_request(self):
-        name = "prefetch-batch-max-size"
-        for settings, size in (IO_THREADS, "0"), (f"{IO_THREADS}\n{name.upper()} 8", "8"), ("io-threads 1", "16"):
-            node = self.redis_cluster(1, redis_server=self.installed("valkey/bin/valkey-server"), settings=settings).nodes[1]
-            self.assertEqual(self.ask(node, "CONFIG", "GET", name), [name, size])
-            self.redis.close()
-
     def test_a_script_is_killed_while_the_proxy_reads_no_commands(self):
         """Redis 8 with io-threads holds back the rest of the value, so the backlog lasts as long as the script."""
         node = self.redis_cluster(1, settings=SETTINGS).nodes[1]

@@ -4,6 +4,7 @@
 #include <array>
 
 #include "tools/listeners/redis/child/settings.h"
+#include "tools/listeners/redis/error.h"
 
 namespace sluice::redis {
 namespace {
@@ -14,11 +15,11 @@ constexpr auto kHarmlessCommands = std::to_array<std::string_view>(
     {"acl|log", "client|list", "client|no-evict", "client|unblock", "commandlog", "config|get",
      "config|resetstat", "lastsave", "latency", "module|list", "pfselftest", "role", "slowlog"});
 
-std::vector<std::string> refusing_rules(Channel& redis) {
+std::vector<std::string> refusing_rules(const CallRedis& call) {
   // MIGRATE sends writes away before they are durable. The debugger answers for writes that it
   // then rolls back.
   std::vector<std::string> rules{"-migrate", "-script|debug"};
-  const Value admin = redis.call({"ACL", "CAT", "admin"});
+  const Value admin = call({"ACL", "CAT", "admin"});
   for (const Value& command : admin.items) {
     const std::string_view name = command.text;
     const bool is_harmless = std::ranges::any_of(kHarmlessCommands, [&](std::string_view harmless) {
@@ -39,23 +40,31 @@ std::string restricted_selector(const Value& selector, const std::vector<std::st
 
 }  // namespace
 
-void restrict_users(Channel& redis) {
-  const std::vector<std::string> rules = refusing_rules(redis);
-  const Value users = redis.call({"ACL", "USERS"});
+CommandNames commands_of(const CallRedis& call, const std::string& category) {
+  const Value reply = call({"ACL", "CAT", category});
+  if (reply.items.empty()) throw Error("Redis does not name its commands of @" + category);
+  CommandNames names;
+  for (const Value& name : reply.items) names.insert(name.text);
+  return names;
+}
+
+void restrict_users(const CallRedis& call) {
+  const std::vector<std::string> rules = refusing_rules(call);
+  const Value users = call({"ACL", "USERS"});
   for (const Value& user : users.items) {
     if (user.text == kNodeUser) continue;
     std::vector<std::string> command{"ACL", "SETUSER", user.text, "clearselectors"};
     command.insert(command.end(), rules.begin(), rules.end());
-    if (redis.call({"ACL", "DRYRUN", user.text, "CLIENT", "KILL", "ID", "1"}).text == "OK")
+    if (call({"ACL", "DRYRUN", user.text, "CLIENT", "KILL", "ID", "1"}).text == "OK")
       command.emplace_back("+client|unpause");
-    const Value fields = redis.call({"ACL", "GETUSER", user.text});
+    const Value fields = call({"ACL", "GETUSER", user.text});
     for (std::size_t i = 0; i < fields.items.size(); i += 2) {
       if (fields.at(i).text != "selectors") continue;
       for (const Value& selector : fields.at(i + 1).items) {
         command.push_back(restricted_selector(selector, rules));
       }
     }
-    redis.call(command);
+    call(command);
   }
 }
 

@@ -15,7 +15,6 @@
 #include <filesystem>
 #include <utility>
 
-#include "tools/listeners/redis/child/acl.h"
 #include "tools/listeners/redis/child/secrets.h"
 #include "tools/listeners/redis/error.h"
 
@@ -69,13 +68,6 @@ Fd open_emptied(const std::string& path) {
   Fd directory(::open(path.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
   if (!directory) throw_errno("cannot open " + path);
   return directory;
-}
-
-std::string info_field(const std::string& info, const std::string& name) {
-  const std::size_t line = info.find('\n' + name + ':');
-  if (line == std::string::npos) return {};
-  const std::size_t begin = line + name.size() + 2;
-  return info.substr(begin, info.find('\r', begin) - begin);
 }
 
 void set_cork(const Fd& socket, int is_on) {
@@ -270,16 +262,24 @@ void RedisProcess::prepare() {
   write_file("redis.pid", std::to_string(process_id()) + '\n');
   control_ = connect();
   read_version();
-  avoid_prefetch_fault();
-  restrict_users(control_);
+  avoid_faults_of_threads();
+  // ACL's lists have late lengths. A new connection has no earlier reply that they could damage.
+  const CallRedis call = [this](const std::vector<std::string>& command) {
+    return can_damage_replies_ ? connect().call(command) : control_.call(command);
+  };
+  restrict_users(call);
+  reads_ = commands_of(call, "read");
+  writes_ = commands_of(call, "write");
 }
 
-/// Valkey 9.1.0 can leave a request unanswered if its threads and its prefetch meet a slow script.
-/// This is not in kDefaultSettings, because Redis 7 would not start with it.
-void RedisProcess::avoid_prefetch_fault() {
-  if (kind_ != "valkey 9.1" || user_chooses_prefetch_) return;
+void RedisProcess::avoid_faults_of_threads() {
+  if (valkey_version_.empty()) return;
   if (control_.call({"CONFIG", "GET", "io-threads"}).at(1).text == "1") return;
-  control_.call({"CONFIG", "SET", "prefetch-batch-max-size", "0"});
+  can_damage_replies_ = kind_ == "valkey 9.0" || valkey_version_ == "9.1.0";
+  // Its prefetch can leave a request unanswered beside a slow script. This is not in
+  // kDefaultSettings, because Redis 7 would not start with it.
+  if (kind_ == "valkey 9.1" && !user_chooses_prefetch_)
+    control_.call({"CONFIG", "SET", "prefetch-batch-max-size", "0"});
 }
 
 void RedisProcess::read_version() {

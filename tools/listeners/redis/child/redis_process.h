@@ -20,6 +20,7 @@
 #include <string_view>
 #include <vector>
 
+#include "tools/listeners/redis/child/acl.h"
 #include "tools/listeners/redis/child/channel.h"
 #include "tools/listeners/redis/child/process.h"
 #include "tools/listeners/redis/child/settings.h"
@@ -121,6 +122,12 @@ class RedisProcess {
   [[nodiscard]] pid_t process_id() const { return process_->id(); }
   /// "redis 7.0", after prepare().
   [[nodiscard]] const std::string& kind() const { return kind_; }
+  /// The categories @read and @write, after prepare().
+  [[nodiscard]] const CommandNames& reads() const { return reads_; }
+  [[nodiscard]] const CommandNames& writes() const { return writes_; }
+  /// After prepare(): true for a Valkey that can lose bytes of a reply whose length it fills in
+  /// late, such as that of ROLE (STREAM.md).
+  [[nodiscard]] bool can_damage_replies() const { return can_damage_replies_; }
 
  private:
   struct File {
@@ -133,7 +140,7 @@ class RedisProcess {
   [[nodiscard]] Channel connect() const;
   [[nodiscard]] Channel connect_as_replica() const;
   void read_version();
-  void avoid_prefetch_fault();
+  void avoid_faults_of_threads();
   [[nodiscard]] bool shake_hands(Channel& link) const;
   void accept_link();
   void check_alive() const;
@@ -151,6 +158,8 @@ class RedisProcess {
   Fd listener_;  // until Redis has connected to it
   Channel link_, control_;
   std::string kind_, valkey_version_;
+  CommandNames reads_, writes_;
+  bool can_damage_replies_ = false;
   std::optional<std::chrono::steady_clock::time_point> heard_at_;  // only for drain_link()
   std::atomic<bool> follows_ = false, is_killed_ = false;
   std::atomic<std::uint64_t> silence_ms_ = 0;

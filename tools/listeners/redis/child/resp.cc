@@ -68,4 +68,11 @@ std::string encode_command(const std::vector<std::string>& words) {
   return out;
 }
 
+std::string info_field(const std::string& info, const std::string& name) {
+  const std::size_t line = info.find('\n' + name + ':');
+  if (line == std::string::npos) return {};
+  const std::size_t begin = line + name.size() + 2;
+  return info.substr(begin, info.find('\r', begin) - begin);
+}
+
 }  // namespace sluice::redis

@@ -28,4 +28,7 @@ enum class Parsed : std::uint8_t { kWhole, kPartial, kMalformed };
 
 [[nodiscard]] std::string encode_command(const std::vector<std::string>& words);
 
+/// Returns a field of the reply to INFO. It is empty if there is no such field.
+[[nodiscard]] std::string info_field(const std::string& info, const std::string& name);
+
 }  // namespace sluice::redis

@@ -8,13 +8,6 @@ namespace {
 
 constexpr std::chrono::milliseconds kSignInterval(500);
 
-std::string field_of(const std::string& info, const std::string& name) {
-  const std::size_t line = info.find('\n' + name + ':');
-  if (line == std::string::npos) return {};
-  const std::size_t begin = line + name.size() + 2;
-  return info.substr(begin, info.find('\r', begin) - begin);
-}
-
 std::uint64_t number_from(const SourceLink& link, std::string_view text) {
   std::uint64_t number = 0;
   const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), number);
@@ -31,7 +24,7 @@ SourceLink& Source::control() {
 
 std::string Source::ask_info_of_primary() {
   std::string info = control().call({"INFO", "replication"}).text;
-  if (field_of(info, "role") != "master")
+  if (info_field(info, "role") != "master")
     control().fail("is no primary, so a cut-over could miss writes: name its primary");
   return info;
 }
@@ -39,7 +32,7 @@ std::string Source::ask_info_of_primary() {
 void Source::check(bool needs_pause) {
   control_.reset();
   (void)ask_info_of_primary();
-  if (field_of(control().call({"INFO", "cluster"}).text, "cluster_enabled") == "1")
+  if (info_field(control().call({"INFO", "cluster"}).text, "cluster_enabled") == "1")
     control().fail("runs in cluster mode, and has only a part of the keys");
   // Redis looks at the rights first, and then refuses this time-out.
   const std::string refusal =
@@ -150,9 +143,9 @@ void Source::advance(std::size_t size_bytes) {
 
 std::uint64_t Source::ask_end() {
   const std::string info = ask_info_of_primary();
-  if (field_of(info, "master_replid") != replication_id_)
+  if (info_field(info, "master_replid") != replication_id_)
     control().fail("has begun another history");
-  return number_from(control(), field_of(info, "master_repl_offset"));
+  return number_from(control(), info_field(info, "master_repl_offset"));
 }
 
 void Source::pause() {

@@ -1,6 +1,7 @@
 #include "tools/listeners/redis/proxy/primary.h"
 
 #include <algorithm>
+#include <charconv>
 #include <cstring>
 
 namespace sluice::redis {
@@ -21,6 +22,21 @@ constexpr auto kBusyInterval = 10ms;
 constexpr auto kDisksInterval = 1ms;
 constexpr auto kSpaceInterval = 20ms;
 
+constexpr std::string_view kRole = "*1\r\n$4\r\nROLE\r\n";
+/// It costs Redis more, but its reply is one string.
+constexpr std::string_view kRoleByInfo = "*2\r\n$4\r\nINFO\r\n$11\r\nreplication\r\n";
+
+/// Takes the reply to either question. Returns nothing if it is not that of a primary.
+std::optional<std::uint64_t> offset_in(const Value& role) {
+  if (role.at(0).text == "master") return static_cast<std::uint64_t>(role.at(1).number);
+  if (info_field(role.text, "role") != "master") return std::nullopt;
+  const std::string digits = info_field(role.text, "master_repl_offset");
+  std::uint64_t offset = 0;
+  if (std::from_chars(digits.data(), digits.data() + digits.size(), offset).ec != std::errc())
+    return std::nullopt;
+  return offset;
+}
+
 }  // namespace
 
 Primary::Primary(const Context& context, Promotion promotion)
@@ -38,13 +54,8 @@ Primary::Primary(const Context& context, Promotion promotion)
   stream_.open(promotion.channels.stream.take_socket());
   shared_->password = server_->password();
   shared_->offset = promotion.offset;
-  for (auto* const names : {&shared_->reads, &shared_->writes}) {
-    ask({"ACL", "CAT", names == &shared_->reads ? "read" : "write"},
-        [this, names](const Value& category) {
-          if (category.items.empty()) fail("Redis does not name its commands " + category.text);
-          for (const Value& name : category.items) names->insert(name.text);
-        });
-  }
+  shared_->reads = server_->reads();
+  shared_->writes = server_->writes();
 }
 
 void Primary::fail(std::string problem) {
@@ -56,7 +67,6 @@ std::uint64_t Primary::uncommitted_bytes() const {
 }
 
 bool Primary::admits_commands() {
-  if (shared_->writes.empty()) return false;
   if (context_.loop.now() >= disks_seen_at_ + kDisksInterval) {
     disks_seen_at_ = context_.loop.now();
     shared_->is_full = refused_ || context_.replica.status().is_full;
@@ -161,7 +171,7 @@ void Primary::ask_role() {
   shared_->wants_role = false;
   ++shared_->roles_asked;
   askers_.emplace_back([this](const Value& role) { on_role(role); });
-  control_.send("*1\r\n$4\r\nROLE\r\n");
+  control_.send(server_->can_damage_replies() ? kRoleByInfo : kRole);
 }
 
 void Primary::close_round() {
@@ -205,10 +215,11 @@ void Primary::on_role(const Value& role) {
     if (problem_.empty() && !lost_replies_) gate_.on_busy();
     return;
   }
-  if (role.at(0).text != "master") return fail("Redis is no longer a primary " + role.text);
+  const std::optional<std::uint64_t> offset = offset_in(role);
+  if (!offset) return fail("Redis is no longer a primary " + (role.is_error() ? role.text : ""));
   context_.figures.answered_at.store(context_.loop.now(), std::memory_order_relaxed);
   awaits_offset_ = false;
-  shared_->offset = static_cast<std::uint64_t>(role.at(1).number);
+  shared_->offset = *offset;
   gate_.on_offset(shared_->offset);
 }
 
