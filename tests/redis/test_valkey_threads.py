@@ -1,5 +1,6 @@
 """A node avoids the faults that Valkey 9.1.0 has with io-threads. They are races, which `ServersLongTest` provokes."""
 
+import re
 from pathlib import Path
 
 from redis_case import IO_THREADS, RedisCase
@@ -16,7 +17,14 @@ class ValkeyThreadsLongTest(RedisCase):
             self.assertEqual(self.ask(self.valkey_node(settings), "CONFIG", "GET", name), [name, size])
             self.redis.close()
 
+    def test_each_acl_command_has_its_own_connection(self):
+        node = self.valkey_node("\n".join([IO_THREADS, *(f"user u{number} on >secret ~* +@all" for number in range(100))]))
+        calls = dict(re.findall(r"cmdstat_(\S+):calls=(\d+)", ask_own(node, "INFO", "commandstats")))
+        self.assertEqual(calls["acl|getuser"], "101")
+        self.assertGreater(int(calls["auth"]), sum(int(count) for name, count in calls.items() if name.startswith("acl|")))
+
     def test_the_node_warns_and_learns_the_offset_without_role(self):
+        """`ValkeyLongTest` runs test_scripts.py with io-threads, which shows that replies still wait during a script."""
         for settings, is_faulty in (IO_THREADS, True), ("io-threads 1", False):
             node = self.valkey_node(settings)
             client = self.connect(node)

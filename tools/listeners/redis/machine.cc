@@ -98,7 +98,7 @@ void Machine::start_redis() {
   events_.on_notice(notice);
   if (server_->can_damage_replies()) {
     events_.on_notice({Notice::Level::kWarning, "redis_settings",
-                       "with io-threads, this Valkey may damage replies to a pipeline: use "
+                       "with io-threads, this Valkey may damage replies to clients: use "
                        "Valkey 9.1.1 or later, or remove io-threads"});
   }
 }

@@ -263,7 +263,8 @@ void RedisProcess::prepare() {
   control_ = connect();
   read_version();
   avoid_faults_of_threads();
-  // ACL's lists have late lengths. A new connection has no earlier reply that they could damage.
+  // ACL's lists get their length late. That is safe on a new connection: AUTH's reply is in a
+  // buffer that does not move.
   const CallRedis call = [this](const std::vector<std::string>& command) {
     return can_damage_replies_ ? connect().call(command) : control_.call(command);
   };
@@ -394,7 +395,7 @@ void RedisProcess::catch_up(std::uint64_t offset) {
   // The first connection may have been idle for longer than the user's `timeout`.
   control_ = connect();
   for (Pause pause;; pause.sleep()) {
-    const Value role = control_.ask({"ROLE"});
+    const Value role = control_.ask({"ROLE"});  // a follower's reply has no late length
     const auto applied = static_cast<std::uint64_t>(role.at(4).number);
     if (role.at(3).text == "connected" && applied == offset) break;
     if (role.at(3).text == "connected" && applied > offset)

@@ -72,7 +72,7 @@ class RedisProcess {
   RedisProcess(const RedisProcess&) = delete;
   RedisProcess& operator=(const RedisProcess&) = delete;
 
-  /// Waits until Redis answers, and takes the refused commands from its users.
+  /// Waits until Redis answers, learns its version and commands, and restricts its users.
   void prepare();
 
   /// Gives Redis an RDB of `size_bytes`, after which the stream continues at `offset`. `next`
