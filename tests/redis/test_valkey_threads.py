@@ -1,6 +1,9 @@
-"""A node avoids the faults that Valkey 9.1.0 has with io-threads. They are races, which `ServersLongTest` provokes."""
+"""A node avoids the faults that Valkey 9.1.0 has with io-threads."""
 
 import re
+import shlex
+import time
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 from redis_case import IO_THREADS, RedisCase
@@ -10,6 +13,27 @@ from redis_nodes import ask_own
 class ValkeyThreadsLongTest(RedisCase):
     def valkey_node(self, settings):
         return self.redis_cluster(1, redis_server=self.installed("valkey/bin/valkey-server"), settings=settings).nodes[1]
+
+    def delayed_valkey(self):
+        """The library is built here, because Valkey cannot load one of a build with a sanitizer."""
+        library = Path(self.directory, "delays.so")
+        self.run_program("c++", "-shared", "-fPIC", "-o", library, Path(__file__).with_name("valkey_delays.cc"))
+        command = shlex.join(["env", f"LD_PRELOAD={library}", self.installed("valkey/bin/valkey-server")])
+        program = self.write_file(f'#!/bin/sh\nexec {command} "$@"')
+        Path(program).chmod(0o700)
+        return program
+
+    def test_replies_go_on_while_its_threads_are_delayed(self):
+        """The clients are out of step, so the node asks for the next offset as soon as it has the last one."""
+        def count(client):
+            for _ in range(500):
+                client.ask("INCR", "count")
+                time.sleep(self.random.uniform(0, 0.005))
+
+        node = self.redis_cluster(1, redis_server=self.delayed_valkey(), settings=f"{IO_THREADS}\nio-threads-always-active yes").nodes[1]
+        with ThreadPoolExecutor(4) as pool:
+            list(pool.map(count, [self.connect(node) for _ in range(4)]))
+        self.assertEqual(self.ask(node, "GET", "count"), "2000")
 
     def test_it_prefetches_only_on_request(self):
         name = "prefetch-batch-max-size"
