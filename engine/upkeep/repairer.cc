@@ -77,6 +77,12 @@ bool Repairer::is_in_log(const Damaged& damaged) const {
     return entry != nullptr && entry->is_gap() && entry->location.epoch == at.epoch &&
            entry->header_checksum == damaged.entry.header_checksum;
   }
+  // A gap that has taken the batch in is repaired in its place. Else the batch could fill each
+  // answer, and leave no room for the end of the gap.
+  if (entry != nullptr && entry->is_gap() &&
+      context_.commit.obstacles().find_gap(*entry) != nullptr) {
+    return false;
+  }
   return entry != nullptr && entry->location.epoch <= at.epoch && at.epoch <= entry->last_epoch() &&
          (entry->folded != 0 || entry->location.offset == at.offset);
 }
