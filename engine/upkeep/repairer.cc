@@ -77,12 +77,6 @@ bool Repairer::is_in_log(const Damaged& damaged) const {
     return entry != nullptr && entry->is_gap() && entry->location.epoch == at.epoch &&
            entry->header_checksum == damaged.entry.header_checksum;
   }
-  // A gap that has taken the batch in is repaired in its place. Else the batch could fill each
-  // answer, and leave no room for the end of the gap.
-  if (entry != nullptr && entry->is_gap() &&
-      context_.commit.obstacles().find_gap(*entry) != nullptr) {
-    return false;
-  }
   return entry != nullptr && entry->location.epoch <= at.epoch && at.epoch <= entry->last_epoch() &&
          (entry->folded != 0 || entry->location.offset == at.offset);
 }
@@ -314,6 +308,7 @@ bool Repairer::on_answer(NodeId from, const Message& answer) {
   auto& all = context_.commit.obstacles().damage();
   auto rest = answer.batches;
   bool repaired = false, waits = false;
+  std::set<Place> untaken;
   for (std::size_t i = 0; i < asked_.size(); ++i) {
     const wire::Finding finding = answer.items[i].finding();
     const auto batch = BatchView::parse_sealed(
@@ -331,13 +326,19 @@ bool Repairer::on_answer(NodeId from, const Message& answer) {
     if (!batch) continue;
     const Taken taken = take(damaged, *batch);
     waits |= taken == Taken::kLater;
-    if (taken != Taken::kRepaired && taken != Taken::kShrunk) continue;
+    if (taken != Taken::kRepaired && taken != Taken::kShrunk) {
+      untaken.insert(asked_[i]);
+      continue;
+    }
     repaired = true;
     const segments::GroupIndex& log = context_.groups.find(damaged.group)->index;
     repaired_[damaged.group].add(*log.find(batch->first_index()));
     ++repaired_count_;
     if (taken == Taken::kRepaired) all.erase(at);
   }
+  // The source fills its answer in the order of the question. A batch that cannot be taken yet must
+  // leave room for the others: it may wait for one of them, such as the gap around it.
+  std::ranges::stable_partition(asked_, [&](const Place& each) { return !untaken.contains(each); });
   awaited_ = kNoNode;
   next_ask_ns_ = 0;
   if (repaired) {

@@ -57,7 +57,7 @@ class PlantedBug:
     edits: tuple[Edit, ...]
     arguments: tuple[str, ...] = ()
     rare: bool = False  # takes 300 seeds or more on average: not drawn by --random
-    unit_test: str = ""  # fails with it, and no seed is known that does: planted runs that test
+    unit_test: str = ""  # a test or scenario that fails with it, where seeds hardly do: planted runs that
 
 
 # For promises that only hold once faults have ended: progress, repair, convergence.
@@ -2067,6 +2067,13 @@ UPKEEP = (
             ),
         ),
         DAMAGE,
+    ),
+    PlantedBug(
+        "repair-asks-in-the-same-order",
+        ("own",),
+        "A batch that cannot be taken yet fills each answer: the gap around it is never repaired.",
+        (Edit("engine/upkeep/repairer.cc", "      untaken.insert(asked_[i]);\n", ""),),
+        unit_test="gap_over_a_damaged_batch_is_repaired",
     ),
     PlantedBug(
         "repair-asks-nobody-else",
