@@ -114,7 +114,7 @@ std::int32_t Disk::rename(const std::string& from, const std::string& to) {
   SLUICE_CHECK(parent(from) == parent(to));  // all that is used
   if (!find(from)) return -ENOENT;
   log_change(parent(from), {from, to, {}});
-  forget_unreachable();  // the file that had the name
+  free_closed_orphans();
   return 0;
 }
 
@@ -129,7 +129,7 @@ std::int32_t Disk::exchange(const std::string& one, const std::string& other) {
 std::int32_t Disk::unlink(const std::string& path) {
   if (!find(path)) return -ENOENT;
   log_change(parent(path), {path, {}, {}});
-  forget_unreachable();
+  free_closed_orphans();
   return 0;
 }
 
@@ -447,10 +447,18 @@ std::int32_t Disk::end_sync(SyncId id) {
     // Another sync that ended meanwhile took some of them.
     const std::uint64_t gone = names_epoch_[file.path] - sync.names_epoch;
     const std::size_t count = sync.name_changes > gone ? sync.name_changes - gone : 0;
-    for (std::size_t i = 0; i < count; ++i) apply(durable_names_, changes[i]);
+    for (std::size_t i = 0; i < count; ++i) {
+      const NameChange& change = changes[i];
+      const auto loser = durable_names_.find(change.to.empty() ? change.from : change.to);
+      if (loser != durable_names_.end() && !change.exchanges && change.from != change.to) {
+        orphans_.push_back(loser->second);
+      }
+      apply(durable_names_, change);
+    }
     changes.erase(changes.begin(), changes.begin() + static_cast<std::ptrdiff_t>(count));
     names_epoch_[file.path] += count;
-    forget_unreachable();
+    // Tampering changes names, and the list of changes does not show it.
+    tampered_ ? forget_unreachable() : free_closed_orphans();
     return 0;
   }
   const bool failed = random_.chance(faults.sync_error);
@@ -662,6 +670,7 @@ void Disk::wipe() {
   changes_.clear();
   names_epoch_.clear();
   files_.clear();
+  orphans_.clear();
   pages_in_use_ = 0;
   const FileId root = add_file();
   files_[root]->directory = true;
@@ -748,14 +757,23 @@ void Disk::forget_unreachable() {
       if (change.file) named[*change.file] = true;
     }
   }
-  for (std::size_t i = 0; i < files_.size(); ++i) {
-    File& file = *files_[i];
-    if (named[i] || file.opens > 0 || file.pages.empty()) continue;
+  orphans_.clear();
+  for (FileId id = 0; id < files_.size(); ++id) {
+    if (!named[id]) orphans_.push_back(id);
+  }
+  free_closed_orphans();
+}
+
+void Disk::free_closed_orphans() {
+  std::erase_if(orphans_, [this](FileId id) {
+    File& file = *files_[id];
+    if (file.opens > 0) return false;
     pages_in_use_ -= file.pages.size();
     file.pages.clear();
     file.size = file.durable_size = 0;
     file.dirty_pages.clear();
-  }
+    return true;
+  });
 }
 
 }  // namespace sluice::sim

@@ -214,10 +214,13 @@ class Disk {
   void crash_names(std::uint32_t lost);
   void settle_sector(Slot& slot, std::size_t sector, const Page* next, std::uint32_t lost,
                      std::uint32_t torn, std::uint32_t zeroed);
+  /// Looks at all names, which is slow with thousands of files.
   void forget_unreachable();
+  void free_closed_orphans();
 
   Random random_;
   std::vector<std::unique_ptr<File>> files_;
+  std::vector<FileId> orphans_;  // no crash gives them a name again, but they still take room
   Names names_, durable_names_;
   std::map<std::string, std::vector<NameChange>> changes_;  // by directory, not synced yet
   std::map<std::string, std::uint64_t> names_epoch_;        // how many changes were ever dropped

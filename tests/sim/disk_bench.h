@@ -20,10 +20,10 @@ inline constexpr std::uint32_t kAlways = 1'000'000;
 inline constexpr std::uint64_t kSeeds = 300;
 
 /// Bytes that differ from those of every other tag at each position, and from zero.
-inline Bytes pattern(std::uint8_t tag, std::size_t size_bytes) {
+inline Bytes pattern(std::uint8_t tag, std::size_t size_bytes, std::size_t from = 0) {
   Bytes bytes(size_bytes);
-  for (std::size_t i = 0; i < size_bytes; ++i) {
-    bytes[i] = static_cast<std::byte>((tag << 4) | ((i * 7 + i / kSector) & 0x0F));
+  for (std::size_t i = from; i < from + size_bytes; ++i) {
+    bytes[i - from] = static_cast<std::byte>((tag << 4) | ((i * 7 + i / kSector) & 0x0F));
   }
   return bytes;
 }
@@ -87,11 +87,10 @@ inline Fate fate_of(const Bytes& left, std::span<const std::byte> before,
 }
 
 inline Fate fate_of(const Bench& bench, const std::string& path, std::size_t sector,
-                    std::uint8_t before, std::uint8_t after, std::size_t size_bytes) {
-  const Bytes was = pattern(before, size_bytes), is = pattern(after, size_bytes);
+                    std::uint8_t before, std::uint8_t after) {
   const std::size_t at = sector * kSector;
-  return fate_of(bench.sector(path, sector), std::span(was).subspan(at, kSector),
-                 std::span(is).subspan(at, kSector));
+  return fate_of(bench.sector(path, sector), pattern(before, kSector, at),
+                 pattern(after, kSector, at));
 }
 
 }  // namespace sluice::sim

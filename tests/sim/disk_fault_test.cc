@@ -173,7 +173,7 @@ TEST(SimDisk, S28_RotDamagesOneSectorForGood) {
     const auto damaged = [&] {
       std::vector<std::size_t> sectors;
       for (std::size_t i = 0; i < 2 * kPage / kSector; ++i) {
-        if (fate_of(b, "/x.seg", i, 0xA, 0xA, 2 * kPage) != Fate::kKept) sectors.push_back(i);
+        if (fate_of(b, "/x.seg", i, 0xA, 0xA) != Fate::kKept) sectors.push_back(i);
       }
       return sectors;
     };

@@ -22,7 +22,7 @@ TEST(SimDisk, EachUnsyncedSectorIsKeptLostTornOrZeroedOnItsOwn) {
     b.disk.crash();
     std::set<Fate> here;
     for (std::size_t i = 0; i < 4 * kPage / kSector; ++i) {
-      const Fate fate = fate_of(b, "/f", i, 0xA, 0xB, 4 * kPage);
+      const Fate fate = fate_of(b, "/f", i, 0xA, 0xB);
       ASSERT_NE(fate, Fate::kNone) << "seed " << seed << " sector " << i;
       ++fates[fate];
       here.insert(fate);
@@ -79,12 +79,12 @@ TEST(SimDisk, AWriteOnItsWayAtAPowerFailureLeavesAnyOfIt) {
       const Bytes bytes = pattern(0xB, 2 * kPage);
       const auto write = b.disk.begin_write(file, bytes, 0, durable);
       EXPECT_TRUE(b.disk.has_write(write));
-      EXPECT_EQ(fate_of(b, "/f", 0, 0xA, 0xB, 2 * kPage), Fate::kLost) << "not complete yet";
+      EXPECT_EQ(fate_of(b, "/f", 0, 0xA, 0xB), Fate::kLost) << "not complete yet";
       b.disk.crash();
       EXPECT_FALSE(b.disk.has_write(write));
       EXPECT_EQ(b.disk.files_open(), 0u);
       for (std::size_t i = 0; i < 2 * kPage / kSector; ++i) {
-        const Fate fate = fate_of(b, "/f", i, 0xA, 0xB, 2 * kPage);
+        const Fate fate = fate_of(b, "/f", i, 0xA, 0xB);
         ASSERT_NE(fate, Fate::kNone);
         fates.insert(fate);
       }
@@ -232,9 +232,9 @@ TEST(SimDisk, ASyncCoversWhatCompletedBeforeItBeganAndNothingLater) {
     EXPECT_FALSE(b.disk.is_durable("/f", 2 * kPage, kPage));
     b.disk.crash();
     for (std::size_t i = 0; i < kPage / kSector; ++i) {
-      ASSERT_EQ(fate_of(b, "/f", i, 0xA, 0xB, 3 * kPage), Fate::kKept) << "seed " << seed;
-      on_its_way.insert(fate_of(b, "/f", i + kPage / kSector, 0xA, 0xB, 3 * kPage));
-      later.insert(fate_of(b, "/f", i + 2 * kPage / kSector, 0xA, 0xB, 3 * kPage));
+      ASSERT_EQ(fate_of(b, "/f", i, 0xA, 0xB), Fate::kKept) << "seed " << seed;
+      on_its_way.insert(fate_of(b, "/f", i + kPage / kSector, 0xA, 0xB));
+      later.insert(fate_of(b, "/f", i + 2 * kPage / kSector, 0xA, 0xB));
     }
   }
   EXPECT_TRUE(later.contains(Fate::kLost) && later.contains(Fate::kKept));
@@ -280,7 +280,7 @@ TEST(SimDisk, APageThatIsWrittenAgainDuringASyncIsTheOneOrTheOther) {
     EXPECT_FALSE(b.disk.is_durable("/f", 0, kPage));
     b.disk.crash();
     for (std::size_t i = 0; i < kPage / kSector; ++i) {
-      const Fate fate = fate_of(b, "/f", i, 0xB, 0xC, kPage);
+      const Fate fate = fate_of(b, "/f", i, 0xB, 0xC);
       ASSERT_NE(fate, Fate::kNone) << "older than what was synced: seed " << seed;
       fates.insert(fate);
     }
@@ -304,10 +304,10 @@ TEST(SimDisk, ASyncHoldsForASectorWhosePageIsWrittenMeanwhile) {
       write(1, durable);
       ASSERT_EQ(b.disk.end_sync(sync), 0);
       b.disk.crash();
-      ASSERT_EQ(fate_of(b, "/f", 0, 0xA, 0xB, kPage), Fate::kKept)
+      ASSERT_EQ(fate_of(b, "/f", 0, 0xA, 0xB), Fate::kKept)
           << "seed " << seed << (durable ? " beside a durable write" : " beside a buffered write");
       if (durable) {
-        ASSERT_EQ(fate_of(b, "/f", 1, 0xA, 0xB, kPage), Fate::kKept);
+        ASSERT_EQ(fate_of(b, "/f", 1, 0xA, 0xB), Fate::kKept);
       }
     }
   }

@@ -1,6 +1,7 @@
 // Whatever the model of a disk calls durable is there after a power failure.
 #include <algorithm>
 #include <array>
+#include <cstring>
 #include <string>
 #include <vector>
 
@@ -39,7 +40,10 @@ class Life {
     EXPECT_EQ(bench_.disk.make_directory("/d"), 0);
     if (random_.coin()) bench_.sync_names("/");
     for (auto& bytes : buffers_) {
-      for (auto& byte : bytes) byte = static_cast<std::byte>(random_.next() | 1);
+      for (std::size_t at = 0; at < kBytesMax; at += sizeof(std::uint64_t)) {
+        const std::uint64_t no_zeros = random_.next() | 0x0101'0101'0101'0101;
+        std::memcpy(&bytes[at], &no_zeros, sizeof no_zeros);
+      }
     }
   }
 
