@@ -29,7 +29,16 @@ struct Subcommand {
   CLI::App* app = nullptr;
 };
 
-std::vector<Subcommand> declare_all(CLI::App& app, const Program& program) {
+/// The options of all commands take longer to declare than most commands take to run. They are
+/// needed to describe the program, and for a file of options, which several commands may share.
+bool needs_options_of(const std::string& command, const std::vector<std::string>& arguments) {
+  return arguments.empty() || arguments.front() == command || arguments.front().starts_with("-") ||
+         std::ranges::any_of(arguments,
+                             [](const auto& one) { return one.starts_with("--config"); });
+}
+
+std::vector<Subcommand> declare_all(CLI::App& app, const Program& program,
+                                    const std::vector<std::string>& arguments) {
   std::vector<Subcommand> all;
   for (const auto make : program.commands) {
     Subcommand& one = all.emplace_back();
@@ -37,7 +46,7 @@ std::vector<Subcommand> declare_all(CLI::App& app, const Program& program) {
     one.app = app.add_subcommand(one.command->name(), one.command->summary());
     one.options = std::make_unique<OptionSet>(*one.app);
     one.app->group("Commands");
-    one.command->declare(*one.options);
+    if (needs_options_of(one.app->get_name(), arguments)) one.command->declare(*one.options);
   }
   return all;
 }
@@ -126,7 +135,8 @@ int run_program(const Program& program, int argc, char** argv) {
   app.formatter(make_help_format());
   app.require_subcommand(1);
   app.set_version_flag("--version", "sluice " + program.version);
-  std::vector<Subcommand> all = declare_all(app, program);
+  std::vector<std::string> arguments = arguments_of(argc, argv);
+  std::vector<Subcommand> all = declare_all(app, program, arguments);
   for (const auto& [name, summary] : program.others)
     app.add_subcommand(name, summary)->group("Commands");
   std::string footer =
@@ -143,7 +153,6 @@ int run_program(const Program& program, int argc, char** argv) {
     return one == nullptr ? program.name : fmt::format("{} {}", program.name, one->command->name());
   };
   try {
-    std::vector<std::string> arguments = arguments_of(argc, argv);
     if (arguments.empty()) {
       std::cerr << app.help();
       return kExitUsage;
