@@ -5,10 +5,10 @@ else()
   set(SLUICE_TIME_FACTOR 1)
 endif()
 
-# A wrapper like pyenv's, and compiling the harness, would each cost a test more than Python's start.
 find_package(Python3 REQUIRED COMPONENTS Interpreter)
-execute_process(COMMAND ${Python3_EXECUTABLE} -c "import sys; print(sys.executable, end='')"
-                OUTPUT_VARIABLE SLUICE_PYTHON COMMAND_ERROR_IS_FATAL ANY)
+# Debian's Python has the clients, and is faster than one that pyenv has built.
+find_program(SLUICE_PYTHON python3 HINTS /usr/bin REQUIRED)
+# Compiling the harness would cost a test more than Python's start.
 set(SLUICE_PYTHON_CACHE PYTHONDONTWRITEBYTECODE= PYTHONPYCACHEPREFIX=${PROJECT_BINARY_DIR}/pycache)
 
 # sluice_python_methods(<variable> <file>): the list of CLASS.METHOD in the file.
@@ -27,13 +27,8 @@ function(sluice_python_methods variable file)
 endfunction()
 
 # sluice_listener_tests(<name> [VARIABLE=VALUE...]): the files test_*.py of this folder. They use the harness of
-# tests/process, and Debian's Python, which has the clients. A class whose name ends in LongTest belongs to the
-# share <name> of the long tests.
+# tests/process. A class whose name ends in LongTest belongs to the share <name> of the long tests.
 function(sluice_listener_tests name)
-  find_program(SLUICE_SYSTEM_PYTHON python3 PATHS /usr/bin NO_DEFAULT_PATH)
-  if(NOT SLUICE_SYSTEM_PYTHON)
-    set(SLUICE_SYSTEM_PYTHON python3)
-  endif()
   math(EXPR timeout_s "180 * ${SLUICE_TIME_FACTOR}")
   math(EXPR long_timeout_s "600 * ${SLUICE_TIME_FACTOR}")
   set(environment ${ARGN} ${SLUICE_PYTHON_CACHE} PYTHONPATH=${PROJECT_SOURCE_DIR}/tests/process
@@ -46,7 +41,7 @@ function(sluice_listener_tests name)
     sluice_python_methods(methods ${file})
     foreach(method ${methods})
       set(test ${name}.${method})
-      add_test(NAME ${test} COMMAND ${SLUICE_SYSTEM_PYTHON} -m unittest -v ${module}.${method}
+      add_test(NAME ${test} COMMAND ${SLUICE_PYTHON} -m unittest -v ${module}.${method}
                WORKING_DIRECTORY ${CMAKE_CURRENT_SOURCE_DIR})
       set_tests_properties(${test} PROPERTIES ENVIRONMENT "${environment}" LABELS process TIMEOUT ${timeout_s}
                            PROCESSORS 2 SKIP_REGULAR_EXPRESSION "${SLUICE_PYTHON_SKIPPED}")
