@@ -25,6 +25,13 @@ if(SLUICE_BENCH)
   sluice_quick_code(sluice_floor)
 endif()
 
+# No test needs these two. CI compiles them by their names.
+foreach(program sluice_bench sluice_floor)
+  if(SLUICE_QUICK_TOOLS AND TARGET ${program})
+    set_target_properties(${program} PROPERTIES EXCLUDE_FROM_ALL ON)
+  endif()
+endforeach()
+
 # The drivers of perf/compare for other systems (perf/peers), as far as their libraries are there
 # (tools/install-deps peers). Not built by default: cmake --build ... --target sluice_peers
 if(SLUICE_BENCH)

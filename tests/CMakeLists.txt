@@ -35,6 +35,18 @@ function(sluice_long share)
   endif()
 endfunction()
 
+# sluice_searches([BUILD <target>...] TESTS <test>...): model checks and simulations of many seeds, with the targets
+# that only they need. `tests/run` without a selection leaves them to `tests/run --searches`.
+add_custom_target(sluice_searches)
+function(sluice_searches)
+  cmake_parse_arguments(arg "" "" "BUILD;TESTS" ${ARGN})
+  set_property(TEST ${arg_TESTS} APPEND PROPERTY LABELS search)
+  if(arg_BUILD AND SLUICE_QUICK_TOOLS)
+    set_target_properties(${arg_BUILD} PROPERTIES EXCLUDE_FROM_ALL ON)
+    add_dependencies(sluice_searches ${arg_BUILD})
+  endif()
+endfunction()
+
 # For SKIP_REGULAR_EXPRESSION: Python's unittest ends with status 0 if it skips. It prints this only if
 # nothing failed. (Python 3.12 says NO TESTS RAN if it skipped all.)
 set(SLUICE_PYTHON_SKIPPED "\n(OK|NO TESTS RAN) [(]skipped=[0-9]+[)]\n")

@@ -67,7 +67,7 @@ class RunTest(unittest.TestCase):
 
     def test_a_fast_machine_runs_each_further_step_once(self):
         for turn, further in (("bugs long:soak", FURTHER), ("listeners-address", FURTHER),
-                              ("releases", ["heavy", "address"]), ("units", ["heavy", "releases"])):
+                              ("releases", ["heavy", "address"]), ("address", ["heavy", "releases"])):
             status, steps, output = self.run_ci(turn)
             self.assertEqual((status, steps), (0, ALWAYS + turn.split() + further), output)
             self.assertNotIn("NOT RUN", output)

@@ -48,6 +48,10 @@ target_link_libraries(kafka_transaction_simulation PRIVATE sluice_kafka_groups)
 target_compile_options(kafka_transaction_simulation PRIVATE -O0)
 add_dependencies(sluice_tests kafka_transaction_simulation)
 add_test(NAME kafka.TransactionSeeds COMMAND kafka_transaction_simulation 1 ${seeds})
+sluice_searches(
+  BUILD kafka_group_simulation kafka_state_simulation kafka_consumer_simulation kafka_fetch_simulation
+        kafka_producer_simulation kafka_transaction_simulation
+  TESTS kafka.GroupSeeds kafka.StateSeeds kafka.ConsumerSeeds kafka.FetchSeeds kafka.ProducerSeeds kafka.TransactionSeeds)
 add_test(NAME kafka.PlantedBugsFitTheSources COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/planted --check)
 add_test(NAME kafka.PlantedBugsAreFound
          COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/planted ${CMAKE_CXX_COMPILER} ${PROJECT_BINARY_DIR}/generated)

@@ -37,6 +37,11 @@ set_tests_properties(replica.DigestsFindAClockThatDescribeHides PROPERTIES
                      PASS_REGULAR_EXPRESSION "fails: n[0-9]: another replica has another digest")
 add_test(NAME replica.ALateSnapshotFreesTheRoomOfTheOlderOne COMMAND replica_sim disk --seeds 2601)
 add_test(NAME replica.AMajorityMayFreezeBehindTheMark COMMAND replica_sim disk --seeds 151)
+sluice_searches(BUILD replica_sim replica_simulated
+  TESTS replica.SeedsInMemory replica.SeedsOnDisk replica.SeedsWithUpgrades replica.SeedsWithCompaction
+        replica.SeedsWithCompactionAndMoves replica.AMachineWithAClockIsFound replica.AHastyUpgradeIsFound
+        replica.DigestsFindAClockThatDescribeHides replica.ALateSnapshotFreesTheRoomOfTheOlderOne
+        replica.AMajorityMayFreezeBehindTheMark)
 
 # Each library with a planted bug is compiled once more, with the copies in the place of their files.
 if(NOT SLUICE_SANITIZE)

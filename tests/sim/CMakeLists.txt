@@ -54,6 +54,7 @@ add_test(NAME sim.IncidentSeeds
          COMMAND sluice_sim --seeds 1..${seeds} --incidents --directory ${CMAKE_CURRENT_BINARY_DIR})
 add_test(NAME sim.BottleneckSeeds
          COMMAND sluice_sim --seeds 1..${seeds} --bottlenecks --directory ${CMAKE_CURRENT_BINARY_DIR})
+sluice_searches(TESTS sim.AdmissionSeeds sim.MoveSeeds sim.BottleneckSeeds)
 
 # Scenarios that once broke a rule, as small as they could be made.
 file(GLOB scenarios CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/scenarios/*.scenario)
