@@ -77,6 +77,12 @@ bool Repairer::is_in_log(const Damaged& damaged) const {
     return entry != nullptr && entry->is_gap() && entry->location.epoch == at.epoch &&
            entry->header_checksum == damaged.entry.header_checksum;
   }
+  // A gap that has taken the batch in is repaired in its place. If the gap is lost, the batch
+  // would else be fetched again and again, and stay a hole.
+  if (entry != nullptr && entry->is_gap() &&
+      context_.commit.obstacles().find_gap(*entry) != nullptr) {
+    return false;
+  }
   return entry != nullptr && entry->location.epoch <= at.epoch && at.epoch <= entry->last_epoch() &&
          (entry->folded != 0 || entry->location.offset == at.offset);
 }
@@ -337,7 +343,7 @@ bool Repairer::on_answer(NodeId from, const Message& answer) {
     if (taken == Taken::kRepaired) all.erase(at);
   }
   // The source fills its answer in the order of the question. A batch that cannot be taken yet must
-  // leave room for the others: it may wait for one of them, such as the gap around it.
+  // leave room for the others: on a full disk, their repair may free a segment.
   std::ranges::stable_partition(asked_, [&](const Place& each) { return !untaken.contains(each); });
   awaited_ = kNoNode;
   next_ask_ns_ = 0;

@@ -2072,7 +2072,10 @@ UPKEEP = (
         "repair-asks-in-the-same-order",
         ("own",),
         "A batch that cannot be taken yet fills each answer: the gap around it is never repaired.",
-        (Edit("engine/upkeep/repairer.cc", "      untaken.insert(asked_[i]);\n", ""),),
+        (  # either rule alone prevents it
+            Edit("engine/upkeep/repairer.cc", "      untaken.insert(asked_[i]);\n", ""),
+            Edit("engine/upkeep/repairer.cc", "context_.commit.obstacles().find_gap(*entry) != nullptr", "false"),
+        ),
         unit_test="gap_over_a_damaged_batch_is_repaired",
     ),
     PlantedBug(
