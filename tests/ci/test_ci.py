@@ -46,6 +46,11 @@ class PlanTest(unittest.TestCase):
                 promised.append(f"long:{share}")
         self.assertCountEqual([step for step in plan("--all") if step.startswith("long:")], promised)
 
+    def test_the_turn_of_the_releases_reaches_each_part_of_their_tests(self):
+        parts = max(map(int, re.findall(r"tests_of_releases (\d+)", (ROOT / ".ci/step").read_text("utf-8"))))
+        turns = range(1, parts * int(table("Turns")["releases"]) + 1)
+        self.assertEqual({turn % parts for turn in turns if "releases" in plan(turn)}, set(range(parts)))
+
     def test_each_step_exists(self):
         cases = re.findall(r"(?m)^  ([a-z][-a-z:?*]*)\)", (ROOT / ".ci/step").read_text("utf-8"))
         for step in ALWAYS + FURTHER + plan("--all"):

@@ -101,10 +101,10 @@ set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS test_ledger.py)
 file(STRINGS test_ledger.py lines REGEX "def test_")
 string(REGEX MATCHALL "test_[a-z_]+" names "${lines}")
 foreach(name ${names})
-  add_test(NAME replica.${name} COMMAND Python3::Interpreter -B -m unittest test_ledger.LedgerTest.${name}
+  add_test(NAME replica.${name} COMMAND ${SLUICE_PYTHON} -B -m unittest test_ledger.LedgerTest.${name}
            WORKING_DIRECTORY ${CMAKE_CURRENT_SOURCE_DIR})
   set_tests_properties(replica.${name} PROPERTIES ENVIRONMENT "${environment}" LABELS process PROCESSORS 2 TIMEOUT 900)
 endforeach()
-add_test(NAME replica.test_table COMMAND Python3::Interpreter -B -m unittest test_table
+add_test(NAME replica.test_table COMMAND ${SLUICE_PYTHON} -B -m unittest test_table
          WORKING_DIRECTORY ${CMAKE_CURRENT_SOURCE_DIR})
 set_tests_properties(replica.test_table PROPERTIES ENVIRONMENT "${environment}" LABELS process TIMEOUT 300)
