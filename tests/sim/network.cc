@@ -36,6 +36,14 @@ void Network::mend(std::size_t from, std::size_t to) {
   if (--link(from, to).cuts == 0) kick();
 }
 
+void Network::end_backlog(std::size_t from, std::size_t to, Time time) {
+  for (const auto& [number, socket] : sockets_) {
+    if (socket->machine != from || socket->to_machine != to) continue;
+    for (Socket::Segment& segment : socket->flight) segment.at = std::min(segment.at, time);
+    socket->last_arrival = std::min(socket->last_arrival, time);
+  }
+}
+
 /// What waited for a link or a machine goes on, each stream after a retransmission time of its own.
 void Network::kick() {
   for (const auto& [number, socket] : sockets_) {

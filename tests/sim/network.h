@@ -77,6 +77,9 @@ class Network {
   }
   void cut(std::size_t from, std::size_t to);
   void mend(std::size_t from, std::size_t to);
+  /// Bytes get their time of arrival when they are sent, so a backlog outlasts a narrow link. This
+  /// lets it arrive at `time` at the latest, or right behind its first packet.
+  void end_backlog(std::size_t from, std::size_t to, Time time);
   [[nodiscard]] bool is_cut(std::size_t from, std::size_t to) {
     return from != to && link(from, to).cuts > 0;
   }

@@ -204,6 +204,19 @@ TEST(SimNetwork, ANarrowLinkTakesItsTime) {
   EXPECT_LT(net.world.now() - before, kMs) << "the other way is as wide as ever";
 }
 
+TEST(SimNetwork, TheBacklogOfANarrowLinkCanBeEnded) {
+  Net net;
+  net.connect();
+  net.network.link(0, 1).bytes_per_ms = 2;
+  const std::string backlog(100'000, 'a');  // for 50 s
+  net.send(net.a, backlog);
+  net.network.link(0, 1).bytes_per_ms = 0;
+  net.network.end_backlog(0, 1, net.world.now());
+  net.send(net.a, "b");
+  net.run_for(kSecond);
+  EXPECT_EQ(net.read(net.b), backlog + "b");
+}
+
 TEST(SimNetwork, S45_AFlipIsOneWrongBitOfASegment) {
   Net net;
   net.connect();

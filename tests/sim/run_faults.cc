@@ -493,6 +493,7 @@ void Run::mend_link(std::size_t i, std::size_t j) {
   while (network_.is_cut(i, j)) network_.mend(i, j);
   link.latency = Time{scenario_.latency_us} * kUs;
   link.bytes_per_ms = 0;
+  network_.end_backlog(i, j, world_.now() + 2 * kSecond);  // late messages stay late
   link.flip = link.short_transfer = 0;
 }
 
