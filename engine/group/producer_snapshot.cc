@@ -267,6 +267,7 @@ bool ProducerTable::restore_member(std::span<const std::byte>& bytes, bool with_
   member.stamp_ns = stamp_ns;
   member.age = others_.insert(others_.end(), name);
   list_anew(member);
+  if (member.idempotent && stamp_ns != kUnknownNs) note_time(stamp_ns);  // the oldest come first
   return true;
 }
 

@@ -166,6 +166,7 @@ void ProducerTable::add(BatchView batch, Index commit_index) {
 void ProducerTable::add(const Facts& batch, Index commit_index) {
   if (has_unknown_times_) [[unlikely]]
     replace_unknown_times(batch.stamp_ns);
+  if (batch.producer.with_epochs()) note_time(batch.stamp_ns);
   Member& member = touch(batch, commit_index);
   member.stamp_ns = std::max(member.stamp_ns, batch.stamp_ns);
   auto& lives = member.lives;
@@ -302,6 +303,13 @@ void ProducerTable::make_room(std::size_t count, Index commit_index) {
   }
 }
 
+/// A day without a batch looks like a leader whose clock is a day ahead.
+void ProducerTable::note_time(std::uint64_t stamp_ns) {
+  const bool jumps = stamp_ns - std::min(stamp_ns, last_stamp_ns_) > kIdempotentMemoryNs;
+  if (jumps || stamp_ns < jumped_ns_) jumped_ns_ = stamp_ns;
+  last_stamp_ns_ = stamp_ns;
+}
+
 /// The log has the time, so all replicas forget the same producers.
 void ProducerTable::make_room_for_idempotent(std::size_t count, std::uint64_t now_ns,
                                              Index commit_index) {
@@ -310,7 +318,8 @@ void ProducerTable::make_room_for_idempotent(std::size_t count, std::uint64_t no
   const std::size_t count_max = std::size_t{producers_max_} * kIdempotentProducersFactor;
   while (idempotent_.size() + count > producers_max_) {
     const Member& oldest = members_.at(idempotent_.front());
-    const bool has_expired = oldest.stamp_ns < now_ns - std::min(now_ns, kKeptNs);
+    const bool has_expired =
+        std::max(oldest.stamp_ns, jumped_ns_) < now_ns - std::min(now_ns, kKeptNs);
     if (!has_expired && idempotent_.size() + count <= count_max) return;
     if (oldest.lives.back().last_index() > commit_index) return;
     evict(idempotent_.front());

@@ -256,6 +256,7 @@ class ProducerTable {
     return member.fenced ? fences_ : member.idempotent ? idempotent_ : others_;
   }
   void replace_unknown_times(std::uint64_t stamp_ns);
+  void note_time(std::uint64_t stamp_ns);
   void make_room_for_idempotent(std::size_t count, std::uint64_t now_ns, Index commit_index);
   void evict(Name name);
   void make_room(std::size_t count, Index commit_index);
@@ -273,6 +274,8 @@ class ProducerTable {
   bool has_unknown_times_ = false;
   std::unordered_map<Name, Member, NameHash> members_;
   Ages fences_, others_, idempotent_;
+  // Ages count from the last jump in the stamps at the earliest. A table's first stamp is one.
+  std::uint64_t last_stamp_ns_ = 0, jumped_ns_ = 0;
   std::uint64_t forgotten_ns_ =
       0;               // the latest Member::stamp_ns of forgotten producers with epochs
   ProducerEnds ends_;  // of producers that are not in members_

@@ -79,6 +79,22 @@ TEST_F(IdempotentTest, OlderOnesGoExceptTheNewestAndMayResume) {
   EXPECT_FALSE(may_have_forgotten());
 }
 
+TEST_F(IdempotentTest, AfterAJumpInTimeTheDayBeginsAnew) {
+  for (const bool restarts : {false, true}) {
+    table_ = table_.empty_copy();
+    produce(1, 20);
+    std::uint64_t id = 20;
+    for (const std::uint64_t hours : {90'000u, 0u, 12u, 12u, 2u}) {
+      EXPECT_EQ(table_.producer_count(), id);
+      if (restarts) restart();
+      now_ns_ += hours * kHourNs;
+      ++id;
+      produce(id, id);
+    }
+    EXPECT_EQ(table_.producer_count(), kProducersMax);
+  }
+}
+
 TEST_F(IdempotentTest, AboveTheLimitTheTableSaysForADayThatItHasForgotten) {
   produce(1, kLimit + 1);
   EXPECT_EQ(table_.producer_count(), kLimit);

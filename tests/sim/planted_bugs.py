@@ -1646,6 +1646,13 @@ RETENTION = (
         ),
     ),
     PlantedBug(
+        "a-jump-in-time-expires-producers",
+        ("own",),
+        "One clock is far ahead while a node is down: idempotent producers are forgotten at once.",
+        (Edit("engine/group/producer_table.cc", "std::max(oldest.stamp_ns, jumped_ns_)", "oldest.stamp_ns"),),
+        unit_test="wrong_clock_expires_no_producer",
+    ),
+    PlantedBug(
         "stamps-by-the-leaders-own-clock",
         ("S119",),
         "A leader whose clock is behind stamps new entries with a time long ago. The next leader finds them "
