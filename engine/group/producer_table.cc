@@ -310,7 +310,7 @@ void ProducerTable::note_time(std::uint64_t stamp_ns) {
   last_stamp_ns_ = stamp_ns;
 }
 
-/// The log has the time, so all replicas forget the same producers.
+/// The time is the log's, and not that of this node.
 void ProducerTable::make_room_for_idempotent(std::size_t count, std::uint64_t now_ns,
                                              Index commit_index) {
   // A start can take a batch for ten minutes younger than it is, and clocks differ.

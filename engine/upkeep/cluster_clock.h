@@ -37,7 +37,7 @@ class ClusterClock {
   void look(std::span<const NodeId> voters, std::uint64_t wall_ns, std::uint64_t steady_ns);
 
   /// Plus the steady time: the stamp of a new entry. Without a majority that agrees it is the
-  /// latest of the known clocks: a stamp that is too late only keeps an entry for longer.
+  /// latest of the known clocks: a stamp that is too late deletes no entry.
   [[nodiscard]] std::uint64_t stamp_offset_ns() const { return stamp_offset_ns_; }
   /// The stamp that a new entry got at the last look.
   [[nodiscard]] std::uint64_t stamp_ns() const { return steady_ns_ + stamp_offset_ns_; }
