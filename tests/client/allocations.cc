@@ -26,6 +26,10 @@ void* counted(std::size_t size) {
 // The whole set, or the sanitizers see a mismatch.
 void* operator new(std::size_t size) { return sluice::client::counted(size); }
 void* operator new[](std::size_t size) { return sluice::client::counted(size); }
+// The address sanitizer has its own, whose memory free() must not get.
+void* operator new(std::size_t size, const std::nothrow_t&) noexcept {
+  return sluice::client::counted(size);
+}
 void operator delete(void* memory) noexcept { std::free(memory); }
 void operator delete[](void* memory) noexcept { std::free(memory); }
 void operator delete(void* memory, std::size_t) noexcept { std::free(memory); }
