@@ -29,7 +29,7 @@ struct Subcommand {
   CLI::App* app = nullptr;
 };
 
-/// The options of all commands take longer to declare than most commands take to run. They are
+/// Declaring the options of all commands adds milliseconds to each start. They are only
 /// needed to describe the program, and for a file of options, which several commands may share.
 bool needs_options_of(const std::string& command, const std::vector<std::string>& arguments) {
   return arguments.empty() || arguments.front() == command || arguments.front().starts_with("-") ||
