@@ -71,7 +71,7 @@ struct Config {
   std::string listen;        // "host:port"; port 0 takes any free port
   /// The 1 to 7 first nodes of a new cluster, including this one. The data directory remembers
   /// them, so the list may be empty at later starts. Only commands change the members
-  /// (tools/OPERATING.md).
+  /// (docs/operating/deploy.md).
   std::vector<PeerAddress> peers;
   /// For a node that joins a running cluster, instead of `peers`: the members of this cluster, from
   /// client::MembersOutcome::catalogue.
@@ -93,8 +93,8 @@ struct Config {
   /// data directory, or 1 if the directory is new.
   std::uint32_t groups = 1;
   /// Number of threads, 1 to 64. Nodes may differ. A start with another number than the last one
-  /// copies the logs (tools/OPERATING.md, "Threads"). 0: the number in the data directory; for a
-  /// new one, as many as the cores and the limits of the process allow.
+  /// copies the logs (docs/operating/deploy.md, "Threads"). 0: the number in the data directory;
+  /// for a new one, as many as the cores and the limits of the process allow.
   std::uint32_t shards = 0;
   /// Binds thread i to core (first_core + i) mod cores, if the node has these cores to itself: it
   /// has a thread for each core that it may use, and no CPU quota below that. `cores_are_reserved`,
@@ -171,8 +171,8 @@ struct Config {
   IoBackend io_backend = IoBackend::kAuto;
 
   /// A directory with this node's `tls.crt` and `tls.key`, and the cluster's `ca.crt`
-  /// (SECURITY.md). The node reads them again each second. A new cluster whose nodes have them is
-  /// secure from its beginning. Empty: no TLS.
+  /// (docs/operating/secure.md). The node reads them again each second. A new cluster whose nodes
+  /// have them is secure from its beginning. Empty: no TLS.
   std::string tls_dir{};
   /// The file for a line of each login, refusal and administrative act. Empty: `audit.log` in the
   /// data directory if the node has `tls_dir`, else none.
@@ -196,8 +196,8 @@ struct Config {
   /// directory founds a cluster with `peers`.
   std::string cluster_identity{};
   /// Each start counts as one from an old copy of the data directory, because no node can detect
-  /// all of these (tools/IDENTITY.md). So a node that starts while another member is down waits for
-  /// that member. Give it to all nodes.
+  /// all of these (docs/operating/identity.md). So a node that starts while another member is down
+  /// waits for that member. Give it to all nodes.
   bool strict_start = false;
 
   /// The most threads that compact logs (compaction.h), 1 to 16. They start with the first use.

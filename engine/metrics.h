@@ -1,4 +1,4 @@
-// The figures of a node in the text format of Prometheus. tools/monitor/README.md lists the names.
+// The metrics of a node in the text format of Prometheus. docs/reference/metrics.md lists them.
 #pragma once
 
 #include <string>

@@ -23,8 +23,8 @@ struct Notice {
       : level(how_bad), event(kind), text(std::move(words)) {}
 
   Level level = Level::kWarning;
-  /// A name for programs that read the log, such as "leader" or "peer_lost" (tools/EVENTS.md has
-  /// the list). It must be a literal. Empty: no name.
+  /// A name for programs that read the log, such as "leader" or "peer_lost"
+  /// (docs/reference/events.md has the list). It must be a literal. Empty: no name.
   std::string_view event;
   std::string text;
   std::optional<ShardId> shard;

@@ -25,7 +25,7 @@ def code():
 
 def product():
     """The sources and pages of the libraries and the commands."""
-    for folder in ("wire", "segments", "engine", "tools"):
+    for folder in ("wire", "segments", "engine", "tools", "docs"):
         yield from sorted(path for path in (TESTS.parent / folder).rglob("*") if path.suffix in {".cc", ".h", ".fbs", ".md"})
     yield from sorted(TESTS.parent.glob("*.md"))
 

@@ -1,4 +1,4 @@
-// Who may do what in a cluster: the values that clients and nodes share (SECURITY.md).
+// Who may do what in a cluster: the values that clients and nodes share (docs/operating/secure.md).
 #pragma once
 
 #include <cstdint>

@@ -76,8 +76,8 @@ inline constexpr ProducerId kNoProducer{};
 inline constexpr ProducerEpoch kNoEpoch{};
 /// Largest id of a producer with epochs.
 inline constexpr std::uint64_t kProducerIdMax = (std::uint64_t{1} << 48) - 1;
-/// A fence of this producer with a sequence from 2^63 on is an admin mark (SECURITY.md). It takes
-/// `admin` to set or replace it, and to append to a marked group other than group 0.
+/// A fence of this producer with a sequence from 2^63 on is an admin mark. It takes `admin` to set
+/// or replace it, and to append to a marked group other than group 0 (docs/operating/secure.md).
 inline constexpr ProducerId kAdminProducer{kProducerIdMax};
 
 /// A random number of 128 bits that identifies a data directory. It never changes.

@@ -1,4 +1,4 @@
-// The audit log: a JSON line for each login, refusal and administrative act (SECURITY.md).
+// The audit log: a JSON line for each login, refusal and admin action (docs/operating/secure.md).
 //
 // A shard only queues a line, and another thread writes it. The file, the queue and the rate of
 // each user are bounded. A change waits for its rate before it begins, and a full queue refuses it,

@@ -67,7 +67,7 @@ void NodeAccess::publish(State state, bool is_sure) {
     tell_(
         {Notice::Level::kWarning, "open",
          "this cluster is open: whoever reaches this node's port can read, change and delete every "
-         "log. SECURITY.md says how to close it"});
+         "log. docs/operating/secure.md says how to close it"});
   } else if (tell_ && changes) {
     tell_(
         {Notice::Level::kInfo, "access", "the mode of access is " + std::string(mode_name(mode))});

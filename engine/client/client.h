@@ -61,7 +61,7 @@ class Io;
 
 namespace sluice::client {
 
-/// How a client proves who it is (SECURITY.md). All empty: it comes without TLS.
+/// How a client proves who it is (docs/operating/secure.md). All empty: it comes without TLS.
 struct Credentials {
   /// A directory with the cluster's `ca.crt`, and with the user's `tls.crt` and `tls.key` unless it
   /// has a password. Each new connection uses the files as they are then.

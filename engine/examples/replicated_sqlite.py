@@ -3,7 +3,7 @@
 
 usage: replicated_sqlite.py NODE DIRECTORY ADDRESS...
 
-A line that begins with SELECT is a linearizable read. Any other line goes through the log. See SQLITE.md.
+A line that begins with SELECT is a linearizable read. Any other line goes through the log. See docs/library/sqlite.md.
 """
 
 import json

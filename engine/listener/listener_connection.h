@@ -1,6 +1,6 @@
-// A connection of a listener, under the cluster's rules of access (SECURITY.md): TLS, the login,
-// the user's rights and limits. It does no IO unless take_socket() is called, so it suits any event
-// loop.
+// A connection of a listener, under the cluster's rules of access (docs/operating/secure.md): TLS,
+// the login, the user's rights and limits. It does no IO unless take_socket() is called, so it
+// suits any event loop.
 //
 //   begin()  ->  a login, if the protocol has one  ->  for each request: admit(), charge(),
 //   caller()

@@ -23,7 +23,7 @@ constexpr std::uint64_t kFilesPerShard = 9;
 constexpr std::uint64_t kOperators = 4;
 constexpr std::uint64_t kNewcomersMin = 4, kNewcomersMax = 64;
 constexpr std::uint64_t kConnectionsMin = 4;
-/// Memory of a shard beside its tail: see tools/OPERATING.md, "Sizes".
+/// Memory of a shard beside its tail: see docs/operating/deploy.md, "Sizes".
 constexpr std::uint64_t kShardBytes = 24u << 20;
 
 std::uint64_t limit_of(int resource) {

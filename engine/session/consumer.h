@@ -7,7 +7,7 @@
 //   }
 //
 // The entries of one log come in order, and at least once: the next owner of a log begins at the
-// last committed offset. README.md has the rules.
+// last committed offset. docs/library/sessions.md has the rules.
 #pragma once
 
 #include <cstddef>

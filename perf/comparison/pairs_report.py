@@ -160,7 +160,7 @@ def write(runs: dict[str, Any], stem: str) -> list[str]:
              for name in figures for line in ROWS.get(name, []) + (not_slower(ROWS.get(name, [])) if runs["baseline"] else [])]
     page = [f"# Comparison: {os.path.basename(stem)}\n",
             "Medians of the rounds, with the lowest and the highest value in brackets. "
-            "[perf/README.md](../README.md) has the method.\n",
+            "[docs/performance/figures.md](../../docs/performance/figures.md) has the method.\n",
             machine_lines(runs["machine"], runs["options"]) + f"- baseline: {runs['baseline'] or 'none'}\n"]
     if runs["failures"]:
         page.append("Failed runs:\n\n" + "".join(f"- {failure}\n" for failure in runs["failures"]))

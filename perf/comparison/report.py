@@ -126,7 +126,7 @@ def write(path, results, workloads, machine, options, missing, plots):
     marks = all_marks(results)
     out = [f"# Comparison: {os.path.basename(path)[:-3]}\n",
            "Medians, with the least and the most in brackets. How it is measured and how to read "
-           "it: [perf/README.md](../README.md).\n",
+           "it: [docs/performance/figures.md](../../docs/performance/figures.md).\n",
            machine_lines(machine, options)]
     if missing:
         out.append("Left out: " + "; ".join(missing) + ".\n")

@@ -18,7 +18,7 @@ using Acts = std::set<Act>;
 
 const Proof kOperator{.name = "operator"};
 
-/// The table of SECURITY.md, written down a second time.
+/// The table of docs/operating/secure.md, written down a second time.
 struct Row {
   std::uint32_t right;
   Acts on_a_group, on_all;

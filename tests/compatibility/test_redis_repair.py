@@ -1,4 +1,4 @@
-"""The section "Upgrade from 0.3.0" of tools/listeners/redis/REFERENCE.md."""
+"""The section "Upgrade from 0.3.0" of docs/redis/reference.md."""
 
 import shutil
 import sys

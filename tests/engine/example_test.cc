@@ -1,4 +1,4 @@
-// engine/README.md shows how a program embeds a node. It is this code, and it works.
+// docs/library/embed.md shows how a program embeds a node. It is this code, and it works.
 #include <gtest/gtest.h>
 
 #include <fstream>

@@ -23,7 +23,7 @@ class PagesCase(EtcdCase):
                        "/srv/sluice": f"{self.home}/data-1", "/backup/": f"{self.home}/", "/etc/kubernetes": str(self.home)}
 
     def commands(self, name, title):
-        return page.commands(page.replaced(page.sections(f"tools/listeners/etcd/{name}")[title], self.places))
+        return page.commands(page.replaced(page.sections(f"docs/etcd/{name}")[title], self.places))
 
     def type(self, *lines):
         done = subprocess.run(["bash", "-euc", "\n".join(lines)], capture_output=True, text=True, timeout=seconds(90), cwd=self.home,
@@ -59,7 +59,7 @@ class PagesCase(EtcdCase):
         return self.type(*lines[start + 1:])
 
     def back_up_and_restore(self, in_between):
-        backup, restore = self.commands("KUBERNETES.md", "After a restore")
+        backup, restore = self.commands("kubernetes.md", "After a restore")
         self.type(backup)
         in_between()
         for node in self.nodes.values():

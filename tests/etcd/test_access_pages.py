@@ -1,4 +1,4 @@
-"""The commands of ACCESS.md and KUBERNETES.md in tools/listeners/etcd."""
+"""The commands of access.md and kubernetes.md in docs/etcd."""
 
 from access_case import DENIED
 from etcd_api import Code
@@ -8,8 +8,8 @@ from pages_case import PagesCase
 
 class AccessPagesTest(PagesCase):
     def test_certificates_passwords_and_rights_on_keys_outlast_a_restore(self):
-        self.follow("README.md", "Kubernetes")
-        self.assertIn("OK\n/shop/open\nyes\n", self.type(*self.commands("ACCESS.md", "Passwords")))
+        self.follow("start.md", "Kubernetes")
+        self.assertIn("OK\n/shop/open\nyes\n", self.type(*self.commands("access.md", "Passwords")))
         files = self.home / "tls/user-apiserver"
         login = {"authority": files / "ca.crt", "tls_dir": files}
         self.back_up_and_restore(lambda: self.connect(**login).Put(key=b"/shop/open", value=b"lost"))
@@ -21,6 +21,6 @@ class AccessPagesTest(PagesCase):
 
     def test_keep_kubeadms_certificates(self):
         self.pki.by_openssl()
-        self.assertIn("is healthy", self.follow("KUBERNETES.md", "Keep kubeadm's certificates"))
+        self.assertIn("is healthy", self.follow("kubernetes.md", "Keep kubeadm's certificates"))
         client = self.connect(self.nodes[3], **self.pki.login(APISERVER))
         client.Compact(revision=client.Put(key=b"k").header.revision)

@@ -15,7 +15,7 @@ from etcd_api import EVERYTHING, Code
 from gateway_api import Gateway, decode, encode
 from harness.env import die_with_parent, seconds, wait_until
 
-PAGE = Path(__file__).parent / "../../tools/listeners/etcd/GATEWAY.md"
+PAGE = Path(__file__).parent / "../../docs/etcd/gateway.md"
 PUT = b'{"key":"aw==","value":"dg=="}'
 
 

@@ -221,9 +221,9 @@ class KubernetesPagesLongTest(KubernetesCase, PagesCase):
 
     def test_an_apiserver_with_the_certificates_of_kubeadm_follows_a_restore(self):
         self.pki.by_kubeadm(PROGRAMS / "kubeadm")
-        self.follow("KUBERNETES.md", "Keep kubeadm's certificates")
+        self.follow("kubernetes.md", "Keep kubeadm's certificates")
         self.follow_a_restore(self.pki.authority, self.pki.directory / APISERVER)
 
     def test_an_apiserver_with_the_certificates_of_sluice_follows_a_restore(self):
-        self.follow("README.md", "Kubernetes")
+        self.follow("start.md", "Kubernetes")
         self.follow_a_restore(self.home / "tls/user-apiserver/ca.crt", self.home / "tls/user-apiserver/tls")

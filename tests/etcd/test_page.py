@@ -1,4 +1,4 @@
-"""The commands of tools/listeners/etcd/README.md."""
+"""The commands of docs/etcd/start.md."""
 
 import os
 import re
@@ -12,7 +12,7 @@ from harness.env import BINARY, die_with_parent, free_port, seconds
 from harness.node import DEFAULT_OPTIONS, Node
 from harness.page import replaced
 
-SECTIONS = page.sections("tools/listeners/etcd/README.md")
+SECTIONS = page.sections("docs/etcd/start.md")
 
 
 class PageTest(EtcdCase):

@@ -15,7 +15,7 @@ from harness.metrics import get, scrape
 from harness.node import STEADY
 from test_limits import MIB, LimitCase
 
-REFERENCE = Path(__file__).resolve().parents[2] / "tools/listeners/etcd/REFERENCE.md"
+REFERENCE = Path(__file__).resolve().parents[2] / "docs/etcd/reference.md"
 
 
 def succeeds(call, **fields):

@@ -35,7 +35,7 @@ class ExamplesTest(ProcessTest):
         return done.stdout
 
     def from_page(self, page: str, language: str, name: str) -> None:
-        text = (ROOT / "engine" / page / "README.md").read_text("utf-8")
+        text = (ROOT / f"docs/library/{page}.md").read_text("utf-8")
         (self.work / name).write_text(re.findall(f"```{language}\n(.*?)```", text, re.DOTALL)[0], "utf-8")
 
     def run_map_and_queue(self, map_command: list[Any], queue: list[Any]) -> None:
@@ -61,7 +61,7 @@ class ExamplesTest(ProcessTest):
         static, shared = (self.sh("pkg-config", "--cflags", "--libs", name, PKG_CONFIG_PATH=f"{lib}/pkgconfig").split()
                           for name in ("sluice", "sluice-shared"))
         shared.append(f"-Wl,-rpath,{lib}")
-        self.from_page("session", "cpp", "page.cc")
+        self.from_page("sessions", "cpp", "page.cc")
         self.sh(CXX, "-std=c++23", "page.cc", "-o", "page", *shared)
         self.assertEqual(self.sh("./page", self.address), "hello\n")
         self.sh("cc", "-std=c99", "-pedantic", "-Wall", "-Wextra", "-Werror", "examples/hello.c", *shared)
@@ -118,7 +118,7 @@ class ExamplesTest(ProcessTest):
     def test_pip(self) -> None:
         self.sh(sys.executable, "-m", "venv", "venv")
         self.make_origin()
-        url = re.findall(r'pip install "(git\+.*)"', (ROOT / "engine/python/README.md").read_text("utf-8"))[0]
+        url = re.findall(r'pip install "(git\+.*)"', (ROOT / "docs/library/python.md").read_text("utf-8"))[0]
         self.sh("venv/bin/pip", "install", "--no-index", "--no-cache-dir",
                 re.sub(r"https://[^#]+", f"file://{self.work}/origin", url),
                 SLUICE_LIBRARY="" if FULL else f"{BUILD}/lib/libsluice.so.0")

@@ -1,4 +1,4 @@
-"""The rows of Kafka's listener in the table of conditions (tools/monitor/README.md)."""
+"""The rows of Kafka's listener in the table of conditions (docs/operating/monitor.md)."""
 
 import re
 import unittest

@@ -1,4 +1,4 @@
-"""Rights on the names of topics, consumer groups and transactional ids (tools/listeners/kafka/ACCESS.md)."""
+"""Rights on the names of topics, consumer groups and transactional ids (docs/kafka/access.md)."""
 
 import json
 import unittest

@@ -85,7 +85,7 @@ class ServeTest(KafkaCase):
 
     def test_the_start_of_the_page(self):
         """tools/quickstart builds, and then runs three-nodes. The test begins there, with ports of its own."""
-        lines = page.commands(page.sections("tools/listeners/kafka/README.md")["Start"])
+        lines = page.commands(page.sections("docs/kafka/start.md")["Start"])
         self.assertLessEqual(len(lines), 10)
         self.assertEqual(lines[0], "tools/quickstart --kafka")
         brokers, nodes = ([str(free_port()) for _ in range(3)] for _ in range(2))

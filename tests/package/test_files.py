@@ -37,7 +37,7 @@ class FilesTest(unittest.TestCase):
         run("lintian", "--fail-on", "error,warning", self.debs["sluice-server"])
 
     def test_each_file_is_in_its_package(self) -> None:
-        wanted = {"sluice-tools": ["bin/sluice", "man1/sluice-doctor.1.gz", "man1/sluice-topic.1.gz", "kafka/README.md",
+        wanted = {"sluice-tools": ["bin/sluice", "man1/sluice-doctor.1.gz", "man1/sluice-topic.1.gz", "kafka/start.md",
                                    "zsh/vendor-completions/_sluice"],
                   "sluice-server": ["system/sluice.service", "sysusers.d/sluice.conf"],
                   "libsluice-dev": ["libsluice.a", "sluice/engine.h", "sluice.pc"]}
@@ -70,15 +70,15 @@ class FilesTest(unittest.TestCase):
         archive = run("tar", "-tzf", *self.folder.glob("*.tar.gz"))
         for name in "etcd", "redis":
             for package, file in (("tools", f"bin/sluice-{name}"), ("tools", f"share/man/man1/sluice-{name}-serve.1.gz"),
-                                  ("tools", f"share/doc/sluice-tools/tools/listeners/{name}/README.md"),
+                                  ("tools", f"share/doc/sluice-tools/docs/{name}/start.md"),
                                   ("server", f"lib/systemd/system/sluice-{name}.service")):
                 self.assertTrue((self.folder / f"sluice-{package}/usr" / file).exists(), file)
                 self.assertIn(file.removesuffix(".gz").replace("sluice-tools", "sluice") + "\n", archive)
             unit = run("tar", "-xzOf", *self.folder.glob("*.tar.gz"), "--wildcards", f"*/sluice-{name}.service")
             self.assertIn(f"\nExecStart=/usr/local/bin/sluice {name} --config /etc/sluice/{name}.toml\n", unit)
             self.assertIn(f"\nStateDirectory=sluice-{name}\n", unit)
-        for page in Path(links.ROOT, "tools/listeners/redis").glob("*.md"):
-            self.assertIn(f"share/doc/sluice/tools/listeners/redis/{page.name}\n", archive)
+        for page in Path(links.ROOT, "docs/redis").glob("*.md"):
+            self.assertIn(f"share/doc/sluice/docs/redis/{page.name}\n", archive)
         self.assertIn("libnghttp2", run("dpkg-deb", "--field", self.debs["sluice-tools"], "Depends"))
         self.assertIn("redis-server", run("dpkg-deb", "--field", self.debs["sluice-tools"], "Suggests"))
 
@@ -89,11 +89,11 @@ class FilesTest(unittest.TestCase):
         top = {page.name for page in Path(links.ROOT).glob("*.md")} - {"README.md", "CONTRIBUTING.md"}
         for doc in self.folder / "sluice-tools/usr/share/doc/sluice-tools", unpacked / "share/doc/sluice":
             found = {str(page.relative_to(doc)): links.LINK.findall(links.text_of(page)) for page in doc.rglob("*.md")}
-            self.assertLessEqual(top | {"SECURITY.md", "tools/OPERATING.md"}, set(found))
-            self.assertLessEqual({"EVENTS.md", "backup/README.md", "../SECURITY.md"}, set(found["tools/OPERATING.md"]))
+            self.assertLessEqual(top | {"docs/operating/secure.md", "docs/operating/deploy.md"}, set(found))
+            self.assertLessEqual({"../reference/events.md", "backup.md", "secure.md"}, set(found["docs/operating/deploy.md"]))
             self.assertEqual([(page, link) for page in found for link in found[page]
                               if "://" not in link and links.is_broken(str(doc / page), link)], [])
-            self.assertIn("state machine (`engine/replica/README.md` in the sources)", (doc / "tools/EVENTS.md").read_text())
+            self.assertIn("state machine (`docs/library/state-machines.md` in the sources)", (doc / "docs/reference/events.md").read_text())
 
     def test_systemd_accepts_the_units_and_finds_them_hardened(self) -> None:
         usr = self.folder / "sluice-tools/usr"

@@ -1,12 +1,12 @@
-"""RAFT.md quotes today's code and traces, and CONCEPTS.md names only what exists.
+"""docs/start/raft.md quotes today's code and traces, and docs/start/concepts.md names only what exists.
 
-In RAFT.md, the language of a block says how it is checked:
+In docs/start/raft.md, the language of a block says how it is checked:
 
   cpp     stands in the function that the text named last, as `function()` in [file](path)
   trace   stands in the trace that the text linked last
   sh      is run, and prints the `output` block that follows it
 
-A line "..." in a quotation stands for any lines. In CONCEPTS.md, a code span is a command, an option of
+A line "..." in a quotation stands for any lines. In docs/start/concepts.md, a code span is a command, an option of
 `sluice serve`, or a link to a file that has this identifier.
 """
 
@@ -26,7 +26,7 @@ IDENTIFIER = re.compile(r"\[`(\w+)(\(\))?`\]\(([^)#]+)[^)]*\)")
 
 
 def read(path):
-    return (ROOT / path).read_text(encoding="utf-8")
+    return (ROOT / "docs/start" / path).read_text(encoding="utf-8")
 
 
 def definitions(function, path):
@@ -44,7 +44,7 @@ def quotes(quotation, source):
 
 
 class RaftPageTest(unittest.TestCase):
-    page = read("RAFT.md")
+    page = read("raft.md")
 
     def blocks(self, language):
         """(the page before the block, the block)"""
@@ -88,16 +88,16 @@ class RaftPageTest(unittest.TestCase):
                 self.assertEqual((done.returncode, done.stdout), (0, output), commands + done.stderr)
 
     def test_each_trace_and_each_command_is_listed(self):
-        manual = read("tests/README.md").split("## Traces\n")[1].split("\n## ")[0]
+        manual = read(ROOT / "tests/README.md").split("## Traces\n")[1].split("\n## ")[0]
         for trace in TRACES.glob("*.txt"):
             for text in self.page, manual:
-                self.assertTrue(f"traces/{trace.name})" in text, f"RAFT.md or tests/README.md lacks {trace.name}")
+                self.assertTrue(f"traces/{trace.name})" in text, f"docs/start/raft.md or tests/README.md lacks {trace.name}")
         listed = re.findall(r"`([a-z-]+)", "".join(re.findall(r"(?m)^\| `[^|]*", manual)))
         self.assertCountEqual(listed, ["cluster", *re.findall(r'(?m)^ +\{"([a-z-]+)",', read(TRACES / "main.cc"))])
 
 
 def concepts():
-    return BLOCK.sub("", read("CONCEPTS.md"))
+    return BLOCK.sub("", read("concepts.md"))
 
 
 class ConceptsNamesTest(unittest.TestCase):
@@ -113,7 +113,7 @@ class ConceptsNamesTest(unittest.TestCase):
         self.assertTrue(found)
         for name, path in found:
             self.assertEqual(Path(path).name, name)
-            self.assertTrue((ROOT / path).is_file(), path)
+            self.assertTrue((ROOT / "docs/start" / path).is_file(), path)
 
 
 class ConceptsCommandsTest(unittest.TestCase):

@@ -1,4 +1,4 @@
-"""One name is one cluster, and an old copy of a directory does not vote (tools/IDENTITY.md)."""
+"""One name is one cluster, and an old copy of a directory does not vote (docs/operating/identity.md)."""
 
 import itertools
 import json

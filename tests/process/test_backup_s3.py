@@ -1,4 +1,4 @@
-"""The commands of "Keep a backup in S3" in tools/backup/README.md, against SeaweedFS on loopback."""
+"""The commands of "Keep a backup in S3" in docs/operating/backup.md, against SeaweedFS on loopback."""
 
 import json
 import os
@@ -12,7 +12,7 @@ from harness.copies import ROOT, CopiesCase
 from harness.env import BINARY, die_with_parent, free_port, seconds, wait_until
 
 PROGRAMS = ROOT / "build/s3/bin"
-SECTION = (ROOT / "tools/backup/README.md").read_text().split("## Keep a backup in S3\n")[1]
+SECTION = (ROOT / "docs/operating/backup.md").read_text().split("## Keep a backup in S3\n")[1]
 UPLOAD, DOWNLOAD = SECTION.split("```")[1:4:2]
 
 

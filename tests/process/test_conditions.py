@@ -1,4 +1,4 @@
-"""Causes each condition of the table in tools/monitor/README.md, and checks its row."""
+"""Causes each condition of the table in docs/operating/monitor.md, and checks its row."""
 
 import contextlib
 import http.client
@@ -31,7 +31,7 @@ class ConditionTableTest(unittest.TestCase):
         text = "".join(path.read_text() for path in (Path(__file__), tests / "process/test_placement.py", *tests.glob("*/test_health.py")))
         tested = set(re.findall(r'assert_row\(\s*"([^"]+)"', text))
         self.assertEqual(set(ROWS), tested)
-        page, events = (FOLDER / "README.md").read_text(), (FOLDER.parent / "EVENTS.md").read_text()
+        page, events = (FOLDER / "../../docs/operating/monitor.md").read_text(), (FOLDER / "../../docs/reference/events.md").read_text()
         for alert in re.findall(r"- alert: Sluice(\w+)", RULES.read_text()):
             self.assertIn(f"`{alert}`", page)
         for row in ROWS.values():

@@ -19,7 +19,7 @@ class ContainerTest(ProcessTest):
     def test_three_nodes_with_a_read_only_root_and_an_unknown_user(self) -> None:
         if not shutil.which("bwrap") or subprocess.run([*ENCLOSED, "true"]).returncode != 0:
             self.skipTest("there is no bubblewrap, or this user may not make namespaces")
-        lines = page.script(page.sections("tools/package/README.md")["Containers"]).replace(":7000", f":{free_port()}")
+        lines = page.script(page.sections("docs/start/install.md")["Containers"]).replace(":7000", f":{free_port()}")
         docker = shlex.join([sys.executable, "-B", "tests/process/harness/containers.py", self.directory, BINARY])
         done = subprocess.run([*ENCLOSED, "bash", "-euc", f'docker() {{ {docker} "$@"; }}\n{lines}'], cwd=page.ROOT,
                               capture_output=True, text=True, timeout=seconds(120))

@@ -23,7 +23,7 @@ from harness.damage import find, overwrite, summary_of, used_segments, zero_chun
 from harness.env import seconds, wait_until
 from harness.history import History
 
-PAGE = os.path.join(os.path.dirname(__file__), "../../tools/TROUBLESHOOTING.md")
+PAGE = os.path.join(os.path.dirname(__file__), "../../docs/operating/troubleshoot.md")
 CLONE_NEWNS = 0x00020000
 CLONE_NEWUSER = 0x10000000
 NODE = 1  # whose disk it is

@@ -19,7 +19,7 @@ from harness.metrics import get, scrape, with_metrics
 from harness.node import STEADY
 
 FOLDER = ROOT / "tools/monitor"
-PAGE = (FOLDER / "README.md").read_text()
+PAGE = (FOLDER / "../../docs/operating/monitor.md").read_text()
 
 
 class MonitorTest(CopiesCase):

@@ -1,4 +1,4 @@
-"""The procedures of tools/OPERATING.md and of the other PAGES, run from their text."""
+"""The procedures of docs/operating/deploy.md and of the other PAGES, run from their text."""
 
 import json
 import re
@@ -17,7 +17,7 @@ class OperatingPageTest(PageCase):
     def test_each_section_with_commands_has_a_test(self) -> None:
         self.assertEqual(len(SECTIONS), sum(len(page.sections(path)) for path in PAGES), "two sections have one title")
         texts = [path.read_text(encoding="utf-8") for path in page.ROOT.glob("tests/*/test_*.py")]
-        tests = "".join(text for text in texts if "OPERATING.md" in text or "TROUBLESHOOTING.md" in text)
+        tests = "".join(text for text in texts if "deploy.md" in text or "troubleshoot.md" in text)
         self.assertEqual([title for title, text in SECTIONS.items()
                           if page.commands(text) and f'"{title}"' not in tests and f"## {title}" not in tests], [])
 

@@ -1,4 +1,4 @@
-"""The commands, the conditions and the page of placed groups (tools/PLACEMENT.md, after tools/OPERATING.md)."""
+"""The commands, the conditions and the page of placed groups (docs/operating/scale.md, after docs/operating/deploy.md)."""
 
 import json
 import shutil

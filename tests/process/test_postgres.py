@@ -1,4 +1,4 @@
-"""PostgreSQL on Sluice: no commit that returned is lost with its server (tools/postgres/README.md)."""
+"""PostgreSQL on Sluice: no commit that returned is lost with its server (docs/postgres/start.md)."""
 
 import difflib
 import os

@@ -1,4 +1,4 @@
-"""Users, rights, limits and modes, with the procedures of SECURITY.md."""
+"""Users, rights, limits and modes, with the procedures of docs/operating/secure.md."""
 
 import contextlib
 import json
@@ -30,7 +30,7 @@ NO_RIGHT = "does not have this right"
 
 class UsersTest(SecureCase):
     def test_the_commands_of_the_page(self) -> None:
-        page = (Path(__file__).parents[2] / "SECURITY.md").read_text()
+        page = (Path(__file__).parents[2] / "docs/operating/secure.md").read_text()
         blocks = re.findall(r"^```(\w*)\n(.*?)^```$", page, re.MULTILINE | re.DOTALL)
         script = "".join(text for language, text in blocks if not language)
         script = re.sub(r":710(\$n|\d)", r":${ports[\1]}", script)

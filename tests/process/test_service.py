@@ -49,7 +49,7 @@ class ServiceTest(ProcessTest):
         self.check_files_of("A service for Kafka's clients", ["kafka"])
 
     def check_files_of(self, section: str, commands: list[str]) -> None:
-        text = page.sections("tools/package/README.md")[section]
+        text = page.sections("docs/start/install.md")[section]
         files = dict(re.findall(r"/etc/sluice/(\w+)\.toml <<END\n(.*?)END", text, re.DOTALL))
         self.assertEqual(list(files), commands)
         for command, config in files.items():

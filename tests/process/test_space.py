@@ -16,7 +16,7 @@ SEGMENT_BYTES = 2 * MIB
 ENTRY_BYTES = 20_000
 COLD, BUSY, QUIET = 1, (2, 3), tuple(range(4, 10))
 BUSY_BYTES = 8 * MIB  # what each busy group retains
-SHARE_MAX, SEGMENTS_MAX = 1.3, 10  # as tools/OPERATING.md says
+SHARE_MAX, SEGMENTS_MAX = 1.3, 10  # as docs/operating/deploy.md says
 
 
 class SpaceTest(ProcessTest):

@@ -1,4 +1,4 @@
-"""TUTORIAL.md, pasted block by block into one shell. Each `sh` block prints the `output` block that follows it."""
+"""docs/start/tutorial.md, pasted block by block into one shell. Each `sh` block prints the `output` block that follows it."""
 
 import json
 import os
@@ -71,7 +71,7 @@ class Terminal:
 @unittest.skipUnless(LIBRARY, "needs SLUICE_LIBRARY: Python cannot load a library with sanitizers")
 class TutorialTest(ProcessTest):
     def test_each_block_prints_what_the_page_says(self):
-        page = (ROOT / "TUTORIAL.md").read_text(encoding="utf-8")
+        page = (ROOT / "docs/start/tutorial.md").read_text(encoding="utf-8")
         page = page.replace("127.0.0.1:700", f"127.0.0.1:{port_prefix()}")
         page = page.replace("127.0.0.1:970", f"127.0.0.1:{port_prefix()}")
         # A cluster may need longer than usual on a machine that runs other tests.

@@ -16,7 +16,7 @@ from redis_nodes import GROUP, ask_own, is_primary, try_port, wait_for_primary, 
 from resp import Connection
 from workload import LIBRARY, Workload
 
-PAGE, REFERENCE = "tools/listeners/redis/README.md", "tools/listeners/redis/REFERENCE.md"
+PAGE, REFERENCE = "docs/redis/start.md", "docs/redis/reference.md"
 INSTALLED = page.ROOT / "build/redis-clients"
 SERVER = os.environ.get("SLUICE_REDIS_SERVER", "redis-server")
 IO_THREADS = "io-threads 2\nio-threads-do-reads yes"

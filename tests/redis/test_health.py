@@ -1,4 +1,4 @@
-"""The rows of Redis in the table of conditions (tools/monitor/README.md)."""
+"""The rows of Redis in the table of conditions (docs/operating/monitor.md)."""
 
 import json
 import os

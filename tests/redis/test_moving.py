@@ -15,7 +15,7 @@ from redis_case import SERVER, SMALL_LOG, RedisCase
 from redis_nodes import GROUP, try_port
 from resp import Connection, Refusal
 
-PAGE = "tools/listeners/redis/MOVING.md"
+PAGE = "docs/redis/migrate.md"
 PATIENT = "--timeout-ms", 30_000
 LIBRARY = "#!lua name=old\nredis.register_function('f', function() return 7 end)"
 

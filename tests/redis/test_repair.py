@@ -1,4 +1,4 @@
-"""Followers that fail or differ, snapshots that do not load, and the last resort (tools/listeners/redis/REPAIR.md)."""
+"""Followers that fail or differ, snapshots that do not load, and the last resort (docs/redis/repair.md)."""
 
 import os
 import re
@@ -12,7 +12,7 @@ from redis_nodes import ask_own, own_redis, redis_pid, try_port
 from resp import Connection
 from test_operation import OperationCase
 
-PAGE = "tools/listeners/redis/REPAIR.md"
+PAGE = "docs/redis/repair.md"
 # Each follower fails on it, because it lacks the key.
 BAD_WRITE = ("EVAL", "redis.set_repl(redis.REPL_NONE) redis.call('SET', 'a', 1) "
              "redis.set_repl(redis.REPL_ALL) return redis.call('RENAME', 'a', 'b')", 0)

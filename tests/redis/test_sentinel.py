@@ -13,7 +13,7 @@ from harness.env import die_with_parent, free_port, wait_until
 from redis_case import RedisCase
 from resp import Connection, Push, Refusal
 
-PAGE = "tools/listeners/redis/SENTINEL.md"
+PAGE = "docs/redis/sentinel.md"
 CLIENTS = Path(__file__).with_name("clients")
 ADDRESS = "SENTINEL", "get-master-addr-by-name", "mymaster"
 

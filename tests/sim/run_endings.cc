@@ -305,7 +305,7 @@ bool Run::live_with_full_disks() {
     }
     // After the loss of a node, the majority may need a follower that lags by more than it
     // can free. A leader that has restarted commits nothing then, and the operator has to free
-    // space (tools/OPERATING.md).
+    // space (docs/operating/deploy.md).
     if (!has_small_segments && world_.now() >= trims_alone_until &&
         std::ranges::any_of(nodes_, [](const auto& n) { return n->final; }) &&
         std::ranges::any_of(nodes_, leads_without_commit)) {

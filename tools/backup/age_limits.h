@@ -1,5 +1,5 @@
 // The age limits of restored logs. Entries keep their times, so the new cluster deletes those that
-// have passed the limit since the backup (AGE_LIMITS.md).
+// have passed the limit since the backup (docs/reference/age-limits.md).
 #pragma once
 
 #include <cstdint>

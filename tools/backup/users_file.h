@@ -1,5 +1,5 @@
-// The file `users` of a backup: users, rights, limits and password verifiers (SECURE.md).
-//
+// The file `users` of a backup: users, rights, limits and password verifiers
+// (docs/operating/backup-secure.md).
 // The file `mode` has the mark of the users at the last run. Users with a lower mark are stale: a
 // removed one may be among them.
 #pragma once

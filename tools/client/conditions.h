@@ -1,5 +1,5 @@
 // The states of one node that stop or endanger the service, apart from damage (damage_report.h).
-// tools/monitor/README.md has the table of all conditions.
+// docs/operating/monitor.md has the table of all conditions.
 #pragma once
 
 #include <string>

@@ -39,8 +39,8 @@ class Pipe : public Command, private client::Events {
     return "Appends and reads for scripts, by JSON lines. Reads a JSON request from each line of "
            "standard input, and writes a JSON "
            "answer with the id of the request to standard output. Answers can come in another "
-           "order. Operations: append, read, status, epoch, end, trim (tools/README.md has their "
-           "fields). Ends after the last answer when the input has ended.";
+           "order. Operations: append, read, status, epoch, end, trim (docs/library/pipe.md has "
+           "their fields). Ends after the last answer when the input has ended.";
   }
 
   void declare(OptionSet& options) override {

@@ -1,4 +1,4 @@
-// The consumer groups of Kafka's clients (tools/listeners/kafka/README.md). Their offsets are shown
+// The consumer groups of Kafka's clients (docs/kafka/start.md). Their offsets are shown
 // and given as indexes, like those of sessions.
 #pragma once
 

@@ -1,4 +1,4 @@
-// The consumers of sessions, in one offsets group (engine/session/README.md).
+// The consumers of sessions, in one offsets group (docs/library/sessions.md).
 #pragma once
 
 #include <memory>

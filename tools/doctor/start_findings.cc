@@ -28,7 +28,7 @@ Finding judge_store(const std::optional<StoreFacts>& facts, const Config& config
     return {Finding::Level::kFailure, facts->files.damage.front(),
             "the node does not start, or serves nobody",
             "stop the node, and run 'sluice inspect'. See \"Files are missing or damaged\" in "
-            "OPERATING.md"};
+            "docs/operating/troubleshoot.md"};
   }
   if ((!facts || !facts->files.members) && config.peers.empty() && has_all_options(config)) {
     return no_start("the directory does not name the members of a cluster",
@@ -57,7 +57,7 @@ Finding judge_store(const std::optional<StoreFacts>& facts, const Config& config
   }
   if (facts->files.is_barred && wanted == 0) {
     return no_start("the directory has founded a cluster that existed already",
-                    "mount the node's old disk. See \"Empty directories\" in IDENTITY.md");
+                    "mount the node's old disk. See docs/operating/identity.md");
   }
   if (config.shards != own.shards && !facts->shards_may_change && !joins) {
     return no_start(fmt::format("the directory was made with --shards {}", own.shards),
@@ -78,7 +78,7 @@ Finding judge_store(const std::optional<StoreFacts>& facts, const Config& config
   if (!facts->files.doubts.empty()) {
     return {Finding::Level::kWarning, facts->files.doubts.front(),
             "the node starts, but may lack entries that it has acknowledged",
-            "see \"Old copies\" in IDENTITY.md"};
+            "see \"Old copies\" in docs/operating/identity.md"};
   }
   return {Finding::Level::kOk, whose};
 }

@@ -1,4 +1,4 @@
-# What `cpack` makes: DEBs and one TGZ (README.md). version.cmake and finish.cmake run inside cpack.
+# What `cpack` makes: DEBs and one TGZ (docs/start/install.md). version.cmake and finish.cmake run inside cpack.
 set(here ${CMAKE_CURRENT_LIST_DIR})
 install(FILES ${here}/sluice.service DESTINATION lib/systemd/system COMPONENT service EXCLUDE_FROM_ALL)
 install(FILES ${here}/sysusers.conf RENAME sluice.conf DESTINATION lib/sysusers.d COMPONENT service EXCLUDE_FROM_ALL)

@@ -6,21 +6,22 @@ file(REAL_PATH ${CMAKE_CURRENT_LIST_DIR}/../.. SLUICE_SOURCES)
 file(GLOB SLUICE_PAGES RELATIVE ${SLUICE_SOURCES} ${SLUICE_SOURCES}/*.md)
 list(REMOVE_ITEM SLUICE_PAGES README.md CONTRIBUTING.md)
 list(APPEND SLUICE_PAGES
-  tools/REFERENCE.md tools/backup/REFERENCE.md tools/TROUBLESHOOTING.md tools/listeners/etcd/REFERENCE.md tools/postgres/REFERENCE.md
-  tools/README.md tools/OPERATING.md tools/EVENTS.md tools/IDENTITY.md tools/PLACEMENT.md tools/backup/README.md tools/backup/AGE_LIMITS.md
-  tools/backup/SECURE.md tools/bench/README.md tools/consumers/README.md tools/listeners/etcd/README.md tools/listeners/redis/README.md
-  tools/listeners/redis/MOVING.md tools/listeners/redis/REFERENCE.md tools/listeners/redis/REPAIR.md tools/listeners/redis/SENTINEL.md tools/listeners/redis/STREAM.md
-  tools/listeners/kafka/REFERENCE.md tools/listeners/kafka/GROUPS.md tools/listeners/kafka/PRODUCERS.md
-  tools/listeners/kafka/PLACEMENT.md
-  tools/listeners/kafka/TOPIC_OPTIONS.md tools/listeners/kafka/TOOLS.md tools/listeners/kafka/MIGRATION.md
-  tools/listeners/kafka/README.md tools/monitor/README.md tools/package/README.md tools/postgres/README.md tools/tune/README.md
-  tools/listeners/kafka/ACCESS.md tools/listeners/kafka/COMPACTION.md tools/listeners/kafka/TRANSACTIONS.md
-  tools/listeners/etcd/ACCESS.md tools/listeners/etcd/KUBERNETES.md
-  tools/listeners/etcd/GATEWAY.md tools/listeners/etcd/SNAPSHOT_FILES.md
-  perf/README.md wire/README.md)
+  docs/reference/limits.md docs/reference/backup.md docs/operating/troubleshoot.md docs/etcd/reference.md docs/postgres/reference.md
+  tools/README.md docs/operating/deploy.md docs/reference/events.md docs/operating/identity.md docs/operating/scale.md docs/operating/backup.md docs/reference/age-limits.md
+  docs/operating/backup-secure.md docs/performance/bench.md docs/operating/consumers.md docs/etcd/start.md docs/redis/start.md
+  docs/redis/migrate.md docs/redis/reference.md docs/redis/repair.md docs/redis/sentinel.md tools/listeners/redis/STREAM.md
+  docs/kafka/reference.md docs/kafka/groups.md docs/kafka/producers.md
+  docs/kafka/placement.md
+  docs/kafka/topic-options.md docs/kafka/tools.md docs/kafka/migrate.md
+  docs/kafka/start.md docs/operating/monitor.md docs/start/install.md docs/postgres/start.md docs/performance/tune.md
+  docs/kafka/access.md docs/kafka/compaction.md docs/kafka/transactions.md
+  docs/etcd/access.md docs/etcd/kubernetes.md
+  docs/etcd/gateway.md docs/etcd/snapshot-files.md
+  docs/operating/secure.md docs/start/tutorial.md docs/start/concepts.md docs/start/guarantees.md docs/start/raft.md
+  docs/performance/figures.md wire/README.md)
 # Other files that these pages show or link to.
 set(SLUICE_PAGE_FILES
-  tools/monitor/page.png tools/monitor/alerts.yml tools/monitor/dashboard.json tools/package/sluice.service)
+  docs/operating/status-page.png tools/monitor/alerts.yml tools/monitor/dashboard.json tools/package/sluice.service)
 
 # Sets `result` to the text of `page`. A link to a file that is not packaged becomes its path in the sources.
 function(packaged_text page result)

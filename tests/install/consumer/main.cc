@@ -8,7 +8,7 @@
 #include <string>
 #include <string_view>
 
-sluice::Index append_line(sluice::Engine& engine, std::string_view line);  // engine/README.md
+sluice::Index append_line(sluice::Engine& engine, std::string_view line);  // docs/library/embed.md
 
 namespace {
 

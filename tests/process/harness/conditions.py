@@ -1,4 +1,4 @@
-"""Reads the table of conditions in tools/monitor/README.md, and compares a row with a real cluster."""
+"""Reads the table of conditions in docs/operating/monitor.md, and compares a row with a real cluster."""
 
 import json
 import re
@@ -29,7 +29,7 @@ class Row(NamedTuple):
 
 
 def read_rows() -> dict[str, Row]:
-    section = (FOLDER / "README.md").read_text().split("\n## Conditions\n")[1].split("\n## ")[0]
+    section = (FOLDER / "../../docs/operating/monitor.md").read_text().split("\n## Conditions\n")[1].split("\n## ")[0]
     rows = {}
     for line in [line for line in section.splitlines() if line.startswith("|")][2:]:
         title, event, health, metric, alert = (cell.strip() for cell in line.strip("|").split("|"))

@@ -1,4 +1,4 @@
-"""Takes the place of `docker` for the lines of tools/package/README.md, with the namespaces of bubblewrap.
+"""Takes the place of `docker` for the lines of docs/start/install.md, with the namespaces of bubblewrap.
 
 usage: containers.py DIRECTORY PROGRAM ARGUMENTS OF DOCKER...
 

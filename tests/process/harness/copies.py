@@ -150,8 +150,8 @@ class CopiesCase(ProcessTest):
                                for cluster in (target, source)))
 
     def run_section(self, title: str, places: dict[str, str]) -> None:
-        """Runs the commands of a section of tools/backup/README.md."""
-        script = (ROOT / "tools/backup/README.md").read_text().split(f"## {title}\n")[1].split("```")[1]
+        """Runs the commands of a section of docs/operating/backup.md."""
+        script = (ROOT / "docs/operating/backup.md").read_text().split(f"## {title}\n")[1].split("```")[1]
         for name, place in {"/backup/orders": str(self.store), **places}.items():
             script = script.replace(name, place)
         done = subprocess.run(["bash", "-ec", f'sluice() {{ "$0" "$@"; }}{script}', os.path.abspath(BINARY)],

@@ -1,4 +1,4 @@
-"""The base of tests that follow tools/OPERATING.md and the manuals of bench and tune. Each machine of a page is a port and
+"""The base of tests that follow docs/operating/deploy.md and the manuals of bench and tune. Each machine of a page is a port and
 a directory here."""
 
 import collections
@@ -14,7 +14,7 @@ from .case import ProcessTest
 from .env import BINARY, die_with_parent, free_port, seconds
 from .node import DEFAULT_OPTIONS, Node
 
-PAGES = "tools/OPERATING.md", "tools/PLACEMENT.md", "tools/TROUBLESHOOTING.md", "tools/bench/README.md", "tools/tune/README.md"
+PAGES = "docs/operating/deploy.md", "docs/operating/scale.md", "docs/operating/troubleshoot.md", "docs/performance/bench.md", "docs/performance/tune.md"
 SECTIONS = {title: text for path in PAGES for title, text in page.sections(path).items()}
 
 

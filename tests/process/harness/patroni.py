@@ -11,7 +11,7 @@ import urllib.request
 from . import postgres
 from .env import BINARY, die_with_parent, free_port, seconds, wait_until
 
-PAGE = os.path.join(os.path.dirname(__file__), "../../../tools/postgres/README.md")
+PAGE = os.path.join(os.path.dirname(__file__), "../../../docs/postgres/start.md")
 TTL_S = 20  # with the retry_timeout that fits; Patroni divides that among the hosts
 
 
@@ -27,7 +27,7 @@ def missing():
 
 
 def settings_of_page():
-    """The settings that tools/postgres/README.md tells users of Patroni to add."""
+    """The settings that docs/postgres/start.md tells users of Patroni to add."""
     with open(PAGE) as page:
         return re.search(r"```yaml\n(.*?)```", page.read(), re.DOTALL)[1]
 

@@ -1,4 +1,4 @@
-// TLS for forwarded connections, by the rules that hold between nodes (SECURITY.md).
+// TLS for forwarded connections, by the rules that hold between nodes (docs/operating/secure.md).
 #pragma once
 
 #include <memory>

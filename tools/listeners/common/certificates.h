@@ -10,9 +10,9 @@ struct ssl_ctx_st;
 
 namespace sluice::listeners {
 
-/// Judges the other side by the authorities and revocation lists of a file (SECURITY.md). If a node
-/// would refuse the file, OpenSSL reads its authorities as in version 0.3.0, and its lists still
-/// count. The result is then a warning, and otherwise empty.
+/// Judges the other side by the authorities and revocation lists of a file
+/// (docs/operating/secure.md). If a node would refuse the file, OpenSSL reads its authorities as in
+/// version 0.3.0, and its lists still count. The result is then a warning, and otherwise empty.
 ///
 /// Errors    One line of text.
 [[nodiscard]] std::expected<std::string, std::string> load_authorities(ssl_ctx_st& context,

@@ -1,5 +1,5 @@
 // Takes a group for a listener's state: it checks that nobody else uses the group, and then sets an
-// admin mark (SECURITY.md). From then on only admins can append to it.
+// admin mark (docs/operating/secure.md). From then on only admins can append to it.
 #pragma once
 
 #include <cstdint>

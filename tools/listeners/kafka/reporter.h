@@ -1,4 +1,4 @@
-// Tells `sluice health` whether this listener serves. tools/monitor/README.md has the table of
+// Tells `sluice health` whether this listener serves. docs/operating/monitor.md has the table of
 // conditions. It runs on the loop's thread, so its reports end when that thread hangs.
 #pragma once
 

@@ -1,5 +1,5 @@
-// What a user may do with topics and transactional ids (ACCESS.md). A right comes from a grant on
-// groups, or from one on a name. control/consumer_rights.h has the consumer groups.
+// What a user may do with topics and transactional ids (docs/kafka/access.md). A right comes from a
+// grant on groups, or from one on a name. control/consumer_rights.h has the consumer groups.
 #pragma once
 
 #include <cstdint>

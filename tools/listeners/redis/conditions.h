@@ -1,4 +1,4 @@
-// What a node with Redis tells `sluice health`. tools/monitor/README.md has the table of
+// What a node with Redis tells `sluice health`. docs/operating/monitor.md has the table of
 // conditions.
 #pragma once
 

@@ -1,4 +1,4 @@
-// Which credentials the ports for etcd's clients take (ACCESS.md).
+// Which credentials the ports for etcd's clients take (docs/etcd/access.md).
 #pragma once
 
 #include <cstdint>

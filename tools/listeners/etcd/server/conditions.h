@@ -1,4 +1,4 @@
-// What the server tells `sluice health`. tools/monitor/README.md has the table of conditions.
+// What the server tells `sluice health`. docs/operating/monitor.md has the table of conditions.
 #pragma once
 
 #include "tools/listeners/etcd/server/context.h"

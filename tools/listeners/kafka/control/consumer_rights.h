@@ -1,4 +1,4 @@
-// What a user may do with consumer groups (ACCESS.md).
+// What a user may do with consumer groups (docs/kafka/access.md).
 //
 // A right on a group's name opens this group. A user who may read a numbered group needs none: it
 // may use each consumer group whose topics it may read.

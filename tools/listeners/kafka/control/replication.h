@@ -1,5 +1,5 @@
-// How many nodes have a partition (PLACEMENT.md). It asks the cluster once for each fact, so keep
-// it only for one request. Its functions throw Refusal.
+// How many nodes have a partition (docs/kafka/placement.md). It asks the cluster once for each
+// fact, so keep it only for one request. Its functions throw Refusal.
 #pragma once
 
 #include <cstddef>

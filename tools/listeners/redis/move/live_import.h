@@ -1,4 +1,4 @@
-// Follows a running Redis as its replica, until the operator cuts over (MOVING.md).
+// Follows a running Redis as its replica, until the operator cuts over (docs/redis/migrate.md).
 //
 //   source -> a Redis on this machine, as a trial -> the log, under a hold -> each node's Redis
 //

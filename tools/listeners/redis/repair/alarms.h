@@ -1,5 +1,5 @@
-// Keeps the bad states of a node's data (REPAIR.md), as its threads find them. Each one is a metric
-// and an event of the log. The service passes them on to `sluice health` (../conditions.h).
+// Keeps the bad states of a node's data (docs/redis/repair.md), as its threads find them. Each one
+// is a metric and a log event. The service passes them on to `sluice health` (../conditions.h).
 #pragma once
 
 #include <array>

@@ -1,4 +1,4 @@
-// Acts on the Roster, on the service's thread (REPAIR.md).
+// Acts on the Roster, on the service's thread (docs/redis/repair.md).
 //
 // A follower reports the state of its Redis in the log. If that is bad, its next Machine starts
 // from a new snapshot of the primary. The primary holds replies while no majority can apply the

@@ -1,4 +1,4 @@
-// A port that answers the discovery commands of Redis Sentinel (SENTINEL.md).
+// A port that answers the discovery commands of Redis Sentinel (docs/redis/sentinel.md).
 //
 // A node names only its own Redis port, and only while a PING through it reaches the primary. So no
 // node needs to know where clients reach another one, and the log has nothing of it.
