@@ -13,9 +13,6 @@ function(sluice_test name)
   if(NOT arg_OPTIMISED)
     target_compile_options(${name} PRIVATE -O0)
   endif()
-  # Test files repeat the names of their helpers.
-  set_target_properties(${name} PROPERTIES
-    CXX_COMPILER_LAUNCHER "${PROJECT_SOURCE_DIR}/cmake/compile_together;${CMAKE_CXX_COMPILER_LAUNCHER}")
   set(properties TIMEOUT 300)
   if(arg_THREADS)
     list(APPEND properties LABELS threads)

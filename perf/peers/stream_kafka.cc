@@ -1,6 +1,7 @@
 // Idempotent producers and consumers of librdkafka for peer_stream. The process ends after one run,
 // so no handle is destroyed.
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 #include <librdkafka/rdkafka.h>
 
 #include <algorithm>

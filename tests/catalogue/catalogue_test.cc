@@ -5,7 +5,7 @@
 
 #include <vector>
 
-namespace sluice::catalogue {
+namespace sluice::catalogue::catalogue_test {
 namespace {
 
 using Kind = Change::Kind;
@@ -232,4 +232,4 @@ TEST_F(CatalogueTest, LongAddressesStayWithinTheSmallestBatch) {
 }
 
 }  // namespace
-}  // namespace sluice::catalogue
+}  // namespace sluice::catalogue::catalogue_test

@@ -5,7 +5,7 @@
 
 #include <vector>
 
-namespace sluice::catalogue {
+namespace sluice::catalogue::next_step_test {
 namespace {
 
 using Kind = Step::Kind;
@@ -78,4 +78,4 @@ TEST(NextStep, OtherLearnersComeAndGoMeanwhile) {
 }
 
 }  // namespace
-}  // namespace sluice::catalogue
+}  // namespace sluice::catalogue::next_step_test

@@ -11,7 +11,7 @@
 #include "engine/raft/raft.h"
 #include "wire/placement.h"
 
-namespace sluice::placement {
+namespace sluice::placement::placement_rules_test {
 namespace {
 
 using catalogue::Catalogue;
@@ -253,4 +253,4 @@ TEST(PlacementFormats, ALineOfCopiesHasGoldenBytes) {
 }
 
 }  // namespace
-}  // namespace sluice::placement
+}  // namespace sluice::placement::placement_rules_test

@@ -6,7 +6,7 @@
 #include <cstddef>
 #include <cstdint>
 
-namespace sluice::client {
+namespace sluice::client::send_pace_test {
 namespace {
 
 constexpr std::size_t kKiB = 1024;
@@ -103,4 +103,4 @@ TEST(SendPace, AConnectionTakes16MiBWithoutAnAnswer) {
 }
 
 }  // namespace
-}  // namespace sluice::client
+}  // namespace sluice::client::send_pace_test

@@ -10,7 +10,7 @@
 #include "engine/client/batch_split.h"
 #include "tests/client/fixture.h"
 
-namespace sluice::client {
+namespace sluice::client::split_test {
 namespace {
 
 constexpr std::size_t kKiB = 1024;
@@ -472,4 +472,4 @@ TEST_F(ClientRest, DoesNotWaitWhenItIsSentAgain) {
 }
 
 }  // namespace
-}  // namespace sluice::client
+}  // namespace sluice::client::split_test

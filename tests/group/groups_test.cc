@@ -7,7 +7,7 @@
 
 #include "tests/group/lone_node.h"
 
-namespace sluice::group {
+namespace sluice::group::groups_test {
 namespace {
 
 using Answer = Proposed::Answer;
@@ -291,4 +291,4 @@ TEST(Groups, ATrimDropsAWholeRunWithoutUnfoldingIt) {
 }
 
 }  // namespace
-}  // namespace sluice::group
+}  // namespace sluice::group::groups_test

@@ -10,7 +10,7 @@
 #include <random>
 #include <vector>
 
-namespace sluice::group {
+namespace sluice::group::producer_table_test {
 namespace {
 
 using Answer = ProducerTable::Answer;
@@ -645,4 +645,4 @@ TEST_P(ProducerTableModel, S72_NothingLandsTwiceThoughPlacesAreFew) {
 INSTANTIATE_TEST_SUITE_P(Seeds, ProducerTableModel, testing::Range(1u, 41u));
 
 }  // namespace
-}  // namespace sluice::group
+}  // namespace sluice::group::producer_table_test

@@ -14,7 +14,7 @@
 
 #include "tests/io/fixture.h"
 
-namespace sluice::io {
+namespace sluice::io::busy_poll_test {
 namespace {
 
 constexpr std::uint64_t kMs = 1'000'000;
@@ -313,4 +313,4 @@ TEST_F(BusyPollTest, AThreadThatOnlyItsClockWakesSleeps) {
 }
 
 }  // namespace
-}  // namespace sluice::io
+}  // namespace sluice::io::busy_poll_test

@@ -12,7 +12,7 @@
 
 #include "tests/io/fixture.h"
 
-namespace sluice::io {
+namespace sluice::io::loop_test {
 namespace {
 
 constexpr std::uint64_t kMs = 1'000'000;
@@ -403,4 +403,4 @@ TEST_F(LoopTest, RandomAndWallClockComeFromTheSystem) {
 }
 
 }  // namespace
-}  // namespace sluice::io
+}  // namespace sluice::io::loop_test

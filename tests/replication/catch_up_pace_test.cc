@@ -6,7 +6,7 @@
 
 #include <cstdint>
 
-namespace sluice::replication {
+namespace sluice::replication::catch_up_pace_test {
 namespace {
 
 constexpr std::uint64_t kMiB = 1u << 20;
@@ -76,4 +76,4 @@ TEST_F(CatchUpPaceTest, ANodeThatCommitsLittleReadsItsMinimum) {
 }
 
 }  // namespace
-}  // namespace sluice::replication
+}  // namespace sluice::replication::catch_up_pace_test

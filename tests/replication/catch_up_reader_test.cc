@@ -15,7 +15,7 @@
 #include "tests/raft/test_node.h"
 #include "tests/storage/stream_on_disk.h"
 
-namespace sluice::replication {
+namespace sluice::replication::catch_up_reader_test {
 namespace {
 
 using group::Group;
@@ -328,4 +328,4 @@ TEST_F(CatchUpReaderTest, S28_ASegmentThatEndsTooEarlyIsDamaged) {
 }
 
 }  // namespace
-}  // namespace sluice::replication
+}  // namespace sluice::replication::catch_up_reader_test

@@ -15,7 +15,7 @@
 #include "tests/storage/stream_on_disk.h"
 #include "wire/checksum.h"
 
-namespace sluice::replication {
+namespace sluice::replication::peer_dialer_test {
 namespace {
 
 constexpr std::uint64_t kMs = 1'000'000;
@@ -289,4 +289,4 @@ TEST_F(PeerDialerTest, S56_ANewPeerWaitsUntilItsDirectoryIsDurable) {
 }
 
 }  // namespace
-}  // namespace sluice::replication
+}  // namespace sluice::replication::peer_dialer_test

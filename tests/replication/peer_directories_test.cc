@@ -9,7 +9,7 @@
 
 #include "tests/storage/stream_on_disk.h"
 
-namespace sluice::replication {
+namespace sluice::replication::peer_directories_test {
 namespace {
 
 using Answer = PeerDirectories::Answer;
@@ -197,4 +197,4 @@ TEST_P(PeerDirectoriesTest, S56_ARefusalNamesBothDirectoriesAndTheWayOut) {
 }
 
 }  // namespace
-}  // namespace sluice::replication
+}  // namespace sluice::replication::peer_directories_test

@@ -19,7 +19,7 @@
 #include "tests/sim/frame_tap.h"
 #include "wire/checksum.h"
 
-namespace sluice::replication {
+namespace sluice::replication::peer_link_test {
 namespace {
 
 constexpr NodeId kSelf{1}, kPeer{2};
@@ -482,4 +482,4 @@ TEST_F(PeerLinkTest, BatchesThatNeedSeveralFramesLeaveInOneSend) {
 }
 
 }  // namespace
-}  // namespace sluice::replication
+}  // namespace sluice::replication::peer_link_test

@@ -19,7 +19,7 @@
 #include "tests/storage/full_disk_io.h"
 #include "wire/checksum.h"
 
-namespace sluice::upkeep {
+namespace sluice::upkeep::upkeep_test {
 namespace {
 
 using wire::Finding;
@@ -502,4 +502,4 @@ TEST_F(UpkeepTest, TheMarkOfANodeThatGoesAloneStaysUntilItsNewVotersAreCommitted
 }
 
 }  // namespace
-}  // namespace sluice::upkeep
+}  // namespace sluice::upkeep::upkeep_test

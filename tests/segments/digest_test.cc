@@ -9,7 +9,7 @@
 #include "tests/segments/samples.h"
 #include "tests/wire/guarded.h"
 
-namespace sluice::segments::test {
+namespace sluice::segments::test::digest_test {
 namespace {
 
 using sluice::test::Bytes;
@@ -247,4 +247,4 @@ TEST(Digest, ASpanIsNotFoldedOverARunThatLiesElsewhereOrIsTrimmed) {
 }
 
 }  // namespace
-}  // namespace sluice::segments::test
+}  // namespace sluice::segments::test::digest_test

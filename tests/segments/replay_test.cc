@@ -8,7 +8,7 @@
 
 #include "tests/segments/samples.h"
 
-namespace sluice::segments::test {
+namespace sluice::segments::test::replay_test {
 namespace {
 
 constexpr GroupId kGroup{4};
@@ -385,4 +385,4 @@ TEST_F(ReplayTest, BatchesThatAreNotDataKeepTheirBytes) {
 }
 
 }  // namespace
-}  // namespace sluice::segments::test
+}  // namespace sluice::segments::test::replay_test

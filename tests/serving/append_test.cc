@@ -15,7 +15,7 @@
 #include "tests/serving/fixture.h"
 #include "tests/serving/lone_cluster.h"
 
-namespace sluice::serving {
+namespace sluice::serving::append_test {
 namespace {
 
 constexpr std::uint32_t kBatchBytesMax = 32u << 10;
@@ -564,4 +564,4 @@ TEST_F(AppendTest, AnEpochHasNoCondition) {
 }
 
 }  // namespace
-}  // namespace sluice::serving
+}  // namespace sluice::serving::append_test

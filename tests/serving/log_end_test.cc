@@ -8,7 +8,7 @@
 
 #include "tests/serving/fixture.h"
 
-namespace sluice::serving {
+namespace sluice::serving::log_end_test {
 namespace {
 
 constexpr ProducerId kWriter(7);
@@ -123,4 +123,4 @@ TEST_F(LogEndTest, AQuestionOfAnotherTermIsNotAnsweredByItsLeader) {
 }
 
 }  // namespace
-}  // namespace sluice::serving
+}  // namespace sluice::serving::log_end_test

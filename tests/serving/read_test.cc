@@ -17,7 +17,7 @@
 #include "tests/serving/fixture.h"
 #include "tests/serving/lone_cluster.h"
 
-namespace sluice::serving {
+namespace sluice::serving::read_test {
 namespace {
 
 constexpr std::uint32_t kBatchBytesMax = 32u << 10;
@@ -660,4 +660,4 @@ TEST_F(FollowerReadTest, MoreReadsThanMayWaitAreRefused) {
 }
 
 }  // namespace
-}  // namespace sluice::serving
+}  // namespace sluice::serving::read_test

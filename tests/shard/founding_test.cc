@@ -5,7 +5,7 @@
 
 #include <vector>
 
-namespace sluice::shard {
+namespace sluice::shard::founding_test {
 namespace {
 
 using replication::FoundingWord;
@@ -66,4 +66,4 @@ TEST_F(FoundingTest, ANodeWithALogHasNotBegunHere) {
 }
 
 }  // namespace
-}  // namespace sluice::shard
+}  // namespace sluice::shard::founding_test

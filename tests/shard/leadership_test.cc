@@ -9,7 +9,7 @@
 
 #include "tests/group/lone_node.h"
 
-namespace sluice::shard {
+namespace sluice::shard::leadership_test {
 namespace {
 
 constexpr std::uint64_t kSecondNs = 1'000'000'000;
@@ -418,4 +418,4 @@ TEST_F(NewGroupTest, ANodeDoesNotHurryForAGroupThatOnlyOthersClaim) {
 }
 
 }  // namespace
-}  // namespace sluice::shard
+}  // namespace sluice::shard::leadership_test

@@ -9,7 +9,7 @@
 
 #include "tests/group/lone_node.h"
 
-namespace sluice::shard {
+namespace sluice::shard::member_changes_test {
 namespace {
 
 constexpr NodeId kSelf{1}, kSecond{2}, kThird{3}, kNew{4};
@@ -246,4 +246,4 @@ TEST_F(LeavingLeaderTest, GoesWithoutASuccessorIfNobodyTakesOver) {
 }
 
 }  // namespace
-}  // namespace sluice::shard
+}  // namespace sluice::shard::member_changes_test

@@ -10,7 +10,7 @@
 #include <utility>
 #include <vector>
 
-namespace sluice::shard {
+namespace sluice::shard::reporter_test {
 namespace {
 
 constexpr std::uint64_t kSecondNs = 1'000'000'000;
@@ -174,4 +174,4 @@ TEST(Ranges, OfGroups) {
 }
 
 }  // namespace
-}  // namespace sluice::shard
+}  // namespace sluice::shard::reporter_test

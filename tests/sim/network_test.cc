@@ -9,7 +9,7 @@
 #include <set>
 #include <string>
 
-namespace sluice::sim {
+namespace sluice::sim::network_test {
 namespace {
 
 constexpr std::uint16_t kPort = 80;
@@ -489,4 +489,4 @@ TEST(SimNetwork, TheSameSeedHasTheSameDelays) {
 }
 
 }  // namespace
-}  // namespace sluice::sim
+}  // namespace sluice::sim::network_test

@@ -12,7 +12,7 @@
 #include "tests/sim/fiber.h"
 #include "tests/sim/lab.h"
 
-namespace sluice::sim {
+namespace sluice::sim::world_test {
 namespace {
 
 constexpr std::uint32_t kAlways = 1'000'000;
@@ -167,4 +167,4 @@ TEST(SimClock, ShowsWhatIsAskedForWhenItSays) {
 }
 
 }  // namespace
-}  // namespace sluice::sim
+}  // namespace sluice::sim::world_test

@@ -13,7 +13,7 @@
 #include "tests/storage/stream_on_disk.h"
 #include "wire/batch.h"
 
-namespace sluice::storage {
+namespace sluice::storage::read_window_test {
 namespace {
 
 using segments::Location;
@@ -242,4 +242,4 @@ TEST_F(ReadWindowTest, OneReaderHoldsItUntilItLetsGo) {
 }
 
 }  // namespace
-}  // namespace sluice::storage
+}  // namespace sluice::storage::read_window_test

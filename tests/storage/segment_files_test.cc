@@ -13,7 +13,7 @@
 #include "engine/storage/read_window.h"
 #include "tests/storage/stream_on_disk.h"
 
-namespace sluice::storage {
+namespace sluice::storage::segment_files_test {
 namespace {
 
 namespace fs = std::filesystem;
@@ -134,4 +134,4 @@ TEST_F(SegmentFilesTest, AFileThatOpensAfterItsSegmentRetiredIsClosed) {
 }
 
 }  // namespace
-}  // namespace sluice::storage
+}  // namespace sluice::storage::segment_files_test

@@ -18,7 +18,7 @@
 #include "engine/io/uring_io_impl.h"
 #include "tests/storage/stream_on_disk.h"
 
-namespace sluice::storage {
+namespace sluice::storage::segment_preparer_test {
 namespace {
 
 namespace fs = std::filesystem;
@@ -676,4 +676,4 @@ TEST_F(SegmentPreparerTest, WhoWaitsForTheSegmentGetsItWithoutMoreCommits) {
 }
 
 }  // namespace
-}  // namespace sluice::storage
+}  // namespace sluice::storage::segment_preparer_test

@@ -5,7 +5,7 @@
 
 #include <cstdint>
 
-namespace sluice::storage {
+namespace sluice::storage::zero_fill_test {
 namespace {
 
 constexpr std::uint64_t kPiece = ZeroFill::kPieceBytesMax;
@@ -145,4 +145,4 @@ TEST(ZeroFill, AFillThatFailedStartsOver) {
 }
 
 }  // namespace
-}  // namespace sluice::storage
+}  // namespace sluice::storage::zero_fill_test

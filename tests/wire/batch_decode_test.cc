@@ -7,7 +7,7 @@
 #include "wire/batch.h"
 #include "wire/checksum.h"
 
-namespace sluice {
+namespace sluice::batch_decode_test {
 namespace {
 
 using test::Bytes;
@@ -286,4 +286,4 @@ TEST(BatchDecode, S59_MutationsWithRightChecksumsNeverLeaveTheBatch) {
 }
 
 }  // namespace
-}  // namespace sluice
+}  // namespace sluice::batch_decode_test

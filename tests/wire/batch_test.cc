@@ -9,7 +9,7 @@
 #include "tests/wire/bytes.h"
 #include "wire/checksum.h"
 
-namespace sluice {
+namespace sluice::batch_test {
 namespace {
 
 using test::Bytes;
@@ -198,4 +198,4 @@ TEST(BatchDeathTest, ProgrammerErrorsStopTheNode) {
 }
 
 }  // namespace
-}  // namespace sluice
+}  // namespace sluice::batch_test

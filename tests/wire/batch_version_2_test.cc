@@ -5,7 +5,7 @@
 #include "wire/batch.h"
 #include "wire/checksum.h"
 
-namespace sluice {
+namespace sluice::batch_version_2_test {
 namespace {
 
 using test::Bytes;
@@ -167,4 +167,4 @@ TEST(BatchVersion2, VersionOneKnowsNoFlags) {
 }
 
 }  // namespace
-}  // namespace sluice
+}  // namespace sluice::batch_version_2_test

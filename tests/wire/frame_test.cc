@@ -7,7 +7,7 @@
 #include "wire/batch.h"
 #include "wire/checksum.h"
 
-namespace sluice {
+namespace sluice::frame_test {
 namespace {
 
 using test::Bytes;
@@ -222,4 +222,4 @@ TEST(FrameDeathTest, ProgrammerErrorsStopTheNode) {
 }
 
 }  // namespace
-}  // namespace sluice
+}  // namespace sluice::frame_test

@@ -1,5 +1,6 @@
 // sluice copy: follows logs into another cluster.
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include <algorithm>
 #include <atomic>

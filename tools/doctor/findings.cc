@@ -1,6 +1,7 @@
 #include "tools/doctor/findings.h"
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include <algorithm>
 #include <cerrno>

@@ -5,7 +5,7 @@
 #include <string>
 #include <vector>
 
-namespace sluice::tools {
+namespace sluice::tools::participation_test {
 namespace {
 
 client::GroupState state(std::uint32_t group, std::uint32_t leader, std::uint64_t term,
@@ -58,4 +58,4 @@ TEST(Participation, ADeposedLeaderIsOutsideAndAGroupWithoutALeaderTellsNothing) 
 }
 
 }  // namespace
-}  // namespace sluice::tools
+}  // namespace sluice::tools::participation_test

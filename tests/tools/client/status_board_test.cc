@@ -4,7 +4,7 @@
 
 #include "tests/tools/client/fake_client.h"
 
-namespace sluice::tools {
+namespace sluice::tools::status_board_test {
 namespace {
 
 client::NodeStatus status_of(std::uint32_t node) {
@@ -29,4 +29,4 @@ TEST(StatusBoard, IsCompleteWithTheAnswersToTheLastQuestion) {
 }
 
 }  // namespace
-}  // namespace sluice::tools
+}  // namespace sluice::tools::status_board_test
