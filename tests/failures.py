@@ -32,8 +32,8 @@ def product():
 
 def names():
     """Of faults and planted bugs."""
-    for file in ("sim/planted_bugs.py", "sim/planted_admission.py", "model/planted_bugs.py", "sim/scenario.cc"):
-        yield from re.findall(r'"([a-z]+(?:-[a-z]+)+)"', (TESTS / file).read_text("utf-8"))
+    for path in (*TESTS.glob("planted/bugs/*.py"), TESTS / "sim/scenario.cc"):
+        yield from re.findall(r'"([a-z]+(?:-[a-z]+)+)"', path.read_text("utf-8"))
 
 
 def problems():

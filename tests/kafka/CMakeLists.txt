@@ -52,8 +52,4 @@ sluice_searches(
   BUILD kafka_group_simulation kafka_state_simulation kafka_consumer_simulation kafka_fetch_simulation
         kafka_producer_simulation kafka_transaction_simulation
   TESTS kafka.GroupSeeds kafka.StateSeeds kafka.ConsumerSeeds kafka.FetchSeeds kafka.ProducerSeeds kafka.TransactionSeeds)
-add_test(NAME kafka.PlantedBugsFitTheSources COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/planted --check)
-add_test(NAME kafka.PlantedBugsAreFound
-         COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/planted ${CMAKE_CXX_COMPILER} ${PROJECT_BINARY_DIR}/generated)
-sluice_long(kafka TESTS kafka.PlantedBugsAreFound)
 include(compaction.cmake OPTIONAL)

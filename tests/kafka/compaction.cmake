@@ -5,7 +5,3 @@ add_dependencies(sluice_tests kafka_compaction_simulation)
 add_test(NAME kafka.CompactionSeeds COMMAND kafka_compaction_simulation 1 ${seeds})
 sluice_searches(BUILD kafka_compaction_simulation TESTS kafka.CompactionSeeds)
 target_sources(kafka_wire_test PRIVATE compaction_test.cc)
-add_test(NAME kafka.CompactionBugsFitTheSources COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/planted_compaction --check)
-add_test(NAME kafka.CompactionBugsAreFound
-         COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/planted_compaction ${CMAKE_CXX_COMPILER} ${PROJECT_BINARY_DIR}/generated)
-sluice_long(kafka TESTS kafka.CompactionBugsAreFound)

@@ -1,5 +1,5 @@
 // Runs the Coordinator and the State with simulated consumers of KIP-848. A seed is the whole test
-// case. tests/kafka/planted proves that it finds mistakes.
+// case. tests/planted/run proves that it finds mistakes.
 //
 //   kafka_consumer_simulation FIRST LAST
 //

@@ -1,5 +1,5 @@
 // Runs the Coordinator and the State with simulated consumers, nodes and time. A seed is the whole
-// test case. tests/kafka/planted proves that it finds mistakes.
+// test case. tests/planted/run proves that it finds mistakes.
 //
 //   kafka_group_simulation FIRST LAST
 //

@@ -18,7 +18,3 @@ foreach(world elections leaders members learners promotion transfer log-start re
 endforeach()
 
 sluice_test(moves_test OPTIMISED LIBS sluice_placement sluice_raft SOURCES moving_group.cc moves_test.cc)
-
-find_package(Python3 REQUIRED COMPONENTS Interpreter)
-add_test(NAME model.PlantedBugsFitTheSources
-         COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/planted --check)

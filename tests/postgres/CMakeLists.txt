@@ -5,7 +5,3 @@ endif()
 sluice_test(postgres_test OPTIMISED LIBS sluice_postgres_log Boost::context
             SOURCES ../sim/fiber.cc archive_test.cc history_test.cc recovery_target_test.cc
                      standby_names_test.cc take_over_test.cc wal_test.cc world.cc)
-
-find_package(Python3 REQUIRED COMPONENTS Interpreter)
-add_test(NAME postgres.PlantedBugsFitTheSources
-         COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/planted --check)

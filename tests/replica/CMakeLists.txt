@@ -1,5 +1,4 @@
 # State machines and subscriptions: in one process, in the simulator, and in processes that are killed.
-find_package(Python3 REQUIRED COMPONENTS Interpreter)
 
 sluice_test(replica_test THREADS LIBS sluice_engine sluice_client
             SOURCES compression_test.cc group_snapshots_test.cc log_id_test.cc replica_test.cc reserve_test.cc subscription_test.cc
@@ -9,11 +8,9 @@ if(SLUICE_SANITIZE STREQUAL "address")
   target_compile_definitions(replica_test PRIVATE SLUICE_CHECKS_VIRTUAL_CALLS)
 endif()
 
-add_library(replica_simulated OBJECT simulated.cc
-            compaction/checks.cc compaction/endings.cc compaction/program.cc compaction/run.cc)
-target_link_libraries(replica_simulated PUBLIC sluice_sim_states sluice_compaction)
-add_executable(replica_sim)
-target_link_libraries(replica_sim PRIVATE replica_simulated)
+add_executable(replica_sim simulated.cc
+               compaction/checks.cc compaction/endings.cc compaction/program.cc compaction/run.cc)
+target_link_libraries(replica_sim PRIVATE sluice_sim_states sluice_compaction)
 add_dependencies(sluice_tests replica_sim)
 if(SLUICE_SANITIZE)
   set(seeds 3)
@@ -37,42 +34,11 @@ set_tests_properties(replica.DigestsFindAClockThatDescribeHides PROPERTIES
                      PASS_REGULAR_EXPRESSION "fails: n[0-9]: another replica has another digest")
 add_test(NAME replica.ALateSnapshotFreesTheRoomOfTheOlderOne COMMAND replica_sim disk --seeds 2601)
 add_test(NAME replica.AMajorityMayFreezeBehindTheMark COMMAND replica_sim disk --seeds 151)
-sluice_searches(BUILD replica_sim replica_simulated
+sluice_searches(BUILD replica_sim
   TESTS replica.SeedsInMemory replica.SeedsOnDisk replica.SeedsWithUpgrades replica.SeedsWithCompaction
         replica.SeedsWithCompactionAndMoves replica.AMachineWithAClockIsFound replica.AHastyUpgradeIsFound
         replica.DigestsFindAClockThatDescribeHides replica.ALateSnapshotFreesTheRoomOfTheOlderOne
         replica.AMajorityMayFreezeBehindTheMark)
-
-# Each library with a planted bug is compiled once more, with the copies in the place of their files.
-if(NOT SLUICE_SANITIZE)
-  set(plant ${CMAKE_CURRENT_SOURCE_DIR}/plant.py)
-  set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${plant})
-  execute_process(COMMAND ${Python3_EXECUTABLE} -B ${plant} files OUTPUT_VARIABLE files COMMAND_ERROR_IS_FATAL ANY)
-  add_executable(replica_planted EXCLUDE_FROM_ALL)
-  set_target_properties(replica_planted PROPERTIES UNITY_BUILD_MODE GROUP)
-  list(TRANSFORM files REPLACE "/[^/]+$" "" OUTPUT_VARIABLE folders)
-  list(REMOVE_DUPLICATES folders)
-  foreach(folder ${folders})
-    get_filename_component(library ${folder} NAME)
-    get_target_property(sources sluice_${library} SOURCES)
-    foreach(source ${sources})
-      set(file ${folder}/${source})
-      set(path ${PROJECT_SOURCE_DIR}/${file})
-      if(file IN_LIST files)
-        add_custom_command(OUTPUT ${source} COMMAND Python3::Interpreter -B ${plant} copy ${file} ${source}
-                           DEPENDS ${plant} ${path} VERBATIM)
-        set(path ${CMAKE_CURRENT_BINARY_DIR}/${source})
-      endif()
-      target_sources(replica_planted PRIVATE ${path})
-      set_source_files_properties(${path} PROPERTIES UNITY_GROUP ${library})
-    endforeach()
-  endforeach()
-  target_link_libraries(replica_planted PRIVATE replica_simulated)
-  add_test(NAME replica.PlantedBugsFitTheSources COMMAND Python3::Interpreter -B ${plant} check)
-  add_test(NAME replica.PlantedBugsAreFound
-           COMMAND Python3::Interpreter -B ${plant} hunt $<TARGET_FILE:replica_planted>)
-  sluice_long(planted BUILD replica_planted TESTS replica.PlantedBugsAreFound)
-endif()
 
 set(examples ${PROJECT_SOURCE_DIR}/engine/examples)
 add_executable(replica_example_simulation ${examples}/simulation.cc)

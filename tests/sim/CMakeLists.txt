@@ -27,9 +27,6 @@ add_test(NAME sim.SymbolsOfWhatItRuns
          COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/symbols.py ${archives})
 add_test(NAME sim.RefusedSymbolsAreFound
          COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/symbols.py --self-test)
-# Those that CI does not draw would otherwise rot unseen.
-add_test(NAME sim.PlantedBugsFitTheSources
-         COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/planted --check)
 
 # Seeds that everybody runs; CI and tests/sim/run draw fresh ones, under the sanitizers above all.
 if(SLUICE_SANITIZE)

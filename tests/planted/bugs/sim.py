@@ -1,70 +1,39 @@
-# Planted bugs: proof that the simulator finds what it is there to find.
-#
-# A simulator that never fails says little: perhaps the engine is right, perhaps nobody looks. So
-# this catalogue holds mistakes that somebody could have made in the engine, most of them the very
-# omission that a comment in the code warns of, and tests/sim/planted builds the engine once with
-# each of them and counts how many seeds of `sluice_sim` it takes until an invariant breaks:
-#
-#   tests/sim/planted                            all that seeds find, up to 10,000 seeds each
-#   tests/sim/planted --random 5 --seed 7        five that a seed draws
-#   tests/sim/planted --bugs NAME,NAME           those
-#   tests/sim/planted --check                    only: does each still fit the sources?
-#   tests/sim/planted --list                     what each breaks, and the failure that it stands for
-#
-# A bug that is not found means that a fault, a workload or a check is missing in the simulator:
-# that is mended, never the bug. An entry leaves the list only when the code that it breaks is gone.
-#
-# Rules for an entry:
-#   - One mistake, small, that compiles, and with which a cluster without faults works.
-#   - It breaks something that can be seen from outside: an acknowledged entry, a vote, the order of
-#     a producer's entries, what a read returned, whether a node starts, whether a cluster comes
-#     back, whether memory, files or descriptors stay bounded. `what` says what is broken and how it
-#     shows.
-#   - `old` stands exactly once in its file. When the code changes, --check says so.
-#   - `scenarios` are the numbered failures (S1 ...) that tests all over the tree are named after,
-#     or "own" for what this engine alone could get wrong.
-#
-# Scenarios without a bug of exactly their kind, and what stands in for them:
+"""Bugs in the engine, which sluice_sim or a named test must find."""
+
+# Failures without a bug of exactly their kind, and what stands in for them:
 #   S9   Positions live no longer than a term (Progress::start_term()), and the answers on one
 #        connection come in order. What is left of a late answer: one that belongs to an older term.
 #        The same slip exists for votes, and there it needs no five nodes.
 #   S30  To leave the epoch out of the check of a chunk changes nothing that could be seen: chunk
 #        numbers rise from epoch to epoch, and each chunk names the checksum of the one before. What
 #        recycling can get wrong is the moment: a file that still holds the newest vote or trim.
-"""The catalogue of planted bugs: see the comment above, and tests/sim/planted."""
 
-from __future__ import annotations
-
-from dataclasses import dataclass
+from detectors import NamedTest, Seeds
+from entry import Bug, Edit
 
 
-@dataclass(frozen=True)
-class Edit:
-    """Replaces `old`, which stands exactly once in `file` (relative to the root), by `new`."""
+def engine_bug(name: str, failures: tuple[str, ...], what: str, edits: tuple[Edit, ...],
+               arguments: tuple[str, ...] = (), rare: bool = False, unit_test: str = "") -> Bug:
+    """Returns an entry of the suite `sim`.
 
-    file: str
-    old: str
-    new: str
-
-
-@dataclass(frozen=True)
-class PlantedBug:
-    """One mistake. `arguments` are passed to sluice_sim besides the seeds."""
-
-    name: str
-    scenarios: tuple[str, ...]
-    what: str
-    edits: tuple[Edit, ...]
-    arguments: tuple[str, ...] = ()
-    rare: bool = False  # takes 300 seeds or more on average: not drawn by --random
-    unit_test: str = ""  # a test or scenario that fails with it, where seeds hardly do: planted runs that
+    failures   rows of tests/FAILURES.md, or "own" for a mistake that only this engine could make
+    arguments  further options of sluice_sim
+    rare       True if the bug takes 300 seeds or more on average
+    unit_test  a test or scenario that runs instead of seeds, where seeds hardly find the bug
+    """
+    assert failures, name
+    if unit_test:
+        return Bug(name, what, edits, NamedTest(unit_test), failures)
+    seeds = Seeds("sluice_sim", " ".join(["--seeds {first}..{last} --stop-on-failure --shrink 0", *arguments]),
+                  10_000 if rare else 3000, clean_count=20, summary="seeds run: {count}\n", must_repeat=True)
+    return Bug(name, what, edits, seeds, failures, is_slow=rare)
 
 
 # For promises that only hold once faults have ended: progress, repair, convergence.
 LIVENESS = ("--liveness",)
 
 CONSENSUS = (
-    PlantedBug(
+    engine_bug(
         "old-term-entry-committed-by-copies",
         ("S1",),
         "A leader commits entries of an older term as soon as a majority holds them (Raft, Figure"
@@ -78,7 +47,7 @@ CONSENSUS = (
             ),
         ),
     ),
-    PlantedBug(
+    engine_bug(
         "pre-vote-counted-as-vote",
         ("S2",),
         "The late grant of a pre-vote, which names the term that was asked about, counts as a "
@@ -92,7 +61,7 @@ CONSENSUS = (
             ),
         ),
     ),
-    PlantedBug(
+    engine_bug(
         "vote-given-twice",
         ("S2",),
         "A node that voted in a term, for itself or another, votes again for whoever else asks "
@@ -113,7 +82,7 @@ CONSENSUS = (
             ),
         ),
     ),
-    PlantedBug(
+    engine_bug(
         "vote-of-an-older-term-counted",
         ("S2", "S9"),
         "A vote that was given in an older term and was long on its way counts in the candidate's"
@@ -126,7 +95,7 @@ CONSENSUS = (
             ),
         ),
     ),
-    PlantedBug(
+    engine_bug(
         "vote-answered-before-durable",
         ("S3",),
         "A vote leaves before it is on stable storage: after a power failure the node votes for "
@@ -139,7 +108,7 @@ CONSENSUS = (
             ),
         ),
     ),
-    PlantedBug(
+    engine_bug(
         "append-answered-before-the-term-is-durable",
         ("S3",),
         "The answer to a leader leaves before its term is on stable storage: after a power failure "
@@ -153,7 +122,7 @@ CONSENSUS = (
             ),
         ),
     ),
-    PlantedBug(
+    engine_bug(
         "vote-forgotten-at-restart",
         ("S3",),
         "Recovery takes the term and not the vote from the hard state: a node that is restarted "
@@ -166,7 +135,7 @@ CONSENSUS = (
             ),
         ),
     ),
-    PlantedBug(
+    engine_bug(
         "term-falls-at-recovery",
         ("own",),
         "Recovery passes over hard states without a vote: a node that took over a term from a "
@@ -180,7 +149,7 @@ CONSENSUS = (
             ),
         ),
     ),
-    PlantedBug(
+    engine_bug(
         "longer-log-wins",
         ("S4",),
         "Votes compare the last index alone: a candidate whose longer tail is of an older term "
@@ -195,7 +164,7 @@ CONSENSUS = (
             ),
         ),
     ),
-    PlantedBug(
+    engine_bug(
         "equal-last-term-wins",
         ("S4",),
         "Votes compare the last term alone: a candidate that lacks the newest committed entries "
@@ -210,7 +179,7 @@ CONSENSUS = (
             ),
         ),
     ),
-    PlantedBug(
+    engine_bug(
         "request-without-room-answered",
         ("S36",),
         "A follower without space drops the entries of a request and answers it: the leader sends what "
@@ -225,7 +194,7 @@ CONSENSUS = (
         arguments=("--liveness",),
         rare=True,
     ),
-    PlantedBug(
+    engine_bug(
         "conflicting-entries-kept",
         ("S5",),
         "A follower takes any entry at a batch's last index for that batch: it keeps what "
@@ -240,7 +209,7 @@ CONSENSUS = (
             ),
         ),
     ),
-    PlantedBug(
+    engine_bug(
         "completion-of-an-overwritten-entry-counted",
         ("S6",),
         "The completed write of an entry that was overwritten meanwhile counts for the entry that"
@@ -255,7 +224,7 @@ CONSENSUS = (
         ),
         rare=True,
     ),
-    PlantedBug(
+    engine_bug(
         "leader-counts-what-it-has-not-written",
         ("S7",),
         "The leader counts its whole log in the majority, written or not: an entry that only one "
@@ -269,7 +238,7 @@ CONSENSUS = (
             ),
         ),
     ),
-    PlantedBug(
+    engine_bug(
         "commit-index-above-what-was-verified",
         ("S8",),
         "A follower believes the leader's commit index up to the end of its own log: it serves a "
@@ -284,7 +253,7 @@ CONSENSUS = (
         ),
         rare=True,
     ),
-    PlantedBug(
+    engine_bug(
         "answer-of-an-older-term-counted",
         ("S9",),
         "A leader counts what a follower acknowledged in an older term of the same leader, though"
@@ -304,7 +273,7 @@ CONSENSUS = (
         ),
         rare=True,
     ),
-    PlantedBug(
+    engine_bug(
         "logs-matched-by-position",
         ("S10",),
         "The consistency check asks whether there is an entry before the new ones and not of "
@@ -319,7 +288,7 @@ CONSENSUS = (
             ),
         ),
     ),
-    PlantedBug(
+    engine_bug(
         "verified-position-survives-the-term",
         ("S8", "S10"),
         "What was compared with one leader's log is taken for compared with the next one's: a "
@@ -332,7 +301,7 @@ CONSENSUS = (
             ),
         ),
     ),
-    PlantedBug(
+    engine_bug(
         "replaced-entries-acknowledged",
         ("S11", "S54"),
         "A leader that was paused or cut off and finds its tail replaced forgets to tell the "
@@ -346,7 +315,7 @@ CONSENSUS = (
             ),
         ),
     ),
-    PlantedBug(
+    engine_bug(
         "stale-leader-obeyed",
         ("S54",),
         "A follower measures a leader by the term of its own last entry and not by its own term: "
@@ -363,7 +332,7 @@ CONSENSUS = (
 )
 
 PROGRESS = (
-    PlantedBug(
+    engine_bug(
         "no-stickiness",
         ("S19", "S20"),
         "Who hears its leader helps to replace it all the same: with the link between two nodes "
@@ -379,7 +348,7 @@ PROGRESS = (
         LIVENESS,
         rare=True,
     ),
-    PlantedBug(
+    engine_bug(
         "no-pre-vote",
         ("S20", "S21"),
         "A node raises its term at each time-out without asking first: one that sends and does "
@@ -390,7 +359,7 @@ PROGRESS = (
         ),
         LIVENESS,
     ),
-    PlantedBug(
+    engine_bug(
         "refused-pre-vote-teaches-nothing",
         ("S22",),
         "The term in a refused pre-vote is not believed: of two nodes that are left, one has the "
@@ -405,7 +374,7 @@ PROGRESS = (
         ),
         LIVENESS,
     ),
-    PlantedBug(
+    engine_bug(
         "heartbeat-asks-about-the-beginning",
         ("S24",),
         "A heartbeat asks about the first index, where every log agrees, instead of the place "
@@ -422,7 +391,7 @@ PROGRESS = (
         ),
         LIVENESS,
     ),
-    PlantedBug(
+    engine_bug(
         "laggard-never-told-where-the-log-begins",
         ("S25",),
         "A leader whose log was trimmed sends heartbeats only to a member that lacks what went: it "
@@ -436,7 +405,7 @@ PROGRESS = (
         ),
         LIVENESS,
     ),
-    PlantedBug(
+    engine_bug(
         "log-start-acknowledged-before-it-is-durable",
         ("own",),
         "A follower counts the beginning that it was told as durable at once: a leader commits by "
@@ -449,7 +418,7 @@ PROGRESS = (
             ),
         ),
     ),
-    PlantedBug(
+    engine_bug(
         "log-start-without-producers",
         ("S47",),
         "A follower that is told where the log begins forgets who appended what is gone: when it "
@@ -462,7 +431,7 @@ PROGRESS = (
             ),
         ),
     ),
-    PlantedBug(
+    engine_bug(
         "log-start-with-a-part-of-the-producers",
         ("S47", "S95"),
         "Of a table of producers that comes in several messages, a follower keeps what the last "
@@ -476,7 +445,7 @@ PROGRESS = (
         ),
         unit_test="S95_ALogStartBringsEveryFenceInParts",
     ),
-    PlantedBug(
+    engine_bug(
         "vote-of-a-forgetful-node-counts",
         ("S82",),
         "A node that lost power under a weak fsync policy votes as if it remembered all that it "
@@ -489,7 +458,7 @@ PROGRESS = (
             ),
         ),
     ),
-    PlantedBug(
+    engine_bug(
         "power-failure-not-noticed",
         ("S82",),
         "A start does not compare the boot of the machine with that of the last run: a log that "
@@ -502,7 +471,7 @@ PROGRESS = (
             ),
         ),
     ),
-    PlantedBug(
+    engine_bug(
         "inflight-window-never-given-back",
         ("S25", "own"),
         "What a follower acknowledged stays in its window: after as many requests as the window "
@@ -518,7 +487,7 @@ PROGRESS = (
         ),
         LIVENESS,
     ),
-    PlantedBug(
+    engine_bug(
         "no-space-for-ever",
         ("S36",),
         "A full disk is never asked again: when space is back the node goes on refusing, or, as a"
@@ -528,14 +497,14 @@ PROGRESS = (
         ),
         LIVENESS,
     ),
-    PlantedBug(
+    engine_bug(
         "trim-waits-for-a-sync-that-never-comes",
         ("S36",),
         "Under the fsync policy never, a full node keeps the segments that a trim has emptied.",
         (Edit("engine/storage/group_commit.cc", "  if (needs_sync_for_space()) sync_written();\n", ""),),
         rare=True,
     ),
-    PlantedBug(
+    engine_bug(
         "full-node-never-leads",
         ("S36",),
         "Nobody campaigns whose disk is full: if all are, there is no leader, and no trim.",
@@ -550,7 +519,7 @@ PROGRESS = (
 )
 
 STORAGE = (
-    PlantedBug(
+    engine_bug(
         "torn-tail-taken-for-damage",
         ("S26", "S32"),
         "A chunk header that is right counts as proof that its chunk was durable: after a power "
@@ -564,7 +533,7 @@ STORAGE = (
             ),
         ),
     ),
-    PlantedBug(
+    engine_bug(
         "zeros-end-the-log",
         ("S27",),
         "The scan of a segment ends at the first block that is no chunk: zeroed or rotten sectors"
@@ -579,7 +548,7 @@ STORAGE = (
         ),
         rare=True,
     ),
-    PlantedBug(
+    engine_bug(
         "payload-checksum-not-verified",
         ("S28",),
         "The checksum of a batch's payload is not compared: rot in the bytes of an entry passes "
@@ -593,7 +562,7 @@ STORAGE = (
             ),
         ),
     ),
-    PlantedBug(
+    engine_bug(
         "marks-behind-a-hole-not-heard",
         ("S28", "S29"),
         "Durable marks count only in the chunks before the first bad one: rot in the middle of "
@@ -608,7 +577,7 @@ STORAGE = (
         ),
         rare=True,
     ),
-    PlantedBug(
+    engine_bug(
         "no-mark-when-idle",
         ("S29",),
         "An idle node writes no mark behind its last chunk: rot in that one passes for a torn "
@@ -621,7 +590,7 @@ STORAGE = (
             ),
         ),
     ),
-    PlantedBug(
+    engine_bug(
         "segment-recycled-with-the-newest-vote",
         ("S30",),
         "Only batches keep a segment: one that holds nothing else but a group's newest vote, trim"
@@ -640,7 +609,7 @@ STORAGE = (
             ),
         ),
     ),
-    PlantedBug(
+    engine_bug(
         "entries-written-without-sync",
         ("S31",),
         "Only chunks with a vote are written durably, the others count when the write completes: "
@@ -656,7 +625,7 @@ STORAGE = (
             ),
         ),
     ),
-    PlantedBug(
+    engine_bug(
         "recovered-tail-not-synced",
         ("S31", "own"),
         "What recovery read above the durable mark is taken for durable: the write that a killed "
@@ -671,7 +640,7 @@ STORAGE = (
             ),
         ),
     ),
-    PlantedBug(
+    engine_bug(
         "newest-segment-alone-decides",
         ("S32",),
         "Recovery looks for the stream in the newest segment that holds chunks and in no other: "
@@ -688,7 +657,7 @@ STORAGE = (
         ),
         rare=True,
     ),
-    PlantedBug(
+    engine_bug(
         "segment-used-before-the-directory-is-synced",
         ("S33",),
         "A new segment takes chunks before its name is on stable storage: a power failure takes "
@@ -701,7 +670,7 @@ STORAGE = (
             ),
         ),
     ),
-    PlantedBug(
+    engine_bug(
         "segment-header-not-synced",
         ("S34",),
         "The directory is synced where the header of a new segment should be: after a power "
@@ -714,7 +683,7 @@ STORAGE = (
             ),
         ),
     ),
-    PlantedBug(
+    engine_bug(
         "write-error-taken-for-success",
         ("S35",),
         "Only a write of nothing is an error: -EIO becomes a huge count, the chunk counts as "
@@ -727,7 +696,7 @@ STORAGE = (
             ),
         ),
     ),
-    PlantedBug(
+    engine_bug(
         "short-write-taken-as-whole",
         ("S37",),
         "A write of at least a block counts as the whole: the rest of the chunk never reaches the"
@@ -741,7 +710,7 @@ STORAGE = (
             ),
         ),
     ),
-    PlantedBug(
+    engine_bug(
         "rest-of-a-short-write-not-durable",
         ("S37",),
         "What a short write left over is written without durability: the chunk is acknowledged, "
@@ -755,7 +724,7 @@ STORAGE = (
             ),
         ),
     ),
-    PlantedBug(
+    engine_bug(
         "chunk-acknowledged-before-the-one-in-front",
         ("S38",),
         "A chunk whose write completed counts, and with it all before it, though one of those is "
@@ -769,7 +738,7 @@ STORAGE = (
             ),
         ),
     ),
-    PlantedBug(
+    engine_bug(
         "read-window-older-than-the-chunk",
         ("own",),
         "What was read of a file before a chunk was written there passes for that chunk: the "
@@ -783,7 +752,7 @@ STORAGE = (
             ),
         ),
     ),
-    PlantedBug(
+    engine_bug(
         "read-window-filled-before-it-was-sent",
         ("own",),
         "The next read for a follower goes into the window whose batches were put into the frame "
@@ -796,7 +765,7 @@ STORAGE = (
             ),
         ),
     ),
-    PlantedBug(
+    engine_bug(
         "trim-applied-before-it-is-committed",
         ("own",),
         "A trim takes effect when it is on this node's disk: entries go by a request that may "
@@ -813,7 +782,7 @@ STORAGE = (
 )
 
 CLIENTS = (
-    PlantedBug(
+    engine_bug(
         "followers-learn-no-producers",
         ("S47",),
         "Only a leader notes whose entries enter the log: a retry that reaches the next leader "
@@ -828,7 +797,7 @@ CLIENTS = (
             ),
         ),
     ),
-    PlantedBug(
+    engine_bug(
         "producer-without-a-place-forgotten",
         ("S72",),
         "A producer without epochs that others pushed out of the table is forgotten: the retry of "
@@ -841,7 +810,7 @@ CLIENTS = (
             ),
         ),
     ),
-    PlantedBug(
+    engine_bug(
         "ends-of-producers-left-out-of-snapshots",
         ("S72",),
         "A trim writes down only the producers that have a place in the table: after a restart the "
@@ -855,7 +824,7 @@ CLIENTS = (
         ),
         unit_test="S72_ASnapshotHasTheEndsOfThoseWithoutAPlace",
     ),
-    PlantedBug(
+    engine_bug(
         "producers-not-truncated-with-the-log",
         ("S47", "own"),
         "What is truncated from the log stays in the table of its producers: the retry of an "
@@ -864,7 +833,7 @@ CLIENTS = (
             Edit("engine/group/groups.cc", "  group.producers.truncate_from(from);\n", ""),
         ),
     ),
-    PlantedBug(
+    engine_bug(
         "unnumbered-entries-sent-again",
         ("S47", "S48"),
         "After a lost connection the client sends entries without a producer again, which nobody "
@@ -877,14 +846,14 @@ CLIENTS = (
             ),
         ),
     ),
-    PlantedBug(
+    engine_bug(
         "stuck-send-is-no-silence",
         ("S42",),
         "A client waits for ever behind a send to a dead node, if no answer is due any more.",
         (Edit("engine/client/connection.cc", "asked_ || (send_.pending() &&", "asked_ || (false &&"),),
         unit_test="S42_ARequestForThisNodeGetsANewConnection",
     ),
-    PlantedBug(
+    engine_bug(
         "unknown-reported-as-refused",
         ("S48",),
         "An entry whose first transmission was never answered, and that finds no leader again "
@@ -897,7 +866,7 @@ CLIENTS = (
             ),
         ),
     ),
-    PlantedBug(
+    engine_bug(
         "lost-leadership-taken-for-a-refusal",
         ("S48", "S49"),
         "The answer of a leader that was deposed counts as certain: the client reports as refused"
@@ -911,7 +880,7 @@ CLIENTS = (
             ),
         ),
     ),
-    PlantedBug(
+    engine_bug(
         "late-refusal-taken-for-success",
         ("S48", "S54"),
         "The late answer of a node that stood still settles what it is about, whatever it says: a"
@@ -924,7 +893,7 @@ CLIENTS = (
             ),
         ),
     ),
-    PlantedBug(
+    engine_bug(
         "acknowledged-before-it-is-committed",
         ("S49",),
         "A leader answers when an entry is on its own disk: cut off from the others it "
@@ -944,7 +913,7 @@ CLIENTS = (
             ),
         ),
     ),
-    PlantedBug(
+    engine_bug(
         "retry-acknowledged-before-it-is-committed",
         ("S47", "S49"),
         "A retry of what is in the leader's log is answered at once, committed or not: the next "
@@ -957,7 +926,7 @@ CLIENTS = (
             ),
         ),
     ),
-    PlantedBug(
+    engine_bug(
         "uncommitted-entries-readable",
         ("S50",),
         "Reads, parked ones too, go up to what is on the node's own disk: a reader sees entries "
@@ -980,7 +949,7 @@ CLIENTS = (
             ),
         ),
     ),
-    PlantedBug(
+    engine_bug(
         "reads-go-back",
         ("S50",),
         "The client takes the answer of any node that does not contradict itself: a read that "
@@ -996,7 +965,7 @@ CLIENTS = (
 )
 
 RESOURCES = (
-    PlantedBug(
+    engine_bug(
         "uncommitted-tail-without-bound",
         ("S52",),
         "The exception for a single oversize batch is upside down: a leader that is cut off from "
@@ -1009,7 +978,7 @@ RESOURCES = (
             ),
         ),
     ),
-    PlantedBug(
+    engine_bug(
         "local-batch-behind-a-refused-one-begins-anew",
         ("S47",),
         "A batch of a client in the process that was handed over behind a refused one of the same "
@@ -1022,7 +991,7 @@ RESOURCES = (
             ),
         ),
     ),
-    PlantedBug(
+    engine_bug(
         "local-unknown-reported-as-refused",
         ("S48", "S54"),
         "What a deposed leader had taken from a client in its process is called refused, though it "
@@ -1038,7 +1007,7 @@ RESOURCES = (
             ),
         ),
     ),
-    PlantedBug(
+    engine_bug(
         "sockets-never-closed",
         ("own",),
         "A connection that ended is shut down and its descriptor kept: each reconnect costs one, "
@@ -1051,7 +1020,7 @@ RESOURCES = (
             ),
         ),
     ),
-    PlantedBug(
+    engine_bug(
         "retired-files-never-closed",
         ("own",),
         "The descriptor of a segment that was retired is dropped and not closed: each trimmed "
@@ -1068,7 +1037,7 @@ RESOURCES = (
 )
 
 WRITERS = (
-    PlantedBug(
+    engine_bug(
         "older-epoch-still-lands",
         ("S95",),
         "The node does not compare a producer's epoch with the newest one: a writer that was replaced "
@@ -1081,7 +1050,7 @@ WRITERS = (
             ),
         ),
     ),
-    PlantedBug(
+    engine_bug(
         "same-epoch-begins-twice",
         ("S113",),
         "The epoch that a producer has may begin once more: of two writers that chose the same number "
@@ -1094,7 +1063,7 @@ WRITERS = (
             ),
         ),
     ),
-    PlantedBug(
+    engine_bug(
         "truncation-leaves-the-rest-of-a-range",
         ("S96",),
         "Batches that follow each other are remembered as one range, and a truncation into it takes "
@@ -1108,7 +1077,7 @@ WRITERS = (
         ),
         rare=True,
     ),
-    PlantedBug(
+    engine_bug(
         "conditions-looked-at-in-the-committed-log-only",
         ("S93",),
         "A condition is compared with the committed end: of two writers that append at the same time "
@@ -1121,7 +1090,7 @@ WRITERS = (
             ),
         ),
     ),
-    PlantedBug(
+    engine_bug(
         "noop-counted-as-data",
         ("S94",),
         "The entries that the cluster appends for itself count as data: a writer is told of an end "
@@ -1135,7 +1104,7 @@ WRITERS = (
             ),
         ),
     ),
-    PlantedBug(
+    engine_bug(
         "end-of-the-log-told-from-memory",
         ("S11", "S97"),
         "A leader answers where the log ends without asking anybody: one that was replaced names an "
@@ -1153,7 +1122,7 @@ WRITERS = (
 )
 
 READS = (
-    PlantedBug(
+    engine_bug(
         "read-index-without-a-round",
         ("S11",),
         "A leader tells the read index without asking a majority whether it leads still: one that "
@@ -1167,7 +1136,7 @@ READS = (
         ),
         rare=True,
     ),
-    PlantedBug(
+    engine_bug(
         "read-round-answers-later-questions",
         ("S11",),
         "A round of confirmations answers a question that came after it began, with the commit "
@@ -1180,7 +1149,7 @@ READS = (
             ),
         ),
     ),
-    PlantedBug(
+    engine_bug(
         "read-index-before-the-first-commit",
         ("S11",),
         "A new leader tells the read index before an entry of its own term is committed: its "
@@ -1193,7 +1162,7 @@ READS = (
             ),
         ),
     ),
-    PlantedBug(
+    engine_bug(
         "read-index-not-waited-for",
         ("S11",),
         "A follower that was told the read index answers at once, with what it knows itself to be "
@@ -1209,7 +1178,7 @@ READS = (
 )
 
 TRANSFERS = (
-    PlantedBug(
+    engine_bug(
         "late-transfer-obeyed",
         ("own",),
         "A node campaigns whenever somebody asks it to, also for a leader of an older term: a request "
@@ -1230,7 +1199,7 @@ TRANSFERS = (
             ),
         ),
     ),
-    PlantedBug(
+    engine_bug(
         "successor-campaigns-without-a-poll",
         ("S19",),
         "A successor ends the leader's term before it knows whether anybody would vote for it: one that reaches "
@@ -1245,7 +1214,7 @@ TRANSFERS = (
         ("--liveness",),
         rare=True,
     ),
-    PlantedBug(
+    engine_bug(
         "successor-asked-before-it-holds-the-log",
         ("own",),
         "A leader asks its successor to campaign at once: it lacks entries, loses the election, and "
@@ -1258,7 +1227,7 @@ TRANSFERS = (
             ),
         ),
     ),
-    PlantedBug(
+    engine_bug(
         "appends-taken-while-the-leadership-moves",
         ("own",),
         "A leader takes entries while its successor campaigns: the successor lacks them, and clients "
@@ -1279,7 +1248,7 @@ TRANSFERS = (
 )
 
 MEMBERS = (
-    PlantedBug(
+    engine_bug(
         "number-of-a-lost-node-used-again",
         ("S92",),
         "A node that takes the place of a lost one gets its number: the others know that number with "
@@ -1294,7 +1263,7 @@ MEMBERS = (
             ),
         ),
     ),
-    PlantedBug(
+    engine_bug(
         "members-forgotten-at-a-trim",
         ("S120",),
         "What a log's start remembers has no members: a node that restarts, or gets the log from there, "
@@ -1307,7 +1276,7 @@ MEMBERS = (
             ),
         ),
     ),
-    PlantedBug(
+    engine_bug(
         "joint-change-decided-by-the-new-voters-alone",
         ("S16",),
         "While voters change, a majority of the new ones elects and commits: those that go may have "
@@ -1325,14 +1294,14 @@ MEMBERS = (
 )
 
 SUCCESSION = (
-    PlantedBug(
+    engine_bug(
         "end-of-any-node-ends-the-leader",
         ("own",),
         "Followers hurry when another follower's process ends: they forget a leader that works.",
         (Edit("engine/raft/succession.cc", "leader_ != node || ", "node == kNoNode || "),),
         unit_test="AReportOfAnotherNodeChangesNothing",
     ),
-    PlantedBug(
+    engine_bug(
         "hurry-without-pre-votes",
         ("S15", "S21"),
         "A follower that hurries takes a new term at once: one wrong report deposes a leader that "
@@ -1347,42 +1316,42 @@ SUCCESSION = (
         ),
         unit_test="S15_AWrongReportOnAMinorityDisturbsNobody",
     ),
-    PlantedBug(
+    engine_bug(
         "full-claimant-never-leads",
         ("own",),
         "All disks are full, and a leader without a listener keeps the group: no client can delete anything.",
         (Edit("engine/shard/cluster/leadership.cc", "return raft.room_of_majority()", "return false && raft.room_of_majority()"),),
         unit_test="AFullClaimantLeadsIfNoNodeHasRoom",
     ),
-    PlantedBug(
+    engine_bug(
         "full-claimant-gives-the-group-back",
         ("S36",),
         "A majority is full, and the leader hands over to a node with room and without a listener.",
         (Edit("engine/raft/leader.cc", "if (own_clients_ && room_of_majority() != Room::kYes) return;", ""),),
         unit_test="S36_AFullLeaderStaysWithItsOwnClientsUntilAMajorityHasRoom",
     ),
-    PlantedBug(
+    engine_bug(
         "hurry-outlasts-a-word-of-the-leader",
         ("own",),
         "A follower still hurries when it hears its leader again: it campaigns between two heartbeats.",
         (Edit("engine/raft/follower.cc", "    hurry_ticks_ = 0;\n", ""),),
         unit_test="AWordFromTheLeaderEndsTheHurry",
     ),
-    PlantedBug(
+    engine_bug(
         "hurry-without-growing-pauses",
         ("own",),
         "Without a majority, each group asks for pre-votes several times in each heartbeat.",
         (Edit("engine/raft/succession.cc", " + passed / 2;", " + passed * 0;"),),
         unit_test="WithoutAMajorityThePausesGrowToTheNormalOnes",
     ),
-    PlantedBug(
+    engine_bug(
         "way-made-again-and-again",
         ("S23",),
         "A node makes way for each pre-vote that it grants: one that cannot win keeps it from winning.",
         (Edit("engine/raft/succession.cc", " || std::exchange(made_way_, true)", ""),),
         unit_test="S23_ANodeThatCannotWinDelaysAnotherOnlyOnce",
     ),
-    PlantedBug(
+    engine_bug(
         "both-of-two-make-way",
         ("S23",),
         "On a slow link, two nodes grant each other's pre-votes and both give up their own.",
@@ -1393,28 +1362,28 @@ SUCCESSION = (
 )
 
 COMMIT_NEWS = (
-    PlantedBug(
+    engine_bug(
         "commit-index-waits-for-entries-that-do-not-come",
         ("own",),
         "When the load of a group ends, its followers hear of the last commit only with a heartbeat.",
         (Edit("engine/raft/leader.cc", " && pause_ticks_ <= last_pause_ticks_ + 1;", ";"),),
         unit_test="LeavesWhenTheExpectedEntriesDoNotCome",
     ),
-    PlantedBug(
+    engine_bug(
         "slower-replica-waits-for-a-tick",
         ("own",),
         "The follower that answers after the commit hears of it with the next tick: its machine's clients wait.",
         (Edit("engine/raft/leader.cc", "      if (followers_apply_ && !own_stream_) tell_commit_index(peer->progress);\n", ""),),
         unit_test="LeavesAtOnceForEachIdleFollowerWithAStateMachine",
     ),
-    PlantedBug(
+    engine_bug(
         "end-of-a-stream-is-not-told",
         ("own",),
         "The followers hear of the last commit of the leader's own stream only with a heartbeat.",
         (Edit("engine/raft/leader.cc", "if (tells_commit) tell", "if (tells_commit && !own_stream_) tell"),),
         unit_test="TheLeadersOwnStreamCarriesItUntilATick",
     ),
-    PlantedBug(
+    engine_bug(
         "read-index-without-the-commit-index",
         ("own",),
         "A follower gets a read index that it does not know as committed: its readers wait for a heartbeat.",
@@ -1424,7 +1393,7 @@ COMMIT_NEWS = (
 )
 
 REST = (
-    PlantedBug(
+    engine_bug(
         "entries-for-a-learner-end-no-rest",
         ("own",),
         "A leader stays at rest when entries leave for a learner: if they are lost, nobody notices.",
@@ -1437,7 +1406,7 @@ REST = (
         ),
         unit_test="EntriesThatAreLostGoAgain",
     ),
-    PlantedBug(
+    engine_bug(
         "group-that-sends-from-rest-gets-no-ticks",
         ("own",),
         "Entries for a learner end the rest of a group, and the shard does not hear of it.",
@@ -1450,7 +1419,7 @@ REST = (
         ),
         unit_test="AGroupWithoutTicksIsWokenWhenItsEntriesLeave",
     ),
-    PlantedBug(
+    engine_bug(
         "file-of-a-stub-used-before-the-exchange-is-durable",
         ("own",),
         "The file that a stub replaced gets a new epoch, and has its old name again after a power failure.",
@@ -1463,7 +1432,7 @@ REST = (
         ),
         unit_test="TheReplacedFileBecomesASpare",
     ),
-    PlantedBug(
+    engine_bug(
         "deposed-leader-wakes-nobody",
         ("own",),
         "A group loses its leader on a living link, and its followers go on resting.",
@@ -1476,14 +1445,14 @@ REST = (
         ),
         unit_test="ALeaderThatIsDeposedAtRestTellsWhoRests",
     ),
-    PlantedBug(
+    engine_bug(
         "rest-before-each-acknowledgement",
         ("own",),
         "The heartbeat of a link stands for a group whose last entry that follower has not acknowledged.",
         (Edit("engine/raft/rest.cc", "    if (!has_everything) return false;\n", ""),),
         unit_test="NoEarlyRestBeforeEachFollowerHasAcknowledged",
     ),
-    PlantedBug(
+    engine_bug(
         "heartbeat-of-a-link-confirms-a-read",
         ("own",),
         "A leader at rest answers a linearizable read without asking a majority.",
@@ -1491,7 +1460,7 @@ REST = (
               "  if (!rest_.resting() && !is_majority(confirmed)) return;\n"),),
         unit_test="AReadIndexThatNobodyConfirmsEndsTheRest",
     ),
-    PlantedBug(
+    engine_bug(
         "ticks-skipped-during-a-silence",
         ("own",),
         "A follower skips ticks although its leader is silent, so its time-out takes many times as long.",
@@ -1504,7 +1473,7 @@ REST = (
         ),
         unit_test="TicksAreSkippedOnlyAtTheStartOfASilence",
     ),
-    PlantedBug(
+    engine_bug(
         "group-that-skips-ticks-gets-no-more",
         ("own",),
         "A group that may skip ticks does not return into the timer wheel.",
@@ -1516,7 +1485,7 @@ REST = (
             ),
         ),
     ),
-    PlantedBug(
+    engine_bug(
         "early-rest-before-the-commit",
         ("own",),
         "A leader rests when its followers have everything, although its own disk lags: the group is "
@@ -1529,7 +1498,7 @@ REST = (
             ),
         ),
     ),
-    PlantedBug(
+    engine_bug(
         "early-rest-without-the-commit",
         ("own",),
         "A follower rests without taking the commit index from the message: its readers wait for ever.",
@@ -1541,7 +1510,7 @@ REST = (
             ),
         ),
     ),
-    PlantedBug(
+    engine_bug(
         "early-rest-again-and-again",
         ("own",),
         "A leader rests early without a new proposal: a follower that refuses never gets a heartbeat.",
@@ -1554,7 +1523,7 @@ REST = (
         ),
         unit_test="AFollowerThatRefusesAnEarlyRestGetsAHeartbeat",
     ),
-    PlantedBug(
+    engine_bug(
         "silence-of-a-node-not-noticed",
         ("S19",),
         "Groups at rest take a dead node's silence for calm: they have no leader for ever.",
@@ -1571,7 +1540,7 @@ REST = (
 
 
 STARTS = (
-    PlantedBug(
+    engine_bug(
         "manifest-not-read",
         ("S78", "S102"),
         "A start believes the files that are there: what an older start left half done counts, and what "
@@ -1584,7 +1553,7 @@ STARTS = (
             ),
         ),
     ),
-    PlantedBug(
+    engine_bug(
         "missing-end-taken-for-the-end",
         ("S78", "S102"),
         "Nobody misses the newest segments: a node whose files were removed comes back with a shorter "
@@ -1603,7 +1572,7 @@ STARTS = (
             ),
         ),
     ),
-    PlantedBug(
+    engine_bug(
         "segments-that-were-written-again-count-on",
         ("S85",),
         "The manifest goes on to name the segments that a start wrote again. They are removed, and the "
@@ -1616,7 +1585,7 @@ STARTS = (
             ),
         ),
     ),
-    PlantedBug(
+    engine_bug(
         "manifest-trusted-over-content",
         ("S28", "S102"),
         "What the manifest says is durable counts alone: a damaged end that only the marks in the chunks "
@@ -1633,7 +1602,7 @@ STARTS = (
 )
 
 RETENTION = (
-    PlantedBug(
+    engine_bug(
         "age-by-the-leaders-own-clock",
         ("S119",),
         "A leader whose clock is years ahead finds every entry too old, and trims the whole log.",
@@ -1645,14 +1614,14 @@ RETENTION = (
             ),
         ),
     ),
-    PlantedBug(
+    engine_bug(
         "a-jump-in-time-expires-producers",
         ("own",),
         "One clock is far ahead while a node is down: idempotent producers are forgotten at once.",
         (Edit("engine/group/producer_table.cc", "std::max(oldest.stamp_ns, jumped_ns_)", "oldest.stamp_ns"),),
         unit_test="wrong_clock_expires_no_producer",
     ),
-    PlantedBug(
+    engine_bug(
         "stamps-by-the-leaders-own-clock",
         ("S119",),
         "A leader whose clock is behind stamps new entries with a time long ago. The next leader finds them "
@@ -1668,7 +1637,7 @@ RETENTION = (
 )
 
 FILES = (
-    PlantedBug(
+    engine_bug(
         "file-closed-before-it-was-synced",
         ("S31", "own"),
         "A segment that is full may be closed when its chunks are written. Nothing is left to sync, and the "
@@ -1686,7 +1655,7 @@ FILES = (
             ),
         ),
     ),
-    PlantedBug(
+    engine_bug(
         "last-writes-not-waited-for",
         ("own",),
         "A start does not wait for the writes of a killed process. One of them lands in a file that is used "
@@ -1703,7 +1672,7 @@ FILES = (
 )
 
 SPACE = (
-    PlantedBug(
+    engine_bug(
         "segment-that-was-cut-keeps-its-name",
         ("S85", "own"),
         "A start takes over before the segments that it found without use are spares. If it is killed then, the "
@@ -1717,7 +1686,7 @@ SPACE = (
         ),
         unit_test="ASegmentThatDoesNotCountLosesItsNameBeforeAnotherOneIsPrepared",
     ),
-    PlantedBug(
+    engine_bug(
         "reserve-used-for-appends",
         ("S36",),
         "Entries of clients take the space that a full disk keeps for votes, trims and restarts: no trim "
@@ -1732,7 +1701,7 @@ SPACE = (
         ),
         rare=True,
     ),
-    PlantedBug(
+    engine_bug(
         "stub-before-the-segments-that-it-cut",
         ("own",),
         "The batch of a newer leader goes with its segment, and an older segment still has what it replaced. "
@@ -1746,7 +1715,7 @@ SPACE = (
         ),
         rare=True,
     ),
-    PlantedBug(
+    engine_bug(
         "moved-batch-cuts-the-log",
         ("own",),
         "A batch that is written again at the end of the stream counts as a new one: the next start drops "
@@ -1762,7 +1731,7 @@ SPACE = (
 )
 
 BOTTLENECKS = (
-    PlantedBug(
+    engine_bug(
         "arriving-frame-not-reported",
         ("S128",),
         "A follower does not say that a large frame is arriving: its leader hears no majority, and "
@@ -1776,7 +1745,7 @@ BOTTLENECKS = (
         ),
         ("--bottlenecks",),
     ),
-    PlantedBug(
+    engine_bug(
         "arriving-frame-not-awaited",
         ("S128",),
         "Followers elect another leader while a large frame of their leader is still arriving.",
@@ -1789,7 +1758,7 @@ BOTTLENECKS = (
         ),
         ("--bottlenecks",),
     ),
-    PlantedBug(
+    engine_bug(
         "commit-behind-a-large-frame-not-awaited",
         ("S128",),
         "A leader whose entry is still on its way takes the disks of its followers for hung, and "
@@ -1803,7 +1772,7 @@ BOTTLENECKS = (
         ),
         ("--bottlenecks",),
     ),
-    PlantedBug(
+    engine_bug(
         "slow-disk-keeps-its-leaderships",
         ("S23",),
         "A node whose disk is far slower than the others goes on leading.",
@@ -1816,7 +1785,7 @@ BOTTLENECKS = (
         ),
         ("--bottlenecks",),
     ),
-    PlantedBug(
+    engine_bug(
         "slow-disk-asks-for-leaderships",
         ("S23",),
         "A node with a slow disk asks for the leaderships that it gave away, and they move to and "
@@ -1833,7 +1802,7 @@ BOTTLENECKS = (
 )
 
 STOPS = (
-    PlantedBug(
+    engine_bug(
         "clients-dismissed-before-their-answers",
         ("own",),
         "A node that stops says that it took no unanswered append, though some wait for their commit: "
@@ -1849,7 +1818,7 @@ STOPS = (
 )
 
 FEATURES = (
-    PlantedBug(
+    engine_bug(
         "one-copy-of-the-identity-raised",
         ("own",),
         "An older program would start with the other copy, and cut the records that it does not know.",
@@ -1861,7 +1830,7 @@ FEATURES = (
             ),
         ),
     ),
-    PlantedBug(
+    engine_bug(
         "features-active-before-all-have-raised",
         ("own",),
         "A member can still go back to a program that cannot follow the others.",
@@ -1873,7 +1842,7 @@ FEATURES = (
             ),
         ),
     ),
-    PlantedBug(
+    engine_bug(
         "groups-forgotten-before-the-upgrade",
         ("own",),
         "The stream gets a record that the program before cannot read.",
@@ -1885,7 +1854,7 @@ FEATURES = (
             ),
         ),
     ),
-    PlantedBug(
+    engine_bug(
         "deletions-told-only-once-a-connection",
         ("own",),
         "A node that missed the commit keeps the group for ever, without a leader.",
@@ -1897,7 +1866,7 @@ FEATURES = (
             ),
         ),
     ),
-    PlantedBug(
+    engine_bug(
         "groups-forgotten-without-their-bits",
         ("own",),
         "A start finds a part of the records of a group, or brings the group back.",
@@ -1914,7 +1883,7 @@ FEATURES = (
 DAMAGE = ("--damage",)
 
 UPKEEP = (
-    PlantedBug(
+    engine_bug(
         "summary-of-chunks-that-are-not-durable",
         ("own",),
         "A summary is written before its chunks are durable. After a power failure it brings a torn tail back.",
@@ -1932,7 +1901,7 @@ UPKEEP = (
         ),
         rare=True,
     ),
-    PlantedBug(
+    engine_bug(
         "summary-keeps-the-first-vote",
         ("own",),
         "A summary has the first hard state of its segment, not the newest: a start forgets a term or a vote.",
@@ -1945,7 +1914,7 @@ UPKEEP = (
         ),
         DAMAGE,
     ),
-    PlantedBug(
+    engine_bug(
         "summary-without-trims",
         ("own",),
         "A summary lacks the trims of its segment: a start finds a log without its beginning.",
@@ -1958,7 +1927,7 @@ UPKEEP = (
         ),
         DAMAGE,
     ),
-    PlantedBug(
+    engine_bug(
         "run-survives-a-trim",
         ("own",),
         "A summary is taken for what lives: a start does not look into a run in which the log begins.",
@@ -1971,7 +1940,7 @@ UPKEEP = (
         ),
         DAMAGE,
     ),
-    PlantedBug(
+    engine_bug(
         "run-folded-after-its-batches-moved",
         ("own",),
         "A run is folded though some of its batches lie elsewhere now: the counts of live records go wrong.",
@@ -1984,7 +1953,7 @@ UPKEEP = (
         ),
         DAMAGE,
     ),
-    PlantedBug(
+    engine_bug(
         "folded-producers-forgotten",
         ("own",),
         "A start leaves folded batches out of the producers' table: a retry lands twice, or is refused.",
@@ -1997,7 +1966,7 @@ UPKEEP = (
         ),
         DAMAGE,
     ),
-    PlantedBug(
+    engine_bug(
         "follower-waits-for-a-folded-run",
         ("own",),
         "A leader does not ask for the run that a follower needs: the follower never catches up.",
@@ -2010,7 +1979,7 @@ UPKEEP = (
         ),
         DAMAGE,
     ),
-    PlantedBug(
+    engine_bug(
         "reader-waits-for-a-folded-run",
         ("own",),
         "A read does not ask for its run, and is never answered.",
@@ -2023,7 +1992,7 @@ UPKEEP = (
         ),
         DAMAGE,
     ),
-    PlantedBug(
+    engine_bug(
         "torn-chunk-masked",
         ("own",),
         "A wrong payload above the durable mark passes for rot: the node claims entries that it never had.",
@@ -2036,7 +2005,7 @@ UPKEEP = (
         ),
         unit_test="ATornChunkAboveTheMarkIsNeverMasked",
     ),
-    PlantedBug(
+    engine_bug(
         "damaged-batch-served",
         ("own",),
         "A batch from disk is sent without a look at its checksums.",
@@ -2049,7 +2018,7 @@ UPKEEP = (
         ),
         DAMAGE,
     ),
-    PlantedBug(
+    engine_bug(
         "repair-cuts-the-log",
         ("own",),
         "A repaired batch is appended as a new one: the next start cuts the log behind it.",
@@ -2062,7 +2031,7 @@ UPKEEP = (
         ),
         DAMAGE,
     ),
-    PlantedBug(
+    engine_bug(
         "repair-keeps-the-damaged-place",
         ("own",),
         "The damaged place of a repaired batch stays alive, and its segment for ever.",
@@ -2075,7 +2044,7 @@ UPKEEP = (
         ),
         DAMAGE,
     ),
-    PlantedBug(
+    engine_bug(
         "repair-asks-in-the-same-order",
         ("own",),
         "A batch that cannot be taken yet fills each answer: the gap around it is never repaired.",
@@ -2085,7 +2054,7 @@ UPKEEP = (
         ),
         unit_test="gap_over_a_damaged_batch_is_repaired",
     ),
-    PlantedBug(
+    engine_bug(
         "repair-asks-nobody-else",
         ("own",),
         "A node only reads a damaged batch again: it is never repaired.",
@@ -2098,7 +2067,7 @@ UPKEEP = (
         ),
         DAMAGE,
     ),
-    PlantedBug(
+    engine_bug(
         "scrubber-condemns-nothing",
         ("own",),
         "The scrubber only reports: damage that nobody reads stays.",
@@ -2111,7 +2080,7 @@ UPKEEP = (
         ),
         DAMAGE,
     ),
-    PlantedBug(
+    engine_bug(
         "damaged-summary-stops-the-node",
         ("own",),
         "A damaged summary is not made anew from its segment.",
@@ -2124,7 +2093,7 @@ UPKEEP = (
         ),
         DAMAGE,
     ),
-    PlantedBug(
+    engine_bug(
         "gap-is-never-fetched",
         ("own",),
         "A node waits for a gap to be unfolded, as for any run: its batches stay damaged.",
@@ -2137,7 +2106,7 @@ UPKEEP = (
         ),
         DAMAGE,
     ),
-    PlantedBug(
+    engine_bug(
         "parts-of-a-run-are-not-counted",
         ("own",),
         "The batches that a search finds do not count as alive: their segment is freed under them.",
@@ -2150,7 +2119,7 @@ UPKEEP = (
         ),
         DAMAGE,
     ),
-    PlantedBug(
+    engine_bug(
         "clean-stop-is-not-read",
         ("own",),
         "A start cuts its log, and gives up its vote, for damage in a segment that was never written.",
@@ -2163,7 +2132,7 @@ UPKEEP = (
         ),
         DAMAGE,
     ),
-    PlantedBug(
+    engine_bug(
         "any-clean-stop-counts",
         ("own",),
         "The stop of an earlier process passes for proof that a damaged segment has no vote.",
@@ -2176,7 +2145,7 @@ UPKEEP = (
         ),
         unit_test="OnlyTheRecordOfThisProcessesStopProvesThatASegmentIsBlank",
     ),
-    PlantedBug(
+    engine_bug(
         "cut-files-go-early",
         ("own",),
         "A node deletes what it has set aside when it follows again, and not when it has caught up.",
@@ -2189,7 +2158,7 @@ UPKEEP = (
         ),
         DAMAGE,
     ),
-    PlantedBug(
+    engine_bug(
         "broken-log-is-not-held",
         ("own",),
         "The segments with the batches of a broken log are freed, although no other file has them.",
@@ -2202,7 +2171,7 @@ UPKEEP = (
         ),
         unit_test="TheSegmentsOfABrokenLogAreHeldAndGiveItsBatchesBack",
     ),
-    PlantedBug(
+    engine_bug(
         "leftovers-of-a-higher-term-always-win",
         ("own",),
         "`sluice recover` replaces committed entries by those that a later leader had replaced.",
@@ -2215,7 +2184,7 @@ UPKEEP = (
         ),
         unit_test="TheyDoNotReplaceOlderBatchesThatALaterLeaderHasSentSince",
     ),
-    PlantedBug(
+    engine_bug(
         "full-disk-needs-no-new-term",
         ("own",),
         "On a full disk the cut files go under a leader that this node may have elected.",
@@ -2228,7 +2197,7 @@ UPKEEP = (
         ),
         unit_test="AFullDiskKeepsThemUntilEachGroupHasALeaderOfANewTerm",
     ),
-    PlantedBug(
+    engine_bug(
         "full-disk-needs-no-leader",
         ("own",),
         "On a full disk the cut files go in a new term that has no leader.",
@@ -2241,7 +2210,7 @@ UPKEEP = (
         ),
         unit_test="AFullDiskKeepsThemUntilEachGroupHasALeaderOfANewTerm",
     ),
-    PlantedBug(
+    engine_bug(
         "cut-files-go-after-an-accepted-loss",
         ("own",),
         "A node deletes the only copy of entries that its new leader lacks.",
@@ -2254,7 +2223,7 @@ UPKEEP = (
         ),
         unit_test="TheyGoWithTheMarkUnlessALossWasAccepted",
     ),
-    PlantedBug(
+    engine_bug(
         "accepted-loss-is-forgotten",
         ("own",),
         "A restart without --accept-data-loss deletes the cut files.",
@@ -2267,7 +2236,7 @@ UPKEEP = (
         ),
         unit_test="TheMarkRemembersThatALossWasAccepted",
     ),
-    PlantedBug(
+    engine_bug(
         "interrupted-recover-rejoins",
         ("own",),
         "A node whose logs `sluice recover` has begun to change starts among its old peers.",
@@ -2280,7 +2249,7 @@ UPKEEP = (
         ),
         unit_test="AfterACrashAtAnyMomentASecondRunBringsAllEntriesBack",
     ),
-    PlantedBug(
+    engine_bug(
         "salvage-holds-its-own-copies",
         ("own",),
         "A second run of `sluice salvage` takes what the first has written for leftovers.",
@@ -2293,7 +2262,7 @@ UPKEEP = (
         ),
         unit_test="ASalvageThatIsRepeatedKeepsTheEntriesAfterAHoleAndHasNamedIt",
     ),
-    PlantedBug(
+    engine_bug(
         "resealed-batch-cuts-leftovers",
         ("own",),
         "A batch to which a salvage has given a new checksum drops all entries after it.",
@@ -2306,7 +2275,7 @@ UPKEEP = (
         ),
         unit_test="ABatchWithANewChecksumCutsNoLeftovers",
     ),
-    PlantedBug(
+    engine_bug(
         "own-batch-of-a-higher-term-always-wins",
         ("own",),
         "`sluice recover` keeps an entry that a leader had replaced, and drops the committed log.",
@@ -2319,7 +2288,7 @@ UPKEEP = (
         ),
         unit_test="CommittedEntriesOfAnOlderTermReplaceAStaleOne",
     ),
-    PlantedBug(
+    engine_bug(
         "start-moves-the-end-of-a-cut-log",
         ("own",),
         "A stale batch that a start has moved passes for one that a leader has sent after the cut.",
@@ -2332,7 +2301,7 @@ UPKEEP = (
         ),
         unit_test="CommittedEntriesOfAnOlderTermReplaceAStaleOne",
     ),
-    PlantedBug(
+    engine_bug(
         "recover-writes-the-terms-first",
         ("own",),
         "A second run of `sluice recover` takes the term of the first for a leader's.",
@@ -2345,7 +2314,7 @@ UPKEEP = (
         ),
         unit_test="ASecondRunDoesNotTakeTheTermOfTheFirstForALeaders",
     ),
-    PlantedBug(
+    engine_bug(
         "recover-ignores-the-free-space",
         ("own",),
         "`sluice recover` fills the disk, and then the node can neither start nor rejoin.",
@@ -2358,7 +2327,7 @@ UPKEEP = (
         ),
         unit_test="WithoutSpaceForTheCopyTheNodeCanStillRejoin",
     ),
-    PlantedBug(
+    engine_bug(
         "mark-goes-before-the-members",
         ("own",),
         "After a crash in `sluice recover`, the node votes among its old peers with a changed log.",
@@ -2371,7 +2340,7 @@ UPKEEP = (
         ),
         unit_test="TheNewMembersAreStoredBeforeAShardCanRemoveItsMark",
     ),
-    PlantedBug(
+    engine_bug(
         "cut-forgets-a-last-chunk",
         ("own",),
         "A cut keeps no copy of a segment whose last chunk has a damaged header: its batches are lost.",
@@ -2384,7 +2353,7 @@ UPKEEP = (
         ),
         unit_test="ItsBatchesAreTakenBackAfterACrashAtAnyMomentOfTheCut",
     ),
-    PlantedBug(
+    engine_bug(
         "last-chunk-is-not-held",
         ("own",),
         "Without room for a copy, the batches of a damaged last chunk are given up.",
@@ -2397,7 +2366,7 @@ UPKEEP = (
         ),
         unit_test="ItsSegmentIsHeldIfThereIsNoRoomForACopy",
     ),
-    PlantedBug(
+    engine_bug(
         "last-chunk-passes-for-old-content",
         ("own",),
         "`sluice recover` drops the last batch of a log if the header of its chunk is damaged.",
@@ -2410,7 +2379,7 @@ UPKEEP = (
         ),
         unit_test="ItsBatchesAreTakenBackAfterACrashAtAnyMomentOfTheCut",
     ),
-    PlantedBug(
+    engine_bug(
         "mark-goes-before-the-configurations",
         ("own",),
         "After a crash in `sluice recover`, the groups start with their old voters and a cut log.",
@@ -2423,7 +2392,7 @@ UPKEEP = (
         ),
         unit_test="TheMarkOfANodeThatGoesAloneStaysUntilItsNewVotersAreCommitted",
     ),
-    PlantedBug(
+    engine_bug(
         "lost-summary-is-damage",
         ("own",),
         "A segment counts as damaged because its summary cannot be read.",
@@ -2436,7 +2405,7 @@ UPKEEP = (
         ),
         unit_test="ASummaryThatIsLostAndCannotBeWrittenIsNoDamage",
     ),
-    PlantedBug(
+    engine_bug(
         "gap-waits-for-a-reader",
         ("own",),
         "A node commits and acknowledges past a gap that the start has found, until somebody reads it.",
@@ -2449,7 +2418,7 @@ UPKEEP = (
         ),
         unit_test="AStartMakesEachGapAHoleThoughNobodyReadsIt",
     ),
-    PlantedBug(
+    engine_bug(
         "salvage-ignores-other-voters",
         ("own",),
         "`sluice salvage` makes a second cluster of a node whose peers have its entries.",
@@ -2462,7 +2431,7 @@ UPKEEP = (
         ),
         unit_test="ASalvageRefusesANodeWithOtherVoters",
     ),
-    PlantedBug(
+    engine_bug(
         "only-voter-starts-with-a-cut-log",
         ("own",),
         "The only voter starts with a cut log: it waits for ever, or gives used indexes to new entries.",
@@ -2475,7 +2444,7 @@ UPKEEP = (
         ),
         unit_test="ItRefusesALogThatWasCut",
     ),
-    PlantedBug(
+    engine_bug(
         "held-segment-is-not-copied",
         ("own",),
         "A node that accepts a loss frees a held segment that has the only copy of entries.",
@@ -2488,7 +2457,7 @@ UPKEEP = (
         ),
         unit_test="TheSegmentsOfABrokenLogAreHeldAndGiveItsBatchesBack",
     ),
-    PlantedBug(
+    engine_bug(
         "cut-node-meets-any-directory",
         ("own",),
         "After a cut, a node without a record of a peer accepts that peer's empty directory.",
@@ -2501,7 +2470,7 @@ UPKEEP = (
         ),
         unit_test="AfterACutOnlyADirectoryThatHasTakenPartIsMet",
     ),
-    PlantedBug(
+    engine_bug(
         "voters-change-before-they-catch-up",
         ("own",),
         "A joint configuration stops all appends until a lagging voter has copied the log.",
@@ -2514,7 +2483,7 @@ UPKEEP = (
         ),
         unit_test="AVoterLeavesOnlyWhenAMajorityOfTheOthersHasCaughtUp",
     ),
-    PlantedBug(
+    engine_bug(
         "cut-forgets-the-peers",
         ("S56",),
         "After a cut, a node does not know the directories of its peers.",
@@ -2527,7 +2496,7 @@ UPKEEP = (
         ),
         unit_test="ACutDoesNotForgetThePeers",
     ),
-    PlantedBug(
+    engine_bug(
         "rejoin-in-an-old-term",
         ("own",),
         "A node that has lost its end goes on in the term that is left: it can follow a deposed leader.",
@@ -2540,7 +2509,7 @@ UPKEEP = (
         ),
         DAMAGE,
     ),
-    PlantedBug(
+    engine_bug(
         "rejoin-with-a-free-vote",
         ("own",),
         "A node that has lost its vote may give it again.",
@@ -2553,7 +2522,7 @@ UPKEEP = (
         ),
         DAMAGE,
     ),
-    PlantedBug(
+    engine_bug(
         "rejoin-votes-at-once",
         ("own",),
         "A node that has lost entries votes before it has them again.",
@@ -2566,7 +2535,7 @@ UPKEEP = (
         ),
         DAMAGE,
     ),
-    PlantedBug(
+    engine_bug(
         "lost-end-forgotten-at-restart",
         ("own",),
         "A node that restarts while it rejoins takes its shortened log for whole.",
@@ -2584,7 +2553,7 @@ UPKEEP = (
 THREADS = ("--threads",)
 
 RESHARDING = (
-    PlantedBug(
+    engine_bug(
         "vote-left-in-the-old-stream",
         ("own",),
         "A change of the threads copies the term without the vote: the node can vote twice.",
@@ -2597,7 +2566,7 @@ RESHARDING = (
         ),
         THREADS,
     ),
-    PlantedBug(
+    engine_bug(
         "moved-batch-cuts-its-copy",
         ("own",),
         "A batch that the cleaner has moved cuts the later ones from the new stream.",
@@ -2610,7 +2579,7 @@ RESHARDING = (
         ),
         THREADS,
     ),
-    PlantedBug(
+    engine_bug(
         "new-streams-named-before-they-are-durable",
         ("own",),
         "The identity names streams whose last chunks were never written: entries are gone.",
@@ -2623,7 +2592,7 @@ RESHARDING = (
         ),
         THREADS,
     ),
-    PlantedBug(
+    engine_bug(
         "unproven-mark-left-in-the-old-stream",
         ("own",),
         "A node that lost power under a weak policy forgets that with its threads.",
@@ -2636,7 +2605,7 @@ RESHARDING = (
         ),
         THREADS,
     ),
-    PlantedBug(
+    engine_bug(
         "log-start-left-in-the-old-stream",
         ("own",),
         "A trimmed log is copied without its beginning, and does not open.",
@@ -2649,7 +2618,7 @@ RESHARDING = (
         ),
         THREADS,
     ),
-    PlantedBug(
+    engine_bug(
         "old-streams-removed-before-the-identity",
         ("own",),
         "A crash between the two steps leaves an identity whose streams are gone.",
@@ -2662,7 +2631,7 @@ RESHARDING = (
         ),
         THREADS,
     ),
-    PlantedBug(
+    engine_bug(
         "lane-replaces-the-other-lanes",
         ("own",),
         "Each shard of a peer closes the connections of its other shards: groups starve.",
@@ -2678,7 +2647,7 @@ RESHARDING = (
 )
 
 DIGESTS = (
-    PlantedBug(
+    engine_bug(
         "dead-span-is-not-released",
         ("own",),
         "The runs of a span that was trimmed stay alive, and their segments for ever.",
@@ -2691,7 +2660,7 @@ DIGESTS = (
         ),
         DAMAGE,
     ),
-    PlantedBug(
+    engine_bug(
         "start-forgets-dead-spans",
         ("own",),
         "A digest is taken for what lives: a start counts its trimmed spans, and nobody releases them.",
@@ -2704,7 +2673,7 @@ DIGESTS = (
         ),
         DAMAGE,
     ),
-    PlantedBug(
+    engine_bug(
         "start-does-not-count-spans",
         ("own",),
         "The segments of a digest look dead after a start, and are retired with their entries.",
@@ -2717,7 +2686,7 @@ DIGESTS = (
         ),
         DAMAGE,
     ),
-    PlantedBug(
+    engine_bug(
         "digest-with-a-segment-that-is-gone",
         ("own",),
         "A start replays a digest although one of its segments has left the stream.",
@@ -2735,7 +2704,7 @@ DIGESTS = (
         ),
         DAMAGE,
     ),
-    PlantedBug(
+    engine_bug(
         "reader-waits-for-a-span",
         ("own",),
         "Nobody unfolds a span: a reader of old entries waits for ever.",
@@ -2748,7 +2717,7 @@ DIGESTS = (
         ),
         DAMAGE,
     ),
-    PlantedBug(
+    engine_bug(
         "cleaner-misses-a-span",
         ("own",),
         "The cleaner looks only at the first segment of a span: a damaged one behind it stays.",
@@ -2761,7 +2730,7 @@ DIGESTS = (
         ),
         DAMAGE,
     ),
-    PlantedBug(
+    engine_bug(
         "damaged-digest-is-not-made-anew",
         ("own",),
         "The entries of a span cannot be read any more when its digest is damaged.",
@@ -2779,54 +2748,54 @@ DIGESTS = (
 FULL_DISKS = ("--full-disks",)
 
 WAYS_OUT = (
-    PlantedBug(
+    engine_bug(
         "wait-for-a-segment-not-counted",
         ("S23",),
         "Only writes count for a slow disk: a leader with slow renames holds up its appends, and keeps the lead.",
         (Edit("engine/storage/group_commit.cc", "    segment_wait_.on_no_segment(io_.now_ns());\n", ""),),
         ("--bottlenecks",),
     ),
-    PlantedBug(
+    engine_bug(
         "full-disk-cleans-only-sparse-segments",
         ("S36",),
         "A full node cleans only segments that are three quarters dead: a trim of half of its data frees nothing.",
         (Edit("segments/full_disk.cc", "padding + segment.file_bytes / 32", "padding + segment.file_bytes / 4 * 3"),),
         FULL_DISKS,
     ),
-    PlantedBug(
+    engine_bug(
         "overwrite-without-space-is-fatal",
         ("S36",),
         "A chunk that finds no space ends the node, as any other error does.",
         (Edit("engine/storage/group_commit.cc", "files_.direct() || !write.durable;", "false;"),),
     ),
-    PlantedBug(
+    engine_bug(
         "refused-write-is-not-repeated",
         ("S36",),
         "A chunk of which not even a block was taken waits for ever, also when there is space again.",
         (Edit("engine/storage/group_commit.cc", "!write->completion.pending()) submit(*write);", "false) submit(*write);"),),
     ),
-    PlantedBug(
+    engine_bug(
         "cleaner-takes-the-room-of-the-next-start",
         ("S36",),
         "The cleaner fills the last segment but one: after two kills the node has no segment to start with.",
         (Edit("segments/full_disk.cc", "+ options_.segment_bytes / 4 +", "+ options_.segment_bytes +"),),
         unit_test="S36_NoMoveTakesTheRoomOfTheNextStart",
     ),
-    PlantedBug(
+    engine_bug(
         "ordinary-entries-take-the-room-of-small-writes",
         ("S36",),
         "A follower that lags fills the segment that offsets and deletions need.",
         (Edit("engine/storage/group_commit.cc", "options.reserve_segments > 3 ? 3 : 2;", "std::min(options.reserve_segments, 2u);"),),
         unit_test="S36_OrdinaryEntriesLeaveRoomForSmallWrites",
     ),
-    PlantedBug(
+    engine_bug(
         "follower-has-no-room-for-entries-in-flight",
         ("S36",),
         "With a reserve of three, a follower stops at an eighth of a segment: a new leader commits nothing, no trim either.",
         (Edit("engine/storage/group_commit.cc", "empty >= kept_at_least(log_.options())", "empty >= 3"),),
         unit_test="S36_EachUseLeavesWhatTheNextOneNeeds",
     ),
-    PlantedBug(
+    engine_bug(
         "follower-fills-the-last-segment",
         ("S36",),
         "With one empty segment, entries of a leader take the room that the cleaner needs to get a second one.",
@@ -2839,7 +2808,7 @@ WAYS_OUT = (
         ),
         unit_test="S36_TheLastEntryOfALeaderLeavesTheNextStartItsSegment",
     ),
-    PlantedBug(
+    engine_bug(
         "follower-has-no-more-room-than-its-leader",
         ("S36",),
         "A follower refuses the last small write that its leader took, and so the trim behind it.",
@@ -2852,28 +2821,28 @@ WAYS_OUT = (
         ),
         unit_test="S36_OrdinaryEntriesLeaveRoomForSmallWrites",
     ),
-    PlantedBug(
+    engine_bug(
         "entries-take-the-room-of-a-pass",
         ("S36",),
         "Entries of a leader push a pass of the cleaner beyond what a start can write again.",
         (Edit("engine/storage/group_commit.cc", "if (cleaning_ && empty <= 2) return false;", ""),),
         unit_test="S36_EntriesLeaveTheRoomOfAPassToTheCleaner",
     ),
-    PlantedBug(
+    engine_bug(
         "entries-take-the-segment-that-renews-the-room",
         ("S36",),
         "Entries of a leader go into the segment that the log began in order to free the one before.",
         (Edit("engine/storage/group_commit.cc", "if (segments::frees_previous_segment(log_)) return false;", ""),),
         unit_test="S36_NorDoTheyTakeTheSegmentThatRenewsThisRoom",
     ),
-    PlantedBug(
+    engine_bug(
         "entries-fill-a-segment-that-a-vote-borrowed",
         ("S36",),
         "Under load the reserve never becomes whole: when the disk fills, the next start has no segment.",
         (Edit("engine/storage/group_commit.cc", "may_refuse_ |= rollover_ns_ != 0 && is_borrowed();", ""),),
         unit_test="S36_EntriesDoNotFillASegmentThatAVoteTookFromTheReserve",
     ),
-    PlantedBug(
+    engine_bug(
         "chunk-without-space-is-repeated-anywhere",
         ("S35",),
         "ENOSPC from the device or from a sync counts as harmless, although data may be lost.",
@@ -2886,14 +2855,14 @@ WAYS_OUT = (
         ),
         unit_test="S35_ElsewhereAChunkThatFindsNoSpaceIsNotWrittenAgain",
     ),
-    PlantedBug(
+    engine_bug(
         "thread-with-room-does-not-clean-for-a-full-one",
         ("S36",),
         "A trim in one thread frees nothing for another thread that is full.",
         (Edit("engine/storage/group_commit.cc", "if (!full()) log_.set_other_is_full(true);", ""),),
         FULL_DISKS,
     ),
-    PlantedBug(
+    engine_bug(
         "thread-cleans-for-another-one-for-ever",
         ("S36",),
         "A thread copies each segment with a few dead records, long after the disk has space again.",
@@ -2906,7 +2875,7 @@ WAYS_OUT = (
         ),
         unit_test="S36_AStreamCleansForAnotherOneAsLongAsThatOneAsks",
     ),
-    PlantedBug(
+    engine_bug(
         "thread-with-room-keeps-dead-segments",
         ("S36",),
         "Dead segments behind a live one stay while another thread is full.",
@@ -2919,35 +2888,35 @@ WAYS_OUT = (
         ),
         unit_test="S36_AndGivesUpEachDeadSegmentAlthoughNoBlockIsFree",
     ),
-    PlantedBug(
+    engine_bug(
         "thread-with-room-gives-no-spare-for-a-stub",
         ("S36",),
         "Without a free block, a thread with a whole reserve frees no segment for a full one.",
         (Edit("segments/file_plan.cc", "reserve_is_whole() && !other_is_full_", "reserve_is_whole()"),),
         unit_test="S36_AndGivesUpEachDeadSegmentAlthoughNoBlockIsFree",
     ),
-    PlantedBug(
+    engine_bug(
         "no-large-move",
         ("S36",),
         "If entries or a start have taken the room for moves, a trim of half of the data frees nothing.",
         (Edit("segments/full_disk.cc", "bytes_when_moved(segment->live_bytes) <= room_for_large_move()", "false"),),
         unit_test="S36_ATrimOfHalfAlsoHelpsIfEntriesHaveTakenTheRoomForMoves",
     ),
-    PlantedBug(
+    engine_bug(
         "large-move-without-a-stub-file",
         ("S36",),
         "The cleaner fills the last segment for one whose stub then finds no block.",
         (Edit("segments/full_disk.cc", "files_->has_stub_file() || segment == &table_.front()", "true"),),
         unit_test="S36_SuchALargeMoveNeedsASegmentThatIsSureToComeBack",
     ),
-    PlantedBug(
+    engine_bug(
         "last-quarter-without-a-stub-file",
         ("S36",),
         "The cleaner goes down to one empty segment for one whose stub then finds no block.",
         (Edit("segments/full_disk.cc", "!has_last_quarter || files_->has_stub_file()", "has_last_quarter || true"),),
         unit_test="S36_SoIsTheLastQuarterOfTheRoomForMoves",
     ),
-    PlantedBug(
+    engine_bug(
         "active-segment-left-without-a-stub-file",
         ("S36",),
         "The log leaves a padded segment whose stub then finds no block.",
@@ -2960,14 +2929,14 @@ WAYS_OUT = (
         ),
         unit_test="S36_TheActiveSegmentIsLeftOnlyWhenItsStubHasBlocks",
     ),
-    PlantedBug(
+    engine_bug(
         "padded-active-segment-is-not-left",
         ("S36",),
         "The padding of small writes is never freed, and they find no room any more.",
         (Edit("segments/full_disk.cc", "gainful && can_move && can_go", "!gainful && can_move && can_go"),),
         unit_test="S36_TheActiveSegmentIsLeftOnlyWhenItsStubHasBlocks",
     ),
-    PlantedBug(
+    engine_bug(
         "pass-counts-on-a-segment-that-is-left",
         ("S36",),
         "A pass moves more than a start can write again.",
@@ -2980,7 +2949,7 @@ WAYS_OUT = (
         ),
         unit_test="S36_NoPassCountsOnTheRestOfASegmentThatIsLeft",
     ),
-    PlantedBug(
+    engine_bug(
         "segment-that-stays-for-a-cut-is-cleaned",
         ("S36",),
         "The cleaner uses up the reserve for a segment that does not come back.",
@@ -2993,7 +2962,7 @@ WAYS_OUT = (
         ),
         unit_test="S36_ASegmentThatMustStayForItsCutIsNotCleaned",
     ),
-    PlantedBug(
+    engine_bug(
         "pass-begins-before-the-last-one-is-free",
         ("S36",),
         "Passes use up the reserve while no segment comes back.",
@@ -3006,7 +2975,7 @@ WAYS_OUT = (
         ),
         unit_test="S36_NoPassBeginsBeforeTheSegmentsOfTheLastOneAreFree",
     ),
-    PlantedBug(
+    engine_bug(
         "start-in-a-pass-costs-a-segment",
         ("S36",),
         "A start writes only a quarter again: each kill during a pass takes an empty segment.",
@@ -3019,7 +2988,7 @@ WAYS_OUT = (
         ),
         unit_test="S36_ItFreesTheSegmentOfAnInterruptedPassIfTheReserveIsNearlyUsedUp",
     ),
-    PlantedBug(
+    engine_bug(
         "start-writes-more-than-a-segment-again",
         ("S36",),
         "A start forgets the padding, and needs a second segment that the full disk lacks.",
@@ -3032,7 +3001,7 @@ WAYS_OUT = (
         ),
         unit_test="S36_WhatItWritesAgainFitsIntoOneSegment",
     ),
-    PlantedBug(
+    engine_bug(
         "half-made-spare-keeps-the-stub-file-out",
         ("S36",),
         "Without fallocate, each attempt at a spare takes the blocks that the file of a stub waits for.",
@@ -3045,14 +3014,14 @@ WAYS_OUT = (
         ),
         unit_test="S36_ItTakesTheBlocksOfAHalfMadeSpareBeforeThatOneIsBegunAgain",
     ),
-    PlantedBug(
+    engine_bug(
         "trim-waits-for-a-rename",
         ("S36",),
         "A trim frees nothing where renames find no space.",
         (Edit("segments/file_plan.cc", "retiring_.front().reusable = false;", "stalled_ = held_up_ = true;"),),
         unit_test="S36_ATrimUnlinksItsSegmentsWhereRenamesFindNoSpace",
     ),
-    PlantedBug(
+    engine_bug(
         "disk-is-not-full-while-no-spare-is-tried",
         ("S36",),
         "Entries use up the reserve until the disk is asked again.",
@@ -3065,14 +3034,14 @@ WAYS_OUT = (
         ),
         unit_test="S36_AlsoWhileNoSpareIsTriedBecauseAStubFoundNoSpace",
     ),
-    PlantedBug(
+    engine_bug(
         "disk-is-not-asked-again-after-a-stub",
         ("S36",),
         "After cleaning, the next segment makes the disk count as full although it has space.",
         (Edit("segments/file_plan.cc", "if (reserve_is_whole()) out_of_space_ = false;", ""),),
         unit_test="S36_AfterCleaningTheDiskIsAskedAgainAtOnce",
     ),
-    PlantedBug(
+    engine_bug(
         "disk-is-not-asked-again-after-a-trim",
         ("S36",),
         "After a trim, the next segment makes the disk count as full although it has space.",
@@ -3085,63 +3054,63 @@ WAYS_OUT = (
         ),
         unit_test="S36_WhereTheReserveWasWholeAgainTheDiskIsAskedAtOnce",
     ),
-    PlantedBug(
+    engine_bug(
         "spare-takes-the-room-of-a-stub",
         ("S36",),
         "A thread makes a spare in the room that another one has made for a stub, whose trims then free nothing.",
         (Edit("engine/storage/segment_preparer.cc", "return stub_room_.is_needed", "return false && stub_room_.is_needed"),),
         unit_test="S36_NoSpareIsMadeInTheRoomThatAnotherStreamKeeps",
     ),
-    PlantedBug(
+    engine_bug(
         "room-of-a-pass-is-not-claimed",
         ("S36",),
         "Entries of a leader take the room that the cleaner has counted on.",
         (Edit("engine/upkeep/cleaner.cc", "commit_.set_cleaning(full_);", ""),),
         unit_test="S36_APassHasItsRoomFromTheMomentOfItsPlan",
     ),
-    PlantedBug(
+    engine_bug(
         "full-disk-moves-only-committed-batches",
         ("S36",),
         "A batch that cannot be committed for want of space keeps its segment.",
         (Edit("engine/upkeep/cleaner.cc", "evacuates_ || commit_.log().space_is_wanted()", "evacuates_"),),
         unit_test="S36_ItDoesNotWaitForACommit",
     ),
-    PlantedBug(
+    engine_bug(
         "refused-rename-releases-no-ballast",
         ("S36",),
         "On a full btrfs, no spare becomes a segment.",
         (Edit("engine/storage/segment_preparer.cc", "no_space && !step_->grows && ballast_.release()", "false"),),
         unit_test="S36_ARefusedRenameIsRepeatedWithTheSpaceOfTheBallast",
     ),
-    PlantedBug(
+    engine_bug(
         "refused-chunk-releases-no-ballast",
         ("S36",),
         "On a full btrfs, not even a trim can be written.",
         (Edit("engine/storage/group_commit.cc", "files_.release_ballast();", ""),),
         unit_test="S36_SoIsARefusedChunk",
     ),
-    PlantedBug(
+    engine_bug(
         "log-grows-into-the-ballast",
         ("S36",),
         "The log takes the space that the next rename needs.",
         (Edit("engine/storage/segment_preparer.cc", "return ballast_.lacks_space();", "return false;"),),
         unit_test="S36_TheLogDoesNotGrowUntilTheBallastIsBack",
     ),
-    PlantedBug(
+    engine_bug(
         "ballast-that-stays-counts-as-removed",
         ("S36",),
         "A failed unlink loses the file's space until the next start.",
         (Edit("engine/storage/ballast.cc", "result < 0 && result != -ENOENT", "result > 0"),),
         unit_test="S36_AFileThatCannotBeRemovedStillCounts",
     ),
-    PlantedBug(
+    engine_bug(
         "run-mark-releases-no-ballast",
         ("S36",),
         "On a full btrfs, a node with a weak fsync policy cannot start.",
         (Edit("engine/storage/run_mark.cc", "Ballast::release_now(io, directory)", "false"),),
         unit_test="S36_TheMarkOfAWeakPolicyUsesItAtAStart",
     ),
-    PlantedBug(
+    engine_bug(
         "run-mark-is-shorter-than-a-block",
         ("S36",),
         "btrfs needs a free block to overwrite it: on a full disk the node cannot start.",
@@ -3154,7 +3123,7 @@ WAYS_OUT = (
         ),
         unit_test="S36_TheMarkOfAWeakPolicyUsesItAtAStart",
     ),
-    PlantedBug(
+    engine_bug(
         "old-directory-wants-a-fourth-segment",
         ("S36",),
         "After an upgrade, a disk that was sized for a reserve of three counts as full.",
@@ -3167,7 +3136,7 @@ WAYS_OUT = (
         ),
         unit_test="S36_OnlyANewDirectoryKeepsAFourthSegmentInReserve",
     ),
-    PlantedBug(
+    engine_bug(
         "any-group-passes-for-offsets",
         ("S36",),
         "Entries of an ordinary group use the room of small writes.",
@@ -3180,14 +3149,14 @@ WAYS_OUT = (
         ),
         unit_test="OtherEntriesDoNotPassForOffsets",
     ),
-    PlantedBug(
+    engine_bug(
         "any-command-passes-for-a-small-write",
         ("S36",),
         "Puts of a replica use the room of its deletions.",
         (Edit("engine/group/reserve_use.cc", "may_use(entry_text(entry))", "may_use(entry_text(entry)) || true"),),
         unit_test="AReplicaNamesItsCommands",
     ),
-    PlantedBug(
+    engine_bug(
         "small-writes-grow-without-a-limit",
         ("S36",),
         "A leader takes small writes that its followers have no room for. They hold up the trims.",
@@ -3200,7 +3169,7 @@ WAYS_OUT = (
         ),
         unit_test="ALogOfOffsetsGrowsByAnEighthOfASegmentUntilItIsTrimmedOrThereIsSpace",
     ),
-    PlantedBug(
+    engine_bug(
         "epochs-use-up-the-room-of-a-log",
         ("S36",),
         "A client that fails on a full disk fills the room of offsets with its epochs.",
@@ -3213,21 +3182,21 @@ WAYS_OUT = (
         ),
         unit_test="EpochsWithoutRecordsDoNotUseItUp",
     ),
-    PlantedBug(
+    engine_bug(
         "epochs-of-many-groups-use-up-the-room",
         ("S36",),
         "Clients that fail in many groups fill the room of small writes with their epochs.",
         (Edit("engine/group/reserve_use.cc", "if (log.epochs > kEpochsInARowMin) ++shared_epochs_;", ""),),
         unit_test="NorDoThoseOfManyGroups",
     ),
-    PlantedBug(
+    engine_bug(
         "blocking-calls-are-not-counted",
         ("S23",),
         "A leader whose thread waits in close() keeps the lead.",
         (Edit("engine/storage/group_commit.cc", "segment_wait_.sum_ns() + calls.sum_ns", "segment_wait_.sum_ns()"),),
         unit_test="S23_CallsThatBlockTheThreadCountAsWaits",
     ),
-    PlantedBug(
+    engine_bug(
         "unfinished-file-operation-is-not-counted",
         ("S23",),
         "A slow creation does not count until it ends.",
@@ -3240,14 +3209,14 @@ WAYS_OUT = (
         ),
         unit_test="S23_TheWaitAndTheCreationBothCount",
     ),
-    PlantedBug(
+    engine_bug(
         "waits-count-although-all-disks-are-alike",
         ("S23",),
         "Leaderships move in circles when all filesystems are slow.",
         (Edit("engine/shard/cluster/slow_disk.cc", "reaches(operation_us_, kTimes * other.write_us)", "true"),),
         unit_test="SlowFileOperationsThatHoldUpLittleDoNotCount",
     ),
-    PlantedBug(
+    engine_bug(
         "waits-are-compared-with-outdated-times",
         ("S23",),
         "A node calls its disk slow by what it heard of the others long ago.",
@@ -3260,7 +3229,7 @@ WAYS_OUT = (
         ),
         unit_test="WaitsAreNotComparedWithWhatAFormerLeaderHeardLongAgo",
     ),
-    PlantedBug(
+    engine_bug(
         "one-pause-counts-as-a-stall",
         ("S23",),
         "One pause of the process costs a node its leaderships.",
@@ -3273,14 +3242,14 @@ WAYS_OUT = (
         ),
         unit_test="OnePauseOfTheProcessIsNoStall",
     ),
-    PlantedBug(
+    engine_bug(
         "replica-queues-commands-on-a-full-disk",
         ("S36",),
         "A put waits for space, and holds up the deletions behind it.",
         (Edit("engine/replica/requests.cc", "port_.may_use_reserve != nullptr && port_.is_full", "false"),),
         unit_test="TheCommandsThatAReplicaNamesGoOnAndTheOthersAreRefusedAtOnce",
     ),
-    PlantedBug(
+    engine_bug(
         "follower-does-not-hear-of-full-disks",
         ("S36",),
         "A follower with room sends puts that the leader drops. They hold up the deletions behind them.",
@@ -3289,7 +3258,7 @@ WAYS_OUT = (
     ),
 )
 
-BUGS: tuple[PlantedBug, ...] = (
+BUGS = (
     CONSENSUS + PROGRESS + STORAGE + CLIENTS + READS + WRITERS + TRANSFERS + MEMBERS + REST + STARTS + RESOURCES
     + RETENTION + FILES + SPACE + WAYS_OUT + BOTTLENECKS + STOPS + FEATURES + UPKEEP + RESHARDING + DIGESTS
     + SUCCESSION + COMMIT_NEWS

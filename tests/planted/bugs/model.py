@@ -1,53 +1,37 @@
-"""Mistakes that somebody could have made in engine/raft, and the world whose search finds each.
+"""Bugs in engine/raft, each with the world of the model checker that finds it."""
 
-tests/model/planted builds `sluice_model` with each of them. `old` stands exactly once in its file.
-"""
-
-from __future__ import annotations
-
-from dataclasses import dataclass
+from detectors import World
+from entry import Bug, Edit
 
 
-@dataclass(frozen=True)
-class Edit:
-    file: str  # in engine/raft
-    old: str
-    new: str
-
-
-@dataclass(frozen=True)
-class PlantedBug:
-    name: str
-    world: str
-    what: str
-    edits: tuple[Edit, ...]
-    found: bool = True
+def bug(name: str, world: str, what: str, edits: tuple[Edit, ...], is_safe: bool = False) -> Bug:
+    return Bug(name, what, edits, World(world, is_safe), is_slow=world.endswith("-large"))
 
 
 # A change by one node needs no joint configuration (dissertation §4.1). Two rules make that safe, and
 # each of them is broken below. With joint configurations they could be weaker.
 WITHOUT_JOINT = Edit(
-    "membership.cc",
+    "engine/raft/membership.cc",
     "  if (!same_voters) next.outgoing = now.voters;\n",
     "  const bool by_one = next.voters.size() != now.voters.size();\n"
     "  if (!same_voters && !by_one) next.outgoing = now.voters;\n",
 )
 
 BUGS = (
-    PlantedBug(
+    bug(
         "single-changes",
         "members-large",
         "No bug: changes by one node without a joint configuration keep every promise.",
         (WITHOUT_JOINT,),
-        found=False,
+        is_safe=True,
     ),
-    PlantedBug(
+    bug(
         "vote-given-twice",
         "elections",
         "A voter forgets that it has voted in this term.",
         (
             Edit(
-                "election.cc",
+                "engine/raft/election.cc",
                 "      request.term == hard_state_.term &&\n"
                 "      (hard_state_.vote == from || (hard_state_.vote == kNoNode && "
                 "term_leader_ == kNoNode));\n"
@@ -56,63 +40,63 @@ BUGS = (
                 "  if (!vote_free || hears_leader()",
             ),
             Edit(
-                "election.cc",
+                "engine/raft/election.cc",
                 "  if (hard_state_.vote == kNoNode) {\n",
                 "  if (hard_state_.vote != from) {\n",
             ),
         ),
     ),
-    PlantedBug(
+    bug(
         "vote-answered-before-durable",
         "elections",
         "A vote leaves before it is on the disk, and a crash takes it back.",
         (
             Edit(
-                "election.cc",
+                "engine/raft/election.cc",
                 "  if (pending_grant_ == kNoNode || durable_hard_state_ != hard_state_) return;\n",
                 "  if (pending_grant_ == kNoNode) return;\n",
             ),
         ),
     ),
-    PlantedBug(
+    bug(
         "vote-forgotten-at-restart",
         "elections",
         "A node that starts again knows its term and not its vote.",
         (
             Edit(
-                "raft.cc",
+                "engine/raft/raft.cc",
                 "      hard_state_(hard_state),\n      durable_hard_state_(hard_state),\n",
                 "      hard_state_{hard_state.term, kNoNode},\n"
                 "      durable_hard_state_{hard_state.term, kNoNode},\n",
             ),
         ),
     ),
-    PlantedBug(
+    bug(
         "old-term-entry-committed-by-copies",
         "leaders",
         "A leader commits an entry of an older term because a majority has it (Raft, Figure 8).",
         (
             Edit(
-                "leader.cc",
+                "engine/raft/leader.cc",
                 "  if (!log_.has(reached, hard_state_.term)) return;\n  commit_to",
                 "  commit_to",
             ),
         ),
     ),
-    PlantedBug(
+    bug(
         "longer-log-wins",
         "leaders",
         "Votes compare the lengths of the logs and not their last terms.",
         (
             Edit(
-                "election.cc",
+                "engine/raft/election.cc",
                 "  if (request.last_term != log_.last_term()) return request.last_term > "
                 "log_.last_term();\n",
                 "",
             ),
         ),
     ),
-    PlantedBug(
+    bug(
         "change-before-the-no-op-is-committed",
         "members-large",
         "Single changes, the first one before the leader has committed an entry of its term "
@@ -120,271 +104,271 @@ BUGS = (
         (
             WITHOUT_JOINT,
             Edit(
-                "membership.cc",
+                "engine/raft/membership.cc",
                 "  if (changing || transfer_.under_way() || !log_.has(commit_index_, "
                 "hard_state_.term)) {\n",
                 "  if (changing || transfer_.under_way()) {\n",
             ),
         ),
     ),
-    PlantedBug(
+    bug(
         "two-changes-under-way",
         "replacement",
         "Single changes, the second one before the first is committed.",
         (
             WITHOUT_JOINT,
             Edit(
-                "membership.cc",
+                "engine/raft/membership.cc",
                 "configuration_due_ || configurations_.back().index > commit_index_;\n",
                 "configuration_due_;\n",
             ),
         ),
     ),
-    PlantedBug(
+    bug(
         "new-configuration-used-too-late",
         "members-large",
         "A configuration is in force only when it is committed.",
         (
             Edit(
-                "membership.cc",
+                "engine/raft/membership.cc",
                 "  const Configuration& now = configurations_.back().configuration;\n"
                 "  const auto seats_of",
                 "  const Configuration& now = configurations_.front().configuration;\n"
                 "  const auto seats_of",
             ),
             Edit(
-                "membership.cc",
+                "engine/raft/membership.cc",
                 "    configurations_.erase(configurations_.begin());\n  }\n",
                 "    configurations_.erase(configurations_.begin());\n"
                 "    use_newest_configuration();\n  }\n",
             ),
         ),
     ),
-    PlantedBug(
+    bug(
         "old-configuration-dropped-too-early",
         "members-large",
         "In a joint configuration the new voters decide alone.",
-        (Edit("membership.cc", "  joint_ = now.joint();\n", "  joint_ = false;\n"),),
+        (Edit("engine/raft/membership.cc", "  joint_ = now.joint();\n", "  joint_ = false;\n"),),
     ),
-    PlantedBug(
+    bug(
         "learner-counted",
         "learners",
         "A learner counts as a voter.",
         (
             Edit(
-                "membership.cc",
+                "engine/raft/membership.cc",
                 "(stands_in(now.voters) ? kVoter : 0)",
                 "(stands_in(now.voters) || stands_in(now.learners) ? kVoter : 0)",
             ),
         ),
     ),
-    PlantedBug(
+    bug(
         "stale-timeout-now-obeyed",
         "transfer",
         "A node campaigns because a leader of the past had asked for it.",
         (
             Edit(
-                "raft.cc",
+                "engine/raft/raft.cc",
                 "  if (peer == nullptr || control.term != hard_state_.term) return;\n",
                 "  if (peer == nullptr) return;\n",
             ),
             Edit(
-                "transfer.cc",
+                "engine/raft/transfer.cc",
                 "  if (role_ != Role::kFollower || leader_ != from || request.term != "
                 "hard_state_.term) return;\n",
                 "  if (role_ != Role::kFollower) return;\n",
             ),
         ),
     ),
-    PlantedBug(
+    bug(
         "log-start-of-an-older-term-accepted",
         "log-start",
         "A leader of the past replaces the log of a node that follows another one.",
         (
             Edit(
-                "follower.cc",
+                "engine/raft/follower.cc",
                 "  if (start.term < hard_state_.term) {\n",
                 "  if (start.term < log_.last_term()) {\n",
             ),
         ),
     ),
-    PlantedBug(
+    bug(
         "log-start-acknowledged-before-it-is-durable",
         "log-start-crash",
         "A follower counts the new beginning of its log before it is on the disk.",
         (
             Edit(
-                "follower.cc",
+                "engine/raft/follower.cc",
                 "  durable_index_ = answered_index_ = Index{};\n",
                 "  durable_index_ = prev_index;\n  answered_index_ = Index{};\n",
             ),
         ),
     ),
-    PlantedBug(
+    bug(
         "read-index-without-a-round",
         "reads",
         "A leader answers without asking whether it still leads.",
-        (Edit("read_index.cc", "  if (!is_majority(confirmed)) return;\n", ""),),
+        (Edit("engine/raft/read_index.cc", "  if (!is_majority(confirmed)) return;\n", ""),),
     ),
-    PlantedBug(
+    bug(
         "read-index-before-the-first-commit",
         "reads-large",
         "A new leader answers with a commit index that may be older than that of the last one.",
         (
             Edit(
-                "read_index.cc",
+                "engine/raft/read_index.cc",
                 "  if (!log_.has(commit_index_, hard_state_.term)) return;\n",
                 "",
             ),
         ),
     ),
-    PlantedBug(
+    bug(
         "votes-while-it-abstains",
         "lost-ends",
         "A node that lost the end of its log votes before a leader has given it the rest.",
-        (Edit("election.cc", "hears_leader() || abstains() || ", "hears_leader() || "),),
+        (Edit("engine/raft/election.cc", "hears_leader() || abstains() || ", "hears_leader() || "),),
     ),
-    PlantedBug(
+    bug(
         "term-bound-ignored",
         "lost-ends",
         "A node that lost its term follows a leader of the past.",
-        (Edit("raft.cc", "  if (bound > hard_state_.term) become_follower(bound);\n", ""),),
+        (Edit("engine/raft/raft.cc", "  if (bound > hard_state_.term) become_follower(bound);\n", ""),),
     ),
-    PlantedBug(
+    bug(
         "vote-left-free",
         "lost-ends-large",
         "No bug: when the node votes again, its log is ahead of each candidate of that term.",
-        (Edit("raft.cc", "  hard_state_.vote = options_.self;\n", ""),),
-        found=False,
+        (Edit("engine/raft/raft.cc", "  hard_state_.vote = options_.self;\n", ""),),
+        is_safe=True,
     ),
-    PlantedBug(
+    bug(
         "acknowledges-behind-a-hole",
         "damage",
         "A follower acknowledges all that is durable, damaged or not.",
         (
             Edit(
-                "follower.cc",
+                "engine/raft/follower.cc",
                 "std::min(intact_index(), verified_index_)",
                 "std::min(durable_index_, verified_index_)",
             ),
         ),
     ),
-    PlantedBug(
+    bug(
         "hole-begins-one-entry-late",
         "damage",
         "The damaged entry itself still counts.",
         (
             Edit(
-                "raft.cc",
+                "engine/raft/raft.cc",
                 "kNoHole : first.prev();",
                 "kNoHole : first;",
             ),
         ),
     ),
-    PlantedBug(
+    bug(
         "leader-counts-its-hole",
         "damage",
         "A leader counts its own damaged copy for a commit.",
         (
             Edit(
-                "membership.cc",
+                "engine/raft/membership.cc",
                 "positions[count++] = intact_index();",
                 "positions[count++] = durable_index_;",
             ),
         ),
     ),
-    PlantedBug(
+    bug(
         "votes-as-if-the-log-ended-at-the-hole",
         "damage",
         "A voter does not defend its damaged entries, which may be committed.",
         (
             Edit(
-                "election.cc",
+                "engine/raft/election.cc",
                 "  return request.last_index >= log_.last_index();\n",
                 "  return request.last_index >= std::min(log_.last_index(), before_hole_);\n",
             ),
         ),
     ),
-    PlantedBug(
+    bug(
         "hole-forgotten-in-a-new-term",
         "damage",
         "A new term ends the hole without a repair.",
         (
             Edit(
-                "raft.cc",
+                "engine/raft/raft.cc",
                 "  leader_begins_at_ = Index{};\n",
                 "  leader_begins_at_ = Index{};\n"
                 "  before_hole_ = kNoHole;\n",
             ),
         ),
     ),
-    PlantedBug(
+    bug(
         "hole-forgotten-at-any-truncation",
         "damage-truncation",
         "A truncation behind the hole ends the hole.",
         (
             Edit(
-                "follower.cc",
+                "engine/raft/follower.cc",
                 "  if (before_hole_ >= from.prev()) before_hole_ = kNoHole;\n",
                 "  before_hole_ = kNoHole;\n",
             ),
         ),
     ),
-    PlantedBug(
+    bug(
         "hole-outlives-its-entry",
         "damage",
         "The hole stays when a leader replaces the damaged entry.",
         (
             Edit(
-                "follower.cc",
+                "engine/raft/follower.cc",
                 "  if (before_hole_ >= from.prev()) before_hole_ = kNoHole;\n",
                 "",
             ),
         ),
     ),
-    PlantedBug(
+    bug(
         "hole-outlives-its-log",
         "damage-log-start",
         "The hole stays when a log start replaces the log.",
         (
             Edit(
-                "follower.cc",
+                "engine/raft/follower.cc",
                 "  before_hole_ = kNoHole;\n"
                 "  pending_answer_.reset();",
                 "  pending_answer_.reset();",
             ),
         ),
     ),
-    PlantedBug(
+    bug(
         "no-commit-after-a-repair",
         "damage",
         "A repaired leader does not count the copies again.",
         (
             Edit(
-                "raft.cc",
+                "engine/raft/raft.cc",
                 "    advance_commit();\n"
                 "  } else if",
                 "  } else if",
             ),
         ),
     ),
-    PlantedBug(
+    bug(
         "no-answer-after-a-repair",
         "damage",
         "A repaired follower does not acknowledge the entries that it held back.",
         (
             Edit(
-                "raft.cc",
+                "engine/raft/raft.cc",
                 "  answered_index_ = std::min(answered_index_, before_hole_);\n",
                 "  answered_index_ = std::min(answered_index_, before_hole_);\n"
                 "  if (role_ != Role::kLeader) return;\n",
             ),
         ),
     ),
-    PlantedBug(
+    bug(
         "learner-ahead-of-the-voters",
         "promotion",
         "A new leader sends entries to a learner before it has committed in its term.",
-        (Edit("leader.cc", "is_held_back = peer.seats == 0 &&", "is_held_back = false &&"),),
+        (Edit("engine/raft/leader.cc", "is_held_back = peer.seats == 0 &&", "is_held_back = false &&"),),
     ),
 )

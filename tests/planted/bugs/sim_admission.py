@@ -1,8 +1,7 @@
-"""The planted bugs of admission (engine/shard/ADMISSION.md). planted_bugs.py has the rules for an entry."""
+"""The planted bugs of admission (engine/shard/ADMISSION.md)."""
 
-from __future__ import annotations
-
-from planted_bugs import Edit, PlantedBug
+from bugs.sim import engine_bug
+from entry import Bug, Edit
 
 NODE = "engine/shard/common/node_admission.cc"
 SHARD = "engine/shard/shard.cc"
@@ -10,11 +9,11 @@ START = "engine/shard/shard_open.cc"
 HELLOS = "engine/shard/cluster/admission.cc"
 
 
-def bug(name: str, what: str, *edits: Edit, seeds: str = "--incidents") -> PlantedBug:
-    return PlantedBug(name, ("S57",), what, edits, (seeds,))
+def bug(name: str, what: str, *edits: Edit, seeds: str = "--incidents") -> Bug:
+    return engine_bug(name, ("S57",), what, edits, (seeds,))
 
 
-ADMISSION = (
+BUGS = (
     bug("witness-is-not-believed",
         "An old copy ignores the incarnation that a peer has witnessed, and votes.",
         Edit(NODE, "witnessed.count <= run->last_count", "witnessed.count != 0"),

@@ -1,8 +1,7 @@
-"""The planted bugs of counted logs and idempotent producers (engine/group/COUNTS.md). planted_bugs.py has the rules for an entry."""
+"""The planted bugs of counted logs and idempotent producers (engine/group/COUNTS.md)."""
 
-from __future__ import annotations
-
-from planted_bugs import Edit, PlantedBug
+from bugs.sim import engine_bug
+from entry import Edit
 
 TRIM = "engine/group/trim.cc"
 TABLE = "engine/group/producer_table.cc"
@@ -10,88 +9,88 @@ SNAPSHOT = "engine/group/producer_snapshot.cc"
 DATA_COUNTS = "engine/group/data_counts.cc"
 SALVAGE = "engine/group/take_back.cc"
 
-COUNTS = (
-    PlantedBug(
+BUGS = (
+    engine_bug(
         "trim-stores-no-count",
         ("own",),
         "After a restart, a node takes all trimmed entries for data, and gives its records other offsets than the other nodes.",
         (Edit(TRIM, "members.without_data = group.counts.without_data_below(first, group.raft.commit_index());",
               "members.without_data.reset();"),),
     ),
-    PlantedBug(
+    engine_bug(
         "log-start-without-the-count",
         ("own",),
         "A node that is told where the log begins counts anew from there.",
         (Edit(TRIM, "DataCounts(start.point.prev_index, start.members.without_data,", "DataCounts(start.point.prev_index, std::nullopt,"),),
     ),
-    PlantedBug(
+    engine_bug(
         "truncation-leaves-the-counts",
         ("own",),
         "A no-op that a new leader has replaced by data still takes no offset on this node.",
         (Edit("engine/group/groups.cc", "  group.counts.truncate_from(from);\n", ""),),
     ),
-    PlantedBug(
+    engine_bug(
         "count-mark-before-the-upgrade",
         ("own",),
         "A log becomes counted while a node may still go back to a program that cannot read its start.",
         (Edit("engine/group/groups.cc", "  if (!is_active(kDataCounts)) {\n", "  if (active_version_ < 2) {\n"),),
     ),
-    PlantedBug(
+    engine_bug(
         "count-of-the-mark-is-not-adopted",
         ("own",),
         "Nodes that lost the count before the mark, at different trims, never agree.",
         (Edit(DATA_COUNTS, "  const std::uint64_t own = before(mark);\n", "  const std::uint64_t own = before(mark);\n  if (count != own) return;\n"),),
         unit_test="NodesThatLostTheCountAtDifferentStartsAdoptThatOfTheMark",
     ),
-    PlantedBug(
+    engine_bug(
         "salvage-fills-with-plain-no-ops",
         ("own",),
         "The offsets after a hole fall, and consumers skip records.",
         (Edit(SALVAGE, ".first_sequence = kLostDataSequence", ".first_sequence = Sequence{}"),),
         unit_test="LostEntriesCountAsData",
     ),
-    PlantedBug(
+    engine_bug(
         "salvage-keeps-a-start-without-data",
         ("own",),
         "A log that has lost its first entries, with the count mark, counts from 0 again.",
         (Edit(SALVAGE, "plan.start->prev_index > trimmed &&", "plan.start->prev_index < trimmed &&"),),
         unit_test="AStartWithoutDataDoesNotHideLostEntries",
     ),
-    PlantedBug(
+    engine_bug(
         "salvage-keeps-the-count-of-a-mark",
         ("own",),
         "The offsets before a hole fall if it had a no-op, and the count mark follows it.",
         (Edit(SALVAGE, "*count + filled->second", "*count"),),
         unit_test="AMarkAfterAHoleLetsNoCountFall",
     ),
-    PlantedBug(
+    engine_bug(
         "idempotent-producers-have-the-limit-of-others",
         ("S72",),
         "A group forgets an idempotent producer within the day and below its limit.",
         (Edit(TABLE, "std::size_t{producers_max_} * kIdempotentProducersFactor;", "producers_max_;"),),
         unit_test="TenTimesAsManyStayForADayAndThroughARestart",
     ),
-    PlantedBug(
+    engine_bug(
         "forgotten-producer-resumes",
         ("S72",),
         "A group takes any first sequence of a producer that it has just forgotten, so a retry lands twice.",
         (Edit(TABLE, "if (name.with_epochs) forgotten_ns_ =", "if (!name.with_epochs) forgotten_ns_ ="),),
     ),
-    PlantedBug(
+    engine_bug(
         "snapshot-forgets-that-it-forgot",
         ("S72",),
         "After a restart, a producer that was forgotten before it resumes, and its retry lands twice.",
         (Edit(SNAPSHOT, "Selection selection{.forgotten_ns = forgotten_ns_};", "Selection selection;"),),
         unit_test="AboveTheLimitTheTableSaysForADayThatItHasForgotten",
     ),
-    PlantedBug(
+    engine_bug(
         "snapshot-leaves-out-producers-silently",
         ("S72",),
         "A producer without room in a snapshot resumes after a restart, and its retry lands twice.",
         (Edit(SNAPSHOT, "if (!left_out.with_epochs) continue;", "if (left_out.with_epochs) continue;"),),
         unit_test="ASnapshotWithoutRoomForAllSaysThatItHasForgotten",
     ),
-    PlantedBug(
+    engine_bug(
         "old-snapshot-forgot-nobody",
         ("S72",),
         "A table from before the upgrade lets the producers resume that it has forgotten.",

@@ -1,14 +1,12 @@
-"""The planted bugs of `sluice recover --lost`. planted_bugs.py has the rules for an entry."""
+"""The planted bugs of `sluice recover --lost`."""
 
-from __future__ import annotations
-
-from planted_bugs import Edit
-from planted_placement import bug
+from bugs.sim_placement import bug
+from entry import Edit
 
 STEPS = "engine/recovery/recovery.cc"
 VERDICT = "engine/recovery/verdict.cc"
 
-RECOVERY = (
+BUGS = (
     bug("recovery-takes-the-first-log",
         "Entries that another survivor has are lost.",
         Edit(VERDICT, "std::tuple(copy.end, ", "std::tuple("),

@@ -1,18 +1,17 @@
-"""The planted bugs of the first election and of the return of claimed groups. planted_bugs.py has the rules for an entry."""
+"""The planted bugs of the first election and of the return of claimed groups."""
 
-from __future__ import annotations
-
-from planted_bugs import Edit, PlantedBug
+from bugs.sim import engine_bug
+from entry import Bug, Edit
 
 RAFT = "engine/raft/succession.cc"
 LEADERSHIP = "engine/shard/cluster/leadership.cc"
 
 
-def bug(name: str, what: str, edit: Edit, test: str) -> PlantedBug:
-    return PlantedBug(name, ("own",), what, (edit,), unit_test=test)
+def bug(name: str, what: str, edit: Edit, test: str) -> Bug:
+    return engine_bug(name, ("own",), what, (edit,), unit_test=test)
 
 
-LEADERS = (
+BUGS = (
     bug("every-node-hurries-the-first-election",
         "New groups start at any node, and move later.",
         Edit(LEADERSHIP, "options_.members)) ==\n      options_.members.self", "options_.members)) != kNoNode"),

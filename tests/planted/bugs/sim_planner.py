@@ -1,14 +1,12 @@
-"""The planted bugs of the planner. planted_bugs.py has the rules for an entry."""
+"""The planted bugs of the planner."""
 
-from __future__ import annotations
-
-from planted_bugs import Edit
-from planted_leaders import bug
+from bugs.sim_leaders import bug
+from entry import Edit
 
 ROUND = "engine/placement/round.cc"
 MEMORY = "engine/placement/planner.cc"
 
-PLANNER = (
+BUGS = (
     bug("planner-balances-by-count", "The first disk is full while half of all space is free.",
         Edit(ROUND, "std::max(static_cast<double>(report.size_bytes), weight_min_)", "weight_min_"),
         "UnequalGroupsUseNineTenthsOfSixtyFourDisks"),

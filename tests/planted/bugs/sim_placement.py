@@ -1,8 +1,7 @@
-"""The planted bugs of placed groups, in the order of their rules. planted_bugs.py has the rules for an entry."""
+"""The planted bugs of placed groups, in the order of their rules."""
 
-from __future__ import annotations
-
-from planted_bugs import Edit, PlantedBug
+from bugs.sim import engine_bug
+from entry import Bug, Edit
 
 COPIES = "engine/placement/copies.cc"
 SURVEY = "engine/placement/log_survey.cc"
@@ -10,11 +9,11 @@ WISHES = "engine/placement/wishes.cc"
 CLUSTER = "engine/shard/cluster/"
 
 
-def bug(name: str, what: str, edit: Edit, test: str = "") -> PlantedBug:
-    return PlantedBug(name, ("own",), what, (edit,), () if test else ("--moves",), unit_test=test)
+def bug(name: str, what: str, edit: Edit, test: str = "") -> Bug:
+    return engine_bug(name, ("own",), what, (edit,), () if test else ("--moves",), unit_test=test)
 
 
-PLACEMENT = (
+BUGS = (
     bug("dropped-copy-has-no-stamp",
         "The report of a paused old leader brings a copy back.",
         Edit(COPIES, "report.stamp <= copy.stamp", "copy.is_held && report.stamp <= copy.stamp"),
