@@ -13,9 +13,10 @@ from pathlib import Path
 from access_case import AccessCase
 from etcd_api import EVERYTHING, Code
 from gateway_api import Gateway, decode, encode
+from harness import page
 from harness.env import die_with_parent, seconds, wait_until
 
-PAGE = Path(__file__).parent / "../../docs/etcd/gateway.md"
+PAGE = "docs/etcd/gateway.md"
 PUT = b'{"key":"aw==","value":"dg=="}'
 
 
@@ -36,7 +37,7 @@ class GatewayTest(AccessCase):
 
     def test_the_commands_of_the_page(self):
         self.start()
-        lines = re.findall(r"^(curl .*?) +# (.*)$", PAGE.read_text(), re.MULTILINE)
+        lines = re.findall(r"^(curl .*?) +# (.*)$", page.read(PAGE), re.MULTILINE)
         self.assertGreaterEqual(len(lines), 5)
         for line, expected in lines:
             line = line.replace("127.0.0.1:2379", f"-s -m {seconds(30)} --noproxy '*' {self.node.endpoint}")

@@ -13,6 +13,7 @@ import sys
 from pathlib import Path
 from typing import Any
 
+from harness import page
 from harness.case import ProcessTest
 from harness.env import die_with_parent, free_port
 
@@ -34,8 +35,8 @@ class ExamplesTest(ProcessTest):
         self.assertEqual(done.returncode, status, f"{command}: {done.stdout}")
         return done.stdout
 
-    def from_page(self, page: str, language: str, name: str) -> None:
-        text = (ROOT / f"docs/library/{page}.md").read_text("utf-8")
+    def from_page(self, subject: str, language: str, name: str) -> None:
+        text = page.read(f"docs/library/{subject}.md")
         (self.work / name).write_text(re.findall(f"```{language}\n(.*?)```", text, re.DOTALL)[0], "utf-8")
 
     def run_map_and_queue(self, map_command: list[Any], queue: list[Any]) -> None:
@@ -118,7 +119,7 @@ class ExamplesTest(ProcessTest):
     def test_pip(self) -> None:
         self.sh(sys.executable, "-m", "venv", "venv")
         self.make_origin()
-        url = re.findall(r'pip install "(git\+.*)"', (ROOT / "docs/library/python.md").read_text("utf-8"))[0]
+        url = re.findall(r'pip install "(git\+.*)"', page.read("docs/library/python.md"))[0]
         self.sh("venv/bin/pip", "install", "--no-index", "--no-cache-dir",
                 re.sub(r"https://[^#]+", f"file://{self.work}/origin", url),
                 SLUICE_LIBRARY="" if FULL else f"{BUILD}/lib/libsluice.so.0")

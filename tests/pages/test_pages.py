@@ -13,11 +13,15 @@ A line "..." in a quotation stands for any lines. In docs/start/concepts.md, a c
 import os
 import re
 import subprocess
+import sys
 import tempfile
 import unittest
 from pathlib import Path
 
-ROOT = Path(__file__).resolve().parents[2]
+sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "process"))
+from harness import page  # noqa: E402
+
+ROOT = page.ROOT
 TRACES = ROOT / "tests/raft/traces"
 BLOCK = re.compile(r"^```(\w*)\n(.*?)^```\n", re.MULTILINE | re.DOTALL)
 # `f()` in [file](path), or `f()` and `g()` in [file](path)
@@ -26,7 +30,8 @@ IDENTIFIER = re.compile(r"\[`(\w+)(\(\))?`\]\(([^)#]+)[^)]*\)")
 
 
 def read(path):
-    return (ROOT / "docs/start" / path).read_text(encoding="utf-8")
+    """`path` is absolute, or a link of the two pages."""
+    return page.read(os.path.join("docs/start", path))
 
 
 def definitions(function, path):
@@ -88,7 +93,7 @@ class RaftPageTest(unittest.TestCase):
                 self.assertEqual((done.returncode, done.stdout), (0, output), commands + done.stderr)
 
     def test_each_trace_and_each_command_is_listed(self):
-        manual = read(ROOT / "tests/README.md").split("## Traces\n")[1].split("\n## ")[0]
+        manual = page.read("tests/README.md").split("## Traces\n")[1].split("\n## ")[0]
         for trace in TRACES.glob("*.txt"):
             for text in self.page, manual:
                 self.assertTrue(f"traces/{trace.name})" in text, f"docs/start/raft.md or tests/README.md lacks {trace.name}")

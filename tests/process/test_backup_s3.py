@@ -8,11 +8,12 @@ import subprocess
 import unittest
 from pathlib import Path
 
+from harness import page
 from harness.copies import ROOT, CopiesCase
 from harness.env import BINARY, die_with_parent, free_port, seconds, wait_until
 
 PROGRAMS = ROOT / "build/s3/bin"
-SECTION = (ROOT / "docs/operating/backup.md").read_text().split("## Keep a backup in S3\n")[1]
+SECTION = page.section("Keep a backup in S3", "docs/operating/backup.md")
 UPLOAD, DOWNLOAD = SECTION.split("```")[1:4:2]
 
 

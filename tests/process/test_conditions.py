@@ -13,7 +13,8 @@ import unittest
 from pathlib import Path
 
 import test_full_disk as full_disk
-from harness.conditions import FOLDER, ROWS, RULES, ConditionCase
+from harness import page
+from harness.conditions import ROWS, RULES, ConditionCase
 from harness.copies import wire
 from harness.damage import SMALL, find, flip, summary_of, used_segments, zero_chunk_header
 from harness.env import free_port, seconds, wait_until
@@ -31,9 +32,9 @@ class ConditionTableTest(unittest.TestCase):
         text = "".join(path.read_text() for path in (Path(__file__), tests / "process/test_placement.py", *tests.glob("*/test_health.py")))
         tested = set(re.findall(r'assert_row\(\s*"([^"]+)"', text))
         self.assertEqual(set(ROWS), tested)
-        page, events = (FOLDER / "../../docs/operating/monitor.md").read_text(), (FOLDER / "../../docs/reference/events.md").read_text()
+        alerts, events = page.read("docs/operating/monitor.md"), page.read("docs/reference/events.md")
         for alert in re.findall(r"- alert: Sluice(\w+)", RULES.read_text()):
-            self.assertIn(f"`{alert}`", page)
+            self.assertIn(f"`{alert}`", alerts)
         for row in ROWS.values():
             self.assertIn(f"| `{row.event}` |" if row.event else "", events)
 

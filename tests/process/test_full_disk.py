@@ -18,12 +18,13 @@ import threading
 import time
 import unittest
 
+from harness import page
 from harness.case import ProcessTest
 from harness.damage import find, overwrite, summary_of, used_segments, zero_chunk_header
 from harness.env import seconds, wait_until
 from harness.history import History
 
-PAGE = os.path.join(os.path.dirname(__file__), "../../docs/operating/troubleshoot.md")
+PAGE = "docs/operating/troubleshoot.md"
 CLONE_NEWNS = 0x00020000
 CLONE_NEWUSER = 0x10000000
 NODE = 1  # whose disk it is
@@ -324,8 +325,7 @@ class FullDiskTest(ProcessTest):
 
     def follow_the_page(self, cluster, first):
         """Runs the commands of the section on full disks, with the names of this cluster."""
-        with open(PAGE) as page:
-            section = page.read().split("\n## A disk is full\n")[1].split("\n## ")[0]
+        section = page.section("A disk is full", PAGE)
         commands = re.search(r"```\n(.*?)```", section, re.DOTALL).group(1).splitlines()
         names = {"$N": ",".join(cluster.addresses()), "orders": "demo", "100000": str(first)}
         said = ""

@@ -12,6 +12,7 @@ import urllib.parse
 from pathlib import Path
 from typing import Any
 
+from harness import page
 from harness.browser import CHROMIUM, Browser
 from harness.copies import ROOT, CopiesCase, at
 from harness.env import free_port, wait_until
@@ -19,7 +20,8 @@ from harness.metrics import get, scrape, with_metrics
 from harness.node import STEADY
 
 FOLDER = ROOT / "tools/monitor"
-PAGE = (FOLDER / "../../docs/operating/monitor.md").read_text()
+PAGE = page.read("docs/operating/monitor.md")
+METRICS = page.read("docs/reference/metrics.md")
 
 
 class MonitorTest(CopiesCase):
@@ -139,7 +141,7 @@ class MonitorTest(CopiesCase):
         text = get(self.ports[1], "/metrics")[1]
         self.promtool("check", "metrics", stdin=text)
         for name in re.findall(r"# TYPE (?:sluice_)?(\w+)", text):
-            self.assertIn(f"`{name}`", PAGE)
+            self.assertIn(f"`{name}`", METRICS)
         for name in re.findall(r"sluice_(?!copy|backup|kafka|etcd|redis|listener)\w+", (FOLDER / "alerts.yml").read_text()):
             # Only a node with a certificate has values of it (test_conditions.py). Likewise with consumers.
             may_be_empty = "certificate" in name or "consumer_" in name

@@ -1,5 +1,6 @@
 """The procedures of docs/operating/deploy.md and of the other PAGES, run from their text."""
 
+import ast
 import json
 import re
 import shutil
@@ -13,13 +14,18 @@ from harness.node import STEADY
 from harness.page_case import PAGES, SECTIONS, PageCase
 
 
+def sections_taken_by(test: Path) -> set[str]:
+    """The titles that a file passes to PageCase.section() or page.section(). A mere mention does not count."""
+    return {node.args[0].value for node in ast.walk(ast.parse(test.read_bytes()))
+            if isinstance(node, ast.Call) and isinstance(node.func, ast.Attribute) and node.func.attr == "section"
+            and node.args and isinstance(node.args[0], ast.Constant)}
+
+
 class OperatingPageTest(PageCase):
     def test_each_section_with_commands_has_a_test(self) -> None:
         self.assertEqual(len(SECTIONS), sum(len(page.sections(path)) for path in PAGES), "two sections have one title")
-        texts = [path.read_text(encoding="utf-8") for path in page.ROOT.glob("tests/*/test_*.py")]
-        tests = "".join(text for text in texts if "deploy.md" in text or "troubleshoot.md" in text)
-        self.assertEqual([title for title, text in SECTIONS.items()
-                          if page.commands(text) and f'"{title}"' not in tests and f"## {title}" not in tests], [])
+        taken = {title for path in page.ROOT.glob("tests/process/test_*.py") for title in sections_taken_by(path)}
+        self.assertEqual([title for title, text in SECTIONS.items() if page.commands(text) and title not in taken], [])
 
     def test_the_first_day(self) -> None:
         with self.section("Check a machine"):

@@ -139,7 +139,7 @@ class RecoverLostTest(PlacedCase):
             self.refused("placed groups", name, "--accept-data-loss", "--cluster-id", cluster.name, "--data-dir", lost[0].directory)
 
         words = "recover --lost 2,3 --accept-data-loss"
-        self.assertIn(f"sluice {words} --cluster $N", page.sections("docs/operating/troubleshoot.md")["Nodes with placed groups are lost"])
+        self.assertIn(f"sluice {words} --cluster $N", page.section("Nodes with placed groups are lost", "docs/operating/disaster-recovery.md"))
         output = ask(cluster, *words.split())
         self.assertEqual([line.split(":")[0] for line in output.splitlines() if "continues" in line], ["group 0", "group 1"])
         self.assertIn("0 groups recovered", ask(cluster, *words.split()))

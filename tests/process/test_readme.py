@@ -5,16 +5,14 @@ import re
 import subprocess
 import unittest
 
+from harness import page
 from harness.case import ProcessTest
 from harness.env import BINARY, die_with_parent, free_port, seconds
-
-PAGE = os.path.join(os.path.dirname(__file__), "../../README.md")
 
 
 class ReadmeTest(ProcessTest):
     def test_the_first_commands_start_a_cluster_and_append_and_read(self):
-        with open(PAGE, encoding="utf-8") as page:
-            script = re.search(r"^```\n(.*?)^```$", page.read(), re.DOTALL | re.MULTILINE).group(1)
+        script = re.search(r"^```\n(.*?)^```$", page.read("README.md"), re.DOTALL | re.MULTILINE).group(1)
         # Not here: what builds.
         script, scripts = re.subn(r"^(tools/quickstart|export PATH).*\n", "", script,
                                   flags=re.MULTILINE)

@@ -13,6 +13,7 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from unittest import mock
 
+from harness import page
 from harness.env import BINARY, free_port, seconds, wait_until
 from harness.frames import receive_frame
 from harness.load import Load
@@ -30,8 +31,7 @@ NO_RIGHT = "does not have this right"
 
 class UsersTest(SecureCase):
     def test_the_commands_of_the_page(self) -> None:
-        page = (Path(__file__).parents[2] / "docs/operating/secure.md").read_text()
-        blocks = re.findall(r"^```(\w*)\n(.*?)^```$", page, re.MULTILINE | re.DOTALL)
+        blocks = re.findall(r"^```(\w*)\n(.*?)^```$", page.read("docs/operating/secure.md"), re.MULTILINE | re.DOTALL)
         script = "".join(text for language, text in blocks if not language)
         script = re.sub(r":710(\$n|\d)", r":${ports[\1]}", script)
         script = script.replace("sluice serve", "sluice serve --shards 1 --segment-bytes 8MiB --no-pin")

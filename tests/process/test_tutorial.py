@@ -12,7 +12,7 @@ from pathlib import Path
 
 from harness.case import ProcessTest
 from harness.env import BINARY, free_port, seconds, wait_until
-from harness.page import ROOT
+from harness.page import ROOT, read
 
 LIBRARY = os.environ.get("SLUICE_LIBRARY", "")
 STEP = re.compile(r"^```sh\n(.*?)^```\n(?:```output\n(.*?)^```\n)?", re.MULTILINE | re.DOTALL)
@@ -71,7 +71,7 @@ class Terminal:
 @unittest.skipUnless(LIBRARY, "needs SLUICE_LIBRARY: Python cannot load a library with sanitizers")
 class TutorialTest(ProcessTest):
     def test_each_block_prints_what_the_page_says(self):
-        page = (ROOT / "docs/start/tutorial.md").read_text(encoding="utf-8")
+        page = read("docs/start/tutorial.md")
         page = page.replace("127.0.0.1:700", f"127.0.0.1:{port_prefix()}")
         page = page.replace("127.0.0.1:970", f"127.0.0.1:{port_prefix()}")
         # A cluster may need longer than usual on a machine that runs other tests.

@@ -8,6 +8,7 @@ import unittest
 from pathlib import Path
 from typing import Any, NamedTuple
 
+from . import page
 from .case import ProcessTest
 from .cluster import Cluster
 from .env import seconds, wait_until
@@ -29,7 +30,7 @@ class Row(NamedTuple):
 
 
 def read_rows() -> dict[str, Row]:
-    section = (FOLDER / "../../docs/operating/monitor.md").read_text().split("\n## Conditions\n")[1].split("\n## ")[0]
+    section = page.section("Conditions", "docs/operating/monitor.md")
     rows = {}
     for line in [line for line in section.splitlines() if line.startswith("|")][2:]:
         title, event, health, metric, alert = (cell.strip() for cell in line.strip("|").split("|"))

@@ -8,6 +8,7 @@ from collections.abc import Iterable
 from pathlib import Path
 from typing import Any, NamedTuple
 
+from . import page
 from .case import ProcessTest
 from .cluster import Cluster
 from .env import BINARY, die_with_parent, seconds
@@ -151,7 +152,7 @@ class CopiesCase(ProcessTest):
 
     def run_section(self, title: str, places: dict[str, str]) -> None:
         """Runs the commands of a section of docs/operating/backup.md."""
-        script = (ROOT / "docs/operating/backup.md").read_text().split(f"## {title}\n")[1].split("```")[1]
+        script = page.read("docs/operating/backup.md").split(f"## {title}\n")[1].split("```")[1]
         for name, place in {"/backup/orders": str(self.store), **places}.items():
             script = script.replace(name, place)
         done = subprocess.run(["bash", "-ec", f'sluice() {{ "$0" "$@"; }}{script}', os.path.abspath(BINARY)],

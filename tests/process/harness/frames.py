@@ -1,15 +1,13 @@
 """Frames for tests that talk to a port themselves: the examples of wire/README.md."""
 
-import os
 import struct
 
-_README = os.path.join(os.path.dirname(__file__), "..", "..", "..", "wire", "README.md")
+from . import page
 
 
 def example(name):
     """The bytes of the hexdump behind "<!-- example: NAME -->"."""
-    with open(_README) as file:
-        text = file.read().split(f"<!-- example: {name} -->\n```\n")[1].split("```")[0]
+    text = page.read("wire/README.md").split(f"<!-- example: {name} -->\n```\n")[1].split("```")[0]
     data = bytearray()
     for line in text.splitlines():
         data += bytes.fromhex(line[4:].split("|")[0])

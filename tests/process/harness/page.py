@@ -1,4 +1,4 @@
-"""The commands of the manual, as its pages print them."""
+"""The pages of the manual, and the commands that they print. Tests read a page only through this module."""
 
 import re
 from pathlib import Path
@@ -6,10 +6,22 @@ from pathlib import Path
 ROOT = Path(__file__).resolve().parents[3]
 
 
+def read(page: str) -> str:
+    """`page` is a path in the repository."""
+    return (ROOT / page).read_text(encoding="utf-8")
+
+
 def sections(page: str) -> dict[str, str]:
-    """{title: text}. `page` is a path in the repository."""
-    parts = re.split(r"^## (.*)\n", (ROOT / page).read_text(encoding="utf-8"), flags=re.MULTILINE)
+    """{title: text}"""
+    parts = re.split(r"^## (.*)\n", read(page), flags=re.MULTILINE)
     return dict(zip(parts[1::2], parts[2::2]))
+
+
+def section(title: str, *pages: str) -> str:
+    """The text of the only section with this title in these pages."""
+    found = [text for page in pages for name, text in sections(page).items() if name == title]
+    assert len(found) == 1, f"{len(found)} sections of {pages} have the title '{title}'"
+    return found[0]
 
 
 def script(text: str) -> str:

@@ -14,7 +14,8 @@ from .case import ProcessTest
 from .env import BINARY, die_with_parent, free_port, seconds
 from .node import DEFAULT_OPTIONS, Node
 
-PAGES = "docs/operating/deploy.md", "docs/operating/scale.md", "docs/operating/troubleshoot.md", "docs/performance/bench.md", "docs/performance/tune.md"
+PAGES = ("docs/operating/deploy.md", "docs/operating/scale.md", "docs/operating/troubleshoot.md",
+         "docs/operating/disaster-recovery.md", "docs/performance/bench.md", "docs/performance/tune.md")
 SECTIONS = {title: text for path in PAGES for title, text in page.sections(path).items()}
 
 

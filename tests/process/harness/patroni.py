@@ -8,10 +8,10 @@ import subprocess
 import urllib.error
 import urllib.request
 
-from . import postgres
+from . import page, postgres
 from .env import BINARY, die_with_parent, free_port, seconds, wait_until
 
-PAGE = os.path.join(os.path.dirname(__file__), "../../../docs/postgres/start.md")
+PAGE = "docs/postgres/start.md"
 TTL_S = 20  # with the retry_timeout that fits; Patroni divides that among the hosts
 
 
@@ -28,8 +28,7 @@ def missing():
 
 def settings_of_page():
     """The settings that docs/postgres/start.md tells users of Patroni to add."""
-    with open(PAGE) as page:
-        return re.search(r"```yaml\n(.*?)```", page.read(), re.DOTALL)[1]
+    return re.search(r"```yaml\n(.*?)```", page.read(PAGE), re.DOTALL)[1]
 
 
 class Member:
