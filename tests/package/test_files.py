@@ -77,23 +77,29 @@ class FilesTest(unittest.TestCase):
             unit = run("tar", "-xzOf", *self.folder.glob("*.tar.gz"), "--wildcards", f"*/sluice-{name}.service")
             self.assertIn(f"\nExecStart=/usr/local/bin/sluice {name} --config /etc/sluice/{name}.toml\n", unit)
             self.assertIn(f"\nStateDirectory=sluice-{name}\n", unit)
-        for page in Path(links.ROOT, "docs/redis").glob("*.md"):
-            self.assertIn(f"share/doc/sluice/docs/redis/{page.name}\n", archive)
         self.assertIn("libnghttp2", run("dpkg-deb", "--field", self.debs["sluice-tools"], "Depends"))
         self.assertIn("redis-server", run("dpkg-deb", "--field", self.debs["sluice-tools"], "Suggests"))
 
-    def test_the_pages_of_the_operator_are_there_and_their_links_work(self) -> None:
+    def test_the_whole_manual_is_there_and_its_links_work(self) -> None:
         unpacked = self.folder / "unpacked"
         unpacked.mkdir()
         run("tar", "-xzf", *self.folder.glob("*.tar.gz"), "-C", unpacked, "--strip-components", 1, "--wildcards", "*/share/doc")
-        top = {page.name for page in Path(links.ROOT).glob("*.md")} - {"README.md", "CONTRIBUTING.md"}
+        root = Path(links.ROOT)
+        manual = {path.relative_to(root) for path in (root / "docs").rglob("*")}
         for doc in self.folder / "sluice-tools/usr/share/doc/sluice-tools", unpacked / "share/doc/sluice":
-            found = {str(page.relative_to(doc)): links.LINK.findall(links.text_of(page)) for page in doc.rglob("*.md")}
-            self.assertLessEqual(top | {"docs/operating/secure.md", "docs/operating/deploy.md"}, set(found))
-            self.assertLessEqual({"../reference/events.md", "backup.md", "secure.md"}, set(found["docs/operating/deploy.md"]))
-            self.assertEqual([(page, link) for page in found for link in found[page]
-                              if "://" not in link and links.is_broken(str(doc / page), link)], [])
-            self.assertIn("state machine (`docs/library/state-machines.md` in the sources)", (doc / "docs/reference/events.md").read_text())
+            self.assertEqual({path.relative_to(doc) for path in (doc / "docs").rglob("*")}, manual)
+            for file in "CHANGELOG.md", "SECURITY.md", "wire/README.md", "tools/monitor/alerts.yml", "tools/monitor/dashboard.json":
+                self.assertTrue((doc / file).is_file(), file)
+            for page in doc.rglob("*.md"):
+                source, text = root / page.relative_to(doc), links.text_of(page)
+                kept = links.LINK.findall(text)
+                self.assertEqual([link for link in kept if "://" not in link and links.is_broken(str(page), link)], [], page)
+                # Only a link to a file that is not installed is replaced, and the page then names that file.
+                for link in set(links.LINK.findall(links.text_of(source))) - set(kept):
+                    target = os.path.relpath(source.parent / link.partition("#")[0], root)
+                    self.assertFalse((doc / target).is_file(), f"{page}: {link}")
+                    self.assertIn(f"`{target}", text, page)
+        self.assertEqual(os.listdir(self.folder / "sluice-tools/usr/share/doc"), ["sluice-tools"])
 
     def test_systemd_accepts_the_units_and_finds_them_hardened(self) -> None:
         usr = self.folder / "sluice-tools/usr"

@@ -1,6 +1,5 @@
 # Runs in cpack, between the installation into its directory and the packing.
 cmake_policy(VERSION 3.25)
-include(${CMAKE_CURRENT_LIST_DIR}/pages.cmake)
 
 function(run)
   execute_process(COMMAND ${ARGN} COMMAND_ERROR_IS_FATAL ANY)
@@ -9,15 +8,16 @@ endfunction()
 # Adds what Debian's policy wants of each package.
 function(finish_deb usr package)
   set(doc ${usr}/share/doc/${package})
+  if(package STREQUAL "sluice-tools")  # the folder of the manual must have the package's name
+    file(RENAME ${usr}/${CPACK_SLUICE_DOCDIR} ${doc})
+  endif()
   file(COPY ${CMAKE_CURRENT_LIST_DIR}/debian/copyright DESTINATION ${doc})
   file(COPY_FILE ${CMAKE_CURRENT_LIST_DIR}/../../CHANGELOG.md ${doc}/NEWS)
   file(WRITE ${doc}/changelog "${package} (${CPACK_PACKAGE_VERSION}) unstable; urgency=medium\n\n"
              "  * NEWS.gz lists the changes.\n\n -- ${CPACK_PACKAGE_CONTACT}  ${CPACK_SLUICE_DATE}\n")
   file(GLOB pages ${usr}/share/man/man1/*.1)
   run(gzip -9n ${doc}/changelog ${doc}/NEWS ${pages})
-  if(package STREQUAL "sluice-tools")
-    copy_pages(${doc})
-  elseif(package STREQUAL "libsluice0")
+  if(package STREQUAL "libsluice0")
     file(WRITE ${usr}/share/lintian/overrides/${package}
          "# cpack adds these calls for each library in /usr/lib.\n${package}: maintscript-calls-ldconfig\n")
   endif()
@@ -76,7 +76,6 @@ function(finish_tgz top)
   run(${CMAKE_COMMAND} --install ${build} --component service --prefix ${top} OUTPUT_QUIET)
   file(GLOB units ${top}/lib/systemd/system/*.service)
   run(sed -i "s|=/usr/bin/|=/usr/local/bin/|" ${units})
-  copy_pages(${top}/share/doc/sluice)
   find_program(patchelf patchelf REQUIRED)
   file(MAKE_DIRECTORY ${top}/lib/sluice/openssl)
   file(GLOB binaries ${top}/bin/* ${top}/${CPACK_SLUICE_LIBDIR}/libsluice.so.*.*)

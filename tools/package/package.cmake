@@ -1,9 +1,15 @@
-# What `cpack` makes: DEBs and one TGZ (docs/start/install.md). version.cmake and finish.cmake run inside cpack.
+# What `cpack` makes: DEBs and one TGZ (README.md). version.cmake and finish.cmake run inside cpack.
 set(here ${CMAKE_CURRENT_LIST_DIR})
 install(FILES ${here}/sluice.service DESTINATION lib/systemd/system COMPONENT service EXCLUDE_FROM_ALL)
 install(FILES ${here}/sysusers.conf RENAME sluice.conf DESTINATION lib/sysusers.d COMPONENT service EXCLUDE_FROM_ALL)
 install(FILES tools/monitor/alerts.yml tools/monitor/dashboard.json DESTINATION ${CMAKE_INSTALL_DATADIR}/sluice
         COMPONENT service EXCLUDE_FROM_ALL)
+
+# Each installation prepares the pages in a folder of its own, because tests install one build at the same time.
+set(pages "${PROJECT_BINARY_DIR}/pages-\${pages_id}")
+install(CODE "string(RANDOM pages_id)\ninclude(\"${here}/pages.cmake\")\ncopy_pages(\"${pages}\")" COMPONENT manual)
+install(DIRECTORY ${pages}/ DESTINATION ${CMAKE_INSTALL_DOCDIR} COMPONENT manual)
+install(CODE "file(REMOVE_RECURSE \"${pages}\")" COMPONENT manual)
 
 # sluice_unit(<command> <description> [<line>...]): sluice-<command>.service is sluice.service with another command,
 # directories of its own, and further lines.
@@ -43,6 +49,7 @@ set(CPACK_PRE_BUILD_SCRIPTS ${here}/finish.cmake)
 set(CPACK_SLUICE_PROCESSOR ${CMAKE_SYSTEM_PROCESSOR})
 set(CPACK_SLUICE_TRIPLET ${CMAKE_LIBRARY_ARCHITECTURE})
 set(CPACK_SLUICE_LIBDIR ${CMAKE_INSTALL_LIBDIR})
+set(CPACK_SLUICE_DOCDIR ${CMAKE_INSTALL_DOCDIR})
 set(CPACK_DEB_COMPONENT_INSTALL ON)
 set(CPACK_DEBIAN_FILE_NAME DEB-DEFAULT)
 set(CPACK_DEBIAN_PACKAGE_SHLIBDEPS ON)
