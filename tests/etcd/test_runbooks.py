@@ -10,12 +10,13 @@ from pathlib import Path
 import raw_http2 as raw
 from etcd_api import Code, Error, prefix
 from etcd_case import GROUP, EtcdCase
+from harness import page
 from harness.env import BINARY, die_with_parent, seconds, wait_until
 from harness.metrics import get, scrape
 from harness.node import STEADY
 from test_limits import MIB, LimitCase
 
-REFERENCE = Path(__file__).resolve().parents[2] / "docs/etcd/reference.md"
+REFERENCE = "docs/etcd/reference.md"
 
 
 def succeeds(call, **fields):
@@ -122,7 +123,7 @@ class RunbookTest(MemoryCase):
             return {line.split()[2] for line in get(address, "/metrics")[1].splitlines() if line.startswith("# TYPE")}
 
         self.assertEqual(families(self.node.endpoint) - families(etcd), set(), "etcd has no such metrics")
-        self.assertEqual([name for name in families(self.node.endpoint) if f"`{name}`" not in REFERENCE.read_text()], [])
+        self.assertEqual([name for name in families(self.node.endpoint) if f"`{name}`" not in page.read(REFERENCE)], [])
         client.close()
         wait_until(lambda: scrape(self.node.endpoint)[f'grpc_server_handled_total{{grpc_code="Canceled",{watch}}}'] == 1, "the stream ends")
 
