@@ -7,6 +7,7 @@
 #include <algorithm>
 #include <cctype>
 #include <cstdlib>
+#include <optional>
 #include <utility>
 
 #include "tools/cli/config_file.h"
@@ -30,6 +31,9 @@ struct OptionSet::Item {
   bool hidden = false;
   bool given = false;
   bool is_shared = false;  // from the part of the file that is for all commands
+  bool skips_shared = false;
+  std::function<bool(std::string_view)> is_meant;  // of unshare_unless()
+  std::optional<ConfigValue> offered;              // a shared value that waits for is_meant
 
   /// As people write it.
   [[nodiscard]] std::string label() const { return is_positional ? name : "--" + name; }
@@ -52,6 +56,10 @@ std::vector<std::string> split_list(const std::string& text) {
     }
   }
   return values;
+}
+
+std::string place_of(const ConfigValue& value, const std::string& path) {
+  return fmt::format("{} line {}: {}", path, value.line, value.key);
 }
 
 }  // namespace
@@ -200,6 +208,13 @@ void OptionSet::hide(std::string_view name) {
 
 void OptionSet::also_read(std::string command) { also_read_ = std::move(command); }
 
+void OptionSet::unshare(std::string_view name) { find(name)->skips_shared = true; }
+
+void OptionSet::unshare_unless(std::string_view name,
+                               std::function<bool(std::string_view)> is_meant) {
+  find(name)->is_meant = std::move(is_meant);
+}
+
 bool OptionSet::given(std::string_view name) const { return find(name)->given; }
 bool OptionSet::given_here(std::string_view name) const {
   return find(name)->given && !find(name)->is_shared;
@@ -216,6 +231,11 @@ void OptionSet::merge_file(const std::string& path) {
   for (const ConfigValue& value : values)
     if (!value.is_table || !is_command(value.key)) common.push_back(value);
   merge(common, path, /*common=*/true);
+  for (const auto& item : items_) {
+    if (!item->offered || !std::ranges::all_of(item->offered->texts, item->is_meant)) continue;
+    take(*item, *item->offered, place_of(*item->offered, path));
+    item->is_shared = true;
+  }
 }
 
 std::vector<std::string> OptionSet::names() const {
@@ -262,15 +282,21 @@ void OptionSet::merge(const std::vector<ConfigValue>& values, const std::string&
       item = find(value.key.substr(0, value.key.size() - 1));
       if (item != nullptr && !item->is_list) item = nullptr;
     }
-    const std::string where = fmt::format("{} line {}: {}", path, value.line, value.key);
-    // `group` may be meant for `groups`, also if another command has --group.
-    const bool is_near = find(value.key + "s") != nullptr;
+    const std::string where = place_of(value, path);
+    // `group` may be meant for `groups`, also if another command has --group. Other singulars,
+    // such as `user` beside --users, are in valid files that are older than the plural.
+    const bool is_near = value.key == "group" && find("groups") != nullptr;
     if (item == nullptr && common && !is_near && is_of_another_command(value.key)) continue;
     if (item == nullptr || item->hidden || item->name == "config")
       throw UsageError(
           fmt::format("{}: no such option{}", where, did_you_mean(value.key, names())));
+    if (common && item->skips_shared) continue;
     if (!value.is_plain) throw UsageError(where + ": only plain values are allowed");
-    if (item->given) continue;
+    if (item->given || item->offered) continue;
+    if (common && item->is_meant) {
+      item->offered = value;
+      continue;
+    }
     take(*item, value, where);
     item->is_shared = common;
   }

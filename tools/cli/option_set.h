@@ -5,6 +5,9 @@
 // file is the long name of an option, with - or _. All commands share one file: a command skips the
 // options that only others have. A table with the name of a command is for that one alone. What is
 // declared with limits is checked here, so that a command sees sound values only.
+//
+// If a released command gains an option whose name another command has, existing files may have
+// that key at their top. So the option needs unshare(): tests/compatibility/test_shared_config.py.
 #pragma once
 
 #include <concepts>
@@ -29,6 +32,11 @@ struct Limits {
   std::uint64_t min = 0;
   std::uint64_t max = std::numeric_limits<std::uint64_t>::max();
 };
+
+/// A condition for unshare_unless(), if another command has a flag of the same name.
+[[nodiscard]] inline bool is_no_boolean(std::string_view text) {
+  return text != "true" && text != "false";
+}
 
 class OptionSet {
  public:
@@ -71,6 +79,11 @@ class OptionSet {
   void hide(std::string_view name);
   /// The table of that command in the file counts for this one too.
   void also_read(std::string command);
+  /// The shared part of the file does not set this option: its key is for other commands there.
+  void unshare(std::string_view name);
+  /// The same, but a shared value counts if `is_meant` accepts its text. When that is called, the
+  /// options declared before this one have their values, and so have all without such a condition.
+  void unshare_unless(std::string_view name, std::function<bool(std::string_view)> is_meant);
 
   /// Once the command line is parsed: merges the file, checks everything, fills the values.
   /// Throws UsageError.

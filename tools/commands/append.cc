@@ -80,13 +80,13 @@ class Append : public Command, private client::Events {
                    "and without the CR of CRLF; it also reads UTF-16. json: lines as 'sluice read "
                    "--format json' prints them, for "
                    "entries with any bytes. In a file of options it counts only under [append]");
+    options.unshare("format");
     options.positional("FILE", file_, "file to append; standard input if it is missing or -");
   }
 
   int run(const OptionSet& given) override {
-    // At the top of a file of options, `format` is meant for read.
-    json_ = format_ == "json" && given.given_here("format");
-    text_ = format_ == "text" && given.given_here("format");
+    json_ = format_ == "json";
+    text_ = format_ == "text";
     const InputFile file(file_);
     try_to_name_cluster(cluster_);
     ClientLoop loop(cluster_, *this);

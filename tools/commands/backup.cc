@@ -99,14 +99,11 @@ class BackupCommand : public Command {
     options.flag("strict", strict_,
                  "a gap fails the run: entries were trimmed before a backup had them");
     options.flag("json", json_, "print a JSON object");
+    for (const char* option : {"follow", "metrics", "json"}) options.unshare(option);
   }
 
   int run(const OptionSet& options) override {
     if (directory_.empty()) throw UsageError("name the directory of the backup");
-    // The common part of a file may have these for other commands.
-    json_ = json_ && options.given_here("json");
-    follow_ = follow_ && options.given_here("follow");
-    if (!options.given_here("metrics")) metrics_.clear();
     check_follow(options);
     only_groups_ = backup::groups_of("--only", only_);
     except_groups_ = backup::groups_of("--except", except_);

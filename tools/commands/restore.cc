@@ -74,10 +74,13 @@ class RestoreCommand : public Command {
     options.choice("replicas", replicas_, {"all", "3", "5", "7"},
                    "place each group on this many nodes, and write only the share of this one. It "
                    "needs --zones or --nodes");
+    options.unshare_unless("replicas", is_no_boolean);
     options.list("zones", zones_, "ZONE,...",
                  "the zones of the nodes 1, 2, ... of the new cluster");
     options.number("nodes", node_count_, {0, catalogue::kLargeMembersMax},
                    "the number of nodes of a new cluster without zones");
+    options.unshare_unless(
+        "nodes", [this](std::string_view) { return replicas_ != "all" && zones_.empty(); });
     options.list("everywhere", everywhere_, "GROUP,...",
                  "keep these groups on all nodes, like group 0, the default offsets group and "
                  "groups with a state machine");

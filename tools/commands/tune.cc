@@ -67,12 +67,17 @@ void Tune::declare(OptionSet& options) {
   options.number("rate", rate_, {1, 1'000'000'000},
                  "choose the lowest latency with at least this many entries a second; with --p99, "
                  "both are targets");
+  // The rate of bench can be 0, or have a fraction.
+  options.unshare_unless("rate", [this](std::string_view rate) {
+    return !throughput_ && parse_number(rate).value_or(0) > 0;
+  });
   options.flag("throughput", throughput_, "choose the highest throughput (the default)");
   options.size("entry-bytes", report_.entry_bytes, {BenchPayload::kHeaderBytes, 1u << 20},
                "size of an entry");
   options.number("nodes", report_.nodes, {1, 7}, "number of nodes, all on this machine");
   options.number("shards", report_.shards, {0, kNodeShardsMax},
                  "threads of each node; each thread has one group, and an equal part of the load");
+  options.unshare("shards");
   options.real("seconds", seconds_, 86'400, "duration of the whole search");
   options.text(
       "out", out_, "FILE",
@@ -83,8 +88,6 @@ void Tune::declare(OptionSet& options) {
 }
 
 void Tune::check(const OptionSet& options) {
-  // In the part of a file that all commands share, it is meant for the nodes, and can be 0.
-  if (!options.given_here("shards")) report_.shards = 1;
   if (report_.shards == 0) throw UsageError("--shards: choose at least 1");
   if (options.given("p99") && throughput_)
     throw UsageError("--p99 and --throughput: choose one of them");

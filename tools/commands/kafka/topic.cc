@@ -96,6 +96,7 @@ class TopicCommand : public Command {
     options.choice("replicas", replicas_, {"auto", "all", "3", "5", "7"},
                    "create, configure: the number of nodes that have each partition. auto follows "
                    "--kafka-replicas of the nodes");
+    options.unshare_unless("replicas", is_no_boolean);
     options.list("unset", unset_, "OPTION", "configure: an option that gets its default again");
     options.number("partition", partition_, {0, kafka::Admin::kPartitionsMax - 1},
                    "trim: the partition; without the option, all of them");
