@@ -134,7 +134,7 @@ class RunbookTest(MemoryCase):
             keyboard, terminal = (self.enterContext(open(end, "r+b", 0)) for end in os.openpty())
             process = self.enterContext(subprocess.Popen(
                 [BINARY, "group", "delete", str(group), "--cluster", self.node.address, "--cluster-id", self.etcd.name,
-                 "--timeout-ms", "30000"], stdin=terminal, stdout=subprocess.DEVNULL, stderr=subprocess.PIPE, preexec_fn=die_with_parent))
+                 "--timeout-ms", "30000"], stdin=terminal, stdout=subprocess.DEVNULL, stderr=terminal, preexec_fn=die_with_parent))
             self.addCleanup(process.kill)
             return process, keyboard
 
@@ -142,7 +142,7 @@ class RunbookTest(MemoryCase):
         for answer, status in (b"\n", 1), (None, -signal.SIGTERM), (b"yes\n", 0):
             self.assert_serves()
             process, keyboard = delete(GROUP)
-            self.assertIn(b"all keys and leases of 'sluice etcd'", process.stderr.read1())
+            self.assertIn(b"all keys and leases of 'sluice etcd'", keyboard.read(4096))
             keyboard.write(answer) if answer else process.terminate()
             self.assertEqual(process.wait(seconds(60)), status)
         self.node.wait_for_log("until it is restarted")

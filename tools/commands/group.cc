@@ -1,7 +1,6 @@
 // sluice group: the logs of a cluster.
 #include <fmt/format.h>
 #include <signal.h>
-#include <unistd.h>
 
 #include <cstdio>
 #include <iostream>
@@ -13,6 +12,7 @@
 #include "engine/catalogue/catalogue.h"
 #include "tools/cli/errors.h"
 #include "tools/cli/number_list.h"
+#include "tools/cli/question.h"
 #include "tools/cli/sizes.h"
 #include "tools/client/answers.h"
 #include "tools/client/group_list.h"
@@ -75,20 +75,18 @@ class GroupCommand : public Command, private client::Events {
     options.text("retain-age", retain_age_, "AGE",
                  "set: delete entries that are older than this, such as 12h or 7d; likewise 'all' "
                  "or 'default'");
+    for (const char* option : {"replicas", "to", "json"}) options.unshare(option);
   }
 
   int run(const OptionSet& options) override {
     cluster_.set_patience(options);
-    json_ = json_ && options.given_here("json");  // an older file sets it for other commands
     if (action_ == "list") return list();
     if (action_ != "create" && action_ != "delete" && action_ != "set" && action_ != "move")
       throw UsageError(
           fmt::format("\"{}\" is no action: create, delete, set, move or list", action_));
     if (cluster_.cluster_id.empty())
       throw UsageError("--cluster-id is missing: a change names its cluster");
-    // Other commands have options with these names, which a configuration file may set.
-    if (!options.given_here("replicas")) replicas_.clear();
-    if (options.given_here("to") != (action_ == "move"))
+    if (options.given("to") != (action_ == "move"))
       throw UsageError("'move' and --to go together: sluice group move 7 --to 2,4,6");
     if (!replicas_.empty() && action_ != "create" && action_ != "set")
       throw UsageError("--replicas is for 'create' and 'set'");
@@ -142,7 +140,7 @@ class GroupCommand : public Command, private client::Events {
     if (id == GroupId(0)) {
       throw UsageError("group 0 cannot be deleted: it has the cluster's list of members");
     }
-    if (!is_confirmed_ && ::isatty(STDIN_FILENO) == 1) confirm_deletion(id);
+    if (!is_confirmed_ && can_ask()) confirm_deletion(id);
     ClientLoop loop(cluster_, *this);
     loop.client().delete_group(0, id, cluster_.timeout_ms);
     wait_for_change(loop);

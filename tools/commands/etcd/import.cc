@@ -8,6 +8,7 @@
 
 #include "tools/cli/errors.h"
 #include "tools/cli/progress.h"
+#include "tools/cli/question.h"
 #include "tools/cli/sizes.h"
 #include "tools/client/login.h"
 #include "tools/listeners/etcd/import/importer.h"
@@ -52,6 +53,7 @@ class EtcdImport : public Command {
   int run(const OptionSet&) override try {
     (void)std::signal(SIGPIPE, SIG_IGN);
     if (aborts_) {
+      decline_unseen_questions();
       etcd::abort_import(import_);
       fmt::print("the store is empty, and serves\n");
     } else if (!import_.from_snapshot.empty()) {
@@ -74,6 +76,7 @@ class EtcdImport : public Command {
     if (import_.from_user.empty() != password_file_.empty())
       throw UsageError("give both --from-user and --from-password-file");
     if (!password_file_.empty()) import_.from_password = read_new_password(password_file_);
+    decline_unseen_questions();
     ProgressBar bar;
     import_.on_progress = [&](std::uint64_t keys, std::uint64_t total) {
       bar.show("keys", keys, total);
@@ -86,6 +89,7 @@ class EtcdImport : public Command {
 
   void copy_file() {
     if (!import_.from.url.empty()) throw UsageError("give either --from or --from-snapshot");
+    decline_unseen_questions();
     ProgressBar bar;
     import_.on_progress = [&](std::uint64_t keys, std::uint64_t total) {
       bar.show("keys", keys, total);

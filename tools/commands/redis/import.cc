@@ -9,6 +9,7 @@
 
 #include "tools/cli/errors.h"
 #include "tools/cli/progress.h"
+#include "tools/cli/question.h"
 #include "tools/cli/sizes.h"
 #include "tools/cli/stop_signal.h"
 #include "tools/client/cluster_name.h"
@@ -140,6 +141,7 @@ class RedisImport final : public Command {
     if (!source_.user.empty() && password_file_.empty())
       throw UsageError("--from-user needs --from-password-file");
     if (!password_file_.empty()) source_.password = read_new_password(password_file_);
+    if (!source_.key.empty()) decline_unseen_questions();
     source_.has_tls |= !source_.cacert.empty() || !source_.cert.empty();
   }
 
