@@ -1,0 +1,117 @@
+"""A --config file that the commands of a release shared means the same today.
+
+A key at its top is for each command that has such an option. So a command that gains an option under a known name would
+read a value that is meant for another one. OptionSet::unshare() prevents that.
+"""
+
+import json
+from pathlib import Path
+
+from config_keys import commands_of, probe, recorded
+from releases import BINARY, ProcessTest, wait_until  # It finds the harness.
+from harness.env import free_port
+
+# One release skipped these keys, and a later one used them. Both kinds of files exist, so the list is closed: a new option
+# must not be added. SharedFileTest has the conditions.
+CONTESTED = {
+    "sluice tune": {"rate"},  # only a whole number above 0, and not beside --throughput
+    "sluice topic": {"replicas"},  # not the flag of status
+    "sluice restore": {"replicas", "nodes"},  # likewise; nodes only where --replicas needs it
+    "sluice group": {"no-wait"},  # only the actions that came with the option use it
+    "sluice recover": {"cluster", "clusters", "password-file", "timeout-ms", "user"},  # only --lost uses them
+    "sluice upgrade": {"strict"},  # the files cannot be told apart, and 0.4.0 counts
+    "sluice-postgres check": {"other-backups"},  # it means the same as for receive
+}
+
+
+class SharedKeysTest(ProcessTest):
+    def check_program(self, name):
+        program = Path(BINARY) if name == "sluice" else Path(BINARY).with_name(name)
+        if not program.exists():
+            self.skipTest(f"needs {name}")
+        tables = recorded(name).values()
+        commands = set().union(*tables)
+        for command in sorted(commands):
+            with self.subTest(command):
+                self.check_command(program, command, [table for table in tables if command in table],
+                                   CONTESTED.get(f"{name} {command}", set()))
+        keys = {key for table in tables for keys in table.values() for key in keys}
+        lists = {key + ending for key in keys if key + "s" in keys for ending in ("", "s")}
+        self.assertEqual((set(commands_of(program)) - commands) & lists, set(), "a file can have a list as a table of this name")
+
+    def check_command(self, program, command, tables, contested):
+        own = set().union(*(table[command] for table in tables))
+        skipped = set().union(*(keys - table[command] for table in tables for keys in table.values()))
+        # Each release refused these keys.
+        if command == "wal-get":
+            skipped.clear()
+        if all("groups" in table[command] for table in tables):
+            skipped.discard("group")
+        self.assertLessEqual(contested, own & skipped, "no releases differ in these keys")
+        read, refused = probe(program, command, own | skipped)
+        self.assertEqual(refused, set(), "a released file with one of these keys fails")
+        self.assertEqual(read & skipped, contested, "a release skipped these keys: call unshare(), or choose other names")
+        self.assertEqual(own - skipped - read, set(), "each release with these options read them from the top of the file")
+
+    def test_sluice(self):
+        self.check_program("sluice")
+
+    def test_etcd(self):
+        self.check_program("sluice-etcd")
+
+    def test_postgres(self):
+        self.check_program("sluice-postgres")
+
+    def test_redis(self):
+        self.check_program("sluice-redis")
+
+
+class SharedFileTest(ProcessTest):
+    def setUp(self):
+        super().setUp()
+        self.top = ""
+
+    def run_with(self, text, *words, status=0):
+        file = Path(self.directory, "sluice.toml")
+        file.write_text(f"{self.top}{text}\n", "utf-8")
+        done = self.sluice(*words, "--config", file, check=status, timeout_s=90)
+        return (done.stderr if status else done.stdout).decode()
+
+    def start_node(self, **options):
+        node = self.cluster(1, groups=3, **options).nodes[1]
+        self.top = f'cluster = ["{node.address}"]\ntimeout_ms = 30000\n'
+        return node
+
+    def test_restore_takes_the_files_of_0_2_0_to_0_4_0(self):
+        self.start_node()
+        backup = Path(self.directory, "backup")
+        self.run_with('json = true\nfollow = true\nmetrics = "127.0.0.1:0"', "backup", backup)
+        check = "restore", backup, "--check"
+        whole, placed = self.run_with("", *check), self.run_with("", *check, "--replicas", 3, "--nodes", 5)
+        self.assertNotEqual(whole, placed)
+        for text in "nodes = 3", "nodes = 100", "node = 1", 'user = "anna"', 'zone = "a"', "nodes = 3\nreplicas = true":
+            with self.subTest(text):
+                self.assertEqual(self.run_with(text, *check), whole)
+        for text, *words in (("nodes = 5\nreplicas = 3",), ("nodes = 5", "--replicas", 3), ("replicas = 3", "--nodes", 5),
+                             ("nodes = 3\nreplicas = true\n[restore]\nnodes = 5\nreplicas = 3",)):
+            with self.subTest(text):
+                self.assertEqual(self.run_with(text, *check, *words), placed)
+        self.run_with("nodes = 3", *check, "--replicas", 3, "--zones", "a,b,c,d")
+        self.assertIn("need --replicas", self.run_with("[restore]\nnodes = 3", *check, status=2))
+        self.assertIn('line 3: replicas: "4" is not one of', self.run_with("replicas = 4", *check, status=2))
+
+    def test_group_and_topic_take_the_files_of_0_3_0_and_0_4_0(self):
+        node = self.start_node(kafka=f"127.0.0.1:{free_port()}", segment_bytes=12 << 20)
+        wait_until(lambda: self.sluice("topic", "list", "--cluster", node.address).returncode == 0, "the listener has its state")
+        older = 'cluster_id = "demo"\nreplicas = true\nto = ["a:1", "b:1"]\njson = true\nno_wait = true'
+        self.assertRegex(self.run_with(older, "group", "list"), "^GROUP")
+        self.assertIn("is ready", self.run_with(older, "group", "create"))
+        self.assertIsInstance(json.loads(self.run_with(older + "\n[group]\njson = true", "group", "list")), list)
+        self.run_with(older, "topic", "create", "orders")
+        self.assertIn('line 3: replicas: "4" is not one of', self.run_with("replicas = 4", "topic", "create", "other", status=2))
+
+    def test_tune_skips_a_rate_that_can_only_be_for_bench(self):
+        tune = "tune", "--seconds", 0  # This mistake is found after those of --rate.
+        self.assertIn("--seconds", self.run_with("rate = 0\nshards = 0", *tune, status=2))
+        self.assertIn("--seconds", self.run_with("rate = 1000", *tune, "--throughput", status=2))
+        self.assertIn("out of range", self.run_with("rate = 2000000000", *tune, status=2))
