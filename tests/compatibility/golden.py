@@ -68,9 +68,15 @@ def claim_port(port: int) -> socket.socket:
     return claim
 
 
-def unpack(name: str, directory: str) -> None:
+def unpack(name: str, directory: str, *folders: str) -> None:
+    """Unpacks these folders of an archive, or all of it."""
     with tarfile.open(os.path.join(os.path.dirname(os.path.abspath(__file__)), "stores", f"{name}.tar.xz")) as archive:
-        archive.extractall(directory)
+        archive.extractall(directory, (one for one in archive if not folders or one.name.split("/")[0] in folders))
+
+
+def use_clients_of(listener: str) -> None:
+    """Lets a test import the modules of tests/LISTENER."""
+    sys.path.append(os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", listener))
 
 
 def founders(numbers, groups):

@@ -83,6 +83,9 @@ class CommandLineTest(ProcessTest):
     def test_0_3_0(self):
         self.run_lines_of("0.3.0")
 
+    def test_0_4_0(self):
+        self.run_lines_of("0.4.0")
+
     def test_0_2_0_secure(self):
         tls = os.path.join(self.directory, "tls")
         self.sluice("tls", "init", "--dir", tls, check=0)

@@ -23,6 +23,11 @@ class ExamplesTest(ProcessTest):
         self.assertEqual(done.returncode, status, f"{command}: {done.stdout}{done.stderr}")
         return done
 
+    def build(self, project):
+        self.sh("cmake", "--install", os.environ["SLUICE_BUILD"], "--prefix", "prefix")
+        self.sh("cmake", "-S", project, "-B", "build", "-G", "Ninja", f"-DCMAKE_PREFIX_PATH={self.directory}/prefix")
+        self.sh("cmake", "--build", "build", "-j2")
+
     def run_map(self, *program):
         node = (*program, 1, "data", f"127.0.0.1:{free_port()}")
         self.assertEqual(self.sh(*node, stdin="a=1\na=2\na\n").stdout, "was \nwas 1\nis 2\n")
@@ -38,14 +43,18 @@ class ExamplesTest(ProcessTest):
 
     def test_c_and_cpp_of_0_2_0(self):
         """Their CMakeLists.txt has find_package(sluice 0.2 REQUIRED)."""
-        self.sh("cmake", "--install", os.environ["SLUICE_BUILD"], "--prefix", "prefix")
-        self.sh("cmake", "-S", EXAMPLES, "-B", "build", "-G", "Ninja", f"-DCMAKE_PREFIX_PATH={self.directory}/prefix")
-        self.sh("cmake", "--build", "build", "-j2")
+        self.build(EXAMPLES)
         self.run_map("build/map")
         self.run_queue("build/work_queue")
         self.assertEqual(self.sh("build/hello", self.address).stdout, "hello\n")
         simulated = self.sh("build/simulation", status=1)
         self.assertIn("fails:", simulated.stdout + simulated.stderr)
+
+    def test_cpp_of_0_4_0(self):
+        self.build(EXAMPLES.with_name("0.4.0"))
+        node = "build/table", "table", "data", f"127.0.0.1:{free_port()}"
+        self.assertRegex(self.sh(*node, stdin="a=1\nb=2\na=3\ncompact\nb=\nc=4\n").stdout, r"^(ok\n){3}\d+ bytes\n(ok\n){2}$")
+        self.assertEqual(self.sh(*node, stdin="print\n").stdout, "a=3 c=4 \n", "after a restart")
 
     def test_python_of_0_2_0(self):
         self.run_map(sys.executable, EXAMPLES / "map.py")

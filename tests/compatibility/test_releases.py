@@ -59,14 +59,15 @@ class ClientsTest(ReleaseCase):
         self.bench(old, TODAY, *NAMED)
 
     def test_clients_of_0_2_0_at_todays_nodes(self):
-        old = self.release("0.2.0")
-        cluster = self.use(old, TODAY, *NAMED)
-        self.back_up(old, cluster)
-        self.operate(old, cluster)
-        self.bench(old, TODAY, *NAMED)
+        self.use_old_clients(self.release("0.2.0"))
 
     def test_clients_of_0_3_0_at_todays_nodes(self):
-        old = self.release("0.3.0")
+        self.use_old_clients(self.release("0.3.0"))
+
+    def test_clients_of_0_4_0_at_todays_nodes(self):
+        self.use_old_clients(self.release("0.4.0"))
+
+    def use_old_clients(self, old):
         cluster = self.use(old, TODAY, *NAMED)
         self.back_up(old, cluster)
         self.operate(old, cluster)
@@ -105,14 +106,15 @@ class ClientsTest(ReleaseCase):
         self.bench(TODAY, self.release("0.1.1"))
 
     def test_todays_clients_at_nodes_of_0_2_0(self):
-        old = self.release("0.2.0")
-        cluster = self.use(TODAY, old)
-        self.back_up(TODAY, cluster)
-        self.operate(TODAY, cluster)
-        self.bench(TODAY, old)
+        self.use_old_nodes(self.release("0.2.0"))
 
     def test_todays_clients_at_nodes_of_0_3_0(self):
-        old = self.release("0.3.0")
+        self.use_old_nodes(self.release("0.3.0"))
+
+    def test_todays_clients_at_nodes_of_0_4_0(self):
+        self.use_old_nodes(self.release("0.4.0"))
+
+    def use_old_nodes(self, old):
         cluster = self.use(TODAY, old)
         self.back_up(TODAY, cluster)
         self.operate(TODAY, cluster)
@@ -268,6 +270,9 @@ class RollingTest(ReleaseCase):
     def test_from_0_3_0_with_nodes_put_back(self):
         self.upgrade_and_go_back(self.release("0.3.0"))
 
+    def test_from_0_4_0_with_nodes_put_back(self):
+        self.upgrade_and_go_back(self.release("0.4.0"))
+
     def upgrade_and_go_back(self, old):
         cluster = self.begin(old, *NAMED)
         for number, program in ((1, TODAY), (2, TODAY), (1, old), (3, TODAY), (1, TODAY), (2, old), (2, TODAY)):
@@ -279,6 +284,9 @@ class RollingTest(ReleaseCase):
 
     def test_all_nodes_go_back_to_0_3_0(self):
         self.all_go_back(self.release("0.3.0"))
+
+    def test_all_nodes_go_back_to_0_4_0(self):
+        self.all_go_back(self.release("0.4.0"))
 
     def all_go_back(self, old):
         cluster = self.begin(old, *NAMED)
@@ -292,6 +300,9 @@ class RollingTest(ReleaseCase):
 
     def test_todays_node_replaces_a_lost_one_of_0_3_0(self):
         self.replace_a_lost_one(self.release("0.3.0"))
+
+    def test_todays_node_replaces_a_lost_one_of_0_4_0(self):
+        self.replace_a_lost_one(self.release("0.4.0"))
 
     def replace_a_lost_one(self, old):
         cluster = self.begin(old, *NAMED)
@@ -309,6 +320,9 @@ class RollingTest(ReleaseCase):
     def test_a_secure_cluster_with_a_node_of_0_3_0(self):
         cluster, operator = self.secure_cluster_with(self.release("0.3.0"))
         self.assert_upgrade_only_warns(cluster, "node 3 runs an older program", *operator)
+
+    def test_a_secure_cluster_with_a_node_of_0_4_0(self):
+        self.secure_cluster_with(self.release("0.4.0"))
 
     def test_sluice_upgrade_ends_as_that_of_0_3_0_while_a_node_is_old_or_down(self):
         old = self.release("0.3.0")

@@ -13,9 +13,8 @@ from harness.env import free_port
 
 
 class SecureStoreTest(ProcessTest):
-    def setUp(self):
-        super().setUp()
-        golden.unpack("0.2.0-secure", self.directory)
+    def unpack(self, release):
+        golden.unpack(f"{release}-secure", self.directory)
         self.place = Path(self.directory)
         self.story = json.loads((self.place / "store.json").read_text())
         self.running = self.enterContext(ExitStack())
@@ -73,6 +72,13 @@ class SecureStoreTest(ProcessTest):
         return store.replicate(node), self.running.enter_context(session)
 
     def test_0_2_0_opens_and_goes_on(self):
+        self.check_as_stored("0.2.0")
+
+    def test_0_4_0_opens_and_goes_on(self):
+        self.check_as_stored("0.4.0")
+
+    def check_as_stored(self, release):
+        self.unpack(release)
         replicas = store.start(self.running, self.place)
         for replica in replicas:
             self.assert_map(replica)
@@ -87,12 +93,26 @@ class SecureStoreTest(ProcessTest):
             self.assert_map(replica, new="today")
 
     def test_the_backup_of_0_2_0_is_restored(self):
+        self.check_restored("0.2.0")
+
+    def test_the_backup_of_0_4_0_is_restored(self):
+        self.check_restored("0.4.0")
+
+    def check_restored(self, release):
+        self.unpack(release)
         self.sluice("restore", self.place / "backup", "--check", check=0)
         replica, session = self.restore()
         self.assert_map(replica)
         self.assert_jobs_and_offsets(session)
 
     def test_the_backup_of_0_2_0_takes_another_run(self):
+        self.check_another_run("0.2.0")
+
+    def test_the_backup_of_0_4_0_takes_another_run(self):
+        self.check_another_run("0.4.0")
+
+    def check_another_run(self, release):
+        self.unpack(release)
         store.start(self.running, self.place)[0].propose("new=today")
         self.sluice("backup", self.place / "backup", *store.as_operator(self.place), check=0, timeout_s=90)
         self.running.close()

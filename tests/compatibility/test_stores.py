@@ -119,6 +119,9 @@ class StoreTest(ProcessTest):
     def test_0_1_1(self):
         self.check_release("0.1.1")
 
+    def test_0_4_0(self):
+        self.check_release("0.4.0")
+
 
 class IndexedStoreTest(ProcessTest):
     """The store of 0.2.0, which has summaries and digests. The README.txt in its archive describes it."""
@@ -211,6 +214,8 @@ class ListTest(unittest.TestCase):
         for name in (line.split()[0] for line in lines if not line.startswith("#")):
             for pattern in f"stores/{name}.tar.xz", f"command_lines/{name}.txt", f"programs/{name}*":
                 self.assertTrue(list(here.glob(pattern)), f"{pattern} is missing")
+            if name != "0.1.0":  # Its commands skipped no keys.
+                self.assertTrue((here / f"config_keys/{name}.txt").exists(), f"config_keys/{name}.txt is missing")
             for tests in "test_*stores.py", "test_command_lines.py", "test_releases.py":
                 self.assertRegex("".join(file.read_text() for file in here.glob(tests)), rf"def test_\w*{name.replace('.', '_')}", tests)
 

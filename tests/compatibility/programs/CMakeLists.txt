@@ -1,5 +1,5 @@
 # Programs as the users of each release wrote them. They stay as they are, and must build and work.
-# The folder 0.2.0 is a project of its own, which ../test_examples.py builds on an installed Sluice.
+# The folders 0.2.0 and 0.4.0 are projects of their own, which ../test_examples.py builds on an installed Sluice.
 if(NOT TARGET sluice_engine)
   return()
 endif()
