@@ -73,7 +73,7 @@ class World:
 
     name: str
     is_safe: bool = False
-    states_max: int = 2_000_000  # Some worlds are too large for a complete search.
+    states_max: int = 20_000_000
     target: str = "sluice_model"
 
     def detect(self, planted: Program, clean: Program) -> str:

@@ -3,9 +3,13 @@
 from detectors import World
 from entry import Bug, Edit
 
+# These worlds are too large for a complete search, so the run without the bug always reaches its limit.
+STATES_MAX = dict.fromkeys(("log-start-crash", "reads-large", "replacement"), 2_000_000)
+
 
 def bug(name: str, world: str, what: str, edits: tuple[Edit, ...], is_safe: bool = False) -> Bug:
-    return Bug(name, what, edits, World(world, is_safe), is_slow=world.endswith("-large"))
+    detector = World(world, is_safe, STATES_MAX.get(world, World.states_max))
+    return Bug(name, what, edits, detector, is_slow=world.endswith("-large"))
 
 
 # A change by one node needs no joint configuration (dissertation §4.1). Two rules make that safe, and
