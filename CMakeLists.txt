@@ -60,12 +60,23 @@ endif()
 
 include(cmake/options.cmake)
 include(cmake/flatbuffers.cmake)
+include(cmake/install.cmake)
 
 find_package(Threads REQUIRED)
 find_package(PkgConfig REQUIRED)
 find_package(OpenSSL 3 REQUIRED)
 pkg_check_modules(URING REQUIRED IMPORTED_TARGET liburing)
 pkg_check_modules(XXHASH REQUIRED IMPORTED_TARGET libxxhash)
+# Only some builds of xxHash choose their instructions at run time: Debian's for x86-64 does.
+block()
+  set(CMAKE_REQUIRED_LIBRARIES PkgConfig::XXHASH)
+  check_cxx_source_compiles("
+    #include <xxh_x86dispatch.h>
+    int main(int, char** arguments) { return XXH3_64bits_dispatch(*arguments, 1) == 0; }" SLUICE_XXHASH_DISPATCH)
+endblock()
+if(SLUICE_XXHASH_DISPATCH)
+  target_compile_definitions(PkgConfig::XXHASH INTERFACE SLUICE_XXHASH_DISPATCH)
+endif()
 # engine/codec loads these two itself. Programs name them all the same, so that packages depend on them.
 pkg_check_modules(CODECS REQUIRED liblz4 libzstd)
 set(SLUICE_LINK_CODECS -Wl,--push-state,--no-as-needed,-llz4,-lzstd,--pop-state)

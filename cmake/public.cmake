@@ -90,7 +90,7 @@ file(RELATIVE_PATH pc_to_headers ${pc_directory} ${CMAKE_INSTALL_FULL_INCLUDEDIR
 configure_file(cmake/sluice.pc.in ${PROJECT_BINARY_DIR}/sluice.pc @ONLY)
 configure_file(cmake/sluice-shared.pc.in ${PROJECT_BINARY_DIR}/sluice-shared.pc @ONLY)
 
-install(TARGETS sluice_archive ARCHIVE DESTINATION ${CMAKE_INSTALL_LIBDIR})
+sluice_install(sluice_archive ARCHIVE DESTINATION ${CMAKE_INSTALL_LIBDIR})
 install(DIRECTORY ${public_directory}/sluice DESTINATION ${CMAKE_INSTALL_INCLUDEDIR})
 install(FILES ${PROJECT_BINARY_DIR}/sluiceConfig.cmake ${PROJECT_BINARY_DIR}/sluiceConfigVersion.cmake
         DESTINATION ${package_directory})
@@ -113,7 +113,7 @@ if(NOT IS_ABSOLUTE "${CMAKE_INSTALL_LIBDIR}" AND NOT IS_ABSOLUTE "${CMAKE_INSTAL
 endif()
 foreach(program sluice sluice-postgres sluice-etcd sluice-redis)
   if(TARGET ${program})
-    install(TARGETS ${program} RUNTIME DESTINATION ${CMAKE_INSTALL_BINDIR} COMPONENT programs)
+    sluice_install(${program} RUNTIME DESTINATION ${CMAKE_INSTALL_BINDIR} COMPONENT programs)
   endif()
 endforeach()
 include(cmake/manual.cmake)

@@ -19,7 +19,7 @@ add_dependencies(sluice_shared sluice_archive)  # only one of them makes sluice.
 
 # -lsluice stays the archive. With a libsluice.so beside it, programs that are linked that way would no
 # longer start unless the loader finds the library. So the name for the linker is -lsluice-shared.
-install(TARGETS sluice_shared LIBRARY DESTINATION ${CMAKE_INSTALL_LIBDIR} COMPONENT library NAMELINK_SKIP)
+sluice_install(sluice_shared LIBRARY DESTINATION ${CMAKE_INSTALL_LIBDIR} COMPONENT library NAMELINK_SKIP)
 file(MAKE_DIRECTORY ${PROJECT_BINARY_DIR}/lib)
 file(CREATE_LINK libsluice.so.0 ${PROJECT_BINARY_DIR}/lib/libsluice-shared.so SYMBOLIC)
 install(FILES ${PROJECT_BINARY_DIR}/lib/libsluice-shared.so DESTINATION ${CMAKE_INSTALL_LIBDIR})

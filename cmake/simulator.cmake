@@ -30,5 +30,5 @@ if(PROJECT_IS_TOP_LEVEL)
   add_library(sluice_simulator STATIC $<TARGET_OBJECTS:sluice_sim_machines> $<TARGET_OBJECTS:sluice_sim_states>)
   set_target_properties(sluice_sim_machines sluice_sim_states sluice_simulator PROPERTIES
                         INTERPROCEDURAL_OPTIMIZATION OFF LINKER_LANGUAGE CXX)
-  install(TARGETS sluice_simulator ARCHIVE DESTINATION ${CMAKE_INSTALL_LIBDIR})
+  sluice_install(sluice_simulator ARCHIVE DESTINATION ${CMAKE_INSTALL_LIBDIR})
 endif()

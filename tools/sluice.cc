@@ -30,11 +30,11 @@ constexpr std::array kOtherPrograms{
     OtherProgram{
         "postgres",
         "Keeps the log of a PostgreSQL server, so that no commit is lost with its machine.",
-        "where libpq-dev is installed"},
+        "by 'tools/install-deps postgres && tools/quickstart' in the sources"},
     OtherProgram{"etcd", "Runs a node that serves etcd's API, for Kubernetes and etcd's clients.",
-                 "where the packages of 'tools/install-deps etcd' are installed"},
+                 "by 'tools/install-deps etcd && tools/quickstart' in the sources"},
     OtherProgram{"redis", "Runs a node with a Redis server that loses no acknowledged write.",
-                 "by the target sluice_programs"}};
+                 "by tools/quickstart in the sources"}};
 
 const OtherProgram* other_program(std::string_view command) {
   const auto* const found = std::ranges::find(kOtherPrograms, command, &OtherProgram::command);

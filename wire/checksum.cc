@@ -2,7 +2,7 @@
 
 #define XXH_STATIC_LINKING_ONLY  // XXH3_state_t on the stack
 #include <xxhash.h>
-#if defined(__x86_64__)
+#if defined(SLUICE_XXHASH_DISPATCH)
 // The library's choice by what the processor has, at run time: Debian's is built for SSE2, and AVX2
 // hashes a batch in half the time.
 #include <xxh_x86dispatch.h>

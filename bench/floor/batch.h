@@ -5,7 +5,7 @@
 #pragma once
 
 #include <xxhash.h>
-#if defined(__x86_64__)
+#if defined(SLUICE_XXHASH_DISPATCH)
 #include <xxh_x86dispatch.h>  // as in wire/checksum.cc
 #endif
 

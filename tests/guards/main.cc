@@ -91,12 +91,20 @@ Json counts_of(const Counts& counts) {
   return json;
 }
 
+bool has_avx2() {
+#if defined(__x86_64__)
+  return __builtin_cpu_supports("avx2") != 0;
+#else
+  return false;
+#endif
+}
+
 /// What the number of instructions depends on besides the sources.
 int describe_build() {
   const Json build = {{"compiler", __VERSION__},
                       {"build_type", SLUICE_BUILD_TYPE},
                       {"c_library", gnu_get_libc_version()},
-                      {"avx2", bool(__builtin_cpu_supports("avx2"))},
+                      {"avx2", has_avx2()},
                       {"callgrind", Meter::has_callgrind()}};
   std::puts(build.dump(2).c_str());
   return 0;

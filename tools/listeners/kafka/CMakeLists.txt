@@ -1,6 +1,9 @@
 find_package(Python3 REQUIRED COMPONENTS Interpreter)
 # ISA-L has CRC-32C with the processor's instructions, and gzip.
-pkg_check_modules(KAFKA_CODECS REQUIRED IMPORTED_TARGET GLOBAL libisal snappy liblz4 libzstd)
+pkg_check_modules(KAFKA_CODECS REQUIRED IMPORTED_TARGET GLOBAL libisal liblz4 libzstd)
+# Only some distributions give Snappy a file for pkg-config.
+find_package(Snappy REQUIRED GLOBAL)
+target_link_libraries(PkgConfig::KAFKA_CODECS INTERFACE Snappy::snappy)
 pkg_check_modules(RE2 REQUIRED IMPORTED_TARGET GLOBAL re2)
 
 set(generated ${PROJECT_BINARY_DIR}/generated/tools/listeners/kafka/protocol)
