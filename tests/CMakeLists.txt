@@ -33,7 +33,7 @@ function(sluice_long share)
 endfunction()
 
 # sluice_searches([BUILD <target>...] TESTS <test>...): model checks and simulations of many seeds, with the targets
-# that only they need. `tests/run` without a selection leaves them to `tests/run --searches`.
+# that only they need. `tests/run --all` leaves them to `tests/run --searches`.
 add_custom_target(sluice_searches)
 function(sluice_searches)
   cmake_parse_arguments(arg "" "" "BUILD;TESTS" ${ARGN})
@@ -55,10 +55,11 @@ add_compile_options(-O1 -g1 $<$<CXX_COMPILER_ID:GNU>:-Wno-stringop-overflow>)
 
 set(SLUICE_TEST_FOLDERS layering wire segments raft model catalogue io codec storage access group net replication
     serving shard client engine tools postgres sim replica guards fuzz library install manual pages package process
-    compatibility listener kafka etcd redis ci
+    compatibility listener kafka etcd redis planted ci
     CACHE STRING "Folders of tests to build")
 foreach(folder ${SLUICE_TEST_FOLDERS})
   add_subdirectory(${folder})
+  set_property(DIRECTORY ${folder} PROPERTY LABELS in-${folder})  # tests/run selects by them
 endforeach()
 if(TARGET sluice AND (process IN_LIST SLUICE_TEST_FOLDERS OR compatibility IN_LIST SLUICE_TEST_FOLDERS))
   add_dependencies(sluice_tests sluice)

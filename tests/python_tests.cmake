@@ -1,8 +1,18 @@
 # Each test method of a Python file is one test of ctest.
-if(SLUICE_SANITIZE)
+if(SLUICE_SANITIZE OR CMAKE_CROSSCOMPILING)
   set(SLUICE_TIME_FACTOR 4)
 else()
   set(SLUICE_TIME_FACTOR 1)
+endif()
+
+# What the tests of real processes run.
+set(SLUICE_TESTED_PREFIX "" CACHE PATH "Test the programs that are installed here, instead of those of this build")
+if(SLUICE_TESTED_PREFIX)
+  set(SLUICE_BIN ${SLUICE_TESTED_PREFIX}/bin/sluice)
+  set(SLUICE_LIBRARY ${SLUICE_TESTED_PREFIX}/${CMAKE_INSTALL_LIBDIR}/libsluice.so.0)
+else()
+  set(SLUICE_BIN $<TARGET_FILE:sluice>)
+  set(SLUICE_LIBRARY $<TARGET_FILE:sluice_shared>)
 endif()
 
 find_package(Python3 REQUIRED COMPONENTS Interpreter)
@@ -32,7 +42,7 @@ function(sluice_listener_tests name)
   math(EXPR timeout_s "180 * ${SLUICE_TIME_FACTOR}")
   math(EXPR long_timeout_s "600 * ${SLUICE_TIME_FACTOR}")
   set(environment ${ARGN} ${SLUICE_PYTHON_CACHE} PYTHONPATH=${PROJECT_SOURCE_DIR}/tests/process
-                  SLUICE_BIN=$<TARGET_FILE:sluice> SLUICE_TIME_FACTOR=${SLUICE_TIME_FACTOR}
+                  SLUICE_BIN=${SLUICE_BIN} SLUICE_TIME_FACTOR=${SLUICE_TIME_FACTOR}
                   SLUICE_TEST_DIR=${CMAKE_CURRENT_BINARY_DIR}/data)
   add_dependencies(sluice_tests sluice_programs)
   file(GLOB files CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/test_*.py)

@@ -25,10 +25,10 @@ endforeach()
 # WITH_RELEASE: each needs the programs of the release in its name.
 function(compatibility_tests module)
   cmake_parse_arguments(arg WITH_RELEASE "" PROPERTIES ${ARGN})
-  set(environment ${SLUICE_PYTHON_CACHE} SLUICE_BIN=$<TARGET_FILE:sluice> CXX=${CMAKE_CXX_COMPILER}
+  set(environment ${SLUICE_PYTHON_CACHE} SLUICE_BIN=${SLUICE_BIN} CXX=${CMAKE_CXX_COMPILER}
       SLUICE_TEST_DIR=${CMAKE_CURRENT_BINARY_DIR}/data SLUICE_RELEASES=${releases_directory}
       SLUICE_BUILD=${PROJECT_BINARY_DIR} PYTHONPATH=${PROJECT_SOURCE_DIR}/engine/python
-      SLUICE_LIBRARY=$<TARGET_FILE:sluice_shared>)
+      SLUICE_LIBRARY=${SLUICE_LIBRARY})
   set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${module}.py)
   file(STRINGS ${module}.py lines REGEX "^(class [A-Za-z0-9]+Test\\(|    def test_)")
   foreach(line ${lines})
@@ -55,7 +55,14 @@ endfunction()
 # Nodes remember their ports, so two stores cannot be open at the same time.
 compatibility_tests(test_stores PROPERTIES RESOURCE_LOCK golden_ports TIMEOUT 600)
 compatibility_tests(test_listener_stores PROPERTIES RESOURCE_LOCK listener_ports SKIP_REGULAR_EXPRESSION "${SLUICE_PYTHON_SKIPPED}")
+foreach(listener kafka etcd redis)
+  compatibility_tests(test_store_${listener} PROPERTIES RESOURCE_LOCK ${listener}_store_ports TIMEOUT 600
+                      SKIP_REGULAR_EXPRESSION "${SLUICE_PYTHON_SKIPPED}")
+endforeach()
 compatibility_tests(test_command_lines)
+compatibility_tests(test_shared_config PROPERTIES SKIP_REGULAR_EXPRESSION "${SLUICE_PYTHON_SKIPPED}")
+compatibility_tests(test_questions PROPERTIES SKIP_REGULAR_EXPRESSION "${SLUICE_PYTHON_SKIPPED}")
+compatibility_tests(test_config_keys WITH_RELEASE)
 compatibility_tests(test_releases WITH_RELEASE)
 compatibility_tests(test_compression WITH_RELEASE)
 compatibility_tests(test_admission WITH_RELEASE)

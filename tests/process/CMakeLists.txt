@@ -6,11 +6,11 @@ function(process_test name test)
   set(environment ${ARGN} ${SLUICE_PYTHON_CACHE} SLUICE_TIME_FACTOR=${time_factor}
                   SLUICE_TEST_DIR=${CMAKE_CURRENT_BINARY_DIR}/data)
   if(TARGET sluice)
-    list(APPEND environment SLUICE_BIN=$<TARGET_FILE:sluice>
+    list(APPEND environment SLUICE_BIN=${SLUICE_BIN}
                             SLUICE_LEDGER=$<$<TARGET_EXISTS:replica_ledger>:$<TARGET_FILE:replica_ledger>>
                             SLUICE_SLOW_APPENDS=$<TARGET_FILE:sluice_slow_appends>)
     if(NOT SLUICE_SANITIZE)  # an interpreter cannot load a library with a sanitizer
-      list(APPEND environment SLUICE_LIBRARY=$<TARGET_FILE:sluice_shared> SLUICE_FAULTS=$<TARGET_FILE:sluice_faults>)
+      list(APPEND environment SLUICE_LIBRARY=${SLUICE_LIBRARY} SLUICE_FAULTS=$<TARGET_FILE:sluice_faults>)
     endif()
   endif()
   add_test(NAME process.${name} COMMAND ${SLUICE_PYTHON} -m unittest -v ${test}
