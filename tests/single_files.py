@@ -1,0 +1,108 @@
+#!/usr/bin/env python3
+"""Compiles C++ files one by one, and runs clang-tidy on the new sources of libraries and programs.
+
+The build compiles the files of a library as one unit, where a file can use what its neighbour has included.
+"""
+
+from __future__ import annotations
+
+import argparse
+import json
+import os
+import re
+import shlex
+import subprocess
+import sys
+import time
+from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+from typing import NamedTuple
+
+ROOT = Path(__file__).resolve().parents[1]
+BUILD = ROOT / "build/single"
+PRODUCT = ("engine/", "segments/", "wire/", "tools/")
+
+
+class Check(NamedTuple):
+    file: str
+    command: list[str]
+
+
+def lines_of(*command: str | Path) -> list[str]:
+    return subprocess.run(command, cwd=ROOT, stdout=subprocess.PIPE, text=True, check=True).stdout.splitlines()
+
+
+def git_files(*arguments: str) -> list[str]:
+    return lines_of("git", *arguments, "--", "*.cc", "*.h")
+
+
+def configure() -> dict[Path, list[str]]:
+    """Generates the headers, and returns the compiler with its flags for each source file."""
+    lines_of("cmake/configure", ROOT, BUILD, "-DSLUICE_UNITY=OFF")
+    targets = "\n".join(lines_of("ninja", "-C", BUILD, "-t", "targets", "all"))
+    lines_of("ninja", "-C", BUILD, "sluice_commit", *re.findall(r"(?m)^(sluice_\w+_(?:schema|messages)):", targets))
+    entries = json.loads((BUILD / "compile_commands.json").read_text("utf-8"))
+    commands = {Path(entry["file"]): shlex.split(entry["command"]) for entry in entries}
+    return {file: command[:command.index("-o")] for file, command in commands.items()}
+
+
+def compilations(files: list[str], compilers: dict[Path, list[str]]) -> Iterator[Check]:
+    for file in files:
+        path = ROOT / file
+        # A header gets the flags of its source file, or else of the nearest one.
+        source = path.with_suffix(".cc")
+        if source in compilers or (path.suffix == ".h" and file.startswith(PRODUCT)):
+            nearest = max(compilers, key=lambda other: len(os.path.commonpath([source, other])))
+            unit = ["-include", str(path), "-x", "c++", os.devnull] if path.suffix == ".h" else [str(path)]
+            yield Check(file, [*compilers[nearest], "-fsyntax-only", *unit])
+        else:
+            print(f"{file}: skipped, because this build has no command for it")
+
+
+def analyses(files: list[str], compilers: dict[Path, list[str]]) -> Iterator[Check]:
+    for file in files:
+        if file.startswith(PRODUCT) and ROOT / file in compilers:
+            yield Check(file, ["clang-tidy-19", "-p", str(BUILD), "--quiet", "--warnings-as-errors=*",
+                               "--extra-arg=-Wno-unknown-warning-option", str(ROOT / file)])
+
+
+def passes(check: Check, deadline: float) -> bool | None:
+    """None if it is too late to begin."""
+    if time.monotonic() > deadline:
+        return None
+    done = subprocess.run(check.command, cwd=BUILD, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
+    if done.returncode != 0:
+        print(f"{done.stdout}FAILED: {Path(check.command[0]).name} on {check.file}", flush=True)
+    return done.returncode == 0
+
+
+def main() -> int:
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("--changed", metavar="REVISION", help="only the files that differ from this commit (default: all)")
+    parser.add_argument("--tidy", action="store_true", help="only run clang-tidy, and on older files too")
+    parser.add_argument("--seconds", type=float, default=float("inf"), help="begin no check after this time")
+    arguments = parser.parse_args()
+    deadline = time.monotonic() + arguments.seconds
+
+    new = git_files("ls-files", "--others", "--exclude-standard")
+    if arguments.changed:
+        new += git_files("diff", "--name-only", "--diff-filter=A", arguments.changed)
+        older = git_files("diff", "--name-only", "--diff-filter=MR", arguments.changed)
+    else:
+        older = git_files("ls-files")
+    files = new + sorted(older, key=lambda file: not file.startswith(PRODUCT))
+    compilers = configure() if files else {}
+    checks = list(analyses(files, compilers)) if arguments.tidy else [*analyses(new, compilers), *compilations(files, compilers)]
+
+    with ThreadPoolExecutor(len(os.sched_getaffinity(0))) as pool:
+        results = list(pool.map(lambda check: passes(check, deadline), checks))
+    print(f"single files: {results.count(True)} of {len(results)} checks passed")
+    if None in results:
+        options = " --tidy" * arguments.tidy + (f" --changed {arguments.changed}" if arguments.changed else "")
+        print(f"NOT RUN: {results.count(None)} checks, for lack of time: tests/single_files.py{options}")
+    return int(False in results)
+
+
+if __name__ == "__main__":
+    sys.exit(main())
