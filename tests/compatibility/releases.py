@@ -69,7 +69,7 @@ class ReleaseCase(ProcessTest):
         return done
 
     def change_program(self, cluster: Cluster, node: Node, program: str, groups: Iterable[int]) -> None:
-        """The steps of "Upgrade" in docs/operating/deploy.md for one node. The loads go on in each of them."""
+        """The steps of "Rolling upgrade" in docs/operating/upgrade.md for one node. The loads go on in each of them."""
         self.assertEqual(node.stop(), 0)
         self.wait_for_loads()
         node.binary = program

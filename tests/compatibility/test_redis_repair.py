@@ -1,4 +1,4 @@
-"""The section "Upgrade from 0.3.0" of docs/redis/reference.md."""
+"""The section "Redis" of docs/operating/upgrade.md."""
 
 import shutil
 import sys
