@@ -7,8 +7,8 @@ function(sluice_install target)
   endif()
   install(CODE "
     if(NOT EXISTS \"$<TARGET_FILE:${target}>\")
-      execute_process(COMMAND \"${CMAKE_COMMAND}\" --build \"${PROJECT_BINARY_DIR}\" --target ${target}
-                      COMMAND_ERROR_IS_FATAL ANY)
+      execute_process(COMMAND \"${PROJECT_SOURCE_DIR}/cmake/as_owner\" \"${PROJECT_BINARY_DIR}\"
+                              \"${CMAKE_COMMAND}\" --build . --target ${target} COMMAND_ERROR_IS_FATAL ANY)
     endif()" COMPONENT ${arg_COMPONENT})
   install(TARGETS ${target} ${ARGN})
 endfunction()

@@ -1,4 +1,4 @@
-find_package(Boost REQUIRED COMPONENTS context)
+find_package(Boost REQUIRED CONFIG COMPONENTS context)
 if(NOT SLUICE_SANITIZE)
   add_compile_options(-O2)  # many seeds
 endif()

@@ -1,6 +1,6 @@
 # The simulator: the engine's own libraries over another Io.
 find_package(CLI11 REQUIRED)
-find_package(Boost REQUIRED COMPONENTS context)
+find_package(Boost REQUIRED CONFIG COMPONENTS context)
 find_package(Python3 REQUIRED COMPONENTS Interpreter)
 if(NOT SLUICE_SANITIZE)
   add_compile_options(-O2)  # it is to run many seeds

@@ -1,9 +1,11 @@
 find_package(Python3 REQUIRED COMPONENTS Interpreter)
 # ISA-L has CRC-32C with the processor's instructions, and gzip.
 pkg_check_modules(KAFKA_CODECS REQUIRED IMPORTED_TARGET GLOBAL libisal liblz4 libzstd)
-# Only some distributions give Snappy a file for pkg-config.
-find_package(Snappy REQUIRED GLOBAL)
-target_link_libraries(PkgConfig::KAFKA_CODECS INTERFACE Snappy::snappy)
+# Only some distributions give Snappy a file for pkg-config, and Debian's file for CMake does not work in a sysroot.
+find_library(SLUICE_SNAPPY_LIBRARY snappy REQUIRED)
+find_path(SLUICE_SNAPPY_HEADERS snappy.h REQUIRED)
+target_link_libraries(PkgConfig::KAFKA_CODECS INTERFACE ${SLUICE_SNAPPY_LIBRARY})
+target_include_directories(PkgConfig::KAFKA_CODECS INTERFACE ${SLUICE_SNAPPY_HEADERS})
 pkg_check_modules(RE2 REQUIRED IMPORTED_TARGET GLOBAL re2)
 
 set(generated ${PROJECT_BINARY_DIR}/generated/tools/listeners/kafka/protocol)
