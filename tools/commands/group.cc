@@ -68,7 +68,8 @@ class GroupCommand : public Command, private client::Events {
                  "list: only the groups that move, with the bytes left and what they wait for");
     options.flag("json", json_, "list: print a JSON array");
     options.flag("yes", is_confirmed_,
-                 "delete: do not ask on a terminal before a listener's store is deleted");
+                 "delete: do not ask before a listener's store is deleted. It asks only in the "
+                 "foreground, if standard input and standard error are terminals");
     options.text("retain-bytes", retain_bytes_, "SIZE",
                  "set: delete the oldest entries when the log is larger than this, such as 10GiB. "
                  "'all' keeps them, 'default' follows --retain-bytes of the nodes");
