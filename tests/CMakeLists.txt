@@ -59,7 +59,6 @@ set(SLUICE_TEST_FOLDERS layering wire segments raft model catalogue io codec sto
     CACHE STRING "Folders of tests to build")
 foreach(folder ${SLUICE_TEST_FOLDERS})
   add_subdirectory(${folder})
-  set_property(DIRECTORY ${folder} PROPERTY LABELS in-${folder})  # tests/run selects by them
 endforeach()
 if(TARGET sluice AND (process IN_LIST SLUICE_TEST_FOLDERS OR compatibility IN_LIST SLUICE_TEST_FOLDERS))
   add_dependencies(sluice_tests sluice)
