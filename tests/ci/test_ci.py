@@ -12,7 +12,7 @@ import unittest
 from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[2]
-ALWAYS = ["lint", "short", "packages", "shipped"]
+ALWAYS = ["lint", "short", "shipped", "packages"]
 FOR_EACH_CHANGE = ["files", "stress", "seeds", "bugs"]
 SUBJECTS = tomllib.loads((ROOT / ".ci/subjects.toml").read_text("utf-8")).values()
 
@@ -62,9 +62,9 @@ class PlanTest(unittest.TestCase):
     def test_each_share_of_the_long_tests_can_be_selected(self):
         texts = "".join(file.read_text("utf-8") for pattern in ("tests/*/CMakeLists.txt", "tests/*/*.cmake")
                         for file in ROOT.glob(pattern))
-        shares = set(re.findall(r"sluice_long\(([-\w.]+)", texts))
+        shares = set(re.findall(r"(?:sluice_long\(|LABELS long-)([-\w.]+)", texts))
         steps = {step.split(":")[1] for step in plan("--all") if step.startswith("long:")}
-        in_the_step_heavy, by_hand = {"heavy", "instructions", "kubernetes"}, {"s3", "lifetime"}
+        in_the_step_heavy, by_hand = {"heavy", "instructions", "kubernetes"}, {"s3", "lifetime", "machine"}
         self.assertEqual(shares - steps, in_the_step_heavy | by_hand)
 
     def test_the_change_is_found_in_a_branch_a_fresh_clone_and_a_shallow_one(self):

@@ -72,7 +72,7 @@ def main() -> int:
     place = build / "tests/compatibility/own_tests" / arguments.release
     commit = releases[arguments.release]
     if subprocess.run(["git", "-C", ROOT, "cat-file", "-e", f"{commit}^{{tree}}"], capture_output=True).returncode != 0:
-        print(f"skipped: the history lacks release {arguments.release} (git fetch --unshallow)")
+        print(f"NOT RUN: the history lacks release {arguments.release} (git fetch --unshallow)")
         return 0
     unpack(commit, place / "sources")
 

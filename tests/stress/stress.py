@@ -116,6 +116,8 @@ class Tally:
         counts = [self.runs[test.name] for test in tests if test.name not in self.skips] or [0]
         yield (f"stress: {self.runs.total()} runs of {len(self.runs)} tests, {min(counts)} to {max(counts)} of each; "
                f"{sum(map(len, self.failures.values()))} failed")
+        if 0 in counts and len(self.skips) < len(tests):
+            yield f"NOT RUN: {counts.count(0)} tests under stress, for lack of time: repeat tests/run --stress without --seconds"
         for name, runs in sorted(self.failures.items()):
             yield f"FAILED in {len(runs)} of {self.runs[name]} runs: {name} ({runs[0].log})"
             stem, space, _ = name.partition(" ")
