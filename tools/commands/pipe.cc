@@ -192,7 +192,7 @@ class Pipe : public Command, private client::Events {
   void on_read(std::uint64_t tag, const client::ReadOutcome& outcome) override {
     Pending& request = requests_.at(tag);
     const std::optional<Json> answer =
-        request.read ? request.read->take(outcome) : read_json(outcome);
+        request.read ? request.read->take(outcome) : std::optional<Json>(read_json(outcome));
     if (!answer) return client_->read(tag, request.read->question());
     // Later it can be lower: where another node answers, or behind `sluice recover`.
     if (outcome.code == Errc::kOk) known_ends_[request.group] = outcome.commit_index;
