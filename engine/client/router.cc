@@ -263,7 +263,7 @@ void Router::note_refusal(const Connection& connection, std::string_view message
   last_refusal_ =
       text_of(connection.place().address) + ": " + std::string(message.substr(0, kTextMax));
   // One line for people, whatever the node sent.
-  std::ranges::replace_if(last_refusal_, [](char c) { return c >= 0 && c < ' '; }, ' ');
+  std::ranges::replace_if(last_refusal_, [](unsigned char c) { return c < ' '; }, ' ');
 }
 
 void Router::on_lost(Connection& connection, Errc why) {

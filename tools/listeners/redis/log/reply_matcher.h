@@ -71,8 +71,9 @@ class ReplyMatcher {
 
   /// Redis may read another word as something else, because of a quote or a zero byte.
   static bool is_plain(std::string_view word) {
-    return !word.empty() &&
-           std::ranges::all_of(word, [](char c) { return c > ' ' && c != '"' && c != '\''; });
+    return !word.empty() && std::ranges::all_of(word, [](signed char c) {
+      return c > ' ' && c != '"' && c != '\'';
+    });
   }
 
  private:

@@ -57,7 +57,8 @@ struct Greeting {
       endpoints.node = in.text(kAddressBytesMax);
     }
     if (!in.ok()) return bytes.size() < kBytesMax ? Parsed::kPartial : Parsed::kMalformed;
-    if (std::ranges::any_of(endpoints.client + endpoints.node, [](char c) { return c <= ' '; }))
+    if (std::ranges::any_of(endpoints.client + endpoints.node,
+                            [](signed char c) { return c <= ' '; }))
       return Parsed::kMalformed;
     bytes = in.rest();
     return Parsed::kWhole;
