@@ -25,6 +25,15 @@ ssize_t call_transfer(const FileJob& job) {
   return result < 0 && errno == ESPIPE ? Call(job.fd, &job.bytes, 1, -1, job.flags) : result;
 }
 
+/// Where pwritev2 is missing, as under qemu-user, the C library refuses every flag and writes
+/// nothing. A durable write then takes two calls.
+ssize_t call_write(const FileJob& job) {
+  ssize_t result = call_transfer<::pwritev2>(job);
+  if (result >= 0 || errno != EOPNOTSUPP || job.flags != RWF_DSYNC) return result;
+  result = ::pwritev(job.fd, &job.bytes, 1, static_cast<off_t>(job.offset));
+  return result < 0 || ::fdatasync(job.fd) != 0 ? -1 : result;
+}
+
 ssize_t call_open(const FileJob& job) { return ::open(job.path, job.flags, kFileMode); }
 ssize_t call_fsync(const FileJob& job) { return ::fsync(job.fd); }
 ssize_t call_fdatasync(const FileJob& job) { return ::fdatasync(job.fd); }
@@ -79,7 +88,7 @@ void EpollIo::read(Completion& completion, Handle file, std::span<std::byte> buf
 
 void EpollIo::write(Completion& completion, Handle file, std::span<const std::byte> bytes,
                     std::uint64_t offset, bool durable) {
-  add_job(completion, {.call = call_transfer<::pwritev2>,
+  add_job(completion, {.call = call_write,
                        .fd = descriptor(file),
                        .bytes = transfer_of(bytes),
                        .offset = offset,
