@@ -16,6 +16,7 @@
 
 #include "tools/backup/copier.h"
 #include "tools/cli/moment.h"
+#include "tools/cli/sizes.h"
 #include "tools/cli/text.h"
 #include "tools/cli/usage.h"
 #include "tools/commands/commands.h"
