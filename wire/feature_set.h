@@ -43,9 +43,13 @@ inline constexpr Features kTransactions = 8192;
 inline constexpr Features kKeyRights = 16384;
 /// Groups can live on some of up to 64 nodes, and members have zones.
 inline constexpr Features kPlacement = 32768;
+/// The catalogue remembers which groups each of the latest requests has created.
+inline constexpr Features kCreations = 65536;
+/// A command of etcd's store can carry the revision at which the store continues.
+inline constexpr Features kEtcdRevisions = 131072;
 
 /// The names that people and scripts read, by the position of the bit.
-inline constexpr std::array<std::string_view, 16> kFeatureNames = {"deleted_groups",
+inline constexpr std::array<std::string_view, 18> kFeatureNames = {"deleted_groups",
                                                                    "snapshots",
                                                                    "access",
                                                                    "repair",
@@ -60,13 +64,15 @@ inline constexpr std::array<std::string_view, 16> kFeatureNames = {"deleted_grou
                                                                    "compaction",
                                                                    "transactions",
                                                                    "key_rights",
-                                                                   "placement"};
+                                                                   "placement",
+                                                                   "creations",
+                                                                   "etcd_revisions"};
 
 /// The features of this program.
 inline constexpr Features kFeatures =
     kForgetsGroups | kSnapshots | kAccess | kRepair | kThreads | kCompression | kMachineVersions |
     kDefaultOffsets | kRedisImport | kDataCounts | kIdempotentProducers | kNamedRights |
-    kCompaction | kTransactions | kKeyRights | kPlacement;
+    kCompaction | kTransactions | kKeyRights | kPlacement | kCreations | kEtcdRevisions;
 
 /// The most shards that a node has.
 inline constexpr std::uint32_t kNodeShardsMax = 64;
