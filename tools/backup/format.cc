@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <cstring>
+#include <utility>
 
 #include "segments/base_trailer.h"
 #include "tools/cli/json.h"
@@ -142,6 +143,26 @@ std::vector<GroupId> missed_groups(const Record& end) {
   return groups;
 }
 
+Record torn_mark(GroupId group, std::uint64_t time_ns) {
+  return {.kind = Record::Kind::kBatches, .group = group, .number = time_ns};
+}
+
+bool RunVerdict::take(const Record& record) {
+  if (record.kind != Record::Kind::kBatches || !record.bytes.empty()) return false;
+  marks_[record.group] = record.number;
+  return true;
+}
+
+std::optional<std::vector<GroupId>> RunVerdict::take_end(const Record& end) {
+  std::vector<GroupId> torn;
+  // Other marks are those of a run that was interrupted, or has expired.
+  for (const auto& [group, time_ns] : std::exchange(marks_, {})) {
+    if (time_ns == end.number) torn.push_back(group);
+  }
+  if (end.size_bytes != torn.size() + 1) return std::nullopt;
+  return torn;
+}
+
 std::uint64_t chained(std::uint64_t before, std::span<const std::byte> record) {
   const std::uint64_t both[] = {before, header_at(record).checksum};
   return content_checksum(both);
@@ -168,6 +189,9 @@ std::string encode_manifest(const Manifest& manifest) {
     json["packed"] = true;
   }
   for (const GroupId group : manifest.missed) json["missed"].push_back(group.value());
+  // An older version drops both keys when it writes the manifest.
+  if (manifest.is_checked) json["checked"] = true;
+  for (const GroupId group : manifest.torn) json["torn"].push_back(group.value());
   for (const Gap& gap : manifest.gaps) {
     json["gaps"].push_back({{"group", gap.group.value()},
                             {"first", gap.first.value()},
@@ -214,6 +238,9 @@ Result<Manifest> decode_manifest(std::string_view text) try {
   if (format == kFormatWithMissed || json.contains("missed")) {
     for (const Json& group : json.at("missed")) manifest.missed.push_back(group_in(group));
   }
+  manifest.is_checked = json.value("checked", false);
+  for (const Json& group : json.value("torn", Json::array()))
+    manifest.torn.push_back(group_in(group));
   manifest.cluster = base64_decode(json.at("cluster_base64").get<std::string>()).value_or("");
   manifest.origin = whole(json.at("origin"));
   if (json.contains("offsets_group")) manifest.offsets_group = group_in(json.at("offsets_group"));

@@ -5,6 +5,7 @@
 #include <cstdint>
 #include <map>
 #include <memory>
+#include <optional>
 #include <span>
 #include <string>
 #include <string_view>
@@ -21,10 +22,10 @@ inline constexpr std::uint64_t kClockSkewNsMax = 10'000'000'000;
 struct Record {
   enum class Kind : std::uint32_t {
     kStart = 1,    // the log begins anew behind `point`; `bytes`: what it remembers
-    kBatches = 2,  // they continue the log
+    kBatches = 2,  // they continue the log. Without any it is a torn_mark()
     kPiece = 3,    // of the snapshot at `point`, which has `size_bytes`; `number`: its offset
     kDeleted = 4,  // the group was gone at the time `number`
-    kEnd = 5,      // of a run, which has all entries up to the time `number`; missed_groups()
+    kEnd = 5,      // of a run, which has all entries up to the time `number`; RunVerdict
     kPacked = 6,   // `bytes`: a record of `size_bytes`, as a zstd frame. The store unpacks it
   };
   Kind kind{};
@@ -48,8 +49,24 @@ inline constexpr std::size_t kRecordHeaderBytes = 64;
 [[nodiscard]] bool ends_base(const Record& piece);
 /// Returns the groups that a run left out, rising. Its kEnd has them as `bytes`.
 [[nodiscard]] std::vector<GroupId> missed_groups(const Record& end);
+/// Returns the record that names `group` as torn in the run that ends at `time_ns`. Version 0.4.0
+/// takes it for no batches, and keeps it at an expiry.
+[[nodiscard]] Record torn_mark(GroupId group, std::uint64_t time_ns);
 /// Returns the checksum of a part after one more record.
 [[nodiscard]] std::uint64_t chained(std::uint64_t before, std::span<const std::byte> record);
+
+/// Finds what each run has said about its cut. A checked run has a torn_mark() for each torn group
+/// before its kEnd, whose `size_bytes` is their number plus 1. In other runs that is 0.
+class RunVerdict {
+ public:
+  /// Takes each record but a kEnd. Returns true for a torn_mark().
+  bool take(const Record& record);
+  /// Returns the torn groups, rising, or nothing if the run was not checked or has lost a mark.
+  [[nodiscard]] std::optional<std::vector<GroupId>> take_end(const Record& end);
+
+ private:
+  std::map<GroupId, std::uint64_t> marks_;  // with the time of their run
+};
 
 /// Entries that were trimmed before a run had them.
 struct Gap {
@@ -103,6 +120,10 @@ struct Manifest {
   /// It has etcd's store from after `sluice upgrade`, of which 0.3.0 would drop commands.
   bool has_upgraded_etcd = false;
   bool has_counts = false;  // a log is counted: an older program would lose its count
+
+  // Of the last run that ended. The parts have both for each run (RunVerdict).
+  std::vector<GroupId> torn{};  // they are not at the run's cut; rising
+  bool is_checked = false;      // the run has looked for torn groups
 };
 
 /// Returns the bytes of the first `count` parts.

@@ -279,12 +279,23 @@ StoreWriter::StoreWriter(std::string directory, const PartOptions& options)
 
 void StoreWriter::add(const Record& record) try {
   if (!part_) part_.emplace(directory_, manifest_, options_.packs);
-  added_bytes_ += part_->add(record);
   const bool ends = record.kind == Record::Kind::kEnd;
+  added_bytes_ += part_->add(ends && manifest_.is_checked ? add_verdict(record) : record);
   if (ends) manifest_.whole_parts = manifest_.parts.size() + 1;
   if (ends || part_->size_bytes() >= options_.part_bytes) close_part();
 } catch (const Failure& why) {
   throw StoreFailure(why.what());
+}
+
+Record StoreWriter::add_verdict(Record end) {
+  end.size_bytes = 1;
+  for (const GroupId group : manifest_.torn) {
+    // For an older version, a mark would bring a deleted group back.
+    if (!manifest_.logs.contains(group)) continue;
+    added_bytes_ += part_->add(torn_mark(group, end.number));
+    ++end.size_bytes;
+  }
+  return end;
 }
 
 void StoreWriter::close_part() try {

@@ -94,6 +94,7 @@ class StoreWriter {
   /// It throws StoreFailure, as do add() and close_part().
   void write_manifest();
   /// Precondition: manifest() describes the backup with this record, and with no later one.
+  /// A kEnd also stores Manifest::torn and Manifest::is_checked for its run.
   void add(const Record& record);
   /// Keeps the records so far, also if the run does not end.
   void close_part();
@@ -106,6 +107,9 @@ class StoreWriter {
   [[nodiscard]] const PartOptions& options() const { return options_; }
 
  private:
+  /// Writes the marks of the torn groups. Returns `end` with their number.
+  [[nodiscard]] Record add_verdict(Record end);
+
   const std::string directory_;
   const PartOptions options_;
   std::optional<File> lock_;
