@@ -146,6 +146,15 @@ enum class ReadLevel : std::uint8_t {
 /// An answer can have fewer entries than `count_max`, even if the log has more. It has at least one
 /// if `from` is committed. The last readable entry is ReadOutcome::commit_index. client::Cursor
 /// (cursor.h) reads a whole log.
+/// Keeps entries readable that the cluster trims, on the node that answers and only for reads with
+/// the same token. The node ends a hold early if its disk fills, and forgets it at a restart.
+struct ReadHold {
+  static constexpr Index kEnd{~std::uint64_t{0}};
+  std::uint64_t token = 0;     // random; 0: no hold
+  Index from{};                // the reader needs no earlier entry any more; kEnd ends the hold
+  std::uint32_t lease_ms = 0;  // above 0: begins or renews the hold, for at most five minutes
+};
+
 struct ReadOptions {
   GroupId group{};
   Index from{1};
@@ -159,6 +168,7 @@ struct ReadOptions {
   bool whole_batches = false;
   std::uint64_t since_ns = 0;  // asks for ReadOutcome::older_below; since 1970
   bool with_counts = false;    // asks for ReadOutcome::counts and ReadOutcome::data_before
+  ReadHold hold{};
 };
 
 struct Entry {
@@ -209,6 +219,8 @@ struct ReadOutcome {
   std::optional<Counts> counts{};
   /// With `counts`, for each of `entries`: the number of data entries before its index.
   std::vector<std::uint64_t> data_before{};
+  /// The first entry that ReadOptions::hold keeps. 0: this node has no such hold, or is too old.
+  Index held_from{};
 };
 
 #ifndef SLUICE_FORMS_0_1

@@ -214,6 +214,7 @@ bool Requests::on_read_reply(Connection& connection, const FrameView& frame) {
   outcome.commit_index = Index(reply.commit_index());
   outcome.first_index = Index(reply.first_index());
   outcome.older_below = Index(reply.older_below());
+  outcome.held_from = Index(reply.held_from());
   outcome.node = connection.peer();
   outcome.connection = std::uint64_t{connection.place().number} << 32 | connection.dials();
   outcome.entries.clear();

@@ -400,7 +400,8 @@ void Requests::encode_read(Request& request, SendBuffer& out) {
       envelope, request.id, read.group.value(), read.from.value(), read.count_max, read.bytes_max,
       static_cast<std::uint32_t>(wait_ms),
       linearizable ? wire::ReadLevel::Linearizable : wire::ReadLevel::Committed,
-      static_cast<std::uint32_t>(confirm_ms), read.whole_batches, read.since_ns, read.with_counts));
+      static_cast<std::uint32_t>(confirm_ms), read.whole_batches, read.since_ns, read.with_counts,
+      read.hold.token, read.hold.from.value(), read.hold.lease_ms));
   out.add_frame(FrameKind::kClientRead);
 }
 

@@ -25,7 +25,7 @@ bool may_be_compacted(const Group& group) {
 
 bool is_void_base(const Group& group, Index index) {
   if (group.state == nullptr || group.state->compaction.switches.empty()) {
-    return index < group.index.start().prev_index && !has_state(group);  // the end is trimmed
+    return index < group.first_index().prev() && !has_state(group);  // the end is trimmed
   }
   const CompactionFacts::Switch& newest = group.state->compaction.switches.back();
   return index < std::max(newest.index, newest.from);
@@ -34,12 +34,12 @@ bool is_void_base(const Group& group, Index index) {
 const Base* base_of(const Group& group) {
   if (!is_compacted(group)) return nullptr;
   const Base& base = group.state->compaction.base;
-  const bool is_continued = base.index >= group.index.start().prev_index;
+  const bool is_continued = base.index >= group.first_index().prev();
   return is_continued && !is_void_base(group, base.index) ? &base : nullptr;
 }
 
 bool lacks_base(const Group& group) {
-  return is_compacted(group) && first_uncompacted(group) < group.index.first_index();
+  return is_compacted(group) && first_uncompacted(group) < group.first_index();
 }
 
 Index first_uncompacted(const Group& group) {

@@ -12,6 +12,7 @@
 #include "engine/catalogue/catalogue.h"
 #include "engine/group/data_counts.h"
 #include "engine/group/data_end.h"
+#include "engine/group/holds.h"
 #include "engine/group/producer_table.h"
 #include "engine/group/retention.h"
 #include "engine/group/state_rules.h"
@@ -56,6 +57,7 @@ struct alignas(64) Group {
   /// The newest that is committed, and those behind it (Groups::settle_catalogues()).
   std::vector<CatalogueAt> catalogues;
   std::unique_ptr<StateFacts> state;  // nullptr: no sign of a state machine
+  std::unique_ptr<Holds> holds;       // nullptr: the index has no deleted entries
   Index leader_commit;                // as the last request of a leader named it; for monitors
 
   bool dirty = false;                // in Groups::dirty_
@@ -98,6 +100,25 @@ struct alignas(64) Group {
   Retention retention;  // the newest that is committed
   Index trim_due;       // the first index of a trim that waits for room in a chunk; 0: none
 
+  /// The log as its readers see it. The index can also have earlier batches, for holds.
+  [[nodiscard]] Hidden hidden() const {
+    const bool hides = holds != nullptr && holds->hidden().first > index.first_index();
+    return hides ? holds->hidden() : Hidden{index.first_index()};
+  }
+  [[nodiscard]] Index first_index() const { return hidden().first; }
+  [[nodiscard]] std::uint64_t size_bytes() const {
+    return index.size_bytes() - std::min(index.size_bytes(), hidden().size_bytes);
+  }
+  [[nodiscard]] std::uint64_t trimmed_count() const {
+    return holds != nullptr ? counts.before(first_index()) : counts.trimmed();
+  }
+  /// The same for the reader with this hold.
+  [[nodiscard]] Index first_index_for(std::uint64_t token) const {
+    const Index from = holds != nullptr ? holds->from_of(token) : Index{};
+    if (from == Index{} || from >= first_index()) return first_index();
+    return std::max(entry_start(index, from), index.first_index());
+  }
+
   /// Raft has something to say, or those who wait for this group have something to hear.
   [[nodiscard]] bool has_news() {
     return raft.commit_index() != commit_seen || raft.role() != role_seen || leader_awaited ||
@@ -125,7 +146,8 @@ struct alignas(64) Group {
     const auto splits = [&](Index first) {
       return first > entry.first_index && first <= entry.last_index();
     };
-    return splits(trim_due) || std::ranges::any_of(pending_trims, splits, &PendingTrim::first);
+    return splits(trim_due) || std::ranges::any_of(pending_trims, splits, &PendingTrim::first) ||
+           (holds != nullptr && holds->split(entry));
   }
 
   /// What its log says last, committed or not.

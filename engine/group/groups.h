@@ -7,6 +7,7 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <set>
 #include <span>
 #include <utility>
 #include <vector>
@@ -45,6 +46,8 @@ struct LogCounters {
 
 /// Who takes part, as far as it is committed and not what the founders of the group began with.
 [[nodiscard]] Membership committed_members(const Group& group);
+/// The same for a log that begins at `first`, which is not below the start of the index.
+[[nodiscard]] Membership members_below(const Group& group, Index first);
 
 /// What became of a batch that was proposed.
 struct Proposed {
@@ -223,6 +226,13 @@ class Groups {
   [[nodiscard]] bool take_erasure_wish() { return std::exchange(wants_erasure_, false); }
   void resume_trim(Group& group) { trim(group, group.state->trim_wanted); }
 
+  /// Begins, moves, renews or ends a reader's hold (holds.h).
+  void hold(Group& group, const HoldRequest& request);
+  [[nodiscard]] bool has_holds() const { return !held_.empty(); }
+  /// Ends the holds that are overdue, and those of the largest logs until the rest keep at most
+  /// `bytes_max`. Removes the batches that no hold needs any more.
+  void review_holds(std::uint64_t bytes_max);
+
   /// Writes the hard state if it changed and there is room. Until it is durable Raft holds back
   /// what depends on it.
   void write_hard_state(Group& group);
@@ -373,6 +383,7 @@ class Groups {
   Ring<Group*> due_;                                    // groups that wait for room
   Ring<GroupId> sleeping_trims_;                        // groups whose trim waits for an unfolding
   std::vector<segments::GroupIndex::Entry> truncated_;  // batches that the next append() replaces
+  std::set<GroupId> held_;                              // groups with Group::holds
   Ring<Pending> pending_;
   Ring<PendingState> pending_states_;
   LogCounters counters_;

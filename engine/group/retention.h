@@ -9,6 +9,7 @@
 #include <optional>
 #include <span>
 
+#include "engine/group/holds.h"
 #include "segments/group_index.h"
 #include "wire/batch.h"
 #include "wire/ids.h"
@@ -35,7 +36,9 @@ void encode(const Retention& retention, std::span<std::byte, kRetentionEntryByte
 /// beyond it. Up to 1,024 batches without data, such as no-ops, are not worth a trim.
 ///   rule     without kAsConfigured
 ///   wall_ns  the right time; nothing: not known, and age deletes nothing
+///   hidden   does not count
 [[nodiscard]] Index first_retained(const segments::GroupIndex& log, Index commit_index,
-                                   const Retention& rule, std::optional<std::uint64_t> wall_ns);
+                                   const Retention& rule, std::optional<std::uint64_t> wall_ns,
+                                   const Hidden& hidden = {});
 
 }  // namespace sluice::group

@@ -63,7 +63,7 @@ void note_version(Group& group, Index index, std::uint32_t version) {
 }
 
 Index first_after_trims(const Group& group) {
-  Index first = group.index.first_index();
+  Index first = group.first_index();
   if (group.state != nullptr) first = std::max(first, group.state->trim_wanted);
   for (const PendingTrim& trim : group.pending_trims) first = std::max(first, trim.first);
   return first;

@@ -103,7 +103,7 @@ void Groups::apply_trims(Group& group) {
   }
   // The trim itself may stand behind entries for which this disk has no room.
   const Index told = std::min(group.raft.leader_begins_at(), group.raft.commit_index().next());
-  if (told > group.index.first_index()) trim(group, told);
+  if (told > group.first_index()) trim(group, told);
   if (group.deleted) give_up(group);
 }
 
@@ -151,6 +151,7 @@ void Groups::trim(Group& group, Index first) {
     if (entry->is_gap() && entry->first_index < first) group.trim_due = first;
     first = entry->first_index;
   }
+  if (group.holds != nullptr && !group.deleted) first = group.holds->hide_below(group.index, first);
   if (first <= group.index.first_index()) return;
   group.producers.forget_committed(group.raft.commit_index());
   const auto snapshot = snapshot_below(group, first);
@@ -167,7 +168,10 @@ void Groups::trim(Group& group, Index first) {
   group.index.trim_to(first,
                       [&](const segments::GroupIndex::Entry& entry) { dropped.push_back(entry); });
   append_trim_records(group, snapshot);
-  for (const auto& entry : dropped) commit_.log().release(group.id, entry);
+  for (const auto& entry : dropped) {
+    commit_.log().release(group.id, entry);
+    if (group.holds != nullptr) group.holds->on_removed(entry);
+  }
 }
 
 std::size_t snapshot_bytes_max(const segments::Options& options) {
@@ -178,10 +182,7 @@ std::size_t snapshot_bytes_max(const segments::Options& options) {
 std::vector<std::byte> Groups::snapshot_below(const Group& group, Index first) const {
   const std::size_t bytes_max = snapshot_bytes_max(commit_.log().options());
   const ProducerTable& producers = group.producers;
-  Membership members = committed_members(group);
-  members.machine_version = version_after(group, first.prev());
-  members.compacted_from = compacted_from(group, first.prev());
-  members.without_data = group.counts.without_data_below(first, group.raft.commit_index());
+  const Membership members = members_below(group, first);
   if (active_version_ < 2 && !producers.has_epochs() && members.empty()) {
     return producers.encode_version_1_below(first, bytes_max);
   }
@@ -202,6 +203,14 @@ Membership committed_members(const Group& group) {
   for (const CatalogueAt& each : group.catalogues) {
     if (each.index <= committed) members.catalogue = each.catalogue;
   }
+  return members;
+}
+
+Membership members_below(const Group& group, Index first) {
+  Membership members = committed_members(group);
+  members.machine_version = version_after(group, first.prev());
+  members.compacted_from = compacted_from(group, first.prev());
+  members.without_data = group.counts.without_data_below(first, group.raft.commit_index());
   return members;
 }
 
@@ -289,6 +298,7 @@ void Groups::begin_log(Group& group, LogStart start) {
     group.catalogues.push_back({start.point.prev_index, std::move(start.members.catalogue)});
   }
   group.trim_due = Index{};
+  group.holds.reset();
   append_trim_records(group, start.snapshot, RecordKind::kLogStart);
   for (std::size_t i = 0; i < dropped.batch_count(); ++i) {
     const segments::GroupIndex::Entry& entry = dropped.batch(i);

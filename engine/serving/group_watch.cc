@@ -18,7 +18,7 @@ BaseView view_of(const group::Base& base) {
 GroupView view_of(group::Group& group) {
   if (group.deleted) return {.group = group.id, .deleted = true};
   const raft::Raft& raft = group.raft;
-  const Index first = group.index.first_index(), commit = raft.commit_index();
+  const Index first = group.first_index(), commit = raft.commit_index();
   GroupView view{.group = group.id,
                  .leader = raft.leader(),
                  .term = raft.term(),
@@ -28,7 +28,7 @@ GroupView view_of(group::Group& group) {
                  .data_index = group.data_ends.committed(group.index, commit).last_index,
                  .trimmed_index = group.data_ends.below(group.index, first).last_index,
                  .retention = group.retention,
-                 .trimmed_count = group.counts.trimmed(),
+                 .trimmed_count = group.trimmed_count(),
                  .data_count = group.counts.before(commit.next())};
   const std::vector<NodeId>& voters = raft.configuration().configuration.voters;
   std::ranges::partial_sort_copy(voters, view.voter_slots);
@@ -65,10 +65,11 @@ GroupView view_of(GroupId id, const GroupReport& report) {
 
 wire::Counts counts_of(const group::Group& group, std::uint64_t find_count, Index find_index) {
   const group::DataCounts& counts = group.counts;
-  const Index first = group.index.first_index();
+  const Index first = group.first_index();
   const Index end = std::max(first, group.raft.commit_index().next());
-  const Index found = find_count < counts.trimmed() ? first : counts.index_of(find_count);
-  return {counts.trimmed(), counts.before(end), counts.before(std::min(find_index, end)),
+  const std::uint64_t trimmed = group.trimmed_count();
+  const Index found = find_count < trimmed ? first : counts.index_of(find_count);
+  return {trimmed, counts.before(end), counts.before(std::clamp(find_index, first, end)),
           std::min(found, end).value()};
 }
 

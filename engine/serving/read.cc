@@ -47,11 +47,13 @@ bool may_store_start(const ReadRequest& request) {
 
 /// What a log remembers of its deleted entries. A backup does not need the members.
 flatbuffers::Offset<wire::LogStart> log_start_of(flatbuffers::FlatBufferBuilder& out,
-                                                 const group::Group& group, Features reader) {
+                                                 const group::Group& group, Index first,
+                                                 Features reader) {
   constexpr std::size_t kBesideBytes = 4096;
-  const segments::TrimPoint& start = group.index.start();
-  const Index first = start.prev_index.next();
-  group::Membership members = group::committed_members(group);
+  segments::TrimPoint start = group.index.start();
+  if (const auto* const last = group.index.find(first.prev()))
+    start = {last->last_index(), last->term, last->header_checksum};
+  group::Membership members = group::members_below(group, first);
   if (!has_all(reader, kDataCounts)) members.without_data.reset();
   // A backup would wait for a base that no node has any more.
   if (!members.without_data || group::is_void_base(group, start.prev_index))
@@ -120,16 +122,18 @@ ReadRequest ReadRequests::parse(const ClientSession& from, const wire::ClientRea
           .wait_ms = std::min(request.wait_ms(), kWaitMsMax),
           .with_start = request.with_start(),
           .since_ns = request.since_ns(),
-          .with_counts = request.with_counts()};
+          .with_counts = request.with_counts(),
+          .hold = {request.hold_token(), Index(request.hold_from()), request.hold_ms() * kNsPerMs}};
 }
 
 Taken ReadRequests::take_read(ClientSession& from, const ReadRequest& request) {
   group::Group* group = groups_.find_log(request.group);
   // A reader that polls never waits here, and also needs each commit at once (notice_pace.h).
   if (group != nullptr) group->has_waiters = true;
+  if (group != nullptr && request.hold.token != 0) groups_.hold(*group, request.hold);
   if (group == nullptr) {
     reply(from, request, nullptr, groups_.why_missing(request.group));
-  } else if (request.from < group->index.first_index()) {
+  } else if (request.from < group->first_index_for(request.hold.token)) {
     reply(from, request, group, Errc::kTrimmed);
   } else if (waits_for_turn(from, *group, request)) {
     park(from.ref, *group, request, io_.now_ns());
@@ -304,7 +308,8 @@ void ReadRequests::begin_reply(ClientSession& to, const ReadRequest& request,
     if (to.queued_bytes() > batch_bytes_max_) {
       code = Errc::kOverloaded;
     } else {
-      start = log_start_of(envelope_, *group, to.features);
+      start =
+          log_start_of(envelope_, *group, group->first_index_for(request.hold.token), to.features);
     }
   } else if (code != Errc::kOk) {
     groups_.refusals().count(code);
@@ -316,7 +321,9 @@ void ReadRequests::begin_reply(ClientSession& to, const ReadRequest& request,
   if (group == nullptr) builder.add_leader_id(groups_.redirect(request.group).value());
   if (group != nullptr) {
     builder.add_commit_index(group->raft.commit_index().value());
-    builder.add_first_index(group->index.first_index().value());
+    builder.add_first_index(group->first_index_for(request.hold.token).value());
+    if (group->holds != nullptr)
+      builder.add_held_from(group->holds->from_of(request.hold.token).value());
     builder.add_leader_id(group->raft.leader().value());
     if (request.with_counts) {
       const wire::Counts counts = counts_of(*group, 0, request.from);
@@ -325,8 +332,8 @@ void ReadRequests::begin_reply(ClientSession& to, const ReadRequest& request,
     if (request.since_ns != 0) {
       const auto is_committed_data = [group](Index index) {
         const auto* const entry = group->index.find(index);
-        return index <= group->raft.commit_index() && entry != nullptr &&
-               entry->kind == BatchKind::kData;
+        return index >= group->first_index() && index <= group->raft.commit_index() &&
+               entry != nullptr && entry->kind == BatchKind::kData;
       };
       builder.add_older_below(
           group->index.times().end_of_earlier_stamps(request.since_ns, is_committed_data).value());
@@ -361,6 +368,7 @@ void ReadRequests::take_linearizable(ClientSession& from, const wire::ClientRead
   if (parked_count_ + waiter_count_ >= kParkedMax) {
     return reply(from, request, group, Errc::kOverloaded);
   }
+  if (request.hold.token != 0) groups_.hold(*group, request.hold);
   const std::uint64_t now_ns = io_.now_ns();
   const std::uint32_t timeout_ms = message.timeout_ms() == 0 ? kTimeoutMs : message.timeout_ms();
   const std::uint64_t give_up_ns = now_ns + std::min(timeout_ms, kWaitMsMax) * kNsPerMs;
@@ -395,7 +403,7 @@ void ReadRequests::answer_linearizable(group::Group& group, const ReadWaiter& wa
   ClientSession* const to = events_.find(waiter.client);
   if (to == nullptr) return;
   const ReadRequest& request = waiter.request;
-  if (request.from < group.index.first_index()) {
+  if (request.from < group.first_index_for(request.hold.token)) {
     reply(*to, request, &group, Errc::kTrimmed);
   } else if (request.from > group.raft.commit_index() && request.wait_ms > 0) {
     park(waiter.client, group, request, waiter.came_ns);
@@ -408,7 +416,8 @@ void ReadRequests::answer_linearizable(group::Group& group, const ReadWaiter& wa
 /// tail, or does not fit behind the answers that it did not take yet, and waits its turn then.
 void ReadRequests::reply_from_memory(ClientSession& to, const group::Group& group,
                                      const ReadRequest& request) {
-  const auto position = group.index.position_of(request.from);
+  const bool is_trimmed = request.from < group.first_index_for(request.hold.token);
+  const auto position = is_trimmed ? std::nullopt : group.index.position_of(request.from);
   const bool has_room = to.queued_bytes() <= batch_bytes_max_;
   reply(
       to, request, &group, Errc::kOk,
@@ -473,7 +482,7 @@ bool ReadRequests::answer_parked(group::Group& group, std::size_t count_max) {
     const ReadRequest& request = parked.request;
     const bool takes_stored_bytes = to->decompresses && to->version >= 2 &&
                                     to->queued_bytes() <= batch_bytes_max_ &&
-                                    request.from >= group.index.first_index();
+                                    request.from >= group.first_index() && request.hold.token == 0;
     const bool asks_the_same =
         answered && answered->from == request.from && answered->count_max == request.count_max &&
         answered->bytes_max == request.bytes_max && answered->since_ns == request.since_ns &&

@@ -61,7 +61,7 @@ wire::GroupStatus held_group(const group::Group& group, const MembersStanding& m
                              bool is_placed) {
   const raft::Raft& raft = group.raft;
   return wire::GroupStatus(
-      raft.term().value(), group.index.first_index().value(), raft.log().last_index().value(),
+      raft.term().value(), group.first_index().value(), raft.log().last_index().value(),
       raft.durable_index().value(), raft.commit_index().value(), group.id.value(),
       raft.leader().value(), static_cast<std::uint8_t>(raft.role()), std::uint8_t{members.settled},
       static_cast<std::uint8_t>((raft.at_rest() ? 1 : 0) | (is_placed ? kRowIsPlaced : 0)),
@@ -143,7 +143,7 @@ Rows rows_for(const ClientSession& client, const ClientRequests::Options& option
     } else {
       rows.add(held_group(*group, cluster.standing_of(*group),
                           knows_placement && known.is_placed(*group)),
-               group->index.size_bytes(), group->retention);
+               group->size_bytes(), group->retention);
     }
   }
   add_forgotten_below(groups.made_below());

@@ -57,7 +57,7 @@ Taken TrimRequests::take(ClientSession& from, const Request& request) {
   } else if (first == group::kWholeLog &&
              (group != nullptr ? group->deleted : groups_.is_deleted(request.group))) {
     reply(from, id, Errc::kOk,
-          group != nullptr ? group->index.first_index() : Index(1));  // asked again
+          group != nullptr ? group->first_index() : Index(1));  // asked again
   } else if (group == nullptr || group->deleted || group->is_hidden) {
     reply(from, id, groups_.why_missing(request.group), Index{}, groups_.redirect(request.group));
   } else if (groups_.awaits_leader(*group)) {
@@ -70,13 +70,13 @@ Taken TrimRequests::take(ClientSession& from, const Request& request) {
     } else {
       return on_proposed(from, id, *group, groups_.propose_retention(*group, *request.retention));
     }
-  } else if (first <= group->index.first_index()) {
-    reply(from, id, Errc::kOk, group->index.first_index());
+  } else if (first <= group->first_index()) {
+    reply(from, id, Errc::kOk, group->first_index());
   } else if (first != group::kWholeLog && group::may_be_compacted(*group)) {
-    reply(from, id, Errc::kInvalidRequest, group->index.first_index());  // its base would stay
+    reply(from, id, Errc::kInvalidRequest, group->first_index());  // its base would stay
   } else if (const Errc problem = groups_.trim_problem(*group, first); problem != Errc::kOk) {
     if (group::needs_mark(*group, first)) (void)groups_.propose_mark(*group);
-    reply(from, id, problem, group->index.first_index());
+    reply(from, id, problem, group->first_index());
   } else {
     return on_proposed(from, id, *group, groups_.propose_trim(*group, first));
   }
@@ -95,7 +95,7 @@ Taken TrimRequests::on_proposed(ClientSession& from, std::uint64_t request_id, g
       break;
   }
   if (proposed.refusal == Errc::kNoSpace) {
-    reply(from, request_id, proposed.refusal, group.index.first_index());
+    reply(from, request_id, proposed.refusal, group.first_index());
   } else {
     reply(from, request_id, proposed.refusal, Index{}, group.raft.leader());
   }
@@ -106,7 +106,7 @@ void TrimRequests::on_committed(group::Group& group) {
   std::erase_if(waiting_.of(group).trims, [&](const TrimWaiter& waiter) {
     if (waiter.index > group.raft.commit_index()) return false;
     if (ClientSession* to = events_.find(waiter.client)) {
-      reply(*to, waiter.request_id, Errc::kOk, group.index.first_index());
+      reply(*to, waiter.request_id, Errc::kOk, group.first_index());
     }
     return true;
   });

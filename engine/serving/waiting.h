@@ -60,6 +60,7 @@ struct ReadRequest {
   bool with_start = false;      // kTrimmed comes with the start of the log
   std::uint64_t since_ns = 0;   // the answer says which entries are older; 0: it does not
   bool with_counts = false;
+  group::HoldRequest hold{};
 };
 
 /// A linearizable read.

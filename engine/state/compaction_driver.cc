@@ -170,7 +170,7 @@ void CompactionDriver::order_pass() {
 
 bool CompactionDriver::is_useless(const Pass& pass) const {
   return is_closed_ || group_.deleted || !rules_.is_on || group::is_void_base(group_, pass.mark) ||
-         pass.from < group_.index.first_index() || pass.from != group::first_uncompacted(group_);
+         pass.from < group_.first_index() || pass.from != group::first_uncompacted(group_);
 }
 
 void CompactionDriver::take_news() {

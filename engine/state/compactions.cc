@@ -69,7 +69,7 @@ void Compactions::find_lost_bases() {
   const std::map<GroupId, Loss> before = std::exchange(losses_, {});
   for (const auto& [id, snapshots] : all_) {
     if (snapshots.group.deleted || !group::lacks_base(snapshots.group)) continue;
-    const bool has_file = snapshots.stored.lower_bound(snapshots.group.index.start().prev_index) !=
+    const bool has_file = snapshots.stored.lower_bound(snapshots.group.first_index().prev()) !=
                           snapshots.stored.end();
     if (has_file || snapshots.has_other_source()) continue;
     Loss& loss = losses_[id] = before.contains(id) ? before.at(id) : Loss{now_ns};
@@ -113,7 +113,7 @@ void Compactions::hand_over(GroupSnapshots& snapshots) {
   for (const auto& [node, offer] : snapshots.offers) {
     // A node without the group's listener would give the leadership back.
     if (context_.groups.claims().shuns(node, group)) continue;
-    if (index_of(offer.snapshot) < group.index.start().prev_index) continue;
+    if (index_of(offer.snapshot) < group.first_index().prev()) continue;
     if (!group.raft.transfer_leadership(node)) continue;
     context_.groups.mark_dirty(group);
     // Appends wait during a transfer, also during one that fails.

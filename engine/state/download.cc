@@ -63,14 +63,14 @@ Task Download::fetch(GroupSnapshots& snapshots) {
   int error = co_await begin(snapshots, output);
   std::uint64_t next_ns = 0;
   const std::uint64_t resumed_at = output.size_bytes();
-  const std::uint64_t log_bytes = snapshots.group.index.size_bytes();
+  const std::uint64_t log_bytes = snapshots.group.size_bytes();
   while (error == 0 && output.size_bytes() < wanted_.size_bytes) {
     if (!snapshots.needs.fetches || snapshots.group.deleted) co_return kInterrupted;
     // A program that replaces its state may hold its clients meanwhile, so the log does not grow.
     const bool replaces = snapshots.needs.only_from != kNoNode;
     if (replaces && snapshots.needs.only_from != source_) co_return kInterrupted;
     const std::uint64_t allowed = log_bytes + (output.size_bytes() - resumed_at) / kTimesTheLog;
-    if (!replaces && snapshots.group.index.size_bytes() <= allowed) co_await pause_until(next_ns);
+    if (!replaces && snapshots.group.size_bytes() <= allowed) co_await pause_until(next_ns);
     next_ns = context_.io.now_ns() + kPieceBytes * 1000 * kNsPerMs / bytes_per_s;
     error = co_await ask(output.size_bytes());
     if (error == 0) error = co_await output.add(piece_);

@@ -22,8 +22,8 @@ class Driver {
     if (group_.deleted)
       return end(group_.raft.is_frozen() ? Errc::kElsewhere : Errc::kUnknownGroup);
     const bool begins_anywhere = port_->from == Index{} && !has_delivered_;
-    if (begins_anywhere && feed_.next() < group_.index.first_index()) {
-      feed_.seek(group_.index.first_index());
+    if (begins_anywhere && feed_.next() < group_.first_index()) {
+      feed_.seek(group_.first_index());
     }
     if (!feed_.pump()) return end(Errc::kTrimmed);
     if (!feed_.has_deliveries()) return;

@@ -12,7 +12,7 @@ constexpr std::size_t kTailBytesMax = 256u << 10;  // of one delivery
 }  // namespace
 
 bool Feed::pump() {
-  if (next_ < group_.index.first_index()) return false;
+  if (next_ < group_.first_index()) return false;
   while (next_ <= group_.raft.commit_index() && has_credit()) {
     const auto position = group_.index.position_of(next_);
     if (!position || !is_ready(*position)) break;

@@ -20,7 +20,7 @@ segments::TrimPoint end_at(const segments::GroupIndex& log, Index index) {
 }  // namespace
 
 Place place_of(const segments::TrimPoint& position, const group::Group& group) {
-  if (position.prev_index < group.index.start().prev_index) return Place::kTrimmed;
+  if (position.prev_index < group.first_index().prev()) return Place::kTrimmed;
   const Index commit = group.raft.commit_index();
   if (position.prev_index <= commit) {
     const auto* const run = group.index.find(position.prev_index);
@@ -90,14 +90,13 @@ void GroupSnapshots::review() {
     // A pass needs the log up to its mark, however long that is.
     lag_bytes_max = busy ? ~std::uint64_t{0} : lag_bytes_max + 4 * facts.compaction.base.size_bytes;
   }
-  if (context_.commit.full() || group.index.size_bytes() > lag_bytes_max) {
+  if (context_.commit.full() || group.size_bytes() > lag_bytes_max) {
     facts.keep_from = group::kWholeLog;
   }
   facts.has_room = facts.keep_from != group::kWholeLog && group.raft.full_node() == kNoNode;
   context_.groups.resume_trim(group);
   if (is_compacted) {
-    growth.count(group,
-                 std::max(group::first_uncompacted(group), group.index.first_index()).prev());
+    growth.count(group, std::max(group::first_uncompacted(group), group.first_index()).prev());
   } else if (own != nullptr) {
     growth.count(group, index_of(*own));
   }
@@ -117,10 +116,10 @@ void GroupSnapshots::choose_base() {
 
 bool GroupSnapshots::has_other_source() const {
   const auto is_continued = [this](const auto& offer) {
-    return index_of(offer.second.snapshot) >= group.index.start().prev_index;
+    return index_of(offer.second.snapshot) >= group.first_index().prev();
   };
   return needs.follows || std::ranges::any_of(offers, is_continued) ||
-         group.index.first_index() <= std::max(Index(1), group::compacted_from(group));
+         group.first_index() <= std::max(Index(1), group::compacted_from(group));
 }
 
 void GroupSnapshots::on_damage(Index index) {
@@ -128,7 +127,7 @@ void GroupSnapshots::on_damage(Index index) {
   const auto file = stored.find(index);
   if (file == stored.end()) return;
   const auto can_replace = [&](const auto& other) {
-    return other.first != index && other.first >= group.index.start().prev_index &&
+    return other.first != index && other.first >= group.first_index().prev() &&
            other.second.state == State::kConfirmed && !other.second.is_damaged;
   };
   if (has_other_source() || std::ranges::any_of(stored, can_replace))
@@ -232,7 +231,7 @@ std::optional<Index> GroupSnapshots::obsolete() const {
   const Index switched_at = switches.empty() ? Index{} : switches.back().index;
   Index base;
   for (const auto& [index, file] : stored) {
-    if (file.state != State::kConfirmed || index < group.index.start().prev_index) continue;
+    if (file.state != State::kConfirmed || index < group.first_index().prev()) continue;
     if (base == Index{} && index >= floor) base = index;
   }
   for (const auto& [index, file] : stored) {
@@ -259,7 +258,7 @@ bool GroupSnapshots::expects_offers() const {
 
 NodeId GroupSnapshots::source() const {
   if (!needs.fetches || group.deleted || !is_known()) return kNoNode;
-  Index least = group.index.start().prev_index;
+  Index least = group.first_index().prev();
   for (const auto& [index, file] : stored) {
     // One that the log has not reached is enough for now.
     if (file.state == State::kRejected || index > group.raft.commit_index()) return kNoNode;

@@ -199,8 +199,7 @@ void ReplicaDriver::place() {
   // An empty state is filled sooner from a snapshot than from the whole log.
   const bool has_shortcut = in_log && position_->prev_index == Index{} && snapshot != nullptr &&
                             index_of(*snapshot) != Index{};
-  const bool lacks_snapshot =
-      !in_log && snapshot == nullptr && group_.index.first_index() > Index(1);
+  const bool lacks_snapshot = !in_log && snapshot == nullptr && group_.first_index() > Index(1);
   const bool lacked = std::exchange(snapshots_.needs.fetches, lacks_snapshot);
   restores_ = !in_log || has_shortcut;
   if (!restores_) {
@@ -216,7 +215,7 @@ void ReplicaDriver::place() {
   } else if (!lacked) {
     context_.tell(Notice::Level::kInfo, "snapshot_needed", group_.id,
                   "the replica waits for a snapshot from another node: the log begins at index " +
-                      std::to_string(group_.index.first_index().value()));
+                      std::to_string(group_.first_index().value()));
   }
 }
 
@@ -283,7 +282,7 @@ void ReplicaDriver::tell_of_replacement(const segments::Snapshot* by) {
 void ReplicaDriver::restore(const segments::Snapshot* from) {
   tell_of_replacement(from);
   // If the whole log is there, a damaged snapshot must leave an empty state empty.
-  orders_.restore = Orders::Restore{.verify_first = group_.index.first_index() == Index(1)};
+  orders_.restore = Orders::Restore{.verify_first = group_.first_index() == Index(1)};
   if (from != nullptr) {
     orders_.restore->from = *from;
     restores_from_ = index_of(*from);
@@ -355,7 +354,7 @@ void ReplicaDriver::note_status() {
   replica_.status.restores = restores_;
   replica_.status.leader = group_.raft.leader();
   replica_.status.commit_index = group_.raft.commit_index();
-  replica_.status.first_index = group_.index.first_index();
+  replica_.status.first_index = group_.first_index();
   replica_.status.active_version = group::version_after(group_, group_.raft.commit_index());
 }
 

@@ -14,7 +14,7 @@ constexpr std::uint32_t kComparisonsMax = 3;
 }  // namespace
 
 Index SnapshotPlan::last_point() const {
-  return std::max(group_.state->mark, group_.index.start().prev_index);
+  return std::max(group_.state->mark, group_.first_index().prev());
 }
 
 Index SnapshotPlan::own_index() const {
@@ -141,7 +141,7 @@ Index SnapshotPlan::trim_target() {
 Index SnapshotPlan::due() {
   if (!group_.state->marked || context_.io.now_ns() < write_after_ns_) return {};
   const Index own = own_index();
-  if (due_ <= own || due_ < group_.index.start().prev_index) due_ = last_point();
+  if (due_ <= own || due_ < group_.first_index().prev()) due_ = last_point();
   return due_ > own && context_.feature_active() ? due_ : Index{};
 }
 

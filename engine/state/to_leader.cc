@@ -76,7 +76,7 @@ Taken ToLeader::take(std::span<std::byte> bytes) {
 /// The sender has judged by the log up to `seen`. A later mark, trim or rule may change its mind.
 void ToLeader::take_compaction(group::Group& group, wire::WishKind kind, Index seen) {
   if (group::has_machine(group) || !group.pending_trims.empty()) return;
-  if (seen < std::max(group::state_of(group).compaction.changed_at, group.index.start().prev_index))
+  if (seen < std::max(group::state_of(group).compaction.changed_at, group.first_index().prev()))
     return;
   const Index from = group::compacted_from(group);
   if (kind == wire::WishKind::BeginCompaction && from == Index{}) {

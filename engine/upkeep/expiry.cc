@@ -74,7 +74,7 @@ void Expiry::date_last_entries(group::Group& group, std::uint64_t age_ns) {
   if (age_ns == Retention::kAll || !clock_.is_known() || commit_.full()) return;
   const std::uint64_t now_ns = clock_.stamp_ns();
   const std::uint64_t since_ns = now_ns - std::min(now_ns, std::max(age_ns / 16, kPauseNsMin));
-  const Index first = group.index.first_index();
+  const Index first = group.first_index();
   if (group.index.times().lacks_time(since_ns, now_ns) &&
       groups_.trim_problem(group, first) == Errc::kOk) {
     (void)groups_.propose_trim(group, first);
@@ -87,15 +87,16 @@ void Expiry::look_at(group::Group& group) {
   if (group::is_compacted(group)) return;  // its compactor decides what stays
   const Retention rule = group::fill_in(group.retention, Retention::kAsConfigured, configured_);
   const auto retained = [&](Index last) {
-    return group::first_retained(group.index, last, rule, clock_.time_for(rule.age_ns));
+    return group::first_retained(group.index, last, rule, clock_.time_for(rule.age_ns),
+                                 group.hidden());
   };
   Index first = retained(group.raft.commit_index());
   // A folded run would go whole or not at all, and may be much of the log. The next look is exact.
   const bool is_over =
-      rule.bytes != Retention::kAll && group.index.size_bytes() > rule.bytes + rule.bytes / 16;
+      rule.bytes != Retention::kAll && group.size_bytes() > rule.bytes + rule.bytes / 16;
   if (is_over) await_unfolding(group, first_data_from(group.index, first));
   if (const Index limit = group::trim_limit(group); first > limit) {
-    if (first > group.index.first_index() && group::needs_mark(group, first))
+    if (first > group.first_index() && group::needs_mark(group, first))
       (void)groups_.propose_mark(group);
     first = retained(limit.prev());
   }

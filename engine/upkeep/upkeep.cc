@@ -9,6 +9,7 @@
 #include "engine/upkeep/chain_check.h"
 #include "engine/upkeep/digest_keeper.h"
 #include "engine/upkeep/file_queue.h"
+#include "engine/upkeep/hold_limit.h"
 #include "engine/upkeep/index_keeper.h"
 #include "engine/upkeep/peer_copy.h"
 #include "engine/upkeep/rejoin.h"
@@ -59,7 +60,8 @@ struct Upkeep::Parts {
         repairer(context, source),
         chains(context),
         rejoin(context, files, recovered.lost, recovered.cut_files, recovered.keeps_files),
-        peers(context, recovered.peers_file) {}
+        peers(context, recovered.peers_file),
+        holds(context) {}
 
   FileQueue files;
   IndexKeeper keeper;
@@ -73,6 +75,7 @@ struct Upkeep::Parts {
   ChainCheck chains;
   Rejoin rejoin;
   PeerCopy peers;
+  HoldLimit holds;
 };
 
 Upkeep::Upkeep(Context context, const group::Recovered& recovered)
@@ -107,6 +110,7 @@ void Upkeep::tick() {
   parts_->chains.tick();
   parts_->rejoin.tick();
   parts_->peers.tick();
+  parts_->holds.tick();
   holds_any_ = !context_.commit.obstacles().damage().empty();
 }
 

@@ -171,6 +171,7 @@ std::map<GroupId, client::LogEndOutcome> Remote::ends(std::span<const GroupId> g
                                                       bool with_marks) {
   std::map<GroupId, client::LogEndOutcome> found;
   for (std::size_t at = 0; at < groups.size(); at += kQuestionsMax) {
+    keep_holds();
     try_ends(groups.subspan(at, std::min(kQuestionsMax, groups.size() - at)), with_marks);
     const std::size_t failed_before = failed.size();
     for (const auto& [group, answer] : ends_) {
@@ -263,11 +264,17 @@ Remote::Piece Remote::read(GroupId group, Index from, std::uint32_t count_max) {
   if (bytes_per_s_ != 0)
     options.bytes_max =
         static_cast<std::uint32_t>(std::min<std::uint64_t>(options.bytes_max, bytes_per_s_ / 4));
+  keep_holds();
+  if (const auto hold = holds_.find(group); hold != holds_.end()) {
+    if (count_max == 0) hold->second.from = std::max(hold->second.from, from);
+    options.hold = {hold_token_, hold->second.from};
+  }
   // The first node may be behind.
   for (const auto level : {client::ReadLevel::kCommitted, client::ReadLevel::kLinearizable}) {
     options.level = level;
     loop_.client().read(0, options);
     await();
+    if (code_ == Errc::kTrimmed) read_held(options);
     if (code_ == Errc::kTrimmed) return std::move(piece_);
     if (code_ == Errc::kUnknownGroup) {
       (void)end(group);  // throws if the node was right
@@ -282,11 +289,13 @@ Remote::Piece Remote::read(GroupId group, Index from, std::uint32_t count_max) {
 }
 
 void Remote::on_read(std::uint64_t tag, const client::ReadOutcome& outcome) {
+  if (tag >= kHoldTags) return on_hold(GroupId(static_cast<std::uint32_t>(tag)), outcome);
   if (tag >= kProbeTags) {
     if (outcome.code == Errc::kUnknownGroup) ++denials_[GroupId(static_cast<std::uint32_t>(tag))];
     return;
   }
   code_ = outcome.code;
+  answered_by_ = outcome.node;
   piece_ = {{}, outcome.first_index, outcome.start};
   for (const BatchView batch : batches_in(outcome.batches)) {
     if (batch.last_index() > outcome.commit_index) break;
@@ -297,6 +306,7 @@ void Remote::on_read(std::uint64_t tag, const client::ReadOutcome& outcome) {
 client::SnapshotPiece Remote::read_snapshot(client::SnapshotOptions options) {
   constexpr std::uint32_t kPieceMsMax = 10'000;  // so long a node keeps the snapshot
   options.timeout_ms = std::min(timeout_ms_, kPieceMsMax);
+  keep_holds();
   loop_.client().read_snapshot(0, options);
   await();
   if (snapshot_.code == Errc::kForbidden) check(snapshot_.code, options.group);

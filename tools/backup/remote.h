@@ -4,6 +4,7 @@
 #include <cstdint>
 #include <map>
 #include <optional>
+#include <set>
 #include <span>
 #include <string>
 #include <vector>
@@ -65,8 +66,20 @@ class Remote : private client::Events {
     Index first_index;
     std::optional<client::LogStart> start;  // if trimmed, and the node is new enough
   };
-  /// Precondition: `from` is committed. `count_max` 0: what one answer takes.
+  /// Precondition: `from` is committed. `count_max` 0: what one answer takes, and the group's hold
+  /// moves on to `from`.
   [[nodiscard]] Piece read(GroupId group, Index from, std::uint32_t count_max = 0);
+
+  struct Extent {
+    Index first_index, commit_index;
+  };
+  /// Asks a node of each group to keep its entries from the given index on, also if they are
+  /// trimmed. Reads renew the holds. Returns the logs as these nodes had them then, even if a node
+  /// is too old for a hold. Groups without an answer are left out.
+  [[nodiscard]] std::map<GroupId, Extent> hold(const std::map<GroupId, Index>& needed);
+  /// Without this call, the holds end two minutes after their last renewal.
+  void release_holds();
+
   /// The code says if this node cannot give it.
   [[nodiscard]] client::SnapshotPiece read_snapshot(client::SnapshotOptions options);
   /// Returns when `index` is committed, or after half a second.
@@ -95,6 +108,14 @@ class Remote : private client::Events {
   void ask_for_ends(std::span<const GroupId> groups);
   /// Erases the groups that do not exist.
   void drop_missing(std::vector<GroupId>& groups);
+  // holds.cc
+  void keep_holds();
+  void renew_holds(std::uint32_t lease_ms);
+  void ask_for_hold(GroupId group, std::uint32_t lease_ms);
+  void on_hold(GroupId group, const client::ReadOutcome& outcome);
+  /// After the answer kTrimmed: replaces it if the group's hold has more.
+  void read_held(client::ReadOptions options);
+
   void await(std::size_t pending_max = 0);
   void check(Errc code, std::optional<GroupId> group = {}) const;
   void check_stop();
@@ -122,7 +143,19 @@ class Remote : private client::Events {
   std::uint64_t grace_ns_ = 0;  // a stop signal counts from then on
   ClientLoop loop_;
 
+  static constexpr std::uint64_t kHoldTags = std::uint64_t{2} << 32;  // plus the group
+  struct Hold {
+    NodeId node{};
+    Index from{};
+  };
+  std::map<GroupId, Hold> holds_;
+  std::uint64_t hold_token_ = 0;
+  std::uint64_t renew_holds_ns_ = 0;
+  std::set<NodeId> silent_holders_;  // they are not asked until the next renewal
+
   // The latest answers.
+  std::map<GroupId, Extent> extents_;
+  NodeId answered_by_;
   Errc code_ = Errc::kOk;
   Piece piece_;
   client::SnapshotPiece snapshot_;

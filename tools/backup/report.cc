@@ -94,6 +94,7 @@ Json run_json(const RunReport& run) {
   json["damage"] = run.damage;
   add_expired(run.expired, json);
   json["left_out"] = groups_json(run.manifest.missed);
+  json["torn"] = groups_json(run.manifest.torn);
   json["failed"] = Json::array();
   for (const auto& [group, why] : run.failed)
     json["failed"].push_back({{"group", group.value()}, {"reason", why}});
@@ -143,12 +144,13 @@ void print_run(const RunReport& run, bool json) {
   warn_of_expiry(run.expired);
   if (json) return print_json(run_json(run));
   const Manifest& manifest = run.manifest;
-  fmt::print("added {} {} ({}, {}): the backup has {} of cluster {} up to {}{}{}\n", run.entries,
+  fmt::print("added {} {} ({}, {}): the backup has {} of cluster {} up to {}{}{}{}\n", run.entries,
              run.entries == 1 ? "entry" : "entries", rounded_size(run.added_bytes),
              run.damage.empty() ? "verified" : "after damaged files",
              counted(count_current(manifest), "group"), manifest.cluster,
              moment_text(manifest.time_ns), unread_text(run),
-             manifest.missed.empty() ? "" : "; left out: " + ranges_of(manifest.missed));
+             manifest.missed.empty() ? "" : "; left out: " + ranges_of(manifest.missed),
+             manifest.torn.empty() ? "" : "; not consistent: " + ranges_of(manifest.torn));
   if (run.expired.runs > 0) print_expired(run.expired, manifest);
 }
 

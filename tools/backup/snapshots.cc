@@ -51,7 +51,9 @@ void Taker::take_snapshot_from(GroupId group, const std::vector<NodeId>& nodes) 
     if (first.index.value() >= log.snapshot_next && take_pieces(group, node, first)) return;
   }
   // The compaction of the log has ended since its start was read.
-  if (!nodes.empty() && without_state == nodes.size()) log.start_has_state = false;
+  if (nodes.empty() || without_state < nodes.size()) return;
+  log.start_has_state = false;
+  torn_.insert(group);
 }
 
 bool Taker::take_pieces(GroupId group, NodeId node, const client::SnapshotPiece& first) {

@@ -17,6 +17,7 @@ namespace sluice::tools::backup {
 namespace {
 
 constexpr std::uint64_t kNoCut = ~std::uint64_t{0};
+constexpr int kTriesMax = 3;
 
 struct OtherHistory : Failure {
   using Failure::Failure;
@@ -56,26 +57,68 @@ std::uint64_t Taker::run(const std::vector<GroupId>& only, const std::set<GroupI
     print_gap(gap);
     after_gap_.insert(gap.group);
   }
+  auto cut_ns = take_cut(began_ns, /*is_last_try=*/false);
+  for (int tries = 2; !cut_ns; ++tries) {
+    is_first_try_ = false;
+    const std::uint64_t again_ns = source_.wall_ns();
+    survey_ = source_.survey();
+    match_founding();
+    cut_ns = take_cut(again_ns, tries == kTriesMax);
+  }
+  source_.release_holds();
+  before_end(*cut_ns);
+  note_torn();
+  end_run(*cut_ns);
+  return entries_;
+}
+
+std::optional<std::uint64_t> Taker::take_cut(std::uint64_t began_ns, bool is_last_try) {
+  torn_.clear();
+  first_at_cut_.clear();
+  numbers_at_first_ = survey_.numbers;
   take_groups(kNoCut);
   // This follows the comparison of the logs, so that a refused cluster leaves no identity behind.
   if (manifest_.founding == 0) manifest_.founding = survey_.founding;
+  if (!torn_.empty() && !is_last_try) return std::nullopt;
   std::uint64_t cut_ns = std::max(began_ns, latest_ns_);
   for (const auto& [group, log] : manifest_.logs) {
     if (log.time_ns <= began_ns + kClockSkewNsMax) cut_ns = std::max(cut_ns, log.time_ns);
   }
   const std::uint64_t now_ns = source_.wall_ns();
-  survey_ = source_.survey();
-  match_founding();
-  take_groups(cut_ns);
+  const auto take_up_to = [this](std::uint64_t time_ns) {
+    survey_ = source_.survey();
+    match_founding();
+    take_groups(time_ns);
+  };
+  const std::uint64_t latest_before_ns = latest_ns_;
+  take_up_to(cut_ns);
+  // If this machine's clock is ahead, the nodes had not reached the cut when they told their ends.
+  if (latest_ns_ > latest_before_ns) take_up_to(latest_ns_);
   bar_.clear();
-  if (cut_ns > now_ns + kClockSkewNsMax) {
-    fmt::print(stderr, "an entry has the time {}, which is in the future: check the clocks\n",
-               moment_text(cut_ns));
-    cut_ns = now_ns;  // the backup cannot have the entries up to that time
-  }
-  before_end(cut_ns);
-  end_run(cut_ns);
-  return entries_;
+  std::erase_if(torn_, [this](GroupId group) { return missed_.contains(group); });
+  if (!torn_.empty() && !is_last_try) return std::nullopt;
+  is_cut_reached_ = cut_ns <= now_ns + kClockSkewNsMax;
+  if (is_cut_reached_) return cut_ns;
+  fmt::print(stderr, "an entry has the time {}, which is in the future: check the clocks\n",
+             moment_text(cut_ns));
+  return now_ns;  // the backup cannot have the entries up to that time
+}
+
+void Taker::note_torn() {
+  const auto is_deleted = [this](GroupId group) { return !manifest_.logs.contains(group); };
+  // A deleted group can carry no mark. The first log stands for it: usually that of group 0, which
+  // has the list of groups.
+  if (std::ranges::any_of(torn_, is_deleted) && !manifest_.logs.empty())
+    torn_.insert(manifest_.logs.begin()->first);
+  manifest_.torn.assign(torn_.begin(), torn_.end());
+  manifest_.is_checked = is_cut_reached_ || !torn_.empty();
+  if (torn_.empty()) return;
+  fmt::print(stderr,
+             "this run is not consistent: in each of {} tries, a group was trimmed, compacted or "
+             "deleted before the run had read it. A restore may have parts of transactions. Nodes "
+             "prevent this from version 0.5.0 on, while their disks have room: upgrade them, or "
+             "raise --bytes-per-s, and take another run\n",
+             kTriesMax);
 }
 
 void Taker::end_run(std::uint64_t cut_ns) {
@@ -156,8 +199,10 @@ void Taker::take_groups(std::uint64_t cut_ns) {
   }
   std::erase_if(groups, [this](GroupId group) { return missed_.contains(group); });
   const bool is_upgraded = has_all(survey_.node.active_features, kKeyRights);
-  const auto ends = source_.ends(groups, failed_, /*with_marks=*/is_upgraded);
-  if (cut_ns == kNoCut) look_for_link(ends);
+  auto ends = source_.ends(groups, failed_, /*with_marks=*/is_upgraded);
+  const bool is_first_pass = cut_ns == kNoCut && is_first_try_;
+  if (is_first_pass) look_for_link(ends);
+  hold_groups(ends, cut_ns == kNoCut);
   indexes_wanted_ = indexes_done_;
   for (const auto& [group, end] : ends) {
     const auto known = manifest_.logs.find(group);
@@ -174,11 +219,31 @@ void Taker::take_groups(std::uint64_t cut_ns) {
     if (!ends.contains(group) && !missed_.contains(group)) gone.insert(group);
   }
   for (const GroupId group : manifest_.missed) {  // no run may have had its log
-    if (cut_ns == kNoCut && !ends.contains(group) && !missed_.contains(group)) gone.insert(group);
+    if (is_first_pass && !ends.contains(group) && !missed_.contains(group)) gone.insert(group);
+  }
+  // A group that has come and gone since the try began may have existed at the cut.
+  for (std::uint32_t id = numbers_at_first_; manifest_.only.empty() && id < survey_.numbers; ++id) {
+    if (!ends.contains(GroupId(id))) torn_.insert(GroupId(id));
   }
   for (const GroupId group : gone) {
+    if (first_at_cut_.contains(group)) torn_.insert(group);
     manifest_.logs.erase(group);
     store_.add({.kind = Record::Kind::kDeleted, .group = group, .number = source_.wall_ns()});
+  }
+}
+
+void Taker::hold_groups(std::map<GroupId, client::LogEndOutcome>& ends, bool is_before_cut) {
+  std::map<GroupId, Index> needed;
+  for (const auto& [group, end] : ends) {
+    if (!first_at_cut_.try_emplace(group, Index(1)).second) continue;
+    const auto known = manifest_.logs.find(group);
+    needed[group] = known == manifest_.logs.end() ? Index(1) : known->second.end.prev_index.next();
+  }
+  for (const auto& [group, extent] : source_.hold(needed)) {
+    if (!is_before_cut) continue;  // a new group, whose trims may all be later
+    first_at_cut_.at(group) = extent.first_index;
+    Index& end = ends.at(group).commit_index;
+    end = std::max(end, extent.commit_index);
   }
 }
 
@@ -283,7 +348,11 @@ void Taker::begin_anew(GroupId group, const Remote::Piece& trimmed) {
   const auto remembered = group::decode_remembered(start.remembered, producers);
   if (!remembered) throw Failure("the cluster is newer than this program: use that of its nodes");
   const Index data_end = remembered->data_end ? remembered->data_end->last_index : start.prev_index;
-  if (data_end > log.end.prev_index && (log.end != Point{} || manifest_.whole_parts > 0)) {
+  const Index compacted_from = remembered->members.compacted_from;
+  const bool is_in_base = compacted_from != Index{} && compacted_from <= log.end.prev_index.next();
+  if (start.prev_index >= first_at_cut_.at(group)) torn_.insert(group);
+  if (data_end > log.end.prev_index && !is_in_base &&
+      (log.end != Point{} || manifest_.whole_parts > 0)) {
     manifest_.gaps.push_back({group, log.end.prev_index.next(), start.prev_index});
     after_gap_.insert(group);
     print_gap(manifest_.gaps.back());

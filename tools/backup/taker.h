@@ -1,16 +1,20 @@
 // One run of `sluice backup`.
 //
-//   1. It asks for the end of each log, and copies up to there.
+//   1. It asks for the end of each log, holds the entries that it lacks, and copies up to there.
 //   2. The latest time among these entries is the cut.
 //   3. It asks for the ends again, and copies the entries up to the cut.
 //
 // Step 1 has all that was acknowledged before the run. Step 3 makes the groups fit together: if an
 // entry of the backup was sent after another one was acknowledged, that one has an earlier time.
+//
+// The holds keep the start of each log where it was in step 1. A later start, or a deletion, may
+// result from entries after the cut. If the run meets one, it repeats the steps with a new cut.
 #pragma once
 
 #include <cstdint>
 #include <functional>
 #include <map>
+#include <optional>
 #include <set>
 #include <string>
 #include <vector>
@@ -42,7 +46,12 @@ class Taker {
   }
   void look_for_link(const std::map<GroupId, client::LogEndOutcome>& ends);
   [[nodiscard]] bool is_linked(GroupId group, Index end);
+  /// The three steps. Returns the cut, or nothing if another try is needed and allowed.
+  [[nodiscard]] std::optional<std::uint64_t> take_cut(std::uint64_t began_ns, bool is_last_try);
   void take_groups(std::uint64_t cut_ns);
+  /// Can raise the ends, so that they include the trims that the logs have applied.
+  void hold_groups(std::map<GroupId, client::LogEndOutcome>& ends, bool is_before_cut);
+  void note_torn();
   /// Returns false if the group was deleted.
   bool try_group(GroupId group, Index end, std::uint64_t cut_ns);
   void end_run(std::uint64_t cut_ns);
@@ -75,6 +84,13 @@ class Taker {
   std::uint64_t entries_ = 0;
   ProgressBar bar_;
   std::uint64_t indexes_done_ = 0, indexes_wanted_ = 0;  // of all groups, for the bar
+
+  // Of the present try:
+  std::map<GroupId, Index> first_at_cut_;  // each log began there, or later
+  std::set<GroupId> torn_;                 // trimmed or deleted, perhaps after the cut
+  std::uint32_t numbers_at_first_ = 0;     // Survey::numbers when it began
+  bool is_first_try_ = true;
+  bool is_cut_reached_ = true;  // false: an entry's time is in the future, so the cut ends no log
 };
 
 }  // namespace sluice::tools::backup

@@ -97,7 +97,8 @@ class BackupCommand : public Command {
                  "take no backup: read the directory, and list its runs, its gaps and the times "
                  "that can be restored");
     options.flag("strict", strict_,
-                 "a gap fails the run: entries were trimmed before a backup had them");
+                 "fail if the run is not consistent, or has a gap: entries were trimmed before a "
+                 "backup had them");
     options.flag("json", json_, "print a JSON object");
     for (const char* option : {"follow", "metrics", "json"}) options.unshare(option);
   }
@@ -258,6 +259,8 @@ class BackupCommand : public Command {
       report.errors.push_back(fmt::format("{} failed. The next run tries again",
                                           counted(report.failed.size(), "group")));
     judge_gaps(backup::count_losses(report.manifest.gaps), report.errors);
+    if (strict_ && !report.manifest.torn.empty())
+      report.errors.emplace_back("--strict: the run is not consistent");
   }
 
   void judge_gaps(std::size_t count, std::vector<std::string>& errors) const {

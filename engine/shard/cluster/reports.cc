@@ -76,7 +76,7 @@ GroupReport Reports::make(group::Group& group, Index old_commit) const {
                      .wish = members.wish->voters,
                      .pinned = members.wish->pinned,
                      .revision = members.revision,
-                     .size_bytes = group.index.size_bytes() + view.base.size_bytes,
+                     .size_bytes = group.size_bytes() + view.base.size_bytes,
                      .first_index = view.first_index,
                      .commit_index = view.commit_index,
                      .data_index = view.data_index,
@@ -107,8 +107,8 @@ void Reports::add_move(const group::Group& group, GroupReport& report) const {
     const std::uint64_t bytes =
         is_new ? bytes_behind(group.index, progress != nullptr ? progress->held_index() : Index{})
                : 0;
-    report.bytes_left = std::max(
-        report.bytes_left, bytes + (lacks_base ? report.size_bytes - group.index.size_bytes() : 0));
+    report.bytes_left = std::max(report.bytes_left,
+                                 bytes + (lacks_base ? report.size_bytes - group.size_bytes() : 0));
     if (is_new && progress != nullptr) report.copied += progress->held_index().value();
     // A voter that stays matters only if the new voters are no majority without it.
     const bool is_needed =
