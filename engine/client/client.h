@@ -143,9 +143,6 @@ enum class ReadLevel : std::uint8_t {
   kLinearizable,
 };
 
-/// An answer can have fewer entries than `count_max`, even if the log has more. It has at least one
-/// if `from` is committed. The last readable entry is ReadOutcome::commit_index. client::Cursor
-/// (cursor.h) reads a whole log.
 /// Keeps entries readable that the cluster trims, on the node that answers and only for reads with
 /// the same token. The node ends a hold early if its disk fills, and forgets it at a restart.
 struct ReadHold {
@@ -155,6 +152,9 @@ struct ReadHold {
   std::uint32_t lease_ms = 0;  // above 0: begins or renews the hold, for at most five minutes
 };
 
+/// An answer can have fewer entries than `count_max`, even if the log has more. It has at least one
+/// if `from` is committed. The last readable entry is ReadOutcome::commit_index. client::Cursor
+/// (cursor.h) reads a whole log.
 struct ReadOptions {
   GroupId group{};
   Index from{1};

@@ -49,6 +49,8 @@ Index first_uncompacted(const Group& group) {
 
 void note_compaction(Group& group, Index index, const CompactionMark& committed) {
   CompactionFacts& facts = state_of(group).compaction;
+  if (committed.from == Index{} && is_compacted(group) && group.holds != nullptr)
+    group.holds->on_base_dropped();
   if (committed.from != compacted_from(group)) facts.switches.push_back({index, committed.from});
   while (facts.switches.size() > 1 && facts.switches[1].index < group.index.first_index()) {
     facts.switches.erase(facts.switches.begin());

@@ -34,6 +34,15 @@ void Holds::end_overdue(std::uint64_t now_ns) {
   std::erase_if(holds_, [now_ns](const Hold& hold) { return hold.until_ns <= now_ns; });
 }
 
+void Holds::on_base_dropped() {
+  for (Hold& hold : holds_) hold.has_lost_base = true;
+}
+
+bool Holds::has_lost_base(std::uint64_t token) const {
+  const auto hold = std::ranges::find(holds_, token, &Hold::token);
+  return hold != holds_.end() && hold->has_lost_base;
+}
+
 Index Holds::from_of(std::uint64_t token) const {
   const auto hold = std::ranges::find(holds_, token, &Hold::token);
   return hold != holds_.end() ? hold->from : Index{};
@@ -79,6 +88,13 @@ void Groups::review_holds(std::uint64_t bytes_max) {
   const auto remove_unheld = [this](Group& group) {
     if (group.first_index() > group.index.first_index()) trim(group, Index{});
   };
+  // The peers have trimmed such a batch, so it would stop each follower that catches up from here.
+  for (const auto& [place, damaged] : commit_.obstacles().damage()) {
+    Group* const group = find(damaged.group);
+    if (group != nullptr && group->holds != nullptr &&
+        damaged.entry.first_index < group->first_index())
+      group->holds->end_all();
+  }
   std::erase_if(held_, [&](GroupId id) {
     Group* const group = find(id);
     if (group == nullptr || group->holds == nullptr) return true;

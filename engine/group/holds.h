@@ -43,6 +43,10 @@ class Holds {
   void take(const HoldRequest& request, Index first, std::uint64_t now_ns);
   void end_overdue(std::uint64_t now_ns);
   void end_all() { holds_.clear(); }
+  /// The compaction of the log has ended, and its base goes.
+  void on_base_dropped();
+  /// True if that happened during this hold, whose reader then lacks a part of what it holds.
+  [[nodiscard]] bool has_lost_base(std::uint64_t token) const;
   [[nodiscard]] bool empty() const { return holds_.empty(); }
   /// Returns the first entry that this hold keeps; 0: there is no such hold.
   [[nodiscard]] Index from_of(std::uint64_t token) const;
@@ -59,6 +63,7 @@ class Holds {
     std::uint64_t token = 0;
     Index from;
     std::uint64_t began_ns = 0, until_ns = 0;
+    bool has_lost_base = false;
   };
 
   std::vector<Hold> holds_;

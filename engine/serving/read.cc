@@ -47,16 +47,19 @@ bool may_store_start(const ReadRequest& request) {
 
 /// What a log remembers of its deleted entries. A backup does not need the members.
 flatbuffers::Offset<wire::LogStart> log_start_of(flatbuffers::FlatBufferBuilder& out,
-                                                 const group::Group& group, Index first,
-                                                 Features reader) {
+                                                 const group::Group& group,
+                                                 std::uint64_t hold_token, Features reader) {
   constexpr std::size_t kBesideBytes = 4096;
+  const Index first = group.first_index_for(hold_token);
   segments::TrimPoint start = group.index.start();
   if (const auto* const last = group.index.find(first.prev()))
     start = {last->last_index(), last->term, last->header_checksum};
   group::Membership members = group::members_below(group, first);
   if (!has_all(reader, kDataCounts)) members.without_data.reset();
-  // A backup would wait for a base that no node has any more.
-  if (!members.without_data || group::is_void_base(group, start.prev_index))
+  // A backup would wait for a base that no node has any more. But if the base went after its cut,
+  // it has to notice that.
+  const bool needs_base = group.holds != nullptr && group.holds->has_lost_base(hold_token);
+  if (!members.without_data || (group::is_void_base(group, start.prev_index) && !needs_base))
     members.compacted_from = {};
   const auto remembered = group::encode_remembered(
       {.retention = group.retention,
@@ -308,8 +311,7 @@ void ReadRequests::begin_reply(ClientSession& to, const ReadRequest& request,
     if (to.queued_bytes() > batch_bytes_max_) {
       code = Errc::kOverloaded;
     } else {
-      start =
-          log_start_of(envelope_, *group, group->first_index_for(request.hold.token), to.features);
+      start = log_start_of(envelope_, *group, request.hold.token, to.features);
     }
   } else if (code != Errc::kOk) {
     groups_.refusals().count(code);

@@ -88,9 +88,9 @@ class BackupOnASmallDiskTest(SlowRunCase):
         source.start()
 
         def outrun_the_hold() -> None:
-            for _ in range(disk_bytes // 500_000 + 4):
-                self.lines(source, 1, *["y" * 50_000] * 10)
-                self.trim(source, 1, self.lines(source, 1, "kept"))
+            for _ in range(disk_bytes // 1_000_000 + 2):
+                self.trim(source, 1, self.lines(source, 1, *["y" * 50_000] * 20) + 1)
+            self.trim(source, 1, self.lines(source, 1, "kept"))
             self.lines(source, 0, *["x" * 1024] * 256)  # the next try reads these first
 
         def bytes_read() -> int:

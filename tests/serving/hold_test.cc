@@ -143,6 +143,28 @@ TEST_F(HoldTest, AHoldEndsWhenItKeepsTooManyBytes) {
   EXPECT_EQ(log().index.first_index(), Index(10));
 }
 
+TEST_F(HoldTest, DamageAmongTheHeldEntriesEndsTheHolds) {
+  ASSERT_EQ(hold(kToken, 2), Index(2));
+  trim(8);
+  auto& damage = node_.commit().obstacles().damage();
+  for (const std::uint64_t index : {9u, 5u}) {
+    EXPECT_EQ(log().index.first_index(), Index(2));
+    const auto entry = *log().index.find(Index(index));
+    damage[{entry.location.epoch, entry.location.offset}] = {log().id, entry};
+    node_.groups().review_holds(kUnlimited);
+  }
+  EXPECT_EQ(log().index.first_index(), Index(8));
+}
+
+TEST_F(HoldTest, OnlyAHoldFromBeforeTheEndOfACompactionMissesTheBase) {
+  group::note_compaction(log(), Index(3), {.from = Index(1)});
+  ASSERT_EQ(hold(kToken, 1), Index(1));
+  group::note_compaction(log(), Index(9), {});
+  ASSERT_EQ(hold(kOtherToken, 1), Index(1));
+  EXPECT_TRUE(log().holds->has_lost_base(kToken));
+  EXPECT_FALSE(log().holds->has_lost_base(kOtherToken));
+}
+
 TEST_F(HoldTest, RetentionDoesNotCountHeldEntries) {
   ASSERT_EQ(hold(kToken, 1), Index(1));
   trim(8);
