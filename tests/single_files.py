@@ -62,9 +62,17 @@ def compilations(files: list[str], compilers: dict[Path, list[str]]) -> Iterator
 
 def analyses(files: list[str], compilers: dict[Path, list[str]]) -> Iterator[Check]:
     for file in files:
-        if file.startswith(PRODUCT) and ROOT / file in compilers:
-            yield Check(file, ["clang-tidy-19", "-p", str(BUILD), "--quiet", "--warnings-as-errors=*",
-                               "--extra-arg=-Wno-unknown-warning-option", str(ROOT / file)])
+        if not file.startswith(PRODUCT):
+            continue
+        tidy = ["clang-tidy-19", "-p", str(BUILD), "--quiet", "--warnings-as-errors=*", "--extra-arg=-Wno-unknown-warning-option"]
+        if ROOT / file in compilers:
+            yield Check(file, [*tidy, str(ROOT / file)])
+        elif file.endswith(".h"):
+            # A header is analysed with a source file that includes it, unless one of these files does.
+            users = [source for source in compilers
+                     if source.is_file() and f'#include "{file}"' in source.read_text("utf-8")]
+            if users and not any(ROOT / other in users for other in files):
+                yield Check(file, [*tidy, f"--line-filter={json.dumps([{'name': file}])}", str(users[0])])
 
 
 def passes(check: Check, deadline: float) -> bool | None:

@@ -129,6 +129,11 @@ class RunTest(unittest.TestCase):
         status, _, output = self.run_ci(end_s=5, one="echo '1/9 Test #1: a ...***Failed'; sleep 200")
         self.assertNotEqual(status, 0, output)
 
+    def test_a_failed_try_of_a_released_test_does_not_fail_a_step_that_is_cut_short(self):
+        tries = "echo 'tests of 0.4.0: each has three tries'; echo '1/9 Test #1: a ...***Failed'; sleep 200"
+        status, _, output = self.run_ci(end_s=5, one=tries)
+        self.assertEqual(status, 0, output)
+
     def test_a_failed_step_ends_the_run_with_its_command(self):
         for failing, code in ("short", 1), ("one", 1), ("two", 124):
             status, steps, output = self.run_ci(**{failing: f"exit {code}"})

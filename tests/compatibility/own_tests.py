@@ -48,7 +48,11 @@ def unpack(commit: str, sources: Path) -> None:
 def short_tests(sources: Path) -> Iterator[tuple[str, Path, str]]:
     """Yields the name, the file and CLASS.METHOD. A test is long if the release or today's suite says so."""
     lists = [root / "tests/process/long.cmake" for root in (sources, ROOT)]
-    long = set(re.findall(r"(?:process\.|tests_of_)([\w.]+)", "".join(one.read_text("utf-8") for one in lists if one.exists())))
+    text = "".join(one.read_text("utf-8") for one in lists if one.exists())
+    # Of a module that stands in a set(), only the tests that a filter then keeps are long.
+    filtered = dict(re.findall(r'(?m)^set\(\w+ (.*)\)\nlist\(FILTER \w+ INCLUDE REGEX "(.*)"', text))
+    long_parts = {module: part for modules, part in filtered.items() for module in re.findall(r"tests_of_(\w+)", modules)}
+    long = set(re.findall(r"(?:process\.|tests_of_)([\w.]+)", text)) - set(long_parts)
     for folder in "library", "process":
         for file in sorted((sources / "tests" / folder).glob("test_*.py")):
             for case in ast.parse(file.read_text("utf-8")).body:
@@ -56,6 +60,8 @@ def short_tests(sources: Path) -> Iterator[tuple[str, Path, str]]:
                     continue
                 methods = [f"{case.name}.{one.name}" for one in case.body
                            if isinstance(one, ast.FunctionDef) and one.name.startswith("test_")]
+                if file.stem in long_parts:
+                    methods = [method for method in methods if not re.search(long_parts[file.stem], method)]
                 yield from ((f"{folder}.{method}", file, method) for method in methods
                             if folder == "library" or long.isdisjoint((file.stem, method)))
 
@@ -91,6 +97,7 @@ def main() -> int:
                    "SLUICE_TEST_DIR": str(place / "data"), "PYTHONPYCACHEPREFIX": str(build / "pycache"),
                    "PYTHONPATH": f"{place}/sources/tests/process:{ROOT}/engine/python"}
     # The races of a released test cannot be fixed. A broken promise fails it every time.
+    print(f"tests of {arguments.release}: each has three tries", flush=True)
     status = subprocess.call(["ctest", "--test-dir", str(place), "--output-on-failure", "--no-tests=error", "--repeat",
                               "until-pass:3", "--parallel", str(2 * len(os.sched_getaffinity(0))), *for_ctest], env=environment)
     if status != 0:

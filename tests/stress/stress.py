@@ -106,7 +106,7 @@ class Tally:
                 return
         run.log.unlink()
 
-    def report(self, tests: list[Test]) -> Iterator[str]:
+    def report(self, tests: list[Test], changed: str | None) -> Iterator[str]:
         """The names come last, because CI may keep only the end."""
         for runs in list(self.failures.values())[:3]:
             lines = runs[0].output().splitlines()
@@ -117,7 +117,8 @@ class Tally:
         yield (f"stress: {self.runs.total()} runs of {len(self.runs)} tests, {min(counts)} to {max(counts)} of each; "
                f"{sum(map(len, self.failures.values()))} failed")
         if 0 in counts and len(self.skips) < len(tests):
-            yield f"NOT RUN: {counts.count(0)} tests under stress, for lack of time: repeat tests/run --stress without --seconds"
+            yield (f"NOT RUN: {counts.count(0)} tests under stress, for lack of time: tests/run --stress 1"
+                   + (f" --changed {changed}" if changed else ""))
         for name, runs in sorted(self.failures.items()):
             yield f"FAILED in {len(runs)} of {self.runs[name]} runs: {name} ({runs[0].log})"
             stem, space, _ = name.partition(" ")
@@ -204,7 +205,7 @@ def main() -> int:
                     lambda test: Run(test, data, logs, arguments.lag), tally)
     except KeyboardInterrupt:
         is_interrupted = True
-    print("\n".join(tally.report(tests)))
+    print("\n".join(tally.report(tests, arguments.changed)))
     return 1 if tally.failures else 130 if is_interrupted else 0
 
 
