@@ -13,6 +13,7 @@
 
 #include "engine/tls/expiry.h"
 #include "engine/tls/openssl.h"
+#include "engine/tls/pem.h"
 #include "engine/tls/session.h"
 #include "engine/tls/trust.h"
 
@@ -121,7 +122,8 @@ std::expected<Context::Files, std::string> Context::read() const {
 }
 
 std::expected<Context::Loaded, std::string> Context::load(const Files& files) {
-  auto parsed = Trust::parse(files.authorities);
+  const Pem authorities = Pem::parse(files.authorities, Pem::Use::kAuthorities);
+  auto parsed = Trust::parse(authorities);
   if (!parsed) return std::unexpected(parsed.error());
   const auto trust = std::make_shared<Trust>(std::move(*parsed));
   // The deleter keeps `trust` alive for OpenSSL.
@@ -130,18 +132,25 @@ std::expected<Context::Loaded, std::string> Context::load(const Files& files) {
   if (ssl == nullptr || !configure(ssl, *trust)) return std::unexpected("OpenSSL: " + take_error());
   if (files.chain.empty() && files.keys.empty()) return loaded;
 
-  const auto chain = certificates_in(files.chain);
-  if (chain.empty()) return std::unexpected("tls.crt has no certificate");
+  const Pem chain_file = Pem::parse(files.chain, Pem::Use::kOwn);
+  const auto& chain = chain_file.certificates;
+  if (chain.empty())
+    return std::unexpected("tls.crt has no certificate" + chain_file.skipped_note());
   X509* const own = chain.front().get();
   loaded.name = name_in(*own);
   if (!loaded.name) {
-    return std::unexpected("tls.crt needs one URI sluice://ID/node/NAME or sluice://ID/user/NAME");
+    return std::unexpected("tls.crt needs one URI sluice://ID/node/NAME or sluice://ID/user/NAME" +
+                           chain_file.skipped_note());
   }
-  const auto keys = keys_in(files.keys);
+  const Pem key_file = Pem::parse(files.keys, Pem::Use::kOwn);
+  const auto& keys = key_file.keys;
   const auto key = std::ranges::find_if(
       keys, [&](const auto& each) { return X509_check_private_key(own, each.get()) == 1; });
   ERR_clear_error();
-  if (key == keys.end()) return std::unexpected("tls.key has no unencrypted key that fits tls.crt");
+  if (key == keys.end()) {
+    return std::unexpected("tls.key has no unencrypted key that fits tls.crt" +
+                           key_file.skipped_note());
+  }
   bool taken = SSL_CTX_use_cert_and_key(ssl, own, key->get(), nullptr, 1) == 1;
   for (std::size_t i = 1; i < chain.size(); ++i) {
     taken = taken && SSL_CTX_add1_chain_cert(ssl, chain[i].get()) == 1;
@@ -149,9 +158,12 @@ std::expected<Context::Loaded, std::string> Context::load(const Files& files) {
   if (!taken) return std::unexpected("tls.crt cannot be used: " + take_error());
   auto end_s = verify_own(ssl, *trust, own, X509_PURPOSE_SSL_CLIENT);
   if (end_s && loaded.name->is_node) end_s = verify_own(ssl, *trust, own, X509_PURPOSE_SSL_SERVER);
-  if (!end_s) return std::unexpected("tls.crt is not valid with ca.crt: " + end_s.error());
+  if (!end_s) {
+    return std::unexpected("tls.crt" + chain_file.skipped_note() + " is not valid with ca.crt" +
+                           authorities.skipped_note() + ": " + end_s.error());
+  }
   loaded.expires_s = *end_s;
-  loaded.warns_s = warning_time(chain, certificates_in(files.authorities), *end_s);
+  loaded.warns_s = warning_time(chain, authorities.certificates, *end_s);
   return loaded;
 }
 
@@ -170,6 +182,9 @@ std::expected<bool, std::string> Context::refresh() {
       return std::unexpected(directory_ + ": tls.crt is missing, or of another cluster or role");
     }
   }
+  Pem::parse(files->authorities, Pem::Use::kAuthorities).warn_of_skipped(directory_ + "/ca.crt");
+  Pem::parse(files->chain, Pem::Use::kOwn).warn_of_skipped(directory_ + "/tls.crt");
+  Pem::parse(files->keys, Pem::Use::kOwn).warn_of_skipped(directory_ + "/tls.key");
   files_ = std::move(*files);
   const std::lock_guard lock(mutex_);
   loaded_ = std::make_shared<const Loaded>(std::move(*next));

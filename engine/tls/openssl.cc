@@ -1,7 +1,6 @@
 #include "engine/tls/openssl.h"
 
 #include <openssl/err.h>
-#include <openssl/pem.h>
 
 #include <algorithm>
 #include <ctime>
@@ -9,44 +8,6 @@
 #include "wire/certificate_name.h"
 
 namespace sluice::tls {
-namespace {
-
-/// OpenSSL would ask on the terminal.
-int no_passphrase(char*, int, int, void*) { return -1; }
-
-template <class T>
-std::vector<Owned<T>> all_in(std::string_view pem, T* (*read)(BIO*, T**, pem_password_cb*, void*)) {
-  std::vector<Owned<T>> all;
-  const Owned<BIO> text(BIO_new_mem_buf(pem.data(), static_cast<int>(pem.size())));
-  while (T* const next = text ? read(text.get(), nullptr, no_passphrase, nullptr) : nullptr) {
-    all.emplace_back(next);
-  }
-  ERR_clear_error();
-  return all;
-}
-
-}  // namespace
-
-std::vector<Owned<X509>> certificates_in(std::string_view pem) {
-  return all_in(pem, PEM_read_bio_X509);
-}
-
-std::vector<Owned<EVP_PKEY>> keys_in(std::string_view pem) {
-  return all_in(pem, PEM_read_bio_PrivateKey);
-}
-
-std::vector<Owned<X509_CRL>> revocation_lists_in(std::string_view pem) {
-  return all_in(pem, PEM_read_bio_X509_CRL);
-}
-
-std::size_t count_revocation_lists(std::string_view pem) {
-  constexpr std::string_view kBegin = "-----BEGIN X509 CRL";
-  std::size_t count = 0;
-  for (auto at = pem.find(kBegin); at != std::string_view::npos; at = pem.find(kBegin, at + 1)) {
-    ++count;
-  }
-  return count;
-}
 
 std::optional<Name> name_in(const X509& certificate) {
   const Owned<GENERAL_NAMES> names(static_cast<GENERAL_NAMES*>(

@@ -8,8 +8,6 @@
 #include <memory>
 #include <optional>
 #include <string>
-#include <string_view>
-#include <vector>
 
 #include "engine/tls/context.h"
 
@@ -26,13 +24,6 @@ struct Free {
 };
 template <class T>
 using Owned = std::unique_ptr<T, Free>;
-
-/// All of them in a PEM text, in its order. A key with a passphrase counts as none.
-[[nodiscard]] std::vector<Owned<X509>> certificates_in(std::string_view pem);
-[[nodiscard]] std::vector<Owned<EVP_PKEY>> keys_in(std::string_view pem);
-[[nodiscard]] std::vector<Owned<X509_CRL>> revocation_lists_in(std::string_view pem);
-/// Also counts those that OpenSSL skips, because they are damaged or indented.
-[[nodiscard]] std::size_t count_revocation_lists(std::string_view pem);
 
 /// Nothing, unless the certificate has exactly one name of Sluice (wire/certificate_name.h).
 [[nodiscard]] std::optional<Name> name_in(const X509& certificate);

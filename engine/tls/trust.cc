@@ -1,49 +1,11 @@
 #include "engine/tls/trust.h"
 
 #include <openssl/err.h>
-#include <openssl/pem.h>
 
 #include <algorithm>
-#include <utility>
-
-#include "wire/printable.h"
 
 namespace sluice::tls {
 namespace {
-
-struct BlockCounts {
-  std::size_t certificates = 0, revocation_lists = 0;
-};
-
-/// OpenSSL skips unknown blocks, and stops silently at a damaged one. Either could hide a
-/// restriction.
-std::expected<BlockCounts, std::string> count_blocks(std::string_view pem) {
-  BlockCounts counts;
-  const Owned<BIO> text(BIO_new_mem_buf(pem.data(), static_cast<int>(pem.size())));
-  char *label = nullptr, *header = nullptr;
-  unsigned char* content = nullptr;
-  long size = 0;
-  ERR_clear_error();
-  while (text && PEM_read_bio(text.get(), &label, &header, &content, &size) == 1) {
-    const std::string kind = label;
-    OPENSSL_free(label);
-    OPENSSL_free(header);
-    OPENSSL_free(content);
-    if (kind == PEM_STRING_X509 || kind == PEM_STRING_X509_OLD) {
-      ++counts.certificates;
-    } else if (kind == PEM_STRING_X509_CRL) {
-      ++counts.revocation_lists;
-    } else if (!kind.ends_with("PRIVATE KEY") && !kind.ends_with("PARAMETERS")) {
-      return std::unexpected("ca.crt has a block \"" + printable(kind, 64) +
-                             "\", which is not supported: use only CERTIFICATE and X509 CRL");
-    }
-  }
-  if (ERR_GET_REASON(ERR_peek_last_error()) != PEM_R_NO_START_LINE) {
-    return std::unexpected("ca.crt has a damaged block: " + take_error());
-  }
-  ERR_clear_error();
-  return counts;
-}
 
 bool has_issuer_among(X509& certificate, const std::vector<Owned<X509>>& all) {
   if (X509_self_signed(&certificate, /*verify_signature=*/0) == 1) return false;
@@ -54,40 +16,15 @@ bool has_issuer_among(X509& certificate, const std::vector<Owned<X509>>& all) {
   });
 }
 
-constexpr const char* kBinaryData =
-    "ca.crt has binary data: convert certificates and CRLs from DER to PEM";
-
-/// These are tags of DER, and no text has them.
-bool has_binary_data(std::string_view pem) {
-  return std::ranges::any_of(pem, [](char c) { return c > 0 && c < '\t'; });
-}
-
-std::string without_indentation(std::string_view pem) {
-  std::string text;
-  for (const char c : pem) {
-    const bool begins_line = text.empty() || text.back() == '\n';
-    if (!begins_line || (c != ' ' && c != '\t')) text += c;
-  }
-  return text;
-}
-
 }  // namespace
 
-std::expected<Trust, std::string> Trust::parse(std::string_view pem) {
-  if (has_binary_data(pem)) return std::unexpected(kBinaryData);
-  const auto counts = count_blocks(pem);
-  if (!counts) return std::unexpected(counts.error());
-  const auto certificates = certificates_in(pem);
-  if (certificates.size() != counts->certificates) {
-    return std::unexpected("ca.crt has a damaged CERTIFICATE");
-  }
-  if (certificates.empty()) return std::unexpected("ca.crt has no certificate");
-  Trust trust;
-  trust.revocations_ = revocation_lists_in(pem);
-  if (trust.revocations_.size() != counts->revocation_lists ||
-      trust.revocations_.size() != count_revocation_lists(pem)) {
-    return std::unexpected("ca.crt has a damaged or indented X509 CRL");
-  }
+std::expected<Trust, std::string> Trust::parse(const Pem& pem) {
+  if (const Pem::Skipped* const part = pem.first_with(Pem::Risk::kRestriction))
+    return std::unexpected("ca.crt has " + part->what);
+  const auto& certificates = pem.certificates;
+  if (certificates.empty())
+    return std::unexpected("ca.crt has no certificate" + pem.skipped_note());
+  Trust trust = parse_revocations(pem).value();
   for (const auto& each : certificates) {
     if (X509_get_ext_by_NID(each.get(), NID_policy_constraints, -1) >= 0) {
       return std::unexpected("ca.crt has a certificate with policyConstraints: not supported");
@@ -103,12 +40,13 @@ std::expected<Trust, std::string> Trust::parse(std::string_view pem) {
   return trust;
 }
 
-std::expected<Trust, std::string> Trust::parse_revocations(std::string_view pem) {
-  if (has_binary_data(pem)) return std::unexpected(kBinaryData);
+std::expected<Trust, std::string> Trust::parse_revocations(const Pem& pem) {
+  if (const Pem::Skipped* const part = pem.first_with(Pem::Risk::kRevocation))
+    return std::unexpected("ca.crt has " + part->what);
   Trust trust;
-  trust.revocations_ = revocation_lists_in(without_indentation(pem));
-  if (trust.revocations_.size() != count_revocation_lists(pem)) {
-    return std::unexpected("ca.crt has a damaged X509 CRL");
+  for (const auto& list : pem.revocation_lists) {
+    X509_CRL_up_ref(list.get());
+    trust.revocations_.emplace_back(list.get());
   }
   return trust;
 }

@@ -6,21 +6,21 @@
 
 #include <expected>
 #include <string>
-#include <string_view>
 #include <vector>
 
 #include "engine/tls/openssl.h"
+#include "engine/tls/pem.h"
 
 namespace sluice::tls {
 
 class Trust {
  public:
-  /// Errors  one line for people: the text is damaged, or has a restriction that is not supported.
-  [[nodiscard]] static std::expected<Trust, std::string> parse(std::string_view pem);
-  /// Has only the revocation lists of the text, also indented ones. The caller fills the store.
+  /// Errors  one line for people: the file is damaged, or has a restriction that is not supported.
+  [[nodiscard]] static std::expected<Trust, std::string> parse(const Pem& pem);
+  /// Has only the revocation lists of the file. The caller fills the store.
   ///
-  /// Errors  one line for people: the text may have a list that cannot be read.
-  [[nodiscard]] static std::expected<Trust, std::string> parse_revocations(std::string_view pem);
+  /// Errors  one line for people: the file may have a list that cannot be read.
+  [[nodiscard]] static std::expected<Trust, std::string> parse_revocations(const Pem& pem);
 
   [[nodiscard]] bool add_anchors_to(X509_STORE& store) const;
   /// Replaces X509_verify_cert(). Precondition: the store of `check` has the anchors. Any thread.

@@ -13,7 +13,8 @@ set(decoders
   engine/codec/compressor.cc engine/codec/decompressor.cc engine/codec/libraries.cc
   wire/access_state.cc engine/access/changes.cc engine/access/needs.cc engine/access/rights.cc
   engine/tls/context.cc engine/tls/openssl.cc engine/tls/scram.cc engine/tls/session.cc engine/tls/trust.cc
-  engine/tls/expiry.cc tools/certificates/authority.cc
+  engine/tls/expiry.cc engine/tls/pem.cc engine/tls/pem_lines.cc engine/tls/pem_warnings.cc
+  tools/certificates/authority.cc
   segments/chunk_builder.cc segments/chunk_check.cc segments/manifest.cc
   segments/segment_header.cc segments/snapshot_file.cc segments/summary.cc
   segments/summary_builder.cc segments/summary_run.cc segments/group_index.cc segments/time_index.cc

@@ -1,9 +1,11 @@
 """Which certificates are trusted: after `tls renew` and `tls retire`, and with an own ca.crt."""
 
+import base64
 import calendar
 import itertools
 import re
 import shutil
+import textwrap
 import time
 import unittest
 from pathlib import Path
@@ -117,8 +119,8 @@ class RenewalTest(TrustCase):
         for holder in ("node-1", "node-4"):
             self.assertIn("revoked", self.problem((self.tls / holder / "ca.crt").read_text(), stolen))
         with open(self.tls / "node-4/ca.crt", "a") as file:
-            file.write(" " + revocation)
-        self.assertIn(b"indented X509 CRL", self.sluice("tls", "renew", "--dir", self.tls, check=1).stderr)
+            file.write("#" + revocation)
+        self.assertIn(b"damaged X509 CRL", self.sluice("tls", "renew", "--dir", self.tls, check=1).stderr)
 
 
 class OwnAuthorityTest(TrustCase):
@@ -174,13 +176,107 @@ class OwnAuthorityTest(TrustCase):
         lines = of_node.splitlines(keepends=True)
         for why, added in (("revoked", of_node), ("revoked", of_ours), ("TRUSTED CERTIFICATE", rejected),
                            ("damaged", "".join(lines[:-1])), ("damaged", "".join(lines[:1] + lines[2:])),
-                           ("indented", " " + of_node), ("DER", "0\x82\x01\x06"),
+                           ("revoked", " " + of_node), ("DER", "0\x82\x01\x06"),
                            ("damaged CERTIFICATE", of_node.replace("X509 CRL", "CERTIFICATE"))):
             for trusted in (self.root, self.ours):
                 self.assertIn(why, self.problem(self.pem(trusted) + added, self.node))
         harmless = "# a comment\n" + (self.ours / "tls.key").read_text() + self.pem(self.ours, self.root) + of_node
         other = self.make("other", self.ours, f"{URI}/node/2")
         self.assertEqual(self.problem(harmless.replace("\n", "\r\n"), other), "")
+
+
+class PemFormsTest(TrustCase):
+    """Files as editors, shells and other systems write them."""
+
+    FORMS = {
+        "UTF-16": lambda text: text.replace("\n", "\r\n").encode("utf-16"),
+        "UTF-16 without a mark": lambda text: text.encode("utf-16-le"),
+        "big-endian UTF-16": lambda text: ("\ufeff" + text).encode("utf-16-be"),
+        "UTF-32": lambda text: text.encode("utf-32"),
+        "a byte order mark": lambda text: b"\n" + text.encode("utf-8-sig"),
+        "CR": lambda text: text.replace("\n", "\r").encode(),
+        "CR CR LF": lambda text: text.replace("\n", "\r\r\n").encode(),
+        "no last line end": lambda text: text.strip().encode(),
+    }
+
+    def setUp(self) -> None:
+        super().setUp()
+        self.holder, authority = self.tls / "node-1", self.tls / "authority.pem"
+        self.files = {name: (self.holder / name).read_text() for name in ("ca.crt", "tls.crt", "tls.key")}
+        self.crl = self.revocation(self.holder / "tls.crt", authority, authority)
+        for other in ("node-2", "node-3", "user-operator"):
+            shutil.rmtree(self.tls / other)
+
+    def judge(self, changed: dict[str, bytes]) -> tuple[str, str]:
+        """The holder's problem with these files, if any, and the warnings."""
+        for name, text in self.files.items():
+            (self.holder / name).write_bytes(changed.get(name, text.encode()))
+        done = self.sluice("tls", "list", "--dir", self.tls, check=0)
+        row = done.stdout.decode().splitlines()[1]
+        return "" if row.endswith(" UTC") else row, done.stderr.decode()
+
+    def with_added(self, name: str, added: str | bytes) -> tuple[str, str]:
+        return self.judge({name: self.files[name].encode() + (added.encode() if isinstance(added, str) else added)})
+
+    def test_each_form_works_for_a_file_and_for_a_part_of_it(self) -> None:
+        for name, form in self.FORMS.items():
+            with self.subTest(name):
+                self.assertEqual(self.judge({file: form(text) for file, text in self.files.items()}), ("", ""))
+                for first in (str.encode, form, self.FORMS["no last line end"]):
+                    problem, warnings = self.judge({"ca.crt": first(self.files["ca.crt"]) + form(self.crl)})
+                    self.assertEqual((problem.rpartition(": ")[2], warnings), ("certificate revoked", ""))
+
+    def test_a_part_that_may_revoke_is_never_skipped(self) -> None:
+        body = self.crl.splitlines(keepends=True)[1:-1]
+        der = base64.b64decode("".join(body))
+        certificate = base64.b64decode("".join(self.files["ca.crt"].splitlines()[1:-1]))
+        bundle = self.openssl("crl2pkcs7", "-in", Path(self.directory, "crl"))
+        line = f"in line {len(self.files['ca.crt'].splitlines()) + 1}"
+        for added in (self.crl.replace("-----", "----"), self.crl.replace("-----", "\u2014\u2014-"), self.crl.partition("\n")[2],
+                      "".join(body), self.crl.replace("\n", " "), self.crl.replace("\n", "\\n"), base64.encodebytes(self.crl.encode()),
+                      self.crl[:-60].encode("utf-16"), bundle.encode("utf-16"),
+                      *(f"-----BEGIN {label}-----\n{base64.encodebytes(first + der).decode()}-----END {label}-----\n"
+                        for label, first in (("X509 CRL", der), ("CERTIFICATE", certificate)))):
+            with self.subTest(added[:40]):
+                self.assertRegex(self.with_added("ca.crt", added)[0], "ca.crt has .* in line")
+                self.assertIn(b"ca.crt has", self.sluice("tls", "node", 1, "--dir", self.tls, check=1).stderr)
+        self.assertIn(f"a damaged X509 CRL {line}", self.with_added("ca.crt", "".join(body))[0])
+        self.assertIn("UTF-16", self.with_added("ca.crt", f"# \u0141\u00f3d\u017a\n{self.crl}".encode("utf-16"))[0])
+        self.assertIn("DER", self.with_added("ca.crt", der)[0])
+        self.assertIn(b"DER", self.sluice("tls", "renew", "--keep-authority", "--dir", self.tls, check=1).stderr)
+
+    def test_a_renewal_keeps_a_revocation_in_utf16(self) -> None:
+        self.with_added("ca.crt", self.crl.encode("utf-16"))
+        self.sluice("tls", "renew", "--keep-authority", "--dir", self.tls, check=0)
+        self.assertEqual((self.holder / "ca.crt").read_text(), self.files["ca.crt"] + self.crl)
+
+    def test_a_file_with_another_skipped_part_works_with_a_warning(self) -> None:
+        authority, key = self.files["ca.crt"], self.files["tls.key"]
+        marked = self.openssl("x509", "-in", self.tls / "public/ca.crt", "-addtrust", "clientAuth")
+        for name, added, why in (("ca.crt", textwrap.indent(authority, "  "), "an indented CERTIFICATE"),
+                                 ("ca.crt", authority.replace("-----BEGIN", "----BEGIN"), "PEM data"),
+                                 ("ca.crt", authority.replace("\n", " "), "PEM data"),
+                                 ("ca.crt", marked.encode("utf-16"), "TRUSTED CERTIFICATE"),
+                                 ("tls.crt", authority.replace("\nM", "\nA", 1), "a damaged CERTIFICATE"),
+                                 ("tls.crt", self.crl, "revokes nothing here"), ("tls.key", self.crl, "revokes nothing here"),
+                                 ("tls.key", key.replace("\nM", "\nA", 1), "an unreadable PRIVATE KEY")):
+            with self.subTest(name=name, why=why):
+                problem, warnings = self.with_added(name, added)
+                self.assertEqual(problem, "")
+                self.assertRegex(warnings, f"^sluice: warning: .*/{name} has parts that are skipped: .*{why}.*\n$")
+        self.assertIn("no certificate (skipped: an indented", self.judge({"ca.crt": textwrap.indent(authority, " ").encode()})[0])
+
+    def test_comments_and_combined_files_cause_no_warning(self) -> None:
+        described = self.openssl("x509", "-in", self.tls / "public/ca.crt", "-text", "-fingerprint")
+        both = (self.openssl("ecparam", "-name", "prime256v1") + self.files["tls.key"] + self.files["tls.crt"]).encode()
+        trusted = f"Our CA\n======\n{'0a' * 32}\n{textwrap.indent(self.files['tls.crt'], '# ')}{described}{self.files['tls.key']}"
+        self.assertEqual(self.judge({"ca.crt": trusted.encode(), "tls.crt": both, "tls.key": both}), ("", ""))
+
+    def test_a_config_file_in_such_a_form_is_refused_with_the_cause(self) -> None:
+        config = Path(self.directory, "sluice.toml")
+        for name in ("UTF-16", "CR"):
+            config.write_bytes(self.FORMS[name]("# a comment\ntimeout-ms = 1\n"))
+            self.assertIn(name, self.sluice("status", "--config", config, check=2).stderr.decode())
 
 
 if __name__ == "__main__":

@@ -9,6 +9,7 @@
 #include <ctime>
 #include <utility>
 
+#include "engine/tls/pem.h"
 #include "engine/tls/scram.h"
 #include "tools/cli/errors.h"
 #include "wire/certificate_name.h"
@@ -138,8 +139,10 @@ void Authority::forget_predecessor() {
 
 Authority Authority::parse(const std::string& pem) {
   Authority found;
-  found.certificates_ = tls::certificates_in(pem);
-  auto keys = tls::keys_in(pem);
+  tls::Pem file = tls::Pem::parse(pem, tls::Pem::Use::kOwn);
+  file.warn_of_skipped("authority.pem");
+  found.certificates_ = std::move(file.certificates);
+  auto& keys = file.keys;
   const std::size_t count = found.certificates_.size();
   const auto fits = [&](std::size_t certificate, std::size_t key) {
     return X509_check_private_key(found.certificates_[certificate].get(), keys[key].get()) == 1;
@@ -193,15 +196,19 @@ Authority::Issued Authority::issue(bool is_node, const std::string& name, std::u
 }
 
 bool Authority::has_signed(const std::string& chain) const {
-  const auto all = tls::certificates_in(chain);
+  const auto all = tls::Pem::parse(chain, tls::Pem::Use::kOwn).certificates;
   return !all.empty() && X509_verify(all.front().get(), key_.get()) == 1;
 }
 
-std::optional<std::string> revocations_of(const std::string& pem) {
-  const auto lists = tls::revocation_lists_in(pem);
-  if (lists.size() != tls::count_revocation_lists(pem)) return std::nullopt;
+std::string revocations_of(const std::string& pem, const std::string& path) {
+  const tls::Pem file = tls::Pem::parse(pem, tls::Pem::Use::kAuthorities);
+  if (const auto* const part = file.first_with(tls::Pem::Risk::kRevocation)) {
+    throw Failure(
+        fmt::format("{} has {}. Fix or remove it, and run this command again", path, part->what));
+  }
+  file.warn_of_skipped(path);
   std::string text;
-  for (const auto& list : lists) {
+  for (const auto& list : file.revocation_lists) {
     text += written_by([&](BIO* out) { return PEM_write_bio_X509_CRL(out, list.get()); });
   }
   return text;

@@ -10,7 +10,6 @@
 #pragma once
 
 #include <cstdint>
-#include <optional>
 #include <string>
 #include <vector>
 
@@ -61,7 +60,8 @@ class Authority {
   std::vector<tls::Owned<X509>> certificates_;
 };
 
-/// Returns the revocation lists of a PEM text, and nothing else of it. Nothing: one is damaged.
-[[nodiscard]] std::optional<std::string> revocations_of(const std::string& pem);
+/// Returns the revocation lists of a PEM text, and nothing else of it. `path` is for messages.
+/// Throws Failure if the text may have a list that cannot be read.
+[[nodiscard]] std::string revocations_of(const std::string& pem, const std::string& path);
 
 }  // namespace sluice::tools

@@ -8,6 +8,7 @@
 #include <string_view>
 
 #include "engine/tls/openssl.h"
+#include "engine/tls/pem.h"
 
 namespace sluice::tools {
 namespace {
@@ -54,7 +55,7 @@ bool is_host(const std::string& text) {
 }
 
 std::vector<std::string> hosts_in(const std::string& pem) {
-  const auto chain = tls::certificates_in(pem);
+  const auto chain = tls::Pem::parse(pem, tls::Pem::Use::kOwn).certificates;
   if (chain.empty()) return {};
   const tls::Owned<GENERAL_NAMES> names(static_cast<GENERAL_NAMES*>(
       X509_get_ext_d2i(chain.front().get(), NID_subject_alt_name, nullptr, nullptr)));

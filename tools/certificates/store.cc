@@ -55,14 +55,9 @@ void put_file(const fs::path& path, const std::string& text, mode_t mode) {
 void put_trusted(const fs::path& place, const Authority& authority) {
   const fs::path path = place / "ca.crt";
   const fs::path old = fs::exists(path) ? path : place.parent_path() / "public" / "ca.crt";
-  const auto revocations = revocations_of(read_text_file(old).value_or(""));
-  if (!revocations) {
-    throw Failure(
-        fmt::format("{} has a damaged or indented X509 CRL: fix or remove it, and run this "
-                    "command again",
-                    old.string()));
-  }
-  put_file(path, authority.trusted() + *revocations, kPublic);
+  const auto text = fs::exists(old) ? read_text_file(old) : "";
+  if (!text) throw Failure(fmt::format("cannot read {}, which may have revocations", old.string()));
+  put_file(path, authority.trusted() + revocations_of(*text, old), kPublic);
 }
 
 }  // namespace

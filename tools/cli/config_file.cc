@@ -60,6 +60,15 @@ std::vector<ConfigValue> values_of(const toml::table& table) {
   return values;
 }
 
+/// TOML forbids both.
+const char* advice_on_encoding(const std::string& text) {
+  if (text.contains('\0')) return ". The file seems to be in UTF-16: save it as UTF-8";
+  for (std::size_t at = 0; (at = text.find('\r', at)) != std::string::npos;) {
+    if (text[++at] != '\n') return ". A line ends with CR alone: save the file with LF or CRLF";
+  }
+  return "";
+}
+
 }  // namespace
 
 std::vector<ConfigValue> read_config_file(const std::string& path) {
@@ -69,8 +78,8 @@ std::vector<ConfigValue> read_config_file(const std::string& path) {
   try {
     table = toml::parse(*text, path);
   } catch (const toml::parse_error& error) {
-    throw UsageError(
-        fmt::format("{} line {}: {}", path, error.source().begin.line, error.description()));
+    throw UsageError(fmt::format("{} line {}: {}{}", path, error.source().begin.line,
+                                 error.description(), advice_on_encoding(*text)));
   }
   return values_of(table);
 }

@@ -23,6 +23,7 @@
 
 #include "engine/config.h"
 #include "engine/engine.h"
+#include "engine/tls/pem_warnings.h"
 #include "tools/cli/errors.h"
 #include "tools/cli/sizes.h"
 #include "tools/cli/stop_signal.h"
@@ -173,6 +174,9 @@ class Serve : public Command {
     Config config = node_.config();
     config.program = build_text();
     config.on_notice = [&notices](const Notice& notice) { notices.take(notice); };
+    const tls::PemWarnings pem_warnings([&notices](const std::string& line) {
+      notices.take({Notice::Level::kWarning, "certificates", line});
+    });
     kafka_ = kafka_options_.resolve(options, config);
     if (service_) service_->prepare(options, config);
     try {

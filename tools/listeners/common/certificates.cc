@@ -3,11 +3,12 @@
 #include <openssl/err.h>
 #include <openssl/pem.h>
 
+#include <algorithm>
 #include <array>
 #include <cerrno>
 #include <cstdio>
+#include <iterator>
 #include <memory>
-#include <string_view>
 #include <system_error>
 #include <utility>
 
@@ -15,6 +16,8 @@
 
 namespace sluice::listeners {
 namespace {
+
+using tls::Pem;
 
 std::unexpected<std::string> unreadable(const std::string& path, int error) {
   return std::unexpected("cannot read " + path + ": " + std::generic_category().message(error));
@@ -24,7 +27,7 @@ std::unexpected<std::string> unusable(const std::string& path, const std::string
   return std::unexpected("cannot use " + path + ": " + why);
 }
 
-std::expected<std::string, std::string> read_pem(const std::string& path) {
+std::expected<std::string, std::string> read_bytes(const std::string& path) {
   constexpr std::size_t kFileBytesMax = 256u << 20;
   const std::unique_ptr<std::FILE, int (*)(std::FILE*)> file(std::fopen(path.c_str(), "re"),
                                                              std::fclose);
@@ -38,18 +41,17 @@ std::expected<std::string, std::string> read_pem(const std::string& path) {
   return text;
 }
 
-/// Returns false if the text is damaged, or has no certificate.
-bool add_certificates(std::string_view pem, X509_STORE& store) {
-  const tls::Owned<BIO> text(BIO_new_mem_buf(pem.data(), static_cast<int>(pem.size())));
-  const auto no_passphrase = [](char*, int, int, void*) { return -1; };
-  STACK_OF(X509_INFO)* const blocks =
-      text ? PEM_X509_INFO_read_bio(text.get(), nullptr, no_passphrase, nullptr) : nullptr;
+std::expected<Pem, std::string> read_pem(const std::string& path, Pem::Use use) {
+  const auto bytes = read_bytes(path);
+  if (!bytes) return std::unexpected(bytes.error());
+  return Pem::parse(*bytes, use);
+}
+
+/// Returns false if there is no certificate.
+bool add_certificates(const Pem& pem, X509_STORE& store) {
   bool has_added = false;
-  for (int i = 0; i < sk_X509_INFO_num(blocks); ++i) {
-    X509* const certificate = sk_X509_INFO_value(blocks, i)->x509;
-    has_added |= certificate != nullptr && X509_STORE_add_cert(&store, certificate) == 1;
-  }
-  sk_X509_INFO_pop_free(blocks, X509_INFO_free);
+  for (const auto& each : pem.certificates)
+    has_added |= X509_STORE_add_cert(&store, each.get()) == 1;
   ERR_clear_error();
   return has_added;
 }
@@ -72,100 +74,110 @@ bool verify_with(SSL_CTX& context, tls::Trust trust) {
 }
 
 /// OpenSSL completes the own chain from a store. That of the anchors lacks the intermediates.
-void complete_chain_from(SSL_CTX& context, std::string_view pem) {
+void complete_chain_from(SSL_CTX& context, const Pem& pem) {
   X509_STORE* const all = X509_STORE_new();
   if (all != nullptr && add_certificates(pem, *all)) SSL_CTX_set1_chain_cert_store(&context, all);
   X509_STORE_free(all);
 }
 
-/// Returns the lists of a file as PEM, and none of its other blocks.
-std::expected<std::string, std::string> read_revocations(const std::string& path) {
-  const auto bytes = read_pem(path);
-  if (!bytes) return bytes;
-  auto lists = tls::revocation_lists_in(*bytes);
-  bool is_whole = !bytes->empty() && lists.size() == tls::count_revocation_lists(*bytes);
-  if (lists.empty()) {
-    const auto* next = reinterpret_cast<const unsigned char*>(bytes->data());
-    for (const auto* const end = next + bytes->size(); is_whole && next < end;)
-      is_whole = lists.emplace_back(d2i_X509_CRL(nullptr, &next, end - next)) != nullptr;
-  }
-  ERR_clear_error();
-  if (!is_whole) return unusable(path, "it has no revocation list, or a damaged one");
-  const tls::Owned<BIO> out(BIO_new(BIO_s_mem()));
-  for (const auto& list : lists) {
-    if (!out || PEM_write_bio_X509_CRL(out.get(), list.get()) != 1)
-      return unusable(path, tls::take_error());
-  }
-  std::string pem(BIO_ctrl_pending(out.get()), '\0');
-  BIO_read(out.get(), pem.data(), static_cast<int>(pem.size()));
+std::expected<Pem, std::string> read_revocations(const std::string& path) {
+  auto pem = read_pem(path, Pem::Use::kRevocations);
+  if (!pem) return pem;
+  if (pem->revocation_lists.empty() || pem->first_with(Pem::Risk::kRevocation) != nullptr)
+    return unusable(path, "it has no revocation list, or a damaged one" + pem->skipped_note());
+  pem->warn_of_skipped(path);
   return pem;
+}
+
+std::expected<void, std::string> load_chain(SSL_CTX& context, const std::string& path) {
+  const auto pem = read_pem(path, Pem::Use::kOwn);
+  if (!pem) return std::unexpected(pem.error());
+  if (const Pem::Skipped* const part = pem->first_with(Pem::Risk::kRestriction))
+    return unusable(path, "it has " + part->what);
+  const auto& chain = pem->certificates;
+  if (chain.empty()) return unusable(path, "it has no certificate" + pem->skipped_note());
+  pem->warn_of_skipped(path);
+  bool is_taken = SSL_CTX_use_certificate(&context, chain.front().get()) == 1;
+  for (std::size_t i = 1; i < chain.size(); ++i)
+    is_taken = is_taken && SSL_CTX_add1_chain_cert(&context, chain[i].get()) == 1;
+  if (!is_taken) return unusable(path, tls::take_error());
+  return {};
+}
+
+/// Returns nullptr if there is no such key, or if the passphrase is wrong.
+tls::Owned<EVP_PKEY> decrypt_key(SSL_CTX& context, const std::string& pem) {
+  const tls::Owned<BIO> text(BIO_new_mem_buf(pem.data(), static_cast<int>(pem.size())));
+  if (pem.empty() || !text) return nullptr;
+  return tls::Owned<EVP_PKEY>(
+      PEM_read_bio_PrivateKey(text.get(), nullptr, SSL_CTX_get_default_passwd_cb(&context),
+                              SSL_CTX_get_default_passwd_cb_userdata(&context)));
 }
 
 }  // namespace
 
 std::expected<std::string, std::string> load_authorities(ssl_ctx_st& context,
                                                          const std::string& path) {
-  const auto pem = read_pem(path);
-  if (!pem) return std::unexpected(pem.error());
+  const auto bytes = read_bytes(path);
+  if (!bytes) return std::unexpected(bytes.error());
   X509_STORE& store = *SSL_CTX_get_cert_store(&context);
-  auto trust = tls::Trust::parse(*pem);
+  const Pem pem = Pem::parse(*bytes, Pem::Use::kAuthorities);
+  auto trust = tls::Trust::parse(pem);
   if (!trust) {
-    auto revocations = tls::Trust::parse_revocations(*pem);
+    const Pem foreign = Pem::parse(*bytes, Pem::Use::kForeignAuthorities);
+    auto revocations = tls::Trust::parse_revocations(foreign);
     if (!revocations) return unusable(path, revocations.error());
-    if (!add_certificates(*pem, store)) return unusable(path, trust.error());
+    if (!add_certificates(foreign, store)) return unusable(path, trust.error());
     if (!verify_with(context, std::move(*revocations))) return unusable(path, tls::take_error());
+    foreign.warn_of_skipped(path);
     return path + " is in use, but a node would refuse it: " + trust.error();
   }
   if (!trust->add_anchors_to(store) || !verify_with(context, std::move(*trust)))
     return unusable(path, tls::take_error());
-  complete_chain_from(context, *pem);
+  pem.warn_of_skipped(path);
+  complete_chain_from(context, pem);
   return std::string();
 }
 
 std::expected<void, std::string> load_authorities_strictly(ssl_ctx_st& context,
                                                            const std::string& path,
                                                            const std::string& revocations_path) {
-  auto pem = read_pem(path);
+  auto pem = read_pem(path, Pem::Use::kAuthorities);
   if (!pem) return std::unexpected(pem.error());
   if (!revocations_path.empty()) {
-    const auto lists = read_revocations(revocations_path);
-    if (!lists) return std::unexpected(lists.error());
-    pem->append("\n").append(*lists);
+    auto more = read_revocations(revocations_path);
+    if (!more) return std::unexpected(more.error());
+    std::ranges::move(more->revocation_lists, std::back_inserter(pem->revocation_lists));
   }
   auto trust = tls::Trust::parse(*pem);
   if (!trust) return unusable(path, trust.error());
   if (!trust->add_anchors_to(*SSL_CTX_get_cert_store(&context)) ||
       !verify_with(context, std::move(*trust)))
     return unusable(path, tls::take_error());
+  pem->warn_of_skipped(path);
   return {};
 }
 
 std::expected<void, std::string> load_certificate(ssl_ctx_st& context,
                                                   const std::string& chain_path,
                                                   const std::string& key_path) {
-  ERR_clear_error();
-  if (SSL_CTX_use_certificate_chain_file(&context, chain_path.c_str()) != 1) {
-    const unsigned long error = ERR_peek_error();
-    const std::string why = tls::take_error();
-    return ERR_SYSTEM_ERROR(error) ? unreadable(chain_path, ERR_GET_REASON(error))
-                                   : unusable(chain_path, why);
-  }
-  const auto pem = read_pem(key_path);
+  if (const auto chain = load_chain(context, chain_path); !chain) return chain;
+  auto pem = read_pem(key_path, Pem::Use::kOwn);
   if (!pem) return std::unexpected(pem.error());
-  for (const auto& key : tls::keys_in(*pem)) {
-    const bool fits = X509_check_private_key(SSL_CTX_get0_certificate(&context), key.get()) == 1;
-    ERR_clear_error();
-    if (!fits) continue;
-    if (SSL_CTX_use_PrivateKey(&context, key.get()) == 1) return {};
-    return unusable(key_path, tls::take_error());
-  }
-  const bool is_decrypted =
-      pem->contains("ENCRYPTED") &&
-      SSL_CTX_use_PrivateKey_file(&context, key_path.c_str(), SSL_FILETYPE_PEM) == 1 &&
-      SSL_CTX_check_private_key(&context) == 1;
+  const auto fits = [&context](const tls::Owned<EVP_PKEY>& key) {
+    return key && X509_check_private_key(SSL_CTX_get0_certificate(&context), key.get()) == 1;
+  };
+  const auto plain = std::ranges::find_if(pem->keys, fits);
+  const auto key =
+      plain != pem->keys.end() ? std::move(*plain) : decrypt_key(context, pem->encrypted_keys);
+  const bool is_found = fits(key);
   ERR_clear_error();
-  if (is_decrypted) return {};
-  return unusable(key_path, "it has no readable key that fits " + chain_path);
+  if (!is_found)
+    return unusable(key_path,
+                    "it has no readable key that fits " + chain_path + pem->skipped_note());
+  if (SSL_CTX_use_PrivateKey(&context, key.get()) != 1)
+    return unusable(key_path, tls::take_error());
+  pem->warn_of_skipped(key_path);
+  return {};
 }
 
 }  // namespace sluice::listeners

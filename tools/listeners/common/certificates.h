@@ -1,6 +1,6 @@
 // Loads PEM files into a context of OpenSSL, with the code that the nodes use for their own. It is
 // for connections that ListenerHost::accept() cannot serve, because the other side is no user of
-// the cluster.
+// the cluster. Warnings about skipped parts of a file go to engine/tls/pem_warnings.h.
 #pragma once
 
 #include <expected>
@@ -11,8 +11,8 @@ struct ssl_ctx_st;
 namespace sluice::listeners {
 
 /// Judges the other side by the authorities and revocation lists of a file
-/// (docs/operating/secure.md). If a node would refuse the file, OpenSSL reads its authorities as in
-/// version 0.3.0, and its lists still count. The result is then a warning, and otherwise empty.
+/// (docs/operating/secure.md). If a node would refuse the file, all its certificates are anchors as
+/// in version 0.3.0, and its lists still count. The result is then a warning, and otherwise empty.
 ///
 /// Errors    One line of text.
 [[nodiscard]] std::expected<std::string, std::string> load_authorities(ssl_ctx_st& context,
