@@ -72,6 +72,30 @@ class AccessTest(RedisCase):
         client.ask("AUTH", "anna", "a")
         self.assertRaisesRegex(Refusal, "NOPERM", client.ask, "BGSAVE")
 
+    def test_settings_count_with_a_byte_order_mark_in_utf16_and_with_cr_alone(self):
+        node = self.redis_cluster(1, start=False).nodes[1]
+
+        def write(data):
+            path = self.write_file("")
+            Path(path).write_bytes(data)
+            return path
+
+        wide = write("# a comment\r\nrequirepass gr\u00fc\u00df\r\n".encode("utf-16"))
+        old = write(b"# a comment\rmaxmemory 100mb\rtimeout 1234\r")
+        users = write("user anna on >a ~* +@all\r".encode("utf-8-sig"))
+        joined = "".join(f"\ufeff{text}\n" for text in (f"include {wide}", f"# more\ninclude {old}", f"aclfile {users}", "syslog-ident 'a\rb'"))
+        node.options["redis-config"] = write(joined.encode())
+        node.start()
+        client = self.connect(node)
+        self.assertRaisesRegex(Refusal, "NOAUTH", client.ask, "GET", "a")
+        client.pipeline(("AUTH", "gr\u00fc\u00df".encode()), ("AUTH", "anna", "a"))
+        self.assertEqual([client.ask("CONFIG", "GET", name)[1] for name in ("maxmemory", "timeout", "syslog-ident")],
+                         [str(100 << 20), "1234", "a\rb"])
+        del node.options["redis-config"]
+        for data, why in ((b"timeout 1\n" + "hz 10\r\n".encode("utf-16-le"), "line 2: .*UTF-16"),
+                          ("hz 10\n".encode("utf-16") + b"x", "not valid UTF-16"), (b"#\r\rappendonly yes\r", "line 3: appendonly")):
+            self.assertRegex(self.refused_start(node, "--redis-config", write(data)), why)
+
     def test_a_port_beyond_loopback_needs_a_password_and_a_password_needs_a_closed_cluster(self):
         node = self.redis_cluster(1, start=False).nodes[1]
         del node.options["redis-listen"]

@@ -8,10 +8,17 @@
 
 #include "engine/config.h"
 #include "tools/cli/errors.h"
+#include "tools/cli/text_decoder.h"
 #include "tools/listeners/redis/error.h"
 
 namespace sluice::tools {
 namespace {
+
+std::string as_utf8(const std::string& bytes, const std::string& path) {
+  std::string text;
+  if (TextDecoder().decode(bytes, /*at_end=*/true, text)) return text;
+  throw redis::Error(path + " begins in UTF-16, but is not valid UTF-16: save it as UTF-8");
+}
 
 std::string read_settings_file(const std::string& path) {
   constexpr std::size_t kFileBytesMax = 4u << 20;
@@ -20,7 +27,7 @@ std::string read_settings_file(const std::string& path) {
   std::array<char, 4096> block{};
   while (file) {
     const ssize_t got = ::read(file.get(), block.data(), block.size());
-    if (got == 0) return text;
+    if (got == 0) return as_utf8(text, path);
     if (got < 0) break;
     text.append(block.data(), static_cast<std::size_t>(got));
     if (text.size() > kFileBytesMax) throw redis::Error(path + " has more than 4 MiB");

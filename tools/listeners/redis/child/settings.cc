@@ -135,6 +135,20 @@ std::uint32_t positive_number(const Words& words) {
   return number;
 }
 
+/// Removes a line from `rest`, and returns it without its indentation. It ends with LF, with CRLF,
+/// or with a CR outside of quotes. Files that were joined can have a byte order mark in any line.
+std::string_view cut_line(std::string_view& rest, bool is_acl) {
+  constexpr std::string_view kByteOrderMark = "\xEF\xBB\xBF";
+  if (rest.starts_with(kByteOrderMark)) rest.remove_prefix(kByteOrderMark.size());
+  rest.remove_prefix(std::min(rest.find_first_not_of(" \t\v\f"), rest.size()));
+  std::string_view line = rest.substr(0, rest.find_first_of("\r\n"));
+  if (!is_acl && !line.starts_with('#') && !split_setting(line))
+    line = rest.substr(0, rest.find('\n'));
+  rest.remove_prefix(line.size());
+  rest.remove_prefix(rest.starts_with("\r\n") ? 2 : std::min<std::size_t>(1, rest.size()));
+  return line;
+}
+
 class SettingsReader {
  public:
   explicit SettingsReader(const SettingsFiles& files) : files_(files) {}
@@ -144,9 +158,7 @@ class SettingsReader {
     const std::string text = files_.read(path);
     std::string_view rest = text;
     for (std::size_t number = 1; !rest.empty(); ++number) {
-      std::string_view line = rest.substr(0, rest.find('\n'));
-      rest.remove_prefix(std::min(line.size() + 1, rest.size()));
-      line.remove_prefix(std::min(line.find_first_not_of(kSpaces), line.size()));
+      const std::string_view line = cut_line(rest, is_acl);
       if (line.empty() || line.front() == '#') continue;
       try {
         take_line(line, is_acl);
@@ -175,6 +187,8 @@ class SettingsReader {
   };
 
   void take_line(std::string_view line, bool is_acl) {
+    if (line.substr(0, line.find_first_of(kSpaces)).contains('\0'))
+      throw Error("this part of the file seems to be in UTF-16: save all of it as UTF-8");
     auto words = is_acl ? split_at_spaces(line) : split_setting(line);
     if (!words) throw Error("the quotes are unbalanced");
     const std::string& name = words->front() = lowered(words->front());
