@@ -41,6 +41,16 @@ class MovingCase(RedisCase):
         connection.port, connection.process = port, process
         return connection
 
+    def watch(self, source):
+        """Starts a Sentinel of the source, and returns its port."""
+        port = free_port()
+        settings = self.write_file(f"bind 127.0.0.1\nport {port}\nsentinel monitor old 127.0.0.1 {source.port} 1")
+        process = self.enterContext(subprocess.Popen([self.server, settings, "--sentinel"], cwd=self.directory, stdout=subprocess.DEVNULL,
+                                                     preexec_fn=die_with_parent))
+        self.addCleanup(process.kill)
+        wait_until(lambda: source.ask("PUBSUB", "NUMSUB", "__sentinel__:hello")[1], "the Sentinel watches", 60)
+        return port
+
     def fill(self, client):
         client.pipeline(*(("SET", f"key{number}", number) for number in range(1000)), ("SET", "large", self.random.randbytes(1 << 20)),
                         ("XADD", "stream", "*", "a", 1), ("XGROUP", "CREATE", "stream", "group", 0), ("HSET", "hash", "a", 1),
@@ -183,6 +193,43 @@ class MovingTest(MovingCase):
         self.assert_fails(self.start_import(source.port), "written before")
         self.assertIn("keeps its data", self.tool("redis", "import", "--abort", check=1))
         self.assertEqual(self.ask(node, "GET", "key3"), "3")
+
+    def test_sentinels_are_named_before_the_copy_and_the_printed_remedy_works(self):
+        self.redis_cluster(1)
+        self.wait_until_upgraded()
+        source = self.plain_redis()
+        port = self.watch(source)
+        process = self.start_import(source.port)
+        remedy = f"redis-cli -h 127.0.0.1 -p {port} SENTINEL REMOVE old"
+        self.wait_for_line(process, remedy)
+        self.assertRegex(process.said(), "(?s)warning: 1 Sentinel watches the source.*copies the data")
+        self.type_in(remedy)
+        self.wait_for_line(process, "no Sentinel is connected")
+        self.cut_over(process)
+        self.assertNotIn("warning", process.said().partition("cuts over")[2])
+
+    def test_a_sentinel_that_comes_later_is_named_and_the_cut_over_warns_again(self):
+        self.redis_cluster(1)
+        self.wait_until_upgraded()
+        source = self.plain_redis()
+        process = self.start_import(source.port)
+        self.wait_for_line(process, "with a lag of")
+        self.assertNotIn("Sentinel", process.said())
+        self.watch(source)
+        self.cut_over(process)
+        self.assertIn("warning: 1 Sentinel watches the source, and the source is paused", process.said())
+
+    def test_sentinels_are_found_without_the_right_to_count_them(self):
+        self.redis_cluster(1)
+        self.wait_until_upgraded()
+        source = self.plain_redis()
+        port = self.watch(source)
+        source.ask("ACL", *self.line("The source", 0, {}).partition("ACL")[2].replace("'", "").split(), "-pubsub|numsub")
+        process = self.start_import(source.port, "--from-user", "mover", "--from-password-file", self.write_file("secret"))
+        self.wait_for_line(process, f"-p {port} SENTINEL REMOVE old")
+        self.cut_over(process)
+        self.assertEqual(process.said().count("its Sentinels cannot be counted"), 1)
+        self.assertIn("Sentinels may still watch the source", process.said())
 
 
 class MovingLongTest(MovingCase):
@@ -330,6 +377,7 @@ class SecureMovingLongTest(MovingCase, SecureCase):
         process = self.start_import(tls_port, *login, *trust, *password)
         self.wait_for_line(process, "with a lag of")
         self.cut_over(process)
+        self.assertNotIn("warning", process.said())
 
         anna = self.certificate("anna")
         self.admin("user", "add", "anna", "--rights", "read", "--on", 0)

@@ -24,7 +24,7 @@ target_link_libraries(sluice_redis PUBLIC sluice_redis_proxy sluice_listeners_co
 # Import and export.
 add_library(sluice_redis_move STATIC
   import.cc move/export.cc move/hold_writer.cc move/live_import.cc move/log_reader.cc move/own_redis.cc move/rdb_file.cc
-  move/source.cc move/source_link.cc)
+  move/source.cc move/source_link.cc move/source_sentinels.cc)
 target_link_libraries(sluice_redis_move PUBLIC sluice_redis)
 sluice_cold_code(sluice_redis_move)
 

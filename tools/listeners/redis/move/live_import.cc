@@ -9,6 +9,7 @@
 #include "tools/listeners/redis/move/log_reader.h"
 #include "tools/listeners/redis/move/own_redis.h"
 #include "tools/listeners/redis/move/source.h"
+#include "tools/listeners/redis/move/source_sentinels.h"
 
 namespace sluice::redis {
 namespace {
@@ -22,6 +23,7 @@ class LiveImport {
   explicit LiveImport(const LiveImportOptions& options)
       : options_(options),
         source_(options.source, options.is_stopping),
+        sentinels_(options.on_event),
         cluster_(options.cluster, options.group, options.timeout_ms, beat_),
         writer_(cluster_, [this](const std::string& why) { tell_problem(why); }) {}
 
@@ -70,6 +72,7 @@ class LiveImport {
   /// Returns true if the log has all writes of the source, and false if the link is lost.
   bool follow_once() try {
     source_.check(options_.pauses_source);
+    count_sentinels();
     if (source_.attach(takeover_.server)) {
       options_.on_event("the stream continues");
     } else {
@@ -124,10 +127,12 @@ class LiveImport {
       const bool is_wanted = options_.wants_cut_over();
       const std::uint64_t end = source_.ask_end();
       const std::uint64_t lag_bytes = end - std::min(end, source_.offset());
+      count_sentinels();
       options_.on_lag(lag_bytes);
       if (!is_wanted || lag_bytes > kCutOverLagBytesMax) continue;
       options_.on_event("cuts over");
       if (options_.pauses_source) source_.pause();
+      sentinels_.warn_of_pause();
       last_offset = source_.ask_end();
     }
     // A source that has restarted meanwhile takes writes again.
@@ -138,10 +143,17 @@ class LiveImport {
   void forward_commands() {
     const std::string_view commands = source_.receive_commands();
     if (commands.empty()) return;
+    if (options_.pauses_source) sentinels_.hear(commands);
     trial_->feed(commands);
     trial_->catch_up();
     writer_.append_stream(commands);
     source_.advance(commands.size());
+  }
+
+  /// Only the pause makes them fail over.
+  void count_sentinels() {
+    if (options_.pauses_source && !sentinels_.is_refused())
+      sentinels_.count(source_.ask_subscribers(SourceSentinels::kChannel));
   }
 
   void tell_problem(const std::string& problem) {
@@ -167,6 +179,7 @@ class LiveImport {
 
   const LiveImportOptions& options_;
   Source source_;
+  SourceSentinels sentinels_;
   /// Each long wait calls it, so that the source keeps its replica.
   const std::function<bool()> beat_ = [this] {
     source_.keep_alive();

@@ -41,13 +41,13 @@ void Source::check(bool needs_pause) {
     control().fail("refuses CLIENT PAUSE, which the cut-over needs (" + refusal +
                    "): allow it, or give --no-pause");
   }
-  control_.reset();  // Redis' `timeout` would close it during the copy
 }
 
 // --- as its replica ----------------------------------------------------------------------------
 
 bool Source::attach(const std::string& kind) {
   constexpr std::string_view kValkey = "valkey ", kFull = "+FULLRESYNC ", kContinue = "+CONTINUE";
+  control_.reset();  // Redis' `timeout` would close it during the copy
   SourceLink& link = stream_.emplace(options_, is_stopping_);
   tail_ = {};
   link.call({"REPLCONF", "capa", "eof", "capa", "psync2"});
@@ -146,6 +146,10 @@ std::uint64_t Source::ask_end() {
   if (info_field(info, "master_replid") != replication_id_)
     control().fail("has begun another history");
   return number_from(control(), info_field(info, "master_repl_offset"));
+}
+
+Value Source::ask_subscribers(const std::string& channel) {
+  return control().ask({"PUBSUB", "NUMSUB", channel});
 }
 
 void Source::pause() {

@@ -39,6 +39,9 @@ class Source {
   /// Asks for the end of the stream. Throws unless it is still the primary of that stream.
   [[nodiscard]] std::uint64_t ask_end();
 
+  /// Returns the reply to PUBSUB NUMSUB, which may be an error.
+  [[nodiscard]] Value ask_subscribers(const std::string& channel);
+
   /// Redis runs no write, and lets no key expire, until resume() or its restart. A later ask_end()
   /// uses the same connection, so its success shows that Redis has not restarted.
   void pause();
