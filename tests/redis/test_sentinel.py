@@ -2,6 +2,7 @@
 
 import contextlib
 import os
+import select
 import subprocess
 import sys
 from pathlib import Path
@@ -9,7 +10,7 @@ from pathlib import Path
 import redis.sentinel
 
 from harness import page
-from harness.env import die_with_parent, free_port, wait_until
+from harness.env import die_with_parent, free_port, seconds, wait_until
 from redis_case import RedisCase
 from resp import Connection, Push, Refusal
 
@@ -86,6 +87,20 @@ class SentinelTest(SentinelCase):
         first.start()
         self.assertEqual(self.reply_when_served(asker, *ADDRESS), own.split())
 
+    def test_subscribers_are_told_to_ask_again_when_a_follower_falls_silent(self):
+        self.sentinel_cluster(election_timeout_ms=int(seconds(1000)), redis_timeout_ms=60_000)
+        self.start_nodes()
+        frozen = self.follower()
+        subscribers = {node: self.sentinel(node) for node in self.others(frozen)}
+        for subscriber in subscribers.values():
+            self.reply_when_served(subscriber, *ADDRESS)
+            subscriber.ask("SUBSCRIBE", "+switch-master")
+        frozen.pause()
+        self.addCleanup(frozen.kill)
+        for node, subscriber in subscribers.items():
+            own = f"127.0.0.1 {node.redis_port}"
+            self.assertEqual(subscriber.receive(), ["message", "+switch-master", f"mymaster {own} {own}"])
+
     def test_addresses_protocols_and_bad_input(self):
         node = self.sentinel_cluster(1)
         for option, value, reason in (("announce", "0.0.0.0:1", "no client can"), ("announce", "host", "HOST:PORT"),
@@ -123,17 +138,60 @@ class SentinelTest(SentinelCase):
 
 
 class SentinelLongTest(SentinelCase):
-    def follows_failovers(self, *programs, names_peers=False, **environment):
-        """The node that the clients find first is the first primary. Then each later primary is killed too."""
-        self.sentinel_cluster(names_peers=names_peers, settings="requirepass secret")
-        self.start_nodes()
-        ports = [str(node.sentinel_port) for node in (self.primary(), *self.others(self.primary()))]
+    def start_clients(self, first, programs, environment):
+        """They find the node `first` first."""
+        ports = [str(node.sentinel_port) for node in (first, *self.others(first))]
         clients = []
         for words in programs:
             clients.append(self.enterContext(subprocess.Popen(
                 [*words, "secret", *ports], env={**os.environ, **environment}, stdin=subprocess.PIPE, stdout=subprocess.PIPE,
                 text=True, bufsize=1, preexec_fn=die_with_parent)))
             self.addCleanup(clients[-1].kill)
+        return clients
+
+    def leaves_a_frozen_follower(self, *programs, **environment):
+        self.sentinel_cluster(settings="requirepass secret")
+        self.start_nodes()
+        frozen = self.follower()
+        self.reply_when_served(self.sentinel(frozen), *ADDRESS)
+        clients = self.start_clients(frozen, programs, {"TIMEOUT_MS": str(int(seconds(3000))), **environment})
+        self.addCleanup(frozen.kill)
+        for turn in range(2):
+            if turn == 1:
+                frozen.pause()
+            for number, client in enumerate(clients):
+                client.stdin.write(f"key-{number}-{turn}\n")
+            for client in clients:
+                self.assertTrue(select.select([client.stdout], [], [], seconds(90))[0], client.args)
+                self.assertEqual(client.stdout.readline(), f"{turn + 1}\n", client.args)
+
+    def test_ioredis_and_node_redis_leave_a_frozen_follower(self):
+        self.installed("node_modules/redis")
+        self.leaves_a_frozen_follower(*(("node", CLIENTS / "sentinel.js", name) for name in ("ioredis-detector", "node-redis")),
+                                      NODE_PATH=self.installed("node_modules"))
+
+    def test_redis_py_leaves_a_frozen_follower(self):
+        self.leaves_a_frozen_follower((sys.executable, CLIENTS / "redis_py.py", "2"),
+                                      PYTHONPATH=self.installed("debian/usr/lib/python3/dist-packages"))
+
+    def test_a_follower_that_ends_disturbs_no_subscriber(self):
+        self.sentinel_cluster(redis_timeout_ms=60_000)
+        self.start_nodes()
+        for end in "stop", "kill":
+            primary, follower = self.primary(), self.follower()
+            subscriber = self.sentinel(primary)
+            self.reply_when_served(subscriber, *ADDRESS)
+            subscriber.ask("SUBSCRIBE", "+switch-master")
+            getattr(follower, end)()
+            self.assertFalse(select.select([subscriber.socket], [], [], 6)[0], end)  # A silent node's message comes after 2 s.
+            follower.start()
+            self.wait_until_up(follower)
+
+    def follows_failovers(self, *programs, names_peers=False, **environment):
+        """The node that the clients find first is the first primary. Then each later primary is killed too."""
+        self.sentinel_cluster(names_peers=names_peers, settings="requirepass secret")
+        self.start_nodes()
+        clients = self.start_clients(self.primary(), programs, environment)
         for turn in range(4):
             killed = self.primary() if turn > 0 else None
             if killed:

@@ -14,6 +14,7 @@
 #include "tools/commands/redis/sentinel_options.h"
 #include "tools/listeners/common/sockets.h"
 #include "tools/listeners/redis/child/secrets.h"
+#include "tools/listeners/redis/cluster.h"
 #include "tools/listeners/redis/error.h"
 #include "tools/listeners/redis/log/reserve.h"
 #include "tools/listeners/redis/service.h"
@@ -136,6 +137,11 @@ class RedisService final : public NodeService {
     sentinel_.admit = [this](redis::Fd socket) { running_->admit_own(std::move(socket)); };
     sentinel_.connected_nodes = [host] { return host->connected_nodes(); };
     sentinel_.on_notice = service_.on_notice;
+    sentinel_.address_of = [this, host](NodeId member, std::function<bool()> is_stopping) {
+      return redis::Cluster(host->client_options(), service_.group, service_.proxy.timeout_ms,
+                            std::move(is_stopping))
+          .address_of(member);
+    };
     const std::uint16_t port = running_sentinel_.emplace(node.config, sentinel_).port();
     Notice notice(Notice::Level::kInfo, "redis_sentinel",
                   fmt::format("answers as a Sentinel for {} at {}:{}", sentinel_.name,

@@ -29,7 +29,8 @@ target_link_libraries(sluice_redis_move PUBLIC sluice_redis)
 sluice_cold_code(sluice_redis_move)
 
 # The port that answers Sentinel's discovery commands.
-add_library(sluice_redis_sentinel STATIC sentinel/connection.cc sentinel/probe.cc sentinel/sentinel.cc sentinel/session.cc)
+add_library(sluice_redis_sentinel STATIC sentinel/connection.cc sentinel/probe.cc sentinel/sentinel.cc sentinel/session.cc
+  sentinel/silence_check.cc)
 target_link_libraries(sluice_redis_sentinel PUBLIC sluice_redis_proxy fmt::fmt)
 sluice_cold_code(sluice_redis_sentinel)
 

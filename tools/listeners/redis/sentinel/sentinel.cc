@@ -3,6 +3,7 @@
 #include <pthread.h>
 
 #include <future>
+#include <map>
 #include <set>
 
 #include "tools/listeners/common/port.h"
@@ -55,8 +56,11 @@ class Sentinel::Worker final : private Connection::Owner {
                 },
                 "it was idle, and a new client needs its slot: raise maxclients"},
                {"redis_refused", "refuses Sentinel's client at", options.on_notice}),
-        probe_(options.admit, [this](bool serves) {
-          loop_.mailbox()->post([this, serves] { on_probe(serves); });
+        probe_(
+            options.admit,
+            [this](bool serves) { loop_.mailbox()->post([this, serves] { on_probe(serves); }); }),
+        silence_check_(options.address_of, [this](NodeId node, bool is_silent) {
+          loop_.mailbox()->post([this, node, is_silent] { on_checked(node, is_silent); });
         }) {}
 
   /// Any thread may call the result.
@@ -84,7 +88,9 @@ class Sentinel::Worker final : private Connection::Owner {
     if (master.host.empty()) master.host = local_host(client);
     const auto others = [this] {
       std::vector<Place> places;
-      for (const NodeId node : others_up()) places.push_back(options_.others.at(node));
+      for (const NodeId node : nodes_up()) {
+        if (options_.others.contains(node)) places.push_back(options_.others.at(node));
+      }
       return places;
     };
     return std::make_unique<Connection>(loop_.io(), static_cast<Owner&>(*this), id, client,
@@ -92,13 +98,9 @@ class Sentinel::Worker final : private Connection::Owner {
                                         Session(options_.name, std::move(master), others));
   }
 
-  [[nodiscard]] std::set<NodeId> others_up() const {
-    std::set<NodeId> nodes;
-    if (options_.others.empty()) return nodes;
-    for (const NodeId node : options_.connected_nodes()) {
-      if (options_.others.contains(node)) nodes.insert(node);
-    }
-    return nodes;
+  [[nodiscard]] std::set<NodeId> nodes_up() const {
+    const std::vector<NodeId> nodes = options_.connected_nodes();
+    return {nodes.begin(), nodes.end()};
   }
 
   void touch(std::uint64_t id) override { ports_.touch(id); }
@@ -123,7 +125,8 @@ class Sentinel::Worker final : private Connection::Owner {
     if (!is_new_question && !is_new_subscriber) return;
     ask_probe();
     if (std::exchange(ticks_, true)) return;
-    known_others_ = others_up();
+    known_nodes_ = nodes_up();
+    suspects_.clear();
     loop_.at(loop_.now_ns() + kTickNs, [this] { tick(); });
   }
 
@@ -159,18 +162,34 @@ class Sentinel::Worker final : private Connection::Owner {
       tell(std::exchange(untold_, {}),
            [](const Session& session, std::string& out) { session.tell_switch(out); });
     }
-    tell_of_others();
+    follow_nodes();
     if (unserved_since_ns_ != 0 && now_ns - unserved_since_ns_ >= options_.timeout_ms * kMsNs)
       send_subscribers_away();
   }
 
-  void tell_of_others() {
-    const std::set<NodeId> before = std::exchange(known_others_, others_up());
-    for (const NodeId node : known_others_) {
-      if (before.contains(node)) continue;
+  void follow_nodes() {
+    const std::set<NodeId> before = std::exchange(known_nodes_, nodes_up());
+    for (const NodeId node : before) {
+      if (known_nodes_.contains(node)) continue;
+      suspects_[node] = subscribers_;
+      silence_check_.ask(node);
+    }
+    for (const NodeId node : known_nodes_) {
+      suspects_.erase(node);
+      if (before.contains(node) || !options_.others.contains(node)) continue;
       tell(subscribers_, [&](const Session& session, std::string& out) {
         session.tell_sentinel(options_.others.at(node), out);
       });
+    }
+  }
+
+  /// No node knows which subscribers use the silent one, so all of them are told. A node that has
+  /// ended causes no message: a client that reconnects repeats its unanswered commands.
+  void on_checked(NodeId node, bool is_silent) {
+    const auto suspect = suspects_.extract(node);
+    if (!suspect || !is_silent) return;
+    for (const std::uint64_t id : suspect.mapped()) {
+      if (subscribers_.contains(id)) untold_.insert(id);
     }
   }
 
@@ -195,12 +214,15 @@ class Sentinel::Worker final : private Connection::Owner {
   listeners::Loop loop_;
   listeners::Ports<Connection> ports_;
   std::set<std::uint64_t> waiting_, subscribers_;
-  std::set<std::uint64_t> untold_;  // subscribers from before the loss of a primary
-  std::set<NodeId> known_others_;
+  std::set<std::uint64_t>
+      untold_;  // subscribers from before the loss of a primary, or of a silent node
+  std::set<NodeId> known_nodes_;
+  std::map<NodeId, std::set<std::uint64_t>> suspects_;  // lost nodes, and the subscribers of then
   std::uint64_t served_at_ns_ = 0, tell_at_ns_ = 0;
   std::uint64_t unserved_since_ns_ = 0;  // of the first PING without a success; 0: there is none
   bool serves_ = false, ticks_ = false, stops_ = false;
   Probe probe_;
+  SilenceCheck silence_check_;
 };
 
 // An Io belongs to the thread that makes it.

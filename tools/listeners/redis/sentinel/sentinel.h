@@ -1,7 +1,8 @@
 // A port that answers the discovery commands of Redis Sentinel (docs/redis/sentinel.md).
 //
 // A node names only its own Redis port, and only while a PING through it reaches the primary. So no
-// node needs to know where clients reach another one, and the log has nothing of it.
+// node needs to know where clients reach another one, and the log has nothing of it. Clients
+// therefore use followers too, and the other nodes tell them to ask again if one falls silent.
 #pragma once
 
 #include <cstdint>
@@ -16,6 +17,7 @@
 #include "tools/listeners/redis/proxy/cipher.h"
 #include "tools/listeners/redis/proxy/sockets.h"
 #include "tools/listeners/redis/sentinel/session.h"
+#include "tools/listeners/redis/sentinel/silence_check.h"
 
 namespace sluice::redis::sentinel {
 
@@ -33,6 +35,7 @@ struct Options {
   std::function<void(Fd)> admit{};  // gives the proxy a client without TLS
   std::function<std::vector<NodeId>()> connected_nodes{};
   std::function<void(const Notice&)> on_notice{};
+  AddressOf address_of{};
 };
 
 class Sentinel {
