@@ -182,6 +182,7 @@ std::expected<bool, std::string> Context::refresh() {
       return std::unexpected(directory_ + ": tls.crt is missing, or of another cluster or role");
     }
   }
+  // Only files that are in use cause warnings. An error names its own cause.
   Pem::parse(files->authorities, Pem::Use::kAuthorities).warn_of_skipped(directory_ + "/ca.crt");
   Pem::parse(files->chain, Pem::Use::kOwn).warn_of_skipped(directory_ + "/tls.crt");
   Pem::parse(files->keys, Pem::Use::kOwn).warn_of_skipped(directory_ + "/tls.key");

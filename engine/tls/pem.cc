@@ -34,7 +34,7 @@ std::string from_base64(std::string_view text) {
       EVP_DecodeUpdate(state.get(), out, &size, reinterpret_cast<const unsigned char*>(text.data()),
                        static_cast<int>(text.size())) >= 0 &&
       EVP_DecodeFinal(state.get(), out + size, &rest) == 1;
-  bytes.resize(is_whole ? static_cast<std::size_t>(size + rest) : 0);
+  bytes.resize(is_whole ? static_cast<std::size_t>(size) + static_cast<std::size_t>(rest) : 0);
   return bytes;
 }
 
@@ -51,9 +51,9 @@ T* take_object(std::string_view& der, T* (*decode)(T**, const unsigned char**, l
 /// It also finds a list after certificates, in PKCS #7, and in PEM that was encoded once more.
 bool holds_revocations(std::string_view der) {
   if (der.contains("-----BEGIN X509 CRL")) return true;
-  while (Owned<X509>(take_object(der, d2i_X509))) {
+  while (Owned<X509>(take_object(der, d2i_X509)) != nullptr) {
   }
-  if (Owned<X509_CRL>(take_object(der, d2i_X509_CRL))) return true;
+  if (Owned<X509_CRL>(take_object(der, d2i_X509_CRL)) != nullptr) return true;
   const std::unique_ptr<PKCS7, void (*)(PKCS7*)> bundle(take_object(der, d2i_PKCS7), PKCS7_free);
   return bundle && PKCS7_type_is_signed(bundle.get()) && bundle->d.sign != nullptr &&
          sk_X509_CRL_num(bundle->d.sign->crl) > 0;
@@ -171,7 +171,7 @@ class PemReader {
                        : ", which is no certificate and no private key");
   }
 
-  /// Version 0.4.0 did not see such blocks, so their files must keep working.
+  /// OpenSSL does not see an indented or recoded block, so a file that is in use may have one.
   static Risk risk_of(const PemBlock& block) {
     return block.begin.is_indented || block.begin.is_recoded ? Risk::kNone : Risk::kRestriction;
   }

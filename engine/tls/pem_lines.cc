@@ -6,13 +6,15 @@
 namespace sluice::tls {
 namespace {
 
+constexpr std::string_view kBytesOfOrderMarks = "\xEF\xBB\xBF\xFE\xFF";
+
 bool is_visible(char c) { return c > ' ' && c <= '~'; }
 
 void add_trimmed(PemLine line, std::vector<PemLine>& lines) {
   std::string& text = line.text;
   const auto indent =
       static_cast<std::size_t>(std::ranges::find_if(text, is_visible) - text.begin());
-  line.is_indented = text.find_first_of(" \t") < indent;
+  line.is_indented = text.find_first_not_of(kBytesOfOrderMarks) < indent;
   text.erase(0, indent);
   while (!text.empty() && !is_visible(text.back())) text.pop_back();
   if (!text.empty()) lines.push_back(std::move(line));
@@ -46,8 +48,9 @@ std::vector<PemLine> pem_lines(std::string_view bytes) {
       line.text += c;
       continue;
     }
-    line.is_recoded |= c == '\r' && i + 1 < bytes.size() && is_visible(bytes[i + 1]);
-    PemLine next{.number = line.number + 1};
+    const bool is_lone_cr = c == '\r' && i + 1 < bytes.size() && is_visible(bytes[i + 1]);
+    line.is_recoded |= is_lone_cr;
+    PemLine next{.number = line.number + 1, .is_recoded = is_lone_cr};
     add_line(std::exchange(line, std::move(next)), lines);
   }
   add_line(std::move(line), lines);

@@ -160,7 +160,7 @@ std::expected<void, std::string> load_authorities_strictly(ssl_ctx_st& context,
 std::expected<void, std::string> load_certificate(ssl_ctx_st& context,
                                                   const std::string& chain_path,
                                                   const std::string& key_path) {
-  if (const auto chain = load_chain(context, chain_path); !chain) return chain;
+  if (auto chain = load_chain(context, chain_path); !chain) return chain;
   auto pem = read_pem(key_path, Pem::Use::kOwn);
   if (!pem) return std::unexpected(pem.error());
   const auto fits = [&context](const tls::Owned<EVP_PKEY>& key) {
