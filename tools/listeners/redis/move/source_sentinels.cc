@@ -28,7 +28,8 @@ void SourceSentinels::count(const Value& reply) {
         "If there are any: before you cut over, {}",
         reply.text.substr(0, 200), kSentinelDanger, kSentinelRemedy));
   }
-  if (std::exchange(count_, reply.at(1).number) == count_) return;
+  if (reply.at(1).number == count_) return;
+  count_ = reply.at(1).number;
   if (count_ == 0) return tell_("no Sentinel is connected to the source now");
   tell_(fmt::format("warning: {}. {}. Before you cut over, {}", who_watches(count_),
                     kSentinelDanger, kSentinelRemedy));
