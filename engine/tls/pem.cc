@@ -152,6 +152,9 @@ class PemReader {
     if (is_wanted && !block.begin.is_indented)
       return is_key ? use_key(block) : use_certificate(block, der);
     const bool revokes = label.contains("CRL") || holds_revocations(der);
+    // What followed it is lost.
+    if (!revokes && block.is_cut_off && use != Use::kOwn)
+      return skip("a damaged " + printable(label, 64) + block.place(), risk_of(block));
     if (!revokes && !is_wanted && (is_key || label.ends_with("PARAMETERS"))) return;
     skip(describe_unused(block, is_wanted), revokes                    ? Risk::kRevocation
                                             : use == Use::kAuthorities ? risk_of(block)
@@ -177,6 +180,8 @@ class PemReader {
   }
 
   void use_list(const PemBlock& block, std::string_view der) {
+    if (block.begin.is_indented && pem_.use == Use::kAuthorities)
+      return skip("an indented X509 CRL" + block.place(), Risk::kRevocation);
     Owned<X509_CRL> list(take_object(der, d2i_X509_CRL));
     if (!list || block.is_cut_off)
       return skip("a damaged X509 CRL" + block.place(), Risk::kRevocation);

@@ -17,7 +17,7 @@ namespace sluice::tls {
 struct Pem {
   enum class Use : std::uint8_t {
     kAuthorities,         // certificates and revocation lists
-    kForeignAuthorities,  // also TRUSTED CERTIFICATE
+    kForeignAuthorities,  // also TRUSTED CERTIFICATE, and indented lists
     kRevocations,         // only lists, also in DER
     kOwn,                 // a chain, its keys, or both
   };

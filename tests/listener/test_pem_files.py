@@ -61,6 +61,9 @@ class PemFilesTest(PortCase):
                 put(lists, before + crl.encode() + added)
                 refused = self.sluice(*port.node.arguments()[1:], check=2 if kind is RedisPort else 1)
                 self.assertIn(why, refused.stderr.decode())
+            if kind is RedisPort:  # A file that was cut short may have lost a list.
+                put(lists, before + before[:200])
+                self.assertIn(b"a damaged CERTIFICATE", self.sluice(*port.node.arguments()[1:], check=2).stderr)
             put(lists, before + as_utf16(crl) + textwrap.indent(authorities, " ").encode())
             port.node.start()
             port.connect(self.client_tls(self.operator))

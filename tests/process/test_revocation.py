@@ -119,8 +119,8 @@ class RenewalTest(TrustCase):
         for holder in ("node-1", "node-4"):
             self.assertIn("revoked", self.problem((self.tls / holder / "ca.crt").read_text(), stolen))
         with open(self.tls / "node-4/ca.crt", "a") as file:
-            file.write("#" + revocation)
-        self.assertIn(b"damaged X509 CRL", self.sluice("tls", "renew", "--dir", self.tls, check=1).stderr)
+            file.write(" " + revocation)
+        self.assertIn(b"indented X509 CRL", self.sluice("tls", "renew", "--dir", self.tls, check=1).stderr)
 
 
 class OwnAuthorityTest(TrustCase):
@@ -176,7 +176,7 @@ class OwnAuthorityTest(TrustCase):
         lines = of_node.splitlines(keepends=True)
         for why, added in (("revoked", of_node), ("revoked", of_ours), ("TRUSTED CERTIFICATE", rejected),
                            ("damaged", "".join(lines[:-1])), ("damaged", "".join(lines[:1] + lines[2:])),
-                           ("revoked", " " + of_node), ("DER", "0\x82\x01\x06"),
+                           ("indented", " " + of_node), ("DER", "0\x82\x01\x06"),
                            ("damaged CERTIFICATE", of_node.replace("X509 CRL", "CERTIFICATE"))):
             for trusted in (self.root, self.ours):
                 self.assertIn(why, self.problem(self.pem(trusted) + added, self.node))
@@ -242,6 +242,7 @@ class PemFormsTest(TrustCase):
                 self.assertIn(b"ca.crt has", self.sluice("tls", "node", 1, "--dir", self.tls, check=1).stderr)
         self.assertIn(f"a damaged X509 CRL {line}", self.with_added("ca.crt", "".join(body))[0])
         self.assertIn("UTF-16", self.with_added("ca.crt", f"# \u0141\u00f3d\u017a\n{self.crl}".encode("utf-16"))[0])
+        self.assertIn("a damaged PRIVATE KEY", self.with_added("ca.crt", self.files["tls.key"][:100])[0])
         self.assertIn("DER", self.with_added("ca.crt", der)[0])
         self.assertIn(b"DER", self.sluice("tls", "renew", "--keep-authority", "--dir", self.tls, check=1).stderr)
 

@@ -126,6 +126,8 @@ std::expected<std::string, std::string> load_authorities(ssl_ctx_st& context,
     const Pem foreign = Pem::parse(*bytes, Pem::Use::kForeignAuthorities);
     auto revocations = tls::Trust::parse_revocations(foreign);
     if (!revocations) return unusable(path, revocations.error());
+    if (const Pem::Skipped* const part = foreign.first_with(Pem::Risk::kRestriction))
+      return unusable(path, "it has " + part->what);
     if (!add_certificates(foreign, store)) return unusable(path, trust.error());
     if (!verify_with(context, std::move(*revocations))) return unusable(path, tls::take_error());
     foreign.warn_of_skipped(path);
