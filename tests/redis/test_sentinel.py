@@ -177,15 +177,16 @@ class SentinelLongTest(SentinelCase):
     def test_a_follower_that_ends_disturbs_no_subscriber(self):
         self.sentinel_cluster(redis_timeout_ms=60_000)
         self.start_nodes()
-        for end in "stop", "kill":
+        for end in "stop", "kill", "remove":
             primary, follower = self.primary(), self.follower()
             subscriber = self.sentinel(primary)
             self.reply_when_served(subscriber, *ADDRESS)
             subscriber.ask("SUBSCRIBE", "+switch-master")
-            getattr(follower, end)()
+            self.tool("member", "remove", follower.id, "--cluster-id", self.redis.name) if end == "remove" else getattr(follower, end)()
             self.assertFalse(select.select([subscriber.socket], [], [], 6)[0], end)  # A silent node's message comes after 2 s.
-            follower.start()
-            self.wait_until_up(follower)
+            if end != "remove":
+                follower.start()
+                self.wait_until_up(follower)
 
     def follows_failovers(self, *programs, names_peers=False, **environment):
         """The node that the clients find first is the first primary. Then each later primary is killed too."""

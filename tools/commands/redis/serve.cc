@@ -138,9 +138,13 @@ class RedisService final : public NodeService {
     sentinel_.connected_nodes = [host] { return host->connected_nodes(); };
     sentinel_.on_notice = service_.on_notice;
     sentinel_.address_of = [this, host](NodeId member, std::function<bool()> is_stopping) {
-      return redis::Cluster(host->client_options(), service_.group, service_.proxy.timeout_ms,
-                            std::move(is_stopping))
-          .address_of(member);
+      redis::Cluster cluster(host->client_options(), service_.group, service_.proxy.timeout_ms,
+                             std::move(is_stopping));
+      for (const client::Member& each : cluster.members().members) {
+        if (each.node == member && each.state != client::Member::State::kRemoved)
+          return each.address;
+      }
+      return std::string();
     };
     const std::uint16_t port = running_sentinel_.emplace(node.config, sentinel_).port();
     Notice notice(Notice::Level::kInfo, "redis_sentinel",

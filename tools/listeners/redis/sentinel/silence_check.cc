@@ -57,6 +57,7 @@ void SilenceCheck::run(const std::stop_token& stop) {
 
 bool SilenceCheck::has_ended(NodeId node, const std::stop_token& stop) const try {
   const std::string address = address_of_(node, [&stop] { return stop.stop_requested(); });
+  if (address.empty()) return true;  // the operator stops a removed node
   return std::ranges::all_of(resolve(address),
                              [&stop](const Address& one) { return refuses_or_closes(one, stop); });
 } catch (const Error&) {

@@ -17,7 +17,7 @@
 
 namespace sluice::redis::sentinel {
 
-/// Returns the address of a member's own port. It blocks, and throws Error.
+/// Returns the address of a member's own port, or nothing if it was removed. Blocks. Throws Error.
 using AddressOf = std::function<std::string(NodeId, std::function<bool()> is_stopping)>;
 
 class SilenceCheck {
