@@ -5,7 +5,7 @@ import shutil
 from pathlib import Path
 
 from harness.damage import SMALL, find, overwrite
-from harness.env import wait_until
+from harness.env import free_port, wait_until
 from raw_transactions import FENCED, error_of
 from transaction_case import A, B, TransactionCase
 
@@ -67,6 +67,78 @@ class TransactionRestoreTest(TransactionCase):
         node = self.restore(store, "cut", "--to-index", cut)
         self.assert_both_have("first")
         node.wait_for_log("may be torn: partition 0 of topic table is compacted, and may keep their values from offset 2 on")
+
+    def restore_before(self, deletion, place=A):
+        """Restores one partition to its present end, and the state to a moment at which it has forgotten those records."""
+        group, store = self.group_of(*place), os.path.join(self.directory, "backup")
+        cut = f"{group}={self.last_index(group)}"
+        self.tool("backup", store)
+        deletion()
+        wait_until(lambda: self.aborted_ranges() == 0, "the state has dropped its aborted ranges", 60, 0.2)
+        self.tool("backup", store)
+        return self.restore(store, "earlier", "--to-index", cut)
+
+    def aborted_ranges(self):
+        lines = self.page(self.nodes[1], "/metrics").splitlines()
+        return next(float(line.split()[1]) for line in lines if line.startswith("sluice_kafka_aborted_ranges "))
+
+    def start_with_outcomes(self, topic="t", **configs):
+        """Returns a producer whose transaction is open."""
+        self.kafka_cluster(1, shards=2, metrics=f"127.0.0.1:{free_port()}")
+        self.create_topic(topic, **configs)
+        producer = self.producer()
+        for value in "first", "aborted", "second", "aborted again":
+            self.write(producer, A, value)
+            self.do(producer.end("aborted" not in value))
+        self.write(producer, A, "open")
+        wait_until(lambda: self.aborted_ranges() == 2, "the state has the aborted ranges")
+        return producer
+
+    def assert_all_readers_get(self, *values):
+        self.assertEqual(self.settled(A), list(values))
+        self.assertEqual(self.consume("t", "-p", 0), list(values))
+        self.assertEqual(self.tool("read", "--topic", "t").splitlines(), list(values))
+
+    def test_records_that_retention_has_deleted_are_back_with_their_outcomes(self):
+        producer = self.start_with_outcomes()
+
+        def expire():
+            self.do(producer.end(False))
+            self.settled(A)
+            self.change("topic", "configure", "t", "--set=retention.ms=1")
+            wait_until(lambda: self.aborted_ranges() == 0, "the records have expired", 60, 0.2)
+            self.change("topic", "configure", "t", "--unset=retention.ms")
+
+        node = self.restore_before(expire)
+        self.assert_all_readers_get("first", "second")
+        self.assertIn("partition 0 of topic t lacks its marker, so its records from offset 8 on count as aborted", node.log())
+        self.write(producer := self.producer(), A, "new")
+        self.do(producer.end(True))
+        self.restart(node)
+        self.assert_all_readers_get("first", "second", "new")
+
+    def test_records_that_delete_records_has_deleted_are_back(self):
+        producer = self.start_with_outcomes()
+        self.do(producer.end(False))
+        self.settled(A)
+        self.produce("t", ["plain"])
+        node = self.restore_before(lambda: self.change("topic", "trim", "t", "--partition=0", "--before=10"))
+        self.assert_all_readers_get("first", "second", "plain")
+        self.assertIn("partition 0 of topic t ends before a DeleteRecords", node.log())
+
+    def test_a_base_and_its_log_show_no_record_of_an_abort_that_a_later_pass_has_removed(self):
+        producer = self.start_with_outcomes(cleanup_policy="compact")
+        self.change("topic", "configure", "t", "--set=max.compaction.lag.ms=1")
+        group = self.group_of(*A)
+        wait_until(lambda: self.kafka.group_status(group)[1]["first_index"] > 10, "the base has the open transaction", 60, 0.1)
+
+        def compact():
+            self.do(producer.end(False))
+            self.settled(A)
+
+        self.restore_before(compact)
+        wait_until(lambda: self.settled(A) == ["second"], "only the last commit is left", 60, 0.2)
+        self.assert_all_readers_get("second")
 
     def test_recover_aborts_a_transaction_whose_records_the_node_lacks(self):
         self.start(3)

@@ -264,6 +264,27 @@ TEST_F(KafkaTransactions, ARestoreUndoesTheNextOwnerOfAnUndoneOffset) {
   EXPECT_EQ(offset("g", kC), 1);
 }
 
+TEST_F(KafkaTransactions, ForgottenRangesComeBackOnceAndOnlyBeforeTheAdoption) {
+  for (const bool commits : {false, true, false}) add("a", kA), end("a", kA, commits);
+  run(command::ForgetAborted{kA, /*deleted_end=*/25, 0, 1, {1}});
+  apply(command::DeleteRecords{{{kA, 25}}});
+  const std::int64_t producer = owner("a").id;
+  const command::ReviveRecords part{"new", kA, 25, {{producer, 2, 9}, {producer, 22, 29}}};
+  const command::ReviveRecords last{"new", kA, 25, {}, true, true};
+  for (const auto& command : {part, part, last}) apply(command);
+  apply(command::ReviveRecords{"new", kA, 25, {{producer, 10, 19}}});  // of a slow node
+  test::restore(state, test::snapshot_of(state));
+  EXPECT_EQ(all().range_count(), 2u);
+  EXPECT_TRUE(is_aborted("a", kA, 2) && is_aborted("a", kA, 22) && !is_aborted("a", kA, 12));
+  EXPECT_EQ(all().partition(kA).forgotten_end(), 0);
+  EXPECT_EQ(state.place_of(kA).start_offset(), 0);
+
+  apply(command::Adopt{"new", 5});
+  apply(command::DeleteRecords{{{kA, 25}}});
+  apply(last);
+  EXPECT_EQ(state.place_of(kA).start_offset(), 25);
+}
+
 TEST_F(KafkaTransactions, AbortedRangesMoveOnceWithTheOffsetsThatASalvageRaises) {
   for (const bool commits : {false, true, false, true}) add("a", kA), end("a", kA, commits);
   const FoundLog found{kA, {43}, /*lost_from=*/12, /*lost_end=*/17, /*shift=*/3};

@@ -3,9 +3,11 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <cstddef>
 #include <optional>
 #include <vector>
 
+#include "segments/base_trailer.h"
 #include "tools/cli/json.h"
 #include "tools/cli/text.h"
 #include "tools/cli/usage.h"
@@ -14,6 +16,10 @@
 
 namespace sluice::tools {
 namespace {
+
+// A listener includes only installed headers, so it has its own copy of these numbers.
+static_assert(kafka::RemoteBase::kTrailerBytes == sizeof(segments::BaseTrailer));
+static_assert(kafka::RemoteBase::kNotesPosition == offsetof(segments::BaseTrailer, notes));
 
 void set_bytes(Json& json, const std::string& name, std::optional<std::string_view> bytes) {
   if (!bytes) {
@@ -148,7 +154,7 @@ PartitionPrinter::Fate PartitionPrinter::fate_of(const kafka::BaseItem& item) {
 // --- the base ------------------------------------------------------------------------------------
 
 /// A trim never passes the bases of a majority. So there is none if a majority has none.
-std::unique_ptr<RemoteBase> PartitionPrinter::find_base(Index first) {
+std::unique_ptr<kafka::RemoteBase> PartitionPrinter::find_base(Index first) {
   kafka::Cluster& cluster = read_.link->cluster;
   const auto placed = cluster.placed_groups();
   std::vector<NodeId> nodes =
@@ -161,10 +167,11 @@ std::unique_ptr<RemoteBase> PartitionPrinter::find_base(Index first) {
   std::size_t without_count = 0;
   for (const NodeId node : nodes) {
     try {
-      std::unique_ptr<RemoteBase> base = RemoteBase::of_node(cluster, read_.group, node);
+      std::unique_ptr<kafka::RemoteBase> base =
+          kafka::RemoteBase::of_node(cluster, read_.group, node);
       if (base != nullptr && base->mark().next() >= first) return base;
       if (base == nullptr) ++without_count;
-    } catch (const RemoteBase::Lost& lost) {
+    } catch (const kafka::RemoteBase::Lost& lost) {
       problem = lost.what();
     }
   }
@@ -206,7 +213,7 @@ void PartitionPrinter::print_from_base() try {
     if (!item || !print(*item)) return;
     size_bytes += item->size_bytes();
   }
-} catch (const RemoteBase::Lost& lost) {
+} catch (const kafka::RemoteBase::Lost& lost) {
   try_again(lost.what());
 } catch (const kafka::Refusal& refusal) {
   try_again(refusal);

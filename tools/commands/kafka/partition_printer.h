@@ -7,8 +7,8 @@
 #include <string>
 
 #include "tools/cli/output_writer.h"
-#include "tools/commands/kafka/remote_base.h"
 #include "tools/commands/kafka/topic_records.h"
+#include "tools/listeners/kafka/control/remote_base.h"
 #include "tools/listeners/kafka/protocol/record_reader.h"
 #include "tools/listeners/kafka/state/partition_transactions.h"
 
@@ -53,7 +53,7 @@ class PartitionPrinter {
  private:
   enum class Fate : std::uint8_t { kCommitted, kAborted, kOpen, kForgotten };
 
-  [[nodiscard]] std::unique_ptr<RemoteBase> find_base(Index first);
+  [[nodiscard]] std::unique_ptr<kafka::RemoteBase> find_base(Index first);
   [[nodiscard]] Fate fate_of(const kafka::BaseItem& item);
   /// Returns false if the batch must be read again.
   [[nodiscard]] bool print(const kafka::BaseItem& item);
@@ -70,7 +70,7 @@ class PartitionPrinter {
   Need need_ = Need::kNothing;
   Index resume_at_{};
   std::uint64_t failing_since_ns_ = 0;
-  std::unique_ptr<RemoteBase> base_;
+  std::unique_ptr<kafka::RemoteBase> base_;
   kafka::Decompressor decompressor_;
   kafka::PartitionTransactions transactions_;
   std::int64_t known_end_ = 0;  // they were read after the log had this end

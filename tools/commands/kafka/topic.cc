@@ -22,8 +22,8 @@
 #include "tools/client/moves.h"
 #include "tools/commands/commands.h"
 #include "tools/commands/kafka/kafka_link.h"
-#include "tools/commands/kafka/remote_base.h"
 #include "tools/listeners/kafka/control/format_choice.h"
+#include "tools/listeners/kafka/control/remote_base.h"
 #include "tools/listeners/kafka/control/report.h"
 #include "tools/listeners/kafka/state/offset_numbers.h"
 #include "tools/listeners/kafka/state/topic_options.h"
@@ -59,7 +59,7 @@ struct BaseExtent {
 /// Returns nothing if the leader has no base. A user without the right `read` still gets the rest
 /// of the description.
 std::optional<BaseExtent> base_extent(KafkaLink& link, const client::GroupState& group) try {
-  const auto base = RemoteBase::of_node(link.cluster, group.group, group.leader);
+  const auto base = kafka::RemoteBase::of_node(link.cluster, group.group, group.leader);
   if (base == nullptr) return std::nullopt;
   return BaseExtent{base->scanner().index().offsets.start, base->size_bytes()};
 } catch (const std::runtime_error& error) {

@@ -7,4 +7,4 @@ sluice_quick_code(sluice_kafka_cleaner)
 
 target_sources(sluice_kafka PRIVATE
   compaction/compaction_service.cc compaction/partition_compactor.cc compaction/scratch_file.cc data/base_reader.cc)
-target_link_libraries(sluice_kafka PUBLIC sluice_kafka_cleaner)
+target_link_libraries(sluice_kafka_state PUBLIC sluice_kafka_cleaner)

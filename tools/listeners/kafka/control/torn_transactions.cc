@@ -5,6 +5,7 @@
 #include <set>
 
 #include "tools/listeners/kafka/control/report.h"
+#include "tools/listeners/kafka/control/revived_records.h"
 #include "tools/listeners/kafka/state/offset_numbers.h"
 
 namespace sluice::kafka {
@@ -156,6 +157,8 @@ std::vector<std::string> adopt_transactions(Store& store, Cluster& cluster, bool
       find_logs(*state, cluster, state->cluster() == name ? unchecked : std::set<GroupId>());
   if (state->cluster() != name) {
     std::vector<std::string> lines = tell_of_bases(*state, logs, cluster);
+    for (std::string& line : revive_records(store, cluster, *state, logs))
+      lines.push_back(std::move(line));
     for (std::string& line : repair_transactions(store, *state, logs, name))
       lines.push_back(std::move(line));
     return lines;

@@ -145,6 +145,11 @@ static void code(Codec& codec, command::DeleteGroup& value) {
 
 static void code(Codec& codec, command::DiscardGroups& value) { code(codec, value.groups); }
 
+static void code(Codec& codec, command::ReviveRecords& value) {
+  code_fields(codec, value.cluster, value.log, value.forgotten_end, value.aborted,
+              value.completes_ranges, value.resets_start);
+}
+
 std::string encode_command(const Command& command) { return encode_record(kCommands, command); }
 
 std::expected<Command, Unreadable> decode_command(std::string_view bytes) {

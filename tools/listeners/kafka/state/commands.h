@@ -17,6 +17,7 @@
 #include <vector>
 
 #include "tools/listeners/kafka/protocol/error_code.h"
+#include "tools/listeners/kafka/state/aborted_ranges.h"
 #include "tools/listeners/kafka/state/members.h"
 #include "tools/listeners/kafka/state/transaction_commands.h"
 #include "tools/listeners/kafka/state/view.h"
@@ -188,15 +189,31 @@ struct StartCompaction {
   TopicId id{};
 };
 
+/// After a restore: a log has records again that the state knows as removed. Its aborted ranges
+/// come in several commands. They have no effect once `cluster` has adopted the state.
+struct ReviveRecords {
+  /// Version 0.4.0 cannot read this command. An active feature that it lacks keeps it out.
+  static constexpr Features kNeeds = kCreations;
+
+  std::string cluster;
+  GroupId log{};
+  /// As the proposer saw it. If it has changed, another node has completed the ranges.
+  std::int64_t forgotten_end = 0;
+  std::vector<AbortedRange> aborted{};
+  bool completes_ranges = false;  // the state then has those of all records
+  bool resets_start = false;      // it undoes DeleteRecords
+};
+
 }  // namespace command
 
 /// Add new kinds at the end.
-using Command = std::variant<command::Announce, command::Clamp, command::Adopt,
-                             command::CreateTopic, command::GrowTopic, command::ConfigureTopic,
-                             command::DeleteTopic, command::DeleteRecords, command::ChoresDone,
-                             command::NewProducer, command::StoreGeneration, command::Commit,
-                             command::DeleteOffsets, command::DeleteGroup, command::DiscardGroups,
-                             command::StoreMembers, command::Transact, command::StartCompaction>;
+using Command =
+    std::variant<command::Announce, command::Clamp, command::Adopt, command::CreateTopic,
+                 command::GrowTopic, command::ConfigureTopic, command::DeleteTopic,
+                 command::DeleteRecords, command::ChoresDone, command::NewProducer,
+                 command::StoreGeneration, command::Commit, command::DeleteOffsets,
+                 command::DeleteGroup, command::DiscardGroups, command::StoreMembers,
+                 command::Transact, command::StartCompaction, command::ReviveRecords>;
 /// The kinds after these have format 2.
 inline constexpr std::size_t kCommandKindsOfFormat1 = 15;
 

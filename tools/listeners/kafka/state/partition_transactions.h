@@ -32,6 +32,8 @@ struct PartitionTransactions {
   /// deleted. Below the second, the compactors of all members have removed the aborted ones.
   std::int64_t deleted_end = 0, cleaned_end = 0;
 
+  [[nodiscard]] std::int64_t forgotten_end() const { return std::max(deleted_end, cleaned_end); }
+
   /// The last stable offset is the least of this and an end of the log. Precondition: the state was
   /// read linearizably, after that end.
   [[nodiscard]] std::int64_t stable_limit() const {

@@ -30,6 +30,7 @@ void code(Codec& codec, command::StoreGeneration& value);
 void code(Codec& codec, command::Commit& value);
 void code(Codec& codec, LogOffset& value);
 void code(Codec& codec, ConsumerOffset& value);
+void code(Codec& codec, AbortedRange& value);
 void code(Codec& codec, command::Transact& value);
 
 /// Commands, or the records of snapshots.

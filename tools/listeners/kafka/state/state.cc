@@ -131,6 +131,16 @@ Verdict State::run(command::Clamp& clamp, const LogEntry&) {
   return {};
 }
 
+Verdict State::run(command::ReviveRecords& revive, const LogEntry&) {
+  if (revive.cluster == cluster_ || !place_of(revive.log)) return {};
+  transactions_.revive(revive);
+  if (revive.resets_start) {
+    move_starts({{revive.log, 0}});
+    chores_.trim.erase(revive.log);
+  }
+  return {};
+}
+
 Verdict State::run(command::Adopt& adopt, const LogEntry& entry) {
   if (adopt.cluster == cluster_) return {};
   // With a right clock nothing is skipped: a later restore of this backup would skip to the same

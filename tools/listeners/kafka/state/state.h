@@ -117,6 +117,7 @@ class State {
  private:
   Verdict run(command::Announce& announce, const LogEntry&);
   Verdict run(command::Clamp& clamp, const LogEntry&);
+  Verdict run(command::ReviveRecords& revive, const LogEntry&);
   Verdict run(command::Adopt& adopt, const LogEntry& entry);
   Verdict run(command::CreateTopic& create, const LogEntry&);
   Verdict run(command::GrowTopic& grow, const LogEntry&);

@@ -109,7 +109,7 @@ static void code(Codec& codec, Transactions::Log& value) {
               value.settled, value.cleaned_ends);
 }
 
-static void code(Codec& codec, AbortedRange& value) {
+void code(Codec& codec, AbortedRange& value) {
   code_fields(codec, value.producer_id, value.first, value.last);
 }
 

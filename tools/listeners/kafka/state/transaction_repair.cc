@@ -5,6 +5,7 @@
 // - The state has commits whose records a log lacks. A restore undoes them from the history, with
 //   the commits that build on them. After a loss they stay, and are reported.
 // - Nothing tells whether a log has all records of a commit without its marker. So that is aborted.
+// - A log has records whose ranges the state has forgotten. Their markers bring the ranges back.
 //
 // All producers are retired. So no committed batch follows an aborted one without an abort marker.
 #include <algorithm>
@@ -150,6 +151,32 @@ std::vector<Casualty> Transactions::casualties(const std::map<GroupId, FoundLog>
     result.push_back(commit);
   }
   return result;
+}
+
+bool Transactions::knows_outcome(GroupId log, std::int64_t producer_id, std::int64_t offset) const {
+  const auto has_it = [&](const Transaction& transaction) {
+    const auto part = transaction.parts.find(log);
+    return transaction.producer_id == producer_id && part != transaction.parts.end() &&
+           part->second.from <= offset && (part->second.marker < 0 || offset < part->second.marker);
+  };
+  return partition(log).aborted.covers(producer_id, offset) ||
+         std::ranges::any_of(running_, [&](const auto& of) { return has_it(of.second); }) ||
+         std::ranges::any_of(history_, [&](const auto& one) { return has_it(one->transaction); });
+}
+
+void Transactions::revive(const command::ReviveRecords& revive) {
+  if (revive.forgotten_end <= 0 || partition(revive.log).forgotten_end() != revive.forgotten_end)
+    return;
+  Log& log = change(revive.log);
+  // Each node of the cluster sends these ranges, and the state has kept those that end late.
+  std::vector<AbortedRange> ranges = revive.aborted;
+  std::erase_if(ranges, [&](const AbortedRange& range) {
+    return log.aborted.covers(range.producer_id, range.first);
+  });
+  range_count_ -= log.aborted.size();
+  log.aborted.add(ranges);
+  range_count_ += log.aborted.size();
+  if (revive.completes_ranges) log.deleted_end = log.cleaned_end = 0;
 }
 
 Verdict Transactions::run(command::RepairTransactions& repair, const Step& step) {

@@ -140,8 +140,13 @@ class Transactions {
   /// Returns the commits that do not survive with these logs, in the order of their decisions. They
   /// are valid until the state changes.
   [[nodiscard]] std::vector<Casualty> casualties(const std::map<GroupId, FoundLog>& logs) const;
+  /// Returns true if the batch of a producer at `offset` is in an aborted range, in a running
+  /// transaction, or in a commit that a restore can undo.
+  [[nodiscard]] bool knows_outcome(GroupId log, std::int64_t producer_id,
+                                   std::int64_t offset) const;
 
   Verdict apply(command::Transact& command, const LogEntry& entry, Context& context);
+  void revive(const command::ReviveRecords& revive);
   /// Call it after partitions were deleted.
   void drop_partitions(const LogEntry& entry, Context& context);
   /// An offset was committed or deleted, now or at `index`. Older pending ones must not replace it.

@@ -1,15 +1,13 @@
-#include "tools/commands/kafka/remote_base.h"
+#include "tools/listeners/kafka/control/remote_base.h"
 
 #include <algorithm>
 #include <string>
 #include <utility>
 
-#include "segments/base_trailer.h"
-
-namespace sluice::tools {
+namespace sluice::kafka {
 namespace {
 
-void check_base_piece(const kafka::Cluster& cluster, NodeId node, Errc code) {
+void check_base_piece(const Cluster& cluster, NodeId node, Errc code) {
   if (code == Errc::kOk) return;
   const std::string what =
       "reading the compacted records from node " + std::to_string(node.value());
@@ -19,13 +17,12 @@ void check_base_piece(const kafka::Cluster& cluster, NodeId node, Errc code) {
 
 }  // namespace
 
-std::unique_ptr<RemoteBase> RemoteBase::of_node(kafka::Cluster& cluster, GroupId group,
-                                                NodeId node) {
+std::unique_ptr<RemoteBase> RemoteBase::of_node(Cluster& cluster, GroupId group, NodeId node) {
   for (int attempts_left = 3;;) {
     client::SnapshotPiece first = cluster.read_snapshot({.group = group, .node = node});
     if (first.code == Errc::kTrimmed || first.code == Errc::kInvalidRequest) return nullptr;
     check_base_piece(cluster, node, first.code);
-    if (first.bytes.size() < sizeof(segments::BaseTrailer)) return nullptr;
+    if (first.bytes.size() < kTrailerBytes) return nullptr;
     try {
       return std::make_unique<RemoteBase>(cluster, group, node, std::move(first));
     } catch (const Lost&) {
@@ -34,15 +31,21 @@ std::unique_ptr<RemoteBase> RemoteBase::of_node(kafka::Cluster& cluster, GroupId
   }
 }
 
-RemoteBase::RemoteBase(kafka::Cluster& cluster, GroupId group, NodeId node,
-                       client::SnapshotPiece first)
+RemoteBase::RemoteBase(Cluster& cluster, GroupId group, NodeId node, client::SnapshotPiece first)
     : cluster_(cluster),
       place_{group, node, first.index, first.checksum},
       piece_(std::move(first)),
       piece_bytes_(piece_.bytes.size()),
       scanner_(
-          piece_.size_bytes - sizeof(segments::BaseTrailer),
+          piece_.size_bytes - kTrailerBytes,
           [this](std::uint64_t position, std::span<std::byte> buffer) { read(position, buffer); }) {
+}
+
+BaseNotes RemoteBase::notes() {
+  BaseView view;
+  read(size_bytes() - kTrailerBytes + kNotesPosition,
+       std::as_writable_bytes(std::span(view.notes)));
+  return BaseNotes::of(view);
 }
 
 void RemoteBase::read(std::uint64_t position, std::span<std::byte> buffer) {
@@ -62,4 +65,4 @@ void RemoteBase::read(std::uint64_t position, std::span<std::byte> buffer) {
   }
 }
 
-}  // namespace sluice::tools
+}  // namespace sluice::kafka
