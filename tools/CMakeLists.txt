@@ -39,7 +39,7 @@ sluice_tools_part(backup
   backup/copier.cc backup/copy_place.cc backup/file.cc backup/format.cc backup/log_planner.cc
   backup/log_restorer.cc backup/new_node.cc backup/plan.cc backup/remote.cc backup/snapshots.cc backup/store.cc
   backup/stream.cc backup/taker.cc commands/backup.cc commands/copy.cc commands/restore.cc
-  backup/age_limits.cc backup/mode_file.cc backup/sampler.cc backup/shares.cc backup/users_file.cc)
+  backup/age_limits.cc backup/mode_file.cc backup/sampler.cc backup/shares.cc backup/tears.cc backup/users_file.cc)
 sluice_tools_part(admin
   cli/files.cc cli/moment.cc cli/progress.cc cli/sizes.cc cli/stop_signal.cc cli/table.cc cli/usage.cc
   certificates/authority.cc certificates/hosts.cc certificates/store.cc

@@ -1,10 +1,13 @@
 """Topics and offsets in a restored cluster, and in one that has lost the end of a log."""
 
+import datetime
+import json
 import os
 
 from kafka.protocol.commit import OffsetCommitRequest
 from kafka.protocol.group import HeartbeatRequest, JoinGroupRequest
 
+from compaction_case import SOON, CompactionCase
 from harness.env import free_port, wait_until
 from state_case import StateCase
 
@@ -77,6 +80,21 @@ class RestoreTest(RestoreCase):
         self.restore(store, "earlier", "--to-index", "0=1")
         self.assertEqual(self.read_as("g", 2), list("bc"))
 
+    def test_delete_records_is_undone_only_in_a_log_that_ends_before_it(self):
+        self.kafka_cluster(1)
+        self.create_topic("t")
+        self.produce("t", "ab")
+        second = self.produce("t", "cd")
+        store, group = os.path.join(self.directory, "backup"), self.group_of("t")
+        cuts = [f"{group}={second + 1}", f"{group}={second + 3}"]
+        self.tool("backup", store)
+        self.change("topic", "trim", "t", "--partition=0", "--before", second + 1)
+        wait_until(lambda: self.kafka.group_status(group)[1]["first_index"] > 1, "the log is trimmed")
+        self.tool("backup", store)
+        for name, options, values in ("whole", [], "d"), ("short", ["--to-index", cuts[0]], "ab"), ("long", ["--to-index", cuts[1]], "abcd"):
+            self.restore(store, name, *options)
+            self.assertEqual(self.consume("t"), list(values), name)
+
     def test_a_suspended_age_limit_holds_until_the_topic_gets_it_again(self):
         self.kafka_cluster(1)
         self.create_topic("t", retention_ms=3_600_000)
@@ -104,6 +122,26 @@ class RestoreTest(RestoreCase):
         self.assertEqual(rules(), ["2GiB 1h", "default all"])
         self.change("topic", "configure", "default", "--unset", "retention.ms")
         self.assertEqual(rules(), ["2GiB 1h", "default"])
+
+
+class CompactedRestoreTest(CompactionCase):
+    def test_compaction_is_no_gap_but_its_times_cannot_be_restored(self):
+        self.kafka_cluster(1)
+        self.create_topic("t", **SOON)
+        store, group = os.path.join(self.directory, "backup"), self.group_of("t")
+        self.put([("key", "first")])
+        self.tool("backup", store)
+        self.put([("key", "in no backup")])
+        between = datetime.datetime.now(datetime.timezone.utc).isoformat()
+        self.put([("key", "last")])
+        end = self.kafka.group_status(group)[1]["commit_index"]
+        wait_until(lambda: self.kafka.group_status(group)[1]["first_index"] > end, "a base has all records", 60)
+        self.tool("backup", store)
+        self.assertNotIn(b"gap", self.sluice("restore", store, "--check", "--strict", check=0).stdout)
+        listed = json.loads(self.sluice("backup", store, "--list", "--strict", "--json", check=0).stdout)
+        self.assertEqual((listed["gaps"], {one["group"] for one in listed["compacted"]}), ([], {group}))
+        self.assertIn(b"were compacted before a backup had them",
+                      self.sluice("restore", store, "--check", "--to-time", between, check=1).stderr)
 
 
 class LossTest(RestoreCase):

@@ -1,6 +1,7 @@
 """`sluice backup` over many runs: its reports, compression, expiry and --follow."""
 
 import calendar
+import datetime
 import fcntl
 import json
 import os
@@ -8,6 +9,7 @@ import re
 import shutil
 import subprocess
 import sys
+import tarfile
 import time
 import unittest
 
@@ -125,6 +127,45 @@ class BackupRunsTest(CopiesCase):
         self.assertEqual(run.wait(seconds(30)), 1)
         self.assertEqual(self.report(*at(source), "--strict", status=1)["gaps"], [lost])
         self.report(*at(source), "--strict")
+
+    def test_a_time_before_a_trim_that_no_run_preceded_is_torn(self) -> None:
+        source = self.cluster(1, groups=2)
+        self.lines(source, 1, "trimmed")
+        kept = self.lines(source, 1, "kept")
+        before = datetime.datetime.now(datetime.timezone.utc).isoformat()
+        self.trim(source, 1, kept)
+        self.backup(source)
+        self.sluice("restore", self.store, "--check", "--strict", check=0)
+        self.assertIn(b"\ntorn: ", self.sluice("restore", self.store, "--check", "--to-time", before, check=0).stdout)
+        self.refused(f"group 1 is torn: the entries up to {kept - 1} were trimmed after --to-time",
+                     "restore", self.store, "--check", "--strict", "--to-time", before)
+
+    def assert_group_1_is_torn(self, name: str, verb: str, verdict: str) -> None:
+        """The backups have two runs. During the second one, group 1 was trimmed again and again on a node without holds."""
+        with tarfile.open(ROOT / "tests/process/data/backups-torn.tar.xz") as archive:
+            archive.extractall(self.directory)
+        self.store = self.store.with_name(name)
+        listed = self.report("--list")
+        whole, torn = (run["time"] for run in listed["runs"])
+        self.assertEqual(listed["torn"], [{"time": torn, "group": 1, "certain": verb == "is"}])
+        node = ["--cluster-id=new", "--data-dir", self.store.with_name("new"), "--shards=1", "--segment-bytes=8MiB"]
+        self.refused(f"group 1 {verb} torn", "restore", self.store, "--strict", *node)
+        self.assertFalse(self.store.with_name("new").exists())
+        done = self.sluice("restore", self.store, *node, check=0)
+        self.assertIn(b"one moment of the cluster", done.stdout)
+        self.assertIn(f"--to-time {whole}".encode(), done.stderr)
+        for options in ["--to-time", whole], ["--except=1"], ["--to-index=1=2"]:
+            self.sluice("restore", self.store, "--check", "--strict", *options, check=0)
+        for expired_runs in 1, 0:
+            self.assertIn(f"\n{verdict}: a backup", self.sluice("restore", self.store, "--check", check=0).stdout.decode())
+            self.assertEqual(self.report("--keep-runs=1")["expired_runs"], expired_runs)
+        self.report("--list", "--strict", status=int(verb == "is"))
+
+    def test_a_run_that_knows_of_a_torn_group_is_not_restored_as_whole(self) -> None:
+        self.assert_group_1_is_torn("checked", "is", "torn")
+
+    def test_a_run_of_an_older_version_gets_a_warning_where_it_may_be_torn(self) -> None:
+        self.assert_group_1_is_torn("unchecked", "may be", "verified, but it may be torn")
 
     def test_the_list_and_the_verification_need_no_cluster(self) -> None:
         source = self.cluster(1, groups=3)

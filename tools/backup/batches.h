@@ -35,6 +35,12 @@ using Point = segments::TrimPoint;
   return batch.kind() == BatchKind::kData || batch.kind() == BatchKind::kEpoch;
 }
 
+/// True if the bases of a log that is compacted from this index on stand for all entries after
+/// `last`. 0: it is not compacted.
+[[nodiscard]] inline bool is_compacted_after(Index compacted_from, Index last) {
+  return compacted_from != Index{} && compacted_from <= last.next();
+}
+
 /// Precondition: `bytes` are whole batches that were verified.
 [[nodiscard]] inline std::vector<BatchView> batches_in(std::span<const std::byte> bytes) {
   std::vector<BatchView> all;

@@ -53,7 +53,9 @@ class LogHistory {
     const bool lacks_data =
         (remembered->data_end ? remembered->data_end->last_index : start_) > last_;
     if (lacks_data && (follows_run || last_ != Index{}))
-      gaps_.push_back({{record.group, last_.next(), start_}, {unknown_ns_, kForever}});
+      gaps_.push_back({{record.group, last_.next(), start_},
+                       {unknown_ns_, kForever},
+                       is_compacted_after(remembered->members.compacted_from, last_)});
     if (!hole_ns_ && (lacks_data || (has_state_ && start_ != Index{}))) hole_ns_ = unknown_ns_;
     last_ = start_;
   }
@@ -100,7 +102,8 @@ class LogHistory {
     close_hole(end_ns + 1);
     for (History::TimedGap& one : gaps_) {
       one.gap.of_offsets = has_offsets_ == true;
-      history.gaps.push_back(one);
+      one.is_compacted &= has_bases_ && snapshots_.lower_bound(one.gap.last) != snapshots_.end();
+      (one.is_compacted ? history.compacted : history.gaps).push_back(one);
     }
     if (has_offsets_ != true) holes.insert(holes.end(), holes_.begin(), holes_.end());
     holes.insert(holes.end(), disorders_.begin(), disorders_.end());
@@ -174,6 +177,7 @@ class HistoryReader {
 
   void take(std::uint64_t number, const Record& record) {
     if (record.kind == Record::Kind::kEnd) return end_run(number, record);
+    tear_finder_.take(record);
     LogHistory& log = log_of(record.group);
     if (record.kind == Record::Kind::kStart) log.take_start(record, !history_.runs.empty());
     if (record.kind == Record::Kind::kPiece) log.take_piece(record);
@@ -194,11 +198,13 @@ class HistoryReader {
       log.end_run(end.number, !std::ranges::binary_search(missed, group));
     const std::uint64_t end_bytes = number - 1 + kRecordHeaderBytes + end.bytes.size();
     history_.runs.push_back({end.number, std::exchange(entries_, 0),
-                             end_bytes - std::exchange(run_begin_bytes_, end_bytes), missed});
+                             end_bytes - std::exchange(run_begin_bytes_, end_bytes), missed,
+                             tear_finder_.end_run(end)});
   }
 
   const Manifest& manifest_;
   History history_;
+  TearFinder tear_finder_;
   std::map<GroupId, LogHistory> logs_;
   std::vector<Period> holes_;
   std::uint64_t entries_ = 0, run_begin_bytes_ = 0;  // of the open run

@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "tools/backup/format.h"
+#include "tools/backup/tears.h"
 
 namespace sluice::tools::backup {
 
@@ -19,14 +20,16 @@ struct History {
     std::uint64_t time_ns = 0;
     std::uint64_t entries = 0, size_bytes = 0;  // with those of interrupted runs before it
     std::vector<GroupId> missed{};
+    std::vector<Tear> tears{};
   };
   struct TimedGap {
     Gap gap;
-    Period period;  // the group lacks its entries or its state of these times
+    Period period;              // the group lacks its entries or its state of these times
+    bool is_compacted = false;  // a base has what is left of the entries, so nothing is lost
   };
 
   std::vector<Run> runs;
-  std::vector<TimedGap> gaps;
+  std::vector<TimedGap> gaps, compacted;
   /// A restore to any of these times has all groups, and needs no --partial. Rising.
   std::vector<Period> restorable;
   std::vector<std::string> damage;

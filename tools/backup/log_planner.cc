@@ -63,8 +63,9 @@ void LogPlanner::take_start(std::uint64_t number, const Record& record) {
   const Index data_end =
       remembered->data_end ? remembered->data_end->last_index : record.point.prev_index;
   const Gap gap = is_suspect_ ? Gap::kDamaged : Gap::kTrimmed;
-  begin_stretch(number, record.point,
-                data_end > stretches_.back().end.prev_index ? gap : Gap::kNone);
+  const Index last = stretches_.back().end.prev_index;
+  begin_stretch(number, record.point, data_end > last ? gap : Gap::kNone);
+  stretches_.back().gap_is_compacted = is_compacted_after(remembered->members.compacted_from, last);
   stretches_.back().has_state = remembered->members.has_state;
   stretches_.back().compacted_from = remembered->members.compacted_from;
   deleted_ns_.reset();
@@ -123,9 +124,14 @@ void LogPlanner::take_batch(BatchView batch) {
     last_cut_off_ = batch.last_index();
     if (!is_late_) last_early_ = last_cut_off_;
   }
-  if (reached_ || is_late_) return;
-
   Stretch& stretch = stretches_.back();
+  if (stretch.first_batch_end == Index{}) stretch.first_batch_end = batch.last_index();
+  if (reached_ || is_late_) {
+    const Index target = batch.kind() == BatchKind::kTrim ? group::trim_target(batch) : Index{};
+    stretch.start_is_late |= target > stretch.start && target <= stretch.first_batch_end;
+    return;
+  }
+
   LogPlan& plan = stretch.plan;
   const bool steps_back = goal_ns_ && time_of(batch) + kClockSkewNsMax < latest_ns_;
   may_end_late_ = steps_back && (may_end_late_ || is_of_clients(batch) || !stretch.is_in_time);
@@ -307,15 +313,33 @@ void LogPlanner::report_end(std::size_t chosen, const Manifest& manifest, Plan& 
 void LogPlanner::report_gaps(std::size_t chosen, Plan& plan) const {
   for (std::size_t position = 1; position < stretches_.size(); ++position) {
     const Stretch& stretch = stretches_[position];
+    if (has_base_for_gap(stretch)) continue;
     if (stretch.gap == Gap::kDamaged || (stretch.gap == Gap::kTrimmed && stretch.gap_is_new))
       plan.gaps.push_back(named(gap_text(position)));
   }
-  const Stretch& stretch = stretches_[chosen];
-  if (goal_ns_ && stretch.gap_is_new && stretch.start != Index{} && !stretch.start_is_trimmed &&
-      has_offsets_ != true && stretch.plan.snapshot_record == 0)
+  if (goal_ns_) report_late_start(stretches_[chosen], plan);
+}
+
+/// The log ends at the goal, but lacks entries that it still had then.
+void LogPlanner::report_late_start(const Stretch& stretch, Plan& plan) const {
+  if (stretch.start == Index{} || stretch.start_is_trimmed || has_offsets_ == true ||
+      stretch.plan.snapshot_record != 0)
+    return;
+  if (stretch.gap_is_new)
     plan.notes.push_back(named(fmt::format(
         "it begins after a gap, at index {}, although the log may have had earlier entries then",
         stretch.plan.first.value())));
+  if (stretch.gap == Gap::kTrimmed &&
+      (stretch.gap_is_new || stretch.start_is_late || stretch.is_of_torn_run))
+    plan.tears.push_back(
+        {group_, stretch.start_is_late,
+         fmt::format("the entries up to {} {} trimmed after --to-time", stretch.start.value(),
+                     stretch.start_is_late ? "were" : "may have been")});
+}
+
+bool LogPlanner::has_base_for_gap(const Stretch& stretch) const {
+  return stretch.gap == Gap::kTrimmed && stretch.gap_is_compacted && has_bases_ &&
+         snapshots_.lower_bound(stretch.start) != snapshots_.end();
 }
 
 std::uint64_t LogPlanner::record_of_first(const LogPlan& log) const {
@@ -330,10 +354,11 @@ std::string LogPlanner::gap_text(std::size_t position) const {
     return fmt::format(
         "the entries up to {} were trimmed before the oldest run that has not expired",
         stretch.start.value());
+  const char* const fate = has_base_for_gap(stretch) ? "were compacted before a backup had them"
+                           : stretch.gap == Gap::kTrimmed ? "were trimmed before a backup had them"
+                                                          : "are missing after damage";
   return fmt::format("entries {} to {} {}", stretches_[position - 1].end.prev_index.value() + 1,
-                     stretch.start.value(),
-                     stretch.gap == Gap::kTrimmed ? "were trimmed before a backup had them"
-                                                  : "are missing after damage");
+                     stretch.start.value(), fate);
 }
 
 std::string LogPlanner::named(const std::string& text) const {

@@ -26,6 +26,8 @@ class LogPlanner {
   void take(std::uint64_t number, const Record& record);
   /// A run has ended at this time. It may have left the group out.
   void end_run(std::uint64_t time_ns, bool has_group);
+  /// The run that has just ended may not have taken the group at its cut.
+  void take_tear() { stretches_.back().is_of_torn_run = true; }
   /// Records of any group were lost here.
   void take_damage();
   /// Takes a record of a run that has not ended. It can prove that damage has spared the group.
@@ -42,12 +44,16 @@ class LogPlanner {
     LogPlan plan{.first = Index(1), .last = Index(0), .snapshot_index = Index(0)};
     Index start{};  // it has the entries after this one
     Point end{};
+    Index first_batch_end{};
     Gap gap = Gap::kNone;           // before it
     bool gap_is_late = false;       // the goal lies before the gap
     bool follows_end = false;       // an entry before the gap has ended the restored log
     bool gap_is_new = false;        // an earlier run could have had its entries
     bool is_in_time = false;        // it does not begin after the goal
     bool start_is_trimmed = false;  // a trim up to the goal has deleted all that is before it
+    bool start_is_late = false;     // a trim after the goal has led to it
+    bool is_of_torn_run = false;
+    bool gap_is_compacted = false;  // compaction has trimmed all entries of the gap
     bool has_state = false;
     Index compacted_from{}, switched_at{};  // at the goal, and the mark that has set it
     bool has_checkpoint = false;            // of offsets, up to the goal
@@ -69,6 +75,8 @@ class LogPlanner {
   [[nodiscard]] bool find_snapshot(Stretch& stretch) const;
   void report_end(std::size_t chosen, const Manifest& manifest, Plan& plan) const;
   void report_gaps(std::size_t chosen, Plan& plan) const;
+  void report_late_start(const Stretch& stretch, Plan& plan) const;
+  [[nodiscard]] bool has_base_for_gap(const Stretch& stretch) const;
   [[nodiscard]] std::string gap_text(std::size_t position) const;
   [[nodiscard]] std::string named(const std::string& text) const;
   [[noreturn]] void refuse(const std::string& why) const;

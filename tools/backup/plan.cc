@@ -52,6 +52,7 @@ class Planner {
     }
     for (auto& [group, planner] : planners_) planner.finish(manifest_, plan_);
     check_beginning();
+    add_tears();
     for (auto& [group, log] : plan_.logs) {
       round_first(planners_.at(group), log);
       log.has_machine =
@@ -73,6 +74,7 @@ class Planner {
 
   void take(std::uint64_t number, const Record& record) {
     if (record.kind == Record::Kind::kEnd) return end_run(record);
+    tear_finder_.take(record);
     LogPlanner* const planner = planner_of(record.group);
     if (planner == nullptr) return;
     planner->take(number, record);
@@ -122,6 +124,20 @@ class Planner {
     for (auto& [group, planner] : planners_)
       planner.end_run(end.number, !std::ranges::binary_search(missed, group));
     unseen_.end_run(end.number, true);
+    last_tears_ = tear_finder_.end_run(end);
+    if (last_tears_.empty() && missed.empty()) plan_.whole_run_ns = end.number;
+    for (const Tear& tear : last_tears_) {
+      if (LogPlanner* const planner = planner_of(tear.group)) planner->take_tear();
+    }
+  }
+
+  /// With a time, the planners cut the logs themselves, and have added the tears.
+  void add_tears() {
+    if (goal_.time_ns) return;
+    for (const Tear& tear : last_tears_) {
+      if (plan_.logs.contains(tear.group) && !goal_.indexes.contains(tear.group))
+        plan_.tears.push_back(tear);
+    }
   }
 
   /// A damaged record cannot be trusted to name its group. The checksums of the logs tell later.
@@ -177,6 +193,8 @@ class Planner {
   Plan plan_;
   std::map<GroupId, LogPlanner> planners_;
   LogPlanner unseen_;
+  TearFinder tear_finder_;
+  std::vector<Tear> last_tears_;  // of the last run
   std::set<GroupId> with_machine_;
   std::map<GroupId, std::vector<Extent>> extents_;
   std::map<std::uint64_t, std::uint64_t> snapshot_bytes_;  // by the record of the first piece

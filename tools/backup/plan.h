@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "tools/backup/store.h"
+#include "tools/backup/tears.h"
 
 namespace sluice::tools::backup {
 
@@ -50,6 +51,9 @@ struct Plan {
   std::vector<std::string> gaps;        // entries of clients that the backup lacks, at any time
   std::vector<std::string> shortfalls;  // the logs have less than the goal asks for
   std::vector<std::string> notes;       // other surprises
+
+  std::vector<Tear> tears;         // by rising group
+  std::uint64_t whole_run_ns = 0;  // the time of the last run without one; 0: there is none
 };
 
 /// Comes as close to the goal as the backup allows. Throws Failure if the goal makes no sense.

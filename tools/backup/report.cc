@@ -115,16 +115,25 @@ Json history_json(const Manifest& manifest, const History& history,
                   const std::vector<std::string>& errors) {
   Json json = directory_json(manifest, errors);
   json["damage"] = history.damage;
-  for (const char* list : {"runs", "gaps", "restorable"}) json[list] = Json::array();
+  for (const char* list : {"runs", "torn", "gaps", "compacted", "restorable"})
+    json[list] = Json::array();
   for (const History::Run& run : history.runs) {
     json["runs"].push_back({{"time", exact_moment_text(run.time_ns)},
                             {"entries", run.entries},
                             {"bytes", run.size_bytes},
                             {"left_out", groups_json(run.missed)}});
+    for (const Tear& tear : run.tears) {
+      json["torn"].push_back({{"time", exact_moment_text(run.time_ns)},
+                              {"group", tear.group.value()},
+                              {"certain", tear.is_certain}});
+    }
   }
-  for (const auto& [gap, period] : history.gaps) {
-    json["gaps"].push_back(gap_json(gap));
-    json["gaps"].back().update(period_json(period));
+  for (const auto* gaps : {&history.gaps, &history.compacted}) {
+    for (const auto& [gap, period, is_compacted] : *gaps) {
+      Json& list = json[is_compacted ? "compacted" : "gaps"];
+      list.push_back(gap_json(gap));
+      list.back().update(period_json(period));
+    }
   }
   for (const Period& period : history.restorable) json["restorable"].push_back(period_json(period));
   json["interrupted"] = manifest.whole_parts < manifest.parts.size();
@@ -184,10 +193,16 @@ void print_history(const Manifest& manifest, const History& history,
   }
   fmt::print("{}", table_text(rows));
   if (manifest.whole_parts < manifest.parts.size()) fmt::print("a later run has not ended\n");
-  for (const auto& [gap, period] : history.gaps) {
-    fmt::print("gap in group {}{}: entries {} to {}, {}\n", gap.group.value(),
-               gap.of_offsets ? " (offsets)" : "", gap.first.value(), gap.last.value(),
-               period_text(period));
+  for (const History::Run& run : history.runs) {
+    for (const Tear& tear : run.tears)
+      fmt::print("in the run of {}, {}\n", exact_moment_text(run.time_ns), tear.text());
+  }
+  for (const auto* gaps : {&history.gaps, &history.compacted}) {
+    for (const auto& [gap, period, is_compacted] : *gaps) {
+      fmt::print("{} in group {}{}: entries {} to {}, {}\n", is_compacted ? "compacted" : "gap",
+                 gap.group.value(), gap.of_offsets ? " (offsets)" : "", gap.first.value(),
+                 gap.last.value(), period_text(period));
+    }
   }
   for (const Period& period : history.restorable)
     fmt::print("cluster {} can be restored {}\n", manifest.cluster, period_text(period));

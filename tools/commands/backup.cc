@@ -167,6 +167,9 @@ class BackupCommand : public Command {
     std::vector<backup::Gap> gaps;
     for (const auto& one : history.gaps) gaps.push_back(one.gap);
     judge_gaps(backup::count_losses(gaps), errors);
+    if (strict_ && !history.runs.empty() &&
+        std::ranges::any_of(history.runs.back().tears, &backup::Tear::is_certain))
+      errors.emplace_back("--strict: the last run is not one moment of the cluster");
     backup::print_history(manifest, history, errors, json_);
     return conclude(errors);
   }

@@ -12,6 +12,7 @@
 #include "engine/io/clock.h"
 #include "engine/node/resources.h"
 #include "tools/backup/age_limits.h"
+#include "tools/backup/exact_moment.h"
 #include "tools/backup/group_list.h"
 #include "tools/backup/new_node.h"
 #include "tools/backup/store.h"
@@ -64,6 +65,10 @@ class RestoreCommand : public Command {
     options.flag("partial", partial_,
                  "if damage or a gap keeps a group from its goal, restore what there is of it. The "
                  "exit status is 3 then");
+    options.flag("strict", strict_,
+                 "write nothing and fail if a group is torn, or may be: it is not at the same "
+                 "moment as the others");
+    options.unshare("strict");
     options.choice("users", users_, {"newest", "stale", "none"},
                    "the users of 'sluice backup --with-users'. newest: those of the last run, "
                    "whatever --to-time says. stale: also if they were changed after the backup "
@@ -104,10 +109,13 @@ class RestoreCommand : public Command {
     for (const auto* lines : {&plan.damage, &plan.notes, &plan.shortfalls}) {
       for (const std::string& line : *lines) fmt::print(stderr, "{}\n", line);
     }
+    print_tears(goal, plan);
     if (!plan.shortfalls.empty() && !partial_)
       throw Failure(
           "the backup has less than was asked for. Choose another point, leave groups out with "
           "--except, or accept the above with --partial");
+    if (strict_ && !plan.tears.empty())
+      throw Failure(fmt::format("--strict: the logs {}", torn_text(plan)));
     backup::AgeLimits ages(plan, suspends_);
     if (check_) {
       ages.read(directory_, manifest);
@@ -223,8 +231,27 @@ class RestoreCommand : public Command {
         "restored {} for node {} of cluster {}, on {}; all its nodes need the digest {:016x}\n",
         counted(static_cast<std::size_t>(own), "group"), node_, config_.cluster_name,
         counted(config_.shards, "shard"), digest);
+    if (!plan.tears.empty()) fmt::print("the restored logs {}\n", torn_text(plan));
     if (large)
       fmt::print("start it with --batch-bytes-max {}\n", size_text(config_.batch_bytes_max));
+  }
+
+  [[nodiscard]] static bool is_torn(const backup::Plan& plan) {
+    return std::ranges::any_of(plan.tears, &backup::Tear::is_certain);
+  }
+
+  [[nodiscard]] static std::string torn_text(const backup::Plan& plan) {
+    return fmt::format("{} one moment of the cluster", is_torn(plan) ? "are not" : "may not be");
+  }
+
+  static void print_tears(const backup::Goal& goal, const backup::Plan& plan) {
+    if (plan.tears.empty()) return;
+    for (const backup::Tear& tear : plan.tears) fmt::print(stderr, "{}\n", tear.text());
+    const bool has_other = plan.whole_run_ns != 0 && plan.whole_run_ns != goal.time_ns;
+    fmt::print(stderr, "work that spans groups, such as a transaction, may be incomplete. {}\n",
+               has_other ? "The last run that is not torn has --to-time " +
+                               backup::exact_moment_text(plan.whole_run_ns)
+                         : "If the cluster still runs, take another run");
   }
 
   static void print_ages(const backup::AgeLimits& ages) {
@@ -252,7 +279,9 @@ class RestoreCommand : public Command {
         goal.except.empty())
       throw Failure("the backup is damaged, but a restore to its end does not need those bytes");
     const char* const verdict = !plan.shortfalls.empty() ? "partial"
+                                : is_torn(plan)          ? "torn"
                                 : !plan.damage.empty()   ? "damaged, but these logs are intact"
+                                : !plan.tears.empty()    ? "verified, but it may be torn"
                                                          : "verified";
     fmt::print("{}: a backup of cluster {} up to {}\n", verdict, manifest.cluster,
                moment_text(manifest.time_ns));
@@ -261,7 +290,7 @@ class RestoreCommand : public Command {
   std::string directory_, to_time_;
   std::string users_ = "newest", replicas_ = "all";
   std::vector<std::string> to_index_, except_, zones_, everywhere_;
-  bool check_ = false, partial_ = false, suspends_ = false;
+  bool check_ = false, partial_ = false, suspends_ = false, strict_ = false;
   std::uint32_t node_ = 1, node_count_ = 0;
   Config config_;
 };
