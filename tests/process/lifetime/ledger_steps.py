@@ -1,13 +1,19 @@
 """Steps of Kafka's transactions and compaction."""
 
+import contextlib
 import time
 from random import Random
 
-from .deployment import Site, supports
+from harness.env import free_port, wait_until
+
+from .copy_steps import restore_options
+from .deployment import Site, new_cluster, supports
 from .drawing import step
 from .fault_steps import start
+from .kafka_checker import Kafka
 from .kafka_steps import can_serve_kafka
 from .ledger_checker import Ledger, has_client
+from .loop_checker import Loops, check_one_moment
 
 
 def can_transact(site: Site) -> bool:
@@ -44,3 +50,24 @@ def kill_nodes_in_transaction(site: Site, random: Random) -> None:
     with site.traffic():
         ledger.transact(random, random.choice(["commit", "commit", "abort"]), kill)
     ledger.check()
+
+
+@step(when=lambda site: can_transact(site) and supports("restore", "--strict") and not site.record.clock_wrong_until_ns)
+def back_up_under_load(site: Site, random: Random) -> None:
+    kafka = site.part(Kafka)
+    settings, directory = kafka.settings("operator"), site.directory / f"backup-{random.getrandbits(32)}"
+    with site.traffic(), Loops(site.cluster, lambda *arguments, **options: site.ask(*arguments, **options).text, settings) as loops:
+        loops.start()
+        progress = loops.take_backup(directory, "128KiB", "--only", ",".join(map(str, loops.needed_groups())))
+    loops.remove()
+    wait_until(lambda: kafka.layout() == kafka.layouts[-1][1], "the topics of the loops are gone", 60, 0.1)
+    cluster, tls = new_cluster(site.case, f"loops{len(site.case.clusters)}", 1)
+    with contextlib.closing(cluster):
+        node = cluster.nodes[1]
+        node.options["kafka"] = f"127.0.0.1:{free_port()}"
+        site.run("restore", directory, "--strict", *restore_options(node))
+        cluster.start()
+        node.wait_for_log("serves Kafka's clients")
+        check_one_moment({**settings, "bootstrap.servers": node.options["kafka"], "ssl.ca.location": tls / "public/ca.crt",
+                          "ssl.certificate.location": tls / "user-operator/tls.crt",
+                          "ssl.key.location": tls / "user-operator/tls.key"}, progress)
