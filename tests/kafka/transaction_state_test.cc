@@ -271,6 +271,7 @@ TEST_F(KafkaTransactions, ForgottenRangesComeBackOnceAndOnlyBeforeTheAdoption) {
   const std::int64_t producer = owner("a").id;
   const command::ReviveRecords part{"new", kA, 25, {{producer, 2, 9}, {producer, 22, 29}}};
   const command::ReviveRecords last{"new", kA, 25, {}, true, true};
+  EXPECT_GT(encode_command(last).at(4), 2) << "version 0.4.0 would skip it";
   for (const auto& command : {part, part, last}) apply(command);
   apply(command::ReviveRecords{"new", kA, 25, {{producer, 10, 19}}});  // of a slow node
   test::restore(state, test::snapshot_of(state));

@@ -165,7 +165,7 @@ class BackupRunsTest(CopiesCase):
         self.assert_group_1_is_torn("checked", "is", "torn")
 
     def test_a_run_of_an_older_version_gets_a_warning_where_it_may_be_torn(self) -> None:
-        self.assert_group_1_is_torn("unchecked", "may be", "verified, but it may be torn")
+        self.assert_group_1_is_torn("unchecked", "may be", "the logs may not be one moment of the cluster\nverified")
 
     def test_the_list_and_the_verification_need_no_cluster(self) -> None:
         source = self.cluster(1, groups=3)

@@ -227,11 +227,11 @@ class RestoreCommand : public Command {
     const auto own = std::ranges::count_if(plan.logs, [&](const auto& log) {
       return shares.members.empty() || shares.gives(log.first, config_.node_id);
     });
+    if (!plan.tears.empty()) fmt::print("the restored logs {}\n", torn_text(plan));
     fmt::print(
         "restored {} for node {} of cluster {}, on {}; all its nodes need the digest {:016x}\n",
         counted(static_cast<std::size_t>(own), "group"), node_, config_.cluster_name,
         counted(config_.shards, "shard"), digest);
-    if (!plan.tears.empty()) fmt::print("the restored logs {}\n", torn_text(plan));
     if (large)
       fmt::print("start it with --batch-bytes-max {}\n", size_text(config_.batch_bytes_max));
   }
@@ -278,10 +278,10 @@ class RestoreCommand : public Command {
     if (!plan.damage.empty() && !partial_ && !goal.time_ns && goal.indexes.empty() &&
         goal.except.empty())
       throw Failure("the backup is damaged, but a restore to its end does not need those bytes");
+    if (!plan.tears.empty()) fmt::print("the logs {}\n", torn_text(plan));
     const char* const verdict = !plan.shortfalls.empty() ? "partial"
                                 : is_torn(plan)          ? "torn"
                                 : !plan.damage.empty()   ? "damaged, but these logs are intact"
-                                : !plan.tears.empty()    ? "verified, but it may be torn"
                                                          : "verified";
     fmt::print("{}: a backup of cluster {} up to {}\n", verdict, manifest.cluster,
                moment_text(manifest.time_ns));

@@ -39,9 +39,10 @@ class MarkerScan {
   std::int64_t next_ = 0;
 };
 
-/// A new cluster activates its features a moment after its start, unless a node lacks them.
+/// A new cluster activates its features a moment after its start, unless a node lacks them. The
+/// adoption is final, so a silent node makes the listener wait.
 bool allows_revival(Cluster& cluster) {
-  const auto give_up = std::chrono::steady_clock::now() + std::chrono::seconds(30);
+  const auto give_up = std::chrono::steady_clock::now() + std::chrono::seconds(5);
   for (; std::chrono::steady_clock::now() < give_up; cluster.pause()) {
     for (const NodeId node : cluster.voters()) {
       const client::NodeStatus status = cluster.figures(node);
@@ -50,7 +51,9 @@ bool allows_revival(Cluster& cluster) {
         return false;
     }
   }
-  return false;
+  throw Refusal(ErrorCode::kRequestTimedOut,
+                "restored records wait for the cluster's features: start all nodes, and run "
+                "'sluice upgrade' if 'sluice status' asks for it");
 }
 
 /// One restored partition.
