@@ -6,7 +6,7 @@ sluice_listener_tests(redis)
 sluice_long(heavy TESTS redis.LimitsLongTest.test_a_primary_dies_between_the_pieces_of_a_value)
 
 sluice_test(redis_test LIBS sluice_redis sluice_redis_log sluice_redis_text
-  SOURCES conditions_test.cc repair_test.cc hold_test.cc ledger_test.cc rdb_test.cc)
+  SOURCES conditions_test.cc repair_test.cc hold_test.cc ledger_test.cc rdb_test.cc replay_test.cc rewriter_test.cc)
 
 # Takeovers, offsets and pieces.
 add_executable(redis_primary_simulation primary_simulation.cc)

@@ -49,6 +49,12 @@ TEST(RedisConditions, AFollowerMayLagBriefly) {
             "follower_not_ready degraded 5000");
 }
 
+TEST(RedisConditions, ARebuiltFollowerIsNotHealthyBeforeItsComparison) {
+  const HealthInputs rebuilt = with(kFollower, &HealthInputs::awaits_comparison);
+  EXPECT_EQ(said(rebuilt), "awaits_comparison degraded 0");
+  EXPECT_EQ(said(with(rebuilt, &HealthInputs::is_ready, false)), "awaits_comparison degraded 0");
+}
+
 TEST(RedisConditions, AnImportIsNamedAsTheCauseOfNoPrimary) {
   const ListenerCondition first = conditions_of({.is_held = true}).conditions.at(0);
   EXPECT_EQ(first.name, "no_primary");

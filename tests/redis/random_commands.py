@@ -81,6 +81,18 @@ SELECT <database>
 FUNCTION LOAD REPLACE <library>
 EVAL <script> 2 <set> <list>
 """.strip().splitlines()
+# Further ones for keys and fields whose time has passed when a node replays them.
+TIMED_TEMPLATES = """
+HSETEX <hash> [KEEPTTL|FXX KEEPTTL|FNX] FIELDS 1 <field> <value>
+HGETEX <hash> PERSIST FIELDS 2 <field> <field>
+HPEXPIRE <hash> <ms> [NX|XX|GT|LT] FIELDS 1 <field>
+HSETNX <hash> <field> <value>
+[COPY <hash> <hash> REPLACE|RENAME <hash> <hash>]
+SORT <list> BY nosort GET hash0->f0 GET str0 STORE <list>
+XADD <stream> IDMPAUTO producer * <field> 1
+XREADGROUP GROUP <group> <field> CLAIM [0|30] STREAMS <stream> >
+XAUTOCLAIM <stream> <group> <field> 30 0
+""".strip().splitlines()
 TYPES = "str", "hll", "list", "set", "hash", "zset", "geo", "stream", "array", "vectors"
 SCRIPT = "return redis.call('RPUSH', KEYS[2], redis.call('SRANDMEMBER', KEYS[1]) or redis.call('TIME')[2])"
 
@@ -124,3 +136,12 @@ class RandomCommands:
         """Each template once, in any order. Some are inside a transaction."""
         commands = [self.command(template) for template in self.random.sample(TEMPLATES, len(TEMPLATES))]
         return [["MULTI"], *commands[:3], ["EXEC"], *commands[3:]]
+
+    def timed_batch(self, known):
+        """One transaction, in which each key and field has a short time to live. `known` has the server's commands."""
+        keys, fields = [f"{name}{number}" for name in TYPES for number in range(4)], ["FIELDS", 4, "f0", "f1", "f2", "f3"]
+        hashes, templates = [key for key in keys if key.startswith("hash")], TEMPLATES + TIMED_TEMPLATES * 3
+        commands = [*(["PEXPIRE", key, 30] for key in keys), *(["HPEXPIRE", key, 30, *fields] for key in hashes),
+                    *map(self.command, self.random.sample(templates, len(templates))),
+                    *(["PERSIST", key] for key in keys), *(["HPERSIST", key, *fields] for key in hashes)]
+        return [["MULTI"], *(words for words in commands if words[0].lower() in known - {"select"}), ["EXEC"]]

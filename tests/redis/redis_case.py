@@ -107,8 +107,10 @@ class RedisCase(ProcessTest):
             while True:
                 self.assertIsInstance(connection.receive(), Exception)
 
-    def assert_equal_digests(self):
-        """The Redis of each running node comes to the same offset, data and functions. Returns the digest."""
+    def assert_equal_digests(self, same_offsets=True):
+        """The Redis of each running node comes to the same offset, data and functions. Returns the digest.
+
+        Without `same_offsets`, it takes those of the log: a command that a node rewrites shifts the offset of its Redis."""
         states = {}
         self.primary()
 
@@ -117,6 +119,7 @@ class RedisCase(ProcessTest):
                 if node.running():
                     libraries = ask_own(node, "FUNCTION", "LIST", "WITHCODE")
                     offset = re.search(r"master_repl_offset:\d+|$", ask_own(node, "INFO", "replication") or "")[0]
+                    offset = offset if same_offsets else self.metric(node, "offset_bytes")
                     states[node.id] = ask_own(node, "DEBUG", "DIGEST"), offset, libraries and str(sorted(libraries))
             return len(set(map(str, states.values()))) == 1 and next(iter(states.values()))[0]
 

@@ -111,7 +111,7 @@ TEST(RedisRoster, CountsTheRoundsThatAFollowerMissesAfterItHasCaughtUp) {
     return roster.missed_rounds();
   };
   EXPECT_EQ(pass(10), 0u);
-  roster.on_caught_up();
+  roster.on_caught_up(1);
   EXPECT_EQ(pass(20), 1u);
   EXPECT_EQ(pass(30), 2u);
   roster.on_fork(40);

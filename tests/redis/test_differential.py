@@ -1,4 +1,4 @@
-"""Random commands of every type. Then all nodes must have the same data, also after a failover.
+"""Random commands of every type. Then all nodes must have the same data, also after a failover, and after a late replay.
 
 Two judges must agree: Redis' own DEBUG DIGEST, and the nodes' comparison, which must raise no false alarm.
 The commands are the same in each run, so that no unknown bug of a server fails the suite. SLUICE_REDIS_COMMANDS=N chooses others.
@@ -6,15 +6,24 @@ The commands are the same in each run, so that no unknown bug of a server fails 
 
 import os
 import random
+import tempfile
 from pathlib import Path
 
 from harness.env import wait_until
 from random_commands import RandomCommands
-from redis_case import SERVER, RedisCase
+from redis_case import SERVER
 from resp import Refusal
+from test_moving import MovingCase
 
 
-class DifferentialCase(RedisCase):
+class DifferentialCase(MovingCase):
+    def assert_equal_digests(self, same_offsets=False):
+        return super().assert_equal_digests(same_offsets)
+
+    def assert_no_alarm(self):
+        for node in self.nodes.values():
+            self.assertNotRegex(Path(node.log_path).read_text(errors="replace"), "data differs|cannot apply|cannot compare|new snapshot")
+
     def send_random(self, batches):
         """Returns the names of the commands that have succeeded."""
         client, names = self.connect(self.primary()), set()
@@ -75,13 +84,49 @@ class DifferentialCase(RedisCase):
         self.settle()
         self.assert_equal_digests()
         self.assertLessEqual({"XADD", "XREADGROUP", "GEOADD", "PFADD", "ZADD", "HSET", "SPOP", "EVAL", *names}, succeeded)
-        for node in self.nodes.values():
-            self.assertNotRegex(Path(node.log_path).read_text(errors="replace"), "data differs|cannot apply|cannot compare|new snapshot")
+        self.assert_no_alarm()
+
+    def compare_across_replays(self, server, batches):
+        """Each replay begins when the short times that the commands have met are over."""
+        self.redis_cluster(redis_server=server, redis_compare_ms=20)
+        commands, client = RandomCommands(random.Random(int(os.environ.get("SLUICE_REDIS_COMMANDS", 1)))), self.connect(self.primary())
+        known = set(client.ask("COMMAND", "LIST"))
+        for _ in range(batches):
+            client.pipeline(*commands.timed_batch(known))
+        self.settle()
+        self.wait_until_compared()
+        digest = self.assert_equal_digests()
+
+        for nodes in [self.follower()], list(self.nodes.values()):
+            for node in nodes:
+                node.kill()
+            for node in nodes:
+                node.spawn()
+            for node in nodes:
+                node.wait_until_ready()
+            self.wait_until_up(*self.nodes.values())
+            self.assertEqual(self.assert_equal_digests(), digest)
+        folder = tempfile.mkdtemp(dir=self.directory)
+        self.tool("redis", "export", f"{folder}/dump.rdb", "--redis-server", server)
+        self.assertEqual(self.plain_redis(folder=folder, server=server).ask("DEBUG", "DIGEST"), digest)
+        self.tool("backup", store := f"{self.directory}/backup")
+        self.assert_no_alarm()
+
+        self.redis.close()
+        node = self.redis_cluster(1, start=False, name="restored", redis_server=server).nodes[1]
+        own = [f"--{key}={node.options[key]}" for key in ("cluster-id", "node-id", "data-dir", "shards", "segment-bytes")]
+        self.sluice("restore", store, *own, check=0)
+        node.start()
+        self.assertEqual(self.assert_equal_digests(), digest)
+        self.assert_no_alarm()
 
 
 class DifferentialTest(DifferentialCase):
     def test_all_nodes_have_the_same_data_after_a_failover(self):
         self.compare_across_failovers(SERVER, 1, 15)
+
+    def test_a_late_replay_gives_the_same_data(self):
+        self.compare_across_replays(SERVER, 10)
 
 
 class DifferentialLongTest(DifferentialCase):
@@ -90,3 +135,9 @@ class DifferentialLongTest(DifferentialCase):
 
     def test_valkey(self):
         self.compare_across_failovers(self.installed("valkey/bin/valkey-server"), 2, 40, "HPEXPIRE", "HSETEX")
+
+    def test_late_replays_of_redis_8(self):
+        self.compare_across_replays(self.installed("redis/bin/redis-server"), 40)
+
+    def test_late_replays_of_valkey(self):
+        self.compare_across_replays(self.installed("valkey/bin/valkey-server"), 40)

@@ -11,10 +11,10 @@ from harness.listener_conditions import ListenerConditionCase
 from harness.node import STEADY
 from redis_case import SMALL_LOG
 from redis_nodes import ask_own, own_redis, redis_pid
-from test_repair import RepairCase
+from test_replay import NO_ROUND, ReplayCase
 
 
-class RedisConditionCase(ListenerConditionCase, RepairCase):
+class RedisConditionCase(ListenerConditionCase, ReplayCase):
     def prepare_redis(self, size, **options):
         """A silent Redis is replaced only after ten minutes."""
         self.watch(self.redis_cluster(size, start=False, redis_timeout_ms=50_000, **options))
@@ -119,6 +119,23 @@ class HealthLongTest(RedisConditionCase):
         self.connect(self.primary()).pipeline(("EVAL", "redis.set_repl(redis.REPL_NONE) return redis.call('SET', 'a', 1)", 0), ("SET", "b", 1))
         self.assert_row("Redis: the data of a follower differs (`differs`)", "so this Redis is rebuilt")
         self.assert_row("Redis: no majority has the primary's data (`awaits_majority`)", "keep the primary running")
+
+    def test_a_rebuilt_follower_awaits_its_comparison(self):
+        self.prepare_redis(3, **NO_ROUND)
+        self.begin_redis()
+        primary, follower = self.primary(), self.follower()
+        self.connect(primary).ask("SET", "b", 1)
+        with self.stalled_forks(primary):
+            os.kill(redis_pid(follower), signal.SIGKILL)
+            self.assert_row("Redis: a rebuilt follower is not yet compared (`awaits_comparison`)", "keep the primary running")
+        self.note_well()
+
+    def test_all_nodes_differ_from_the_logged_digest(self):
+        self.prepare_redis(3, redis_server=self.wrapped_server())
+        self.begin_redis()
+        self.restart_all_with_a_digest_that_no_replay_gives()
+        # The listeners report no condition.
+        super(ListenerConditionCase, self).assert_row("Redis: the new primary has other data than the last one", "healthy")
 
     def test_a_follower_cannot_fork(self):
         self.prepare_redis(3)

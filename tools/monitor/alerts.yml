@@ -472,6 +472,13 @@ groups:
         annotations:
           summary: "The Redis of {{ $labels.instance }} failed, or had other data than the primary. Read its log."
 
+      # The node shows this for an hour.
+      - alert: SluiceRedisDataChanged
+        expr: sluice_redis_data_changed == 1
+        labels: {severity: critical}
+        annotations:
+          summary: "No node had the data of the last primary, so {{ $labels.instance }} serves other data. Acknowledged writes may be lost."
+
       - alert: SluiceRedisLogNotTrimmed
         expr: sluice_redis_snapshot_refused == 1 or sluice_redis_snapshot_unchecked == 1
         for: 5m

@@ -4,6 +4,7 @@ target_link_libraries(sluice_redis_log PUBLIC sluice_options)
 
 # What is parsed of Redis and its settings.
 add_library(sluice_redis_text STATIC child/rdb_digest.cc child/rdb_input.cc child/resp.cc child/settings.cc)
+target_sources(sluice_redis_text PRIVATE child/rewriter.cc)
 target_link_libraries(sluice_redis_text PUBLIC sluice_options)
 
 # The path of commands and replies.

@@ -21,6 +21,7 @@ ListenerReport conditions_of(const HealthInputs& in) {
   using enum ListenerReport::Role;
   ListenerReport report{.listener = "redis", .role = in.is_primary ? kPrimary : kStandby};
   const bool follows = !in.is_primary;
+  const bool awaits_comparison = follows && in.knows_primary && in.awaits_comparison;
   const bool is_silent = in.silence_ms > kSilenceMsMax;
   const std::uint32_t lag_patience_ms = in.has_been_ready ? kLagPatienceMs : 0;
 
@@ -51,7 +52,10 @@ ListenerReport conditions_of(const HealthInputs& in) {
                 "the data differs from that of the primary, so this Redis is rebuilt");
   report.add_if(in.is_primary && in.lacks_follower, "no_follower", kDegraded,
                 "no other voter has a Redis that could take over", lag_patience_ms);
-  report.add_if(follows && !in.is_ready, "follower_not_ready", kDegraded,
+  report.add_if(awaits_comparison, "awaits_comparison", kDegraded,
+                "this Redis was rebuilt, and is not yet compared with the primary: keep the "
+                "primary running");
+  report.add_if(follows && !in.is_ready && !awaits_comparison, "follower_not_ready", kDegraded,
                 "this Redis could not take over: it starts, loads its data, or lags",
                 lag_patience_ms);
   report.add_if(follows && is_silent, "follower_silent", kDegraded,

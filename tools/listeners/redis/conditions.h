@@ -37,6 +37,8 @@ struct HealthInputs {
   bool snapshot_refused = false;
   bool snapshot_unchecked = false;
   bool not_compared = false;
+
+  bool awaits_comparison = false;  // this follower was rebuilt, and the primary will compare it
 };
 
 /// Different settings and an untested version are no conditions: a rolling change of either waits

@@ -26,6 +26,18 @@ Notice notice_of_partial(Index takeover, std::uint64_t size_bytes) {
                       size_bytes, takeover.value())};
 }
 
+/// Releases a mutex that the thread holds.
+class Unlocked {
+ public:
+  explicit Unlocked(std::mutex& mutex) : mutex_(mutex) { mutex_.unlock(); }
+  ~Unlocked() { mutex_.lock(); }
+  Unlocked(const Unlocked&) = delete;
+  Unlocked& operator=(const Unlocked&) = delete;
+
+ private:
+  std::mutex& mutex_;
+};
+
 }  // namespace
 
 // --- Redis -------------------------------------------------------------------------------------
@@ -37,6 +49,7 @@ Machine::Machine(MachineOptions options, Events& events, Alarms& alarms)
       comparison_(kComparedBytesMax),
       findings_(options_.node, alarms, [&events] { events.on_finding(); }) {
   if (options_.skips_errors) skipper_.emplace(options_.failing_blocks);
+  begin_replay();
 }
 
 // A Promotion can keep the RedisProcess, but its events must not reach this machine any more.
@@ -127,7 +140,8 @@ void Machine::feed_skipping() {
 
 bool Machine::catch_up() {
   if (was_promoted_) return false;
-  comparison_.give_up(*this);
+  flush_rounds();
+  replay_.reset();
   with_redis([this] {
     if (!server_->is_fresh() || !unsent_.empty()) {
       RedisProcess& redis = fed_redis();
@@ -135,7 +149,11 @@ bool Machine::catch_up() {
     }
     if (std::exchange(skipper_, std::nullopt) && !options_.server.settings.skips_errors)
       server_->stop_ignoring_errors();
-    if (!has_caught_up_.exchange(true)) findings_.change(&Roster::on_caught_up);
+    if (has_caught_up_) return;
+    // In this order: whoever sees has_caught_up() also sees the verdict of the replay.
+    findings_.change([this](Roster& roster) { roster.on_caught_up(ledger_.fed_offset()); });
+    has_caught_up_ = true;
+    events_.on_finding();
   });
   return !has_ended_;
 }
@@ -173,14 +191,25 @@ void Machine::apply(std::span<const Entry> batch, Replies& replies) {
 void Machine::take_note(const Entry& entry) {
   const std::optional<Note> note = decode_note(entry.text());
   if (!note) return;
-  // A rebuild passes many old rounds, and must not fork for each.
+  if (replay_ && note->takeover == ledger_.takeover().id) replay_->on_note(*note, *this);
   if (has_caught_up_ && !was_promoted_) comparison_.on_note(*note, entry.index, ledger_, *this);
   may_be_asked_to_skip_ |= note->kind == Note::Kind::kRecover;
   findings_.change([&](Roster& roster) { roster.on_note(*note, entry.index); });
 }
 
 void Machine::on_stream(std::string_view bytes) {
-  if (!has_ended_) comparison_.on_stream(bytes, *this);
+  if (has_ended_) return;
+  // A fork can wait for the thread of a snapshot, which reads the Ledger's offsets.
+  const Unlocked unlocked(ledger_mutex_);
+  replay_ ? replay_->on_stream(bytes, *this) : comparison_.on_stream(bytes, *this);
+}
+
+void Machine::flush_rounds() { replay_ ? replay_->flush(*this) : comparison_.give_up(*this); }
+
+void Machine::begin_replay() {
+  // After skipped writes, the data is known to be another one.
+  if (options_.checks_replay && !options_.skips_errors)
+    replay_.emplace(ledger_.fed_offset(), kComparedBytesMax);
 }
 
 void Machine::feed(std::string_view bytes) {
@@ -192,23 +221,37 @@ void Machine::feed(std::string_view bytes) {
 }
 
 void Machine::fork(std::uint64_t round, std::uint64_t offset) {
-  // Redis runs one fork at a time, and the log must not wait for the other one.
-  if (takes_snapshot() || findings_.is_digesting()) return;
+  // Redis runs one fork at a time. The log waits for the other one only before the first round.
+  if ((takes_snapshot() || findings_.is_digesting()) && roster().is_compared()) return;
+  if (std::optional<Dump> dump = dump_at(offset)) findings_.digest(round, std::move(*dump));
+}
+
+void Machine::check(const Replay::Round& round) {
+  if (std::optional<Dump> dump = dump_at(round.offset)) findings_.check(round, std::move(*dump));
+}
+
+std::optional<Dump> Machine::dump_at(std::uint64_t offset) {
+  std::optional<Dump> result;
+  // Such a snapshot waits for later entries, and so for this thread.
+  if (takes_snapshot() && ledger_.offset() < ledger_.fed_offset()) return result;
   with_redis([&] {
+    findings_.finish();
     fed_redis().catch_up(offset);
     try {
       Dump dump = server_->begin_dump();
-      if (dump.offset() == offset) findings_.digest(round, std::move(dump));
+      if (dump.offset() == offset) result = std::move(dump);
     } catch (const Error& error) {  // a fork that fails leaves Redis usable
       if (has_ended_) return;
       alarms_.raise(Alarm::kNotCompared,
                     std::string("this node cannot compare its data: ") + error.what());
     }
   });
+  return result;
 }
 
 void Machine::on_import(std::span<const Ledger::Chunk> file) {
   if (was_promoted_) return;
+  if (replay_) begin_replay();
   if (file.empty()) return with_redis([this] { fresh_redis(); });
   with_redis([&] {
     was_fed_ = true;
@@ -219,9 +262,9 @@ void Machine::on_import(std::span<const Ledger::Chunk> file) {
 
 void Machine::follow_takeover() {
   const Takeover& takeover = ledger_.takeover();
-  events_.on_takeover(ledger_.era(), takeover);
-  comparison_.give_up(*this);
   findings_.change([&](Roster& roster) { roster.on_takeover(takeover, ledger_.era()); });
+  events_.on_takeover(ledger_.era(), takeover);
+  replay_ ? replay_->drop_open_rounds() : comparison_.give_up(*this);
   if (was_promoted_) {
     if (is_hold(takeover)) return end("an import has begun", /*is_failure=*/false);
     return end(takeover.id == 0 ? "a file was imported"
@@ -231,6 +274,9 @@ void Machine::follow_takeover() {
   with_redis([&] {
     RedisProcess& redis = fed_redis();
     if (takeover.id != options_.takeover_id || is_ahead_) return;
+    flush_rounds();
+    replay_.reset();
+    fed_redis();
     was_promoted_ = true;
     {
       const std::lock_guard lock(ledger_mutex_);
@@ -268,7 +314,7 @@ std::unique_ptr<Snapshot> Machine::freeze() {
       problem = "the log ends inside a command";
       return;
     }
-    comparison_.give_up(*this);
+    flush_rounds();
     fed_redis().catch_up(ledger_.fed_offset());
     // A start from this snapshot would not know what it lacks.
     if (has_skipped()) {
@@ -342,17 +388,18 @@ void Machine::check_load(Index era, const std::function<std::string_view()>& nex
 void Machine::forget_findings() {
   comparison_ = Comparison(kComparedBytesMax);
   has_caught_up_ = false;
+  begin_replay();
   findings_.reset();
 }
 
 void Machine::restore(SnapshotReader& reader) {
   if (was_promoted_) end("this node has missed a part of the log", /*is_failure=*/false);
   Ledger restored = Ledger::read(reader);
-  forget_findings();
   {
     const std::lock_guard lock(ledger_mutex_);
     ledger_ = std::move(restored);
   }
+  forget_findings();
   offset_ = ledger_.offset();
   // Clients can be forwarded while Redis loads.
   events_.on_takeover(ledger_.era(), ledger_.takeover());

@@ -19,6 +19,7 @@
 #include "tools/listeners/redis/child/redis_process.h"
 #include "tools/listeners/redis/log/comparison.h"
 #include "tools/listeners/redis/log/ledger.h"
+#include "tools/listeners/redis/log/replay.h"
 #include "tools/listeners/redis/repair/findings.h"
 #include "tools/listeners/redis/repair/skipper.h"
 
@@ -42,9 +43,13 @@ struct MachineOptions {
   bool checks_snapshots = true;
   bool skips_errors = false;  // until it has caught up
   Skipper::Blocks failing_blocks{};
+  bool checks_replay = true;  // against the digests in the log
 };
 
-class Machine final : public StateMachine, private Ledger::Sink, private Comparison::Redis {
+class Machine final : public StateMachine,
+                      private Ledger::Sink,
+                      private Comparison::Redis,
+                      private Replay::Redis {
  public:
   /// The reply to an entry that counts.
   static constexpr std::string_view kAccepted = "1";
@@ -116,7 +121,14 @@ class Machine final : public StateMachine, private Ledger::Sink, private Compari
   void on_import(std::span<const Ledger::Chunk> file) override;
   void feed(std::string_view bytes) override;
   void fork(std::uint64_t round, std::uint64_t offset) override;
+  void check(const Replay::Round& round) override;
+  /// Waits for other forks. Returns nothing if Redis cannot fork at this offset.
+  [[nodiscard]] std::optional<Dump> dump_at(std::uint64_t offset);
   void take_note(const Entry& entry);
+  /// Gives Redis the bytes that a round holds back.
+  void flush_rounds();
+  /// Redis starts from the state of the Ledger.
+  void begin_replay();
 
   /// Runs `use` unless the machine has ended. An Error ends it.
   void with_redis(const std::function<void()>& use);
@@ -127,7 +139,7 @@ class Machine final : public StateMachine, private Ledger::Sink, private Compari
   /// Returns a Redis that has all of the stream so far.
   RedisProcess& fed_redis();
   void feed_skipping();
-  /// Call it before the state is replaced.
+  /// Call it when the Ledger was replaced.
   void forget_findings();
   void follow_takeover();
   void write_snapshot(const Ledger& frozen, Dump dump, SnapshotWriter& writer);
@@ -136,7 +148,8 @@ class Machine final : public StateMachine, private Ledger::Sink, private Compari
   const MachineOptions options_;
   Events& events_;
   Alarms& alarms_;
-  Comparison comparison_;
+  std::optional<Replay> replay_;  // until Redis has caught up
+  Comparison comparison_;         // from then on
   std::optional<Skipper> skipper_;
   std::vector<SkippedWrite> skipped_writes_;
   std::uint64_t skipped_count_ = 0;
@@ -146,7 +159,7 @@ class Machine final : public StateMachine, private Ledger::Sink, private Compari
   bool was_promoted_ = false;
 
   // Only the machine's thread changes these two, so it reads them without their locks.
-  std::mutex ledger_mutex_;  // held while Redis is fed
+  std::mutex ledger_mutex_;  // held while an entry is applied
   std::condition_variable ledger_changed_;
   Ledger ledger_;
   mutable std::mutex server_mutex_;

@@ -58,10 +58,12 @@ Service::Service(Engine& engine, std::shared_ptr<ListenerHost> host, ServiceOpti
       alarms_(options_.on_notice),
       proxy_(options_.proxy, *host_),
       repair_({*host_, options_.group, engine_.node(), alarms_,
-               milliseconds(options_.proxy.silence_ms_max()), options_.on_notice, [this] {
+               milliseconds(options_.proxy.silence_ms_max()), options_.on_notice,
+               [this] {
                  pause(milliseconds(5));
                  return !stops();
-               }}) {
+               },
+               options_.compare_ms != 0}) {
   {
     const auto ignore = [](const std::string&) {};
     RedisProcess trial(options_.server, {ignore, ignore});
@@ -188,7 +190,8 @@ void Service::run_machine() {
                                                .takeover_id = takeover_id,
                                                .checks_snapshots = !options_.trusts_snapshots,
                                                .skips_errors = start.skips_errors,
-                                               .failing_blocks = start.failing_blocks},
+                                               .failing_blocks = start.failing_blocks,
+                                               .checks_replay = options_.compare_ms != 0},
                                 static_cast<Events&>(*this), alarms_);
   Machine& machine = *owned;
   ReplicaOptions replica_options = options_.replica;
@@ -275,7 +278,7 @@ bool Service::follow_machine(AnyReplica& replica, Machine& machine, std::uint64_
       on_end(why, /*is_failure=*/false);
       break;
     }
-    set_ready(is_close && repair_.is_sound());
+    set_ready(is_close && repair_.is_candidate(machine));
     // The takeover of a Redis that fails would end a primary that is the only one with the data.
     const bool takes_over = leads && repair_.may_take_over(machine);
     if (takes_over && is_checked) {
@@ -443,6 +446,7 @@ void Service::report_conditions() {
   }
   health_.is_ready = is_ready_;
   health_.has_been_ready = has_been_ready_ && leader_ != kNoNode;
+  health_.awaits_comparison = repair_.awaits_comparison();
   health_.is_held = is_hold(takeover_);
   health_.cannot_apply = alarms_.has(Alarm::kCannotApply);
   health_.differs = alarms_.has(Alarm::kDiffers);
@@ -459,7 +463,7 @@ void Service::report_conditions() {
 std::string Service::metrics() const {
   listeners::MetricsText out("sluice_redis_");
   const ProxyFigures& proxy = proxy_.figures();
-  out.gauge("up", is_ready_ ? 1 : 0, "1 if this node's Redis runs and follows the log closely.");
+  out.gauge("up", is_ready_ ? 1 : 0, "1 if this node's Redis serves, or could take over.");
   out.gauge("primary", proxy.is_primary.load(), "1 if this node's Redis serves the clients.");
   out.gauge("offset_bytes", offset_.load(), "Committed bytes of the replication stream.");
   out.gauge("connections", proxy.connections.load(),

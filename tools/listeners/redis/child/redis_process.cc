@@ -27,7 +27,7 @@ constexpr int kStartTimeoutMs = 60'000;
 constexpr int kAcknowledgeIntervalMs = 1000;
 constexpr std::uint32_t kOwnClients = 16;
 constexpr std::string_view kErrorOfStream = "is sending an error to its ";
-constexpr std::size_t kErrorsMax = 1000;
+constexpr std::size_t kErrorsMax = 1000, kShiftsBetweenLooks = 4096;
 
 /// The user's settings can replace these. A check of all memory after a crash delays the failover.
 constexpr const char* kDefaultSettings = "loglevel warning\ncrash-memcheck-enabled no\n";
@@ -337,6 +337,10 @@ void RedisProcess::load(std::uint64_t offset, std::uint64_t size_bytes,
   }
   follows_ = true;
   fed_offset_ = offset;
+  if (valkey_version_.empty() && writes_.contains("hpersist")) {
+    const std::lock_guard lock(rewriter_mutex_);
+    rewriter_.emplace(offset);
+  }
   catch_up(offset);
   // 68 years. Redis 8 multiplies it by 1,000 in an int when it sends an RDB, and this value then
   // gives 23 days. With a negative result, its fork ends as soon as the socket is full.
@@ -350,8 +354,29 @@ void RedisProcess::load_nothing() {
 }
 
 void RedisProcess::feed(std::string_view bytes) {
-  link_.send(bytes);
   fed_offset_ += bytes.size();
+  std::unique_lock lock(rewriter_mutex_);
+  if (!rewriter_) {
+    lock.unlock();
+    return link_.send(bytes);
+  }
+  const std::string rewritten = rewriter_->rewrite(bytes);
+  const bool has_many_shifts = rewriter_->shifts() > shifts_max_;
+  lock.unlock();
+  link_.send(rewritten);
+  if (has_many_shifts)
+    forget_shifts_before(static_cast<std::uint64_t>(connect().call({"ROLE"}).at(4).number));
+}
+
+std::uint64_t RedisProcess::shift() const {
+  const std::lock_guard lock(rewriter_mutex_);
+  return rewriter_ ? rewriter_->shift() : 0;
+}
+
+void RedisProcess::forget_shifts_before(std::uint64_t redis_offset) {
+  const std::lock_guard lock(rewriter_mutex_);
+  if (beginning_dumps_ == 0) rewriter_->forget_before(redis_offset);
+  shifts_max_ = rewriter_->shifts() + kShiftsBetweenLooks;
 }
 
 std::vector<std::string> RedisProcess::feed_and_wait(std::string_view write) {
@@ -360,7 +385,7 @@ std::vector<std::string> RedisProcess::feed_and_wait(std::string_view write) {
   std::string info;
   for (Pause pause;; pause.sleep()) {
     info = control_.call({"INFO", "stats", "replication"}).text;
-    if (info_field(info, "slave_repl_offset") == std::to_string(fed_offset_)) break;
+    if (info_field(info, "slave_repl_offset") == std::to_string(fed_offset_ + shift())) break;
     if (!follows_) throw Error("Redis has stopped following the log");
   }
   const std::uint64_t count =
@@ -394,6 +419,7 @@ void RedisProcess::catch_up(std::uint64_t offset) {
   set_cork(link_.socket(), 0);
   // The first connection may have been idle for longer than the user's `timeout`.
   control_ = connect();
+  offset += shift();
   for (Pause pause;; pause.sleep()) {
     const Value role = control_.ask({"ROLE"});  // a follower's reply has no late length
     const auto applied = static_cast<std::uint64_t>(role.at(4).number);
@@ -437,15 +463,22 @@ RedisProcess::Promoted RedisProcess::promote(std::uint64_t offset) {
   // refused while a reply waits.
   stream.send(encode_command({"CLIENT", "REPLY", "SKIP"}) +
               encode_command({"REPLICAOF", "NO", "ONE"}) +
-              encode_command({"PSYNC", replication_id_, std::to_string(offset + 1)}));
+              encode_command({"PSYNC", replication_id_, std::to_string(offset + shift() + 1)}));
   const std::string answer = stream.receive_line();
   if (!answer.starts_with("+CONTINUE"))
     throw Error("Redis does not continue the stream: " + answer);
   control_.call({"CONFIG", "SET", "maxmemory", memory_max});
-  return {std::move(control_), std::move(stream)};
+  return {std::move(control_), std::move(stream), shift()};
 }
 
 Dump RedisProcess::begin_dump() const {
+  // Another thread may feed Redis meanwhile, and must keep the shift of this dump's offset.
+  const auto count = [this](int change) {
+    const std::lock_guard lock(rewriter_mutex_);
+    beginning_dumps_ += change;
+  };
+  count(1);
+  const std::shared_ptr<void> counted(nullptr, [&count](void*) { count(-1); });
   Channel channel = connect_as_replica();
   channel.call({"REPLCONF", "rdb-only", "1"});
   const std::string answer = channel.call({"PSYNC", "?", "-1"}).text;
@@ -455,7 +488,8 @@ Dump RedisProcess::begin_dump() const {
       std::from_chars(answer.data() + answer.rfind(' ') + 1, end, offset).ec != std::errc()) {
     throw Error("Redis sends no RDB: " + answer);
   }
-  return {std::move(channel), offset};
+  const std::lock_guard lock(rewriter_mutex_);
+  return {std::move(channel), offset - (rewriter_ ? rewriter_->shift_at(offset) : 0)};
 }
 
 }  // namespace sluice::redis

@@ -5,6 +5,8 @@
 // It starts as a replica of this node, so it never answers from an empty state. It never becomes a
 // follower again: a former primary may have writes that the log has not.
 //
+// Its offsets are those of the log. Redis' own can differ from them (rewriter.h).
+//
 // One thread calls the functions, except where they say otherwise. They block, and throw Error.
 #pragma once
 
@@ -23,6 +25,7 @@
 #include "tools/listeners/redis/child/acl.h"
 #include "tools/listeners/redis/child/channel.h"
 #include "tools/listeners/redis/child/process.h"
+#include "tools/listeners/redis/child/rewriter.h"
 #include "tools/listeners/redis/child/settings.h"
 
 namespace sluice::redis {
@@ -99,8 +102,9 @@ class RedisProcess {
   [[nodiscard]] std::uint64_t count_keys();
 
   struct Promoted {
-    Channel control;  // for ROLE
-    Channel stream;   // its input begins at the offset
+    Channel control;          // for ROLE
+    Channel stream;           // its input begins at the offset
+    std::uint64_t shift = 0;  // Redis names, and expects, each offset plus this
   };
   [[nodiscard]] Promoted promote(std::uint64_t offset);
 
@@ -144,6 +148,8 @@ class RedisProcess {
   [[nodiscard]] bool shake_hands(Channel& link) const;
   void accept_link();
   void check_alive() const;
+  [[nodiscard]] std::uint64_t shift() const;
+  void forget_shifts_before(std::uint64_t redis_offset);
   void drain_link();
   void on_tick();
   void on_output(const std::string& line);
@@ -168,6 +174,10 @@ class RedisProcess {
   std::string last_lines_, end_;
   std::deque<std::string> errors_;  // the last ones of the stream
   std::vector<File> unwritten_;
+  std::size_t shifts_max_ = 1;         // beyond that, it forgets those that Redis has passed
+  mutable std::mutex rewriter_mutex_;  // guards the next two
+  std::optional<Rewriter> rewriter_;   // only for a server that needs it
+  mutable int beginning_dumps_ = 0;
   std::optional<Process> process_;
 };
 

@@ -23,13 +23,15 @@ struct Note {
     kFork,          // the primary has forked at `offset`; 0: it could not
     kDigest,        // its data had the digest `value` there
     // From `node`, about its own Redis.
-    kSound,  // it has applied the log, and wants a comparison
+    kSound,  // it has applied the log, and wants a comparison; with the `value` 1, at once
     kDiffers,
     kCannotApply,
     // `sluice redis recover`.
     kRecover,    // the request
     kSkipped,    // `text` describes a write at `offset`
     kRecovered,  // `node` serves, and has skipped `value` writes. Or `text` says why it does not.
+    // From the primary on `node`, after such a kSound. Version 0.4.0 neither writes nor reads it.
+    kAnswer,  // `value` is 1 if a round comes, and 0 if the primary makes none
   };
 
   Kind kind{};
@@ -58,7 +60,7 @@ struct Note {
   FieldReader in(entry);
   if (in.number<std::uint8_t>() != kFormatVersion) return std::nullopt;
   const auto kind = static_cast<Note::Kind>(in.number<std::uint8_t>());
-  if (kind < Note::Kind::kPrepare || kind > Note::Kind::kRecovered) return std::nullopt;
+  if (kind < Note::Kind::kPrepare || kind > Note::Kind::kAnswer) return std::nullopt;
   Note note{.kind = kind,
             .takeover = in.number<std::uint64_t>(),
             .node = in.number<std::uint32_t>(),

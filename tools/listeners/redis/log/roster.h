@@ -5,6 +5,9 @@
 //    rebuilds its Redis from its own snapshot meets its report in the log, and so knows it again.
 // 3. The primary holds replies while a voter cannot apply the log, and no majority is known to.
 // 4. A node skips failing writes only on request. The request ends when a primary shows itself.
+// 5. A rebuilt Redis differs if the last logged digest that it has checked is not its own. It does
+//    not take over during that check.
+// 6. It is compared after an equal round, or if that check has covered all of its writes.
 //
 // Snapshots do not have this state. So a node repeats a bad report for each new primary.
 #pragma once
@@ -14,9 +17,11 @@
 #include <map>
 #include <optional>
 #include <span>
+#include <utility>
 
 #include "tools/listeners/redis/log/hold.h"
 #include "tools/listeners/redis/log/note.h"
+#include "tools/listeners/redis/log/replay.h"
 #include "wire/ids.h"
 
 namespace sluice::redis {
@@ -39,8 +44,13 @@ class Roster {
     if (primary_ == own_) differs_ = false;
     round_ = {};
     may_skip_ = false;
+    hurry_ = {};
   }
 
+  [[nodiscard]] Index era() const { return era_; }
+  [[nodiscard]] bool has_other_primary() const {
+    return takeover_id_ != 0 && !is_held_ && primary_ != own_;
+  }
   [[nodiscard]] bool is_held() const { return is_held_; }
   /// True if the hold of an import is in this node's snapshot, or in the log after it.
   [[nodiscard]] bool has_met_hold() const { return has_met_hold_; }
@@ -58,6 +68,11 @@ class Roster {
     if (note.kind == Kind::kSound) {
       asked_at_ = index;
       if (node == own_) wants_round_ = false;
+      if (note.value != 0) on_hurry(node, index);
+    }
+    if (note.kind == Kind::kAnswer && node == primary_) {
+      hurry_.answered_at = index;
+      hurry_.answer = note.value != 0;
     }
     if (note.kind == Kind::kRecover || note.kind == Kind::kRecovered) {
       may_skip_ = owes_answer_ = note.kind == Kind::kRecover;
@@ -66,8 +81,22 @@ class Roster {
 
   // --- this node's Redis ---
 
-  /// It has applied the log so far, and takes part in later rounds.
-  void on_caught_up() { wants_round_ = has_caught_up_ = true; }
+  /// It has forked at a round of the log, during its replay.
+  void on_check(const Replay::Round& round) { check_ = {.round = round, .runs = true}; }
+  /// Without a digest, the check has failed.
+  void on_checked(std::uint64_t number, std::optional<std::uint64_t> digest) {
+    if (number != check_.round.number) return;
+    check_.runs = false;
+    check_.own = digest;
+    judge_replay();
+  }
+  /// It has applied the log so far, up to `offset`, and takes part in later rounds.
+  void on_caught_up(std::uint64_t offset) {
+    wants_round_ = has_caught_up_ = true;
+    replayed_offset_ = offset;
+    hurry_.own_at = {};  // that was an earlier Redis
+    judge_replay();
+  }
   void on_fork(std::uint64_t round) {
     round_ = {.number = round};
     missed_rounds_ = 0;
@@ -81,6 +110,17 @@ class Roster {
   }
 
   [[nodiscard]] bool differs() const { return differs_; }
+  [[nodiscard]] bool is_checking() const { return check_.runs; }
+  [[nodiscard]] bool is_compared() const {
+    return equal_rounds_ > 0 || (has_caught_up_ && checked_offset_ == replayed_offset_);
+  }
+  /// True if this Redis has asked this primary for a round at once.
+  [[nodiscard]] bool has_hurried() const { return hurry_.own_at != Index{}; }
+  /// Says if that round comes. Nothing: the primary has not answered.
+  [[nodiscard]] std::optional<bool> gets_round() const {
+    if (!has_hurried() || hurry_.answered_at < hurry_.own_at) return std::nullopt;
+    return hurry_.answer;
+  }
   /// The rounds in which this node had the primary's digest.
   [[nodiscard]] std::uint64_t equal_rounds() const { return equal_rounds_; }
   /// The last rounds in a row in which this follower has not forked.
@@ -101,6 +141,7 @@ class Roster {
 
   /// `is_overdue`: the other nodes have had the time to come back.
   [[nodiscard]] bool may_take_over(const Nodes& nodes, bool is_overdue) const {
+    if (check_.runs) return false;
     if (!differs_) return true;
     return !has_other(nodes.ready) && (is_overdue || !may_return(nodes));
   }
@@ -122,6 +163,13 @@ class Roster {
 
   /// The index of the last wish for a comparison.
   [[nodiscard]] Index asked_at() const { return asked_at_; }
+  /// The same for a comparison at once.
+  [[nodiscard]] Index hurried_at() const { return hurry_.last_at; }
+  /// True if the followers that wait for a round need this answer.
+  [[nodiscard]] bool must_answer(bool compares) const {
+    return hurry_.last_at != Index{} &&
+           (hurry_.answered_at < hurry_.last_at || hurry_.answer != compares);
+  }
 
   [[nodiscard]] bool has_bad_report() const {
     return std::ranges::any_of(reports_,
@@ -158,6 +206,18 @@ class Roster {
     std::optional<std::uint64_t> own{}, primary{};
   };
 
+  /// The last one of the replay.
+  struct Check {
+    Replay::Round round{};
+    bool runs = false;
+    std::optional<std::uint64_t> own{};
+  };
+  /// The wishes for a round at once since the takeover.
+  struct Hurry {
+    Index last_at{}, own_at{}, answered_at{};  // own_at: the first one of this Redis
+    bool answer = false;
+  };
+
   static bool has(std::span<const NodeId> nodes, NodeId node) {
     return std::ranges::find(nodes, node) != nodes.end();
   }
@@ -175,7 +235,26 @@ class Roster {
     });
   }
 
+  void on_hurry(NodeId node, Index index) {
+    hurry_.last_at = index;
+    if (node == own_ && !has_hurried()) hurry_.own_at = index;
+  }
+
+  /// A later round can show that a difference has ended, so the verdict waits for the last check.
+  void judge_replay() {
+    if (check_.own && check_.round.digest) {
+      replay_differs_ = check_.own != check_.round.digest;
+      if (!replay_differs_) checked_offset_ = check_.round.offset;
+      check_ = {};
+    }
+    if (has_caught_up_ && !check_.runs && std::exchange(replay_differs_, false)) differs_ = true;
+  }
+
   void on_primary_digest(const Note& note) {
+    if (note.round == check_.round.number) {
+      check_.round.digest = note.value;
+      judge_replay();
+    }
     if (note.round != round_.number) {
       wants_round_ = true;  // Without further writes, no other round would come.
       missed_rounds_ += has_caught_up_ && primary_ != own_;
@@ -198,6 +277,10 @@ class Roster {
   Index era_{}, asked_at_{};
   std::map<NodeId, Report> reports_;
   Round round_;
+  Check check_;
+  Hurry hurry_;
+  std::uint64_t checked_offset_ = 0, replayed_offset_ = 0;
+  bool replay_differs_ = false;
   std::uint64_t equal_rounds_ = 0, missed_rounds_ = 0;
   bool is_held_ = false, has_met_hold_ = false, has_caught_up_ = false;
   bool differs_ = false, wants_round_ = false, may_skip_ = false, owes_answer_ = false;

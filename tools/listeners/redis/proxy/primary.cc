@@ -42,6 +42,7 @@ std::optional<std::uint64_t> offset_in(const Value& role) {
 Primary::Primary(const Context& context, Promotion promotion)
     : context_(context),
       takeover_id_(promotion.takeover_id),
+      shift_(promotion.channels.shift),
       server_(std::move(promotion.server)),
       holds_replies_(std::move(promotion.holds_replies)),
       control_(context.loop, [this](bool is_readable) { on_control(is_readable); }),
@@ -135,7 +136,8 @@ void Primary::unblock(std::uint64_t redis_id) {
 
 void Primary::acknowledge() {
   if (stream_.unsent_bytes() > 0) return;
-  stream_.send(encode_command({"REPLCONF", "ACK", std::to_string(gate_.cutter.received())}));
+  stream_.send(
+      encode_command({"REPLCONF", "ACK", std::to_string(gate_.cutter.received() + shift_)}));
 }
 
 void Primary::ask_role() {
@@ -219,7 +221,7 @@ void Primary::on_role(const Value& role) {
   if (!offset) return fail("Redis is no longer a primary " + (role.is_error() ? role.text : ""));
   context_.figures.answered_at.store(context_.loop.now(), std::memory_order_relaxed);
   awaits_offset_ = false;
-  shared_->offset = *offset;
+  shared_->offset = *offset - shift_;
   gate_.on_offset(shared_->offset);
 }
 

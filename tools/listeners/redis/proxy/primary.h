@@ -89,6 +89,7 @@ class Primary : public std::enable_shared_from_this<Primary> {
 
   const Context context_;
   const std::uint64_t takeover_id_;
+  const std::uint64_t shift_;  // of Redis' offsets
   const std::shared_ptr<const RedisProcess> server_;
   const std::shared_ptr<const std::atomic<bool>> holds_replies_;
   Stream control_, stream_;

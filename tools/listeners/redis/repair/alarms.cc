@@ -59,12 +59,21 @@ void Alarms::check_version(const std::string& kind) {
                     kind, fmt::join(kTestedServers, ", ")));
 }
 
+void Alarms::note_changed_data() {
+  shows_change_until_ = std::chrono::steady_clock::now() + std::chrono::hours(1);
+  on_notice_({Notice::Level::kError, "redis_data_changed",
+              "this node's data differs from that of the last primary, but no better node is left. "
+              "Clients get this data from now on"});
+}
+
 void Alarms::add_metrics(listeners::MetricsText& out) const {
   constexpr std::string_view kPrefix = "redis_";
   for (std::size_t number = 0; number < kCount; ++number) {
     const AlarmRow& row = kAlarmRows[number];
     out.gauge(row.event + kPrefix.size(), has(static_cast<Alarm>(number)) ? 1 : 0, row.help);
   }
+  out.gauge("data_changed", std::chrono::steady_clock::now() < shows_change_until_.load() ? 1 : 0,
+            "1 for an hour after this node became the primary with other data than the last one.");
   out.counter("comparisons_total", comparisons.load(),
               "Digests of this primary, or those of this follower that were the primary's.");
   out.counter("repairs_total", repairs.load(),

@@ -4,6 +4,7 @@
 
 #include <array>
 #include <atomic>
+#include <chrono>
 #include <cstdint>
 #include <functional>
 #include <string>
@@ -35,6 +36,8 @@ class Alarms {
   void clear(Alarm alarm);
   /// Raises kUntestedVersion unless the tests have run with this kind of server, as "redis 7.0".
   void check_version(const std::string& kind);
+  /// This node serves other data than the last primary. Nothing can end that, so it is no Alarm.
+  void note_changed_data();
 
   [[nodiscard]] bool has(Alarm alarm) const { return is_raised_[static_cast<std::size_t>(alarm)]; }
   void add_metrics(listeners::MetricsText& out) const;
@@ -46,6 +49,7 @@ class Alarms {
 
   const std::function<void(const Notice&)> on_notice_;
   std::array<std::atomic<bool>, kCount> is_raised_{};
+  std::atomic<std::chrono::steady_clock::time_point> shows_change_until_{};
 };
 
 }  // namespace sluice::redis

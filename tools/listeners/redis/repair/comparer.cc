@@ -20,24 +20,27 @@ bool Comparer::sleep(Duration time, const std::stop_token& stop) {
 void Comparer::run(const std::stop_token& stop) {
   // A slow script or a lost majority fails a round too, and has its own signs.
   constexpr int kQuietFailures = 10;
-  constexpr std::chrono::milliseconds kLookInterval(100);
+  constexpr std::chrono::milliseconds kLookInterval(100), kRetryInterval(1000);
   constexpr std::chrono::minutes kUnknownTypePause(5), kQuietDelay(10);
   ::pthread_setname_np(::pthread_self(), "redis-compare");
   const Machine& machine = context_.machine;
   int failures = 0;
   std::optional<std::chrono::steady_clock::time_point> delayed_since;
-  for (Duration pause = context_.pause_min; sleep(pause, stop);) {
-    pause = kLookInterval;
-    const bool is_due = machine.offset() > compared_offset_ ||
-                        (machine.offset() > 0 && machine.roster().asked_at() > compared_round_);
+  auto hurry_from = std::chrono::steady_clock::now(), due_from = hurry_from + context_.pause_min;
+  while (sleep(std::min(kLookInterval, context_.pause_min), stop)) {
+    const auto now = std::chrono::steady_clock::now();
+    const Roster roster = machine.roster();
+    const bool is_urgent = now >= hurry_from && roster.hurried_at() > compared_round_;
+    const bool is_due =
+        now >= due_from && (machine.offset() > compared_offset_ ||
+                            (machine.offset() > 0 && roster.asked_at() > compared_round_));
     // A full disk refuses the first note.
-    if (!is_due || !context_.has_followers() || context_.replica.status().is_full) {
+    if (!(is_urgent || (is_due && context_.has_followers())) || context_.replica.status().is_full) {
       delayed_since.reset();
       continue;
     }
     // Redis runs one fork at a time, and the followers would wait for that of the snapshot.
-    if (machine.takes_snapshot()) {
-      const auto now = std::chrono::steady_clock::now();
+    if (machine.takes_snapshot() && !is_urgent) {
       if (!delayed_since) delayed_since = now;
       if (now - *delayed_since < kQuietDelay) continue;
       context_.alarms.raise(Alarm::kNotCompared,
@@ -46,6 +49,7 @@ void Comparer::run(const std::stop_token& stop) {
       continue;
     }
     delayed_since.reset();
+    Duration pause = kLookInterval;
     try {
       pause = run_round(stop);
       failures = 0;
@@ -57,8 +61,9 @@ void Comparer::run(const std::stop_token& stop) {
                               std::string("the primary cannot compare its data: ") + error.what());
       }
       if (is_unknown) pause = kUnknownTypePause;
+      hurry_from = std::chrono::steady_clock::now() + kRetryInterval;
     }
-    pause += context_.pause_min;
+    due_from = std::chrono::steady_clock::now() + pause + context_.pause_min;
   }
 }
 

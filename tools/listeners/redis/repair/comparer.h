@@ -1,5 +1,6 @@
 // The primary's side of the comparisons (log/comparison.h). A thread forks Redis, and appends the
-// digest of its RDB. A round comes only after a write, or if a follower asks.
+// digest of its RDB. A round comes only after a write, or if a follower asks. It comes at once
+// for a rebuilt follower, which is not ready before.
 #pragma once
 
 #include <chrono>

@@ -38,8 +38,26 @@ void Findings::reset() {
 
 void Findings::digest(std::uint64_t round, Dump dump) {
   change([round](Roster& roster) { roster.on_fork(round); });
+  start_digester(std::move(dump), [round](Roster& roster, auto digest, bool may_pass) {
+    // The roster would ask for another round, which would meet the same key.
+    if (may_pass) roster.on_own_digest(round, digest);
+  });
+}
+
+void Findings::check(const Replay::Round& round, Dump dump) {
+  change([&](Roster& roster) { roster.on_check(round); });
+  start_digester(std::move(dump), [number = round.number](Roster& roster, auto digest, bool) {
+    roster.on_checked(number, digest);
+  });
+}
+
+void Findings::finish() {
+  if (digester_.joinable()) digester_.join();
+}
+
+void Findings::start_digester(Dump dump, Verdict verdict) {
   is_digesting_ = true;
-  digester_ = std::jthread([this, round, begun = std::move(dump)]() mutable {
+  digester_ = std::jthread([this, tell = std::move(verdict), begun = std::move(dump)]() mutable {
     ::pthread_setname_np(::pthread_self(), "redis-digest");
     std::optional<std::uint64_t> value;
     bool is_unknown = false;
@@ -57,8 +75,7 @@ void Findings::digest(std::uint64_t round, Dump dump) {
                       std::string("this node cannot compare its data: ") + error.what());
       }
     }
-    // The roster would ask for another round, which would meet the same key.
-    if (!is_unknown) change([&](Roster& roster) { roster.on_own_digest(round, value); });
+    change([&](Roster& roster) { tell(roster, value, !is_unknown); });
     is_digesting_ = false;
   });
 }

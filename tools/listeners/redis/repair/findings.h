@@ -6,6 +6,7 @@
 #include <cstdint>
 #include <functional>
 #include <mutex>
+#include <optional>
 #include <thread>
 
 #include "tools/listeners/redis/child/redis_process.h"
@@ -30,9 +31,18 @@ class Findings {
   [[nodiscard]] bool is_digesting() const { return is_digesting_; }
   /// Precondition: !is_digesting().
   void digest(std::uint64_t round, Dump dump);
+  /// The same during a replay.
+  void check(const Replay::Round& round, Dump dump);
+  /// Waits until is_digesting() is false.
+  void finish();
   void reset();
 
  private:
+  /// It gets no digest after a failure. `may_pass` is false if another round would fail too.
+  using Verdict = std::function<void(Roster&, std::optional<std::uint64_t> digest, bool may_pass)>;
+
+  void start_digester(Dump dump, Verdict verdict);
+
   const NodeId own_;
   Alarms& alarms_;
   const std::function<void()> on_change_;

@@ -63,6 +63,8 @@ bool Repair::has_read_log(AnyReplica& replica) const {
 Repair::Start Repair::begin() {
   start_ = std::exchange(next_, {});
   is_sound_ = is_replaced_ = has_reported_skipped_ = false;
+  awaits_comparison_ = false;
+  asked_in_era_ = {};
   skipped_ = 0;
   differs_since_.reset();
   sent_.reset();
@@ -71,7 +73,7 @@ Repair::Start Repair::begin() {
 
 std::string Repair::follow(AnyReplica& replica, const Machine& machine,
                            const ReplicaStatus& status) {
-  is_sound_ = false;
+  is_sound_ = awaits_comparison_ = false;
   // A snapshot that was fetched lets the log be trimmed too.
   if (status.snapshot_index > newest_snapshot_) {
     newest_snapshot_ = status.snapshot_index;
@@ -100,22 +102,40 @@ std::string Repair::follow(AnyReplica& replica, const Machine& machine,
                           "takes a new snapshot from the primary");
     return plan_replacement(replica, machine, NoteKind::kDiffers) ? "the data differs" : "";
   }
-  if (!has_caught_up) return {};
+  if (!has_caught_up || roster.is_checking()) return {};
   is_sound_ = true;
   useless_replacements_ = 0;
   if (start_.from != kNoNode && !std::exchange(is_replaced_, true)) ++context_.alarms.repairs;
   context_.alarms.clear(Alarm::kDiffers);
   context_.alarms.clear(Alarm::kCannotApply);
   // An entry would end an import, and a leader's takeover says the same.
-  if (machine.offset() > 0 && status.leader != context_.own && roster.must_report(NoteKind::kSound))
-    send(replica, {.kind = NoteKind::kSound});
+  if (machine.offset() == 0 || status.leader == context_.own) return {};
+  awaits_comparison_ = expects_round(roster, status);
+  if (roster.must_report(NoteKind::kSound) || (awaits_comparison_ && !roster.has_hurried()))
+    send(replica, {.kind = NoteKind::kSound, .value = awaits_comparison_});
   return {};
+}
+
+bool Repair::expects_round(const Roster& roster, const ReplicaStatus& status) {
+  // A primary of version 0.4.0 gives no answer, and makes no round unless a follower is ready.
+  constexpr std::chrono::seconds kAnswerPatience(5);
+  if (!context_.compares || roster.is_compared() || !roster.has_other_primary()) return false;
+  if (status.is_full || context_.alarms.has(Alarm::kNotCompared)) return false;
+  if (std::exchange(asked_in_era_, roster.era()) != roster.era())
+    answer_until_ = time_now() + kAnswerPatience;
+  return roster.gets_round().value_or(time_now() < answer_until_);
+}
+
+bool Repair::is_candidate(const Machine& machine) const {
+  return is_sound_ && !(awaits_comparison_ && machine.roster().source(look().nodes()) != kNoNode);
 }
 
 bool Repair::may_take_over(const Machine& machine) const {
   if (start_.skips_errors && !has_reported_skipped_) return false;
   const bool is_overdue = differs_since_ && time_now() - *differs_since_ > context_.patience;
-  return machine.roster().may_take_over(look().nodes(), is_overdue);
+  const Roster roster = machine.roster();
+  if (roster.differs() && !differs_since_) return false;  // follow() has not seen it yet
+  return roster.may_take_over(look().nodes(), is_overdue);
 }
 
 bool Repair::plan_replacement(AnyReplica& replica, const Machine& machine, NoteKind why) {
@@ -200,12 +220,9 @@ void Repair::on_promotion(AnyReplica& replica, const Machine& machine) {
   // would for version 0.3.0, which can get them from a backup.
   const bool is_imported = machine.roster().has_met_hold() && machine.offset() > 0;
   if (start_.skips_errors || differs_since_ || is_imported) (void)replica.snapshot();
-  if (differs_since_) {
-    context_.on_notice({Notice::Level::kError, "redis_data_changed",
-                        "this node's data differs from that of the last primary, but no better "
-                        "node is left. Clients get this data from now on"});
-  }
+  if (differs_since_) context_.alarms.note_changed_data();
   is_sound_ = true;
+  awaits_comparison_ = false;
   context_.alarms.clear(Alarm::kDiffers);
   context_.alarms.clear(Alarm::kCannotApply);
 }
@@ -224,6 +241,8 @@ const std::vector<NodeId>& Repair::voters(const Sight& sight) {
 void Repair::lead(AnyReplica& replica, const Machine& machine) {
   const Roster roster = machine.roster();
   if (roster.owes_answer()) send(replica, {.kind = NoteKind::kRecovered, .value = skipped_});
+  const bool compares = context_.compares && !context_.alarms.has(Alarm::kNotCompared);
+  if (roster.must_answer(compares)) send(replica, {.kind = NoteKind::kAnswer, .value = compares});
   Roster::Majority majority;
   if (roster.has_bad_report()) {
     const Sight sight = look();
@@ -248,7 +267,7 @@ void Repair::lead(AnyReplica& replica, const Machine& machine) {
 }
 
 void Repair::on_end() {
-  is_sound_ = false;
+  is_sound_ = awaits_comparison_ = false;
   *holds_ = false;
   context_.alarms.clear(Alarm::kHoldsReplies);
   context_.alarms.clear(Alarm::kAwaitsMajority);

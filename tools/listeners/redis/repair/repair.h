@@ -31,6 +31,7 @@ class Repair {
     std::chrono::milliseconds patience;  // for a better node, if one runs
     std::function<void(const Notice&)> on_notice;
     std::function<bool()> pause;  // for a moment; returns false if the node stops
+    bool compares = true;         // false: comparisons are turned off
   };
 
   /// How a Machine starts.
@@ -49,8 +50,10 @@ class Repair {
   /// it.
   [[nodiscard]] std::string follow(AnyReplica& replica, const Machine& machine,
                                    const ReplicaStatus& status);
-  /// True if the machine has applied the log, and is not known to differ.
-  [[nodiscard]] bool is_sound() const { return is_sound_; }
+  /// True if the machine has applied the log, but the primary has yet to compare it.
+  [[nodiscard]] bool awaits_comparison() const { return awaits_comparison_; }
+  /// True if the machine should claim the group. Without a primary, no comparison would come.
+  [[nodiscard]] bool is_candidate(const Machine& machine) const;
   [[nodiscard]] bool may_take_over(const Machine& machine) const;
 
   void on_promotion(AnyReplica& replica, const Machine& machine);
@@ -79,6 +82,7 @@ class Repair {
   /// Does not wait, and does nothing while the last such note is on its way.
   void send(AnyReplica& replica, Note note);
   [[nodiscard]] bool has_read_log(AnyReplica& replica) const;
+  [[nodiscard]] bool expects_round(const Roster& roster, const ReplicaStatus& status);
   /// Not empty: the reason why a machine that has skipped writes must not serve.
   [[nodiscard]] std::string review_skipped(AnyReplica& replica, const Machine& machine);
   [[nodiscard]] bool report_skipped(AnyReplica& replica, const Machine& machine);
@@ -98,6 +102,9 @@ class Repair {
   // Of the current machine.
   Start start_;
   bool is_sound_ = false, is_replaced_ = false, has_reported_skipped_ = false;
+  bool awaits_comparison_ = false;
+  Index asked_in_era_{};
+  Time answer_until_;
   std::uint64_t skipped_ = 0;
   std::optional<Time> differs_since_;
   std::optional<Future<Result<Reply>>> sent_;
