@@ -54,11 +54,11 @@ class ReplayTest(ReplayCase):
             follower.kill()
             follower.start()
             wait_until(lambda: "not yet compared" in self.health_says(), "health names the node", 60, 0.1)
-            wait_until(lambda: ask_own(primary, "INFO", "persistence").count("rdb_bgsave_in_progress:1"), "the primary has forked")
+            wait_until(lambda: "rdb_bgsave_in_progress:1" in str(ask_own(primary, "INFO", "persistence")), "the primary has forked")
             self.tool("leader", "transfer", "--group", GROUP, "--to", follower.id, "--cluster-id", self.redis.name, check=1)
             self.assertEqual((self.primary(), self.metric(follower, "up")), (primary, 0))
         self.wait_until_healthy()
-        self.wait_for_metric("comparisons_total", 1, follower)
+        wait_until(lambda: self.metric(follower, "comparisons_total"), "the comparison is counted")
         self.transfer(follower)
 
     def test_a_rolling_restart_keeps_data_that_no_replay_gives(self):
