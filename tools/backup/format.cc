@@ -24,6 +24,8 @@ constexpr std::uint32_t kFormatWithMissed = 2;
 constexpr std::uint32_t kFormatWithPackedOrExpired = 3;
 /// Version 0.3.0 would lose the count of a counted log at an expiry, or at a restore.
 constexpr std::uint32_t kFormatWithCounts = 4;
+/// Version 0.4.0 would restore etcd's store into a directory that its nodes open, and misread.
+constexpr std::uint32_t kFormatWithEtcdRevisions = 5;
 
 struct RecordHeader {
   std::uint32_t magic;
@@ -187,6 +189,8 @@ std::string encode_manifest(const Manifest& manifest) {
   }
   if (manifest.has_upgraded_etcd) json["upgraded_etcd"] = true;
   if (manifest.has_counts || manifest.has_upgraded_etcd) json["format"] = kFormatWithCounts;
+  if (manifest.has_etcd_revisions) json["etcd_revisions"] = true;
+  if (manifest.has_etcd_revisions) json["format"] = kFormatWithEtcdRevisions;
   for (const auto& [group, log] : manifest.logs) {
     json["logs"].push_back({{"group", group.value()},
                             {"first", log.first.value()},
@@ -206,9 +210,10 @@ Result<Manifest> decode_manifest(std::string_view text) try {
   if (text.substr(line.size()) != checksum_line(line)) return fail(Errc::kBadChecksum);
   const Json json = Json::parse(line);
   const std::uint64_t format = whole(json.at("format"));
-  if (format < kFormat || format > kFormatWithCounts) return fail(Errc::kBadVersion);
+  if (format < kFormat || format > kFormatWithEtcdRevisions) return fail(Errc::kBadVersion);
   Manifest manifest;
-  manifest.has_counts = format == kFormatWithCounts;
+  manifest.has_counts = format >= kFormatWithCounts;
+  manifest.has_etcd_revisions = json.value("etcd_revisions", false);
   manifest.has_upgraded_etcd = json.value("upgraded_etcd", false);
   manifest.has_packed = json.value("packed", false);
   if (format == kFormatWithMissed || json.contains("missed")) {

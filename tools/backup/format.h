@@ -103,6 +103,8 @@ struct Manifest {
   /// It has etcd's store from after `sluice upgrade`, of which 0.3.0 would drop commands.
   bool has_upgraded_etcd = false;
   bool has_counts = false;  // a log is counted: an older program would lose its count
+  /// It has etcd's store with the feature `etcd_revisions`, whose commands 0.4.0 would misread.
+  bool has_etcd_revisions = false;
 };
 
 /// Returns the bytes of the first `count` parts.

@@ -46,6 +46,7 @@ void require_features(io::Io& io, const std::string& data_dir,
       (users && access::needs_named_rights(*users) ? kNamedRights : 0) |
       (users && access::needs_key_rights(*users) ? kKeyRights : 0) |
       (manifest.has_upgraded_etcd ? kKeyRights : 0) |
+      (manifest.has_etcd_revisions ? kEtcdRevisions : 0) |
       (plan.offsets_group != GroupId(0) ? kDefaultOffsets : 0);
   Bytes block(storage::kIdentityBytes);
   storage::encode_node_record({.identity = identity, .counter = 1, .features = {used, used}},

@@ -164,6 +164,8 @@ void Taker::take_groups(std::uint64_t cut_ns) {
     const Index own = known == manifest_.logs.end() ? Index{} : known->second.end.prev_index;
     indexes_wanted_ += std::max(end.commit_index, own) - own;
     manifest_.has_upgraded_etcd |= is_of_etcd(end);
+    manifest_.has_etcd_revisions |=
+        is_of_etcd(end) && has_all(survey_.node.active_features, kEtcdRevisions);
   }
   std::set<GroupId> gone;
   for (const auto& [group, end] : ends) {
