@@ -76,7 +76,8 @@ class ListenerConnection {
   ///
   /// Thread    `done` runs once, on a thread of the host or inside this call. It must be short.
   ///           It does not run if the host is destroyed first.
-  /// Lifetime  `user` and `password` are copied. The connection may be destroyed meanwhile.
+  /// Lifetime  `user` and `password` are copied. The connection may be destroyed meanwhile. A
+  ///           password that still waits is then not verified, and `done` gets kOverloaded.
   virtual void check_password(std::string_view user, std::string_view password,
                               std::function<void(const Verdict&)> done) = 0;
   [[nodiscard]] virtual bool has_logged_in() const = 0;
@@ -150,6 +151,13 @@ class ListenerConnection {
     std::unique_ptr<ListenerConnection> access{};
   };
   [[nodiscard]] virtual TokenLogin accept_token(std::string_view /*token*/) { return {}; }
+  /// As issue_token(), but the password is not verified once `request` has expired: `done` then
+  /// gets kOverloaded. Prefer it, because clients that give up and try again can delay all logins.
+  virtual void issue_token_while(const std::weak_ptr<const void>& /*request*/,
+                                 std::string_view user, std::string_view password,
+                                 const std::function<void(const Verdict&)>& done) {
+    issue_token(user, password, done);
+  }
 };
 
 }  // namespace sluice

@@ -158,14 +158,17 @@ void NodeConnection::check_password(std::string_view user, std::string_view pass
   login_ = Login::kOver;
   if (verdict.code != Errc::kOk) return done(refuse_login(user, std::move(verdict)));
   password_ = std::make_shared<PasswordCheck>(std::string(user), policy);
-  verify(user, password, policy, [check = password_, done](const Verdict& outcome) {
-    check->is_right = outcome.code == Errc::kOk;
-    done(check->is_right ? Verdict{} : outcome);
-  });
+  const auto answer = [weak_check = std::weak_ptr(password_), done](const Verdict& outcome) {
+    const bool is_right = outcome.code == Errc::kOk;
+    if (const auto check = weak_check.lock()) check->is_right = is_right;
+    done(is_right ? Verdict{} : outcome);
+  };
+  verify(user, password, policy, password_, answer);
 }
 
 void NodeConnection::verify(std::string_view user, std::string_view password,
                             std::shared_ptr<const access::Policy> policy,
+                            std::weak_ptr<const void> request,
                             const std::function<void(const Verdict&)>& done) {
   constexpr std::size_t kPasswordBytesMax = 64u << 10;
   if (!is_plain_name(user) || password.size() > kPasswordBytesMax) {
@@ -178,18 +181,26 @@ void NodeConnection::verify(std::string_view user, std::string_view password,
     access::Guest(*node->audit(), address).note_login(Errc::kForbidden, name, kWrongPassword);
     done({Errc::kForbidden, kWrongPassword});
   };
+  auto on_dropped = [done] { done({Errc::kOverloaded, "the client has given up its login"}); };
   if (!host_.passwords().check({std::string(guest_->host()), std::string(user),
-                                std::string(password), std::move(policy), on_checked})) {
+                                std::string(password), std::move(policy), std::move(request),
+                                on_checked, on_dropped})) {
     done({Errc::kOverloaded, "too many passwords wait to be verified: try again"});
   }
 }
 
 void NodeConnection::issue_token(std::string_view user, std::string_view password,
                                  const std::function<void(const Verdict&)>& done) {
+  issue_token_while(host_.access(), user, password, done);  // That lives as long as the checker.
+}
+
+void NodeConnection::issue_token_while(const std::weak_ptr<const void>& request,
+                                       std::string_view user, std::string_view password,
+                                       const std::function<void(const Verdict&)>& done) {
   auto policy = node_.policy();
   if (!policy->is_sure) return done({Errc::kOverloaded, kWaitsForUsers});
   if (!guest_) return done({Errc::kForbidden, kWrongPassword});
-  verify(user, password, std::move(policy), done);
+  verify(user, password, std::move(policy), request, done);
 }
 
 NodeConnection::TokenLogin NodeConnection::accept_token(std::string_view token) {

@@ -51,6 +51,9 @@ class NodeConnection final : public ListenerConnection, private TlsSocket {
   void issue_token(std::string_view user, std::string_view password,
                    const std::function<void(const Verdict&)>& done) override;
   TokenLogin accept_token(std::string_view token) override;
+  void issue_token_while(const std::weak_ptr<const void>& request, std::string_view user,
+                         std::string_view password,
+                         const std::function<void(const Verdict&)>& done) override;
 
  private:
   /// A password on its way through the PasswordChecker.
@@ -77,7 +80,7 @@ class NodeConnection final : public ListenerConnection, private TlsSocket {
   [[nodiscard]] Verdict refuse_scram(const access::State& users) const;
   /// With kOk, the text for `done` is a token.
   void verify(std::string_view user, std::string_view password,
-              std::shared_ptr<const access::Policy> policy,
+              std::shared_ptr<const access::Policy> policy, std::weak_ptr<const void> request,
               const std::function<void(const Verdict&)>& done);
   [[nodiscard]] Verdict take_proof();
   [[nodiscard]] Verdict follow(const access::Policy& policy);
@@ -93,9 +96,9 @@ class NodeConnection final : public ListenerConnection, private TlsSocket {
 
   Login login_ = Login::kNone;
   bool by_scram_ = false;
-  std::shared_ptr<PasswordCheck> password_;
-  std::string vouched_;  // the user of a foreign certificate, or of `token_`
-  std::string token_;    // not empty: accept_token() has made this connection
+  std::shared_ptr<PasswordCheck> password_;  // the only owner: the check ends with the connection
+  std::string vouched_;                      // the user of a foreign certificate, or of `token_`
+  std::string token_;                        // not empty: accept_token() has made this connection
   bool token_has_tls_ = false;
 
   std::optional<std::uint64_t> generation_;  // of the policy at the last admit()

@@ -1,6 +1,7 @@
 """Authenticate, and tokens."""
 
 import http.client
+import socket
 import ssl
 import time
 from contextlib import closing
@@ -147,6 +148,56 @@ class PasswordsTest(PasswordsCase):
         self.assertEqual(self.http_status("/version"), 403)
         self.assertEqual([self.http_status("/metrics", tls_dir, Authorization="Bearer of.prometheus")
                           for tls_dir in (None, self.operator)], [403, 200])
+
+
+class AbandonedLoginsTest(PasswordsCase):
+    def setUp(self):
+        super().setUp()
+        self.secure_etcd(allow_discovery_without_login=None)
+        self.add()
+
+    def begin_logins(self, count, name="a.nna"):
+        """They share one connection. The node has them on return."""
+        client = self.stranger()
+        stub, request = client.stub("Authenticate")
+        client.MemberList()
+        logins = [stub.future(request(name=name, password="pw"), timeout=seconds(120)) for _ in range(count)]
+        client.MemberList()
+        return logins
+
+    def verified_count(self, ahead):
+        """Returns the number of verified logins of the unknown user `gone`, once the queue is empty."""
+        for login in ahead:
+            login.result()
+        self.assert_fails(*FAILED, self.stranger().Authenticate, name="last", password="pw", timeout_s=120)
+        self.wait_for_audit(event="login", user="last")
+        return len(self.audit(event="login", user="gone"))
+
+    def test_a_cancelled_call_is_not_verified(self):
+        ahead = self.begin_logins(30) + self.begin_logins(30)
+        for login in self.begin_logins(30, "gone"):
+            login.cancel()
+        self.assertLess(self.verified_count(ahead), 15)
+
+    def test_the_request_of_a_closed_connection_is_not_verified(self):
+        context = ssl.create_default_context(cafile=self.tls / "public/ca.crt")
+        connections = [self.enterContext(closing(http.client.HTTPSConnection(self.nodes[1].endpoint, context=context, timeout=seconds(30))))
+                       for _ in range(20)]
+        for connection in connections:
+            connection.connect()
+        ahead = self.begin_logins(30)
+        for connection in connections:
+            connection.request("POST", "/v3/auth/authenticate", '{"name":"gone","password":"pw"}')
+            connection.sock.shutdown(socket.SHUT_WR)
+        self.assertLess(self.verified_count(ahead), 10)
+
+    def test_the_newest_login_gets_a_turn_while_clients_give_up(self):
+        """The oldest one that is left would be the next to give up."""
+        ahead = [login for _ in range(8) for login in self.begin_logins(30)]
+        [newest] = self.begin_logins(1)
+        ahead.pop().cancel()
+        newest.result()
+        self.assertGreater(sum(not login.done() for login in ahead), 10)
 
 
 class PasswordsLongTest(PasswordsCase):

@@ -4,6 +4,7 @@ import base64
 import json
 import os
 import re
+import socket
 import ssl
 import subprocess
 import time
@@ -138,6 +139,23 @@ class AccessTest(AccessCase):
             stranger.kill()
             output, _ = stranger.communicate()
         self.assertEqual(output, b"")
+
+    def test_the_password_of_a_client_that_has_gone_is_not_verified(self):
+        self.secure_node()
+        clients = []
+        for _ in range(50):
+            clients.append(self.raw())
+            clients[-1].ask(SaslHandShakeRequest[1]("PLAIN"))
+        ahead, gone = clients[:30], clients[30:]
+        for client in ahead:
+            client.send(SaslAuthenticateRequest[0](f"\0anna\0{PASSWORD}".encode()))
+        for client in gone:
+            client.send(SaslAuthenticateRequest[0](b"\0gone\0pw"))
+            client.socket.shutdown(socket.SHUT_WR)
+        self.assertEqual({client.receive().error_code for client in ahead}, {0})
+        self.assertEqual(self.plain_login(self.raw(), "\0last\0pw").error_code, LOGIN_FAILED)
+        self.wait_for_audit(event="login", user="last")
+        self.assertLess(len(self.audit(event="login", user="gone")), 10)
 
     def test_sha_512_takes_no_wrong_proof_and_tells_no_names(self):
         self.secure_node()

@@ -49,6 +49,11 @@ const std::shared_ptr<const Caller>& Call::caller() const {
 
 Peer& Call::peer() const { return session_->peer(); }
 
+std::weak_ptr<const void> Call::while_open() {
+  if (is_open() && !open_) open_ = std::make_shared<bool>();
+  return open_;
+}
+
 void Call::send(std::string_view head, std::string_view rest) {
   if (!is_open()) return;
   if (sent_bytes_ > unsent_bytes()) output_.erase(0, std::exchange(sent_bytes_, 0));
@@ -83,6 +88,7 @@ void Call::end_message(std::size_t offset) {
 void Call::finish(Code code, std::string_view text) {
   if (!is_open()) return;
   finished_ = true;
+  open_ = nullptr;
   code_ = code;
   if (unsent_bytes() == 0) progress_ns_ = session_->peer().now_ns();
   end_counting(code, progress_ns_);
@@ -98,6 +104,7 @@ void Call::finish(Code code, std::string_view text) {
 void Call::answer_http(std::uint16_t status, std::string_view body, const char* type) {
   if (!is_open()) return;
   finished_ = true;
+  open_ = nullptr;
   http_status_ = status;
   content_type_ = type;
   output_ = body;
@@ -147,6 +154,7 @@ bool Call::is_stalled(std::uint64_t now_ns) const {
 void Call::detach() {
   if (traffic_ != nullptr) end_counting(Code::kCancelled, session_->peer().now_ns());
   session_ = nullptr;
+  open_ = nullptr;
   login = nullptr;
   if (json_) json_->drop_piece();
   std::string().swap(input_);

@@ -89,6 +89,8 @@ class Call {
   void answer_http(std::uint16_t status, std::string_view body,
                    const char* type = "application/json");
   [[nodiscard]] std::string_view content_type() const { return content_type_; }
+  /// Returns a pointer that expires when the call is no longer open. Any thread may test it.
+  [[nodiscard]] std::weak_ptr<const void> while_open();
   /// Counts this call in Service::traffic, until it ends. Precondition: it is open.
   void begin_counting();
   /// Counts a copy of the request that the service keeps, until it answers.
@@ -135,8 +137,9 @@ class Call {
   bool has_message_ = false, has_headers_ = false, is_deferred_ = false, finished_ = false;
   std::uint32_t unread_count_ = 0;  // of messages since the output was last empty
 
-  std::unique_ptr<JsonCall> json_;  // nullptr: it is no call of the gateway
-  std::string input_;               // the beginning of a message
+  std::unique_ptr<JsonCall> json_;    // nullptr: it is no call of the gateway
+  std::shared_ptr<const void> open_;  // for while_open()
+  std::string input_;                 // the beginning of a message
   std::string output_;
   std::size_t sent_bytes_ = 0;
   std::size_t held_bytes_ = 0, counted_input_bytes_ = 0, counted_output_bytes_ = 0;

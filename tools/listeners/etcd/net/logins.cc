@@ -125,10 +125,10 @@ void Logins::authenticate(const CallPtr& call, std::string_view user, std::strin
     if (verdict.code == Errc::kOverloaded) return asker->finish(Code::kUnavailable, verdict.text);
     asker->finish(Code::kInvalidArgument, kLoginFailed);
   };
-  access_.issue_token(user, password,
-                      [answer, mailbox = listener_.mailbox()](const Verdict& verdict) {
-                        mailbox->post([answer, verdict] { answer(verdict); });
-                      });
+  access_.issue_token_while(call->while_open(), user, password,
+                            [answer, mailbox = listener_.mailbox()](const Verdict& verdict) {
+                              mailbox->post([answer, verdict] { answer(verdict); });
+                            });
 }
 
 Peer::Refusal Logins::take_token(Call& call, bool may_be_old) {
