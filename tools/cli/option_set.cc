@@ -25,6 +25,7 @@ struct OptionSet::Item {
   bool raised = false;           // a flag that was given
   bool is_flag = false;
   bool is_list = false;
+  bool has_pairs = false;
   bool is_positional = false;
   bool may_be_empty = false;
   bool required = false;
@@ -58,6 +59,27 @@ std::vector<std::string> split_list(const std::string& text) {
   return values;
 }
 
+/// As split_list(), but a space separates only after the '=' of a pair.
+std::vector<std::string> split_pairs(const std::string& text) {
+  const auto separates = [](char c) {
+    return c == ',' || std::isspace(static_cast<unsigned char>(c)) != 0;
+  };
+  std::vector<std::string> pairs;
+  std::string pair;
+  for (std::size_t at = 0; at < text.size(); ++at) {
+    const char c = text[at];
+    if (c == '\\' && at + 1 < text.size() && separates(text[at + 1])) {
+      pair += text[++at];
+    } else if (!separates(c) || (c != ',' && !pair.empty() && !pair.contains('='))) {
+      pair += c;
+    } else if (!pair.empty()) {
+      pairs.push_back(std::exchange(pair, {}));
+    }
+  }
+  if (!pair.empty()) pairs.push_back(pair);
+  return pairs;
+}
+
 std::string place_of(const ConfigValue& value, const std::string& path) {
   return fmt::format("{} line {}: {}", path, value.line, value.key);
 }
@@ -72,7 +94,7 @@ void OptionSet::Item::take(const std::string& text, const std::string& where) {
         fmt::format("{}: the value is empty: give one, or leave the option out", where));
   try {
     if (!is_list) set(text);
-    if (is_list) std::ranges::for_each(split_list(text), set);
+    if (is_list) std::ranges::for_each(has_pairs ? split_pairs(text) : split_list(text), set);
   } catch (const UsageError& error) {
     throw UsageError(fmt::format("{}: {}", where, error.what()));
   }
@@ -116,6 +138,12 @@ void OptionSet::list(std::string name, std::vector<std::string>& values, std::st
                    [&values](const std::string& given) { values.push_back(given); });
   item.is_list = true;
   item.option->take_all();
+}
+
+void OptionSet::pairs(std::string name, std::vector<std::string>& values, std::string placeholder,
+                      std::string help) {
+  list(std::move(name), values, std::move(placeholder), std::move(help));
+  items_.back()->has_pairs = true;
 }
 
 void OptionSet::choice(std::string name, std::string& value, std::vector<std::string> choices,

@@ -52,6 +52,9 @@ class OptionSet {
   /// Given several times, or once with commas or spaces between the values.
   void list(std::string name, std::vector<std::string>& values, std::string placeholder,
             std::string help);
+  /// A list of NAME=VALUE. A name may have spaces. A backslash keeps a comma or a space after it.
+  void pairs(std::string name, std::vector<std::string>& values, std::string placeholder,
+             std::string help);
   void choice(std::string name, std::string& value, std::vector<std::string> choices,
               std::string help);
   void flag(std::string name, bool& value, std::string help);

@@ -103,6 +103,14 @@ TEST_F(OptionSetTest, CommandLineFillsEveryKind) {
   EXPECT_TRUE(line_.options.given("groups"));
 }
 
+TEST_F(OptionSetTest, TheNameOfAPairKeepsItsSpaces) {
+  std::vector<std::string> pairs;
+  line_.options.pairs("map", pairs, "NAME=USER", "users");
+  line_.parse({"--map", " a=1 b=2, c  d=3,=4 ", "--map", R"(e\, f=5,O=g\ h=6,i\j=7,k,l=8)"});
+  EXPECT_EQ(pairs, (std::vector<std::string>{"a=1", "b=2", "c  d=3", "=4", "e, f=5", "O=g h=6",
+                                             R"(i\j=7)", "k", "l=8"}));
+}
+
 TEST_F(OptionSetTest, FileFillsEveryKindWithEitherSpelling) {
   line_.parse({"--config", write_file("data_dir = \"/f\"\n"
                                       "groups = 9\n"
