@@ -61,7 +61,7 @@ class CertificatesTest(AccessCase):
         wait_until(lambda: any("certificate is refused" in line.get("detail", "") for line in self.audit()), "the own port says why")
 
         self.pki.redate(self.pki.issue("expired", SUBJECT), datetime.date(2021, 1, 1))
-        for name in None, "expired", self.pki.issue("server", SUBJECT, "serverAuth"), self.pki.issue("two", SUBJECT + "/CN=other"):
+        for name in None, "expired", self.pki.issue("server", SUBJECT, "serverAuth"):
             self.assertFalse(self.enters(name), name)
         self.assertFalse(self.enters(APISERVER, Pki(f"{self.directory}/other").by_openssl()))
 
@@ -70,6 +70,49 @@ class CertificatesTest(AccessCase):
         shared.Range(key=b"k", metadata=[("token", shared.Authenticate(name="apiserver", password="pw").token)])
         self.admin("user", "remove", "apiserver")
         self.assert_fails(Code.UNAUTHENTICATED, "no user apiserver", client.Range, key=b"k")
+
+    def holders(self):
+        """The certificates that etcd takes, and no `--client-cert-user` of setUp() names."""
+        subjects = {"nameless": "/O=databases", "spaced": "/CN=etcd client", "two": SUBJECT + "/CN=other",
+                    "two-reversed": "/CN=other" + SUBJECT, "plain": "/CN=anna"}
+        return [self.pki.issue(name, subject) for name, subject in subjects.items()]
+
+    def test_an_unmapped_certificate_lets_its_client_log_in_and_grants_nothing(self):
+        self.give_certificate(self.node)
+        self.start()
+        self.admin("user", "add", "apiserver", "--rights", "read", "--on", GROUP)
+        self.admin("user", "add", "anna", "--rights", "read", "--on", GROUP, "--new-password-file", self.password_file("pw"))
+        holders = self.holders()
+        for mode in "secure", "both":  # In the second one, `anonymous` may read.
+            self.admin("access", mode)
+            if mode == "both":
+                self.admin("user", "grant", "anonymous", "--rights", "read", "--on", GROUP)
+                self.connect(**self.pki.login(HEALTHCHECK)).Range(key=b"k")
+            for name in holders:
+                client, has_name = self.connect(**self.pki.login(name)), name in ("spaced", "plain")
+                refusal = (Code.UNAUTHENTICATED, "no user for the common name") if has_name else (Code.INVALID_ARGUMENT, NO_USER)
+                self.assert_fails(*refusal, client.Range, key=b"k")
+                self.assert_fails(Code.INVALID_ARGUMENT, "authentication failed", client.Authenticate, name="anna", password="wrong")
+                token = [("token", client.Authenticate(name="anna", password="pw").token)]
+                client.Range(key=b"k", metadata=token)
+                self.assert_fails(Code.PERMISSION_DENIED, DENIED, client.Put, key=b"k", metadata=token)
+                self.assert_fails(*refusal, client.Range, key=b"k")
+                self.assertEqual(self.enters(name), not has_name, f"{name}: Patroni asks for the version before its login")
+
+    def test_an_open_cluster_takes_only_mapped_certificates(self):
+        holders = self.holders()
+        self.node.options["client-cert-user"] = []
+        self.start()
+        for name in holders:
+            self.assert_fails(Code.UNAUTHENTICATED, "--client-cert-user", self.connect(**self.pki.login(name)).Range, key=b"k")
+            self.assertFalse(self.enters(name), name)
+        self.assertEqual(self.node.stop(), 0)
+
+        self.node.options["client-cert-user"] = r"=anonymous,etcd client=shop Doe\, Jane=jane"
+        self.start()
+        for name in "nameless", "spaced", "two", self.pki.issue("comma", "/CN=Doe, Jane"):
+            self.connect(**self.pki.login(name)).Put(key=b"k")
+        self.assertFalse(self.enters("plain"))
 
     def test_changed_files_count_without_a_restart_and_damaged_ones_do_not(self):
         revoked = self.node.options["client-crl-file"] = self.pki.revoke(self.pki.issue("first", SUBJECT), "DER")
@@ -104,7 +147,7 @@ class CertificatesTest(AccessCase):
     def test_a_wrong_option_stops_the_start(self):
         right = self.node.options
         for name, value, status, text in [
-                ("key-file", [], 2, "together"), ("client-cert-user", [], 2, "only for the names"),
+                ("key-file", [], 2, "together"), ("client-cert-user", "=root", 2, "can only be =anonymous"),
                 ("client-cert-user", "name", 2, "NAME=USER"), ("client-cert-user", "a=b,a=c", 2, "two users"),
                 ("trusted-ca-file", [], 2, "need --trusted-ca-file"), ("listen-client-urls", f"http://{self.node.endpoint}", 2, "https"),
                 ("key-file", self.pki.directory / "etcd/ca.key", 1, "no readable key that fits"),

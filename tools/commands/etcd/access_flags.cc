@@ -1,6 +1,7 @@
 #include "tools/commands/etcd/access_flags.h"
 
 #include "tools/cli/errors.h"
+#include "wire/access.h"
 #include "wire/certificate_name.h"
 
 namespace sluice::tools {
@@ -10,14 +11,16 @@ void AccessFlags::declare(OptionSet& options) {
                "certificate of the https URLs, in place of that in --tls-dir. This file and the "
                "next three are read again when they change");
   options.text("key-file", auth_.files.key, "FILE", "key of --cert-file");
-  options.text("trusted-ca-file", auth_.files.authorities, "FILE",
-               "authorities of etcd's clients. Each client then needs a certificate whose name is "
-               "in --client-cert-user");
+  options.text(
+      "trusted-ca-file", auth_.files.authorities, "FILE",
+      "authorities of etcd's clients. Each client then needs a certificate, and a password "
+      "unless its name is in --client-cert-user");
   options.text("client-crl-file", auth_.files.revocations, "FILE",
                "revoked certificates of these authorities, in PEM or DER");
-  options.list("client-cert-user", users_, "NAME=USER,...",
-               "the user for each common name of such a certificate. With the user anonymous, the "
-               "client logs in with a password");
+  options.pairs(
+      "client-cert-user", users_, "NAME=USER,...",
+      "the user for each common name of such a certificate. The empty name stands for certificates "
+      "without exactly one, and can only have the user anonymous");
   options.number("auth-token-ttl", auth_.token_ttl_s, {1, 31'536'000},
                  "seconds after which an unused token ends");
   options.flag("allow-passwords-without-tls", auth_.takes_passwords_without_tls,
@@ -31,9 +34,13 @@ void AccessFlags::declare(OptionSet& options) {
 void AccessFlags::add_user(const std::string& pair) {
   const std::size_t sign = pair.rfind('=');
   const std::string name = pair.substr(0, sign), user = pair.substr(sign + 1);
-  if (sign == std::string::npos || name.empty() || !is_plain_name(user)) {
+  if (sign == std::string::npos || !is_plain_name(user)) {
     throw UsageError("--client-cert-user: \"" + pair +
                      "\" is not NAME=USER, such as kube-apiserver-etcd-client=apiserver");
+  }
+  if (name.empty() && user != kAnonymous) {
+    throw UsageError("--client-cert-user: \"" + pair +
+                     "\" lacks the common name. Certificates without one can only be =anonymous");
   }
   if (auth_.users.emplace(name, user).first->second != user)
     throw UsageError("--client-cert-user has two users for \"" + name + "\"");
@@ -51,11 +58,6 @@ void AccessFlags::prepare(etcd::server::Options& server) {
       throw UsageError("--client-cert-auth with --cert-file needs --trusted-ca-file");
   } else {
     if (files.chain.empty()) throw UsageError("--trusted-ca-file needs --cert-file and --key-file");
-    if (users_.empty()) {
-      throw UsageError(
-          "--trusted-ca-file counts only for the names in --client-cert-user, such as "
-          "kube-apiserver-etcd-client=apiserver");
-    }
     server.needs_certificate = true;  // as in etcd
   }
   auth_.allows_discovery |= auth_.takes_passwords_without_tls;

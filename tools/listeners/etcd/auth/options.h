@@ -15,7 +15,8 @@ struct CertificateFiles {
 
 struct Options {
   CertificateFiles files{};
-  /// The users for the common names of certificates below `files.authorities`.
+  /// The users for the common names of certificates below `files.authorities`. The empty name
+  /// stands for certificates with none, or with several.
   std::map<std::string, std::string> users{};
   /// A node refuses a token that is so old, and that it has not seen for so long.
   std::uint64_t token_ttl_s = 300;

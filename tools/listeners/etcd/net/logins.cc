@@ -29,6 +29,16 @@ Peer::Refusal token_refusal(const Verdict& verdict = {Errc::kForbidden}) {
   return {Code::kUnauthenticated, std::string(kInvalidToken)};
 }
 
+std::string why_unmapped(std::string_view name) {
+  if (name.empty()) {
+    return "the certificate has no common name, or several: log in with a password, or pass "
+           "--client-cert-user =anonymous";
+  }
+  std::string shown(name.substr(0, 64));
+  std::ranges::replace_if(shown, [](char letter) { return letter < ' ' || letter > '~'; }, '?');
+  return "--client-cert-user has no user for the common name \"" + shown + "\"";
+}
+
 }  // namespace
 
 /// All tokens of a user share one login, because Go's client gets a new one for each stream.
@@ -56,10 +66,11 @@ void Logins::begin(bool has_tls) {
 
   const auto mapped = options.auth.users.find(*name);
   if (mapped == options.auth.users.end()) {
-    std::string shown = name->substr(0, 64);
-    std::ranges::replace_if(shown, [](char letter) { return letter < ' ' || letter > '~'; }, '?');
-    refusal_ = {Code::kUnauthenticated,
-                "--client-cert-user has no user for the common name \"" + shown + "\""};
+    unmapped_ = why_unmapped(*name);
+    if (!cluster_has_users()) refusal_ = {Code::kUnauthenticated, unmapped_};
+    may_log_in_ = true;
+    // etcd's gateway takes only certificates without a name, so these are Patroni's.
+    may_discover_ = name->empty() || options.auth.allows_discovery;
   } else if (mapped->second == kAnonymous) {
     may_log_in_ = may_discover_ = true;
     needs_user_ = false;
@@ -89,10 +100,12 @@ void Logins::limit_stranger() {
 Peer::Refusal Logins::why_refused(const Call& call) {
   if (refusal_.code != Code::kOk) return refusal_;
   if (call.login) return token_refusal(static_cast<ByToken&>(*call.login).access->admit());
-  const Verdict& verdict = access_.admit();
+  const Verdict verdict =
+      unmapped_.empty() ? access_.admit() : Verdict{Errc::kForbidden, unmapped_};
   if (verdict.code == Errc::kOverloaded) return refusal_ = {Code::kUnavailable, verdict.text};
   const bool is_first = turned_away_ns_ == 0;
   if (is_first) turned_away_ns_ = listener_.io().now_ns();
+  if (may_discover_ && is_first && !unmapped_.empty()) call.peer().note(unmapped_);
   if (may_discover_) return {Code::kInvalidArgument, std::string(kUserIsEmpty)};
   if (is_first) {
     call.peer().note(

@@ -1,7 +1,9 @@
 // Who calls on one connection: the user of its certificate, and those of its calls' tokens.
 //
 // A client without a certificate may log in later. So its connection stays open while the cluster
-// refuses `anonymous`, and only its calls are refused.
+// refuses `anonymous`, and only its calls are refused. The same holds for a foreign certificate
+// that is mapped to no user. Its client is not even `anonymous`, who has all rights in an open
+// cluster.
 #pragma once
 
 #include <cstddef>
@@ -38,7 +40,7 @@ class Logins {
   }
   /// After admit(): returns the user of the calls without a token, or nullptr.
   [[nodiscard]] const std::shared_ptr<const Caller>& own_caller() const {
-    if (refusal_.code != Code::kOk) return kNoCaller;
+    if (refusal_.code != Code::kOk || !unmapped_.empty()) return kNoCaller;
     if (may_log_in_) (void)access_.admit();
     return access_.caller();
   }
@@ -77,6 +79,8 @@ class Logins {
   Listener& listener_;
   ListenerConnection& access_;
   Peer::Refusal refusal_;
+  std::string
+      unmapped_;  // why the client's certificate stands for no user; empty: it is mapped, or absent
   bool takes_passwords_ = false, may_log_in_ = false, needs_user_ = false, has_logged_in_ = false;
   bool may_discover_ = false;
   std::uint32_t stranger_check_count_ = 0, password_count_ = 0;
