@@ -27,13 +27,14 @@ def rows_in(client, **fields):
 class EtcdFeaturesTest(FeatureStoreCase):
     KIND, FIRST_PORT, PROGRAMS = "etcd", 22620, ("etcdctl", "sluice-etcd")
     NOT_IN_BACKUP = "revision", "keys at", "compacted at", "events"
+    options, restored_digits = {}, [16]
 
     def setUp(self):
         super().setUp()
         self.TRANSIENT += (Error,)
 
     def options_of(self, number):
-        return {"listen-client-urls": f"https://{self.address(number)}", "snapshot-every": "64KiB"}
+        return {"listen-client-urls": f"https://{self.address(number)}", "snapshot-every": "64KiB", **self.options}
 
     def connect(self, number, is_operator=True):
         return closing(Client(self.address(number), self.tls / "public/ca.crt", self.tls / "user-operator" if is_operator else None))
@@ -76,6 +77,8 @@ class EtcdFeaturesTest(FeatureStoreCase):
         self.patiently(client.revision)
         step = client.Put(key=b"/leased/new", value=b"new", lease=102).header.revision - self.seen["revision"]
         self.assertTrue(step >= RESTORE_GAP if self.is_restored else step == 1, step)
+        if self.is_restored:
+            self.assertIn(len(str(client.revision())), self.restored_digits)
         client.LeaseRevoke(ID=101)
         self.assertEqual([row[0] for row in rows_in(client, **prefix(b"/leased/"))], ["/leased/c", "/leased/later", "/leased/new"])
         puts = [{"request_put": {"key": b"/wide/%d" % number}} for number in range(141)]
@@ -89,4 +92,8 @@ class EtcdFeaturesTest(FeatureStoreCase):
         self.check_without_index()
 
     def test_0_4_0_restored(self):
+        self.check_restored()
+
+    def test_0_4_0_restored_with_short_revisions(self):
+        self.options, self.restored_digits = {"revision-digits": 14}, (13, 14)
         self.check_restored()

@@ -90,10 +90,10 @@ class EtcdCase(ProcessTest):
         self.wait_until_serving(new)
         return new
 
-    def restore(self, backup, name, port=None):
+    def restore(self, backup, name, port=None, **options):
         """Ends the cluster, and restores one of a single node. `port` is for etcd's clients."""
         self.etcd.close()
-        node = self.etcd_cluster(1, start=False, name=name).nodes[1]
+        node = self.etcd_cluster(1, start=False, name=name, **options).nodes[1]
         if port:
             self._set_port(node, port)
             node.options.update(client_options(port))

@@ -1,6 +1,7 @@
 // The rules of the store that the model in store_simulation.cc does not have.
 #include <gtest/gtest.h>
 
+#include <limits>
 #include <set>
 #include <thread>
 
@@ -527,6 +528,86 @@ TEST(EtcdRestore, EachRestoreOfOneBackupPassesTheRevisionsOfTheOneBefore) {
     restore(member.machine, backup);
     EXPECT_EQ(member.machine.availability(), Status::kOk);
   }
+}
+
+/// A node of an upgraded cluster. Its clock shows `time_s` since 1970.
+struct UpgradedNode : Node {
+  UpgradedNode(const std::string& snapshot, std::uint64_t time_s, Machine::Options options = {})
+      : Node(options, "1/" + std::to_string(time_s) + "/restored") {
+    now_ns = time_s * kSecond;
+    if (!snapshot.empty()) restore(machine, snapshot);
+    machine.allow_short_revisions(now_ns);
+    start();
+  }
+  std::string backup() { return snapshot_of(machine); }
+};
+
+constexpr std::uint64_t kYear2027 = 1'798'761'600, kYear2056 = 2'713'910'400;
+
+TEST(EtcdRestore, ABackupFromAfterTheUpgradeGetsShortRevisions) {
+  UpgradedNode first({}, kYear2027 - 60);
+  EXPECT_EQ(first.store().revision(), 1);
+  EXPECT_FALSE(first.machine.take_need_for_snapshot());
+  const std::string backup = snapshot_of(first.machine);
+  EXPECT_EQ(backup[0], 3);
+
+  UpgradedNode second(backup, kYear2027);
+  const Revision revision = second.store().revision();
+  EXPECT_EQ(revision, 6'307'200'000'000);
+  EXPECT_EQ(second.store().view().compact_revision, revision);
+  EXPECT_TRUE(second.machine.take_need_for_snapshot());
+  EXPECT_FALSE(second.machine.take_need_for_snapshot());
+
+  const std::string later = snapshot_of(second.machine);
+  EXPECT_EQ(UpgradedNode(later, kYear2027 + 1).store().revision(), revision + 100'000);
+  EXPECT_EQ(UpgradedNode(backup, kYear2027 + 2).store().revision(), revision + 200'000);
+  EXPECT_LT(UpgradedNode(later, kYear2056).store().revision(), kShortRevisionsEnd);
+  // This clock is behind the store.
+  EXPECT_EQ(UpgradedNode(later, kYear2027 - 1).store().revision(), (kYear2027 - 1) * 1'000'000);
+}
+
+TEST(EtcdRestore, AnOlderBackupKeepsLongRevisionsUnlessTheOperatorChooses) {
+  using enum RevisionDigits;
+  constexpr Revision kLong = kYear2027 * 1'000'000;
+  Node old;
+  old.start();
+  const std::string backup = snapshot_of(old.machine);
+  EXPECT_EQ(backup[0], 1);
+  UpgradedNode restored(backup, kYear2027);
+  EXPECT_EQ(restored.store().revision(), kLong);
+  EXPECT_LT(UpgradedNode(backup, kYear2027, {.revision_digits = k14}).store().revision(),
+            kShortRevisionsEnd);
+
+  const std::string later = snapshot_of(restored.machine);
+  for (const std::uint64_t days : {1u, 2u}) {
+    EXPECT_EQ(UpgradedNode(later, kYear2027 + days * 86'400).store().revision(),
+              kLong + days * 86'400'000'000);
+  }
+  const std::string marked = UpgradedNode({}, kYear2027 - 1).backup();
+  EXPECT_EQ(UpgradedNode(marked, kYear2027, {.revision_digits = k16}).store().revision(), kLong);
+}
+
+TEST(EtcdRestore, AShortRevisionWaitsForItsFeature) {
+  Node node({}, "1/6/second");
+  restore(node.machine, UpgradedNode({}, kYear2027 - 1).backup());
+  node.start();
+  EXPECT_EQ(node.machine.availability(), Status::kStarting);
+  EXPECT_TRUE(node.machine.waits_for_short_revisions());
+  node.machine.allow_short_revisions(kYear2027 * kSecond);
+  node.start();
+  EXPECT_EQ(node.store().revision(), 6'307'200'000'000);
+}
+
+TEST(EtcdRestore, TheRevisionOfACommandNeverLowersOrOverflowsThatOfTheStore) {
+  Node node;
+  node.start();
+  pb::Lead lead;
+  lead.set_log_id("1/6/second");
+  lead.set_revision(std::numeric_limits<Revision>::max());
+  EXPECT_EQ(node.apply(kLead, lead), Status::kMalformed);
+  lead.set_revision(1);
+  EXPECT_EQ(node.apply(kLead, lead), Status::kOk);
+  EXPECT_EQ(node.store().revision(), static_cast<Revision>(node.now_ns / 1000));
 }
 
 // --- imports -------------------------------------------------------------------------------------

@@ -21,6 +21,7 @@ class RecoverTest(EtcdCase):
         client = self.connect(survivor)
         revision = client.revision()
         self.assertGreater(revision, seen + 10**9 - 10)
+        self.assertLess(revision, 10**14, "Lua's clients keep 14 digits")
         self.assertEqual((client.get(b"kept"), client.get(b"lost")), (b"1", None))
         self.assert_fails(Code.OUT_OF_RANGE, "compacted", client.Range, key=b"lost", revision=seen)
 

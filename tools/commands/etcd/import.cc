@@ -11,6 +11,7 @@
 #include "tools/cli/question.h"
 #include "tools/cli/sizes.h"
 #include "tools/client/login.h"
+#include "tools/commands/etcd/digits_flag.h"
 #include "tools/listeners/etcd/import/importer.h"
 
 namespace sluice::tools {
@@ -38,6 +39,7 @@ class EtcdImport : public Command {
                  "a file of 'etcdctl snapshot save' to copy, in place of --from");
     options.flag("skip-hash-check", import_.skips_hash_check,
                  "take that file without its checksum, such as member/snap/db of a stopped etcd");
+    digits_.declare(options, "the import of a file");
     options.text("to", import_.to.url, "URL", "a client URL of a node of 'sluice etcd'");
     options.text("cacert", import_.to.cacert, "FILE", "the authority of its certificate");
     options.text("cert", import_.to.cert, "FILE", "the certificate of a user with the right admin");
@@ -52,6 +54,7 @@ class EtcdImport : public Command {
 
   int run(const OptionSet&) override try {
     (void)std::signal(SIGPIPE, SIG_IGN);
+    import_.revision_digits = digits_.value();
     if (aborts_) {
       decline_unseen_questions();
       etcd::abort_import(import_);
@@ -72,6 +75,8 @@ class EtcdImport : public Command {
   void copy() {
     if (import_.from.url.empty()) throw UsageError("--from is required, or --from-snapshot");
     if (import_.skips_hash_check) throw UsageError("--skip-hash-check needs --from-snapshot");
+    if (import_.revision_digits != etcd::RevisionDigits::kAuto)
+      throw UsageError("--revision-digits needs --from-snapshot: --from keeps the revision");
     if (import_.from.url == import_.to.url) throw UsageError("--from and --to are the same");
     if (import_.from_user.empty() != password_file_.empty())
       throw UsageError("give both --from-user and --from-password-file");
@@ -105,6 +110,13 @@ class EtcdImport : public Command {
                "warning: etcd's users and roles are not copied (the file has {}): add "
                "those that you need with 'sluice user add'\n",
                counted(done.user_count, "user"));
+    if (done.revision >= etcd::kShortRevisionsEnd &&
+        import_.revision_digits == etcd::RevisionDigits::kAuto) {
+      fmt::print(
+          stderr,
+          "warning: the revision has more than 14 digits, so clients in Lua, such as APISIX, "
+          "miss events: see --revision-digits\n");
+    }
     if (done.orphan_count == 0) return;
     fmt::print(stderr,
                "warning: the file lacks the lease of {}, such as {}. Such a key never expires\n",
@@ -117,6 +129,7 @@ class EtcdImport : public Command {
   }
 
   etcd::ImportOptions import_;
+  DigitsFlag digits_;
   std::string password_file_;
   bool aborts_ = false;
 };

@@ -50,12 +50,14 @@ void StoreFlags::declare(OptionSet& options) {
   options.text("auto-compaction-retention", retention_, "AMOUNT",
                "history that the leader keeps when it compacts: hours, a time such as 30m, or "
                "revisions. 0: only clients compact");
+  digits_.declare(options, "a restore or a recovery");
 }
 
 void StoreFlags::prepare(const OptionSet& options, etcd::server::Options& server,
                          Config& config) const {
   server.request_bytes_max = options.given("max-request-bytes") ? limits_.request_bytes : 0;
   server.txn_ops_max = options.given("max-txn-ops") ? limits_.txn_ops : 0;
+  server.revision_digits = digits_.value();
   server.flushes_each_write = config.fsync.kind == FsyncPolicy::Kind::kAlways;
   if (server.memory_bytes / 4 < limits_.request_bytes)
     throw UsageError("--client-memory-bytes must be at least four times --max-request-bytes");

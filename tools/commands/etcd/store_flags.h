@@ -1,10 +1,11 @@
-// etcd's options for the limits of requests and for automatic compaction.
+// etcd's options for the limits of requests and for automatic compaction, and --revision-digits.
 #pragma once
 
 #include <string>
 
 #include "engine/config.h"
 #include "tools/cli/option_set.h"
+#include "tools/commands/etcd/digits_flag.h"
 #include "tools/listeners/etcd/server/options.h"
 #include "tools/listeners/etcd/store/limits.h"
 
@@ -22,6 +23,7 @@ class StoreFlags {
 
   etcd::RequestLimits limits_;
   std::string compaction_mode_ = "periodic", retention_ = "0";
+  DigitsFlag digits_;
 };
 
 }  // namespace sluice::tools

@@ -4,9 +4,10 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include <algorithm>
 #include <cerrno>
 #include <chrono>
+#include <optional>
+#include <string>
 #include <system_error>
 
 #include "tools/listeners/etcd/import/destination.h"
@@ -46,17 +47,24 @@ class MappedFile {
   std::size_t size_ = 0;
 };
 
-/// Clients may have seen later revisions, so it follows the rule of a restore: see Applier::lead().
-Revision raised(Revision revision) {
-  constexpr Revision kGapMin = 1'000'000'000;
-  const auto time = std::chrono::system_clock::now().time_since_epoch();
-  return std::max<Revision>(revision + kGapMin, time / std::chrono::microseconds(1));
+/// Clients may have seen later revisions, so it follows the rule of a restore.
+Revision raised(const EtcdFile& state, RevisionDigits digits) {
+  const std::chrono::nanoseconds time = std::chrono::system_clock::now().time_since_epoch();
+  const auto time_ns = static_cast<std::uint64_t>(time.count());
+  const std::optional<Revision> short_revision = short_revision_after(state.revision, time_ns);
+  if (short_revision && takes_short_clock(digits, state.has_short_revisions))
+    return *short_revision;
+  if (digits != RevisionDigits::k14) return long_revision_after(state.revision, time_ns);
+  throw ImportError(
+      "the file's revision " + std::to_string(state.revision) +
+      " is too high for --revision-digits 14 at this machine's date. Nothing was imported");
 }
 
 ImportedFile send_state(const EtcdFile& state, const ImportOptions& options) {
   Destination destination(options);
-  ImportedFile done{
-      {raised(state.revision), 0, state.lease_ttls_s.size()}, state.revision, state.user_count};
+  ImportedFile done{{raised(state, options.revision_digits), 0, state.lease_ttls_s.size()},
+                    state.revision,
+                    state.user_count};
   try {
     destination.begin(done.revision);
     for (const auto& [id, ttl_s] : state.lease_ttls_s) destination.add_lease(id, ttl_s);

@@ -8,6 +8,7 @@
 #include <string>
 
 #include "tools/listeners/etcd/import/grpc_client.h"
+#include "tools/listeners/etcd/store/revisions.h"
 
 namespace sluice::etcd {
 
@@ -22,6 +23,7 @@ struct ImportOptions {
   std::function<void()> on_copied;  // Only the rest of `quiet_ms` remains.
   std::string from_snapshot;        // a file, for import_file()
   bool skips_hash_check = false;
+  RevisionDigits revision_digits = RevisionDigits::kAuto;  // for import_file()
 };
 
 struct Imported {

@@ -136,7 +136,8 @@ std::string Backend::start(Engine& engine, const ListenerHost& host,
                               .members_revision = members_revision,
                               .request_bytes_max = options_.request_bytes_max,
                               .txn_ops_max = options_.txn_ops_max,
-                              .history = {options_.history_ns, options_.history_revisions}});
+                              .history = {options_.history_ns, options_.history_revisions},
+                              .revision_digits = options_.revision_digits});
   machine_ = machine.get();
   auto replica =
       AnyReplica::start(engine, options_.group, replica_options(options_), std::move(machine));
@@ -155,6 +156,11 @@ void Backend::tick() {
     is_ticking_ = false;
     if (!usable) return;
     if (is_upgraded_) machine_->set_upgraded();
+    if (has_all(host_->active_features(), kEtcdRevisions)) {
+      const std::chrono::nanoseconds time = std::chrono::system_clock::now().time_since_epoch();
+      machine_->allow_short_revisions(static_cast<std::uint64_t>(time.count()));
+    }
+    if (machine_->take_need_for_snapshot()) (void)replica_.load()->snapshot();
     const std::chrono::nanoseconds now = std::chrono::steady_clock::now().time_since_epoch();
     propose_as_leader(machine_->tick(static_cast<std::uint64_t>(now.count())));
   });

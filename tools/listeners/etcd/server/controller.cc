@@ -94,6 +94,7 @@ void Controller::run(const std::stop_token& stop) {
   // that returns must not take the leadership back.
   host_.claim({.groups = {options_.group}, .spread = false});
   if (!repeat(stop, [&] { catch_up(stop); })) return;
+  review_revision();
   // A node with a full disk cannot announce itself, and serves all the same.
   bool is_announced = announce(stop);
   if (announcement_.valid()) (void)announcement_.wait_for(500);
@@ -139,8 +140,20 @@ void Controller::catch_up(const std::stop_token& stop) {
   const auto is_adopted = [](const Machine& machine) {
     return machine.availability() != Status::kStarting;
   };
-  if (!ask_machine(*backend_.replica(), /*linearizable=*/true, stop, is_adopted))
-    throw Delay("no node with 'sluice etcd' has led the group yet");
+  if (ask_machine(*backend_.replica(), /*linearizable=*/true, stop, is_adopted)) return;
+  const auto waits = [](const Machine& machine) { return machine.waits_for_short_revisions(); };
+  if (ask_machine(*backend_.replica(), /*linearizable=*/false, stop, waits))
+    throw Delay(
+        "revisions of 14 digits need 'sluice upgrade': run it, or pass --revision-digits 16");
+  throw Delay("no node with 'sluice etcd' has led the group yet");
+}
+
+void Controller::review_revision() const {
+  const Revision revision = backend_.facts().revision;
+  if (options_.revision_digits != RevisionDigits::k14 || revision < kShortRevisionsEnd) return;
+  events_.on_notice({Notice::Level::kWarning, "options",
+                     "--revision-digits 14 has no effect: the store has reached revision " +
+                         std::to_string(revision) + ", and revisions never fall"});
 }
 
 bool Controller::announce(const std::stop_token& stop) try {

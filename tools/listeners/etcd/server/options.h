@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "tools/listeners/etcd/auth/options.h"
+#include "tools/listeners/etcd/store/revisions.h"
 #include "wire/ids.h"
 
 namespace sluice::etcd::server {
@@ -53,6 +54,7 @@ struct Options {
   std::uint32_t connections_max = 4096;
   std::size_t memory_bytes = 256u << 20;  // for all calls (net/memory.h)
   auth::Options auth{};
+  RevisionDigits revision_digits = RevisionDigits::kAuto;  // after a restore or a recovery
 };
 
 }  // namespace sluice::etcd::server

@@ -95,9 +95,10 @@ void fill_meta(Revision compact_revision, const bolt::Put& put) {
 
 }  // namespace
 
-void write_etcd_file(const View& view, const Leases::Frozen& leases, const bolt::Output& output) {
+void write_etcd_file(const View& view, const Leases::Frozen& leases, const bolt::Output& output,
+                     bool has_short_revisions) {
   const Versions versions(view);
-  const std::vector<bolt::Bucket> buckets{
+  std::vector<bolt::Bucket> buckets{
       {"alarm"},
       {"auth"},
       {"authRoles"},
@@ -108,6 +109,7 @@ void write_etcd_file(const View& view, const Leases::Frozen& leases, const bolt:
       {"members"},
       {"members_removed"},
       {"meta", [&](const bolt::Put& put) { fill_meta(view.compact_revision, put); }}};
+  if (has_short_revisions) buckets.push_back({kShortRevisionsBucket});
 
   const auto expect_hashed = [](int result) {
     if (result != 1) throw std::runtime_error("OpenSSL cannot compute SHA-256");

@@ -34,7 +34,11 @@ class Snapshots::Transfer {
           if (const Status status = machine.availability(); status != Status::kOk)
             return mailbox.post([this, status] { refuse_with(status); });
           mailbox.post([this, view = machine.store().view(),
-                        leases = machine.store().leases().freeze()] { start(view, leases); });
+                        leases = machine.store().leases().freeze(),
+                        is_short = machine.store().has_short_revisions()] {
+            has_short_revisions_ = is_short;
+            start(view, leases);
+          });
         });
   }
 
@@ -78,7 +82,7 @@ class Snapshots::Transfer {
   std::string write(const std::stop_token& stop, const View& view,
                     const Leases::Frozen& leases) try {
     std::string blob;
-    write_etcd_file(view, leases, [&](std::string_view bytes, std::uint64_t remaining_bytes) {
+    const auto send = [&](std::string_view bytes, std::uint64_t remaining_bytes) {
       while (!bytes.empty()) {
         const std::string_view part = bytes.substr(0, kBlobBytes - blob.size());
         blob += part;
@@ -87,7 +91,8 @@ class Snapshots::Transfer {
         hand_over(stop, blob, remaining_bytes + bytes.size());
         blob.clear();
       }
-    });
+    };
+    write_etcd_file(view, leases, send, has_short_revisions_);
     return {};
   } catch (const std::exception& error) {
     return std::string("the snapshot has failed: ") + error.what();
@@ -113,6 +118,7 @@ class Snapshots::Transfer {
   Context& context_;
   const CallPtr call_;
   Revision revision_ = 0;
+  bool has_short_revisions_ = false;
   std::uint64_t sent_ns_ = 0;
 
   std::mutex mutex_;

@@ -6,6 +6,7 @@
 
 #include "tools/listeners/etcd/store/checks.h"
 #include "tools/listeners/etcd/store/encoding.h"
+#include "tools/listeners/etcd/store/revisions.h"
 #include "tools/listeners/etcd/store/transaction.h"
 
 namespace sluice::etcd {
@@ -15,8 +16,6 @@ namespace {
 constexpr std::uint64_t kExemptBytesMax = 1 << 20;
 constexpr std::size_t kAnnouncementBytesMax = 8 << 10;
 constexpr std::size_t kAnnouncementsMax = 256;
-/// A restored store skips at least so many revisions. etcd's manual advises the same number.
-constexpr Revision kRestoreGapMin = 1'000'000'000;
 
 }  // namespace
 
@@ -223,24 +222,22 @@ Status Store::Applier::announce(const etcdserverpb::Member& member) {
   return Status::kOk;
 }
 
-/// Clients may have seen revisions that a backup lacks, and a second restore of one backup must
-/// pass those of the first. So the new revision is at least the time in microseconds: no store
-/// makes a million revisions a second for its whole life. It stays exact in a double until the year
-/// 2255.
 Status Store::Applier::lead(const pb::Lead& command) {
   if (command.log_id().empty() || command.log_id().size() > 255) return Status::kMalformed;
   const RequestLimits limits =
       facts_.limits.with(command.request_bytes_max(), command.txn_ops_max());
-  if (!limits.is_valid()) return Status::kMalformed;
+  if (!limits.is_valid() || command.revision() > kRevisionMax / 2) return Status::kMalformed;
   facts_.limits = limits;
+  facts_.has_short_revisions |= command.marks_short_revisions();
   if (command.quota_bytes() != 0 && command.quota_bytes() != facts_.quota_bytes) {
     facts_.quota_bytes = command.quota_bytes();
     review_alarm();
   }
   if (store_.is_adopted(command.log_id(), command.recoveries())) return Status::kOk;
-  if (!store_.log_id_.empty() && !facts_.is_importing) {
-    const auto time_us = static_cast<Revision>(entry_.time_ns / 1000);
-    keyspace().jump_to(std::max(store_.revision() + kRestoreGapMin, time_us));
+  if (store_.jumps_when_adopted()) {
+    const Revision last = store_.revision();
+    keyspace().jump_to(command.revision() > last ? command.revision()
+                                                 : long_revision_after(last, entry_.time_ns));
     review_alarm();
   }
   store_.log_id_ = command.log_id();

@@ -1,6 +1,7 @@
 #include "tools/listeners/etcd/store/machine.h"
 
 #include <algorithm>
+#include <utility>
 
 #include "tools/listeners/etcd/proto/store.pb.h"
 
@@ -15,7 +16,18 @@ Status Machine::availability() const {
   return store_.is_importing() ? Status::kImporting : Status::kOk;
 }
 
+bool Machine::jumps_short() const {
+  return availability() == Status::kStarting && store_.jumps_when_adopted() &&
+         takes_short_clock(options_.revision_digits, store_.has_short_revisions());
+}
+
+bool Machine::take_need_for_snapshot() {
+  return availability() != Status::kStarting && std::exchange(needs_snapshot_, false);
+}
+
 bool Machine::must_lead() const {
+  if (waits_for_short_revisions()) return false;
+  if (time_ns_ && !store_.has_short_revisions()) return true;
   const RequestLimits limits = store_.limits();
   if (is_upgraded_ && limits.with(options_.request_bytes_max, options_.txn_ops_max) != limits)
     return true;
@@ -32,6 +44,10 @@ std::string Machine::lead_command() const {
     lead.set_request_bytes_max(options_.request_bytes_max);
     lead.set_txn_ops_max(options_.txn_ops_max);
   }
+  lead.set_marks_short_revisions(time_ns_.has_value());
+  // A leader has applied all earlier terms, so its store is the one that this command meets.
+  if (time_ns_ && jumps_short())
+    lead.set_revision(short_revision_after(store_.revision(), *time_ns_).value_or(0));
   return Command{.kind = CommandKind::kLead, .message = lead.SerializeAsString()}.encode();
 }
 
@@ -59,6 +75,7 @@ std::vector<std::string> Machine::tick(std::uint64_t now_ns) {
   if (!leads_ || log_id_.empty()) return commands;
   if (must_lead() && now_ns >= lead_again_ns_) {
     commands.push_back(lead_command());
+    needs_snapshot_ |= jumps_short();
     lead_again_ns_ = now_ns + kLeaseSecondNs;
   }
   // TimeToLive counts from the term's first command, so no timer may start before it.

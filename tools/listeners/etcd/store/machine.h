@@ -3,6 +3,7 @@
 
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <span>
 #include <string>
 #include <string_view>
@@ -11,6 +12,7 @@
 #include "engine/replica/state_machine.h"
 #include "tools/listeners/etcd/store/auto_compaction.h"
 #include "tools/listeners/etcd/store/lease_timers.h"
+#include "tools/listeners/etcd/store/revisions.h"
 #include "tools/listeners/etcd/store/store.h"
 
 namespace sluice::etcd {
@@ -31,6 +33,8 @@ class Machine : public StateMachine {
     /// These become the limits of the store when this node leads. 0: that limit stays.
     std::uint32_t request_bytes_max = 0, txn_ops_max = 0;
     AutoCompaction::Retention history{};
+    /// It counts if this node is the first leader after a restore or a recovery.
+    RevisionDigits revision_digits = RevisionDigits::kAuto;
   };
   explicit Machine(const Options& options) : options_(options), store_(options.node) {}
 
@@ -43,6 +47,14 @@ class Machine : public StateMachine {
   [[nodiscard]] std::uint64_t led_term() const { return leads_ ? term_ : 0; }
   /// Lets tick() return commands that version 0.3.0 would apply differently.
   void set_upgraded() { is_upgraded_ = true; }
+  /// Lets tick() return commands with short revisions, which version 0.4.0 would apply differently.
+  /// Call it before each tick(), with the time since 1970.
+  void allow_short_revisions(std::uint64_t time_ns) { time_ns_ = time_ns; }
+  /// Returns true if the store is not adopted until allow_short_revisions() is called.
+  [[nodiscard]] bool waits_for_short_revisions() const { return !time_ns_ && jumps_short(); }
+  /// Returns true once, after a command of this node may have given the store a short revision.
+  /// Version 0.4.0 would misread the log from there on, but it refuses a later snapshot.
+  [[nodiscard]] bool take_need_for_snapshot();
 
   /// Call it every 50 to 100 ms on every node, with the present time of a steady clock, and propose
   /// the commands that it returns. Ignore their outcomes: a later call repeats what is still
@@ -70,6 +82,7 @@ class Machine : public StateMachine {
 
  private:
   [[nodiscard]] std::uint64_t recoveries() const;
+  [[nodiscard]] bool jumps_short() const;
   [[nodiscard]] bool must_lead() const;
   [[nodiscard]] std::string lead_command() const;
   void compact_if_due(std::uint64_t now_ns, std::vector<std::string>& commands);
@@ -80,7 +93,8 @@ class Machine : public StateMachine {
   Store store_;
   std::string log_id_;
   std::string reply_;
-  bool leads_ = false, is_upgraded_ = false;
+  bool leads_ = false, is_upgraded_ = false, needs_snapshot_ = false;
+  std::optional<std::uint64_t> time_ns_;  // of allow_short_revisions()
   std::uint64_t term_ = 0;
   std::uint64_t lead_again_ns_ = 0, compact_again_ns_ = 0;
   AutoCompaction compaction_{options_.history};

@@ -1,6 +1,6 @@
 // The snapshot of a Store. Numbers have 8 bytes, little endian. A text is its size and its bytes.
 //
-//   format (1 or 2), in format 2 the RequestLimits (4 bytes each), the other Facts, the log's id
+//   format (1 to 3), from 2 on the RequestLimits (4 bytes each), the other Facts, the log's id
 //   the number of members, and each as a text (etcdserverpb.Member)
 //   revision, compact revision, first revision of the history
 //   the number of leases, and each as a Lease
@@ -22,6 +22,8 @@ namespace {
 
 /// A store with the default limits has the first format, which version 0.3.0 reads.
 constexpr std::uint64_t kSnapshotFormat = 1, kFormatWithLimits = 2;
+/// This format stands for Facts::has_short_revisions. Version 0.4.0 refuses it.
+constexpr std::uint64_t kFormatWithShortRevisions = 3;
 
 struct RecordHead {
   Revision mod_revision;
@@ -34,7 +36,7 @@ struct RecordHead {
 };
 static_assert(sizeof(RecordHead) == 48 && sizeof(Lease) == 32 && sizeof(RequestLimits) == 8);
 
-/// Calls `visit` with each field of a Store::Facts, except the limits.
+/// Calls `visit` with each field of a Store::Facts, except those that decide the format.
 void for_each_fact(auto& facts, auto visit) {
   for (auto* number :
        {&facts.quota_bytes, &facts.exempt_bytes, &facts.recoveries, &facts.term,
@@ -268,8 +270,11 @@ std::unique_ptr<Snapshot> Store::freeze() {
                        buckets = leases().freeze()](SnapshotWriter& writer) {
     SnapshotOutput out(writer);
     const bool has_limits = facts.limits != RequestLimits();
-    out.add(has_limits ? kFormatWithLimits : kSnapshotFormat);
-    if (has_limits) out.add(facts.limits);
+    const std::uint64_t format = facts.has_short_revisions ? kFormatWithShortRevisions
+                                 : has_limits              ? kFormatWithLimits
+                                                           : kSnapshotFormat;
+    out.add(format);
+    if (format != kSnapshotFormat) out.add(facts.limits);
     for_each_fact(facts, [&](std::uint64_t number) { out.add(number); });
     out.add_text(log_id);
     out.add(std::uint64_t{members.size()});
@@ -289,9 +294,12 @@ std::unique_ptr<Snapshot> Store::freeze() {
 void Store::restore(SnapshotReader& reader) try {
   clear();  // first, so that the old and the new state are not in memory together
   SnapshotInput in(reader);
-  if (const std::uint64_t format = in.take(); format == kFormatWithLimits) {
+  const std::uint64_t format = in.take();
+  facts_.has_short_revisions = format == kFormatWithShortRevisions;
+  if (format == kFormatWithLimits || facts_.has_short_revisions) {
     facts_.limits = in.take<RequestLimits>();
-    expect_sound(facts_.limits.is_valid() && facts_.limits != RequestLimits(), "limits");
+    expect_sound(facts_.limits.is_valid(), "limits");
+    expect_sound(facts_.has_short_revisions || facts_.limits != RequestLimits(), "limits");
   } else if (format != kSnapshotFormat) {
     throw std::runtime_error("the snapshot has format " + std::to_string(format) +
                              ", and is not from this version of `sluice etcd` or an older one");

@@ -49,6 +49,10 @@ class Store {
   [[nodiscard]] bool is_importing() const { return facts_.is_importing; }
   /// Returns true if a leader of this log has adopted the store since the last recovery.
   [[nodiscard]] bool is_adopted(std::string_view log_id, std::uint64_t recoveries) const;
+  /// Returns true if the adoption by another log, or after a recovery, raises the revision.
+  [[nodiscard]] bool jumps_when_adopted() const { return !log_id_.empty() && !facts_.is_importing; }
+  /// Returns true if that takes the short clock of revisions.h by default.
+  [[nodiscard]] bool has_short_revisions() const { return facts_.has_short_revisions; }
   /// Returns the term of the last command.
   [[nodiscard]] std::uint64_t term() const { return facts_.term; }
 
@@ -81,6 +85,7 @@ class Store {
     bool is_importing = false;
     bool is_full = false;
     RequestLimits limits{};
+    bool has_short_revisions = false;
   };
 
  private:

@@ -1,0 +1,96 @@
+"""The length of the revisions after a restore or the import of a file. Lua's cjson writes numbers with 14 digits."""
+
+import json
+import tempfile
+from pathlib import Path
+
+from etcd_case import GROUP, EtcdCase
+from harness.env import wait_until
+
+
+class RevisionsTest(EtcdCase):
+    def setUp(self):
+        super().setUp()
+        self.seen, self.count = 0, 0
+
+    def new_name(self):
+        self.count += 1
+        return f"store-{self.count}"
+
+    def write(self, digits=None):
+        """The next revision passes all that a client has seen, in any store of this test."""
+        client = self.connect()
+        first = client.Put(key=b"k").header.revision
+        self.assertGreater(first, self.seen)
+        if digits:
+            self.assertIn(len(str(first)), digits)
+        for _ in range(20):
+            self.seen = client.Put(key=b"k").header.revision
+
+    def back_up(self):
+        backup = Path(tempfile.mkdtemp(dir=self.directory), "backup")
+        self.tool("backup", backup)
+        return backup
+
+    def save(self, endpoint=None):
+        file = Path(tempfile.mkdtemp(dir=self.directory), "snapshot.db")
+        self.etcdctl("snapshot", "save", file, endpoints=endpoint)
+        return file
+
+    def run_import(self, file, *more, check=0):
+        """Into a new store."""
+        for cluster in self.clusters:
+            cluster.close()
+        node = self.etcd_cluster(1, name=self.new_name()).nodes[1]
+        done = self.sluice("etcd", "import", "--from-snapshot", file, "--to", f"http://{node.endpoint}", *more, check=check)
+        return done.stderr.decode()
+
+    def test_restores_in_any_order_pass_each_other_below_15_digits(self):
+        self.etcd_cluster(1)
+        self.write()
+        first = self.back_up()
+        self.assertEqual(json.loads((first / "manifest").read_text().split("\n")[0])["format"], 5, "0.4.0 must refuse it")
+        self.restore(first, self.new_name())
+        self.write(digits=(13, 14))
+        second = self.back_up()
+        for backup in first, second, second, first:
+            self.restore(backup, self.new_name())
+            self.write(digits=(13, 14))
+
+    def test_a_store_that_has_had_16_digits_keeps_them(self):
+        self.etcd_cluster(1)
+        self.write()
+        self.restore(self.back_up(), self.new_name(), revision_digits=16)
+        self.write(digits=[16])
+        backup, file = self.back_up(), self.save()
+        self.restore(backup, self.new_name(), revision_digits=14)
+        self.write(digits=[16])
+        self.nodes[1].wait_for_log("--revision-digits 14 has no effect")
+        self.assertIn("too high for --revision-digits 14", self.run_import(file, "--revision-digits", 14, check=1))
+        self.assertEqual(self.connect().revision(), 1)
+        self.assertIn("more than 14 digits", self.run_import(file))
+
+    def test_imports_of_files_pass_each_other_below_15_digits(self):
+        self.connect(address := self.real_etcd()).Put(key=b"k")
+        of_etcd = self.save(address)
+        self.assertNotIn("digits", self.run_import(of_etcd))
+        self.write(digits=(13, 14))
+        own = self.save()
+        for file in own, own, of_etcd:
+            self.run_import(file)
+            self.write(digits=(13, 14))
+        self.run_import(of_etcd, "--revision-digits", 16)
+        self.write(digits=[16])
+        said = self.sluice("etcd", "import", "--from", f"http://{address}", "--to", f"http://{self.nodes[1].endpoint}",
+                           "--revision-digits", 14, check=2).stderr
+        self.assertIn(b"needs --from-snapshot", said)
+
+    def test_a_snapshot_follows_the_short_revision(self):
+        """Version 0.4.0 refuses that snapshot, also in a backup that it has made itself."""
+        self.etcd_cluster(1)
+        self.write()
+        backup = self.back_up()
+        end = self.etcd.group_status(GROUP)[1]["commit_index"]
+        self.restore(backup, self.new_name())
+        folder = Path(self.nodes[1].directory, "snapshots")
+        wait_until(lambda: any(int(file.stem.split("-")[1], 16) > end for file in folder.glob("*.snapshot")), "the node takes a snapshot", 60)

@@ -1,0 +1,30 @@
+// The option --revision-digits, of `sluice etcd` and `sluice etcd import`.
+#pragma once
+
+#include <string>
+
+#include "tools/cli/option_set.h"
+#include "tools/listeners/etcd/store/revisions.h"
+
+namespace sluice::tools {
+
+class DigitsFlag {
+ public:
+  /// `occasion` says when the revision is raised.
+  void declare(OptionSet& options, const std::string& occasion) {
+    options.choice("revision-digits", text_, {"auto", "14", "16"},
+                   "length of the revisions after " + occasion +
+                       ". Lua's clients need 14, which is safe if no client has seen 16. With "
+                       "auto, only Sluice's backups from before 'sluice upgrade' get 16");
+  }
+
+  [[nodiscard]] etcd::RevisionDigits value() const {
+    using enum etcd::RevisionDigits;
+    return text_ == "14" ? k14 : text_ == "16" ? k16 : kAuto;
+  }
+
+ private:
+  std::string text_ = "auto";
+};
+
+}  // namespace sluice::tools
