@@ -30,7 +30,7 @@ class EtcdRevisionsTest(ReleaseCase):
     def start(self, program):
         self.node.binary = program
         self.node.start()
-        self.node.wait_for_log("serves etcd's clients;")
+        wait_until(lambda: "serves etcd's clients;" in self.node.log().split("--- node")[-1], "the node serves", 60)
 
     def etcdctl(self, *words):
         return self.run_program("etcdctl", "--endpoints", self.url, f"--dial-timeout={seconds(20)}s",

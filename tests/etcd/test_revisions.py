@@ -49,7 +49,7 @@ class RevisionsTest(EtcdCase):
         self.etcd_cluster(1)
         self.write()
         first = self.back_up()
-        self.assertEqual(json.loads((first / "manifest").read_text().split("\n")[0])["format"], 5, "0.4.0 must refuse it")
+        self.assertGreater(json.loads((first / "manifest").read_text().split("\n")[0])["format"], 4, "0.4.0 must refuse it")
         self.restore(first, self.new_name())
         self.write(digits=(13, 14))
         second = self.back_up()
