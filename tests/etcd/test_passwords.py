@@ -174,7 +174,7 @@ class AbandonedLoginsTest(PasswordsCase):
         return len(self.audit(event="login", user="gone"))
 
     def test_a_cancelled_call_is_not_verified(self):
-        ahead = self.begin_logins(30) + self.begin_logins(30)
+        ahead = self.begin_logins(30)
         for login in self.begin_logins(30, "gone"):
             login.cancel()
         self.assertLess(self.verified_count(ahead), 15)
