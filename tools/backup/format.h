@@ -120,6 +120,8 @@ struct Manifest {
   /// It has etcd's store from after `sluice upgrade`, of which 0.3.0 would drop commands.
   bool has_upgraded_etcd = false;
   bool has_counts = false;  // a log is counted: an older program would lose its count
+  /// It has etcd's store with the feature `etcd_revisions`, whose commands 0.4.0 would misread.
+  bool has_etcd_revisions = false;
 
   // Of the last run that ended. The parts have both for each run (RunVerdict).
   std::vector<GroupId> torn{};  // they are not at the run's cut; rising
