@@ -31,6 +31,7 @@ class PlainLog final : public Log {
   std::uint64_t appended() const override { return entries_.size(); }
   void turn() override {}
   void trim(Index first) { first_ = first.value(); }
+  void truncate(Index last) { entries_.resize(last.value()); }
 
   /// What a receiver appends from `begin` on: marks, and the WAL in records of `part_bytes`.
   void receive(const WalPosition& begin, const std::string& history, std::span<const std::byte> wal,

@@ -1,6 +1,7 @@
 """`check` says "protected" only if no commit returns without Sluice. The server itself is the judge."""
 
 import os
+import shutil
 import subprocess
 import time
 import unittest
@@ -91,6 +92,28 @@ class WaysAroundTest(PostgresCase):
                 self.check_says(server, 1, "synchronous_commit = off")
                 server.run(f"alter {place} reset synchronous_commit")
         self.check_says(server, 0, "protected")
+
+    def test_a_setting_that_patroni_can_remove_gets_a_warning(self):
+        server = self.server("server")
+        self.receive(server)
+        conf = os.path.join(server.data, "postgresql.conf")
+        with open(conf, "a") as file:
+            file.write("synchronous_standby_names = 'sluice'\n")
+        server.run("select pg_reload_conf()")
+        self.wait_for_sync(server)
+        server.run("create table x ()")
+
+        def warns():
+            return "Patroni" in self.command("check", "--other-backups", "--dbname", server.dbname).stderr
+        self.assertFalse(warns())
+        # Patroni arranges the files in this way.
+        shutil.copyfile(conf, os.path.join(server.data, "postgresql.base.conf"))
+        with open(conf, "w") as file:
+            file.write("include 'postgresql.base.conf'\nsynchronous_standby_names = 'sluice'\n")
+        server.run("select pg_reload_conf()")
+        wait_until(warns, "check warns")
+        self.set_names(server, "sluice")
+        wait_until(lambda: not warns(), "check is content")
 
     def test_the_servers_own_settings_with_and_without_a_reload(self):
         server = self.server("server")

@@ -94,6 +94,26 @@ class PromotionTest(PostgresCase):
         done = self.command("claim", "--pgdata", standby.data, "--wait-s", 2, check=FAILED)
         self.assertIn("restore_command", done.stderr)
 
+    def test_a_claim_protects_the_first_commit_of_the_promoted_server(self):
+        server = self.server("primary")
+        receiver = self.protect(server)
+        standby = self.standby(server)
+        standby.run("alter system set synchronous_standby_names = 'ANY 1 (sluice, other)'")
+        done = self.command("claim", "--pgdata", standby.data, "--protect", check=FAILED)
+        self.assertIn("'ANY 1 (sluice, other)'", done.stderr)
+        server.run("insert into rows values (0, 1, '')")  # The log was not claimed.
+        receiver.kill()
+        server.kill()
+        for there, then in ("2 (sluice, other)", "2 (sluice, other)"), ("", "sluice"):
+            standby.run(f"alter system set synchronous_standby_names = '{there}'")
+            self.command("claim", "--pgdata", standby.data, "--protect")
+            wait_until(lambda: standby.value("show synchronous_standby_names") == then, f"it is '{then}'")
+        standby.run("select pg_promote(false)")
+        wait_until(standby.serves, "the standby serves", 60)
+        commit = self.assert_commit_waits(standby)
+        self.receive(standby)
+        self.assertEqual(commit.wait(seconds(60)), 0)
+
     def test_a_standby_made_of_a_promoted_one_waits_again(self):
         with open(os.path.join(self.place, "sluice.claim"), "w") as claim:
             claim.write("1\n")
@@ -104,6 +124,99 @@ class PromotionTest(PostgresCase):
         for name, status in (("000000010000000000000005", NO_ANSWER), ("00000002.history", NO_ANSWER),
                              ("000000020000000000000005", 1), ("00000003.history", 1)):
             self.command("wal-get", "--timeout-ms", 300, name, target, check=status)
+
+
+class UnseenPromotionTest(PostgresCase):
+    """A server is promoted, and stops before a receiver reaches it. So the log lacks its timeline."""
+
+    def protected_server(self):
+        server = self.server("primary", restore_command=" ".join(
+            [self.binary, "postgres", "wal-get", *self.where(), "%f %p"]))
+        receiver = self.protect(server)
+        self.command("backup", "--dbname", server.dbname)
+        server.run("insert into rows values (0, 1, '')")
+        return server, receiver
+
+    def start_as_standby(self, server):
+        open(os.path.join(server.data, "standby.signal"), "w").close()
+        server.spawn()
+        wait_until(lambda: server.run("select 1", check=False).returncode == 0, "a hot standby", 60)
+
+    def promote(self, standby, claim=True):
+        if claim:
+            self.command("claim", "--pgdata", standby.data, "--protect", "--wait-s", 40)
+        standby.run("select pg_promote(false)")
+        wait_until(standby.serves, "the standby serves", 60)
+
+    def assert_goes_on(self, server, numbers):
+        """It commits, and the log leads a restore through all its timelines."""
+        self.receive(server)
+        self.wait_for_sync(server)
+        server.run("insert into rows values (0, 9, '')")
+        self.assertEqual(self.restore("copy").value("select number from rows order by 1").split(), [*numbers, "9"])
+
+    def test_the_server_is_promoted_again(self):
+        server, receiver = self.protected_server()
+        receiver.kill()
+        for end in server.stop, server.kill, server.stop:
+            end()
+            self.start_as_standby(server)
+            self.promote(server)
+        self.assert_goes_on(server, ["1"])
+
+    def test_a_standby_that_followed_it_is_promoted(self):
+        server, receiver = self.protected_server()
+        standby = self.standby(server)
+        receiver.kill()
+        server.stop()
+        self.start_as_standby(server)
+        self.promote(server)
+        server.run(NOT_WAITING, "insert into rows values (0, 2, '')")
+        wait_until(lambda: standby.value("select count(*) from rows") == "2", "the standby follows", 60)
+        server.kill()
+        self.promote(standby)
+        self.assert_goes_on(standby, ["1", "2"])
+
+    def test_a_restore_to_an_earlier_point_is_promoted_again(self):
+        server, receiver = self.protected_server()
+        before = server.value("select pg_current_wal_lsn()")
+        server.run("insert into rows values (0, 2, '')")
+        receiver.kill()
+        server.kill()
+        new = self.restore("new", "--take-over", "--target-lsn", before)
+        new.stop()
+        self.start_as_standby(new)
+        self.promote(new)
+        self.assert_goes_on(new, ["1"])
+
+    def test_one_that_lacks_commits_is_refused_and_the_primary_goes_on(self):
+        server, receiver = self.protected_server()
+        standby = self.standby(server)
+        self.promote(standby, claim=False)
+        server.run("insert into rows values (0, 2, '')")
+        standby.stop()
+        self.start_as_standby(standby)
+        done = self.command("claim", "--pgdata", standby.data, "--wait-s", 5, check=FAILED)
+        self.assertIn("it lacks them", done.stderr)
+        server.run("insert into rows values (0, 3, '')")
+        self.assertIsNone(receiver.poll())
+
+    def test_it_is_refused_after_another_server_got_the_same_timeline(self):
+        server, receiver = self.protected_server()
+        first, second = self.standby(server, "first"), self.standby(server, "second")
+        receiver.kill()
+        server.kill()
+        self.promote(first)
+        first.stop()
+        self.start_as_standby(first)
+        self.promote(second)
+        self.receive(second)
+        self.wait_for_sync(second)
+        second.run("insert into rows values (0, 2, '')", "select pg_switch_wal()", "insert into rows values (0, 3, '')")
+        wait_until(lambda: "two servers were promoted" in first.log(), "wal-get refuses to mix them", 60)
+        done = self.command("claim", "--pgdata", first.data, "--wait-s", 5, check=FAILED)
+        self.assertIn("two servers were promoted to timeline 2", done.stderr)
+        second.run("insert into rows values (0, 4, '')")
 
 
 class BranchTest(PostgresCase):

@@ -1,8 +1,8 @@
 sluice_flatbuffers(sluice_postgres_fbs records.fbs)
 # The rules, without a cluster, a server or a socket: what tests/postgres runs.
 add_library(sluice_postgres_log STATIC
-  archive.cc backups.cc history.cc receiver.cc record.cc recovery_target.cc segment_source.cc
-  standby_names.cc take_over.cc wal_position.cc wal_reader.cc wal_record.cc)
+  archive.cc backups.cc history.cc lineage.cc local_wal.cc receiver.cc record.cc recovery_target.cc
+  segment_source.cc standby_names.cc take_over.cc wal_position.cc wal_reader.cc wal_record.cc)
 target_link_libraries(sluice_postgres_log PUBLIC sluice_options sluice_postgres_fbs fmt::fmt)
 
 # Also part of `sluice`.
@@ -18,7 +18,7 @@ if(NOT PQ_FOUND)
 endif()
 add_executable(sluice-postgres
   archive_command.cc backup.cc backup_config.cc check.cc claim.cc commit_settings.cc config_files.cc connection.cc
-  expire.cc main.cc pq_server.cc receive.cc restore.cc server_config.cc standby.cc)
+  expire.cc main.cc pq_server.cc protect.cc receive.cc restore.cc server_config.cc standby.cc)
 target_compile_definitions(sluice-postgres PRIVATE SLUICE_VERSION="${PROJECT_VERSION}")
 target_link_libraries(sluice-postgres PRIVATE sluice_wal_get PkgConfig::PQ CLI11::CLI11)
 set_target_properties(sluice-postgres PROPERTIES RUNTIME_OUTPUT_DIRECTORY

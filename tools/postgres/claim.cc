@@ -8,6 +8,8 @@
 #include "tools/postgres/claim_file.h"
 #include "tools/postgres/cluster_log.h"
 #include "tools/postgres/commands.h"
+#include "tools/postgres/lineage.h"
+#include "tools/postgres/protect.h"
 #include "tools/postgres/standby.h"
 #include "tools/postgres/take_over.h"
 
@@ -34,24 +36,48 @@ class Claim : public tools::Command {
     options.require("pgdata");
     options.number("wait-s", wait_s_, {1, 86'400},
                    "longest time for the standby to replay what it has, in seconds");
+    options.flag("protect", protect_,
+                 "make the commits of the promoted server wait for Sluice: set "
+                 "synchronous_standby_names in its postgresql.auto.conf, if it is not set there");
   }
   int run(const tools::OptionSet&) override {
     ClusterLog log(cluster_, GroupId(group_), Content::kWal);
-    const std::optional<LogRecord> last = log.last();
+    // A standby that is refused must not disturb a server that still works.
+    WalReader before(log);
+    (void)standing_of(before, LocalWal(pgdata_));
+    if (protect_) protect();
     // First the files: from the claim on the standby must have what the log has.
-    if (last) write_claim_files(pgdata_, last->timeline());
-    const WalPosition end = claim_log(log, /*may_lose=*/false);
-    wait_for_standby(log.loop());
+    write_claim_files(pgdata_, before.last()->timeline());
+    const WalPosition end = claim_log(log, [&] { return standing(log) == Standing::kGaveUp; });
+    wait_for_standby(log, end.timeline);
     fmt::print("claimed at {}\n", to_string(end));
     return tools::kExitOk;
   }
 
  private:
+  Standing standing(Log& log) const {
+    WalReader reader(log);
+    return standing_of(reader, LocalWal(pgdata_));
+  }
+
+  void protect() const {
+    if (protect_commits(pgdata_))
+      fmt::print(stderr, "sluice postgres claim: set synchronous_standby_names = 'sluice'\n");
+    // The setting may also be in the file without being in force.
+    reload_server(pgdata_);
+  }
+
+  /// A standby on a later timeline never asks for the claimed one, and needs nothing of it. It can
+  /// get there while it is awaited, by streaming from a promoted server.
+  bool has_passed(Log& log, Timeline claimed) const {
+    return LocalWal(pgdata_).timeline() > claimed && standing(log) != Standing::kNeedsLog;
+  }
+
   /// Until the standby has the end of the log, or is certain to ask for it.
-  void wait_for_standby(const tools::ClientLoop& loop) {
+  void wait_for_standby(ClusterLog& log, Timeline claimed) {
     const auto give_up = std::chrono::steady_clock::now() + std::chrono::seconds(wait_s_);
-    while (!is_answered(pgdata_) && make_standby_ask(pgdata_)) {
-      if (loop.stopped()) throw tools::Stopped();
+    while (!has_passed(log, claimed) && !is_answered(pgdata_) && make_standby_ask(pgdata_)) {
+      if (log.loop().stopped()) throw tools::Stopped();
       if (std::chrono::steady_clock::now() > give_up)
         throw tools::Failure(fmt::format(
             "the log is claimed, but in {} s the standby did not ask for its end. Do not promote "
@@ -66,6 +92,7 @@ class Claim : public tools::Command {
   std::uint32_t group_ = 0;
   std::string pgdata_;
   std::uint32_t wait_s_ = 60;
+  bool protect_ = false;
 };
 
 }  // namespace

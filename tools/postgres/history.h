@@ -26,15 +26,22 @@ class History {
   [[nodiscard]] static std::optional<History> parse(Timeline timeline, std::string_view text);
 
   [[nodiscard]] Timeline timeline() const { return timeline_; }
+  /// Where the timeline branches off its parent.
+  [[nodiscard]] WalPosition begin() const {
+    return {timeline_, ancestors_.empty() ? Lsn() : ancestors_.back().end};
+  }
   /// Where `ancestor` ends and the next one begins. nullopt: it is none of the ancestors.
   [[nodiscard]] std::optional<WalPosition> next_after(Timeline ancestor) const;
   /// The parts of [begin, end), in order, as this timeline has them.
   [[nodiscard]] std::vector<Part> parts(Lsn begin, Lsn end) const;
 
+  bool operator==(const History&) const = default;
+
  private:
   struct Ancestor {
     Timeline timeline;
     Lsn end;
+    bool operator==(const Ancestor&) const = default;
   };
   Timeline timeline_{1};
   std::vector<Ancestor> ancestors_;  // the oldest first

@@ -3,12 +3,11 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <array>
 #include <utility>
 
 #include "tools/cli/errors.h"
+#include "tools/postgres/lineage.h"
 #include "tools/postgres/wal_reader.h"
-#include "tools/postgres/wal_record.h"
 
 namespace sluice::postgres {
 
@@ -135,26 +134,14 @@ WalPosition Receiver::admit(const ServerState& state, const std::optional<LogRec
         state.timeline.value(), end.timeline.value()));
   if (branch->lsn > end.lsn) return end;  // the rest of the old timeline comes first
   const bool may_lose = claim != nullptr && claim->may_lose();
-  if (branch->lsn < end.lsn && !may_lose &&
-      lacks_record({end.timeline, branch->lsn}, end, state.segment_bytes))
+  if (branch->lsn == end.lsn || may_lose) return *branch;
+  WalReader reader(log_);
+  if (lacks_record(reader, {end.timeline, branch->lsn}, end, state.segment_bytes))
     throw Failure(fmt::format(
         "the server left timeline {} at {}, and commits up to {} were acknowledged: it lacks them. "
         "Restore it from the log, or take them over before a promotion (wal-get)",
         end.timeline.value(), to_string(branch->lsn), to_string(end.lsn)));
   return *branch;
-}
-
-/// A new timeline begins where the last whole record ends. The log may have a part of the next one.
-bool Receiver::lacks_record(const WalPosition& branch, const WalPosition& end,
-                            std::uint32_t segment_bytes) {
-  std::array<std::byte, kRecordPeekBytes> bytes{};
-  WalReader reader(log_);
-  const std::size_t size = reader.read(branch, bytes);
-  // The log begins later: this server is older than all that is known.
-  if (size < std::min<std::uint64_t>(bytes.size(), end.lsn - branch.lsn)) return true;
-  const std::optional<Lsn> record =
-      record_end(branch.lsn, std::span(bytes).first(size), segment_bytes);
-  return record && *record <= end.lsn;
 }
 
 // --- receiving -----------------------------------------------------------------------------------

@@ -46,8 +46,6 @@ class Receiver {
   /// Where to go on. `last` is the last record of the log, read before the server was asked for
   /// `state`. Throws Failure, Fenced.
   [[nodiscard]] WalPosition admit(const ServerState& state, const std::optional<LogRecord>& last);
-  [[nodiscard]] bool lacks_record(const WalPosition& branch, const WalPosition& end,
-                                  std::uint32_t segment_bytes);
   /// Thrown to connect again at once: the server learns our role when we connect, or the log is
   /// ours now and has more than was known before.
   struct Again {};

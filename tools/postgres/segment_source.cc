@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include "tools/cli/errors.h"
+#include "tools/postgres/lineage.h"
 
 namespace sluice::postgres {
 
@@ -10,6 +11,13 @@ std::uint32_t SegmentSource::segment_bytes() {
   if (!any_mark_) any_mark_ = reader_.any_mark();
   if (!any_mark_) throw tools::Failure("the log is empty: check --group");
   return any_mark_->mark()->segment_bytes();
+}
+
+void SegmentSource::refuse_to_mix(const WalFile& file, const LocalWal& server) {
+  const std::optional<History> own = server.history_of(file.timeline);
+  if (own && (file.kind == WalFile::Kind::kHistory ||
+              file.begin == segment_begin(own->begin().lsn, segment_bytes())))
+    refuse_other_promotion(reader_, server, file.timeline);
 }
 
 std::optional<SegmentSource::File> SegmentSource::find(std::string_view name, bool unfinished,

@@ -5,6 +5,7 @@
 #include <optional>
 #include <string_view>
 
+#include "tools/postgres/local_wal.h"
 #include "tools/postgres/wal_reader.h"
 
 namespace sluice::postgres {
@@ -22,6 +23,10 @@ class SegmentSource {
 
   /// Throws Failure if the log is empty.
   [[nodiscard]] std::uint32_t segment_bytes();
+
+  /// Throws Failure if `file` would replace the server's own file from another promotion to the
+  /// same timeline. Only the history file and the first segment of a timeline show that.
+  void refuse_to_mix(const WalFile& file, const LocalWal& server);
 
   struct File {
     std::size_t size = 0;       // of what the log has

@@ -13,4 +13,7 @@ namespace sluice::postgres {
 /// False: no standby runs in this directory. Throws Failure.
 [[nodiscard]] bool make_standby_ask(const std::filesystem::path& data_directory);
 
+/// Makes the server in this directory read its configuration again, if it runs. Throws Failure.
+void reload_server(const std::filesystem::path& data_directory);
+
 }  // namespace sluice::postgres

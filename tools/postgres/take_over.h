@@ -1,6 +1,7 @@
 // Taking a database over from the server that runs it, or ran it.
 #pragma once
 
+#include <functional>
 #include <string>
 
 #include "tools/postgres/log.h"
@@ -14,5 +15,8 @@ namespace sluice::postgres {
 /// Returns where the log ends; the next server must branch off there. `may_lose`: or earlier, on
 /// purpose. Throws Failure if the log is empty.
 WalPosition claim_log(Log& log, bool may_lose);
+/// Calls `may_lose` while it owns the log, so the answer holds for the end that is claimed. If the
+/// call throws, nothing is claimed, and the present server's receiver takes the log back.
+WalPosition claim_log(Log& log, const std::function<bool()>& may_lose);
 
 }  // namespace sluice::postgres

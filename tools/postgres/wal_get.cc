@@ -13,6 +13,7 @@
 #include "tools/postgres/claim_file.h"
 #include "tools/postgres/cluster_log.h"
 #include "tools/postgres/commands.h"
+#include "tools/postgres/local_wal.h"
 #include "tools/postgres/segment_source.h"
 #include "tools/postgres/target_file.h"
 
@@ -103,6 +104,8 @@ class WalGet : public tools::Command {
                           : server_has(*file, target) ? Result::kServerHasMore
                                                       : Result::kWritten;
     if (result == Result::kWritten) {
+      source.refuse_to_mix(parse_wal_file(file_, source.segment_bytes()),
+                           LocalWal(fs::current_path()));
       target.write_zeros(file->full_size - file->size);
       target.keep();
     }

@@ -18,8 +18,10 @@ constexpr std::size_t kRemainingAt = 16;
 /// The least that a record has: its header.
 constexpr std::uint32_t kRecordBytesMin = 24;
 // Of a record's header.
+constexpr std::size_t kPreviousAt = 8;
 constexpr std::size_t kRecordInfoAt = 16;
 constexpr std::size_t kManagerAt = 17;
+constexpr std::size_t kChecksumAt = 20;
 /// The manager of transactions, and what its records can be (src/include/access/xact.h): commits
 /// and rollbacks, also of prepared transactions.
 constexpr std::uint8_t kTransactions = 1;
@@ -73,6 +75,19 @@ std::optional<Lsn> record_end(Lsn begin, std::span<const std::byte> bytes,
   const auto total = load<std::uint32_t>(bytes, at);
   if (total < kRecordBytesMin) return {};
   return advance(begin + at, total, segment_bytes);
+}
+
+std::optional<RecordIdentity> record_identity(Lsn begin, std::span<const std::byte> bytes,
+                                              std::uint32_t segment_bytes) {
+  std::array<std::byte, kRecordBytesMin> header{};
+  Lsn at = begin;
+  for (std::byte& byte : header) {
+    at = advance(at, 1, segment_bytes);
+    if (at - begin > bytes.size()) return {};
+    byte = bytes[at - begin - 1];
+  }
+  return RecordIdentity{Lsn(load<std::uint64_t>(header, kPreviousAt)),
+                        load<std::uint32_t>(header, kChecksumAt)};
 }
 
 void for_each_record(Lsn begin, std::span<const std::byte> wal, std::uint32_t segment_bytes,

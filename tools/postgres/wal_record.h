@@ -12,13 +12,24 @@
 
 namespace sluice::postgres {
 
-/// Bytes that record_end() looks at.
+/// Bytes that record_end() and record_identity() look at.
 inline constexpr std::size_t kRecordPeekBytes = 64;
 
 /// Where the record ends that begins at `begin`, or that goes on there if a page begins there.
 /// `bytes` are those from `begin` on. nullopt: there are too few of them to tell, or no record.
 [[nodiscard]] std::optional<Lsn> record_end(Lsn begin, std::span<const std::byte> bytes,
                                             std::uint32_t segment_bytes);
+
+/// The fields of a record's header that tell it from another record at the same position.
+struct RecordIdentity {
+  Lsn previous;  // where the record before it begins
+  std::uint32_t checksum = 0;
+};
+/// Reads the header of the record at `begin`. `bytes` are those from `begin` on. nullopt: there are
+/// too few of them.
+[[nodiscard]] std::optional<RecordIdentity> record_identity(Lsn begin,
+                                                            std::span<const std::byte> bytes,
+                                                            std::uint32_t segment_bytes);
 
 /// Takes the place of a record, and its first bytes without the headers of pages.
 using TakeRecord = std::function<void(Lsn begin, std::span<const std::byte> head)>;

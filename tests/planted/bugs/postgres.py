@@ -4,6 +4,7 @@ from detectors import AnyTest
 from entry import Bug, Edit
 
 RECEIVER = "tools/postgres/receiver.cc"
+LINEAGE = "tools/postgres/lineage.cc"
 ARCHIVE = "tools/postgres/archive.cc"
 
 
@@ -23,10 +24,12 @@ BUGS = (
         "What another receiver appended before this one owned the log is not looked at.",
         RECEIVER, "if ((last ? last->index() : Index{}) != admitted_at_)", "if (false && last)"),
     bug("missing-records-not-seen", "A standby that was promoted without the last commits is accepted.",
-        RECEIVER, "return record && *record <= end.lsn;", "return false;"),
+        LINEAGE, "return record && *record <= end.lsn;", "return false;"),
     bug("last-record-taken-for-a-part",
         "A standby that lacks exactly the last record of the log is accepted.",
-        RECEIVER, "return record && *record <= end.lsn;", "return record && *record < end.lsn;"),
+        LINEAGE, "return record && *record <= end.lsn;", "return record && *record < end.lsn;"),
+    bug("other-promotion-not-seen", "`claim` accepts a standby that began the log's timeline on its own.",
+        LINEAGE, "own->checksum != logged->checksum", "false"),
     bug("log-not-compared", "Two servers began the same timeline, and the second continues the log.",
         RECEIVER, "if (start == Start::kCompared) expect_known(from);", ""),
     bug("unfinished-segment-not-restored", "A restore lacks the commits of the last WAL segment.",

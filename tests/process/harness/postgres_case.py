@@ -117,6 +117,16 @@ class PostgresCase(ProcessTest):
         wait_until(lambda: standby.run("select 1", check=False).returncode == 0, "a hot standby", 60)
         return standby
 
+    def assert_commit_waits(self, server):
+        """For a server that no receiver serves."""
+        commit = server.begin("create table unconfirmed ()")
+        self.addCleanup(commit.wait)
+        self.addCleanup(commit.kill)
+        wait_until(lambda: commit.poll() is not None or server.value(
+            "select count(*) from pg_stat_activity where wait_event = 'SyncRep'") == "1", "the commit waits", 60)
+        self.assertIsNone(commit.poll(), "the commit did not wait for Sluice")
+        return commit
+
     def write(self, server):
         self.writers = [Writer(number) for number in range(WRITERS)]
         for writer in self.writers:
