@@ -17,6 +17,8 @@ sluice_long(filesystems TESTS process.FullDiskTest.test_s36_where_files_are_copi
             process.FullDiskTest.test_s36_a_trim_commits_through_a_follower_without_room_for_what_is_before_it)
 sluice_long(patroni TESTS process.PatroniTest.test_the_leader_is_lost_under_load
             process.PatroniTest.test_the_leader_keeps_its_lock_while_nodes_of_sluice_are_lost
+            process.PatroniTest.test_a_standby_that_lags_takes_over_with_all_commits
+            process.PatroniTest.test_commits_wait_whatever_patroni_configures_and_however_often_it_promotes
             process.PatroniTest.test_a_former_leader_keeps_no_wal_for_the_receiver)
 
 sluice_long(conditions TESTS

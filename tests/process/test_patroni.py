@@ -1,14 +1,15 @@
-"""Patroni with three servers above one cluster, which has their log and their lock. A failover loses no commit that returned."""
+"""Patroni with its servers above one cluster, which has their log and their lock. A failover loses no commit that returned."""
 
 import base64
 import json
 import os
+import signal
 import subprocess
 import time
 import unittest
 import urllib.request
 
-from harness import patroni, postgres
+from harness import patroni
 from harness.env import free_port, seconds, wait_until
 from harness.patroni import PatroniCluster
 from harness.postgres_case import PostgresCase
@@ -28,12 +29,17 @@ class PatroniTest(PostgresCase):
         log.start()
         return log
 
-    def lock(self):
-        """The holder of Patroni's lock, its lease, and the revision at which it was taken."""
+    def stored(self, key):
+        """One of Patroni's keys."""
         node = next(node for node in self.log.nodes.values() if node.running())
-        request = b'{"key":"%s"}' % base64.b64encode(b"/service/orders/leader")
+        request = b'{"key":"%s"}' % base64.b64encode(b"/service/orders/" + key)
         with urllib.request.urlopen(f"http://{node.endpoint}/v3/kv/range", request, seconds(30)) as answer:
             pair, = json.load(answer)["kvs"]
+        return pair
+
+    def lock(self):
+        """The holder of Patroni's lock, its lease, and the revision at which it was taken."""
+        pair = self.stored(b"leader")
         return base64.b64decode(pair["value"]).decode(), pair["lease"], pair["create_revision"]
 
     def test_the_leader_keeps_its_lock_while_nodes_of_sluice_are_lost(self):
@@ -108,12 +114,60 @@ class PatroniTest(PostgresCase):
         self.wait_for_sync(cluster)
         cluster.run("create table x ()")
         now = cluster.value("select pg_current_wal_lsn()")
-        standby = postgres.Connection()
-        standby.dbname = cluster.at([former])
-        wait_until(lambda: standby.run(f"select coalesce(bool_and(restart_lsn >= '{now}'), true) from "
-                                       "pg_replication_slots where slot_name = 'sluice'",
-                                       check=False).stdout.strip() == "t",
+        wait_until(lambda: former.run(f"select coalesce(bool_and(restart_lsn >= '{now}'), true) from "
+                                      "pg_replication_slots where slot_name = 'sluice'",
+                                      check=False).stdout.strip() == "t",
                    "the former leader has no old slot", 60, 0.2)
+
+    def test_a_standby_that_lags_takes_over_with_all_commits(self):
+        cluster = PatroniCluster(self.place, self.settings(), names=("a", "b"))
+        self.servers.append(cluster)
+        receiver = self.receive(cluster.start())
+        lost = cluster.wait_for_leader()
+        standby, = set(cluster.members) - {lost}
+        self.wait_for_sync(cluster)
+        cluster.wait_for_standbys(1)
+        wait_until(lambda: standby.run("select 1", check=False).returncode == 0, "a hot standby", 60, 0.2)
+        # As if it was made from a backup that is older than this setting.
+        standby.run("alter system reset synchronous_standby_names", "select pg_reload_conf()")
+        sender = cluster.value(f"select pid from pg_stat_replication where application_name = '{standby.name}'")
+        os.kill(int(sender), signal.SIGSTOP)
+        cluster.run("create table rows as select repeat('x', 1000) from generate_series(1, 3000)")
+        end = int(cluster.value("select pg_current_wal_lsn() - '0/0'"))
+        wait_until(lambda: json.loads(base64.b64decode(self.stored(b"status")["value"]))["optime"] >= end,
+                   "Patroni knows how far the leader is", 60, 0.2)
+        self.assertGreater(end - int(standby.value("select pg_last_wal_replay_lsn() - '0/0'")), 3_000_000)
+        receiver.kill()
+        lost.lose()
+        wait_until(lambda: cluster.leader() is standby, "the standby leads", 90, 0.2)
+        self.assertEqual(cluster.value("select count(*) from rows"), "3000")
+        commit = self.assert_commit_waits(cluster)
+        self.receive(cluster)
+        self.assertEqual(commit.wait(seconds(60)), 0)
+
+    def test_commits_wait_whatever_patroni_configures_and_however_often_it_promotes(self):
+        cluster = PatroniCluster(self.place, self.settings(), names=("a",))
+        self.servers.append(cluster)
+        receiver = self.receive(cluster.start())
+        member = cluster.wait_for_leader()
+        self.wait_for_sync(cluster)
+        # This has the effect of the versions that remove the setting. The other one shows the reload.
+        cluster.edit_config({"postgresql": {"parameters": {"synchronous_standby_names": "", "work_mem": "5MB"}}})
+        wait_until(lambda: cluster.value("show work_mem") == "5MB", "Patroni has reloaded the server", 60, 0.2)
+        cluster.run("create table rows as select 1 as number")
+        receiver.kill()
+        receiver.wait()
+        self.assert_commit_waits(cluster)
+        for timeline in 2, 3:  # Patroni starts a server that crashed as a standby.
+            member.kill()
+            member.start()
+            cluster.wait_for_leader()
+            self.assertEqual(int(cluster.value("select pg_walfile_name(pg_current_wal_lsn())")[:8], 16), timeline)
+        self.receive(cluster)
+        self.wait_for_sync(cluster)
+        cluster.run("insert into rows values (2)")
+        self.assertEqual(cluster.value("select number from rows order by 1"), "1\n2")
+        self.assertEqual(self.command("check", "--other-backups", "--dbname", cluster.dbname).stderr, "")
 
     def settings(self):
         """Those of the page, with the names of here."""

@@ -1,4 +1,4 @@
-"""A PostgreSQL cluster that Patroni runs: three members."""
+"""A PostgreSQL cluster that Patroni runs."""
 
 import json
 import os
@@ -12,6 +12,7 @@ from . import page, postgres
 from .env import BINARY, die_with_parent, free_port, seconds, wait_until
 
 PAGE = "docs/postgres/start.md"
+PROGRAM = os.environ.get("SLUICE_PATRONI", "patroni")
 TTL_S = 20  # with the retry_timeout that fits; Patroni divides that among the hosts
 
 
@@ -19,7 +20,7 @@ def missing():
     """Why there is no Patroni to test with, or None."""
     if postgres.missing():
         return postgres.missing()
-    if shutil.which("patroni") is None:
+    if shutil.which(PROGRAM) is None:
         return "patroni is not installed (Debian: apt-get install patroni python3-etcd)"
     if not os.path.exists(BINARY + "-etcd"):
         return "sluice-etcd is not built"
@@ -31,7 +32,7 @@ def settings_of_page():
     return re.search(r"```yaml\n(.*?)```", page.read(PAGE), re.DOTALL)[1]
 
 
-class Member:
+class Member(postgres.Connection):
     """One Patroni with its server."""
 
     def __init__(self, cluster, name):
@@ -42,6 +43,7 @@ class Member:
         self.name = name
         self.port = free_port()
         self.api_port = free_port()
+        self.dbname = cluster.at([self])
         self.process = None
         self.receiver = None  # of the same machine
 
@@ -65,7 +67,7 @@ class Member:
             "bootstrap": {
                 "dcs": {"ttl": TTL_S, "loop_wait": 1, "retry_timeout": 9,
                         "postgresql": {"use_pg_rewind": True, "use_slots": True}},
-                "initdb": [{"encoding": "UTF8"}, "data-checksums", {"auth": "trust"}],
+                "initdb": [{"encoding": "UTF8"}, "data-checksums", "no-sync", {"auth": "trust"}],
                 "pg_hba": ["host all all 127.0.0.1/32 trust",
                            "host replication all 127.0.0.1/32 trust"],
             },
@@ -77,7 +79,7 @@ class Member:
                 "pgpass": os.path.join(self.directory, "pgpass"),
                 "authentication": {"superuser": {"username": postgres.USER, "password": "s"},
                                    "replication": {"username": "replicator", "password": "r"}},
-                "basebackup": [{"checkpoint": "fast"}],
+                "basebackup": [{"checkpoint": "fast"}, "no-sync"],
                 "parameters": {"unix_socket_directories": self.directory, "fsync": "off"},
             },
         }
@@ -85,7 +87,7 @@ class Member:
     def start(self):
         with open(self.log_path, "ab") as log:
             self.process = subprocess.Popen(
-                postgres.as_user("patroni", self.directory), cwd=self.directory,
+                postgres.as_user(PROGRAM, self.directory), cwd=self.directory,
                 stdin=subprocess.DEVNULL, stdout=log, stderr=log, preexec_fn=die_with_parent)
 
     def running(self):
@@ -113,9 +115,9 @@ class Member:
 class PatroniCluster(postgres.Connection):
     """`dbname` leads to the member that takes writes."""
 
-    def __init__(self, directory, settings):
+    def __init__(self, directory, settings, names=("a", "b", "c")):
         self.directory = self.data = directory
-        self.members = [Member(self, name) for name in ("a", "b", "c")]
+        self.members = [Member(self, name) for name in names]
         for member in self.members:
             member.configure(settings)
         self.dbname = self.at(self.members) + " target_session_attrs=read-write"
@@ -156,9 +158,16 @@ class PatroniCluster(postgres.Connection):
                 return False  # Patroni has not seen yet that a standby is ready
         wait_until(accepted, "Patroni lets another member lead", 90, 1)
 
+    def edit_config(self, change):
+        """As `patronictl edit-config` does."""
+        request = urllib.request.Request(f"http://127.0.0.1:{self.wait_for_leader().api_port}/config",
+                                         json.dumps(change).encode(), method="PATCH")
+        urllib.request.urlopen(request, timeout=seconds(60)).close()
+
     def wait_for_standbys(self, count):
+        names = ", ".join(f"'{member.name}'" for member in self.members)  # pg_basebackup streams, too
         wait_until(lambda: self.value("select count(*) from pg_stat_replication where state = "
-                                      "'streaming' and application_name <> 'sluice'") == str(count),
+                                      f"'streaming' and application_name in ({names})") == str(count),
                    f"{count} standbys stream", 90, 0.2)
 
     def log(self):
