@@ -40,30 +40,19 @@ class PromotionTest(PostgresCase):
         server = self.server("primary")
         self.protect(server)
         standby = self.standby(server)
+        answered, go_on = os.path.join(self.place, "answered"), os.path.join(self.place, "go_on")
+        held = (f"{standby.value('show restore_command')}; status=$?; touch {answered}; "
+                f"while [ -e {answered} ] && [ ! -e {go_on} ]; do sleep 0.1; done; exit $status")
         standby.run("alter system set wal_retrieve_retry_interval = '100ms'",
+                    f"alter system set restore_command = '{held}'",
                     "alter system set primary_conninfo = ''", "select pg_reload_conf()")
-        answer = wait_until(self.stop_wal_get, "the standby asks", pause_s=0)
+        wait_until(lambda: os.path.exists(answered), "the standby asks")
         claim = subprocess.Popen([self.binary, "postgres", "claim", *self.where(),
                                   "--pgdata", standby.data])
         with self.assertRaises(subprocess.TimeoutExpired):
             claim.wait(seconds(3))
-        os.kill(answer, signal.SIGCONT)
+        open(go_on, "w").close()
         self.assertEqual(claim.wait(seconds(20)), 0)
-
-    def stop_wal_get(self):
-        """The process that answers a standby now, stopped. None: there is none, or it just ended."""
-        found = subprocess.run(["pgrep", "-f", f"^{self.binary} postgres wal-get"],
-                               capture_output=True, text=True)
-        if not found.stdout:
-            return None
-        answer = int(found.stdout.split()[0])
-        try:
-            os.kill(answer, signal.SIGSTOP)
-            with open(f"/proc/{answer}/stat") as stat:
-                state = stat.read().rpartition(")")[2].split()[0]
-        except (ProcessLookupError, FileNotFoundError):
-            return None
-        return answer if state == "T" else None
 
     def test_a_claim_waits_for_a_standby_that_replays(self):
         server = self.server("primary")
