@@ -12,6 +12,7 @@ from harness.postgres import Postgres
 from harness.postgres_case import PostgresCase
 
 FAILED = 1
+FENCED = 3
 NO_ANSWER = 200
 NOT_WAITING = "set synchronous_commit = local"
 
@@ -162,8 +163,10 @@ class UnseenPromotionTest(PostgresCase):
         self.promote(server)
         server.run(NOT_WAITING, "insert into rows values (0, 2, '')")
         wait_until(lambda: standby.value("select count(*) from rows") == "2", "the standby follows", 60)
+        self.command("claim", "--pgdata", standby.data, "--protect")
+        self.wait_for_exit(self.receive(server), FENCED)
         server.kill()
-        self.promote(standby)
+        self.promote(standby, claim=False)
         self.assert_goes_on(standby, ["1", "2"])
 
     def test_a_restore_to_an_earlier_point_is_promoted_again(self):

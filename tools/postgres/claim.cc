@@ -1,6 +1,7 @@
 // sluice postgres claim: before a standby is promoted.
 #include <fmt/format.h>
 
+#include <algorithm>
 #include <chrono>
 #include <thread>
 
@@ -46,10 +47,15 @@ class Claim : public tools::Command {
     WalReader before(log);
     (void)standing_of(before, LocalWal(pgdata_));
     if (protect_) protect();
-    // First the files: from the claim on the standby must have what the log has.
-    write_claim_files(pgdata_, before.last()->timeline());
-    const WalPosition end = claim_log(log, [&] { return standing(log) == Standing::kGaveUp; });
-    wait_for_standby(log, end.timeline);
+    WalPosition end;
+    Timeline reached;
+    do {  // If the standby follows a promoted server meanwhile, that one must be fenced, too.
+      reached = LocalWal(pgdata_).timeline();
+      // First the files: from the claim on the standby must have what the log has.
+      write_claim_files(pgdata_, log.last().value().timeline());
+      end = claim_log(log, [&] { return standing(log) == Standing::kGaveUp; }, reached);
+      wait_for_standby(log, end.timeline);
+    } while (LocalWal(pgdata_).timeline() > std::max(reached, end.timeline));
     fmt::print("claimed at {}\n", to_string(end));
     return tools::kExitOk;
   }

@@ -116,7 +116,8 @@ WalPosition Receiver::admit(const ServerState& state, const std::optional<LogRec
         "it from the log",
         to_string(state.flushed), to_string(end)));
   }
-  if (state.timeline <= end.timeline)
+  if (state.timeline <= end.timeline ||
+      (claim != nullptr && state.timeline <= Timeline(claim->standby_timeline())))
     throw Fenced(fmt::format(
         "this server is on timeline {}, and the log was taken over at {}{}: stop it, its commits "
         "would be lost",

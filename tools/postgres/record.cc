@@ -55,11 +55,11 @@ std::span<const std::byte> RecordWriter::mark(const WalPosition& at, const MarkC
 }
 
 std::span<const std::byte> RecordWriter::claim(const WalPosition& at, const std::string& who,
-                                               bool may_lose) {
+                                               bool may_lose, Timeline standby) {
   auto& builder = begin();
   const auto name = builder.CreateString(who);
   return finish(at, Index{}, stored::Body::Claim,
-                stored::CreateClaim(builder, name, may_lose).Union());
+                stored::CreateClaim(builder, name, may_lose, standby.value()).Union());
 }
 
 flatbuffers::FlatBufferBuilder& RecordWriter::begin() {

@@ -55,7 +55,7 @@ class RecordWriter {
                                                std::span<const std::byte> data);
   [[nodiscard]] std::span<const std::byte> mark(const WalPosition& at, const MarkContent& mark);
   [[nodiscard]] std::span<const std::byte> claim(const WalPosition& at, const std::string& who,
-                                                 bool may_lose);
+                                                 bool may_lose, Timeline standby = {});
 
   /// For the records of a backup: begin() clears the builder, finish() ends the record.
   [[nodiscard]] flatbuffers::FlatBufferBuilder& begin();

@@ -16,10 +16,10 @@ std::string host_and_process() {
 }
 
 WalPosition claim_log(Log& log, bool may_lose) {
-  return claim_log(log, [may_lose] { return may_lose; });
+  return claim_log(log, [may_lose] { return may_lose; }, Timeline());
 }
 
-WalPosition claim_log(Log& log, const std::function<bool()>& may_lose) {
+WalPosition claim_log(Log& log, const std::function<bool()>& may_lose, Timeline standby) {
   // A receiver that starts at this moment may take the log in between.
   constexpr int kTries = 20;
   for (int i = 1;; ++i) {
@@ -28,7 +28,7 @@ WalPosition claim_log(Log& log, const std::function<bool()>& may_lose) {
       const std::optional<LogRecord> last = log.last();
       if (!last) throw tools::Failure("the log is empty: there is nothing to take over");
       RecordWriter writer(last->system());
-      log.append(writer.claim(last->end(), host_and_process(), may_lose()));
+      log.append(writer.claim(last->end(), host_and_process(), may_lose(), standby));
       log.settle();
       return last->end();
     } catch (const Fenced&) {

@@ -16,7 +16,8 @@ namespace sluice::postgres {
 /// purpose. Throws Failure if the log is empty.
 WalPosition claim_log(Log& log, bool may_lose);
 /// Calls `may_lose` while it owns the log, so the answer holds for the end that is claimed. If the
-/// call throws, nothing is claimed, and the present server's receiver takes the log back.
-WalPosition claim_log(Log& log, const std::function<bool()>& may_lose);
+/// call throws, nothing is claimed, and the present server's receiver takes the log back. Servers
+/// up to the timeline `standby` are fenced too, even if the log has not seen their timeline.
+WalPosition claim_log(Log& log, const std::function<bool()>& may_lose, Timeline standby);
 
 }  // namespace sluice::postgres
